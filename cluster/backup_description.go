@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 )
@@ -33,6 +34,7 @@ type SavedServer struct {
 	Platform  InstancePlatform `json:"platform,omitzero"`
 	Power     Power            `json:"power"`
 	Ports     []SavedPort      `json:"ports,omitempty"` // in the order in which the guest sees them
+	Takeovers uint64           `json:"takeovers,omitempty" since:"17"`
 }
 
 // SavedReference names another resource.
@@ -85,6 +87,7 @@ type SavedVolume struct {
 	Metadata      map[string]string `json:"metadata,omitempty"`
 	ImageMetadata map[string]string `json:"image_metadata,omitempty"`
 	Attachment    *Attachment       `json:"attachment,omitempty"` // to the saved server
+	Takeovers     uint64            `json:"takeovers,omitempty" since:"17"`
 }
 
 // Volume finds a saved volume by its ID.
@@ -95,6 +98,16 @@ func (c *BackupContents) Volume(id VolumeID) (*SavedVolume, bool) {
 		}
 	}
 	return nil, false
+}
+
+// ForgetTakeovers removes what nodes without StandbyCommands cannot store.
+func (c *BackupContents) ForgetTakeovers() {
+	for i := range c.Volumes {
+		c.Volumes[i].Takeovers = 0
+	}
+	if c.Server != nil {
+		c.Server.Takeovers = 0
+	}
 }
 
 // describeBackupSource describes the source of a backup whose plan has no failure.
@@ -137,6 +150,7 @@ func (t *tables) describeSavedVolume(v *Volume) SavedVolume {
 	saved := SavedVolume{
 		ID: v.ID, Name: v.Name, Description: v.Description, SizeGiB: v.SizeGiB, Type: SavedReference{ID: v.Type},
 		Backend: v.Backend().Name(), Traits: v.Traits, Metadata: v.Metadata, ImageMetadata: v.ImageMetadata,
+		Takeovers: v.Takeovers,
 	}
 	if kind, ok := t.volumeType(v.Type); ok {
 		saved.Type = SavedReference{kind.ID, kind.Name}
@@ -147,7 +161,8 @@ func (t *tables) describeSavedVolume(v *Volume) SavedVolume {
 func (t *tables) describeSavedServer(in *Instance) *SavedServer {
 	image, _ := lookup(&t.images, in.Spec.Image)
 	saved := &SavedServer{
-		ID: in.ID, User: in.User, Spec: in.Spec, ImageName: image.Name, Images: in.Images, Platform: in.Platform, Power: in.Wanted,
+		ID: in.ID, User: in.User, Spec: in.Spec, ImageName: image.Name, Images: in.Images, Platform: in.Platform,
+		Power: cmp.Or(in.Mode.TakenOver, in.Wanted), Takeovers: in.Takeovers,
 	}
 	saved.Spec.AdminPass, saved.Spec.Flavor.Access = "", nil
 	for _, id := range in.Ports {

@@ -8,6 +8,7 @@ func (backupState) verify(c *verifier) {
 		c.restoredRecords()
 		c.backupSchedules()
 		c.serverSnapshots()
+		c.standbyRecords()
 	}
 }
 
@@ -26,6 +27,7 @@ func (s backupState) nodeChanged(c nodeChange) {
 	if c.kind == nodeLeaving {
 		s.removeBackupsFrom(c.node.ID)
 		s.removeServerSnapshotsFrom(c)
+		s.removeStandbysFrom(c.node.ID)
 	}
 }
 
@@ -38,7 +40,7 @@ func (s backupState) checkProjectEmpty(p ProjectID) *Error {
 			return Errorf(Conflict, "Project %s still owns snapshots of servers", p)
 		}
 	}
-	return nil
+	return s.t.checkNoStandby(string(p))
 }
 
 func (s backupState) dropProjects(gone deletedProjects) {
@@ -55,6 +57,8 @@ func (backupState) eventObjects() map[string]eventObjectType {
 			func(x *BackupSchedule) (string, string, ProjectID) { return x.ID, x.Name, x.Project }).since(BackupCommands),
 		"server_snapshot": objectType(true, func(t *tables, id string) (*ServerSnapshot, bool) { return t.serverSnapshots.Get(id) },
 			func(x *ServerSnapshot) (string, string, ProjectID) { return x.ID, x.Name, x.Project }).since(ServerSnapshotCommands),
+		"standby": objectType(false, (*tables).standby,
+			func(x *Standby) (string, string, ProjectID) { return x.ID, "", x.Project }).since(StandbyCommands),
 		"backup_target": objectType(false, (*tables).backupTarget,
 			func(x *BackupTarget) (string, string, ProjectID) { return x.ID, x.Name, "" }),
 	}

@@ -133,6 +133,9 @@ func (p *backupPlanner) planServer(b *Backup) {
 	case !ok || in.Wanted == WantDeleted || in.Mode.Reclaim != 0:
 		p.fail("the server was deleted")
 		return
+	case in.IsStandby():
+		p.fail("the server belongs to a standby")
+		return
 	case in.Status.VM == VMError && (in.Node == "" || in.Times.Launched == 0):
 		p.fail("the server is in error and has no disks")
 		return

@@ -57,12 +57,14 @@ func (v *View) DescribeProject(id ProjectID) *SavedProject {
 		p.Limits[name] = v.Limit(id, name)
 	}
 	for in := range v.InstancesOf(id, nil) {
-		if in.Wanted != WantDeleted && in.Mode.Reclaim == 0 {
+		if in.Wanted != WantDeleted && in.Mode.Reclaim == 0 && !in.IsStandby() {
 			p.Servers = append(p.Servers, SavedReference{string(in.ID), in.Spec.Name})
 		}
 	}
 	for vol := range v.VolumesIn(id) {
-		p.Volumes = append(p.Volumes, SavedReference{string(vol.ID), vol.Name})
+		if _, held := t.standbyMember(BackupOfVolume, string(vol.ID)); !held {
+			p.Volumes = append(p.Volumes, SavedReference{string(vol.ID), vol.Name})
+		}
 	}
 	for g := range v.SecurityGroupsOf(id) {
 		p.Groups, p.Rules = append(p.Groups, g), append(p.Rules, v.SecurityGroupRules(g)...)
@@ -126,10 +128,14 @@ func DecodeSavedProject(description []byte) (*SavedProject, error) {
 		return nil, Errorf(Invalid, "The backup's description is not valid: %v", err)
 	}
 	p := d.Project
-	if p != nil && (slices.Contains(p.Networks, nil) || slices.Contains(p.Subnets, nil) || slices.Contains(p.FloatingIPs, nil) ||
-		slices.Contains(p.Groups, nil) || slices.Contains(p.Rules, nil) || slices.Contains(p.AddressGroups, nil) ||
-		slices.ContainsFunc(p.Routers, func(r SavedRouter) bool { return r.Router == nil })) {
+	if p != nil && p.hasEmptyEntry() {
 		return nil, Errorf(Invalid, "The backup's description of its project has an empty entry.")
 	}
 	return p, nil
+}
+
+func (p *SavedProject) hasEmptyEntry() bool {
+	return slices.Contains(p.Networks, nil) || slices.Contains(p.Subnets, nil) || slices.Contains(p.FloatingIPs, nil) ||
+		slices.Contains(p.Groups, nil) || slices.Contains(p.Rules, nil) || slices.Contains(p.AddressGroups, nil) ||
+		slices.ContainsFunc(p.Routers, func(r SavedRouter) bool { return r.Router == nil })
 }

@@ -271,6 +271,7 @@ func (s backupState) endRestore(r *BackupRestore, failure, detail string) {
 		s.endSnapshotRestore(r, failure, detail)
 		return
 	}
+	s.endFill(r, failure)
 	old, ok := s.t.backups.Get(r.Backup)
 	if !ok {
 		return

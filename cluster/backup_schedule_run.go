@@ -116,7 +116,7 @@ func (t *tables) schedules(b *BackupSchedule, source ScheduledBackup) bool {
 	if b.Of.Target != "" {
 		return t.needsCopy(b, BackupID(source.Source))
 	}
-	if slices.Contains(b.Settings().Exclude, source.Source) {
+	if _, held := t.standbyMembers.Get(source.Source); held || slices.Contains(b.Settings().Exclude, source.Source) {
 		return false
 	}
 	whole := b.Of.Project || b.Of.AllProjects

@@ -7,6 +7,9 @@ func (s backupState) deleteBackupTarget(o *DeleteBackupTarget) ([]string, *Error
 	if !ok {
 		return nil, missingBackupTarget(o.ID)
 	}
+	if err := s.t.checkNoStandby(t.ID); err != nil {
+		return nil, err
+	}
 	backups := collect(s.t.findBackups(BackupQuery{Target: t.ID}))
 	if len(backups) > 0 && !o.Force && !t.ReadOnly {
 		return nil, Errorf(Conflict, "The backup target %s has %d backups. Delete them first, or force the removal, "+

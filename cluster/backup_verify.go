@@ -141,7 +141,7 @@ func (c *verifier) restoredRecords() {
 		if v.Unrestored() && (v.Status == VolumeAvailable || v.Status == VolumeInUse) {
 			c.fail("volume %s is %s, but its data was never restored", v.ID, v.Status)
 		}
-		if v.Restore == "" {
+		if m, held := t.standbyMember(BackupOfVolume, string(v.ID)); v.Restore == "" || held && v.Restore == m.Standby {
 			continue
 		}
 		r, ok := t.backupRestores.Get(v.Restore)
@@ -151,7 +151,7 @@ func (c *verifier) restoredRecords() {
 	}
 	for in := range values(&t.instances) {
 		id := cmp.Or(in.Mode.Restore, in.Mode.Overlay)
-		if id == "" {
+		if m, held := t.standbyMember(BackupOfServer, string(in.ID)); id == "" || held && id == m.Standby {
 			continue
 		}
 		if r, ok := t.backupRestores.Get(id); !ok || r.Abandoned || r.Server.ID != in.ID || in.RunsFromBackup() != (r.Overlay != nil) {

@@ -48,6 +48,8 @@ type Instance struct {
 
 	GuestPassword string `json:"guest_password,omitempty"` // see SetGuestPassword
 	DiskResets    uint64 `json:"disk_resets,omitempty"`    // see GenerationID
+
+	Takeovers uint64 `json:"takeovers,omitempty" since:"17"` // how often a standby of it was activated, in any cluster
 }
 
 // Epochs holds an instance's epochs other than its current one.
@@ -56,6 +58,7 @@ type Epochs struct {
 	Disk  uint64 `json:"disk,omitempty"`  // the one that its disks were made for; 0: the present one
 
 	RootMoved uint64 `json:"root_moved,omitempty" since:"16"` // the one in which its root disk became a volume
+	Firmware  uint64 `json:"firmware,omitempty" since:"17"`   // the one in which a standby replaced its firmware state
 }
 
 // Mode holds the special conditions of an instance, such as being rescued, shelved or soft-deleted.
@@ -100,6 +103,12 @@ type Mode struct {
 
 	// Overlay is the ID of the instant BackupRestore from whose backup it runs. Restore is empty by then.
 	Overlay string `json:"overlay,omitempty"`
+
+	// Standby means that it is a StandbyMember. Restore is then never empty.
+	Standby bool `json:"standby,omitempty" since:"17"`
+
+	// TakenOver keeps it off because another cluster runs it, or is about to. It is what was wanted before.
+	TakenOver Power `json:"taken_over,omitempty" since:"17"`
 
 	// SkipShutdown is an epoch that replaced all disks and volumes by a rollback. Nothing that the
 	// earlier guest writes is kept, so it is powered off without a shutdown.

@@ -7,6 +7,7 @@ import (
 
 // saveInstance stores a changed instance.
 func (s instanceState) saveInstance(in *Instance) {
+	s.backup().holdInstance(in)
 	s.ageReplica(in)
 	s.outgrowReplica(in)
 	s.settleThird(in)
@@ -129,6 +130,9 @@ func (s instanceState) deleteInstance(o *DeleteInstance) ([]string, *Error) {
 	}
 	if old.Wanted == WantDeleted {
 		return []string{string(o.ID)}, nil
+	}
+	if err := s.t.checkNotStandby(BackupOfServer, string(o.ID)); err != nil {
+		return nil, err
 	}
 	if o.Due && (old.Mode.Reclaim == 0 || old.Mode.Reclaim > s.t.meta.Time) {
 		return nil, s.t.wording.errorf(Stale, "Instance %s is not due to be reclaimed", o.ID)

@@ -81,7 +81,7 @@ func (i *Instance) FirmwareEpoch() uint64 {
 	if i.Spec.Boot.Volume && (i.Epochs.RootMoved == 0 || i.Epochs.RootMoved != i.Epoch) {
 		return i.Epoch
 	}
-	return i.DiskEpoch()
+	return max(i.DiskEpoch(), i.Epochs.Firmware)
 }
 
 // revertible reports whether the instance is at the destination of a move, and may return to the

@@ -137,6 +137,8 @@ func (s instanceState) permitted(id InstanceID, t *transition) (*Instance, *Erro
 	switch {
 	case !ok:
 		return nil, missingInstance(id)
+	case in.IsStandby():
+		return nil, s.t.checkNotStandby(BackupOfServer, string(id))
 	case !slices.Contains(t.from, in.Status.VM):
 		return nil, Errorf(Conflict, "Cannot '%s' instance %s while it is in vm_state %s", t.name(), id, in.Status.VM)
 	case s.t.inRecycleBin(in) && in.Status.VM != VMSoftDeleted: // A fault does not take it out.
@@ -148,7 +150,7 @@ func (s instanceState) permitted(id InstanceID, t *transition) (*Instance, *Erro
 	case in.Node == "" && !t.unplaced:
 		return nil, Errorf(Conflict, "Instance %s is not ready", id)
 	}
-	if err := firstOf(s.t.checkNoDiskMove(id, t), in.checkHasDisks(t)); err != nil {
+	if err := firstOf(s.t.checkNoDiskMove(id, t), in.checkHasDisks(t), in.checkNotTakenOver(t)); err != nil {
 		return nil, err
 	}
 	return in, nil

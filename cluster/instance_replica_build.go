@@ -94,6 +94,9 @@ func (i *Instance) DisksAtRest() bool {
 // uncopied says why no replica of the instance can be started now, whatever its volumes are, or
 // returns "".
 func (t *tables) uncopied(in *Instance) string {
+	if in.IsStandby() {
+		return "its server belongs to a standby"
+	}
 	if in.RunsFromBackup() {
 		return "its server runs from a backup until its restore is complete"
 	}

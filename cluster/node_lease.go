@@ -181,6 +181,8 @@ func (s *Spec) asks(key string) string {
 // tied says what an instance has on its node alone, so that it cannot be started elsewhere as it was; "" when nothing.
 func (t *tables) tied(in *Instance) string {
 	switch {
+	case in.IsStandby():
+		return "it belongs to a standby"
 	case in.RunsFromBackup():
 		return runsFromBackup
 	case !in.Spec.Boot.Volume && in.CurrentReplica() == nil:

@@ -78,6 +78,7 @@ type Op interface {
 //	930-939  copies that are set aside or lost
 //	940-949  snapshots that are stored as images
 //	970-979  replacements of dead hosts
+//	980-999  standbys
 type Kind uint16
 
 // Known reports whether this build can decode and apply commands of the kind.

@@ -81,6 +81,7 @@ func busyTown(t testing.TB) *testCluster {
 	w.do(someBackupSchedule(ScheduledSources{Project: true}))
 	w.fillRestoreTables()
 	w.fillReplacementTables()
+	w.fillStandbyTables()
 	w.active("snapped")
 	w.takeBackup(&CreateBackup{ID: "tested", Server: "snapped", Protect: Day})
 	w.do(&TestBackup{ID: "tested"})

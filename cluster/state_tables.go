@@ -81,6 +81,7 @@ type tables struct {
 	backupProtectionTables
 	restoreTestTables
 	backupRestoreTables
+	standbyTables
 	backupScheduleTables
 	serverSnapshotTables
 	diskMoveTables

@@ -479,4 +479,7 @@ const (
 
 	// ProtectCommands gates ProtectCluster, snapshot schedules, and projects whose new servers get HA.
 	ProtectCommands uint32 = 17
+
+	// StandbyCommands gates standbys, and servers that another cluster has taken over.
+	StandbyCommands uint32 = 17
 )

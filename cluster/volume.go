@@ -52,6 +52,8 @@ type Volume struct {
 	// DeletedAt is the Generation at which its server was deleted, if only templates keep it.
 	// It goes with the last of them, unless it has been used since. See LeftoverVolumeCommands.
 	DeletedAt uint64 `json:"deleted_at,omitempty" since:"17"`
+
+	Takeovers uint64 `json:"takeovers,omitempty" since:"17"` // as Instance.Takeovers
 }
 
 // VolumeFile locates a volume's data, and always refers to the newest version. A copy that is being

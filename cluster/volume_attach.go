@@ -19,6 +19,8 @@ func (s volumeState) attachVolume(o *AttachVolume) ([]string, *Error) {
 		return nil, missingInstance(o.Attachment.Instance)
 	}
 	switch {
+	case old.IsStandby():
+		return nil, s.t.checkNotStandby(BackupOfServer, string(old.ID))
 	case old.Wanted == WantDeleted:
 		return nil, Errorf(Conflict, "Instance %s is being deleted", old.ID)
 	case old.Op != nil && old.Op.Step != StepWaiting: // it may be about to leave the node that the volume would come to

@@ -10,6 +10,9 @@ func (s volumeState) deleteVolume(o *DeleteVolume) ([]string, *Error) {
 	if !ok {
 		return nil, missingVolume(o.ID)
 	}
+	if err := s.t.checkNotStandby(BackupOfVolume, string(o.ID)); err != nil {
+		return nil, err
+	}
 	var snapshots []*VolumeSnapshot
 	for n := range resolved(&s.t.snapshotsOf, &s.t.snapshots, string(o.ID)+sep) {
 		if !n.File.Remove {

@@ -128,12 +128,7 @@ func (t *tables) checkRevert(v *Volume, n *VolumeSnapshot) *Error {
 // replaceFile gives a volume a file with other content, or none if sizeGiB is 0. The old file and
 // its second copies become orphaned files, and none of them can become the volume's file again.
 func (s volumeState) replaceFile(v *Volume, at VolumePlace, sizeGiB int64) {
-	s.leaveVolumeCopy(v)
-	for _, r := range chosen(&s.t.orphanedFiles, func(r *OrphanedFile) bool { return r.Volume == v.ID && r.Whole }) {
-		c := *r
-		c.Whole = false
-		s.putOrphanedFile(&c)
-	}
+	s.outdateCopies(v)
 	was := v.File.At()
 	if v.Backend().NeedsOwner() && at.Node != "" {
 		was.Node = at.Node // The former owner may be down.
@@ -237,4 +232,21 @@ func (c *verifier) reverts() {
 			c.fail("volume %s is %s with %d attachments, and %d snapshots are being restored", v.ID, v.Status, len(v.Attachments), n)
 		}
 	}
+}
+
+// outdateCopies gives up the second copies of a volume whose content is about to be replaced.
+func (s volumeState) outdateCopies(v *Volume) {
+	s.leaveVolumeCopy(v)
+	for _, r := range chosen(&s.t.orphanedFiles, func(r *OrphanedFile) bool { return r.Volume == v.ID && r.Whole }) {
+		c := *r
+		c.Whole = false
+		s.putOrphanedFile(&c)
+	}
+}
+
+// keepOneCopy stores a volume that a standby writes, which has and asks for no second copy.
+func (s volumeState) keepOneCopy(v *Volume) {
+	delete(v.Metadata, KeyReplicas)
+	s.outdateCopies(v)
+	s.saveVolume(v)
 }

@@ -108,6 +108,7 @@ func (s volumeState) unindexVolume(v *Volume) {
 
 // saveVolume stores a changed volume.
 func (s volumeState) saveVolume(v *Volume) {
+	s.backup().holdVolume(v)
 	s.settleRetype(v)
 	s.settleRevertOfVolume(v)
 	if old, ok := s.t.volumes.Get(v.ID); ok && old.Upload != nil && v.Upload == nil && s.t.allKnow(Version9Commands) {

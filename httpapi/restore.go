@@ -12,3 +12,9 @@ import (
 func RestoreForTest(view *cluster.View, commit func(cluster.Op) (*cluster.View, error), b *cluster.Backup, server cluster.InstanceID) error {
 	return restore.ForTest(view, commit, b, server)
 }
+
+// AdvanceStandby takes the steps of a standby that are due: it begins copies and updates, or activates it. commit is
+// as for RestoreForTest. The leader calls it from time to time.
+func AdvanceStandby(view *cluster.View, commit func(cluster.Op) (*cluster.View, error), sb *cluster.Standby, now cluster.Time) error {
+	return restore.AdvanceStandby(view, commit, sb, now)
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/kilonova/kilonova/internal/hostnet/provider"
 	"github.com/kilonova/kilonova/node/internal/backups"
 	"github.com/kilonova/kilonova/node/internal/restorecheck"
+	"github.com/kilonova/kilonova/node/internal/restores"
 	"github.com/kilonova/kilonova/node/internal/schedules"
 	"github.com/kilonova/kilonova/virt"
 )
@@ -27,6 +28,7 @@ func (n *node) leadBackups(ctx context.Context) {
 	defer wg.Wait()
 	wg.Go(func() { schedules.Run(ctx, n.state, n.cfg.Log) })
 	wg.Go(func() { restorecheck.Lead(ctx, n.state, httpapi.RestoreForTest, n.cfg.Log) })
+	wg.Go(func() { restores.LeadStandbys(ctx, n.state, httpapi.AdvanceStandby, n.cfg.Log) })
 	backups.Lead(ctx, n.state, n.members.alive, n.cfg.Log)
 }
 

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"path/filepath"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/node/internal/restores"
@@ -10,7 +11,7 @@ import (
 func (n *node) openRestores(h *host) *restores.Loop {
 	return restores.New(restores.Config{
 		Node: n.id.Node, Cluster: n.state, Driver: h.driver, Volumes: h.volumes, RootBase: h.images.RootBase,
-		CacheDir: n.cfg.DataDir, Log: n.cfg.Log,
+		CacheDir: n.cfg.DataDir, StandbyDir: filepath.Join(n.cfg.DataDir, "standbys"), Log: n.cfg.Log,
 	})
 }
 

@@ -45,6 +45,7 @@ func (s *server) backupRoutes(r chi.Router) {
 	r.Get("/instances/{instance}/restore", s.forBackups(http.StatusOK, (*backupCall).showRestore))
 	r.Post("/instances/{instance}/cancel-restore", s.forBackups(http.StatusOK, (*backupCall).cancelRestore))
 	r.Post("/projects/{project}/end-drill", s.forBackups(http.StatusOK, (*backupCall).endDrill))
+	s.standbyRoutes(r)
 	r.Get("/backup-coverage", s.forBackups(http.StatusOK, (*backupCall).showCoverage))
 
 	r.Get("/backup-schedules", s.forBackups(http.StatusOK, (*backupCall).listSchedules))

@@ -43,6 +43,8 @@ type BackupTarget struct {
 	LastCollected *time.Time `json:"last_collected"`
 	Created       time.Time  `json:"created"`
 
+	RepositoryID string `json:"repository_id,omitempty"` // the same in every cluster that has the target
+
 	ReadOnly bool `json:"read_only"` // another cluster writes to it
 	BackupTargetMaintenance
 	BackupTargetPolicy
@@ -104,7 +106,7 @@ func (c *backupCall) describeTarget(t *cluster.BackupTarget) BackupTarget {
 		Status: "available", Fault: h.Fault, StoredBytes: h.StoredBytes,
 		Verifying: h.VerifyRequested != 0, Collecting: h.CollectRequested != 0, CollectFault: h.CollectFault,
 		LastVerified: optionalTime(h.LastVerified), LastCollected: optionalTime(h.LastCollected), Created: t.Created.Std(),
-		ReadOnly: t.ReadOnly, BackupTargetPolicy: describePolicy(t.Policy),
+		RepositoryID: t.Repository, ReadOnly: t.ReadOnly, BackupTargetPolicy: describePolicy(t.Policy),
 	}
 	out.VerifyDays, out.VerifyFault, out.WaitingBytes = t.VerifyInterval(), c.view.VerifyFault(t), h.WaitingBytes
 	out.LockFault = c.view.LockFault(t)

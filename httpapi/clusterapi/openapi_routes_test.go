@@ -43,6 +43,7 @@ var (
 	poolRequest     = object{"ceph_pool": clusterapi.CephPoolChange{}}
 	poolBody        = object{"ceph_pool": clusterapi.CephPool{}}
 	targetRequest   = object{"backup_target": clusterapi.BackupTargetRequest{}}
+	standbyBody     = object{"standby": clusterapi.Standby{}}
 	targetBody      = object{"backup_target": clusterapi.BackupTarget{}}
 	visibleTarget   = anyOf{clusterapi.BackupTarget{}, BackupTargetSummary{}}
 	backupBody      = object{"backup": clusterapi.Backup{}}
@@ -197,6 +198,15 @@ var operations = []operation{
 		"Restore a backup", "#restores"},
 	{"GET /instances/{instance}/restore", reader, 200, nil, clusterapi.ServerRestore{}, "Show the restore of a server", "#restores"},
 	{"POST /instances/{instance}/cancel-restore", member, 204, nil, nil, "Cancel the restore of a server", "#restores"},
+	{"GET /standbys", admin, 200, nil, clusterapi.Standbys{}, "List standbys", "#standbys"},
+	{"POST /standbys", admin, 201, object{"standby": clusterapi.NewStandby{}}, standbyBody, "Create a standby, or replace its settings", "#standbys"},
+	{"GET /standbys/{standby}", admin, 200, nil, standbyBody, "Show a standby", "#standbys"},
+	{"DELETE /standbys/{standby}", admin, 204, nil, nil, "Delete a standby with its copies", "#standbys"},
+	{"POST /standbys/{standby}/activate", admin, 202, object{"activation": clusterapi.NewStandbyActivation{}}, standbyBody, "Activate a standby", "#standbys"},
+	{"POST /projects/{project}/hand-over", admin, 202, object{"hand_over": clusterapi.HandOver{}}, object{"hand_over": clusterapi.HandedOver{}},
+		"Stop servers for another cluster to take over", "#standbys"},
+	{"POST /projects/{project}/reclaim", admin, 202, object{"hand_over": clusterapi.HandOver{}}, object{"hand_over": clusterapi.HandedOver{}},
+		"Let servers that were taken over run here again", "#standbys"},
 	{"POST /projects/{project}/end-drill", admin, 200, nil, object{"drill": clusterapi.DrillEnd{}}, "End a drill", "#restores"},
 	{"POST /backups/{backup}/protect", member, 200, object{"protection": clusterapi.BackupProtection{}}, backupBody, "Protect a backup", "#backups"},
 	{"POST /backups/{backup}/recover", member, 200, nil, backupBody, "Recover a deleted backup", "#backups"},

@@ -341,6 +341,13 @@ func (e *exchanges) exchangeBackups() {
 		e.Must(&cluster.ReportBackupRestore{ID: r.ID, Node: r.Node, Done: true})
 	}
 	e.do("POST /projects/demo-drill/end-drill", "")
+	e.do("POST /standbys", `{"standby":{"project":"demo","target":"offsite","overwrite":true}}`)
+	e.do("GET /standbys", "")
+	e.do("GET /standbys/demo", "")
+	e.do("POST /standbys/demo/activate", `{"activation":{"dry_run":true}}`)
+	e.do("DELETE /standbys/demo", "")
+	e.do("POST /projects/demo/reclaim", `{"hand_over":{}}`)
+	e.do("POST /projects/admin/hand-over", `{"hand_over":{}}`)
 	e.do("GET /backup-coverage?days=3", "")
 	e.do("DELETE "+backup, "")
 	e.do("GET /backups?status=deleted", "")

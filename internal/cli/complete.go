@@ -58,6 +58,7 @@ var clusterListers = map[string]clusterLister{
 	"NODE":     clusterResource[clusterapi.Node]{key: "node", name: func(n clusterapi.Node) string { return n.Name }}.names,
 	"ID":       tokenResource.names,
 	"POOL":     poolResource.names,
+	"STANDBY":  standbyResource.names,
 	"WEBHOOK":  webhookResource.names,
 	"BACKUP":   backupResource.names,
 	"TARGET":   targetResource.names,

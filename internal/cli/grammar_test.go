@@ -61,7 +61,7 @@ func TestGrammar_WaitAndNoWaitComeTogether(t *testing.T) {
 
 func TestGrammar_CommandsOnAProjectsObjectsTakeProject(t *testing.T) {
 	// These work on what no project owns, or take the project as an argument.
-	others := strings.Split("ceph,cluster,device,flavor,keypair,ldap,logout,mail,node,pool,project,quota,role,san,sso,support-bundle,user,version,"+
+	others := strings.Split("ceph,cluster,device,flavor,keypair,ldap,logout,mail,node,pool,project,quota,role,san,sso,standby,support-bundle,user,version,"+
 		"webhook,backup restore-project,backup target,image catalog,import list", ",")
 	eachLeaf(grammarTree(), func(cmd *cobra.Command) {
 		exempt := slices.ContainsFunc(others, func(path string) bool { return strings.HasPrefix(pathOf(cmd)+" ", path+" ") })

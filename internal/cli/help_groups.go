@@ -14,7 +14,7 @@ type job struct{ title, commands string }
 var jobs = map[string][]job{
 	"": {
 		{"Servers", "server volume image flavor template keypair import"},
-		{"Protection", "status backup snapshot recycle-bin"},
+		{"Protection", "status backup snapshot standby recycle-bin"},
 		{"Networks", "network subnet router floating-ip port security-group load-balancer"},
 		{"Users and Projects", "login logout project user role quota ldap sso"},
 		{"Hosts and Storage", "cluster node pool ceph san device"},

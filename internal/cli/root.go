@@ -31,7 +31,7 @@ On another machine:   kilonova login 192.0.2.11`,
 		newProjectCommand(), newUserCommand(), newRoleCommand(), newQuotaCommand(), newLoadBalancerCommand(),
 		newNodeCommand(), newClusterCommand(), newSSOCommand(), newEventsCommand(), newWebhookCommand(), newMailCommand(),
 		newBackupsCommand(), newSnapshotsCommand(), newPoolCommand(), newCephCommand(), newDeviceCommand(),
-		newTemplateCommand(), newRecycleBinCommand(), newStatusCommand(), newLDAPCommand(), newSANCommand(),
+		newTemplateCommand(), newRecycleBinCommand(), newStatusCommand(), newLDAPCommand(), newSANCommand(), newStandbyCommand(),
 		newLoginCommand(), newLogoutCommand(), newVersionCommand(), newSupportBundleCommand(),
 	)
 	applyGrammar(root)

@@ -26,6 +26,9 @@ type builder struct {
 	// isolated gives every network a private one in its place, and connects nothing to the outside.
 	isolated bool
 
+	// keepsIDs gives each new resource the ID of the saved one, unless another project has that.
+	keepsIDs bool
+
 	tag   string   // of each network; may be empty
 	notes []string // what differs from the original
 }
@@ -48,11 +51,19 @@ func derivedID(seed, saved string) string {
 	return uuid.NewSHA1(uuid.NameSpaceOID, []byte(seed+"/"+saved)).String()
 }
 
+// partID returns the ID of what stands for a saved part of a resource, such as a rule.
+func (b *builder) partID(saved string) string {
+	if b.keepsIDs {
+		return saved
+	}
+	return derivedID(b.seed, saved)
+}
+
 // idOf returns the ID of what stands for a saved resource, and whether that exists. It is the original
 // if the project still has that.
 func idOf[ID ~string, T any](b *builder, saved ID, find func(ID) (*T, bool), owner func(*T) cluster.ProjectID) (ID, bool) {
-	if original, ok := find(saved); ok && owner(original) == b.project {
-		return saved, true
+	if original, ok := find(saved); ok && owner(original) == b.project || !ok && b.keepsIDs {
+		return saved, ok
 	}
 	id := ID(derivedID(b.seed, string(saved)))
 	_, exists := find(id)

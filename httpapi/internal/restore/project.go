@@ -45,7 +45,8 @@ type projectRestore struct {
 	request  *ProjectRequest
 	saved    *cluster.SavedProject
 	external *cluster.Network
-	inPlace  bool // into the original project, in the original cluster
+	networks map[string]cluster.NetworkID // that stand for saved ones, by their names or IDs
+	inPlace  bool                         // into the original project, in the original cluster
 
 	servers, volumes []*cluster.Backup
 	ports            map[cluster.PortID]cluster.PortID // by the saved one
@@ -60,21 +61,8 @@ func Project(view *cluster.View, commit Commit, req *ProjectRequest) (*ProjectRe
 	if err := r.ensureOwnProject(); err != nil {
 		return nil, err
 	}
-	if err := r.ensureGroups(); err != nil {
+	if err := r.ensureNetworking(); err != nil {
 		return nil, err
-	}
-	if err := r.ensureNetworks(); err != nil {
-		return nil, err
-	}
-	for _, router := range r.saved.Routers {
-		if err := r.ensureRouter(router); err != nil {
-			return nil, fmt.Errorf("create router %s: %w", router.Router.Name, err)
-		}
-	}
-	for _, p := range r.saved.Ports {
-		if err := r.ensurePort(p); err != nil {
-			r.note("The port %s was not created. %v", cmp.Or(p.Name, string(p.ID)), err)
-		}
 	}
 	result := &ProjectResult{Project: r.project}
 	for _, b := range r.servers {
@@ -95,6 +83,27 @@ func Project(view *cluster.View, commit Commit, req *ProjectRequest) (*ProjectRe
 	}
 	result.Notes = r.notes
 	return result, nil
+}
+
+// ensureNetworking creates the groups, networks, routers and unused ports.
+func (r *projectRestore) ensureNetworking() error {
+	if err := r.ensureGroups(); err != nil {
+		return err
+	}
+	if err := r.ensureNetworks(); err != nil {
+		return err
+	}
+	for _, router := range r.saved.Routers {
+		if err := r.ensureRouter(router); err != nil {
+			return fmt.Errorf("create router %s: %w", router.Router.Name, err)
+		}
+	}
+	for _, p := range r.saved.Ports {
+		if err := r.ensurePort(p); err != nil {
+			r.note("The port %s was not created. %v", cmp.Or(p.Name, string(p.ID)), err)
+		}
+	}
+	return nil
 }
 
 // chooseBackups takes the newest backup of each server and volume that the project had at the time of

@@ -50,15 +50,18 @@ func (r *projectRestore) ensureGroups() error {
 }
 
 // ensureRules gives a group exactly its saved rules. It leaves an original group alone, and one that a
-// port uses, whose rules somebody may have changed on purpose.
+// port uses, whose rules somebody may have changed on purpose. For a standby, only the ports of servers
+// that run here count.
 func (r *projectRestore) ensureRules(saved *cluster.SecurityGroup) error {
 	id, _ := r.groupID(saved.ID)
 	g, ok := r.view.SecurityGroupOf(r.project, id)
 	if !ok || id == saved.ID && r.inPlace {
 		return nil
 	}
-	for range r.view.PortsWithGroup(id) {
-		return nil
+	for port := range r.view.PortsWithGroup(id) {
+		if in, ok := r.view.Instance(cluster.InstanceID(port.Device)); !r.keepsIDs || ok && !in.IsStandby() && in.Mode.TakenOver == "" {
+			return nil
+		}
 	}
 	var missing []cluster.SecurityGroupRule
 	for _, rule := range r.saved.Rules {
@@ -88,7 +91,7 @@ func (r *projectRestore) ensureRules(saved *cluster.SecurityGroup) error {
 
 // rule returns a saved rule with its new references, or false if one of them does not exist.
 func (r *projectRestore) rule(rule cluster.SecurityGroupRule) (_ cluster.SecurityGroupRule, ok bool) {
-	rule.ID = cluster.SecurityGroupRuleID(derivedID(r.seed, string(rule.ID)))
+	rule.ID = cluster.SecurityGroupRuleID(r.partID(string(rule.ID)))
 	rule.Group, ok = r.groupID(rule.Group)
 	if rule.RemoteGroup != "" {
 		rule.RemoteGroup, ok = r.groupID(rule.RemoteGroup)
@@ -135,6 +138,11 @@ func (r *projectRestore) hasPortsOn(id cluster.NetworkID) bool {
 // externalNetwork returns the network that stands for a saved external one: the one that was asked
 // for, or the same one, or the one with its name, or the default.
 func (r *projectRestore) externalNetwork(saved cluster.NetworkID) (*cluster.Network, bool) {
+	for _, was := range r.saved.Networks {
+		if n, ok := r.mapped(cluster.SavedReference{ID: string(was.ID), Name: was.Name}); ok && was.ID == saved && n.External {
+			return n, true
+		}
+	}
 	if r.external != nil {
 		return r.external, true
 	}
@@ -151,6 +159,11 @@ func (r *projectRestore) externalNetwork(saved cluster.NetworkID) (*cluster.Netw
 	return r.view.DefaultExternalNetwork(r.project)
 }
 
+// mapped returns the network that the operator has named for a saved one.
+func (r *projectRestore) mapped(saved cluster.SavedReference) (*cluster.Network, bool) {
+	return r.view.Network(cmp.Or(r.networks[saved.ID], r.networks[saved.Name]))
+}
+
 func (r *projectRestore) ensureRouter(saved cluster.SavedRouter) error {
 	was := saved.Router
 	id, exists := idOf(&r.builder, was.ID, r.view.Router, func(x *cluster.Router) cluster.ProjectID { return x.Project })
@@ -160,14 +173,19 @@ func (r *projectRestore) ensureRouter(saved cluster.SavedRouter) error {
 			return err
 		}
 	}
-	for _, address := range saved.Addresses {
-		if subnet, _ := r.subnetID(address.Subnet); id == was.ID && subnet == address.Subnet {
+	original := id == was.ID && !r.keepsIDs
+	for i, address := range saved.Addresses {
+		identity := newPortIdentity()
+		if r.keepsIDs && len(saved.Addresses) == len(was.Interfaces) { // Terraform knows an interface by its port.
+			identity.ID = was.Interfaces[i].Port
+		}
+		if subnet, _ := r.subnetID(address.Subnet); original && subnet == address.Subnet {
 			continue
-		} else if err := r.ensureInterface(id, address); err != nil {
+		} else if err := r.ensureInterface(id, address, identity); err != nil {
 			return err
 		}
 	}
-	if id == was.ID { // The original gets only the subnets that had to be created again.
+	if original { // The original gets only the subnets that had to be created again.
 		return nil
 	}
 	if router, _ := r.view.Router(id); was.Gateway.Network != "" && router.Gateway.Network == "" && !r.isolated {
@@ -194,7 +212,7 @@ func (r *projectRestore) ensureRouter(saved cluster.SavedRouter) error {
 	return nil
 }
 
-func (r *projectRestore) ensureInterface(router cluster.RouterID, address cluster.FixedIP) error {
+func (r *projectRestore) ensureInterface(router cluster.RouterID, address cluster.FixedIP, identity cluster.PortIdentity) error {
 	id, exists := r.subnetID(address.Subnet)
 	if !exists {
 		r.note("No router has the address %s, because its network is not the project's own.", address.Address)
@@ -206,9 +224,8 @@ func (r *projectRestore) ensureInterface(router cluster.RouterID, address cluste
 		return nil
 	}
 	if address.Address == subnet.Gateway {
-		return r.do(&cluster.AddRouterInterface{Router: router, Subnet: id, NewPort: newPortIdentity()})
+		return r.do(&cluster.AddRouterInterface{Router: router, Subnet: id, NewPort: identity})
 	}
-	identity := newPortIdentity()
 	if !taken {
 		if err := r.do(&cluster.PutPort{Port: cluster.Port{
 			ID: identity.ID, MAC: identity.MAC, Project: r.project, Network: subnet.Network,
@@ -223,7 +240,9 @@ func (r *projectRestore) ensureInterface(router cluster.RouterID, address cluste
 // remap makes a saved port name the networks and groups that stand for its own. The Planner looks the
 // others up by their names.
 func (r *projectRestore) remap(p *cluster.SavedPort) {
-	if id, exists := r.networkID(cluster.NetworkID(p.Network.ID)); exists {
+	if n, ok := r.mapped(p.Network); ok {
+		p.Network.ID = string(n.ID)
+	} else if id, exists := r.networkID(cluster.NetworkID(p.Network.ID)); exists {
 		p.Network.ID = string(id)
 	}
 	var groups []cluster.SavedReference
@@ -244,6 +263,9 @@ func (r *projectRestore) ensurePort(saved cluster.SavedPort) error {
 	}
 	r.remap(&saved)
 	planner := &Planner{View: r.view, Backup: &cluster.Backup{}, Project: r.project, Admin: true}
+	if r.keepsIDs { // The operator may have mapped its network to one of another project.
+		planner.Backup.Project = r.project
+	}
 	port, err := planner.port(NIC{}, &saved, nil)
 	if err != nil {
 		return err
@@ -278,7 +300,7 @@ func (r *projectRestore) ensureFloatingIP(saved *cluster.FloatingIP) error {
 	if f.Address != saved.Address {
 		r.note("The floating IP %s is now %s.", saved.Address, f.Address)
 	}
-	if target, ok := r.ports[saved.Target]; ok && f.Target == "" && len(f.Forwardings) == 0 {
+	if target, ok := r.ports[saved.Target]; ok && (f.Target == "" || r.keepsIDs && f.Target != target) && len(f.Forwardings) == 0 {
 		next := *f
 		next.Target, next.FixedAddress = target, saved.FixedAddress
 		return r.do(&cluster.PutFloatingIP{FloatingIP: next})
@@ -288,7 +310,7 @@ func (r *projectRestore) ensureFloatingIP(saved *cluster.FloatingIP) error {
 		if !ok || slices.ContainsFunc(f.Forwardings, func(o cluster.PortForwarding) bool { return o.Protocol == x.Protocol && o.External == x.External }) {
 			continue
 		}
-		x.ID, x.Target = derivedID(r.seed, x.ID), target
+		x.ID, x.Target = r.partID(x.ID), target
 		if err := r.do(&cluster.PutPortForwarding{FloatingIP: id, Forwarding: x}); err != nil {
 			return err
 		}

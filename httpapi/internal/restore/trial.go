@@ -16,12 +16,8 @@ var notForTests = []string{cluster.KeyHA, cluster.KeyReplicas, "pci_passthrough:
 // nowhere and have the server's ID as a tag. It can be repeated until the server exists.
 func ForTest(view *cluster.View, commit Commit, backup *cluster.Backup, server cluster.InstanceID) error {
 	b := &builder{view: view, commit: commit, project: cluster.RestoreTestProject, seed: string(server), isolated: true, tag: string(server)}
-	limits := map[cluster.QuotaName]int64{}
-	for name := range cluster.DefaultQuota {
-		limits[name] = cluster.Unlimited
-	}
 	project := cluster.Project{ID: b.project, Name: "kilonova-restore-tests", Description: "Kilonova boots backups here to test them."}
-	if err := b.ensureProject(project, limits); err != nil {
+	if err := b.ensureProject(project, noLimits()); err != nil {
 		return err
 	}
 	backup = withPorts(backup, manageForTest)

@@ -10,5 +10,8 @@
 // and writes to overlays, which are merged into the disks as those become complete. From the start on, no
 // failure ends the restore: it is reported as the reason for waiting, and the copy is tried again.
 //
+// It also updates the disks of standbys in place: it stages what differs from a backup, has the cluster commit
+// that backup, and only then writes the disks, which it repeats from its own files after a crash.
+//
 // The package only reads targets. Loop.Busy is safe for concurrent use.
 package restores

@@ -9,6 +9,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/abandon"
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/node/internal/loop"
 	"github.com/kilonova/kilonova/node/internal/volumes"
 	"github.com/kilonova/kilonova/virt"
@@ -37,6 +38,8 @@ type Volumes interface {
 	RestoredDisk(vol *cluster.Volume, place uint64) (virt.Disk, error)
 	UndoRestore(ctx context.Context, vol *cluster.Volume, place uint64, owner volumes.Ownership) error
 	SnapshotSource(n *cluster.ServerSnapshot, i int) (volumes.Source, error)
+	InPlace(vol *cluster.Volume) (nbd.Source, error)
+	GrowInPlace(ctx context.Context, vol *cluster.Volume, owner volumes.Ownership) error
 }
 
 // Config holds the dependencies of a Loop.
@@ -49,6 +52,9 @@ type Config struct {
 
 	// CacheDir holds the chunks that guests have read from their backups, in files without names.
 	CacheDir string
+
+	// StandbyDir holds the indexes and staging files of standbys. Its parent exists.
+	StandbyDir string
 
 	// RootBase provides the base image of a snapshot's root disk.
 	RootBase func(context.Context, cluster.BootImage) (virt.RootDisk, error)
@@ -93,10 +99,13 @@ func (l *Loop) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer l.await(&wg)
 	scans := scanner{cfg: l.cfg}
+	updates := &updater{Loop: l, staging: make(chan struct{}, maxRunning), running: map[string]runningUpdate{}}
+	wg.Go(func() { updates.sweep(ctx) })
 	for {
 		view, changed := l.cfg.Cluster.Latest()
 		l.pass(ctx, view, &wg)
 		scans.pass(ctx, view, &wg)
+		updates.pass(ctx, view, &wg)
 		select {
 		case <-changed:
 		case <-l.ended:
@@ -153,6 +162,10 @@ func (l *Loop) forget(id string) {
 	l.mu.Lock()
 	delete(l.workers, id)
 	l.mu.Unlock()
+	l.wake()
+}
+
+func (l *Loop) wake() {
 	select {
 	case l.ended <- struct{}{}:
 	default:

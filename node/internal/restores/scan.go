@@ -3,6 +3,7 @@ package restores
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"time"
 
@@ -35,10 +36,13 @@ type targetSettings struct {
 	dir, owner string
 	s3         cluster.BackupS3
 	readOnly   bool
+	adopted    bool // by another cluster, whose backups may show that it has taken servers over
+	standbys   string
 }
 
-func settingsOf(t *cluster.BackupTarget) targetSettings {
-	s := targetSettings{dir: t.Dir, owner: t.OwnerToken, readOnly: t.ReadOnly}
+func settingsOf(view *cluster.View, t *cluster.BackupTarget) targetSettings {
+	s := targetSettings{dir: t.Dir, owner: t.OwnerToken, readOnly: t.ReadOnly, standbys: standbysOn(view, t.ID)}
+	s.adopted = strings.Contains(t.Health.Fault, repository.ErrNotOwner.Error())
 	if t.S3 != nil {
 		s.s3 = *t.S3
 	}
@@ -47,7 +51,7 @@ func settingsOf(t *cluster.BackupTarget) targetSettings {
 
 func (s *scanner) pass(ctx context.Context, view *cluster.View, wg *sync.WaitGroup) {
 	for id, running := range s.scans {
-		if t, ok := view.BackupTarget(id); !ok || t.Collector != s.cfg.Node || settingsOf(t) != running.of {
+		if t, ok := view.BackupTarget(id); !ok || t.Collector != s.cfg.Node || settingsOf(view, t) != running.of {
 			running.cancel()
 			delete(s.scans, id)
 		}
@@ -63,25 +67,33 @@ func (s *scanner) pass(ctx context.Context, view *cluster.View, wg *sync.WaitGro
 		if s.scans == nil {
 			s.scans = map[string]scan{}
 		}
-		s.scans[t.ID] = scan{settingsOf(t), cancel}
-		wg.Go(func() { s.run(own, t) })
+		settings := settingsOf(view, t)
+		s.scans[t.ID] = scan{settings, cancel}
+		wg.Go(func() { s.run(own, t, settings) })
 	}
 }
 
-// run scans a target until that has succeeded, or a read-only one until ctx ends.
-func (s *scanner) run(ctx context.Context, t *cluster.BackupTarget) {
+// run scans a target until that has succeeded, or until ctx ends if another cluster writes to it.
+func (s *scanner) run(ctx context.Context, t *cluster.BackupTarget, settings targetSettings) {
+	described := map[string]cluster.BackupID{}
 	for failures := 0; ; {
-		switch err := s.scan(ctx, t); {
-		case ctx.Err() != nil, err == nil && !t.ReadOnly:
+		began, _ := s.cfg.Cluster.Latest()
+		err, pause := s.scan(ctx, t), rescanEvery
+		switch {
+		case ctx.Err() != nil, err == nil && !settings.readOnly && !settings.adopted && settings.standbys == "":
 			return
 		case err == nil:
 			failures = 0
-			backoff.Sleep(ctx, rescanEvery)
 		default:
 			failures++
 			s.cfg.Log.Warn("failed to compare backup target with the catalog, will retry", "target", t, "err", err)
-			backoff.Sleep(ctx, scanDelay.After(failures))
+			pause = scanDelay.After(failures)
 		}
+		if settings.standbys != "" {
+			s.describeStandbys(ctx, began, t.ID, err, described)
+			pause = min(pause, standbyScanEvery)
+		}
+		backoff.Sleep(ctx, pause)
 	}
 }
 
@@ -213,6 +225,9 @@ func describe(ctx context.Context, view *cluster.View, repo *backups.Repository,
 		if l := server.Spec.Boot.Layout; l != nil && l.Drives > 0 && !view.AllKnow(cluster.MediumCommands) {
 			return nil, errors.New("the server has CD-ROM drives, which need an upgrade of all nodes")
 		}
+	}
+	if !view.AllKnow(cluster.StandbyCommands) {
+		b.Saved.ForgetTakeovers()
 	}
 	b.Stored.Manifest, b.Stored.Project, b.Stored.Disks = m.ID, cluster.ProjectID(m.Project), nil
 	for _, d := range m.Disks {

@@ -1,0 +1,327 @@
+package cluster
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+// This file activates a standby, and keeps the servers off that another cluster has activated.
+//
+// Each server and volume counts its takeovers, and its backups have that number. So a cluster can tell from a
+// backup that another one has continued from its data, whatever the clocks say.
+
+// StandbyActivation is an operator's request to start the servers of a standby, and its progress. The leader
+// carries it out.
+type StandbyActivation struct {
+	Servers []InstanceID   `json:"servers,omitempty"` // empty: the whole project
+	Mapping NetworkMapping `json:"mapping,omitzero"`  // takes precedence over the standby's
+	By      By             `json:"by,omitzero"`
+
+	// By default, members first get their newest backups, and are activated as they are if that fails. Now skips
+	// that. With Before or NotBefore, only those are activated that have reached a backup with such a moment.
+	Now       bool `json:"now,omitempty"`
+	Before    Time `json:"before,omitempty"`
+	NotBefore Time `json:"not_before,omitempty"`
+
+	// Apply sets the rest.
+	Number   uint64        `json:"number,omitempty"` // the log index at which it began
+	Began    Time          `json:"began,omitempty"`
+	Ended    Time          `json:"ended,omitempty"`
+	Scanned  bool          `json:"scanned,omitempty"` // the target was read since, or has failed
+	Saved    *SavedProject `json:"saved,omitempty"`   // as it was at Before
+	Released []InstanceID  `json:"released,omitempty"`
+	Notes    []string      `json:"notes,omitempty"` // what differs from the first site
+}
+
+// ActivateStandby begins an activation, in place of any that is in progress.
+type ActivateStandby struct {
+	ID         string            `json:"id"`
+	Activation StandbyActivation `json:"activation"`
+}
+
+// ReleaseStandbyMember makes a member an ordinary volume, or an ordinary server with its volumes and with
+// these existing ports. The server starts if it was running. The command is Stale unless that activation is in
+// progress, and the member equals Backup.
+type ReleaseStandbyMember struct {
+	ID          string         `json:"id"`
+	Activation  uint64         `json:"activation"`
+	Backup      BackupID       `json:"backup"`
+	Ports       []PortID       `json:"ports,omitempty"`       // one for each saved port
+	Attachments []AttachmentID `json:"attachments,omitempty"` // one for each saved volume
+}
+
+// HandOverServers stops servers and keeps them off, so that another cluster can take them over. Reclaim undoes
+// that and any takeover, and starts those that were running.
+type HandOverServers struct {
+	Servers []InstanceID `json:"servers"`
+	Reclaim bool         `json:"reclaim,omitempty"`
+	By      By           `json:"by,omitzero"`
+}
+
+// Kind implements Op.
+func (*ActivateStandby) Kind() Kind      { return KindActivateStandby }
+func (*ReleaseStandbyMember) Kind() Kind { return KindReleaseStandbyMember }
+func (*HandOverServers) Kind() Kind      { return KindHandOverServers }
+
+func (s backupState) activateStandby(o *ActivateStandby) ([]string, *Error) {
+	sb, err := s.t.standbyToChange(o.ID)
+	if err != nil {
+		return nil, err
+	}
+	asked := &o.Activation
+	switch {
+	case sb.Saved == nil:
+		return nil, Errorf(Conflict, "The standby has not read a backup yet.")
+	case asked.Before != 0 && (asked.Now || asked.NotBefore != 0):
+		return nil, Errorf(Invalid, "An activation cannot both step back and take the present copies.")
+	case s.t.meta.Shutdown != nil:
+		return nil, Errorf(Conflict, "No server can start while the cluster is shut down.")
+	}
+	for _, id := range asked.Servers {
+		if m, ok := s.t.standbyMember(BackupOfServer, string(id)); !ok || m.Standby != sb.ID {
+			return nil, Errorf(NotFound, "The standby has no server %.64s.", id)
+		}
+	}
+	if err := firstOf(s.t.checkMapping(&asked.Mapping), checkText("The request", asked.By.Request)); err != nil {
+		return nil, err
+	}
+	for _, m := range s.t.standbyMembersOf(sb.ID) {
+		if m.Update != nil && !m.Update.Committed && (asked.Now || asked.Before != 0) {
+			s.endUpdate(m.ID)
+		}
+	}
+	sb.Problems, sb.Activation = nil, &StandbyActivation{
+		Servers: asked.Servers, Mapping: asked.Mapping, By: asked.By, Now: asked.Now, Before: asked.Before, NotBefore: asked.NotBefore,
+		Number: s.t.meta.Index, Began: s.t.meta.Time,
+	}
+	s.putStandby(sb)
+	return []string{sb.ID}, nil
+}
+
+// advanceActivation takes the leader's report. The caller stores the standby.
+func (s backupState) advanceActivation(sb *Standby, o *ReportStandby) {
+	a := *sb.Activation
+	sb.Activation, a.Notes = &a, slices.Clone(a.Notes)
+	for _, note := range o.Notes {
+		if note = eventText(note, maxBackupFault); len(a.Notes) < maxStandbyProblems && !slices.Contains(a.Notes, note) {
+			a.Notes = append(a.Notes, note)
+		}
+	}
+	if !o.Ended {
+		return
+	}
+	if a.Ended, a.Saved = s.t.meta.Time, nil; len(a.Servers) == 0 && (len(a.Released) > 0 || len(sb.Problems) == 0) {
+		sb.Activated = cmp.Or(sb.Activated, a.Ended)
+	}
+	message := "The activation is complete."
+	if len(sb.Problems) > 0 {
+		message = "The activation is incomplete. " + sb.Problems[0].String()
+	}
+	s.announceStandby(sb, "standby.activated", len(sb.Problems) > 0, message)
+}
+
+func (s backupState) releaseStandbyMember(o *ReleaseStandbyMember) ([]string, *Error) {
+	m, _ := lookup(&s.t.standbyMembers, o.ID)
+	sb, err := s.t.standbyToChange(m.Standby)
+	switch {
+	case err != nil:
+		return nil, err
+	case !sb.Activating() || sb.Activation.Number != o.Activation || m.Backup != o.Backup:
+		return nil, Errorf(Stale, "The standby was changed in the meantime.")
+	case m.Kind == BackupOfVolume:
+		return []string{m.ID}, s.releaseVolume(m)
+	}
+	a := *sb.Activation
+	a.Released, sb.Activation = append(slices.Clone(a.Released), InstanceID(m.ID)), &a
+	s.putStandby(sb)
+	return []string{m.ID}, s.releaseServer(m, o, a.By)
+}
+
+// endHold removes a member whose disks equal its backup. The caller stores its server or volume.
+func (s backupState) endHold(m *StandbyMember) *Error {
+	leader, _ := lookup(&s.t.standbyMembers, cmp.Or(m.With, m.ID))
+	switch {
+	case m.Backup == "" || s.t.standbyHost(m) == "":
+		return Errorf(Conflict, "It has no complete copy.")
+	case leader.Update != nil && leader.Update.Committed || s.t.isBeingFilled(m):
+		return Errorf(Stale, "Its disks are being written.")
+	}
+	s.endUpdate(leader.ID)
+	s.forgetMember(m.ID)
+	return nil
+}
+
+func (s backupState) releaseVolume(m *StandbyMember) *Error {
+	if err := s.endHold(m); err != nil {
+		return err
+	}
+	old, _ := s.t.volumes.Get(VolumeID(m.ID))
+	v := old.Clone()
+	saved, _ := m.Saved.Volume(v.ID)
+	v.Name, v.Description, v.Metadata, v.ImageMetadata = saved.Name, saved.Description, maps.Clone(saved.Metadata), saved.ImageMetadata
+	v.Traits.Bootable, v.Traits.ReadOnly, v.Traits.ModeSaid = saved.Traits.Bootable, saved.Traits.ReadOnly, saved.Traits.ModeSaid
+	if s.t.unreplicable(v) != "" {
+		delete(v.Metadata, KeyReplicas)
+	}
+	v.Restore, v.Takeovers = "", saved.Takeovers+1
+	v.Generation++
+	v.proceed()
+	s.volume().saveVolume(v)
+	return firstOf(checkText("The volume's name", v.Name), checkLines("The volume's description", v.Description, maxLongText))
+}
+
+func (s backupState) releaseServer(m *StandbyMember, o *ReleaseStandbyMember, by By) *Error {
+	if err := s.endHold(m); err != nil {
+		return err
+	}
+	old, _ := s.t.instances.Get(InstanceID(m.ID))
+	in, saved := old.Clone(), m.Saved.Server
+	if len(o.Ports) != len(saved.Ports) || len(o.Attachments) != len(m.Saved.Volumes) {
+		return Errorf(Invalid, "The server needs a port for each saved one, and an attachment for each saved volume.")
+	}
+	if err := firstOf(s.instance().serves(in.Node), s.instance().replacePorts(in, o.Ports, saved.Ports), s.reattachVolumes(in, m, o)); err != nil {
+		return err
+	}
+	in.Epochs.Disk = in.DiskEpoch()
+	in.Epoch = in.newEpoch()
+	in.Mode, in.Status = Mode{Restored: in.Epochs.Disk}, Status{VM: VMStopped, Power: PowerShutdown}
+	in.Takeovers, in.Crashes, in.Platform.Slots = saved.Takeovers+1, nil, s.t.restoredSlots(m.Saved, in, nil)
+	in.Generation++
+	in.renewGenerationID()
+	if err := firstOf(s.instance().refitHardware(in), s.instance().nameNewDisks(in)); err != nil {
+		return err
+	}
+	s.node().protectAgain(in)
+	s.instance().saveInstance(in)
+	if saved.Power == WantOff {
+		return nil
+	}
+	_, err := s.instance().setPower(&SetPower{ID: in.ID, Request: by.Request, User: by.User, Project: by.Project, Wanted: WantOn})
+	return err
+}
+
+// reattachVolumes gives a server the volumes of its backup, except those that have left it since.
+func (s backupState) reattachVolumes(in *Instance, server *StandbyMember, o *ReleaseStandbyMember) *Error {
+	for _, v := range s.volume().volumesOf(in.ID) { // This cluster's own server may have had others.
+		s.volume().unbindVolume(v, in.ID)
+	}
+	for i := range server.Saved.Volumes {
+		saved := &server.Saved.Volumes[i]
+		v, _ := lookup(&s.t.volumes, saved.ID)
+		m, held := s.t.standbyMember(BackupOfVolume, string(saved.ID))
+		left := held && m.Backup != "" && m.Data > server.Data || !held && v.Takeovers > saved.Takeovers
+		switch a := saved.NewAttachment(""); {
+		case held && (m.Backup == server.Backup || left && v.Traits.Multiattach):
+			if err := s.releaseVolume(m); err != nil {
+				return err
+			}
+			v, _ = s.t.volumes.Get(saved.ID)
+		case !left || a.Boot:
+			return Errorf(Conflict, "Its volume %s has no copy of the same moment.", cmp.Or(saved.Name, string(saved.ID)))
+		case !v.Traits.Multiattach:
+			continue
+		}
+		bound, err := s.volume().bindVolume(v, in, saved.NewAttachment(o.Attachments[i]))
+		if err == nil {
+			err = s.volume().bringVolume(bound, in.Node)
+		}
+		if err != nil {
+			return err
+		}
+		s.t.meta.AttachmentCount++
+		a, _ := bound.AttachmentTo(in.ID)
+		a.State = Attached // The domain is built with it.
+		bound.Status = bound.flow()
+		s.volume().saveVolume(bound)
+	}
+	return nil
+}
+
+// checkNotTakenOver refuses an action that would use a server which another cluster has taken over.
+func (i *Instance) checkNotTakenOver(action *transition) *Error {
+	if i.Mode.TakenOver == "" || action.action == actionStop {
+		return nil
+	}
+	return Errorf(Conflict, "Cannot '%s' instance %s: another cluster has taken it over. If it must run here instead, an "+
+		"administrator can use `kilonova standby reclaim`.", action.name(), i.ID)
+}
+
+// keepOff marks a server as taken over, and stops it.
+func (s backupState) keepOff(old *Instance, by By, cutPower bool) {
+	in := old.Clone()
+	in.Mode.TakenOver = cmp.Or(in.Mode.TakenOver, in.Wanted)
+	if in.Wanted != WantOff {
+		in.Wanted = WantOff
+		if in.Generation++; cutPower {
+			in.Mode.CutPower = in.Generation
+		}
+		if in.Op == nil && in.Node != "" && in.Mode.Restore == "" && in.Status.VM != VMBuilding {
+			in.Status.Task, in.Mode.Rescue = TaskPoweringOff, nil
+			s.instance().began(in, &stopTransition, by)
+		}
+	}
+	s.instance().saveInstance(in)
+}
+
+// noticeTakeover stops the server of an imported backup if that shows that another cluster runs it.
+func (s backupState) noticeTakeover(b *Backup) {
+	saved := cmp.Or(b.Saved.Server, &SavedServer{})
+	in, ok := s.t.instances.Get(saved.ID)
+	if !ok || in.Project != b.Project || saved.Takeovers <= in.Takeovers || in.IsStandby() || in.Mode.TakenOver != "" || in.Wanted == WantDeleted {
+		return
+	}
+	s.event().announceInstance(in, "server.taken_over", true, "Another cluster has activated its standby, so it is kept off here.")
+	s.keepOff(in, By{Request: "req-" + string(b.ID), User: in.User, Project: in.Project}, true)
+}
+
+func (s backupState) handOverServers(o *HandOverServers) (ids []string, err *Error) {
+	if err := firstOf(s.t.checkUpgraded(StandbyCommands, "Standbys"), checkText("The request", o.By.Request)); err != nil {
+		return nil, err
+	}
+	for _, id := range o.Servers {
+		in, ok := s.t.instances.Get(id)
+		switch {
+		case !ok:
+			err = missingInstance(id)
+		case in.IsStandby():
+			err = s.t.checkNotStandby(BackupOfServer, string(id))
+		case o.Reclaim:
+			err = s.reclaim(in, o.By)
+		case in.Mode.TakenOver != "":
+		case in.Op != nil || in.Status.Task != TaskNone || in.Status.VM != VMActive && in.Status.VM != VMStopped && in.Status.VM != VMOffloaded:
+			err = Errorf(Conflict, "Server %s must be running or stopped, and have no operation in progress.", in.Spec.Name)
+		default:
+			s.keepOff(in, o.By, false)
+		}
+		if ids = append(ids, string(id)); err != nil {
+			return nil, err
+		}
+	}
+	return ids, nil
+}
+
+func (s backupState) reclaim(old *Instance, by By) *Error {
+	if old.Mode.TakenOver == "" {
+		return nil
+	}
+	in := old.Clone()
+	for b := range s.t.findBackups(BackupQuery{Source: string(in.ID)}) {
+		if b.Saved != nil && b.Saved.Server != nil {
+			in.Takeovers = max(in.Takeovers, b.Saved.Server.Takeovers)
+			for _, saved := range b.Saved.Volumes {
+				if v, ok := s.t.volumes.Get(saved.ID); ok && v.Project == in.Project && v.Takeovers < saved.Takeovers {
+					v = v.Clone()
+					v.Takeovers = saved.Takeovers
+					s.volume().saveVolume(v)
+				}
+			}
+		}
+	}
+	in.Mode.TakenOver = ""
+	if s.instance().saveInstance(in); old.Mode.TakenOver == WantOff {
+		return nil
+	}
+	_, err := s.instance().setPower(&SetPower{ID: in.ID, Request: by.Request, User: by.User, Project: by.Project, Wanted: WantOn})
+	return err
+}

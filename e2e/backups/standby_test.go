@@ -1,0 +1,156 @@
+package backups
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kilonova/kilonova/e2e/internal/harness"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+// updatePoints are the failpoints that the update of a standby passes, in order. The last three follow its commit.
+var updatePoints = []string{
+	"standbys/update/fetching", "standbys/update/staged", "standbys/update/committed", "standbys/update/disk", "standbys/update/applied",
+}
+
+// newStandby gives the second site a standby of the first one's project.
+func newStandby(t *testing.T) (first, second *site) {
+	first, second = newSites(t)
+	b := first.save()
+	second.read(first)
+	second.Eventually("the second site lists the backup", harness.ActLimit, func() error {
+		return second.Get(second.Ctx, second.Via, "/cluster/v1/backups/"+b.ID, new(any))
+	})
+	second.command("create", "admin", "--target", "first", "--as", "shop")
+	second.awaitCopy(b)
+	return first, second
+}
+
+// hideTarget takes a site's target away until back is called.
+func (s *site) hideTarget() (back func()) {
+	s.Must(os.Rename(s.target, s.target+".away"))
+	return func() { s.Must(os.Rename(s.target+".away", s.target)) }
+}
+
+// interruptEachStep interrupts one update at each failpoint. After its commit, the update must complete without the
+// target. Each time the copy must equal a full restore. At the end the standby is activated without the target.
+func interruptEachStep(t *testing.T, interrupt func(*site) (restart func())) {
+	t.Parallel()
+	first, second := newStandby(t)
+	second.checkOff("belongs to a standby")
+	var restored diskFiles
+	for i, point := range updatePoints {
+		t.Log(filepath.Base(point))
+		release := second.points.Hold(second.Cluster, point, second.Guest)
+		b := first.save()
+		restored = first.restoreOffline(b)
+		second.points.Held(second.Cluster, second.Guest)
+		restart, back := interrupt(second), func() {}
+		if release(); i >= 2 {
+			back = first.hideTarget()
+		}
+		restart()
+		second.Must(second.Via.WaitReady(second.Ctx))
+		t.Logf("the update fetched %d KiB", second.awaitCopy(b).FetchedBytes>>10)
+		back()
+		second.checkEqual(second.files(), restored)
+	}
+	first.Must(first.Via.Host.PowerCut())
+	defer first.hideTarget()()
+	second.awaitStandby("it reports the loss of its target", func(sb clusterapi.Standby) bool { return sb.Status == "degraded" })
+	if out, err := second.try("activate", "shop"); err == nil || !strings.Contains(out, "would run twice") {
+		t.Fatalf("an activation without a confirmation says %s", out)
+	}
+	second.command("activate", "shop", "--yes")
+	if got, want := second.checkRuns(), first.checkOneMoment(restored); got != want {
+		t.Errorf("the guest has step %d, and a full restore has %d", got, want)
+	}
+}
+
+func TestStandby_DaemonIsKilledAtEachStep(t *testing.T) {
+	interruptEachStep(t, func(s *site) func() {
+		s.Must(s.Via.Daemon.Kill())
+		return func() { s.Must(s.Via.Start(s.Ctx)) }
+	})
+}
+
+func TestStandby_PowerIsCutAtEachStep(t *testing.T) {
+	interruptEachStep(t, func(s *site) func() {
+		s.Must(s.Via.Host.PowerCut())
+		return func() { s.Must(s.Via.PowerOn(s.Ctx)) }
+	})
+}
+
+// A drill leaves the standby alone. The standby is then activated from an earlier backup while the first site still
+// runs. That site stops its server when it sees the second one's backups, becomes its standby, and gets it back.
+func TestStandby_StepsBackAndFailsBack(t *testing.T) {
+	t.Parallel()
+	first, second := newStandby(t)
+	good := first.save()
+	before := time.Now()
+	time.Sleep(time.Second) // The flag takes whole seconds.
+	newest := first.save()
+	second.awaitCopy(newest)
+
+	second.command("drill", "shop")
+	var servers struct{ Servers []struct{ ID string } }
+	second.Must(second.Get(second.Ctx, second.Via, "/compute/v2.1/servers?all_tenants=true&status=ACTIVE", &servers))
+	awaitGuest(second.Cluster, servers.Servers[0].ID)
+	second.Kilonova(second.Via, "backup", "end-drill", "shop-drill", "--yes")
+	second.checkEqual(second.files(), first.restoreOffline(newest))
+
+	second.command("activate", "shop", "--yes", "--before", before.Add(time.Second).Format(time.RFC3339))
+	step := second.checkRuns()
+	if want := first.checkOneMoment(first.restoreOffline(good)); step != want {
+		t.Fatalf("the guest has step %d, and the earlier backup has %d", step, want)
+	}
+	second.continueWriting(step)
+	b := second.save()
+	first.read(second)
+	first.checkOff("taken it over")
+
+	if out, err := first.try("create", "admin", "--target", "second"); err == nil || !strings.Contains(out, "--overwrite") {
+		t.Fatalf("a failback without --overwrite says %s", out)
+	}
+	first.command("create", "admin", "--target", "second", "--overwrite")
+	fetched := first.awaitCopy(b).FetchedBytes
+	first.checkEqual(first.files(), second.restoreOffline(b))
+	// Both guests have changed only their windows and their file systems.
+	if limit := int64(2*windowBlocks*blockBytes + (fileSystemEndMiB-fileSystemStartMiB+1)*mib); fetched == 0 || fetched > limit {
+		t.Errorf("the failback fetched %d bytes, want at most %d", fetched, limit)
+	}
+	second.Must(second.Via.Host.PowerCut())
+	first.command("activate", "admin", "--yes")
+	if got, want := first.checkRuns(), second.checkOneMoment(second.restoreOffline(b)); got != want {
+		t.Errorf("after the failback the guest has step %d, want %d", got, want)
+	}
+}
+
+// The project moves to the second site while its guest writes, and the server moves back. No record is lost, and
+// each resource keeps its ID.
+func TestStandby_SwitchLosesNoWrite(t *testing.T) {
+	t.Parallel()
+	first, second := newStandby(t)
+	first.read(second)
+	want := first.identities()
+	move := func(from, to *site, flags ...string) int {
+		from.awaitWrites()
+		to.command(append([]string{"switch", to.project, "--from", from.name}, flags...)...)
+		step := to.checkRuns()
+		if last := from.step(); step != last && step != last+1 { // The guest reports a step after its write.
+			t.Fatalf("the guest completed step %d at the %s site, and has step %d at the %s", last, from.name, step, to.name)
+		}
+		if got := to.identities(); !slices.Equal(got, want) {
+			t.Errorf("the %s site has\n%q, want\n%q", to.name, got, want)
+		}
+		from.awaitCopy(nil)
+		from.checkOff("belongs to a standby")
+		return step
+	}
+	second.continueWriting(move(first, second))
+	move(second, first, "--server", "writer")
+}

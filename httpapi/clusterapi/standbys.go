@@ -1,0 +1,310 @@
+package clusterapi
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/go-chi/chi/v5"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/restore"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// NewStandby is the body of a request to create a standby, below the key "standby". For a project that has one,
+// it replaces the settings.
+type NewStandby struct {
+	Project       string `json:"project"` // the name or ID that it has at the first site
+	Target        string `json:"target"`
+	MaxAgeSeconds int64  `json:"max_age_seconds,omitempty"` // 0: 15 minutes
+	As            string `json:"as,omitempty"`              // its name in this cluster
+
+	// Overwrite lets the standby overwrite this cluster's own servers and volumes once they are taken over.
+	Overwrite bool `json:"overwrite,omitempty"`
+
+	Networks        map[string]string `json:"networks,omitempty"`         // from saved names or IDs to those here
+	ExternalNetwork string            `json:"external_network,omitempty"` // for gateways and floating IPs
+}
+
+// Standby is a project of another cluster that this one keeps ready to start.
+type Standby struct {
+	ID          string `json:"id"`
+	ProjectID   string `json:"project_id"`
+	ProjectName string `json:"project_name"`
+	TargetID    string `json:"target_id"`
+	TargetName  string `json:"target_name"`
+	Status      string `json:"status"` // "filling", "ready", "degraded", "activating" or "active"
+	Fault       string `json:"fault"`
+
+	DataAt        *time.Time `json:"data_at"`     // the oldest moment of its copies
+	AgeSeconds    int64      `json:"age_seconds"` // since then, or else since it was created
+	MaxAgeSeconds int64      `json:"max_age_seconds"`
+	TooOld        bool       `json:"too_old"`
+
+	Overwrite       bool              `json:"overwrite"`
+	Networks        map[string]string `json:"networks"`
+	ExternalNetwork string            `json:"external_network"`
+
+	Members    []StandbyMember    `json:"members"`
+	Problems   []StandbyProblem   `json:"problems"`  // what cannot be copied, or was not activated
+	Obstacles  []StandbyProblem   `json:"obstacles"` // what an activation would fail at; empty in a list
+	Activation *StandbyActivation `json:"activation"`
+}
+
+// Standbys is the response to a request for all standbys.
+type Standbys struct {
+	Standbys []Standby `json:"standbys"`
+}
+
+// StandbyMember is a server or a volume of a standby.
+type StandbyMember struct {
+	ID           string     `json:"id"`
+	Kind         string     `json:"kind"` // "server" or "volume"
+	Name         string     `json:"name"`
+	Status       string     `json:"status"` // "filling", "ready", "updating", "error" or "deleted"
+	Host         string     `json:"host"`
+	BackupID     string     `json:"backup_id"`
+	DataAt       *time.Time `json:"data_at"`
+	FetchedBytes int64      `json:"fetched_bytes"` // by its last update
+	Fault        string     `json:"fault"`
+	ExpiresAt    *time.Time `json:"expires_at"` // of one that the first site has deleted
+}
+
+// StandbyProblem says what is wrong with a server or a volume, or without an ID with the whole project.
+type StandbyProblem struct {
+	ID     string `json:"id"`
+	Kind   string `json:"kind"`
+	Name   string `json:"name"`
+	Reason string `json:"reason"`
+}
+
+func (s *server) standbyRoutes(r chi.Router) {
+	r.Get("/standbys", s.forBackups(http.StatusOK, (*backupCall).listStandbys))
+	r.Post("/standbys", s.forBackups(http.StatusCreated, (*backupCall).createStandby))
+	r.Get("/standbys/{standby}", s.forBackups(http.StatusOK, (*backupCall).showStandby))
+	r.Delete("/standbys/{standby}", s.forBackups(http.StatusOK, (*backupCall).deleteStandby))
+	r.Post("/standbys/{standby}/activate", s.forBackups(http.StatusAccepted, (*backupCall).activateStandby))
+	r.Post("/projects/{project}/hand-over", s.forBackups(http.StatusAccepted, func(c *backupCall) (any, error) { return c.handOver(false) }))
+	r.Post("/projects/{project}/reclaim", s.forBackups(http.StatusAccepted, func(c *backupCall) (any, error) { return c.handOver(true) }))
+}
+
+func (c *backupCall) listStandbys() (any, error) {
+	if err := c.requireAdmin(); err != nil {
+		return nil, err
+	}
+	out := Standbys{Standbys: []Standby{}}
+	for sb := range c.view.Standbys() {
+		out.Standbys = append(out.Standbys, describeStandby(c.view, sb))
+	}
+	slices.SortFunc(out.Standbys, func(a, b Standby) int { return cmp.Compare(a.ProjectName, b.ProjectName) })
+	return out, nil
+}
+
+// pathStandby finds the standby in the path, by its ID or by the name or ID of its project.
+func (c *backupCall) pathStandby() (*cluster.Standby, error) {
+	if err := c.requireAdmin(); err != nil {
+		return nil, err
+	}
+	name := rest.Param(c.r, "standby")
+	project, _ := c.findProject(name)
+	if sb, ok := c.view.Standby(cmp.Or(string(project), name)); ok {
+		return sb, nil
+	}
+	return nil, notFound("Standby", name)
+}
+
+func (c *backupCall) showStandby() (any, error) {
+	sb, err := c.pathStandby()
+	if err != nil {
+		return nil, err
+	}
+	out := describeStandby(c.view, sb)
+	if sb.Saved != nil && sb.Activated == 0 && !sb.Activating() {
+		out.Obstacles = describeProblems(restore.CheckActivation(c.view, sb, cluster.StandbyActivation{By: c.operator()}))
+	}
+	return map[string]Standby{"standby": out}, nil
+}
+
+// operator returns the caller, also on the local socket.
+func (c *backupCall) operator() cluster.By {
+	by := c.by(c.r)
+	by.User = cmp.Or(by.User, socketUser)
+	return by
+}
+
+// changeStandby commits a command, and returns its standby.
+func (c *backupCall) changeStandby(op cluster.Op) (any, error) {
+	id, err := c.change(op)
+	if err != nil {
+		return nil, err
+	}
+	sb, ok := c.view.Standby(id)
+	if !ok {
+		return nil, notFound("Standby", id)
+	}
+	return map[string]Standby{"standby": describeStandby(c.view, sb)}, nil
+}
+
+func (c *backupCall) deleteStandby() (any, error) {
+	sb, err := c.pathStandby()
+	if err != nil {
+		return nil, c.unlessRepeated(err)
+	}
+	_, err = c.change(&cluster.DeleteStandby{ID: sb.ID})
+	return nil, err
+}
+
+func (c *backupCall) createStandby() (any, error) {
+	if err := c.requireUnrestrictedAdmin(); err != nil {
+		return nil, err
+	}
+	body, err := rest.DecodeStrict[struct {
+		Standby NewStandby `json:"standby"`
+	}](c.r)
+	if err != nil {
+		return nil, err
+	}
+	asked := &body.Standby
+	target, ok := c.view.BackupTarget(asked.Target)
+	switch {
+	case !c.view.AllKnow(cluster.StandbyCommands):
+		return nil, cluster.Errorf(cluster.Conflict, "Standbys cannot be used until all nodes are upgraded.")
+	case asked.Project == "" || asked.Target == "":
+		return nil, cluster.Errorf(cluster.Invalid, "A standby needs a project and a target.")
+	case !ok:
+		return nil, notFound("Backup target", asked.Target)
+	case asked.MaxAgeSeconds != 0 && (asked.MaxAgeSeconds < 60 || asked.MaxAgeSeconds > int64(cluster.MaxStandbyAge/time.Second)):
+		return nil, cluster.Errorf(cluster.Invalid, "A standby's maximum age must be from a minute to a year.")
+	}
+	op := &cluster.PutStandby{ID: rest.NewUUID(), Target: target.ID, Overwrite: asked.Overwrite}
+	op.MaxAge = cmp.Or(time.Duration(asked.MaxAgeSeconds)*time.Second, cluster.DefaultStandbyMaxAge)
+	if op.Mapping, err = c.findMapping(asked.Networks, asked.ExternalNetwork); err != nil {
+		return nil, err
+	}
+	if op.Project, err = c.ensureStandbyProject(target, asked); err != nil {
+		return nil, err
+	}
+	return c.changeStandby(op)
+}
+
+// ensureStandbyProject returns the project that another cluster has saved to a target, and creates it here.
+func (c *backupCall) ensureStandbyProject(target *cluster.BackupTarget, asked *NewStandby) (cluster.ProjectID, error) {
+	var named []*cluster.Backup
+	seen := map[cluster.ProjectID]bool{"": true}
+	for b := range c.view.Backups(cluster.BackupQuery{Target: target.ID}) {
+		if b.Saved == nil || b.Saved.Cluster == c.view.Authority().ClusterID || seen[b.Project] {
+			continue
+		}
+		if seen[b.Project] = true; string(b.Project) == asked.Project || b.Saved.ProjectName == asked.Project {
+			named = append(named, b)
+		}
+	}
+	if len(named) == 0 {
+		own, _ := c.findProject(asked.Project)
+		if _, exists := c.view.Standby(string(own)); exists || own != "" && asked.Overwrite { // Its backups may be yet to come.
+			return own, nil
+		}
+		return "", cluster.Errorf(cluster.NotFound, "The target %s has no backup that another cluster made of a project %.64q.", target.Name, asked.Project)
+	}
+	b, err := only("Saved project", asked.Project, named, func(b *cluster.Backup) string { return string(b.Project) })
+	if err != nil {
+		return "", err
+	}
+	if _, exists := c.view.Standby(string(b.Project)); !exists && !asked.Overwrite && c.hasOwnDisks(b.Project) {
+		return "", cluster.Errorf(cluster.Conflict, "This cluster has servers or volumes in the project with the ID %s. For a failback, "+
+			"ask for overwrite (--overwrite), which discards what was written here after the takeover.", b.Project)
+	}
+	return b.Project, restore.StandbyProject(c.view, c.commitStep, b.Project, cmp.Or(asked.As, b.Saved.ProjectName))
+}
+
+func (c *backupCall) hasOwnDisks(project cluster.ProjectID) bool {
+	for in := range c.view.InstancesOf(project, nil) {
+		if in.Wanted != cluster.WantDeleted {
+			return true
+		}
+	}
+	for v := range c.view.VolumesIn(project) {
+		if !v.File.Remove {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *backupCall) findMapping(networks map[string]string, external string) (m cluster.NetworkMapping, err error) {
+	for saved, here := range networks {
+		var found []*cluster.Network
+		for n := range c.view.Networks() {
+			if n.Name == here && here != "" || string(n.ID) == here {
+				found = append(found, n)
+			}
+		}
+		n, err := only("Network", here, found, func(n *cluster.Network) string { return string(n.ID) })
+		if err != nil {
+			return m, err
+		}
+		if m.Networks == nil {
+			m.Networks = map[string]cluster.NetworkID{}
+		}
+		m.Networks[saved] = n.ID
+	}
+	if external == "" {
+		return m, nil
+	}
+	n, err := c.findExternalNetwork(&NewProjectRestore{ExternalNetwork: external})
+	if err == nil {
+		m.External = n.ID
+	}
+	return m, err
+}
+
+func describeStandby(view *cluster.View, sb *cluster.Standby) Standby {
+	health := view.StandbyHealth(sb, cluster.At(time.Now()))
+	project, _ := view.Project(sb.Project)
+	target, _ := view.BackupTarget(sb.Target)
+	out := Standby{
+		ID: sb.ID, ProjectID: string(project.ID), ProjectName: project.Name, TargetID: target.ID, TargetName: target.Name,
+		Status: string(health.State), Fault: health.Fault, DataAt: optionalTime(health.Data), AgeSeconds: int64(health.Age / time.Second),
+		MaxAgeSeconds: int64(sb.MaxAge / time.Second), TooOld: health.TooOld, Overwrite: sb.Overwrite, Networks: map[string]string{},
+		ExternalNetwork: string(sb.Mapping.External), Members: []StandbyMember{}, Problems: describeProblems(sb.Problems),
+		Obstacles: []StandbyProblem{}, Activation: describeActivation(sb.Activation),
+	}
+	for saved, id := range sb.Mapping.Networks {
+		out.Networks[saved] = string(id)
+	}
+	for _, m := range view.StandbyMembers(sb.ID) {
+		out.Members = append(out.Members, describeStandbyMember(view, m))
+	}
+	return out
+}
+
+func describeStandbyMember(view *cluster.View, m *cluster.StandbyMember) StandbyMember {
+	out := StandbyMember{
+		ID: m.ID, Kind: string(m.Kind), Name: m.Name, Status: "ready", BackupID: string(m.Backup), DataAt: optionalTime(m.Data),
+		FetchedBytes: m.FetchedBytes, Fault: m.Fault,
+	}
+	if n, ok := view.Node(view.StandbyHost(m)); ok {
+		out.Host = n.Name
+	}
+	switch {
+	case m.Missing != 0:
+		out.Status, out.ExpiresAt = "deleted", optionalTime(m.Missing.Add(cluster.StandbyRetention))
+	case m.Fault != "":
+		out.Status = "error"
+	case m.Backup == "" || out.Host == "":
+		out.Status = "filling"
+	case view.StandbyBusy(m):
+		out.Status = "updating"
+	}
+	return out
+}
+
+func describeProblems(problems []cluster.StandbyProblem) []StandbyProblem {
+	out := []StandbyProblem{}
+	for _, p := range problems {
+		out = append(out, StandbyProblem{ID: p.ID, Kind: string(p.Kind), Name: p.Name, Reason: p.Reason})
+	}
+	return out
+}

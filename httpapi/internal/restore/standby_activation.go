@@ -1,0 +1,304 @@
+package restore
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// This file activates a standby: it creates the project's networking, and releases the members in start order.
+
+const (
+	// scanPatience is how long an activation waits to learn of newer backups, unless it needs certain ones.
+	scanPatience = 3 * time.Second
+
+	// startPatience is how long a server that does not start holds up those with a higher start order.
+	startPatience = 5 * time.Minute
+)
+
+// CheckActivation returns what would fail if a standby's present copies were activated. It changes nothing.
+func CheckActivation(view *cluster.View, sb *cluster.Standby, asked cluster.StandbyActivation) []cluster.StandbyProblem {
+	fork := view.Fork()
+	asked.Now, asked.Before, asked.NotBefore = true, 0, 0
+	if err := fork.Try(&cluster.ActivateStandby{ID: sb.ID, Activation: asked}); err != nil {
+		return []cluster.StandbyProblem{{Reason: err.Error()}}
+	}
+	for _, m := range view.StandbyMembers(sb.ID) {
+		if u := m.Update; u != nil && u.Committed && m.Fault == "" { // It needs only a moment.
+			_ = fork.Try(&cluster.ReportStandbyUpdate{ID: m.ID, Number: u.Number, Node: m.Node, Written: true})
+		}
+	}
+	sb, _ = fork.View().Standby(sb.ID)
+	p := newStandbyPass(fork.View(), sb, 0)
+	p.commit = func(op cluster.Op) (*cluster.View, error) {
+		err := fork.Try(op)
+		return fork.View(), err
+	}
+	servers := p.serversToRelease()
+	p.release(servers, true)
+	for _, m := range view.StandbyMembers(sb.ID) {
+		if p.pending[m.ID] {
+			p.problems = append(p.problems, m.Problem(cmp.Or(m.Fault, "Its disks are being written.")))
+		}
+	}
+	return cluster.StoredProblems(p.problems)
+}
+
+// activate takes the steps of an activation that are due, and reports whether it has ended.
+func (p *standbyPass) activate() bool {
+	a := p.standby.Activation
+	strict := a.Before != 0 || a.NotBefore != 0
+	if !a.Now && !a.Scanned && (strict || p.now < a.Began.Add(scanPatience)) {
+		return false
+	}
+	if a.Before != 0 {
+		if p.saved = a.Saved; p.saved == nil {
+			p.problems = append(p.problems, cluster.StandbyProblem{Reason: cmp.Or(p.standby.Fault, "The target has no backup from before that time.")})
+			return true
+		}
+	}
+	if strict || !a.Now && a.Scanned && p.standby.Fault == "" {
+		p.follow()
+		for _, problem := range p.problems { // The present copies may do all the same.
+			if _, ok := p.member(problem.ID); ok && !strict {
+				p.note("%s It is activated with its present copy.", problem)
+			}
+		}
+		p.problems = slices.DeleteFunc(p.problems, func(problem cluster.StandbyProblem) bool {
+			_, ok := p.member(problem.ID)
+			return ok && !strict
+		})
+	}
+	servers, limit := p.serversToRelease(), p.startLimit()
+	for _, m := range servers {
+		if p.pending[m.ID] {
+			limit = min(limit, p.orderOf(m))
+		}
+	}
+	due := slices.DeleteFunc(slices.Clone(servers), func(m *cluster.StandbyMember) bool { return p.pending[m.ID] || p.orderOf(m) > limit })
+	last := len(due) == len(servers) && len(p.pending) == 0
+	if len(due) > 0 || last {
+		p.release(due, last)
+	}
+	return last && len(p.pending) == 0 && p.outage == nil
+}
+
+func (p *standbyPass) orderOf(m *cluster.StandbyMember) int {
+	if in, ok := p.view.Instance(cluster.InstanceID(m.ID)); ok {
+		return in.StartOrder()
+	}
+	return cluster.Unordered
+}
+
+// startLimit returns the highest start order that the servers which were released do not hold up.
+func (p *standbyPass) startLimit() int {
+	limit := cluster.Unordered
+	for _, id := range p.standby.Activation.Released {
+		if in, ok := p.view.Instance(id); ok && p.holdsUp(in) {
+			limit = min(limit, in.StartOrder())
+		}
+	}
+	return limit
+}
+
+func (p *standbyPass) holdsUp(in *cluster.Instance) bool {
+	if in.Status.Task == cluster.TaskPoweringOn {
+		return p.now < in.Times.Updated.Add(startPatience)
+	}
+	return in.Status.VM == cluster.VMActive && p.now < in.Times.Updated.Add(in.StartDelay())
+}
+
+// serversToRelease returns the members that the activation names, or else those that the project has, in start
+// order. It records a problem for those that the project has and the standby does not.
+func (p *standbyPass) serversToRelease() (all []*cluster.StandbyMember) {
+	wanted := p.saved.Servers
+	if named := p.standby.Activation.Servers; len(named) > 0 {
+		wanted = nil
+		for _, id := range named {
+			wanted = append(wanted, cluster.SavedReference{ID: string(id)})
+		}
+	}
+	for _, s := range wanted {
+		in, exists := p.view.Instance(cluster.InstanceID(s.ID))
+		if m, ok := p.member(s.ID); ok {
+			all = append(all, m)
+		} else if !p.pending[s.ID] && p.standby.Activated == 0 && (!exists || in.Project != p.project || in.Mode.TakenOver != "" ||
+			in.Takeovers == 0 && !p.standby.Overwrite) {
+			p.record(cluster.BackupOfServer, s, cluster.Errorf(cluster.Conflict, "It has no copy."))
+		}
+	}
+	slices.SortStableFunc(all, func(a, b *cluster.StandbyMember) int { return p.orderOf(a) - p.orderOf(b) })
+	return all
+}
+
+// checkReleasable says why a member cannot be activated now.
+func (p *standbyPass) checkReleasable(m *cluster.StandbyMember) error {
+	a := p.standby.Activation
+	leader, _ := p.view.StandbyMember(cmp.Or(m.With, m.ID))
+	if err := p.busy(m); err != nil && (leader.Update == nil || leader.Update.Committed) && (m.Backup != "" || !a.Now) {
+		return err
+	}
+	switch chosen := p.chosen[m.ID]; {
+	case m.Backup == "":
+		return cluster.Errorf(cluster.Conflict, "It has no complete copy. %s", m.Fault)
+	case a.Before != 0 && (chosen == nil || chosen.ID != m.Backup), m.Data < a.NotBefore:
+		return cluster.Errorf(cluster.Conflict, "It did not get a backup of the time that was asked for. %s", m.Fault)
+	case m.Fault != "":
+		p.note("%s It is activated with its present copy.", m.Problem(m.Fault))
+	}
+	return nil
+}
+
+// release activates servers of the lowest start order that starts. With last, and once no server is left, it also
+// activates what none of them has. A check releases all at once.
+func (p *standbyPass) release(servers []*cluster.StandbyMember, last bool) {
+	r := p.networking()
+	if err := r.ensureNetworking(); err != nil {
+		p.problems = append(p.problems, cluster.StandbyProblem{Reason: fmt.Sprintf("The project's networks cannot be created: %v", err)})
+		return
+	}
+	limit := cluster.Unordered
+	for _, m := range servers {
+		order := p.orderOf(m)
+		if order > limit {
+			p.pending[m.ID] = true
+			continue
+		}
+		err := p.checkReleasable(m)
+		if err == nil {
+			err = p.releaseServer(r, m)
+		}
+		p.record(m.Kind, cluster.SavedReference{ID: m.ID, Name: m.Name}, err)
+		if p.now != 0 && (p.pending[m.ID] || err == nil && m.Saved.Server.Power != cluster.WantOff) {
+			limit = order
+		}
+	}
+	if last = last && len(p.pending) == 0 && p.selected(""); last {
+		p.releaseRest()
+	}
+	r.view = p.view
+	r.ensureFloatingIPs(last)
+	for _, note := range r.notes {
+		p.note("%s", note)
+	}
+}
+
+// networking returns what creates the project's networks, as in a restore of it.
+func (p *standbyPass) networking() *projectRestore {
+	r := &projectRestore{builder: p.builder, saved: p.saved, ports: map[cluster.PortID]cluster.PortID{}}
+	r.notes, r.networks = nil, map[string]cluster.NetworkID{}
+	r.commit = func(op cluster.Op) (*cluster.View, error) {
+		err := p.do(op)
+		return p.view, err
+	}
+	for _, mapping := range []cluster.NetworkMapping{p.standby.Mapping, p.standby.Activation.Mapping} {
+		maps.Copy(r.networks, mapping.Networks)
+		if n, ok := p.view.Network(mapping.External); ok {
+			r.external = n
+		}
+	}
+	return r
+}
+
+func (p *standbyPass) releaseServer(r *projectRestore, m *cluster.StandbyMember) error {
+	op := &cluster.ReleaseStandbyMember{ID: m.ID, Activation: p.standby.Activation.Number, Backup: m.Backup}
+	r.view = p.view
+	for _, saved := range m.Saved.Server.Ports {
+		if err := r.ensureServerPort(saved, m.ID); err != nil {
+			return err
+		}
+		r.noteAddresses("server "+m.Name, saved.ID, saved)
+		op.Ports = append(op.Ports, saved.ID)
+	}
+	for _, saved := range m.Saved.Volumes {
+		op.Attachments = append(op.Attachments, cmp.Or(saved.Attachment, &cluster.Attachment{ID: cluster.AttachmentID(rest.NewUUID())}).ID)
+	}
+	return p.do(op)
+}
+
+// releaseRest activates the volumes that no server has, and gives the project its quota.
+func (p *standbyPass) releaseRest() {
+	for _, v := range p.saved.Volumes {
+		m, ok := p.member(v.ID)
+		if !ok {
+			if _, exists := p.view.Volume(cluster.VolumeID(v.ID)); !exists && p.standby.Activated == 0 {
+				p.note("The volume %s has no copy.", cmp.Or(v.Name, v.ID))
+			}
+			continue
+		}
+		if server, waits := p.serverWith(m); waits && server.Missing == 0 {
+			continue
+		}
+		err := p.checkReleasable(m)
+		if err == nil {
+			err = p.do(&cluster.ReleaseStandbyMember{ID: m.ID, Activation: p.standby.Activation.Number, Backup: m.Backup})
+		}
+		p.record(m.Kind, v, err)
+	}
+	if limits := p.saved.Limits; p.standby.Activated == 0 && len(limits) > 0 && !maps.Equal(limits, noLimits()) {
+		quota := cluster.Quota{Project: p.project}
+		if present, ok := p.view.Quota(p.project); ok {
+			quota = *present
+		}
+		quota.Limits = limits
+		if err := p.do(&cluster.PutQuota{Quota: quota}); err != nil {
+			p.note("The project did not get its quota. %v", err)
+		}
+	}
+	for _, b := range p.saved.LoadBalancers {
+		if _, exists := p.view.LoadBalancer(cluster.LoadBalancerID(b.ID)); !exists {
+			p.note("The load balancer %s is not part of a backup.", cmp.Or(b.Name, b.ID))
+		}
+	}
+}
+
+// ensureServerPort creates a port of a standby's server under its saved ID. One that this cluster's own server had
+// keeps its network and addresses, and gets the saved filters.
+func (r *projectRestore) ensureServerPort(saved cluster.SavedPort, server string) error {
+	r.remap(&saved)
+	planner := &Planner{View: r.view, Backup: &cluster.Backup{Project: r.project}, Project: r.project, Admin: true}
+	if old, ok := r.view.Port(saved.ID); ok {
+		if old.Project != r.project || old.Device != "" && old.Device != server {
+			return cluster.Errorf(cluster.Conflict, "Its port %s is in use in this cluster.", saved.ID)
+		}
+		port := old.Clone()
+		port.Name, port.Down, port.PortSecurity, port.AddressPairs = saved.Name, saved.Down, saved.PortSecurity, saved.AddressPairs
+		port.SetSecurityGroups(nil)
+		if err := planner.chooseGroups(port, &saved, nil); err != nil || reflect.DeepEqual(port, old) {
+			return err
+		}
+		return r.do(&cluster.PutPort{Port: *port})
+	}
+	if _, err := planner.network("", saved.Network); cluster.CodeOf(err) == cluster.Invalid {
+		return bad("This cluster has no usable network for %.64q. Name one with networks (--network OLD=NEW).", cmp.Or(saved.Network.Name, saved.Network.ID))
+	}
+	port, err := planner.port(NIC{}, &saved, nil)
+	if err != nil {
+		return err
+	}
+	port.New.ID, port.New.DNSName = saved.ID, saved.DNSName
+	return r.do(&cluster.PutPort{Port: *port.New})
+}
+
+// ensureFloatingIPs creates the floating IPs of the ports that are active here, or with all every one.
+func (r *projectRestore) ensureFloatingIPs(all bool) {
+	active := map[cluster.PortID]bool{}
+	for port := range r.view.PortsIn(r.project) {
+		if in, ok := r.view.Instance(cluster.InstanceID(port.Device)); ok && in.Takeovers > 0 && !in.IsStandby() || port.Device == "" {
+			r.ports[port.ID], active[port.ID] = port.ID, ok
+		}
+	}
+	for _, f := range r.saved.FloatingIPs {
+		if all || active[f.Target] || slices.ContainsFunc(f.Forwardings, func(x cluster.PortForwarding) bool { return active[x.Target] }) {
+			if err := r.ensureFloatingIP(f); err != nil {
+				r.note("The floating IP %s is not complete. %v", f.Address, err)
+			}
+		}
+	}
+}

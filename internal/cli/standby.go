@@ -1,0 +1,195 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+type standby = clusterapi.Standby
+
+var standbyResource = clusterResource[standby]{
+	noun: "standby", arg: "STANDBY", key: "standby", whole: true, name: func(s standby) string { return s.ProjectName },
+	columns: []column[standby]{
+		{"Project", "project_name", func(s standby) any { return s.ProjectName }},
+		{"Target", "target_name", func(s standby) any { return s.TargetName }},
+		{"Status", "status", func(s standby) any { return s.Status }},
+		{"Age", "age_seconds", standbyAge},
+		{"Fault", "fault", func(s standby) any { return s.Fault }},
+	},
+	details: []column[standby]{
+		{"Project ID", "project_id", func(s standby) any { return s.ProjectID }},
+		{"Maximum age", "max_age_seconds", func(s standby) any { return periodOf(&s.MaxAgeSeconds) }},
+		{"Overwrite", "overwrite", func(s standby) any { return s.Overwrite }},
+	},
+}
+
+var standbyMemberColumns = []column[clusterapi.StandbyMember]{
+	{"Kind", "kind", func(m clusterapi.StandbyMember) any { return m.Kind }},
+	{"Name", "name", func(m clusterapi.StandbyMember) any { return m.Name }},
+	{"ID", "id", func(m clusterapi.StandbyMember) any { return m.ID }},
+	{"Host", "host", func(m clusterapi.StandbyMember) any { return m.Host }},
+	{"Saved", "data_at", func(m clusterapi.StandbyMember) any { return timeOrZero(m.DataAt) }},
+	{"Status", "status", func(m clusterapi.StandbyMember) any { return m.Status }},
+	{"Fault", "fault", func(m clusterapi.StandbyMember) any { return m.Fault }},
+}
+
+func standbyAge(s standby) any {
+	age := (time.Duration(s.AgeSeconds) * time.Second).String()
+	switch {
+	case s.TooOld:
+		return age + " (too old)"
+	case s.DataAt == nil || s.Status == "active":
+		return ""
+	}
+	return age
+}
+
+func newStandbyCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "standby", Short: "Keep another cluster's projects ready to start here"}
+	cmd.Long = `A standby keeps the servers and volumes of another cluster's project on this cluster's hosts, under their own IDs,
+and updates them from that cluster's backups. They cannot be used until the standby is activated. The commands
+are for administrators. A standby has the name of its project.`
+	cmd.AddCommand(newStandbyCreateCommand(), standbyResource.listCommand(), newStandbyDeleteCommand(), newStandbyActivateCommand(),
+		clusterCommand("show STANDBY", "Show a standby with its servers and volumes", cobra.ExactArgs(1), showStandby),
+		newStandbyDrillCommand(), newStandbySwitchCommand(), newStandbyReclaimCommand())
+	return cmd
+}
+
+func showStandby(cmd *cobra.Command, l *clusterClient, args []string) error {
+	s, err := standbyResource.find(cmd.Context(), l.orStale(cmd), args[0])
+	if err != nil {
+		return err
+	}
+	if err := standbyResource.print(l, s); err != nil || !l.out.forPeople() {
+		return err
+	}
+	if len(s.Members) > 0 {
+		printLine(l.text, "")
+		err = clusterResource[clusterapi.StandbyMember]{columns: standbyMemberColumns}.printList(l, s.Members)
+	}
+	for _, p := range s.Problems {
+		printLine(l.text, "Problem: %s", problemText(p))
+	}
+	for _, p := range s.Obstacles {
+		printLine(l.text, "An activation would fail: %s", problemText(p))
+	}
+	return err
+}
+
+func problemText(p clusterapi.StandbyProblem) string {
+	return cluster.StandbyProblem{ID: p.ID, Kind: cluster.BackupKind(p.Kind), Name: p.Name, Reason: p.Reason}.String()
+}
+
+// networkMapping has the flags that name the networks which stand for those of the first site.
+type networkMapping struct {
+	pairs    []string
+	external string
+}
+
+func (m *networkMapping) addFlags(cmd *cobra.Command) {
+	cmd.Flags().StringArrayVar(&m.pairs, "network", nil, "provider or shared network of the first site and the one here, as `OLD=NEW` (repeatable; default: the one with its name)")
+	cmd.Flags().StringVar(&m.external, "external-network", "", "network for gateways and floating IPs (default: the one with the saved name, or the default one)")
+}
+
+func (m *networkMapping) networks() (map[string]string, error) {
+	all := map[string]string{}
+	for _, pair := range m.pairs {
+		saved, here, _ := strings.Cut(pair, "=")
+		if saved == "" || here == "" {
+			return nil, usagef("--network takes two names or IDs, such as lan=lan-site2")
+		}
+		all[saved] = here
+	}
+	return all, nil
+}
+
+func newStandbyCreateCommand() *cobra.Command {
+	var req clusterapi.NewStandby
+	var maxAge time.Duration
+	var mapping networkMapping
+	var wait backupWait
+	cmd := clusterCommand("create PROJECT", "Create the standby of a project, or replace its settings", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) (err error) {
+		if maxAge < time.Minute {
+			return usagef("--max-age must be at least 1m")
+		}
+		req.Project, req.MaxAgeSeconds, req.ExternalNetwork = args[0], int64(maxAge/time.Second), mapping.external
+		if req.Networks, err = mapping.networks(); err != nil {
+			return err
+		}
+		s, err := standbyResource.send(cmd.Context(), l, http.MethodPost, "", req)
+		if err != nil {
+			return err
+		}
+		id := s.ID
+		err = wait.until(cmd, "standby "+s.ProjectName, func(ctx context.Context) (_ workState, err error) {
+			s, err = standbyResource.find(ctx, l.get, id)
+			copies := slices.ContainsFunc(s.Members, func(m clusterapi.StandbyMember) bool { return m.Status == "filling" })
+			known := len(s.Members)+len(s.Problems) > 0 || s.Status != "filling"
+			return workState{text: "copying its servers and volumes", percent: -1, done: known && !copies}, err
+		})
+		if err != nil {
+			return err
+		}
+		if err := standbyResource.print(l, s); err != nil || s.Fault == "" {
+			return err
+		}
+		return fmt.Errorf("the standby is incomplete, and keeps trying: %s", s.Fault)
+	})
+	cmd.Long = `Create the standby of a project that another cluster backs up to a target. The target may be read-only. The
+standby follows the project's new, grown and deleted servers and volumes, and fetches only the chunks that have
+changed. It keeps what was deleted for 7 days.
+
+For a failback, use --overwrite at the first site. Its own servers and volumes then become the standby as soon as
+the target has their backups from the second site. What they wrote here after the takeover is lost.`
+	cmd.Example = "  kilonova standby create shop --target production --max-age 15m\n  kilonova standby create shop --target second-site --overwrite"
+	f := cmd.Flags()
+	f.StringVar(&req.Target, "target", "", "target that has the project's backups")
+	f.DurationVar(&maxAge, "max-age", cluster.DefaultStandbyMaxAge, "age from which the standby counts as too old")
+	f.StringVar(&req.As, "as", "", "name of the project in this cluster (default: the saved name)")
+	f.BoolVar(&req.Overwrite, "overwrite", false, "overwrite this cluster's own servers and volumes once the other has taken them over")
+	_ = cmd.MarkFlagRequired("target") // It fails only for a flag that does not exist.
+	mapping.addFlags(cmd)
+	return wait.addFlags(cmd)
+}
+
+func newStandbyDeleteCommand() *cobra.Command {
+	var confirm confirmation
+	cmd := clusterCommand("delete STANDBY", "Delete a standby with its copies", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		if err := confirm.ask(l.out, "Delete the standby %s? Its servers and volumes that were not activated will be deleted.", args[0]); err != nil {
+			return err
+		}
+		return standbyResource.delete(cmd.Context(), l, args[0], "")
+	})
+	cmd.Long = `Delete a standby with its copies of servers and volumes. What it has activated stays, and so do the project
+and the backups. Nothing goes to the recycle bin.`
+	cmd.Example = "  kilonova standby delete shop"
+	confirm.add(cmd)
+	return cmd
+}
+
+func newStandbyDrillCommand() *cobra.Command {
+	r := &projectRestoreFlags{req: clusterapi.NewProjectRestore{Drill: true}}
+	cmd := clusterCommand("drill STANDBY", "Start a standby's project on isolated networks", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		s, err := standbyResource.find(cmd.Context(), l.get, args[0])
+		if err != nil {
+			return err
+		}
+		r.target, r.req.As = s.TargetID, s.ProjectName+"-drill"
+		return r.run(cmd, l, []string{s.ProjectID})
+	})
+	cmd.Long = `Start the servers of a standby from their newest backups, in a project named STANDBY-drill that is connected to
+nothing outside itself. No disk is copied, and the standby is left alone and continues to follow. End the drill
+with "kilonova backup end-drill".`
+	cmd.Example = "  kilonova standby drill shop\n  kilonova backup end-drill shop-drill"
+	cmd.Flags().StringVar(&r.before, "before", "", "use only backups from before this local time, such as 2026-12-24 or '2026-12-24 18:00'")
+	return r.wait.addFlags(cmd)
+}

@@ -1,0 +1,148 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+// confirmOff has the operator confirm that servers do not run in another cluster. A script must pass --yes.
+func confirmOff(cmd *cobra.Command, l *clusterClient, yes bool, where string) error {
+	switch {
+	case yes:
+		return nil
+	case !l.out.forPeople() || !hasTerminal(cmd):
+		return fmt.Errorf("servers that still run at %s would run twice: make sure that they do not, then pass --yes", where)
+	}
+	return askYes(cmd, fmt.Sprintf("Servers that still run at %s would run twice. Are they off?", where))
+}
+
+func newStandbyActivateCommand() *cobra.Command {
+	var req clusterapi.NewStandbyActivation
+	var before string
+	var yes bool
+	var mapping networkMapping
+	var wait backupWait
+	cmd := clusterCommand("activate STANDBY", "Start a standby's servers", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) (err error) {
+		if req.Before, err = parseBefore(before); err != nil {
+			return err
+		}
+		if req.Networks, err = mapping.networks(); err != nil {
+			return err
+		}
+		if req.ExternalNetwork = mapping.external; req.DryRun {
+			s, err := l.checkActivation(cmd.Context(), args[0], req)
+			if err != nil {
+				return err
+			}
+			l.out.say("Nothing stands in the way of an activation.")
+			return l.out.result(s)
+		}
+		if err := confirmOff(cmd, l, yes, "the first site"); err != nil {
+			return err
+		}
+		s, err := l.activate(cmd, args[0], req, &wait)
+		if s.Activation == nil {
+			return err
+		}
+		return errors.Join(l.out.result(s), err)
+	})
+	cmd.Long = `Activate a standby: create the project's networks, routers and floating IPs, and start its servers in their start
+order. A server that was stopped stays so. Each first gets its newest backup, or starts from its present copy if the
+target cannot be read. Run the command again for what it has left out.
+
+This cluster cannot know whether the servers still run at the first site, so you must confirm that they do not.
+Afterwards, give the project a backup schedule here. The first site keeps its servers off once it sees those backups.`
+	cmd.Example = "  kilonova standby activate shop --network lan=lan-site2\n  kilonova standby activate shop --before '2026-12-24 18:00'"
+	f := cmd.Flags()
+	f.BoolVarP(&yes, "yes", "y", false, "confirm that the servers do not run at the first site")
+	f.StringVar(&before, "before", "", "first step back to the last backups before this local time, such as '2026-12-24 18:00'")
+	f.BoolVar(&req.Now, "now", false, "start from the present copies, without waiting for newer backups")
+	f.StringArrayVar(&req.Servers, "server", nil, "activate only this server, by name or ID (repeatable)")
+	f.BoolVar(&req.DryRun, "dry-run", false, "only say what an activation would fail at")
+	cmd.MarkFlagsMutuallyExclusive("before", "now")
+	mapping.addFlags(cmd)
+	return wait.addFlags(cmd)
+}
+
+func (l *clusterClient) requestActivation(ctx context.Context, name string, req clusterapi.NewStandbyActivation) (standby, error) {
+	var res struct{ Standby standby }
+	err := l.call(ctx, http.MethodPost, "/standbys"+segment(name)+"/activate", attributes{"activation": req}, &res)
+	return res.Standby, err
+}
+
+// checkActivation returns an error for what an activation would fail at.
+func (l *clusterClient) checkActivation(ctx context.Context, name string, req clusterapi.NewStandbyActivation) (standby, error) {
+	req.DryRun = true
+	s, err := l.requestActivation(ctx, name, req)
+	return s, errors.Join(err, problemsError("an activation would fail", s.Obstacles))
+}
+
+func problemsError(what string, problems []clusterapi.StandbyProblem) error {
+	var all []error
+	for _, p := range problems {
+		all = append(all, fmt.Errorf("%s: %s", what, problemText(p)))
+	}
+	return errors.Join(all...)
+}
+
+// activate activates a standby, and waits until each server is starting or was left out.
+func (l *clusterClient) activate(cmd *cobra.Command, name string, req clusterapi.NewStandbyActivation, wait *backupWait) (standby, error) {
+	req.Confirm = true
+	s, err := l.requestActivation(cmd.Context(), name, req)
+	if err != nil || wait.skip {
+		return s, err
+	}
+	id := s.ID
+	err = wait.until(cmd, "standby "+s.ProjectName, func(ctx context.Context) (workState, error) {
+		now, err := standbyResource.find(ctx, l.get, id)
+		if err != nil || now.Activation == nil {
+			return workState{done: true}, err
+		}
+		s = now
+		return workState{text: fmt.Sprint("servers activated: ", len(s.Activation.Started)), percent: -1, done: s.Activation.EndedAt != nil}, nil
+	})
+	if err != nil {
+		return s, err
+	}
+	for _, note := range s.Activation.Notes {
+		printLine(cmd.ErrOrStderr(), "Note: %s", note)
+	}
+	printLine(l.text, "Servers activated in project %s: %d.", s.ProjectName, len(s.Activation.Started))
+	return s, problemsError("not activated", s.Problems)
+}
+
+func newStandbyReclaimCommand() *cobra.Command {
+	var req clusterapi.HandOver
+	var yes bool
+	cmd := clusterCommand("reclaim PROJECT", "Start servers again that were handed over to another cluster", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		if err := confirmOff(cmd, l, yes, "the other site"); err != nil {
+			return err
+		}
+		done, err := l.handOver(cmd.Context(), args[0], "reclaim", req)
+		if err != nil {
+			return err
+		}
+		l.out.say("Servers reclaimed: %d.", len(done.Servers))
+		return l.out.result(done)
+	})
+	cmd.Long = `Let the servers of a project run in this cluster again, after a switch that did not complete or an activation by
+mistake. Run it at the site that keeps them off. They start from their disks here, without what they have written at
+the other site. For a failback, use "kilonova standby create --overwrite" instead.`
+	cmd.Example = "  kilonova standby reclaim shop"
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "confirm that the servers do not run at the other site")
+	cmd.Flags().StringArrayVar(&req.Servers, "server", nil, "reclaim only this server, by name or ID (repeatable)")
+	return cmd
+}
+
+// handOver sends the action hand-over or reclaim for a project.
+func (l *clusterClient) handOver(ctx context.Context, project, action string, req clusterapi.HandOver) (clusterapi.HandedOver, error) {
+	var res map[string]clusterapi.HandedOver
+	err := l.call(ctx, http.MethodPost, "/projects"+segment(project)+"/"+action, attributes{"hand_over": req}, &res)
+	return res["hand_over"], err
+}
