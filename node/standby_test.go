@@ -201,3 +201,41 @@ func TestStandby_ActivatesInOrderOnMappedNetworks(t *testing.T) {
 		t.Errorf("the port is %+v, and was %+v", now, was)
 	}
 }
+
+// A server boots from a volume. The second site activates it and adopts the only target. The first site finds the
+// backups there, keeps its server off, and gets it back with what was written meanwhile.
+func TestStandby_FailsBackThroughAnAdoptedTarget(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NeedPrograms(t, "qemu-img", "qemu-nbd")
+	l := newLAN(t)
+	r, data := l.restorer(l.first()), noise(2<<20)
+	volume := r.volume(fmt.Sprintf(`"size":1,"imageRef":%q`, r.upload(r.at, data)))
+	var made struct{ Server struct{ ID string } }
+	r.post("/servers", `{"server":{"name":"s","flavorRef":"s","block_device_mapping_v2":[{"boot_index":0,"source_type":"volume",`+
+		`"destination_type":"volume","delete_on_termination":true,"uuid":"`+volume+`"}]}}`, &made, 202)
+	server := made.Server.ID
+	r.becomes(server, "ACTIVE")
+	b := r.save("server", server)
+	s := r.secondSite(fmt.Sprintf(`"dir":%q`, r.target), 1)
+	s.follow(server + " ready " + b)
+	s.send("DELETE", "/cluster/v1/standbys/shop", "", nil, 204)
+	s.follow(server + " ready " + b) // The IDs are free again.
+	s.activate("")
+	s.becomes(server, "ACTIVE")
+	data[1<<20]++
+	s.write(volume, data)
+	s.send("PATCH", "/cluster/v1/backup-targets/t", `{"backup_target":{"adopt":true}}`, nil, 200)
+	s.save("server", server)
+
+	r.send("POST", "/cluster/v1/standbys", `{"standby":{"project":"admin","target":"t","overwrite":true}}`, nil, 201)
+	r.becomes(server, "SHUTOFF")
+	r.act(server, `{"os-start":null}`, 409)
+	l.until("the server has become a standby", func() bool {
+		var res struct{ Standby clusterapi.Standby }
+		r.send("GET", "/cluster/v1/standbys/admin", "", &res, 200)
+		return len(res.Standby.Members) == 2 && res.Standby.Members[0].Status == "ready" && res.Standby.Members[0].FetchedBytes < 3<<19
+	})
+	r.send("POST", "/cluster/v1/standbys/admin/activate", `{"activation":{"confirm":true}}`, nil, 202)
+	r.becomes(server, "ACTIVE")
+	r.holds(volume, "in-use", data)
+}

@@ -26,8 +26,7 @@ type site struct {
 	clouds  string
 }
 
-// newSites starts two clusters, each of which reads the other's target. The first runs a guest behind a router,
-// which writes numbered records to its root disk and a volume.
+// newSites starts two clusters.
 func newSites(t *testing.T) (first, second *site) {
 	small, clouds := harness.BuildSmall(t), map[string]any{}
 	image, err := os.ReadFile(small.DiskRaw)
@@ -54,7 +53,11 @@ func newSites(t *testing.T) (first, second *site) {
 	text, err := yaml.Marshal(map[string]any{"clouds": clouds})
 	first.Must(err)
 	first.Must(os.WriteFile(cloudsFile, text, 0o600))
+	return first, second
+}
 
+// bootWriter starts a guest behind a router, which writes numbered records to its root disk and a volume.
+func bootWriter(first *site) {
 	inside := first.NewPrivateNetwork("inside", "10.9.0.0/24")
 	first.NewRouter("edge", first.outside, inside.Subnet)
 	port := first.NetworkCreate("ports", harness.Object{"network_id": inside.ID,
@@ -68,8 +71,6 @@ func newSites(t *testing.T) (first, second *site) {
 	device := first.Device("its volume", func(d guest.Device) bool { return d.Serial != "" && strings.HasPrefix(first.volume, d.Serial) })
 	first.AwaitVolume(first.volume, "in-use")
 	first.startWriter("vda", device)
-	second.Server, second.volume = first.Server, first.volume
-	return first, second
 }
 
 // read adds another site's target as a read-only one.

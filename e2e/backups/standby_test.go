@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -8,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kilonova/kilonova/e2e/internal/cloud"
+	"github.com/kilonova/kilonova/e2e/internal/guest"
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
@@ -17,17 +20,23 @@ var updatePoints = []string{
 	"standbys/update/fetching", "standbys/update/staged", "standbys/update/committed", "standbys/update/disk", "standbys/update/applied",
 }
 
-// newStandby gives the second site a standby of the first one's project.
+// newStandby starts a writer at the first site, and gives the second one its standby.
 func newStandby(t *testing.T) (first, second *site) {
 	first, second = newSites(t)
-	b := first.save()
+	bootWriter(first)
+	createStandby(first, second, first.save())
+	return first, second
+}
+
+// createStandby gives the second site a standby of the first one's project, which has a backup.
+func createStandby(first, second *site, b *backup) {
+	second.Server, second.volume = first.Server, first.volume
 	second.read(first)
 	second.Eventually("the second site lists the backup", harness.ActLimit, func() error {
 		return second.Get(second.Ctx, second.Via, "/cluster/v1/backups/"+b.ID, new(any))
 	})
 	second.command("create", "admin", "--target", "first", "--as", "shop")
 	second.awaitCopy(b)
-	return first, second
 }
 
 // hideTarget takes a site's target away until back is called.
@@ -153,4 +162,49 @@ func TestStandby_SwitchLosesNoWrite(t *testing.T) {
 	}
 	second.continueWriting(move(first, second))
 	move(second, first, "--server", "writer")
+}
+
+// A guest counts its boots in its UEFI variables and its TPM, and has an encrypted volume that grows. It moves to the
+// second site and back, where the files of its former state still are.
+func TestStandby_SwitchKeepsTheTPMAndAnEncryptedVolume(t *testing.T) {
+	t.Parallel()
+	first, second := newSites(t)
+	disk, err := guest.BuildUEFI(first.Ctx, t.TempDir())
+	first.Must(err)
+	content, err := os.ReadFile(disk)
+	first.Must(err)
+	var image struct{ ID string }
+	first.Must(first.Do(first.Ctx, first.Via, cloud.Request{Method: http.MethodPost, Path: "/image/v2/images", Body: harness.Object{
+		"name": "uefi", "disk_format": "raw", "container_format": "bare", "hw_firmware_type": "uefi", "hw_tpm_version": "2.0", "os_shutdown_timeout": "0",
+	}}, &image, http.StatusCreated))
+	first.Must(first.Upload(first.Via, image.ID, content))
+	request := first.PlainServer("uefi")
+	request["imageRef"], request["networks"] = image.ID, "none"
+	first.Server = first.WaitStatus(first.Via, first.CreateServer(first.Via, request), "ACTIVE", harness.BootLimit)
+	first.volume = first.MakeVolume("secret", harness.Object{"volume_type": "local-encrypted"})
+	first.Attach(first.volume)
+	first.AwaitVolume(first.volume, "in-use")
+	awaitCounts(first.Guest, 1)
+	createStandby(first, second, first.await(first.requestAt(0), "available"))
+	first.read(second)
+
+	countOnce(first.Guest, 2)
+	first.Detach(first.volume)
+	first.AwaitVolume(first.volume, "available")
+	first.Must(first.Do(first.Ctx, first.Via, cloud.Request{Method: http.MethodPost, Path: "/volume/v3/volumes/" + first.volume + "/action",
+		Body: harness.Object{"os-extend": harness.Object{"new_size": 2}}}, nil, http.StatusAccepted))
+	first.AwaitVolume(first.volume, "available")
+	first.Attach(first.volume)
+	first.AwaitVolume(first.volume, "in-use")
+	want := first.restoreOffline(first.await(first.requestAt(0), "available"))[1]
+
+	second.command("switch", "shop", "--from", "first")
+	second.AwaitStatus("ACTIVE")
+	awaitCounts(second.Guest, 3)
+	second.runHere("qemu-img", "compare", "-f", "raw", "-F", "raw", second.restoreOffline(second.await(second.requestAt(0), "available"))[1], want)
+	countOnce(second.Guest, 4)
+	first.awaitCopy(nil)
+	first.command("switch", "admin", "--from", "second")
+	first.AwaitStatus("ACTIVE")
+	awaitCounts(first.Guest, 5)
 }

@@ -172,7 +172,7 @@ func (p *standbyPass) busy(m *cluster.StandbyMember) error {
 		return nil
 	case leader.Update != nil && p.view.DeclaredDead(leader.Node):
 		return cluster.Errorf(cluster.Conflict, "Its host is down.")
-	case leader.Update != nil && leader.Update.Committed && p.standby.Activating() && p.rests(leader, nil):
+	case leader.Update != nil && leader.Update.Committed && p.standby.Activating() && leader.Fault != "":
 		return cluster.Errorf(cluster.Conflict, "%s", leader.Fault)
 	}
 	return errPending
