@@ -3351,6 +3351,45 @@ paths:
           $ref: '#/components/responses/Error'
       summary: End a drill
       x-access: administrator
+  /projects/{project}/hand-over:
+    post:
+      externalDocs:
+        url: cluster-api.md#standbys
+      operationId: postProjectsByProjectHandOver
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: project
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                hand_over:
+                  $ref: '#/components/schemas/HandOver'
+              required:
+                - hand_over
+              type: object
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  hand_over:
+                    $ref: '#/components/schemas/HandedOver'
+                required:
+                  - hand_over
+                type: object
+          description: Accepted
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Stop servers for another cluster to take over
+      x-access: administrator
   /projects/{project}/protection:
     put:
       externalDocs:
@@ -3389,6 +3428,45 @@ paths:
         default:
           $ref: '#/components/responses/Error'
       summary: Make HA the default of a project
+      x-access: administrator
+  /projects/{project}/reclaim:
+    post:
+      externalDocs:
+        url: cluster-api.md#standbys
+      operationId: postProjectsByProjectReclaim
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: project
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                hand_over:
+                  $ref: '#/components/schemas/HandOver'
+              required:
+                - hand_over
+              type: object
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  hand_over:
+                    $ref: '#/components/schemas/HandedOver'
+                required:
+                  - hand_over
+                type: object
+          description: Accepted
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Let servers that were taken over run here again
       x-access: administrator
   /protect:
     post:
@@ -4329,6 +4407,142 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Run a snapshot schedule now
       x-access: member
+  /standbys:
+    get:
+      externalDocs:
+        url: cluster-api.md#standbys
+      operationId: getStandbys
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Standbys'
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List standbys
+      x-access: administrator
+    post:
+      externalDocs:
+        url: cluster-api.md#standbys
+      operationId: postStandbys
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                standby:
+                  $ref: '#/components/schemas/NewStandby'
+              required:
+                - standby
+              type: object
+        required: true
+      responses:
+        "201":
+          content:
+            application/json:
+              schema:
+                properties:
+                  standby:
+                    $ref: '#/components/schemas/Standby'
+                required:
+                  - standby
+                type: object
+          description: Created
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Create a standby, or replace its settings
+      x-access: administrator
+  /standbys/{standby}:
+    delete:
+      externalDocs:
+        url: cluster-api.md#standbys
+      operationId: deleteStandbysByStandby
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: standby
+          required: true
+          schema:
+            type: string
+      responses:
+        "204":
+          description: No Content
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Delete a standby with its copies
+      x-access: administrator
+    get:
+      externalDocs:
+        url: cluster-api.md#standbys
+      operationId: getStandbysByStandby
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: standby
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  standby:
+                    $ref: '#/components/schemas/Standby'
+                required:
+                  - standby
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show a standby
+      x-access: administrator
+  /standbys/{standby}/activate:
+    post:
+      externalDocs:
+        url: cluster-api.md#standbys
+      operationId: postStandbysByStandbyActivate
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: standby
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                activation:
+                  $ref: '#/components/schemas/NewStandbyActivation'
+              required:
+                - activation
+              type: object
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  standby:
+                    $ref: '#/components/schemas/Standby'
+                required:
+                  - standby
+                type: object
+          description: Accepted
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Activate a standby
+      x-access: administrator
   /start:
     post:
       operationId: postStart
@@ -5839,6 +6053,8 @@ components:
         recovery_key:
           description: Sent together with `adopt` or `read_only`. Only the response to POST shows it. Only POST sets it.
           type: string
+        repository_id:
+          type: string
         s3:
           allOf:
             - $ref: '#/components/schemas/BackupS3'
@@ -6913,6 +7129,26 @@ components:
         - id
         - name
       type: object
+    HandOver:
+      properties:
+        servers:
+          items:
+            type: string
+          type: array
+      type: object
+    HandedOver:
+      properties:
+        running:
+          format: int64
+          type: integer
+        servers:
+          items:
+            type: string
+          type: array
+      required:
+        - servers
+        - running
+      type: object
     HostDevice:
       properties:
         address:
@@ -7882,6 +8118,54 @@ components:
           type: boolean
         power_off:
           type: boolean
+      type: object
+    NewStandby:
+      properties:
+        as:
+          type: string
+        external_network:
+          type: string
+        max_age_seconds:
+          format: int64
+          type: integer
+        networks:
+          additionalProperties:
+            type: string
+          type: object
+        overwrite:
+          type: boolean
+        project:
+          type: string
+        target:
+          type: string
+      required:
+        - project
+        - target
+      type: object
+    NewStandbyActivation:
+      properties:
+        before:
+          format: date-time
+          type: string
+        confirm:
+          type: boolean
+        dry_run:
+          type: boolean
+        external_network:
+          type: string
+        networks:
+          additionalProperties:
+            type: string
+          type: object
+        not_before:
+          format: date-time
+          type: string
+        now:
+          type: boolean
+        servers:
+          items:
+            type: string
+          type: array
       type: object
     NewTransfer:
       properties:
@@ -9636,6 +9920,178 @@ components:
       required:
         - used_bytes
         - free_bytes
+      type: object
+    Standby:
+      properties:
+        activation:
+          anyOf:
+            - $ref: '#/components/schemas/StandbyActivation'
+            - enum:
+                - null
+              nullable: true
+              type: object
+        age_seconds:
+          format: int64
+          type: integer
+        data_at:
+          format: date-time
+          nullable: true
+          type: string
+        external_network:
+          type: string
+        fault:
+          type: string
+        id:
+          type: string
+        max_age_seconds:
+          format: int64
+          type: integer
+        members:
+          items:
+            $ref: '#/components/schemas/StandbyMember'
+          type: array
+        networks:
+          additionalProperties:
+            type: string
+          type: object
+        obstacles:
+          items:
+            $ref: '#/components/schemas/StandbyProblem'
+          type: array
+        overwrite:
+          type: boolean
+        problems:
+          items:
+            $ref: '#/components/schemas/StandbyProblem'
+          type: array
+        project_id:
+          type: string
+        project_name:
+          type: string
+        status:
+          type: string
+        target_id:
+          type: string
+        target_name:
+          type: string
+        too_old:
+          type: boolean
+      required:
+        - id
+        - project_id
+        - project_name
+        - target_id
+        - target_name
+        - status
+        - fault
+        - data_at
+        - age_seconds
+        - max_age_seconds
+        - too_old
+        - overwrite
+        - networks
+        - external_network
+        - members
+        - problems
+        - obstacles
+        - activation
+      type: object
+    StandbyActivation:
+      properties:
+        before:
+          format: date-time
+          nullable: true
+          type: string
+        began_at:
+          format: date-time
+          type: string
+        ended_at:
+          format: date-time
+          nullable: true
+          type: string
+        notes:
+          items:
+            type: string
+          type: array
+        servers:
+          items:
+            type: string
+          type: array
+        started:
+          items:
+            type: string
+          type: array
+      required:
+        - began_at
+        - ended_at
+        - before
+        - servers
+        - started
+        - notes
+      type: object
+    StandbyMember:
+      properties:
+        backup_id:
+          type: string
+        data_at:
+          format: date-time
+          nullable: true
+          type: string
+        expires_at:
+          format: date-time
+          nullable: true
+          type: string
+        fault:
+          type: string
+        fetched_bytes:
+          format: int64
+          type: integer
+        host:
+          type: string
+        id:
+          type: string
+        kind:
+          type: string
+        name:
+          type: string
+        status:
+          type: string
+      required:
+        - id
+        - kind
+        - name
+        - status
+        - host
+        - backup_id
+        - data_at
+        - fetched_bytes
+        - fault
+        - expires_at
+      type: object
+    StandbyProblem:
+      properties:
+        id:
+          type: string
+        kind:
+          type: string
+        name:
+          type: string
+        reason:
+          type: string
+      required:
+        - id
+        - kind
+        - name
+        - reason
+      type: object
+    Standbys:
+      properties:
+        standbys:
+          items:
+            $ref: '#/components/schemas/Standby'
+          type: array
+      required:
+        - standbys
       type: object
     State:
       properties:

@@ -152,7 +152,7 @@ func (s *site) checkRuns() int {
 // continueWriting has a guest that was started again write the records after a step.
 func (s *site) continueWriting(step int) {
 	s.T.Helper()
-	s.WaitConsole(s.Via, s.ID, `\ncount \d+\s*$`, harness.BootLimit)
+	s.Guest = awaitGuest(s.Cluster, s.ID)
 	script := strings.Replace(strings.ReplaceAll(writerScript, "\n", " "), "n=1;", fmt.Sprintf("n=%d;", step+1), 1)
 	s.Command(fmt.Sprintf("sh -c '%s' writer vda vdb >/dev/null 2>&1 &", script))
 	s.WaitConsole(s.Via, s.ID, fmt.Sprintf("step %d done", step+1), harness.BootLimit)
