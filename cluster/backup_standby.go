@@ -390,12 +390,11 @@ type StandbyHealth struct {
 
 // StandbyHealth returns the condition of a standby. Members that the first site has deleted do not count.
 func (v *View) StandbyHealth(sb *Standby, now Time) StandbyHealth {
-	h, filling := StandbyHealth{State: StandbyReady, Fault: sb.Fault}, sb.Saved == nil
+	h, filling := StandbyHealth{State: StandbyReady, Fault: sb.Fault}, tablesOf(v).lacksCopies(sb)
 	for _, p := range sb.Problems {
 		if !p.Waiting {
 			h.Fault = cmp.Or(h.Fault, p.String())
 		}
-		filling = filling || p.Kind == BackupOfServer
 	}
 	for _, m := range v.StandbyMembers(sb.ID) {
 		if m.Missing != 0 {
@@ -427,6 +426,19 @@ func (v *View) StandbyHealth(sb *Standby, now Time) StandbyHealth {
 	}
 	h.TooOld = sb.Activated == 0 && h.Age > sb.MaxAge && (h.Data != 0 || h.State != StandbyReady)
 	return h
+}
+
+// lacksCopies reports whether a server of a standby's project, or all that it has, is not in this cluster yet. A
+// volume may have no backups on purpose.
+func (t *tables) lacksCopies(sb *Standby) bool {
+	lacksServer := func(r SavedReference) bool { _, ok := t.instances.Get(InstanceID(r.ID)); return !ok }
+	hasVolume := func(r SavedReference) bool { _, ok := t.volumes.Get(VolumeID(r.ID)); return ok }
+	p := sb.Saved
+	if p == nil || slices.ContainsFunc(p.Servers, lacksServer) {
+		return true
+	}
+	awaitsOwn := sb.Overwrite && len(p.Servers)+len(p.Volumes) > 0 && sb.Activation == nil && len(t.standbyMembersOf(sb.ID)) == 0
+	return awaitsOwn || len(p.Servers) == 0 && len(p.Volumes) > 0 && !slices.ContainsFunc(p.Volumes, hasVolume)
 }
 
 // checkNoStandby refuses the deletion of a target or a project that a standby needs.

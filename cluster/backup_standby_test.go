@@ -18,8 +18,10 @@ func (w *testCluster) importForeign(id BackupID, volumeGiB int64, takeovers uint
 	}})
 }
 
-// fillStandbyTables leaves a standby whose members have the backup "far-1".
-func (w *testCluster) fillStandbyTables() {
+// standbyTown has a standby whose members have the backup "far-1".
+func standbyTown(t *testing.T) *testCluster {
+	w := newTestCluster(t)
+	w.do(someBackupTarget("t"))
 	w.importForeign("far-1", 1, 0)
 	w.do(&PutStandby{ID: "sb", Project: home, Target: "t", MaxAge: time.Hour})
 	w.do(&DescribeStandby{ID: "sb", Data: 1, Saved: &SavedProject{ID: home, Servers: []SavedReference{{ID: "far"}}, Volumes: []SavedReference{{ID: "far-data"}}}})
@@ -31,12 +33,6 @@ func (w *testCluster) fillStandbyTables() {
 	in, _ := w.s.View().Instance("far")
 	w.do(&PlaceInstance{ID: "far", Node: first, Generation: in.Generation, Epoch: in.Epoch})
 	w.do(&ReportBackupRestore{ID: "fill", Node: first, Done: true})
-}
-
-func standbyTown(t *testing.T) *testCluster {
-	w := newTestCluster(t)
-	w.do(someBackupTarget("t"))
-	w.fillStandbyTables()
 	return w
 }
 

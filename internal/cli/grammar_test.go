@@ -37,7 +37,7 @@ func changesSomething(cmd *cobra.Command) bool {
 
 func TestGrammar_WaitAndNoWaitComeTogether(t *testing.T) {
 	// Their timeout limits a step that the command itself performs, so they cannot return early.
-	synchronous := []string{"cluster failover pause", "node guest stop", "node leave", "server exec"}
+	synchronous := []string{"cluster failover pause", "node guest stop", "node leave", "server exec", "standby switch"}
 	eachLeaf(grammarTree(), func(cmd *cobra.Command) {
 		wait, noWait := cmd.Flags().Lookup("wait"), cmd.Flags().Lookup("no-wait")
 		if wait == nil && noWait == nil && (cmd.Flags().Lookup("timeout") == nil || slices.Contains(synchronous, pathOf(cmd))) {

@@ -133,7 +133,7 @@ func newStandbyCreateCommand() *cobra.Command {
 		err = wait.until(cmd, "standby "+s.ProjectName, func(ctx context.Context) (_ workState, err error) {
 			s, err = standbyResource.find(ctx, l.get, id)
 			copies := slices.ContainsFunc(s.Members, func(m clusterapi.StandbyMember) bool { return m.Status == "filling" })
-			known := len(s.Members)+len(s.Problems) > 0 || s.Status != "filling"
+			known := len(s.Problems) > 0 || s.Status != "filling"
 			return workState{text: "copying its servers and volumes", percent: -1, done: known && !copies}, err
 		})
 		if err != nil {
