@@ -193,16 +193,16 @@ func (c *backupCall) createStandby() (any, error) {
 func (c *backupCall) ensureStandbyProject(target *cluster.BackupTarget, asked *NewStandby) (cluster.ProjectID, error) {
 	var named []*cluster.Backup
 	seen := map[cluster.ProjectID]bool{"": true}
+	own, _ := c.findProject(asked.Project) // It may have another name at the other site.
 	for b := range c.view.Backups(cluster.BackupQuery{Target: target.ID}) {
 		if b.Saved == nil || b.Saved.Cluster == c.view.Authority().ClusterID || seen[b.Project] {
 			continue
 		}
-		if seen[b.Project] = true; string(b.Project) == asked.Project || b.Saved.ProjectName == asked.Project {
+		if seen[b.Project] = true; b.Project == own || string(b.Project) == asked.Project || b.Saved.ProjectName == asked.Project {
 			named = append(named, b)
 		}
 	}
 	if len(named) == 0 {
-		own, _ := c.findProject(asked.Project)
 		if _, exists := c.view.Standby(string(own)); exists || own != "" && asked.Overwrite { // Its backups may be yet to come.
 			return own, nil
 		}
