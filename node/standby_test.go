@@ -202,24 +202,32 @@ func TestStandby_ActivatesInOrderOnMappedNetworks(t *testing.T) {
 	}
 }
 
-// A server boots from a volume. The second site activates it and adopts the only target. The first site finds the
-// backups there, keeps its server off, and gets it back with what was written meanwhile.
+// A new server boots from a volume that the standby has. A second standby finds no host until its activation. That site
+// then adopts the only target. The first one finds the backups there, keeps its server off, and gets it back with what
+// was written meanwhile.
 func TestStandby_FailsBackThroughAnAdoptedTarget(t *testing.T) {
 	testenv.Slow(t)
 	testenv.NeedPrograms(t, "qemu-img", "qemu-nbd")
 	l := newLAN(t)
 	r, data := l.restorer(l.first()), noise(2<<20)
 	volume := r.volume(fmt.Sprintf(`"size":1,"imageRef":%q`, r.upload(r.at, data)))
+	b := r.save("volume", volume)
+	s := r.secondSite(fmt.Sprintf(`"dir":%q`, r.target), 1)
+	s.follow(volume + " ready " + b)
 	var made struct{ Server struct{ ID string } }
 	r.post("/servers", `{"server":{"name":"s","flavorRef":"s","block_device_mapping_v2":[{"boot_index":0,"source_type":"volume",`+
 		`"destination_type":"volume","delete_on_termination":true,"uuid":"`+volume+`"}]}}`, &made, 202)
 	server := made.Server.ID
 	r.becomes(server, "ACTIVE")
-	b := r.save("server", server)
-	s := r.secondSite(fmt.Sprintf(`"dir":%q`, r.target), 1)
-	s.follow(server + " ready " + b)
+	b = r.save("server", server)
+	s.follow(server+" ready "+b, volume+" ready "+b)
+
 	s.send("DELETE", "/cluster/v1/standbys/shop", "", nil, 204)
-	s.follow(server + " ready " + b) // The IDs are free again.
+	const service = `{"host":"n2","binary":"nova-compute"}`
+	s.send("PUT", "/compute/v2.1/os-services/disable", service, nil, 200)
+	s.follow(server + " error ")
+	s.await(func(sb clusterapi.Standby) bool { return strings.Contains(sb.Fault, "No valid host") })
+	s.send("PUT", "/compute/v2.1/os-services/enable", service, nil, 200)
 	s.activate("")
 	s.becomes(server, "ACTIVE")
 	data[1<<20]++

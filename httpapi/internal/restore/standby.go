@@ -14,8 +14,9 @@ import (
 // leader can continue.
 
 const (
-	// retryAfter is how long a backup is left alone after a copy or an update from it has failed.
-	retryAfter = 30 * time.Second
+	// These are the pauses after an update from a backup has failed, and after the first copy of a member has.
+	updateRetry = 30 * time.Second
+	copyRetry   = 2 * time.Minute
 
 	standbyUser = "standby"
 )
@@ -153,10 +154,15 @@ func (p *standbyPass) member(id string) (*cluster.StandbyMember, bool) {
 
 // rests reports whether a member has just failed to get a backup. An activation tries each once.
 func (p *standbyPass) rests(m *cluster.StandbyMember, b *cluster.Backup) bool {
-	if p.standby.Activating() {
-		return m.Fault != "" && m.FailedAt >= p.standby.Activation.Began
+	switch {
+	case m.Fault == "":
+		return false
+	case p.standby.Activating():
+		return m.FailedAt >= p.standby.Activation.Began
+	case p.view.StandbyHost(m) == "":
+		return p.now < m.FailedAt.Add(copyRetry)
 	}
-	return m.Fault != "" && m.FailedBackup == b.ID && p.now < m.FailedAt.Add(retryAfter)
+	return m.FailedBackup == b.ID && p.now < m.FailedAt.Add(updateRetry)
 }
 
 // isAhead reports whether a member has newer data than a backup. Only an operator takes a standby back.
@@ -188,7 +194,7 @@ func (p *standbyPass) followServer(id string) error {
 		return err
 	}
 	if p.view.StandbyHost(m) == "" { // Its first copy has failed, or its host was removed.
-		return p.begin(&cluster.DropStandbyMember{ID: id})
+		return p.dropServer(id, b)
 	}
 	update, current := &cluster.UpdateStandbyMember{ID: id, Backup: b.ID}, m.Backup == b.ID
 	var waits error
@@ -207,6 +213,18 @@ func (p *standbyPass) followServer(id string) error {
 		return waits
 	}
 	return p.begin(update)
+}
+
+// dropServer deletes a server without disks, and its volumes without data, so that they are placed together again.
+func (p *standbyPass) dropServer(id string, b *cluster.Backup) error {
+	for _, saved := range b.Saved.Volumes {
+		if m, ok := p.member(string(saved.ID)); ok && p.view.StandbyHost(m) == "" && !p.view.StandbyBusy(m) {
+			if err := p.do(&cluster.DropStandbyMember{ID: m.ID}); err != nil {
+				return err
+			}
+		}
+	}
+	return p.begin(&cluster.DropStandbyMember{ID: id})
 }
 
 func (p *standbyPass) add(id string, b *cluster.Backup) (*cluster.AddStandbyMember, *Planner) {
@@ -231,6 +249,11 @@ func (p *standbyPass) addServer(id string, b *cluster.Backup) (err error) {
 	op, planner := p.add(id, b)
 	if exists {
 		return p.begin(op)
+	}
+	for _, saved := range b.Saved.Volumes {
+		if v, ok := p.view.Volume(saved.ID); ok && v.File.Remove && v.Status == cluster.VolumeDeleting {
+			return errPending
+		}
 	}
 	planner.Backup = withPorts(b, func(*cluster.SavedPort) {})
 	planner.Backup.Saved.Server.Ports = nil
