@@ -189,12 +189,9 @@ func TestStandby_SwitchKeepsTheTPMAndAnEncryptedVolume(t *testing.T) {
 	first.read(second)
 
 	countOnce(first.Guest, 2)
-	first.Detach(first.volume)
-	first.AwaitVolume(first.volume, "available")
 	first.Must(first.Do(first.Ctx, first.Via, cloud.Request{Method: http.MethodPost, Path: "/volume/v3/volumes/" + first.volume + "/action",
-		Body: harness.Object{"os-extend": harness.Object{"new_size": 2}}}, nil, http.StatusAccepted))
-	first.AwaitVolume(first.volume, "available")
-	first.Attach(first.volume)
+		Body: harness.Object{"os-extend": harness.Object{"new_size": 2}}, Header: map[string]string{"OpenStack-API-Version": "volume 3.42"},
+	}, nil, http.StatusAccepted))
 	first.AwaitVolume(first.volume, "in-use")
 	want := first.restoreOffline(first.await(first.requestAt(0), "available"))[1]
 
