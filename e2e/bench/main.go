@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -153,7 +154,7 @@ type measurement struct {
 
 // measurements are in the order in which they are made: an idle cluster first, then more and more in it.
 func measurements() []measurement {
-	return []measurement{
+	return slices.Concat([]measurement{
 		{"placement", "placement, with 1,000 and 100,000 nodes", measurePlacement},
 		{"rebalance", "rebalancing, in the simulation", measureRebalance},
 		{"idle", "three idle nodes", measureIdle},
@@ -189,18 +190,7 @@ func measurements() []measurement {
 		{"scattered/snapshot", "snapshots of a guest whose disk has 100,000 extents", measureFragmentedSnapshot},
 		{"scattered/move", "a cold move of 400 MiB that are scattered over 1 TiB", measureScatteredMove},
 		{"rollback", "a snapshot of a whole server on XFS, and a rollback to it", measureRollback},
-		{"replica/events", "what restarts, migrations and failures cost a replicated server", measureReplicaEvents},
-		{"replica/build", "a guest's writes while its replica is built or compared", measureReplicaBuild},
-		{"replica/first-build", "the first build for an idle guest, compared with qemu-img", measureFirstBuild},
-		{"replica/scrub", "a guest's writes while its copies are scrubbed", measureScrub},
-		{"replica/resync", "a killed QEMU with 1 and with 10 GiB of data on a disk of 1 TiB", measureResync},
-		{"replica/record", "what the record of recent writes costs a guest", measureRecordCost},
-		{"replica/outage", "an HA server through a cut of all links for 60 s", measureOutage},
-		{"replica/snapshots", "what snapshots, a swap with them and a rollback send to a replica", measureReplicaSnapshots},
-		{"replica/links", "the stall of a replicated server's writes when one of two links is cut", measureLinkCuts},
-		{"replica/failover", "from a host's power loss until its server's QEMU runs elsewhere", measureServerFailover},
-		{"replica/crash", "from the kill of an HA server's QEMU until a new one runs", measureCrashRestart},
-		{"replica/writes", "writes with a replica, compared with a local disk, on four kinds of devices", measureReplicaWrites},
+	}, replicaMeasurements(), []measurement{
 		{"drbd", "synced writes with DRBD, compared with a plain device", measureDRBD},
 		{"first-writes", "the bytes that QEMU writes for a guest's first writes over its base image", measureFirstWrites},
 		{"import", "imports of disks, compared with qemu-img", measureImport},
@@ -220,6 +210,24 @@ func measurements() []measurement {
 		{"networks/http", "an HTTP load balancer, compared with HAProxy set up by hand", measureHTTPBalancer},
 		{"networks/qos", "bandwidth limits of ports and floating IPs", measureQoS},
 		{"networks/migration", "packet loss in a live migration", measureMigrationLoss},
+	})
+}
+
+func replicaMeasurements() []measurement {
+	return []measurement{
+		{"replica/events", "what restarts, migrations and failures cost a replicated server", measureReplicaEvents},
+		{"replica/build", "a guest's writes while its replica is built or compared", measureReplicaBuild},
+		{"replica/first-build", "the first build for an idle guest, compared with qemu-img", measureFirstBuild},
+		{"replica/trim", "the space of three copies after a guest has trimmed half of its data", measureTrim},
+		{"replica/scrub", "a guest's writes while its copies are scrubbed", measureScrub},
+		{"replica/resync", "a killed QEMU with 1 and with 10 GiB of data on a disk of 1 TiB", measureResync},
+		{"replica/record", "what the record of recent writes costs a guest", measureRecordCost},
+		{"replica/outage", "an HA server through a cut of all links for 60 s", measureOutage},
+		{"replica/snapshots", "what snapshots, a swap with them and a rollback send to a replica", measureReplicaSnapshots},
+		{"replica/links", "the stall of a replicated server's writes when one of two links is cut", measureLinkCuts},
+		{"replica/failover", "from a host's power loss until its server's QEMU runs elsewhere", measureServerFailover},
+		{"replica/crash", "from the kill of an HA server's QEMU until a new one runs", measureCrashRestart},
+		{"replica/writes", "writes with a replica, compared with a local disk, on four kinds of devices", measureReplicaWrites},
 	}
 }
 

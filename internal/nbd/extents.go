@@ -125,12 +125,17 @@ func (c *Client) data(ctx context.Context, within virt.Extent, backing []virt.Ex
 // If ctx ends first, the client is closed.
 func (c *Client) Changed(ctx context.Context, bitmap string) ([]virt.Extent, error) {
 	var list ExtentList
-	err := c.walk(ctx, contextBitmap+bitmap, virt.Extent{Length: c.size}, func(start, end int64, flags uint32) {
+	err := c.EachChanged(ctx, bitmap, func(e virt.Extent) { list.Add(e.Offset, e.Length) })
+	return list.Extents, err
+}
+
+// EachChanged is Changed for a caller that needs the exact ranges, however many they are.
+func (c *Client) EachChanged(ctx context.Context, bitmap string, visit func(virt.Extent)) error {
+	return c.walk(ctx, contextBitmap+bitmap, virt.Extent{Length: c.size}, func(start, end int64, flags uint32) {
 		if flags&stateDirty != 0 {
-			list.Add(start, end-start)
+			visit(virt.Extent{Offset: start, Length: end - start})
 		}
 	})
-	return list.Extents, err
 }
 
 // walk visits the extents of a metadata context in ascending order.

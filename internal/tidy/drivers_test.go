@@ -19,6 +19,7 @@ var onlyQEMU = map[string]string{
 	"MediaChanger":        "simulated guests read no CD-ROM",
 	"RBDNamespaceChecker": "simulated guests cannot write to Ceph",
 	"SlotReporter":        "simulated guests have no PCI slots",
+	"SpaceReclaimer":      "simulated guests discard nothing",
 	"VolumeLister":        "it only saves calls to libvirt",
 	"Waker":               "simulated guests do not suspend themselves",
 }

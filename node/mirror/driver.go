@@ -25,6 +25,7 @@ type optional struct {
 	flushes   virt.FlushFollower
 	preparer  preparingPeers
 	former    formerPeers
+	reclaimer virt.SpaceReclaimer
 }
 
 func resolve(driver virt.Mirrors, peers Peers) optional {
@@ -32,7 +33,7 @@ func resolve(driver virt.Mirrors, peers Peers) optional {
 		as[virt.MirrorEnder](driver, unsupported{}), as[virt.MirrorGrower](driver, unsupported{}), as[virt.WriteTracker](driver, unsupported{}),
 		as[virt.MirrorPacer](driver, nil), as[virt.StoppedSender](driver, nil), as[virt.Resyncer](driver, nil),
 		as[virt.WriteRecorder](driver, nil), as[virt.ReplicaForwarder](driver, nil), as[virt.AheadSender](driver, nil),
-		as[virt.FlushFollower](driver, nil), as[preparingPeers](peers, nil), as[formerPeers](peers, nil),
+		as[virt.FlushFollower](driver, nil), as[preparingPeers](peers, nil), as[formerPeers](peers, nil), as[virt.SpaceReclaimer](driver, nil),
 	}
 }
 

@@ -46,6 +46,7 @@ type simWorld struct {
 	reached map[string]int    // counts the repairs that have succeeded
 	forgets bool              // a repair leaves out the writes that a replica had not synced
 	skips   bool              // a repair under a running guest leaves out one marked region
+	differs virt.CopyPair     // the copies whose freeing of discarded blocks was interrupted
 }
 
 type sector struct {

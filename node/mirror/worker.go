@@ -129,7 +129,10 @@ func (c *replicaLink) keep(ctx context.Context) (action, reason) {
 		}
 		if act == actCheckpoint && (c.record(ctx) || c.adjustAhead(ctx)) {
 			return actReplace, notResponding
-		} else if act >= actReplace {
+		} else if act == actCheckpoint {
+			act, why = c.reclaim(ctx)
+		}
+		if act >= actReplace {
 			return act, why
 		}
 	}
@@ -205,6 +208,8 @@ type replicaLink struct {
 	files  map[virt.DiskID]virt.DiskMark // the guest's disks here, when it ran; nil: not known
 	off    bool                          // the guest was seen off since the last farewell
 	left   string                        // the fingerprint of its disks then; "": they may not be as they were at the farewell
+
+	nextReclaim time.Time // see reclaim
 
 	recording recording
 	adjusted  time.Time // see adjustAhead

@@ -51,6 +51,7 @@ func newPair(t *testing.T) *pair {
 
 func newStoppedPair(t *testing.T, rootGiB int64) *pair {
 	here := newBench(t, func(g *virt.Guest) {
+		g.Root.Subclusters = strings.HasSuffix(t.Name(), "/subclusters")
 		g.Root.SizeGiB, g.Disks = rootGiB, []virt.Disk{{ID: virt.DiskEphemeral, Make: paired[1].Make}}
 	})
 	there := &bench{T: t, rig: newRig(t, second.get(t), DefaultURI), ctx: here.ctx, id: here.id}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -63,14 +64,23 @@ func appendRange(all []virt.Extent, e virt.Extent, gap int64) []virt.Extent {
 }
 
 // mapRanges returns the ranges that a qcow2 image has allocated itself, or the others.
-func (d *Driver) mapRanges(ctx context.Context, path string, allocated bool) ([]virt.Extent, error) {
+func (d *Driver) mapRanges(ctx context.Context, path string, allocated bool) (ranges []virt.Extent, err error) {
+	err = d.readMap(ctx, path, func(out io.Reader) (err error) {
+		ranges, err = parseMap(out, allocated)
+		return err
+	})
+	return ranges, err
+}
+
+// readMap gives parse the output of qemu-img map for a qcow2 image.
+func (d *Driver) readMap(ctx context.Context, path string, parse func(io.Reader) error, options ...string) error {
 	j, err := d.jail(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	cmd, err := j.command("qemu-img", "map", "--output=json", "-U", "-f", "qcow2", "--", path)
+	cmd, err := j.command("qemu-img", slices.Concat([]string{"map", "--output=json", "-U", "-f", "qcow2"}, options, []string{"--", path})...)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	var complaint headOf
 	cmd.Stderr = &complaint
@@ -79,22 +89,21 @@ func (d *Driver) mapRanges(ctx context.Context, path string, allocated bool) ([]
 		err = cmd.Start()
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer context.AfterFunc(ctx, func() { _ = cmd.Process.Kill() })()
 	stall := time.AfterFunc(stallLimit, func() { _ = cmd.Process.Kill() })
 	defer stall.Stop()
-	ranges, err := parseMap(io.TeeReader(out, progressTimer{stall}), allocated)
-	if err != nil {
+	if err = parse(io.TeeReader(out, progressTimer{stall})); err != nil {
 		_, _ = io.Copy(io.Discard, out) // Its exit status says whether the image is at fault.
 	}
 	if err := errors.Join(err, cmd.Wait()); err != nil {
 		if cmd.ProcessState.ExitCode() == 1 && !strings.Contains(complaint.text(), "Permission denied") {
 			err = virt.ErrDamaged
 		}
-		return nil, fmt.Errorf("qemu-img map: %w: %s", err, complaint.text())
+		return fmt.Errorf("qemu-img map: %w: %s", err, complaint.text())
 	}
-	return ranges, nil
+	return nil
 }
 
 // progressTimer restarts a timer of stallLimit at each write.

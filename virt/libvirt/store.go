@@ -36,6 +36,7 @@ const (
 	changesFile   = "changes"   // the blocks that were written since backups, see package changes
 	pausedFile    = "paused"    // see Driver.pauseBriefly
 	scanningFile  = "scanning"  // see Driver.startMirrorJob
+	freeingFile   = "freeing"   // see freeing.free
 	capturePrefix = "capture."  // and a number: the copies that QEMU is making of disks
 	removedPrefix = ".removed-" // a directory whose deletion has begun
 )
@@ -100,6 +101,7 @@ func (p place) plugging() string  { return filepath.Join(p.dir, pluggingFile) }
 func (p place) backup() string    { return filepath.Join(p.dir, backupFile) }
 func (p place) changes() string   { return filepath.Join(p.dir, changesFile) }
 func (p place) scanning() string  { return filepath.Join(p.dir, scanningFile) }
+func (p place) freeing() string   { return filepath.Join(p.dir, freeingFile) }
 func (p place) paused() string    { return filepath.Join(p.dir, pausedFile) }
 
 // clearCaptures removes the files of a backup job of libvirt. See endBackup.

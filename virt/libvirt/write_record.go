@@ -134,6 +134,9 @@ func (d *Driver) renewFilters(ctx context.Context, dom rpc.Domain, p virt.CopyPa
 		if err != nil {
 			return nil, fmt.Errorf("disk %s: %w", disk, err)
 		}
+		if err := g.renewWatch(ctx, r); err != nil {
+			d.log.Info("failed to read what the guest has discarded, its space stays in use", "instance", p.Instance, "disk", disk, "err", err)
+		}
 	}
 	return records, nil
 }

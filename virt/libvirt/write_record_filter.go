@@ -88,11 +88,7 @@ func (g *recordGraph) remove(ctx context.Context, parts ...string) error {
 // route gives the head another child. QEMU first completes all requests and flushes the disk, with its
 // qcow2 metadata. It fails if the flush does (bdrv_reopen_multiple).
 func (g *recordGraph) route(ctx context.Context, part string) error {
-	head := g.raw(recordHead, g.node(part))
-	if part != recordPad { // The filter would read all that is discarded, and a mirror's filter ignores discards anyway.
-		head["discard"] = "ignore"
-	}
-	return g.driver.qmp(ctx, g.dom, "blockdev-reopen", qmpObject{"options": []qmpObject{head}}, nil)
+	return g.driver.qmp(ctx, g.dom, "blockdev-reopen", qmpObject{"options": []qmpObject{g.raw(recordHead, g.node(part))}}, nil)
 }
 
 var errBackedUp = fmt.Errorf("%w: a backup is reading the disk", virt.ErrUnavailable)
@@ -157,7 +153,8 @@ func (g *recordGraph) renew(ctx context.Context) error {
 	if err := g.remove(ctx, next); err != nil {
 		return err
 	}
-	filter := qmpObject{"driver": "copy-before-write", "file": g.node(recordPad), "target": g.node(recordTarget)}
+	// It would read all that is discarded, and announce it like a write.
+	filter := qmpObject{"driver": "copy-before-write", "file": g.node(recordPad), "target": g.node(recordTarget), "discard": "ignore"}
 	if err := g.add(ctx, next, filter); err != nil {
 		return err
 	}

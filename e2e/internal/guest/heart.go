@@ -15,7 +15,7 @@ import (
 // built wherever there is Go, also without this tree.
 //
 //go:embed heart/main.go heart/system.go heart/drivers.go heart/config.go heart/ring.go heart/hardware.go heart/order.go heart/volumes.go
-//go:embed heart/cloud.go heart/latency.go heart/write_rate.go
+//go:embed heart/cloud.go heart/latency.go heart/write_rate.go heart/discard.go
 var heartFiles embed.FS
 
 const heartModule = "module heart\n\ngo 1.24\n"

@@ -64,6 +64,8 @@ type Record struct {
 	broken  error  // A sync that has failed once cannot be repeated.
 	aged    time.Time
 	marked  int64 // bytes since then
+
+	discards discards
 }
 
 // create replaces a file with an incomplete record.
@@ -102,6 +104,7 @@ func load(path string) (_ *Record, err error) {
 }
 
 func (r *Record) close() {
+	r.endDiscards()
 	r.writing.Lock()
 	defer r.writing.Unlock()
 	r.file.Close()
@@ -144,6 +147,7 @@ func (r *Record) mark(ranges []virt.Extent, older bool) error {
 		}
 	}
 	r.mu.Lock()
+	r.admit(ranges)
 	var needed uint64
 	for _, e := range ranges {
 		for block := e.Offset / blockBytes; block*blockBytes < e.Offset+e.Length; block++ {

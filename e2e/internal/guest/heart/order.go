@@ -46,6 +46,15 @@ func (h *heart) listen() {
 }
 
 func (h *heart) obey(name, command string) {
+	if arguments, ok := strings.CutPrefix(command, "discard-half "); ok {
+		status := 0
+		if err := discardHalf(arguments); err != nil {
+			status = 1
+			h.say("SAID %s %v", name, err)
+		}
+		h.say("DONE %s status=%d", name, status)
+		return
+	}
 	tools()
 	cmd := exec.Command("/bin/sh", "-c", command)
 	said, _ := cmd.CombinedOutput()
