@@ -88,6 +88,7 @@ type SavedVolume struct {
 	ImageMetadata map[string]string `json:"image_metadata,omitempty"`
 	Attachment    *Attachment       `json:"attachment,omitempty"` // to the saved server
 	Takeovers     uint64            `json:"takeovers,omitempty" since:"17"`
+	Origin        VolumeOrigin      `json:"origin,omitzero" since:"17"`
 }
 
 // Volume finds a saved volume by its ID.
@@ -100,10 +101,10 @@ func (c *BackupContents) Volume(id VolumeID) (*SavedVolume, bool) {
 	return nil, false
 }
 
-// ForgetTakeovers removes what nodes without StandbyCommands cannot store.
-func (c *BackupContents) ForgetTakeovers() {
+// DropStandbyFields removes what nodes without StandbyCommands cannot store.
+func (c *BackupContents) DropStandbyFields() {
 	for i := range c.Volumes {
-		c.Volumes[i].Takeovers = 0
+		c.Volumes[i].Takeovers, c.Volumes[i].Origin = 0, VolumeOrigin{}
 	}
 	if c.Server != nil {
 		c.Server.Takeovers = 0
@@ -151,6 +152,9 @@ func (t *tables) describeSavedVolume(v *Volume) SavedVolume {
 		ID: v.ID, Name: v.Name, Description: v.Description, SizeGiB: v.SizeGiB, Type: SavedReference{ID: v.Type},
 		Backend: v.Backend().Name(), Traits: v.Traits, Metadata: v.Metadata, ImageMetadata: v.ImageMetadata,
 		Takeovers: v.Takeovers,
+	}
+	if t.allKnow(StandbyCommands) {
+		saved.Origin = v.MadeFrom()
 	}
 	if kind, ok := t.volumeType(v.Type); ok {
 		saved.Type = SavedReference{kind.ID, kind.Name}

@@ -164,11 +164,12 @@ func (s backupState) releaseVolume(m *StandbyMember) *Error {
 	if s.t.unreplicable(v) != "" {
 		delete(v.Metadata, KeyReplicas)
 	}
-	v.Restore, v.Takeovers = "", saved.Takeovers+1
+	v.Restore, v.Takeovers, v.Origin = "", saved.Takeovers+1, saved.Origin
 	v.Generation++
 	v.proceed()
 	s.volume().saveVolume(v)
-	return firstOf(checkText("The volume's name", v.Name), checkLines("The volume's description", v.Description, maxLongText))
+	return firstOf(checkText("The volume's name", v.Name), checkLines("The volume's description", v.Description, maxLongText),
+		checkOptionalID("Snapshot", v.Origin.Snapshot), checkOptionalID("Volume", v.Origin.Volume))
 }
 
 func (s backupState) releaseServer(m *StandbyMember, o *ReleaseStandbyMember, by By) *Error {

@@ -54,6 +54,23 @@ type Volume struct {
 	DeletedAt uint64 `json:"deleted_at,omitempty" since:"17"`
 
 	Takeovers uint64 `json:"takeovers,omitempty" since:"17"` // as Instance.Takeovers
+
+	// Origin is what a standby's volume was made from at the first site. It is only shown; see MadeFrom.
+	Origin VolumeOrigin `json:"origin,omitzero" since:"17"`
+}
+
+// VolumeOrigin names the snapshot or the volume that a volume was made from, which may be gone.
+type VolumeOrigin struct {
+	Snapshot SnapshotID `json:"snapshot,omitempty"`
+	Volume   VolumeID   `json:"volume,omitempty"`
+}
+
+// MadeFrom returns the origin that the API shows. Terraform replaces a volume whose origin has changed.
+func (v *Volume) MadeFrom() VolumeOrigin {
+	if s := v.Source; s != nil && v.Origin == (VolumeOrigin{}) {
+		return VolumeOrigin{s.Snapshot, s.Volume}
+	}
+	return v.Origin
 }
 
 // VolumeFile locates a volume's data, and always refers to the newest version. A copy that is being

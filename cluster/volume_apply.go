@@ -47,7 +47,7 @@ func (s volumeState) makeVolume(asked *Volume) (*Volume, *Error) {
 	v.Traits.Encrypted, v.Traits.Multiattach = t.Encrypted(), t.Multiattach() || v.Traits.Multiattach
 	v.SetBackend(t.Backend())
 	v.Traits.ReadOnly, v.Traits.ModeSaid = false, false
-	v.Generation, v.Revision, v.Takeovers = 1, s.t.meta.Index, 0
+	v.Generation, v.Revision, v.Takeovers, v.Origin = 1, s.t.meta.Index, 0, VolumeOrigin{}
 	v.Attachments, v.Upload, v.Transfer, v.Fault, v.Times = nil, nil, nil, "", VolumeTimes{Created: s.t.meta.Time}
 	v.Retype, v.MigrationStatus, v.Restore, v.Import, v.Move, v.DeletedAt = nil, "", "", nil, "", 0
 	if err := firstOf(s.t.checkPoolTakes(v.Backend(), v.SizeGiB), s.checkVolumeFits(v, v.File.Node)); err != nil {

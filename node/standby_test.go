@@ -155,7 +155,7 @@ func TestStandby_FollowsTheProjectAndOutlastsItsBackups(t *testing.T) {
 }
 
 // Two servers have a start order, and the second is on a provider network that has another name at the second site. A
-// volume has no backup. The target is a bucket, to which the second site has a read-only key.
+// volume has no backup, and its clone has one. The target is a bucket, to which the second site has a read-only key.
 func TestStandby_ActivatesInOrderOnMappedNetworks(t *testing.T) {
 	testenv.Slow(t)
 	testenv.NeedPrograms(t, "qemu-img", "qemu-nbd")
@@ -183,11 +183,13 @@ func TestStandby_ActivatesInOrderOnMappedNetworks(t *testing.T) {
 	db := r.server(`"metadata":{"kilonova:start_order":"1","kilonova:start_delay":"2"}`)
 	web := r.server(`"metadata":{"kilonova:start_order":"2"},"networks":[{"uuid":"` + provider(r, "lan-1") + `"}]`)
 	unsaved := r.volume(`"size":1`)
+	clone := r.volume(`"size":1,"source_volid":"` + unsaved + `"`)
+	r.save("volume", clone)
 	first, second := r.save("server", db), r.save("server", web)
-	s := r.secondSite(bucket("reader"), 2)
+	s := r.secondSite(bucket("reader"), 3)
 	s.follow(db+" ready "+first, web+" ready "+second)
-	sb := s.await(func(sb clusterapi.Standby) bool { return len(sb.Problems) == 1 })
-	if sb.Status != "ready" || sb.Problems[0].ID != unsaved || len(sb.Obstacles) != 1 || !strings.Contains(sb.Obstacles[0].Reason, "lan-1") {
+	sb := s.await(func(sb clusterapi.Standby) bool { return len(sb.Problems) == 1 && sb.Status == "ready" })
+	if sb.Problems[0].ID != unsaved || len(sb.Obstacles) != 1 || !strings.Contains(sb.Obstacles[0].Reason, "lan-1") {
 		t.Fatalf("the standby is %+v", sb)
 	}
 	provider(s.restorer, "lan-2")
@@ -196,6 +198,10 @@ func TestStandby_ActivatesInOrderOnMappedNetworks(t *testing.T) {
 		t.Errorf("in %v, the activation has started %v", took, sb.Activation.Started)
 	}
 	s.becomes(web, "ACTIVE")
+	var shown struct{ Volume map[string]any }
+	if s.send("GET", "/volume/v3/volumes/"+clone, "", &shown, 200); shown.Volume["source_volid"] != unsaved {
+		t.Errorf("the clone is %v", shown.Volume)
+	}
 	was, now := r.listed("ports", "device_id="+web)[0], s.listed("ports", "device_id="+web)[0]
 	if now.ID != was.ID || now.MAC != was.MAC || now.Addresses[0]["ip_address"] != was.Addresses[0]["ip_address"] {
 		t.Errorf("the port is %+v, and was %+v", now, was)

@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -158,6 +159,14 @@ func TestStandby_SwitchLosesNoWrite(t *testing.T) {
 		}
 		from.awaitCopy(nil)
 		from.checkOff("belongs to a standby")
+		from.Eventually("the former site gives up the floating IP", harness.ActLimit, func() error {
+			var found struct{ FloatingIPs []harness.NetworkResource }
+			err := from.Get(from.Ctx, from.Via, harness.NetworkAPI+"floatingips?port_id="+from.PortsOf(from.ID)[0].ID, &found)
+			if len(found.FloatingIPs) > 0 {
+				err = errors.New("it is associated")
+			}
+			return err
+		})
 		return step
 	}
 	second.continueWriting(move(first, second))

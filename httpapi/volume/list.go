@@ -229,9 +229,8 @@ func (c *call) volumeValues(v *cluster.Volume) map[string]string {
 	if t, ok := c.View.VolumeType(v.Type); ok {
 		values["volume_type_id"] = t.ID
 	}
-	if s := v.Source; s != nil {
-		values["snapshot_id"], values["source_volid"] = string(s.Snapshot), string(s.Volume)
-	}
+	origin := v.MadeFrom()
+	values["snapshot_id"], values["source_volid"] = string(origin.Snapshot), string(origin.Volume)
 	if v.File.Next.Node != "" {
 		values["migration_status"] = "migrating"
 	}

@@ -19,9 +19,9 @@ func (c *call) render(v *cluster.Volume, detailed bool) map[string]any {
 		"bootable": strconv.FormatBool(v.Traits.Bootable), "encrypted": v.Traits.Encrypted, "replication_status": nil,
 		"consistencygroup_id": nil, "multiattach": v.Traits.Multiattach, "attachments": c.attachments(v), "migration_status": nil,
 	}
-	if s := v.Source; s != nil && s.Snapshot != "" {
+	if s := v.MadeFrom(); s.Snapshot != "" {
 		out["snapshot_id"] = s.Snapshot
-	} else if s != nil && s.Volume != "" {
+	} else if s.Volume != "" {
 		out["source_volid"] = s.Volume
 	}
 	if v.Traits.ModeSaid {

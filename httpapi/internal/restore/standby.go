@@ -190,6 +190,9 @@ func (p *standbyPass) followServer(id string) error {
 	if !isMember {
 		return p.addServer(id, b)
 	}
+	if err := p.freeFloatingIPs(m); err != nil {
+		return err
+	}
 	if err := p.busy(m); err != nil || b == nil || p.rests(m, b) || p.isAhead(m, b) {
 		return err
 	}
@@ -213,6 +216,26 @@ func (p *standbyPass) followServer(id string) error {
 		return waits
 	}
 	return p.begin(update)
+}
+
+// freeFloatingIPs disassociates the floating IPs of this cluster's own server once it is a copy, because the other
+// site may answer for them on the same network. Its activation associates them again.
+func (p *standbyPass) freeFloatingIPs(m *cluster.StandbyMember) error {
+	in, ok := p.view.Instance(cluster.InstanceID(m.ID))
+	if !ok || m.Original || p.standby.Activating() {
+		return nil
+	}
+	for _, port := range in.Ports {
+		for _, f := range slices.Collect(p.view.FloatingIPsTo(port)) {
+			if next := *f; f.Target == port {
+				next.Target, next.FixedAddress = "", ""
+				if err := p.do(&cluster.PutFloatingIP{FloatingIP: next}); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
 }
 
 // dropServer deletes a server without disks, and its volumes without data, so that they are placed together again.

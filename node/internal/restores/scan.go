@@ -227,7 +227,7 @@ func describe(ctx context.Context, view *cluster.View, repo *backups.Repository,
 		}
 	}
 	if !view.AllKnow(cluster.StandbyCommands) {
-		b.Saved.ForgetTakeovers()
+		b.Saved.DropStandbyFields()
 	}
 	b.Stored.Manifest, b.Stored.Project, b.Stored.Disks = m.ID, cluster.ProjectID(m.Project), nil
 	for _, d := range m.Disks {
