@@ -220,8 +220,19 @@ func TestStandby_FailsBackThroughAnAdoptedTarget(t *testing.T) {
 	b := r.save("volume", volume)
 	s := r.secondSite(fmt.Sprintf(`"dir":%q`, r.target), 1)
 	s.follow(volume + " ready " + b)
+	external, network := r.externalNetwork(), r.neutron("networks", "network", `"name":"inside","provider:network_type":"vxlan"`).ID
+	subnet := r.neutron("subnets", "subnet", fmt.Sprintf(`"network_id":%q,"ip_version":4,"cidr":"10.9.0.0/24"`, network)).ID
+	router := r.neutron("routers", "router", fmt.Sprintf(`"external_gateway_info":{"network_id":%q}`, external)).ID
+	r.send("PUT", "/network/v2.0/routers/"+router+"/add_router_interface", fmt.Sprintf(`{"subnet_id":%q}`, subnet), nil, 200)
+	port := r.neutron("ports", "port", fmt.Sprintf(`"network_id":%q`, network)).ID
+	floating := r.neutron("floatingips", "floatingip", fmt.Sprintf(`"floating_network_id":%q,"port_id":%q,"floating_ip_address":"203.0.113.99"`, external, port))
+	answers := func(site *restorer) bool {
+		found := site.listed("floatingips", "port_id="+port)
+		return len(found) == 1 && found[0].ID == floating.ID && found[0].Floating == floating.Floating
+	}
+	s.externalNetwork()
 	var made struct{ Server struct{ ID string } }
-	r.post("/servers", `{"server":{"name":"s","flavorRef":"s","block_device_mapping_v2":[{"boot_index":0,"source_type":"volume",`+
+	r.post("/servers", `{"server":{"name":"s","flavorRef":"s","networks":[{"port":"`+port+`"}],"block_device_mapping_v2":[{"boot_index":0,"source_type":"volume",`+
 		`"destination_type":"volume","delete_on_termination":true,"uuid":"`+volume+`"}]}}`, &made, 202)
 	server := made.Server.ID
 	r.becomes(server, "ACTIVE")
@@ -242,6 +253,7 @@ func TestStandby_FailsBackThroughAnAdoptedTarget(t *testing.T) {
 	s.save("server", server)
 
 	r.send("POST", "/cluster/v1/standbys", `{"standby":{"project":"admin","target":"t","overwrite":true}}`, nil, 201)
+	l.until("only the second site has the floating IP", func() bool { return answers(s.restorer) && !answers(r) })
 	r.becomes(server, "SHUTOFF")
 	r.act(server, `{"os-start":null}`, 409)
 	l.until("the server has become a standby", func() bool {
@@ -252,4 +264,5 @@ func TestStandby_FailsBackThroughAnAdoptedTarget(t *testing.T) {
 	r.send("POST", "/cluster/v1/standbys/admin/activate", `{"activation":{"confirm":true}}`, nil, 202)
 	r.becomes(server, "ACTIVE")
 	r.holds(volume, "in-use", data)
+	l.until("the floating IP is back", func() bool { return answers(r) })
 }
