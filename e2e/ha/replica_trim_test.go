@@ -40,7 +40,7 @@ func TestReplica_FreesDiscardedSpace(t *testing.T) {
 	for _, w := range twins {
 		before[w.Disk], before[w.Copy] = usedMiB(l, w.Disk), usedMiB(l, w.Copy)
 	}
-	l.Command("(while :; do dd if=/dev/urandom of=/dev/vda bs=4k count=4 seek=$((80000+RANDOM%99)) oflag=direct conv=notrunc; done) >/dev/null 2>&1 &")
+	onBoth("(while :; do dd if=/dev/urandom of=$d bs=4k count=4 seek=$((80000+RANDOM%99)) oflag=direct conv=notrunc; done) >/dev/null 2>&1 &")
 	onBoth("discard-half $d 400 528")
 	l.Eventually("every copy has shrunk by 64 MiB", harness.ActLimit, func() error {
 		for spot, was := range before {
