@@ -75,7 +75,7 @@ func (r copyRun) saveFullServer(ctx context.Context, gib, n int) (backup string,
 		err = r.admin.post(ctx, "/volume/v3/volumes", map[string]any{"volume": map[string]any{"size": gib}}, &made)
 	}
 	if err == nil {
-		err = r.attachAndFill(ctx, v.ID, made.Volume.ID, gib)
+		err = r.attachAndFill(ctx, v.ID, made.Volume.ID, gib<<10)
 	}
 	if err == nil {
 		err = r.admin.post(ctx, "/cluster/v1/backups", map[string]any{"backup": map[string]any{"server": v.ID}}, &made)
@@ -87,7 +87,7 @@ func (r copyRun) saveFullServer(ctx context.Context, gib, n int) (backup string,
 }
 
 // attachAndFill gives a stopped server a volume, and writes the volume's file.
-func (r copyRun) attachAndFill(ctx context.Context, server, volume string, gib int) error {
+func (r copyRun) attachAndFill(ctx context.Context, server, volume string, mib int) error {
 	body := map[string]any{"volumeAttachment": map[string]any{"volumeId": volume}}
 	if err := r.awaitVolumeStatus(ctx, volume, "available"); err != nil {
 		return err
@@ -104,7 +104,7 @@ func (r copyRun) attachAndFill(ctx context.Context, server, volume string, gib i
 	}
 	file, err := r.node.Host.Path(strings.TrimSpace(inside))
 	if err == nil {
-		_, err = writeChunks(file, int64(gib)<<30, gib<<10, byte(gib))
+		_, err = writeChunks(file, int64(mib+1023)>>10<<30, mib, byte(mib>>10))
 	}
 	return err
 }

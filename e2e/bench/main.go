@@ -153,6 +153,8 @@ type measurement struct {
 }
 
 // measurements are in the order in which they are made: an idle cluster first, then more and more in it.
+//
+// tidy: it is one table, with a line for each measurement.
 func measurements() []measurement {
 	return slices.Concat([]measurement{
 		{"placement", "placement, with 1,000 and 100,000 nodes", measurePlacement},
@@ -199,6 +201,8 @@ func measurements() []measurement {
 		{"backups", "backups and restores, compared with zstd and qemu-img", measureBackups},
 		{"backup-copy", "copies to a second target and restores in a cluster, compared with rclone and qemu-img", measureBackupCopy},
 		{"backup-instant", "instant restores of 1 and 10 GiB, compared with ordinary ones", measureInstantRestore},
+		{"backup-requests", "the requests of a backup without changes, at two sizes", measureBackupRequests},
+		{"standby", "the age, an update, the activation and the failback of a standby at a second site", measureStandby},
 		{"backup-pause", "the pause of a running guest for a backup", measureBackupPause},
 		{"backup-changes", "what a backup reads after a stop or a move, on a sparse disk of 1 TiB", measureBackupChanges},
 		{"backup-files", "one small file from a backup of 10 GiB", measureBackupFiles},
