@@ -116,7 +116,7 @@ var layers = map[string][]string{
 	"node/firewall":          {"cluster", "virt", "node/reconcile"},
 	"node":                   {"cluster", "internal/directory", "internal/simhost", "durable", "internal/bmc", "internal/supportbundle", "internal/verify", "raftfsm", "gossip", "placement", "virt", "httpapi", "internal/hostnet", "internal/rbd", "internal/san", "internal/backup", "internal/sparse", "internal/guestexec", "internal/unpack"},
 	"e2e":                    {"internal/hostnet", "cluster", "raftfsm", "gossip", "placement", "virt", "httpapi", "node", "internal/loopback", "internal/testenv", "internal/backup", "internal/cephtest", "internal/sparse"},
-	"e2e/sim/disks":          {"cluster", "gossip", "virt", "httpapi", "node", "internal/cli", "internal/simhost", "internal/testenv"},
+	"e2e/sim/disks":          {"cluster", "gossip", "virt", "httpapi", "node", "internal/backup", "internal/cli", "internal/simhost", "internal/testenv"},
 	"internal/simhost":       {"cluster", "gossip", "virt"},
 	"packaging":              {},
 	"packaging/internal":     {"node/pki"},

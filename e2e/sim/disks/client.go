@@ -62,6 +62,17 @@ func (c *client) logIn(cloudsFile string) {
 	c.w.must(os.WriteFile(path, []byte(text), 0o600), os.Setenv("OS_CLIENT_CONFIG_FILE", path))
 }
 
+// addCloud makes the administrator of another cluster available under the name of its host.
+func (c *client) addCloud(h *host, cloudsFile string) {
+	path := filepath.Join(scratchDir, "clouds.yaml")
+	ours, oursErr := os.ReadFile(path)
+	theirs, err := os.ReadFile(cloudsFile)
+	c.w.must(oursErr, err)
+	ours = fmt.Appendf(ours, "  %s: {auth: {auth_url: 'http://%s:%d/identity/v3', username: admin, password: '%s', project_name: admin, "+
+		"user_domain_id: default, project_domain_id: default}}\n", h.name, h.address, node.APIPort, passwordPattern.FindSubmatch(theirs)[1])
+	c.w.must(os.WriteFile(path+".new", ours, 0o600), os.Rename(path+".new", path))
+}
+
 func (c *client) entry() *host {
 	if h := c.w.hostWhere(func(h *host) bool { return h.stopDaemon != nil && !c.w.net.isIsolated(h) }); h != nil {
 		return h
@@ -72,7 +83,7 @@ func (c *client) entry() *host {
 // run runs "kilonova LINE", and returns what it printed, with its error.
 func (c *client) run(line string) (string, error) {
 	args := strings.Fields(line)
-	if !slices.Contains(args, "--data-dir") {
+	if !slices.Contains(args, "--data-dir") && !slices.Contains(args, "--os-cloud") {
 		args = append(args, "--os-cloud", c.entry().name)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)

@@ -23,6 +23,8 @@
 //     has had, with all that was flushed (guests.go). A rollback or a restore brings back at least what
 //     was flushed before the snapshot or the backup.
 //   - No guest runs twice, and no volume has two writers.
+//   - A standby at a second site catches up, and starts without its target. Each of its servers then has
+//     exactly the disks of one backup (standby.go).
 //   - At the end every server runs and is as protected as it asked to be, and every volume can be read.
 //     The operator gets there with the commands that "server show" or "volume show" names.
 //

@@ -35,7 +35,12 @@ func faults() []*action {
 		{line: "fault fill-pool {host}", when: poolIsUsed, do: onPool((*pool).fill)},
 		{line: "fault hang-pool {host}", when: func(c *choice) bool { return !c.host.off && poolIsUsed(c) }, do: onPool((*pool).hang)},
 		{line: "fault flip-byte {host} {disk}", do: func(s *step) bool { return !s.host().gone && s.w.flipByte(s.host(), s.args["disk"]) }},
+		{line: "fault kill-second-site during backup {new} of {server}", when: hasStandby, do: interruptUpdate((*host).killDaemon, false)},
+		{line: "fault power-cut-second-site during backup {new} of {server}", when: hasStandby, do: interruptUpdate((*host).cutPower, false)},
+		{line: "fault lose-staged-update during backup {new} of {server}", when: hasStandby, do: interruptUpdate((*host).cutPower, true)},
+		{line: "fault unplug-second-target", when: hasStandby, do: unplugTarget},
 
+		{line: "repair second-target", when: hasStandby, do: plugTarget},
 		{line: "repair start {host}", when: func(c *choice) bool { return !c.host.gone && c.host.stopDaemon == nil }, do: onHost((*host).start)},
 		{line: "repair pool {host}", when: mayRepairPool, do: func(s *step) bool { return s.host().pool.repair() }},
 		{line: "repair network", when: func(c *choice) bool { return c.w.net.hasFaults() }, do: func(s *step) bool { s.w.net.heal(); return true }},

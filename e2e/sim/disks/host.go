@@ -221,4 +221,9 @@ func (h *host) AwaitDirectory(dir string) {
 
 func (h *host) Opened(view func() *cluster.View) { h.state.Store(&view) }
 
-func (h *host) Proposed(op cluster.Op, err error) { h.w.client.proposed(op, err) }
+func (h *host) Proposed(op cluster.Op, err error) {
+	h.w.client.proposed(op, err)
+	if site := h.w.second.Load(); site != nil && site.host == h {
+		site.proposed(op, err)
+	}
+}

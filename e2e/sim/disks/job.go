@@ -33,13 +33,15 @@ type result struct {
 type check string
 
 const (
-	checkLost    check = "a flushed write is on no device"
-	checkOlder   check = "a guest read older data"
-	checkMixed   check = "a guest read a disk that never existed"
-	checkTwice   check = "a guest runs twice"
-	checkWriters check = "a disk has two writers"
-	checkDeadEnd check = "no command that the status names helps"
-	checkCrash   check = "the run did not finish"
+	checkLost        check = "a flushed write is on no device"
+	checkOlder       check = "a guest read older data"
+	checkMixed       check = "a guest read a disk that never existed"
+	checkTwice       check = "a guest runs twice"
+	checkWriters     check = "a disk has two writers"
+	checkDeadEnd     check = "no command that the status names helps"
+	checkStandbyLags check = "a standby does not catch up"
+	checkStandbyCopy check = "a standby is not its backup"
+	checkCrash       check = "the run did not finish"
 )
 
 // violation is a check that failed.

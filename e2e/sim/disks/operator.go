@@ -43,6 +43,7 @@ func (w *world) settle() {
 	w.attendServers(true)
 	w.readVolumes()
 	w.checkDevices()
+	w.checkStandby()
 }
 
 func (w *world) repair(deadPools bool) {

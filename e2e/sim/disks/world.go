@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -52,6 +53,8 @@ type world struct {
 	net                   *network
 	model                 *model
 	client                *client
+	second                atomic.Pointer[secondSite] // nil until a step creates it
+	secondBegun           atomic.Bool
 	changed               chan struct{} // filled when a domain has changed
 
 	mu      sync.Mutex // guards what follows

@@ -1,0 +1,231 @@
+package disks
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/backup/repository"
+	"github.com/kilonova/kilonova/internal/backup/store"
+	"github.com/kilonova/kilonova/node"
+	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/sim"
+)
+
+// This file has a second cluster of one host, which keeps a standby of the first cluster's project. Its
+// guests write nothing. At the end of a run it loses the target and is activated, and each server that starts
+// must have exactly the disks of one backup.
+
+const (
+	siteTarget = scratchDir + "/vault" // a link to backupDir, which the second site can lose alone
+
+	// catchUp is how long the second site gets for its copies once the faults have ended.
+	catchUp = 3 * time.Minute
+)
+
+// secondSite is created by the first step that needs it.
+type secondSite struct {
+	*host
+	project string
+	reports chan *cluster.ReportStandbyUpdate // those that a fault is waiting for
+}
+
+func (s *secondSite) view() *cluster.View { return (*s.state.Load())() }
+
+func (s *secondSite) local(line string) string { return line + " --data-dir " + s.config().DataDir }
+
+// proposed holds up the node's updates for a moment after a report that a fault waits for.
+func (s *secondSite) proposed(op cluster.Op, err error) {
+	if report, ok := op.(*cluster.ReportStandbyUpdate); ok && err == nil && report.Staged {
+		select {
+		case s.reports <- report:
+			time.Sleep(time.Second)
+		default:
+		}
+	}
+}
+
+func (w *world) createSecondSite(project cluster.ProjectID) *secondSite {
+	h := &host{w: w, number: hostCount + 1, name: "s1", address: fmt.Sprintf("127.0.0.%d", hostCount+1), dir: rootDir + "/s1"}
+	site := &secondSite{host: h, project: string(project), reports: make(chan *cluster.ReportStandbyUpdate)}
+	vault, _ := w.view().BackupTarget("")
+	key := filepath.Join(scratchDir, "key")
+	w.must(mountDevice(h.dir), os.Symlink(backupDir, siteTarget), os.WriteFile(key, []byte(vault.RecoveryKey), 0o600))
+	var err error
+	h.pool, err = newPool(h)
+	w.must(err)
+	clouds, err := node.Init(h.config())
+	w.must(err)
+	w.client.addCloud(h, clouds)
+	h.start()
+	w.client.insist(site.local("pool add fast --node s1 --dir " + h.pool.dir))
+	w.client.insist(site.local("backup target add vault --read-only --dir " + siteTarget + " --recovery-key-file " + key))
+	return site
+}
+
+// createStandby saves the step's server, and makes the second site follow its project.
+func createStandby(s *step) bool {
+	in := s.server()
+	if in == nil || s.w.second.Load() != nil || !s.backUp() || s.w.secondBegun.Swap(true) {
+		return false
+	}
+	site := s.w.createSecondSite(in.Project)
+	s.w.client.insist(site.local("standby create " + string(in.Project) + " --target vault --as shop"))
+	s.w.second.Store(site)
+	return true
+}
+
+func (s *step) backUp() bool {
+	out, err := s.w.client.run("backup create --server " + s.args["server"] + " --name " + s.args["new"])
+	s.w.trace("%s: %s", s.text, out)
+	return err == nil
+}
+
+// interruptUpdate saves a server, and hits the second site between the commit of the update and its writes.
+// With forget, its staging files are gone afterwards.
+func interruptUpdate(fault func(*host) bool, forget bool) func(*step) bool {
+	return func(s *step) bool {
+		site := s.w.second.Load()
+		if site == nil || site.stopDaemon == nil {
+			return false
+		}
+		go s.backUp()
+		select {
+		case <-site.reports:
+		case <-time.After(time.Minute):
+			return false
+		}
+		fault(site.host)
+		if forget {
+			staged, _ := filepath.Glob(site.config().DataDir + "/*/*.staged")
+			for _, path := range staged {
+				s.w.must(os.Remove(path))
+			}
+		}
+		return site.start()
+	}
+}
+
+func unplugTarget(*step) bool { return os.Remove(siteTarget) == nil }
+func plugTarget(s *step) bool {
+	return s.w.second.Load() != nil && os.Symlink(backupDir, siteTarget) == nil
+}
+
+func hasStandby(c *choice) bool   { return c.w.second.Load() != nil }
+func lacksStandby(c *choice) bool { return !hasStandby(c) }
+
+// handOverAndReclaim begins a switch to another cluster, and calls it off.
+func handOverAndReclaim(s *step) bool {
+	in := s.server()
+	if in == nil {
+		return false
+	}
+	path, body := "/cluster/v1/projects/"+string(in.Project), `{"hand_over":{"servers":["`+string(in.ID)+`"]}}`
+	_, err := s.w.client.request("POST", path+"/hand-over", body, nil)
+	time.Sleep(5 * time.Second)
+	go func() { // The cluster may have no quorum for a long time.
+		for in := s.server(); in != nil; in = serverNamed(s.w.view(), string(in.ID)) {
+			if _, err := s.w.client.request("POST", path+"/reclaim", body, nil); err == nil {
+				return
+			}
+			time.Sleep(2 * time.Second)
+		}
+	}()
+	return err == nil
+}
+
+// checkStandby lets the second site catch up, takes its target away, and activates it.
+func (w *world) checkStandby() {
+	site := w.second.Load()
+	if site == nil {
+		return
+	}
+	_ = os.Symlink(backupDir, siteTarget) // It exists unless a fault has removed it.
+	for deadline := time.Now().Add(catchUp); w.standbyLag(site) != ""; time.Sleep(2 * time.Second) {
+		if time.Now().After(deadline) {
+			w.report(&violation{checkStandbyLags, w.standbyLag(site)})
+		}
+	}
+	w.must(os.Remove(siteTarget))
+	copies := site.servers()
+	out, err := w.client.run(site.local("standby activate shop --yes --now"))
+	w.trace("the activation: %s %v", out, err)
+	for _, m := range copies {
+		if m.Saved.Server.Power == cluster.WantOff {
+			out, _ := w.client.run("server start " + m.ID + " --os-cloud " + site.name)
+			w.trace("the start of %s at the second site: %s", m.Name, out)
+		}
+		w.report(site.compare(m))
+	}
+}
+
+// servers returns the servers of the standby that have a copy.
+func (s *secondSite) servers() []*cluster.StandbyMember {
+	view := s.view()
+	sb, _ := view.Standby(s.project)
+	return slices.DeleteFunc(view.StandbyMembers(sb.ID), func(m *cluster.StandbyMember) bool {
+		return m.Kind != cluster.BackupOfServer || m.Backup == "" || m.Missing != 0
+	})
+}
+
+// standbyLag names a server whose copy is not that of its newest backup, or returns "".
+func (w *world) standbyLag(site *secondSite) string {
+	view := w.view()
+	for _, in := range servers(view) {
+		for b := range view.Backups(cluster.BackupQuery{Source: string(in.ID), Status: cluster.BackupAvailable}) {
+			if m, ok := site.view().StandbyMember(string(in.ID)); !ok || m.Data < b.Times.Data || site.view().StandbyBusy(m) {
+				sb, _ := site.view().Standby(site.project)
+				return fmt.Sprintf("%s lacks backup %s: %s", in.Spec.Name, b.Name, site.view().StandbyHealth(sb, 0).Fault)
+			}
+			break
+		}
+	}
+	return ""
+}
+
+// compare waits until an activated server runs, and compares what its guest reads with its backup.
+func (s *secondSite) compare(m *cluster.StandbyMember) *violation {
+	id, driver, ctx := cluster.InstanceID(m.ID), s.driver.Load(), context.Background()
+	for deadline := time.Now().Add(patience); !slices.ContainsFunc(driver.LookAll(), func(g sim.Held) bool { return g.Domain.ID == id && runs(g) }); time.Sleep(time.Second) {
+		if time.Now().After(deadline) {
+			sb, _ := s.view().Standby(s.project)
+			return &violation{checkStandbyCopy, fmt.Sprintf("%s does not start: %v", m.Name, sb.Problems)}
+		}
+	}
+	vault, _ := s.w.view().BackupTarget("")
+	key, keyErr := repository.ParseKey(vault.RecoveryKey)
+	st, err := store.Open(store.Config{Dir: backupDir})
+	s.w.must(keyErr, err)
+	repo, err := repository.Open(ctx, st, key, repository.Owner{})
+	s.w.must(err)
+	b, _ := s.w.view().Backup(m.Backup)
+	manifest, err := repo.Manifest(ctx, b.Stored.Manifest)
+	s.w.must(err)
+	var compared []string
+	for _, one := range driver.GuestDisks(id) {
+		saved, err := repo.OpenDisk(ctx, manifest, string(one))
+		if err != nil {
+			return &violation{checkStandbyCopy, fmt.Sprintf("%s: %v", m.Name, err)}
+		}
+		defer saved.Close()
+		compared = append(compared, string(one))
+		got, want := make([]byte, recordBytes), make([]byte, recordBytes)
+		for slot := range slots {
+			_, err := saved.ReadAt(want, slotOffset(slot))
+			s.w.must(err, driver.GuestReadAt(id, virt.DiskID(one), got, slotOffset(slot)))
+			if !bytes.Equal(got, want) {
+				has, _ := decodeRecord(got)
+				wanted, _ := decodeRecord(want)
+				return &violation{checkStandbyCopy, fmt.Sprintf("disk %s of %s has record %d, and backup %s has %d", one, m.Name, has, b.Name, wanted)}
+			}
+		}
+	}
+	s.w.trace("%s at the second site equals backup %s in %s", m.Name, b.Name, strings.Join(compared, ", "))
+	return nil
+}
