@@ -18,3 +18,8 @@ func RestoreForTest(view *cluster.View, commit func(cluster.Op) (*cluster.View, 
 func AdvanceStandby(view *cluster.View, commit func(cluster.Op) (*cluster.View, error), sb *cluster.Standby, now cluster.Time) error {
 	return restore.AdvanceStandby(view, commit, sb, now)
 }
+
+// StandbyObstacles returns what an activation of a standby would lack. It changes nothing.
+func StandbyObstacles(view *cluster.View, sb *cluster.Standby) []cluster.StandbyProblem {
+	return restore.Obstacles(view, sb)
+}

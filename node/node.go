@@ -319,6 +319,7 @@ func (n *node) lead(ctx context.Context) {
 	wg.Go(func() { n.leadEvents(ctx) })
 	wg.Go(func() { n.leadPoolAlerts(ctx) })
 	wg.Go(func() { n.leadBackups(ctx) })
+	wg.Go(func() { n.watchStandbys(ctx) })
 	wg.Go(func() { n.leadCephFences(ctx) })
 	wg.Go(func() { n.members.refusals.run(ctx, n.id.Node, raft.View) })
 	members := &raftMembership{raft: raft, self: n.id.Node, hints: n.members.hints, seats: n.cfg.raftSeats(), log: n.cfg.Log}

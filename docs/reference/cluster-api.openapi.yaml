@@ -5900,6 +5900,7 @@ components:
         server:
           type: string
         skip_freeze:
+          description: The file systems of guests are not frozen, unless an image requires it.
           type: boolean
         tag:
           type: string
@@ -7751,6 +7752,8 @@ components:
           type: array
         created:
           format: date-time
+          type: string
+        elsewhere:
           type: string
         flavor:
           type: string
@@ -10561,6 +10564,8 @@ components:
       type: object
     TreeServer:
       properties:
+        elsewhere:
+          type: string
         host_down:
           type: boolean
         id:

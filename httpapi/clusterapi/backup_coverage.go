@@ -43,7 +43,8 @@ func (c *backupCall) showCoverage() (any, error) {
 	}
 	out, since := BackupCoverage{Days: days, WithoutBackup: []ServerWithoutBackup{}}, time.Now().AddDate(0, 0, -days)
 	for in := range c.view.InstancesOf(project, nil) {
-		if in.Wanted == cluster.WantDeleted || in.Mode.Reclaim != 0 || in.Times.Launched == 0 || c.view.IsTrialProject(in.Project) || in.Spec.Disposable() {
+		if in.Wanted == cluster.WantDeleted || in.Mode.Reclaim != 0 || in.Times.Launched == 0 || c.view.IsTrialProject(in.Project) ||
+			in.Spec.Disposable() || elsewhere(in) != "" {
 			continue
 		}
 		out.Servers++

@@ -32,9 +32,10 @@ type TreeGroup struct {
 // TreeServer is a server in a tree.
 type TreeServer struct {
 	Ref
-	Status   string `json:"status"`
-	HostDown bool   `json:"host_down,omitempty"`
-	Trial    string `json:"trial,omitempty"` // "drill" or "test" if it belongs to one
+	Status    string `json:"status"`
+	HostDown  bool   `json:"host_down,omitempty"`
+	Trial     string `json:"trial,omitempty"`     // "drill" or "test" if it belongs to one
+	Elsewhere string `json:"elsewhere,omitempty"` // "standby" or "taken_over" if another cluster runs it
 }
 
 // noHost is the ID of the group of the servers that are on no host.
@@ -114,6 +115,6 @@ func (l *instanceList) fillGroup(g *TreeGroup, members []*cluster.Instance, limi
 		return cmp.Or(compareNatural(strings.ToLower(a.Spec.Name), strings.ToLower(b.Spec.Name)), cmp.Compare(a.ID, b.ID))
 	})
 	for _, in := range members[:min(limit, len(members))] {
-		g.Servers = append(g.Servers, TreeServer{Ref{string(in.ID), in.Spec.Name}, osapi.ServerStatus(in), l.hostDown(in), trialOf(l.view, in.Project)})
+		g.Servers = append(g.Servers, TreeServer{Ref{string(in.ID), in.Spec.Name}, osapi.ServerStatus(in), l.hostDown(in), trialOf(l.view, in.Project), elsewhere(in)})
 	}
 }

@@ -62,12 +62,13 @@ type ListedInstance struct {
 
 // InstanceState is what a server is doing, in Nova's terms.
 type InstanceState struct {
-	Status   string `json:"status"`
-	Task     string `json:"task,omitempty"`
-	Progress int    `json:"progress,omitempty"` // per cent
-	Locked   bool   `json:"locked,omitempty"`
-	HostDown bool   `json:"host_down,omitempty"` // the rest is what the host last reported
-	Trial    string `json:"trial,omitempty"`     // "drill" or "test" if it belongs to one
+	Status    string `json:"status"`
+	Task      string `json:"task,omitempty"`
+	Progress  int    `json:"progress,omitempty"` // per cent
+	Locked    bool   `json:"locked,omitempty"`
+	HostDown  bool   `json:"host_down,omitempty"` // the rest is what the host last reported
+	Trial     string `json:"trial,omitempty"`     // "drill" or "test" if it belongs to one
+	Elsewhere string `json:"elsewhere,omitempty"` // "standby" or "taken_over" if another cluster runs it
 }
 
 // instanceList answers one request for the list of servers.
@@ -184,7 +185,7 @@ func (l *instanceList) render(in *cluster.Instance) ListedInstance {
 		Ref: Ref{string(in.ID), in.Spec.Name},
 		InstanceState: InstanceState{
 			Status: osapi.ServerStatus(in), Task: string(in.Status.Task), Progress: in.Status.Progress,
-			Locked: in.Spec.Locked != "", HostDown: l.hostDown(in), Trial: trialOf(l.view, in.Project),
+			Locked: in.Spec.Locked != "", HostDown: l.hostDown(in), Trial: trialOf(l.view, in.Project), Elsewhere: elsewhere(in),
 		},
 		Project: l.projectRef(in.Project), Host: l.hostName(in.Node),
 		Addresses: addressesOf(l.view, in.Ports, false), Tags: append([]string{}, in.Spec.Tags...),

@@ -121,9 +121,7 @@ func (c *backupCall) showStandby() (any, error) {
 		return nil, err
 	}
 	out := describeStandby(c.view, sb)
-	if sb.Saved != nil && sb.Activated == 0 && !sb.Activating() {
-		out.Obstacles = describeProblems(restore.CheckActivation(c.view, sb, cluster.StandbyActivation{By: c.operator()}))
-	}
+	out.Obstacles = describeProblems(restore.Obstacles(c.view, sb))
 	return map[string]Standby{"standby": out}, nil
 }
 

@@ -31,7 +31,8 @@ type Status struct {
 
 // StatusCheck is one finding about the cluster, a project or a server.
 type StatusCheck struct {
-	// Name is hosts, disks, failover, backups, tests, off-site, target, state, reserve, recycle-bin, mail or schedule.
+	// Name is hosts, disks, failover, backups, tests, off-site, target, state, reserve, recycle-bin, mail,
+	// schedule or standby.
 	Name string `json:"name"`
 
 	// Level is "ok", "gap" for protection that is not set up, or "problem" for what has failed.
@@ -85,6 +86,9 @@ func (s *server) showStatus(r *scopedRead) (any, error) {
 	servers := report.describeServers()
 	report.checkServers()
 	report.checkSchedules()
+	if r.admin {
+		report.checkStandbys()
+	}
 	if r.admin && report.project == "" {
 		report.checkCluster()
 	}

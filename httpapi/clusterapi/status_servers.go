@@ -43,6 +43,9 @@ func (r *statusReport) describeServers() []ServerStatus {
 	}
 	all := []ServerStatus{}
 	for in := range r.view.InstancesOf(r.project, nil) {
+		if elsewhere(in) != "" {
+			continue
+		}
 		if in.Wanted != cluster.WantDeleted && in.Mode.Reclaim == 0 && in.Times.Launched != 0 && r.seesServer(in) && !r.view.IsTrialProject(in.Project) {
 			all = append(all, r.describeServer(in))
 		}

@@ -163,3 +163,15 @@ func BenchmarkStatus(b *testing.B) {
 		a.as("admin", 200, "GET /status?limit=10", "")
 	}
 }
+
+// Only administrators learn of a standby. The tests of the web UI follow one through its other states.
+func TestStatus_NamesAStandbyWithoutACopy(t *testing.T) {
+	a := newAPI(t)
+	a.Must(&cluster.CreateBackupTarget{Target: cluster.BackupTarget{ID: "t", Name: "t", Dir: "/t", RecoveryKey: "k", Repository: "r", Home: a.Node.ID}})
+	a.Must(&cluster.PutStandby{ID: "s", Project: a.Projs["demo"], Target: "t", MaxAge: cluster.DefaultStandbyMaxAge})
+	for token, want := range map[string]bool{"admin": true, "demo": false} {
+		if got := a.as(token, 200, "GET /status", ""); strings.Contains(got, "The standby of demo has no copy") != want {
+			t.Errorf("%s gets %s", token, got)
+		}
+	}
+}

@@ -113,12 +113,13 @@ func declaredMetrics(t *testing.T) []string {
 	return names
 }
 
-// scheduleBackups adds a backup target and a schedule, without which some metrics are absent.
+// scheduleBackups adds a backup target, a schedule and a standby, without which some metrics are absent.
 func (c *cli) scheduleBackups() {
 	c.t.Helper()
 	for _, r := range [][2]string{
 		{"backup-targets", `{"backup_target":{"name":"vault","dir":"` + c.t.TempDir() + `"}}`},
 		{"backup-schedules", `{"backup_schedule":{"name":"all","project":true,"project_id":"admin","schedule":"0 0 29 2 *","keep":{"last":1}}}`},
+		{"standbys", `{"standby":{"project":"admin","target":"vault","overwrite":true}}`},
 	} {
 		if status, _, text := c.request(http.MethodPost, "/cluster/v1/"+r[0], r[1], "X-Auth-Token", c.adminToken()); status >= 300 {
 			c.t.Fatalf("post to %s: %d %s", r[0], status, text)
@@ -134,9 +135,9 @@ func TestReference_MetricsPageIsCurrent(t *testing.T) {
 	c.must("server create web --image debian --flavor small --network lan --wait")
 	c.scheduleBackups()
 	var all map[string]metric
-	waitUntil(t, "the node has reported its pool", func() bool { // That can follow the server by some seconds.
+	waitUntil(t, "the node has reported its pool and its standby", func() bool { // That can follow the server by some seconds.
 		all = c.scrape()
-		return all["kilonova_pool_used_bytes"].kind != ""
+		return all["kilonova_pool_used_bytes"].kind != "" && all["kilonova_standby_age_seconds"].kind != ""
 	})
 	for _, name := range declaredMetrics(t) {
 		if _, ok := all[name]; !ok {

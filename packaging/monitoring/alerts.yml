@@ -223,6 +223,33 @@ groups:
           summary: "A backup target cannot be used."
           description: Backups to it fail. Run kilonova backup target list.
 
+      - alert: KilonovaStandbyTooOld
+        expr: max by (job, standby) (kilonova_standby_age_seconds - kilonova_standby_max_age_seconds) > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Standby {{ $labels.standby }} is too old."
+          description: Its first site may be down. Run kilonova standby list.
+
+      - alert: KilonovaStandbyDegraded
+        expr: max by (job, standby) (kilonova_standby_degraded) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Standby {{ $labels.standby }} has a fault."
+          description: Its copies are not all updated. Run kilonova standby list.
+
+      - alert: KilonovaStandbyBlocked
+        expr: max by (job, standby) (kilonova_standby_activation_problems) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Standby {{ $labels.standby }} could not be activated in full."
+          description: Run kilonova status to see what it lacks.
+
       - alert: KilonovaBackupCollectionFailing
         expr: max by (job) (kilonova_backup_targets_collection_failed) > 0
         for: 3h

@@ -310,6 +310,53 @@ tests:
               summary: "A backup target cannot be used."
               description: Backups to it fail. Run kilonova backup target list.
 
+  - name: KilonovaStandbyTooOld
+    interval: 1m
+    input_series:
+      - series: 'kilonova_standby_age_seconds{job="kilonova",instance="n1:8774",standby="s"}'
+        values: 300x30 360+60x30
+      - series: 'kilonova_standby_max_age_seconds{job="kilonova",instance="n1:8774",standby="s"}'
+        values: 900x61
+    alert_rule_test:
+      - {alertname: KilonovaStandbyTooOld, eval_time: 30m}
+      - alertname: KilonovaStandbyTooOld
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {job: "kilonova", standby: "s", severity: "critical"}
+            exp_annotations:
+              summary: "Standby s is too old."
+              description: Its first site may be down. Run kilonova standby list.
+
+  - name: KilonovaStandbyDegraded
+    interval: 1m
+    input_series:
+      - series: 'kilonova_standby_degraded{job="kilonova",instance="n1:8774",standby="s"}'
+        values: 0x30 1x30
+    alert_rule_test:
+      - {alertname: KilonovaStandbyDegraded, eval_time: 30m}
+      - alertname: KilonovaStandbyDegraded
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {job: "kilonova", standby: "s", severity: "warning"}
+            exp_annotations:
+              summary: "Standby s has a fault."
+              description: Its copies are not all updated. Run kilonova standby list.
+
+  - name: KilonovaStandbyBlocked
+    interval: 1m
+    input_series:
+      - series: 'kilonova_standby_activation_problems{job="kilonova",instance="n1:8774",standby="s"}'
+        values: 0x30 2x30
+    alert_rule_test:
+      - {alertname: KilonovaStandbyBlocked, eval_time: 30m}
+      - alertname: KilonovaStandbyBlocked
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {job: "kilonova", standby: "s", severity: "warning"}
+            exp_annotations:
+              summary: "Standby s could not be activated in full."
+              description: Run kilonova status to see what it lacks.
+
   - name: KilonovaBackupCollectionFailing
     interval: 1m
     input_series:

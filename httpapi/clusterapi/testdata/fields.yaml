@@ -379,6 +379,7 @@ BackupSchedule:
   protect_seconds: The protection of each backup. 0 clears it.
   exclude: What each backup leaves out. `[]` clears it.
   test_every_seconds: The time between runs with restore tests, which only administrators set. 0 clears it.
+  skip_freeze: The file systems of guests are not frozen, unless an image requires it.
   enabled: The default is true.
   managed: An administrator created it. Members get 403 when they change or run it.
   running: The last run has yet to request some of its backups.

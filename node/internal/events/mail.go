@@ -30,10 +30,11 @@ func isAlert(e *cluster.LogEvent) bool {
 	}
 	objectType, _, _ := strings.Cut(e.Action, ".")
 	switch objectType {
-	case "backup", "backup_schedule", "backup_target", "certificate", "storage_pool":
+	case "backup", "backup_schedule", "backup_target", "certificate", "standby", "storage_pool":
 		return e.Failed && e.Request == "" && e.User == "" && e.UserName == "" // not a refused request
 	}
-	return slices.Contains([]string{actionNodeDown, "node.declared_dead", "node.link_down", "node.roll_failed", "node.disk_failing", "node.mirror_degraded"}, e.Action)
+	return slices.Contains([]string{actionNodeDown, "node.declared_dead", "node.link_down", "node.roll_failed", "node.disk_failing", "node.mirror_degraded",
+		"server.taken_over"}, e.Action)
 }
 
 // isCreation reports whether an event is that of the webhook's own creation, which makes the first mail.

@@ -157,3 +157,11 @@ func TestComposeMail_KeepsUsersTextAsText(t *testing.T) {
 		}
 	}
 }
+
+func TestIsAlert_IncludesTheFailuresOfStandbys(t *testing.T) {
+	for action, failed := range map[string]bool{"standby.too_old": true, "standby.blocked": true, "server.taken_over": true, "standby.caught_up": false} {
+		if got := isAlert(&cluster.LogEvent{Action: action, Failed: failed}); got != failed {
+			t.Errorf("%s is mailed: %v", action, got)
+		}
+	}
+}

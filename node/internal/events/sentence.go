@@ -64,6 +64,11 @@ var predicates = map[string][2]string{
 	"backup.tested":               {"has passed its restore test", "has failed its restore test"},
 	"backup_target.locked":        {"has locked its protected backups", "could not lock a protected backup"},
 
+	"standby.failed": {"has a fault"}, "standby.activated": {"was activated", "could not be activated in full"},
+	"standby.too_old": {"is too old"}, "standby.caught_up": {"is recent again"},
+	"standby.blocked": {"cannot be activated in full"}, "standby.unblocked": {"can be activated again"},
+	"server.taken_over": {"was taken over by another cluster"},
+
 	actionQuorumLost: {"lost the quorum"}, actionQuorumRegained: {"has a quorum again"},
 	"server.restoring":       {"continues its restore", "cannot continue its restore"},
 	"server.stopped_on_host": {"was stopped on its host"}, "server.replaced": {"was replaced by a restored server"},

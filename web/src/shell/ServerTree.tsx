@@ -7,7 +7,7 @@ import { api, cluster, withQuery } from "../api/client";
 import { poll } from "../api/query";
 import type { Schemas } from "../api/schemas";
 import { useSession } from "../auth/session";
-import { Badge, Button, plainServerStatus, toneOf } from "../components";
+import { Badge, Button, plainServerStatus, plainState, toneOf } from "../components";
 import { count, nameOf } from "../format";
 
 type Group = Schemas["TreeGroup"];
@@ -136,6 +136,7 @@ function Branch({ group, first, open, setOpen, onNavigate }: BranchProps) {
             <span className={`tree-dot ${server.host_down ? "bad" : toneOf(server.status)}`} />
             <span className="tree-name">{nameOf(server)}</span>
             {server.trial && <Badge tone="warn">{server.trial}</Badge>}
+            {server.elsewhere && <Badge tone="warn">{plainState(server.elsewhere)}</Badge>}
           </Link>
         ))}
       {open && group.open && more > 0 && (

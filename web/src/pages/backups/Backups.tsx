@@ -5,6 +5,8 @@ import { useServerOptions } from "../volumes/volume";
 import { BackupList } from "./BackupList";
 import { Files } from "./Files";
 import { Schedules } from "./Schedules";
+import { StandbyPage } from "./StandbyPage";
+import { Standbys } from "./Standbys";
 import { Targets } from "./Targets";
 import "./backups.css";
 
@@ -12,6 +14,7 @@ export default function Backups() {
   return (
     <Routes>
       <Route path=":id/files" element={<Files />} />
+      <Route path="standbys/:id" element={<StandbyPage />} />
       <Route path="*" element={<Lists />} />
     </Routes>
   );
@@ -32,12 +35,14 @@ function Lists() {
           { label: "Deleted", to: "/backups/deleted" },
           { label: "Schedules", to: "/backups/schedules" },
           isAdmin && { label: "Targets", to: "/backups/targets" },
+          isAdmin && { label: "Standbys", to: "/backups/standbys" },
         ]}
       />
       <Routes>
         <Route path="deleted" element={<BackupList key="deleted" deleted />} />
         <Route path="schedules" element={<Schedules kind="backup" />} />
         {isAdmin && <Route path="targets" element={<Targets />} />}
+        {isAdmin && <Route path="standbys" element={<Standbys />} />}
         <Route path="*" element={<BackupList />} />
       </Routes>
     </Page>

@@ -25,7 +25,7 @@ import { ObjectLink, optionsOf, together, type ApiObject } from "../../component
 import { nameOf, printable } from "../../format";
 import { networksUrl } from "../networks/model";
 import { volumesUrl } from "../volumes/volume";
-import { targetsUrl, type Target } from "./backup";
+import { targetsUrl } from "./backup";
 
 type Item = Schemas["RestoredItem"];
 
@@ -36,13 +36,14 @@ interface Restored {
   fault?: { message: string };
 }
 
-function ExternalNetworkField() {
+export function ExternalNetworkField({ defaultValue }: { defaultValue?: string }) {
   return (
     <Loaded query={useList<ApiObject>(`${networksUrl}?router:external=true`, "networks")}>
       {(networks) => (
         <SelectField
           label="External network"
           name="external_network"
+          defaultValue={defaultValue}
           options={[
             { value: "", label: "The one with the former name, or the default" },
             ...optionsOf(networks),
@@ -54,13 +55,14 @@ function ExternalNetworkField() {
   );
 }
 
-export function RestoreProjectDialog({ target }: { target: Target }) {
+/** With drillOf, it offers only a drill of that project. */
+export function RestoreProjectDialog({ target, drillOf }: { target: ApiObject; drillOf?: ApiObject }) {
   const { project } = useSession();
   const [drill, setDrill] = useState(true);
   const restore = async (v: FormValues) => {
     const before = v.optional("before");
     const request: Schemas["NewProjectRestore"] = {
-      project: v.text("project"),
+      project: drillOf?.id ?? v.text("project"),
       as: v.optional("as"),
       drill,
       external_network: v.optional("external_network"),
@@ -74,36 +76,42 @@ export function RestoreProjectDialog({ target }: { target: Target }) {
   };
   return (
     <FormDialog
-      title={`Restore a project from ${nameOf(target)}`}
+      title={drillOf ? `Start a drill of ${nameOf(drillOf)}` : `Restore a project from ${nameOf(target)}`}
       submitLabel={drill ? "Start drill" : "Restore"}
       onSubmit={restore}
     >
       <p>This creates the project with its networks, and starts its servers from their newest backups.</p>
-      <TextField
-        label="Saved project"
-        name="project"
-        required
-        placeholder={nameOf(project)}
-        hint="The name or ID that it had when it was saved"
-      />
-      <FieldGroup label="Purpose">
-        <CheckField
-          type="radio"
-          name="purpose"
-          label="Drill"
-          checked={drill}
-          onChange={() => setDrill(true)}
-          hint="The project reaches nothing outside itself, so the original can keep running."
-        />
-        <CheckField
-          type="radio"
-          name="purpose"
-          label="Real restore"
-          checked={!drill}
-          onChange={() => setDrill(false)}
-          hint="The servers get their former addresses, gateways and floating IPs. The originals must be off."
-        />
-      </FieldGroup>
+      {drillOf ? (
+        <p>The drill reaches nothing outside itself, and leaves the standby as it is.</p>
+      ) : (
+        <>
+          <TextField
+            label="Saved project"
+            name="project"
+            required
+            placeholder={nameOf(project)}
+            hint="The name or ID that it had when it was saved"
+          />
+          <FieldGroup label="Purpose">
+            <CheckField
+              type="radio"
+              name="purpose"
+              label="Drill"
+              checked={drill}
+              onChange={() => setDrill(true)}
+              hint="The project reaches nothing outside itself, so the original can keep running."
+            />
+            <CheckField
+              type="radio"
+              name="purpose"
+              label="Real restore"
+              checked={!drill}
+              onChange={() => setDrill(false)}
+              hint="The servers get their former addresses, gateways and floating IPs. The originals must be off."
+            />
+          </FieldGroup>
+        </>
+      )}
       <TextField
         label="New name"
         name="as"

@@ -22,6 +22,7 @@ const places: Record<string, [label: string, path: string] | undefined> = {
   hosts: ["Hosts", "/hosts"],
   target: ["Targets", "/backups/targets"],
   "off-site": ["Targets", "/backups/targets"],
+  standby: ["Standbys", "/backups/standbys"],
   mail: ["Mail", "/settings/mail"],
 };
 

@@ -50,6 +50,8 @@ export function serverColumns(
           <ObjectLink area="servers" object={s} />
           {s.trial && " "}
           <TrialBadge trial={s.trial} />
+          {s.elsewhere && " "}
+          {s.elsewhere && <Badge tone="warn">{plainState(s.elsewhere)}</Badge>}
         </>
       ),
     },

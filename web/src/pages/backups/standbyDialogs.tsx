@@ -1,0 +1,171 @@
+import { useState } from "react";
+import { api } from "../../api/client";
+import type { Schemas } from "../../api/schemas";
+import {
+  CheckField,
+  FieldGroup,
+  FormDialog,
+  Loaded,
+  SelectField,
+  TextAreaField,
+  TextField,
+  type FormValues,
+} from "../../components";
+import { optionsOf } from "../../components/objects";
+import { nameOf } from "../../format";
+import { useTargets } from "./backup";
+import { fromUnits, inUnits } from "./period";
+import { ExternalNetworkField } from "./RestoreProject";
+import { projectOf, standbysUrl, type Standby } from "./standby";
+
+const minute = 60;
+const usualMaxAge = 15 * minute;
+
+function NetworkFields({ standby }: { standby?: Standby }) {
+  return (
+    <>
+      <TextAreaField
+        label="Networks"
+        name="networks"
+        rows={2}
+        placeholder="lan=lan-site-2"
+        defaultValue={Object.entries(standby?.networks ?? {})
+          .map((pair) => pair.join("="))
+          .join("\n")}
+        hint="Provider and shared networks that have another name here. One on each line: there=here."
+      />
+      <ExternalNetworkField defaultValue={standby?.external_network} />
+    </>
+  );
+}
+
+function networksOf(v: FormValues) {
+  const lines = v.text("networks").split("\n");
+  const pairs = lines
+    .filter((line) => line.trim())
+    .map((line) => {
+      const [, there, here] = /^\s*(\S.*?)\s*=\s*(\S.*?)\s*$/.exec(line) ?? [];
+      if (!there || !here) throw new Error(`The line "${line}" is not of the form there=here.`);
+      return [there, here] as const;
+    });
+  return { networks: Object.fromEntries(pairs), external_network: v.optional("external_network") };
+}
+
+function SourceFields() {
+  return (
+    <>
+      <Loaded query={useTargets()}>
+        {(targets) => (
+          <SelectField
+            label="Target"
+            name="target"
+            required
+            options={optionsOf(targets.filter((target) => target.read_only))}
+            hint="The first site backs up to it. Add it under Targets first, with its recovery key."
+          />
+        )}
+      </Loaded>
+      <TextField label="Project" name="project" required hint="Its name or ID at the first site" />
+      <TextField label="Name here" name="as" hint="Optional. For a project whose name is in use here." />
+    </>
+  );
+}
+
+/** Creates a standby, or changes its settings. */
+export function StandbyDialog({ standby }: { standby?: Standby }) {
+  const save = (v: FormValues) => {
+    const request: Schemas["NewStandby"] = {
+      project: standby?.project_id ?? v.text("project"),
+      target: standby?.target_id ?? v.text("target"),
+      as: v.optional("as"),
+      max_age_seconds: fromUnits(v.number("max_age"), minute, standby?.max_age_seconds),
+      overwrite: v.checked("overwrite"),
+      ...networksOf(v),
+    };
+    return api.post(standbysUrl, { standby: request });
+  };
+  return (
+    <FormDialog
+      title={standby ? `Edit the standby of ${nameOf(projectOf(standby))}` : "Create standby"}
+      submitLabel={standby ? "Save" : "Create"}
+      onSubmit={save}
+    >
+      {!standby && <SourceFields />}
+      <TextField
+        label="Maximum age in minutes"
+        name="max_age"
+        type="number"
+        step="any"
+        min={1}
+        required
+        defaultValue={inUnits(standby?.max_age_seconds ?? usualMaxAge, minute)}
+        hint="An older standby raises an alert."
+      />
+      <NetworkFields standby={standby} />
+      <CheckField
+        label="Overwrite this cluster's own servers and volumes"
+        name="overwrite"
+        defaultChecked={standby?.overwrite}
+        hint="For a failback. It discards what was written here after the other site took them over."
+      />
+    </FormDialog>
+  );
+}
+
+const moments = [
+  { value: "newest", label: "The newest backups", hint: "If they cannot be read, the present copies start." },
+  { value: "now", label: "The present copies", hint: "This does not wait for the target." },
+  { value: "before", label: "An earlier time", hint: "The disks first step back, as after ransomware." },
+];
+
+export function ActivateDialog({ standby }: { standby: Standby }) {
+  const [moment, setMoment] = useState("newest");
+  const activate = (v: FormValues) => {
+    const activation: Schemas["NewStandbyActivation"] = {
+      confirm: v.checked("confirm"),
+      now: moment === "now",
+      before: moment === "before" ? new Date(v.text("before")).toISOString() : undefined,
+      ...networksOf(v),
+    };
+    return api.post(`${standbysUrl}/${standby.id}/activate`, { activation });
+  };
+  return (
+    <FormDialog
+      title={`Activate ${nameOf(projectOf(standby))}`}
+      submitLabel="Activate"
+      danger
+      success="The activation has begun."
+      onSubmit={activate}
+    >
+      <p>The servers start here with their own IDs and addresses, and no longer follow the first site.</p>
+      <FieldGroup label="Start from">
+        {moments.map(({ value, ...labels }) => (
+          <CheckField
+            key={value}
+            type="radio"
+            name="moment"
+            {...labels}
+            checked={moment === value}
+            onChange={() => setMoment(value)}
+          />
+        ))}
+      </FieldGroup>
+      {moment === "before" && (
+        <TextField
+          label="Backups before"
+          name="before"
+          type="datetime-local"
+          required
+          hint="In your local time"
+        />
+      )}
+      <NetworkFields standby={standby} />
+      <CheckField
+        label="These servers are off at the first site"
+        name="confirm"
+        required
+        hint="This cluster cannot check that. Otherwise they run at both sites."
+      />
+    </FormDialog>
+  );
+}
