@@ -63,7 +63,7 @@ func (p *standbyPass) activate() bool {
 			return true
 		}
 	}
-	if strict || !a.Now && a.Scanned && p.standby.Fault == "" {
+	if strict || !a.Now && p.standby.Fault == "" {
 		p.follow()
 		for _, problem := range p.problems { // The present copies may do all the same.
 			if _, ok := p.member(problem.ID); ok && !strict {
