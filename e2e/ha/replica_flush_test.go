@@ -43,7 +43,7 @@ func TestReplica_SendsAheadThroughPowerCuts(t *testing.T) {
 				l.AwaitProtected()
 				home, replica, before := l.Node(l.Refresh().Host), l.AwaitReplica(""), twinsOf(l, 2)[0]
 				l.Must(replica.Host.Roughen(lab.Rough{Least: time.Millisecond, Most: time.Millisecond}))
-				flushed := w.begin(l, home)
+				flushed := w.begin(l, home, mode == "flush")
 				step.do(l, home, replica)
 				l.AwaitReplica("")
 				if now := equalsReplica(l, 2); now != before.Copy && now != before.Disk {
@@ -73,11 +73,11 @@ func (w *overlappingWriter) devices(l *harness.Guest) string {
 }
 
 // begin returns the number of a record that the guest has flushed while its writes were sent ahead.
-func (w *overlappingWriter) begin(l *harness.Guest, home *cloud.Node) (flushed int) {
+func (w *overlappingWriter) begin(l *harness.Guest, home *cloud.Node, deferred bool) (flushed int) {
 	w.round++
 	const dd = "dd of=/dev/$d oflag=direct 2>/dev/null "
 	loop := func(body string) {
-		l.Command("(i=0; while [ ! -e /end ]; do i=$((i+1)); for d in " + w.devices(l) + "; do " + body + "; done; done) >/dev/null &")
+		l.Command("(i=0; while [ ! -e /end ]; do i=$((i+1)); for d in " + w.devices(l) + "; do " + body + "; done; done) >/dev/null 2>&1 &")
 	}
 	l.Command("rm -f /end /flushed")
 	for range 2 {
@@ -90,10 +90,15 @@ func (w *overlappingWriter) begin(l *harness.Guest, home *cloud.Node) (flushed i
 		}
 		return err
 	})
-	time.Sleep(3 * time.Second) // A new connection follows the pool's setting within that time.
+	if deferred {
+		l.Eventually("the syncs of both disks are deferred", harness.ActLimit, func() error {
+			_, err := home.Host.Run(l.Ctx, "sh", "-c", `set -- "$0"/recent-writes/writes-e-*; test $# = 2`, home.Host.DataDir())
+			return err
+		})
+	}
 	loop(fmt.Sprintf(dd+"if=/dev/urandom bs=64k count=1 conv=notrunc seek=$((%d+i%%%d))", w.first()+roundBlocks/2, roundBlocks/2))
 	l.Command(fmt.Sprintf("(for i in $(seq %d); do [ -e /end ] && break; for d in %s; do echo $i | "+dd+
-		"bs=64k conv=notrunc,sync,fsync seek=$((%d+i)) || exit; done; echo $i >>/flushed; done) >/dev/null & sleep 2", roundBlocks/2-1, w.devices(l), w.first()))
+		"bs=64k conv=notrunc,sync,fsync seek=$((%d+i)) || exit; done; echo $i >>/flushed; done) >/dev/null 2>&1 & sleep 2", roundBlocks/2-1, w.devices(l), w.first()))
 	flushed, err := strconv.Atoi(strings.TrimSpace(l.Command("tail -n 1 /flushed")))
 	l.Must(err)
 	return flushed
@@ -119,6 +124,7 @@ func killsDaemon(l *harness.Guest, n *cloud.Node) {
 
 func failsOverAfterBoth(l *harness.Guest, home, replica *cloud.Node) {
 	before, began := l.Report(), time.Now()
+	l.Must(replica.Host.Unplug()) // Otherwise it could see the other host's connections close, and sync.
 	cut := make(chan error, 1)
 	go func() { cut <- home.Host.PowerCut() }()
 	withoutPower(l, func() { l.Must(<-cut) }, replica)

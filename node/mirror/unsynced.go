@@ -80,7 +80,9 @@ func (c *replicaLink) oweRecent(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	err := driver.OweRecent(ctx, pairOf(c.in), c.disks())
-	c.recording.aged = err == nil
+	if c.recording.aged = err == nil; notRunning(err) { // Its next start owes all marked regions.
+		return nil
+	}
 	return err
 }
 
