@@ -131,7 +131,11 @@ func TestMirror_ACurrentCopyHasTheSameBytes(t *testing.T) {
 			})
 		})
 	}
-	for _, repair := range []string{"fetch", "send", "former primary", "old copy", "unsynced"} {
+	repairs := []string{"fetch", "send", "former primary", "old copy"}
+	if seeds > 4 { // A connection must end within 100 ms of a write for this one.
+		repairs = append(repairs, "unsynced")
+	}
+	for _, repair := range repairs {
 		if ran == seeds && reached[repair] == 0 {
 			t.Errorf("no seed has reached the repair %q, only %v", repair, reached)
 		}
