@@ -199,8 +199,17 @@ func (s *served) client(ctx context.Context) (*nbd.Client, error) {
 	return nbd.Connect(ctx, conn, mirrorExport, "")
 }
 
-// dial connects to the program's socket, which has no name any more.
+// dial makes another connection like the first.
 func (s *served) dial(ctx context.Context) (net.Conn, error) {
+	conn, err := s.dialCached(ctx)
+	if err == nil && s.forces {
+		conn = nbdstream.Durable(conn)
+	}
+	return conn, err
+}
+
+// dialCached connects to the program's socket, which has no name any more. Writes there are durable only after a flush.
+func (s *served) dialCached(ctx context.Context) (net.Conn, error) {
 	raw, err := s.socket.SyscallConn()
 	if err != nil {
 		return nil, err
@@ -210,9 +219,6 @@ func (s *served) dial(ctx context.Context) (net.Conn, error) {
 		conn, err = (&net.Dialer{}).DialContext(ctx, "unix", fmt.Sprintf("/proc/self/fd/%d", fd))
 	}); closed != nil {
 		return nil, os.ErrClosed
-	}
-	if err == nil && s.forces {
-		conn = nbdstream.Durable(conn)
 	}
 	return conn, err
 }

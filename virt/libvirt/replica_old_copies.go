@@ -59,13 +59,17 @@ func (d *Driver) ReuseOldCopy(ctx context.Context, id cluster.InstanceID, r virt
 	if err != nil {
 		return false, err
 	}
-	return d.oldCopies().Reuse(id, r.ID, empty, func(old string) (bool, error) {
+	reused, err := d.oldCopies().Reuse(id, r.ID, empty, func(old string) (bool, error) {
 		format := disk.Format(formatOf(r.ID))
 		if fits, err := fitOldCopy(ctx, old, empty, format); err != nil || !fits || format != disk.QCOW2 {
 			return fits, err
 		}
 		return true, d.resetRanges(ctx, old, empty, unmirrored)
 	})
+	if err == nil && !reused && len(unmirrored) > 0 && formatOf(r.ID) == string(disk.QCOW2) {
+		err = d.allocateTables(ctx, empty, unmirrored)
+	}
+	return reused, err
 }
 
 // fitOldCopy gives an old copy the size of an empty disk, and reports whether it can replace that.

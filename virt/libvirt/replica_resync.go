@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"net"
 	"syscall"
+	"time"
+
+	rpc "github.com/digitalocean/go-libvirt"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/nbd"
@@ -111,13 +114,18 @@ func (d *Driver) OpenStopped(ctx context.Context, id cluster.InstanceID, which v
 }
 
 // ServeDifferences implements virt.Resyncer. It writes through the qemu-nbd of the replica's stream,
-// so none of its writes can arrive after those of a later stream.
+// so none of its writes can arrive after those of a later stream. They are not synced, because each sender
+// flushes the replica's stream before it relies on them.
 func (d *Driver) ServeDifferences(ctx context.Context, replica net.Conn) (net.Conn, error) {
 	s, ok := replica.(*served)
 	if !ok {
 		return nil, errors.New("compare a replica: the stream is not one of this driver")
 	}
-	client, err := s.client(ctx)
+	var client *nbd.Client
+	conn, err := s.dialCached(ctx)
+	if err == nil {
+		client, err = nbd.Connect(ctx, conn, mirrorExport, "")
+	}
 	if err != nil {
 		return nil, fmt.Errorf("compare a replica: %w", err)
 	}
@@ -137,8 +145,14 @@ func (d *Driver) ServeDifferences(ctx context.Context, replica net.Conn) (net.Co
 // SendDifferences implements virt.Resyncer. QEMU never has two overlapping writes in flight to a
 // mirror's target, so a range does not change between its comparison and its write.
 func (d *Driver) SendDifferences(replica, differences net.Conn, wanted func() bool) net.Conn {
-	return nbdstream.Comparing(replica, differences, wanted)
+	ctx, cancel := context.WithTimeout(d.lifetime, time.Second) // The guest may be waiting.
+	defer cancel()
+	version, err := ask(ctx, d.rpc, "get version", func(l *rpc.Libvirt) (uint64, error) { return l.ConnectGetVersion() })
+	return nbdstream.Comparing(replica, differences, wanted, err == nil && int(version) < nudgedBefore.number())
 }
+
+// nudgedBefore is the first QEMU that is not known to ignore the chunks with which nbdstream hurries its NBD client.
+var nudgedBefore = qemuVersion{10, 1, 0}
 
 var _ virt.ReplicaForwarder = (*Driver)(nil)
 

@@ -96,5 +96,5 @@ func (d *Driver) ServeDifferences(ctx context.Context, replica net.Conn) (net.Co
 
 // SendDifferences implements virt.Resyncer.
 func (d *Driver) SendDifferences(replica, differences net.Conn, wanted func() bool) net.Conn {
-	return nbdstream.Comparing(replica, differences, wanted)
+	return nbdstream.Comparing(replica, differences, wanted, false)
 }

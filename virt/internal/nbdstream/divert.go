@@ -20,13 +20,17 @@ const (
 	MostCompared  = 4 << 20
 )
 
-// Comparing implements virt.Resyncer.SendDifferences.
-func Comparing(replica, differences net.Conn, wanted func() bool) net.Conn {
-	return &comparingConn{Conn: replica, differences: differences, diverter: Diverter{
+// Comparing implements virt.Resyncer.SendDifferences. With nudge, the client must be a QEMU that a nudger suits.
+func Comparing(replica, differences net.Conn, wanted func() bool, nudge bool) net.Conn {
+	c := &comparingConn{Conn: replica, differences: differences, diverter: Diverter{
 		To: replica, Least: LeastCompared, Most: MostCompared,
 		Divert: func(data []byte, offset int64) error { return resync.WriteDifferences(differences, data, offset) },
 		Wanted: wanted, Done: func() { differences.Close() },
 	}}
+	if nudge {
+		c.diverter.nudger = newNudger()
+	}
+	return c
 }
 
 type comparingConn struct {
@@ -37,6 +41,13 @@ type comparingConn struct {
 
 func (c *comparingConn) Write(p []byte) (int, error) { return c.diverter.Write(p) }
 
+func (c *comparingConn) Read(p []byte) (int, error) {
+	if c.diverter.nudger == nil {
+		return c.Conn.Read(p)
+	}
+	return c.diverter.nudger.read(c.Conn, p)
+}
+
 func (c *comparingConn) Close() error {
 	c.differences.Close()
 	return c.Conn.Close()
@@ -45,25 +56,27 @@ func (c *comparingConn) Close() error {
 const (
 	// A guest counts as writing for activeFor after a write. Diverted writes are then cut into pieces
 	// of gentleBytes, which bounds the wait of its next write at the network and at the server's disk.
-	// Each piece costs a sync there, so smaller ones take almost as long.
 	activeFor   = time.Second
-	gentleBytes = 512 << 10
+	gentleBytes = 256 << 10
 
 	fullBytes = 1 << 20 // what a mirror writes at once if its data is contiguous
 
-	// A guest that has written within busyFor also gets a fifth of the time.
+	// A guest that has written within busyFor also gets two thirds of the time, which leaves its syncs little to write.
 	busyFor = 50 * time.Millisecond
 )
 
 // Diverter forwards the stream from a client, except that it gives a mirror's large writes to a function,
 // one at a time. Other requests overtake them. The server gets a flush when such a write is done, and
-// its reply to that answers the write.
+// its reply to that answers the write. Unless the guest is writing, the flushes wait for the writes in line,
+// so that the server syncs once for all of them.
 type Diverter struct {
 	To          io.WriteCloser                        // closed if Divert fails
 	Least, Most uint64                                // writes of multiples of Least are diverted, up to Most bytes
-	Divert      func(data []byte, offset int64) error // returns when the server's disk has the data
+	Divert      func(data []byte, offset int64) error // returns when a flush would make the data durable
 	Wanted      func() bool                           // once it returns false, everything is forwarded
 	Done        func()                                // called then, after the last Divert
+
+	nudger *nudger // may be nil
 
 	// Owned by Write.
 	requests requests
@@ -81,6 +94,10 @@ type Diverter struct {
 	failure error                     // of Divert; guarded by turn
 	wrote   atomic.Pointer[time.Time] // of the last write that was forwarded
 	buffers sync.Pool
+
+	mu      sync.Mutex
+	inLine  int    // the diverted writes that are not done
+	flushes []byte // for those that are
 }
 
 // Write takes the next piece of the client's stream.
@@ -151,6 +168,12 @@ func (d *Diverter) enqueue(request []byte, head int) {
 	line := min(1, (len(request)-head)/fullBytes)
 	before, over := d.last[line], make(chan struct{})
 	d.last[line], d.request = over, nil
+	if d.nudger != nil {
+		d.nudger.add(request)
+	}
+	d.mu.Lock()
+	d.inLine++
+	d.mu.Unlock()
 	if spare, ok := d.buffers.Get().(*[]byte); ok {
 		d.request = (*spare)[:0]
 	}
@@ -178,13 +201,29 @@ func (d *Diverter) divert(head, data []byte) error {
 		if <-d.turn; err != nil {
 			return err
 		}
-		if offset += int64(len(piece)); len(data) > gentleBytes && d.wroteWithin(busyFor) {
-			time.Sleep(min(time.Since(began)/4, busyFor))
+		if offset += int64(len(piece)); len(data) > fullBytes/2 && d.wroteWithin(busyFor) {
+			time.Sleep(min(2*time.Since(began), busyFor))
 		}
 	}
 	binary.BigEndian.PutUint32(head[magicBytes:], commandFlush) // without flags
 	clear(head[cookieEnds:])
-	return d.send(head)
+	return d.flush(head)
+}
+
+// flush sends the flush for a write that is done, or leaves that to a later one.
+func (d *Diverter) flush(request []byte) error {
+	d.mu.Lock()
+	requests := append(d.flushes, request...)
+	if d.inLine--; d.inLine > 0 && !d.wroteWithin(activeFor) {
+		d.flushes, requests = requests, nil
+	} else {
+		d.flushes = nil
+	}
+	d.mu.Unlock()
+	if requests == nil {
+		return nil
+	}
+	return d.send(requests)
 }
 
 func (d *Diverter) wroteWithin(span time.Duration) bool {

@@ -80,3 +80,23 @@ func TestDiverter_AnswersNothingAfterAFailedPiece(t *testing.T) {
 		}
 	})
 }
+
+// The writes of a build beside an idle guest get their flushes together, after the last of them.
+func TestDiverter_FlushesWaitingWritesTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		large, flush := encodeRequest(requestMagic, commandWrite, "large"), encodeRequest(requestMagic, commandFlush, "")
+		clear(flush[cookieEnds:])
+		var forwarded forwardedStream
+		next := make(chan error)
+		d := Diverter{To: &forwarded, Least: 5, Most: 5, Wanted: func() bool { return true }, Divert: func([]byte, int64) error { return <-next }}
+		if _, err := d.Write(asked(large, large, large)); err != nil {
+			t.Fatal(err)
+		}
+		for i, want := range [][]byte{asked(), asked(), asked(flush, flush, flush)} {
+			next <- nil
+			if synctest.Wait(); !bytes.Equal(forwarded.Bytes(), want) {
+				t.Errorf("after write %d, %q was forwarded", i, forwarded.Bytes())
+			}
+		}
+	})
+}
