@@ -22,7 +22,7 @@ func TestReplica_FreesDiscardedSpace(t *testing.T) {
 	small := harness.BuildSmall(t)
 	s := harness.NewCluster(t, cloud.Options{Nodes: 3, Flags: []string{"--disk-ratio", "100"}})
 	s.CreateGuestResources(small)
-	l := s.BootGuest("db", s.Nodes[0], "--property", "kilonova:replicas=3")
+	l := s.BootGuest("db", s.Nodes[0], "--property", "kilonova:ha=true", "--property", "kilonova:replicas=3")
 	volume := s.MakeVolume("data", harness.Object{})
 	l.Attach(volume)
 	s.AwaitVolume(volume, "in-use")
