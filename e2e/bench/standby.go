@@ -31,13 +31,13 @@ type standbySite struct {
 	name string // also of its target
 }
 
-// standbyRun moves a project with two running servers from one site to the other. The first server's
-// volume has ten times the data of the second's.
+// standbyRun moves a project with three running servers from one site to the other. The first server's
+// volume has ten times the data of each of the others.
 type standbyRun struct {
 	*bench
 	first, second standbySite
 	project       string
-	servers       [2]string
+	servers       [3]string
 	volume        string // of the first server
 	changes       int
 }
@@ -68,9 +68,12 @@ func measureStandby(ctx context.Context, b *bench) error {
 	})
 }
 
+// sizes returns the MiB of data on each server's volume.
+func (r *standbyRun) sizes() [3]int { return [3]int{r.backupMiB, r.backupMiB / 10, r.backupMiB / 10} }
+
 func (r *standbyRun) prepare(ctx context.Context) error {
 	s := r.first
-	for i, mib := range []int{r.backupMiB, r.backupMiB / 10} {
+	for i, mib := range r.sizes() {
 		v, _, err := s.createServer(ctx, "")
 		if err != nil {
 			return err
@@ -211,15 +214,17 @@ func (r *standbyRun) age(ctx context.Context) error {
 	return r.first.command(ctx, "schedule", "set", "often", "--disable")
 }
 
-// activate starts the large server first, so that it also bears what only the first activation has to do.
+// activate starts a small server first, which bears what only a site's first start has to do. The
+// other two differ in nothing but their size.
 func (r *standbyRun) activate(ctx context.Context) error {
 	for _, id := range r.servers {
 		if err := r.first.cut(ctx, r.first.node, id); err != nil {
 			return err
 		}
 	}
-	var took [2]float64
-	for i, id := range r.servers {
+	var took [3]float64
+	for _, i := range []int{2, 0, 1} {
+		id := r.servers[i]
 		unix.Sync()
 		began := time.Now()
 		request := map[string]any{"activation": map[string]any{"confirm": true, "servers": []string{id}}}
@@ -236,8 +241,11 @@ func (r *standbyRun) activate(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		mib := []int{r.backupMiB, r.backupMiB / 10}[i]
-		r.add(figure{Name: fmt.Sprintf("standby of %d MiB, activation to a running QEMU", mib), Unit: "s", Values: took[i : i+1], Limit: maxActivationSeconds})
+		name := fmt.Sprintf("standby of %d MiB, activation to a running QEMU", r.sizes()[i])
+		if i == 2 {
+			name += ", as the site's first"
+		}
+		r.add(figure{Name: name, Unit: "s", Values: took[i : i+1], Limit: maxActivationSeconds})
 	}
 	r.add(figure{Name: "standby, activation with ten times the data", Values: []float64{took[0] / took[1]}, Limit: maxActivationRatio})
 	return nil
