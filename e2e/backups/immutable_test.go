@@ -12,6 +12,7 @@ import (
 
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 	"github.com/kilonova/kilonova/e2e/internal/lab"
+	"github.com/kilonova/kilonova/e2e/internal/programs"
 	"github.com/kilonova/kilonova/internal/backup/store/locktest"
 	"github.com/kilonova/kilonova/internal/testenv"
 )
@@ -24,9 +25,9 @@ type lockedBucket struct {
 
 // startSeaweedFS runs the server on a host of its own, which has no route out of the lab.
 func startSeaweedFS(s *harness.Cluster) lockedBucket {
-	weed, err := harness.RunHere(s.Ctx, "../../scripts/seaweedfs")
+	bin, err := programs.FromCondaForge(s.Ctx, "weed", "seaweedfs=4.18")
 	if err != nil {
-		testenv.Missing(s.T, "%s", weed)
+		testenv.Missing(s.T, "%v", err)
 	}
 	host, err := s.Lab.AddHost(lab.HostOptions{DiskMiB: 64})
 	s.Must(err)
@@ -35,8 +36,7 @@ func startSeaweedFS(s *harness.Cluster) lockedBucket {
 	s.Must(os.WriteFile(config, []byte(`{"identities":[{"name":"cluster","credentials":[{"accessKey":"cluster","secretKey":"secret"}],
 		"actions":["Admin","Read","Write","List","Tagging"]}]}`), 0o600))
 	s.Must(os.WriteFile(secretFile, []byte("secret\n"), 0o600))
-	lines := strings.Fields(weed)
-	server, err := host.Start("weed", nil, lines[len(lines)-1], "server", "-dir", dir, "-ip", host.Address(), "-master.telemetry=false",
+	server, err := host.Start("weed", nil, filepath.Join(bin, "weed"), "server", "-dir", dir, "-ip", host.Address(), "-master.telemetry=false",
 		"-master.volumeSizeLimitMB", "256", "-volume.max", "32", "-s3", "-s3.config", config, "-s3.port.iceberg", "0")
 	s.Must(err)
 	s.T.Cleanup(func() { _ = server.Kill() })

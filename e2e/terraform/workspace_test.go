@@ -34,7 +34,7 @@ func newWorkspace(ctx context.Context, t *testing.T, files, clouds string) *work
 	// The provider is taken from where it was built: no registry is asked, and "init" has nothing to do.
 	config := filepath.Join(w.dir, "tofu.rc")
 	w.must(os.WriteFile(config, fmt.Appendf(nil, "provider_installation {\n  dev_overrides {\n    %q = %q\n  }\n}\n",
-		"terraform-provider-openstack/openstack", filepath.Dir(provider.path())), 0o600))
+		"terraform-provider-openstack/openstack", filepath.Dir(provider.Path())), 0o600))
 	w.env = append(os.Environ(), "TF_CLI_CONFIG_FILE="+config, "OS_CLIENT_CONFIG_FILE="+clouds, "CHECKPOINT_DISABLE=1", "TF_IN_AUTOMATION=1")
 	return w
 }
@@ -49,7 +49,7 @@ func (w *workspace) must(err error) {
 // tofu runs OpenTofu and returns what it printed.
 func (w *workspace) tofu(args ...string) string {
 	w.t.Helper()
-	cmd := exec.CommandContext(w.ctx, tofu.path(), args...)
+	cmd := exec.CommandContext(w.ctx, tofu.Path(), args...)
 	cmd.Dir, cmd.Env = w.dir, w.env
 	var said strings.Builder
 	cmd.Stderr = &said
