@@ -221,6 +221,14 @@ tempest-scenarios: deps build ## run Tempest's scenario tests, which log in to r
 terraform: deps build ## apply, change and destroy typical .tf files with OpenTofu, which is built first (root)
 	@KILONOVA_BUILD_TERRAFORM=1 $(LONG) ./e2e/terraform
 
+.PHONY: kubernetes
+kubernetes: deps build ## run Kubernetes' API server with OpenStack's drivers and Cluster API, which are built first (root; with real guests: STORY=Pod)
+	@$(LONG) ./e2e/kubernetes $(if $(STORY),-run '$(STORY)',-skip TestPod)
+
+.PHONY: packer
+packer: deps build ## build images of a real Debian with Packer, whose OpenStack plugin is built first (root)
+	@$(LONG) ./e2e/packer
+
 .PHONY: ansible
 ansible: deps build ## run OpenStack playbooks with Debian 13's Ansible, which is unpacked first (root)
 	@KILONOVA_UNPACK_ANSIBLE=1 $(LONG) ./e2e/ansible

@@ -157,3 +157,10 @@ func FuzzSecret(f *testing.F) {
 		}
 	})
 }
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
