@@ -66,6 +66,9 @@ type SavedPort struct {
 
 	Unmanaged bool     `json:"unmanaged,omitempty" since:"16"` // as its network
 	Observed  []string `json:"observed,omitempty" since:"16"`  // see ObservedPort
+
+	Description string   `json:"description,omitempty" since:"17"`
+	Tags        []string `json:"tags,omitempty" since:"17"`
 }
 
 // SavedAddress is a fixed address of a port.
@@ -190,6 +193,9 @@ func (t *tables) describeSavedPort(p *Port) SavedPort {
 	}
 	if t.allKnow(TakePlaceCommands) {
 		saved.FloatingIPs = t.describeFloatingIPs(p.ID)
+	}
+	if t.allKnow(StandbyCommands) {
+		saved.Description, saved.Tags = p.Description, p.Tags
 	}
 	for _, ip := range p.FixedIPs {
 		subnet, _ := lookup(&t.subnets, ip.Subnet)

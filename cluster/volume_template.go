@@ -91,7 +91,7 @@ func (s volumeState) describeTemplate(in *Instance, description string) *ServerT
 		t.Metadata = nil
 	}
 	for _, p := range saved.Ports {
-		p.Addresses, p.FloatingIPs, p.Observed, p.DNSName = nil, nil, nil, ""
+		p.Addresses, p.FloatingIPs, p.Observed, p.DNSName, p.Description, p.Tags = nil, nil, nil, "", "", nil
 		t.Ports = append(t.Ports, p)
 	}
 	if r, ok := s.t.firmware.Get(in.ID); ok && in.Spec.UEFI() {

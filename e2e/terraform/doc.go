@@ -4,7 +4,8 @@
 //
 // The plan right after an apply must be empty, which shows that the API reports everything as it
 // was requested. Each change must happen the way the provider intends, in place or by replacement,
-// and a destroy must leave nothing behind.
+// and a destroy must leave nothing behind. The plan must also be empty after a project has been
+// switched to a second site.
 //
 // "make terraform" builds both programs from their Go modules into the lab's cache directory, in
 // the versions that tools_test.go names, and then runs the test. The build takes minutes. The test

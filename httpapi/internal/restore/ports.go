@@ -78,6 +78,9 @@ func (p *Planner) port(nic NIC, was *cluster.SavedPort, groups []string) (cluste
 		ID: cluster.PortID(rest.NewUUID()), Project: p.Project, Network: n.ID, Name: was.Name, MAC: osapi.RandomMAC(), Model: was.Model,
 		PortSecurity: n.PortSecurity, Down: was.Down, DHCPOptions: was.DHCPOptions, QoSPolicy: p.qosPolicy(was),
 	}
+	if !p.Clone { // Tools find their ports by these, and must not take a clone's for one.
+		port.Description, port.Tags = was.Description, was.Tags
+	}
 	// Only a network's owner may choose addresses. Others get back what they had on that network.
 	owns := p.privileged() || n.Project == p.Project
 	if !p.Clone && was.MAC != "" && (owns || string(n.ID) == was.Network.ID) {

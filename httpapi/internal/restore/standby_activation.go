@@ -269,6 +269,7 @@ func (r *projectRestore) ensureServerPort(saved cluster.SavedPort, server string
 		}
 		port := old.Clone()
 		port.Name, port.Down, port.PortSecurity, port.AddressPairs = saved.Name, saved.Down, saved.PortSecurity, saved.AddressPairs
+		port.Description, port.Tags = saved.Description, saved.Tags
 		port.SetSecurityGroups(nil)
 		if err := planner.chooseGroups(port, &saved, nil); err != nil || reflect.DeepEqual(port, old) {
 			return err
