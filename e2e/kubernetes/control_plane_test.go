@@ -180,7 +180,8 @@ func (k *controlPlane) await(object, path, want string) string {
 	if want != "" {
 		condition += "=" + want
 	}
-	if _, err := k.try("wait", object, "--for=create", condition, "--timeout="+effectLimit.String()); err != nil {
+	k.kubectl("wait", object, "--for=create", "--timeout="+effectLimit.String())
+	if _, err := k.try("wait", object, condition, "--timeout="+effectLimit.String()); err != nil {
 		description, _ := k.try("get", object, "--output=yaml")
 		k.T.Fatalf("%s of %s is not %q: %v\n%s", path, object, want, err, description)
 	}

@@ -64,7 +64,7 @@ func TestPacker_BuildsImages(t *testing.T) {
 	s.Must(err)
 	cidr, _ := s.Lab.GuestNetwork()
 	run := func(argv ...string) string {
-		out, err := host.Run(s.Ctx, append([]string{"env", "HOME=" + dir, "CHECKPOINT_DISABLE=1",
+		out, err := host.Run(s.Ctx, append([]string{"env", "HOME=" + dir, "CHECKPOINT_DISABLE=1", "OS_CACERT=" + s.CAFile(),
 			"OS_CLIENT_CONFIG_FILE=" + s.CloudsFile(), "OS_CLOUD=" + cloud.CloudName}, argv...)...)
 		if err != nil {
 			t.Fatalf("%v\n%s", err, out)
