@@ -56,7 +56,7 @@ func TestReplica_FreesDiscardedSpace(t *testing.T) {
 	if now := equalsReplica(l, 4); now != twins[0].Copy {
 		t.Errorf("the replica was %v, and a new one was built in %v", twins[0].Copy, now)
 	}
-	l.Command("dd if=/dev/vda of=/piece bs=4M skip=101 count=1 && ! cmp -n 4096 /piece /dev/zero")
+	l.Command(`dd if=/dev/vda of=/piece bs=4M skip=101 count=1 && [ $(tr -d '\0' </piece | wc -c) -gt 4000000 ]`)
 	onBoth("for at in $(seq 101 2 131); do dd if=$d bs=4M skip=$at count=1 iflag=direct | cmp - /piece || exit; done")
 }
 
