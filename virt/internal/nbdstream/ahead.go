@@ -35,6 +35,7 @@ const (
 type Ahead struct {
 	replica, mirror    io.Writer
 	sending, answering chan struct{} // hold a token while messages are written to those
+	failed             chan struct{} // closed with the connection
 	wanted             func() bool
 
 	requests, replies splitter // owned by the callers of Requests and Replies
@@ -74,7 +75,7 @@ func (w *heldWrite) overlaps(e virt.Extent) bool {
 // only while wanted returns true.
 func NewAhead(replica, mirror io.Writer, wanted func() bool) *Ahead {
 	a := &Ahead{replica: replica, mirror: mirror, wanted: wanted, requests: splitRequests(), replies: splitReplies()}
-	a.answered.L, a.sending, a.answering = &a.mu, make(chan struct{}, 1), make(chan struct{}, 1)
+	a.answered.L, a.sending, a.answering, a.failed = &a.mu, make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{})
 	return a
 }
 
@@ -115,8 +116,12 @@ func (a *Ahead) makeRoom(bytes int64) bool {
 
 // Requests takes the next piece of the mirror's stream.
 func (a *Ahead) Requests(piece []byte) error {
+	piece, err := a.continueWrite(piece)
+	if err != nil {
+		return err
+	}
 	var replies []byte
-	err := a.requests.split(piece, func(m message) error {
+	err = a.requests.split(piece, func(m message) error {
 		if m.changesDisk() {
 			if reply, matched := a.match(m); matched {
 				replies = append(replies, reply...)
@@ -138,8 +143,51 @@ func (a *Ahead) Requests(piece []byte) error {
 	if err == nil {
 		err = a.send(a.toSend)
 	}
-	a.toSend = a.toSend[:0]
+	if a.toSend = a.toSend[:0]; err == nil {
+		err = a.beginWrite()
+	}
 	return err
+}
+
+// beginWrite forwards the start of a write whose data is still arriving, unless an early copy may answer it.
+// Nothing else is sent until continueWrite has sent the rest.
+func (a *Ahead) beginWrite() error {
+	start, ok := a.requests.begunWrite()
+	if !ok {
+		return nil
+	}
+	e, _ := start.parts()
+	a.mu.Lock()
+	early := a.findEarly(e) >= 0
+	a.mu.Unlock()
+	if early {
+		return nil
+	}
+	err := a.hold(start)
+	if err == nil {
+		err = a.take(a.sending)
+	}
+	if err == nil {
+		a.requests.takeStart()
+		_, err = a.replica.Write(start)
+	}
+	return err
+}
+
+// continueWrite forwards the part of a piece that belongs to a begun write, and returns what follows.
+func (a *Ahead) continueWrite(piece []byte) (after []byte, err error) {
+	data, after := a.requests.takeRest(piece)
+	if len(data) > 0 {
+		if _, err = a.replica.Write(data); err == nil && a.requests.owed == 0 {
+			<-a.sending
+		}
+	}
+	return after, err
+}
+
+// findEarly returns the index of a range's early copy that the mirror has not repeated, or -1. The lock is held.
+func (a *Ahead) findEarly(e virt.Extent) int {
+	return slices.IndexFunc(a.held, func(w *heldWrite) bool { return w.isEarly() && !w.repeated && w.Extent == e })
 }
 
 // match looks for the early copy of a request. It returns the reply if the replica has already given it.
@@ -147,7 +195,7 @@ func (a *Ahead) match(m message) (reply []byte, matched bool) {
 	e, data := m.parts()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	i := slices.IndexFunc(a.held, func(w *heldWrite) bool { return w.isEarly() && !w.repeated && w.Extent == e })
+	i := a.findEarly(e)
 	if i < 0 || m.kind() != commandWrite || m.flags() != 0 {
 		return nil, false
 	}
@@ -167,7 +215,7 @@ func (a *Ahead) match(m message) (reply []byte, matched bool) {
 
 // hold records a request that is about to be forwarded. It first waits for the early copies that overlap it.
 func (a *Ahead) hold(m message) error {
-	e, data := m.parts()
+	e, _ := m.parts()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for !a.closed && slices.ContainsFunc(a.held, func(w *heldWrite) bool { return w.isEarly() && w.reply == nil && w.overlaps(e) }) {
@@ -177,7 +225,7 @@ func (a *Ahead) hold(m message) error {
 		return net.ErrClosed
 	}
 	w := &heldWrite{Extent: e, cookie: m.cookie()}
-	if len(data) > 0 {
+	if m.kind() == commandWrite {
 		w.sent = time.Now()
 	}
 	a.magic = m.magic()
@@ -231,18 +279,30 @@ func (a *Ahead) takeReply(m message) error {
 	return nil
 }
 
-func (a *Ahead) send(messages []byte) error { return writeWhole(a.sending, a.replica, messages) }
+func (a *Ahead) send(messages []byte) error { return a.writeWhole(a.sending, a.replica, messages) }
 
-func (a *Ahead) answer(messages []byte) error { return writeWhole(a.answering, a.mirror, messages) }
+func (a *Ahead) answer(messages []byte) error { return a.writeWhole(a.answering, a.mirror, messages) }
 
-func writeWhole(turn chan struct{}, to io.Writer, messages []byte) error {
+func (a *Ahead) writeWhole(turn chan struct{}, to io.Writer, messages []byte) error {
 	if len(messages) == 0 {
 		return nil
 	}
-	turn <- struct{}{}
+	if err := a.take(turn); err != nil {
+		return err
+	}
 	defer func() { <-turn }()
 	_, err := to.Write(messages)
 	return err
+}
+
+// take waits for a token. A write whose rest never arrives keeps it until the connection is closed.
+func (a *Ahead) take(turn chan struct{}) error {
+	select {
+	case turn <- struct{}{}:
+		return nil
+	case <-a.failed:
+		return net.ErrClosed
+	}
 }
 
 // Close makes Requests and Flush fail instead of waiting, and ends early copies. The caller has closed the connections.
@@ -254,6 +314,9 @@ func (a *Ahead) Close() {
 func (a *Ahead) fail() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if !a.closed {
+		close(a.failed)
+	}
 	a.closed = true
 	a.answered.Broadcast()
 	a.wakeSyncer()

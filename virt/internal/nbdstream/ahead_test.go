@@ -227,6 +227,72 @@ func TestObservation_AsksForEarlyCopiesOnlyIfTheReplicaIsSlow(t *testing.T) {
 	}
 }
 
+// A write without an early copy travels on while it arrives, and early copies wait for its end or the connection's.
+func TestAhead_ForwardsAWriteWhileItArrives(t *testing.T) {
+	for _, ends := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			var sent bytes.Buffer
+			a := NewAhead(&sent, io.Discard, func() bool { return true })
+			stream := append(make([]byte, clientFlagsBytes), writeRequest(requestMagic, 1, 0, []byte("first, second"))...)
+			half := len(stream) - 6
+			if err := a.Requests(stream[:half]); err != nil || !bytes.Equal(sent.Bytes(), stream[:half]) {
+				t.Fatalf("%v, after it has sent %q", err, sent.Bytes())
+			}
+			go a.Offer(32, []byte("early"))()
+			synctest.Wait()
+			want := stream[:half]
+			if ends {
+				_ = a.Requests(stream[half:]) // The comparison finds a failure.
+				want = append(stream, writeRequest(requestMagic, ownCookie|1, 32, []byte("early"))...)
+				synctest.Wait()
+			}
+			if a.Close(); !bytes.Equal(sent.Bytes(), want) {
+				t.Errorf("it has sent %q, want %q", sent.Bytes(), want)
+			}
+		})
+	}
+}
+
+// recordingConn keeps what is written to it.
+type recordingConn struct {
+	net.Conn
+	got []byte
+}
+
+func (c *recordingConn) Write(p []byte) (int, error) {
+	c.got = append(c.got, p...)
+	return len(p), nil
+}
+
+// At the replica, too, a write's data waits for nothing but its header, and stays on that header's connection.
+func TestSpread_ForwardsDurableWritesWhileTheyArrive(t *testing.T) {
+	const data = "0123456789"
+	for size := 1; size < 100; size++ {
+		first, second := &recordingConn{}, &recordingConn{}
+		conn := Durable(Spread(first, func() (net.Conn, error) {
+			near, far := net.Pipe()
+			second.Conn = near
+			return second, far.Close()
+		}))
+		stream := make([]byte, clientFlagsBytes)
+		want := [2][]byte{slices.Clone(stream), slices.Clone(stream)}
+		for i := range laneRequests + 2 {
+			request := writeRequest([]uint32{requestMagic, extendedRequestMagic}[i%2], uint64(i), 0, []byte(data))
+			stream = append(stream, request...)
+			request[magicBytes+1] = forceUnitAccess
+			want[i/laneRequests] = append(want[i/laneRequests], request...)
+		}
+		for piece := range slices.Chunk(stream[:len(stream)-1], size) {
+			if _, err := conn.Write(piece); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if !bytes.Equal(first.got, want[0]) || !bytes.Equal(second.got, want[1][:len(want[1])-1]) {
+			t.Fatalf("in pieces of %d, the connections got %q and %q", size, first.got, second.got)
+		}
+	}
+}
+
 // serveSlowly answers each write after a second, and reads no further request while it has laneRequests.
 func serveSlowly(conn net.Conn) {
 	var open sync.WaitGroup

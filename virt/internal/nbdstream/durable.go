@@ -19,7 +19,7 @@ type durableConn struct {
 }
 
 func (c *durableConn) Write(piece []byte) (int, error) {
-	err := c.requests.split(piece, func(m message) error {
+	err := c.requests.forward(piece, func(m message) error {
 		parts := net.Buffers{m}
 		if m.changesDisk() && !IsDeferred(m.cookie()) {
 			copy(c.head[:], m)
@@ -28,7 +28,7 @@ func (c *durableConn) Write(piece []byte) (int, error) {
 		}
 		_, err := parts.WriteTo(c.Conn)
 		return err
-	})
+	}, c.Conn)
 	if err != nil {
 		return 0, err
 	}

@@ -28,6 +28,7 @@ type lanes struct {
 	// Owned by Write.
 	requests  splitter
 	handshake []byte
+	last      net.Conn // has got the last message
 
 	// Owned by Read.
 	unread  arrival
@@ -56,18 +57,18 @@ type arrival struct {
 }
 
 func (s *lanes) Write(piece []byte) (int, error) {
-	err := s.requests.split(piece, func(m message) error {
-		to := s.Conn
+	err := s.requests.forward(piece, func(m message) error {
+		s.last = s.Conn
 		if !m.isRequest() {
 			s.handshake = append(s.handshake, m...)
 		} else if l, err := s.choose(m); err != nil {
 			return err
 		} else {
-			to = l.Conn
+			s.last = l.Conn
 		}
-		_, err := to.Write(m)
+		_, err := s.last.Write(m)
 		return err
-	})
+	}, s.last)
 	if err != nil {
 		return 0, err
 	}

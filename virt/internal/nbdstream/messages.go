@@ -3,6 +3,7 @@ package nbdstream
 import (
 	"encoding/binary"
 	"errors"
+	"io"
 
 	"github.com/kilonova/kilonova/virt"
 )
@@ -37,6 +38,7 @@ func (a *Replies) advance(p []byte) (n int, whole bool, err error) {
 type splitter struct {
 	parser  parser
 	partial []byte // the start of a message from earlier pieces
+	owed    int64  // the bytes that are to come of a write whose start was taken
 }
 
 func splitRequests() splitter { return splitter{parser: &requests{skip: clientFlagsBytes}} }
@@ -66,7 +68,48 @@ func (s *splitter) split(piece []byte, each func(m message) error) error {
 	return nil
 }
 
-// message is a whole message of either side.
+// begunWrite returns the start of a write whose header has arrived, but not all of its data.
+func (s *splitter) begunWrite() (start message, ok bool) {
+	m := message(s.partial)
+	return m, m.isRequest() && (m.magic() == requestMagic || len(m) >= extendedRequestBytes)
+}
+
+// takeStart forgets the result of begunWrite. The next pieces must pass through takeRest before split.
+func (s *splitter) takeStart() {
+	e, data := message(s.partial).parts()
+	s.owed, s.partial = e.Length-int64(len(data)), s.partial[:0]
+}
+
+// takeRest cuts a piece into the data of the write whose start was taken, and what follows it.
+func (s *splitter) takeRest(piece []byte) (data, after []byte) {
+	n := min(s.owed, int64(len(piece)))
+	if s.owed -= n; n > 0 {
+		_, _, _ = s.parser.advance(piece[:n]) // It only counts them.
+	}
+	return piece[:n], piece[n:]
+}
+
+// forward is split for a caller that needs only the headers, so that a large write travels on while it still
+// arrives. each may get only the start of a write, and rest then gets its other data.
+func (s *splitter) forward(piece []byte, each func(m message) error, rest io.Writer) error {
+	data, piece := s.takeRest(piece)
+	if len(data) > 0 {
+		if _, err := rest.Write(data); err != nil {
+			return err
+		}
+	}
+	if err := s.split(piece, each); err != nil {
+		return err
+	}
+	start, ok := s.begunWrite()
+	if !ok {
+		return nil
+	}
+	s.takeStart()
+	return each(start)
+}
+
+// message is a whole message of either side, or the start of a write.
 type message []byte
 
 func (m message) magic() uint32 { return binary.BigEndian.Uint32(m) }
