@@ -79,10 +79,14 @@ func mayRunTwice(in *Instance, n *Node) *Error {
 // CheckGuestEnded returns Conflict unless the instance's guest is known to be off: it was stopped, its
 // lease has expired, or its node is confirmed dead.
 func (v *View) CheckGuestEnded(in *Instance) error {
-	if n, ok := v.Node(in.Node); ok && !in.isOff() && !n.Dead() && !(in.Protected() && n.Lost != nil) {
+	if n, ok := v.Node(in.Node); ok && !in.hasEndedOn(n) {
 		return mayRunTwice(in, n)
 	}
 	return nil
+}
+
+func (i *Instance) hasEndedOn(n *Node) bool {
+	return i.isOff() || n.Dead() || i.Protected() && n.Lost != nil
 }
 
 // mayWrite tells whether the guest of an instance may write to a shared volume from its node, once that is removed. That it is guarded helps when the lease is known to be over.
@@ -191,6 +195,10 @@ func (s nodeState) heedCopies(o *RemoveNode, n *Node, placed []*Instance) *Error
 		// Nobody can confirm that a node is dead after it has been removed.
 		if err := s.t.checkGuestEnded(in); err != nil && in.Wanted != WantDeleted && (in.HasOtherCopy() || in.Mode.away()) {
 			return err
+		}
+		// The source of its move would start it at once, without waiting for a lease.
+		if in.mayReturnToSource() && in.Wanted != WantDeleted && !in.hasEndedOn(n) && s.t.allKnow(ExitCommands) {
+			return mayRunTwice(in, n)
 		}
 	}
 	for _, in := range placed {
