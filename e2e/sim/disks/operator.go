@@ -286,6 +286,8 @@ func (w *world) readVolumes() {
 				break // Its creation has failed.
 			} else if ok && len(now.Attachments) == 0 {
 				p.said = w.operate("kilonova volume attach " + string(v.ID) + " " + probeName + " --wait")
+			} else if in := serverNamed(w.view(), probeName); in != nil && in.Status.VM == cluster.VMStopped {
+				w.operate("kilonova server start " + probeName + " --wait") // A recovery has stopped it.
 			}
 			time.Sleep(2 * writeEvery)
 			if w.model.update(func() { read = d.reads > reads }); !read {
