@@ -67,14 +67,31 @@ func (s *server) recoverVolume(r *http.Request) (any, error) {
 		return nil, err
 	}
 	op := &cluster.RecoverVolume{ID: cluster.VolumeID(chi.URLParam(r, "volume"))}
+	if req.Copy == primaryCopy {
+		_, err = rest.Update(r, s.Backend, func(view *cluster.View) (cluster.Op, error) { return acceptOwnFile(view, op.ID) })
+		return nil, err
+	}
 	if req.Copy != replicaCopy {
 		if op.Copy, err = strconv.ParseUint(req.Copy, 10, 64); err != nil || op.Copy == 0 {
-			return nil, cluster.Errorf(cluster.Invalid, "The copy %.40q is not replica or the number of a copy that is set aside. "+
-				"To accept the volume's own file, set its state to available.", req.Copy)
+			return nil, cluster.Errorf(cluster.Invalid, "The copy %.40q is not primary, replica or the number of a copy that is set aside.", req.Copy)
 		}
 	}
 	_, err = rest.Change(r, s.Backend, op)
 	return nil, err
+}
+
+// acceptOwnFile lets a volume continue with a file that its node has reported as lost, such as an outdated one.
+func acceptOwnFile(view *cluster.View, id cluster.VolumeID) (cluster.Op, error) {
+	v, ok := view.Volume(id)
+	switch {
+	case !ok:
+		return nil, cluster.Errorf(cluster.NotFound, "Volume %.64s could not be found.", id)
+	case !v.Lost():
+		return nil, cluster.Errorf(cluster.Conflict, "Volume %s already uses its own file, which is not known to be lost.", id)
+	case len(v.Attachments) > 0:
+		return &cluster.UpdateVolume{ID: id, Revision: v.Revision, Status: cluster.VolumeInUse}, nil
+	}
+	return &cluster.UpdateVolume{ID: id, Revision: v.Revision, Status: cluster.VolumeAvailable}, nil
 }
 
 func (s *server) discardVolumeCopy(r *http.Request) (any, error) {
