@@ -419,6 +419,9 @@ func mayRemove(c *choice) bool {
 
 // isRestoredInPlace reports whether the server has former disks that a cancelled restore returns to.
 func isRestoredInPlace(c *choice) bool {
+	if c.server == nil {
+		return false
+	}
 	r, ok := c.view.BackupRestore(c.server.Mode.Restore + c.server.Mode.Overlay)
 	return ok && r.Server.Replaces != 0
 }

@@ -230,7 +230,7 @@ func (w *world) advise(p *patient, kind, name, problem string, urgent bool) {
 }
 
 // recovery stops the guest, and returns the command that recovers from the first usable copy in the
-// list, or on a later try from the next.
+// list, or on a later try from the next. Damaged copies come last.
 func (w *world) recovery(kind, name string, try int) string {
 	view, path := w.view(), ""
 	in := serverNamed(view, name)
@@ -241,12 +241,19 @@ func (w *world) recovery(kind, name string, try int) string {
 	} else if in != nil {
 		path = "/instances/" + string(in.ID)
 	}
-	copies := slices.DeleteFunc(w.listCopies(path), func(c clusterapi.DiskCopy) bool {
-		return !c.NodeUp || slices.Contains([]string{"incomplete", "damaged", "unavailable"}, c.State)
-	})
+	var usable, damaged []string
+	for _, c := range w.listCopies(path) {
+		switch {
+		case !c.NodeUp || c.State == "incomplete" || c.State == "unavailable":
+		case c.State == "damaged": // One that had an I/O error is whole if its pool has returned.
+			damaged = append(damaged, c.ID)
+		default:
+			usable = append(usable, c.ID)
+		}
+	}
 	from := "primary"
-	if len(copies) > 0 {
-		from = copies[(try-1)%len(copies)].ID
+	if copies := append(usable, damaged...); len(copies) > 0 {
+		from = copies[(try-1)%len(copies)]
 	}
 	if in != nil && in.Status.VM != cluster.VMStopped && from != "primary" {
 		w.operate("kilonova server stop " + string(in.ID) + " --wait")
