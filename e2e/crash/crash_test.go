@@ -41,6 +41,7 @@ var unmet = map[string]string{
 var unreachable = []crashpoint.Unreachable{
 	{Pattern: ` [2-4]\*(reconcile/report/|propose/committed)`, Reason: "a node merges reports that wait together, so their number varies"},
 	{Pattern: ` [2-4]\*reconcile/(build|refresh)/before`, Reason: "the action is repeated only if it begins before a volume's file is ready"},
+	{Pattern: `^live-migrate.*reconcile/remove/\w+ at home`, Reason: "a migration takes its domain along, so the source rarely still sees one to remove"},
 }
 
 // sampledOperations is how many operations a sample draws. A dry run of all would use up its time.

@@ -61,7 +61,7 @@ suite("storage pools", { size: 1 }, async (it, { cluster, browser, data }) => {
     await page.getByText("--pool fast").waitFor();
     await click(page, "Create server");
     assert.deepEqual(await typesOf("db"), ["fast"]);
-    await page.getByText("running", { exact: true }).waitFor();
+    await page.getByRole("main").getByText("running", { exact: true }).waitFor();
     await choose(page, "Actions", "Clone");
     await submitDialog(page, { Pool: "local" });
     assert.deepEqual(await typesOf("db-clone"), ["local"]);
