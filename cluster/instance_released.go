@@ -92,7 +92,7 @@ func (s instanceState) setAsideOfServer(old, in *Instance) {
 		}
 		if chosen, ok := s.t.setAsideNumbered(in.ID, c.Number); ok { // It was chosen for a recovery.
 			if c.Number == old.RecoversFrom() && in.Node == c.Node {
-				s.dropSetAsideCopy(chosen)
+				s.useUpCopy(in, chosen)
 			}
 			continue
 		}
@@ -124,6 +124,21 @@ func (s instanceState) setAsideOfServer(old, in *Instance) {
 	if op := old.Op; op != nil && op.Move != nil && old.Node != in.Node && op.Move.From == in.Node {
 		for _, one := range s.t.volumesLeftOn(in, in.Node) {
 			s.setAsideVolume(in.Node, one, op.Began, "it was the volume's file before its server moved")
+		}
+	}
+}
+
+// useUpCopy forgets a copy from which its server now runs. The volumes that have left the server since keep their part.
+func (s instanceState) useUpCopy(in *Instance, c *SetAsideCopy) {
+	s.dropSetAsideCopy(c)
+	for _, file := range c.Copy.Volumes {
+		v, exists := s.t.volumes.Get(file.ID)
+		if !exists || c.Saved {
+			continue
+		}
+		if _, attached := v.AttachmentTo(in.ID); !attached {
+			rest := KeptCopy{Node: c.Copy.Node, Time: c.Copy.Time, Volumes: []ReplicaVolume{file}, Note: clip("it was in a copy of server "+in.Spec.Name, maxText)}
+			s.setAsideCopy(SetAsideCopy{Copy: rest})
 		}
 	}
 }
