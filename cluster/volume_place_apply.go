@@ -93,6 +93,8 @@ func (s volumeState) mayMove(v *Volume, to NodeID) *Error {
 		return nil
 	case v.File.SizeGiB > 0 && s.t.poolFailed(v.File.Node, v.Backend()) && !s.t.replicatedTo(v, to):
 		return unreachable(from, v.Backend())
+	case v.Lost() && !s.t.replicatedTo(v, to): // Its destination would take an outdated file for a good one.
+		return Errorf(Conflict, "Volume %s cannot leave node %s. %s", v.ID, from.Name, v.Fault)
 	case !n.ReachesBackend(v.Backend()):
 		return unreachable(n, v.Backend())
 	case v.Backend().named() && s.t.replicatedTo(v, to): // volumesAccept knows whether that copy becomes the file.
