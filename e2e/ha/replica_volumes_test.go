@@ -105,18 +105,20 @@ func (p *guestPair) loseTheirNode(s *harness.Cluster) {
 	s.Must(dead.PowerOn(s.Ctx))
 	s.Must(dead.WaitReady(s.Ctx))
 	for i, l := range both {
-		l.AwaitReplica(copied[i])
-		s.Must(watched[i].Close())
-	}
-	s.Eventually("what their volumes were is removed", harness.ActLimit, func() error {
-		dir, err := dead.Host.Path(dead.Host.DataDir())
-		for _, f := range audit.Files(dir, "volumes") {
-			if slices.Contains(p.volumes, filepath.Base(f)) { // a copy lies in another place
-				err = fmt.Errorf("there is %s", f)
-			}
+		want := 0
+		if l.AwaitReplica(copied[i]) == dead { // The former file may have been repaired to become the replica.
+			want = 1
 		}
-		return err
-	})
+		s.Must(watched[i].Close())
+		s.Eventually("the former host has no other file of a volume than its replica", harness.ActLimit, func() error {
+			dir, err := dead.Host.Path(dead.Host.DataDir())
+			files := slices.DeleteFunc(audit.Files(dir, "volumes"), func(f string) bool { return !strings.HasPrefix(filepath.Base(f), p.volumes[i]) })
+			if err == nil && len(files) != want {
+				err = fmt.Errorf("it has %q", files)
+			}
+			return err
+		})
+	}
 }
 
 // loseItsHost takes the volume for data off its guest, and cuts the power of the host that has its file. The guest goes on elsewhere, and gets its volume back, with what it wrote last.
