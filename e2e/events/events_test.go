@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"regexp"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -83,7 +84,7 @@ func TestEvents_EveryReaderGetsEveryEventThroughALeaderChange(t *testing.T) {
 	t.Log("\n" + c.kilonova(leader, "", "events"))
 
 	for _, n := range c.Nodes {
-		if got := c.await(n, "server.deleted succeeded web"); !slices.Equal(got[:min(len(all), len(got))], all) {
+		if got := c.await(n, "server.deleted succeeded web"); !reflect.DeepEqual(got[:min(len(all), len(got))], all) {
 			t.Errorf("%s has the events\n%v\nand %s has\n%v", n.Name, got, leader.Name, all)
 		}
 	}
@@ -120,7 +121,7 @@ func printedAll(output string, want []cluster.EventJSON) error {
 	printed := json.NewDecoder(f)
 	for _, e := range want {
 		var got cluster.EventJSON
-		if err := printed.Decode(&got); err != nil || got != e {
+		if err := printed.Decode(&got); err != nil || !reflect.DeepEqual(got, e) {
 			return fmt.Errorf("%s has %+v instead of %+v: %v", output, got, e, err)
 		}
 	}
