@@ -225,7 +225,7 @@ func (s *step) isInBin() bool {
 func (s *step) subjects() (names []string) {
 	v, h := s.volume(), s.host()
 	for _, in := range servers(s.view) {
-		concerned := in.Spec.Name == s.args["server"] || len(s.args) == 0
+		concerned := in.Spec.Name == s.args["server"] || len(s.args) == 0 || len(s.args) == 1 && s.args["pool"] != ""
 		for _, d := range s.w.model.disksOf(s.view, in) {
 			_, saved := s.w.savedAs(s.source()).flushed[d]
 			concerned = concerned || saved || v != nil && slices.Contains(d.ids, string(v.ID))
