@@ -97,6 +97,33 @@ func TestRecoverVolume_WhileARevertWaitsForIt(t *testing.T) {
 	w.at("v", first, "")
 }
 
+// A file that is found outdated while it is being fetched stays lost at its destination. One that was lost
+// before is not fetched until an operator accepts it.
+func TestLostVolume_IsNotTakenForWholeByARevert(t *testing.T) {
+	for _, lostFirst := range []bool{false, true} {
+		w := places(t)
+		w.goes(OpMigrate)
+		w.steps(AdvanceOperation{Done: true})
+		w.says("a", PowerRunning)
+		lose := &ReportLostCopy{Volume: "v", At: w.volume("v").File.At(), Note: "its pool has gone back"}
+		revert := &EndMove{ID: "a", By: operator, Revert: true}
+		if lostFirst {
+			w.do(lose)
+			w.refuse(revert, Conflict, "cannot leave")
+			w.do(&UpdateVolume{ID: "v", Status: VolumeInUse})
+			w.do(revert)
+		} else {
+			w.do(revert)
+			w.do(lose)
+		}
+		w.clear(first)
+		w.gone("a", "n2")
+		if w.came("v"); w.volume("v").Lost() == lostFirst {
+			t.Errorf("lost first: %v; the volume's fault is %q", lostFirst, w.volume("v").Fault)
+		}
+	}
+}
+
 // A node takes its set-aside copies along when it leaves, so the copies that stay need a proof first.
 func TestSetAside_ANodeLeavesOnlyAfterAProof(t *testing.T) {
 	w := vault(t)

@@ -141,7 +141,7 @@ func (s volumeState) updateVolume(o *UpdateVolume) ([]string, *Error) {
 		return nil, err
 	}
 	s.saveVolume(v)
-	if v.File.Old != old.File.Old {
+	if v.File.Old != old.File.Old || old.Lost() && !v.Lost() {
 		s.giveOld(v)
 	}
 	return []string{string(v.ID)}, nil

@@ -280,7 +280,9 @@ func (s volumeState) volumeCame(old *Volume, node NodeID, r *VolumeReport) {
 // volumeArrives is landVolume, and tells the guests that wait for the volume.
 func (s volumeState) volumeArrives(old *Volume) {
 	v := old.Clone()
-	s.landVolume(v)
+	if s.landVolume(v); old.Lost() && !old.File.Whole { // It was lost while it was being copied.
+		v.Fault = old.Fault
+	}
 	s.saveVolume(v)
 	for i := range v.Attachments {
 		if in, ok := s.t.instances.Get(v.Attachments[i].Instance); ok && v.Attachments[i].State == Attaching {

@@ -88,6 +88,8 @@ func acceptOwnFile(view *cluster.View, id cluster.VolumeID) (cluster.Op, error) 
 		return nil, cluster.Errorf(cluster.NotFound, "Volume %.64s could not be found.", id)
 	case !v.Lost():
 		return nil, cluster.Errorf(cluster.Conflict, "Volume %s already uses its own file, which is not known to be lost.", id)
+	case v.Status != cluster.VolumeInUse && v.Status != cluster.VolumeAvailable && v.Status != cluster.VolumeError:
+		return nil, cluster.Errorf(cluster.Conflict, "Volume %s is %s. Try again when that has ended.", id, v.Status)
 	case len(v.Attachments) > 0:
 		return &cluster.UpdateVolume{ID: id, Revision: v.Revision, Status: cluster.VolumeInUse}, nil
 	}
