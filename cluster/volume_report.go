@@ -84,7 +84,8 @@ func (v *Volume) hear(r *VolumeReport) {
 	why := clip(r.Error, maxText)
 	switch {
 	case r.Uploaded:
-		v.Upload, v.Fault, v.File.Progress = nil, why, 0
+		v.Upload, v.File.Progress = nil, 0
+		v.noteFault(why)
 		v.proceed()
 	case why == "":
 		v.File.Progress = min(max(r.Progress, 0), 100)
@@ -92,8 +93,11 @@ func (v *Volume) hear(r *VolumeReport) {
 		v.Status, v.Fault = VolumeErrorDeleting, why
 	case v.File.SizeGiB == 0:
 		v.Status, v.Fault = VolumeError, why
+	case v.File.SizeGiB < v.SizeGiB && v.Lost() && len(v.Attachments) == 0: // It must stay recoverable.
+		v.Status, v.SizeGiB = VolumeError, v.File.SizeGiB
 	case v.File.SizeGiB < v.SizeGiB:
-		v.Status, v.Fault = VolumeErrorExtending, why
+		v.Status = VolumeErrorExtending
+		v.noteFault(why)
 	default:
 		v.noteFault(why)
 	}
