@@ -78,7 +78,7 @@ func moveOperations() []*action {
 			after: after("server set {server} --ha=false", "fault power-cut", "node confirm-dead")},
 		{line: "kilonova server move-disks {server} --pool {pool} --allow-no-ha --limit 200", causes: "MoveDisks", states: atRest},
 		{line: "kilonova server move-disks {server} --cancel", causes: "CancelDiskMove", when: movesDisks,
-			after: after("server move-disks {server} --pool")},
+			after: after("server move-disks {server} --pool &")},
 	}
 }
 
@@ -139,7 +139,8 @@ func copyOperations() []*action {
 			after: after("backup create --server")},
 		{line: "kilonova backup restore {backup} --instant --replace --yes", causes: "ReplaceServer", replaces: savedDisksOfServer,
 			after: after("backup create --server")},
-		{line: "kilonova backup cancel-restore {server} --yes", causes: "CancelRestore", when: isRestoredInPlace, replaces: serverDisks},
+		{line: "kilonova backup cancel-restore {server} --yes", causes: "CancelRestore", when: isRestoredInPlace, replaces: serverDisks,
+			after: after("backup create --server", "backup restore {backup} --instant --replace &")},
 		{line: "kilonova backup restore {volume_backup} --yes --replace", causes: "RestoreVolumeBackup", replaces: savedDisks,
 			after: after("volume detach", "backup create --volume")},
 		{line: "standby create with backup {new} of {server}", causes: "PutStandby", when: lacksStandby, weight: 2, do: createStandby},

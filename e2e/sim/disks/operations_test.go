@@ -54,7 +54,7 @@ func TestParseStep_FindsTheActionOfEachLine(t *testing.T) {
 		if err != nil || s.line != a.line {
 			t.Errorf("%q is read as %+v, %v", a.line, s, err)
 		}
-		if i := slices.IndexFunc(a.after, func(name string) bool { return actionNamed(name) == nil }); i >= 0 {
+		if i := slices.IndexFunc(a.after, func(name string) bool { return actionNamed(strings.TrimSuffix(name, " &")) == nil }); i >= 0 {
 			t.Errorf("%q comes after %q, which is not an action", a.line, a.after[i])
 		}
 	}

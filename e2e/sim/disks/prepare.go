@@ -1,6 +1,10 @@
 package disks
 
-import "slices"
+import (
+	"slices"
+	"strings"
+	"time"
+)
 
 // mayPrepare reports whether the steps that lead to an operation are likely to succeed.
 func (c *choice) mayPrepare() bool {
@@ -12,15 +16,22 @@ func (c *choice) mayPrepare() bool {
 func (c *choice) prepare(a *action) {
 	c.prepared, c.host, c.volume = true, c.w.hostOf(c.server.Node), nil
 	for _, prefix := range a.after {
-		if line := c.try(actionNamed(prefix), false); line != "" {
-			c.made = c.newName()
-			c.names++
-			c.w.take(line)
-			if actionNamed(prefix).isFault() { // A host cannot be confirmed dead until its silence is noticed.
-				c.w.take("sleep 25s")
-			}
-			c.refresh()
+		prefix, background := strings.CutSuffix(prefix, " &")
+		line := c.try(actionNamed(prefix), false)
+		if line == "" {
+			continue
 		}
+		c.made = c.newName()
+		c.names++
+		if background {
+			c.begin(line, a)
+			continue
+		}
+		c.w.take(line)
+		if actionNamed(prefix).isFault() { // A host cannot be confirmed dead until its silence is noticed.
+			c.w.take("sleep 25s")
+		}
+		c.refresh()
 	}
 	if c.random.IntN(5) < 2 && c.mayPrepare() {
 		if sometimes(c) {
@@ -29,6 +40,18 @@ func (c *choice) prepare(a *action) {
 		}
 		c.interrupt()
 		c.refresh()
+	}
+}
+
+// begin starts a command in the background, and waits until the action that cancels it is possible. The pauses
+// start short, because a simulated disk is copied within milliseconds.
+func (c *choice) begin(line string, cancel *action) {
+	c.w.take(line + " &")
+	for pause := time.Duration(1+c.random.IntN(4)) * time.Millisecond; pause < foregroundWait; pause *= 2 {
+		c.w.take("sleep " + pause.String())
+		if c.refresh(); cancel.when(c) {
+			return
+		}
 	}
 }
 

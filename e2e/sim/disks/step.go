@@ -31,7 +31,8 @@ type action struct {
 	weight int
 
 	// after lists the starts of the names of the actions that make this one possible. The generator may take
-	// them first, as a rare operation would otherwise meet few others.
+	// them first, as a rare operation would otherwise meet few others. One that ends with & is still running
+	// when this action is taken.
 	after []string
 
 	// causes lists the kinds of command that an operation proposes.
