@@ -3,6 +3,7 @@ package cluster
 import (
 	"maps"
 	"slices"
+	"strings"
 )
 
 // The statuses of a volume during a restore, and after one that failed.
@@ -132,7 +133,8 @@ func (s backupState) markRestored(r *BackupRestore, v *Volume, d RestoredVolume)
 			v.Source.Saved = VolumeID(d.Disk)
 		}
 	}
-	v.Restore, v.Status, v.Fault = r.ID, VolumeRestoring, ""
+	v.Restore, v.Status = r.ID, VolumeRestoring
+	v.noteFault("")
 	v.Generation++
 	s.volume().saveVolume(v)
 }
@@ -201,8 +203,13 @@ func (s backupState) releaseRestoredVolume(r *BackupRestore, d RestoredVolume, w
 		v.File.Node = ""
 	}
 	v.Fault = clip("The restore failed: "+why, maxText)
+	if old.Lost() {
+		v.Fault = lostFault("The volume's file is lost, and its restore failed: " + strings.TrimSuffix(why, "."))
+	}
 	switch {
 	case v.Status != VolumeRestoring: // Another command has set it.
+	case v.Lost():
+		v.Status = v.flow()
 	case v.Unrestored() && !d.Lost:
 		v.Status = VolumeErrorRestoring
 	case d.Lost:

@@ -265,6 +265,8 @@ func (v *Volume) flow() VolumeStatus {
 		return VolumeAttaching
 	case len(v.Attachments) > 0:
 		return VolumeInUse
+	case v.Lost():
+		return VolumeError
 	case v.File.Node != "" && v.File.SizeGiB == 0:
 		return VolumeCreating
 	case v.Importing():

@@ -108,7 +108,7 @@ func (s volumeState) setAttachment(v *Volume, in *Instance, to AttachmentState, 
 	c := v.Clone()
 	a, _ := c.AttachmentTo(in.ID)
 	a.State, a.At, a.Refused = to, s.t.meta.Time, ""
-	c.Fault = fault
+	c.noteFault(fault)
 	c.proceed()
 	s.saveVolume(c)
 }

@@ -26,6 +26,19 @@ const lostVolumeHint = " `kilonova volume recover` lists the copies that are lef
 // Lost reports whether the volume's node has reported its file as lost, and no copy has taken its place.
 func (v *Volume) Lost() bool { return strings.HasSuffix(v.Fault, lostVolumeHint) }
 
+// lostFault returns the fault of a lost volume, from a sentence without its full stop.
+func lostFault(why string) string {
+	return clip(why, maxText-len(lostVolumeHint)-1) + "." + lostVolumeHint
+}
+
+// checkNotLost refuses to move a lost volume, as its destination would take an outdated file for a good one.
+func (v *Volume) checkNotLost() *Error {
+	if v.Lost() {
+		return Errorf(Conflict, "Volume %s cannot move. %s", v.ID, v.Fault)
+	}
+	return nil
+}
+
 // noteFault records why something has failed, unless the volume is lost. That is then the cause, and
 // says what helps.
 func (v *Volume) noteFault(why string) {
@@ -84,7 +97,8 @@ func (s volumeState) reportLostCopy(o *ReportLostCopy) ([]string, *Error) {
 
 // loseCopy reports whether the file at a location was one of a volume's complete copies.
 func (s volumeState) loseCopy(old *Volume, at VolumePlace, note string) bool {
-	v, where := old.Clone(), clip("The copy on "+s.node().nodeName(at.Node)+" is lost: "+note, maxText-len(lostVolumeHint)-1)+"."
+	v, lost := old.Clone(), "The copy on "+s.node().nodeName(at.Node)+" is lost: "+note
+	where := lost + "."
 	for _, a := range old.Attachments {
 		if in, ok := s.t.instances.Get(a.Instance); ok && s.instance().loseVolumeCopy(in, old, at, note) {
 			return true
@@ -106,8 +120,8 @@ func (s volumeState) loseCopy(old *Volume, at VolumePlace, note string) bool {
 		s.leaveFormerCopy(v)
 		where += " The volume continues from its second copy."
 	default:
-		where += lostVolumeHint
-		if v.Fault = clip(where, maxText); v.Status == VolumeAvailable {
+		where = lostFault(lost)
+		if v.Fault = where; v.Status == VolumeAvailable {
 			v.Status = VolumeError
 		}
 		if v.Fault == old.Fault && v.Status == old.Status {

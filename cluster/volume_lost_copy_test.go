@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -161,5 +162,79 @@ func TestReportVolumes_KeepsALostVolumeLost(t *testing.T) {
 	w.do(&ReportVolumes{Node: "n2", Volumes: []VolumeReport{{ID: "v", Generation: w.volume("v").Generation, Error: "no such file"}}})
 	if v := w.volume("v"); !v.Lost() {
 		t.Errorf("the volume's fault is %q", v.Fault)
+	}
+}
+
+// A node deletes the set-aside copies of a volume that is not lost. So only other content, or an
+// operator's word, may end a loss, and a lost volume is never offered as available.
+func TestLostVolume_StaysLostUntilItIsReplacedOrAccepted(t *testing.T) {
+	lose := func(w *testCluster) { w.do(lostCopy(w.volume("v").File.At())) }
+	attached := func(r *AttachmentReport) { r.Attached = true }
+	for name, c := range map[string]struct {
+		steps func(w *testCluster)
+		want  VolumeStatus
+	}{
+		"attach": {want: VolumeInUse, steps: func(w *testCluster) {
+			w.do(attach("v", "a"))
+			lose(w)
+			w.guestSays("v", "a", attached)
+		}},
+		"detach": {want: VolumeError, steps: func(w *testCluster) {
+			w.do(attach("v", "a"))
+			w.guestSays("v", "a", attached)
+			lose(w)
+			w.do(&DetachVolume{Volume: "v", Instance: "a"})
+			w.guestSays("v", "a", func(r *AttachmentReport) { r.Detached = true })
+		}},
+		"move": {want: VolumeInUse, steps: func(w *testCluster) {
+			w.sizedPool("ssd", 50, "", first)
+			w.do(attach("v", "a"))
+			w.guestSays("v", "a", attached)
+			lose(w)
+			w.refuse(&MoveDisks{ID: "m", Disks: []string{"v"}, Pool: "ssd"}, Conflict, "volume recover")
+			w.stopA()
+			w.refuse(&RetypeVolume{ID: "v", Type: "ssd"}, Conflict, "volume recover")
+		}},
+		"during a move": {want: VolumeError, steps: func(w *testCluster) {
+			w.sizedPool("ssd", 50, "", first)
+			id := w.do(&MoveDisks{ID: "m", Disks: []string{"v"}, Pool: "ssd"}).IDs[0]
+			lose(w)
+			w.do(diskMoveReport(id, DiskMoveDone))
+		}},
+		"upload": {want: VolumeError, steps: func(w *testCluster) {
+			w.do(&UploadVolume{ID: "v", Image: Image{ID: "i", Owner: home, Name: "i", Status: ImageQueued, Visibility: Private,
+				Format: ImageFormat{Disk: "raw", Container: "bare"}}})
+			lose(w)
+			w.do(&ReportVolumes{Node: first, Volumes: []VolumeReport{{ID: "v", Generation: w.volume("v").Generation, Uploaded: true}}})
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := places(t)
+			c.steps(w)
+			if v := w.status("v", c.want); !v.Lost() {
+				t.Errorf("the volume's fault is %q", v.Fault)
+			}
+		})
+	}
+}
+
+func TestLostVolume_StaysLostUntilItsRestoreSucceeds(t *testing.T) {
+	w := places(t)
+	w.do(someBackupTarget("t"))
+	w.takeBackup(&CreateBackup{ID: "b", Volume: "v"})
+	w.do(lostCopy(w.volume("v").File.At()))
+	w.do(&RestoreVolumeBackup{Restore: restoreOf("b"), Volume: "v"})
+	if v := w.volume("v"); !v.Lost() {
+		t.Errorf("during the restore, the volume's fault is %q", v.Fault)
+	}
+	w.reportRestore(ReportBackupRestore{Error: "a chunk is missing"})
+	if v := w.status("v", VolumeError); !v.Lost() || !strings.Contains(v.Fault, "a chunk is missing") {
+		t.Errorf("after the failure, the volume's fault is %q", v.Fault)
+	}
+	w.reportRestore(ReportBackupRestore{Discarded: true})
+	w.do(&RestoreVolumeBackup{Restore: restoreOf("b"), Volume: "v"})
+	w.reportRestore(ReportBackupRestore{Attempt: 2, Done: true})
+	if v := w.status("v", VolumeAvailable); v.Fault != "" {
+		t.Errorf("after the restore, the volume's fault is %q", v.Fault)
 	}
 }

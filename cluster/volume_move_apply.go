@@ -168,6 +168,10 @@ func (s volumeState) switchDisk(m DiskMove) {
 		v := old.Clone()
 		v.Move = ""
 		s.replaceFile(v, VolumePlace{m.Run.Node, m.Run.Place}, m.SizeGiB)
+		if old.Lost() { // It was lost while it was being copied.
+			v.Fault = old.Fault
+			v.Status = v.flow()
+		}
 		s.takeMovedType(v, &m)
 		s.saveVolume(v)
 		s.giveOld(v)

@@ -78,6 +78,7 @@ func (s volumeState) reimaged(old *Volume, image ImageID) (*Volume, *Error) {
 		return nil, err
 	}
 	v.Generation++
-	v.Fault, v.Status = "", v.flow()
+	v.Fault = ""
+	v.Status = v.flow()
 	return v, nil
 }

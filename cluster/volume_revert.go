@@ -138,7 +138,8 @@ func (s volumeState) replaceFile(v *Volume, at VolumePlace, sizeGiB int64) {
 	}
 	v.File = VolumeFile{Node: at.Node, Place: at.Place, SizeGiB: sizeGiB, Given: v.File.Given, Edition: v.File.Edition}
 	v.Generation++
-	v.Status, v.Fault = v.flow(), ""
+	v.Fault = ""
+	v.Status = v.flow()
 }
 
 // revertReported handles the report of the snapshot's node that it has made the copy for a revert,
