@@ -97,9 +97,9 @@ func (s *xenSite) addHost(t *testing.T) *host {
 	h := newHost(len(s.hosts)+1, t.TempDir())
 	disk := filepath.Join(h.dir, "disk.qcow2")
 	tool(t, "qemu-img", "create", "-q", "-f", "qcow2", "-F", "raw", "-b", s.image.Disk, disk)
-	// With the CPU "max", or without eager-fpu, dom0 crashes.
+	// With the CPU "max", or without eager-fpu, dom0 crashes. Without RDRAND, each guest waits minutes for entropy.
 	cmd := exec.Command("qemu-system-x86_64", "-nodefaults", "-display", "none", "-machine", "q35,accel=tcg",
-		"-cpu", "qemu64,+svm,+npt,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq",
+		"-cpu", "qemu64,+svm,+npt,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq,+rdrand",
 		"-m", "2560", "-uuid", uuid.NewString(), "-kernel", s.image.Xen, "-append", xenCommandLine,
 		"-initrd", fmt.Sprintf("%s %s name=%s address=%s,%s", s.image.Kernel, dom0CommandLine, h.name, h.address, s.image.Ramdisk),
 		"-drive", "file="+disk+",format=qcow2,if=virtio,cache=unsafe", "-serial", "file:"+filepath.Join(h.dir, "console"), "-device", "virtio-rng-pci",
