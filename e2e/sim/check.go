@@ -290,7 +290,7 @@ func (w *World) forgotten(m *machine, h sim.Held, asked time.Time) {
 	all := w.recent(s.Instance, asked)
 	for _, c := range all {
 		if !c.known || c.node != m.id || c.epoch != s.Epoch || c.wanted == cluster.WantOff || c.wanted == cluster.WantDeleted || c.boot > w.records.booted[s.Instance] ||
-			c.ha && w.mayFence(m.id) {
+			c.ha && w.mayFence(m.id, asked) {
 			return
 		}
 	}

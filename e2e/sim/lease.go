@@ -245,6 +245,8 @@ type leaseExpiry struct {
 	over  time.Time // from then on it holds none, however slow
 	dead  time.Time // before, nobody may take it for dead
 	early time.Time // before, nobody may fail its frozen guests over
+
+	regained time.Time // when it last got a lease after it had been without one
 }
 
 // renewed takes down when a node asked that was granted its lease. Unless the lease is usable, the
@@ -261,11 +263,14 @@ func (r *records) renewed(node cluster.NodeID, asked time.Time, stop time.Durati
 	defer r.mu.Unlock()
 	t := r.leaseExpiries[node]
 	if usable {
+		if !time.Now().Before(t.fence) {
+			t.regained = time.Now()
+		}
 		t.fence = latest(t.fence, asked.Add(stop*(1000-mostDrift)/1000))
 	}
 	r.leaseExpiries[node] = leaseExpiry{latest(t.asked, asked), t.fence,
 		latest(t.over, asked.Add(stop*1000/(1000-mostDrift))), latest(t.dead, asked.Add(l.Dead)),
-		latest(t.early, asked.Add(l.Short().Dead))}
+		latest(t.early, asked.Add(l.Short().Dead)), t.regained}
 }
 
 func latest(a, b time.Time) time.Time {
@@ -290,9 +295,10 @@ func (w *World) lost(op cluster.Op, refusal *cluster.Error) {
 }
 
 // mayFence tells whether a node may have ended a guarded guest for want of a lease: it was granted none that it asked for in the time of one.
-// Records are locked.
-func (w *World) mayFence(node cluster.NodeID) bool {
-	return !time.Now().Before(w.records.leaseExpiries[node].fence)
+// A lease that arrives after the order to the hypervisor does not take that back. Records are locked.
+func (w *World) mayFence(node cluster.NodeID, ordered time.Time) bool {
+	t := w.records.leaseExpiries[node]
+	return !time.Now().Before(t.fence) || ordered.Before(t.regained)
 }
 
 // mayHold tells whether a node may hold a lease now, by the slowest clock that there is.
