@@ -298,7 +298,7 @@ func (w *world) readVolumes() {
 			}
 			time.Sleep(2 * writeEvery)
 			if w.model.update(func() { read = d.reads > reads }); !read {
-				w.advise(p, "volume", volumeName(v), "cannot be read", false)
+				w.advise(p, "volume", string(v.ID), "cannot be read", false) // A restored volume has the name of its original.
 			}
 		}
 	}
