@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kilonova/kilonova/cluster"
 )
 
 // A file is a file with records on some host's device.
@@ -161,8 +163,8 @@ func (w *world) destroy(dir string, fault func()) {
 	})
 	before := w.model.scan([]string{dir})
 	fault()
-	files := slices.DeleteFunc(w.model.scan(w.devices()), w.isRewound)
 	view := w.view()
+	files := slices.DeleteFunc(w.model.scan(w.devices()), func(f file) bool { return w.isRewound(f) || w.isUnfinished(view, f) })
 	for _, in := range servers(view) {
 		if h := w.hostOf(in.Node); h != nil && h.dir == dir {
 			paths.WriteString(string(in.ID) + "\n") // Its root disk may have no file yet.
@@ -193,6 +195,25 @@ func (w *world) isRewound(f file) bool {
 		inPool := strings.HasPrefix(f.path, h.pool.dir) || strings.HasPrefix(f.path, h.pool.away)
 		return inPool && slices.ContainsFunc(h.pool.rewound, func(old file) bool { return old.written.Equal(f.written) })
 	}) != nil
+}
+
+// isUnfinished reports whether a file belongs to a replica that has never been current. It may have every
+// write a moment before its build ends, but nobody can know that either.
+func (w *world) isUnfinished(view *cluster.View, f file) bool {
+	for in := range view.InstancesWithReplica() {
+		r, h := in.Replica, w.hostOf(in.Replica.Node)
+		kept := slices.ContainsFunc(in.Copies.Kept, func(c cluster.KeptCopy) bool { return c.Node == r.Node })
+		if r.State != cluster.ReplicaBuilding || kept || h == nil || !strings.HasPrefix(f.path, h.dir+"/") {
+			continue
+		}
+		inFolder := func(v cluster.ReplicaVolume) bool {
+			return strings.Contains(f.path, fmt.Sprintf("/%s-%d/", v.ID, v.Place))
+		}
+		if strings.Contains(f.path, fmt.Sprintf("/%s/disks-%d/", in.ID, r.Epoch)) || slices.ContainsFunc(r.Volumes, inFolder) {
+			return true
+		}
+	}
+	return false
 }
 
 // flipByte changes a byte in a host's copies of a disk, as a failing device does: the files keep their times.
