@@ -28,7 +28,8 @@ func newTestCluster(ctx context.Context, o options) (_ *testCluster, err error) 
 	}
 	c, err := localcluster.New(localcluster.Options{Binary: o.binary, Dir: dir, Name: "bench", Loopback: o.loopback, Flags: []string{
 		"--bridge", "lan=br0", "--sim-boot-delay", "1ms", quietLog,
-		"--sim-vcpus", "100000", "--sim-memory-mib", "100000000", "--sim-disk-gib", "10000000",
+		// Every node stores the cores of every host, so a large ratio stands in for thousands of CPUs.
+		"--sim-vcpus", "400", "--cpu-ratio", "1000", "--sim-memory-mib", "100000000", "--sim-disk-gib", "10000000",
 	}})
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
