@@ -7,7 +7,7 @@ package cluster
 //
 // Version 1 is the first command set. Version 2 added operations on instances, server groups,
 // aggregates and volumes. Neither has a gate.
-const CommandVersion uint32 = 17
+const CommandVersion uint32 = 18
 
 // Version 3 added leases and automatic failover.
 const (
@@ -482,4 +482,11 @@ const (
 
 	// StandbyCommands gates standbys, and servers that another cluster has taken over.
 	StandbyCommands uint32 = 17
+)
+
+// Version 18 added the condition of each copy of a disk, and timelines.
+const (
+	// TimelineCommands gates the stored loss of a volume's file, the refusal to use a bad copy, and
+	// the timelines of disks.
+	TimelineCommands uint32 = 18
 )

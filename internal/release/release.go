@@ -46,6 +46,8 @@ func Display(version string) string {
 		return "0.3.0"
 	case "0.4.0-dev.1944":
 		return "0.4.0"
+	case "0.5.0-dev.2132":
+		return "0.5.0"
 	}
 	if m := byCommit.FindStringSubmatch(version); m != nil {
 		for _, r := range All {

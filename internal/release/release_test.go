@@ -18,6 +18,7 @@ func TestDisplay_NamesOnlyTheCommitsOfReleases(t *testing.T) {
 		"0.3.0-dev.1400":                     "",
 		"0.3.0-dev.1596":                     "0.3.0",
 		"0.4.0-dev.1944":                     "0.4.0",
+		"0.5.0-dev.2132":                     "0.5.0",
 		"devel":                              "",
 	} {
 		if want == "" {
