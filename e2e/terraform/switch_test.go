@@ -74,6 +74,7 @@ func (s *site) switchFrom(other *site, standby string) {
 
 // A project moves to a second site and back. Terraform keeps its state, and finds nothing to change at either.
 func TestSwitch_LeavesNothingToPlan(t *testing.T) {
+	testenv.Slow(t)
 	testenv.NeedRoot(t)
 	needTools(t.Context(), t)
 	first, second := newSite(t, "first"), newSite(t, "second")

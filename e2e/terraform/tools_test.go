@@ -19,7 +19,7 @@ var (
 	}
 )
 
-// needTools skips the test when the programs are not there and may not be built.
+// needTools fails the test when the programs are not there and may not be built.
 func needTools(ctx context.Context, t *testing.T) {
 	t.Helper()
 	for _, p := range []programs.Program{tofu, provider} {
