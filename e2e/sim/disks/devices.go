@@ -128,6 +128,7 @@ func (w *world) lost() *violation {
 // checkDevices looks twice, because a scan can miss a file that is being renamed.
 func (w *world) checkDevices() {
 	w.noteDisputes()
+	w.checkReplicas()
 	if w.lost() != nil {
 		time.Sleep(time.Microsecond)
 		w.report(w.lost())
@@ -163,6 +164,7 @@ func (w *world) destroy(dir string, fault func()) {
 	})
 	before := w.model.scan([]string{dir})
 	fault()
+	w.noteDestroyedReplicas(dir)
 	view := w.view()
 	files := slices.DeleteFunc(w.model.scan(w.devices()), func(f file) bool { return w.isRewound(f) || w.isUnfinished(view, f) })
 	for _, in := range servers(view) {

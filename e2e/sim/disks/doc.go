@@ -22,6 +22,9 @@
 //     the last whole copy or a user has given the disk up by name. A guest reads a state that its disk
 //     has had, with all that was flushed (guests.go). A rollback or a restore brings back at least what
 //     was flushed before the snapshot or the backup.
+//   - A replica that is called current has every flushed write (replicas.go). An available backup has every
+//     write that was flushed before its request, when it is first seen and at the end (backups.go).
+//   - What a guest flushes while it runs from a backup counts like any other write (promises.go).
 //   - No guest runs twice, and no volume has two writers.
 //   - A standby at a second site catches up, and starts without its target. Each of its servers then has
 //     exactly the disks of one backup (standby.go).
@@ -30,7 +33,8 @@
 //
 // # Scripts
 //
-// The steps of a run are a script: commands, faults, repairs and pauses, one on each line. The seed fixes
+// The steps of a run are a script: commands, faults, repairs and pauses, one on each line. A command that
+// ends with & runs in the background, and one that ends with ! must succeed. The seed fixes
 // the generator's choices, but not the order of goroutines, so a failure is replayed from its script.
 // It is shrunk to the steps that matter and saved in testdata/scripts, where it is a test. Failures
 // that are not fixed yet wait in testdata/open.

@@ -2,6 +2,7 @@ package disks
 
 import (
 	"syscall"
+	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt/sim"
@@ -34,6 +35,7 @@ func faults() []*action {
 		{line: "fault rewind-pool {host}", when: poolIsUsed, do: func(s *step) bool { return s.host().pool.canRewind() && onPool((*pool).rewind)(s) }},
 		{line: "fault fill-pool {host}", when: poolIsUsed, do: onPool((*pool).fill)},
 		{line: "fault hang-pool {host}", when: func(c *choice) bool { return !c.host.off && poolIsUsed(c) }, do: onPool((*pool).hang)},
+		{line: "fault slow-hypervisors", do: slowHypervisors},
 		{line: "fault flip-byte {host} {disk}", do: func(s *step) bool { return !s.host().gone && s.w.flipByte(s.host(), s.args["disk"]) }},
 		{line: "fault kill-second-site during backup {new} of {server}", when: hasStandby, do: interruptUpdate((*host).killDaemon, false)},
 		{line: "fault power-cut-second-site during backup {new} of {server}", when: hasStandby, do: interruptUpdate((*host).cutPower, false)},
@@ -57,6 +59,14 @@ func blackout(s *step) bool {
 	}
 	for _, h := range s.w.hosts {
 		h.start()
+	}
+	return true
+}
+
+// slowHypervisors makes guests take seconds to be built, started and removed, as real ones do.
+func slowHypervisors(s *step) bool {
+	for _, h := range s.w.hosts {
+		h.slowDown(2 * time.Second)
 	}
 	return true
 }

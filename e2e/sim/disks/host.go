@@ -129,6 +129,15 @@ func (h *host) cutPower() bool {
 	return true
 }
 
+// slowDown delays the hypervisor's work on domains, until the host boots again.
+func (h *host) slowDown(by time.Duration) {
+	if driver := h.driver.Load(); driver != nil {
+		for _, op := range []sim.Op{sim.OpBuild, sim.OpStart, sim.OpRemove} {
+			driver.SetFault(op, sim.Fault{Slow: by})
+		}
+	}
+}
+
 // destroy takes the host and its disks away for good.
 func (h *host) destroy() bool {
 	if h.gone {
@@ -219,7 +228,10 @@ func (h *host) AwaitDirectory(dir string) {
 	}
 }
 
-func (h *host) Opened(view func() *cluster.View) { h.state.Store(&view) }
+func (h *host) Opened(view func() *cluster.View) {
+	h.w.view() // It keeps what the last daemon knew.
+	h.state.Store(&view)
+}
 
 func (h *host) Proposed(op cluster.Op, err error) {
 	h.w.client.proposed(op, err)

@@ -1,10 +1,12 @@
 package disks
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 )
@@ -23,6 +25,14 @@ type disk struct {
 	discarded bool // a user has discarded one of its copies by name
 	replaced  int  // counts the commands that have replaced its content
 	reads     int
+
+	history []datedPromise // each change of what a guest must find
+}
+
+// datedPromise is what a disk had to hold from some moment on. It is nil while the disk is given up.
+type datedPromise struct {
+	at      time.Time
+	flushed *record
 }
 
 // model holds the promises. It knows nothing of replicas, epochs or guards.
@@ -53,8 +63,16 @@ func compareDisks(a, b *disk) int {
 func (m *model) disk(id, name string) *disk {
 	if m.disks[id] == nil {
 		m.disks[id] = &disk{name: name, ids: []string{id}, least: m.origins[name]}
+		m.disks[id].remember()
 		delete(m.origins, name)
 	}
+	return m.disks[id]
+}
+
+// known returns the disk with an ID, or nil.
+func (m *model) known(id string) *disk {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	return m.disks[id]
 }
 
@@ -121,13 +139,35 @@ type promise struct {
 func (m *model) promised(d *disk) promise {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	return d.promise()
+}
+
+// promise is model.promised with the lock held.
+func (d *disk) promise() promise {
 	if d.givenUp > 0 {
 		return promise{nil, d.replaced}
 	}
-	if d.flushed == nil {
-		return promise{d.least, d.replaced}
+	return promise{cmp.Or(d.flushed, d.least), d.replaced}
+}
+
+// remember adds the present promise to the history. The lock is held.
+func (d *disk) remember() {
+	d.history = append(d.history, datedPromise{time.Now(), d.promise().flushed})
+}
+
+// promisedDuring returns what a copy must have that was made at some moment between two others.
+func (m *model) promisedDuring(d *disk, from, to time.Time) (least *record) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, p := range d.history {
+		switch {
+		case p.at.Before(from):
+			least = p.flushed
+		case !p.at.After(to) && !p.flushed.follows(least):
+			return nil
+		}
 	}
-	return promise{d.flushed, d.replaced}
+	return least
 }
 
 // holds reports whether no user has given the disk up since the promise.
@@ -157,6 +197,7 @@ func (m *model) flush(d *disk, p promise, r *record) {
 	defer m.mu.Unlock()
 	if r != nil && d.replaced == p.replaced {
 		d.flushed, d.destroyed = r, false
+		d.remember()
 		m.flushes++
 	}
 }
@@ -188,6 +229,7 @@ func (m *model) giveUp(disks []*disk, commands int) {
 	for _, d := range disks {
 		d.givenUp += commands
 		d.contested = d.givenUp > 1 || d.contested && d.givenUp > 0
+		d.remember()
 	}
 }
 
@@ -202,5 +244,6 @@ func (m *model) replace(disks []*disk, least map[*disk]*record) {
 			d.least = nil
 		}
 		d.contested = d.givenUp > 0
+		d.remember()
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // write flushes n more records to a disk, and returns each state that it has had.
@@ -71,4 +73,24 @@ func TestLost_FindsAWriteThatNoFileHas(t *testing.T) {
 	if v := w.lost(); v == nil || v.What != "record 30 of data" {
 		t.Errorf("it reports %v", v)
 	}
+}
+
+// A copy owes what was flushed before its request, unless a user gave the disk up while it was made.
+func TestPromisedDuring_IsWhatWasFlushedBefore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newModel()
+		d := m.disk("id", "data")
+		tick := func() time.Time { time.Sleep(time.Second); defer time.Sleep(time.Second); return time.Now() }
+		before := write(m, d, content{}, 5)[4]
+		requested := tick()
+		write(m, d, before, 5)
+		finished := tick()
+		m.giveUp([]*disk{d}, 1)
+		if got := m.promisedDuring(d, requested, finished); got != before.newest() {
+			t.Errorf("the copy owes record %d", got.number())
+		}
+		if got := m.promisedDuring(d, requested, tick()); got != nil {
+			t.Errorf("a copy during a restore owes record %d", got.number())
+		}
+	})
 }

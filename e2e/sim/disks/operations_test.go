@@ -62,7 +62,7 @@ func TestParseStep_FindsTheActionOfEachLine(t *testing.T) {
 	for _, path := range paths {
 		text, _ := os.ReadFile(path)
 		for _, line := range parseScript(string(text)) {
-			if _, err := parseStep(strings.TrimSuffix(line, " &")); err != nil && !strings.HasPrefix(line, "sleep ") {
+			if _, err := parseStep(strings.TrimRight(line, " &!")); err != nil && !strings.HasPrefix(line, "sleep ") {
 				t.Errorf("%s: %v", path, err)
 			}
 		}

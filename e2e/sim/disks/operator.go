@@ -43,6 +43,7 @@ func (w *world) settle() {
 	w.attendServers(true)
 	w.readVolumes()
 	w.checkDevices()
+	w.checkBackups(true)
 	w.checkStandby()
 }
 
@@ -57,6 +58,7 @@ func (w *world) repair(deadPools bool) {
 		if !h.gone && (deadPools || !h.pool.dead) {
 			h.pool.repair()
 		}
+		h.slowDown(0)
 		h.start()
 	}
 }

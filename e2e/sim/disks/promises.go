@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -66,19 +67,60 @@ func (s *step) promiseCopy() {
 	}
 }
 
+// diskSet is a set from which several goroutines take disks, each only once.
+type diskSet struct {
+	mu    sync.Mutex
+	disks []*disk
+}
+
+func (s *diskSet) all() []*disk {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.disks)
+}
+
+// take removes disks, and returns those that were in the set.
+func (s *diskSet) take(disks []*disk) (taken []*disk) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var left []*disk
+	for _, d := range s.disks {
+		if slices.Contains(disks, d) {
+			taken = append(taken, d)
+		} else {
+			left = append(left, d)
+		}
+	}
+	s.disks = left
+	return taken
+}
+
+// followOverlays renews the promises for a server's disks as soon as it runs from the step's backup. Its guest's
+// writes count from then on, however the restore ends.
+func (s *step) followOverlays() {
+	for ; len(s.replacing.all()) > 0; time.Sleep(250 * time.Millisecond) {
+		view := s.w.view()
+		for _, in := range servers(view) {
+			if _, earlier := s.view.BackupRestore(in.Mode.Overlay); in.RunsFromBackup() && !earlier && !s.w.hasOlderGuest(in) {
+				s.w.model.replace(s.replacing.take(s.w.model.disksOf(view, in)), s.restoredRecords())
+			}
+		}
+	}
+}
+
 // finishReplacing renews the promises for disks once no work on them is left. A command can return before
 // that, and one that has failed may still take effect.
-func (s *step) finishReplacing(disks []*disk, ok bool) {
+func (s *step) finishReplacing(ok bool) {
 	var least map[*disk]*record
 	if ok {
 		least = s.restoredRecords()
 	} else {
 		time.Sleep(foregroundWait)
 	}
-	for s.w.isWorkingOn(disks) {
+	for len(s.replacing.all()) > 0 && s.w.isWorkingOn(s.replacing.all()) {
 		time.Sleep(250 * time.Millisecond)
 	}
-	s.w.model.replace(disks, least)
+	s.w.model.replace(s.replacing.take(s.replacing.all()), least)
 }
 
 // isWorkingOn reports whether a server or a volume with one of the disks has a task, or a guest from before its last one.
@@ -99,12 +141,17 @@ func (w *world) isWorkingOn(disks []*disk) (busy bool) {
 			continue
 		}
 		busy = busy || in.Status.Task != "" || in.Op != nil || in.Mode.Restore != "" || in.RunsFromBackup() || in.RecoversFrom() != 0 || in.Status.VM == cluster.VMError
-		w.eachGuest(func(_ *host, driver *sim.Driver, id cluster.InstanceID) {
-			g, _ := driver.Look(id)
-			busy = busy || id == in.ID && g.Domain.Stamp.Epoch < in.Epoch
-		})
+		busy = busy || w.hasOlderGuest(in)
 	}
 	return busy
+}
+
+func (w *world) hasOlderGuest(in *cluster.Instance) (found bool) {
+	w.eachGuest(func(_ *host, driver *sim.Driver, id cluster.InstanceID) {
+		g, _ := driver.Look(id)
+		found = found || id == in.ID && g.Domain.Stamp.Epoch < in.Epoch
+	})
+	return found
 }
 
 func (s *step) disks(selected func(*step) []*disk) []*disk {
@@ -177,9 +224,9 @@ func ownRootDisk(s *step) []*disk {
 	return rootDisk(s)
 }
 
-// rootOnOneHost leaves out a root disk that is shared or has a current replica, which an evacuation keeps.
+// rootOnOneHost leaves out a root disk that is a volume or has a current replica, which an evacuation keeps.
 func rootOnOneHost(s *step) []*disk {
-	if v := bootVolume(s); v != nil && v.Backend().ClusterWide() || s.server() != nil && s.server().CurrentReplica() != nil {
+	if bootVolume(s) != nil || s.server() != nil && s.server().CurrentReplica() != nil {
 		return nil
 	}
 	return rootDisk(s)

@@ -2,7 +2,6 @@ package disks
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,8 +10,6 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/backup/repository"
-	"github.com/kilonova/kilonova/internal/backup/store"
 	"github.com/kilonova/kilonova/node"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/sim"
@@ -191,25 +188,17 @@ func (w *world) standbyLag(site *secondSite) string {
 
 // compare waits until an activated server runs, and compares what its guest reads with its backup.
 func (s *secondSite) compare(m *cluster.StandbyMember) *violation {
-	id, driver, ctx := cluster.InstanceID(m.ID), s.driver.Load(), context.Background()
+	id, driver := cluster.InstanceID(m.ID), s.driver.Load()
 	for deadline := time.Now().Add(patience); !slices.ContainsFunc(driver.LookAll(), func(g sim.Held) bool { return g.Domain.ID == id && runs(g) }); time.Sleep(time.Second) {
 		if time.Now().After(deadline) {
 			sb, _ := s.view().Standby(s.project)
 			return &violation{checkStandbyCopy, fmt.Sprintf("%s does not start: %v", m.Name, sb.Problems)}
 		}
 	}
-	vault, _ := s.w.view().BackupTarget("")
-	key, keyErr := repository.ParseKey(vault.RecoveryKey)
-	st, err := store.Open(store.Config{Dir: backupDir})
-	s.w.must(keyErr, err)
-	repo, err := repository.Open(ctx, st, key, repository.Owner{})
-	s.w.must(err)
 	b, _ := s.w.view().Backup(m.Backup)
-	manifest, err := repo.Manifest(ctx, b.Stored.Manifest)
-	s.w.must(err)
 	var compared []string
 	for _, one := range driver.GuestDisks(id) {
-		saved, err := repo.OpenDisk(ctx, manifest, string(one))
+		saved, err := s.w.openBackup(b, string(one))
 		if err != nil {
 			return &violation{checkStandbyCopy, fmt.Sprintf("%s: %v", m.Name, err)}
 		}

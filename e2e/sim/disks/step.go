@@ -93,6 +93,8 @@ type step struct {
 	text string
 	args map[string]string
 
+	replacing diskSet // those that it has given up, and that have no new promise yet
+
 	output     string // of its command
 	unrecorded bool   // the operator takes it after the script, so it counts for no pair
 }
@@ -118,7 +120,8 @@ func (s *step) volume() *cluster.Volume {
 
 func (s *step) host() *host { return s.w.hostNamed(s.args["host"]) }
 
-// take runs one line of a script, and then checks the devices. A command that ends with & runs in the background.
+// take runs one line of a script, and then checks the devices. A command that ends with & runs in the
+// background, and one that ends with ! must succeed.
 func (w *world) take(line string) {
 	w.mu.Lock()
 	w.script = append(w.script, line)
@@ -132,11 +135,14 @@ func (w *world) take(line string) {
 		return
 	}
 	text, background := strings.CutSuffix(line, " &")
+	text, required := strings.CutSuffix(text, " !")
 	s, err := parseStep(text)
 	w.must(err)
 	s.w, s.view = w, w.view()
-	if s.isFault() || s.isRepair() {
-		s.run()
+	if s.isFault() || s.isRepair() || required {
+		if !s.run() && required {
+			w.report(&violation{checkRefused, text + "\n" + s.output})
+		}
 		return
 	}
 	done := make(chan struct{})
@@ -162,6 +168,7 @@ func (w *world) afterStep() {
 			h.gone = true
 		}
 	}
+	w.checkBackups(false)
 	if time.Since(w.scanned) >= scanEvery {
 		w.scanned = time.Now()
 		w.must(w.checkMemory())
@@ -179,6 +186,8 @@ func (s *step) run() (ok bool) {
 	}
 	s.promiseCopy()
 	m.giveUp(slices.Concat(deleted, replaced), 1)
+	s.replacing.disks = replaced
+	go s.followOverlays()
 	subjects, kinds := s.subjects(), strings.Fields(s.causes)
 	before := w.client.countUnrefused(kinds)
 	if s.do != nil {
@@ -187,12 +196,11 @@ func (s *step) run() (ok bool) {
 		ok = s.command()
 	}
 	tookEffect := ok || w.client.countUnrefused(kinds) > before
-	switch {
-	case !tookEffect, ok && len(deleted) > 0 && s.isInBin():
-		m.giveUp(slices.Concat(deleted, replaced), -1)
-	case len(replaced) > 0:
-		go s.finishReplacing(replaced, ok)
-	case len(promised) > 0:
+	if !tookEffect || ok && len(deleted) > 0 && s.isInBin() {
+		m.giveUp(slices.Concat(deleted, s.replacing.take(replaced)), -1)
+	} else if len(replaced) > 0 {
+		go s.finishReplacing(ok)
+	} else if len(promised) > 0 {
 		s.remember(promised, ok)
 	}
 	w.mu.Lock()

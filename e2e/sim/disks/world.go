@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/backup/repository"
 	"github.com/kilonova/kilonova/node"
 )
 
@@ -56,11 +57,16 @@ type world struct {
 	second                atomic.Pointer[secondSite] // nil until a step creates it
 	secondBegun           atomic.Bool
 	changed               chan struct{} // filled when a domain has changed
+	newest                atomic.Pointer[cluster.View]
+	vault                 atomic.Pointer[repository.Repository] // nil until a backup is read
 
 	mu      sync.Mutex // guards what follows
 	script  []string
 	history history
 	saved   map[string]savedState // by the name of a snapshot, a backup or a template
+	backups map[cluster.BackupID]seenBackup
+
+	destroyedReplicas map[replicaID]time.Time // with the last moment at which nobody could know
 }
 
 // Work makes the run that standard input describes, and exits. It is the whole worker process.
@@ -69,6 +75,7 @@ func Work() {
 		traceFile: os.NewFile(traceFD, "trace"), resultFile: os.NewFile(resultFD, "result"),
 		net: newNetwork(), model: newModel(), changed: make(chan struct{}, 1),
 		saved: map[string]savedState{}, history: newHistory(),
+		backups: map[cluster.BackupID]seenBackup{}, destroyedReplicas: map[replicaID]time.Time{},
 	}
 	w.client = newClient(w)
 	w.must(json.NewDecoder(os.Stdin).Decode(&w.job))
@@ -77,6 +84,7 @@ func Work() {
 	w.createCluster()
 	go w.runGuests()
 	go w.watchGuests()
+	go w.watchReplicas()
 	if w.job.Script == nil {
 		newGenerator(w).run()
 	}
@@ -187,14 +195,14 @@ func (r *lockedReader) Read(p []byte) (int, error) {
 	return r.random.Read(p)
 }
 
-// view returns the newest state that any node has.
-func (w *world) view() (newest *cluster.View) {
+// view returns the newest state that any node has had. One that restarts begins with an older one.
+func (w *world) view() *cluster.View {
 	for _, h := range w.hosts {
-		if view := h.state.Load(); view != nil && (newest == nil || (*view)().Index() > newest.Index()) {
-			newest = (*view)()
+		if view, newest := h.state.Load(), w.newest.Load(); view != nil && (newest == nil || (*view)().Index() >= newest.Index()) {
+			w.newest.Store((*view)())
 		}
 	}
-	return newest
+	return w.newest.Load()
 }
 
 // devices returns the directories of all devices that still exist, with or without power.
