@@ -162,6 +162,9 @@ func withReplicas(s *state) *state {
 		if old.Node == "" || old.Replica != nil || old.Op != nil || old.Status.Task != TaskNone || twin.t.uncopiedVolume(old) != "" {
 			continue
 		}
+		if old.IsStandby() || old.RunsFromBackup() { // These can have no replica.
+			continue
+		}
 		in, instances := old.Clone(), instanceState{twin}
 		in.Spec.Metadata = map[string]string{KeyReplicas: twoReplicas}
 		in.Replica = &Replica{Node: spare.ID, Epoch: in.newEpoch(), Of: in.Epoch, DiskGiB: in.Resources().DiskGiB,

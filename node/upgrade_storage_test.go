@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -19,7 +20,10 @@ import (
 // a temporary one.
 const fixturePool = "/tmp/kilonova-fixture-pool"
 
-// unpackPool puts the files of a fixture's pool in place until the test ends. Other processes wait.
+// fixtureSite holds the fixtures' pool frail and their backup targets, from version 17 on.
+const fixtureSite = "/tmp/kilonova-fixture-site"
+
+// unpackPool puts a fixture's pools and targets in place until the test ends. Other processes wait.
 func unpackPool(t *testing.T, version uint32) {
 	t.Helper()
 	lock, err := os.OpenFile(fixturePool+".lock", os.O_CREATE|os.O_RDONLY, 0o644)
@@ -31,13 +35,16 @@ func unpackPool(t *testing.T, version uint32) {
 		t.Fatal(err)
 	}
 	remove := func() {
-		if err := os.RemoveAll(fixturePool); err != nil {
+		if err := errors.Join(os.RemoveAll(fixturePool), os.RemoveAll(fixtureSite)); err != nil {
 			t.Error(err)
 		}
 	}
 	remove()
 	t.Cleanup(remove)
 	unpack(t, filepath.Join("testdata", "upgrade", fmt.Sprintf("v%d.pool.tar.gz", version)), fixturePool)
+	if version >= 17 {
+		unpack(t, filepath.Join("testdata", "upgrade", fmt.Sprintf("v%d.site.tar.gz", version)), fixtureSite)
+	}
 }
 
 // holdsStorage looks for a kept copy, and reads the snapshot of a template in a pool.
@@ -69,6 +76,17 @@ func (f *fixture) holdsStorage() {
 	f.lan.until("the volume is created", func() bool {
 		f.get("/volume/v3/volumes/"+made.Volume.ID, &made)
 		return made.Volume.Status == "available"
+	})
+	// From version 17 on the snapshot is in the image store, so the volume has no file until it is attached.
+	var named struct{ Servers []struct{ ID string } }
+	f.get("/compute/v2.1/servers?name=named", &named)
+	body = fmt.Appendf(nil, `{"volumeAttachment":{"volumeId":%q}}`, made.Volume.ID)
+	if status := f.call(f.at, http.MethodPost, "/compute/v2.1/servers/"+named.Servers[0].ID+"/os-volume_attachments", "application/json", body, nil); status != http.StatusOK {
+		f.t.Fatalf("attach the volume: %d", status)
+	}
+	f.lan.until("the volume is attached", func() bool {
+		f.get("/volume/v3/volumes/"+made.Volume.ID, &made)
+		return made.Volume.Status == "in-use"
 	})
 	f.findsFile(filepath.Join(fixturePool, "volumes", made.Volume.ID, "disk"), "kilonova")
 }

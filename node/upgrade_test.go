@@ -59,6 +59,9 @@ func TestUpgrade_DataDirectoriesOfEveryFormatAreOpened(t *testing.T) {
 			if version >= 15 { // The servers of earlier fixtures are older than the event log.
 				creates += 4
 			}
+			if version >= 17 { // Those of the project ruins.
+				creates += 6
+			}
 			f.get("/cluster/v1/events?action=server.create", &log)
 			log.Events = slices.DeleteFunc(log.Events, func(e cluster.EventJSON) bool { return e.Action != "server.create" })
 			if len(log.Events) != creates || !slices.ContainsFunc(log.Events, func(e cluster.EventJSON) bool { return e.Object.Name == made }) {
@@ -124,7 +127,11 @@ func restoreBackup(t *testing.T, version uint32) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if head.Commands != version || head.Instances != 3 {
+	instances := 3
+	if version >= 17 { // The projects ruins and shop have six more.
+		instances += 6
+	}
+	if head.Commands != version || head.Instances != instances {
 		t.Errorf("the backup's header is %+v", head)
 	}
 	n := l.run(cfg)
@@ -300,6 +307,11 @@ func (f *fixture) holds(version uint32) {
 	if version >= 15 {
 		f.holdsCopies()
 	}
+	if version >= 17 {
+		f.holdsBadVolumes()
+		f.restoresLostVolume()
+		f.activatesStandby()
+	}
 }
 
 // holdsCopies looks for the replica of a server, and rolls another back to the release's snapshot.
@@ -377,7 +389,7 @@ func (f *fixture) holdsTogether() {
 func (f *fixture) writesOn() (name string) {
 	f.t.Helper()
 	var images struct{ Images []struct{ ID string } }
-	f.get("/image/v2/images", &images)
+	f.get("/image/v2/images?name=stone", &images)
 	var networks struct{ Networks []struct{ ID string } }
 	f.get("/network/v2.0/networks?name=lan", &networks)
 	var old struct{ Servers []struct{ ID string } }
