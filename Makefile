@@ -97,9 +97,9 @@ test-timing: deps build ## run the tests that judge by the clock, such as failov
 test-all: deps build ## run test, test-race, test-e2e and test-timing, one after the other (root)
 	@$(SUITE) gate race e2e timing
 
-# The runner chooses each test's release of Debian itself, so it stays outside HOSTS.
-test-release test-changed soak: SHELL := /bin/bash
-test-release test-changed soak: .SHELLFLAGS := -euo pipefail -c
+# These targets enter a release of Debian themselves, so they stay outside HOSTS.
+test-release test-changed soak test-readme: SHELL := /bin/bash
+test-release test-changed soak test-readme: .SHELLFLAGS := -euo pipefail -c
 RUNNER = $(BUILD) -o bin/runner ./e2e/internal/runner && $(WITH_GO) exec bin/runner \
 	-hosts $(or $(HOSTS),debian13) -tests '$(value TESTS)' $(if $(LANES),-lanes $(LANES)) $(if $(LIST),-list)
 
@@ -114,6 +114,10 @@ test-changed: deps ## run the slow tests of what changed since the commit SINCE,
 .PHONY: soak
 soak: deps ## run a sample of the tests that the release check leaves out, with a new seed, for MINUTES=60 (root)
 	@$(RUNNER) -seed $(or $(SEED),0) -minutes $(or $(MINUTES),60) soak
+
+.PHONY: test-readme
+test-readme: deps ## run the README's "make run" and "make test" in a new minimal Debian (root; HOSTS=debian13 or debian12)
+	@$(LONG) ./e2e/install -run TestReadme_Works -args -debian $(or $(HOSTS),debian13)
 
 .PHONY: test-operations
 test-operations: deps build ## run every operation on real guests, with the slowest scenarios: hours (root; STORY=regex, PLACES=regex)
