@@ -12,8 +12,9 @@ import (
 // into them, and reports Done. Only then do the volumes switch, and may the former disks go.
 //
 // Between the two reports the overlays have writes that exist nowhere else. So no failure abandons the
-// restore, and commands that need the disks are refused. Only CancelRestore, the deletion of the server
-// and the removal of its node abandon it.
+// restore, and commands that need the disks are refused. Only CancelRestore gives the server its former
+// disks again. A deletion is refused while a volume would outlive it, and whatever else ends the restore
+// leaves its volumes marked as lost.
 
 // KindCancelRestore is the kind of CancelRestore.
 const KindCancelRestore Kind = 408
@@ -182,11 +183,11 @@ func (s backupState) completeOverlays(r *BackupRestore) {
 func (s backupState) settleOverlays(r *BackupRestore) {
 	in, ok := s.t.instances.Get(r.Server.ID)
 	if !ok || in.Wanted == WantDeleted {
-		s.abandonRestore(r, "the server was deleted", "")
+		s.loseOverlays(r, "the server was deleted")
 		return
 	}
 	if in.Node != r.Node || in.DiskEpoch() != r.Server.Epoch {
-		s.abandonRestore(r, "the server has left its host", "")
+		s.loseOverlays(r, "the server has left its host")
 		return
 	}
 	next := *r
@@ -200,6 +201,41 @@ func (s backupState) settleOverlays(r *BackupRestore) {
 			s.putBackupRestore(&next)
 		}
 	}
+}
+
+// loseOverlays abandons a restore without its user's consent. The files that its volumes are left with are
+// from before it, and lack all that the guest has written.
+func (s backupState) loseOverlays(r *BackupRestore, why string) {
+	s.abandonRestore(r, why, "")
+	for _, d := range r.Volumes {
+		old, ok := s.t.volumes.Get(d.Volume)
+		if !ok || old.File.SizeGiB == 0 || old.File.Remove || !s.t.allKnow(TimelineCommands) {
+			continue
+		}
+		v := old.Clone()
+		s.volume().outdateCopies(v)
+		v.Fault = lostFault("The volume has only its data from before an instant restore, which ended because " + why)
+		v.Status = v.flow()
+		s.volume().saveVolume(v)
+		if in, ok := s.t.instances.Get(r.Server.ID); ok && in.Wanted != WantDeleted { // A deleted one takes it along.
+			s.volume().announceVolume(v, "volume.copy_lost", true, v.Fault)
+		}
+	}
+}
+
+// checkOverlaysMayGo refuses to delete a server whose overlays have the writes of a volume that stays.
+// Nobody keeps what the server of a restore test or a drill has written.
+func (s backupState) checkOverlaysMayGo(in *Instance) *Error {
+	if !in.RunsFromBackup() || s.t.isTrialProject(in.Project) || !s.t.allKnow(TimelineCommands) {
+		return nil
+	}
+	for _, v := range s.volume().volumesOf(in.ID) {
+		if a, _ := v.AttachmentTo(in.ID); s.t.isOverlaid(v) && s.volume().outlivesServer(v, a) {
+			return Errorf(Conflict, "Cannot 'delete' instance %s: %s, and its volume %s would lose what it has written since. "+
+				"Wait for that, or discard those writes with `kilonova backup cancel-restore %[1]s`.", in.ID, runsFromBackup, v.ID)
+		}
+	}
+	return nil
 }
 
 // leaveOverlays takes a server that has started out of a restore that was abandoned.
@@ -251,7 +287,11 @@ func (s backupState) cancelRestore(o *CancelRestore) ([]string, *Error) {
 	if !ok {
 		return nil, Errorf(Conflict, "Server %s is not being restored.", in.Spec.Name)
 	}
-	s.abandonRestore(r, "it was cancelled", "")
+	why := "it was cancelled"
+	if r.Overlay != nil && s.t.allKnow(TimelineCommands) {
+		why += ", which has discarded what the server had written since it started from the backup"
+	}
+	s.abandonRestore(r, why, "")
 	return []string{string(in.ID)}, nil
 }
 

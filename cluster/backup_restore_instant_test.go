@@ -86,3 +86,61 @@ func TestInstantRestore_SaysWhyItIsInFull(t *testing.T) {
 		t.Errorf("the restore is %+v", r)
 	}
 }
+
+// A server that runs from its backup is deleted in every way. A volume that would outlive it has writes
+// only in the overlays, so each deletion waits for the restore.
+func TestInstantRestore_NoDeletionTurnsAKeptVolumeBack(t *testing.T) {
+	for name, prepare := range map[string]func(*testCluster) *DeleteInstance{
+		"at once": func(*testCluster) *DeleteInstance { return &DeleteInstance{ID: "a"} },
+		"erased from the recycle bin": func(w *testCluster) *DeleteInstance {
+			w.recycleA()
+			return &DeleteInstance{ID: "a"}
+		},
+		"due in the recycle bin": func(w *testCluster) *DeleteInstance {
+			w.do(&DeleteInstance{ID: "a", Reclaim: 1})
+			return &DeleteInstance{ID: "a", Due: true}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, _, file := runningFromBackup(t)
+			deletion := prepare(w)
+			w.refuse(deletion, Conflict, "its volume v would lose what it has written")
+			w.reportRestore(ReportBackupRestore{Done: true})
+			w.do(deletion)
+			if v := w.volume("v"); v.File.At() == file.At() || v.Lost() {
+				t.Errorf("the volume is %+v", v)
+			}
+		})
+	}
+}
+
+// A volume that goes with its server does not hold the deletion up. It is lost for as long as it still exists.
+func TestInstantRestore_AVolumeThatGoesWithItsServerIsNoObstacle(t *testing.T) {
+	w, _, _ := runningFromBackup(t)
+	w.do(&UpdateAttachment{Volume: "v", Instance: "a", DeleteOnTermination: true})
+	w.do(&DeleteInstance{ID: "a"})
+	if v := w.volume("v"); !v.Lost() {
+		t.Errorf("the volume is %+v", v)
+	}
+}
+
+// The host of a server that runs from its backup is removed. Its shared root volume has only the data from
+// before the restore, and is not used until an operator accepts that.
+func TestInstantRestore_TheRemovalOfItsHostLosesSharedVolumes(t *testing.T) {
+	w := haven(t).withoutHA()
+	w.do(someBackupTarget("t"))
+	w.takeBackup(&CreateBackup{ID: "b", Server: "a"})
+	o := &ReplaceServer{Restore: restoreOf("b")}
+	o.Restore.Instant = true
+	w.do(o)
+	w.reportRestore(ReportBackupRestore{Started: true})
+	w.says("a", PowerRunning)
+	w.removeFirst()
+	if v := w.volume("boot"); !v.Lost() || !strings.Contains(v.Fault, "before an instant restore") {
+		t.Fatalf("the volume is %+v", v)
+	}
+	evacuation := &BeginMove{ID: "a", Operation: "o", What: OpEvacuate}
+	w.refuse(evacuation, Conflict, "kilonova volume recover boot")
+	w.do(&UpdateVolume{ID: "boot", Status: VolumeInUse})
+	w.do(evacuation)
+}

@@ -162,6 +162,9 @@ func (s instanceState) deleteInstance(o *DeleteInstance) ([]string, *Error) {
 		s.softDelete(in, o.Reclaim, by)
 		return []string{string(o.ID)}, nil
 	}
+	if err := s.backup().checkOverlaysMayGo(in); err != nil {
+		return nil, err
+	}
 	if why := s.t.doubted(in); why != "" && s.t.leavesVolumes(in) {
 		return nil, s.t.wording.errorf(Conflict,
 			"Cannot 'delete' instance %s, which has local volumes that must be kept: %s", o.ID, why)

@@ -255,7 +255,7 @@ func (v *View) CheckEvacuation(in *Instance) *Error { return tablesOf(v).checkEv
 
 func (t *tables) checkEvacuation(in *Instance) *Error {
 	kept := in.Copies.Kept
-	if len(kept) == 0 || in.CurrentReplica() != nil || in.betweenNodes() || t.tied(in) == "" {
+	if len(kept) == 0 || in.CurrentReplica() != nil || in.betweenNodes() || t.tied(in) == "" || t.hasAllVolumes(in) {
 		return nil
 	}
 	return Errorf(Conflict, "Instance %s would lose its data in an evacuation, but it has %s. Run `kilonova server recover %s` "+

@@ -20,8 +20,10 @@ func (s instanceState) beginMove(o *BeginMove) ([]string, *Error) {
 		return nil, s.t.wording.errorf(Invalid, "Unknown move operation %.20q", string(o.What))
 	}
 	old, err := s.permitted(o.ID, t)
-	if lost, ok := s.t.instances.Get(o.ID); ok && o.What == OpEvacuate && s.t.lostWithSharedRoot(lost) {
-		old, err = lost, nil
+	if lost, ok := s.t.instances.Get(o.ID); ok && o.What == OpEvacuate {
+		if root, ok := s.t.rootWithoutHost(lost); ok {
+			old, err = lost, s.t.checkStartsFrom(lost, root)
+		}
 	}
 	if err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ func (s instanceState) endMove(o *EndMove) ([]string, *Error) {
 		return nil, Errorf(Conflict, "Instance %s has not been resized.", o.ID)
 	}
 	if _, there := s.t.nodes.Get(old.Op.Move.From); there && o.Revert {
+		s.volume().resumeStrandedFiles(old)
 		if err := s.volume().volumesReach(old, old.Op.Move.From, nil); err != nil { // one that was attached since
 			return nil, err
 		}

@@ -1,6 +1,9 @@
 package cluster
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // removeInstancesFrom takes operations, replicas, instances and tombstones off a node that is leaving.
 func (s instanceState) removeInstancesFrom(c nodeChange) {
@@ -93,19 +96,34 @@ func (s instanceState) lose(in *Instance, n *Node, copies bool) {
 	}
 }
 
-// lostWithSharedRoot reports whether an instance has been in error since its node was removed, although
-// its root volume is on shared storage. It can be evacuated.
-func (t *tables) lostWithSharedRoot(in *Instance) bool {
+// rootWithoutHost returns the root volume of an instance that has been in error since it lost its node.
+func (t *tables) rootWithoutHost(in *Instance) (*Volume, bool) {
 	if in.Node != "" || in.Status.VM != VMError || in.Op != nil || in.Wanted == WantDeleted || in.Mode.Reclaim != 0 || in.Mode.away() ||
 		in.Mode.Restore != "" || in.Times.Launched == 0 || t.meta.Restored.Held() || !t.allKnow(ExitCommands) {
-		return false
+		return nil, false
 	}
 	for v := range resolved(&t.volumesOf, &t.volumes, string(in.ID)+sep) {
 		if a, _ := v.AttachmentTo(in.ID); a.Boot {
-			return v.Backend().ClusterWide()
+			return v, v.Backend().ClusterWide() || t.allKnow(TimelineCommands)
 		}
 	}
-	return false
+	return nil, false
+}
+
+// checkStartsFrom refuses to evacuate an instance without a node unless its root volume has good data.
+func (t *tables) checkStartsFrom(in *Instance, root *Volume) *Error {
+	if root.File.SizeGiB > 0 && root.File.Old == 0 && !root.Lost() && root.Status != VolumeError || !t.allKnow(TimelineCommands) {
+		return nil
+	}
+	return Errorf(Conflict, "Instance %s cannot be evacuated, because its root volume has lost its data. Choose a copy with "+
+		"`kilonova volume recover %s`, or restore a backup of the server.", in.ID, root.ID)
+}
+
+// hasAllVolumes reports whether an instance without a node has only volumes, none of which an evacuation detaches.
+func (t *tables) hasAllVolumes(in *Instance) bool {
+	_, hasRoot := t.rootWithoutHost(in)
+	return hasRoot && !in.Spec.HasOwnEphemeral() && t.allKnow(TimelineCommands) &&
+		!slices.ContainsFunc(collect(t.local(in.ID)), func(v *Volume) bool { return v.Status == VolumeError })
 }
 
 // detachLostVolumes lets an instance without a node start without the volumes that were lost with it.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -234,4 +235,31 @@ func TestFailsOverEarly_NotWithoutAFence(t *testing.T) {
 			t.Errorf("with NoFence %q, %d guests fail over early", noFence, len(got))
 		}
 	}
+}
+
+// A server boots from a local volume, which it has left on another node in a migration. Its host is removed.
+// Once an operator has recovered the volume, an evacuation starts the server.
+func TestRemoveNode_AServerStartsFromItsRecoveredRootVolume(t *testing.T) {
+	w := newTestCluster(t)
+	w.enrol("n2", "192.0.2.2")
+	o, boot := create("a", "n2"), someVolume("boot").Volume
+	o.Spec.Image, o.Spec.Boot.Volume = "", true
+	o.Items[0].Volumes = []NewVolume{{New: &boot, Attachment: Attachment{ID: "a1", Boot: true}}}
+	w.do(o)
+	w.made("boot")
+	w.says("a", PowerRunning)
+	w.migrates(first)
+	w.removeFirst()
+	evacuation := &BeginMove{ID: "a", Operation: "e", What: OpEvacuate}
+	w.refuse(evacuation, Conflict, "kilonova volume recover boot")
+
+	copies := slices.Collect(w.s.View().SetAsideOf("boot"))
+	w.do(&RecoverVolume{ID: "boot", Copy: copies[0].ID})
+	copies = slices.Collect(w.s.View().SetAsideOf("boot"))
+	w.do(&FinishVolumeRecovery{Node: "n2", Copy: copies[0].ID, Place: copies[0].Recovery.Place})
+	w.do(evacuation)
+	w.do(&PlaceMove{ID: "a", Operation: "e", Node: "n2"})
+	w.says("a", PowerRunning)
+	w.is("after the evacuation", "a", "n2", VMActive, TaskNone, "")
+	w.status("boot", VolumeInUse)
 }

@@ -107,7 +107,7 @@ func (instanceTables) commands() []commandDef {
 			guards(ungated, outdatesReplicaIf((*BeginMove).needsSource), obeysLock),
 		op(KindPlaceMove, "PlaceMove", instanceState.placeMove).
 			guards(ungated, skipsCopyCheck("BeginMove was checked, or the host is dead"), ignoresLock),
-		op(KindEndMove, "EndMove", instanceState.endMove).
+		op(KindEndMove, "EndMove", transactional(instanceState.endMove)).
 			guards(ungated, discardsCopy((*EndMove).risks), obeysLock),
 		op(KindSignalMove, "SignalMove", instanceState.signalMove).
 			guards(ungated, keepsCopies, obeysLock),

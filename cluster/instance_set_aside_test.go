@@ -98,7 +98,7 @@ func TestRecoverVolume_WhileARevertWaitsForIt(t *testing.T) {
 }
 
 // A file that is found outdated while it is being fetched stays lost at its destination. One that was lost
-// before is not fetched until an operator accepts it.
+// before is fetched if an operator has accepted it.
 func TestLostVolume_IsNotTakenForWholeByARevert(t *testing.T) {
 	for _, lostFirst := range []bool{false, true} {
 		w := places(t)
@@ -109,7 +109,6 @@ func TestLostVolume_IsNotTakenForWholeByARevert(t *testing.T) {
 		revert := &EndMove{ID: "a", By: operator, Revert: true}
 		if lostFirst {
 			w.do(lose)
-			w.refuse(revert, Conflict, "cannot leave")
 			w.do(&UpdateVolume{ID: "v", Status: VolumeInUse})
 			w.do(revert)
 		} else {

@@ -376,3 +376,8 @@ func (s volumeState) checkNewVolumes(volumes []NewVolume) *Error {
 	}
 	return nil
 }
+
+// outlivesServer reports whether releaseVolumes would keep a volume that has only this attachment.
+func (s volumeState) outlivesServer(v *Volume, a *Attachment) bool {
+	return !a.DeleteOnTermination || v.Group != "" || s.hasSnapshots(v.ID)
+}

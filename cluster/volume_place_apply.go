@@ -169,9 +169,30 @@ func (s volumeState) landVolume(v *Volume) {
 
 // resumeFiles has the volumes that an instance took along be what they were before its move, as its own disks are: its destination is given up. Their
 // old files are there, because their node keeps them until the move is decided.
-func (s volumeState) resumeFiles(in *Instance) {
+func (s volumeState) resumeFiles(in *Instance) { s.resumeFilesOf(in, s.volumesOf(in.ID)) }
+
+// resumeStrandedFiles is resumeFiles for the volumes that a revert cannot bring back from the destination.
+// Their files there are set aside, in case their pool or their node returns.
+func (s volumeState) resumeStrandedFiles(in *Instance) {
+	n, _ := lookup(&s.t.nodes, in.Node)
+	for _, old := range collect(s.t.local(in.ID)) {
+		if !s.t.allKnow(TimelineCommands) || !old.Lost() && !n.Dead() && !s.t.poolFailed(old.File.Node, old.Backend()) {
+			continue
+		}
+		s.resumeFilesOf(in, []*Volume{old})
+		if v, _ := s.t.volumes.Get(old.ID); v.File.At() != old.File.At() {
+			v = v.Clone()
+			v.Fault = ""
+			s.saveVolume(v)
+			s.announceVolume(v, "volume.recovered", false, "The volume continues from its file on "+s.node().nodeName(v.File.Node)+
+				", without what was written since its server moved. Its file on "+n.Name+" cannot be used.")
+		}
+	}
+}
+
+func (s volumeState) resumeFilesOf(in *Instance, volumes []*Volume) {
 	m := in.Op.Move
-	for _, old := range s.volumesOf(in.ID) {
+	for _, old := range volumes {
 		for _, r := range collect(prefixed(&s.t.orphanedFiles, key(string(m.From), string(old.ID), ""))) {
 			if old.File.Node != m.To || !r.Whole || r.Storage != old.Traits.Storage || !s.t.reserved(r) {
 				continue

@@ -146,8 +146,7 @@ func (w *testCluster) steps(o AdvanceOperation) {
 	w.do(&o)
 }
 
-// The destination of a cold migration dies before the user has decided. To reset the server's state would throw away its disks at the source, which may be the last. The way back is to revert, or,
-// with a volume that went along, to remove the node.
+// The destination of a cold migration dies before the user has decided. To reset the server's state would throw away its disks at the source, which may be the last. The way back is to revert.
 func TestResetInstance_KeepsTheDisksAtTheSourceOfAMove(t *testing.T) {
 	w := places(t)
 	w.goes(OpMigrate)
@@ -155,10 +154,11 @@ func TestResetInstance_KeepsTheDisksAtTheSourceOfAMove(t *testing.T) {
 	w.says("a", PowerRunning)
 	w.do(&LoseNode{Node: "n2"})
 	w.refuse(&ResetInstance{ID: "a", State: VMError}, Conflict, "revert the move")
-	w.refuse(&EndMove{ID: "a", Revert: true}, Conflict, "is dead")
 	if left := w.left(first); len(left) != 0 {
 		t.Errorf("%v may be removed", left)
 	}
+	w.do(&EndMove{ID: "a", Revert: true})
+	w.at("v", first, "")
 }
 
 // An instance is migrated cold with its volume, and back. Where it came from the room stays taken until that is decided, so that it can come back;

@@ -39,9 +39,42 @@ func isWholeCopy(c clusterapi.DiskCopy) bool {
 	return c.ID != "primary" && c.State != "incomplete" && len(c.MissingVolumes) == 0
 }
 
-// serverProblem is volumeProblem for a server and its volumes. A server in error always gets a command.
+// serverProblem is volumeProblem for a server and its volumes. It names only commands that the server's
+// state permits, in their order.
 func (c *cloud) serverProblem(ctx context.Context, s servers.Server) string {
 	got, listed := c.listCopies(ctx, "instances", s.ID)
+	hasHost := !listed || s.LaunchedAt.IsZero() || slices.ContainsFunc(got.Copies, isPrimary)
+	problem := c.diskProblem(ctx, s, got, listed)
+	switch {
+	case s.Status == statusDeleted && (problem != "" || s.VmState == "error"):
+		return strings.TrimSuffix("`kilonova recycle-bin restore "+s.ID+"` must first take it out of the recycle bin; "+problem, "; ")
+	case s.Status == statusMoved && problem != "":
+		return "`kilonova server revert " + s.ID + "` returns it to its disks from before the move; " + problem
+	case s.Status != "ERROR":
+		return problem
+	case !hasHost:
+		return strings.TrimPrefix(problem+"; "+withoutHost(s), "; ")
+	case problem != "":
+		return problem
+	}
+	retry := "it is in error; `kilonova server reboot --hard " + s.ID + "` tries to start it again"
+	if !listed || len(got.Copies)+len(got.SetAside) > 1 {
+		return retry + ", and an administrator can look for other copies of its disks with `kilonova server recover`"
+	}
+	return retry + ", and `kilonova server rebuild " + s.ID + "` erases its root disk and creates a new one"
+}
+
+// withoutHost names the commands that start a server whose host was removed.
+func withoutHost(s servers.Server) string {
+	restore := "`kilonova backup restore --server " + s.ID + " --replace` brings it back from a backup"
+	if len(s.AttachedVolumes) == 0 {
+		return "it has no host; " + restore
+	}
+	return "it has no host; `kilonova server evacuate " + s.ID + "` starts it if it has a good root volume, and " + restore
+}
+
+// diskProblem says what is wrong with a server's disks, whose copies are in got if they could be listed.
+func (c *cloud) diskProblem(ctx context.Context, s servers.Server, got clusterapi.DiskCopies, listed bool) string {
 	var problems []string
 	for _, v := range s.AttachedVolumes {
 		if !listed {
@@ -53,22 +86,14 @@ func (c *cloud) serverProblem(ctx context.Context, s servers.Server) string {
 		}
 	}
 	// The copies of a server may lack a volume that has copies of its own.
-	switch own := withRecovery(got.Problem, "server", s.ID); {
-	case got.Problem == "":
-	case len(problems) == 0:
-		return own
-	case slices.ContainsFunc(slices.Concat(got.Copies, got.SetAside), isWholeCopy):
-		problems = []string{own, problems[0]}
+	hasCopy := slices.ContainsFunc(slices.Concat(got.Copies, got.SetAside), isWholeCopy)
+	if got.Problem != "" && (hasCopy || len(problems) == 0 && slices.ContainsFunc(got.Copies, isPrimary)) {
+		problems = slices.Insert(problems, 0, withRecovery(got.Problem, "server", s.ID))
 	}
-	if len(problems) > 0 || s.Status != "ERROR" {
-		return strings.Join(problems, "; ")
-	}
-	retry := "it is in error; `kilonova server reboot --hard " + s.ID + "` tries to start it again"
-	if !listed || len(got.Copies)+len(got.SetAside) > 1 {
-		return retry + ", and an administrator can look for other copies of its disks with `kilonova server recover`"
-	}
-	return retry + ", and `kilonova server rebuild " + s.ID + "` erases its root disk and creates a new one"
+	return strings.Join(problems, "; ")
 }
+
+func isPrimary(c clusterapi.DiskCopy) bool { return c.ID == "primary" }
 
 func newVolumeShowCommand(f *cloudFlags) *cobra.Command {
 	r := volumeResource

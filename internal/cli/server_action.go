@@ -51,7 +51,10 @@ func newServerActionCommands(f *cloudFlags) []*cobra.Command {
 			return servers.RevertResize(ctx, s, id).ExtractErr()
 		}},
 	} {
-		all = append(all, newServerPowerCommand(f, a.verb, a.short, a.becomes, a.act))
+		cmd := newServerPowerCommand(f, a.verb, a.short, a.becomes, a.act)
+		if all = append(all, cmd); a.verb == "revert" {
+			cmd.Long = revertHelp
+		}
 	}
 	return append(all, newLockCommand(f, "lock", "Lock servers so that only administrators can change them", func(ctx context.Context, s *gophercloud.ServiceClient, id string) error {
 		return servers.Lock(ctx, s, id).ExtractErr()
@@ -165,3 +168,9 @@ func actOn(ctx context.Context, s *gophercloud.ServiceClient, id string, body ma
 	_, err := s.Post(ctx, s.ServiceURL("servers", id, "action"), body, nil, &gophercloud.RequestOpts{OkCodes: []int{202}})
 	return err
 }
+
+const revertHelp = `Reverts the resize or migration of servers. A server's own disks return to their state from before the
+move, and its volumes keep their writes.
+
+A volume also returns to that state if its file at the destination is lost, its pool there has failed, or
+that host is confirmed dead. That file is set aside for "kilonova volume recover".`

@@ -143,10 +143,6 @@ func (w *world) attendServers(protected bool) {
 			if next, ok := nextCommand[in.Status.VM]; ok && in.Status.Task == "" {
 				p.said = w.operate("kilonova " + next + " " + string(in.ID))
 			}
-			if in.Status.VM == cluster.VMResized && strings.Contains(p.said, "fails its check") && p.advice < maxAdvice { // The other way out of that state.
-				p.advice++
-				p.said, p.since = w.operate("kilonova server revert "+in.Spec.Name+" --wait"), time.Now()
-			}
 			w.advise(p, "server", in.Spec.Name, problem, in.Status.VM == cluster.VMError && in.Status.Task == "")
 		}
 		if !well {
@@ -197,7 +193,7 @@ func (w *world) awaitsPool(in *cluster.Instance) bool {
 		attaching = attaching || a.State == cluster.Attaching
 	}
 	h := w.hostOf(in.Node)
-	return h != nil && h.pool.dead && (attaching || in.Status.VM == cluster.VMResized)
+	return h != nil && h.pool.dead && attaching
 }
 
 // advise runs the commands that the status of a server or a volume names, once the cluster has had its time.
@@ -210,7 +206,8 @@ func (w *world) advise(p *patient, kind, name, problem string, urgent bool) {
 		status, _ = w.client.run(kind + " show " + string(in.ID))
 	}
 	named := slices.DeleteFunc(advicePattern.FindAllStringSubmatch(status+p.said, -1), func(m []string) bool {
-		return strings.HasPrefix(m[1], "kilonova server rebuild") && w.isOwed(w.model.root(serverNamed(w.view(), name)))
+		return strings.HasPrefix(m[1], "kilonova server rebuild") && w.isOwed(w.model.root(serverNamed(w.view(), name))) ||
+			strings.HasPrefix(m[1], "kilonova backup ") // These give up data that the operator must find in a copy.
 	})
 	if len(named) == 0 && time.Since(p.since) < 2*patience { // A replica that cannot begin gets two minutes on its node.
 		return
@@ -225,6 +222,8 @@ func (w *world) advise(p *patient, kind, name, problem string, urgent bool) {
 	switch words := append(strings.Fields(line), name); words[2] {
 	case "recover":
 		line = w.recovery(words[1], words[3], p.advice)
+	case "revert":
+		line = "kilonova server revert " + name + " --wait"
 	case "rebuild":
 		line = "kilonova server rebuild " + name + " --image os --yes --wait"
 	}

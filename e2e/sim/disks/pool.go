@@ -32,7 +32,8 @@ type pool struct {
 
 	checkpoints []string // copies of its earlier states, oldest first
 	checkpoint  time.Time
-	rewound     []file // what the device came back with
+	replaced    time.Time // when it was last destroyed or rewound
+	rewound     []file    // what the device came back with
 }
 
 func mountDevice(dir string) error {
@@ -70,6 +71,7 @@ func (p *pool) unplug() {
 func (p *pool) replace(from string, keep func(name string) bool) {
 	w := p.h.w
 	p.unplug()
+	p.replaced = time.Now()
 	w.destroy(p.away, func() {
 		w.must(unix.Unmount(p.away, unix.MNT_DETACH), mountDevice(p.away), copyTree(from, p.away, keep))
 	})

@@ -216,12 +216,31 @@ func bootVolume(s *step) *cluster.Volume {
 	return nil
 }
 
-// ownRootDisk leaves out a boot volume, which keeps its writes when a move is reverted.
-func ownRootDisk(s *step) []*disk {
-	if bootVolume(s) != nil {
+// revertedDisks returns a server's own root disk, and the volumes that a fault has taken from the destination
+// of its move. Every other volume keeps its writes.
+func revertedDisks(s *step) (all []*disk) {
+	in := s.server()
+	if in == nil {
 		return nil
 	}
-	return rootDisk(s)
+	if bootVolume(s) == nil {
+		all = rootDisk(s)
+	}
+	for v := range s.view.VolumesOf(in.ID) {
+		d, h := s.w.model.volume(s.view, v), s.w.hostOf(in.Node)
+		inPool := v.Backend().Name() == "fast" && h != nil && (!h.pool.healthy() || h.pool.replaced.After(moveBegan(in)))
+		if inPool || !v.Backend().ClusterWide() && h != nil && (h.off || h.gone) {
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+func moveBegan(in *cluster.Instance) time.Time {
+	if in.Op == nil {
+		return time.Now()
+	}
+	return in.Op.Began.Std()
 }
 
 // rootOnOneHost leaves out a root disk that is a volume or has a current replica, which an evacuation keeps.
