@@ -104,7 +104,7 @@ func newBackupTestCommand() *cobra.Command {
 			if b, err = backupResource.send(ctx, l, http.MethodGet, "/"+id, nil); err != nil || b.RestoreTest == nil {
 				return workState{done: true}, err
 			}
-			return workState{text: b.RestoreTest.Status, percent: -1, done: b.RestoreTest.Finished != nil}, nil
+			return workState{text: b.RestoreTest.Status, percent: -1, done: b.RestoreTest.Finished != nil && !l.isReadByTest(ctx, b)}, nil
 		})
 		switch test := b.RestoreTest; {
 		case err != nil:

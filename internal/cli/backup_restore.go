@@ -100,6 +100,11 @@ func (r *restoreFlags) run(cmd *cobra.Command, l *clusterClient, args []string) 
 	if b.Fault != "" { // a restore clears the fault when it begins
 		return errors.New(b.Fault)
 	}
+	if id := res.Restore["server_id"]; id != "" {
+		if err := r.wait.untilIdle(cmd, l, id); err != nil {
+			return err
+		}
+	}
 	printLine(l.text, "Restored backup %s to %s.", b.ID, destination)
 	return l.out.result(res.Restore)
 }

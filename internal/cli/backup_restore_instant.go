@@ -53,24 +53,31 @@ func restoresText(b clusterapi.Backup) any {
 
 func newCancelRestoreCommand() *cobra.Command {
 	var confirm confirmation
+	var wait backupWait
 	cmd := clusterCommand("cancel-restore SERVER", "Cancel the restore of a server", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
 		path := "/instances" + segment(args[0])
 		var res clusterapi.ServerRestore
 		if err := l.get(cmd.Context(), path+"/restore", &res); err != nil {
 			return err
 		}
-		if r := res.Restore; r != nil {
-			if path = "/instances/" + r.ServerID; r.State != clusterapi.RestoreWriting {
-				if err := confirm.ask(l.out, "Cancel the restore of server %s? What it has written since it started from the backup will be lost.", args[0]); err != nil {
-					return err
-				}
+		r := res.Restore
+		if r != nil { // One that is still being written may start from its backup at any moment.
+			path = "/instances/" + r.ServerID
+			if err := confirm.ask(l.out, "Cancel the restore of server %s? If it has started from the backup, what it has written since will be lost.", args[0]); err != nil {
+				return err
 			}
 		}
 		if err := l.call(cmd.Context(), http.MethodPost, path+"/cancel-restore", nil, nil); err != nil {
 			return err
 		}
-		l.out.say("Cancelled the restore of server %s.", args[0])
-		return nil
+		if l.out.say("Cancelled the restore of server %s.", args[0]); r == nil {
+			return nil
+		}
+		if r.State != clusterapi.RestoreWriting {
+			printLine(cmd.ErrOrStderr(), "What it has written to its disks and volumes since it started from the backup is discarded.")
+		}
+		_, err := wait.whileServer(cmd, l, r.ServerID, func(in clusterapi.ListedInstance) bool { return hasTask(in) && !in.HostDown })
+		return err
 	})
 	cmd.Long = `Cancel the restore of a server. One that was restored in place returns to the disks that it had before.
 A new one is left in error, without disks.
@@ -78,7 +85,7 @@ A new one is left in error, without disks.
 A server that already runs from the backup loses what it has written since it started.`
 	cmd.Example = "  kilonova backup cancel-restore web-1"
 	confirm.add(cmd)
-	return cmd
+	return wait.addFlags(cmd)
 }
 
 func newEndDrillCommand() *cobra.Command {

@@ -66,6 +66,7 @@ func (r *projectRestoreFlags) run(cmd *cobra.Command, l *clusterClient, args []s
 		return err
 	}
 	var result clusterapi.ProjectRestore
+	started := map[string]bool{} // The servers of an earlier run may be doing anything by now.
 	request := func(ctx context.Context) (restoring []clusterapi.RestoredItem, err error) {
 		var res map[string]clusterapi.ProjectRestore
 		if err := l.call(ctx, http.MethodPost, "/backup-targets"+segment(r.target)+"/restore-project", attributes{"project_restore": r.req}, &res); err != nil {
@@ -74,7 +75,7 @@ func (r *projectRestoreFlags) run(cmd *cobra.Command, l *clusterClient, args []s
 		result = res["project_restore"]
 		for _, item := range result.Items {
 			if item.Status == "restoring" {
-				restoring = append(restoring, item)
+				restoring, started[item.ID] = append(restoring, item), true
 			}
 		}
 		return restoring, nil
@@ -103,6 +104,8 @@ func (r *projectRestoreFlags) run(cmd *cobra.Command, l *clusterClient, args []s
 	for _, item := range result.Items {
 		if item.Status == "error" {
 			failures = append(failures, fmt.Errorf("restore %s %s: %s", item.Kind, item.Name, item.Fault))
+		} else if item.Kind == "server" && started[item.ID] {
+			failures = append(failures, r.wait.untilIdle(cmd, l, item.ID))
 		}
 	}
 	if l.out.json {

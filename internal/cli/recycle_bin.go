@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"net/url"
 	"strconv"
 	"time"
@@ -117,16 +118,24 @@ func newEraseDeletedCommand(f *cloudFlags) *cobra.Command {
 			if err := q.ask(c.out, "Server %s can then no longer be restored. Erase it?", found.Name); err != nil {
 				return err
 			}
+			before, err := serverResource.send(ctx, c, http.MethodGet, serverResource.pathOf(found.ID), nil)
+			if err != nil {
+				return doing("show server "+found.Name, err)
+			}
 			if err := c.started("erase", servers.Server{Name: found.Name}, actOn(ctx, s, found.ID, attributes{"forceDelete": nil})); err != nil || !w.wait {
 				return err
 			}
-			return c.wait(ctx, "server "+found.Name, w.limit, func(ctx context.Context) (string, bool, error) {
+			err = c.wait(ctx, "server "+found.Name, w.limit, func(ctx context.Context) (string, bool, error) {
 				_, err := servers.Get(ctx, s, found.ID).Extract()
 				if err = doing("watch server "+found.Name, err); isMissing(err) {
 					return "erased", true, nil
 				}
 				return "deleting", false, err
 			})
+			if err != nil {
+				return err
+			}
+			return c.awaitRelease(ctx, before, w.limit)
 		})
 	q.add(cmd)
 	w.add(cmd)

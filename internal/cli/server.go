@@ -255,9 +255,11 @@ func newServerDeleteCommand(f *cloudFlags) *cobra.Command {
 		if c.sayIfKept(ctx, found); !w.wait {
 			return nil
 		}
-		return c.wait(ctx, "server "+found.Name, w.limit, func(ctx context.Context) (string, bool, error) {
+		gone := false
+		err := c.wait(ctx, "server "+found.Name, w.limit, func(ctx context.Context) (string, bool, error) {
 			now, err := serverResource.send(ctx, c, http.MethodGet, serverResource.pathOf(found.ID), nil)
-			if err = doing("watch server "+arg, err); isMissing(err) {
+			err = doing("watch server "+arg, err)
+			if gone = isMissing(err); gone {
 				return "deleted", true, nil
 			}
 			if err != nil {
@@ -265,6 +267,10 @@ func newServerDeleteCommand(f *cloudFlags) *cobra.Command {
 			}
 			return cmp.Or(now.TaskState, now.Status), now.Status == statusDeleted && now.TaskState == "", nil
 		})
+		if err != nil || !gone {
+			return err
+		}
+		return c.awaitRelease(ctx, found, w.limit)
 	})
 	q.add(cmd)
 	w.add(cmd)

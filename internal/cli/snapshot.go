@@ -151,6 +151,9 @@ func (w *backupWait) restoreSnapshot(cmd *cobra.Command, l *clusterClient, n clu
 	if err := w.whileSnapshot(cmd, l, &n, "restoring"); err != nil {
 		return err
 	}
+	if err := w.untilIdle(cmd, l, res.Restore.ServerID); err != nil {
+		return err
+	}
 	if server := l.out.withNames(res.Restore.ServerID); w.skip {
 		l.out.say("Server %s is getting the disks of snapshot %s.", server, n.Name)
 	} else {

@@ -50,7 +50,7 @@ func newStandbyActivateCommand() *cobra.Command {
 		if s.Activation == nil {
 			return err
 		}
-		return errors.Join(l.out.result(s), err)
+		return errors.Join(err, wait.untilIdle(cmd, l, s.Activation.Started...), l.out.result(s))
 	})
 	cmd.Long = `Activate a standby: create the project's networks, routers and floating IPs, and start its servers in their start
 order. A server that was stopped stays so. Each first gets its newest backup, or starts from its present copy if the

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -81,7 +82,10 @@ func (s *siteSwitch) run(cmd *cobra.Command, l *clusterClient, args []string) (e
 		}
 		printLine(l.text, "The old servers at %s become their standby.", s.from)
 	}
-	return l.out.result(s.standby)
+	if a := s.standby.Activation; a != nil {
+		err = s.wait.untilIdle(cmd, l, a.Started...)
+	}
+	return errors.Join(err, l.out.result(s.standby))
 }
 
 func (s *siteSwitch) connect() error {

@@ -27,7 +27,7 @@ func (c *cloud) wait(ctx context.Context, what string, limit time.Duration, poll
 		} else {
 			answered = time.Now()
 		}
-		if err == nil && state != last {
+		if err == nil && state != last && state != "" {
 			c.note("%s: %s", what, state)
 			last = state
 		}

@@ -80,7 +80,7 @@ var patterns = sync.OnceValue(func() (all []*regexp.Regexp) {
 				return `(?P<options>.*)`
 			}
 			return `(?P<` + strings.Trim(p, "{}") + `>\S+)`
-		})+"$"))
+		})+"(?: --wait)?$"))
 	}
 	return all
 })
