@@ -12,7 +12,7 @@ import (
 // Three nodes run a release and an HA guest with a replica and a snapshot. The guest has a current
 // replica after each node's upgrade. It is then rolled back to the snapshot, and survives its host.
 func TestUpgrade_KeepsReplicasAndServerSnapshots(t *testing.T) {
-	for _, number := range []string{"0.3.0", "0.4.0"} {
+	for _, number := range []string{"0.3.0", "0.4.0", "0.5.0"} {
 		t.Run(number, func(t *testing.T) { upgradeWithReplica(t, number) })
 	}
 }
