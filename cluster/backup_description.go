@@ -35,6 +35,7 @@ type SavedServer struct {
 	Power     Power            `json:"power"`
 	Ports     []SavedPort      `json:"ports,omitempty"` // in the order in which the guest sees them
 	Takeovers uint64           `json:"takeovers,omitempty" since:"17"`
+	Timeline  Timeline         `json:"timeline,omitempty" since:"18"` // of its own disks
 }
 
 // SavedReference names another resource.
@@ -92,6 +93,7 @@ type SavedVolume struct {
 	Attachment    *Attachment       `json:"attachment,omitempty"` // to the saved server
 	Takeovers     uint64            `json:"takeovers,omitempty" since:"17"`
 	Origin        VolumeOrigin      `json:"origin,omitzero" since:"17"`
+	Timeline      Timeline          `json:"timeline,omitempty" since:"18"`
 }
 
 // Volume finds a saved volume by its ID.
@@ -120,10 +122,7 @@ func (t *tables) describeBackupSource(b *Backup) *BackupContents {
 		return original.Saved
 	}
 	project, _ := lookup(&t.projects, b.Project)
-	c := &BackupContents{ProjectName: project.Name}
-	if t.authority != nil {
-		c.Cluster = t.authority.ClusterID
-	}
+	c := &BackupContents{Cluster: t.clusterID(), ProjectName: project.Name}
 	switch b.Kind {
 	case BackupOfServer:
 		in, _ := t.instances.Get(InstanceID(b.Source.ID))
@@ -143,7 +142,7 @@ func (t *tables) describeBackupSource(b *Backup) *BackupContents {
 		v, _ := t.volumes.Get(VolumeID(b.Source.ID))
 		saved := t.describeSavedVolume(v)
 		if n, ok := t.snapshots.Get(b.Source.Snapshot); ok {
-			saved.SizeGiB, saved.Traits.Bootable, saved.ImageMetadata = n.SizeGiB, n.Bootable, n.ImageMeta
+			saved.SizeGiB, saved.Traits.Bootable, saved.ImageMetadata, saved.Timeline = n.SizeGiB, n.Bootable, n.ImageMeta, n.Timeline
 		}
 		c.Volumes = []SavedVolume{saved}
 	}
@@ -154,7 +153,7 @@ func (t *tables) describeSavedVolume(v *Volume) SavedVolume {
 	saved := SavedVolume{
 		ID: v.ID, Name: v.Name, Description: v.Description, SizeGiB: v.SizeGiB, Type: SavedReference{ID: v.Type},
 		Backend: v.Backend().Name(), Traits: v.Traits, Metadata: v.Metadata, ImageMetadata: v.ImageMetadata,
-		Takeovers: v.Takeovers,
+		Takeovers: v.Takeovers, Timeline: t.presentData(v),
 	}
 	if t.allKnow(StandbyCommands) {
 		saved.Origin = v.MadeFrom()
@@ -169,7 +168,7 @@ func (t *tables) describeSavedServer(in *Instance) *SavedServer {
 	image, _ := lookup(&t.images, in.Spec.Image)
 	saved := &SavedServer{
 		ID: in.ID, User: in.User, Spec: in.Spec, ImageName: image.Name, Images: in.Images, Platform: in.Platform,
-		Power: cmp.Or(in.Mode.TakenOver, in.Wanted), Takeovers: in.Takeovers,
+		Power: cmp.Or(in.Mode.TakenOver, in.Wanted), Takeovers: in.Takeovers, Timeline: t.presentData(in),
 	}
 	saved.Spec.AdminPass, saved.Spec.Flavor.Access = "", nil
 	for _, id := range in.Ports {

@@ -1,5 +1,7 @@
 package cluster
 
+import "cmp"
+
 // ImportBackup adds a backup that a target holds to the catalog. Backup is the description in its
 // manifest, and its project need not exist.
 type ImportBackup struct {
@@ -47,8 +49,11 @@ func checkImportedBackup(b *Backup) *Error {
 	if err := description.check(); err != nil {
 		return invalidBackup("%v", err)
 	}
+	if err := cmp.Or(b.Saved.Server, &SavedServer{}).Timeline.check(); err != nil {
+		return err
+	}
 	for _, v := range b.Saved.Volumes {
-		if err := firstOf(checkID("Volume", v.ID), checkMap("The volume's metadata", v.Metadata, maxListed, maxText),
+		if err := firstOf(checkID("Volume", v.ID), v.Timeline.check(), checkMap("The volume's metadata", v.Metadata, maxListed, maxText),
 			checkMap("The volume's image metadata", v.ImageMetadata, maxProperties, maxLongText)); err != nil {
 			return err
 		}

@@ -16,10 +16,20 @@ type BackupPlan struct {
 	Instance InstanceID
 	Disks    []PlannedDisk
 
+	// Replica is set instead of Instance if the node reads a stopped server's replica, because the
+	// server's own copy is bad. The volumes in Disks then have the locations of their copies.
+	Replica *ReplicaSource
+
 	sizeGiB     int64
 	fingerprint Hash   // changes whenever an attempt in progress must end
 	wait        string // why the backup cannot begin now
 	failure     string // why it never can
+}
+
+// ReplicaSource names the replica that a backup reads.
+type ReplicaSource struct {
+	Instance InstanceID
+	Epoch    uint64
 }
 
 // PlannedDisk is one disk that a backup reads.
@@ -46,6 +56,9 @@ type backupPlanner struct {
 	facts  []byte          // the input of the fingerprint
 	shared []VolumeBackend // the cluster-wide backends that hold data to be read
 	owner  NodeID          // of that data
+
+	replica *Replica // that stands in for a bad copy
+	suspect string   // why a disk must not be saved
 }
 
 func (t *tables) planBackup(b *Backup) BackupPlan {
@@ -57,6 +70,11 @@ func (t *tables) planBackup(b *Backup) BackupPlan {
 		p.planServer(b)
 	case b.Kind == BackupOfVolume:
 		p.planVolume(b)
+	}
+	if p.suspect != "" {
+		if p.note(true); p.wait == "" { // A failover or a restore that is under way may bring good data.
+			p.fail("%s", p.suspect)
+		}
 	}
 	p.chooseNode(b)
 	if p.wait != "" || p.failure != "" {
@@ -141,7 +159,8 @@ func (p *backupPlanner) planServer(b *Backup) {
 		return
 	}
 	offloaded := in.Status.VM == VMOffloaded
-	if p.noteInstance(in); !offloaded {
+	if p.noteInstance(in); !offloaded && !p.readReplica(in) {
+		p.suspect = p.t.suspicion(in)
 		p.readThrough(in)
 	}
 	if !in.Spec.Boot.Volume {
@@ -206,6 +225,18 @@ func (p *backupPlanner) readThrough(in *Instance) {
 	}
 }
 
+// readReplica has the node of a good replica read the disks of an instance whose own copy is suspect.
+// It returns false if that is not needed or not possible. Only a hypervisor can save a running guest.
+func (p *backupPlanner) readReplica(in *Instance) bool {
+	r := p.t.goodReplica(in)
+	if r == nil || p.t.suspicion(in) == "" || !in.rests() && !in.stoppedByDamage() || !r.Whole {
+		return false
+	}
+	p.replica, p.Replica, p.Node = r, &ReplicaSource{in.ID, r.Epoch}, r.Node
+	p.note(r.Node, r.Epoch, r.Round)
+	return true
+}
+
 // writers returns the instances whose guests may write to a volume.
 func (p *backupPlanner) writers(v *Volume) []*Instance {
 	if v.Traits.ReadOnly {
@@ -224,9 +255,15 @@ func (p *backupPlanner) planVolume(b *Backup) {
 	case b.Source.Snapshot != "":
 		p.planSnapshot(v, b.Source.Snapshot)
 	default:
-		if writers := p.writers(v); len(writers) > 1 {
+		var server *Instance
+		if len(v.Attachments) == 1 && !v.Backend().ClusterWide() {
+			server, _ = p.t.instances.Get(v.Attachments[0].Instance)
+		}
+		switch writers := p.writers(v); {
+		case server != nil && p.readReplica(server):
+		case len(writers) > 1:
 			p.fail("%d running servers can write to the volume", len(writers))
-		} else if len(writers) == 1 {
+		case len(writers) == 1:
 			p.readThrough(writers[0])
 		}
 		p.addVolume(v)
@@ -234,6 +271,11 @@ func (p *backupPlanner) planVolume(b *Backup) {
 }
 
 func (p *backupPlanner) addVolume(v *Volume) {
+	if c, copied := p.replica.Copy(v.ID); copied {
+		v = v.asStoredAt(p.replica.Node, c)
+	} else {
+		p.suspect = cmp.Or(p.suspect, p.t.suspicion(v))
+	}
 	p.note(v.ID, v.Generation, v.SizeGiB, v.File.SizeGiB, v.File.Node, v.File.Place, v.File.Edition, v.Traits.ReadOnly)
 	for _, a := range v.Attachments {
 		p.note(a.ID, a.State)
@@ -250,7 +292,7 @@ func (p *backupPlanner) addVolume(v *Volume) {
 	case VolumeDeleting, VolumeErrorDeleting:
 		p.fail("volume %s was deleted", v.ID)
 	case VolumeError:
-		p.fail("volume %s is in error", v.ID)
+		p.fail("%s", cmp.Or(p.t.suspicion(v), fmt.Sprintf("volume %s is in error", v.ID)))
 	default:
 		p.note(v.Status)
 		p.waitFor("volume %s is %s", v.ID, v.Status)

@@ -118,9 +118,12 @@ func (b *BackupSchedule) testsAreDue(now Time) bool {
 
 // testNewest requests a test of a schedule's new backup, in place of the waiting tests of older ones.
 func (s backupState) testNewest(b *Backup) {
+	if s.t.isAbandoned(b) { // It is a copy of an older one.
+		return
+	}
 	for other := range s.t.findBackups(BackupQuery{Source: b.Source.ID, Schedule: b.Schedule}) {
 		switch test, ok := s.t.restoreTests.Get(other.ID); {
-		case other.age() < b.age() && other.Status != BackupError: // Copies may complete in any order.
+		case other.age() < b.age() && other.Status != BackupError && !s.t.isAbandoned(other): // Copies may complete in any order.
 			return
 		case ok && test.Server == "":
 			s.t.restoreTests.Delete(other.ID)

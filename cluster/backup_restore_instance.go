@@ -95,6 +95,8 @@ func (s backupState) switchServer(r *BackupRestore, firmware FirmwareState) {
 	in.Generation++
 	in.renewGenerationID()
 	if !r.Server.KeepsRoot {
+		b, _ := s.t.restoreSource(r)
+		in.Timeline = s.t.fork(in, b.Saved.serverTimeline(b.DataTime()))
 		if s.instance().dropFirmware(in.ID); in.HasFirmwareState() {
 			s.instance().putFirmware(&firmwareRecord{Instance: in.ID, State: firmware})
 		}
@@ -214,6 +216,7 @@ func (t *tables) checkRebuildable(in *Instance) *Error {
 func (t *tables) rebuildFromImage(in *Instance) {
 	if !in.Spec.Boot.Volume {
 		in.renewGenerationID()
+		in.Timeline = t.fork(in, nil)
 	}
 	if img, ok := t.storedImage(in.Spec.Image); ok && in.rootIsRestored() {
 		in.Images = append(slices.Clone(in.Images), t.bootImageOf(BootDisk, img))

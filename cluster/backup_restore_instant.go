@@ -43,6 +43,7 @@ type FormerDisks struct {
 	Restored uint64         `json:"restored,omitempty"` // as Mode.Restored
 	DiskGiB  int64          `json:"disk_gib,omitempty"`
 	Firmware *FirmwareState `json:"firmware,omitempty"`
+	Timeline Timeline       `json:"timeline,omitempty" since:"18"`
 }
 
 // RunsFromBackup reports whether the instance's disks are still overlays on a backup.
@@ -141,7 +142,7 @@ func (s backupState) startOnOverlays(r *BackupRestore, firmware FirmwareState) {
 	r.Overlay = &OverlayRestore{}
 	if in, _ := s.t.instances.Get(r.Server.ID); r.Server.Replaces != 0 {
 		boot := in.Spec.Boot
-		r.Overlay.Former = &FormerDisks{Restored: in.Mode.Restored, DiskGiB: in.Resources().DiskGiB,
+		r.Overlay.Former = &FormerDisks{Restored: in.Mode.Restored, DiskGiB: in.Resources().DiskGiB, Timeline: s.t.presentData(in),
 			Server: RestoredServer{Epoch: in.DiskEpoch(), Image: in.Spec.Image, Boot: &boot, Images: in.Images}}
 		if f, ok := s.t.firmware.Get(in.ID); ok {
 			r.Overlay.Former.Firmware = &f.State
@@ -214,7 +215,7 @@ func (s backupState) loseOverlays(r *BackupRestore, why string) {
 		}
 		v := old.Clone()
 		s.volume().outdateCopies(v)
-		v.Fault = lostFault("The volume has only its data from before an instant restore, which ended because " + why)
+		s.volume().markLost(v, 0, "The volume has only its data from before an instant restore, which ended because "+why)
 		v.Status = v.flow()
 		s.volume().saveVolume(v)
 		if in, ok := s.t.instances.Get(r.Server.ID); ok && in.Wanted != WantDeleted { // A deleted one takes it along.
@@ -271,6 +272,7 @@ func (s backupState) leaveOverlays(r *BackupRestore, why string) {
 		}
 		in.Generation++
 		in.renewGenerationID()
+		in.Timeline = s.t.fork(in, former.Timeline.orFirst(s.t.clusterID(), string(in.ID), s.t.meta.Time))
 	}
 	s.instance().saveInstance(in)
 }

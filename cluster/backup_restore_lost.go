@@ -1,10 +1,5 @@
 package cluster
 
-import (
-	"cmp"
-	"slices"
-)
-
 // This file restores a server in place although its host is lost. The server first leaves that host, where
 // its disks stay as a pinned copy. It is then placed and built like one whose node was removed.
 
@@ -25,7 +20,11 @@ func (t *tables) hostIsLost(in *Instance) bool {
 
 // hasSurvived reports whether a volume's present data is within reach.
 func (t *tables) hasSurvived(v *Volume) bool {
-	return v.File.SizeGiB > 0 && v.File.Old == 0 && (v.Backend().ClusterWide() || !t.isDead(v.File.Node))
+	wrong := t.judgeFile(v).Wrong()
+	if !t.allKnow(TimelineCommands) {
+		wrong = v.File.Old != 0
+	}
+	return v.File.SizeGiB > 0 && !wrong && (v.Backend().ClusterWide() || !t.isDead(v.File.Node))
 }
 
 // restoresOnlyLost reports whether the restore leaves alone what has survived, and what was detached.
@@ -133,33 +132,3 @@ func (b *BootSource) keepHostSettings(present *BootSource) {
 	}
 	b.Properties, b.GrantedCPUFlags = spec.Boot.Properties, present.GrantedCPUFlags
 }
-
-// BackupsOfServer returns the backups from which a server can be restored in place, newest data first: its
-// own, those of the servers whose place it took, and the one that it was created from.
-func (v *View) BackupsOfServer(in *Instance) []*Backup { return tablesOf(v).backupsOfServer(in) }
-
-func (t *tables) backupsOfServer(in *Instance) []*Backup {
-	all := slices.DeleteFunc(t.backupHistory(in), func(b *Backup) bool {
-		return b.Status != BackupAvailable && b.Status != BackupRestoring || b.Stored.Damaged || b.Saved == nil || b.Project != in.Project
-	})
-	slices.SortStableFunc(all, func(a, b *Backup) int { // An original comes before its copies.
-		return cmp.Or(cmp.Compare(b.DataTime(), a.DataTime()), cmp.Compare(a.Source.Original, b.Source.Original))
-	})
-	return all
-}
-
-// backupHistory is backupsOfServer with every status and project, in the order of findBackups.
-func (t *tables) backupHistory(in *Instance) []*Backup {
-	all := collect(t.findBackups(BackupQuery{Source: string(in.ID)}))
-	for _, id := range in.Predecessors {
-		all = slices.AppendSeq(all, t.findBackups(BackupQuery{Source: string(id), Project: in.Project}))
-	}
-	if b, ok := t.backups.Get(in.RestoredFrom); ok && b.Project == in.Project && !slices.Contains(all, b) {
-		all = append(all, b)
-	}
-	slices.SortFunc(all, func(a, b *Backup) int { return cmp.Compare(a.age(), b.age()) })
-	return all
-}
-
-// DataTime returns the moment that the backup's data is from.
-func (b *Backup) DataTime() Time { return cmp.Or(b.Times.Data, b.Times.Created) }

@@ -99,12 +99,18 @@ func (t *tables) hasSuccessor(lost *Instance) bool {
 	if len(lost.Ports) > 0 || lost.Wanted != WantOff {
 		return false
 	}
-	for in := range values(&t.instances) {
-		if in.Succeeds == "" && slices.Contains(in.Predecessors, lost.ID) {
-			return true
+	_, ok := t.successorOf(lost.ID)
+	return ok
+}
+
+// successorOf returns the last server whose restore has taken the place of another, directly or not.
+func (t *tables) successorOf(id InstanceID) (last *Instance, ok bool) {
+	for in := range resolved(&t.successors, &t.instances, string(id)+sep) {
+		if in.Succeeds == "" && (!ok || in.Number > last.Number) {
+			last, ok = in, true
 		}
 	}
-	return false
+	return last, ok
 }
 
 // inheritSchedules gives a server whose restore has succeeded the schedules of the one whose place it took.

@@ -169,7 +169,7 @@ func (s backupState) switchVolumes(r *BackupRestore) {
 		if v.Unrestored() {
 			v.File.Node = "" // There is no old file to remove.
 		}
-		s.volume().replaceFile(v, VolumePlace{r.Node, d.Place}, v.SizeGiB)
+		s.volume().replaceFile(v, VolumePlace{r.Node, d.Place}, v.SizeGiB, fromData(b.Saved.volumeTimeline(VolumeID(d.Disk), b.DataTime())))
 		if saved, ok := b.Saved.Volume(VolumeID(d.Disk)); ok {
 			v.Traits.Bootable, v.ImageMetadata = saved.Traits.Bootable, s.t.restoredProperties(b, r.Server.ID, saved.ImageMetadata)
 			if !d.New && r.Server.ID == "" && len(saved.Metadata) > 0 {

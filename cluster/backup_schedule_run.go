@@ -66,7 +66,7 @@ type ScheduledBackup struct {
 
 // PruneScheduledBackups deletes backups that a schedule's retention does not keep. It is Stale unless
 // Revision is the schedule's. It skips a backup that the schedule did not make, that cannot be
-// deleted now, or whose source has no newer available backup from the schedule. For a schedule
+// deleted now, or that no newer backup of the schedule supersedes; see mayPrune. For a schedule
 // of snapshots, Backups has the IDs of snapshots.
 type PruneScheduledBackups struct {
 	ID       string     `json:"id"`
@@ -124,7 +124,7 @@ func (t *tables) schedules(b *BackupSchedule, source ScheduledBackup) bool {
 	switch source.Kind {
 	case BackupOfServer:
 		in, ok := t.instances.Get(InstanceID(source.Source))
-		if !ok || !covers(in.Project) || in.Wanted == WantDeleted || in.Mode.Reclaim != 0 {
+		if !ok || !covers(in.Project) || in.Wanted == WantDeleted || in.Mode.Reclaim != 0 || t.passesOver(b, in) {
 			return false
 		}
 		return in.ID == b.Of.Server || in.Times.Launched != 0 && (whole || b.Of.Tag != "" && slices.Contains(in.Spec.Tags, b.Of.Tag))
@@ -136,10 +136,27 @@ func (t *tables) schedules(b *BackupSchedule, source ScheduledBackup) bool {
 			return false
 		}
 		return !slices.ContainsFunc(v.Attachments, func(a Attachment) bool {
-			return t.schedules(b, ScheduledBackup{Kind: BackupOfServer, Source: string(a.Instance)})
+			in, ok := t.instances.Get(a.Instance)
+			return ok && t.passesOver(b, in) || t.schedules(b, ScheduledBackup{Kind: BackupOfServer, Source: string(a.Instance)})
 		})
 	}
 	return source.Kind == BackupOfCluster && b.Of.Cluster
+}
+
+// passesOver reports whether a schedule leaves out a server whose data lives on in another server or
+// cluster. A disabled schedule runs only on request, as for the last backups of a switch of sites.
+func (t *tables) passesOver(b *BackupSchedule, in *Instance) bool {
+	return (in.Mode.TakenOver != "" && !b.Disabled || t.hasSuccessor(in)) && t.allKnow(TimelineCommands)
+}
+
+// passesOverAny reports whether passesOver explains why a schedule of a server or a tag has nothing to save.
+func (t *tables) passesOverAny(b *BackupSchedule) bool {
+	for in := range values(&t.instances) {
+		if (in.ID == b.Of.Server || in.Project == b.Project && slices.Contains(in.Spec.Tags, b.Of.Tag)) && t.passesOver(b, in) {
+			return true
+		}
+	}
+	return false
 }
 
 // scheduleToChange returns a copy of a schedule that satisfies is.
@@ -199,7 +216,7 @@ func (s backupState) advanceScheduledRun(o *AdvanceScheduledRun) ([]string, *Err
 	}
 	b.Run.Open = !o.Done
 	switch {
-	case b.Run.Open || b.Run.After != "":
+	case b.Run.Open || b.Run.After != "" || s.t.passesOverAny(b):
 	case b.Of.Server != "":
 		s.failScheduledRun(b, fmt.Sprintf("The server %s was deleted.", b.Of.Server))
 	case b.Of.Tag != "":
@@ -300,7 +317,7 @@ func (s backupState) pruneScheduledBackups(o *PruneScheduledBackups) ([]string, 
 	for _, id := range o.Backups {
 		if b.Snapshots {
 			s.pruneScheduledSnapshot(b, string(id))
-		} else if expired, ok := s.t.backups.Get(id); ok && expired.Schedule == b.ID && !expired.Protection.Recovered && s.t.hasNewerGoodBackup(expired) {
+		} else if expired, ok := s.t.backups.Get(id); ok && expired.Schedule == b.ID && !expired.Protection.Recovered && s.t.mayPrune(expired) {
 			_, _ = s.deleteBackup(&DeleteBackup{ID: id}) // the next pass tries a refused one again
 		}
 	}
@@ -309,12 +326,4 @@ func (s backupState) pruneScheduledBackups(o *PruneScheduledBackups) ([]string, 
 		s.putBackupSchedule(b)
 	}
 	return []string{b.ID}, nil
-}
-
-// hasNewerGoodBackup reports whether the same schedule has a newer available backup of b's source.
-func (t *tables) hasNewerGoodBackup(b *Backup) bool {
-	for newest := range t.findBackups(BackupQuery{Source: b.Source.ID, Schedule: b.Schedule, Status: BackupAvailable}) {
-		return newest.age() < b.age()
-	}
-	return false
 }

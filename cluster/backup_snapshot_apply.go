@@ -94,7 +94,7 @@ func (s backupState) createServerSnapshot(o *CreateServerSnapshot) ([]string, *E
 	}
 	source := asBackupOf(in.ID, in.Project)
 	plan := s.t.planBackup(source)
-	if why := cmp.Or(plan.failure, plan.wait); why != "" {
+	if why := cmp.Or(plan.failure, plan.wait, s.t.suspicion(in)); why != "" {
 		return nil, Errorf(Conflict, "No snapshot can be taken now: %s.", why)
 	}
 	n := &ServerSnapshot{

@@ -36,6 +36,7 @@ var rollbackTransition = transition{
 func (n *ServerSnapshot) AsBackup() *Backup {
 	b := asBackupOf(n.Server, n.Project)
 	b.ID, b.Kind, b.Status, b.Saved = BackupID(n.ID), backupOfSnapshot, BackupAvailable, n.Saved
+	b.Times.Data = n.Created
 	for _, d := range n.Disks {
 		b.Stored.Disks = append(b.Stored.Disks, BackupDisk{d.Name, d.Bytes})
 	}

@@ -165,6 +165,7 @@ func (s backupState) releaseVolume(m *StandbyMember) *Error {
 		delete(v.Metadata, KeyReplicas)
 	}
 	v.Restore, v.Takeovers, v.Origin = "", saved.Takeovers+1, saved.Origin
+	v.Timeline = s.t.continueFrom(v, m.Saved.volumeTimeline(v.ID, m.Data))
 	v.Generation++
 	v.proceed()
 	s.volume().saveVolume(v)
@@ -190,6 +191,7 @@ func (s backupState) releaseServer(m *StandbyMember, o *ReleaseStandbyMember, by
 	in.Takeovers, in.Crashes, in.Platform.Slots = saved.Takeovers+1, nil, s.t.restoredSlots(m.Saved, in, nil)
 	in.Generation++
 	in.renewGenerationID()
+	in.Timeline = s.t.continueFrom(in, m.Saved.serverTimeline(m.Data))
 	if err := firstOf(s.instance().refitHardware(in), s.instance().nameNewDisks(in)); err != nil {
 		return err
 	}

@@ -162,7 +162,7 @@ func TestBackup_AnOperationEndsTheAttempt(t *testing.T) {
 		"power off":            {CreateBackup{Server: "a"}, func(w *testCluster) { w.says("a", PowerShutdown) }, ""},
 		"delete the volume":    {CreateBackup{Volume: "v"}, func(w *testCluster) { w.do(&DeleteVolume{ID: "v"}) }, "deleted"},
 		"delete the server":    {CreateBackup{Server: "a"}, func(w *testCluster) { w.do(&DeleteInstance{ID: "a"}) }, "deleted"},
-		"remove the node":      {CreateBackup{Volume: "v"}, func(w *testCluster) { w.do(&RemoveNode{ID: first, Force: true}) }, "in error"},
+		"remove the node":      {CreateBackup{Volume: "v"}, func(w *testCluster) { w.do(&RemoveNode{ID: first, Force: true}) }, "volume v is lost"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := withBackups(t)

@@ -60,6 +60,10 @@
 //	*_write.go   put and drop functions
 //	*_view.go    queries
 //
+// Some subjects cross the prefixes. state_copies.go judges the copies of a disk, state_timeline.go orders
+// their data, and volume_file.go alone replaces a volume's file. Replicas, kept and set-aside copies are
+// under instance_, second copies of volumes under volume_, and server snapshots and standbys under backup_.
+//
 // A put function stores a record and a drop function removes one. Both keep the indexes up to date,
 // make no decisions and cannot fail. A record must not be changed after it is stored.
 //

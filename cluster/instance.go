@@ -50,6 +50,8 @@ type Instance struct {
 	DiskResets    uint64 `json:"disk_resets,omitempty"`    // see GenerationID
 
 	Takeovers uint64 `json:"takeovers,omitempty" since:"17"` // how often a standby of it was activated, in any cluster
+
+	Timeline Timeline `json:"timeline,omitempty" since:"18"` // of its own disks
 }
 
 // Epochs holds an instance's epochs other than its current one.

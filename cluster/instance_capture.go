@@ -48,6 +48,9 @@ func (s instanceState) beginCapture(o *BeginCapture) ([]string, *Error) {
 	if o.What == OpShelve && old.Spec.Boot.Volume {
 		return s.shelveInVolumes(o, old, t)
 	}
+	if err := s.t.checkCopyable(old); err != nil {
+		return nil, err
+	}
 	img := o.Image
 	img.Owner, img.Status, img.Data, img.Revision = old.Project, ImageSaving, nil, 0
 	if err := s.t.wording.checkImage(&img); err != nil {
@@ -104,6 +107,12 @@ func (s instanceState) captured(in *Instance) {
 	img, ok := s.t.images.Get(op.Capture.Image)
 	if !ok || img.Status != ImageActive && img.Status != ImageDeactivated {
 		s.failOperation(in, "The image was deleted before it was complete.")
+		return
+	}
+	if err := s.t.checkCopyable(in); err != nil { // It was found out while the image was made.
+		s.catalog().dropImage(img)
+		s.volume().dropSnapshotsOf(img)
+		s.failOperation(in, err.Message)
 		return
 	}
 	s.endActions(in, resultSuccess, "")

@@ -102,7 +102,7 @@ func (s instanceState) withdrawUnclaimed(in *Instance) {
 	for _, old := range local {
 		v := old.Clone()
 		s.volume().leaveFile(v, v.File.At())
-		v.File = VolumeFile{Place: v.File.Given + 1, Given: v.File.Given + 1}
+		s.volume().unplaceFile(v)
 		v.Generation++
 		s.volume().saveVolume(v)
 	}

@@ -39,6 +39,8 @@ type ReportDiskDamage struct {
 
 	// Replica is the epoch of the current replica if that is the damaged copy, and Node is then its node.
 	Replica uint64 `json:"replica,omitempty"`
+
+	Volume VolumeID `json:"volume,omitempty" since:"18"` // the damaged disk, if it is a volume
 }
 
 // Kind implements Op.
@@ -71,6 +73,9 @@ func (s instanceState) reportDiskDamage(o *ReportDiskDamage) ([]string, *Error) 
 		return []string{string(o.ID)}, nil
 	}
 	d.Stopped, in.Copies.Damage = o.Stopped, &d
+	if v, ok := s.t.volumes.Get(o.Volume); ok && !o.Changed && v.localTo(in.Node) {
+		s.volume().loseServersFile(v.ID, v.File.At(), 0, "The file is lost: "+o.Note)
+	}
 	if o.Unmirrored && in.CurrentReplica() != nil {
 		s.setReplica(in, ReplicaStale, "a disk error has interrupted the mirror")
 	}
@@ -173,6 +178,20 @@ func (s instanceState) loseVolumeCopy(old *Instance, v *Volume, at VolumePlace, 
 	}
 	s.saveInstance(in)
 	return true
+}
+
+// outdateReplicasOf makes the replicas stale that have a lost volume, if they are building or in the
+// given state. They are copies of the lost file.
+func (s instanceState) outdateReplicasOf(v *Volume, state ReplicaState) {
+	for _, a := range v.Attachments {
+		old, _ := lookup(&s.t.instances, a.Instance)
+		_, copied := old.Replica.Copy(v.ID)
+		if copied && v.File.LostAt != 0 && old.Op == nil && (old.Replica.State == state || old.Replica.State == ReplicaBuilding) {
+			in := old.Clone()
+			s.outdateDamaged(in, in.Replica.Node, "volume "+string(v.ID)+" is a copy of a lost file")
+			s.saveInstance(in)
+		}
+	}
 }
 
 // damageCopiesIn marks the kept and set-aside copies that need what a node's pool was given after a time.

@@ -166,6 +166,16 @@ func (s instanceState) indexInstance(old, in *Instance) {
 			index.Set(key(to, string(id)), id)
 		}
 	}
+	if old != nil {
+		for _, lost := range old.Predecessors {
+			s.t.successors.Delete(key(string(lost), string(id)))
+		}
+	}
+	if in != nil {
+		for _, lost := range in.Predecessors {
+			s.t.successors.Set(key(string(lost), string(id)), id)
+		}
+	}
 	move(&s.t.inTransition, was.inTransition, string(was.node), now.inTransition, string(now.node))
 	move(&s.t.inactive, was.inactive(), string(was.vm), now.inactive(), string(now.vm))
 	move(&s.t.lackingReplica, was.lackingReplica, string(was.node), now.lackingReplica, string(now.node))

@@ -35,6 +35,9 @@ type KeptCopy struct {
 	// and stays until an operator discards it or the instance is deleted.
 	Pinned  bool `json:"pinned,omitempty"`
 	Damaged bool `json:"damaged,omitempty"` // its node has reported it as damaged
+
+	// Timelines describe its data, by the ID of the instance or the volume.
+	Timelines map[string]Timeline `json:"timelines,omitempty" since:"18"`
 }
 
 // RoomGiB returns the size of the copy's disks.
@@ -142,7 +145,7 @@ func (s instanceState) keepCopy(in *Instance, c KeptCopy) {
 		c.Base = []BootImage{stored.Images[i]}
 	}
 	in.Copies.Count++
-	c.Number, c.Note = in.Copies.Count, clip(c.Note, maxText)
+	c.Number, c.Note, c.Timelines = in.Copies.Count, clip(c.Note, maxText), s.formerTimelines(in.ID, c)
 	in.Copies.Kept = append(slices.Clip(in.Copies.Kept), c)
 }
 

@@ -22,7 +22,9 @@ func (s instanceState) rebuildInstance(o *RebuildInstance) ([]string, *Error) {
 	in.Spec.Image, in.Spec.Boot = o.Image, o.Boot
 	in.Spec.Boot.EphemeralGiB, in.Spec.Boot.SwapMiB = old.Spec.Boot.EphemeralGiB, old.Spec.Boot.SwapMiB
 	in.Spec.Boot.Hardware, in.Spec.Boot.Moved = old.Spec.Boot.Hardware, old.Spec.Boot.Moved
-	in.renewGenerationID()
+	if in.renewGenerationID(); !in.Spec.Boot.Volume {
+		in.Timeline = s.t.fork(in, nil)
+	}
 	o.Change.apply(&in.Spec)
 	if err := firstOf(
 		s.checkImageIs(o.Image),

@@ -48,6 +48,9 @@ func (s instanceState) revert(in *Instance) {
 		keep = m.WasDisk
 	}
 	there, was := in.Resources(), *in
+	if !in.Spec.Boot.Volume {
+		in.Timeline = s.t.fork(in, s.t.dataAt(in, in.Op.Began))
+	}
 	in.Node, in.Epoch, in.Epochs.Disk = m.From, in.newEpoch(), m.WasDisk
 	in.Spec.Flavor, in.Held = m.Was, in.Op.WasHeld
 	in.Generation++

@@ -112,7 +112,7 @@ func (t *tables) rootWithoutHost(in *Instance) (*Volume, bool) {
 
 // checkStartsFrom refuses to evacuate an instance without a node unless its root volume has good data.
 func (t *tables) checkStartsFrom(in *Instance, root *Volume) *Error {
-	if root.File.SizeGiB > 0 && root.File.Old == 0 && !root.Lost() && root.Status != VolumeError || !t.allKnow(TimelineCommands) {
+	if root.File.SizeGiB > 0 && !t.judgeFile(root).Wrong() && root.Status != VolumeError || !t.allKnow(TimelineCommands) {
 		return nil
 	}
 	return Errorf(Conflict, "Instance %s cannot be evacuated, because its root volume has lost its data. Choose a copy with "+

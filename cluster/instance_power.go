@@ -107,6 +107,9 @@ func (s instanceState) setPower(o *SetPower) ([]string, *Error) {
 	if in.stoppedByDamage() {
 		return nil, Errorf(Conflict, "Cannot '%s' instance %s. %s", t.name(), o.ID, damagedDisk)
 	}
+	if err := s.t.checkStart(in); err != nil && t.wanted == WantOn && t.task != TaskUnpausing {
+		return nil, err
+	}
 	if t.wanted == WantOn {
 		if err := s.renewHardware(in, old); err != nil {
 			return nil, err

@@ -125,7 +125,7 @@ func (s instanceState) acceptPrimary(in *Instance, by By) *Error {
 	switch {
 	case s.t.isDead(in.Node):
 		return Errorf(Conflict, "The host of instance %s is down.", in.ID)
-	case in.Copies.Damage == nil && !in.CopiesDiffer():
+	case !s.t.judgeOwnDisks(in).Suspect() && len(s.t.acceptableVolumes(in)) == 0:
 		return Errorf(Conflict, "Instance %s already uses these disks, and none of them is reported as damaged.", in.ID)
 	case in.betweenNodes() || in.Mode.Reclaim != 0 || in.Mode.Restore != "":
 		return Errorf(Conflict, "Instance %s is being moved, restored or deleted.", in.ID)
@@ -137,12 +137,31 @@ func (s instanceState) acceptPrimary(in *Instance, by By) *Error {
 	}
 	s.pinCopies(in, why)
 	s.resolveDispute(in)
+	for _, old := range s.t.acceptableVolumes(in) {
+		v := old.Clone()
+		if s.volume().acceptFile(v); v.Status == VolumeError {
+			v.Status = v.flow()
+		}
+		v.Generation++
+		s.volume().saveVolume(v)
+	}
+	in.Timeline = s.t.fork(in, s.t.presentData(in))
 	in.Copies.Damage, in.Wanted, in.Mode.Rescue = nil, WantOn, nil
 	s.powerOnAgain(in)
 	in.Status.Task = hardRebootTransition.task
 	s.began(in, &hardRebootTransition, by)
 	s.saveInstance(in)
 	return nil
+}
+
+// acceptableVolumes returns the volumes of an instance whose files are lost or outdated, but still there.
+func (t *tables) acceptableVolumes(in *Instance) (all []*Volume) {
+	for v := range resolved(&t.volumesOf, &t.volumes, string(in.ID)+sep) {
+		if t.judgeFile(v).Wrong() && v.File.SizeGiB > 0 && v.Restore == "" && t.allKnow(TimelineCommands) {
+			all = append(all, v)
+		}
+	}
+	return all
 }
 
 func (s instanceState) recoverFromReplica(in *Instance, by By) *Error {
@@ -164,6 +183,7 @@ func (s instanceState) recoverFromReplica(in *Instance, by By) *Error {
 	} else if s.t.disputed(moved) {
 		s.pinCopies(moved, "an operator chose the replica")
 		s.resolveDispute(moved)
+		moved.Timeline = s.t.fork(moved, s.t.presentData(moved))
 		s.saveInstance(moved)
 	}
 	return nil
@@ -287,13 +307,21 @@ func (s instanceState) switchToCopy(in *Instance, r Replica, c KeptCopy) (*Insta
 		return in, err
 	}
 	for _, copied := range r.Volumes { // They were lost if the instance's node was removed.
-		if v, ok := s.t.volumes.Get(copied.ID); ok && v.Status == VolumeError && v.File.At() == (VolumePlace{r.Node, copied.Place}) {
-			v = v.Clone()
-			v.File.Old = 0
-			v.Status = v.flow()
-			s.volume().saveVolume(v)
+		v, ok := s.t.volumes.Get(copied.ID)
+		if !ok || v.File.At() != (VolumePlace{r.Node, copied.Place}) || v.Status != VolumeError && !s.t.allKnow(TimelineCommands) {
+			continue
 		}
+		data := s.t.keptData(v, &c)
+		if _, had := c.Volume(v.ID); !had { // The copy has it as one of its own disks.
+			data = s.t.keptData(in, &c)
+		}
+		v = v.Clone()
+		if s.volume().setFile(v, v.File.At(), v.File.SizeGiB, fromData(data)); v.Status == VolumeError {
+			v.Status = v.flow()
+		}
+		s.volume().saveVolume(v)
 	}
+	in.Timeline = s.t.fork(in, s.t.keptData(in, &c))
 	if !s.t.movedRoot(in.ID) {
 		in.Images = slices.Concat(c.Base, slices.DeleteFunc(slices.Clone(in.Images), isBootDisk))
 	}

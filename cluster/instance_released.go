@@ -22,9 +22,34 @@ func (f *formerRecords) noteInstance(old *Instance) {
 }
 
 func (f *formerRecords) noteVolume(old, v *Volume) {
-	if old.File.At() != v.File.At() || old.File.Copy.At() != v.File.Copy.At() || rewritten(old, v) {
+	if old.File.At() != v.File.At() || old.File.Copy.At() != v.File.Copy.At() || rewritten(old, v) || !slices.Equal(old.Timeline, v.Timeline) {
 		f.volumes = append(f.volumes, old)
 	}
+}
+
+// formerTimelines describes the data of a copy by the records from before the present command, which
+// may have begun new timelines. The server's ID is empty for a copy of one volume.
+func (s instanceState) formerTimelines(server InstanceID, c KeptCopy) map[string]Timeline {
+	if !s.t.allKnow(TimelineCommands) {
+		return nil
+	}
+	all := map[string]Timeline{}
+	if in, ok := s.t.instances.Get(server); ok {
+		if i := slices.IndexFunc(s.former.instances, func(old *Instance) bool { return old.ID == server }); i >= 0 {
+			in = s.former.instances[i]
+		}
+		all[string(server)] = s.t.dataAt(in, c.Time)
+	}
+	for _, file := range c.Volumes {
+		v, ok := s.t.volumes.Get(file.ID)
+		if i := slices.IndexFunc(s.former.volumes, func(old *Volume) bool { return old.ID == file.ID }); i >= 0 {
+			v, ok = s.former.volumes[i], true
+		}
+		if ok {
+			all[string(v.ID)] = s.t.dataAt(v, c.Time)
+		}
+	}
+	return all
 }
 
 // rewritten reports whether a volume has been reimaged or has a new passphrase. Its earlier files are
@@ -138,6 +163,7 @@ func (s instanceState) useUpCopy(in *Instance, c *SetAsideCopy) {
 		}
 		if _, attached := v.AttachmentTo(in.ID); !attached {
 			rest := KeptCopy{Node: c.Copy.Node, Time: c.Copy.Time, Volumes: []ReplicaVolume{file}, Note: clip("it was in a copy of server "+in.Spec.Name, maxText)}
+			rest.Timelines = c.Copy.Timelines
 			s.setAsideCopy(SetAsideCopy{Copy: rest})
 		}
 	}
@@ -200,7 +226,11 @@ func (s instanceState) setAsideOfVolume(old, v *Volume) {
 	if old.Backend().ClusterWide() || old.File.SizeGiB == 0 || v.File.Remove {
 		return
 	}
-	s.setAsideVolume(old.File.Node, old.copyAt(old.File.Place), cmp.Or(old.File.Old, s.t.meta.Time), "it was the volume's file")
+	note := "it was the volume's file"
+	if old.File.LostAt != 0 {
+		note += ", and was reported as lost"
+	}
+	s.setAsideVolume(old.File.Node, old.copyAt(old.File.Place), cmp.Or(old.File.Old, old.File.LostAt, s.t.meta.Time), note)
 	if c := old.File.Copy; c.Node != "" {
 		file := old.copyAt(c.Place)
 		file.SizeGiB = c.SizeGiB
@@ -246,6 +276,9 @@ func (s instanceState) setAsideMovedDisk(in *Instance, disk string, v *Volume) {
 func (s instanceState) setAsideCopy(c SetAsideCopy) {
 	if !s.node().hasNode(c.Copy.Node) {
 		return
+	}
+	if c.Copy.Timelines == nil {
+		c.Copy.Timelines = s.formerTimelines(c.Server, c.Copy)
 	}
 	s.t.meta.SetAsideCount++
 	c.ID, c.Released = s.t.meta.SetAsideCount, s.t.meta.Time

@@ -100,6 +100,9 @@ func (t *tables) uncopiedVolume(in *Instance) string {
 	if t.movesDisks(in.ID) {
 		return "its disks are being moved to another pool"
 	}
+	if v := t.lostVolumeOf(in); v != nil {
+		return fmt.Sprintf("its volume %s is lost, and waits for `kilonova volume recover`", v.ID)
+	}
 	for v := range t.local(in.ID) {
 		why := t.unreplicable(v)
 		if why == "" && (!t.copyable(v, in) || !in.copyCounts() && t.hypervisorReads(v)) {
@@ -235,7 +238,8 @@ func (s instanceState) landCopies(in *Instance, r *Replica) {
 		v := old.Clone()
 		s.volume().recallVolume(v)
 		was := v.File.At()
-		v.File.Node, v.File.Place, v.File.SizeGiB, v.File.Progress, v.Fault = r.Node, c.Place, c.SizeGiB, 0, ""
+		s.volume().setFile(v, VolumePlace{r.Node, c.Place}, c.SizeGiB, fromGoodCopy)
+		v.File.Progress, v.Fault = 0, ""
 		v.Generation++
 		s.volume().leaveFile(v, was)
 		if v.Status == VolumeErrorExtending { // what it did not get there it is not to wait for here, nor is its instance

@@ -49,6 +49,7 @@ type instanceTables struct {
 	allocated  btree.Map[NodeID, Resources]  // instances and tombstones of each node
 	operations btree.Map[string, InstanceID] // those with an operation under way
 	refused    btree.Map[string, InstanceID] // those that their node could not build, until the next one begins
+	successors btree.Map[string, InstanceID] // by each of their predecessors
 	protected  btree.Map[string, InstanceID] // node, instance; see View.ProtectedOn
 	migrations btree.Map[string, *Migration] // number; bounded
 	firmware   btree.Map[InstanceID, *firmwareRecord]
@@ -183,6 +184,7 @@ func (instanceTables) tables() []tableDef {
 		ranked("owners of deleted instances", func(t *tables) *ranking { return &t.deletedBy }),
 		derived("allocations", func(t *tables) *btree.Map[NodeID, Resources] { return &t.allocated }),
 		derived("operations", func(t *tables) *btree.Map[string, InstanceID] { return &t.operations }),
+		derived("instances by predecessor", func(t *tables) *btree.Map[string, InstanceID] { return &t.successors }),
 		derived("instances with a failed build", func(t *tables) *btree.Map[string, InstanceID] { return &t.refused }),
 		derived("protected instances", func(t *tables) *btree.Map[string, InstanceID] { return &t.protected }),
 	}

@@ -126,8 +126,9 @@ func (s instanceState) endScrub(in *Instance, p ScrubProgress) {
 		last.Result = ScrubDamaged
 		s.saveInstance(in)
 		// It cannot be refused, because the instance has no operation.
+		own := slices.IndexFunc(p.Findings, func(f ScrubFinding) bool { return f.Node == in.Node || f.Kind == FindingUndecided })
 		_, _ = s.reportDiskDamage(&ReportDiskDamage{Node: in.Node, ID: in.ID, Epoch: in.Epoch, Generation: in.Generation,
-			Note: why, Stopped: in.rests()})
+			Note: why, Stopped: in.rests(), Volume: VolumeID(p.Findings[own].Disk)})
 	default:
 		last.Result = ScrubRepaired
 		s.event().announceInstance(in, "server.disk_damaged", true, why)

@@ -121,10 +121,10 @@ func (t *tables) planReturn(in *Instance) ServerReturn {
 			return stays("The host of its replica is down too. Start that host, or confirm that it is dead.")
 		}
 	}
-	backups := t.backupsOfServer(in)
+	backups := t.backupsOfServer(in, true)
 	c, hasCopy := t.newestLiveCopy(in)
 	switch {
-	case hasCopy && (len(backups) == 0 || c.Time >= backups[0].DataTime()):
+	case hasCopy && (len(backups) == 0 || t.copyStanding(in, &c).compare(t.backupStanding(in, backups[0], true)) <= 0):
 		one.Way, one.Copy, one.Data = ReturnFromCopy, c.Number, c.Time
 		one.Detached = volumeIDs(t.volumesMissingFrom(in, c.replica()))
 		one.Kept = volumeIDs(slices.DeleteFunc(collect(resolved(&t.volumesOf, &t.volumes, string(in.ID)+sep)),
@@ -137,6 +137,8 @@ func (t *tables) planReturn(in *Instance) ServerReturn {
 		}
 		one.Way, one.Backup, one.Data = ReturnFromBackup, b.ID, b.DataTime()
 		one.Kept, one.Detached = volumeIDs(volumes.Survived), volumeIDs(volumes.Unsaved)
+	case t.abandonedBackup(in, true) != nil:
+		return stays("Its backups have only data that it has abandoned since. `kilonova backup restore` can restore one by its name.")
 	case slices.ContainsFunc(in.Copies.Kept, func(c KeptCopy) bool { return c.Node != in.Node && !t.isDead(c.Node) }):
 		return stays("It has no backup, and its copies are damaged or were passed over. `kilonova server recover` lists them.")
 	default:
@@ -145,10 +147,13 @@ func (t *tables) planReturn(in *Instance) ServerReturn {
 	return one
 }
 
-// newestLiveCopy leaves out pinned copies, which the instance's disks may not descend from.
+// newestLiveCopy returns the latest ancestor among the kept copies that can be used. It leaves out
+// pinned ones, which an operator has passed over.
 func (t *tables) newestLiveCopy(in *Instance) (newest KeptCopy, ok bool) {
 	for _, c := range in.Copies.Kept {
-		if !c.Pinned && !c.Damaged && c.Node != in.Node && !t.isDead(c.Node) && c.Time >= newest.Time {
+		judged := t.judgeKept(in, &c)
+		usable := judged.Condition == CopyOutdated && !judged.Abandoned && !c.Pinned && c.Node != in.Node && !t.isDead(c.Node)
+		if usable && (!ok || t.copyStanding(in, &c).compare(t.copyStanding(in, &newest)) <= 0) {
 			newest, ok = c, true
 		}
 	}

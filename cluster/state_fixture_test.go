@@ -87,7 +87,7 @@ func (w *testCluster) apply(c Command) Result {
 	if err != nil {
 		w.t.Fatalf("apply %s: %v", c.Op.Kind(), err)
 	}
-	if err := errors.Join(w.s.View().Verify(), unannounced(before, w.s.View(), c.Op)); err != nil {
+	if err := errors.Join(w.s.View().Verify(), unannounced(before, w.s.View(), c.Op), unjustifiedRecovery(before, w.s.View(), c.Op)); err != nil {
 		w.t.Fatalf("after %s: %v", c.Op.Kind(), err)
 	}
 	return r[0]

@@ -57,6 +57,8 @@ type Volume struct {
 
 	// Origin is what a standby's volume was made from at the first site. It is only shown; see MadeFrom.
 	Origin VolumeOrigin `json:"origin,omitzero" since:"17"`
+
+	Timeline Timeline `json:"timeline,omitempty" since:"18"`
 }
 
 // VolumeOrigin names the snapshot or the volume that a volume was made from, which may be gone.
@@ -93,6 +95,10 @@ type VolumeFile struct {
 	// Old is set if the newest file was lost and an outdated copy replaced it, so that writes since
 	// this time are lost. No guest gets the volume until an administrator has set its status.
 	Old Time `json:"old,omitempty"`
+
+	// LostAt is set if the file is gone, or may lack the writes since this time. Only a good copy, other
+	// data or an administrator's confirmation ends that; see setFile.
+	LostAt Time `json:"lost_at,omitempty" since:"18"`
 
 	// Edition increases each time the volume is reimaged, not always by one. Each edition has its
 	// own file, so neither a guest that still has the previous one open nor a node's late work on
@@ -253,6 +259,8 @@ func (v *Volume) flow() VolumeStatus {
 		return VolumeErrorRestoring
 	case v.File.Old != 0: // whatever becomes of it: that is for an administrator
 		return VolumeError
+	case v.File.LostAt != 0 && v.File.SizeGiB == 0: // It must not be made again as an empty one.
+		return VolumeError
 	case v.Retype != nil, v.Move != "":
 		return VolumeRetyping
 	case v.Upload != nil:
@@ -300,6 +308,8 @@ type VolumeSnapshot struct {
 	Fault       string            `json:"fault,omitempty"`
 	For         *SnapshotPurpose  `json:"for,omitempty"` // nil: its own
 	Times       VolumeTimes       `json:"times"`
+
+	Timeline Timeline `json:"timeline,omitempty" since:"18"` // of its data
 }
 
 // SnapshotPurpose records that a snapshot was taken together with those of an instance's other

@@ -49,7 +49,7 @@ func (s volumeState) makeVolume(asked *Volume) (*Volume, *Error) {
 	v.Traits.ReadOnly, v.Traits.ModeSaid = false, false
 	v.Generation, v.Revision, v.Takeovers, v.Origin = 1, s.t.meta.Index, 0, VolumeOrigin{}
 	v.Attachments, v.Upload, v.Transfer, v.Fault, v.Times = nil, nil, nil, "", VolumeTimes{Created: s.t.meta.Time}
-	v.Retype, v.MigrationStatus, v.Restore, v.Import, v.Move, v.DeletedAt = nil, "", "", nil, "", 0
+	v.Retype, v.MigrationStatus, v.Restore, v.Import, v.Move, v.DeletedAt, v.Timeline = nil, "", "", nil, "", 0, nil
 	if err := firstOf(s.t.checkPoolTakes(v.Backend(), v.SizeGiB), s.checkVolumeFits(v, v.File.Node)); err != nil {
 		return nil, err
 	}
@@ -182,10 +182,17 @@ func (s volumeState) resetVolume(v *Volume, to VolumeStatus) *Error {
 			return err
 		}
 	}
-	v.Status = to
-	if to != VolumeError && to != VolumeErrorDeleting && to != VolumeErrorExtending {
-		v.Fault, v.File.Old = "", 0
+	switch {
+	case to == VolumeError || to == VolumeErrorDeleting || to == VolumeErrorExtending:
+	case to == VolumeAvailable || to == VolumeInUse || to == VolumeAttaching || !s.t.judgeFile(v).Wrong() || !s.t.allKnow(TimelineCommands):
+		s.acceptFile(v)
+	case v.File.SizeGiB == 0:
+		if v.Lost() { // Its node would make an empty file.
+			return invalidVolume("Volume %s has no data. Recover it, restore a backup to it, or delete it.", v.ID)
+		}
+		v.Fault = ""
 	}
+	v.Status = to
 	if v.Upload != nil && to != VolumeUploading {
 		v.Upload = nil
 	}

@@ -86,6 +86,8 @@ func (s volumeState) bindVolume(v *Volume, in *Instance, a Attachment) (*Volume,
 		return nil, invalidVolume("volume '%s' status must be 'available'. Currently in '%s'", v.ID, v.Status)
 	case v.goesAlong():
 		return nil, invalidVolume("Volume %s is on its way to another node.", v.ID)
+	case s.t.judgeFile(v).Wrong() && v.Restore == "" && s.t.allKnow(TimelineCommands):
+		return nil, Errorf(Conflict, "The volume cannot be attached: %s.", s.t.suspicion(v))
 	case len(have) >= in.Spec.volumeLimit():
 		return nil, Errorf(Forbidden, tooManyDisks, in.Spec.volumeLimit())
 	}

@@ -71,7 +71,7 @@ func (s volumeState) failAttachment(v *Volume, in *Instance, why string) {
 // Those whose file could not be made, or is old, are the exception, and their node says so.
 func (s volumeState) builtWith(in *Instance) {
 	for _, v := range s.volumesOf(in.ID) {
-		if a, _ := v.AttachmentTo(in.ID); a.State == Attaching && a.At == in.Times.Created && v.File.SizeGiB > 0 && v.File.Old == 0 {
+		if a, _ := v.AttachmentTo(in.ID); a.State == Attaching && a.At == in.Times.Created && v.File.SizeGiB > 0 && !v.unfitFor(a) {
 			s.setAttachment(v, in, Attached, "")
 		}
 	}

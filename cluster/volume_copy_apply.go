@@ -148,8 +148,11 @@ func (s volumeState) exchange(v *Volume) {
 	s.leaveNextCopy(v) // it is being made of the other file
 	f := &v.File
 	was := VolumeCopy{Node: f.Node, Place: f.Place, SizeGiB: f.SizeGiB}
-	f.Node, f.Place, f.SizeGiB, f.Progress = f.Copy.Node, f.Copy.Place, min(f.Copy.SizeGiB, v.SizeGiB), 0
-	f.Copy = was
+	lost := f.LostAt != 0
+	s.setFile(v, f.Copy.At(), min(f.Copy.SizeGiB, v.SizeGiB), fromGoodCopy)
+	if f.Progress, f.Copy = 0, was; lost {
+		s.leaveFormerCopy(v)
+	}
 	v.Generation++
 	v.proceed()
 }
@@ -205,7 +208,7 @@ func (s volumeState) settleCopies() {
 			s.leaveNextCopy(v)
 		case past && f.Copy.Serves():
 			v.File.Copy.Old = max(1, s.t.meta.Time)
-		case s.t.outOfReach(f.Node, old) && !s.t.isDead(f.Copy.Node) && s.t.mayExchange(old):
+		case (s.t.outOfReach(f.Node, old) || f.LostAt != 0) && !s.t.isDead(f.Copy.Node) && s.t.mayExchange(old):
 			s.exchange(v)
 		default:
 			continue
@@ -315,7 +318,8 @@ func (s volumeState) fallBack(v *Volume, why string) bool {
 	s.exchange(v)
 	v.File.Copy = VolumeCopy{}
 	if c.Old != 0 {
-		v.File.Old, v.Upload, v.Status = c.Old, nil, VolumeError
+		v.markOutdated(c.Old)
+		v.Upload, v.Status = nil, VolumeError
 		v.Fault = clip(s.t.wording.sprintf(
 			"%s Only a replica from %s is left. An administrator can accept it by "+
 				"setting the volume's state to available.", why, c.Old.Std().UTC().Format(time.RFC3339)), maxText)

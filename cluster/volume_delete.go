@@ -203,10 +203,8 @@ func (s volumeState) loseFile(v *Volume, why string) {
 		return
 	}
 	s.leaveVolumeCopy(v)
-	given := v.File.Given
-	v.File, v.Upload, v.Status, v.Fault = VolumeFile{Given: given}, nil, VolumeError, why
-	if given > 0 {
-		v.File.Place = v.newPlace()
+	if s.dropFile(v, 0, why); v.File.Given > 0 {
+		s.setFile(v, VolumePlace{Place: v.newPlace()}, 0, fromNothing)
 	}
 }
 
@@ -230,8 +228,8 @@ func (s volumeState) leaveOnDeadNode(v *Volume, why string) {
 	s.recallVolume(v)
 	s.leaveVolumeCopy(v)
 	s.leaveFile(v, v.File.At())
-	v.File, v.Upload, v.Status, v.Fault = VolumeFile{Given: v.File.Given, Edition: v.File.Edition}, nil, VolumeError, why
-	v.File.Place = v.newPlace()
+	s.dropFile(v, v.File.Edition, why)
+	s.setFile(v, VolumePlace{Place: v.newPlace()}, 0, fromNothing)
 	v.Generation++
 	s.saveVolume(v)
 }

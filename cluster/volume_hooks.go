@@ -13,6 +13,7 @@ func (volumeState) verify(c *verifier) {
 
 func (volumeState) settleSteps() []settleStep {
 	return []settleStep{
+		settleAt(stageCascade, volumeState.convertLossMarks),
 		settleAt(stageCascade, volumeState.settleDiskMoves),
 		settleAt(stageCascade, volumeState.settlePoolDrains),
 		settleAt(stageConverge, volumeState.settleCopies),

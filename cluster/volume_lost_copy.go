@@ -1,7 +1,5 @@
 package cluster
 
-import "strings"
-
 // ReportLostCopy is a node's report that one of its files is missing, unreadable or out of date, as
 // after the disk of a pool has been replaced. Another copy takes its place if there is one. It is
 // refused with Stale if the state does not count on that file. See ProofCommands.
@@ -13,7 +11,8 @@ type ReportLostCopy struct {
 	Note     string      `json:"note"`               // what is wrong, such as "its file is missing"
 
 	// Pool stands instead of Volume for the kept and set-aside copies in that pool of At.Node. Those that
-	// were consistent after Since are marked as damaged.
+	// were consistent after Since are marked as damaged. With Volume, a Since other than 0 says that
+	// the file has the writes from before.
 	Pool  string `json:"pool,omitempty"`
 	Since Time   `json:"since,omitempty"`
 }
@@ -21,30 +20,12 @@ type ReportLostCopy struct {
 // Kind implements Op.
 func (*ReportLostCopy) Kind() Kind { return KindReportLostCopy }
 
-const lostVolumeHint = " `kilonova volume recover` lists the copies that are left."
-
-// Lost reports whether the volume's node has reported its file as lost, and no copy has taken its place.
-func (v *Volume) Lost() bool { return strings.HasSuffix(v.Fault, lostVolumeHint) }
-
-// lostFault returns the fault of a lost volume, from a sentence without its full stop.
-func lostFault(why string) string {
-	return clip(why, maxText-len(lostVolumeHint)-1) + "." + lostVolumeHint
-}
-
 // checkNotLost refuses to move a lost volume, as its destination would take an outdated file for a good one.
 func (v *Volume) checkNotLost() *Error {
 	if v.Lost() {
 		return Errorf(Conflict, "Volume %s cannot move. %s", v.ID, v.Fault)
 	}
 	return nil
-}
-
-// noteFault records why something has failed, unless the volume is lost. That is then the cause, and
-// says what helps.
-func (v *Volume) noteFault(why string) {
-	if !v.Lost() {
-		v.Fault = why
-	}
 }
 
 // poolFailed reports whether a living node cannot use a pool that only it has.
@@ -83,11 +64,12 @@ func (s volumeState) reportLostCopy(o *ReportLostCopy) ([]string, *Error) {
 	case o.At.Node == "":
 	case o.Pool != "":
 		s.instance().damageCopiesIn(o.At.Node, o.Pool, o.Since)
+		s.distrustFormerFiles(o.At.Node, o.Pool, o.Since)
 		return nil, nil
 	case o.Snapshot != "":
 		lost = s.backup().loseSnapshotCopy(o.Snapshot, o.At, o.Note)
 	case ok && v.File.Edition == o.Edition && v.File.SizeGiB > 0 && !v.File.Remove && !v.Backend().ClusterWide():
-		lost = s.loseCopy(v, o.At, o.Note)
+		lost = s.loseCopy(v, o.At, o.Since, o.Note)
 	}
 	if !lost {
 		return nil, Errorf(Stale, "The copy is no longer in use.")
@@ -96,11 +78,12 @@ func (s volumeState) reportLostCopy(o *ReportLostCopy) ([]string, *Error) {
 }
 
 // loseCopy reports whether the file at a location was one of a volume's complete copies.
-func (s volumeState) loseCopy(old *Volume, at VolumePlace, note string) bool {
+func (s volumeState) loseCopy(old *Volume, at VolumePlace, since Time, note string) bool {
 	v, lost := old.Clone(), "The copy on "+s.node().nodeName(at.Node)+" is lost: "+note
 	where := lost + "."
 	for _, a := range old.Attachments {
 		if in, ok := s.t.instances.Get(a.Instance); ok && s.instance().loseVolumeCopy(in, old, at, note) {
+			s.loseServersFile(old.ID, at, since, lost)
 			return true
 		}
 	}
@@ -120,15 +103,35 @@ func (s volumeState) loseCopy(old *Volume, at VolumePlace, note string) bool {
 		s.leaveFormerCopy(v)
 		where += " The volume continues from its second copy."
 	default:
-		where = lostFault(lost)
-		if v.Fault = where; v.Status == VolumeAvailable {
-			v.Status = VolumeError
-		}
-		if v.Fault == old.Fault && v.Status == old.Status {
+		s.markLost(v, since, lost)
+		if where = v.Fault; v.Fault == old.Fault && v.Status == old.Status && v.File == old.File {
 			return true
 		}
 	}
 	s.announceVolume(v, "volume.copy_lost", true, clip(where, maxText))
 	s.saveVolume(v)
+	s.instance().outdateReplicasOf(v, ReplicaBuilding)
 	return true
+}
+
+// loseServersFile marks the file of a volume whose server is marked as damaged for it. The server's mark
+// ends with its rebuild or deletion, and the volume's does not.
+func (s volumeState) loseServersFile(id VolumeID, at VolumePlace, since Time, why string) {
+	if old, ok := s.t.volumes.Get(id); ok && old.File.At() == at && s.t.allKnow(TimelineCommands) {
+		v := old.Clone()
+		if s.markLost(v, since, why); v.File != old.File {
+			s.saveVolume(v)
+		}
+	}
+}
+
+// distrustFormerFiles keeps a reverted move from going back to the files that it has left in a pool
+// which has since lost their writes.
+func (s volumeState) distrustFormerFiles(node NodeID, pool string, since Time) {
+	for _, old := range collect(prefixed(&s.t.orphanedFiles, string(node)+sep)) {
+		if f := *old; f.Whole && f.Created > since && f.Backend().Name() == pool && s.t.allKnow(TimelineCommands) {
+			f.Whole = false
+			s.putOrphanedFile(&f)
+		}
+	}
 }

@@ -167,7 +167,7 @@ func (s volumeState) switchDisk(m DiskMove) {
 		old, _ := s.t.volumes.Get(m.Volume)
 		v := old.Clone()
 		v.Move = ""
-		s.replaceFile(v, VolumePlace{m.Run.Node, m.Run.Place}, m.SizeGiB)
+		s.replaceFile(v, VolumePlace{m.Run.Node, m.Run.Place}, m.SizeGiB, fromSameData)
 		if old.Lost() { // It was lost while it was being copied.
 			v.Fault = old.Fault
 			v.Status = v.flow()

@@ -22,6 +22,7 @@ func (s volumeState) replaceOwnDisk(m *DiskMove) {
 			Boot: root, FlavorRoot: root, DeleteOnTermination: true, Replaces: m.Disk,
 		}},
 	}
+	v.Timeline = s.t.continueFrom(v, s.t.presentData(in))
 	s.takeMovedType(v, m)
 	s.instance().setAsideMovedDisk(in, m.Disk, v)
 	if root {

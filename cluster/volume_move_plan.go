@@ -186,7 +186,7 @@ func (t *tables) checkMovableVolume(v *Volume, m *DiskMove) *Error {
 	case v.File.Next.Node != "" || !t.atRest(v) || !v.Backend().ClusterWide() && v.File.Node != m.Run.Node:
 		return Errorf(Conflict, "Volume %s is being created, moved or copied.", v.ID)
 	}
-	return v.checkNotLost()
+	return firstOf(v.checkNotLost(), t.checkCopyable(v))
 }
 
 // diskMover chooses the node that copies a volume whose server has no node. It falls back to the

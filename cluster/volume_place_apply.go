@@ -60,7 +60,7 @@ func (s volumeState) directVolume(v *Volume, to NodeID) *Error {
 	v.File.Progress = 0
 	if v.File.SizeGiB == 0 && !v.Source.Copies() { // it can be made there as well
 		was := v.File.At()
-		v.File.Node, v.File.Place = to, v.newPlace()
+		s.setFile(v, VolumePlace{to, v.newPlace()}, 0, fromSameData)
 		v.Generation++
 		s.leaveFile(v, was)
 		return nil
@@ -152,8 +152,11 @@ func (s volumeState) recallVolume(v *Volume) {
 
 // landVolume makes the copy of a volume's file the file. The caller knows that it is complete, and that nothing has written to the other since.
 func (s volumeState) landVolume(v *Volume) {
-	was := v.File.At()
-	v.File.Node, v.File.Place = v.File.Next.Node, v.File.Next.Place
+	was, from, whole := v.File.At(), fromSameData, v.File.LostAt == 0
+	if v.File.Whole {
+		from = fromGoodCopy
+	}
+	s.setFile(v, v.File.Next, v.File.SizeGiB, from)
 	v.File.Next, v.File.Progress, v.File.Whole = VolumePlace{}, 0, false
 	if v.File.Old == 0 {
 		v.Fault = ""
@@ -162,7 +165,7 @@ func (s volumeState) landVolume(v *Volume) {
 	s.leaveFile(v, was)
 	if r, ok := s.t.orphanedFiles.Get(orphanedFileKey(&OrphanedFile{Volume: v.ID, Node: was.Node, Place: was.Place})); ok {
 		c := *r
-		c.Whole = true
+		c.Whole = whole
 		s.putOrphanedFile(&c)
 	}
 }
@@ -181,9 +184,6 @@ func (s volumeState) resumeStrandedFiles(in *Instance) {
 		}
 		s.resumeFilesOf(in, []*Volume{old})
 		if v, _ := s.t.volumes.Get(old.ID); v.File.At() != old.File.At() {
-			v = v.Clone()
-			v.Fault = ""
-			s.saveVolume(v)
 			s.announceVolume(v, "volume.recovered", false, "The volume continues from its file on "+s.node().nodeName(v.File.Node)+
 				", without what was written since its server moved. Its file on "+n.Name+" cannot be used.")
 		}
@@ -200,7 +200,7 @@ func (s volumeState) resumeFilesOf(in *Instance, volumes []*Volume) {
 			v := old.Clone()
 			was := v.File.At()
 			s.dropOrphanedFile(r)
-			v.File.Node, v.File.Place, v.File.SizeGiB = r.Node, r.Place, min(v.File.SizeGiB, r.SizeGiB)
+			s.setFile(v, VolumePlace{r.Node, r.Place}, min(v.File.SizeGiB, r.SizeGiB), s.t.beforeMove(v, in.Op))
 			v.Generation++
 			s.leaveFile(v, was)
 			if n, ok := s.t.nodes.Get(r.Node); ok && s.t.checkPoolSpace(v.Backend(), n, v.takenGiB()) != nil && s.t.allKnow(Version8Commands) {
@@ -211,6 +211,14 @@ func (s volumeState) resumeFilesOf(in *Instance, volumes []*Volume) {
 			break
 		}
 	}
+}
+
+// beforeMove is the origin of the file that a volume has left at the source of its server's move.
+func (t *tables) beforeMove(v *Volume, op *Operation) fileOrigin {
+	if !t.allKnow(TimelineCommands) || v.File.Old != 0 {
+		return fromSameData
+	}
+	return fromData(t.dataAt(v, op.Began))
 }
 
 // leaveFile lets a node remove what it has of a volume at a place. A node that is gone has nothing.

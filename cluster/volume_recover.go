@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 )
@@ -111,15 +112,15 @@ func (s volumeState) recoverFromSecondCopy(old *Volume) ([]string, *Error) {
 	if err := s.t.checkVolumeRecovery(old, c.Node); err != nil {
 		return nil, err
 	}
-	v := old.Clone()
+	v, data := old.Clone(), s.t.dataAt(old, cmp.Or(c.Old, old.File.Old, s.t.meta.Time))
 	s.leaveNextCopy(v)
 	v.File.Copy = VolumeCopy{}
-	s.switchToRecovered(v, c.At(), c.SizeGiB, "its second copy on "+s.node().nodeName(c.Node))
+	s.switchToRecovered(v, c.At(), c.SizeGiB, data, "its second copy on "+s.node().nodeName(c.Node))
 	return []string{string(v.ID)}, nil
 }
 
 // switchToRecovered makes the file at a location that of a volume, and stores the volume.
-func (s volumeState) switchToRecovered(v *Volume, at VolumePlace, sizeGiB int64, what string) {
+func (s volumeState) switchToRecovered(v *Volume, at VolumePlace, sizeGiB int64, data Timeline, what string) {
 	for _, a := range v.Attachments {
 		if old, _ := lookup(&s.t.instances, a.Instance); old.copyCounts() && !v.Backend().ClusterWide() {
 			in := old.Clone()
@@ -128,7 +129,7 @@ func (s volumeState) switchToRecovered(v *Volume, at VolumePlace, sizeGiB int64,
 		}
 	}
 	s.recallVolume(v)
-	s.replaceFile(v, at, sizeGiB)
+	s.replaceFile(v, at, sizeGiB, fromData(data))
 	s.announceVolume(v, "volume.recovered", false, "The volume continues from "+what+".")
 	s.saveVolume(v)
 	for _, a := range v.Attachments {
@@ -159,7 +160,7 @@ func (s volumeState) finishVolumeRecovery(o *FinishVolumeRecovery) ([]string, *E
 	}
 	if next.Recovery = (VolumeRecovery{}); err == nil {
 		s.instance().putSetAsideCopy(&next)
-		s.switchToRecovered(v.Clone(), at, v.SizeGiB, fmt.Sprintf("copy %d on %s, which was last consistent at %s",
+		s.switchToRecovered(v.Clone(), at, v.SizeGiB, s.t.keptData(v, &c.Copy), fmt.Sprintf("copy %d on %s, which was last consistent at %s",
 			c.ID, s.node().nodeName(o.Node), c.Copy.Time.Std().UTC().Format(time.RFC3339)))
 		return []string{string(r.Volume)}, nil
 	}

@@ -65,12 +65,7 @@ func (s volumeState) reimaged(old *Volume, image ImageID) (*Volume, *Error) {
 		return nil, err
 	}
 	v.File = old.File
-	v.File.SizeGiB, v.File.Progress, v.File.Old = 0, 0, 0
-	v.File.Edition++
-	if v.File.Given >= placesLost && s.t.allKnow(CephCommands) {
-		// A restore or a quorum recovery may have rewound the edition. Place numbers never repeat.
-		v.File.Edition = max(v.File.Edition, v.newPlace())
-	}
+	s.eraseFile(v)
 	if v.Source.Snapshot == "" {
 		img, _ := s.t.images.Get(image) // resolveSource found it
 		v.ImageMetadata = VolumeImageMetadata(img)

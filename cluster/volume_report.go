@@ -53,6 +53,9 @@ func (s volumeState) volumeSaid(node NodeID, r *VolumeReport) {
 		v.File.SizeGiB, v.File.Progress = r.SizeGiB, 0
 		v.SizeGiB = max(v.SizeGiB, r.SizeGiB)
 		v.proceed()
+		if old.File.SizeGiB == 0 && v.Source.Copies() && v.Source.Snapshot == "" && s.t.suspicionOfOriginal(v.Source.Volume) != "" {
+			s.markLost(v, 0, "The volume is a copy of a file that has turned out to be bad")
+		}
 		if v.File.SizeGiB == v.SizeGiB {
 			s.extended(v, resultSuccess, "")
 		}
@@ -66,6 +69,14 @@ func (s volumeState) volumeSaid(node NodeID, r *VolumeReport) {
 	if v.File != old.File || v.Status != old.Status || v.Fault != old.Fault || v.Upload != old.Upload {
 		s.saveVolume(v)
 	}
+}
+
+// suspicionOfOriginal is suspicion for a volume whose copy has just been completed.
+func (t *tables) suspicionOfOriginal(id VolumeID) string {
+	if v, ok := t.volumes.Get(id); ok {
+		return t.suspicion(v)
+	}
+	return ""
 }
 
 // proceed sets the status that follows from what a volume has, unless somebody or a fault said otherwise.
@@ -135,6 +146,9 @@ func (s volumeState) snapshotSaid(node NodeID, r *SnapshotReport) {
 		n.Status, n.Fault = SnapshotError, clip(r.Error, maxText)
 	case oneOf("", r.Format, "raw", "qcow2") == nil && !n.File.Remove && n.File.Format == "":
 		n.File.Format, n.Status, n.Fault = r.Format, SnapshotAvailable, ""
+		if why := s.t.suspicionOfOriginal(n.Volume); why != "" && old.Status == SnapshotCreating {
+			n.Status, n.Fault = SnapshotError, clip("The snapshot failed: "+why+".", maxText)
+		}
 	default:
 		return
 	}

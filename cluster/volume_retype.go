@@ -130,7 +130,7 @@ func (v *Volume) takeType(t *VolumeType, r *VolumeRetype) {
 // beginRetype asks a node for the copy. A volume that has no file yet just gets the type. Nothing is
 // changed if the retype is refused.
 func (s volumeState) beginRetype(v *Volume, t *VolumeType, r *VolumeRetype) *Error {
-	if err := firstOf(v.checkNotLost(), s.checkIdle(v)); err != nil {
+	if err := firstOf(v.checkNotLost(), s.t.checkCopyable(v), s.checkIdle(v)); err != nil {
 		return err
 	}
 	if v.File.SizeGiB == 0 {
@@ -269,7 +269,8 @@ func (s volumeState) finishRetype(v *Volume) {
 	s.leaveVolumeCopy(v)
 	s.orphanFile(v, v.File.At(), v.Backend())
 	v.takeType(t, r)
-	v.File.Place, v.Retype, v.MigrationStatus = r.Place, nil, MigrationSucceeded
+	s.setFile(v, VolumePlace{v.File.Node, r.Place}, v.File.SizeGiB, fromSameData)
+	v.Retype, v.MigrationStatus = nil, MigrationSucceeded
 	v.Generation++
 	v.proceed()
 }

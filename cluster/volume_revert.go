@@ -40,7 +40,7 @@ func (s volumeState) revertVolume(o *RevertVolume) ([]string, *Error) {
 	}
 	v, n := old.Clone(), latest.Clone()
 	if n.File.Format == "" { // The snapshot has no file: the volume had not been written to yet.
-		s.replaceFile(v, VolumePlace{Place: v.newPlace()}, 0)
+		s.replaceFile(v, VolumePlace{Place: v.newPlace()}, 0, fromData(s.t.snapshotData(n)))
 		v.Source = n.Source
 		s.saveVolume(v)
 		return []string{string(v.ID)}, nil
@@ -69,6 +69,11 @@ func (s volumeState) revertVolume(o *RevertVolume) ([]string, *Error) {
 	s.saveVolume(v)
 	s.saveSnapshot(n)
 	return []string{string(v.ID)}, nil
+}
+
+// snapshotData describes the data of a volume's snapshot.
+func (t *tables) snapshotData(n *VolumeSnapshot) Timeline {
+	return n.Timeline.orFirst(t.clusterID(), string(n.Volume), n.Times.Created)
 }
 
 // revertBackend returns the storage to which a revert copies the snapshot.
@@ -125,23 +130,6 @@ func (t *tables) checkRevert(v *Volume, n *VolumeSnapshot) *Error {
 	return nil
 }
 
-// replaceFile gives a volume a file with other content, or none if sizeGiB is 0. The old file and
-// its second copies become orphaned files, and none of them can become the volume's file again.
-func (s volumeState) replaceFile(v *Volume, at VolumePlace, sizeGiB int64) {
-	s.outdateCopies(v)
-	was := v.File.At()
-	if v.Backend().NeedsOwner() && at.Node != "" {
-		was.Node = at.Node // The former owner may be down.
-	}
-	if was.Node != "" || v.File.SizeGiB > 0 {
-		s.orphanFile(v, was, v.Backend())
-	}
-	v.File = VolumeFile{Node: at.Node, Place: at.Place, SizeGiB: sizeGiB, Given: v.File.Given, Edition: v.File.Edition}
-	v.Generation++
-	v.Fault = ""
-	v.Status = v.flow()
-}
-
 // revertReported handles the report of the snapshot's node that it has made the copy for a revert,
 // or why it could not.
 func (s volumeState) revertReported(old *VolumeSnapshot, r *SnapshotReport) {
@@ -157,7 +145,7 @@ func (s volumeState) revertReported(old *VolumeSnapshot, r *SnapshotReport) {
 		s.saveSnapshot(n)
 	case r.Reverted == n.File.RevertPlace:
 		v := vol.Clone()
-		s.replaceFile(v, VolumePlace{n.File.Node, r.Reverted}, n.SizeGiB)
+		s.replaceFile(v, VolumePlace{n.File.Node, r.Reverted}, n.SizeGiB, fromData(s.t.snapshotData(n)))
 		n.Status, n.File.RevertPlace = SnapshotAvailable, 0
 		n.Generation++
 		s.saveSnapshot(n)
@@ -185,7 +173,9 @@ func (s volumeState) failRevert(id VolumeID, why string) {
 	}
 	v := old.Clone()
 	v.Status = VolumeError
-	v.Fault = clip("The revert failed, and the volume keeps its data. An administrator can reset its state: "+why, maxText)
+	if v.File.LostAt == 0 {
+		v.Fault = clip("The revert failed, and the volume keeps its data. An administrator can reset its state: "+why, maxText)
+	}
 	v.Generation++
 	v.Revision, v.Times.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putVolume(v) // saveVolume would change the snapshot, which the caller is about to store.

@@ -41,14 +41,16 @@ type volumeTables struct {
 	moving        btree.Map[string, VolumeID]      // instance, volume: of attachments that are not settled
 	asking        btree.Map[string, VolumeID]      // instance, volume: of those that ask for a copy
 	multiattach   btree.Map[string, VolumeID]      // ID
-	snapshots     btree.Map[SnapshotID, *VolumeSnapshot]
-	snapshotsIn   btree.Map[string, SnapshotID] // as volumesIn
-	snapshotsOn   btree.Map[string, SnapshotID] // node, ID
-	snapshotsTo   btree.Map[string, SnapshotID] // node, ID: those that are being moved there
-	snapshotsOf   btree.Map[string, SnapshotID] // volume, ID
-	volumeTypes   btree.Map[string, *VolumeType]
-	typeByName    btree.Map[string, string]   // to the ID
-	transfers     btree.Map[string, VolumeID] // ID of the transfer
+
+	formerLossMarks btree.Map[string, VolumeID] // ID; see convertLossMarks
+	snapshots       btree.Map[SnapshotID, *VolumeSnapshot]
+	snapshotsIn     btree.Map[string, SnapshotID] // as volumesIn
+	snapshotsOn     btree.Map[string, SnapshotID] // node, ID
+	snapshotsTo     btree.Map[string, SnapshotID] // node, ID: those that are being moved there
+	snapshotsOf     btree.Map[string, SnapshotID] // volume, ID
+	volumeTypes     btree.Map[string, *VolumeType]
+	typeByName      btree.Map[string, string]   // to the ID
+	transfers       btree.Map[string, VolumeID] // ID of the transfer
 
 	attachments     btree.Map[string, attachmentRef] // ID, volume
 	attachmentsIn   btree.Map[string, attachmentRef] // as volumesIn, and then the volume
@@ -132,6 +134,7 @@ func (volumeTables) tables() []tableDef {
 		derived("volumes of instances", func(t *tables) *btree.Map[string, VolumeID] { return &t.volumesOf }),
 		derived("unsettled attachments", func(t *tables) *btree.Map[string, VolumeID] { return &t.moving }),
 		derived("replicated volumes of instances", func(t *tables) *btree.Map[string, VolumeID] { return &t.asking }),
+		derived("volumes with a former mark of loss", func(t *tables) *btree.Map[string, VolumeID] { return &t.formerLossMarks }),
 		derived("multiattach volumes", func(t *tables) *btree.Map[string, VolumeID] { return &t.multiattach }),
 		derived("snapshots of projects", func(t *tables) *btree.Map[string, SnapshotID] { return &t.snapshotsIn }),
 		derived("snapshots on nodes", func(t *tables) *btree.Map[string, SnapshotID] { return &t.snapshotsOn }),

@@ -37,7 +37,7 @@ func (s volumeState) createSnapshot(o *CreateVolumeSnapshot) ([]string, *Error) 
 	}
 	n.Revision, n.Generation, n.Times = s.t.meta.Index, 1, VolumeTimes{Created: s.t.meta.Time}
 	n.ImageMeta = maps.Clone(v.ImageMetadata)
-	n.File, n.Source, n.Fault = SnapshotFile{}, nil, ""
+	n.File, n.Source, n.Fault, n.Timeline = SnapshotFile{}, nil, "", s.t.presentData(v)
 	n.setBackend(v.Backend())
 	n.Status = SnapshotAvailable
 	if v.File.SizeGiB == 0 {

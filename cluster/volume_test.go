@@ -287,7 +287,7 @@ func TestRemoveNode_LosesLocalVolumesOnly(t *testing.T) {
 	}
 	w.refuse(&RemoveNode{ID: "n2"}, Conflict, "instances")
 	w.do(&RemoveNode{ID: "n2", Force: true})
-	if v := w.status("local", VolumeError); v.File != (VolumeFile{}) || v.Fault == "" {
+	if v := w.status("local", VolumeError); v.File != (VolumeFile{LostAt: w.s.View().Time()}) || v.Fault == "" {
 		t.Errorf("got %+v", v)
 	}
 	if v := w.volume("shared"); v.File.Node != first || v.File.SizeGiB != 1 {

@@ -52,6 +52,9 @@ func (s volumeState) putVolume(v *Volume) {
 	if v.Traits.Multiattach {
 		s.t.multiattach.Set(string(v.ID), v.ID)
 	}
+	if v.hasFormerLossMark() || v.hasFormerRemovalMark() {
+		s.t.formerLossMarks.Set(string(v.ID), v.ID)
+	}
 	for i := range v.Attachments {
 		s.t.volumesOf.Set(attachmentKey(&v.Attachments[i]), v.ID)
 		if v.Attachments[i].State != Attached {
@@ -87,6 +90,7 @@ func (s volumeState) unindexVolume(v *Volume) {
 	s.t.volumesOn.Delete(key(string(v.File.Node), string(v.ID)))
 	s.t.groupVolumes.Delete(key(string(v.Group), string(v.ID)))
 	s.t.multiattach.Delete(string(v.ID))
+	s.t.formerLossMarks.Delete(string(v.ID))
 	s.t.unindexForLists(v)
 	s.t.volumesTo.Delete(key(string(v.File.Next.Node), string(v.ID)))
 	for _, to := range []NodeID{v.File.Copy.Node, v.File.Copy.Next.Node} {
@@ -113,6 +117,10 @@ func (s volumeState) saveVolume(v *Volume) {
 	s.settleRevertOfVolume(v)
 	if old, ok := s.t.volumes.Get(v.ID); ok && old.Upload != nil && v.Upload == nil && s.t.allKnow(Version9Commands) {
 		s.instance().discardCapture(old.Upload.Image) // which is active if all went well
+	}
+	if v.File.LostAt != 0 && v.Fault == "" && !v.File.Remove { // A loss is explained for as long as it lasts.
+		old, _ := lookup(&s.t.volumes, v.ID)
+		v.Fault = old.Fault
 	}
 	v.Revision, v.Times.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putVolume(v)

@@ -37,7 +37,7 @@ func (t *tables) copier(v *Volume) (NodeID, *Error) {
 	if !t.allKnow(Version9Commands) {
 		return v.File.Node, nil
 	}
-	if err := t.severalWrite(v); err != nil {
+	if err := firstOf(t.checkCopyable(v), t.severalWrite(v)); err != nil {
 		return "", err
 	}
 	if all := t.writers(v); v.Backend().NeedsOwner() && v.File.Node != "" && len(all) == 1 {

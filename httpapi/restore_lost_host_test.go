@@ -52,3 +52,19 @@ func TestRestorePoint_RefusesBadInput(t *testing.T) {
 	c.expect("other", point, "", 404, "")
 	c.expect("other", "GET /cluster/v1/instances/"+string(in.ID)+"/restore-point", "", 404, "")
 }
+
+// A rebuild abandons the data of a server's backup. Lists and the status say so, and only its ID restores it.
+func TestRestorePoint_PassesOverAbandonedData(t *testing.T) {
+	c := newRestoreCloud(t)
+	backup, in, _ := c.savedServer()
+	const point = "GET /cluster/v1/instances/vm/restore-point"
+	c.expect("demo", "GET /cluster/v1/backups", "", 200, `"abandoned":false`)
+	c.Must(&cluster.RebuildInstance{ID: in.ID, Image: in.Spec.Image, Boot: in.Spec.Boot})
+	c.expect("demo", point, "", 404, "To restore one anyway, name it. The last one is "+backup)
+	c.expect("demo", "GET /cluster/v1/backups", "", 200, `"abandoned":true`)
+	c.expect("demo", "GET /cluster/v1/status", "", 200, `"last_backup":null`)
+	c.Must(&cluster.DeleteInstance{ID: in.ID})
+	c.Must(&cluster.ForgetInstance{ID: in.ID})
+	c.expect("demo", point, "", 404, "abandoned")
+	c.expect("demo", "POST /cluster/v1/backups/"+backup+"/restore", `{"restore":{}}`, 202, "")
+}

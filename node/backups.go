@@ -36,6 +36,7 @@ func (n *node) leadBackups(ctx context.Context) {
 func (n *node) openBackups(h *host) *backups.Loop {
 	driver, _ := h.driver.(virt.Backups)
 	firmware, _ := h.driver.(virt.FirmwareFiles)
+	replicas, _ := h.driver.(virt.CopyReader)
 	metrics := backups.NewMetrics(n.metrics, func() *cluster.View {
 		if !n.state.raft.IsLeader() {
 			return nil
@@ -44,7 +45,7 @@ func (n *node) openBackups(h *host) *backups.Loop {
 	})
 	return backups.New(backups.Config{
 		Node: n.id.Node, Version: n.cfg.Version, Cluster: n.state, Driver: driver, Firmware: firmware, Volumes: h.volumes,
-		Metrics: metrics, Log: n.cfg.Log,
+		Replicas: replicas, Metrics: metrics, Log: n.cfg.Log,
 	})
 }
 

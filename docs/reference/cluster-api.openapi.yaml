@@ -5538,6 +5538,8 @@ components:
       type: object
     Backup:
       properties:
+        abandoned:
+          type: boolean
         copy_of:
           description: The ID of its original on another target.
           type: string
@@ -5677,6 +5679,7 @@ components:
         - verifying
         - damaged
         - unreadable
+        - abandoned
         - protected_until
         - locked_until
         - recoverable_until
@@ -6451,6 +6454,8 @@ components:
           $ref: '#/components/schemas/Sample'
         failover:
           $ref: '#/components/schemas/Failover'
+        lost_volumes:
+          $ref: '#/components/schemas/Sample'
         nodes:
           description: What would happen if each node died now.
           items:
@@ -6521,6 +6526,7 @@ components:
         - replicas
         - volumes
         - damaged
+        - lost_volumes
         - failover
         - storage
       type: object
@@ -6629,6 +6635,8 @@ components:
       type: object
     DiskCopy:
       properties:
+        abandoned:
+          type: boolean
         consistent_at:
           description: When the copy last had every write; null if it is incomplete.
           format: date-time
@@ -9132,8 +9140,12 @@ components:
       type: object
     RestorePoint:
       properties:
+        abandoned_backup_id:
+          type: string
         backup_id:
           type: string
+        by_clock:
+          type: boolean
         server_id:
           type: string
         time:
@@ -9197,6 +9209,8 @@ components:
       properties:
         backup_id:
           type: string
+        by_clock:
+          type: boolean
         data_time:
           format: date-time
           type: string

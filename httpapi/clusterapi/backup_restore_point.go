@@ -9,11 +9,16 @@ import (
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
-// RestorePoint is the newest backup from which a server can be restored.
+// RestorePoint is the latest backup that a server's disks descend from.
 type RestorePoint struct {
 	BackupID string    `json:"backup_id"`
 	Time     time.Time `json:"time"`                // of its data
 	ServerID string    `json:"server_id,omitempty"` // empty if the server was deleted
+
+	ByClock bool `json:"by_clock,omitempty"` // it records no timeline, so it was chosen by its time
+
+	// AbandonedID is a later backup that was passed over, because the server has abandoned its data.
+	AbandonedID string `json:"abandoned_backup_id,omitempty"`
 }
 
 func (c *backupCall) showRestorePoint() (any, error) {
@@ -23,22 +28,25 @@ func (c *backupCall) showRestorePoint() (any, error) {
 		return nil, cluster.Errorf(cluster.Invalid, "The parameter before must be a time such as 2026-12-24T18:00:00Z.")
 	}
 	var point RestorePoint
-	var backups []*cluster.Backup
 	in, err := c.findServer(text, c.project)
 	if cluster.CodeOf(err) == cluster.NotFound && c.admin {
 		in, err = c.findServer(text, "")
 	}
 	switch {
 	case err == nil:
-		point.ServerID, backups = string(in.ID), c.view.BackupsOfServer(in)
+		point.ServerID = string(in.ID)
 	case cluster.CodeOf(err) == cluster.NotFound:
-		backups, err = c.backupsOfDeletedServer(text)
+		in, err = c.findDeletedServer(text)
 	}
 	if err != nil {
 		return nil, err
 	}
+	backups, abandoned := c.view.BackupsOfServer(in), c.view.AbandonedBackup(in)
 	for _, b := range backups {
 		if point.BackupID, point.Time = string(b.ID), b.DataTime().Std(); before == "" || point.Time.Before(limit) {
+			if point.ByClock = c.view.ChosenByClock(in, b); abandoned != nil && abandoned.DataTime() > b.DataTime() {
+				point.AbandonedID = string(abandoned.ID)
+			}
 			return map[string]RestorePoint{"restore_point": point}, nil
 		}
 	}
@@ -46,11 +54,15 @@ func (c *backupCall) showRestorePoint() (any, error) {
 		return nil, cluster.Errorf(cluster.NotFound, "Server %.64s has no backup from before that time. Its oldest is from %s.",
 			text, point.Time.UTC().Format(time.RFC3339))
 	}
+	if abandoned != nil {
+		return nil, cluster.Errorf(cluster.NotFound, "Server %.64s has only backups whose data it has abandoned, as in a restore or a rebuild. "+
+			"To restore one anyway, name it. The last one is %s.", text, abandoned.ID)
+	}
 	return nil, cluster.Errorf(cluster.NotFound, "Server %.64s has no backup that can be restored.", text)
 }
 
-// backupsOfDeletedServer finds a server by the ID or the name that its backups have recorded.
-func (c *backupCall) backupsOfDeletedServer(text string) ([]*cluster.Backup, error) {
+// findDeletedServer finds a server by the ID or the name that its backups have recorded.
+func (c *backupCall) findDeletedServer(text string) (*cluster.Instance, error) {
 	query := cluster.BackupQuery{Kind: cluster.BackupOfServer}
 	if !c.admin {
 		query.Project = c.project
@@ -67,7 +79,7 @@ func (c *backupCall) backupsOfDeletedServer(text string) ([]*cluster.Backup, err
 	if err != nil {
 		return nil, err
 	}
-	return c.view.BackupsOfServer(in), nil
+	return c.view.AsLastSeen(in.ID, in.Project), nil
 }
 
 // restoreInPlace begins the restore of a server with NewRestore.Replace.

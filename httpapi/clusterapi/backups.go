@@ -44,6 +44,10 @@ type BackupState struct {
 	Damaged   bool   `json:"damaged"`   // according to the last verification
 
 	Unreadable bool `json:"unreadable"` // the last verification could not read it
+
+	// Abandoned means that its server or volume has since gone back on its data, as in a restore or a rebuild.
+	// Nothing chooses it as the newest, but it can be restored by its ID.
+	Abandoned bool `json:"abandoned"`
 }
 
 // BackupSource is the server, the volume or the cluster that was saved, with its name at the time.
@@ -84,6 +88,7 @@ func (c *backupCall) renderBackup(b *cluster.Backup) Backup {
 		BackupState: BackupState{
 			Status: string(b.Status), Progress: b.Run.Progress.Percent, Waiting: b.Run.Waiting, Fault: b.Fault,
 			Verifying: b.Stored.VerifyRequested, Damaged: b.Stored.Damaged, Unreadable: b.Stored.Unreadable != 0,
+			Abandoned: c.view.BackupAbandoned(b),
 		},
 		SizeBytes: b.Bytes(), ReadBytes: b.Run.Progress.ReadBytes, UploadedBytes: b.Run.Progress.UploadedBytes,
 		Quiesced: b.Stored.Quiesced, Disks: []BackupDisk{}, BackupSafety: c.describeSafety(b), Restores: c.describeRestores(b),

@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strconv"
@@ -30,13 +31,16 @@ type DiskCopy struct {
 	ID     string `json:"id"` // primary, replica, or the number of a kept copy
 	Node   string `json:"node"`
 	NodeUp bool   `json:"node_up"`
-	State  string `json:"state"` // current, outdated, incomplete, changed, damaged, unavailable, set-aside
+	State  string `json:"state"` // current, outdated, incomplete, changed, damaged, disputed, unavailable, set-aside
 
 	// ConsistentAt is when the copy last had every write. It is null if the copy is incomplete.
 	ConsistentAt *time.Time `json:"consistent_at"`
 
 	Note   string `json:"note,omitempty"`
 	Pinned bool   `json:"pinned"` // it stays until it is discarded
+
+	// Abandoned means that it has writes which a restore or a recovery has since gone back on.
+	Abandoned bool `json:"abandoned,omitempty"`
 
 	// ExpiresAt is when a copy that is set aside is deleted. It goes earlier if its space is needed, and stays
 	// for as long as the copy in use fails its check.
@@ -58,13 +62,13 @@ type DiskCopies struct {
 }
 
 // describeProblem sets Problem, once all copies are listed. failed means that the server or the volume is in error.
-func (d *DiskCopies) describeProblem(primary DiskCopy, failed bool) {
+func (d *DiskCopies) describeProblem(primary cluster.DiskCopy, failed bool) {
 	others := len(d.SetAside) > 0 || slices.ContainsFunc(d.Copies, func(c DiskCopy) bool { return c.ID != primaryCopy })
 	switch {
-	case primary.Note != "":
-		d.Problem, _, _ = strings.Cut(primary.Note, ". `") // A lost volume's note ends with a command.
-	case primary.State != "current":
-		d.Problem = "the copy in use is " + primary.State
+	case primary.Note != "" && primary.Condition != cluster.CopyIncomplete:
+		d.Problem = withoutCommand(primary.Note)
+	case primary.Suspect():
+		d.Problem = "the copy in use is " + string(primary.Condition)
 	case failed && others:
 		d.Problem = "it is in error"
 	}
@@ -80,91 +84,87 @@ func (s *server) listCopies(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := s.newCopyList(view)
-	add := out.add
-	latest := time.Now().UTC().Truncate(time.Second)
+	out := DiskCopies{Copies: []DiskCopy{}}
+	list := copyList{view: view, members: s.Members.Members(), owner: string(in.ID), latest: time.Now().UTC().Truncate(time.Second)}
 	if n, ok := view.Node(in.Node); ok && n.Lost != nil {
-		latest = downSince(view, n, n.Lost.At.Std())
+		list.latest = downSince(view, n, n.Lost.At.Std())
 	}
-	primary := DiskCopy{ID: primaryCopy, State: "current", ConsistentAt: &latest}
-	if pool, failed := view.FailedPool(in); failed {
-		primary.State, primary.Note = unavailableCopy, "the node cannot use the pool "+pool.Name()
-	} else if in.CopiesDiffer() {
-		primary.Note = "a scrub found that " + in.DisputeNote()
-	}
-	if d := in.Copies.Damage; d != nil {
-		if primary.State, primary.Note, primary.ConsistentAt = "damaged", d.Note, new(d.Since.Std()); d.Changed {
-			primary.State = "changed"
-		}
-	}
-	add(in.Node, primary)
-	switch c := in.Replica; {
-	case c == nil:
-	case in.CurrentReplica() != nil:
-		add(c.Node, DiskCopy{ID: replicaCopy, State: "current", ConsistentAt: &latest})
-	case in.RecoversFrom() != 0:
+	failedRecovery := in.Replica != nil && strings.HasPrefix(in.Replica.Note, cluster.RecoveryFailed)
+	if in.RecoversFrom() != 0 {
 		out.Recovering = strconv.FormatUint(in.RecoversFrom(), 10)
-	case strings.HasPrefix(c.Note, cluster.RecoveryFailed):
-		out.Fault = strings.TrimPrefix(c.Note, cluster.RecoveryFailed)
-	case !slices.ContainsFunc(in.Copies.Kept, func(k cluster.KeptCopy) bool { return k.Node == c.Node }):
-		add(c.Node, DiskCopy{ID: replicaCopy, State: "incomplete", Note: "it is not in sync, and no consistent state of it is kept"})
+	} else if failedRecovery {
+		out.Fault = strings.TrimPrefix(in.Replica.Note, cluster.RecoveryFailed)
 	}
-	for _, kept := range slices.Backward(in.Copies.Kept) {
-		c := DiskCopy{ID: strconv.FormatUint(kept.Number, 10), State: "outdated", ConsistentAt: new(kept.Time.Std()), Note: kept.Note, Pinned: kept.Pinned}
-		if kept.Damaged {
-			c.State = "damaged"
-		}
-		add(kept.Node, withMissingVolumes(view, in, kept, c))
-	}
-	for _, aside := range slices.Backward(slices.Collect(view.SetAsideOf(string(in.ID)))) {
-		if _, chosen := in.KeptCopy(aside.Copy.Number); !chosen {
-			c := setAsideCopy(view, aside, strconv.FormatUint(aside.Copy.Number, 10), string(in.ID))
-			add(aside.Copy.Node, withMissingVolumes(view, in, aside.Copy, c))
-		}
-	}
-	out.describeProblem(primary, in.Status.VM == cluster.VMError)
-	return out.DiskCopies, nil
-}
-
-// copyList collects copies with the names of their nodes.
-type copyList struct {
-	DiskCopies
-	add func(cluster.NodeID, DiskCopy) // leaves out a copy that is on no node
-}
-
-func (s *server) newCopyList(view *cluster.View) *copyList {
-	out, members := &copyList{DiskCopies: DiskCopies{Copies: []DiskCopy{}}}, s.Members.Members()
-	out.add = func(node cluster.NodeID, c DiskCopy) {
-		if n, ok := view.Node(node); ok {
-			c.Node, c.NodeUp = n.Name, members[node].Up && !view.DeclaredDead(node)
-			if c.State == setAsideState {
-				out.SetAside = append(out.SetAside, c)
-			} else {
-				out.Copies = append(out.Copies, c)
+	all := view.Copies(in)
+	for _, c := range all {
+		isKept := slices.ContainsFunc(in.Copies.Kept, func(k cluster.KeptCopy) bool { return k.Node == c.Node })
+		switch {
+		case c.Role == cluster.CopyThird: // A recovery cannot choose it.
+		case c.Condition == cluster.CopyIncomplete && (isKept || failedRecovery || out.Recovering != ""):
+		case c.Kept != nil:
+			one := list.render(c, c.Kept.Number)
+			for _, v := range view.VolumesMissingFrom(in, *c.Kept) {
+				one.MissingVolumes = append(one.MissingVolumes, v.ID)
 			}
+			out.add(one)
+		default:
+			out.add(list.render(c, 0))
 		}
+	}
+	out.describeProblem(all[0], in.Status.VM == cluster.VMError)
+	return out, nil
+}
+
+// copyList renders the copies of one server or volume.
+type copyList struct {
+	view    *cluster.View
+	members map[cluster.NodeID]Member
+	owner   string    // the ID of the server or the volume
+	latest  time.Time // up to which a good copy has every write
+}
+
+// copyStates has the names that the API has released for the conditions.
+var copyStates = map[cluster.CopyCondition]string{cluster.CopyGood: "current", cluster.CopyLost: "damaged", cluster.CopyUnreachable: unavailableCopy}
+
+// render describes a copy. number is the ID of one that is kept or set aside.
+func (l copyList) render(c cluster.DiskCopy, number uint64) DiskCopy {
+	out := DiskCopy{ID: string(c.Role), State: cmp.Or(copyStates[c.Condition], string(c.Condition)), Note: c.Note, Abandoned: c.Abandoned}
+	if n, ok := l.view.Node(c.Node); ok {
+		out.Node, out.NodeUp = n.Name, l.members[n.ID].Up && !l.view.DeclaredDead(n.ID)
+	}
+	if c.Condition == cluster.CopyUnreachable && c.Note == "" { // NodeUp says so.
+		out.State = "current"
+	}
+	if c.Until != 0 {
+		out.ConsistentAt = new(c.Until.Std())
+	} else if !c.Wrong() && c.Condition != cluster.CopyIncomplete {
+		out.ConsistentAt = &l.latest
+	}
+	if c.Kept != nil {
+		out.ID, out.Pinned = strconv.FormatUint(number, 10), c.Kept.Pinned
+	}
+	if c.SetAside == nil {
+		return out
+	}
+	out.State, out.ExpiresAt = setAsideState, new(c.SetAside.Released.Add(cluster.SetAsideFor).Std())
+	if c.Condition == cluster.CopyDamaged {
+		out.Note = "it was reported as damaged: " + out.Note
+	}
+	if alert, held := l.view.StorageAlert(c.Node, cluster.AlertUnproved, l.owner); held {
+		out.Note, out.ExpiresAt = out.Note+"; "+alert.Message, nil
 	}
 	return out
 }
 
-func withMissingVolumes(view *cluster.View, in *cluster.Instance, kept cluster.KeptCopy, c DiskCopy) DiskCopy {
-	for _, v := range view.VolumesMissingFrom(in, kept) {
-		c.MissingVolumes = append(c.MissingVolumes, v.ID)
+// add leaves out a copy that is on no node.
+func (d *DiskCopies) add(c DiskCopy) {
+	switch {
+	case c.Node == "":
+	case c.State == setAsideState:
+		d.SetAside = append(d.SetAside, c)
+	default:
+		d.Copies = append(d.Copies, c)
 	}
-	return c
-}
-
-// setAsideCopy describes a copy of the server or the volume with the ID owner.
-func setAsideCopy(view *cluster.View, aside *cluster.SetAsideCopy, id, owner string) DiskCopy {
-	c := DiskCopy{ID: id, State: setAsideState, ConsistentAt: new(aside.Copy.Time.Std()), Note: aside.Copy.Note,
-		ExpiresAt: new(aside.Released.Add(cluster.SetAsideFor).Std())}
-	if aside.Copy.Damaged {
-		c.Note = "it was reported as damaged: " + c.Note
-	}
-	if alert, held := view.StorageAlert(aside.Copy.Node, cluster.AlertUnproved, owner); held {
-		c.Note, c.ExpiresAt = c.Note+"; "+alert.Message, nil
-	}
-	return c
 }
 
 func (s *server) recoverServer(r *http.Request) (any, error) {
@@ -206,11 +206,30 @@ func (s *server) changeCopies(r *http.Request, op cluster.Op) error {
 	return err
 }
 
-// addDisputed names the instances of a node whose copies differ although they no longer have a replica.
-func (c *Check) addDisputed(view *cluster.View, node cluster.NodeID) {
-	for in := range view.ProtectedOn(node) {
-		if in.Replica == nil && in.CopiesDiffer() {
-			c.Damaged.add(string(in.ID) + ": " + in.DisputeNote())
+// addSuspect names the servers and volumes whose copy in use is bad or disputed.
+func (c *Check) addSuspect(view *cluster.View) {
+	for in := range view.InstancesOf("", nil) {
+		if p := view.Primary(in); p.Suspect() && p.Volume == "" && in.Wanted != cluster.WantDeleted {
+			c.Damaged.add(string(in.ID) + ": " + p.Note)
 		}
 	}
+	for _, v := range lostVolumes(view, "") {
+		c.LostVolumes.add(string(v.ID) + ": " + withoutCommand(v.Fault))
+	}
+}
+
+// lostVolumes returns the volumes of a project, or of all, whose own files are lost or outdated.
+func lostVolumes(view *cluster.View, project cluster.ProjectID) (all []*cluster.Volume) {
+	for v := range view.VolumesIn(project) {
+		if c := view.Primary(v).Condition; (c == cluster.CopyLost || c == cluster.CopyOutdated) && !v.File.Remove && v.Restore == "" {
+			all = append(all, v)
+		}
+	}
+	return all
+}
+
+// withoutCommand cuts off the command with which the fault of a lost volume ends.
+func withoutCommand(fault string) string {
+	why, _, _ := strings.Cut(fault, ". `")
+	return why
 }

@@ -2,6 +2,7 @@ package clusterapi_test
 
 import (
 	"net/http"
+	"slices"
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -71,4 +72,39 @@ func (e *exchanges) exchangeVolumeCopies(to cluster.NodeID) {
 	e.do("POST "+path+"/recover", `{"copy":"1"}`)
 	e.Must(&cluster.FinishVolumeRecovery{Node: e.Node.ID, Copy: 1, Place: 2})
 	e.do("DELETE "+path+"/copies/1", "")
+}
+
+// The file of a server's volume is lost. Both lists of copies, the status and the check agree, until an
+// operator accepts the file.
+func TestCopies_EveryReportNamesALostVolume(t *testing.T) {
+	a := newAPI(t)
+	a.instance("i3", a.Node.ID, &cluster.Explanation{Node: a.Node.ID})
+	a.reportRunning("i3")
+	id := cluster.VolumeID(rest.NewUUID())
+	volume := func() *cluster.Volume { v, _ := a.Local().Volume(id); return v }
+	a.Must(&cluster.CreateVolume{Volume: cluster.Volume{ID: id, Name: "data", Project: a.Projs["demo"], User: a.Users["demo"], SizeGiB: 1, Type: "local"}})
+	a.Must(&cluster.AttachVolume{Volume: id, Attachment: cluster.Attachment{ID: "at", Instance: "i3"}})
+	a.Must(&cluster.ReportVolumes{Node: a.Node.ID, Volumes: []cluster.VolumeReport{{ID: id, Generation: volume().Generation, SizeGiB: 1}},
+		Attachments: []cluster.AttachmentReport{{Volume: id, Instance: "i3", Epoch: 1, Attached: true}}})
+	reports := func(state string, lost int) {
+		t.Helper()
+		for _, path := range []string{"/instances/i3", "/volumes/" + string(id)} {
+			var got clusterapi.DiskCopies
+			if a.want(http.StatusOK, "GET", path+"/copies", "", &got); got.Copies[0].State != state || (got.Problem != "") != (lost > 0) {
+				t.Errorf("%s has the copies %+v", path, got)
+			}
+		}
+		var check clusterapi.Check
+		var res struct{ Status clusterapi.Status }
+		a.want(http.StatusOK, "GET", "/check", "", &check)
+		a.want(http.StatusOK, "GET", "/status", "", &res)
+		named := slices.ContainsFunc(res.Status.Checks, func(c clusterapi.StatusCheck) bool { return c.Name == "volumes" && c.Level == "problem" })
+		if check.LostVolumes.Count != lost || named != (lost > 0) {
+			t.Errorf("the check has %+v, and the status %+v", check.LostVolumes, res.Status.Checks)
+		}
+	}
+	a.Must(&cluster.ReportLostCopy{At: volume().File.At(), Volume: id, Note: "its pool has gone back"})
+	reports("damaged", 1)
+	a.want(http.StatusNoContent, "POST", "/volumes/"+string(id)+"/recover", `{"copy":"primary"}`, nil)
+	reports("current", 0)
 }

@@ -62,7 +62,7 @@ func (s *server) protection(r *http.Request) (any, error) {
 }
 
 func (s *server) protectionOf(view *cluster.View, in *cluster.Instance, admin bool) Protection {
-	p := Protection{Instance: in.ID, HA: "off", Replica: "off", DiskDamaged: in.Copies.Damage != nil, KeptCopies: len(in.Copies.Kept)}
+	p := Protection{Instance: in.ID, HA: "off", Replica: "off", DiskDamaged: view.Primary(in).Wrong(), KeptCopies: len(in.Copies.Kept)}
 	p.CopiesDiffer, p.Disposable = in.CopiesDiffer(), in.Spec.Disposable()
 	_, p.PoolFailed = view.FailedPool(in)
 	for range view.SetAsideOf(string(in.ID)) {

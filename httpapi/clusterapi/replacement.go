@@ -38,6 +38,7 @@ type ReturningServer struct {
 	From     string     `json:"from"`              // replica, shared, copy, backup, none
 	BackupID string     `json:"backup_id,omitempty"`
 	DataTime *time.Time `json:"data_time,omitempty"` // of the copy or the backup
+	ByClock  bool       `json:"by_clock,omitempty"`  // that records no timeline, so it was chosen by its time
 
 	KeptVolumes     []Ref `json:"kept_volumes,omitempty"`     // they have survived, and are newer than the other disks
 	DetachedVolumes []Ref `json:"detached_volumes,omitempty"` // the copy or the backup lacks them
@@ -174,6 +175,11 @@ func renderReturningServer(view *cluster.View, r *cluster.NodeReplacement, one *
 		return out
 	}
 	out.Project, out.Stopped = Ref{ID: string(in.Project)}, in.Wanted == cluster.WantOff
+	if b, ok := view.Backup(one.Backup); ok {
+		out.ByClock = view.ChosenByClock(in, b)
+	} else if c, ok := in.KeptCopy(one.Copy); ok {
+		out.ByClock = view.CopyChosenByClock(in, c)
+	}
 	if p, ok := view.Project(in.Project); ok {
 		out.Project.Name = p.Name
 	}

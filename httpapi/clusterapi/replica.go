@@ -48,8 +48,9 @@ func (s *server) replica(r *http.Request) (any, error) {
 		return nil, cluster.Errorf(cluster.NotFound, "Instance %s could not be found.", id)
 	}
 	out := Copies{Instance: id, Asked: view.AsksReplica(in), Copyable: view.MayPlaceReplica(in) || view.MayMoveReplica(in)}
-	if out.KeptCopies = len(in.Copies.Kept); in.Copies.Damage != nil {
-		out.Damage = in.Copies.Damage.Note
+	out.KeptCopies = len(in.Copies.Kept)
+	if primary := view.Primary(in); primary.Wrong() {
+		out.Damage = primary.Note
 	}
 	if out.Asked && !out.Copyable {
 		out.Why = view.Uncopied(in)

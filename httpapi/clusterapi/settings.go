@@ -277,7 +277,9 @@ type Check struct {
 		Copied int   `json:"copied"` // and are on two nodes, neither of which is taken for dead
 		Failed Named `json:"failed"` // whose copy could not be made, or not be made larger, each with the reason
 	} `json:"volumes"`
-	Damaged Named `json:"damaged"` // replicated instances with a damaged disk or copies that differ, each with the reason
+	Damaged Named `json:"damaged"` // instances with a damaged disk or copies that differ, each with the reason
+
+	LostVolumes Named `json:"lost_volumes"` // whose file is lost or outdated, each with the reason
 
 	Failover Failover `json:"failover"`
 
@@ -308,11 +310,6 @@ func CheckCluster(c Config, view *cluster.View) Check {
 		}
 	}
 	for in := range view.InstancesWithReplica() {
-		if d := in.Copies.Damage; d != nil {
-			res.Damaged.add(string(in.ID) + ": " + d.Note)
-		} else if in.CopiesDiffer() {
-			res.Damaged.add(string(in.ID) + ": " + in.DisputeNote())
-		}
 		if c := in.CurrentReplica(); c != nil {
 			res.Replicas.Current++
 			kept[c.Node]++
@@ -321,7 +318,8 @@ func CheckCluster(c Config, view *cluster.View) Check {
 			}
 		}
 	}
-	res.addDisputed(view, "") // A shelved server has no node.
+	res.LostVolumes.First = []string{}
+	res.addSuspect(view)
 	for in := range view.InstancesWithThird() {
 		if !view.AsksThird(in) {
 			continue
@@ -333,7 +331,6 @@ func CheckCluster(c Config, view *cluster.View) Check {
 	}
 	res.countVolumes(view)
 	for n := range view.Nodes() {
-		res.addDisputed(view, n.ID)
 		f := s.forecast(view, n)
 		f.Replicas = kept[n.ID]
 		f.Quorum = keepsQuorum(n.ID)

@@ -85,6 +85,7 @@ func (s *server) showStatus(r *scopedRead) (any, error) {
 	}
 	servers := report.describeServers()
 	report.checkServers()
+	report.checkVolumes()
 	report.checkSchedules()
 	if r.admin {
 		report.checkStandbys()

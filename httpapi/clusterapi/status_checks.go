@@ -62,6 +62,19 @@ func (r *statusReport) checkServers() {
 	}
 }
 
+// checkVolumes reports the volumes that have lost data, also those that no server has.
+func (r *statusReport) checkVolumes() {
+	var names []string
+	for _, v := range lostVolumes(r.view, r.project) {
+		if r.sees(v.Project) {
+			names = append(names, cmp.Or(v.Name, string(v.ID)))
+		}
+	}
+	if len(names) > 0 {
+		r.add("volumes", levelProblem, "kilonova volume recover VOLUME", "The file of a volume is lost or outdated: %s.", someNames(names))
+	}
+}
+
 // checkSchedules reports the schedules whose last run has failures.
 func (r *statusReport) checkSchedules() {
 	var further []string

@@ -19,6 +19,7 @@ type gapKind struct {
 
 var (
 	gapDamaged    = &gapKind{"disks", levelProblem, "A disk is damaged, or its copies differ", "kilonova server recover SERVER"}
+	gapLostVolume = &gapKind{"disks", levelProblem, "A volume has lost data", "kilonova server recover SERVER"}
 	gapCannotFail = &gapKind{"failover", levelProblem, "HA is on, but would not work", "kilonova server show SERVER"}
 	gapNoReplica  = &gapKind{"failover", levelProblem, "HA is on, but a replica is missing", "kilonova server set SERVER --ha"}
 	gapPending    = &gapKind{"failover", levelGap, "HA is still being set up", ""}
@@ -28,9 +29,13 @@ var (
 	gapOld        = &gapKind{stepBackups, levelGap, "The last backup is over a week old", "kilonova backup create --server SERVER"}
 	gapUnplanned  = &gapKind{stepBackups, levelGap, "No scheduled backups", "kilonova backup schedule create NAME --server SERVER --keep-daily 7"}
 	gapFirst      = &gapKind{stepBackups, levelGap, "The first backup is still to come", "kilonova backup create --server SERVER"}
+	gapAbandoned  = &gapKind{stepBackups, levelGap, "All backups have data that was abandoned", "kilonova backup create --server SERVER"}
 	gapTest       = &gapKind{stepTests, levelProblem, "The last restore test has failed", "kilonova backup list --server SERVER"}
 
-	gapKinds = []*gapKind{gapDamaged, gapCannotFail, gapNoReplica, gapPending, gapNoFailover, gapFailed, gapRefused, gapUnplanned, gapFirst, gapOld, gapTest}
+	gapKinds = []*gapKind{
+		gapDamaged, gapLostVolume, gapCannotFail, gapNoReplica, gapPending, gapNoFailover,
+		gapFailed, gapRefused, gapUnplanned, gapAbandoned, gapFirst, gapOld, gapTest,
+	}
 )
 
 // describeServers returns the servers that can have data, and adds them to the totals.
@@ -43,7 +48,7 @@ func (r *statusReport) describeServers() []ServerStatus {
 	}
 	all := []ServerStatus{}
 	for in := range r.view.InstancesOf(r.project, nil) {
-		if elsewhere(in) != "" {
+		if elsewhere(in) != "" || r.view.HasSuccessor(in) {
 			continue
 		}
 		if in.Wanted != cluster.WantDeleted && in.Mode.Reclaim == 0 && in.Times.Launched != 0 && r.seesServer(in) && !r.view.IsTrialProject(in.Project) {
@@ -70,6 +75,8 @@ func (r *statusReport) describeServer(in *cluster.Instance) ServerStatus {
 	switch t.servers++; {
 	case s.Failover == "protected":
 		t.failOver++
+	case r.view.Primary(in).Wrong() && in.CurrentReplica() == nil: // No evacuation brings its data back.
+		t.restore.add(s.LastBackup)
 	case r.view.Stays(in) == "" || in.Node == "" && in.Mode.Shelved != "": // Its disks are also elsewhere.
 		t.evacuate++
 	default:
@@ -102,7 +109,9 @@ func (r *statusReport) addGap(s *ServerStatus, kind *gapKind, detail string) {
 }
 
 func (r *statusReport) describeFailover(in *cluster.Instance, s *ServerStatus) {
-	if in.Copies.Damage != nil || in.CopiesDiffer() {
+	if primary := r.view.Primary(in); primary.Volume != "" {
+		r.addGap(s, gapLostVolume, primary.Note)
+	} else if primary.Suspect() {
 		r.addGap(s, gapDamaged, "")
 	}
 	var p Protection
@@ -160,6 +169,9 @@ type backupHistory struct {
 
 func historyOf(view *cluster.View, q cluster.BackupQuery) (h backupHistory) {
 	for b := range view.Backups(q) {
+		if view.BackupAbandoned(b) {
+			continue
+		}
 		if b.Stored.Test.At > h.test.At {
 			h.test = b.Stored.Test
 		}
@@ -187,8 +199,11 @@ func dataTime(b *cluster.Backup) *time.Time {
 
 func (r *statusReport) describeBackups(in *cluster.Instance, s *ServerStatus) {
 	h := historyOf(r.view, cluster.BackupQuery{Project: in.Project, Source: string(in.ID), Inherited: true})
-	if b, ok := r.view.Backup(in.RestoredFrom); ok && h.usable == nil && b.Project == in.Project && isRestorable(b) {
-		h.usable = b
+	if h.usable != nil || in.RestoredFrom != "" { // The clock's order may differ from that of descent.
+		h.usable = nil
+		if all := r.view.BackupsOfServer(in); len(all) > 0 {
+			h.usable = all[0]
+		}
 	}
 	s.LastBackup, s.OffSiteCopy, s.LastTest, s.TestPassed = dataTime(h.usable), dataTime(h.offSite), optionalTime(h.test.At), h.test.Passed
 	schedules := r.schedulesOf(in)
@@ -199,6 +214,8 @@ func (r *statusReport) describeBackups(in *cluster.Instance, s *ServerStatus) {
 		r.addGap(s, gapRefused, "")
 	case s.NextBackup == nil:
 		r.addGap(s, gapUnplanned, "")
+	case h.usable == nil && r.view.AbandonedBackup(in) != nil:
+		r.addGap(s, gapAbandoned, "")
 	case h.usable == nil:
 		r.addGap(s, gapFirst, "")
 	case r.isOld(*s.LastBackup):

@@ -2,7 +2,6 @@ package clusterapi
 
 import (
 	"net/http"
-	"slices"
 	"strconv"
 	"time"
 
@@ -30,35 +29,25 @@ func (s *server) listVolumeCopies(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out, now := s.newCopyList(view), time.Now().UTC().Truncate(time.Second)
-	describe := func(id string, node cluster.NodeID, old cluster.Time) DiskCopy {
-		c := DiskCopy{ID: id, State: "current", ConsistentAt: &now}
-		if n, ok := view.Node(node); ok && !n.ReachesBackend(v.Backend()) {
-			c.State, c.Note = unavailableCopy, "the node cannot use the pool "+v.Backend().Name()
+	out := DiskCopies{Copies: []DiskCopy{}}
+	list := copyList{view: view, members: s.Members.Members(), owner: string(v.ID), latest: time.Now().UTC().Truncate(time.Second)}
+	all := view.Copies(v)
+	for _, c := range all {
+		if c.SetAside == nil {
+			out.add(list.render(c, 0))
+			continue
 		}
-		if old != 0 {
-			c.State, c.ConsistentAt = "outdated", new(old.Std())
-		}
-		return c
-	}
-	primary := describe(primaryCopy, v.File.Node, v.File.Old)
-	if v.Lost() {
-		primary.State, primary.Note, primary.ConsistentAt = "damaged", v.Fault, nil
-	}
-	out.add(v.File.Node, primary)
-	out.add(v.File.Copy.Node, describe(replicaCopy, v.File.Copy.Node, v.File.Copy.Old))
-	for _, c := range slices.Backward(slices.Collect(view.SetAsideOf(string(v.ID)))) {
-		id := strconv.FormatUint(c.ID, 10)
-		out.add(c.Copy.Node, setAsideCopy(view, c, id, string(v.ID)))
-		switch r := c.Recovery; {
+		one := list.render(c, c.SetAside.ID)
+		out.add(one)
+		switch r := c.SetAside.Recovery; {
 		case r.Volume == v.ID && r.Place != 0:
-			out.Recovering = id
+			out.Recovering = one.ID
 		case r.Volume == v.ID && r.Failed >= v.Times.Updated:
 			out.Fault = r.Fault
 		}
 	}
-	out.describeProblem(primary, v.Status == cluster.VolumeError)
-	return out.DiskCopies, nil
+	out.describeProblem(all[0], v.Status == cluster.VolumeError)
+	return out, nil
 }
 
 func (s *server) recoverVolume(r *http.Request) (any, error) {
@@ -83,10 +72,15 @@ func (s *server) recoverVolume(r *http.Request) (any, error) {
 // acceptOwnFile lets a volume continue with a file that its node has reported as lost, such as an outdated one.
 func acceptOwnFile(view *cluster.View, id cluster.VolumeID) (cluster.Op, error) {
 	v, ok := view.Volume(id)
-	switch {
-	case !ok:
+	if !ok {
 		return nil, cluster.Errorf(cluster.NotFound, "Volume %.64s could not be found.", id)
-	case !v.Lost():
+	}
+	switch file := view.Primary(v); {
+	case file.Condition != cluster.CopyLost && file.Condition != cluster.CopyOutdated && file.Suspect():
+		return nil, cluster.Errorf(cluster.Conflict, "Choose a copy of all disks of its server, with `kilonova server recover %s`.", v.Attachments[0].Instance)
+	case v.File.SizeGiB == 0:
+		return nil, cluster.Errorf(cluster.Conflict, "Volume %s has no file of its own.", id)
+	case !file.Wrong():
 		return nil, cluster.Errorf(cluster.Conflict, "Volume %s already uses its own file, which is not known to be lost.", id)
 	case v.Status != cluster.VolumeInUse && v.Status != cluster.VolumeAvailable && v.Status != cluster.VolumeError:
 		return nil, cluster.Errorf(cluster.Conflict, "Volume %s is %s. Try again when that has ended.", id, v.Status)

@@ -30,7 +30,16 @@ var backupColumns = []column[clusterapi.Backup]{
 	{"Created", "created", func(b clusterapi.Backup) any { return b.Created }},
 }
 
+// abandonedColumn is in a list only if a backup in it has the mark.
+var abandonedColumn = column[clusterapi.Backup]{"Data", "data", func(b clusterapi.Backup) any {
+	if b.Abandoned {
+		return "abandoned"
+	}
+	return ""
+}}
+
 var backupDetails = []column[clusterapi.Backup]{
+	abandonedColumn,
 	{"Finished", "finished", func(b clusterapi.Backup) any { return timeOrZero(b.Finished) }},
 	{"Verified", "verified", func(b clusterapi.Backup) any { return timeOrZero(b.Verified) }},
 	{"Read", "read_bytes", func(b clusterapi.Backup) any { return bytesSize(b.ReadBytes) }},

@@ -17,6 +17,8 @@ type backupChoice struct {
 	serverID       string // set by find, unless the server was deleted
 }
 
+const chosenByClock = "was chosen by the clock, because no record shows that the server's disks descend from it"
+
 func (c *backupChoice) addFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&c.server, "server", "", "restore the newest backup of this server, by name or ID")
 	cmd.Flags().StringVar(&c.before, "before", "", "with --server: use only backups from before this local time, such as '2026-12-24 18:00'")
@@ -52,6 +54,12 @@ func (c *backupChoice) find(ctx context.Context, l *clusterClient, args []string
 	}
 	c.serverID = res.Point.ServerID
 	printLine(l.text, "Using backup %s from %s.", res.Point.BackupID, cell(res.Point.Time))
+	if res.Point.ByClock {
+		printLine(l.text, "It %s.", chosenByClock)
+	}
+	if id := res.Point.AbandonedID; id != "" {
+		printLine(l.text, "Backup %s is later, but the server has abandoned its data. Name it to restore it.", id)
+	}
 	return l.findBackup(ctx, res.Point.BackupID)
 }
 

@@ -59,7 +59,7 @@ func survives(c *clusterapi.Check) bool {
 			return false
 		}
 	}
-	return c.Damaged.Count == 0 && (c.Reserve.Nodes == 0 || c.Reserve.Kept)
+	return c.Damaged.Count+c.LostVolumes.Count == 0 && (c.Reserve.Nodes == 0 || c.Reserve.Kept)
 }
 
 // checkReport is the JSON output of "cluster check".
@@ -106,6 +106,7 @@ func printCheck(to io.Writer, res *clusterapi.Check) error {
 		fmt.Fprintf(to, "Of %d servers that request three copies, %d have them.\n", c.Asked, c.Current)
 	}
 	printNamed(to, `Run "kilonova server recover" for server `, res.Damaged)
+	printNamed(to, `Run "kilonova volume recover" for volume `, res.LostVolumes)
 	if v := res.Volumes; v.Asked > 0 {
 		fmt.Fprintf(to, "Of %d detached volumes that request a replica, %d have one.\n", v.Asked, v.Copied)
 		printNamed(to, "Failed to create the replica of volume ", v.Failed)

@@ -101,6 +101,9 @@ func (r *replaceFlags) showPlan(l *clusterClient, plan clusterapi.Replacement) e
 		if s.From == "none" {
 			printLine(l.text, "%s stays down. %s", s.Name, s.Why)
 		}
+		if s.ByClock {
+			printLine(l.text, "The %s of %s %s.", s.From, s.Name, chosenByClock)
+		}
 		if len(s.KeptVolumes) > 0 {
 			printLine(l.text, "%s keeps the newer data of these volumes, which have survived: %s.", s.Name, joinRefs(s.KeptVolumes))
 		}

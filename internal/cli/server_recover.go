@@ -27,6 +27,9 @@ var copyColumns = []column[clusterapi.DiskCopy]{
 	{"Age", "age", copyAge},
 	{"Pinned", "pinned", func(c clusterapi.DiskCopy) any { return c.Pinned }},
 	{"Note", "note", func(c clusterapi.DiskCopy) any {
+		if c.Abandoned {
+			c.Note += "; its data was abandoned"
+		}
 		if len(c.MissingVolumes) > 0 {
 			return fmt.Sprintf("%s; a recovery detaches the volumes %v", c.Note, c.MissingVolumes)
 		}
@@ -44,7 +47,7 @@ func consistentAt(c clusterapi.DiskCopy) string {
 
 // copyAge is how far a copy that is not in use is behind.
 func copyAge(c clusterapi.DiskCopy) any {
-	if c.ConsistentAt == nil || c.State == "current" {
+	if c.ConsistentAt == nil || c.State == "current" || c.State == "disputed" {
 		return nil
 	}
 	return max(0, time.Since(*c.ConsistentAt)).Truncate(time.Second).String()

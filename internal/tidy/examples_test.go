@@ -40,6 +40,11 @@ var examples = []struct {
 	}, []string{`no domain "other"`, "f has the receiver volumeState", `add "node -> volume: drop"`, "gone\" any more", "may change the table volumes"}},
 	{"TestCluster_NoExportedNameLeadsToTheTables", tree{"cluster/a.go": "type tables struct{}; type View struct{ t *tables }"},
 		[]string{"View.t exposes the tables"}},
+	{"TestCopies_HaveOneJudgeAndOneWriter", tree{
+		marksFile:      "cluster/gone.go",
+		"node/a.go":    "func f() bool { return v.File.Old != 0 }",
+		"cluster/a.go": "func f() { v.File.Place = 1 }",
+	}, []string{"v.File.Old", "v.File.Place", "gone.go is listed"}},
 	{"TestDocs_EveryPackageAndExportedNameHasOne", tree{"a.go": "func F() {}; type T int"},
 		[]string{"F has no comment", "T has no comment", "the package has no comment"}},
 	{"TestDocs_StayWithinTheirWordBudget", tree{
@@ -86,6 +91,7 @@ var examples = []struct {
 var notRules = []string{
 	"TestMain", "TestExamples_BreakTheirRules", "TestExamples_CoverEveryRule", "TestLinks_BrokenOnesAreFound",
 	"TestLogs_ImperativesAreToldFromStatements", "TestLogs_OnlyWarningsAndErrorsAreChecked", "TestRemovals_TheRuleFindsWhatItShould",
+	"TestCopies_TheRuleFindsWhatItShould",
 	"TestWords_OnlyProseInMarkdownIsChecked", "TestWords_OnlyProseInStringsIsChecked", "TestWords_PrivateUsesAreFoundAndOrdinaryOnesAreNot",
 }
 

@@ -42,7 +42,7 @@ func volumeTasks(view *cluster.View, in *cluster.Instance, saved bool) (due []vo
 		}
 		some = true
 		comes := a.State == cluster.Attaching
-		usable := v.File.SizeGiB > 0 && v.File.Old == 0 && (v.Backend().ClusterWide() || v.File.Node == in.Node)
+		usable := v.File.SizeGiB > 0 && !view.LeftOut(v, a) && (v.Backend().ClusterWide() || v.File.Node == in.Node)
 		if saved || !view.VolumeCopied(v.ID) && (usable || !comes) {
 			due = append(due, volumeTask{v.ID, comes})
 		}

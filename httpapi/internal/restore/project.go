@@ -111,14 +111,21 @@ func (r *projectRestore) ensureNetworking() error {
 func (r *projectRestore) chooseBackups() {
 	// newest is by source. holding is the newest backup with a volume's data, and withServer the chosen one.
 	newest, holding, withServer := map[string]*cluster.Backup{}, map[string]*cluster.Backup{}, map[string]*cluster.Backup{}
-	for _, b := range slices.Backward(r.request.Backups) {
+	bySource := map[string][]*cluster.Backup{}
+	for _, b := range r.request.Backups {
 		if b.Source.Snapshot != "" {
 			continue
 		}
-		newest[b.Source.ID] = b
+		bySource[b.Source.ID] = append(bySource[b.Source.ID], b)
 		for _, v := range b.Saved.Volumes {
-			holding[string(v.ID)] = b
+			holding[string(v.ID)] = cmp.Or(holding[string(v.ID)], b)
 		}
+	}
+	for source, all := range bySource {
+		if present := slices.DeleteFunc(slices.Clone(all), r.view.BackupAbandoned); len(present) > 0 {
+			all = present
+		}
+		newest[source] = cluster.LatestBackup(all)
 	}
 	for _, s := range r.saved.Servers {
 		b := newest[s.ID]

@@ -200,6 +200,9 @@ func (c *capture) openIdle(ctx context.Context, d cluster.PlannedDisk) error {
 		c.add(d.Name, virt.DiskReader{ReaderAt: padded{}, Size: d.Bytes})
 		return nil
 	}
+	if c.plan.Replica != nil && d.Volume == nil {
+		return c.openReplicaDisk(ctx, d)
+	}
 	from, release, err := c.cfg.Volumes.ReadIdle(ctx, c.view, d)
 	if err != nil {
 		return err

@@ -26,6 +26,7 @@ type Config struct {
 	Cluster  loop.Cluster
 	Driver   virt.Backups       // nil if the hypervisor cannot read disks
 	Firmware virt.FirmwareFiles // nil if guests have no such state
+	Replicas virt.CopyReader    // nil if the hypervisor has no replicas
 	Volumes  Volumes
 	Metrics  *Metrics
 	Log      *slog.Logger

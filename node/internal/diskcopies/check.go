@@ -29,10 +29,13 @@ func (g *Guard) BeforeUse(ctx context.Context, in *cluster.Instance, built, star
 			return err
 		}
 	}
-	if starts {
-		return g.forgetMarks(in.ID)
+	if !starts {
+		return nil
 	}
-	return nil
+	if err := view.CheckStart(now); err != nil {
+		return err
+	}
+	return g.forgetMarks(in.ID)
 }
 
 // arrivesInSwap reports whether an instance is about to use what was its replica, while the source of
@@ -60,8 +63,12 @@ func (g *Guard) checkStopped(ctx context.Context, view *cluster.View, in *cluste
 	report := &cluster.ReportDiskDamage{Stopped: true}
 	if d := in.Copies.Damage; d != nil {
 		report.Note = d.Note
-	} else if report.Note, err = findDamage(ctx, files); err != nil {
-		return err
+	} else {
+		found, err := findDamage(ctx, files)
+		if err != nil {
+			return err
+		}
+		report.Note, report.Volume = found.note, found.volume
 	}
 	if report.Note == "" {
 		report.Note, report.Changed = changed, true
@@ -105,8 +112,8 @@ func (g *Guard) BeforeChange(ctx context.Context, id cluster.InstanceID, grows c
 		return g.forgetMark(id, virt.DiskID(grows))
 	}
 	report := &cluster.ReportDiskDamage{Note: why, Changed: true, Stopped: true}
-	if damage, _ := findDamage(ctx, files); damage != "" { // Nobody has to decide whether that was intended.
-		report.Note, report.Changed = damage, false
+	if found, _ := findDamage(ctx, files); found.note != "" { // Nobody has to decide whether that was intended.
+		report.Note, report.Volume, report.Changed = found.note, found.volume, false
 	}
 	if g.report(ctx, in, report) == nil {
 		_ = g.forgetMarks(id) // At worst the operator has to accept the change twice.
@@ -114,21 +121,35 @@ func (g *Guard) BeforeChange(ctx context.Context, id cluster.InstanceID, grows c
 	return refusal
 }
 
-// findDamage describes the first damaged one of some files that nothing writes to, or returns "".
-func findDamage(ctx context.Context, files []file) (string, error) {
+// damage is what is wrong with one disk. It is zero if nothing is.
+type damage struct {
+	note   string
+	volume cluster.VolumeID // empty for an instance's own disk
+}
+
+func (f file) damaged(why string) damage {
+	d := damage{note: f.name() + " is damaged: " + why}
+	if f.volume != nil {
+		d.volume = f.volume.ID
+	}
+	return d
+}
+
+// findDamage describes the first damaged one of some files that nothing writes to.
+func findDamage(ctx context.Context, files []file) (damage, error) {
 	for _, f := range files {
 		if f.optional() && missing(f.path) {
 			continue
 		}
 		why, err := disk.FindDamage(ctx, f.path, f.format, f.minBytes)
 		if err != nil {
-			return "", fmt.Errorf("check %s: %w", f.name(), err)
+			return damage{}, fmt.Errorf("check %s: %w", f.name(), err)
 		}
 		if why != "" {
-			return f.name() + " is damaged: " + why, nil
+			return f.damaged(why), nil
 		}
 	}
-	return "", nil
+	return damage{}, nil
 }
 
 func (g *Guard) mirrored(ctx context.Context, id cluster.InstanceID) (map[virt.DiskID]virt.MirrorState, error) {
@@ -139,6 +160,9 @@ func (g *Guard) mirrored(ctx context.Context, id cluster.InstanceID) (map[virt.D
 
 func (g *Guard) report(ctx context.Context, in *cluster.Instance, r *cluster.ReportDiskDamage) error {
 	r.Node, r.ID, r.Epoch, r.Generation, r.Note = g.Node, in.ID, in.Epoch, in.Generation, cluster.OneLine(r.Note)
+	if view, _ := g.Cluster.Latest(); !view.AllKnow(cluster.TimelineCommands) {
+		r.Volume = ""
+	}
 	g.Log.Error("found a damaged disk, its other copies are kept", "instance", in.ID, "why", r.Note)
 	return loop.Propose(ctx, g.Cluster, r)
 }
@@ -158,9 +182,9 @@ func (g *Guard) guestWatcher() func(context.Context, *cluster.View) {
 			if in.Status.Task != cluster.TaskNone { // The errors may be those of a guest that is being replaced.
 				continue
 			}
-			why, err := g.findFailure(ctx, view, in, thorough)
-			if why != "" {
-				err = g.reportRunning(ctx, in, why)
+			found, err := g.findFailure(ctx, view, in, thorough)
+			if found.note != "" {
+				err = g.reportRunning(ctx, in, found)
 			}
 			if err != nil && !errors.Is(err, virt.ErrNotRunning) && !loop.Superseded(err) && ctx.Err() == nil {
 				g.Log.Warn("failed to check guest for disk errors, will retry", "instance", in.ID, "err", err)
@@ -169,13 +193,13 @@ func (g *Guard) guestWatcher() func(context.Context, *cluster.View) {
 	}
 }
 
-// findFailure describes an I/O error that a running guest has had on a local disk, or returns "".
-func (g *Guard) findFailure(ctx context.Context, view *cluster.View, in *cluster.Instance, thorough bool) (string, error) {
+// findFailure describes an I/O error that a running guest has had on a local disk.
+func (g *Guard) findFailure(ctx context.Context, view *cluster.View, in *cluster.Instance, thorough bool) (damage, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	failed, err := g.Driver.FailedDisks(ctx, in.ID, thorough)
 	if len(failed) == 0 {
-		return "", err
+		return damage{}, err
 	}
 	files, err := g.filesAt(view, in, in.DiskEpoch(), nil)
 	for _, v := range view.SettledVolumes(in) { // A pool whose disk has failed gives no paths.
@@ -183,15 +207,15 @@ func (g *Guard) findFailure(ctx context.Context, view *cluster.View, in *cluster
 	}
 	for _, f := range files {
 		if slices.Contains(failed, f.id) && (f.volume == nil || !f.volume.Traits.ReadOnly) {
-			return f.name() + " is damaged: the guest has had an I/O error on it", nil
+			return f.damaged("the guest has had an I/O error on it"), nil
 		}
 	}
-	return "", err
+	return damage{}, err
 }
 
 // reportRunning reports damage under a running guest. The error may have ended a mirror.
-func (g *Guard) reportRunning(ctx context.Context, in *cluster.Instance, why string) error {
-	report := &cluster.ReportDiskDamage{Note: why, Unmirrored: true}
+func (g *Guard) reportRunning(ctx context.Context, in *cluster.Instance, found damage) error {
+	report := &cluster.ReportDiskDamage{Note: found.note, Volume: found.volume, Unmirrored: true}
 	if r := in.CurrentReplica(); r != nil {
 		states, err := g.mirrored(ctx, in.ID)
 		if err != nil {
@@ -215,35 +239,35 @@ func (g *Guard) Verify(ctx context.Context, id cluster.InstanceID, readAll bool)
 	if !ok || in.Node != g.Node || !view.AllKnow(cluster.SurvivingCopyCommands) {
 		return nil
 	}
-	why, err := g.findFailure(ctx, view, in, true)
+	found, err := g.findFailure(ctx, view, in, true)
 	if errors.Is(err, virt.ErrNotRunning) && readAll && in.DisksAtRest() {
 		err = nil
 	}
-	if why == "" && err == nil && readAll {
-		why, err = g.findUnreadable(ctx, view, in)
+	if found.note == "" && err == nil && readAll {
+		found, err = g.findUnreadable(ctx, view, in)
 	}
-	if why == "" {
+	if found.note == "" {
 		return err
 	}
-	return errors.Join(errors.New(why), g.reportRunning(ctx, in, why))
+	return errors.Join(errors.New(found.note), g.reportRunning(ctx, in, found))
 }
 
 // findUnreadable maps and reads the disks of a running guest, and describes the first that fails.
-func (g *Guard) findUnreadable(ctx context.Context, view *cluster.View, in *cluster.Instance) (string, error) {
+func (g *Guard) findUnreadable(ctx context.Context, view *cluster.View, in *cluster.Instance) (damage, error) {
 	files, err := g.primaryFiles(view, in)
 	for _, f := range files {
 		if mapper, able := g.Driver.(virt.Resyncer); able {
 			if _, err := mapper.Unmirrored(ctx, in.ID, f.id); errors.Is(err, virt.ErrDamaged) {
-				return f.name() + " is damaged: its file cannot be mapped", nil
+				return f.damaged("its file cannot be mapped"), nil
 			} else if err != nil {
-				return "", err
+				return damage{}, err
 			}
 		}
 		if why, err := disk.FindUnreadable(ctx, f.path); why != "" {
-			return f.name() + " is damaged: " + why, nil
+			return f.damaged(why), nil
 		} else if err != nil {
-			return "", err
+			return damage{}, err
 		}
 	}
-	return "", err
+	return damage{}, err
 }

@@ -226,3 +226,14 @@ func TestBeforeWrite_RefusesADamagedReplica(t *testing.T) {
 		t.Errorf("the answer is %v, and the copies are %+v", err, in.Copies)
 	}
 }
+
+// A start that no command has asked for, as after a reboot of the host, does not use a bad disk either.
+func TestBeforeUse_RefusesABadDiskThatHasNoOtherCopy(t *testing.T) {
+	p := newPair(t)
+	p.replicaIs(cluster.ReplicaStale)
+	p.Must(&cluster.DiscardCopy{ID: "a", Copy: 1})
+	p.Must(&cluster.ReportDiskDamage{Node: p.Node.ID, ID: "a", Epoch: 1, Generation: p.in().Generation, Note: "it is bad"})
+	if err := p.primary.BeforeUse(t.Context(), p.in(), true, true); err == nil || !strings.Contains(err.Error(), "server recover") {
+		t.Errorf("the start gives %v", err)
+	}
+}

@@ -192,7 +192,8 @@ func (g *Guard) checkReplica(ctx context.Context, view *cluster.View, in *cluste
 	}
 	bounded, cancel := context.WithTimeout(ctx, replicaCheckTimeout)
 	defer cancel()
-	why, _ := findDamage(bounded, files) // A failover checks it again, without a time limit.
+	found, _ := findDamage(bounded, files) // A failover checks it again, without a time limit.
+	why := found.note
 	if f := files[0]; why == "" && marksReplica(marks, in.Replica) && !slices.Contains(marks, f.path+fingerprint(f.path)) {
 		why = f.name() + " was changed while the server was off"
 	}

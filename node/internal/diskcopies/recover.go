@@ -93,9 +93,9 @@ func (g *Guard) stage(ctx context.Context, view *cluster.View, in *cluster.Insta
 			return fmt.Errorf("restore %s: %w", f.name(), err)
 		}
 	}
-	why, err := findDamage(ctx, files)
-	if why != "" {
-		return errors.New(why)
+	found, err := findDamage(ctx, files)
+	if found.note != "" {
+		return errors.New(found.note)
 	}
 	if err != nil {
 		return err

@@ -229,6 +229,9 @@ func describe(ctx context.Context, view *cluster.View, repo *backups.Repository,
 	if !view.AllKnow(cluster.StandbyCommands) {
 		b.Saved.DropStandbyFields()
 	}
+	if !view.AllKnow(cluster.TimelineCommands) {
+		b.Saved.DropTimelines()
+	}
 	b.Stored.Manifest, b.Stored.Project, b.Stored.Disks = m.ID, cluster.ProjectID(m.Project), nil
 	for _, d := range m.Disks {
 		if d.Name != cluster.BackupFirmwareDisk {

@@ -140,7 +140,11 @@ func (s *Store) ReportOutdated(ctx context.Context, pool string, since time.Time
 		if untouched := len(v.Attachments) == 0 && v.Times.Updated.Std().Add(clockMargin).Before(since); untouched || v.Backend().Name() != pool {
 			continue
 		}
-		if err := s.reportLost(ctx, lostVolume(v, cluster.VolumePlace{Node: s.Node, Place: e.file.Place}, why), v.Generation); err != nil {
+		report := lostVolume(v, cluster.VolumePlace{Node: s.Node, Place: e.file.Place}, why)
+		if !since.IsZero() {
+			report.Since = cluster.At(since)
+		}
+		if err := s.reportLost(ctx, report, v.Generation); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package setaside
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,9 +66,10 @@ func survivorOfServer(view *cluster.View, in *cluster.Instance, disk string) sur
 		}
 	}
 	s := survivor{exists: true, id: string(in.ID), nodes: []cluster.NodeID{in.Node}, disk: disk, subject: "server " + string(in.ID)}
+	primary := view.Primary(in)
 	switch img, shelved := view.Image(in.Mode.Shelved); {
-	case in.Copies.Damage != nil:
-		s.problem = in.Copies.Damage.Note
+	case primary.Wrong() && primary.Volume == "": // Each volume has a proof of its own.
+		s.problem = primary.Note
 	case in.Node == "" && shelved && img.Data != nil:
 		s.id, s.nodes = string(img.ID), img.Data.Nodes
 	case in.Node == "":
@@ -82,15 +84,8 @@ func survivorOfVolume(view *cluster.View, v *cluster.Volume) survivor {
 		return survivor{}
 	}
 	s := survivor{exists: true, id: string(v.ID), nodes: []cluster.NodeID{v.File.Node}, subject: "volume " + string(v.ID)}
-	if v.Lost() {
-		s.problem = v.Fault
-	} else if lost || v.File.Old != 0 {
-		s.problem = "the volume has lost its newest file"
-	}
-	for _, a := range v.Attachments {
-		if in, ok := view.Instance(a.Instance); ok && in.Copies.Damage != nil {
-			s.problem = in.Copies.Damage.Note
-		}
+	if primary := view.Primary(v); primary.Wrong() || lost {
+		s.problem = cmp.Or(primary.Note, "the volume has lost its newest file")
 	}
 	return s
 }

@@ -168,9 +168,9 @@ func attachments(view *cluster.View, in *cluster.Instance, d virt.Domain, exists
 	for v, a := range view.VolumesOf(in.ID) {
 		r := view.ReportOn(v.ID, in)
 		switch {
-		case a.State == cluster.Attaching && unusable(v, a):
+		case a.State == cluster.Attaching && view.LeftOut(v, a):
 			r.Error = "The volume could not be created: " + v.Fault
-			if v.File.Old != 0 {
+			if view.Primary(v).Wrong() {
 				r.Error = v.Fault // which says all
 			}
 		case !current:

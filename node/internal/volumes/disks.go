@@ -21,7 +21,7 @@ func (l *Loop) Disks(view *cluster.View, in *cluster.Instance, node cluster.Node
 	waiting := false // A guest names volumes in the order in which it gets them, so later ones wait too.
 	for v, a := range view.VolumesOf(in.ID) {
 		place, overlaid := overlaidPlace(view, in, v)
-		if a.State == cluster.Detaching || unusable(v, a) && !overlaid {
+		if a.State == cluster.Detaching || view.LeftOut(v, a) && !overlaid {
 			continue
 		}
 		ref, here := refOnNode(view, v, in, node)
@@ -33,7 +33,7 @@ func (l *Loop) Disks(view *cluster.View, in *cluster.Instance, node cluster.Node
 		}
 		switch {
 		case overlaid: // The guest does not need the volume's present data.
-		case v.File.Old != 0:
+		case view.Primary(v).Condition == cluster.CopyOutdated:
 			return nil, fmt.Errorf("boot volume %s is out of date: %s", v.ID, v.Fault)
 		case v.Status == cluster.VolumeError && v.File.SizeGiB == 0:
 			return nil, fmt.Errorf("boot volume %s could not be created: %s", v.ID, v.Fault)
@@ -87,10 +87,4 @@ func refOnNode(view *cluster.View, v *cluster.Volume, in *cluster.Instance, node
 	now, ok := view.Instance(in.ID)
 	arrives := ok && now.Op != nil && now.Op.Step == cluster.StepMigrating && view.VolumeLeaves(v, now) && v.File.Next.Node == node
 	return refAt(v, v.File.Next.Place), arrives
-}
-
-// unusable reports whether a volume that is not a boot volume cannot be attached: it could not be
-// created, or its data is out of date and nobody has accepted that.
-func unusable(v *cluster.Volume, a *cluster.Attachment) bool {
-	return !a.Boot && (v.File.Old != 0 || v.Status == cluster.VolumeError && v.File.SizeGiB == 0)
 }

@@ -30,6 +30,11 @@ export function isRestorable(backup: Backup): boolean {
   return ["available", "restoring"].includes(backup.status) && !backup.damaged;
 }
 
+/** Whether a backup can be restored, and has data that its source descends from. */
+export function isAncestor(backup: Backup): boolean {
+  return isRestorable(backup) && !backup.abandoned;
+}
+
 export function isTesting({ restore_test: test }: Backup): boolean {
   return test?.status === "queued" || test?.status === "running";
 }

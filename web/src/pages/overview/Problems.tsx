@@ -113,7 +113,7 @@ function warningProblems(hosts: Host[]): Problem[] {
 
 function replicaProblems(
   hosts: Host[],
-  { replicas, third_copies: thirds, volumes, reserve, damaged }: Check,
+  { replicas, third_copies: thirds, volumes, reserve, damaged, lost_volumes: lost }: Check,
 ): Problem[] {
   const named = hosts.flatMap((host) => host.without_replica ?? []).slice(0, mostWithoutReplica);
   const found = named.map((id) =>
@@ -127,6 +127,10 @@ function replicaProblems(
   );
   for (const [id = ""] of damaged.first.map((entry) => entry.split(":"))) {
     found.push(problem(id, "bad", "damaged disk", <ServerLink id={id} />, "has a damaged disk."));
+  }
+  for (const [id = ""] of lost.first.map((entry) => entry.split(":"))) {
+    const link = <Link to={`/volumes/${encodeURIComponent(id)}`}>A volume</Link>;
+    found.push(problem(id, "bad", "lost volume", link, "has lost data, and waits for its recovery."));
   }
   const missing = replicas.asked - replicas.current - named.length;
   if (missing > 0) {

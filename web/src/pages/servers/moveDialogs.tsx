@@ -4,7 +4,7 @@ import { Link } from "react-router";
 import { api } from "../../api/client";
 import { CheckField, FieldGroup, Loaded, Notice, Time, useCloseDialog } from "../../components";
 import { bytes, count, percent } from "../../format";
-import { isRestorable, useServerBackups } from "../backups/backup";
+import { isAncestor, useServerBackups } from "../backups/backup";
 import { useHosts, useHostUsage, type Host, type HostUsage } from "../hosts/nodes";
 import { ActionDialog } from "./dialogs";
 import { useProtection } from "./protect";
@@ -92,7 +92,7 @@ function BackupAdvice({ server }: Props) {
   return (
     <Loaded query={useServerBackups(server.id)}>
       {({ backups }) => {
-        const backup = backups.find(isRestorable);
+        const backup = backups.find(isAncestor);
         if (!backup) return <Notice>It has no recent backup. If the host may return, wait for it.</Notice>;
         return (
           <Notice>

@@ -20,7 +20,7 @@ import {
 } from "../../../components";
 import { DialogButton } from "../../../components/objects";
 import { count, nameOf, printable } from "../../../format";
-import { isRestorable, useServerBackups } from "../../backups/backup";
+import { isAncestor, useServerBackups } from "../../backups/backup";
 import { ActionButton } from "../actions";
 import { protectServer, requestCopies, unprotectServer, useProtection } from "../protect";
 import { DiscardCopyDialog, RecoverDialog } from "../RecoverDialog";
@@ -285,7 +285,7 @@ function LastBackup({ server }: Props) {
     <Loaded query={useServerBackups(server.id)}>
       {({ backups, next_marker: more }) => {
         const [newest] = backups;
-        const good = backups.find(isRestorable);
+        const good = backups.find(isAncestor);
         return (
           <>
             {good ? (
