@@ -15,14 +15,15 @@ import (
 
 // A seenBackup is a backup that has been available.
 type seenBackup struct {
-	must map[string]owedDisk // by the disk's name in the manifest
-	has  map[*disk]*record   // the newest record that was read of each disk
+	taken time.Time
+	must  map[string]owedDisk // by the disk's name in the manifest
+	has   map[*disk]*record   // the newest record that was read of each disk
 }
 
 // owedDisk is what one disk of a backup must have.
 type owedDisk struct {
-	disk    *disk
-	flushed *record
+	disk *disk
+	promise
 }
 
 func isRestorable(b *cluster.Backup) bool {
@@ -40,7 +41,7 @@ func (w *world) checkBackups(all bool) {
 			continue
 		}
 		if !known {
-			seen.must = w.owedBy(b)
+			seen.taken, seen.must = b.Times.Created.Std(), w.owedBy(b)
 		}
 		seen.has = w.checkBackup(b, seen.must)
 		w.mu.Lock()

@@ -24,6 +24,8 @@
 //     was flushed before the snapshot or the backup.
 //   - A replica that is called current has every flushed write (replicas.go). An available backup has every
 //     write that was flushed before its request, when it is first seen and at the end (backups.go).
+//   - After the loss of a host, a disk has at least its newest backup since it was last replaced, and no write
+//     that it had gone back on (lost_host.go).
 //   - What a guest flushes while it runs from a backup counts like any other write (promises.go).
 //   - No guest runs twice, and no volume has two writers.
 //   - A standby at a second site catches up, and starts without its target. Each of its servers then has

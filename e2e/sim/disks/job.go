@@ -35,6 +35,7 @@ type check string
 const (
 	checkLost        check = "a flushed write is on no device"
 	checkOlder       check = "a guest read older data"
+	checkAbandoned   check = "a guest read data that was abandoned"
 	checkMixed       check = "a guest read a disk that never existed"
 	checkReplica     check = "a current replica lacks a flushed write"
 	checkBackup      check = "an available backup lacks a flushed write"

@@ -14,9 +14,9 @@ func lostHostOperations() []*action {
 		{line: "kilonova backup restore --server {server} --replace --yes", causes: "ReplaceServer", when: hostIsDown, weight: 4,
 			replaces: disksLostWithHost, do: restoreAfterLoss, after: lose},
 		{line: "kilonova node replace {host} --keep-node --yes", causes: "BeginReplacement", when: isOff, weight: 2,
-			replaces: disksOfReplacement, do: confirmDead, after: lose},
+			replaces: disksLostWithHost, do: confirmDead, after: lose},
 		{line: "kilonova node replace {host} --yes", causes: "BeginReplacement", when: mayReplace, weight: 2,
-			replaces: disksOfReplacement, do: confirmDead, after: lose},
+			replaces: disksLostWithHost, do: confirmDead, after: lose},
 		{line: "kilonova node replace {host} --cancel", causes: "EndReplacement", when: hasReplacement,
 			after: append(slices.Clip(lose), "node replace {host} --keep-node")},
 	}
@@ -32,31 +32,35 @@ func restoreAfterLoss(s *step) bool {
 	return in != nil && s.view.HostIsLost(in) && (in.Node == "" || s.w.hostOf(in.Node).off) && s.command()
 }
 
-// plannedBackups returns the backup from which the step restores each server of a lost host.
-func (s *step) plannedBackups() map[*cluster.Instance]*cluster.Backup {
-	all := map[*cluster.Instance]*cluster.Backup{}
+// lostServers returns the servers that the step may bring back from older data.
+func (s *step) lostServers() (all []*cluster.Instance) {
 	if in := s.server(); in != nil && s.causes == "ReplaceServer" {
-		if backups := s.view.BackupsOfServer(in); len(backups) > 0 {
-			all[in] = backups[0]
-		}
+		return []*cluster.Instance{in}
 	}
-	for _, one := range s.plannedReturns() {
-		if b, ok := s.view.Backup(one.Backup); ok {
-			all[serverNamed(s.view, string(one.Server))] = b
+	if s.causes != "BeginReplacement" {
+		return nil
+	}
+	onHost := func(c cluster.KeptCopy) bool { return c.Node == s.host().id }
+	for _, in := range servers(s.view) {
+		r := in.CurrentReplica()
+		mirrored := r != nil && in.Node != "" && !s.w.hostOf(r.Node).off && !s.w.hostOf(r.Node).gone
+		if !mirrored && !in.InRecycleBin() && (in.Node == s.host().id || in.Node == "" && slices.ContainsFunc(in.Copies.Kept, onHost)) {
+			all = append(all, in)
 		}
 	}
 	return all
 }
 
-func (s *step) plannedReturns() []cluster.ServerReturn {
-	if s.causes != "BeginReplacement" {
-		return nil
+// backupsOf returns the backups that were taken of a server and can be restored.
+func (s *step) backupsOf(in *cluster.Instance) (all []seenBackup) {
+	s.w.mu.Lock()
+	defer s.w.mu.Unlock()
+	for id, seen := range s.w.backups {
+		if b, ok := s.view.Backup(id); ok && isRestorable(b) && b.Source.ID == string(in.ID) {
+			all = append(all, seen)
+		}
 	}
-	n, ok := s.view.Node(s.host().id)
-	if !ok {
-		return nil
-	}
-	return slices.DeleteFunc(s.view.PlanReplacement(n).Servers, func(one cluster.ServerReturn) bool { return one.State != cluster.ReturnWaiting })
+	return all
 }
 
 // localDisksOf leaves out a server's volumes on shared storage.
@@ -70,41 +74,56 @@ func (s *step) localDisksOf(in *cluster.Instance) []*disk {
 	return all
 }
 
-// disksLostWithHost also leaves out the volumes that the backups lack, which stay on the host.
+// disksLostWithHost also leaves out the disks that no backup or older copy has, which stay on the host.
 func disksLostWithHost(s *step) (all []*disk) {
-	for in, b := range s.plannedBackups() {
-		disks := s.localDisksOf(in)
-		for _, v := range s.view.VolumesAfterLoss(in, b).Unsaved {
-			disks = slices.DeleteFunc(disks, func(d *disk) bool { return d == s.w.model.volume(s.view, v) })
-		}
-		all = append(all, disks...)
-	}
-	return all
-}
-
-func disksOfReplacement(s *step) []*disk {
-	all := disksLostWithHost(s)
-	for _, one := range s.plannedReturns() {
-		if one.Way == cluster.ReturnFromCopy {
-			all = append(all, s.localDisksOf(serverNamed(s.view, string(one.Server)))...)
+	for _, in := range s.lostServers() {
+		backups := s.backupsOf(in)
+		for _, d := range s.localDisksOf(in) {
+			saved := slices.ContainsFunc(backups, func(b seenBackup) bool { _, has := b.has[d]; return has })
+			if saved || len(in.Copies.Kept) > 0 || in.RestoredFrom != "" {
+				all = append(all, d)
+			}
 		}
 	}
 	return all
 }
 
-// restoredRecords returns what the disks that the step restores must have at least.
-func (s *step) restoredRecords() map[*disk]*record {
-	least := map[*disk]*record{}
-	names := []string{s.source()}
-	for _, b := range s.plannedBackups() {
-		names = append(names, b.Name)
-	}
-	for _, name := range names {
-		for d, r := range s.w.savedAs(name).flushed {
-			least[d] = r
+// expectAfterLoss says what the disks of a lost host must return with, by the model's own record of their
+// descent: at least the newest backup since they were last replaced, and nothing that they have gone back on.
+func (s *step) expectAfterLoss() map[*disk]expectation {
+	all := map[*disk]expectation{}
+	for _, in := range s.lostServers() {
+		disks := s.w.model.disksOf(s.view, in)
+		var newest seenBackup
+		for _, b := range s.backupsOf(in) {
+			if b.taken.After(newest.taken) && s.w.continuesFrom(b, disks) {
+				newest = b
+			}
+		}
+		for _, d := range disks {
+			all[d] = s.w.model.expectAncestor(d, newest.has[d])
 		}
 	}
-	return least
+	return all
+}
+
+// continuesFrom reports whether no user has replaced one of some disks since a backup was requested.
+func (w *world) continuesFrom(b seenBackup, disks []*disk) bool {
+	for _, owed := range b.must {
+		if slices.Contains(disks, owed.disk) && (owed.flushed == nil || !w.model.holds(owed.disk, owed.promise)) {
+			return false
+		}
+	}
+	return true
+}
+
+// expectations returns what the disks that the step replaces must have afterwards.
+func (s *step) expectations() map[*disk]expectation {
+	all := s.expectAfterLoss()
+	for d, r := range s.w.savedAs(s.source()).flushed {
+		all[d] = expectation{least: r}
+	}
+	return all
 }
 
 // isReplacing reports whether the servers of some host are still being brought back.

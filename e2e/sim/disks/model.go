@@ -16,7 +16,8 @@ type disk struct {
 	name    string   // as scripts call it: that of the volume, or SERVER/root
 	ids     []string // of the server or volumes that it has been, which its files have in their paths
 	flushed *record  // the newest record that a guest has flushed; nil: nothing is promised
-	least   *record  // what a restored or cloned disk must have when a guest first reads it
+
+	expectation // of a restored or cloned disk, until a guest first flushes it
 
 	givenUp   int  // how many commands may have deleted or replaced it at a user's request
 	contested bool // several such commands overlap, so any of them may be the last
@@ -29,10 +30,42 @@ type disk struct {
 	history []datedPromise // each change of what a guest must find
 }
 
-// datedPromise is what a disk had to hold from some moment on. It is nil while the disk is given up.
+// An expectation is what a disk with other content must have when a guest first reads it.
+type expectation struct {
+	least *record
+
+	// If lostWith is set, the disk had that record when its host was lost. What it returns with must not
+	// have an abandoned record, which is one before the serial number next that is on another branch.
+	lostWith *record
+	next     uint64
+}
+
+// abandonedIn returns the abandoned record that another follows from, or nil. One write may be on
+// another branch, because a crash drops an unflushed write that a backup can have.
+func (e expectation) abandonedIn(r *record) *record {
+	for r != nil && r.serial >= e.next {
+		r = r.parent
+	}
+	if r == nil || e.lostWith == nil || r.follows(e.lostWith) || e.lostWith.follows(r.parent) {
+		return nil
+	}
+	return r
+}
+
+// expectAncestor returns the expectation of a disk that is about to return from an earlier state of itself.
+func (m *model) expectAncestor(d *disk, least *record) expectation {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if d.givenUp > 0 {
+		return expectation{}
+	}
+	return expectation{least, d.flushed, uint64(len(m.records))}
+}
+
+// datedPromise is what a disk had to hold from some moment on.
 type datedPromise struct {
-	at      time.Time
-	flushed *record
+	at time.Time
+	promise
 }
 
 // model holds the promises. It knows nothing of replicas, epochs or guards.
@@ -62,7 +95,7 @@ func compareDisks(a, b *disk) int {
 // disk returns the disk with an ID, and creates it if it is new. The lock is held.
 func (m *model) disk(id, name string) *disk {
 	if m.disks[id] == nil {
-		m.disks[id] = &disk{name: name, ids: []string{id}, least: m.origins[name]}
+		m.disks[id] = &disk{name: name, ids: []string{id}, expectation: expectation{least: m.origins[name]}}
 		m.disks[id].remember()
 		delete(m.origins, name)
 	}
@@ -152,19 +185,19 @@ func (d *disk) promise() promise {
 
 // remember adds the present promise to the history. The lock is held.
 func (d *disk) remember() {
-	d.history = append(d.history, datedPromise{time.Now(), d.promise().flushed})
+	d.history = append(d.history, datedPromise{time.Now(), d.promise()})
 }
 
 // promisedDuring returns what a copy must have that was made at some moment between two others.
-func (m *model) promisedDuring(d *disk, from, to time.Time) (least *record) {
+func (m *model) promisedDuring(d *disk, from, to time.Time) (least promise) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, p := range d.history {
 		switch {
 		case p.at.Before(from):
-			least = p.flushed
-		case !p.at.After(to) && !p.flushed.follows(least):
-			return nil
+			least = p.promise
+		case !p.at.After(to) && !p.flushed.follows(least.flushed):
+			return promise{}
 		}
 	}
 	return least
@@ -179,7 +212,8 @@ func (m *model) holds(d *disk, p promise) bool {
 
 // judge checks what a guest has read, which it began under the promise p.
 func (m *model) judge(d *disk, p promise, read content) *violation {
-	m.update(func() { d.reads++ })
+	var abandoned *record
+	m.update(func() { d.reads, abandoned = d.reads+1, d.abandonedIn(read.newest()) })
 	if !read.whole() {
 		return &violation{checkMixed, fmt.Sprintf("%s holds the records %v, but after the newest of them it held %v",
 			d.name, serials(read), serials(read.newest().after))}
@@ -187,6 +221,9 @@ func (m *model) judge(d *disk, p promise, read content) *violation {
 	if m.holds(d, p) && !read.newest().follows(p.flushed) {
 		return &violation{checkOlder, fmt.Sprintf("%s ends with record %d, and lacks the flushed record %d",
 			d.name, read.newest().number(), p.flushed.serial)}
+	}
+	if m.holds(d, p) && abandoned != nil {
+		return &violation{checkAbandoned, fmt.Sprintf("%s has returned with record %d", d.name, abandoned.serial)}
 	}
 	return nil
 }
@@ -196,7 +233,7 @@ func (m *model) flush(d *disk, p promise, r *record) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if r != nil && d.replaced == p.replaced {
-		d.flushed, d.destroyed = r, false
+		d.flushed, d.destroyed, d.expectation = r, false, expectation{}
 		d.remember()
 		m.flushes++
 	}
@@ -233,15 +270,15 @@ func (m *model) giveUp(disks []*disk, commands int) {
 	}
 }
 
-// replace ends a command that has given the disks other content, which must include least.
-func (m *model) replace(disks []*disk, least map[*disk]*record) {
+// replace ends a command that has given the disks other content.
+func (m *model) replace(disks []*disk, expected map[*disk]expectation) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, d := range disks {
-		d.flushed, d.least, d.disputed = nil, least[d], false
+		d.flushed, d.expectation, d.disputed = nil, expected[d], false
 		d.replaced++
 		if d.givenUp--; d.contested {
-			d.least = nil
+			d.expectation = expectation{}
 		}
 		d.contested = d.givenUp > 0
 		d.remember()

@@ -44,9 +44,18 @@ func TestJudge_AcceptsOnlyWhatWasPromised(t *testing.T) {
 	expect("one region that a repair skipped", skipped, checkMixed)
 
 	m.giveUp([]*disk{d}, 1)
-	m.replace([]*disk{d}, map[*disk]*record{d: older.newest()})
+	m.replace([]*disk{d}, map[*disk]expectation{d: {least: older.newest()}})
 	expect("the snapshot of a rollback", older, "")
 	expect("less than that snapshot", states[10], checkOlder)
+
+	branch := write(m, d, older, 5)
+	afterLoss := m.expectAncestor(d, states[10].newest())
+	m.giveUp([]*disk{d}, 1)
+	m.replace([]*disk{d}, map[*disk]expectation{d: afterLoss})
+	expect("a backup from before the rollback's snapshot", states[15], "")
+	expect("a backup since the rollback", branch[2], "")
+	expect("a backup of what the rollback has abandoned", newest, checkAbandoned)
+	expect("a later write on that backup", m.newRecord(d, newest, 0).after, checkAbandoned)
 }
 
 // The last file with a flushed write is missed, whatever older files and clones remain.
@@ -86,10 +95,10 @@ func TestPromisedDuring_IsWhatWasFlushedBefore(t *testing.T) {
 		write(m, d, before, 5)
 		finished := tick()
 		m.giveUp([]*disk{d}, 1)
-		if got := m.promisedDuring(d, requested, finished); got != before.newest() {
+		if got := m.promisedDuring(d, requested, finished).flushed; got != before.newest() {
 			t.Errorf("the copy owes record %d", got.number())
 		}
-		if got := m.promisedDuring(d, requested, tick()); got != nil {
+		if got := m.promisedDuring(d, requested, tick()).flushed; got != nil {
 			t.Errorf("a copy during a restore owes record %d", got.number())
 		}
 	})

@@ -135,6 +135,8 @@ func copyOperations() []*action {
 			after: after("backup create --server")},
 		{line: "kilonova backup restore {backup} --replace --yes", causes: "ReplaceServer", replaces: savedDisksOfServer,
 			after: after("backup create --server", "server stop")},
+		{line: "kilonova backup restore {backup} --take-place --name {new}", causes: "TakeServerPlace", when: fewServers, copies: savedDisks,
+			after: after("backup create --server", "server stop")},
 		{line: "kilonova backup restore {backup} --instant --name {new}", causes: "RestoreServerBackup", when: fewServers, copies: savedDisks,
 			after: after("backup create --server")},
 		{line: "kilonova backup restore {backup} --instant --replace --yes", causes: "ReplaceServer", replaces: savedDisksOfServer,

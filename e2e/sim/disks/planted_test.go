@@ -13,11 +13,21 @@ import (
 	"github.com/kilonova/kilonova/internal/testenv"
 )
 
+// A change replaces some text in one of the product's files.
+type change struct{ file, old, new string }
+
 // plants turn off the proof before a copy is deleted (guarantee 30), and the fixes of knownBugs.
-var plants = []struct{ file, old, new string }{
+var plants = []change{
 	{"cluster/versions.go", "ProofCommands uint32 = 17", "ProofCommands uint32 = 1000"},
 	{"cluster/versions.go", "ExitCommands uint32 = 17", "ExitCommands uint32 = 1000"},
 	{"httpapi/clusterapi/disk_copies.go", "err != nil && view.DeclaredDead(in.Node)", "err != nil && false"},
+}
+
+// quietPlants damage copies that no step reads: a replica that has missed writes stays current, and a backup
+// leaves out the second half of each disk.
+var quietPlants = []change{
+	{"node/mirror/worker.go", "err := c.sender.say(ctx, c.now, s, note)", "var err error\nif s == cluster.ReplicaCurrent { err = c.sender.say(ctx, c.now, s, note) }"},
+	{"node/internal/backups/capture.go", "Data: ranges(d.Data, d.Size)", "Data: ranges(d.Data, d.Size/2)"},
 }
 
 // A knownBug was in 0.4.0, and a review found it.
@@ -40,10 +50,10 @@ func (b knownBug) explains(r result) bool {
 }
 
 // plant returns the changed files by their paths.
-func plant(t *testing.T) map[string]string {
+func plant(t *testing.T, changes []change) map[string]string {
 	t.Helper()
 	files := map[string]string{}
-	for _, p := range plants {
+	for _, p := range changes {
 		path, _ := filepath.Abs(filepath.Join("../../..", p.file))
 		if files[path] == "" {
 			text, err := os.ReadFile(path)
@@ -60,16 +70,16 @@ func plant(t *testing.T) map[string]string {
 	return files
 }
 
-func TestPlants_StillApply(t *testing.T) { plant(t) }
+func TestPlants_StillApply(t *testing.T) { plant(t, slices.Concat(plants, quietPlants)) }
 
-func plantedRunner(t *testing.T) runner {
+func plantedRunner(t *testing.T, changes []change) runner {
 	testenv.OnlyLong(t)
 	testenv.NeedRoot(t)
 	if *workerPath != "" {
 		return runner{program: *workerPath}
 	}
 	overlay := struct{ Replace map[string]string }{map[string]string{}}
-	for path, text := range plant(t) {
+	for path, text := range plant(t, changes) {
 		overlay.Replace[path] = filepath.Join(t.TempDir(), filepath.Base(path))
 		if err := os.WriteFile(overlay.Replace[path], []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -89,7 +99,7 @@ func plantedRunner(t *testing.T) runner {
 
 // With the fixes turned off, the script of each known bug fails.
 func TestPlanted_ScriptsFail(t *testing.T) {
-	r := plantedRunner(t)
+	r := plantedRunner(t, plants)
 	for _, bug := range knownBugs {
 		text, err := os.ReadFile("testdata/scripts/" + bug.script + ".txt")
 		if err != nil {
@@ -101,10 +111,24 @@ func TestPlanted_ScriptsFail(t *testing.T) {
 	}
 }
 
+// The checks that read replicas and backups find damage that no guest reads.
+func TestPlanted_DirectChecksFindQuietDamage(t *testing.T) {
+	const create = "kilonova server create x1 --image os --flavor small --network none --host n1 --wait --property kilonova:replicas="
+	r := plantedRunner(t, quietPlants)
+	for want, script := range map[check][]string{
+		checkReplica: {create + "2", "sleep 10s", "fault isolate n4", "sleep 25s"},
+		checkBackup:  {create + "1", "sleep 25s", "kilonova backup create --server x1 --name x2"},
+	} {
+		if res := r.run(job{Script: script}); res.Broken == nil || res.Broken.Check != want {
+			t.Errorf("got %v, want %q", res.Broken, want)
+		}
+	}
+}
+
 // With the fixes turned off, random seeds find each known bug.
 func TestPlanted_SeedsFindTheKnownBugs(t *testing.T) {
 	const maxRuns = 1000
-	r, left, began := plantedRunner(t), slices.Clone(knownBugs), time.Now()
+	r, left, began := plantedRunner(t, plants), slices.Clone(knownBugs), time.Now()
 	var shrinking time.Duration
 	r.runSeeds(*firstSeed, func(started int) bool { return len(left) > 0 && started < maxRuns }, func(res result) {
 		if !slices.ContainsFunc(left, func(b knownBug) bool { return b.explains(res) }) {

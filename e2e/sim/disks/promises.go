@@ -102,7 +102,7 @@ func (s *step) followOverlays() {
 		view := s.w.view()
 		for _, in := range servers(view) {
 			if _, earlier := s.view.BackupRestore(in.Mode.Overlay); in.RunsFromBackup() && !earlier && !s.w.hasOlderGuest(in) {
-				s.w.model.replace(s.replacing.take(s.w.model.disksOf(view, in)), s.restoredRecords())
+				s.w.model.replace(s.replacing.take(s.w.model.disksOf(view, in)), s.expected)
 			}
 		}
 	}
@@ -111,16 +111,16 @@ func (s *step) followOverlays() {
 // finishReplacing renews the promises for disks once no work on them is left. A command can return before
 // that, and one that has failed may still take effect.
 func (s *step) finishReplacing(ok bool) {
-	var least map[*disk]*record
+	var expected map[*disk]expectation
 	if ok {
-		least = s.restoredRecords()
+		expected = s.expected
 	} else {
 		time.Sleep(foregroundWait)
 	}
 	for len(s.replacing.all()) > 0 && s.w.isWorkingOn(s.replacing.all()) {
 		time.Sleep(250 * time.Millisecond)
 	}
-	s.w.model.replace(s.replacing.take(s.replacing.all()), least)
+	s.w.model.replace(s.replacing.take(s.replacing.all()), expected)
 }
 
 // isWorkingOn reports whether a server or a volume with one of the disks has a task, or a guest from before its last one.

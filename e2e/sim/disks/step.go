@@ -94,6 +94,7 @@ type step struct {
 	args map[string]string
 
 	replacing diskSet // those that it has given up, and that have no new promise yet
+	expected  map[*disk]expectation
 
 	output     string // of its command
 	unrecorded bool   // the operator takes it after the script, so it counts for no pair
@@ -185,6 +186,7 @@ func (s *step) run() (ok bool) {
 		promised[d] = m.promised(d)
 	}
 	s.promiseCopy()
+	s.expected = s.expectations()
 	m.giveUp(slices.Concat(deleted, replaced), 1)
 	s.replacing.disks = replaced
 	go s.followOverlays()
