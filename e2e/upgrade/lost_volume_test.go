@@ -21,7 +21,8 @@ const frailPool = "/run/frail"
 
 // Three nodes run 0.5.0 and two guests with replicas. A pool goes back in time, and loses a detached
 // volume and those of a running and a stopped server. After each node's upgrade the three volumes
-// are still lost, and the replicas are current on their nodes. At last a guest survives its host.
+// are still lost, and the replicas are current on their nodes. After the last upgrade the lost
+// volumes can no longer be used, and a guest survives its host.
 func TestUpgrade_KeepsLostVolumesLostAndReplicasCurrent(t *testing.T) {
 	today := harness.NeedHosts(t)
 	small := harness.BuildSmall(t)
@@ -66,6 +67,7 @@ func TestUpgrade_KeepsLostVolumesLostAndReplicasCurrent(t *testing.T) {
 	for _, g := range []*harness.Guest{mirrored, threefold} {
 		s.Kilonova(s.Nodes[0], "server", "scrub", g.ID, "--wait") // It fails if the copies differ.
 	}
+	refusesLostVolumes(stopped, statuses)
 	staysCurrent()
 	s.Must(checkLost(s, statuses))
 	mirrored.FailsOverToReplica()
@@ -99,6 +101,28 @@ func loseVolumes(running, stopped *harness.Guest) map[string]string {
 		return err
 	})
 	return statuses
+}
+
+// refusesLostVolumes checks that no lost volume gets a snapshot, and that a server with one does not start.
+func refusesLostVolumes(stopped *harness.Guest, statuses map[string]string) {
+	stopped.T.Helper()
+	refuses := func(why string, args ...string) {
+		stopped.T.Helper()
+		if out, err := stopped.Nodes[0].Kilonova(stopped.Ctx, args...); err == nil || !strings.Contains(err.Error(), why) {
+			stopped.T.Errorf("kilonova %s: got %q and %v, want a refusal with %q", strings.Join(args, " "), out, err, why)
+		}
+	}
+	refuses("volume recover", "server", "start", stopped.ID)
+	for id, status := range statuses {
+		why := "volume recover"
+		if status == "error" { // The status is checked first, as in Cinder.
+			why = "Invalid volume"
+		}
+		refuses(why, "volume", "snapshot", "create", "of-a-lost-volume", "--volume", id)
+	}
+	if status := stopped.Refresh().Status; status != "SHUTOFF" {
+		stopped.T.Errorf("the stopped server is %s", status)
+	}
 }
 
 func runOn(s *harness.Cluster, n *cloud.Node, argv ...string) {
