@@ -188,6 +188,31 @@ func (i *instant) flipChunks(target string) {
 	}))
 }
 
+// deleteAndKeepVolume deletes a server that runs from its backup, and has another guest read its volume.
+func (i *instant) deleteAndKeepVolume() {
+	const mark = "echo %s | dd of=/dev/vdb bs=1M seek=512 conv=notrunc,fsync"
+	i.backup = saveServer(i.Guest) // An earlier step has damaged the first one.
+	i.Command(fmt.Sprintf(mark, "before-the-restore"))
+	_, release := i.hold(pointInstantStarted)
+	i.restore("--replace")
+	i.Command(fmt.Sprintf(mark, "during-the-restore"))
+	out, err := i.node.Kilonova(i.Ctx, "server", "delete", i.ID, "--wait")
+	if release(); err != nil {
+		if !strings.Contains(out+err.Error(), "would lose what it has written") {
+			i.T.Fatalf("the deletion has failed: %v: %s", err, out)
+		}
+		i.awaitComplete()
+		i.Kilonova(i.node, "server", "delete", i.ID, "--wait")
+	}
+	reader := awaitGuest(i.Cluster, i.CreateServer(i.node, i.PlainServer("reader")))
+	defer reader.Release()
+	reader.Attach(i.volume)
+	device := reader.Device("the volume", func(d guest.Device) bool { return d.Serial != "" && strings.HasPrefix(i.volume, d.Serial) })
+	if got := reader.Command("dd if=/dev/" + device + " bs=512 skip=1048576 count=1 2>/dev/null | head -n 1"); !strings.Contains(got, "during-the-restore") {
+		i.T.Fatalf("the volume has %q", got)
+	}
+}
+
 // A guest boots from its backup in a directory, and writes while its disks are filled. They end up with
 // the backup's data and all of its writes, in place and in a second pool, whatever delays the copy.
 func TestInstant_FromADirectory(t *testing.T) {
@@ -236,6 +261,16 @@ func TestInstant_FromADirectory(t *testing.T) {
 			i.T.Fatalf("the disks show step %d, but the guest had completed %d", n, step)
 		}
 	})
+	i.run("a start follows a restore in place at once", func(i *instant) {
+		before := i.console()
+		i.Kilonova(i.node, "server", "stop", i.ID, "--wait")
+		backupCommand(i.Cluster, nil, "restore", i.backup, "--replace", "--yes")
+		i.Kilonova(i.node, "server", "start", i.ID)
+		i.AwaitReport(bootedAgain, before)
+		if n := i.checkDisks(); n != i.saved {
+			i.T.Fatalf("the disks show step %d, and the backup has %d", n, i.saved)
+		}
+	})
 	i.run("a new server, with damaged chunks and a full pool", func(i *instant) {
 		pool := i.node.Host.DataDir() + "-fast"
 		onHost := func(script string) {
@@ -258,6 +293,7 @@ func TestInstant_FromADirectory(t *testing.T) {
 		i.checkComplete()
 		i.AwaitReport(sameBoot, before)
 	})
+	i.run("a volume that outlives its server keeps the guest's writes", (*instant).deleteAndKeepVolume)
 }
 
 // serveS3 makes a bucket reachable for the lab's hosts, and returns the flags that name it.
