@@ -75,7 +75,7 @@ func (w *world) foldersOf(view *cluster.View, in *cluster.Instance, r *cluster.R
 	}
 	for _, c := range r.Volumes {
 		if v, ok := view.Volume(c.ID); ok {
-			all[fmt.Sprintf("/%s-%d/", c.ID, c.Place)] = w.model.volume(view, v)
+			all["/"+v.FolderAt(c.Place)+"/"] = w.model.volume(view, v)
 		}
 	}
 	return all
