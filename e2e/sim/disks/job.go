@@ -10,6 +10,7 @@ type job struct {
 	Parent string // the mount namespace of the test, which the worker must not be in
 	Seed   uint64
 	Script []string // the steps to replay; nil: they are generated from the seed
+	Sites  bool     // the run has two sites (sites.go) instead of one cluster
 
 	// Unmet lists for each action those that earlier runs have not paired it with. The generator favours them.
 	Unmet map[string][]string

@@ -35,6 +35,7 @@ const hangTimeout = 10 * time.Minute
 type runner struct {
 	program string
 	env     []string
+	sites   bool // its runs have two sites
 }
 
 var (
@@ -83,7 +84,7 @@ var playbackHeader = regexp.MustCompile(`\x00\x00PB(?s:.){8,12}?\x00\x00(?s:.){2
 
 // run makes one run in a process with its own mounts, network and process IDs.
 func (r runner) run(j job) (res result) {
-	j.Trace = *tracePath != ""
+	j.Trace, j.Sites = *tracePath != "", r.sites
 	j.Parent, _ = os.Readlink("/proc/self/ns/mnt") // The worker refuses to run without it.
 	input, _ := json.Marshal(j)
 	ctx, cancel := context.WithTimeout(context.Background(), hangTimeout)

@@ -69,18 +69,27 @@ type world struct {
 	destroyedReplicas map[replicaID]time.Time // with the last moment at which nobody could know
 }
 
-// Work makes the run that standard input describes, and exits. It is the whole worker process.
-func Work() {
+func newWorld(traceFile, resultFile io.Writer) *world {
 	w := &world{
-		traceFile: os.NewFile(traceFD, "trace"), resultFile: os.NewFile(resultFD, "result"),
+		traceFile: traceFile, resultFile: resultFile,
 		net: newNetwork(), model: newModel(), changed: make(chan struct{}, 1),
 		saved: map[string]savedState{}, history: newHistory(),
 		backups: map[cluster.BackupID]seenBackup{}, destroyedReplicas: map[replicaID]time.Time{},
 	}
 	w.client = newClient(w)
+	return w
+}
+
+// Work makes the run that standard input describes, and exits. It is the whole worker process.
+func Work() {
+	w := newWorld(os.NewFile(traceFD, "trace"), os.NewFile(resultFD, "result"))
 	w.must(json.NewDecoder(os.Stdin).Decode(&w.job))
 	w.must(isolate(w.job.Parent))
 	w.began = time.Now()
+	if w.job.Sites {
+		runSites(w)
+		return
+	}
 	w.createCluster()
 	go w.runGuests()
 	go w.watchGuests()
