@@ -36,6 +36,7 @@ type SavedServer struct {
 	Ports     []SavedPort      `json:"ports,omitempty"` // in the order in which the guest sees them
 	Takeovers uint64           `json:"takeovers,omitempty" since:"17"`
 	Timeline  Timeline         `json:"timeline,omitempty" since:"18"` // of its own disks
+	KeptOff   bool             `json:"kept_off,omitempty" since:"18"` // for another cluster; see Mode.TakenOver
 }
 
 // SavedReference names another resource.
@@ -170,6 +171,7 @@ func (t *tables) describeSavedServer(in *Instance) *SavedServer {
 		ID: in.ID, User: in.User, Spec: in.Spec, ImageName: image.Name, Images: in.Images, Platform: in.Platform,
 		Power: cmp.Or(in.Mode.TakenOver, in.Wanted), Takeovers: in.Takeovers, Timeline: t.presentData(in),
 	}
+	saved.KeptOff = in.Mode.TakenOver != "" && t.allKnow(TimelineCommands)
 	saved.Spec.AdminPass, saved.Spec.Flavor.Access = "", nil
 	for _, id := range in.Ports {
 		if p, ok := t.ports.Get(id); ok {

@@ -53,8 +53,10 @@ type Standby struct {
 	MaxAge  time.Duration `json:"max_age"`
 	Created Time          `json:"created,omitempty"`
 
-	// Overwrite lets it take this cluster's own servers and volumes once another cluster has taken them over.
-	Overwrite bool `json:"overwrite,omitempty"`
+	// Overwrite lets it take this cluster's own servers and volumes once another cluster has taken them over:
+	// those that were handed over, and once each those with the IDs in Consent.
+	Overwrite bool     `json:"overwrite,omitempty"`
+	Consent   []string `json:"consent,omitempty" since:"18"`
 
 	Mapping NetworkMapping `json:"mapping,omitzero"`
 
@@ -94,6 +96,8 @@ type PutStandby struct {
 	MaxAge    time.Duration  `json:"max_age"`
 	Overwrite bool           `json:"overwrite,omitempty"`
 	Mapping   NetworkMapping `json:"mapping,omitzero"`
+
+	HandedOver bool `json:"handed_over,omitempty" since:"18"` // limits Overwrite to what a switch has handed over
 }
 
 // DeleteStandby deletes a standby with its copies. What it has activated, or has not yet overwritten, stays.
@@ -260,6 +264,7 @@ func (s backupState) saveStandby(o *PutStandby) ([]string, *Error) {
 		}
 	}
 	sb.Target, sb.MaxAge, sb.Overwrite, sb.Mapping = o.Target, o.MaxAge, o.Overwrite, o.Mapping
+	sb.Consent = s.t.consentOf(o)
 	s.putStandby(&sb)
 	return []string{sb.ID}, nil
 }

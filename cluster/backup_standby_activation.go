@@ -32,6 +32,8 @@ type StandbyActivation struct {
 	Saved    *SavedProject `json:"saved,omitempty"`   // as it was at Before
 	Released []InstanceID  `json:"released,omitempty"`
 	Notes    []string      `json:"notes,omitempty"` // what differs from the first site
+
+	Problems []StandbyProblem `json:"problems,omitempty" since:"18"` // what it has left out, once it has ended
 }
 
 // ActivateStandby begins an activation, in place of any that is in progress.
@@ -86,6 +88,9 @@ func (s backupState) activateStandby(o *ActivateStandby) ([]string, *Error) {
 	if err := firstOf(s.t.checkMapping(&asked.Mapping), checkText("The request", asked.By.Request)); err != nil {
 		return nil, err
 	}
+	if err := checkMoveTogether(asked.Servers, s.t.memberSharers); err != nil && s.t.allKnow(TimelineCommands) {
+		return nil, err
+	}
 	for _, m := range s.t.standbyMembersOf(sb.ID) {
 		if m.Update != nil && !m.Update.Committed && (asked.Now || asked.Before != 0) {
 			s.endUpdate(m.ID)
@@ -114,6 +119,9 @@ func (s backupState) advanceActivation(sb *Standby, o *ReportStandby) {
 	if a.Ended, a.Saved = s.t.meta.Time, nil; len(a.Servers) == 0 && (len(a.Released) > 0 || len(sb.Problems) == 0) {
 		sb.Activated = cmp.Or(sb.Activated, a.Ended)
 	}
+	if s.t.allKnow(TimelineCommands) { // The next pass replaces those of the standby.
+		a.Problems = sb.Problems
+	}
 	message := "The activation is complete."
 	if len(sb.Problems) > 0 {
 		message = "The activation is incomplete. " + sb.Problems[0].String()
@@ -134,8 +142,14 @@ func (s backupState) releaseStandbyMember(o *ReleaseStandbyMember) ([]string, *E
 	}
 	a := *sb.Activation
 	a.Released, sb.Activation = append(slices.Clone(a.Released), InstanceID(m.ID)), &a
+	if err := s.releaseServer(m, o, a.By); err != nil {
+		return nil, err
+	}
+	if err := s.announceTakeover(InstanceID(m.ID)); err != nil {
+		s.advanceActivation(sb, &ReportStandby{Notes: []string{"The first site cannot learn of the activation until the project is backed up here. " + err.Message}})
+	}
 	s.putStandby(sb)
-	return []string{m.ID}, s.releaseServer(m, o, a.By)
+	return []string{m.ID}, nil
 }
 
 // endHold removes a member whose disks equal its backup. The caller stores its server or volume.
@@ -153,6 +167,7 @@ func (s backupState) endHold(m *StandbyMember) *Error {
 }
 
 func (s backupState) releaseVolume(m *StandbyMember) *Error {
+	takeovers := s.t.nextTakeover(m)
 	if err := s.endHold(m); err != nil {
 		return err
 	}
@@ -164,7 +179,7 @@ func (s backupState) releaseVolume(m *StandbyMember) *Error {
 	if s.t.unreplicable(v) != "" {
 		delete(v.Metadata, KeyReplicas)
 	}
-	v.Restore, v.Takeovers, v.Origin = "", saved.Takeovers+1, saved.Origin
+	v.Restore, v.Takeovers, v.Origin = "", takeovers, saved.Origin
 	v.Timeline = s.t.continueFrom(v, m.Saved.volumeTimeline(v.ID, m.Data))
 	v.Generation++
 	v.proceed()
@@ -174,6 +189,7 @@ func (s backupState) releaseVolume(m *StandbyMember) *Error {
 }
 
 func (s backupState) releaseServer(m *StandbyMember, o *ReleaseStandbyMember, by By) *Error {
+	takeovers := s.t.nextTakeover(m)
 	if err := s.endHold(m); err != nil {
 		return err
 	}
@@ -188,10 +204,12 @@ func (s backupState) releaseServer(m *StandbyMember, o *ReleaseStandbyMember, by
 	in.Epochs.Disk = in.DiskEpoch()
 	in.Epoch = in.newEpoch()
 	in.Mode, in.Status = Mode{Restored: in.Epochs.Disk}, Status{VM: VMStopped, Power: PowerShutdown}
-	in.Takeovers, in.Crashes, in.Platform.Slots = saved.Takeovers+1, nil, s.t.restoredSlots(m.Saved, in, nil)
+	in.Takeovers, in.Crashes, in.Platform.Slots = takeovers, nil, s.t.restoredSlots(m.Saved, in, nil)
 	in.Generation++
 	in.renewGenerationID()
-	in.Timeline = s.t.continueFrom(in, m.Saved.serverTimeline(m.Data))
+	if in.Timeline = s.t.continueFrom(in, m.Saved.serverTimeline(m.Data)); in.Timeline != nil {
+		in.Activated = s.t.meta.Time
+	}
 	if err := firstOf(s.instance().refitHardware(in), s.instance().nameNewDisks(in)); err != nil {
 		return err
 	}
@@ -253,6 +271,9 @@ func (i *Instance) checkNotTakenOver(action *transition) *Error {
 // keepOff marks a server as taken over, and stops it.
 func (s backupState) keepOff(old *Instance, by By, cutPower bool) {
 	in := old.Clone()
+	if s.t.allKnow(TimelineCommands) {
+		in.Mode.Takeover = Takeover{Since: s.t.meta.Time, HandedOver: !cutPower}
+	}
 	in.Mode.TakenOver = cmp.Or(in.Mode.TakenOver, in.Wanted)
 	if in.Wanted != WantOff {
 		in.Wanted = WantOff
@@ -276,10 +297,16 @@ func (s backupState) noticeTakeover(b *Backup) {
 	}
 	s.event().announceInstance(in, "server.taken_over", true, "Another cluster has activated its standby, so it is kept off here.")
 	s.keepOff(in, By{Request: "req-" + string(b.ID), User: in.User, Project: in.Project}, true)
+	// The backup also tells the other cluster that the server is off. A standby that needs it asks again.
+	in, _ = s.t.instances.Get(in.ID)
+	_, _ = s.saveOriginal(in)
 }
 
 func (s backupState) handOverServers(o *HandOverServers) (ids []string, err *Error) {
 	if err := firstOf(s.t.checkUpgraded(StandbyCommands, "Standbys"), checkText("The request", o.By.Request)); err != nil {
+		return nil, err
+	}
+	if err := checkMoveTogether(o.Servers, s.t.ownSharers); err != nil && !o.Reclaim && s.t.allKnow(TimelineCommands) {
 		return nil, err
 	}
 	for _, id := range o.Servers {
@@ -308,23 +335,32 @@ func (s backupState) reclaim(old *Instance, by By) *Error {
 	if old.Mode.TakenOver == "" {
 		return nil
 	}
-	in := old.Clone()
+	in, lead := old.Clone(), uint64(0)
+	if s.t.allKnow(TimelineCommands) { // The other cluster then keeps its server off in turn.
+		lead = 1
+	}
 	for b := range s.t.findBackups(BackupQuery{Source: string(in.ID)}) {
 		if b.Saved != nil && b.Saved.Server != nil {
-			in.Takeovers = max(in.Takeovers, b.Saved.Server.Takeovers)
+			if theirs := b.Saved.Server.Takeovers; theirs > old.Takeovers {
+				in.Takeovers = max(in.Takeovers, theirs+lead)
+			}
 			for _, saved := range b.Saved.Volumes {
 				if v, ok := s.t.volumes.Get(saved.ID); ok && v.Project == in.Project && v.Takeovers < saved.Takeovers {
 					v = v.Clone()
-					v.Takeovers = saved.Takeovers
+					v.Takeovers = saved.Takeovers + lead
 					s.volume().saveVolume(v)
 				}
 			}
 		}
 	}
-	in.Mode.TakenOver = ""
-	if s.instance().saveInstance(in); old.Mode.TakenOver == WantOff {
-		return nil
+	in.Mode.TakenOver, in.Mode.Takeover = "", Takeover{}
+	s.endConsent(string(in.ID))
+	var err *Error
+	if s.instance().saveInstance(in); old.Mode.TakenOver != WantOff {
+		_, err = s.instance().setPower(&SetPower{ID: in.ID, Request: by.Request, User: by.User, Project: by.Project, Wanted: WantOn})
 	}
-	_, err := s.instance().setPower(&SetPower{ID: in.ID, Request: by.Request, User: by.User, Project: by.Project, Wanted: WantOn})
+	if err == nil && in.Takeovers > old.Takeovers {
+		_ = s.announceTakeover(in.ID) // Its next scheduled backup says the same.
+	}
 	return err
 }

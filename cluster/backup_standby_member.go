@@ -211,11 +211,11 @@ func (s backupState) addStandbyMember(o *AddStandbyMember) ([]string, *Error) {
 	case isServer && o.Server != nil:
 		err = s.fillServer(sb, b, o)
 	case isServer:
-		err = s.holdOwnServer(sb, b.Saved.Server)
+		err = s.holdOwnServer(sb, b)
 	case isVolume && o.Volume != nil:
 		err = s.fillVolume(sb, b, o)
 	case isVolume:
-		err = s.holdOwnVolume(sb, saved)
+		err = s.holdOwnVolume(sb, b, saved)
 	default:
 		err = invalidBackup("Backup %s has no server or volume %s.", b.ID, o.ID)
 	}
@@ -232,6 +232,7 @@ func (s backupState) newMember(sb *Standby, kind BackupKind, id, name string, or
 		return idInUse()
 	}
 	s.putMember(&StandbyMember{ID: id, Standby: sb.ID, Kind: kind, Name: clip(name, maxName), Original: original})
+	s.endConsent(id)
 	return nil
 }
 
@@ -338,12 +339,13 @@ func (sb *Standby) checkOverwrite(project ProjectID, own, saved uint64) *Error {
 	return nil
 }
 
-func (s backupState) holdOwnServer(sb *Standby, saved *SavedServer) *Error {
+func (s backupState) holdOwnServer(sb *Standby, b *Backup) *Error {
+	saved := b.Saved.Server
 	old, ok := s.t.instances.Get(saved.ID)
 	if !ok {
 		return missingInstance(saved.ID)
 	}
-	if err := sb.checkOverwrite(old.Project, old.Takeovers, saved.Takeovers); err != nil {
+	if err := firstOf(sb.checkOverwrite(old.Project, old.Takeovers, saved.Takeovers), s.t.checkConsent(sb, b, string(old.ID))); err != nil {
 		return err
 	}
 	switch {
@@ -352,17 +354,26 @@ func (s backupState) holdOwnServer(sb *Standby, saved *SavedServer) *Error {
 	case old.Node == "" || !old.DisksAtRest() || old.Mode.Restore != "" || old.RunsFromBackup() || old.Mode.Reclaim != 0 || s.t.movesDisks(old.ID):
 		return Errorf(Conflict, "This cluster's own server is not stopped on a host. Stop it, or delete it so that it is copied in full.")
 	}
+	if kept, err := s.saveOriginal(old); !kept {
+		return err
+	}
 	err := s.newMember(sb, BackupOfServer, string(old.ID), old.Spec.Name, true)
 	s.instance().saveInstance(old.Clone())
 	return err
 }
 
-func (s backupState) holdOwnVolume(sb *Standby, saved *SavedVolume) *Error {
+func (s backupState) holdOwnVolume(sb *Standby, b *Backup, saved *SavedVolume) *Error {
 	old, ok := s.t.volumes.Get(saved.ID)
 	if !ok {
 		return missingVolume(saved.ID)
 	}
-	if err := firstOf(sb.checkOverwrite(old.Project, old.Takeovers, saved.Takeovers), s.t.checkOverwritable(old)); err != nil {
+	if err := firstOf(sb.checkOverwrite(old.Project, old.Takeovers, saved.Takeovers), s.t.checkConsent(sb, b, string(old.ID))); err != nil {
+		return err
+	}
+	if s.t.backingUp(old.ID, "") && s.t.allKnow(TimelineCommands) {
+		return Errorf(Stale, "It is being backed up.")
+	}
+	if err := s.t.checkOverwritable(old); err != nil {
 		return err
 	}
 	if old.Status != VolumeAvailable && old.Status != VolumeInUse && old.Status != VolumeError {
@@ -372,6 +383,9 @@ func (s backupState) holdOwnVolume(sb *Standby, saved *SavedVolume) *Error {
 		if in, ok := s.t.instances.Get(a.Instance); !ok || !in.IsStandby() && (in.Mode.TakenOver == "" || !in.DisksAtRest() || a.Boot) {
 			return Errorf(Conflict, "This cluster's own volume is attached to server %s. Detach it, or delete that server.", a.Instance)
 		}
+	}
+	if kept, err := s.saveOriginal(old); !kept {
+		return err
 	}
 	err := s.newMember(sb, BackupOfVolume, string(old.ID), old.Name, true)
 	s.volume().saveVolume(old.Clone())
@@ -424,12 +438,22 @@ func (s backupState) equate(id string, backup BackupID, data Time, saved *Backup
 			m.Name = clip(saved.Server.Spec.Name, maxName)
 		}
 	})
+	var seen uint64 // The count outlasts a step back, and the loss of the backups that had it.
+	if s.t.allKnow(TimelineCommands) {
+		seen = saved.takeoversOf(id)
+	}
 	if _, ok := s.t.standbyMember(BackupOfVolume, id); ok {
 		s.detachMember(VolumeID(id))
+		if old, _ := s.t.volumes.Get(VolumeID(id)); seen > old.Takeovers {
+			v := old.Clone()
+			v.Takeovers = seen
+			s.volume().saveVolume(v)
+		}
 		return
 	}
 	old, _ := s.t.instances.Get(InstanceID(id))
 	in := old.Clone()
+	in.Takeovers = max(in.Takeovers, seen)
 	s.instance().endActions(in, resultSuccess, "")
 	s.instance().dropReplica(in)
 	in.Status, in.Mode.Guard = Status{VM: VMStopped, Power: PowerShutdown}, 0

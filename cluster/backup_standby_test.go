@@ -130,11 +130,12 @@ func TestStandby_OverwritesOnlyWhatWasTakenOver(t *testing.T) {
 	w.refuse(&SetPower{ID: "far", Wanted: WantOn}, Conflict, "taken it over")
 	w.refuse(hold("taken"), Conflict, "--overwrite")
 	w.do(&PutStandby{ID: "new", Project: home, Target: "t", MaxAge: time.Hour, Overwrite: true})
+	w.do(w.startBackup(w.creating("far").ID))
 	w.do(hold("taken"))
 
 	w.do(&DeleteStandby{ID: "sb"}) // It has not overwritten the server yet.
 	w.do(&HandOverServers{Servers: []InstanceID{"far"}, Reclaim: true})
-	if in, _ := w.s.View().Instance("far"); in.Wanted != WantOn || in.Mode.Restore != "" || in.Takeovers != 2 {
+	if in, _ := w.s.View().Instance("far"); in.Wanted != WantOn || in.Mode.Restore != "" || in.Takeovers != 3 {
 		t.Errorf("the reclaimed server is %+v", in)
 	}
 }

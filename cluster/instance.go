@@ -52,6 +52,8 @@ type Instance struct {
 	Takeovers uint64 `json:"takeovers,omitempty" since:"17"` // how often a standby of it was activated, in any cluster
 
 	Timeline Timeline `json:"timeline,omitempty" since:"18"` // of its own disks
+
+	Activated Time `json:"activated,omitempty" since:"18"` // when this cluster last took it over
 }
 
 // Epochs holds an instance's epochs other than its current one.
@@ -110,7 +112,8 @@ type Mode struct {
 	Standby bool `json:"standby,omitempty" since:"17"`
 
 	// TakenOver keeps it off because another cluster runs it, or is about to. It is what was wanted before.
-	TakenOver Power `json:"taken_over,omitempty" since:"17"`
+	TakenOver Power    `json:"taken_over,omitempty" since:"17"`
+	Takeover  Takeover `json:"takeover,omitzero" since:"18"`
 
 	// SkipShutdown is an epoch that replaced all disks and volumes by a rollback. Nothing that the
 	// earlier guest writes is kept, so it is powered off without a shutdown.

@@ -188,6 +188,6 @@ func (c *BackupContents) DropTimelines() {
 		c.Volumes[i].Timeline = nil
 	}
 	if c.Server != nil {
-		c.Server.Timeline = nil
+		c.Server.Timeline, c.Server.KeptOff = nil, false
 	}
 }

@@ -486,7 +486,7 @@ const (
 
 // Version 18 added the condition of each copy of a disk, and timelines.
 const (
-	// TimelineCommands gates the stored loss of a volume's file, the refusal to use a bad copy, and
-	// the timelines of disks.
+	// TimelineCommands gates the stored loss of a volume's file, the refusal to use a bad copy, the
+	// timelines of disks, and the consent and the backup that a standby needs to overwrite an original.
 	TimelineCommands uint32 = 18
 )

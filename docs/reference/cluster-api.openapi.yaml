@@ -7147,6 +7147,8 @@ components:
       type: object
     HandedOver:
       properties:
+        recorded:
+          type: boolean
         running:
           format: int64
           type: integer
@@ -8136,6 +8138,8 @@ components:
           type: string
         external_network:
           type: string
+        handed_over:
+          type: boolean
         max_age_seconds:
           format: int64
           type: integer
@@ -10030,6 +10034,10 @@ components:
           items:
             type: string
           type: array
+        problems:
+          items:
+            $ref: '#/components/schemas/StandbyProblem'
+          type: array
         servers:
           items:
             type: string
@@ -10045,6 +10053,7 @@ components:
         - servers
         - started
         - notes
+        - problems
       type: object
     StandbyMember:
       properties:

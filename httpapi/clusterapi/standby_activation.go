@@ -24,7 +24,7 @@ type NewStandbyActivation struct {
 	ExternalNetwork string            `json:"external_network,omitempty"`
 }
 
-// StandbyActivation is the progress of an activation. The standby's problems say what it has left out.
+// StandbyActivation is the progress of an activation.
 type StandbyActivation struct {
 	BeganAt time.Time  `json:"began_at"`
 	EndedAt *time.Time `json:"ended_at"`
@@ -32,6 +32,9 @@ type StandbyActivation struct {
 	Servers []string   `json:"servers"` // that were asked for; empty: all
 	Started []string   `json:"started"` // the IDs of the servers that it has activated
 	Notes   []string   `json:"notes"`   // what differs from the first site
+
+	// Problems say what it has left out, once it has ended. They are null until all nodes have 0.6.0.
+	Problems []StandbyProblem `json:"problems"`
 }
 
 // HandOver is the body of a request to hand servers over to another cluster or to reclaim them, below the key
@@ -44,16 +47,22 @@ type HandOver struct {
 type HandedOver struct {
 	Servers []string `json:"servers"` // IDs
 	Running int      `json:"running"` // how many of the servers are not off yet
+
+	Recorded bool `json:"recorded,omitempty"` // the cluster remembers the handover, and takes NewStandby.HandedOver
 }
 
-func describeActivation(a *cluster.StandbyActivation) *StandbyActivation {
+func describeActivation(view *cluster.View, a *cluster.StandbyActivation) *StandbyActivation {
 	if a == nil {
 		return nil
 	}
-	return &StandbyActivation{
+	out := &StandbyActivation{
 		BeganAt: a.Began.Std(), EndedAt: optionalTime(a.Ended), Before: optionalTime(a.Before),
 		Servers: serverIDs(a.Servers), Started: serverIDs(a.Released), Notes: append([]string{}, a.Notes...),
 	}
+	if view.AllKnow(cluster.TimelineCommands) {
+		out.Problems = describeProblems(a.Problems)
+	}
+	return out
 }
 
 func serverIDs(ids []cluster.InstanceID) []string {
@@ -146,7 +155,7 @@ func (c *backupCall) handOver(reclaim bool) (any, error) {
 			return nil, err
 		}
 	}
-	out := HandedOver{Servers: serverIDs(op.Servers)}
+	out := HandedOver{Servers: serverIDs(op.Servers), Recorded: c.view.AllKnow(cluster.TimelineCommands)}
 	for _, id := range op.Servers {
 		if in, ok := c.view.Instance(id); ok && !in.DisksAtRest() && in.Status.VM != cluster.VMOffloaded {
 			out.Running++

@@ -21,8 +21,10 @@ type NewStandby struct {
 	MaxAgeSeconds int64  `json:"max_age_seconds,omitempty"` // 0: 15 minutes
 	As            string `json:"as,omitempty"`              // its name in this cluster
 
-	// Overwrite lets the standby overwrite this cluster's own servers and volumes once they are taken over.
-	Overwrite bool `json:"overwrite,omitempty"`
+	// Overwrite lets the standby overwrite this cluster's own servers and volumes that are taken over now, after a
+	// backup of each. HandedOver limits that to what a switch has handed over.
+	Overwrite  bool `json:"overwrite,omitempty"`
+	HandedOver bool `json:"handed_over,omitempty"`
 
 	Networks        map[string]string `json:"networks,omitempty"`         // from saved names or IDs to those here
 	ExternalNetwork string            `json:"external_network,omitempty"` // for gateways and floating IPs
@@ -176,7 +178,7 @@ func (c *backupCall) createStandby() (any, error) {
 	case asked.MaxAgeSeconds != 0 && (asked.MaxAgeSeconds < 60 || asked.MaxAgeSeconds > int64(cluster.MaxStandbyAge/time.Second)):
 		return nil, cluster.Errorf(cluster.Invalid, "A standby's maximum age must be from a minute to a year.")
 	}
-	op := &cluster.PutStandby{ID: rest.NewUUID(), Target: target.ID, Overwrite: asked.Overwrite}
+	op := &cluster.PutStandby{ID: rest.NewUUID(), Target: target.ID, Overwrite: asked.Overwrite, HandedOver: asked.HandedOver}
 	op.MaxAge = cmp.Or(time.Duration(asked.MaxAgeSeconds)*time.Second, cluster.DefaultStandbyMaxAge)
 	if op.Mapping, err = c.findMapping(asked.Networks, asked.ExternalNetwork); err != nil {
 		return nil, err
@@ -212,7 +214,7 @@ func (c *backupCall) ensureStandbyProject(target *cluster.BackupTarget, asked *N
 	}
 	if _, exists := c.view.Standby(string(b.Project)); !exists && !asked.Overwrite && c.hasOwnDisks(b.Project) {
 		return "", cluster.Errorf(cluster.Conflict, "This cluster has servers or volumes in the project with the ID %s. For a failback, "+
-			"ask for overwrite (--overwrite), which discards what was written here after the takeover.", b.Project)
+			"ask for overwrite (--overwrite), which replaces them after a last backup.", b.Project)
 	}
 	return b.Project, restore.StandbyProject(c.view, c.commitStep, b.Project, cmp.Or(asked.As, b.Saved.ProjectName))
 }
@@ -267,7 +269,7 @@ func describeStandby(view *cluster.View, sb *cluster.Standby) Standby {
 		Status: string(health.State), Fault: health.Fault, DataAt: optionalTime(health.Data), AgeSeconds: int64(health.Age / time.Second),
 		MaxAgeSeconds: int64(sb.MaxAge / time.Second), TooOld: health.TooOld, Overwrite: sb.Overwrite, Networks: map[string]string{},
 		ExternalNetwork: string(sb.Mapping.External), Members: []StandbyMember{}, Problems: describeProblems(sb.Problems),
-		Obstacles: []StandbyProblem{}, Activation: describeActivation(sb.Activation),
+		Obstacles: []StandbyProblem{}, Activation: describeActivation(view, sb.Activation),
 	}
 	for saved, id := range sb.Mapping.Networks {
 		out.Networks[saved] = string(id)

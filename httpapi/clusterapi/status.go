@@ -88,6 +88,7 @@ func (s *server) showStatus(r *scopedRead) (any, error) {
 	report.checkVolumes()
 	report.checkSchedules()
 	if r.admin {
+		report.checkForks()
 		report.checkStandbys()
 	}
 	if r.admin && report.project == "" {

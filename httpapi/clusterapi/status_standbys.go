@@ -18,6 +18,28 @@ func elsewhere(in *cluster.Instance) string {
 	return ""
 }
 
+// checkForks reports the servers to which both this cluster and another have written. It is for administrators.
+func (r *statusReport) checkForks() {
+	var off, twice []string
+	for in := range r.view.InstancesOf(r.project, nil) {
+		if in.Mode.TakenOver != "" && !in.Mode.Takeover.HandedOver && !in.IsStandby() && in.Wanted != cluster.WantDeleted {
+			off = append(off, in.Spec.Name)
+		} else if b, runs := r.view.RunsElsewhereToo(in); runs && r.now.Sub(b.DataTime().Std()) < 2*cluster.Day {
+			twice = append(twice, in.Spec.Name)
+		}
+	}
+	const ways = "Both keep their data. Run `kilonova standby reclaim` at the site whose data is to count, or " +
+		"`kilonova standby create --overwrite` at the other."
+	if len(off) > 0 {
+		r.add(checkStandby, levelProblem, "kilonova standby create PROJECT --target TARGET --overwrite",
+			"Another site has taken over servers that had gone on here, so they are kept off: %s. %s", someNames(off), ways)
+	}
+	if len(twice) > 0 {
+		r.add(checkStandby, levelProblem, "", "Servers that were activated here still run at the other site, which must read this one's backups "+
+			"to notice: %s. %s", someNames(twice), ways)
+	}
+}
+
 // checkStandbys reports the age of each standby, and what its activation would lack. It is for administrators.
 func (r *statusReport) checkStandbys() {
 	for sb := range r.view.Standbys() {

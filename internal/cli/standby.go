@@ -148,8 +148,8 @@ func newStandbyCreateCommand() *cobra.Command {
 standby follows the project's new, grown and deleted servers and volumes, and fetches only the chunks that have
 changed. It keeps what was deleted for 7 days.
 
-For a failback, use --overwrite at the first site. Its own servers and volumes then become the standby as soon as
-the target has their backups from the second site. What they wrote here after the takeover is lost.`
+For a failback, use --overwrite at the first site. Those of its own servers and volumes that the second site has taken
+over then become the standby. Each is first backed up here, because it loses what it wrote since the copy that was activated.`
 	cmd.Example = "  kilonova standby create shop --target production --max-age 15m\n  kilonova standby create shop --target second-site --overwrite"
 	f := cmd.Flags()
 	f.StringVar(&req.Target, "target", "", "target that has the project's backups")

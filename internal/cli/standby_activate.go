@@ -57,7 +57,8 @@ order. A server that was stopped stays so. Each first gets its newest backup, or
 target cannot be read. Run the command again for what it has left out.
 
 This cluster cannot know whether the servers still run at the first site, so you must confirm that they do not.
-Afterwards, give the project a backup schedule here. The first site keeps its servers off once it sees those backups.`
+Each server is backed up here at once, and the first site keeps it off once it sees that backup. Afterwards, give the
+project a backup schedule here.`
 	cmd.Example = "  kilonova standby activate shop --network lan=lan-site2\n  kilonova standby activate shop --before '2026-12-24 18:00'"
 	f := cmd.Flags()
 	f.BoolVarP(&yes, "yes", "y", false, "confirm that the servers do not run at the first site")
@@ -101,8 +102,11 @@ func (l *clusterClient) activate(cmd *cobra.Command, name string, req clusterapi
 	id := s.ID
 	err = wait.until(cmd, "standby "+s.ProjectName, func(ctx context.Context) (workState, error) {
 		now, err := standbyResource.find(ctx, l.get, id)
-		if err != nil || now.Activation == nil {
-			return workState{done: true}, err
+		if err == nil && (now.Activation == nil || !now.Activation.BeganAt.Equal(s.Activation.BeganAt)) {
+			err = errors.New("the standby was changed before the activation had ended, so its result is not known")
+		}
+		if err != nil {
+			return workState{}, err
 		}
 		s = now
 		return workState{text: fmt.Sprint("servers activated: ", len(s.Activation.Started)), percent: -1, done: s.Activation.EndedAt != nil}, nil
@@ -114,6 +118,9 @@ func (l *clusterClient) activate(cmd *cobra.Command, name string, req clusterapi
 		printLine(cmd.ErrOrStderr(), "Note: %s", note)
 	}
 	printLine(l.text, "Servers activated in project %s: %d.", s.ProjectName, len(s.Activation.Started))
+	if s.Activation.Problems != nil {
+		return s, problemsError("not activated", s.Activation.Problems)
+	}
 	return s, problemsError("not activated", s.Problems)
 }
 
@@ -133,7 +140,7 @@ func newStandbyReclaimCommand() *cobra.Command {
 	})
 	cmd.Long = `Let the servers of a project run in this cluster again, after a switch that did not complete or an activation by
 mistake. Run it at the site that keeps them off. They start from their disks here, without what they have written at
-the other site. For a failback, use "kilonova standby create --overwrite" instead.`
+the other site, which keeps that and stops them in turn. For a failback, use "kilonova standby create --overwrite" instead.`
 	cmd.Example = "  kilonova standby reclaim shop"
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "confirm that the servers do not run at the other site")
 	cmd.Flags().StringArrayVar(&req.Servers, "server", nil, "reclaim only this server, by name or ID (repeatable)")

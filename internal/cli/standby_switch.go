@@ -7,10 +7,12 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/internal/backup/schedule"
 )
 
 // siteSwitch moves servers from the cluster that runs them to the one that has their standby.
@@ -25,6 +27,7 @@ type siteSwitch struct {
 	cmd         *cobra.Command
 	here, there *clusterClient
 	standby     standby
+	recorded    bool // the other cluster remembers which servers it has handed over
 }
 
 // sharedTarget is a repository as the cluster that writes to it and the one that reads it know it.
@@ -35,7 +38,7 @@ func newStandbySwitchCommand() *cobra.Command {
 	cmd := clusterCommand("switch STANDBY", "Move a project here from the cluster that runs it, with no lost write", cobra.ExactArgs(1), s.run)
 	cmd.Long = `Move a project, or some of its servers, from the cluster that runs them to this one. The command shuts the servers
 down there and keeps them off, takes a last backup, and activates the standby here. It then reverses the direction:
-this cluster backs the project up every five minutes, and the old servers become its standby.
+this cluster backs the project up often enough for the standby's maximum age, and the old servers become its standby.
 
 For that, this cluster needs a backup target of its own that the other has added as read-only. If the command stops
 early, run it again, or run "kilonova standby reclaim" at the other cluster.`
@@ -140,7 +143,7 @@ func (s *siteSwitch) stopAndSave(target backupTarget) error {
 	if err != nil {
 		return err
 	}
-	if len(s.req.Servers) > 0 {
+	if s.recorded = moved.Recorded; len(s.req.Servers) > 0 {
 		s.req.Servers = moved.Servers // A name may mean another server here.
 	}
 	run, err := s.runBackups(target)
@@ -202,14 +205,26 @@ func (s *siteSwitch) reverse(ctx context.Context, target sharedTarget) error {
 	if err != nil {
 		return err
 	}
+	req := clusterapi.NewStandby{Project: project, Target: target.reader.ID, MaxAgeSeconds: s.standby.MaxAgeSeconds, Overwrite: true, HandedOver: s.recorded}
+	if old, err := standbyResource.find(ctx, s.there.get, project); err == nil {
+		req.MaxAgeSeconds, req.Networks, req.ExternalNetwork = old.MaxAgeSeconds, old.Networks, old.ExternalNetwork
+	}
+	minutes := backupMinutesFor(time.Duration(req.MaxAgeSeconds) * time.Second)
 	i := slices.IndexFunc(all, func(b backupSchedule) bool {
-		return b.TargetID == target.writer.ID && b.Enabled && (b.AllProjects || b.Project && b.ProjectID == project)
+		covers := b.TargetID == target.writer.ID && b.Enabled && (b.AllProjects || b.Project && b.ProjectID == project)
+		return covers && runsEvery(b, max(time.Duration(req.MaxAgeSeconds)*time.Second/2, time.Duration(minutes)*time.Minute))
 	})
 	if i < 0 {
-		b, err := scheduleResource.send(ctx, s.here, http.MethodPost, "", clusterapi.BackupScheduleRequest{
-			Name: "standby-" + project, ProjectID: project, Project: true, TargetID: target.writer.ID, Schedule: "*/5 * * * *",
-			Keep: map[string]int{"last": 12, "hourly": 24, "daily": 7},
-		})
+		asked := clusterapi.BackupScheduleRequest{
+			Name: "standby-" + project, ProjectID: project, Project: true, TargetID: target.writer.ID,
+			Schedule: fmt.Sprintf("*/%d * * * *", minutes), Keep: map[string]int{"last": 12, "hourly": 24, "daily": 7},
+		}
+		method, path := http.MethodPost, ""
+		if own := slices.IndexFunc(all, func(b backupSchedule) bool { return b.Name == asked.Name && b.ProjectID == project }); own >= 0 {
+			method, path = http.MethodPatch, "/"+all[own].ID // An earlier switch has made it.
+			asked = clusterapi.BackupScheduleRequest{TargetID: asked.TargetID, Schedule: asked.Schedule, Enabled: new(true)}
+		}
+		b, err := scheduleResource.send(ctx, s.here, method, path, asked)
 		if err != nil {
 			return err
 		}
@@ -218,10 +233,22 @@ func (s *siteSwitch) reverse(ctx context.Context, target sharedTarget) error {
 	if _, err := scheduleResource.send(ctx, s.here, http.MethodPost, "/"+all[i].ID+"/run", nil); err != nil && !hasStatus(err, http.StatusConflict) {
 		return err
 	}
-	req := clusterapi.NewStandby{Project: project, Target: target.reader.ID, MaxAgeSeconds: s.standby.MaxAgeSeconds, Overwrite: true}
-	if old, err := standbyResource.find(ctx, s.there.get, project); err == nil {
-		req.MaxAgeSeconds, req.Networks, req.ExternalNetwork = old.MaxAgeSeconds, old.Networks, old.ExternalNetwork
-	}
 	_, err = standbyResource.send(ctx, s.there, http.MethodPost, "", req)
 	return err
+}
+
+// backupMinutesFor returns the interval of the backups that a standby with a maximum age needs: half of that, and at most 5.
+func backupMinutesFor(maxAge time.Duration) int { return min(max(int(maxAge/2/time.Minute), 1), 5) }
+
+// runsEvery reports whether no two runs of a schedule in the next month are further apart than a limit.
+func runsEvery(b backupSchedule, limit time.Duration) bool {
+	calendar, err := schedule.Parse(b.Schedule, b.TimeZone)
+	for at, end := time.Now(), time.Now().AddDate(0, 1, 1); err == nil && at.Before(end); {
+		next := calendar.Next(at)
+		if next.IsZero() || next.Sub(at) > limit {
+			return false
+		}
+		at = next
+	}
+	return err == nil
 }
