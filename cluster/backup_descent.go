@@ -165,8 +165,7 @@ func (t *tables) isAbandoned(b *Backup) bool {
 	}
 	if v, ok := t.volumes.Get(VolumeID(b.Source.ID)); ok && b.Kind == BackupOfVolume {
 		saved := b.Saved.Volumes[0].Timeline.orFirst(b.Saved.Cluster, b.Source.ID, b.DataTime())
-		takenOver := saved.index(t.timelineOf(v)[0].ID) > 0 // Another cluster has continued from it.
-		return !takenOver && t.standingOf(v, saved, true, 0).descent == abandoned
+		return t.standingOf(v, saved, true, 0).descent == abandoned
 	}
 	in, ok := t.instances.Get(InstanceID(b.Source.ID))
 	if !ok || t.hasSuccessor(in) {

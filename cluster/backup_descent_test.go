@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -250,4 +251,70 @@ func TestTimeline_IsBounded(t *testing.T) {
 	b, saved, server := *w.backup("b"), *w.backup("b").Saved, *w.backup("b").Saved.Server
 	b.ID, b.Saved, saved.Server, server.Timeline = "long", &saved, &server, make(Timeline, maxTimeline+1)
 	w.refuse(&ImportBackup{Target: "t", Backup: b}, Invalid, "timelines")
+}
+
+func TestDescent_AReclaimAbandonsTheOtherSitesData(t *testing.T) {
+	w := backedUpServer(t)
+	w.do(&HandOverServers{Servers: []InstanceID{"a"}})
+	w.says("a", PowerShutdown)
+	b, saved, server := *w.backup("b"), *w.backup("b").Saved, *w.backup("b").Saved.Server
+	server.Timeline = append(Timeline{{ID: "there", Began: w.now, Time: w.now, Index: 5}}, server.Timeline...)
+	server.Takeovers, saved.Cluster, saved.Server = 1, "other", &server
+	b.ID, b.Stored.Manifest, b.Saved, b.Times.Created, b.Times.Data = "theirs", "theirs", &saved, w.now, w.now
+	w.do(&ImportBackup{Target: "t", Backup: b})
+	w.do(&HandOverServers{Servers: []InstanceID{"a"}, Reclaim: true})
+	w.says("a", PowerRunning)
+	ours := collect(w.s.View().Backups(BackupQuery{Source: "a", Status: BackupCreating}))
+	if len(ours) != 1 {
+		t.Fatalf("the reclaim has begun the backups %+v", ours)
+	}
+	w.do(w.startBackup(ours[0].ID))
+	if got := LatestBackup([]*Backup{w.backup(ours[0].ID), w.backup("theirs"), w.backup("b")}); got.ID != ours[0].ID || !w.s.View().BackupAbandoned(w.backup("theirs")) {
+		t.Errorf("the latest backup is %s, or the other site's is not abandoned", got.ID)
+	}
+}
+
+// A restore of the cluster's state takes the record of a server back to before its last fork.
+func TestDescent_ABackupThatIsAheadOfTheRecordCounts(t *testing.T) {
+	w := backedUpServer(t)
+	w.restoreA("b")
+	w.backUpA("c")
+	w.backUpA("bad")
+	server, volume := w.instance("a").Timeline, w.volume("v").Timeline
+	w.restoreA("c")
+	w.now = w.now.Add(Day)
+	w.backUpA("true")
+	in, v := w.instance("a").Clone(), w.volume("v").Clone()
+	in.Timeline, v.Timeline = server, volume
+	w.s.instance().putInstance(in)
+	w.s.volume().putVolume(v)
+	w.do(&UpdateInstance{ID: "a", Description: new("stores the change")})
+	if got := w.s.View().BackupsOfServer(w.instance("a"))[0].ID; got != "true" {
+		t.Errorf("the newest backup is %s", got)
+	}
+	w.now = w.now.Add(time.Hour)
+	w.backUpA("later")
+	if got := w.s.View().BackupsOfServer(w.instance("a"))[0].ID; got != "later" {
+		t.Errorf("the newest backup is %s", got)
+	}
+}
+
+// The replica goes stale after a move has begun, and before its guest has left the source.
+func TestDescent_ARevertKeepsTheFormerReplicaAnAncestor(t *testing.T) {
+	w := backedUpServer(t)
+	w.enrol("n3", "192.0.2.3")
+	w.do(&UpdateInstance{ID: "a", Metadata: &map[string]string{KeyReplicas: "2"}})
+	w.mirrored("n2")
+	w.do(&BeginMove{ID: "a", By: operator, Operation: "o", What: OpMigrate})
+	w.now = w.now.Add(time.Second)
+	w.do(&PlaceMove{ID: "a", Operation: "o", Node: "n3"})
+	w.says("a", PowerShutdown)
+	w.steps(AdvanceOperation{Done: true})
+	w.now = w.now.Add(time.Minute)
+	w.says("a", PowerRunning)
+	w.do(&EndMove{ID: "a", By: operator, Revert: true})
+	all := w.s.View().Copies(w.instance("a"))
+	if i := slices.IndexFunc(all, func(c DiskCopy) bool { return c.Role == CopyKept && c.Node == "n2" }); i < 0 || all[i].Abandoned {
+		t.Errorf("the copies are %+v", all)
+	}
 }

@@ -353,6 +353,15 @@ func (s backupState) reclaim(old *Instance, by By) *Error {
 			}
 		}
 	}
+	// New timelines show that what the other cluster has written is abandoned.
+	for _, v := range collect(resolved(&s.t.volumesOf, &s.t.volumes, string(in.ID)+sep)) {
+		if next := s.t.continueFrom(v, s.t.presentData(v)); next != nil {
+			v = v.Clone()
+			v.Timeline = next
+			s.volume().saveVolume(v)
+		}
+	}
+	in.Timeline = s.t.continueFrom(in, s.t.presentData(in))
 	in.Mode.TakenOver, in.Mode.Takeover = "", Takeover{}
 	s.endConsent(string(in.ID))
 	var err *Error

@@ -73,8 +73,8 @@ func (s instanceState) reportDiskDamage(o *ReportDiskDamage) ([]string, *Error) 
 		return []string{string(o.ID)}, nil
 	}
 	d.Stopped, in.Copies.Damage = o.Stopped, &d
-	if v, ok := s.t.volumes.Get(o.Volume); ok && !o.Changed && v.localTo(in.Node) {
-		s.volume().loseServersFile(v.ID, v.File.At(), 0, "The file is lost: "+o.Note)
+	if !o.Changed {
+		s.loseDamagedVolume(in, o.Volume, o.Note)
 	}
 	if o.Unmirrored && in.CurrentReplica() != nil {
 		s.setReplica(in, ReplicaStale, "a disk error has interrupted the mirror")
@@ -92,6 +92,13 @@ func (s instanceState) reportDiskDamage(o *ReportDiskDamage) ([]string, *Error) 
 	}
 	s.saveInstance(in)
 	return []string{string(o.ID)}, nil
+}
+
+// loseDamagedVolume gives a local volume a mark of its own, which outlasts that of its server.
+func (s instanceState) loseDamagedVolume(in *Instance, id VolumeID, why string) {
+	if v, ok := s.t.volumes.Get(id); ok && v.localTo(in.Node) {
+		s.volume().loseServersFile(v.ID, v.File.At(), 0, "The file is lost: "+why)
+	}
 }
 
 func (s instanceState) reportReplicaDamage(in *Instance, o *ReportDiskDamage) ([]string, *Error) {
@@ -188,7 +195,11 @@ func (s instanceState) outdateReplicasOf(v *Volume, state ReplicaState) {
 		_, copied := old.Replica.Copy(v.ID)
 		if copied && v.File.LostAt != 0 && old.Op == nil && (old.Replica.State == state || old.Replica.State == ReplicaBuilding) {
 			in := old.Clone()
-			s.outdateDamaged(in, in.Replica.Node, "volume "+string(v.ID)+" is a copy of a lost file")
+			why := "volume " + string(v.ID) + " is a copy of a lost file"
+			if in.Third != nil && in.Third.State != ReplicaStale { // It was written from the replica.
+				s.outdateDamaged(in, in.Third.Node, why)
+			}
+			s.outdateDamaged(in, in.Replica.Node, why)
 			s.saveInstance(in)
 		}
 	}

@@ -27,6 +27,7 @@ func (s instanceState) rebuildInstance(o *RebuildInstance) ([]string, *Error) {
 	}
 	o.Change.apply(&in.Spec)
 	if err := firstOf(
+		s.t.checkKeepsMark(old, true),
 		s.checkImageIs(o.Image),
 		s.checkImageIs(o.Boot.Kernel),
 		s.checkImageIs(o.Boot.Ramdisk),

@@ -76,6 +76,9 @@ func (s instanceState) checkMove(o *BeginMove, in *Instance) *Error {
 	if in.AwaitsRecovery() && o.What != OpEvacuate {
 		return Errorf(Conflict, "Instance %s cannot be moved. %s", o.ID, damagedDisk)
 	}
+	if err := s.t.checkKeepsMark(in, false); err != nil && o.What != OpEvacuate {
+		return err
+	}
 	if err := firstOf(s.t.checkEvacuation(in), s.t.checkRebuildable(in)); err != nil && o.What == OpEvacuate {
 		return err
 	}
@@ -304,6 +307,9 @@ func (s instanceState) advance(in *Instance) {
 			return
 		}
 		was := *in
+		if s.t.allKnow(TimelineCommands) {
+			in.Op.Move.Left = TimelinePoint{Time: s.t.meta.Time, Index: s.t.meta.Index}
+		}
 		s.arriveWithDisks(in)
 		if op.Kind == OpResize {
 			s.extendRoot(in)

@@ -80,6 +80,9 @@ type Move struct {
 	// Confirmed means that an Auto evacuation rests on an operator's confirmation, and not on a lease.
 	Confirmed bool `json:"confirmed,omitempty" since:"17"`
 
+	// Left is the position, without an ID, up to which the disks on From have the instance's data. It is set at the arrival.
+	Left TimelinePoint `json:"left,omitzero" since:"18"`
+
 	Guest *GuestPlatform `json:"guest,omitempty"` // live: what the running guest needs; nil: not described yet. See DescribeGuest
 }
 

@@ -125,10 +125,14 @@ func (s instanceState) endScrub(in *Instance, p ScrubProgress) {
 	case wrong(p.Copies[0]):
 		last.Result = ScrubDamaged
 		s.saveInstance(in)
+		for _, f := range p.Findings {
+			if f.Node == in.Node || f.Kind == FindingUndecided {
+				s.loseDamagedVolume(in, VolumeID(f.Disk), why)
+			}
+		}
 		// It cannot be refused, because the instance has no operation.
-		own := slices.IndexFunc(p.Findings, func(f ScrubFinding) bool { return f.Node == in.Node || f.Kind == FindingUndecided })
 		_, _ = s.reportDiskDamage(&ReportDiskDamage{Node: in.Node, ID: in.ID, Epoch: in.Epoch, Generation: in.Generation,
-			Note: why, Stopped: in.rests(), Volume: VolumeID(p.Findings[own].Disk)})
+			Note: why, Stopped: in.rests()})
 	default:
 		last.Result = ScrubRepaired
 		s.event().announceInstance(in, "server.disk_damaged", true, why)

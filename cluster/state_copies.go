@@ -300,6 +300,23 @@ func (t *tables) checkCopyable(d Disk) *Error {
 	return nil
 }
 
+// checkKeepsMark refuses an operation that gives an instance a new epoch, which ends the mark of its
+// damage, if it would carry over data that has no other mark. A rebuild only carries over volumes.
+func (t *tables) checkKeepsMark(in *Instance, rebuild bool) *Error {
+	if in.Copies.Damage == nil {
+		return nil
+	}
+	if !rebuild {
+		return t.checkCopyable(in)
+	}
+	for v := range t.local(in.ID) {
+		if in.Copies.Damage.Changed && !t.judgeFile(v).Wrong() && t.allKnow(TimelineCommands) {
+			return Errorf(Conflict, "The server cannot be rebuilt: %s.", t.suspicion(in))
+		}
+	}
+	return nil
+}
+
 // LeftOut reports whether a guest runs without one of its volumes, because that has no data that the
 // guest may use. A guest that already has a lost file keeps it, and cannot start again.
 func (v *View) LeftOut(vol *Volume, a *Attachment) bool { return !a.Boot && vol.unfitFor(a) }

@@ -346,3 +346,43 @@ func TestLostVolume_TheSourceOfAMoveIsNoGoodCopyAfterItsPoolWentBack(t *testing.
 		t.Errorf("the source still has %+v", left)
 	}
 }
+
+// A new epoch ends the mark of a server. It must not take that of data which stays.
+func TestCopies_ANewEpochEndsNoDamage(t *testing.T) {
+	rebuild := &RebuildInstance{ID: "a", By: operator, Image: disk}
+	t.Run("a scrub finds several disks", func(t *testing.T) {
+		w := stoppedWithV(t, 2)
+		w.scrubFinds(ScrubFinding{Kind: FindingUnreadable, Node: first, Disk: "root"}, ScrubFinding{Kind: FindingUnreadable, Node: first, Disk: "v"})
+		w.do(rebuild)
+		if c := w.s.View().Primary(w.volume("v")); c.Condition != CopyLost {
+			t.Errorf("the volume is %+v", c)
+		}
+	})
+	for name, op := range map[string]Op{"changed": rebuild, "damaged without a replica": &BeginMove{ID: "a", By: operator, Operation: "o", What: OpMigrate}} {
+		t.Run(name, func(t *testing.T) {
+			w := stoppedWithV(t, badCopies[name].copies)
+			badCopies[name].spoil(w)
+			w.refuse(op, Conflict, "server recover")
+			w.do(&RecoverInstance{ID: "a"})
+			w.says("a", PowerRunning)
+			w.do(op)
+		})
+	}
+}
+
+func TestUpgrade_PromotesNoThirdCopyOfALostFile(t *testing.T) {
+	w := shelves(t)
+	w.setCommands(TimelineCommands - 1)
+	w.loseV()
+	w.do(&UpdateInstance{ID: "a", Metadata: &map[string]string{KeyHA: "true", KeyReplicas: "3"}})
+	w.do(&PlaceReplica{ID: "a", Epoch: w.instance("a").Epoch, Node: "n2", Whole: true})
+	w.replicaIs(ReplicaCurrent)
+	w.do(w.placeThird("n3"))
+	w.do(w.thirdIs(ReplicaCurrent))
+	w.setCommands(TimelineCommands)
+	for _, c := range w.s.View().Copies(w.instance("a")) {
+		if c.Condition == CopyGood {
+			t.Errorf("this copy is good: %+v", c)
+		}
+	}
+}

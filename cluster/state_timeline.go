@@ -102,6 +102,16 @@ func (t *tables) dataAt(d Disk, at Time) Timeline {
 // presentData describes the data that a disk has now.
 func (t *tables) presentData(d Disk) Timeline { return t.dataAt(d, t.meta.Time) }
 
+// dataAtSource describes the data that a disk has left at the source of its server's move.
+func (t *tables) dataAtSource(d Disk, op *Operation) Timeline {
+	left := op.Move.Left
+	l := slices.Clone(t.dataAt(d, cmp.Or(left.Time, op.Began)))
+	if len(l) > 0 && l[0].Time == left.Time {
+		l[0].Index = left.Index
+	}
+	return l
+}
+
 // fork returns the timeline of a disk that continues from the given data, which is nil if its content
 // is new. What it had is abandoned, except as far as that data descends from it.
 func (t *tables) fork(d Disk, from Timeline) Timeline {
@@ -138,11 +148,14 @@ const (
 )
 
 // descentOf relates saved data to a disk that is on this timeline. For an ancestor, it also returns
-// the number of forks in between.
+// the number of forks in between. Data that has forked from the disk's present timeline counts like data on it:
+// the record is behind, as after a restore of the cluster's state, or another cluster has taken over.
 func (l Timeline) descentOf(saved Timeline) (d descent, forks int) {
 	switch i := l.index(saved[0].ID); {
 	case i == 0, i > 0 && l[i].Time != 0 && saved[0].compare(l[i]) <= 0:
 		return ancestor, i
+	case saved.index(l[0].ID) > 0:
+		return ancestor, 0
 	case l.relatedTo(saved):
 		return abandoned, 0
 	}

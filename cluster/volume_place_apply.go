@@ -218,7 +218,7 @@ func (t *tables) beforeMove(v *Volume, op *Operation) fileOrigin {
 	if !t.allKnow(TimelineCommands) || v.File.Old != 0 {
 		return fromSameData
 	}
-	return fromData(t.dataAt(v, op.Began))
+	return fromData(t.dataAtSource(v, op))
 }
 
 // leaveFile lets a node remove what it has of a volume at a place. A node that is gone has nothing.
