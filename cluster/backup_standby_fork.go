@@ -264,7 +264,7 @@ func (t *tables) memberSharers(id InstanceID) map[InstanceID]string {
 }
 
 // RunsElsewhereToo returns the last backup of a server from another cluster, if that shows that the server
-// has gone on there since this cluster took it over.
+// has run there since this cluster took it over.
 func (v *View) RunsElsewhereToo(in *Instance) (*Backup, bool) {
 	t := tablesOf(v)
 	if in.Takeovers == 0 || in.Mode.TakenOver != "" || in.IsStandby() || len(in.Timeline) == 0 {

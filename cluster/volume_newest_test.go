@@ -220,7 +220,8 @@ func (w *shop) ask() Op {
 		return &PlaceMove{ID: id, Operation: in.Op.ID, Node: node}
 	}
 	if in.Op != nil && in.Op.Step == StepWaiting {
-		return &EndMove{ID: id, Revert: rapid.Bool().Draw(w.t, "revert")}
+		n, _ := w.s.View().Node(in.Node) // A revert from a node that is confirmed dead returns to the older files.
+		return &EndMove{ID: id, Revert: rapid.Bool().Draw(w.t, "revert") && !n.Dead()}
 	}
 	w.ops++
 	switch rapid.IntRange(0, 8).Draw(w.t, "what") {

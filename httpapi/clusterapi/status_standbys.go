@@ -32,7 +32,7 @@ func (r *statusReport) checkForks() {
 		"`kilonova standby create --overwrite` at the other."
 	if len(off) > 0 {
 		r.add(checkStandby, levelProblem, "kilonova standby create PROJECT --target TARGET --overwrite",
-			"Another site has taken over servers that had gone on here, so they are kept off: %s. %s", someNames(off), ways)
+			"Another site has taken over servers that have also run here since, so they are kept off: %s. %s", someNames(off), ways)
 	}
 	if len(twice) > 0 {
 		r.add(checkStandby, levelProblem, "", "Servers that were activated here still run at the other site, which must read this one's backups "+
