@@ -92,8 +92,9 @@ func changesBetween(before, after []auditedValue) *EventChanges {
 	return &changes
 }
 
-// urlCredentials matches the user and the password in a URL.
-var urlCredentials = regexp.MustCompile(`://[^/\s]*@`)
+// urlCredentials matches the user and the password in a URL. It ends at the last @, because users do not always
+// escape a password.
+var urlCredentials = regexp.MustCompile(`(?s)://.*@`)
 
 // shown returns the text that an event stores for a value, which replaces other or is replaced by it.
 func (v auditedValue) shown(other auditedValue) string {

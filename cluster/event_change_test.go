@@ -78,6 +78,7 @@ func TestChangesBetween_StayShort(t *testing.T) {
 		"f.cores: 20 -> 0":                   changesBetween(values(map[string]int{"cores": 20}), values(map[string]int{"cores": 0})),
 		"f.API_Key: (hidden) -> (hidden)":    changesBetween(values(map[string]string{"API_Key": "a"}), values(map[string]string{"API_Key": "b"})),
 		"f: (none) -> https://(hidden)@s3/b": changesBetween(nil, values("https://me:p@ss@s3/b")),
+		"f: (none) -> https://(hidden)@s3/c": changesBetween(nil, values("https://me:p/a s@s3/c")),
 		"f: (99 unchanged) -> 10.0.0.99, (99 unchanged)": changesBetween(values(long[:99]), values(long)),
 	} {
 		if got.String() != want {
