@@ -87,7 +87,8 @@ func (t *tables) keptData(d Disk, c *KeptCopy) Timeline {
 
 // BackupsOfServer returns the backups from which a server can be restored in place, without those whose
 // data it has abandoned. The latest ancestor of its disks comes first. They are its own, those of the
-// servers whose place it took, and the one that it was created from.
+// servers whose place it took, and the one that it was created from. Those of another cluster count only if
+// the server came from there.
 func (v *View) BackupsOfServer(in *Instance) []*Backup {
 	return tablesOf(v).backupsOfServer(in, tablesOf(v).hostIsLost(in))
 }
@@ -131,9 +132,9 @@ func (v *View) CopyChosenByClock(in *Instance, c KeptCopy) bool {
 }
 
 func (t *tables) restorableHistory(in *Instance) []*Backup {
-	return slices.DeleteFunc(t.backupHistory(in), func(b *Backup) bool {
+	return t.withoutForeign(in, slices.DeleteFunc(t.backupHistory(in), func(b *Backup) bool {
 		return b.Status != BackupAvailable && b.Status != BackupRestoring || b.Stored.Damaged || b.Saved == nil || b.Project != in.Project
-	})
+	}))
 }
 
 // backupHistory returns all backups that count as a server's, in the order of findBackups.

@@ -75,6 +75,9 @@ func (s backupState) importBackup(o *ImportBackup) ([]string, *Error) {
 	if err := firstOf(s.t.checkBackupGate(), checkImportedBackup(&b)); err != nil {
 		return nil, err
 	}
+	if err := b.checkConsistent(); err != nil && s.t.allKnow(TimelineCommands) {
+		return nil, err
+	}
 	target, ok := s.t.backupTargets.Get(o.Target)
 	if !ok {
 		return nil, missingBackupTarget(o.Target)
@@ -117,6 +120,7 @@ func (s backupState) importBackup(o *ImportBackup) ([]string, *Error) {
 	if damaged != nil {
 		b.Status, b.Fault, b.Stored.Damaged, b.Times.Verified = BackupError, damaged.Fault, true, damaged.Times.Verified
 	}
+	s.t.dropOwnReferences(&b)
 	s.saveBackup(&b)
 	s.noticeTakeover(&b)
 	return []string{string(b.ID)}, nil

@@ -130,6 +130,10 @@ func DecodeSavedProject(description []byte) (*SavedProject, error) {
 	p := d.Project
 	if p != nil && p.hasEmptyEntry() {
 		return nil, Errorf(Invalid, "The backup's description of its project has an empty entry.")
+	} else if p != nil {
+		if err := p.checkConsistent(); err != nil {
+			return nil, err
+		}
 	}
 	return p, nil
 }

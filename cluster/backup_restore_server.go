@@ -260,6 +260,9 @@ func (s backupState) replaceWith(b *Backup, old *Instance, o *ReplaceServer, as 
 	if r.Server, err = s.t.planRestoredServer(b, in.ID, &in.Spec, present, user); err != nil {
 		return nil, err
 	}
+	if user != "" && s.t.allKnow(TimelineCommands) {
+		s.t.keepCPUGrants(r.Server.Boot, in)
+	}
 	volumes, disks, err := s.replacedVolumes(o, b, in)
 	if err != nil {
 		return nil, err

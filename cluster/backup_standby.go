@@ -199,7 +199,7 @@ func (t *tables) standby(id string) (*Standby, bool) {
 func (v *View) StandbyBackups(sb *Standby, before, now Time) (all []*Backup) {
 	for b := range v.Backups(BackupQuery{Target: sb.Target, Project: sb.Project}) {
 		usable := (b.Status == BackupAvailable || b.Status == BackupRestoring) && b.Source.Snapshot == ""
-		if usable && b.Saved.Cluster != v.Authority().ClusterID && b.Times.Data <= cmp.Or(before, now.Add(maxClockLead)) {
+		if usable && b.checkConsistent() == nil && b.Saved.Cluster != v.Authority().ClusterID && b.Times.Data <= cmp.Or(before, now.Add(maxClockLead)) {
 			all = append(all, b)
 		}
 	}
@@ -290,6 +290,10 @@ func (s backupState) describeStandby(o *DescribeStandby) ([]string, *Error) {
 		return nil, err
 	case o.Saved != nil && (o.Saved.ID != sb.Project || o.Saved.hasEmptyEntry()):
 		return nil, Errorf(Invalid, "The backup does not describe the project %s.", sb.Project)
+	case o.Saved != nil && s.t.allKnow(TimelineCommands):
+		if err := o.Saved.checkConsistent(); err != nil {
+			return nil, err
+		}
 	}
 	fault, saved := eventText(o.Fault, maxBackupFault), o.Saved
 	if fault != "" && sb.Fault == "" {

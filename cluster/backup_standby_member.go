@@ -261,7 +261,11 @@ func (s backupState) fillServer(sb *Standby, b *Backup, o *AddStandbyMember) *Er
 		s.newMember(sb, BackupOfServer, o.ID, create.Server.Name, false)); err != nil {
 		return err
 	}
-	part, contents := *b, *b.Saved
+	granted := s.t.withLocalGrants(b, &Instance{})
+	if s.t.allKnow(TimelineCommands) {
+		create.Spec.Flavor.ExtraSpecs, create.Unprivileged = granted.Saved.Server.Spec.Flavor.ExtraSpecs, true
+	}
+	part, contents := *b, *granted.Saved
 	part.Saved, contents.Volumes = &contents, nil
 	for _, nv := range create.Server.Volumes {
 		saved, ok := b.Saved.Volume(cmp.Or(nv.New, &Volume{}).ID)

@@ -140,12 +140,12 @@ func (s backupState) planUpdate(m *StandbyMember, b *Backup, node NodeID) (err *
 		if b.Saved.Server == nil || b.Saved.Server.ID != in.ID {
 			return invalidBackup("Backup %s is not one of server %s.", b.ID, in.ID)
 		}
-		after := in.Clone()
+		b, after := s.t.withLocalGrants(b, in), in.Clone()
 		after.Spec = b.Saved.Server.Spec
 		if !in.Spec.Boot.Volume && after.Spec.rootGiB(&after.Spec.Flavor) < in.Spec.rootGiB(&in.Spec.Flavor) {
 			after.Spec.Flavor = in.Spec.Flavor // A disk does not shrink.
 		}
-		if u.Server, err = s.t.planRestoredServer(b, in.ID, &after.Spec, in.Images, ""); err != nil {
+		if u.Server, err = s.t.planRestoredServer(b, in.ID, &after.Spec, in.Images, s.t.imageUser(b)); err != nil {
 			return err
 		}
 		if base := slices.IndexFunc(in.Images, isBootDisk); base >= 0 && !u.Server.Boot.Volume { // The root disk stays on it.
