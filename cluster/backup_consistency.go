@@ -1,8 +1,12 @@
 package cluster
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
-// This file checks that the parts of a manifest agree with each other. Another cluster may have written it.
+// This file checks that the parts of a manifest agree with each other and with this cluster.
+// Another cluster may have written it.
 
 // checkConsistent refuses a backup whose contents are not those of its source, or have an ID twice.
 func (b *Backup) checkConsistent() *Error {
@@ -32,6 +36,21 @@ func (p *SavedProject) checkConsistent() *Error {
 		checkDistinct("security group", p.Groups, func(g *SecurityGroup) string { return string(g.ID) }),
 		checkDistinct("address group", p.AddressGroups, func(g *AddressGroup) string { return string(g.ID) }),
 	)
+}
+
+// IDIsTaken reports whether a server, a volume or another device of ports has an ID. Ports and the members of
+// standbys name these by an ID alone, so a saved one must not be used for a second kind.
+func (v *View) IDIsTaken(id string) bool { return tablesOf(v).idIsTaken(id, "") }
+
+// idIsTaken is IDIsTaken without one kind.
+func (t *tables) idIsTaken(id string, except BackupKind) bool {
+	_, server := t.instances.Get(InstanceID(id))
+	_, volume := t.volumes.Get(VolumeID(id))
+	_, router := t.routers.Get(RouterID(id))
+	_, floating := t.floatingIPs.Get(FloatingIPID(id))
+	_, trunk := t.trunks.Get(TrunkID(id))
+	return server && except != BackupOfServer || volume && except != BackupOfVolume || router || floating || trunk ||
+		strings.HasPrefix(id, balancerDevicePrefix)
 }
 
 func checkDistinct[T any](what string, all []T, idOf func(T) string) *Error {

@@ -228,7 +228,7 @@ func idInUse() *Error {
 
 // newMember stores a member whose server or volume the caller then stores.
 func (s backupState) newMember(sb *Standby, kind BackupKind, id, name string, original bool) *Error {
-	if _, exists := s.t.standbyMembers.Get(id); exists {
+	if _, exists := s.t.standbyMembers.Get(id); exists || s.t.allKnow(TimelineCommands) && s.t.idIsTaken(id, kind) {
 		return idInUse()
 	}
 	s.putMember(&StandbyMember{ID: id, Standby: sb.ID, Kind: kind, Name: clip(name, maxName), Original: original})

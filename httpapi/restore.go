@@ -21,5 +21,5 @@ func AdvanceStandby(view *cluster.View, commit func(cluster.Op) (*cluster.View, 
 
 // StandbyObstacles returns what an activation of a standby would lack. It changes nothing.
 func StandbyObstacles(view *cluster.View, sb *cluster.Standby) []cluster.StandbyProblem {
-	return restore.Obstacles(view, sb)
+	return restore.Obstacles(view, sb).Problems
 }

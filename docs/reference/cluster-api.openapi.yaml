@@ -9975,6 +9975,10 @@ components:
           additionalProperties:
             type: string
           type: object
+        notes:
+          items:
+            type: string
+          type: array
         obstacles:
           items:
             $ref: '#/components/schemas/StandbyProblem'

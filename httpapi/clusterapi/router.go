@@ -10,6 +10,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/restore"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/rest/recent"
 )
@@ -111,6 +112,7 @@ type server struct {
 
 	streams streamCounts
 	builds  cluster.BuildQueue
+	trials  restore.Trials
 	tickets *recent.Map[string, *ticket] // of download links
 
 	readingPackage sync.Mutex // held while the package of an upgrade is in memory

@@ -12,7 +12,7 @@ import (
 // NewStandbyActivation is the body of a request to activate a standby, below the key "activation".
 type NewStandbyActivation struct {
 	Confirm bool `json:"confirm,omitempty"` // that the servers do not run at the first site
-	DryRun  bool `json:"dry_run,omitempty"` // only sets the obstacles of the response
+	DryRun  bool `json:"dry_run,omitempty"` // only sets the obstacles and notes of the response
 
 	Servers []string `json:"servers,omitempty"` // names or IDs; empty: the whole project
 
@@ -102,7 +102,7 @@ func (c *backupCall) activateStandby() (any, error) {
 	switch {
 	case asked.DryRun:
 		out := describeStandby(c.view, sb)
-		out.Obstacles = describeProblems(restore.CheckActivation(c.view, sb, a))
+		out.setTrial(restore.CheckActivation(c.view, sb, a))
 		return map[string]Standby{"standby": out}, nil
 	case !asked.Confirm:
 		return nil, cluster.Errorf(cluster.Conflict, "Servers that still run at the first site would run twice. Make sure that they do not, and confirm that.")

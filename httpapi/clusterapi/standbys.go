@@ -53,6 +53,12 @@ type Standby struct {
 	Problems   []StandbyProblem   `json:"problems"`  // what cannot be copied, or was not activated
 	Obstacles  []StandbyProblem   `json:"obstacles"` // what an activation would fail at; empty in a list
 	Activation *StandbyActivation `json:"activation"`
+
+	Notes []string `json:"notes,omitempty"` // what an activation would do differently from the first site; absent in a list
+}
+
+func (s *Standby) setTrial(trial restore.Trial) {
+	s.Obstacles, s.Notes = describeProblems(trial.Problems), trial.Notes
 }
 
 // Standbys is the response to a request for all standbys.
@@ -123,7 +129,7 @@ func (c *backupCall) showStandby() (any, error) {
 		return nil, err
 	}
 	out := describeStandby(c.view, sb)
-	out.Obstacles = describeProblems(restore.Obstacles(c.view, sb))
+	out.setTrial(restore.Obstacles(c.view, sb))
 	return map[string]Standby{"standby": out}, nil
 }
 

@@ -165,11 +165,15 @@ type backupHistory struct {
 	failed  *cluster.Backup // the newest that has ended, if it cannot be restored
 	test    cluster.RestoreTestResult
 	running bool
+	foreign bool // another cluster has a backup with this source, which counts for none of the above
 }
 
 func historyOf(view *cluster.View, q cluster.BackupQuery) (h backupHistory) {
 	for b := range view.Backups(q) {
-		if view.BackupAbandoned(b) {
+		if view.ForeignBackup(b) {
+			h.foreign = true
+			continue
+		} else if view.BackupAbandoned(b) {
 			continue
 		}
 		if b.Stored.Test.At > h.test.At {
@@ -199,7 +203,7 @@ func dataTime(b *cluster.Backup) *time.Time {
 
 func (r *statusReport) describeBackups(in *cluster.Instance, s *ServerStatus) {
 	h := historyOf(r.view, cluster.BackupQuery{Project: in.Project, Source: string(in.ID), Inherited: true})
-	if h.usable != nil || in.RestoredFrom != "" { // The clock's order may differ from that of descent.
+	if h.usable != nil || h.foreign || in.RestoredFrom != "" { // The clock's order may differ from that of descent.
 		h.usable = nil
 		if all := r.view.BackupsOfServer(in); len(all) > 0 {
 			h.usable = all[0]

@@ -1,9 +1,6 @@
 package clusterapi
 
-import (
-	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/restore"
-)
+import "github.com/kilonova/kilonova/cluster"
 
 const checkStandby = "standby"
 
@@ -67,8 +64,12 @@ func (r *statusReport) checkStandbys() {
 		if h.Fault != "" {
 			r.add(checkStandby, levelProblem, show, "%s has a fault. %s", subject, h.Fault)
 		}
-		if problems := restore.Obstacles(r.view, sb); len(problems) > 0 {
+		trial := r.trials.Of(r.view, sb)
+		if problems := trial.Problems; len(problems) > 0 {
 			r.add(checkStandby, levelProblem, show, "An activation of %s would meet %s. %s", project.Name, counted(len(problems), "problem"), problems[0])
+		}
+		if n := len(trial.Withheld); n > 0 {
+			r.add(checkStandby, levelGap, show, "An activation of %s would leave out %s. %s", project.Name, counted(n, "saved setting"), trial.Withheld[0])
 		}
 	}
 }

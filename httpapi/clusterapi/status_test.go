@@ -175,3 +175,26 @@ func TestStatus_NamesAStandbyWithoutACopy(t *testing.T) {
 		}
 	}
 }
+
+// Another site's target has a backup with the ID of a server that never left this cluster.
+func TestStatus_CountsNoBackupOfAnotherCluster(t *testing.T) {
+	a := newAPI(t)
+	a.instance(webID, a.Node.ID, &cluster.Explanation{Node: a.Node.ID})
+	a.reportRunning(webID)
+	in, _ := a.Local().Instance(webID)
+	a.Must(&cluster.CreateBackupTarget{Target: cluster.BackupTarget{
+		ID: "t", Name: "t", Dir: "/t", RecoveryKey: "k", Repository: "r", Home: a.Node.ID, ReadOnly: true,
+	}})
+	a.Must(&cluster.ImportBackup{Target: "t", Backup: cluster.Backup{
+		ID: "twin", Kind: cluster.BackupOfServer, Project: in.Project, Source: cluster.BackupSource{ID: string(in.ID), Original: "far"},
+		Times: cluster.BackupTimes{Data: a.Local().Time()}, Stored: cluster.StoredBackup{Manifest: "twin"},
+		Saved: &cluster.BackupContents{Cluster: "other", Server: &cluster.SavedServer{ID: in.ID}},
+	}})
+	var res struct{ Status clusterapi.Status }
+	if err := json.Unmarshal([]byte(a.as("admin", 200, "GET /status", "")), &res); err != nil {
+		t.Fatal(err)
+	}
+	if web := res.Status.Servers[0]; web.LastBackup != nil || web.OffSiteCopy != nil {
+		t.Errorf("the server is %+v", web)
+	}
+}

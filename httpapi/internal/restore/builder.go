@@ -26,11 +26,13 @@ type builder struct {
 	// isolated gives every network a private one in its place, and connects nothing to the outside.
 	isolated bool
 
-	// keepsIDs gives each new resource the ID of the saved one, unless another project has that.
+	// keepsIDs gives each new resource the ID of the saved one, unless something else has that.
 	keepsIDs bool
 
 	tag   string   // of each network; may be empty
 	notes []string // what differs from the original
+
+	withheld []string // the notes about rights that a standby lacks
 }
 
 func (b *builder) do(op cluster.Op) error {
@@ -62,7 +64,7 @@ func (b *builder) partID(saved string) string {
 // idOf returns the ID of what stands for a saved resource, and whether that exists. It is the original
 // if the project still has that.
 func idOf[ID ~string, T any](b *builder, saved ID, find func(ID) (*T, bool), owner func(*T) cluster.ProjectID) (ID, bool) {
-	if original, ok := find(saved); ok && owner(original) == b.project || !ok && b.keepsIDs {
+	if original, ok := find(saved); ok && owner(original) == b.project || !ok && b.keepsIDs && !b.view.IDIsTaken(string(saved)) {
 		return saved, ok
 	}
 	id := ID(derivedID(b.seed, string(saved)))

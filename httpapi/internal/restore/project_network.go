@@ -14,6 +14,8 @@ import (
 func (r *projectRestore) groupID(saved cluster.SecurityGroupID) (cluster.SecurityGroupID, bool) {
 	if saved == cluster.DefaultSecurityGroupID(r.saved.ID) {
 		return cluster.DefaultSecurityGroupID(r.project), true
+	} else if r.defaults[saved] {
+		saved = cluster.SecurityGroupID(derivedID(r.seed, string(saved)))
 	}
 	return idOf(&r.builder, saved, r.view.SecurityGroup, func(g *cluster.SecurityGroup) cluster.ProjectID { return g.Project })
 }
@@ -146,7 +148,7 @@ func (r *projectRestore) externalNetwork(saved cluster.NetworkID) (*cluster.Netw
 	if r.external != nil {
 		return r.external, true
 	}
-	if n, ok := r.view.Network(saved); ok && n.External {
+	if n, ok := r.view.Network(saved); ok && n.External && (!r.keepsIDs || r.view.IsExternalFor(r.project, n)) {
 		return n, true
 	}
 	if i := slices.IndexFunc(r.saved.Networks, func(n *cluster.Network) bool { return n.ID == saved }); i >= 0 {
@@ -193,7 +195,7 @@ func (r *projectRestore) ensureRouter(saved cluster.SavedRouter) error {
 		if !ok {
 			r.note("Router %s has no gateway, because this cluster has no matching external network. Name one, and run the restore again.", was.Name)
 		} else if err := r.do(&cluster.PutRouter{
-			Router: *router, Gateway: &cluster.GatewayChange{Network: external.ID, SNAT: was.Gateway.SNAT, NewPort: newPortIdentity()},
+			Router: *router, Gateway: &cluster.GatewayChange{Network: external.ID, SNAT: r.snat(was, external), NewPort: newPortIdentity()},
 		}); err != nil {
 			return err
 		}
@@ -256,17 +258,18 @@ func (r *projectRestore) remap(p *cluster.SavedPort) {
 }
 
 // ensurePort creates a port that no device had, such as one that holds a virtual address.
-func (r *projectRestore) ensurePort(saved cluster.SavedPort) error {
+func (r *projectRestore) ensurePort(saved cluster.SavedPort) (err error) {
 	id, exists := idOf(&r.builder, saved.ID, r.view.Port, func(p *cluster.Port) cluster.ProjectID { return p.Project })
 	if r.ports[saved.ID] = id; exists {
 		return nil
 	}
 	r.remap(&saved)
-	planner := &Planner{View: r.view, Backup: &cluster.Backup{}, Project: r.project, Admin: true}
-	if r.keepsIDs { // The operator may have mapped its network to one of another project.
-		planner.Backup.Project = r.project
+	var port cluster.NewPort
+	if r.keepsIDs {
+		port.New, err = r.standbyPort(saved)
+	} else {
+		port, err = (&Planner{View: r.view, Backup: &cluster.Backup{}, Project: r.project, Admin: true}).port(NIC{}, &saved, nil)
 	}
-	port, err := planner.port(NIC{}, &saved, nil)
 	if err != nil {
 		return err
 	}

@@ -32,6 +32,9 @@ type Planner struct {
 	// then checked as if a member of Project had asked.
 	newOwner bool
 
+	// standby means that nobody has seen what the backup asks for, so it gets no private volume type.
+	standby bool
+
 	dropped []string // see Warning
 }
 
@@ -48,7 +51,7 @@ func (p *Planner) privileged() bool { return p.Admin && !p.newOwner }
 
 // mayUse reports whether a new volume may have a type. asked is true if the request names it or its pool.
 func (p *Planner) mayUse(t *cluster.VolumeType, asked bool) bool {
-	return p.privileged() || p.Admin && asked || t.OpenTo(p.Project)
+	return p.privileged() && !p.standby || p.Admin && asked || t.OpenTo(p.Project)
 }
 
 func bad(format string, args ...any) error { return cluster.Errorf(cluster.Invalid, format, args...) }

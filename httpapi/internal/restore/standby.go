@@ -21,6 +21,15 @@ const (
 	standbyUser = "standby"
 )
 
+// memberKey names a server or a volume. The first site may use one ID for both.
+type memberKey struct {
+	kind cluster.BackupKind
+	id   string
+}
+
+func serverKey(id string) memberKey { return memberKey{cluster.BackupOfServer, id} }
+func volumeKey(id string) memberKey { return memberKey{cluster.BackupOfVolume, id} }
+
 // standbyPass is one pass over a standby.
 type standbyPass struct {
 	builder
@@ -28,9 +37,9 @@ type standbyPass struct {
 	now     cluster.Time
 	saved   *cluster.SavedProject
 
-	chosen   map[string]*cluster.Backup // by the ID of a server or a volume
-	owner    map[string]string          // the server in whose backup a volume is
-	excluded map[string]bool            // the volumes that those backups leave out
+	chosen   map[memberKey]*cluster.Backup
+	owner    map[string]string // the server in whose backup a volume is
+	excluded map[string]bool   // the volumes that those backups leave out
 
 	pending  map[string]bool // what is on its way to its chosen backup
 	problems []cluster.StandbyProblem
@@ -38,7 +47,8 @@ type standbyPass struct {
 }
 
 // AdvanceStandby takes the steps of a standby that are due, and reports its problems.
-func AdvanceStandby(view *cluster.View, commit Commit, sb *cluster.Standby, now cluster.Time) error {
+func AdvanceStandby(view *cluster.View, commit Commit, sb *cluster.Standby, now cluster.Time) (err error) {
+	defer reportPanic(commit, sb, &err)
 	if !sb.Follows() || sb.Saved == nil {
 		return nil
 	}
@@ -86,23 +96,23 @@ func (p *standbyPass) before() cluster.Time {
 // choose finds the newest backup of each server. A volume goes with the newest of those that has it, and any
 // other volume has the newest backup of any kind.
 func (p *standbyPass) choose() {
-	p.chosen, p.owner, p.excluded = map[string]*cluster.Backup{}, map[string]string{}, map[string]bool{}
+	p.chosen, p.owner, p.excluded = map[memberKey]*cluster.Backup{}, map[string]string{}, map[string]bool{}
 	listed := map[string]bool{}
 	for _, s := range p.saved.Servers {
 		listed[s.ID] = true
 	}
 	for _, b := range p.view.StandbyBackups(p.standby, p.before(), p.now) {
 		var server string
-		if s := b.Saved.Server; s != nil && listed[string(s.ID)] && p.chosen[string(s.ID)] == nil {
+		if s := b.Saved.Server; s != nil && listed[string(s.ID)] && p.chosen[serverKey(string(s.ID))] == nil {
 			server = string(s.ID)
-			p.chosen[server] = b
+			p.chosen[serverKey(server)] = b
 			for _, id := range b.Excluded {
 				p.excluded[id] = true
 			}
 		}
 		for _, v := range b.Saved.Volumes {
-			if id := string(v.ID); p.chosen[id] == nil || server != "" && p.owner[id] == "" {
-				p.chosen[id], p.owner[id] = b, server
+			if id := string(v.ID); p.chosen[volumeKey(id)] == nil || server != "" && p.owner[id] == "" {
+				p.chosen[volumeKey(id)], p.owner[id] = b, server
 			}
 		}
 	}
@@ -123,7 +133,7 @@ func (p *standbyPass) follow() {
 		}
 	}
 	for _, v := range p.saved.Volumes {
-		if p.selected("") && p.owner[v.ID] == "" && (p.chosen[v.ID] != nil || !p.excluded[v.ID]) {
+		if p.selected("") && p.owner[v.ID] == "" && (p.chosen[volumeKey(v.ID)] != nil || !p.excluded[v.ID]) {
 			p.record(cluster.BackupOfVolume, v, p.followVolume(v.ID))
 		}
 	}
@@ -146,10 +156,10 @@ func (p *standbyPass) record(kind cluster.BackupKind, of cluster.SavedReference,
 // begin commits a step that takes time.
 func (p *standbyPass) begin(op cluster.Op) error { return cmp.Or(p.do(op), error(errPending)) }
 
-// member returns the standby's member with an ID.
-func (p *standbyPass) member(id string) (*cluster.StandbyMember, bool) {
-	m, ok := p.view.StandbyMember(id)
-	return m, ok && m.Standby == p.standby.ID
+// member returns the standby's member with a kind and an ID.
+func (p *standbyPass) member(key memberKey) (*cluster.StandbyMember, bool) {
+	m, ok := p.view.StandbyMember(key.id)
+	return m, ok && m.Kind == key.kind && m.Standby == p.standby.ID
 }
 
 // rests reports whether a member has just failed to get a backup. An activation tries each once.
@@ -185,8 +195,8 @@ func (p *standbyPass) busy(m *cluster.StandbyMember) error {
 }
 
 func (p *standbyPass) followServer(id string) error {
-	b := p.chosen[id]
-	m, isMember := p.member(id)
+	b := p.chosen[serverKey(id)]
+	m, isMember := p.member(serverKey(id))
 	if !isMember {
 		return p.addServer(id, b)
 	}
@@ -241,7 +251,7 @@ func (p *standbyPass) freeFloatingIPs(m *cluster.StandbyMember) error {
 // dropServer deletes a server without disks, and its volumes without data, so that they are placed together again.
 func (p *standbyPass) dropServer(id string, b *cluster.Backup) error {
 	for _, saved := range b.Saved.Volumes {
-		if m, ok := p.member(string(saved.ID)); ok && p.view.StandbyHost(m) == "" && !p.view.StandbyBusy(m) {
+		if m, ok := p.member(volumeKey(string(saved.ID))); ok && p.view.StandbyHost(m) == "" && !p.view.StandbyBusy(m) {
 			if err := p.do(&cluster.DropStandbyMember{ID: m.ID}); err != nil {
 				return err
 			}
@@ -255,7 +265,7 @@ func (p *standbyPass) add(id string, b *cluster.Backup) (*cluster.AddStandbyMemb
 	if b.Saved.Server != nil {
 		by.User = cmp.Or(b.Saved.Server.User, by.User)
 	}
-	planner := &Planner{View: p.view, Backup: b, Project: p.project, By: by, Admin: true}
+	planner := &Planner{View: p.view, Backup: b, Project: p.project, By: by, Admin: true, standby: true}
 	return &cluster.AddStandbyMember{Standby: p.standby.ID, ID: id, Restore: planner.Request()}, planner
 }
 
@@ -301,7 +311,7 @@ func (p *standbyPass) addServer(id string, b *cluster.Backup) (err error) {
 // that is nil. It returns nil for a volume that is in use here.
 func (p *standbyPass) prepareVolume(saved *cluster.SavedVolume, b *cluster.Backup, server *cluster.StandbyMember) (_ *cluster.StandbyMember, err error) {
 	id := string(saved.ID)
-	m, isMember := p.member(id)
+	m, isMember := p.member(volumeKey(id))
 	v, exists := p.view.Volume(saved.ID)
 	op, planner := p.add(id, b)
 	switch {
@@ -332,7 +342,7 @@ func (p *standbyPass) prepareVolume(saved *cluster.SavedVolume, b *cluster.Backu
 }
 
 func (p *standbyPass) followVolume(id string) error {
-	b := p.chosen[id]
+	b := p.chosen[volumeKey(id)]
 	if b == nil {
 		if _, exists := p.view.Volume(cluster.VolumeID(id)); exists {
 			return nil
@@ -352,7 +362,7 @@ func (p *standbyPass) serverWith(volume *cluster.StandbyMember) (*cluster.Standb
 	if volume.Saved == nil || volume.Saved.Server == nil || volume.Kind != cluster.BackupOfVolume {
 		return nil, false
 	}
-	server, ok := p.member(string(volume.Saved.Server.ID))
+	server, ok := p.member(serverKey(string(volume.Saved.Server.ID)))
 	return server, ok && server.Backup == volume.Backup
 }
 

@@ -22,12 +22,20 @@ const (
 	startPatience = 5 * time.Minute
 )
 
-// CheckActivation returns what would fail if a standby's present copies were activated. It changes nothing.
-func CheckActivation(view *cluster.View, sb *cluster.Standby, asked cluster.StandbyActivation) []cluster.StandbyProblem {
+// Trial is the result of an activation that changes nothing.
+type Trial struct {
+	Problems []cluster.StandbyProblem // what would fail
+	Notes    []string                 // what would differ from the first site
+	Withheld []string                 // those of the notes that are about missing rights
+}
+
+// CheckActivation tries to activate a standby's present copies.
+func CheckActivation(view *cluster.View, sb *cluster.Standby, asked cluster.StandbyActivation) (trial Trial) {
+	defer trial.catchPanic()
 	fork := view.Fork()
 	asked.Now, asked.Before, asked.NotBefore = true, 0, 0
 	if err := fork.Try(&cluster.ActivateStandby{ID: sb.ID, Activation: asked}); err != nil {
-		return []cluster.StandbyProblem{{Reason: err.Error()}}
+		return Trial{Problems: []cluster.StandbyProblem{{Reason: err.Error()}}}
 	}
 	for _, m := range view.StandbyMembers(sb.ID) {
 		if u := m.Update; u != nil && u.Committed && m.Fault == "" { // It needs only a moment.
@@ -47,7 +55,7 @@ func CheckActivation(view *cluster.View, sb *cluster.Standby, asked cluster.Stan
 			p.problems = append(p.problems, m.Problem(cmp.Or(m.Fault, "Its disks are being written.")))
 		}
 	}
-	return cluster.StoredProblems(p.problems)
+	return Trial{cluster.StoredProblems(p.problems), p.notes, p.withheld}
 }
 
 // activate takes the steps of an activation that are due, and reports whether it has ended.
@@ -66,12 +74,12 @@ func (p *standbyPass) activate() bool {
 	if strict || !a.Now && p.standby.Fault == "" {
 		p.follow()
 		for _, problem := range p.problems { // The present copies may do all the same.
-			if _, ok := p.member(problem.ID); ok && !strict {
+			if _, ok := p.member(memberKey{problem.Kind, problem.ID}); ok && !strict {
 				p.note("%s It is activated with its present copy.", problem)
 			}
 		}
 		p.problems = slices.DeleteFunc(p.problems, func(problem cluster.StandbyProblem) bool {
-			_, ok := p.member(problem.ID)
+			_, ok := p.member(memberKey{problem.Kind, problem.ID})
 			return ok && !strict
 		})
 	}
@@ -126,7 +134,7 @@ func (p *standbyPass) serversToRelease() (all []*cluster.StandbyMember) {
 	}
 	for _, s := range wanted {
 		in, exists := p.view.Instance(cluster.InstanceID(s.ID))
-		if m, ok := p.member(s.ID); ok {
+		if m, ok := p.member(serverKey(s.ID)); ok {
 			all = append(all, m)
 		} else if !p.pending[s.ID] && p.standby.Activated == 0 && (!exists || in.Project != p.project || in.Mode.TakenOver != "" ||
 			in.Takeovers == 0 && !p.standby.Overwrite) {
@@ -144,7 +152,7 @@ func (p *standbyPass) checkReleasable(m *cluster.StandbyMember) error {
 	if err := p.busy(m); err != nil && (leader.Update == nil || leader.Update.Committed) && (m.Backup != "" || !a.Now) {
 		return err
 	}
-	switch chosen := p.chosen[m.ID]; {
+	switch chosen := p.chosen[memberKey{m.Kind, m.ID}]; {
 	case m.Backup == "":
 		return cluster.Errorf(cluster.Conflict, "It has no complete copy. %s", m.Fault)
 	case a.Before != 0 && (chosen == nil || chosen.ID != m.Backup), m.Data < a.NotBefore:
@@ -152,6 +160,7 @@ func (p *standbyPass) checkReleasable(m *cluster.StandbyMember) error {
 	case m.Fault != "":
 		p.note("%s It is activated with its present copy.", m.Problem(m.Fault))
 	}
+	p.noteGrants(m)
 	return nil
 }
 
@@ -187,12 +196,13 @@ func (p *standbyPass) release(servers []*cluster.StandbyMember, last bool) {
 	for _, note := range r.notes {
 		p.note("%s", note)
 	}
+	p.withheld = append(p.withheld, r.withheld...)
 }
 
 // networking returns what creates the project's networks, as in a restore of it.
 func (p *standbyPass) networking() *projectRestore {
 	r := &projectRestore{builder: p.builder, saved: p.saved, ports: map[cluster.PortID]cluster.PortID{}}
-	r.notes, r.networks = nil, map[string]cluster.NetworkID{}
+	r.notes, r.withheld, r.networks, r.defaults = nil, nil, map[string]cluster.NetworkID{}, defaultGroups(p.view)
 	r.commit = func(op cluster.Op) (*cluster.View, error) {
 		err := p.do(op)
 		return p.view, err
@@ -225,7 +235,7 @@ func (p *standbyPass) releaseServer(r *projectRestore, m *cluster.StandbyMember)
 // releaseRest activates the volumes that no server has, and gives the project its quota.
 func (p *standbyPass) releaseRest() {
 	for _, v := range p.saved.Volumes {
-		m, ok := p.member(v.ID)
+		m, ok := p.member(volumeKey(v.ID))
 		if !ok {
 			if _, exists := p.view.Volume(cluster.VolumeID(v.ID)); !exists && p.standby.Activated == 0 {
 				p.note("The volume %s has no copy.", cmp.Or(v.Name, v.ID))
@@ -241,15 +251,8 @@ func (p *standbyPass) releaseRest() {
 		}
 		p.record(m.Kind, v, err)
 	}
-	if limits := p.saved.Limits; p.standby.Activated == 0 && len(limits) > 0 && !maps.Equal(limits, noLimits()) {
-		quota := cluster.Quota{Project: p.project}
-		if present, ok := p.view.Quota(p.project); ok {
-			quota = *present
-		}
-		quota.Limits = limits
-		if err := p.do(&cluster.PutQuota{Quota: quota}); err != nil {
-			p.note("The project did not get its quota. %v", err)
-		}
+	if p.standby.Activated == 0 {
+		p.takeQuota()
 	}
 	for _, b := range p.saved.LoadBalancers {
 		if _, exists := p.view.LoadBalancer(cluster.LoadBalancerID(b.ID)); !exists {
@@ -259,7 +262,7 @@ func (p *standbyPass) releaseRest() {
 }
 
 // ensureServerPort creates a port of a standby's server under its saved ID. One that this cluster's own server had
-// keeps its network and addresses, and gets the saved filters.
+// keeps its network and addresses, and gets the saved filters as far as the standby may choose them.
 func (r *projectRestore) ensureServerPort(saved cluster.SavedPort, server string) error {
 	r.remap(&saved)
 	planner := &Planner{View: r.view, Backup: &cluster.Backup{Project: r.project}, Project: r.project, Admin: true}
@@ -268,23 +271,20 @@ func (r *projectRestore) ensureServerPort(saved cluster.SavedPort, server string
 			return cluster.Errorf(cluster.Conflict, "Its port %s is in use in this cluster.", saved.ID)
 		}
 		port := old.Clone()
-		port.Name, port.Down, port.PortSecurity, port.AddressPairs = saved.Name, saved.Down, saved.PortSecurity, saved.AddressPairs
-		port.Description, port.Tags = saved.Description, saved.Tags
+		port.Name, port.Down, port.Description, port.Tags = saved.Name, saved.Down, saved.Description, saved.Tags
+		r.takeFilters(port, &saved)
 		port.SetSecurityGroups(nil)
 		if err := planner.chooseGroups(port, &saved, nil); err != nil || reflect.DeepEqual(port, old) {
 			return err
 		}
 		return r.do(&cluster.PutPort{Port: *port})
 	}
-	if _, err := planner.network("", saved.Network); cluster.CodeOf(err) == cluster.Invalid {
-		return bad("This cluster has no usable network for %.64q. Name one with networks (--network OLD=NEW).", cmp.Or(saved.Network.Name, saved.Network.ID))
-	}
-	port, err := planner.port(NIC{}, &saved, nil)
+	port, err := r.standbyPort(saved)
 	if err != nil {
 		return err
 	}
-	port.New.ID, port.New.DNSName = saved.ID, saved.DNSName
-	return r.do(&cluster.PutPort{Port: *port.New})
+	port.ID, port.DNSName = saved.ID, saved.DNSName
+	return r.do(&cluster.PutPort{Port: *port})
 }
 
 // ensureFloatingIPs creates the floating IPs of the ports that are active here, or with all every one.

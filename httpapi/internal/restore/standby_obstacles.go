@@ -10,16 +10,18 @@ import (
 
 // Obstacles returns what an activation with the standby's own settings would lack. It leaves out the
 // servers and volumes that have no copy yet, which the standby's health reports.
-func Obstacles(view *cluster.View, sb *cluster.Standby) []cluster.StandbyProblem {
+func Obstacles(view *cluster.View, sb *cluster.Standby) (trial Trial) {
+	defer trial.catchPanic()
 	if sb.Saved == nil || sb.Activated != 0 || sb.Activating() {
-		return nil
+		return Trial{}
 	}
-	problems := CheckActivation(view, sb, cluster.StandbyActivation{By: cluster.By{User: "trial", Request: "req-trial"}})
-	problems = slices.DeleteFunc(problems, func(p cluster.StandbyProblem) bool {
+	trial = CheckActivation(view, sb, cluster.StandbyActivation{By: cluster.By{User: "trial", Request: "req-trial"}})
+	trial.Problems = slices.DeleteFunc(trial.Problems, func(p cluster.StandbyProblem) bool {
 		m, ok := view.StandbyMember(p.ID)
 		return ok && m.Backup == ""
 	})
-	return append(problems, missingExternalNetworks(view, *sb)...)
+	trial.Problems = append(trial.Problems, missingExternalNetworks(view, *sb)...)
+	return trial
 }
 
 // missingExternalNetworks names the networks without which the servers would start, but not be reachable.
