@@ -114,9 +114,14 @@ func (p *project) readCurrent(ctx context.Context, c ref, b *buffers) ([]byte, e
 
 // inParallel calls f for 0 to n-1, roughly in order, and stops at the first error.
 func inParallel(ctx context.Context, n int, f func(ctx context.Context, i int) error) error {
+	return withWorkers(ctx, workers, n, f)
+}
+
+// withWorkers is inParallel with a given limit of calls at a time.
+func withWorkers(ctx context.Context, limit, n int, f func(ctx context.Context, i int) error) error {
 	g, ctx := errgroup.WithContext(ctx)
 	var next atomic.Int64
-	for range min(n, workers) {
+	for range min(n, limit) {
 		g.Go(func() error {
 			for i := int(next.Add(1) - 1); i < n; i = int(next.Add(1) - 1) {
 				if ctx.Err() != nil {

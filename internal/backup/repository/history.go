@@ -109,19 +109,17 @@ func (r *Repository) keptManifests(ctx context.Context, prefix string) (names []
 	for _, v := range versions {
 		kept[v.Name] = kept[v.Name] || v.Current
 	}
+	versions = slices.DeleteFunc(versions, func(v store.Version) bool { return !attemptName.MatchString(v.Name) })
+	cache := r.locks
+	if cache == nil || prefix != manifestPrefix {
+		cache = new(LockCache)
+	}
+	locked, err := cache.lookUp(ctx, r.history, slices.DeleteFunc(slices.Clone(versions), func(v store.Version) bool { return kept[v.Name] }))
+	if err != nil {
+		return nil, err
+	}
 	for _, v := range versions {
-		id := idOfManifest(v.Name)
-		if taken[id] || !attemptName.MatchString(v.Name) {
-			continue
-		}
-		if !kept[v.Name] {
-			until, err := r.history.LockedUntil(ctx, v)
-			if err != nil {
-				return nil, err
-			}
-			kept[v.Name] = !until.IsZero()
-		}
-		if kept[v.Name] {
+		if id := idOfManifest(v.Name); !taken[id] && (kept[v.Name] || locked[versionKey{v.Name, v.ID}]) {
 			names, taken[id] = append(names, v.Name), true
 		}
 	}

@@ -104,6 +104,8 @@ func encodeManifest(m *Manifest) ([]byte, error) {
 	data, err := json.Marshal(stored)
 	if err == nil && len(data) > maxRecordBytes {
 		err = fmt.Errorf("the manifest has %d bytes, and the limit is %d", len(data), maxRecordBytes)
+	} else if listEntries(data) > maxListEntries {
+		err = fmt.Errorf("the manifest's lists have more than %d entries", maxListEntries)
 	}
 	return data, err
 }
@@ -111,6 +113,9 @@ func encodeManifest(m *Manifest) ([]byte, error) {
 func decodeManifest(data []byte) (*Manifest, error) {
 	if err := checkFormat(data); err != nil {
 		return nil, err
+	}
+	if listEntries(data) > maxListEntries {
+		return nil, fmt.Errorf("it is %w: its lists have more than %d entries", ErrDamaged, maxListEntries)
 	}
 	var stored storedManifest
 	if err := json.Unmarshal(data, &stored); err != nil || !validID.MatchString(stored.ID) {
@@ -221,20 +226,31 @@ type Problem struct {
 // List returns all backups, newest first, and separately those whose manifests are damaged or too
 // new. It fails only if the store does.
 func (r *Repository) List(ctx context.Context) (backups []*Manifest, unreadable []Problem, err error) {
-	return r.ListExcept(ctx, func(string) bool { return false })
+	return r.listManifests(ctx, func(string) bool { return false }, true)
 }
 
-// ListExcept is like List. It calls skip with the ID of each backup, and leaves out those for which
-// that returns true, without reading them.
+// ListExcept is like List, but its manifests have only ID, Time and Stored, so that it needs little memory. It calls
+// skip with the ID of each backup, and leaves out those for which that returns true, without reading them.
 func (r *Repository) ListExcept(ctx context.Context, skip func(id string) bool) (backups []*Manifest, unreadable []Problem, err error) {
+	return r.listManifests(ctx, skip, false)
+}
+
+func (r *Repository) listManifests(ctx context.Context, skip func(id string) bool, whole bool) (backups []*Manifest, unreadable []Problem, err error) {
 	names, err := r.manifestNames(ctx, "")
 	if err != nil {
 		return nil, nil, err
 	}
 	names = slices.DeleteFunc(lastAttempts(names), func(name string) bool { return skip(idOfManifest(name)) })
 	manifests, errs := make([]*Manifest, len(names)), make([]error, len(names))
-	err = inParallel(ctx, len(names), func(ctx context.Context, i int) error {
+	limit := listWorkers
+	if whole {
+		limit = workers
+	}
+	err = withWorkers(ctx, limit, len(names), func(ctx context.Context, i int) error {
 		manifests[i], errs[i] = r.readManifest(ctx, names[i])
+		if m := manifests[i]; m != nil && !whole { // The name's ID is the one that Manifest finds.
+			manifests[i] = &Manifest{Info: Info{ID: idOfManifest(names[i]), Time: m.Time}, Stored: m.Stored}
+		}
 		if errors.Is(errs[i], store.ErrNotFound) && !r.deleted(ctx, names[i]) {
 			return fmt.Errorf("%w: it lists %s, but does not return it", store.ErrUnavailable, names[i])
 		}

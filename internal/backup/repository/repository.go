@@ -72,6 +72,7 @@ type Repository struct {
 
 	history     store.Locker // nil unless the store has Object Lock and the repository is only read; see history.go
 	lockUnknown bool
+	locks       *LockCache // may be nil
 }
 
 func newRepository(st store.Store, key Key, owner Owner) *Repository {

@@ -131,6 +131,7 @@ func (r *Repository) manifests(ctx context.Context, ids []string) (found []*Mani
 	for _, id := range ids {
 		switch m, err := r.Manifest(ctx, id); {
 		case err == nil:
+			m.Description = nil // It may be large, and a verification does not need it.
 			found = append(found, m)
 		case unusable(err):
 			problems = append(problems, Problem{id, err})

@@ -1,8 +1,10 @@
 package restores
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"strings"
 	"sync"
 	"time"
@@ -29,6 +31,7 @@ type scanner struct {
 type scan struct {
 	of     targetSettings
 	cancel context.CancelFunc
+	locks  *repository.LockCache // passes to the next scan, so that an activation does not wait for all locks
 }
 
 // targetSettings is the part of a target whose change calls for another scan.
@@ -50,10 +53,12 @@ func settingsOf(view *cluster.View, t *cluster.BackupTarget) targetSettings {
 }
 
 func (s *scanner) pass(ctx context.Context, view *cluster.View, wg *sync.WaitGroup) {
+	locks := map[string]*repository.LockCache{}
 	for id, running := range s.scans {
 		if t, ok := view.BackupTarget(id); !ok || t.Collector != s.cfg.Node || settingsOf(view, t) != running.of {
 			running.cancel()
 			delete(s.scans, id)
+			locks[id] = running.locks
 		}
 	}
 	if view.Restored().Held() { // The original cluster may still be writing.
@@ -68,17 +73,18 @@ func (s *scanner) pass(ctx context.Context, view *cluster.View, wg *sync.WaitGro
 			s.scans = map[string]scan{}
 		}
 		settings := settingsOf(view, t)
-		s.scans[t.ID] = scan{settings, cancel}
-		wg.Go(func() { s.run(own, t, settings) })
+		cache := cmp.Or(locks[t.ID], new(repository.LockCache))
+		s.scans[t.ID] = scan{settings, cancel, cache}
+		wg.Go(func() { s.run(own, t, settings, newScanMemory(settings, cache)) })
 	}
 }
 
 // run scans a target until that has succeeded, or until ctx ends if another cluster writes to it.
-func (s *scanner) run(ctx context.Context, t *cluster.BackupTarget, settings targetSettings) {
+func (s *scanner) run(ctx context.Context, t *cluster.BackupTarget, settings targetSettings, memory *scanMemory) {
 	described := map[string]cluster.BackupID{}
 	for failures := 0; ; {
 		began, _ := s.cfg.Cluster.Latest()
-		err, pause := s.scan(ctx, t), rescanEvery
+		err, pause := s.scan(ctx, t, memory), rescanEvery
 		switch {
 		case ctx.Err() != nil, err == nil && !settings.readOnly && !settings.adopted && settings.standbys == "":
 			return
@@ -111,17 +117,18 @@ func manifestsIn(view *cluster.View, target *cluster.BackupTarget) map[string]bo
 
 // scan adds the backups that only the target has to the catalog, and reports those of other clusters
 // that only the catalog has.
-func (s *scanner) scan(ctx context.Context, target *cluster.BackupTarget) error {
+func (s *scanner) scan(ctx context.Context, target *cluster.BackupTarget, memory *scanMemory) error {
 	view, _ := s.cfg.Cluster.Latest()
 	repo, err := backups.Open(ctx, view, target)
 	if err != nil {
 		return err
 	}
 	defer repo.Close()
+	repo.UseLockCache(memory.locks)
 	listed, known := map[string]bool{}, manifestsIn(view, target)
 	manifests, unreadable, err := repo.ListExcept(ctx, func(id string) bool {
 		listed[id] = true
-		return known[id]
+		return known[id] || memory.skips(id)
 	})
 	if err != nil {
 		return err
@@ -129,17 +136,19 @@ func (s *scanner) scan(ctx context.Context, target *cluster.BackupTarget) error 
 	if view, err = s.cfg.Cluster.Read(ctx); err != nil {
 		return err
 	}
+	maps.DeleteFunc(memory.refused, func(id string, _ refusal) bool { return !listed[id] })
 	for _, p := range unreadable {
+		memory.refuse(p.ID)
 		s.cfg.Log.Warn("failed to read manifest on backup target, skipping it", "target", target, "manifest", p.ID, "err", p.Err)
 	}
 	if err := s.reportMissing(ctx, view, repo, target, listed); err != nil {
 		return err
 	}
-	known = manifestsIn(view, target)
+	known, memory.used = manifestsIn(view, target), 0
 	repository.FirstStoredFirst(manifests)
 	for _, m := range manifests { // Of several attempts at one backup, the newest comes first and wins.
 		if !known[m.ID] && !view.ManifestAbandoned(target.ID, m.ID) {
-			if err := s.adopt(ctx, repo, target, m.ID); err != nil {
+			if err := s.adopt(ctx, repo, target, m.ID, memory); err != nil {
 				return err
 			}
 		}
@@ -172,24 +181,38 @@ func (s *scanner) reportMissing(ctx context.Context, view *cluster.View, repo *b
 
 // adopt imports a manifest that the catalog did not know a moment ago. It reads the manifest again,
 // because the catalog may just have finished deleting it.
-func (s *scanner) adopt(ctx context.Context, repo *backups.Repository, target *cluster.BackupTarget, manifest string) error {
+func (s *scanner) adopt(ctx context.Context, repo *backups.Repository, target *cluster.BackupTarget, manifest string, memory *scanMemory) error {
 	view, _ := s.cfg.Cluster.Latest()
 	b, err := describe(ctx, view, repo, manifest)
 	switch {
 	case errors.Is(err, repository.ErrNotFound):
 		return nil
 	case cluster.CodeOf(err) == cluster.Invalid:
+		memory.refuse(manifest)
 		s.cfg.Log.Warn("failed to read description of backup, skipping it", "target", target, "manifest", manifest, "err", err)
 		return nil
 	case err != nil:
 		return err
 	}
-	return s.commit(ctx, &cluster.ImportBackup{Target: target.ID, Backup: *b})
+	size, err := memory.charge(view, target.ID, b)
+	if err != nil {
+		return err
+	}
+	err = loop.Propose(ctx, s.cfg.Cluster, &cluster.ImportBackup{Target: target.ID, Backup: *b})
+	if err == nil {
+		memory.used += size
+	} else if err = s.unlessRefused(err); err == nil {
+		memory.refuse(manifest)
+	}
+	return err
 }
 
 // commit proposes a change of the catalog. A refusal only skips that change.
 func (s *scanner) commit(ctx context.Context, op cluster.Op) error {
-	err := loop.Propose(ctx, s.cfg.Cluster, op)
+	return s.unlessRefused(loop.Propose(ctx, s.cfg.Cluster, op))
+}
+
+func (s *scanner) unlessRefused(err error) error {
 	switch cluster.CodeOf(err) {
 	case cluster.Invalid, cluster.TooLarge:
 		s.cfg.Log.Warn("failed to add backup to the catalog, skipping it", "err", err)

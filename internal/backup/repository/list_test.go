@@ -1,0 +1,101 @@
+package repository
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kilonova/kilonova/internal/backup/store"
+)
+
+// forge stores a manifest, as anybody with the recovery key can.
+func forge(t *testing.T, r *Repository, id, fields string) string {
+	name := manifestPrefix + id + "." + strings.Repeat("0", 32)
+	text := fmt.Sprintf(`{"format":%d,"id":%q,%s}`, Format, id, fields)
+	check(t, r.store.Put(t.Context(), name, r.records.seal(nil, name, []byte(text))))
+	return name
+}
+
+func liveBytes() int64 {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc)
+}
+
+// Each of many small files expands to a large manifest. A list for a scan holds none of them.
+func TestListExcept_HoldsNoDescriptions(t *testing.T) {
+	r := newRepo(t, newMemStore())
+	const count, size = 30, 1 << 20
+	for i := range count {
+		forge(t, r, fmt.Sprint("b", i), `"description":"`+strings.Repeat("x", size)+`"`)
+	}
+	before := liveBytes()
+	all, _, err := r.ListExcept(t.Context(), func(string) bool { return false })
+	if held := liveBytes() - before; err != nil || len(all) != count || held > count*size/3 {
+		t.Errorf("a list of %d backups holds %d bytes: %v", len(all), held, err)
+	}
+	runtime.KeepAlive(all)
+}
+
+// Two bytes of a list would each become a large record.
+func TestManifest_WithEndlessListsIsRefused(t *testing.T) {
+	r := newRepo(t, newMemStore())
+	forge(t, r, "lists", `"description":{"volumes":[`+strings.Repeat("0,", 1<<20)+`0]}`)
+	forge(t, r, "text", `"description":["\"[`+strings.Repeat("0,", 1<<20)+`"]`)
+	_, err := r.Manifest(t.Context(), "lists")
+	wantError(t, err, ErrDamaged)
+	_, err = r.Manifest(t.Context(), "text")
+	check(t, err)
+}
+
+// slowLocks counts the requests for locks, and the most that were in flight.
+type slowLocks struct {
+	*lockingStore
+	asked, busy atomic.Int64
+	overlapped  atomic.Bool
+}
+
+func (s *slowLocks) LockedUntil(ctx context.Context, v store.Version) (time.Time, error) {
+	s.asked.Add(1)
+	if s.busy.Add(1) > 1 {
+		s.overlapped.Store(true)
+	}
+	defer s.busy.Add(-1)
+	time.Sleep(2 * time.Millisecond)
+	return s.lockingStore.LockedUntil(ctx, v)
+}
+
+// A bucket has many deleted manifests, of which one is locked. Scans ask about each only once, and in parallel.
+func TestHistory_AsksOnceForTheLockOfADeletedManifest(t *testing.T) {
+	st := &slowLocks{lockingStore: &lockingStore{memStore: newMemStore()}}
+	r, locks := newRepo(t, st), new(LockCache)
+	scan := func(deleted ...string) {
+		t.Helper()
+		for _, id := range deleted {
+			name := forge(t, r, id, `"name":"n"`)
+			if id == "locked" {
+				check(t, st.Lock(t.Context(), name, st.now.Add(month)))
+			}
+			check(t, st.Delete(t.Context(), name))
+		}
+		reader, err := OpenToRead(t.Context(), st, r.key)
+		check(t, err)
+		reader.UseLockCache(locks)
+		st.asked.Store(0)
+		all, _, err := reader.ListExcept(t.Context(), func(string) bool { return false })
+		if asked := st.asked.Load(); err != nil || len(all) != 1 || all[0].ID != "locked" || asked != int64(len(deleted)) {
+			t.Errorf("after %d deletions, a scan asks for %d locks and finds %v: %v", len(deleted), asked, all, err)
+		}
+	}
+	scan(strings.Fields("locked a b c d e f g h i j k l m n o p q r s t u v w x y z")...)
+	scan()
+	scan("new")
+	if !st.overlapped.Load() {
+		t.Error("the requests were made one at a time")
+	}
+}
