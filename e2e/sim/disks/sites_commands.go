@@ -75,7 +75,7 @@ func (c siteCommand) run() (string, error) {
 		return c.switchHere()
 	case c.is("standby reclaim"):
 		return c.reclaim()
-	case c.is("standby discard"), c.is("standby create") && slices.Contains(c.words, "--overwrite"):
+	case c.is("standby create") && slices.Contains(c.words, "--overwrite"):
 		c.giveUp()
 	}
 	return c.send()
@@ -193,7 +193,7 @@ func (c siteCommand) reclaim() (string, error) {
 	c.ledger.update(func() {
 		for _, v := range c.servers() {
 			if v.home != c.at {
-				v.home, v.runsTwice = nil, v.runsTwice || c.at.other.runs(v) || c.at.other.host.off
+				v.home = nil
 			}
 			if !c.at.runs(v) {
 				off = append(off, v)
@@ -215,12 +215,15 @@ func (c siteCommand) reclaim() (string, error) {
 	return out, nil
 }
 
-// giveUp allows the site's copies to be overwritten, until their servers come back to it.
+// giveUp allows the site's copies of the servers that have left it to be overwritten, until they come back.
 func (c siteCommand) giveUp() {
 	files := c.at.model.scan([]string{c.at.host.dir})
 	c.ledger.update(func() {
 		for _, v := range c.servers() {
-			v.givenUp[c.at], v.original[c.at] = true, v.home == c.at
+			if v.home == c.at {
+				continue
+			}
+			v.givenUp[c.at], v.original[c.at] = true, false
 			for _, b := range c.ledger.branches {
 				b.givenUp = b.givenUp || slices.Contains(v.disks, b.last.disk) && b.isIn(files)
 			}

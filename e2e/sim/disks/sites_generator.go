@@ -29,7 +29,7 @@ func generateSiteSteps(p *sitePair) {
 	for range 4 + g.random.IntN(12) {
 		<-p.command
 		pick(g.random, kinds)()
-		g.take("sleep " + pick(g.random, []string{"2s", "2s", "15s", "15s", "40s"}))
+		g.take("sleep " + pick(g.random, []string{"2s", "2s", "15s", "15s", "40s", "70s"}))
 	}
 }
 
@@ -120,11 +120,11 @@ func (g *siteGenerator) disaster() {
 	g.at(at, "back up")
 }
 
-// reclaim first stops the servers at the other site, as the command asks.
+// reclaim sometimes first stops the servers at the other site, as the command asks.
 func (g *siteGenerator) reclaim() {
 	one, at, flag := g.choose()
 	for _, v := range g.ledger.servers {
-		if (flag == "" || v == one) && at.other.runs(v) {
+		if (flag == "" || v == one) && at.other.runs(v) && g.oneIn(2) {
 			g.at(at.other, "server stop %s --wait", v.name)
 		}
 	}

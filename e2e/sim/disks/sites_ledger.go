@@ -44,10 +44,9 @@ type siteServer struct {
 	name, id string
 	disks    []*disk
 
-	home      *site          // where the operator last put it; nil: a command has left that open
-	original  map[*site]bool // the site has run it, and has neither handed it over nor given it up since
-	givenUp   map[*site]bool // the operator allows the site's copy to be overwritten
-	runsTwice bool           // the operator has reclaimed it while the other site could run it
+	home     *site          // where the operator last put it; nil: a command has left that open
+	original map[*site]bool // the site has run it, and has neither handed it over nor given it up since
+	givenUp  map[*site]bool // the operator allows the site's copy to be overwritten
 }
 
 // ledger holds the promises of a run with two sites.

@@ -142,7 +142,7 @@ func (p *sitePair) settle() {
 	time.Sleep(noticeTime)
 	p.checkBranches()
 	for _, v := range p.ledger.servers {
-		if p.a.runs(v) && p.b.runs(v) && !v.runsTwice {
+		if p.a.runs(v) && p.b.runs(v) {
 			p.report(&violation{checkTwice, v.name + " runs at both sites, although each reads the other's backups"})
 		}
 		p.report(p.start(v))
