@@ -223,7 +223,7 @@ func (c siteCommand) giveUp() {
 			if v.home == c.at {
 				continue
 			}
-			v.givenUp[c.at], v.original[c.at] = true, false
+			v.givenUp[c.at], v.original[c.at] = true, v.original[c.at] && v.home == nil
 			for _, b := range c.ledger.branches {
 				b.givenUp = b.givenUp || slices.Contains(v.disks, b.last.disk) && b.isIn(files)
 			}

@@ -22,6 +22,9 @@ import (
 // noticeTime is how long a site gets to read the other's new backups and to act on them.
 const noticeTime = 90 * time.Second
 
+// retryTime is how much longer a server may run twice, because a site backs off from a target that was cut.
+const retryTime = 5 * time.Minute
+
 // take runs one line of a script, and then checks the devices.
 func (p *sitePair) take(line string) {
 	for _, s := range p.sites() { // Either may end the run.
@@ -141,9 +144,12 @@ func (p *sitePair) settle() {
 	}
 	time.Sleep(noticeTime)
 	p.checkBranches()
+	deadline := time.Now().Add(retryTime)
 	for _, v := range p.ledger.servers {
-		if p.a.runs(v) && p.b.runs(v) {
-			p.report(&violation{checkTwice, v.name + " runs at both sites, although each reads the other's backups"})
+		for ; p.a.runs(v) && p.b.runs(v); time.Sleep(5 * time.Second) {
+			if time.Now().After(deadline) {
+				p.report(&violation{checkTwice, v.name + " runs at both sites, although each reads the other's backups"})
+			}
 		}
 		p.report(p.start(v))
 	}
