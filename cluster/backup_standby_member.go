@@ -178,10 +178,15 @@ func (t *tables) standbyHost(m *StandbyMember) NodeID {
 		in, _ := lookup(&t.instances, InstanceID(m.ID))
 		return in.Node
 	}
-	if v, ok := t.volumes.Get(VolumeID(m.ID)); ok && v.File.SizeGiB > 0 {
+	if v, ok := t.volumes.Get(VolumeID(m.ID)); ok && t.hasMemberFile(v) {
 		return v.File.Node
 	}
 	return ""
+}
+
+// hasMemberFile reports whether a member's volume has a file that an update can build on. If not, it is fetched again.
+func (t *tables) hasMemberFile(v *Volume) bool {
+	return v.File.SizeGiB > 0 && !(t.allKnow(TimelineCommands) && t.judgeFile(v).Wrong())
 }
 
 // standbyBackup returns a backup that a standby may copy.

@@ -80,7 +80,7 @@ func (v *View) StandbyReaches(node NodeID, id VolumeID) bool {
 func (t *tables) standbyReaches(node NodeID, id VolumeID) bool {
 	v, _ := lookup(&t.volumes, id)
 	n, ok := t.nodes.Get(node)
-	usable := ok && v.File.SizeGiB > 0 && v.Status == VolumeRestoring && v.File.Next.Node == ""
+	usable := ok && t.hasMemberFile(v) && v.Status == VolumeRestoring && v.File.Next.Node == ""
 	return usable && (v.File.Node == node || v.Backend().ClusterWide() && n.ReachesBackend(v.Backend()))
 }
 
