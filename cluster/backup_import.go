@@ -121,6 +121,7 @@ func (s backupState) importBackup(o *ImportBackup) ([]string, *Error) {
 		b.Status, b.Fault, b.Stored.Damaged, b.Times.Verified = BackupError, damaged.Fault, true, damaged.Times.Verified
 	}
 	s.t.dropOwnReferences(&b)
+	s.outdateConsent(&b)
 	s.saveBackup(&b)
 	s.noticeTakeover(&b)
 	return []string{string(b.ID)}, nil

@@ -55,8 +55,9 @@ type Standby struct {
 
 	// Overwrite lets it take this cluster's own servers and volumes once another cluster has taken them over:
 	// those that were handed over, and once each those with the IDs in Consent.
-	Overwrite bool     `json:"overwrite,omitempty"`
-	Consent   []string `json:"consent,omitempty" since:"18"`
+	Overwrite    bool     `json:"overwrite,omitempty"`
+	Consent      []string `json:"consent,omitempty" since:"18"`
+	ConsentUntil Time     `json:"consent_until,omitempty" since:"18"` // see consentOf
 
 	Mapping NetworkMapping `json:"mapping,omitzero"`
 
@@ -264,7 +265,7 @@ func (s backupState) saveStandby(o *PutStandby) ([]string, *Error) {
 		}
 	}
 	sb.Target, sb.MaxAge, sb.Overwrite, sb.Mapping = o.Target, o.MaxAge, o.Overwrite, o.Mapping
-	sb.Consent = s.t.consentOf(o)
+	sb.Consent, sb.ConsentUntil = s.t.consentOf(o)
 	s.putStandby(&sb)
 	return []string{sb.ID}, nil
 }

@@ -231,7 +231,8 @@ func (s backupState) reattachVolumes(in *Instance, server *StandbyMember, o *Rel
 		saved := &server.Saved.Volumes[i]
 		v, _ := lookup(&s.t.volumes, saved.ID)
 		m, held := s.t.standbyMember(BackupOfVolume, string(saved.ID))
-		left := held && m.Backup != "" && m.Data > server.Data || !held && v.Takeovers > saved.Takeovers
+		shared := held && v.Traits.Multiattach && m.Data == server.Data && s.t.allKnow(TimelineCommands) // It is in another server's backup.
+		left := held && m.Backup != "" && (m.Data > server.Data || shared) || !held && v.Takeovers > saved.Takeovers
 		switch a := saved.NewAttachment(""); {
 		case held && (m.Backup == server.Backup || left && v.Traits.Multiattach):
 			if err := s.releaseVolume(m); err != nil {
@@ -334,6 +335,9 @@ func (s backupState) handOverServers(o *HandOverServers) (ids []string, err *Err
 func (s backupState) reclaim(old *Instance, by By) *Error {
 	if old.Mode.TakenOver == "" {
 		return nil
+	}
+	if err := s.t.checkOwnsVolumes(old); err != nil {
+		return err
 	}
 	in, lead := old.Clone(), uint64(0)
 	if s.t.allKnow(TimelineCommands) { // The other cluster then keeps its server off in turn.

@@ -16,16 +16,20 @@ import (
 // originalRetry is the pause after the backup of an original has failed.
 const originalRetry = 2 * time.Minute
 
+// consentLead is how long after a request to overwrite the backups that show its takeover may still be read.
+const consentLead = time.Minute
+
 // Takeover says how a server came to be kept off for another cluster.
 type Takeover struct {
 	Since      Time `json:"since,omitempty"`       // no backup that begins later misses a write
 	HandedOver bool `json:"handed_over,omitempty"` // an operator stopped it for a switch
 }
 
-// consentOf returns the servers and volumes of this cluster that a request to overwrite covers.
-func (t *tables) consentOf(o *PutStandby) (ids []string) {
+// consentOf returns the servers and volumes of this cluster that a request to overwrite covers. If no
+// takeover is known yet, until is the time by which it must be.
+func (t *tables) consentOf(o *PutStandby) (ids []string, until Time) {
 	if !o.Overwrite || !t.allKnow(TimelineCommands) {
-		return nil
+		return nil, 0
 	}
 	own := slices.DeleteFunc(collect(values(&t.instances)), func(in *Instance) bool { return in.Project != o.Project || in.IsStandby() })
 	runsHere := func(in *Instance) bool {
@@ -46,7 +50,23 @@ func (t *tables) consentOf(o *PutStandby) (ids []string) {
 			ids = append(ids, string(v.ID))
 		}
 	}
-	return ids
+	if early {
+		until = t.meta.Time.Add(consentLead)
+	}
+	return ids, until
+}
+
+// outdateConsent ends the consent for whatever a backup that is about to be listed shows a later takeover of.
+func (s backupState) outdateConsent(b *Backup) {
+	sb, ok := s.t.standby(string(b.Project))
+	if !ok || sb.ConsentUntil == 0 || s.t.meta.Time <= sb.ConsentUntil {
+		return
+	}
+	for _, id := range sb.Consent {
+		if theirs := b.Saved.takeoversOf(id); theirs > 0 && theirs > s.t.highestTakeovers(id) {
+			s.endConsent(id)
+		}
+	}
 }
 
 // endConsent uses up the consent to overwrite a server or a volume.
@@ -139,7 +159,7 @@ func (s backupState) saveOriginal(d Disk) (saved bool, err *Error) {
 				return false, Errorf(Stale, "It is being backed up.")
 			case b.Status == BackupError && own && b.Name == originalBackupName && s.t.meta.Time < b.Times.Finished.Add(originalRetry):
 				return false, Errorf(Conflict, "It is not overwritten, because its backup has failed. %s", b.Fault)
-			case b.Status == BackupAvailable && b.DataTime() >= since && b.Saved.Cluster == s.t.clusterID() && s.t.holdsAll(b, d):
+			case b.Status == BackupAvailable && b.DataTime() >= since && !s.t.isForeign(b) && s.t.holdsAll(b, d):
 				return true, nil
 			}
 		}
@@ -175,7 +195,8 @@ func (t *tables) holdsAll(b *Backup, d Disk) bool {
 	return !slices.ContainsFunc(b.Excluded, func(id string) bool { return id != SwapDiskID })
 }
 
-// requestBackupOf creates a backup that nobody has asked for, on the default target or else on any that can be written.
+// requestBackupOf creates a backup that nobody has asked for, on the default target or else on any that can be
+// written. One that a standby reads comes last, because the other cluster may have adopted it.
 func (s backupState) requestBackupOf(d Disk, name string) *Error {
 	id, _ := d.timeline()
 	o := &CreateBackup{ID: s.t.derivedBackupID(id, name), Name: name, Force: true}
@@ -184,10 +205,11 @@ func (s backupState) requestBackupOf(d Disk, name string) *Error {
 	} else {
 		o.Server, o.User = InstanceID(id), d.(*Instance).User
 	}
-	if target, ok := s.t.backupTarget(""); !ok || target.ReadOnly {
-		writable := chosen(&s.t.backupTargets, func(t *BackupTarget) bool { return !t.ReadOnly })
+	own := func(t *BackupTarget) bool { return !t.ReadOnly && s.t.checkNoStandby(t.ID) == nil }
+	if target, ok := s.t.backupTarget(""); !ok || !own(target) {
+		writable := append(chosen(&s.t.backupTargets, own), chosen(&s.t.backupTargets, func(t *BackupTarget) bool { return !t.ReadOnly })...)
 		if len(writable) == 0 {
-			return Errorf(Conflict, "This cluster has no backup target that it can write to.")
+			return Errorf(Conflict, "This cluster has no backup target of its own. Add one with `kilonova backup target add`.")
 		}
 		o.Target = writable[0].ID
 	}
@@ -278,4 +300,21 @@ func (v *View) RunsElsewhereToo(in *Instance) (*Backup, bool) {
 		}
 	}
 	return nil, false
+}
+
+// checkOwnsVolumes refuses to reclaim a server if a standby has taken a volume of its last own backup.
+func (t *tables) checkOwnsVolumes(in *Instance) *Error {
+	for b := range t.findBackups(BackupQuery{Source: string(in.ID), Status: BackupAvailable}) {
+		if b.Saved == nil || t.isForeign(b) || !t.allKnow(TimelineCommands) {
+			continue
+		}
+		for _, v := range b.Saved.Volumes {
+			if _, taken := t.standbyMember(BackupOfVolume, string(v.ID)); taken {
+				return Errorf(Conflict, "Server %s cannot be reclaimed, because a standby has its volume %s. Switch it back, or restore its backup %s.",
+					in.Spec.Name, cmp.Or(v.Name, string(v.ID)), b.ID)
+			}
+		}
+		break
+	}
+	return nil
 }

@@ -252,6 +252,8 @@ func TestStandby_FailsBackThroughAnAdoptedTarget(t *testing.T) {
 	s.send("PATCH", "/cluster/v1/backup-targets/t", `{"backup_target":{"adopt":true}}`, nil, 200)
 	s.save("server", server)
 
+	// What the first site is about to lose goes to another target.
+	r.send("POST", "/cluster/v1/backup-targets", fmt.Sprintf(`{"backup_target":{"name":"own","dir":%q}}`, t.TempDir()), nil, 201)
 	r.send("POST", "/cluster/v1/standbys", `{"standby":{"project":"admin","target":"t","overwrite":true}}`, nil, 201)
 	l.until("only the second site has the floating IP", func() bool { return answers(s.restorer) && !answers(r) })
 	r.becomes(server, "SHUTOFF")

@@ -40,6 +40,9 @@ func newStandbyActivateCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			for _, note := range s.Notes {
+				printLine(cmd.ErrOrStderr(), "Note: %s", note)
+			}
 			l.out.say("Nothing stands in the way of an activation.")
 			return l.out.result(s)
 		}

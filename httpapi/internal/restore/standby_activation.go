@@ -136,7 +136,10 @@ func (p *standbyPass) serversToRelease() (all []*cluster.StandbyMember) {
 		in, exists := p.view.Instance(cluster.InstanceID(s.ID))
 		if m, ok := p.member(serverKey(s.ID)); ok {
 			all = append(all, m)
-		} else if !p.pending[s.ID] && p.standby.Activated == 0 && (!exists || in.Project != p.project || in.Mode.TakenOver != "" ||
+		} else if !p.pending[s.ID] && exists && in.Project == p.project && in.Mode.TakenOver != "" {
+			p.record(cluster.BackupOfServer, s, cluster.Errorf(cluster.Conflict,
+				"It has no copy. This cluster keeps its own server off, which `kilonova standby create --overwrite` turns into one."))
+		} else if !p.pending[s.ID] && p.standby.Activated == 0 && (!exists || in.Project != p.project ||
 			in.Takeovers == 0 && !p.standby.Overwrite) {
 			p.record(cluster.BackupOfServer, s, cluster.Errorf(cluster.Conflict, "It has no copy."))
 		}
