@@ -63,7 +63,8 @@ function loss(server: Returning, downSince?: string): string {
   const seconds = ((downSince ? parseTime(downSince).getTime() : Date.now()) - since.getTime()) / 1000;
   return [
     `${duration(Math.max(seconds, 1))} of writes, since ${since.toLocaleString()}.`,
-    server.by_clock && "It was chosen by the clock, because no record shows that the server descends from it.",
+    server.by_clock &&
+      "It was chosen by the clock, because no record shows that the server descends from it.",
     detached && `These volumes stay on the host: ${names(detached)}.`,
     kept && `These volumes keep their newer data: ${names(kept)}.`,
   ]
