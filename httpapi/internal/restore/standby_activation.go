@@ -139,6 +139,9 @@ func (p *standbyPass) serversToRelease() (all []*cluster.StandbyMember) {
 		} else if !p.pending[s.ID] && exists && in.Project == p.project && in.Mode.TakenOver != "" {
 			p.record(cluster.BackupOfServer, s, cluster.Errorf(cluster.Conflict,
 				"It has no copy. This cluster keeps its own server off, which `kilonova standby create --overwrite` turns into one."))
+		} else if exists && p.standby.Activation.NotBefore != 0 && p.standby.Fault != "" { // The other site may have reclaimed it.
+			p.record(cluster.BackupOfServer, s, cluster.Errorf(cluster.Conflict,
+				"It already runs here, and nothing shows that it has the other site's writes. %s", p.standby.Fault))
 		} else if !p.pending[s.ID] && p.standby.Activated == 0 && (!exists || in.Project != p.project ||
 			in.Takeovers == 0 && !p.standby.Overwrite) {
 			p.record(cluster.BackupOfServer, s, cluster.Errorf(cluster.Conflict, "It has no copy."))
