@@ -36,7 +36,7 @@ func (w *testCluster) restoreA(id BackupID) {
 	w.says("a", PowerRunning)
 }
 
-// A server goes back and forth between its backups while the cluster's time stands still, as it does
+// A server is restored from one backup after another while the cluster's time does not advance, as happens
 // after a leader's clock was ahead.
 func TestDescent_FollowsRestoresWhateverTheClockSays(t *testing.T) {
 	w := backedUpServer(t)

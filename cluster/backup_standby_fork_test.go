@@ -169,3 +169,15 @@ func TestFork_TheSecondSiteSeesThatTheFirstStillRuns(t *testing.T) {
 		}
 	}
 }
+
+func TestFork_AServerIsNotReclaimedWithoutItsVolume(t *testing.T) {
+	w := backedUpServer(t)
+	w.activatedElsewhere("theirs", "b")
+	w.says("a", PowerShutdown)
+	w.do(w.startBackup(w.creating("a").ID))
+	w.do(&PutStandby{ID: "sb", Project: home, Target: "t", MaxAge: time.Hour, Overwrite: true})
+	if w.do(holdOwn("v", "theirs")); !w.isMember("v") {
+		t.Fatal("the volume has not become a member")
+	}
+	w.refuse(&HandOverServers{Servers: []InstanceID{"a"}, Reclaim: true}, Conflict, "a standby has its volume")
+}
