@@ -6159,6 +6159,9 @@ components:
           type: string
         s3:
           $ref: '#/components/schemas/BackupS3'
+        shared:
+          description: Another cluster gets the recovery key, so the target never holds this cluster's state, even if root adds it. Only POST sets it.
+          type: boolean
         verify_days:
           format: int64
           type: integer

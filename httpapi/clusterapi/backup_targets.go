@@ -89,6 +89,9 @@ type BackupTargetRequest struct {
 	// ForCopiesOf names a target whose recovery key a new one gets, so that its backups can be copied there.
 	ForCopiesOf string `json:"for_copies_of,omitempty"`
 
+	// Shared says that another cluster gets the recovery key of a new target, so it never holds this one's state.
+	Shared bool `json:"shared,omitempty"`
+
 	// These are as in BackupTargetPolicy.
 	KeepDeletedSeconds *int64 `json:"keep_deleted_seconds,omitempty"`
 	ObjectLock         *bool  `json:"object_lock,omitempty"`
@@ -191,6 +194,8 @@ func (c *backupCall) newTarget(req *BackupTargetRequest) (t cluster.BackupTarget
 	switch {
 	case req.Adopt && req.ReadOnly:
 		return t, cluster.Errorf(cluster.Invalid, "A target is either adopted or read-only.")
+	case req.Shared && req.ForCopiesOf != "":
+		return t, cluster.Errorf(cluster.Invalid, "A shared target needs a recovery key of its own.")
 	case req.ReadOnly && req.RecoveryKey == "":
 		return t, cluster.Errorf(cluster.Invalid, "A read-only target needs the recovery_key of its repository.")
 	case !req.ReadOnly && req.Adopt != (req.RecoveryKey != ""):
@@ -198,7 +203,7 @@ func (c *backupCall) newTarget(req *BackupTargetRequest) (t cluster.BackupTarget
 	}
 	t = cluster.BackupTarget{
 		ID: rest.NewUUID(), Name: req.Name, Default: req.Default != nil && *req.Default, Dir: req.Dir,
-		RecoveryKey: req.RecoveryKey, Home: c.Self, AddedThroughAPI: !c.socket, ReadOnly: req.ReadOnly,
+		RecoveryKey: req.RecoveryKey, Home: c.Self, AddedThroughAPI: !c.socket || req.Shared, ReadOnly: req.ReadOnly,
 	}
 	if t.S3, err = req.S3.over(nil); err == nil {
 		t.VerifyDays, err = req.verifyDays()
@@ -297,6 +302,8 @@ func (c *backupCall) updateTarget() (any, error) {
 	switch {
 	case req.RecoveryKey != "", req.ForCopiesOf != "":
 		return nil, cluster.Errorf(cluster.Invalid, "A target's recovery key cannot be changed. Add another target instead.")
+	case req.Shared:
+		return nil, cluster.Errorf(cluster.Invalid, "Only a new target can be made a shared one.")
 	case req.Default != nil && !*req.Default && old.Default:
 		return nil, cluster.Errorf(cluster.Invalid, "One target is always the default. Make another target the default instead.")
 	case req.ReadOnly && (!old.ReadOnly || req.Adopt):

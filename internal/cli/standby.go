@@ -1,10 +1,6 @@
 package cli
 
 import (
-	"context"
-	"fmt"
-	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -28,6 +24,8 @@ var standbyResource = clusterResource[standby]{
 	details: []column[standby]{
 		{"Project ID", "project_id", func(s standby) any { return s.ProjectID }},
 		{"Maximum age", "max_age_seconds", func(s standby) any { return periodOf(&s.MaxAgeSeconds) }},
+		{"Networks", "networks", func(s standby) any { return s.Networks }},
+		{"External network", "external_network", func(s standby) any { return s.ExternalNetwork }},
 		{"Overwrite", "overwrite", func(s standby) any { return s.Overwrite }},
 	},
 }
@@ -110,55 +108,6 @@ func (m *networkMapping) networks() (map[string]string, error) {
 		all[saved] = here
 	}
 	return all, nil
-}
-
-func newStandbyCreateCommand() *cobra.Command {
-	var req clusterapi.NewStandby
-	var maxAge time.Duration
-	var mapping networkMapping
-	var wait backupWait
-	cmd := clusterCommand("create PROJECT", "Create the standby of a project, or replace its settings", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) (err error) {
-		if maxAge < time.Minute {
-			return usagef("--max-age must be at least 1m")
-		}
-		req.Project, req.MaxAgeSeconds, req.ExternalNetwork = args[0], int64(maxAge/time.Second), mapping.external
-		if req.Networks, err = mapping.networks(); err != nil {
-			return err
-		}
-		s, err := standbyResource.send(cmd.Context(), l, http.MethodPost, "", req)
-		if err != nil {
-			return err
-		}
-		id := s.ID
-		err = wait.until(cmd, "standby "+s.ProjectName, func(ctx context.Context) (_ workState, err error) {
-			s, err = standbyResource.find(ctx, l.get, id)
-			copies := slices.ContainsFunc(s.Members, func(m clusterapi.StandbyMember) bool { return m.Status == "filling" })
-			known := len(s.Problems) > 0 || s.Status != "filling"
-			return workState{text: "copying its servers and volumes", percent: -1, done: known && !copies}, err
-		})
-		if err != nil {
-			return err
-		}
-		if err := standbyResource.print(l, s); err != nil || s.Fault == "" {
-			return err
-		}
-		return fmt.Errorf("the standby is incomplete, and keeps trying: %s", s.Fault)
-	})
-	cmd.Long = `Create the standby of a project that another cluster backs up to a target. The target may be read-only. The
-standby follows the project's new, grown and deleted servers and volumes, and fetches only the chunks that have
-changed. It keeps what was deleted for 7 days.
-
-For a failback, use --overwrite at the first site. Those of its own servers and volumes that the second site has taken
-over then become the standby. Each is first backed up here, because it loses what it wrote since the copy that was activated.`
-	cmd.Example = "  kilonova standby create shop --target production --max-age 15m\n  kilonova standby create shop --target second-site --overwrite"
-	f := cmd.Flags()
-	f.StringVar(&req.Target, "target", "", "target that has the project's backups")
-	f.DurationVar(&maxAge, "max-age", cluster.DefaultStandbyMaxAge, "age from which the standby counts as too old")
-	f.StringVar(&req.As, "as", "", "name of the project in this cluster (default: the saved name)")
-	f.BoolVar(&req.Overwrite, "overwrite", false, "overwrite this cluster's own servers and volumes once the other has taken them over")
-	_ = cmd.MarkFlagRequired("target") // It fails only for a flag that does not exist.
-	mapping.addFlags(cmd)
-	return wait.addFlags(cmd)
 }
 
 func newStandbyDeleteCommand() *cobra.Command {

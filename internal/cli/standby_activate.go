@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -134,20 +136,60 @@ func newStandbyReclaimCommand() *cobra.Command {
 		if err := confirmOff(cmd, l, yes, "the other site"); err != nil {
 			return err
 		}
+		off, err := l.takenOver(cmd.Context())
+		if err != nil {
+			return err
+		}
 		done, err := l.handOver(cmd.Context(), args[0], "reclaim", req)
 		if err != nil {
 			return err
+		}
+		var left []string
+		if len(req.Servers) > 0 { // The response has each server that was named.
+			isOff := func(id string) bool {
+				return slices.ContainsFunc(off, func(in clusterapi.ListedInstance) bool { return in.ID == id })
+			}
+			left = slices.DeleteFunc(slices.Clone(done.Servers), isOff)
+			done.Servers = slices.DeleteFunc(done.Servers, func(id string) bool { return !isOff(id) })
+		}
+		if len(done.Servers) == 0 {
+			return fmt.Errorf("nothing was reclaimed, because this cluster keeps none of those servers off. %s", takeoverAdvice)
+		}
+		if len(left) > 0 {
+			printLine(cmd.ErrOrStderr(), "Note: these servers were not kept off: %s. %s", l.out.withNames(strings.Join(left, ", ")), takeoverAdvice)
 		}
 		l.out.say("Servers reclaimed: %d.", len(done.Servers))
 		return l.out.result(done)
 	})
 	cmd.Long = `Let the servers of a project run in this cluster again, after a switch that did not complete or an activation by
-mistake. Run it at the site that keeps them off. They start from their disks here, without what they have written at
-the other site, which keeps that and stops them in turn. For a failback, use "kilonova standby create --overwrite" instead.`
+mistake. Run it at the site that keeps them off; it fails if there are none. They start from their disks here,
+without what they have written at the other site, which keeps that and stops them in turn.
+For a failback, use "kilonova standby create --overwrite" instead.`
 	cmd.Example = "  kilonova standby reclaim shop"
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "confirm that the servers do not run at the other site")
 	cmd.Flags().StringArrayVar(&req.Servers, "server", nil, "reclaim only this server, by name or ID (repeatable)")
 	return cmd
+}
+
+const takeoverAdvice = "If the other site has activated them, this one has not noticed that yet. It must read that site's target, " +
+	"and notices about a minute after their first backup there. Run the command again once \"kilonova status\" reports the takeover"
+
+// takenOver returns the servers of all projects that this cluster keeps off for another one.
+func (l *clusterClient) takenOver(ctx context.Context) (all []clusterapi.ListedInstance, err error) {
+	for offset := 0; ; {
+		var page clusterapi.Instances
+		if err := l.get(ctx, fmt.Sprint("/instances?all_projects=true&limit=1000&offset=", offset), &page); err != nil {
+			return nil, err
+		}
+		for _, in := range page.Instances {
+			if in.Elsewhere == "taken_over" {
+				all = append(all, in)
+			}
+		}
+		if offset += len(page.Instances); offset >= page.Total || len(page.Instances) == 0 {
+			return all, nil
+		}
+	}
 }
 
 // handOver sends the action hand-over or reclaim for a project.

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
-	"github.com/kilonova/kilonova/internal/backup/schedule"
 )
 
 // siteSwitch moves servers from the cluster that runs them to the one that has their standby.
@@ -40,8 +39,8 @@ func newStandbySwitchCommand() *cobra.Command {
 down there and keeps them off, takes a last backup, and activates the standby here. It then reverses the direction:
 this cluster backs the project up often enough for the standby's maximum age, and the old servers become its standby.
 
-For that, this cluster needs a backup target of its own that the other has added as read-only. If the command stops
-early, run it again, or run "kilonova standby reclaim" at the other cluster.`
+For that, the other cluster must read a backup target of this one, which "kilonova standby create --from" sets up.
+If the command stops early, run it again, or run "kilonova standby reclaim" at the other cluster.`
 	cmd.Example = "  kilonova standby switch shop --from production\n  kilonova standby switch shop --from production --server web-1"
 	f := cmd.Flags()
 	f.StringVar(&s.from, "from", "", "cloud of clouds.yaml with an administrator of the cluster that runs the project")
@@ -62,8 +61,8 @@ func (s *siteSwitch) run(cmd *cobra.Command, l *clusterClient, args []string) (e
 	if s.standby, err = l.checkActivation(cmd.Context(), args[0], s.req); err != nil {
 		return err
 	}
-	if err := s.connect(); err != nil {
-		return fmt.Errorf("reach the cluster of cloud %s: %w", s.from, err)
+	if s.there, err = connectCloud(cmd, s.from); err != nil {
+		return err
 	}
 	defer s.there.close()
 	forward, backward, err := s.findTargets(cmd.Context())
@@ -91,17 +90,21 @@ func (s *siteSwitch) run(cmd *cobra.Command, l *clusterClient, args []string) (e
 	return errors.Join(err, l.out.result(s.standby))
 }
 
-func (s *siteSwitch) connect() error {
-	f := &cloudFlags{cloudName: s.from}
-	creds, err := f.credentials(s.cmd)
-	if err != nil {
-		return err
-	}
-	c, err := f.logInToProject(s.cmd, creds)
+// connectCloud logs in to the other site.
+func connectCloud(cmd *cobra.Command, name string) (l *clusterClient, err error) {
+	f := &cloudFlags{cloudName: name}
+	creds, err := f.credentials(cmd)
+	var c *cloud
 	if err == nil {
-		s.there, err = c.cluster()
+		c, err = f.logInToProject(cmd, creds)
 	}
-	return err
+	if err == nil {
+		l, err = c.cluster()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reach the cluster of cloud %s: %w", name, err)
+	}
+	return l, nil
 }
 
 // findTargets returns the target that the standby reads, and one for the other direction.
@@ -128,7 +131,7 @@ func (s *siteSwitch) findTargets(ctx context.Context) (forward, backward sharedT
 	case forward.writer.ID == "":
 		err = fmt.Errorf("the cluster of cloud %s does not write to the standby's target %s", s.from, s.standby.TargetName)
 	case backward.writer.ID == "" && !s.noReverse:
-		err = fmt.Errorf("the cluster of cloud %s reads no target of this one: add one there with --read-only, or pass --no-reverse", s.from)
+		err = fmt.Errorf("the cluster of cloud %s reads no target of this one: run \"kilonova standby create --from\", or pass --no-reverse", s.from)
 	}
 	return forward, backward, err
 }
@@ -201,54 +204,21 @@ func (s *siteSwitch) runBackups(target backupTarget) (backupSchedule, error) {
 // reverse has this cluster back the project up, and the other one keep its standby.
 func (s *siteSwitch) reverse(ctx context.Context, target sharedTarget) error {
 	project := s.standby.ProjectID
-	all, err := scheduleResource.list(ctx, s.here.get, url.Values{})
-	if err != nil {
-		return err
-	}
 	req := clusterapi.NewStandby{Project: project, Target: target.reader.ID, MaxAgeSeconds: s.standby.MaxAgeSeconds, Overwrite: true, HandedOver: s.recorded}
 	if old, err := standbyResource.find(ctx, s.there.get, project); err == nil {
 		req.MaxAgeSeconds, req.Networks, req.ExternalNetwork = old.MaxAgeSeconds, old.Networks, old.ExternalNetwork
 	}
-	minutes := backupMinutesFor(time.Duration(req.MaxAgeSeconds) * time.Second)
-	i := slices.IndexFunc(all, func(b backupSchedule) bool {
-		covers := b.TargetID == target.writer.ID && b.Enabled && (b.AllProjects || b.Project && b.ProjectID == project)
-		return covers && runsEvery(b, max(time.Duration(req.MaxAgeSeconds)*time.Second/2, time.Duration(minutes)*time.Minute))
-	})
-	if i < 0 {
-		asked := clusterapi.BackupScheduleRequest{
-			Name: "standby-" + project, ProjectID: project, Project: true, TargetID: target.writer.ID,
-			Schedule: fmt.Sprintf("*/%d * * * *", minutes), Keep: map[string]int{"last": 12, "hourly": 24, "daily": 7},
-		}
-		method, path := http.MethodPost, ""
-		if own := slices.IndexFunc(all, func(b backupSchedule) bool { return b.Name == asked.Name && b.ProjectID == project }); own >= 0 {
-			method, path = http.MethodPatch, "/"+all[own].ID // An earlier switch has made it.
-			asked = clusterapi.BackupScheduleRequest{TargetID: asked.TargetID, Schedule: asked.Schedule, Enabled: new(true)}
-		}
-		b, err := scheduleResource.send(ctx, s.here, method, path, asked)
-		if err != nil {
-			return err
-		}
-		all, i = append(all, b), len(all)
-	}
-	if _, err := scheduleResource.send(ctx, s.here, http.MethodPost, "/"+all[i].ID+"/run", nil); err != nil && !hasStatus(err, http.StatusConflict) {
+	maxAge := time.Duration(req.MaxAgeSeconds) * time.Second
+	feed := &standbySchedule{at: s.here, project: project, target: &target.writer, maxAge: maxAge, every: min(backupIntervalFor(maxAge), 5*time.Minute)}
+	if err := feed.find(ctx); err != nil {
 		return err
 	}
-	_, err = standbyResource.send(ctx, s.there, http.MethodPost, "", req)
-	return err
-}
-
-// backupMinutesFor returns the interval of the backups that a standby with a maximum age needs: half of that, and at most 5.
-func backupMinutesFor(maxAge time.Duration) int { return min(max(int(maxAge/2/time.Minute), 1), 5) }
-
-// runsEvery reports whether no two runs of a schedule in the next month are further apart than a limit.
-func runsEvery(b backupSchedule, limit time.Duration) bool {
-	calendar, err := schedule.Parse(b.Schedule, b.TimeZone)
-	for at, end := time.Now(), time.Now().AddDate(0, 1, 1); err == nil && at.Before(end); {
-		next := calendar.Next(at)
-		if next.IsZero() || next.Sub(at) > limit {
-			return false
-		}
-		at = next
+	if err := feed.ensure(ctx); err != nil {
+		return err
 	}
-	return err == nil
+	if err := feed.runNow(ctx); err != nil {
+		return err
+	}
+	_, err := standbyResource.send(ctx, s.there, http.MethodPost, "", req)
+	return err
 }

@@ -330,6 +330,7 @@ BackupTarget:
 BackupTargetRequest:
   adopt: Take the repository over from another cluster.
   for_copies_of: A target whose recovery key the new one gets. Only POST sets it.
+  shared: Another cluster gets the recovery key, so the target never holds this cluster's state, even if root adds it. Only POST sets it.
 Backup:
   schedule_id: Empty for a manual backup.
   kind: '`server`, `volume` or `cluster`.'
