@@ -106,6 +106,26 @@ func (t *tables) backupsOfServer(in *Instance, hostLost bool) []*Backup {
 	return all
 }
 
+// BackupsOfVolume is like BackupsOfServer, for this cluster's backups of a volume alone.
+func (v *View) BackupsOfVolume(vol *Volume) []*Backup {
+	t := tablesOf(v)
+	all := slices.DeleteFunc(collect(t.findBackups(BackupQuery{Source: string(vol.ID), Project: vol.Project})), func(b *Backup) bool {
+		return !b.Restorable() || t.isForeign(b) || t.isAbandoned(b)
+	})
+	place := func(b *Backup) standing {
+		return t.standingOf(vol, b.Saved.volumeTimeline(vol.ID, b.DataTime()), b.Saved.hasTimelines(), b.DataTime())
+	}
+	slices.SortStableFunc(all, func(a, b *Backup) int {
+		return cmp.Or(place(a).compare(place(b)), cmp.Compare(a.Source.Original, b.Source.Original))
+	})
+	return all
+}
+
+// Restorable reports whether the backup is complete, and not known to be damaged.
+func (b *Backup) Restorable() bool {
+	return (b.Status == BackupAvailable || b.Status == BackupRestoring) && !b.Stored.Damaged && b.Saved != nil
+}
+
 // AbandonedBackup returns the last backup that BackupsOfServer leaves out because of its data, or nil.
 func (v *View) AbandonedBackup(in *Instance) *Backup {
 	return tablesOf(v).abandonedBackup(in, tablesOf(v).hostIsLost(in))
@@ -133,7 +153,7 @@ func (v *View) CopyChosenByClock(in *Instance, c KeptCopy) bool {
 
 func (t *tables) restorableHistory(in *Instance) []*Backup {
 	return t.withoutForeign(in, slices.DeleteFunc(t.backupHistory(in), func(b *Backup) bool {
-		return b.Status != BackupAvailable && b.Status != BackupRestoring || b.Stored.Damaged || b.Saved == nil || b.Project != in.Project
+		return !b.Restorable() || b.Project != in.Project
 	}))
 }
 

@@ -257,6 +257,7 @@ func (s backupState) reportBackupVerified(o *ReportBackupVerified) ([]string, *E
 		if !old.Stored.Damaged {
 			s.changeBackupHealth(b.Target, func(h *BackupTargetHealth) { h.LastDamage = s.t.meta.Time })
 			s.announceBackup(&b, "backup.damaged", true, b.Fault)
+			s.verifyRelated(&b)
 		}
 	case old.Stored.Damaged && b.Status == BackupError: // A later backup stored the chunks again.
 		b.Status, b.Fault = BackupAvailable, ""
@@ -266,6 +267,20 @@ func (s backupState) reportBackupVerified(o *ReportBackupVerified) ([]string, *E
 	}
 	s.saveBackup(&b)
 	return []string{string(b.ID)}, nil
+}
+
+// verifyRelated requests the verification of what may share a backup's damage: its copies, and its target
+// unless that is never verified. A request that is pending stays as it is, so that its round can end.
+func (s backupState) verifyRelated(damaged *Backup) {
+	if !s.t.allKnow(TimelineCommands) {
+		return
+	}
+	if t, ok := s.t.backupTargets.Get(damaged.Target); ok && t.VerifyInterval() > 0 && t.Health.VerifyRequested == 0 {
+		s.changeBackupHealth(t.ID, func(h *BackupTargetHealth) { h.VerifyRequested = s.t.meta.Time })
+	}
+	for _, b := range collect(resolved(&s.t.backupLists, &s.t.backups, damaged.sameAgePrefix())) {
+		s.requestVerification(b.ID, b.ID != damaged.ID && b.sameContent(damaged) && !b.Stored.Damaged)
+	}
 }
 
 // recordUnreadable records a verification that could not read a backup. The backup keeps its status,

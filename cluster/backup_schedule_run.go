@@ -110,6 +110,11 @@ func (v *View) PendingSources(b *BackupSchedule) []ScheduledBackup {
 	return all
 }
 
+// Schedules reports whether a run of a schedule would request a backup of a source now.
+func (v *View) Schedules(b *BackupSchedule, source ScheduledBackup) bool {
+	return tablesOf(v).schedules(b, source)
+}
+
 // schedules reports whether a schedule saves a source. A tag and a project omit the servers and
 // volumes that are deleted or never had data.
 func (t *tables) schedules(b *BackupSchedule, source ScheduledBackup) bool {

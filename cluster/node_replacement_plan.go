@@ -91,6 +91,9 @@ func (i *Instance) hasKeptCopyOn(node NodeID) bool {
 	return slices.ContainsFunc(i.Copies.Kept, func(c KeptCopy) bool { return c.Node == node })
 }
 
+// PlanReturn is the part of PlanReplacement that concerns one server. Its host need not be dead.
+func (v *View) PlanReturn(in *Instance) ServerReturn { return tablesOf(v).planReturn(in) }
+
 // planReturn chooses the newest data that has survived the instance's host.
 func (t *tables) planReturn(in *Instance) ServerReturn {
 	one := ServerReturn{Server: in.ID, Name: in.Spec.Name, Order: in.StartOrder(), State: ReturnWaiting}

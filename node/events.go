@@ -46,11 +46,13 @@ func (n *node) serveEvents(s *servers, c *clusterapi.Config) {
 	c.Auditor, c.Stopping, c.URLs, c.Log = recorder, s.stopping, n.webhookClient(), n.cfg.Log
 }
 
-// leadEvents records which nodes answer and delivers events to webhooks, for one term of leadership.
+// leadEvents records which nodes answer and which problems last, and delivers events to webhooks, for one term of leadership.
 func (n *node) leadEvents(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { events.WatchNodes(ctx, n.state, n.members.alive) })
+	status := clusterapi.StatusReader(clusterapi.Config{Members: n.members, Placer: n.state.chooser})
+	wg.Go(func() { events.WatchProblems(ctx, n.state, status) })
 	client := n.webhookClient()
 	dispatcher := &events.Dispatcher{
 		Cluster: n.state, Poster: client, DialMail: client.DialMail, Failures: n.instruments.events.failedDeliveries, Log: n.cfg.Log,

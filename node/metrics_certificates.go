@@ -2,6 +2,7 @@ package node
 
 import (
 	"crypto/x509"
+	"iter"
 	"math"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -29,6 +30,19 @@ func (n *node) exportCertificateExpiry(name string, current func() *x509.Certifi
 func (n *node) exportCertificateExpiries() {
 	for _, c := range n.certificates() {
 		n.exportCertificateExpiry(c.Name, c.Current)
+	}
+}
+
+// certificateLister implements clusterapi.CertificateLister.
+type certificateLister struct{ node *node }
+
+func (l certificateLister) Certificates() iter.Seq2[string, *x509.Certificate] {
+	return func(yield func(string, *x509.Certificate) bool) {
+		for _, watched := range l.node.certificates() {
+			if c := watched.Current(); c != nil && !yield(watched.Description, c) {
+				return
+			}
+		}
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 // metricsHandler registers the metrics of usage, leases, fault tolerance and certificates, and
 // serves all metrics. Those of instances and backup schedules are only for callers who may see them.
 func (n *node) metricsHandler(tokens *identity.Tokens, api clusterapi.Config, recorder *usage.Recorder) http.Handler {
-	n.metrics.MustRegister(recorder.HostMetrics(), &healthCollector{node: n, api: api}, n.host.networking)
+	n.metrics.MustRegister(recorder.HostMetrics(), &healthCollector{node: n, api: api, readStatus: clusterapi.StatusReader(api)}, n.host.networking)
 	n.exportCertificateExpiries()
 	return httpapi.MetricsHandler(n.state, tokens, n.cfg.Log, func(c *rest.Caller) http.Handler {
 		owned, reads := prometheus.NewRegistry(), c != nil && c.RequireReader() == nil

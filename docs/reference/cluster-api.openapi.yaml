@@ -6533,6 +6533,38 @@ components:
         - failover
         - storage
       type: object
+    Concerned:
+      properties:
+        count:
+          format: int64
+          type: integer
+        first:
+          items:
+            $ref: '#/components/schemas/Ref'
+          type: array
+        type:
+          type: string
+      required:
+        - type
+        - count
+        - first
+      type: object
+    DataLoss:
+      properties:
+        outcome:
+          enum:
+            - failover
+            - intact
+            - restore
+            - partial
+            - lost
+          type: string
+        since:
+          format: date-time
+          type: string
+      required:
+        - outcome
+      type: object
     Decision:
       properties:
         at:
@@ -6755,6 +6787,41 @@ components:
           type: string
       required:
         - disk_moves
+      type: object
+    DiskStatus:
+      properties:
+        cluster_loss:
+          $ref: '#/components/schemas/DataLoss'
+        condition:
+          type: string
+        disposable:
+          type: boolean
+        host_loss:
+          $ref: '#/components/schemas/DataLoss'
+        id:
+          type: string
+        last_backup:
+          format: date-time
+          nullable: true
+          type: string
+        name:
+          type: string
+        next_backup:
+          format: date-time
+          nullable: true
+          type: string
+        off_site_copy:
+          format: date-time
+          nullable: true
+          type: string
+      required:
+        - condition
+        - disposable
+        - last_backup
+        - off_site_copy
+        - next_backup
+        - host_loss
+        - cluster_loss
       type: object
     DiskSummary:
       properties:
@@ -7651,6 +7718,8 @@ components:
         kept_copies:
           format: int64
           type: integer
+        loss:
+          $ref: '#/components/schemas/DataLoss'
         name:
           type: string
         outlook:
@@ -8945,6 +9014,10 @@ components:
           items:
             $ref: '#/components/schemas/AffectedInstance'
           type: array
+        lost_volumes:
+          items:
+            $ref: '#/components/schemas/Ref'
+          type: array
         replicas_lost:
           description: Servers on other nodes that would lose their replica.
           items:
@@ -8973,6 +9046,7 @@ components:
         - snapshots
         - server_snapshots
         - images
+        - lost_volumes
         - failover
         - replicas_lost
       type: object
@@ -9648,6 +9722,12 @@ components:
       type: object
     ServerStatus:
       properties:
+        cluster_loss:
+          $ref: '#/components/schemas/DataLoss'
+        disks:
+          items:
+            $ref: '#/components/schemas/DiskStatus'
+          type: array
         disposable:
           type: boolean
         failover:
@@ -9656,6 +9736,8 @@ components:
           items:
             $ref: '#/components/schemas/StatusCheck'
           type: array
+        host_loss:
+          $ref: '#/components/schemas/DataLoss'
         id:
           type: string
         last_backup:
@@ -9695,6 +9777,9 @@ components:
         - next_backup
         - last_test
         - test_passed
+        - host_loss
+        - cluster_loss
+        - disks
       type: object
     ServerTree:
       properties:
@@ -10170,6 +10255,13 @@ components:
         total:
           format: int64
           type: integer
+        volume_total:
+          format: int64
+          type: integer
+        volumes:
+          items:
+            $ref: '#/components/schemas/VolumeStatus'
+          type: array
       required:
         - ok
         - host_loss
@@ -10177,9 +10269,15 @@ components:
         - checks
         - servers
         - total
+        - volumes
+        - volume_total
       type: object
     StatusCheck:
       properties:
+        about:
+          $ref: '#/components/schemas/Concerned'
+        code:
+          type: string
         cure:
           type: string
         level:
@@ -10737,6 +10835,52 @@ components:
         - source
         - written
         - done
+      type: object
+    VolumeStatus:
+      properties:
+        cluster_loss:
+          $ref: '#/components/schemas/DataLoss'
+        condition:
+          type: string
+        disposable:
+          type: boolean
+        gaps:
+          items:
+            $ref: '#/components/schemas/StatusCheck'
+          type: array
+        host_loss:
+          $ref: '#/components/schemas/DataLoss'
+        id:
+          type: string
+        last_backup:
+          format: date-time
+          nullable: true
+          type: string
+        level:
+          type: string
+        name:
+          type: string
+        next_backup:
+          format: date-time
+          nullable: true
+          type: string
+        off_site_copy:
+          format: date-time
+          nullable: true
+          type: string
+        project:
+          $ref: '#/components/schemas/Ref'
+      required:
+        - project
+        - level
+        - gaps
+        - condition
+        - disposable
+        - last_backup
+        - off_site_copy
+        - next_backup
+        - host_loss
+        - cluster_loss
       type: object
     Webhook:
       properties:

@@ -7,13 +7,11 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/health"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
-// recentBackupDays is the default age of a recent backup. It suits a weekly schedule.
-const recentBackupDays = 8
-
-// BackupCoverage says which servers have no recent backup.
+// BackupCoverage says which servers have a disk without a recent backup.
 type BackupCoverage struct {
 	Days    int `json:"days"`    // the age up to which a backup is recent
 	Servers int `json:"servers"` // that were checked
@@ -37,24 +35,21 @@ func (c *backupCall) showCoverage() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	days, err := strconv.Atoi(cmp.Or(c.r.URL.Query().Get("days"), strconv.Itoa(recentBackupDays)))
+	days, err := strconv.Atoi(cmp.Or(c.r.URL.Query().Get("days"), strconv.Itoa(health.RecentDays)))
 	if err != nil || days < 1 || days > cluster.MaxVerifyDays {
 		return nil, cluster.Errorf(cluster.Invalid, "The parameter days must be between 1 and %d.", cluster.MaxVerifyDays)
 	}
 	out, since := BackupCoverage{Days: days, WithoutBackup: []ServerWithoutBackup{}}, time.Now().AddDate(0, 0, -days)
+	judge := c.judge(c.view)
 	for in := range c.view.InstancesOf(project, nil) {
-		if in.Wanted == cluster.WantDeleted || in.Mode.Reclaim != 0 || in.Times.Launched == 0 || c.view.IsTrialProject(in.Project) ||
-			in.Spec.Disposable() || elsewhere(in) != "" {
+		if !health.HasReport(c.view, in) || in.Spec.Disposable() {
 			continue
 		}
 		out.Servers++
 		server := ServerWithoutBackup{ID: string(in.ID), Name: in.Spec.Name, ProjectID: string(in.Project)}
-		if b := newestBackup(c.view, in); b != nil && b.Time.After(since) {
-			continue
-		} else if b != nil {
-			server.LastBackup = &b.Time
+		if server.LastBackup = optionalTime(judge.Server(in).LastBackup); server.LastBackup == nil || !server.LastBackup.After(since) {
+			out.WithoutBackup = append(out.WithoutBackup, server)
 		}
-		out.WithoutBackup = append(out.WithoutBackup, server)
 	}
 	last := func(s ServerWithoutBackup) time.Time { return *cmp.Or(s.LastBackup, &time.Time{}) }
 	slices.SortFunc(out.WithoutBackup, func(a, b ServerWithoutBackup) int {

@@ -206,28 +206,6 @@ func (s *server) changeCopies(r *http.Request, op cluster.Op) error {
 	return err
 }
 
-// addSuspect names the servers and volumes whose copy in use is bad or disputed.
-func (c *Check) addSuspect(view *cluster.View) {
-	for in := range view.InstancesOf("", nil) {
-		if p := view.Primary(in); p.Suspect() && p.Volume == "" && in.Wanted != cluster.WantDeleted {
-			c.Damaged.add(string(in.ID) + ": " + p.Note)
-		}
-	}
-	for _, v := range lostVolumes(view, "") {
-		c.LostVolumes.add(string(v.ID) + ": " + withoutCommand(v.Fault))
-	}
-}
-
-// lostVolumes returns the volumes of a project, or of all, whose own files are lost or outdated.
-func lostVolumes(view *cluster.View, project cluster.ProjectID) (all []*cluster.Volume) {
-	for v := range view.VolumesIn(project) {
-		if c := view.Primary(v).Condition; (c == cluster.CopyLost || c == cluster.CopyOutdated) && !v.File.Remove && v.Restore == "" {
-			all = append(all, v)
-		}
-	}
-	return all
-}
-
 // withoutCommand cuts off the command with which the fault of a lost volume ends.
 func withoutCommand(fault string) string {
 	why, _, _ := strings.Cut(fault, ". `")

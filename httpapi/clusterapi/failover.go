@@ -12,8 +12,6 @@ import (
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
-const failoverIsPaused = "failover is paused"
-
 // Failover says what holds automatic failover back. Its lists have the names of nodes.
 type Failover struct {
 	Paused      bool       `json:"paused"`

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/health"
 	"github.com/kilonova/kilonova/httpapi/internal/osapi"
 )
 
@@ -48,6 +49,7 @@ type IncidentServer struct {
 	Evacuation string          `json:"evacuation,omitempty"`  // keeps_data, loses_data, impossible
 	Backup     *IncidentBackup `json:"backup,omitempty"`      // the newest that can be restored
 	KeptCopies int             `json:"kept_copies,omitempty"` // see Protection
+	Loss       *DataLoss       `json:"loss,omitempty"`        // if its host does not return
 }
 
 // IncidentBackup is a backup of a server that is down.
@@ -61,9 +63,9 @@ func (s *server) listIncidents(r *scopedRead) (any, error) {
 	if s.Prober != nil {
 		silent = s.Prober.Silent(r.Context())
 	}
-	api, incidents := s.remembering(), []Incident{}
+	members, judge, incidents := s.Members.Members(), s.judge(r.view), []Incident{}
 	for n := range r.view.Nodes() {
-		member := api.Members.Members()[n.ID]
+		member := members[n.ID]
 		since, suspected := silent[n.ID]
 		i := Incident{Host: r.hostName(n.ID), State: "suspected", Since: since, Restarted: []IncidentServer{}, Down: []IncidentServer{}}
 		switch {
@@ -77,7 +79,7 @@ func (s *server) listIncidents(r *scopedRead) (any, error) {
 		case !suspected:
 			continue
 		}
-		i.addServers(r, api, n)
+		i.addServers(r, judge, n)
 		// A host that was emptied or disabled and then switched off is no incident.
 		if i.DownCount+i.RestartedCount > 0 || r.admin && !n.Service.Draining && !n.Service.Disabled {
 			incidents = append(incidents, i)
@@ -103,7 +105,7 @@ func downSince(view *cluster.View, n *cluster.Node, latest time.Time) time.Time 
 }
 
 // addServers adds the servers that are still on the node, and those that have left it since.
-func (i *Incident) addServers(r *scopedRead, api *server, n *cluster.Node) {
+func (i *Incident) addServers(r *scopedRead, j *health.Judge, n *cluster.Node) {
 	affected := map[cluster.InstanceID]string{} // how the last evacuation of each ended
 	// After a short lease, servers fail over before the node is recorded as down.
 	since := i.Since.Add(-r.view.Settings().Lease.Dead)
@@ -126,7 +128,7 @@ func (i *Incident) addServers(r *scopedRead, api *server, n *cluster.Node) {
 	}
 	var instances []*cluster.Instance
 	for id := range affected {
-		if in, ok := r.view.Instance(id); ok && r.seesServer(in) && in.Wanted != cluster.WantDeleted && in.Mode.Reclaim == 0 && !r.view.HasSuccessor(in) {
+		if in, ok := r.view.Instance(id); ok && r.seesServer(in) && health.IsLive(in) && health.IsOwn(r.view, in) {
 			instances = append(instances, in)
 		}
 	}
@@ -136,7 +138,7 @@ func (i *Incident) addServers(r *scopedRead, api *server, n *cluster.Node) {
 	for _, in := range instances {
 		s := IncidentServer{
 			Ref: Ref{string(in.ID), in.Spec.Name}, Project: r.projectRef(in.Project), Status: osapi.ServerStatus(in),
-			Host: r.hostName(in.Node), Outlook: outlookOf(r.view, api, in, n, affected[in.ID] == cluster.MigrationCompleted),
+			Host: r.hostName(in.Node), Outlook: outlookOf(j, in, n, affected[in.ID] == cluster.MigrationCompleted),
 		}
 		if s.Outlook == "" {
 			if i.RestartedCount++; len(i.Restarted) < maxAffected {
@@ -148,17 +150,18 @@ func (i *Incident) addServers(r *scopedRead, api *server, n *cluster.Node) {
 			i.PendingCount++
 		}
 		if i.DownCount++; len(i.Down) < maxAffected {
-			if s.Evacuation = evacuationOf(r.view, in, n); r.sees(in.Project) {
+			loss := j.Server(in).HostLoss
+			if s.Evacuation = evacuationOf(r.view, in, n, loss); r.sees(in.Project) {
 				s.Backup = newestBackup(r.view, in)
 			}
-			s.KeptCopies = len(in.Copies.Kept)
+			s.KeptCopies, s.Loss = len(in.Copies.Kept), new(renderLoss(loss))
 			i.Down = append(i.Down, s)
 		}
 	}
 }
 
 // outlookOf says what happens to a server of a failed node if nobody acts, or "" if it has left that node.
-func outlookOf(view *cluster.View, api *server, in *cluster.Instance, n *cluster.Node, evacuated bool) string {
+func outlookOf(j *health.Judge, in *cluster.Instance, n *cluster.Node, evacuated bool) string {
 	evacuating := in.Op != nil && in.Op.Kind == cluster.OpEvacuate
 	switch {
 	case evacuated:
@@ -171,22 +174,22 @@ func outlookOf(view *cluster.View, api *server, in *cluster.Instance, n *cluster
 		return ""
 	case evacuating && (!in.Op.Move.Auto || in.Op.Move.To != "" || in.Node != n.ID):
 		return "restarting"
-	case !evacuating && (!in.Protected() || view.FailoverHeld(n.ID) || view.Stays(in) != ""):
+	case !evacuating && (!in.Protected() || j.View.FailoverHeld(n.ID) || j.View.Stays(in) != ""):
 		return "waiting"
 	}
-	if to, forecast := api.Placer.WithoutNode(n.ID)[in.ID]; forecast && to == "" {
+	if to, forecast := j.Fates(n.ID)[in.ID]; forecast && to == "" {
 		return "no_capacity"
 	}
 	return "will_restart"
 }
 
 // evacuationOf says what an evacuation would do to a server's data.
-func evacuationOf(view *cluster.View, in *cluster.Instance, n *cluster.Node) string {
+func evacuationOf(view *cluster.View, in *cluster.Instance, n *cluster.Node, loss health.Loss) string {
 	possible := []cluster.VMState{cluster.VMActive, cluster.VMStopped, cluster.VMError}
 	switch {
 	case in.Node != n.ID || !slices.Contains(possible, in.Status.VM) || view.LeftBehind(in) != nil || view.CheckEvacuation(in) != nil:
 		return "impossible"
-	case in.CurrentReplica() != nil, in.Spec.Boot.Volume && !in.Spec.HasOwnEphemeral():
+	case loss.Outcome == health.FailsOver || loss.Outcome == health.Intact:
 		return "keeps_data"
 	}
 	return "loses_data"
@@ -198,8 +201,4 @@ func newestBackup(view *cluster.View, in *cluster.Instance) *IncidentBackup {
 		return &IncidentBackup{ID: string(all[0].ID), Time: all[0].DataTime().Std()}
 	}
 	return nil
-}
-
-func isRestorable(b *cluster.Backup) bool {
-	return (b.Status == cluster.BackupAvailable || b.Status == cluster.BackupRestoring) && !b.Stored.Damaged
 }

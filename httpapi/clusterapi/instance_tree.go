@@ -48,7 +48,7 @@ func (s *server) serverTree(r *scopedRead) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &instanceList{scopedRead: r, api: s.remembering()}
+	l := &instanceList{scopedRead: r, api: s, judge: s.judge(r.view)}
 	groups, groupOf, err := l.treeGroups()
 	if err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/health"
 	"github.com/kilonova/kilonova/httpapi/internal/osapi"
 )
 
@@ -74,30 +75,9 @@ type InstanceState struct {
 // instanceList answers one request for the list of servers.
 type instanceList struct {
 	*scopedRead
-	api   *server // remembers the members and the forecasts
+	api   *server
+	judge *health.Judge
 	loads func(*cluster.Instance) Load
-}
-
-// remembered answers from one reading of the members, and one forecast for each node.
-type remembered struct {
-	Placer
-	members map[cluster.NodeID]Member
-	fates   map[cluster.NodeID]map[cluster.InstanceID]cluster.NodeID
-}
-
-func (m *remembered) Members() map[cluster.NodeID]Member { return m.members }
-
-func (m *remembered) WithoutNode(node cluster.NodeID) map[cluster.InstanceID]cluster.NodeID {
-	if _, ok := m.fates[node]; !ok {
-		m.fates[node] = m.Placer.WithoutNode(node)
-	}
-	return m.fates[node]
-}
-
-// remembering returns a server for one request that asks about the protection of many instances.
-func (s *server) remembering() *server {
-	m := &remembered{s.Placer, s.Members.Members(), map[cluster.NodeID]map[cluster.InstanceID]cluster.NodeID{}}
-	return &server{Config: Config{Members: m, Placer: m}}
 }
 
 func (s *server) listInstances(r *scopedRead) (any, error) {
@@ -106,7 +86,7 @@ func (s *server) listInstances(r *scopedRead) (any, error) {
 	if err := cmp.Or(limitErr, offsetErr); err != nil {
 		return nil, err
 	}
-	l := &instanceList{scopedRead: r, api: s.remembering(), loads: func(*cluster.Instance) Load { return Load{} }}
+	l := &instanceList{scopedRead: r, api: s, judge: s.judge(r.view), loads: func(*cluster.Instance) Load { return Load{} }}
 	if s.Loads != nil {
 		l.loads = s.Loads.Loads(r.Context())
 	}
@@ -159,12 +139,12 @@ func (l *instanceList) matches() (matches []*cluster.Instance, err error) {
 }
 
 func (l *instanceList) protection(in *cluster.Instance) Protection {
-	return l.api.protectionOf(l.view, in, l.admin)
+	return l.api.protectionOf(l.judge, in, l.admin)
 }
 
 func (l *instanceList) hostDown(in *cluster.Instance) bool {
 	n, ok := l.view.Node(in.Node)
-	return ok && (n.Lost != nil || !l.api.Members.Members()[n.ID].Up)
+	return ok && (n.Lost != nil || l.judge.Down(n.ID))
 }
 
 // load is unknown for a guest that has stopped since its last sample.

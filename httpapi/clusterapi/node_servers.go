@@ -1,6 +1,9 @@
 package clusterapi
 
-import "github.com/kilonova/kilonova/cluster"
+import (
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/health"
+)
 
 // Servers summarizes the instances of a node, so that a client need not list them all.
 type Servers struct {
@@ -14,7 +17,7 @@ type Servers struct {
 func firstWithoutReplica(view *cluster.View) map[cluster.NodeID][]cluster.InstanceID {
 	first := map[cluster.NodeID][]cluster.InstanceID{}
 	for in := range view.InstancesLackingReplica() {
-		if len(first[in.Node]) < maxNamed && view.AsksReplica(in) {
+		if len(first[in.Node]) < maxNamed && view.AsksReplica(in) && health.IsOwn(view, in) {
 			first[in.Node] = append(first[in.Node], in.ID)
 		}
 	}

@@ -346,6 +346,7 @@ var enums = map[string][]string{
 	"Incident.state":            {"suspected", "down", "dead"},
 	"IncidentServer.outlook":    {"restarting", "will_restart", "no_capacity", "waiting", "failed"},
 	"IncidentServer.evacuation": {"keeps_data", "loses_data", "impossible"},
+	"DataLoss.outcome":          {"failover", "intact", "restore", "partial", "lost"},
 	"Replacement.status":        {"planned", "running", "ended"},
 	"ReturningServer.from":      {"replica", "shared", "copy", "backup", "none"},
 	"ReturningServer.state":     {"waiting", "returning", "copying", "back", "failed", "left"},

@@ -2,9 +2,9 @@ package clusterapi
 
 import (
 	"net/http"
-	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/health"
 )
 
 // Protection says whether a server would fail over if its host died now.
@@ -58,11 +58,12 @@ func (s *server) protection(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.protectionOf(view, in, admin), nil
+	return s.protectionOf(s.judge(view), in, admin), nil
 }
 
-func (s *server) protectionOf(view *cluster.View, in *cluster.Instance, admin bool) Protection {
-	p := Protection{Instance: in.ID, HA: "off", Replica: "off", DiskDamaged: view.Primary(in).Wrong(), KeptCopies: len(in.Copies.Kept)}
+func (s *server) protectionOf(j *health.Judge, in *cluster.Instance, admin bool) Protection {
+	view, f := j.View, j.Failover(in)
+	p := Protection{Instance: in.ID, HA: string(f.State), Replica: "off", DiskDamaged: view.Primary(in).Wrong(), KeptCopies: len(in.Copies.Kept)}
 	p.CopiesDiffer, p.Disposable = in.CopiesDiffer(), in.Spec.Disposable()
 	_, p.PoolFailed = view.FailedPool(in)
 	for range view.SetAsideOf(string(in.ID)) {
@@ -81,78 +82,10 @@ func (s *server) protectionOf(view *cluster.View, in *cluster.Instance, admin bo
 			p.Third, p.ThirdBuild = string(thirdState(in)), replicaBuildOf(&s.builds, view, in.WithThirdAsReplica())
 		}
 	}
-	s.newFailoverCheck(view, admin).describe(in, &p)
+	if p.Reason, p.NeedsReplica = f.Why(view, in, admin), f.NeedsReplica; f.State == health.Pending {
+		p.HA, p.Pending = string(health.Unprotected), true
+	}
 	return p
-}
-
-// failoverCheck tells whether servers would fail over. It asks the placer once for each host.
-type failoverCheck struct {
-	placer      Placer
-	view        *cluster.View
-	admin       bool
-	keepsQuorum func(cluster.NodeID) bool
-	fates       map[cluster.NodeID]map[cluster.InstanceID]cluster.NodeID
-}
-
-func (s *server) newFailoverCheck(view *cluster.View, admin bool) *failoverCheck {
-	return &failoverCheck{s.Placer, view, admin, quorumWithout(s.Members.Members()), map[cluster.NodeID]map[cluster.InstanceID]cluster.NodeID{}}
-}
-
-// describe sets the fields HA, Reason, Pending and NeedsReplica.
-func (c *failoverCheck) describe(in *cluster.Instance, p *Protection) {
-	if p.HA = "off"; !in.HA() {
-		return
-	}
-	p.HA = "protected"
-	if p.Reason, p.Pending = c.whyUnprotected(in); p.Reason != "" {
-		withReplica := *in
-		withReplica.Spec.Metadata = map[string]string{cluster.KeyReplicas: "2"}
-		p.HA, p.NeedsReplica = "unprotected", !c.view.AsksReplica(in) && c.view.AsksReplica(&withReplica)
-	}
-}
-
-// whyUnprotected returns what keeps an instance from failing over, or "", and whether that ends by itself.
-func (c *failoverCheck) whyUnprotected(in *cluster.Instance) (why string, pending bool) {
-	node, placed := c.view.Node(in.Node)
-	if !placed {
-		return "it is not on a host", in.Status.VM == cluster.VMBuilding
-	}
-	host, why := node.Name, c.view.Stays(in)
-	if !c.admin {
-		host = "its host"
-		why, _, _ = strings.Cut(why, " (") // The details name the replica's host.
-	}
-	switch {
-	case why != "":
-		return strings.Replace(why, "only on its node", "only on "+host, 1), c.awaitsReplica(in)
-	case c.view.FailoverPaused():
-		return failoverIsPaused, false
-	case c.view.FailoverHeld(node.ID):
-		return "failover waits for " + host + " after a shutdown or a cold start", false
-	case !c.keepsQuorum(node.ID):
-		return "the cluster would lose its quorum with " + host, false
-	case c.fate(in) == "":
-		return "no other host could take it", false
-	case !in.Protected():
-		return host + " has not confirmed the protection yet", true
-	}
-	return "", false
-}
-
-func (c *failoverCheck) fate(in *cluster.Instance) cluster.NodeID {
-	if _, known := c.fates[in.Node]; !known {
-		c.fates[in.Node] = c.placer.WithoutNode(in.Node)
-	}
-	return c.fates[in.Node][in.ID]
-}
-
-// awaitsReplica reports whether an instance's replica is being built, or is about to be.
-func (c *failoverCheck) awaitsReplica(in *cluster.Instance) bool {
-	if r := in.Replica; r != nil && r.Of == in.Epoch && r.State != cluster.ReplicaStale {
-		return r.State == cluster.ReplicaBuilding
-	}
-	starts := in.Status.VM == cluster.VMBuilding && c.view.AsksReplica(in)
-	return (starts || c.view.MayPlaceReplica(in)) && c.placer.NoPlaceForCopy(in) == ""
 }
 
 // quorumWithout returns a function that reports whether a quorum would be left without a node.

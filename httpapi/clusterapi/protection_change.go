@@ -60,7 +60,7 @@ func (c *backupCall) changeProtection() (any, error) {
 	if in, err = c.findServer(string(id), c.project); err != nil {
 		return nil, err
 	}
-	return c.protectionOf(c.view, in, c.admin), nil
+	return c.protectionOf(c.judge(c.view), in, c.admin), nil
 }
 
 // protectedMetadata returns a server's metadata with a change.

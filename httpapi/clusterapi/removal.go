@@ -22,6 +22,8 @@ type Removal struct {
 
 	Images []Ref `json:"images"` // templates, and images of servers on volumes, that need one of Snapshots
 
+	LostVolumes []Ref `json:"lost_volumes"` // Volumes, with their names
+
 	// These repeat fields above under clearer names.
 	Failover     []AffectedInstance `json:"failover"`      // same as GoOn
 	ReplicasLost []AffectedInstance `json:"replicas_lost"` // same as Copies
@@ -40,6 +42,7 @@ func (s *server) removal(r *http.Request) (any, error) {
 		return nil, err
 	}
 	out := Removal{GoOn: []AffectedInstance{}, Lost: []AffectedInstance{}, Copies: []AffectedInstance{}, Volumes: []string{}, Snapshots: []string{}}
+	out.LostVolumes = []Ref{}
 	knows := view.AllKnow(cluster.ReplicaDrainCommands)
 	for in := range view.InstancesOn(n.ID) {
 		if in.Wanted == cluster.WantDeleted {
@@ -56,7 +59,7 @@ func (s *server) removal(r *http.Request) (any, error) {
 	}
 	for v := range view.VolumesOn(n.ID) {
 		if !v.Backend().ClusterWide() && !v.File.Remove && !view.VolumeOutlives(v) {
-			out.Volumes = append(out.Volumes, string(v.ID))
+			out.Volumes, out.LostVolumes = append(out.Volumes, string(v.ID)), append(out.LostVolumes, Ref{string(v.ID), v.Name})
 		}
 	}
 	out.Images = []Ref{}

@@ -62,6 +62,8 @@ type Config struct {
 
 	Planner MovePlanner // nil: no moves are suggested
 
+	Certificates CertificateLister // nil: the status does not look at certificates
+
 	Diagnostics Diagnostics // nil: there are no verifications and no support bundles
 }
 

@@ -169,11 +169,29 @@ func TestCheck_SaysWhatALossWouldMean(t *testing.T) {
 	if f := got.Nodes[1]; !slices.Equal(f.Tied.First, []string{"i2: it is in error"}) {
 		t.Errorf("with an instance in error: %+v", f)
 	}
-	a.fates = map[cluster.InstanceID]cluster.NodeID{"i2": other, "i3": ""}
+	a.instance("i4", a.Node.ID, nil)
+	a.replicate("i3", other)
+	a.replicate("i4", other)
+	a.fates = map[cluster.InstanceID]cluster.NodeID{"i4": other, "i3": ""}
 	a.want(http.StatusOK, "GET", "/check", "", &got)
 	if f := got.Nodes[1]; f.Restarted != 1 || !slices.Equal(f.Homeless.First, []string{"i3"}) || f.Waiting != 1 {
 		t.Errorf("with fates: %+v", f)
 	}
+}
+
+// replicate gives an instance HA and a current replica.
+func (a *api) replicate(id cluster.InstanceID, on cluster.NodeID) {
+	a.t.Helper()
+	if n, _ := a.Local().Node(on); !n.Host.Ready {
+		ready := *n
+		ready.Host = cluster.HostFacts{Type: "fake", Ready: true}
+		a.Must(&cluster.UpdateNode{Node: ready})
+	}
+	a.reportRunning(id)
+	a.Must(&cluster.UpdateInstance{ID: id, Metadata: &map[string]string{cluster.KeyHA: "true", cluster.KeyReplicas: "2"}})
+	a.Must(&cluster.PlaceReplica{ID: id, Epoch: 1, Node: on})
+	in, _ := a.Local().Instance(id)
+	a.Must(&cluster.ReportReplica{Node: in.Node, ID: id, Epoch: 1, Replica: in.Replica.Epoch, Round: 1, State: cluster.ReplicaCurrent})
 }
 
 // All that would be lost are counted, also when they are too many to be named.
@@ -190,6 +208,7 @@ func TestCheck_CountsWhatItDoesNotName(t *testing.T) {
 		a.instance(id, a.Node.ID, nil)
 		a.Must(&cluster.UpdateInstance{ID: id, Metadata: &wish})
 		if i < many {
+			a.replicate(id, other)
 			a.fates[id] = ""
 		}
 	}

@@ -2,14 +2,13 @@ package clusterapi
 
 import (
 	"cmp"
-	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/health"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
@@ -18,7 +17,7 @@ import (
 type Status struct {
 	OK bool `json:"ok"` // no check is a problem
 
-	// These are sentences about the servers that are not disposable. They are empty if there are none.
+	// These are sentences about the servers and detached volumes that are not disposable. They are empty if there are none.
 	HostLoss    string `json:"host_loss"`
 	ClusterLoss string `json:"cluster_loss"`
 
@@ -27,49 +26,42 @@ type Status struct {
 	// Servers has the worst first, as many as the limit allows. Total counts all.
 	Servers []ServerStatus `json:"servers"`
 	Total   int            `json:"total"`
+
+	// These are the same for the detached volumes.
+	Volumes     []VolumeStatus `json:"volumes"`
+	VolumeTotal int            `json:"volume_total"`
 }
 
-// StatusCheck is one finding about the cluster, a project or a server.
+// StatusCheck is one finding about the cluster, a project, a server or a volume.
 type StatusCheck struct {
-	// Name is hosts, disks, failover, backups, tests, off-site, target, state, reserve, recycle-bin, mail,
-	// schedule or standby.
+	// Name is hosts, servers, disks, volumes, failover, replicas, backups, tests, off-site, target, state, reserve,
+	// recycle-bin, mail, schedule, standby or certificate.
 	Name string `json:"name"`
 
 	// Level is "ok", "gap" for protection that is not set up, or "problem" for what has failed.
 	Level string `json:"level"`
 	Text  string `json:"text"`
 	Cure  string `json:"cure,omitempty"` // a command; its words in capitals must be replaced
+
+	Code  string     `json:"code,omitempty"` // tells the findings of one name apart, such as backup_damaged
+	About *Concerned `json:"about,omitempty"`
+}
+
+// Concerned are the objects that a finding is about.
+type Concerned struct {
+	Type  string `json:"type"` // as in events
+	Count int    `json:"count"`
+	First []Ref  `json:"first"` // at most 50, by name
 }
 
 // The values of StatusCheck.Level, the worst first.
 const (
-	levelProblem = "problem"
-	levelGap     = "gap"
+	levelProblem = string(health.Problem)
+	levelGap     = string(health.Gap)
 	levelOK      = "ok"
 )
 
 var levelOrder = map[string]int{levelProblem: 0, levelGap: 1, levelOK: 2}
-
-// ServerStatus is the protection of one server.
-type ServerStatus struct {
-	ID      string `json:"id"`
-	Name    string `json:"name"`
-	Project Ref    `json:"project"`
-
-	Level string        `json:"level"` // the worst of its gaps, or "ok"
-	Gaps  []StatusCheck `json:"gaps"`
-
-	Disposable bool   `json:"disposable"`
-	Failover   string `json:"failover"` // "off", "protected", "pending" or "unprotected"
-
-	// These give the time of the data. The off-site copy is the newest backup on a second target.
-	LastBackup  *time.Time `json:"last_backup"`
-	OffSiteCopy *time.Time `json:"off_site_copy"`
-
-	NextBackup *time.Time `json:"next_backup"`
-	LastTest   *time.Time `json:"last_test"`
-	TestPassed bool       `json:"test_passed"`
-}
 
 func (s *server) showStatus(r *scopedRead) (any, error) {
 	query := r.URL.Query()
@@ -77,112 +69,65 @@ func (s *server) showStatus(r *scopedRead) (any, error) {
 	if err != nil || limit < 0 {
 		return nil, cluster.Errorf(cluster.Invalid, "The parameter limit must be a number that is not negative.")
 	}
-	report := &statusReport{server: s, scopedRead: r, project: r.visibleProject(), now: time.Now(), failover: s.newFailoverCheck(r.view, r.admin)}
+	project := r.visibleProject()
 	if text := query.Get("project_id"); text != "" {
-		if report.project, err = (&backupCall{view: r.view, admin: r.admin, project: r.own}).findProject(text); err != nil {
+		if project, err = (&backupCall{view: r.view, admin: r.admin, project: r.own}).findProject(text); err != nil {
 			return nil, err
 		}
 	}
-	servers := report.describeServers()
-	report.checkServers()
-	report.checkVolumes()
-	report.checkSchedules()
+	return map[string]any{"status": s.status(r, project, limit)}, nil
+}
+
+// StatusReader returns a function that computes the Status that administrators see, without its rows. That
+// is safe for concurrent use, and needs no quorum. Of the Config it needs Members and Placer.
+func StatusReader(c Config) func(*cluster.View) Status {
+	s := &server{Config: c}
+	return func(view *cluster.View) Status { return s.status(&scopedRead{view: view, admin: true}, "", 0) }
+}
+
+// status describes one project, or all and the cluster itself, with up to limit servers and as many volumes.
+func (s *server) status(read *scopedRead, project cluster.ProjectID, limit int) Status {
+	r := &statusReport{server: s, scopedRead: read, project: project, judge: s.judge(read.view), having: map[*health.Kind][]Ref{}}
+	r.now, r.checks = r.judge.Now, []StatusCheck{}
+	servers, volumes := r.judgeServers(), r.judgeVolumes()
+	r.checkFindings()
+	r.checkSchedules()
 	if r.admin {
-		report.checkForks()
-		report.checkStandbys()
+		r.checkForks()
+		r.checkStandbys()
 	}
-	if r.admin && report.project == "" {
-		report.checkCluster()
+	if r.admin && project == "" {
+		r.checkCluster()
 	}
-	slices.SortStableFunc(report.checks, func(a, b StatusCheck) int { return levelOrder[a.Level] - levelOrder[b.Level] })
-	slices.SortFunc(servers, func(a, b ServerStatus) int {
-		if a.Level != b.Level || len(a.Gaps) != len(b.Gaps) {
-			return cmp.Or(levelOrder[a.Level]-levelOrder[b.Level], len(b.Gaps)-len(a.Gaps))
-		}
-		return cmp.Or(strings.Compare(a.Project.Name, b.Project.Name), strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
-	})
-	return map[string]any{"status": Status{
-		OK:       len(report.checks) == 0 || report.checks[0].Level != levelProblem,
-		HostLoss: report.hostLoss(), ClusterLoss: report.clusterLoss(),
-		Checks: append([]StatusCheck{}, report.checks...), Servers: servers[:min(limit, len(servers))], Total: len(servers),
-	}}, nil
+	slices.SortStableFunc(r.checks, func(a, b StatusCheck) int { return levelOrder[a.Level] - levelOrder[b.Level] })
+	return Status{
+		OK:       len(r.checks) == 0 || r.checks[0].Level != levelProblem,
+		HostLoss: r.hostLoss(), ClusterLoss: r.clusterLoss(), Checks: r.checks,
+		Servers: worstRows(servers, limit, r.renderServer), Total: len(servers),
+		Volumes: worstRows(volumes, limit, r.renderVolume), VolumeTotal: len(volumes),
+	}
+}
+
+// judge returns the judge of a view, for one request. It reads the members once.
+func (s *server) judge(view *cluster.View) *health.Judge {
+	members := s.Members.Members()
+	return &health.Judge{
+		View: view, Now: time.Now(), Placer: s.Placer, KeepsQuorum: quorumWithout(members),
+		Down: func(id cluster.NodeID) bool { return !members[id].Up },
+	}
 }
 
 // statusReport gathers a Status.
 type statusReport struct {
 	*server
 	*scopedRead
-	project  cluster.ProjectID // "" for all
-	now      time.Time
-	failover *failoverCheck
+	project cluster.ProjectID // "" for all
+	now     time.Time
+	judge   *health.Judge
 
-	schedules map[cluster.ProjectID][]*cluster.BackupSchedule // the enabled ones of backups
-	totals    statusTotals
-	checks    []StatusCheck
-}
-
-// statusTotals adds up the servers. Only gaps counts disposable ones.
-type statusTotals struct {
-	gaps map[*gapKind][]string // the names of the servers that have each
-
-	servers, failOver, evacuate int
-	restore                     backupAges // of the servers whose disks would be lost with their host
-	backedUp, offSite           backupAges
-	tested                      int
-}
-
-// backupAges counts servers that have a backup, and knows the oldest of their last ones.
-type backupAges struct {
-	count  int
-	oldest time.Time
-}
-
-func (a *backupAges) add(last *time.Time) {
-	if last == nil {
-		return
-	}
-	if a.count++; a.count == 1 || last.Before(a.oldest) {
-		a.oldest = *last
-	}
-}
-
-// outcome is what would happen to some servers. text continues "2 servers would".
-type outcome struct {
-	servers int
-	text    string
-}
-
-func outcomeSentence(outcomes ...outcome) string {
-	var parts []string
-	for _, o := range outcomes {
-		if o.servers > 0 {
-			parts = append(parts, counted(o.servers, "server")+" would "+o.text+".")
-		}
-	}
-	return strings.Join(parts, " ")
-}
-
-func (r *statusReport) losesChanges(a backupAges) string {
-	return "lose up to " + periodText(r.now.Sub(a.oldest)) + " of changes"
-}
-
-func (r *statusReport) hostLoss() string {
-	t := &r.totals
-	wait := r.view.Settings().Lease.Dead + time.Second - 1
-	return outcomeSentence(
-		outcome{t.failOver, fmt.Sprintf("begin to restart within %d s, with all data", wait/time.Second)},
-		outcome{t.evacuate, "stay down until evacuated, with all data"},
-		outcome{t.restore.count, "stay down until restored, and " + r.losesChanges(t.restore)},
-		outcome{t.servers - t.failOver - t.evacuate - t.restore.count, "stay down, with no backup to restore"},
-	)
-}
-
-func (r *statusReport) clusterLoss() string {
-	t := &r.totals
-	return outcomeSentence(
-		outcome{t.backedUp.count, "need a restore, and " + r.losesChanges(t.backedUp)},
-		outcome{t.servers - t.backedUp.count, "be lost"},
-	)
+	having           map[*health.Kind][]Ref // the servers or volumes that have each kind of finding
+	servers, volumes statusTotals
+	checks           []StatusCheck
 }
 
 var plainWord = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]*$`)

@@ -9,14 +9,30 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/failover"
+	"github.com/kilonova/kilonova/httpapi/internal/health"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // maxCheckedNames is how many servers, hosts or schedules a check names.
 const maxCheckedNames = 3
 
-func (r *statusReport) add(name, level, cure, format string, args ...any) {
-	r.checks = append(r.checks, StatusCheck{name, level, fmt.Sprintf(format, args...), cure})
+// add adds a check, and returns it for use until the next call.
+func (r *statusReport) add(name, level, cure, format string, args ...any) *StatusCheck {
+	r.checks = append(r.checks, StatusCheck{Name: name, Level: level, Text: fmt.Sprintf(format, args...), Cure: cure})
+	return &r.checks[len(r.checks)-1]
+}
+
+func (c *StatusCheck) about(code, objectType string, objects ...Ref) {
+	slices.SortFunc(objects, func(a, b Ref) int { return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID)) })
+	c.Code, c.About = code, &Concerned{objectType, len(objects), objects[:min(len(objects), maxNamed)]}
+}
+
+func namesOf(objects []Ref) string {
+	names := make([]string, len(objects))
+	for i, o := range objects {
+		names[i] = cmp.Or(o.Name, o.ID)
+	}
+	return someNames(names)
 }
 
 // someNames lists the first names, and counts the rest.
@@ -35,43 +51,30 @@ func (r *statusReport) protectCure() string {
 	return "kilonova cluster protect --dir PATH"
 }
 
-// checkServers adds a check for each kind of gap that some server has.
-func (r *statusReport) checkServers() {
-	t, lacking := &r.totals, map[string]bool{}
-	for _, kind := range gapKinds {
-		names, cure := t.gaps[kind], kind.cure
+// checkFindings adds a check for each kind of finding that some server or volume has.
+func (r *statusReport) checkFindings() {
+	t, lacking := &r.servers, map[string]bool{}
+	for _, kind := range health.Kinds {
+		objects, cure := r.having[kind], kind.Cure
 		switch {
-		case len(names) == 0:
+		case len(objects) == 0:
 			continue
-		case kind == gapUnplanned && r.admin:
+		case r.admin && (kind == health.Unscheduled || kind == health.VolumeUnscheduled):
 			cure = r.protectCure()
-		case kind == gapNoFailover && r.admin && failover.TooFewHosts(r.view) != "":
+		case r.admin && kind == health.NoFailover && failover.TooFewHosts(r.view) != "":
 			cure = "kilonova node token create"
 		}
-		lacking[kind.name] = true
-		r.add(kind.name, kind.level, cure, "%s: %s.", kind.title, someNames(names))
+		lacking[kind.Subject] = true
+		r.add(kind.Subject, string(kind.Level), cure, "%s: %s.", kind.Title, namesOf(objects)).about(kind.Code, kind.Of, objects...)
 	}
-	if t.failOver > 0 && !lacking["failover"] {
-		r.add("failover", levelOK, "", "%s would fail over.", counted(t.failOver, "server"))
+	if n := t.hostLoss[health.FailsOver].count; n > 0 && !lacking["failover"] {
+		r.add("failover", levelOK, "", "%s would fail over.", counted(n, "server"))
 	}
-	if t.backedUp.count > 0 && !lacking[stepBackups] {
-		r.add(stepBackups, levelOK, "", "No server's last backup is older than %s.", periodText(r.now.Sub(t.backedUp.oldest)))
+	if saved := t.allLoss[health.Restore]; saved.count > 0 && !lacking[stepBackups] {
+		r.add(stepBackups, levelOK, "", "No server's last backup is older than %s.", r.ageLimit(saved.oldest))
 	}
 	if t.tested > 0 && !lacking[stepTests] {
-		r.add(stepTests, levelOK, "", "%d of %s passed a restore test.", t.tested, counted(t.servers, "server"))
-	}
-}
-
-// checkVolumes reports the volumes that have lost data, also those that no server has.
-func (r *statusReport) checkVolumes() {
-	var names []string
-	for _, v := range lostVolumes(r.view, r.project) {
-		if r.sees(v.Project) {
-			names = append(names, cmp.Or(v.Name, string(v.ID)))
-		}
-	}
-	if len(names) > 0 {
-		r.add("volumes", levelProblem, "kilonova volume recover VOLUME", "The file of a volume is lost or outdated: %s.", someNames(names))
+		r.add(stepTests, levelOK, "", "%d of %s passed a restore test.", t.tested, counted(t.all, "server"))
 	}
 }
 
@@ -95,7 +98,7 @@ func (r *statusReport) checkSchedules() {
 			name = s.ID
 		}
 		r.add("schedule", levelProblem, "kilonova "+group+" schedule run "+name, "The last run of schedule %s failed. %s",
-			s.Name, rest.MessageFor(r.view, r.admin, s.Run.Summary()))
+			s.Name, rest.MessageFor(r.view, r.admin, s.Run.Summary())).about("run_failed", group+"_schedule", Ref{s.ID, s.Name})
 	}
 	if len(further) > 0 {
 		r.add("schedule", levelProblem, "kilonova backup schedule list", "Further schedules have failed: %s.", someNames(further))
@@ -105,50 +108,44 @@ func (r *statusReport) checkSchedules() {
 // checkCluster adds what only administrators see.
 func (r *statusReport) checkCluster() {
 	r.checkHosts()
+	r.checkFailover()
+	r.checkStorage()
+	r.checkCertificates()
 	r.checkTargets()
 	r.checkState()
 	r.checkSafeguards()
 	r.checkAlerts()
 }
 
-func (r *statusReport) checkHosts() {
-	var down []string
-	members, nodes := r.Members.Members(), 0
-	for n := range r.view.Nodes() {
-		if nodes++; !members[n.ID].Up {
-			down = append(down, n.Name)
-		}
-	}
-	switch why := failover.TooFewHosts(r.view); {
-	case len(down) > 0:
-		r.add("hosts", levelProblem, "kilonova node list", "No answer from %s.", someNames(down))
-	case why != "":
-		r.add("hosts", levelGap, "kilonova node token create", "No server can have HA, because %s.", why)
-	default:
-		r.add("hosts", levelOK, "", "All %d nodes answer.", nodes)
-	}
-	if alerts := storageAlertsOf(r.view); len(alerts) > 0 {
-		r.add("disks", levelProblem, "kilonova cluster check", "The storage has %s. %s: %s",
-			counted(len(alerts), "alert"), cmp.Or(alerts[0].Node, "Shared storage"), alerts[0].Message)
-	}
-}
-
 func (r *statusReport) checkTargets() {
 	for t := range r.view.BackupTargets() {
-		if fault := cmp.Or(t.Health.Fault, r.view.LockFault(t), r.view.VerifyFault(t), t.Health.CollectFault); fault != "" {
-			r.add(stepTarget, levelProblem, "kilonova backup target show "+argument(t.Name, t.ID), "Target %s has a fault: %s.", t.Name, strings.TrimSuffix(fault, "."))
+		fault := cmp.Or(t.Health.Fault, r.view.LockFault(t), r.view.VerifyFault(t), t.Health.CollectFault)
+		if h := t.Health; fault == "" && h.VerifyRequested != 0 && h.LastDamage >= h.VerifyRequested {
+			fault = "a backup is damaged, and the others are being verified"
+		}
+		if fault != "" {
+			r.add(stepTarget, levelProblem, "kilonova backup target show "+argument(t.Name, t.ID), "Target %s has a fault: %s.", t.Name, strings.TrimSuffix(fault, ".")).
+				about("target_fault", "backup_target", Ref{t.ID, t.Name})
 		}
 	}
-	first, ok := r.view.BackupTarget("")
-	copies := slices.IndexFunc(r.schedules[""], func(s *cluster.BackupSchedule) bool { return s.Of.Target != "" })
-	switch t := &r.totals; {
+	var copies *cluster.BackupSchedule
+	for s := range r.view.BackupSchedulesOf("") {
+		if s.Of.Target != "" && !s.Disabled {
+			copies = cmp.Or(copies, s)
+		}
+	}
+	copied, all := r.servers.offSite+r.volumes.offSite, r.servers.all+r.volumes.all
+	share := fmt.Sprintf("%d of %s", r.servers.offSite, counted(r.servers.all, "server"))
+	if r.volumes.all > 0 {
+		share += fmt.Sprintf(" and %d of %s", r.volumes.offSite, counted(r.volumes.all, "detached volume"))
+	}
+	switch first, ok := r.view.BackupTarget(""); {
 	case !ok:
-	case t.offSite.count == t.servers && (copies >= 0 || t.servers > 0):
-		r.add("off-site", levelOK, "", "A second target has backups of %d of %s.", t.offSite.count, counted(t.servers, "server"))
-	case copies >= 0:
-		s := r.schedules[""][copies]
-		r.add("off-site", levelGap, "kilonova backup schedule run "+argument(s.Name, s.ID),
-			"A second target has recent backups of only %d of %s.", t.offSite.count, counted(t.servers, "server"))
+	case copied == all && (copies != nil || all > 0):
+		r.add("off-site", levelOK, "", "A second target has backups of %s.", share)
+	case copies != nil:
+		r.add("off-site", levelGap, "kilonova backup schedule run "+argument(copies.Name, copies.ID), "A second target has recent backups of only %s.", share).
+			about("copies_missing", "backup_schedule", Ref{copies.ID, copies.Name})
 	default:
 		name := argument(first.Name, first.ID)
 		r.add("off-site", levelGap, "kilonova backup target add offsite --s3 URL --for-copies-of "+name+
@@ -158,7 +155,7 @@ func (r *statusReport) checkTargets() {
 
 // checkState counts only backups in targets, because the cluster does not know of those in files.
 func (r *statusReport) checkState() {
-	h := historyOf(r.view, cluster.BackupQuery{Kind: cluster.BackupOfCluster, Source: r.view.Authority().ClusterID})
+	h := health.HistoryOf(r.view, cluster.BackupQuery{Kind: cluster.BackupOfCluster, Source: r.view.Authority().ClusterID})
 	cure, scheduled := "kilonova cluster protect --dir PATH", enabledSchedule(r.view, ofState)
 	if scheduled != nil {
 		cure = "kilonova backup schedule run " + argument(scheduled.Name, scheduled.ID)
@@ -166,17 +163,19 @@ func (r *statusReport) checkState() {
 		cure = "kilonova cluster protect"
 	}
 	var age time.Duration
-	if h.usable != nil {
-		age = r.now.Sub(*dataTime(h.usable))
+	if h.Usable != nil {
+		age = r.now.Sub(h.Usable.DataTime().Std())
 	}
 	switch {
-	case h.failed != nil:
-		r.add(stepState, levelProblem, cure, "The last backup of the cluster's state has failed. %s", h.failed.Fault)
-	case h.usable == nil && (h.running || scheduled != nil && scheduled.Run.Open):
+	case h.Damaged != nil:
+		r.add(stepState, levelProblem, cure, "The last backup of the cluster's state cannot be restored. %s", h.Damaged.Fault).Code = "backup_damaged"
+	case h.Failed != nil:
+		r.add(stepState, levelProblem, cure, "The last backup of the cluster's state has failed. %s", h.Failed.Fault)
+	case h.Usable == nil && (h.Running || scheduled != nil && scheduled.Run.Open):
 		r.add(stepState, levelGap, "", "The first backup of the cluster's state is under way.")
-	case h.usable == nil:
+	case h.Usable == nil:
 		r.add(stepState, levelProblem, cure, "The cluster's state has no backup.")
-	case age > recentBackupDays*24*time.Hour:
+	case age > health.RecentDays*cluster.Day:
 		r.add(stepState, levelProblem, cure, "The last backup of the cluster's state is %s old.", periodText(age))
 	case scheduled == nil:
 		r.add(stepState, levelGap, cure, "No schedule saves the cluster's state. Its last backup is %s old.", periodText(age))
@@ -189,7 +188,7 @@ func (r *statusReport) checkSafeguards() {
 	tests := slices.ContainsFunc(slices.Collect(r.view.BackupSchedules()), func(s *cluster.BackupSchedule) bool {
 		return !s.Disabled && s.Settings().TestEvery != 0
 	})
-	if !tests && r.totals.backedUp.count > 0 {
+	if !tests && r.servers.allLoss[health.Restore].count > 0 {
 		r.add(stepTests, levelGap, r.protectCure(), "No schedule has restore tests.")
 	}
 	switch nodes, kept := r.Placer.Reserve(); {

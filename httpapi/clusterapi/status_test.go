@@ -20,7 +20,7 @@ func (a *api) status(token, want string) clusterapi.Status {
 	}
 	var got []string
 	for _, c := range res.Status.Checks {
-		if c.Level != "ok" {
+		if c.Level != "ok" && c.Code != "host_warning" {
 			got = append(got, c.Level+":"+c.Name)
 		}
 	}

@@ -167,6 +167,9 @@ func (l *taskList) addBusy() {
 		l.addBackup(b)
 	}
 	for v := range l.view.VolumesIn(l.visibleProject()) {
+		if _, standby := l.view.StandbyMember(string(v.ID)); standby {
+			continue
+		}
 		if verb := volumeWork(v); verb != "" {
 			l.addVolume(v, verb, "", cmp.Or(v.Times.Updated, v.Times.Created))
 		}

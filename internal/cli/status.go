@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -43,15 +44,17 @@ func newStatusCommand() *cobra.Command {
 		return err
 	})
 	cmd.Long = `Shows what would be lost with a host or with the whole cluster, each gap in the protection with its
-cure, and the least protected servers. Administrators see the cluster, and others their project.
+cure, and the least protected servers and detached volumes. A server is as protected as its least
+protected disk. Administrators see the cluster, and others their project.
 
 A gap is protection that is not set up. A problem is something that has failed, such as a backup, or
 a cluster state without a backup. The exit status is 1 if there is a problem.
 
-"kilonova server set SERVER --disposable" marks a server that needs no protection.`
+"kilonova server set SERVER --disposable" marks a server that needs no protection, and the property
+kilonova:disposable=true a volume.`
 	cmd.Example = `  kilonova status
   kilonova status --project shop --all`
-	cmd.Flags().BoolVar(&all, "all", false, "list every server")
+	cmd.Flags().BoolVar(&all, "all", false, "list every server and detached volume")
 	cmd.Flags().String("project", "", "show only this project, by name or ID")
 	return cmd
 }
@@ -70,26 +73,48 @@ func printStatus(to io.Writer, s *clusterapi.Status, now time.Time) error {
 			}
 		}
 	})
-	if err != nil || s.Total == 0 {
-		return err
+	if err == nil && s.Total > 0 {
+		err = printServerStatus(to, s, now)
 	}
-	fmt.Fprintln(to)
-	err = table(to, "SERVER\tPROJECT\tFAILOVER\tLAST BACKUP\tOFF-SITE COPY\tRESTORE TEST\tLEVEL", func(w io.Writer) {
-		for _, x := range s.Servers {
-			test, level := timeAgo(x.LastTest, now), x.Level
-			if x.LastTest != nil && !x.TestPassed {
-				test = "failed " + test
-			}
-			if x.Disposable && level == "ok" {
-				level = "disposable"
-			}
-			printRow(w, x.Name, x.Project.Name, x.Failover, timeAgo(x.LastBackup, now), timeAgo(x.OffSiteCopy, now), test, level)
-		}
-	})
-	if more := s.Total - len(s.Servers); more > 0 {
+	if err == nil && s.VolumeTotal > 0 {
+		err = printVolumeStatus(to, s, now)
+	}
+	if more := s.Total + s.VolumeTotal - len(s.Servers) - len(s.Volumes); more > 0 {
 		printLine(to, "%d more: see `kilonova status --all`.", more)
 	}
 	return err
+}
+
+func printServerStatus(to io.Writer, s *clusterapi.Status, now time.Time) error {
+	fmt.Fprintln(to)
+	return table(to, "SERVER\tPROJECT\tFAILOVER\tLAST BACKUP\tOFF-SITE COPY\tRESTORE TEST\tLEVEL", func(w io.Writer) {
+		for _, x := range s.Servers {
+			test, last := timeAgo(x.LastTest, now), timeAgo(x.LastBackup, now)
+			if x.LastTest != nil && !x.TestPassed {
+				test = "failed " + test
+			}
+			if x.ClusterLoss.Outcome == "partial" {
+				last = "lacks a disk"
+			}
+			printRow(w, x.Name, x.Project.Name, x.Failover, last, timeAgo(x.OffSiteCopy, now), test, shownLevel(x.Level, x.Disposable))
+		}
+	})
+}
+
+func printVolumeStatus(to io.Writer, s *clusterapi.Status, now time.Time) error {
+	fmt.Fprintln(to)
+	return table(to, "DETACHED VOLUME\tPROJECT\tWITHOUT ITS HOST\tLAST BACKUP\tOFF-SITE COPY\tLEVEL", func(w io.Writer) {
+		for _, x := range s.Volumes {
+			printRow(w, cmp.Or(x.Name, x.ID), x.Project.Name, x.HostLoss.Outcome, timeAgo(x.LastBackup, now), timeAgo(x.OffSiteCopy, now), shownLevel(x.Level, x.Disposable))
+		}
+	})
+}
+
+func shownLevel(level string, disposable bool) string {
+	if disposable && level == "ok" {
+		return "disposable"
+	}
+	return level
 }
 
 // timeAgo says roughly how long ago something was.

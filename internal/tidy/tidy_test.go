@@ -101,7 +101,7 @@ var layers = map[string][]string{
 	"httpapi/schema":         {"cluster"},
 	"httpapi/compute":        {"cluster", "httpapi/internal/recyclebin", "httpapi/rest", "httpapi/internal/listing", "httpapi/schema", "httpapi/identity", "httpapi/internal/osapi", "httpapi/internal/restore", "httpapi/internal/failover"},
 	"httpapi/network":        {"cluster", "httpapi/rest", "httpapi/internal/listing", "internal/dhcpoption"},
-	"httpapi/clusterapi":     {"cluster", "httpapi/internal/recyclebin", "internal/bmc", "internal/verify", "internal/vmimport", "internal/sparse", "httpapi/rest", "httpapi/internal/listing", "httpapi/internal/osapi", "httpapi/internal/restore", "httpapi/internal/failover", "internal/backup/schedule", "internal/backup/s3url", "internal/guestexec"},
+	"httpapi/clusterapi":     {"cluster", "httpapi/internal/recyclebin", "internal/bmc", "internal/verify", "internal/vmimport", "internal/sparse", "httpapi/rest", "httpapi/internal/listing", "httpapi/internal/osapi", "httpapi/internal/restore", "httpapi/internal/failover", "httpapi/internal/health", "internal/backup/schedule", "internal/backup/s3url", "internal/guestexec"},
 	"httpapi/peer":           {"cluster", "internal/sparse", "internal/guestexec"},
 	"httpapi/consoleproxy":   {"cluster", "httpapi/rest"},
 	"httpapi/volume":         {"cluster", "httpapi/rest", "httpapi/internal/listing", "httpapi/schema", "httpapi/internal/osapi", "httpapi/internal/restore"},

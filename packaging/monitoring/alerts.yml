@@ -187,6 +187,15 @@ groups:
           summary: "More than 5 % of the API requests to {{ $labels.instance }} fail."
           description: Check the node's log for requests with status 500 or 503.
 
+      - alert: KilonovaStatusProblem
+        expr: max by (job) (kilonova_status_problems) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Data is lost, or some protection has failed."
+          description: Run kilonova status, which names each problem and its cure.
+
       - alert: KilonovaBackupFailed
         expr: time() - max by (job) (kilonova_backup_last_failure_timestamp_seconds > 0) < 3600
         for: 1m

@@ -280,6 +280,21 @@ tests:
               summary: "The last run of backup schedule nightly did not save everything."
               description: Run kilonova backup schedule list, and read its last fault.
 
+  - name: KilonovaStatusProblem
+    interval: 1m
+    input_series:
+      - series: 'kilonova_status_problems{job="kilonova",instance="n1:8774"}'
+        values: 0x60 1x60
+    alert_rule_test:
+      - {alertname: KilonovaStatusProblem, eval_time: 80m}
+      - alertname: KilonovaStatusProblem
+        eval_time: 95m
+        exp_alerts:
+          - exp_labels: {job: "kilonova", severity: "warning"}
+            exp_annotations:
+              summary: "Data is lost, or some protection has failed."
+              description: Run kilonova status, which names each problem and its cure.
+
   - name: KilonovaBackupDamaged
     interval: 1m
     input_series:

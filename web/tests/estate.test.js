@@ -13,14 +13,7 @@ import {
   newPage,
   suite,
 } from "./support/index.js";
-import {
-  addBackupTarget,
-  awaitSaved,
-  awaitStatus,
-  liftQuota,
-  serversPath,
-  showServer,
-} from "./support/servers.js";
+import { addBackupTarget, awaitStatus, liftQuota, serversPath, showServer } from "./support/servers.js";
 
 const GiB = 2 ** 30;
 const item = (page, name) => page.getByRole("treeitem", { name, exact: true });
@@ -47,23 +40,18 @@ suite("seeing the estate", {}, async (it, { cluster, browser, data }) => {
     await eventually(`${count} servers`, async () => (await api("GET", running)).total === count);
   };
 
-  await it("“No problems” needs backups, and healthy hosts have no warning", async (t) => {
+  await it("the overview has the problems of the status, and healthy hosts have no warning", async (t) => {
     const page = await open(t);
     const problems = page.getByRole("list", { name: "Problems" });
-    await problems.getByText("so no server has a backup").waitFor();
+    await problems.getByText("No scheduled backups").waitFor();
     await page.getByText("1 problem", { exact: true }).waitFor();
     await addBackupTarget(cluster);
-    await page.reload();
-    await problems.getByText("were not backed up").waitFor();
-    assert.equal(await page.getByText("No problems").count(), 0);
-    for (const { id } of data.servers) {
-      await data.memberApi("POST", "/cluster/v1/backups", { backup: { server: id } });
-      await awaitSaved(data.memberApi, "backups", id);
-    }
     await problems.getByText("The cluster's state has no backup").waitFor();
     await cluster.nodes[0].command("backup", "create", "--cluster", "--target", "vault");
-    await page.reload();
-    await page.getByText("No problems").waitFor();
+    const { status } = await api("GET", "/cluster/v1/status");
+    const gaps = status.checks.filter(({ level }) => level === "gap");
+    assert.ok(status.ok);
+    await page.getByText(`${gaps.length} risks`, { exact: true }).waitFor();
     assert.equal(await page.locator(".forecasts .badge").count(), 0);
     await navigate(page, "Hosts");
     await page.getByText("Servers without HA wait").first().waitFor();
@@ -79,9 +67,14 @@ suite("seeing the estate", {}, async (it, { cluster, browser, data }) => {
     await problems.getByText("Disk used in the pool local: Grows by 30 GiB a month. Full around").waitFor();
     await page.unroute("**/capacity?pool=local*");
 
-    await page.route("**/backup-coverage*", (route) => route.abort());
+    await page.route("**/v1/status*", (route) =>
+      route.fulfill({ json: { status: { ...status, checks: [] } } }),
+    );
     await page.goto("/ui/");
-    await page.getByRole("button", { name: "Retry" }).waitFor();
+    await page.getByText("No problems").waitFor();
+    await page.route("**/v1/status*", (route) => route.abort());
+    await page.goto("/ui/");
+    await page.getByText("3 of 3 voters").waitFor();
     assert.equal(await page.getByText("No problems").count(), 0);
   });
 

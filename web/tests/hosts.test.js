@@ -123,7 +123,7 @@ suite("hosts", {}, async (it, { cluster, browser, data }) => {
     const stuck = page
       .getByRole("list", { name: "Problems" })
       .getByRole("listitem")
-      .filter({ hasText: "drain stuck" });
+      .filter({ hasText: "The drain cannot move everything" });
     await stuck.getByRole("link", { name: "node2" }).click();
     await act(sleeper.id, { resume: null });
     await page.getByRole("heading", { name: "The host is drained" }).waitFor();
@@ -157,12 +157,12 @@ suite("hosts", {}, async (it, { cluster, browser, data }) => {
     await page.getByRole("list", { name: "Problems" }).getByRole("link", { name: "node3" }).waitFor();
     await page
       .getByRole("list", { name: "Problems" })
-      .getByText("replicated should have a replica")
+      .getByText(/replica is missing.*: replicated|would not work: replicated/)
       .waitFor();
     await checkScreen(page, "overview-host-down");
 
     const member = await login(t, browser, cluster.url, data.member);
-    await member.getByText("doomed is on a host that does not answer.").waitFor();
+    await member.getByText(/does not answer: .*doomed/).waitFor();
     await member.goto("about:blank");
 
     await navigate(page, "Hosts");

@@ -51,7 +51,7 @@ suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
       async () => (await api("GET", "/cluster/v1/check")).replicas.current === 3,
     );
     const page = await login(t, browser, cluster.url, data.admin);
-    await problems(page).getByText("so no server has a backup").waitFor();
+    await problems(page).getByText("No scheduled backups").waitFor();
     await page.getByText("3 of 3 voters").waitFor();
     await page.getByText(/^The leader is node\d$/).waitFor();
     await page.getByRole("link", { name: "web-2: stopped" }).waitFor();
@@ -270,19 +270,13 @@ suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
       return inState("building") === 0 && inState("active") > 201 && inState("active");
     });
     const page = await login(t, browser, cluster.url, cluster.admin);
-    // A problem names a server whose replica is rebuilt, as it may still be after a node was killed.
-    const { servers: replicated } = await memberApi("GET", "/compute/v2.1/servers?name=^db-");
-    const forProblems = (url) => url.includes("status=ERROR") || replicated.some((s) => url.endsWith(s.id));
     const lists = [];
     page.on("request", (request) => request.url().includes("/servers") && lists.push(request.url()));
     await page.goto("/ui/");
     await page.getByRole("list", { name: "Servers by state" }).getByText(`${running} running`).waitFor();
     await checkScreen(page, "overview-many");
     assert.equal(await page.getByRole("list", { name: "Hosts" }).getByRole("img").count(), 3);
-    assert.deepEqual(
-      lists.filter((url) => !forProblems(url)),
-      [],
-    );
+    assert.deepEqual(lists, []);
   });
 
   await it("without a quorum the overview says so", async (t) => {

@@ -87,7 +87,11 @@ suite("storage pools", { size: 1 }, async (it, { cluster, browser, data }) => {
     fs.renameSync(dir, `${dir}-away`);
     try {
       const page = await open(t, data.admin, "Overview");
-      await page.getByRole("list", { name: "Problems" }).getByText("pool down").waitFor({ timeout: 180_000 });
+      await page
+        .getByRole("list", { name: "Problems" })
+        .getByText("disks", { exact: true })
+        .first()
+        .waitFor({ timeout: 180_000 });
       await checkScreen(page, "pool-problem");
     } finally {
       fs.renameSync(`${dir}-away`, dir);

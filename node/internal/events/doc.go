@@ -1,8 +1,8 @@
 // Package events is a node's part of the event log, beyond what commands carry and Apply stores.
 //
 // On every node, a Recorder commits the events of requests that proposed no command. On the leader,
-// WatchNodes records which nodes stop and resume answering, and a Dispatcher delivers events to
-// webhooks and by mail. WatchCertificates records the expiry of each node's certificates.
+// WatchNodes records which nodes stop and resume answering, WatchProblems which problems of the status last,
+// and a Dispatcher delivers events to webhooks and by mail. WatchCertificates records the expiry of each node's certificates.
 // A QuorumWatch on every node mails the loss of the quorum, when there is no leader to do so.
 //
 // Nothing here makes a request wait. The Recorder limits what it accepts and records how many

@@ -34,7 +34,7 @@ func isAlert(e *cluster.LogEvent) bool {
 		return e.Failed && e.Request == "" && e.User == "" && e.UserName == "" // not a refused request
 	}
 	return slices.Contains([]string{actionNodeDown, "node.declared_dead", "node.link_down", "node.roll_failed", "node.disk_failing", "node.mirror_degraded",
-		"server.taken_over"}, e.Action)
+		"server.taken_over", actionProblem}, e.Action)
 }
 
 // isCreation reports whether an event is that of the webhook's own creation, which makes the first mail.

@@ -53,6 +53,8 @@ var predicates = map[string][2]string{
 	"node.fence_problem": {"has a problem with fencing"},
 	"cluster.restored":   {"has restored the cluster"}, "cluster.recovered": {"has recovered the cluster"},
 
+	actionProblem: {"has a problem"},
+
 	"backup.completed": {"is complete"}, "backup.failed": {"has failed"}, "backup.damaged": {"is damaged"},
 	"backup.restored": {"was restored", "could not be restored"}, "backup.deleted": {"was deleted", "could not be deleted"},
 	"backup.verified":      {"was verified", "could not be verified"},

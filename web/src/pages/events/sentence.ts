@@ -82,6 +82,7 @@ const predicates: Record<string, [string, string?] | undefined> = {
   "node.fence_problem": ["has a problem with fencing"],
   "cluster.restored": ["restored the cluster"],
   "cluster.recovered": ["recovered the cluster"],
+  "cluster.problem": ["has a problem"],
   "backup.completed": ["is complete"],
   "backup.failed": ["has failed"],
   "backup.damaged": ["is damaged"],

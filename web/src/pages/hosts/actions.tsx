@@ -154,7 +154,7 @@ function RemoveDialog({ host }: { host: Host }) {
           <>
             <Consequence items={removal.lost} noun="server" text="would be lost and enter ERROR" />
             <Consequence
-              items={removal.volumes.map((id) => ({ id }))}
+              items={removal.lost_volumes}
               noun="volume"
               text="would be lost, with all snapshots"
             />

@@ -112,8 +112,12 @@ function Story({ incident }: { incident: Incident }) {
               {
                 title: "Last backup",
                 optional: true,
-                cell: (s) =>
-                  s.backup ? <Time value={s.backup.time} /> : <span className="muted">None</span>,
+                cell: (s) => (
+                  <>
+                    {s.backup ? <Time value={s.backup.time} /> : <span className="muted">None</span>}{" "}
+                    {s.loss?.outcome === "partial" && <Badge tone="bad">A disk has none</Badge>}
+                  </>
+                ),
               },
               {
                 title: "Instead of waiting",

@@ -11,7 +11,7 @@ import { useHasTarget } from "../backups/backup";
 
 const shownAtFirst = 5;
 
-export function useBackupCoverage(hasTarget: boolean) {
+function useBackupCoverage(hasTarget: boolean) {
   const { isAdmin } = useSession();
   const path = withQuery(`${cluster}/backup-coverage`, { all_projects: isAdmin || undefined });
   return useGet<Reply<"getBackupCoverage">>(hasTarget && path, { every: poll.slow });

@@ -12,6 +12,7 @@ import { describeLoss, StrandedLink, verdictOf } from "../hosts/loss";
 import {
   isSuspected,
   isVoter,
+  manyHosts,
   useCheck,
   useHosts,
   useHostUsage,
@@ -24,14 +25,7 @@ import { useStatus } from "../protection/status";
 import { Capacity } from "./Capacity";
 import { HostMap, LastKnownHosts } from "./HostMap";
 import { FirstSteps, NoQuorum } from "./notices";
-import {
-  hostProblems,
-  problem,
-  Problems,
-  protectionProblems,
-  serverProblems,
-  useFailedServers,
-} from "./Problems";
+import { findings, Problems } from "./Problems";
 import { useRisks } from "./risks";
 
 const mostForecasts = 4;
@@ -60,40 +54,27 @@ function Cluster({ hosts }: { hosts: Host[] }) {
   const summary = overview.data;
   const check = useCheck(hosts.length);
   const usage = useHostUsage(hosts.length);
-  const failed = useFailedServers(true);
-  const status = useStatus(0, poll.slow);
-
-  const problems = [
-    ...hostProblems(hosts, check.data),
-    ...serverProblems(failed.data?.servers ?? []),
-    ...protectionProblems(status.data?.status),
-  ];
-  if (summary?.restored && !summary.restored.confirmed) {
-    const command = <code>kilonova cluster confirm-restore</code>;
-    problems.push(
-      problem(
-        "",
-        "warn",
-        "restored",
-        command,
-        "must be run once the cluster that this one was restored from is off.",
-      ),
-    );
-  }
+  const status = useStatus(0, hosts.length > manyHosts ? poll.slow : poll.normal);
+  // A cluster without servers has nothing to protect yet, and its guide says what to set up.
+  const isNew = summary?.instances === 0 && !status.data?.status.volume_total;
+  const shown = status.data?.status && {
+    ...status.data.status,
+    checks: status.data.status.checks.filter((c) => !isNew || (c.level === "problem" && c.name !== "state")),
+  };
+  const [problems, gaps] = [findings(shown, "problem"), findings(shown, "gap")];
   const up = new Set(hosts.filter((host) => host.state === "up").map((host) => host.name));
   const unsettled = hosts.some(isSuspected);
   const forecasts = check.data?.nodes
     .filter((f) => up.has(f.node) && !unsettled)
     .sort((a, b) => verdictOf(b).rank - verdictOf(a).rank);
   const protectedServers = hosts.reduce((n, host) => n + host.ha_protected, 0);
-  const serious = problems.some((p) => p.tone === "bad");
-  const { risks, known } = useRisks(forecasts ?? [], summary?.instances ?? 0);
-  const checked = known && overview.isSuccess && check.isSuccess && failed.isSuccess && status.isSuccess;
+  const { risks, known } = useRisks(forecasts ?? []);
+  const checked = known && overview.isSuccess && check.isSuccess && status.isSuccess && !unsettled;
   const [tone, health]: [Tone | undefined, string] =
     problems.length > 0
-      ? [serious ? "bad" : "warn", count(problems.length, "problem")]
-      : risks.length > 0
-        ? ["warn", count(risks.length, "risk")]
+      ? ["bad", count(problems.length, "problem")]
+      : gaps.length + risks.length > 0
+        ? ["warn", count(gaps.length + risks.length, "risk")]
         : checked
           ? ["good", "No problems"]
           : [undefined, "Unknown"];
@@ -111,7 +92,7 @@ function Cluster({ hosts }: { hosts: Host[] }) {
           {protectedServers.toLocaleString("en")} protected by HA
         </Stat>
       </dl>
-      <Problems problems={[...problems, ...risks]} />
+      <Problems problems={[...problems, ...risks, ...gaps]} />
       <HostMap hosts={hosts} usage={usage.data} />
       <div className="columns overview-pair">
         <Section title="If a host fails">

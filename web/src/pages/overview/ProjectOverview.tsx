@@ -5,10 +5,10 @@ import { compute } from "../../api/client";
 import { useGet } from "../../api/query";
 import { useSession } from "../../auth/session";
 import { Loaded, Section } from "../../components";
-import { nameOf } from "../../format";
 import { Quotas } from "../identity/Quotas";
+import { useStatus } from "../protection/status";
 import { FirstSteps, NoQuorum } from "./notices";
-import { problem, Problems, serverProblems, useFailedServers } from "./Problems";
+import { findings, Problems } from "./Problems";
 import {
   Legend,
   mostServersRead,
@@ -50,15 +50,10 @@ export function ProjectOverview() {
 
 function Servers({ servers }: { servers: ServerSummary[] }) {
   const shown = servers.slice(0, mostServersRead).reverse();
-  const failed =
-    useFailedServers(false).data?.servers ?? servers.filter((server) => server.status === "ERROR");
-  const unreachable = shown.filter(onDeadHost).map((server) => {
-    const link = <Link to={`/servers/${server.id}`}>{nameOf(server)}</Link>;
-    return problem(server.id, "bad", "host down", link, "is on a host that does not answer.");
-  });
+  const status = useStatus(0).data?.status;
   return (
     <>
-      <Problems problems={[...unreachable, ...serverProblems(failed)]} />
+      <Problems problems={findings(status, "problem")} />
       <Section
         boxed
         title="Servers"

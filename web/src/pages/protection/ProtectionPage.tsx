@@ -6,7 +6,7 @@ import { poll } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
 import { useSession } from "../../auth/session";
 import { Badge, Loaded, Page, perform, Section, Table, Time, type Actions } from "../../components";
-import { DialogButton } from "../../components/objects";
+import { DialogButton, ObjectLink } from "../../components/objects";
 import { nameOf, printable } from "../../format";
 import { useHasTarget } from "../backups/backup";
 import { changeProtection } from "../servers/protect";
@@ -26,10 +26,8 @@ const places: Record<string, [label: string, path: string] | undefined> = {
   mail: ["Mail", "/settings/mail"],
 };
 
-function Finding({ check: { name, level, text, cure } }: { check: Check }) {
-  const place = cure?.startsWith("kilonova backup schedule")
-    ? ["Schedules", "/backups/schedules"]
-    : places[name];
+function Finding({ check: { name, level, text, cure, about } }: { check: Check }) {
+  const place = about?.type === "backup_schedule" ? ["Schedules", "/backups/schedules"] : places[name];
   return (
     <li>
       <Badge tone={toneOf(level)}>{level === "ok" ? "OK" : level}</Badge>
@@ -56,6 +54,22 @@ function Failover({ server }: { server: ServerStatus }) {
 }
 
 const when = (time: string | null) => (time ? <Time value={time} /> : <span className="muted">None</span>);
+
+const unsavedDisks = ({ disks }: ServerStatus) =>
+  disks
+    .filter((disk) => !disk.last_backup && !disk.disposable)
+    .map(({ id, name }) => (id ? nameOf({ id, name }) : "its own disks"))
+    .join(", ");
+
+function Faults({ gaps }: { gaps: Check[] }) {
+  return gaps
+    .filter(({ level }) => level === "problem")
+    .map(({ text }) => (
+      <div key={text} className="muted">
+        {printable(text)}
+      </div>
+    ));
+}
 
 function useServerActions(): ((server: ServerStatus) => Actions) | undefined {
   const { canWrite } = useSession();
@@ -99,19 +113,21 @@ function Servers({ status: { servers, total } }: { status: Schemas["Status"] }) 
             cell: (s) => (
               <>
                 <Link to={`/servers/${s.id}`}>{nameOf(s)}</Link> {s.disposable && <Badge>Disposable</Badge>}
-                {s.gaps
-                  .filter(({ level }) => level === "problem")
-                  .map(({ name, text }) => (
-                    <div key={name} className="muted">
-                      {printable(text)}
-                    </div>
-                  ))}
+                <Faults gaps={s.gaps} />
               </>
             ),
           },
           isAdmin && { title: "Project", optional: true, cell: (s) => nameOf(s.project) },
           { title: "Failover", cell: (s) => <Failover server={s} /> },
-          { title: "Last backup", cell: (s) => when(s.last_backup) },
+          {
+            title: "Last backup",
+            cell: (s) =>
+              s.cluster_loss.outcome === "partial" ? (
+                <Badge tone="warn">Lacks {unsavedDisks(s)}</Badge>
+              ) : (
+                when(s.last_backup)
+              ),
+          },
           { title: "Next backup", optional: true, cell: (s) => when(s.next_backup) },
           { title: "Off-site copy", optional: true, cell: (s) => when(s.off_site_copy) },
           {
@@ -123,6 +139,43 @@ function Servers({ status: { servers, total } }: { status: Schemas["Status"] }) 
               </>
             ),
           },
+        ]}
+      />
+    </Section>
+  );
+}
+
+const volumeLosses: Record<string, string | undefined> = {
+  intact: "Keeps its data",
+  restore: "Needs a restore",
+  lost: "Is lost",
+};
+
+function Volumes({ status: { volumes, volume_total: total } }: { status: Schemas["Status"] }) {
+  const { isAdmin } = useSession();
+  const description =
+    total > volumes.length ? `These are the ${volumes.length} least protected of ${total}.` : undefined;
+  return (
+    <Section title="Detached volumes" description={description}>
+      <Table
+        label="Protection of detached volumes"
+        rows={volumes.map((v) => ({ ...v, id: v.id ?? "" }))}
+        empty={null}
+        columns={[
+          {
+            title: "Volume",
+            cell: (v) => (
+              <>
+                <ObjectLink area="volumes" object={v} /> {v.disposable && <Badge>Disposable</Badge>}
+                <Faults gaps={v.gaps} />
+              </>
+            ),
+          },
+          isAdmin && { title: "Project", optional: true, cell: (v) => nameOf(v.project) },
+          { title: "Without its host", cell: (v) => volumeLosses[v.host_loss.outcome] },
+          { title: "Last backup", cell: (v) => when(v.last_backup) },
+          { title: "Next backup", optional: true, cell: (v) => when(v.next_backup) },
+          { title: "Off-site copy", optional: true, cell: (v) => when(v.off_site_copy) },
         ]}
       />
     </Section>
@@ -169,6 +222,7 @@ export default function ProtectionPage() {
                 </ul>
               )}
               <Servers status={status} />
+              {status.volume_total > 0 && <Volumes status={status} />}
             </>
           );
         }}

@@ -1,0 +1,169 @@
+package clusterapi
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/health"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// Forecast is what becomes of the instances of a node if that dies.
+type Forecast struct {
+	Node      string `json:"node"`
+	Restarted int    `json:"restarted"` // started elsewhere
+	Homeless  Named  `json:"homeless"`  // should be, and no node has room for them
+	Tied      Named  `json:"tied"`      // ask for it and cannot, each with the reason
+	Waiting   int    `json:"waiting"`   // do not ask for it, or are deleted, and wait for their node
+	Replicas  int    `json:"replicas"`  // current ones of other nodes' instances, which it keeps: others are made elsewhere
+	Quorum    bool   `json:"quorum"`    // the others can still agree
+
+	// These repeat fields above under clearer names.
+	NoCapacity     Named `json:"no_capacity"`      // same as Homeless
+	CannotFailOver Named `json:"cannot_fail_over"` // same as Tied
+}
+
+// Named are instances that are all counted, and of which the first are named.
+type Named struct {
+	Count int      `json:"count"`
+	First []string `json:"first"`
+}
+
+func (n *Named) add(name string) {
+	n.Count++
+	if len(n.First) < maxNamed {
+		n.First = append(n.First, name)
+	}
+}
+
+// Check is what the loss of each node would mean, and whether the room is there that is to be kept.
+type Check struct {
+	Nodes   []Forecast `json:"nodes"`
+	Reserve struct {
+		Nodes int  `json:"nodes"` // for whose loss room is kept; 0: for none
+		Kept  bool `json:"kept"`  // it is there
+	} `json:"reserve"`
+	Replicas struct {
+		Asked   int `json:"asked"`   // instances that ask for one
+		Current int `json:"current"` // and have one that they can be started from
+	} `json:"replicas"`
+	ThirdCopies struct {
+		Asked   int `json:"asked"`   // instances that ask for three copies
+		Current int `json:"current"` // and have them
+	} `json:"third_copies,omitzero"`
+	Volumes struct {
+		Asked  int   `json:"asked"`  // volumes that ask for a second copy, and that no instance has, or a shelved one
+		Copied int   `json:"copied"` // and are on two nodes, neither of which is taken for dead
+		Failed Named `json:"failed"` // whose copy could not be made, or not be made larger, each with the reason
+	} `json:"volumes"`
+	Damaged Named `json:"damaged"` // instances with a damaged disk or copies that differ, each with the reason
+
+	LostVolumes Named `json:"lost_volumes"` // whose file is lost or outdated, each with the reason
+
+	Failover Failover `json:"failover"`
+
+	Storage []StorageAlert `json:"storage"`
+}
+
+// maxNamed bounds how many instances a forecast names of each sort.
+const maxNamed = 50
+
+func (s *server) check(r *http.Request) (any, error) {
+	view, err := rest.View(r, s.Backend)
+	if err != nil {
+		return nil, err
+	}
+	return CheckCluster(s.Config, view), nil
+}
+
+// CheckCluster returns what the loss of each node would mean. It uses Config.Members and
+// Config.Placer. Like the status, it leaves out standbys, drills and restore tests.
+func CheckCluster(c Config, view *cluster.View) Check {
+	j := (&server{Config: c}).judge(view)
+	res := Check{Nodes: []Forecast{}, Failover: failoverOf(view), Storage: storageAlertsOf(view)}
+	res.Damaged.First, res.LostVolumes.First, res.Volumes.Failed.First = []string{}, []string{}, []string{}
+	forecasts := map[cluster.NodeID]*Forecast{}
+	for n := range view.Nodes() {
+		forecasts[n.ID] = &Forecast{Node: n.Name, Homeless: Named{First: []string{}}, Tied: Named{First: []string{}}, Quorum: j.KeepsQuorum(n.ID)}
+	}
+	for in := range view.Instances() {
+		if !health.IsOwn(view, in) {
+			continue
+		}
+		if f := forecasts[in.Node]; f != nil {
+			f.add(j, in)
+		}
+		for _, r := range res.countCopies(view, in) {
+			if f := forecasts[r.Node]; f != nil {
+				f.Replicas++
+			}
+		}
+	}
+	res.countVolumes(view)
+	for _, f := range forecasts {
+		f.NoCapacity, f.CannotFailOver = f.Homeless, f.Tied
+		res.Nodes = append(res.Nodes, *f)
+	}
+	slices.SortFunc(res.Nodes, func(a, b Forecast) int { return strings.Compare(a.Node, b.Node) })
+	res.Reserve.Nodes, res.Reserve.Kept = c.Placer.Reserve()
+	return res
+}
+
+// add counts a server of the node. The quorum is shown apart.
+func (f *Forecast) add(j *health.Judge, in *cluster.Instance) {
+	forecast := j.Failover(in)
+	switch forecast.LosesQuorum = false; {
+	case forecast.State == health.Off || !health.IsLive(in):
+		f.Waiting++
+	case forecast.Obstacle == health.NoObstacle || forecast.Obstacle == health.Unconfirmed:
+		f.Restarted++
+	case forecast.Obstacle == health.NoCapacity:
+		f.Homeless.add(string(in.ID))
+	case forecast.Obstacle == health.Pinned:
+		f.Tied.add(string(in.ID) + ": " + j.View.Stays(in))
+	default:
+		f.Tied.add(string(in.ID) + ": " + forecast.Why(j.View, in, true))
+	}
+}
+
+// countCopies looks at the copies of a server's disks, and returns its current replicas.
+func (c *Check) countCopies(view *cluster.View, in *cluster.Instance) (current []*cluster.Replica) {
+	if in.Wanted == cluster.WantDeleted {
+		return nil
+	}
+	if p := view.Primary(in); p.Suspect() && p.Volume == "" {
+		c.Damaged.add(string(in.ID) + ": " + p.Note)
+	}
+	if in.Node != "" && view.AsksReplica(in) {
+		c.Replicas.Asked++
+	}
+	if r := in.CurrentReplica(); r != nil {
+		c.Replicas.Current, current = c.Replicas.Current+1, append(current, r)
+	}
+	if in.Node != "" && view.AsksThird(in) {
+		if c.ThirdCopies.Asked++; in.CurrentThird() != nil {
+			c.ThirdCopies.Current, current = c.ThirdCopies.Current+1, append(current, in.Third)
+		}
+	}
+	return current
+}
+
+// countVolumes looks at lost volumes, and at the second copies of those that no instance has.
+func (c *Check) countVolumes(view *cluster.View) {
+	for v := range view.Volumes() {
+		if health.IsLost(view, v) {
+			c.LostVolumes.add(string(v.ID) + ": " + withoutCommand(v.Fault))
+		}
+		if !v.WantsCopy() || !health.IsDetached(view, v) && !v.Shelved() {
+			continue
+		}
+		if c.Volumes.Asked++; view.VolumeTwofold(v) {
+			c.Volumes.Copied++
+		}
+		if why := v.File.Copy.Why; why != "" {
+			c.Volumes.Failed.add(string(v.ID) + ": " + why)
+		}
+	}
+}

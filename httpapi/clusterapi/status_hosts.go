@@ -1,0 +1,139 @@
+package clusterapi
+
+import (
+	"cmp"
+	"crypto/x509"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kilonova/kilonova/httpapi/internal/failover"
+)
+
+// CertificateLister knows the certificates that a node uses.
+type CertificateLister interface {
+	// Certificates yields each with a description that begins a sentence.
+	Certificates() iter.Seq2[string, *x509.Certificate]
+}
+
+const (
+	checkHosts = "hosts"
+	cureCheck  = "kilonova cluster check"
+)
+
+// hostFinding is a finding that several hosts can share. Their names stand between its two texts.
+type hostFinding struct{ level, code, before, after, cure string }
+
+// findingsOf says what is wrong with a host, from what "node show" says of it.
+func findingsOf(n *Node) (all []hostFinding) {
+	add := func(level, code, title, cure string) {
+		all = append(all, hostFinding{level, code, title + " ", "", cure})
+	}
+	quote := func(level, code, cure string, texts ...string) {
+		for _, text := range texts {
+			all = append(all, hostFinding{level, code, "", ": " + strings.TrimSuffix(text, "."), cure})
+		}
+	}
+	switch {
+	case n.Rebooting:
+		return nil
+	case n.State == "down" || n.Lost != nil:
+		add(levelProblem, "host_down", "No answer from", "kilonova node list")
+	case n.Status == "not ready":
+		add(levelProblem, "host_not_ready", "No server can run on", "kilonova node show NODE")
+	case n.Status == "enabled" && n.Why != "":
+		quote(levelProblem, "host_fault", cureCheck, n.Why)
+	}
+	if len(n.Awaited) > 0 {
+		add(levelProblem, "awaits_fencing", "Servers cannot start elsewhere, because they may still run on", "kilonova node confirm-dead NODE")
+	}
+	if d := n.Drain; d != nil && d.Stuck-d.Busy+d.ReplicasStuck+d.VolumesStuck > 0 {
+		add(levelGap, "drain_stuck", "The drain cannot move everything from", "kilonova node show NODE")
+	}
+	quote(levelProblem, "host_fault", cureCheck, n.Problems...)
+	if n.DataAddress == "" { // It can only lack a second link.
+		quote(levelGap, "host_warning", "", n.LinkProblems...)
+	} else {
+		quote(levelProblem, "host_fault", cureCheck, n.LinkProblems...)
+	}
+	if n.BMC != nil && n.BMC.Problem != "" {
+		quote(levelProblem, "host_fault", cureCheck, n.BMC.Problem)
+	}
+	quote(levelGap, "host_warning", "", n.Warnings...)
+	if len(n.Found) > 0 {
+		add(levelGap, "unknown_domains", "libvirt has domains that the cluster does not know, on", "kilonova node show NODE")
+	}
+	return all
+}
+
+// checkHosts lists each finding once, because hosts tend to be set up alike.
+func (r *statusReport) checkHosts() {
+	members, having, nodes, answer := r.Members.Members(), map[hostFinding][]Ref{}, 0, true
+	for n := range r.view.Nodes() {
+		shown := r.renderWith(r.view, n, members[n.ID], nil)
+		for _, f := range findingsOf(&shown) {
+			having[f] = append(having[f], Ref{string(n.ID), n.Name})
+		}
+		nodes, answer = nodes+1, answer && members[n.ID].Up && n.Lost == nil
+	}
+	byText := func(a, b hostFinding) int { return cmp.Or(cmp.Compare(a.code, b.code), cmp.Compare(a.after, b.after)) }
+	for _, f := range slices.SortedFunc(maps.Keys(having), byText) {
+		r.add(checkHosts, f.level, f.cure, "%s%s%s.", f.before, namesOf(having[f]), f.after).about(f.code, "node", having[f]...)
+	}
+	switch why := failover.TooFewHosts(r.view); {
+	case !answer:
+	case why != "":
+		r.add(checkHosts, levelGap, "kilonova node token create", "No server can have HA, because %s.", why).Code = "too_few_hosts"
+	default:
+		r.add(checkHosts, levelOK, "", "All %d nodes answer.", nodes)
+	}
+	if restored := r.view.Restored(); restored.Held() {
+		r.add(checkHosts, levelProblem, "kilonova cluster confirm-restore", "The restore of the cluster is not confirmed. Do that once the former cluster is off.").Code = "restore_unconfirmed"
+	}
+}
+
+// checkFailover reports what holds automatic failover back.
+func (r *statusReport) checkFailover() {
+	const confirm = "kilonova node confirm-dead NODE"
+	f := failoverOf(r.view)
+	if f.Paused {
+		r.add("failover", levelGap, "kilonova cluster failover resume", "Failover is paused, so no server is protected by HA.").Code = "failover_paused"
+	}
+	if len(f.Awaited) > 0 {
+		r.add("failover", levelGap, confirm, "After a cold start, failover waits until %s for %s.", f.WaitEnds.UTC().Format(time.TimeOnly+" UTC"), someNames(f.Awaited)).Code = "cold_start"
+	}
+	if len(f.Stranded) > 0 {
+		r.add("failover", levelProblem, confirm, "Unprotected HA servers may still run on %s.", someNames(f.Stranded)).Code = "servers_stranded"
+	}
+}
+
+// checkStorage reports the first alerts of pools, disks and mirrors.
+func (r *statusReport) checkStorage() {
+	alerts := storageAlertsOf(r.view)
+	for _, a := range alerts[:min(len(alerts), maxCheckedNames)] {
+		c := r.add("disks", levelProblem, cureCheck, "%s: %s", cmp.Or(a.Node, "Shared storage"), a.Message)
+		if n, ok := r.view.NodeNamed(a.Node); ok {
+			c.about("storage_"+a.Kind, "node", Ref{string(n.ID), n.Name})
+		} else {
+			c.about("storage_"+a.Kind, "storage_pool", Ref{a.Subject, a.Subject})
+		}
+	}
+	if more := len(alerts) - maxCheckedNames; more > 0 {
+		r.add("disks", levelProblem, cureCheck, "The storage has %s.", counted(more, "more alert")).Code = "storage_alerts"
+	}
+}
+
+// checkCertificates reports the expired certificates of the cluster, and of the node that answers.
+func (r *statusReport) checkCertificates() {
+	if r.Certificates == nil {
+		return
+	}
+	for description, c := range r.Certificates.Certificates() {
+		if r.now.After(c.NotAfter) {
+			r.add("certificate", levelProblem, "kilonova events --action certificate.", "%s expired on %s.", description, c.NotAfter.UTC().Format(time.DateOnly)).
+				about("certificate_expired", "certificate", Ref{c.SerialNumber.Text(16), description})
+		}
+	}
+}
