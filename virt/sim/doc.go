@@ -11,7 +11,7 @@
 //
 // # Disks with bytes
 //
-// After those 64 KiB, and anywhere on a volume, a test can read, write and flush as the guest
+// After those 64 KiB, and anywhere on a volume, a test can read, write, discard and flush as the guest
 // (GuestWriteAt). An own disk gets a sparse raw file in Config.Dir when its bytes are first needed.
 // PowerCut undoes the writes that were not flushed, and SetHung stalls a directory. Modification times
 // come from package time. One move, image or restore of an own disk carries at most 16 MiB of data.

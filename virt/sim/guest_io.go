@@ -46,10 +46,27 @@ func (d *Driver) GuestReadAt(id cluster.InstanceID, disk virt.DiskID, p []byte, 
 // As in QEMU, a full file system pauses the guest, and the write is repeated when it resumes. Any
 // other I/O error is returned, and shows in FailedDisks.
 func (d *Driver) GuestWriteAt(id cluster.InstanceID, disk virt.DiskID, p []byte, off int64) error {
+	return d.guestWrite(id, disk, func(o *openDisk) error {
+		return d.write(id, disk, o, piece{off, slices.Clone(p)}, o.volatile)
+	})
+}
+
+// GuestDiscard is GuestWriteAt for zeros that leave a hole in the disk's file.
+func (d *Driver) GuestDiscard(id cluster.InstanceID, disk virt.DiskID, e virt.Extent) error {
+	return d.guestWrite(id, disk, func(o *openDisk) error {
+		if err := d.write(id, disk, o, piece{e.Offset, make([]byte, e.Length)}, o.volatile); err != nil {
+			return err
+		}
+		return o.zero(e.Offset, e.Length)
+	})
+}
+
+// guestWrite carries out a request that changes a disk, and waits for the disk's mirror.
+func (d *Driver) guestWrite(id cluster.InstanceID, disk virt.DiskID, request func(*openDisk) error) error {
 	var answered func() bool
 	var written *openDisk
 	err := d.guestIO(id, disk, func(o *openDisk) error {
-		if err := d.write(id, disk, o, piece{off, slices.Clone(p)}, o.volatile); err != nil {
+		if err := request(o); err != nil {
 			return err
 		}
 		written, answered = o, d.mirrors[id][disk].settled()

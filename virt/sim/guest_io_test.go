@@ -54,6 +54,23 @@ func TestPowerCut_UndoesUnflushedWrites(t *testing.T) {
 	}
 }
 
+func TestGuestDiscard_LeavesAHoleOnceItIsFlushed(t *testing.T) {
+	d, ctx := open(t, sim.Config{}), t.Context()
+	must(t, d.Build(ctx, guest(vm)), d.Start(ctx, vm))
+	v, block := attachSparse(t, d), virt.Extent{Offset: farOffset, Length: 64 << 10}
+	must(t, d.GuestWriteAt(vm, v.ID, sector(1), farOffset), d.GuestFlush(vm, v.ID), d.GuestDiscard(vm, v.ID, block))
+	wantSector(t, d, v.ID, farOffset, 0)
+	must(t, d.PowerCut(), d.Start(ctx, vm))
+	wantSector(t, d, v.ID, farOffset, 1)
+	must(t, d.GuestDiscard(vm, v.ID, block), d.GuestFlush(vm, v.ID), d.PowerCut())
+	f, err := os.Open(v.Path)
+	must(t, err)
+	defer f.Close()
+	if left, err := disk.FileReader(f); err != nil || len(left.Extents) > 0 {
+		t.Errorf("the file has data in %v: %v", left.Extents, err)
+	}
+}
+
 // A guest keeps its file when that is deleted. It waits for a directory that hangs, and gets errors
 // from one that was replaced.
 func TestGuestWriteAt_FollowsItsStorage(t *testing.T) {

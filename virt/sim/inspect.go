@@ -17,6 +17,8 @@ type Held struct {
 	Disks   bool     // it has disks of its own
 	Epochs  []uint64 // for which it has them, ascending
 
+	DiskEpoch uint64 // whose disks its domain uses
+
 	// Boot and Uptime stand for the guest's memory: the number of the current boot, and how long
 	// the guest has run since. They are zero if it is off without saved memory.
 	Boot   int
@@ -64,7 +66,7 @@ func held(id cluster.InstanceID, r record, now time.Time) Held {
 	if !r.Due.IsZero() && !r.Due.After(now) {
 		dom.Power = r.DuePower
 	}
-	h := Held{Domain: dom, Frozen: r.Frozen, Defined: r.Defined, Disks: len(r.Storage.Files) > 0}
+	h := Held{Domain: dom, Frozen: r.Frozen, Defined: r.Defined, Disks: len(r.Storage.Files) > 0, DiskEpoch: r.Storage.Epoch}
 	for _, f := range r.Storage.Files {
 		h.Epochs = append(h.Epochs, f.Epoch)
 	}

@@ -32,6 +32,7 @@ type openDisk struct {
 	undo     []piece // what those writes have replaced, the oldest first
 	notes    notes   // of an own disk: what its file has
 	failed   bool    // the guest has had an I/O error
+	written  bool    // since the file was last synced
 }
 
 // openFile returns a disk that fails every request if the file cannot be opened.
@@ -48,7 +49,16 @@ func (o *openDisk) Close() error {
 	if o.broken != nil {
 		return nil
 	}
-	return o.file.Close()
+	return errors.Join(o.sync(), o.file.Close())
+}
+
+// sync tells the file system that the file is durable as it is. Until then, undo says what a power loss takes.
+func (o *openDisk) sync() error {
+	if !o.written {
+		return nil
+	}
+	o.written = false
+	return o.file.Sync()
 }
 
 // check returns an error if the storage has failed.
@@ -139,7 +149,7 @@ func (o *openDisk) data(within virt.Extent) ([]virt.Extent, error) {
 // touch sets the modification time by package time, which may be virtual, and later than the last one.
 func (o *openDisk) touch(last time.Time) error {
 	now := time.Now()
-	if !now.After(last) && !isFuture(last) {
+	if o.written = true; !now.After(last) && !isFuture(last) {
 		now = last.Add(time.Nanosecond)
 	}
 	return os.Chtimes(o.handle(), time.Time{}, now)
@@ -162,7 +172,7 @@ func (o *openDisk) flush() error {
 // losePower undoes the writes that were not flushed.
 func (o *openDisk) losePower() error {
 	if len(o.undo) == 0 {
-		return nil
+		return o.sync()
 	}
 	info, err := o.file.Stat()
 	if err != nil {
@@ -174,7 +184,7 @@ func (o *openDisk) losePower() error {
 		}
 	}
 	o.undo = nil
-	return os.Chtimes(o.handle(), time.Time{}, info.ModTime())
+	return errors.Join(os.Chtimes(o.handle(), time.Time{}, info.ModTime()), o.sync())
 }
 
 // followDisks opens and closes the files of a guest as its record requires, and writes the notes that

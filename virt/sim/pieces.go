@@ -126,7 +126,7 @@ func unpack(path string, pieces []piece) error {
 			return errors.Join(err, f.Close())
 		}
 	}
-	return f.Close()
+	return errors.Join(f.Sync(), f.Close())
 }
 
 // unpackVolumes writes the files of the volumes that came with a guest.

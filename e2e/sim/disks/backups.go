@@ -3,6 +3,8 @@ package disks
 import (
 	"context"
 	"fmt"
+	"io"
+	"maps"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -10,14 +12,21 @@ import (
 	"github.com/kilonova/kilonova/internal/backup/store"
 )
 
-// This file checks that an available backup has every write that was flushed before it was requested. It
-// reads the target without the cluster, when it first sees a backup and again at the end of the run.
+// This file checks that an available backup has every write that was flushed before it was requested, and that
+// it stays until somebody deletes it. It reads the target without the cluster, when it first sees a backup,
+// after each collection, and at the end of the run.
 
 // A seenBackup is a backup that has been available.
 type seenBackup struct {
+	name, source, schedule string
+
 	taken time.Time
 	must  map[string]owedDisk // by the disk's name in the manifest
+	disks map[string]content  // as they were read, by the same names
 	has   map[*disk]*record   // the newest record that was read of each disk
+
+	deleted bool // a user may have deleted it
+	damaged bool // a fault has made it unreadable
 }
 
 // owedDisk is what one disk of a backup must have.
@@ -30,24 +39,71 @@ func isRestorable(b *cluster.Backup) bool {
 	return b.Kind != cluster.BackupOfCluster && (b.Status == cluster.BackupAvailable || b.Status == cluster.BackupRestoring)
 }
 
+func (w *world) seenBackups() map[cluster.BackupID]seenBackup {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return maps.Clone(w.backups)
+}
+
+func (w *world) updateBackup(id cluster.BackupID, change func(*seenBackup)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	seen := w.backups[id]
+	change(&seen)
+	w.backups[id] = seen
+}
+
 // checkBackups reads the backups that are new, or all.
 func (w *world) checkBackups(all bool) {
-	view := w.view()
+	view, known := w.view(), w.seenBackups()
+	for v := range view.Volumes() {
+		w.model.volume(view, v) // A backup names a root disk by the volume that it has moved into.
+	}
 	for b := range view.Backups(cluster.BackupQuery{}) {
-		w.mu.Lock()
-		seen, known := w.backups[b.ID]
-		w.mu.Unlock()
-		if !isRestorable(b) || known && !all {
+		seen, isKnown := known[b.ID]
+		if !isRestorable(b) || isKnown && !all {
 			continue
 		}
-		if !known {
-			seen.taken, seen.must = b.Times.Created.Std(), w.owedBy(b)
+		if !isKnown {
+			seen.must = w.owedBy(b)
 		}
-		seen.has = w.checkBackup(b, seen.must)
-		w.mu.Lock()
-		w.backups[b.ID] = seen
-		w.mu.Unlock()
+		disks, has := w.checkBackup(b, seen.must)
+		w.updateBackup(b.ID, func(s *seenBackup) {
+			s.name, s.source, s.schedule, s.taken = b.Name, b.Source.ID, b.Schedule, b.Times.Created.Std()
+			if s.must = seen.must; disks != nil {
+				s.disks, s.has = disks, has
+			}
+		})
 	}
+	for id, seen := range w.seenBackups() {
+		w.report(w.checkCatalog(id, seen))
+	}
+}
+
+// checkCatalog checks that a backup has each disk that its user has asked for, and that it can still be
+// restored. A schedule may delete one if it keeps another of the same source.
+func (w *world) checkCatalog(id cluster.BackupID, seen seenBackup) *violation {
+	for d, r := range w.savedAs(seen.name).flushed {
+		if seen.has != nil && !seen.has[d].follows(r) {
+			return &violation{checkBackup, fmt.Sprintf("backup %s lacks record %d of %s", seen.name, r.serial, d.name)}
+		}
+	}
+	view := w.view()
+	b, exists := view.Backup(id)
+	if exists && isRestorable(b) || seen.deleted || seen.damaged {
+		return nil
+	}
+	for other := range view.Backups(cluster.BackupQuery{Source: seen.source}) {
+		if seen.schedule != "" && other.Schedule == seen.schedule && other.Stored.Manifest != "" && other.Times.Created.Std().After(seen.taken) {
+			w.updateBackup(id, func(s *seenBackup) { s.deleted = true })
+			w.count(countPruned, 1)
+			return nil
+		}
+	}
+	if !exists {
+		return &violation{checkBackupGone, seen.name + " is gone"}
+	}
+	return &violation{checkBackupGone, fmt.Sprintf("%s is %s: %s", seen.name, b.Status, b.Fault)}
 }
 
 func (w *world) owedBy(b *cluster.Backup) map[string]owedDisk {
@@ -64,12 +120,13 @@ func (w *world) owedBy(b *cluster.Backup) map[string]owedDisk {
 	return all
 }
 
-// checkBackup returns the newest record of each disk.
-func (w *world) checkBackup(b *cluster.Backup, must map[string]owedDisk) map[*disk]*record {
-	has := map[*disk]*record{}
+// checkBackup returns the content and the newest record of each disk, or nil if the backup has just been deleted.
+func (w *world) checkBackup(b *cluster.Backup, must map[string]owedDisk) (map[string]content, map[*disk]*record) {
+	disks, has := map[string]content{}, map[*disk]*record{}
 	for name, owed := range must {
 		read, err := w.readBackup(b, name)
 		problem := ""
+		disks[name] = read
 		switch has[owed.disk] = read.newest(); {
 		case err != nil:
 			problem = fmt.Sprint("cannot be read: ", err)
@@ -80,9 +137,11 @@ func (w *world) checkBackup(b *cluster.Backup, must map[string]owedDisk) map[*di
 		}
 		if now, ok := w.view().Backup(b.ID); problem != "" && ok && isRestorable(now) {
 			w.report(&violation{checkBackup, fmt.Sprintf("%s in backup %s %s", owed.disk.name, b.Name, problem)})
+		} else if problem != "" {
+			return nil, nil
 		}
 	}
-	return has
+	return disks, has
 }
 
 func (w *world) readBackup(b *cluster.Backup, name string) (read content, err error) {
@@ -91,13 +150,18 @@ func (w *world) readBackup(b *cluster.Backup, name string) (read content, err er
 		return read, err
 	}
 	defer saved.Close()
+	return w.model.readRecords(saved)
+}
+
+// readRecords reads all slots of a disk.
+func (m *model) readRecords(from io.ReaderAt) (read content, err error) {
 	sector := make([]byte, recordBytes)
 	for slot := range read {
-		if _, err := saved.ReadAt(sector, slotOffset(slot)); err != nil {
+		if _, err := from.ReadAt(sector, slotOffset(slot)); err != nil {
 			return read, err
 		}
 		serial, intact := decodeRecord(sector)
-		if read[slot] = w.model.find(serial); read[slot] != nil && !intact && !read[slot].flipped {
+		if read[slot] = m.find(serial); read[slot] != nil && !intact && !read[slot].flipped {
 			return read, fmt.Errorf("record %d is damaged", serial)
 		}
 	}
@@ -110,7 +174,7 @@ func (w *world) openBackup(b *cluster.Backup, name string) (*repository.DiskRead
 	if repo == nil {
 		target, _ := w.view().BackupTarget("")
 		key, keyErr := repository.ParseKey(target.RecoveryKey)
-		st, err := store.Open(store.Config{Dir: backupDir})
+		st, err := store.Open(store.Config{Dir: backupFiles})
 		w.must(keyErr, err)
 		repo, err = repository.Open(ctx, st, key, repository.Owner{})
 		w.must(err)

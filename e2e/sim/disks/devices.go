@@ -89,26 +89,39 @@ func eachExtent(path string, buffer []byte, do func(offset int64, data []byte) e
 	}
 }
 
-// keeps reports whether the file has the record, or a later write of the same disk in its place.
+// keeps reports whether the file has the record, or a later write or a discard of the same disk in its place.
 func (f *file) keeps(d *disk, r *record, mustBeIntact bool) bool {
 	has := f.has[r.slot]
+	if last := f.has.newest(); has == nil {
+		return last.disk == d && last.follows(r) && (last.after[r.slot] == nil || last.discards == r.slot && r.slot != 0)
+	}
 	return (has == r || has != nil && has.disk == d && has.follows(r)) && !(mustBeIntact && f.damaged[r.slot])
 }
 
 // isCopyOf reports whether the file is a whole copy of the disk, with all that was flushed. A snapshot
 // does not count, because a user may delete it at any time.
 func (f *file) isCopyOf(d *disk) bool {
-	return f.has.whole() && f.has.newest().follows(d.flushed) && !strings.Contains(f.path, "snapshot") &&
-		slices.ContainsFunc(d.ids, func(id string) bool { return strings.Contains(f.path, id) })
+	return f.has.whole() && f.has.newest().follows(d.flushed) && f.belongsTo(d)
 }
 
-// lost returns a flushed write of a living disk that no device has.
+func (f *file) belongsTo(d *disk) bool {
+	return !strings.Contains(f.path, "snapshot") && slices.ContainsFunc(d.ids, func(id string) bool { return strings.Contains(f.path, id) })
+}
+
+func (f *file) isImage() bool { return strings.Contains(f.path, "/images/") }
+
+// lost returns a flushed write of a living disk that none of its files has. Those include images, because a
+// shelved server is one, but no snapshot and no clone.
 func (w *world) lost() *violation {
 	promised := map[*disk]promise{}
 	var all []*disk
 	w.model.update(func() {
 		for _, d := range w.model.all() {
-			if d.flushed != nil && d.givenUp == 0 && !d.destroyed {
+			switch {
+			case d.flushed == nil || d.givenUp > 0:
+			case d.destroyed:
+				w.model.excuse(d, excuseDestroyed)
+			default:
 				all, promised[d] = append(all, d), promise{d.flushed, d.replaced}
 			}
 		}
@@ -116,7 +129,7 @@ func (w *world) lost() *violation {
 	files := w.model.scan(w.devices())
 	for _, d := range all {
 		for _, r := range promised[d].flushed.after {
-			kept := func(f file) bool { return f.keeps(d, r, d.disputed || !r.flipped) }
+			kept := func(f file) bool { return (f.belongsTo(d) || f.isImage()) && f.keeps(d, r, d.disputed || !r.flipped) }
 			if r != nil && !slices.ContainsFunc(files, kept) && w.model.holds(d, promised[d]) {
 				return &violation{checkLost, fmt.Sprintf("record %d of %s", r.serial, d.name)}
 			}
@@ -167,9 +180,13 @@ func (w *world) destroy(dir string, fault func()) {
 	w.noteDestroyedReplicas(dir)
 	view := w.view()
 	files := slices.DeleteFunc(w.model.scan(w.devices()), func(f file) bool { return w.isRewound(f) || w.isUnfinished(view, f) })
+	var overlaid []*disk // Only their host knows which of them are merged.
 	for _, in := range servers(view) {
 		if h := w.hostOf(in.Node); h != nil && h.dir == dir {
 			paths.WriteString(string(in.ID) + "\n") // Its root disk may have no file yet.
+			if in.RunsFromBackup() {
+				overlaid = append(overlaid, w.model.disksOf(view, in)...)
+			}
 		}
 		w.model.root(in)
 	}
@@ -181,7 +198,7 @@ func (w *world) destroy(dir string, fault func()) {
 			hit := slices.ContainsFunc(d.ids, func(id string) bool { return strings.Contains(paths.String(), id) }) ||
 				slices.ContainsFunc(before, func(f file) bool { return f.has.newest().disk == d })
 			unknown := d.flushed == nil && d.replaced > 0 // Files from before a restore would pass for copies.
-			if hit && (unknown || !slices.ContainsFunc(files, func(f file) bool { return f.isCopyOf(d) })) {
+			if slices.Contains(overlaid, d) || hit && (unknown || !slices.ContainsFunc(files, func(f file) bool { return f.isCopyOf(d) })) {
 				w.trace("no whole copy of %s is left", d.name)
 				d.destroyed = true
 			}
@@ -235,11 +252,11 @@ func (w *world) flipByte(h *host, name string) (flipped bool) {
 		if err != nil || !f.isCopyOf(d) {
 			continue
 		}
-		w.model.update(func() { f.has[0].flipped = true })
+		w.model.update(func() { f.has[0].flipped = true; w.model.excuse(d, excuseFlipped) })
 		device, err := os.OpenFile(f.path, os.O_WRONLY, 0)
 		w.must(err)
 		_, err = device.WriteAt([]byte{byte(h.number)}, f.offsets[0]+recordBytes/2)
-		w.must(err, device.Close(), os.Chtimes(f.path, time.Time{}, info.ModTime()))
+		w.must(err, device.Sync(), device.Close(), os.Chtimes(f.path, time.Time{}, info.ModTime()))
 		flipped = true
 	}
 	files := w.model.scan(w.devices())

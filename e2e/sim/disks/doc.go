@@ -18,20 +18,22 @@
 //
 // The checks read the files and ask the guests. They know nothing of the product's guards.
 //
-//   - Every flushed write of a living disk is in some file (devices.go), unless a fault has destroyed
+//   - Every flushed write of a living disk is in one of its files (devices.go), unless a fault has destroyed
 //     the last whole copy or a user has given the disk up by name. A guest reads a state that its disk
-//     has had, with all that was flushed (guests.go). A rollback or a restore brings back at least what
-//     was flushed before the snapshot or the backup.
+//     has had, with all that was flushed (guests.go). A rollback or a restore brings back what
+//     was flushed before the snapshot or the backup, and nothing later (expectations.go).
 //   - A replica that is called current has every flushed write (replicas.go). An available backup has every
-//     write that was flushed before its request, when it is first seen and at the end (backups.go).
+//     write that was flushed before its request, and stays until somebody deletes it (backups.go).
 //   - After the loss of a host, a disk has at least its newest backup since it was last replaced, and no write
 //     that it had gone back on (lost_host.go).
-//   - What a guest flushes while it runs from a backup counts like any other write (promises.go).
+//   - A guest that runs from a backup reads from it (overlays.go), and what it flushes counts like any other write.
 //   - No guest runs twice, and no volume has two writers.
 //   - A standby at a second site catches up, and starts without its target. Each of its servers then has
 //     exactly the disks of one backup (standby.go).
 //   - At the end every server runs and is as protected as it asked to be, and every volume can be read.
 //     The operator gets there with the commands that "server show" or "volume show" names.
+//
+// Each excuse exempts one disk for one cause, and is counted (counts.go).
 //
 // # Scripts
 //
@@ -39,7 +41,7 @@
 // ends with & runs in the background, and one that ends with ! must succeed. The seed fixes
 // the generator's choices, but not the order of goroutines, so a failure is replayed from its script.
 // It is shrunk to the steps that matter and saved in testdata/scripts, where it is a test. Failures
-// that are not fixed yet wait in testdata/open.
+// that are not fixed yet wait in testdata/known-faults.
 //
 // # Adding to it
 //
@@ -49,7 +51,8 @@
 //
 // # Limits
 //
-// A power cut drops the guests' unflushed writes, but none of the daemon's. A killed daemon runs its
-// cleanups, though without its peers and its hypervisor. Only a host's pool fails alone, not its data
-// directory. There is no Ceph, SAN, encryption or multi-attach.
+// A power cut drops unsynced data (unsynced.go), but no change to a directory and nothing of Raft's log. A killed
+// daemon runs its cleanups first, though without its peers and its hypervisor. Days pass only while all hosts are
+// off. Only a host's pool fails alone, not its data directory, and the shared pool never hangs or fills. There is no
+// Ceph, SAN, encryption or multi-attach.
 package disks

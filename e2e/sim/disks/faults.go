@@ -1,6 +1,7 @@
 package disks
 
 import (
+	"slices"
 	"syscall"
 	"time"
 
@@ -25,6 +26,7 @@ func faults() []*action {
 	return []*action{
 		{line: "fault power-cut {host}", do: onHost((*host).cutPower)},
 		{line: "fault blackout", do: blackout},
+		{line: "fault blackout for {hours}", deletes: disksInRecycleBin, do: blackout},
 		{line: "fault kill-daemon {host}", do: onHost((*host).killDaemon)},
 		{line: "fault kill-guest {server}", states: running, do: killGuest},
 		{line: "fault isolate {host}", weight: 2, do: onHost(isolateHost)},
@@ -36,6 +38,10 @@ func faults() []*action {
 		{line: "fault fill-pool {host}", when: poolIsUsed, do: onPool((*pool).fill)},
 		{line: "fault hang-pool {host}", when: func(c *choice) bool { return !c.host.off && poolIsUsed(c) }, do: onPool((*pool).hang)},
 		{line: "fault slow-hypervisors", do: slowHypervisors},
+		{line: "fault slow-copies", do: slowCopies},
+		{line: "fault unplug-shared-pool", when: sharedPoolIsUsed, do: func(s *step) bool { return s.w.unplug(sharedDir, &s.w.sharedUnplugged) }},
+		{line: "fault unplug-target", when: hasBackups, do: func(s *step) bool { return s.w.unplug(backupDir, &s.w.targetUnplugged) }},
+		{line: "fault damage-newest-chunk", when: hasBackups, do: damageChunk},
 		{line: "fault flip-byte {host} {disk}", do: func(s *step) bool { return !s.host().gone && s.w.flipByte(s.host(), s.args["disk"]) }},
 		{line: "fault kill-second-site during backup {new} of {server}", when: hasStandby, do: interruptUpdate((*host).killDaemon, false)},
 		{line: "fault power-cut-second-site during backup {new} of {server}", when: hasStandby, do: interruptUpdate((*host).cutPower, false)},
@@ -45,19 +51,30 @@ func faults() []*action {
 		{line: "repair second-target", when: hasStandby, do: plugTarget},
 		{line: "repair start {host}", when: func(c *choice) bool { return !c.host.gone && c.host.stopDaemon == nil }, do: onHost((*host).start)},
 		{line: "repair pool {host}", when: mayRepairPool, do: func(s *step) bool { return s.host().pool.repair() }},
+		{line: "repair storage-server", when: func(c *choice) bool { return c.w.hasUnplugged() }, do: func(s *step) bool { return s.w.plugIn() }},
 		{line: "repair network", when: func(c *choice) bool { return c.w.net.hasFaults() }, do: func(s *step) bool { s.w.net.heal(); return true }},
 	}
 }
 
-// blackout cuts the power of all hosts. It returns at once.
+// blackout cuts the power of all hosts and of the backup target. It returns at once, or after some hours.
 func blackout(s *step) bool {
-	for _, h := range s.w.hosts {
-		s.w.net.update(func() { s.w.net.silent[h] = true })
+	w, hosts := s.w, slices.Clone(s.w.hosts)
+	if site := w.second.Load(); site != nil && s.args["hours"] != "" { // Its idle days would take minutes.
+		hosts = append(hosts, site.host)
 	}
-	for _, h := range s.w.hosts {
+	for _, h := range hosts {
+		w.net.update(func() { w.net.silent[h] = true })
+	}
+	for _, h := range hosts {
 		h.cutPower()
 	}
-	for _, h := range s.w.hosts {
+	w.dropUnsynced(backupFiles)
+	if s.args["hours"] != "" {
+		lasts, err := time.ParseDuration(s.args["hours"])
+		w.must(err)
+		w.skip(lasts)
+	}
+	for _, h := range hosts {
 		h.start()
 	}
 	return true

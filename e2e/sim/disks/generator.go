@@ -66,6 +66,9 @@ func (g *generator) run() {
 	if g.random.IntN(3) > 0 {
 		g.takeNamed("cluster settings --recycle-bin")
 	}
+	if g.random.IntN(2) == 0 {
+		g.takeNamed("fault slow-copies")
+	}
 	for range minSteps + g.random.IntN(maxSteps-minSteps) {
 		if len(servers(g.w.view())) == 0 {
 			g.takeNamed("server create {new} --image")
@@ -129,11 +132,17 @@ func (g *generator) take(line string) {
 	g.names++
 	pauses := []string{"", "", "", "", "2s", "2s", "6s"}
 	switch {
+	case strings.HasPrefix(line, "fault blackout for"):
+		pauses = []string{"8s", "25s", "60s"}
 	case strings.HasPrefix(line, "fault "):
 		pauses = []string{"", "2s", "8s", "25s", "25s", "60s"}
 	case strings.HasPrefix(line, "kilonova ") && g.random.IntN(5) == 0:
 		line += " &"
-		pauses = []string{(time.Duration(math.Pow(2000, g.random.Float64())) * time.Millisecond).String()}
+		pause := time.Duration(math.Pow(2000, g.random.Float64())) * time.Millisecond
+		if g.w.copiesAreSlow.Load() && g.random.IntN(3) > 0 {
+			pause = time.Duration(g.random.IntN(6000)) * time.Millisecond
+		}
+		pauses = []string{pause.String()}
 	}
 	g.w.take(line)
 	if pause := pick(g.random, pauses); pause != "" {
@@ -276,6 +285,8 @@ func (c *choice) values(name string) []string {
 		return []string{"1", "2", "2"}
 	case "boolean":
 		return []string{"true", "true", "false"}
+	case "hours":
+		return []string{"25h", "25h", "200h"}
 	case "bus":
 		return []string{"scsi", "virtio"}
 	case "larger":
@@ -295,6 +306,9 @@ func (c *choice) values(name string) []string {
 		return []string{pick(c.random, c.w.model.disksOf(c.view, c.server)).name}
 	case "copy", "kept":
 		return c.copiesAt("/instances/"+string(c.server.ID), name == "kept")
+	}
+	if name == "any_backup" {
+		return c.keptBackups()
 	}
 	return c.savedCopies(name)
 }
@@ -331,12 +345,23 @@ func (c *choice) savedCopies(kind string) (names []string) {
 	c.w.mu.Lock()
 	defer c.w.mu.Unlock()
 	for name, s := range c.w.saved {
-		if s.kind == kind && (kind != "snapshot" || s.server == c.server.Spec.Name) {
+		if s.kind == kind && !c.w.wasDeleted(name) && (kind != "snapshot" || s.server == c.server.Spec.Name) {
 			names = append(names, name)
 		}
 	}
 	if c.prepared && slices.Contains(names, c.made) {
 		return []string{c.made}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// keptBackups returns the backups that users have taken and not deleted.
+func (c *choice) keptBackups() (names []string) {
+	for _, seen := range c.w.seenBackups() {
+		if !seen.deleted && seen.schedule == "" && seen.name != "" {
+			names = append(names, seen.name)
+		}
 	}
 	slices.Sort(names)
 	return names

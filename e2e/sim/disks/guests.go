@@ -20,6 +20,14 @@ type guestDisk struct {
 	id     virt.DiskID
 }
 
+// ReadAt reads as the guest.
+func (g guestDisk) ReadAt(p []byte, offset int64) (int, error) {
+	if err := g.driver.GuestReadAt(g.guest, g.id, p, offset); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
 func runs(g sim.Held) bool { return g.Domain.Power == virt.PowerRunning && !g.Frozen }
 
 // eachGuest calls do for every guest whose processors run.
@@ -39,14 +47,15 @@ func (w *world) eachGuest(do func(h *host, driver *sim.Driver, id cluster.Instan
 func (w *world) runGuests() {
 	var busy sync.Map
 	for range time.Tick(writeEvery) {
-		w.eachGuest(func(_ *host, driver *sim.Driver, id cluster.InstanceID) {
+		w.sleep(0)
+		w.eachGuest(func(h *host, driver *sim.Driver, id cluster.InstanceID) {
 			for _, one := range driver.GuestDisks(id) {
 				g := guestDisk{driver, id, one}
 				if _, waits := busy.LoadOrStore(g, true); !waits {
 					go func() {
 						defer busy.Delete(g)
 						time.Sleep(time.Duration(draw(uint64(writeEvery/2/time.Millisecond))) * time.Millisecond)
-						w.use(g)
+						w.use(h, g)
 					}()
 				}
 			}
@@ -70,11 +79,16 @@ func (w *world) diskOf(g guestDisk) *disk {
 	return nil
 }
 
-// use reads a disk, flushes it, and writes one record, which it flushes half of the time. So at most
-// one write is ever unflushed, and every state that a crash can leave is one that the model knows.
-func (w *world) use(g guestDisk) {
+// use reads a disk, flushes it, and writes one record, which it flushes half of the time. A discard may
+// follow that flush. So at most one change is ever unflushed, and every state that a crash can leave is one
+// that the model knows.
+func (w *world) use(h *host, g guestDisk) {
 	d := w.diskOf(g)
 	if d == nil {
+		return
+	}
+	base, readable := h.overlays.readBackup(g)
+	if !readable {
 		return
 	}
 	promised := w.model.promised(d)
@@ -85,6 +99,7 @@ func (w *world) use(g guestDisk) {
 		if g.driver.GuestReadAt(g.guest, g.id, sector, slotOffset(slot)) != nil {
 			return
 		}
+		base.showThrough(sector, slot)
 		serial, intact := decodeRecord(sector)
 		if read[slot] = w.model.find(serial); read[slot] != nil && !intact && !read[slot].flipped {
 			w.report(&violation{checkMixed, fmt.Sprintf("record %d of %s is damaged", serial, d.name)})
@@ -94,6 +109,9 @@ func (w *world) use(g guestDisk) {
 		return
 	}
 	w.report(w.model.judge(d, promised, read))
+	if base != nil {
+		w.count(countBackupReads, 1)
+	}
 	if g.driver.GuestFlush(g.guest, g.id) != nil {
 		return
 	}
@@ -102,11 +120,19 @@ func (w *world) use(g guestDisk) {
 		return
 	}
 	r := w.model.newRecord(d, read, draw(slots-coldSlots))
+	if slot := coldSlots + int(draw(3*(slots-coldSlots))); slot < slots && slot != r.slot && read[slot] != nil {
+		w.model.update(func() { r.discards = slot })
+	}
 	if g.driver.GuestWriteAt(g.guest, g.id, r.encode(), slotOffset(r.slot)) != nil {
 		return
 	}
-	if draw(2) == 0 && g.driver.GuestFlush(g.guest, g.id) == nil {
-		w.model.flush(d, promised, r)
+	if r.discards == 0 && draw(2) == 0 || g.driver.GuestFlush(g.guest, g.id) != nil {
+		return
+	}
+	w.model.flush(d, promised, r)
+	if r.discards != 0 && time.Since(began) <= time.Second &&
+		g.driver.GuestDiscard(g.guest, g.id, virt.Extent{Offset: slotOffset(r.discards), Length: discardBytes}) == nil {
+		w.count(countDiscards, 1)
 	}
 }
 

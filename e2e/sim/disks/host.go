@@ -33,6 +33,8 @@ type host struct {
 	id      cluster.NodeID
 	pool    *pool
 
+	overlays overlays
+
 	boots  atomic.Int64
 	lives  atomic.Int64               // counts the daemons that have ended
 	driver atomic.Pointer[sim.Driver] // nil until a daemon has opened it in this boot
@@ -50,7 +52,7 @@ func (h *host) config() node.Config {
 	c := node.DefaultConfig()
 	c.Bind, c.Name, c.DataDir = h.address, h.name, filepath.Join(h.dir, "data")
 	c.Hypervisor.Driver, c.Hypervisor.HooksDir = "sim", filepath.Join(h.dir, "hooks")
-	c.APITLS, c.TokenLife = false, 24*time.Hour
+	c.APITLS, c.TokenLife = false, 365*24*time.Hour
 	c.Log = slog.New(slog.DiscardHandler)
 	if h.w.job.Trace {
 		c.Log = slog.New(slog.NewTextHandler(h.w.traceFile, &slog.HandlerOptions{ReplaceAttr: h.w.logTime})).With("host", h.name)
@@ -125,6 +127,7 @@ func (h *host) cutPower() bool {
 	if driver := h.driver.Swap(nil); driver != nil {
 		driver.Close()
 	}
+	h.w.dropUnsynced(h.dir)
 	h.boots.Add(1)
 	return true
 }
@@ -188,7 +191,10 @@ func (h *host) Boot() string { return fmt.Sprintf("boot-%d", h.boots.Load()) }
 func (h *host) Uptime() time.Duration { return time.Hour + time.Since(h.w.began) }
 
 // lastingDriver stays open when the daemon ends, as libvirtd does.
-type lastingDriver struct{ *sim.Driver }
+type lastingDriver struct {
+	*sim.Driver
+	host *host
+}
 
 func (lastingDriver) Close() error { return nil }
 
@@ -205,8 +211,9 @@ func (h *host) Hypervisor(cfg sim.Config) (virt.Driver, error) {
 			return nil, err
 		}
 		h.driver.Store(driver)
+		h.paceCopies()
 	}
-	return lastingDriver{h.driver.Load()}, nil
+	return lastingDriver{h.driver.Load(), h}, nil
 }
 
 func (h *host) Dial(ctx context.Context, address string, dial func() (net.Conn, error)) (net.Conn, error) {

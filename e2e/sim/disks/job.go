@@ -26,6 +26,7 @@ type result struct {
 	Pairs    [][2]string     // the actions that took effect on the same server
 	Commands []string        // the kinds of command that were committed
 	Flushes  int
+	Counts   map[string]int // how often each excuse applied, and each rare event happened (counts.go)
 	Virtual  time.Duration
 	Broken   *violation // nil: every check held
 }
@@ -37,6 +38,8 @@ const (
 	checkLost        check = "a flushed write is on no device"
 	checkOlder       check = "a guest read older data"
 	checkAbandoned   check = "a guest read data that was abandoned"
+	checkNotReplaced check = "a guest read data that a command should have replaced"
+	checkBackupGone  check = "a backup that nobody deleted cannot be restored"
 	checkMixed       check = "a guest read a disk that never existed"
 	checkReplica     check = "a current replica lacks a flushed write"
 	checkBackup      check = "an available backup lacks a flushed write"

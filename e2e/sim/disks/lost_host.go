@@ -51,12 +51,12 @@ func (s *step) lostServers() (all []*cluster.Instance) {
 	return all
 }
 
-// backupsOf returns the backups that were taken of a server and can be restored.
+// backupsOf returns the backups that were taken of a server, and that no user or schedule has deleted.
 func (s *step) backupsOf(in *cluster.Instance) (all []seenBackup) {
 	s.w.mu.Lock()
 	defer s.w.mu.Unlock()
 	for id, seen := range s.w.backups {
-		if b, ok := s.view.Backup(id); ok && isRestorable(b) && b.Source.ID == string(in.ID) {
+		if _, ok := s.view.Backup(id); seen.source == string(in.ID) && !seen.deleted && (ok || seen.schedule == "") {
 			all = append(all, seen)
 		}
 	}
@@ -74,11 +74,15 @@ func (s *step) localDisksOf(in *cluster.Instance) []*disk {
 	return all
 }
 
-// disksLostWithHost also leaves out the disks that no backup or older copy has, which stay on the host.
+// disksLostWithHost also leaves out the disks that no backup or older copy has, which stay on the host. The
+// writes to a shared volume are on the host too while its server runs from a backup.
 func disksLostWithHost(s *step) (all []*disk) {
 	for _, in := range s.lostServers() {
-		backups := s.backupsOf(in)
-		for _, d := range s.localDisksOf(in) {
+		backups, local := s.backupsOf(in), s.localDisksOf(in)
+		for _, d := range s.w.model.disksOf(s.view, in) {
+			if !slices.Contains(local, d) && !in.RunsFromBackup() && !s.w.model.isDestroyed(d) {
+				continue
+			}
 			saved := slices.ContainsFunc(backups, func(b seenBackup) bool { _, has := b.has[d]; return has })
 			if saved || len(in.Copies.Kept) > 0 || in.RestoredFrom != "" {
 				all = append(all, d)
@@ -96,7 +100,7 @@ func (s *step) expectAfterLoss() map[*disk]expectation {
 		disks := s.w.model.disksOf(s.view, in)
 		var newest seenBackup
 		for _, b := range s.backupsOf(in) {
-			if b.taken.After(newest.taken) && s.w.continuesFrom(b, disks) {
+			if b.taken.After(newest.taken) && !b.damaged && s.w.continuesFrom(b, disks) {
 				newest = b
 			}
 		}
@@ -115,15 +119,6 @@ func (w *world) continuesFrom(b seenBackup, disks []*disk) bool {
 		}
 	}
 	return true
-}
-
-// expectations returns what the disks that the step replaces must have afterwards.
-func (s *step) expectations() map[*disk]expectation {
-	all := s.expectAfterLoss()
-	for d, r := range s.w.savedAs(s.source()).flushed {
-		all[d] = expectation{least: r}
-	}
-	return all
 }
 
 // isReplacing reports whether the servers of some host are still being brought back.

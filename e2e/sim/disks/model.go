@@ -30,38 +30,6 @@ type disk struct {
 	history []datedPromise // each change of what a guest must find
 }
 
-// An expectation is what a disk with other content must have when a guest first reads it.
-type expectation struct {
-	least *record
-
-	// If lostWith is set, the disk had that record when its host was lost. What it returns with must not
-	// have an abandoned record, which is one before the serial number next that is on another branch.
-	lostWith *record
-	next     uint64
-}
-
-// abandonedIn returns the abandoned record that another follows from, or nil. One write may be on
-// another branch, because a crash drops an unflushed write that a backup can have.
-func (e expectation) abandonedIn(r *record) *record {
-	for r != nil && r.serial >= e.next {
-		r = r.parent
-	}
-	if r == nil || e.lostWith == nil || r.follows(e.lostWith) || e.lostWith.follows(r.parent) {
-		return nil
-	}
-	return r
-}
-
-// expectAncestor returns the expectation of a disk that is about to return from an earlier state of itself.
-func (m *model) expectAncestor(d *disk, least *record) expectation {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if d.givenUp > 0 {
-		return expectation{}
-	}
-	return expectation{least, d.flushed, uint64(len(m.records))}
-}
-
 // datedPromise is what a disk had to hold from some moment on.
 type datedPromise struct {
 	at time.Time
@@ -71,14 +39,25 @@ type datedPromise struct {
 // model holds the promises. It knows nothing of replicas, epochs or guards.
 type model struct {
 	mu      sync.Mutex
-	disks   map[string]*disk   // by the ID of a volume, or of the server that boots from it
-	records []*record          // by serial number; the first is nil
-	origins map[string]*record // by name, what a disk that is being copied must have
+	disks   map[string]*disk  // by the ID of a volume, or of the server that boots from it
+	records []*record         // by serial number; the first is nil
+	origins map[string]origin // by the name of a volume, SERVER/root or SERVER/DEVICE
 	flushes int
+	counts  map[string]int // see count
+	excused map[excusedDisk]bool
+}
+
+// An origin is what a disk that is being copied must have.
+type origin struct {
+	least *record
+	since time.Time // when the copy was requested
 }
 
 func newModel() *model {
-	return &model{disks: map[string]*disk{}, records: []*record{nil}, origins: map[string]*record{}}
+	return &model{
+		disks: map[string]*disk{}, records: []*record{nil}, origins: map[string]origin{},
+		counts: map[string]int{}, excused: map[excusedDisk]bool{},
+	}
 }
 
 // all returns each disk once, in a fixed order. The lock is held.
@@ -95,7 +74,7 @@ func compareDisks(a, b *disk) int {
 // disk returns the disk with an ID, and creates it if it is new. The lock is held.
 func (m *model) disk(id, name string) *disk {
 	if m.disks[id] == nil {
-		m.disks[id] = &disk{name: name, ids: []string{id}, expectation: expectation{least: m.origins[name]}}
+		m.disks[id] = &disk{name: name, ids: []string{id}, expectation: expectation{least: m.origins[name].least}}
 		m.disks[id].remember()
 		delete(m.origins, name)
 	}
@@ -125,7 +104,23 @@ func (m *model) volume(view *cluster.View, v *cluster.Volume) *disk {
 			root.ids, m.disks[string(v.ID)] = append(root.ids, string(v.ID)), root
 		}
 	}
-	return m.disk(string(v.ID), volumeName(v))
+	d := m.disk(string(v.ID), volumeName(v))
+	for _, a := range v.Attachments {
+		if in, ok := view.Instance(a.Instance); ok && d.reads == 0 && v.Times.Created <= in.Times.Created {
+			m.inherit(d, in.Spec.Name+a.Device, v.Times.Created.Std())
+		}
+	}
+	return d
+}
+
+// inherit gives a volume that was created with a copy of a server the promise for its device. The lock is held.
+func (m *model) inherit(d *disk, device string, created time.Time) {
+	if o, ok := m.origins[device]; ok && !created.Before(o.since.Truncate(time.Second)) {
+		d.least = o.least
+		d.remember()
+		delete(m.origins, device)
+		m.counts[countCopiedVolumes]++
+	}
 }
 
 // disksOf returns the root disk and the volumes of a server.
@@ -212,20 +207,20 @@ func (m *model) holds(d *disk, p promise) bool {
 
 // judge checks what a guest has read, which it began under the promise p.
 func (m *model) judge(d *disk, p promise, read content) *violation {
-	var abandoned *record
-	m.update(func() { d.reads, abandoned = d.reads+1, d.abandonedIn(read.newest()) })
-	if !read.whole() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	d.reads++
+	switch {
+	case !read.whole():
 		return &violation{checkMixed, fmt.Sprintf("%s holds the records %v, but after the newest of them it held %v",
 			d.name, serials(read), serials(read.newest().after))}
-	}
-	if m.holds(d, p) && !read.newest().follows(p.flushed) {
+	case d.givenUp > 0 || d.replaced != p.replaced:
+		return nil
+	case !read.newest().follows(p.flushed):
 		return &violation{checkOlder, fmt.Sprintf("%s ends with record %d, and lacks the flushed record %d",
 			d.name, read.newest().number(), p.flushed.serial)}
 	}
-	if m.holds(d, p) && abandoned != nil {
-		return &violation{checkAbandoned, fmt.Sprintf("%s has returned with record %d", d.name, abandoned.serial)}
-	}
-	return nil
+	return d.expectation.judge(d.name, read.newest())
 }
 
 // flush notes that a guest was told that a record is durable.
@@ -233,7 +228,10 @@ func (m *model) flush(d *disk, p promise, r *record) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if r != nil && d.replaced == p.replaced {
-		d.flushed, d.destroyed, d.expectation = r, false, expectation{}
+		d.flushed, d.destroyed, d.expectation = r, false, expectation{former: d.former}
+		if r.flushedAt.IsZero() {
+			r.flushedAt = time.Now()
+		}
 		d.remember()
 		m.flushes++
 	}
@@ -279,8 +277,17 @@ func (m *model) replace(disks []*disk, expected map[*disk]expectation) {
 		d.replaced++
 		if d.givenUp--; d.contested {
 			d.expectation = expectation{}
+			m.excuse(d, excuseContested)
+		} else if d.least == nil && d.oneOf == nil && d.before == 0 {
+			m.excuse(d, excuseUnknown)
 		}
 		d.contested = d.givenUp > 0
 		d.remember()
 	}
+}
+
+func (m *model) isDestroyed(d *disk) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return d.destroyed
 }

@@ -56,15 +56,50 @@ func TestJudge_AcceptsOnlyWhatWasPromised(t *testing.T) {
 	expect("a backup since the rollback", branch[2], "")
 	expect("a backup of what the rollback has abandoned", newest, checkAbandoned)
 	expect("a later write on that backup", m.newRecord(d, newest, 0).after, checkAbandoned)
+
+	rollback := expectation{least: older.newest(), before: states[22].newest().serial, next: m.nextSerial(), former: branch[4].newest()}
+	m.giveUp([]*disk{d}, 1)
+	m.replace([]*disk{d}, map[*disk]expectation{d: rollback})
+	expect("a write during the snapshot", states[21], "")
+	expect("a write since the rollback", m.newRecord(d, older, 0).after, "")
+	expect("a rollback that did nothing", branch[4], checkNotReplaced)
+	expect("a later write on that", m.newRecord(d, branch[4], 0).after, checkNotReplaced)
+
+	rollback.least = states[22].newest()
+	m.giveUp([]*disk{d}, 1)
+	m.replace([]*disk{d}, eitherOutcome(map[*disk]expectation{d: rollback}))
+	expect("a failed rollback that took effect", states[22], "")
+	expect("a failed rollback that did not", branch[4], "")
+	expect("neither", branch[3], checkOlder)
 }
 
-// The last file with a flushed write is missed, whatever older files and clones remain.
+// A discarded record may stay only until the guest's next write.
+func TestWhole_AllowsOnlyAnnouncedDiscards(t *testing.T) {
+	m := newModel()
+	d := m.disk("id", "data")
+	before := write(m, d, content{}, 12)[11]
+	after := before
+	if after[5] = nil; after.whole() {
+		t.Error("a record may vanish")
+	}
+	if before.newest().discards = 5; !before.whole() || !after.whole() {
+		t.Error("a discard may not be under way")
+	}
+	later := write(m, d, after, 1)[0]
+	if later[5] = before[5]; later.whole() {
+		t.Error("a discarded record may return")
+	}
+}
+
+// The last file with a flushed write is missed, whatever older files, snapshots and clones remain.
 func TestLost_FindsAWriteThatNoFileHas(t *testing.T) {
 	m := newModel()
 	w := &world{model: m, hosts: []*host{{dir: t.TempDir()}}}
 	states := write(m, m.disk("id", "data"), content{}, 30)
-	clone := write(m, m.disk("other", "clone"), states[29], 20)
-	for name, c := range map[string]content{"current": states[29], "outdated": states[28], "clone": clone[19]} {
+	clone := write(m, m.disk("clone", "clone"), states[29], 20)
+	for name, c := range map[string]content{
+		"id-current": states[29], "id-outdated": states[28], "id-snapshot": states[29], "new-clone": states[29], "clone": clone[19],
+	} {
 		data := make([]byte, 3*recordBytes)
 		for _, r := range c {
 			data = append(data, r.encode()...)
@@ -76,7 +111,7 @@ func TestLost_FindsAWriteThatNoFileHas(t *testing.T) {
 	if v := w.lost(); v != nil {
 		t.Fatal(v)
 	}
-	if err := os.Remove(filepath.Join(w.hosts[0].dir, "current")); err != nil {
+	if err := os.Remove(filepath.Join(w.hosts[0].dir, "id-current")); err != nil {
 		t.Fatal(err)
 	}
 	if v := w.lost(); v == nil || v.What != "record 30 of data" {

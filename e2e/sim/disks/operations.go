@@ -25,7 +25,7 @@ var (
 // testdata/commands.txt.
 func operations() []*action {
 	return slices.Concat(serverOperations(), moveOperations(), volumeOperations(), copyOperations(), hostOperations(),
-		lostHostOperations())
+		lostHostOperations(), backupOperations())
 }
 
 func serverOperations() []*action {
@@ -117,7 +117,7 @@ func copyOperations() []*action {
 			after: after("snapshot create")},
 		{line: "kilonova snapshot schedule create {new} --server {server} --keep-last 1", causes: "PutBackupSchedule BeginScheduledRun",
 			states: atRest, do: runSchedule},
-		{line: "kilonova server clone {server} {new}", causes: "CloneServer", states: atRest, when: fewServers, copies: rootDisk},
+		{line: "kilonova server clone {server} {new}", causes: "CloneServer", states: atRest, when: fewServers, copies: serverDisks},
 		{line: "kilonova server snapshot {server} --name {new} --wait", causes: "BeginCapture CaptureVolumes", states: atRest},
 		{line: "kilonova template create {server} {new} --wait", causes: "CreateTemplate", states: atRest, saves: serverDisks},
 		{line: "kilonova server create {new} --template {template} --wait", causes: "CloneServer", when: fewServers, copies: savedDisks,
@@ -229,12 +229,13 @@ func abortMigration(s *step) bool {
 	return len(got.Migrations) > 0 && err == nil
 }
 
-// runSchedule creates a schedule and runs it twice, so that it deletes a snapshot too.
+// runSchedule creates a schedule and runs it twice, so that it deletes a snapshot or a backup too.
 func runSchedule(s *step) bool {
 	ok := s.command()
 	for range 2 {
-		out, _ := s.w.client.run("snapshot schedule run " + s.args["new"])
+		out, _ := s.w.client.run(strings.Fields(s.line)[1] + " schedule run " + s.args["new"])
 		s.w.trace("%s: %s", s.text, out)
+		s.w.checkBackups(false)
 	}
 	return ok
 }
@@ -255,12 +256,18 @@ func removeByForce(s *step) bool {
 }
 
 // chooseCopy uses or discards a copy by name, and so gives up an intact record that only another one has.
-// A discarded copy may be the last if the one in use is gone.
+// A discarded copy may be the last of a disk whose server's host has no whole one.
 func chooseCopy(s *step) bool {
-	in := s.server()
-	last := in != nil && s.args["kept"] != "" && (in.Status.VM == cluster.VMError || s.w.hostOf(in.Node) == nil || s.w.hostOf(in.Node).gone)
+	dirs := []string{sharedFiles}
+	if in := s.server(); in != nil && s.w.hostOf(in.Node) != nil && !s.w.hostOf(in.Node).gone {
+		dirs = append(dirs, s.w.hostOf(in.Node).dir)
+	}
+	inUse := slices.DeleteFunc(s.w.model.scan(dirs), s.w.isRewound)
 	for _, d := range serverDisks(s) {
-		s.w.model.update(func() { d.disputed, d.discarded, d.destroyed = false, true, d.destroyed || last })
+		s.w.model.update(func() {
+			last := s.args["kept"] != "" && !slices.ContainsFunc(inUse, func(f file) bool { return f.isCopyOf(d) })
+			d.disputed, d.discarded, d.destroyed = false, true, d.destroyed || last
+		})
 	}
 	return s.command()
 }

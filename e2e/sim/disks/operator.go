@@ -34,6 +34,7 @@ var nextCommand = map[cluster.VMState]string{
 func (w *world) settle() {
 	w.trace("the faults end")
 	w.net.heal()
+	w.plugIn()
 	w.repair(false)
 	w.undoAdministration()
 	if w.hostWhere(func(h *host) bool { return h.pool.dead }) != nil && w.hostWhere(func(h *host) bool { return h.gone }) == nil {
@@ -118,6 +119,8 @@ type patient struct {
 	since  time.Time // of the last advice
 	advice int
 	said   string // by the last command
+
+	restored, evacuated bool // the operator has tried that after a disk was destroyed
 }
 
 // attendServers returns when every server whose data exists runs, has read its disks, and is protected if that is wanted.
@@ -140,6 +143,9 @@ func (w *world) attendServers(protected bool) {
 				patients[in.ID] = &patient{since: time.Now()}
 			}
 			p := patients[in.ID]
+			if w.giveUpDestroyed(in, p) {
+				continue
+			}
 			if next, ok := nextCommand[in.Status.VM]; ok && in.Status.Task == "" {
 				p.said = w.operate("kilonova " + next + " " + string(in.ID))
 			}
@@ -153,20 +159,28 @@ func (w *world) attendServers(protected bool) {
 
 // problemOf says what a server lacks, or returns "".
 func (w *world) problemOf(in *cluster.Instance, protected bool, reads map[*disk]int) string {
-	unread, excused := "", false
+	var unread string
+	var destroyed *disk
 	disks := w.model.disksOf(w.view(), in)
 	w.model.update(func() {
 		for _, d := range disks {
-			if excused = excused || d.destroyed; d.reads == reads[d] {
+			if d.reads == reads[d] {
 				unread = d.name
+			}
+			if d.destroyed {
+				destroyed = d
 			}
 		}
 	})
 	var got clusterapi.Protection
 	switch {
-	case excused, in.Times.Launched == 0 && in.Status.VM == cluster.VMError: // Its creation has failed.
+	case destroyed != nil && !protected: // The operator attends to it once the pools are replaced.
+		return ""
+	case in.Times.Launched == 0 && in.Status.VM == cluster.VMError:
+		w.excuse(disks[0], excuseNeverBuilt)
 		return ""
 	case w.awaitsPool(in):
+		w.excuse(disks[0], excuseAwaitsPool)
 		return ""
 	case in.Status.VM != cluster.VMActive || in.Status.Task != "":
 		return fmt.Sprintf("is %s %s", in.Status.VM, in.Status.Task)
@@ -184,6 +198,43 @@ func (w *world) problemOf(in *cluster.Instance, protected bool, reads map[*disk]
 		return "has a damaged or disputed disk"
 	}
 	return ""
+}
+
+// giveUpDestroyed deals with the disks of a server of which faults have left no whole copy, once the server has had
+// time to return with them. Its other disks must then be usable. It is restored if its host is lost and it has a
+// backup. Otherwise such a root disk is deleted with its server, and such a volume is left behind. It reports
+// whether the server needs no other attention for now.
+func (w *world) giveUpDestroyed(in *cluster.Instance, p *patient) bool {
+	view := w.view()
+	isDestroyed := w.model.isDestroyed
+	if time.Since(p.since) < patience/6 || !slices.ContainsFunc(w.model.disksOf(view, in), isDestroyed) {
+		return false
+	}
+	if !p.restored && view.HostIsLost(in) && len((&step{w: w, view: view}).backupsOf(in)) > 0 {
+		p.said, p.restored = w.operate("kilonova backup restore --server "+string(in.ID)+" --replace --yes"), true
+		p.since = time.Now()
+		return true
+	}
+	if root := w.model.root(in); isDestroyed(root) {
+		w.excuse(root, excuseDestroyed)
+		line := "kilonova server delete " + string(in.ID) + " --yes"
+		if in.InRecycleBin() {
+			line = "kilonova recycle-bin erase " + string(in.ID) + " --yes"
+		}
+		p.said = w.operate(line)
+		return time.Since(p.since) < patience
+	}
+	if !p.evacuated && view.HostIsLost(in) {
+		p.said, p.evacuated = w.operate("kilonova server evacuate "+string(in.ID)+" --wait"), true
+		return true
+	}
+	for v, a := range view.VolumesOf(in.ID) {
+		if d := w.model.volume(view, v); isDestroyed(d) && a.State != cluster.Detaching {
+			w.excuse(d, excuseDestroyed)
+			w.operate("kilonova volume detach " + string(v.ID) + " " + string(in.ID) + " --wait")
+		}
+	}
+	return false
 }
 
 // awaitsPool reports whether a server may wait until its host's dead pool is replaced (docs/operations/pools.md).
@@ -283,7 +334,7 @@ func (w *world) readVolumes() {
 	view := w.view()
 	for v := range view.Volumes() {
 		d, reads := w.model.volume(view, v), 0
-		if w.model.update(func() { reads = d.reads }); !w.isOwed(d) || len(v.Attachments) > 0 {
+		if w.model.update(func() { reads = d.reads }); !w.isOwed(d) || len(v.Attachments) > 0 && serverNamed(view, string(v.Attachments[0].Instance)) != nil {
 			continue
 		}
 		if serverNamed(w.view(), probeName) == nil {

@@ -146,6 +146,6 @@ func copyTree(from, to string, keep func(name string) bool) error {
 			_, err := f.WriteAt(data, offset)
 			return err
 		})
-		return errors.Join(err, f.Truncate(info.Size()), f.Close(), os.Chtimes(f.Name(), time.Time{}, info.ModTime()))
+		return errors.Join(err, f.Truncate(info.Size()), f.Sync(), f.Close(), os.Chtimes(f.Name(), time.Time{}, info.ModTime()))
 	})
 }

@@ -44,7 +44,7 @@ func (c *choice) prepare(a *action) {
 }
 
 // begin starts a command in the background, and waits until the action that cancels it is possible. The pauses
-// start short, because a simulated disk is copied within milliseconds.
+// start short, because a simulated disk is copied within milliseconds unless copies are slow.
 func (c *choice) begin(line string, cancel *action) {
 	c.w.take(line + " &")
 	for pause := time.Duration(1+c.random.IntN(4)) * time.Millisecond; pause < foregroundWait; pause *= 2 {
@@ -71,7 +71,7 @@ func (c *choice) interrupt() {
 	if sometimes(c) {
 		return
 	}
-	for _, line := range []string{"repair pool " + c.host.name, "repair start " + c.host.name, "repair network", "sleep 8s"} {
+	for _, line := range []string{"repair pool " + c.host.name, "repair start " + c.host.name, "repair network", "repair storage-server", "sleep 8s"} {
 		c.w.take(line)
 	}
 }

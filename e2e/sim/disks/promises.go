@@ -19,6 +19,8 @@ type savedState struct {
 	kind    string // the placeholder that stands for it
 	server  string
 	flushed map[*disk]*record
+	devices map[*disk]string // of the server's volumes
+	next    uint64           // the serial number of the first record that it cannot have; 0: unknown
 }
 
 // source returns the name of the saved state that the step reads.
@@ -33,15 +35,33 @@ func (s *step) moveName() string { return "before the move of " + s.args["server
 
 // remember stores what the step has saved. If it has failed, that is unknown.
 func (s *step) remember(promised map[*disk]promise, ok bool) {
-	state := savedState{kind: savedKind(s.line), server: s.args["server"], flushed: map[*disk]*record{}}
+	state := savedState{kind: savedKind(s.line), server: s.args["server"], flushed: map[*disk]*record{}, devices: s.devices(s.view)}
+	devices := s.devices(s.w.view())
 	for d, p := range promised {
-		if state.flushed[d] = nil; ok && s.w.model.holds(d, p) {
+		stayed := s.server() == nil || d == s.w.model.root(s.server()) || devices[d] != "" && state.devices[d] != ""
+		if state.flushed[d] = nil; ok && stayed && s.w.model.holds(d, p) {
 			state.flushed[d] = p.flushed
 		}
+	}
+	if ok {
+		state.next = s.w.model.nextSerial()
 	}
 	s.w.mu.Lock()
 	defer s.w.mu.Unlock()
 	s.w.saved[cmp.Or(s.args["new"], s.moveName())] = state
+}
+
+// devices returns where the guest of the step's server has its data volumes.
+func (s *step) devices(view *cluster.View) map[*disk]string {
+	all := map[*disk]string{}
+	if in := s.server(); in != nil {
+		for v, a := range view.VolumesOf(in.ID) {
+			if a.State == cluster.Attached && !a.Boot {
+				all[s.w.model.volume(view, v)] = a.Device
+			}
+		}
+	}
+	return all
 }
 
 func (w *world) savedAs(name string) savedState {
@@ -50,20 +70,25 @@ func (w *world) savedAs(name string) savedState {
 	return w.saved[name]
 }
 
-// promiseCopy says what a new volume, or the root disk of a new server, must have of its source.
+// promiseCopy says what a new volume, or each disk of a new server, must have of its source.
 func (s *step) promiseCopy() {
+	saved := s.w.savedAs(s.source())
 	for _, d := range s.disks(s.copies) {
-		least, saved := s.w.savedAs(s.source()).flushed[d]
-		if !saved {
-			least = s.w.model.promised(d).flushed
+		least, isSaved := saved.flushed[d]
+		name, device := s.args["new"], saved.devices[d]
+		if !isSaved {
+			least, device = s.w.model.promised(d).flushed, s.devices(s.view)[d]
 		}
-		name := s.args["new"]
-		if !strings.Contains(s.line, " volume create ") {
-			if name += "/root"; !strings.HasSuffix(d.name, "/root") {
-				continue
-			}
+		switch {
+		case strings.Contains(s.line, " volume create "):
+		case device != "":
+			name += device
+		case strings.HasSuffix(d.name, "/root"):
+			name += "/root"
+		default:
+			continue
 		}
-		s.w.model.update(func() { s.w.model.origins[name] = least })
+		s.w.model.update(func() { s.w.model.origins[name] = origin{least, time.Now()} })
 	}
 }
 
@@ -98,7 +123,7 @@ func (s *diskSet) take(disks []*disk) (taken []*disk) {
 // followOverlays renews the promises for a server's disks as soon as it runs from the step's backup. Its guest's
 // writes count from then on, however the restore ends.
 func (s *step) followOverlays() {
-	for ; len(s.replacing.all()) > 0; time.Sleep(250 * time.Millisecond) {
+	for ; len(s.replacing.all()) > 0; s.w.sleep(250 * time.Millisecond) {
 		view := s.w.view()
 		for _, in := range servers(view) {
 			if _, earlier := s.view.BackupRestore(in.Mode.Overlay); in.RunsFromBackup() && !earlier && !s.w.hasOlderGuest(in) {
@@ -111,14 +136,13 @@ func (s *step) followOverlays() {
 // finishReplacing renews the promises for disks once no work on them is left. A command can return before
 // that, and one that has failed may still take effect.
 func (s *step) finishReplacing(ok bool) {
-	var expected map[*disk]expectation
-	if ok {
-		expected = s.expected
-	} else {
+	expected := s.expected
+	if !ok {
+		expected = eitherOutcome(expected)
 		time.Sleep(foregroundWait)
 	}
 	for len(s.replacing.all()) > 0 && s.w.isWorkingOn(s.replacing.all()) {
-		time.Sleep(250 * time.Millisecond)
+		s.w.sleep(250 * time.Millisecond)
 	}
 	s.w.model.replace(s.replacing.take(s.replacing.all()), expected)
 }
@@ -251,12 +275,15 @@ func rootOnOneHost(s *step) []*disk {
 	return rootDisk(s)
 }
 
-// disksOfOlderCopy is empty for a recovery from the current replica, which loses nothing.
+// disksOfOlderCopy is empty for a recovery from the current replica, which loses nothing. It leaves out the
+// volumes on shared storage, which have no other copy.
 func disksOfOlderCopy(s *step) []*disk {
-	if in := s.server(); in != nil && s.args["copy"] == "replica" && in.CurrentReplica() != nil {
+	switch in := s.server(); {
+	case in == nil, s.args["copy"] == "replica" && in.CurrentReplica() != nil:
 		return nil
+	default:
+		return s.localDisksOf(in)
 	}
-	return serverDisks(s)
 }
 
 // disksMovingToHost returns the disks of the servers whose move to the step's host is not confirmed. If
@@ -265,6 +292,16 @@ func disksMovingToHost(s *step) (all []*disk) {
 	for _, in := range servers(s.view) {
 		if in.Node == s.host().id && in.Op != nil && in.Op.Move != nil && in.Op.Kind != cluster.OpEvacuate && in.Op.Move.From != in.Node {
 			all = append(all, s.w.model.disksOf(s.view, in)...)
+		}
+	}
+	return all
+}
+
+// disksInRecycleBin returns the disks that go when their servers' time in the recycle bin ends.
+func disksInRecycleBin(s *step) (all []*disk) {
+	for _, in := range servers(s.view) {
+		if in.InRecycleBin() {
+			all = append(all, disksDeletedWithServer(&step{w: s.w, view: s.view, args: map[string]string{"server": string(in.ID)}})...)
 		}
 	}
 	return all

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"hash/crc32"
+	"time"
 )
 
 const (
@@ -12,6 +13,8 @@ const (
 
 	slots     = 12 // places for a record on each disk
 	coldSlots = 4  // the first ones, which are written only once
+
+	discardBytes = 64 << 10
 )
 
 // slotOffset spreads the slots over a disk of 1 GiB, so that each lies in its own region.
@@ -26,6 +29,9 @@ type record struct {
 	slot    int
 	after   content // what the disk holds once it has this record
 	flipped bool    // a fault has changed a byte in one of its copies
+
+	discards  int       // the slot that the guest discards before its next record; 0: none
+	flushedAt time.Time // when a guest was first told that it is durable
 }
 
 // content is what a disk holds. An empty slot is nil.
@@ -44,7 +50,22 @@ func (c *content) newest() (last *record) {
 // whole reports whether a disk has ever held exactly these records.
 func (c *content) whole() bool {
 	last := c.newest()
-	return last == nil || last.after == *c
+	if last == nil {
+		return true
+	}
+	discarded := last.after
+	if last.discards != 0 {
+		discarded[last.discards] = nil
+	}
+	return *c == last.after || *c == discarded
+}
+
+// flushedBefore returns the last record of r's descent that was flushed before some time, or nil.
+func (r *record) flushedBefore(t time.Time) *record {
+	for r != nil && (r.flushedAt.IsZero() || !r.flushedAt.Before(t)) {
+		r = r.parent
+	}
+	return r
 }
 
 // follows reports whether r is the earlier record or one of its descendants. Everything follows nil.

@@ -28,6 +28,7 @@ type replicaID struct {
 
 func (w *world) watchReplicas() {
 	for range time.Tick(replicaScanEvery) {
+		w.sleep(0)
 		w.checkReplicas()
 	}
 }
@@ -58,8 +59,8 @@ func (w *world) laggingReplica() *violation {
 			h := w.hostOf(r.Node)
 			files := w.model.scan([]string{h.dir})
 			for folder, d := range w.foldersOf(view, in, r) {
-				if missing := missingFrom(files, folder, d, promised[d]); missing != nil && w.model.holds(d, promised[d]) {
-					return &violation{checkReplica, fmt.Sprintf("the copy of %s on %s lacks record %d", d.name, h.name, missing.serial)}
+				if missing := missingFrom(files, folder, d, promised[d]); missing != "" && w.model.holds(d, promised[d]) {
+					return &violation{checkReplica, fmt.Sprintf("the copy of %s on %s lacks %s", d.name, h.name, missing)}
 				}
 			}
 		}
@@ -81,20 +82,25 @@ func (w *world) foldersOf(view *cluster.View, in *cluster.Instance, r *cluster.R
 	return all
 }
 
-// missingFrom returns a promised record that no file in a folder has. One in a base image needs no copy.
-func missingFrom(files []file, folder string, d *disk, p promise) *record {
+// missingFrom names a promised record or discard that no file in a folder has. A record in a base image needs no copy.
+func missingFrom(files []file, folder string, d *disk, p promise) string {
 	if p.flushed == nil {
-		return nil
+		return ""
 	}
-	for _, r := range p.flushed.after {
+	for slot, r := range p.flushed.after {
 		has := func(f file) bool {
-			return strings.Contains(f.path, folder) && f.keeps(d, r, false) || strings.Contains(f.path, "/images/") && f.has[r.slot] == r
+			return strings.Contains(f.path, folder) && f.keeps(d, r, false) || f.isImage() && f.has[slot] == r
+		}
+		undiscarded := func(f file) bool {
+			return strings.Contains(f.path, folder) && f.has[slot] != nil && f.has[slot].disk == d && p.flushed.follows(f.has[slot])
 		}
 		if r != nil && !slices.ContainsFunc(files, has) {
-			return r
+			return fmt.Sprint("record ", r.serial)
+		} else if r == nil && slices.ContainsFunc(files, undiscarded) {
+			return fmt.Sprint("a discard before record ", p.flushed.serial)
 		}
 	}
-	return nil
+	return ""
 }
 
 // noteDestroyedReplicas excuses the replicas on a host whose device a fault has just destroyed or rewound.
@@ -111,7 +117,12 @@ func (w *world) noteDestroyedReplicas(dir string) {
 }
 
 // mayBeUnnoticed reports whether a fault has destroyed a replica, and the cluster has had no chance to see that.
-func (w *world) mayBeUnnoticed(in *cluster.Instance, r *cluster.Replica) bool {
+func (w *world) mayBeUnnoticed(in *cluster.Instance, r *cluster.Replica) (excused bool) {
+	defer func() {
+		if excused {
+			w.excuse(w.model.root(in), excuseUnnoticed)
+		}
+	}()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	id, h := replicaID{in.ID, r.Epoch}, w.hostOf(r.Node)

@@ -124,7 +124,7 @@ func runWithFiles(cmd *exec.Cmd) ([]byte, error) {
 		defer trace.Close()
 		cmd.ExtraFiles = append(cmd.ExtraFiles, trace)
 	}
-	runErr := cmd.Run()
+	runErr := runAndWatchSyncs(cmd)
 	output, err := os.ReadFile(out.Name())
 	return output, errors.Join(runErr, err)
 }

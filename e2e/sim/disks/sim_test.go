@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -53,12 +54,20 @@ func save(t *testing.T, dir string, r result) string {
 	return path
 }
 
-// Each script once lost data, ran a guest twice or ended in a dead end, except those named random, which
-// are the steps of fixed seeds. A seed itself takes other steps when goroutines run in another order.
-func TestScripts(t *testing.T) {
+// Each script once lost data, ran a guest twice or ended in a dead end, or reaches what the others do not. Those
+// named random are the steps of fixed seeds. A seed itself takes other steps when goroutines run in another order.
+func TestScripts(t *testing.T) { replay(t, "testdata/scripts") }
+
+// Each script shows a fault of the product, and must fail in exactly the way that it names.
+func TestKnownFaults(t *testing.T) { replay(t, "testdata/known-faults") }
+
+// mustCount finds what a script is meant to reach.
+var mustCount = regexp.MustCompile(`(?m)^# Counts: (.+)$`)
+
+func replay(t *testing.T, dir string) {
 	r := newRunner(t)
 	t.Parallel()
-	paths, _ := filepath.Glob("testdata/scripts/*.txt")
+	paths, _ := filepath.Glob(dir + "/*.txt")
 	if *scriptPath != "" {
 		paths = []string{*scriptPath}
 	}
@@ -69,15 +78,25 @@ func TestScripts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			res := r.run(job{Script: parseScript(string(text))})
+			res, want := r.run(job{Script: parseScript(string(text))}), knownFault.FindSubmatch(text)
 			if res.Broken != nil && *scriptPath != "" && *tracePath == "" && *maxShrinks > 0 {
 				res, _ = r.shrink(res)
 				t.Log(formatScript(res))
 			}
-			if res.Broken != nil {
-				t.Errorf("%v\nagain: go test ./e2e/sim/disks -run Scripts -args -script %s -trace /tmp/trace", res.Broken, path)
-			} else if res.Flushes == 0 {
+			switch {
+			case want != nil && res.Broken == nil:
+				t.Error("it passes: remove its line \"Fails with\", and move it to testdata/scripts")
+			case want != nil && regexp.MustCompile("(?s)"+string(want[1])).MatchString(res.Broken.Error()):
+				t.Log(res.Broken)
+			case res.Broken != nil:
+				t.Fatalf("%v\nagain: go test ./e2e/sim/disks -run '^TestScripts' -args -script %s -trace /tmp/trace", res.Broken, path)
+			case res.Flushes == 0:
 				t.Error("no guest has flushed a write")
+			}
+			for _, count := range mustCount.FindAllStringSubmatch(string(text), -1) {
+				if res.Counts[count[1]] == 0 {
+					t.Errorf("the run has no %s, only %v", count[1], res.Counts)
+				}
 			}
 		})
 	}
@@ -89,16 +108,24 @@ type coverage struct {
 	virtual              time.Duration
 	effects, commands    map[string]bool
 	pairs                map[[2]string]bool
+	counts, countedRuns  map[string]int
 }
 
 func newCoverage() *coverage {
-	return &coverage{effects: map[string]bool{}, commands: map[string]bool{}, pairs: map[[2]string]bool{}}
+	return &coverage{
+		effects: map[string]bool{}, commands: map[string]bool{}, pairs: map[[2]string]bool{},
+		counts: map[string]int{}, countedRuns: map[string]int{},
+	}
 }
 
 func (c *coverage) add(r result) {
 	c.runs, c.steps, c.flushes, c.virtual = c.runs+1, c.steps+len(r.Script), c.flushes+r.Flushes, c.virtual+r.Virtual
 	for name, tookEffect := range r.Effects {
 		c.effects[name] = c.effects[name] || tookEffect
+	}
+	for name, n := range r.Counts {
+		c.counts[name] += n
+		c.countedRuns[name]++
 	}
 	for _, kind := range r.Commands {
 		c.commands[kind] = true
@@ -128,6 +155,9 @@ func (c *coverage) missing(others []*action) (unmet map[string][]string, missed,
 func (c *coverage) String() string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "%d runs, %d steps, %d flushes, %v of virtual time\n", c.runs, c.steps, c.flushes, c.virtual.Round(time.Minute))
+	for _, name := range slices.Sorted(maps.Keys(c.counts)) {
+		fmt.Fprintf(&s, "%s: %d in %d runs\n", name, c.counts[name], c.countedRuns[name])
+	}
 	for _, a := range allActions() {
 		if !c.effects[a.name()] {
 			fmt.Fprintf(&s, "never took effect: %s\n", a.name())

@@ -69,7 +69,7 @@ func (w *world) createSecondSite(project cluster.ProjectID) *secondSite {
 // createStandby saves the step's server, and makes the second site follow its project.
 func createStandby(s *step) bool {
 	in := s.server()
-	if in == nil || s.w.second.Load() != nil || !s.backUp() || s.w.secondBegun.Swap(true) {
+	if in == nil || s.w.second.Load() != nil || s.w.hasDamagedBackup() || s.w.targetUnplugged.Load() || !s.backUp() || s.w.secondBegun.Swap(true) {
 		return false
 	}
 	site := s.w.createSecondSite(in.Project)
@@ -131,7 +131,7 @@ func handOverAndReclaim(s *step) bool {
 			if _, err := s.w.client.request("POST", path+"/reclaim", body, nil); err == nil {
 				return
 			}
-			time.Sleep(2 * time.Second)
+			s.w.sleep(2 * time.Second)
 		}
 	}()
 	return err == nil
@@ -195,7 +195,10 @@ func (s *secondSite) compare(m *cluster.StandbyMember) *violation {
 			return &violation{checkStandbyCopy, fmt.Sprintf("%s does not start: %v", m.Name, sb.Problems)}
 		}
 	}
-	b, _ := s.w.view().Backup(m.Backup)
+	b, ok := s.w.view().Backup(m.Backup)
+	if !ok || !isRestorable(b) {
+		return s.compareWithDeleted(m)
+	}
 	var compared []string
 	for _, one := range driver.GuestDisks(id) {
 		saved, err := s.w.openBackup(b, string(one))
@@ -216,5 +219,19 @@ func (s *secondSite) compare(m *cluster.StandbyMember) *violation {
 		}
 	}
 	s.w.trace("%s at the second site equals backup %s in %s", m.Name, b.Name, strings.Join(compared, ", "))
+	return nil
+}
+
+// compareWithDeleted compares an activated server with the records that its backup had before it was deleted.
+func (s *secondSite) compareWithDeleted(m *cluster.StandbyMember) *violation {
+	id, driver, seen := cluster.InstanceID(m.ID), s.driver.Load(), s.w.seenBackups()[m.Backup]
+	for _, one := range driver.GuestDisks(id) {
+		got, err := s.w.model.readRecords(guestDisk{driver, id, one})
+		s.w.must(err)
+		if want, ok := seen.disks[string(one)]; ok && got != want {
+			return &violation{checkStandbyCopy, fmt.Sprintf("disk %s of %s has the records %v, and backup %s had %v",
+				one, m.Name, serials(got), seen.name, serials(want))}
+		}
+	}
 	return nil
 }

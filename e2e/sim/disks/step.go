@@ -170,6 +170,7 @@ func (w *world) afterStep() {
 		}
 	}
 	w.checkBackups(false)
+	w.countCollected()
 	if time.Since(w.scanned) >= scanEvery {
 		w.scanned = time.Now()
 		w.must(w.checkMemory())
@@ -186,7 +187,7 @@ func (s *step) run() (ok bool) {
 		promised[d] = m.promised(d)
 	}
 	s.promiseCopy()
-	s.expected = s.expectations()
+	s.expected = s.expectations(replaced)
 	m.giveUp(slices.Concat(deleted, replaced), 1)
 	s.replacing.disks = replaced
 	go s.followOverlays()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -34,6 +35,10 @@ const (
 	backupDir  = rootDir + "/backups"
 	scratchDir = rootDir + "/scratch"
 
+	// The checks read the shared pool and the backup target here, where no fault unplugs them.
+	sharedFiles = rootDir + "/nas-device"
+	backupFiles = rootDir + "/backups-device"
+
 	hostCount = 4
 )
 
@@ -48,6 +53,7 @@ type world struct {
 	job                   job
 	began                 time.Time
 	scanned               time.Time
+	chunks                map[string]time.Time // in the backup target after the last step
 	traceFile, resultFile io.Writer
 	hosts                 []*host
 	image                 string // the ID of the image "os"
@@ -59,6 +65,7 @@ type world struct {
 	changed               chan struct{} // filled when a domain has changed
 	newest                atomic.Pointer[cluster.View]
 	vault                 atomic.Pointer[repository.Repository] // nil until a backup is read
+	surroundings
 
 	mu      sync.Mutex // guards what follows
 	script  []string
@@ -119,7 +126,8 @@ func isolate(parent string) error {
 		return err
 	}
 	err = errors.Join(netlink.LinkSetUp(lo), unix.Mount("proc", "/proc", "proc", 0, ""),
-		mountDevice(rootDir), mountDevice(sharedDir), mountDevice(backupDir), mountDevice(scratchDir))
+		mountDevice(rootDir), mountRemote(sharedDir, sharedFiles), mountRemote(backupDir, backupFiles),
+		mountDevice(scratchDir), os.Mkdir(syncedDir, 0o700))
 	if err != nil {
 		return err
 	}
@@ -131,7 +139,7 @@ func isUp(l netlink.Link) bool { return l.Attrs().Flags&net.FlagUp != 0 }
 // checkMemory ends a run whose files are no longer sparse, before it exhausts the machine's memory.
 func (w *world) checkMemory() error {
 	const maxBytes = 1 << 30
-	dirs, used := []string{sharedDir, backupDir, scratchDir}, uint64(0)
+	dirs, used := []string{sharedFiles, backupFiles, scratchDir}, uint64(0)
 	for _, h := range w.hosts {
 		dirs = append(dirs, h.dir, h.pool.dir)
 	}
@@ -216,7 +224,7 @@ func (w *world) view() *cluster.View {
 
 // devices returns the directories of all devices that still exist, with or without power.
 func (w *world) devices() []string {
-	all := []string{sharedDir}
+	all := []string{sharedFiles}
 	for _, h := range w.hosts {
 		if !h.gone {
 			all = append(all, h.dir)
@@ -312,7 +320,7 @@ func (w *world) finish(v *violation) {
 	w.mu.Lock()
 	r := result{Seed: w.job.Seed, Script: w.script, Commands: w.client.committedKinds(), Virtual: time.Since(w.began), Broken: v}
 	r.Effects, r.Pairs = w.history.effects, w.history.pairs()
-	w.model.update(func() { r.Flushes = w.model.flushes })
+	w.model.update(func() { r.Flushes, r.Counts = w.model.flushes, maps.Clone(w.model.counts) })
 	if json.NewEncoder(w.resultFile).Encode(r) != nil {
 		os.Exit(1)
 	}
