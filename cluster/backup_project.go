@@ -37,6 +37,8 @@ type SavedProject struct {
 	Rules         []*SecurityGroupRule `json:"security_group_rules,omitempty"`
 	AddressGroups []*AddressGroup      `json:"address_groups,omitempty"`
 	LoadBalancers []SavedReference     `json:"load_balancers,omitempty"` // only named, not saved
+
+	Catalog SavedCatalog `json:"catalog,omitzero" since:"18"`
 }
 
 // SavedRouter is a router with the addresses of its interfaces.
@@ -59,6 +61,7 @@ func (v *View) DescribeProject(id ProjectID) *SavedProject {
 	for in := range v.InstancesOf(id, nil) {
 		if in.Wanted != WantDeleted && in.Mode.Reclaim == 0 && !in.IsStandby() {
 			p.Servers = append(p.Servers, SavedReference{string(in.ID), in.Spec.Name})
+			t.describeCatalog(&p.Catalog, in)
 		}
 	}
 	for vol := range v.VolumesIn(id) {

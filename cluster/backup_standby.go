@@ -165,6 +165,12 @@ func (standbyTables) commands() []commandDef {
 			guards(StandbyCommands, keepsCopies, ignoresLock),
 		op(KindHandOverServers, "HandOverServers", transactional(backupState.handOverServers)).
 			guards(StandbyCommands, keepsCopies, ignoresLock),
+		op(KindNoticeTakeovers, "NoticeTakeovers", backupState.noticeTakeovers).
+			guards(TimelineCommands, keepsCopies, ignoresLock),
+		op(KindEndTakeoverWait, "EndTakeoverWait", backupState.endTakeoverWait).
+			guards(TimelineCommands, keepsCopies, noServer),
+		op(KindReportStandbyScrub, "ReportStandbyScrub", backupState.reportStandbyScrub).
+			guards(TimelineCommands, keepsCopies, noServer),
 	}
 }
 

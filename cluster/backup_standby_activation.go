@@ -9,7 +9,7 @@ import (
 // This file activates a standby, and keeps the servers off that another cluster has activated.
 //
 // Each server and volume counts its takeovers, and its backups have that number. So a cluster can tell from a
-// backup that another one has continued from its data, whatever the clocks say.
+// backup that another one has continued from its data, whatever the clocks say. See also backup_takeover.go.
 
 // StandbyActivation is an operator's request to start the servers of a standby, and its progress. The leader
 // carries it out.
@@ -289,20 +289,6 @@ func (s backupState) keepOff(old *Instance, by By, cutPower bool) {
 	s.instance().saveInstance(in)
 }
 
-// noticeTakeover stops the server of an imported backup if that shows that another cluster runs it.
-func (s backupState) noticeTakeover(b *Backup) {
-	saved := cmp.Or(b.Saved.Server, &SavedServer{})
-	in, ok := s.t.instances.Get(saved.ID)
-	if !ok || in.Project != b.Project || saved.Takeovers <= in.Takeovers || in.IsStandby() || in.Mode.TakenOver != "" || in.Wanted == WantDeleted {
-		return
-	}
-	s.event().announceInstance(in, "server.taken_over", true, "Another cluster has activated its standby, so it is kept off here.")
-	s.keepOff(in, By{Request: "req-" + string(b.ID), User: in.User, Project: in.Project}, true)
-	// The backup also tells the other cluster that the server is off. A standby that needs it asks again.
-	in, _ = s.t.instances.Get(in.ID)
-	_, _ = s.saveOriginal(in)
-}
-
 func (s backupState) handOverServers(o *HandOverServers) (ids []string, err *Error) {
 	if err := firstOf(s.t.checkUpgraded(StandbyCommands, "Standbys"), checkText("The request", o.By.Request)); err != nil {
 		return nil, err
@@ -357,6 +343,7 @@ func (s backupState) reclaim(old *Instance, by By) *Error {
 			}
 		}
 	}
+	s.outrankNotice(in)
 	// New timelines show that what the other cluster has written is abandoned.
 	for _, v := range collect(resolved(&s.t.volumesOf, &s.t.volumes, string(in.ID)+sep)) {
 		if next := s.t.continueFrom(v, s.t.presentData(v)); next != nil {

@@ -23,6 +23,8 @@ const consentLead = time.Minute
 type Takeover struct {
 	Since      Time `json:"since,omitempty"`       // no backup that begins later misses a write
 	HandedOver bool `json:"handed_over,omitempty"` // an operator stopped it for a switch
+
+	Theirs uint64 `json:"theirs,omitempty"` // the other cluster's count, if a TakeoverNotice has told it
 }
 
 // consentOf returns the servers and volumes of this cluster that a request to overwrite covers. If no

@@ -45,6 +45,8 @@ type StandbyMember struct {
 	FailedBackup BackupID `json:"failed_backup,omitempty"`
 
 	Missing Time `json:"missing,omitempty"` // since when the first site has not had it; see StandbyRetention
+
+	Scrub StandbyScrub `json:"scrub,omitzero" since:"18"`
 }
 
 // AddStandbyMember adds what a backup has of a server or a volume to a standby. With Server or Volume, a restore
@@ -174,7 +176,7 @@ func (t *tables) isBeingFilled(m *StandbyMember) bool {
 func (v *View) StandbyHost(m *StandbyMember) NodeID { return tablesOf(v).standbyHost(m) }
 
 func (t *tables) standbyHost(m *StandbyMember) NodeID {
-	if m.Kind == BackupOfServer {
+	if m.Kind == BackupOfServer && !m.Scrub.Unreadable {
 		in, _ := lookup(&t.instances, InstanceID(m.ID))
 		return in.Node
 	}
@@ -186,7 +188,8 @@ func (t *tables) standbyHost(m *StandbyMember) NodeID {
 
 // hasMemberFile reports whether a member's volume has a file that an update can build on. If not, it is fetched again.
 func (t *tables) hasMemberFile(v *Volume) bool {
-	return v.File.SizeGiB > 0 && !(t.allKnow(TimelineCommands) && t.judgeFile(v).Wrong())
+	m, _ := lookup(&t.standbyMembers, string(v.ID))
+	return v.File.SizeGiB > 0 && !m.Scrub.Unreadable && !(t.allKnow(TimelineCommands) && t.judgeFile(v).Wrong())
 }
 
 // standbyBackup returns a backup that a standby may copy.
@@ -376,6 +379,9 @@ func (s backupState) endFill(r *BackupRestore, failure string) {
 func (s backupState) equate(id string, backup BackupID, data Time, saved *BackupContents, filled bool) {
 	s.changeMember(id, func(m *StandbyMember) {
 		m.Backup, m.Data, m.Saved, m.Filled, m.Original, m.Fault = backup, data, saved, filled, false, ""
+		if filled && s.t.allKnow(TimelineCommands) { // A restore checks each chunk.
+			m.Scrub.Ended, m.Scrub.Unreadable = s.t.meta.Time, false
+		}
 		if v, ok := saved.Volume(VolumeID(id)); ok {
 			m.Name = clip(v.Name, maxName)
 		} else {

@@ -62,6 +62,8 @@ type BackupTarget struct {
 	VerifyDays int  `json:"verify_days,omitempty"` // 0 means the default; see VerifyInterval
 
 	Policy BackupTargetPolicy `json:"policy,omitzero"`
+
+	Unread UnreadTarget `json:"unread,omitzero" since:"18"`
 }
 
 // BackupS3 locates a bucket, or a prefix in one.
@@ -288,6 +290,7 @@ func (s backupState) createBackupTarget(o *CreateBackupTarget) ([]string, *Error
 	if t.Default = t.Default || s.t.becomesDefault(&t); t.Default {
 		s.clearDefaultBackupTarget()
 	}
+	t.Unread = UnreadTarget{}
 	t.Created, t.Collector, t.Health = s.t.meta.Time, t.Home, BackupTargetHealth{Versioned: t.Health.Versioned}
 	s.saveBackupTarget(t)
 	return []string{t.ID}, nil

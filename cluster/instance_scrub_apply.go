@@ -51,6 +51,8 @@ func (s instanceState) requestScrub(o *RequestScrub) ([]string, *Error) {
 	switch {
 	case err != nil:
 		return nil, err
+	case s.backup().requestStandbyScrub(o.ID):
+		return []string{string(o.ID)}, nil
 	case in.CurrentReplica() == nil:
 		return nil, Errorf(Conflict, "Instance %s has no current replica to compare its disks with.", o.ID)
 	case in.Copies.Damage != nil:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,7 +18,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
-// site is a cluster of one node with a target of its own. Its Guest is the writer, wherever that runs.
+// site is a cluster with a target of its own. Its Guest is the writer, wherever that runs.
 type site struct {
 	*fixture
 	name    string // of the cluster in clouds.yaml, and of its target
@@ -26,8 +27,24 @@ type site struct {
 	clouds  string
 }
 
-// newSites starts two clusters.
+// newSites starts two clusters of one node, with their targets.
 func newSites(t *testing.T) (first, second *site) {
+	first, second = startSites(t, 1)
+	for _, s := range []*site{first, second} {
+		s.addTarget("target", "add", s.name, "--dir", s.target)
+	}
+	return first, second
+}
+
+// addTarget runs a command that adds a target, and keeps its recovery key.
+func (s *site) addTarget(args ...string) {
+	var added clusterapi.BackupTarget
+	backupCommand(s.Cluster, &added, args...)
+	s.Must(os.WriteFile(s.keyFile, []byte(added.RecoveryKey), 0o600))
+}
+
+// startSites starts two clusters, each with an empty directory for its target.
+func startSites(t *testing.T, nodes int) (first, second *site) {
 	small, clouds := harness.BuildSmall(t), map[string]any{}
 	image, err := os.ReadFile(small.DiskRaw)
 	if err != nil {
@@ -37,13 +54,10 @@ func newSites(t *testing.T) (first, second *site) {
 	cloudsFile := filepath.Join(t.TempDir(), "clouds.yaml")
 	for _, s := range []*site{first, second} {
 		f := &fixture{points: harness.NewFailpoints(t), image: image, target: filepath.Join(t.TempDir(), "target"), keyFile: filepath.Join(t.TempDir(), "key")}
-		c := harness.NewLongCluster(t, cloud.Options{Nodes: 1, Outside: true, Env: f.points.Env, Flags: []string{"--disk-ratio", "100"}}, 25*time.Minute)
+		c := harness.NewLongCluster(t, cloud.Options{Nodes: nodes, Outside: true, Env: f.points.Env, Flags: []string{"--disk-ratio", "100"}}, 25*time.Minute)
 		f.Guest = &harness.Guest{Cluster: c, Via: c.Nodes[0]}
 		s.fixture, s.outside, s.clouds = f, c.CreateCloudResources(small), cloudsFile
-		var added clusterapi.BackupTarget
 		c.Must(os.Mkdir(f.target, 0o700))
-		backupCommand(c, &added, "target", "add", s.name, "--dir", f.target)
-		c.Must(os.WriteFile(f.keyFile, []byte(added.RecoveryKey), 0o600))
 		var file struct{ Clouds map[string]any }
 		text, err := os.ReadFile(c.CloudsFile())
 		c.Must(err)
@@ -78,9 +92,14 @@ func (s *site) read(other *site) {
 	backupCommand(s.Cluster, nil, "target", "add", other.name, "--dir", other.target, "--read-only", "--recovery-key-file", other.keyFile)
 }
 
-// try runs "kilonova standby" from outside the hosts.
+// try runs "kilonova standby".
 func (s *site) try(args ...string) (string, error) {
-	cmd := s.Via.KilonovaOutside(s.Ctx, append(append([]string{"standby"}, args...), "--os-cloud", s.name)...)
+	return s.kilonova(append([]string{"standby"}, args...)...)
+}
+
+// kilonova runs a command from outside the hosts.
+func (s *site) kilonova(args ...string) (string, error) {
+	cmd := s.Via.KilonovaOutside(s.Ctx, append(slices.Clone(args), "--os-cloud", s.name)...)
 	cmd.Env = append(cmd.Env, "OS_CLIENT_CONFIG_FILE="+s.clouds)
 	out, err := cmd.CombinedOutput()
 	return string(out), err

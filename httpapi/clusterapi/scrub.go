@@ -39,6 +39,9 @@ func (s *server) showScrub(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if in.IsStandby() {
+		return standbyScrub(view, in), nil
+	}
 	scrub := in.Scrub()
 	out := Scrub{State: "idle"}
 	switch due := view.ScrubDue(in, time.Now()); {
@@ -58,6 +61,23 @@ func (s *server) showScrub(r *http.Request) (any, error) {
 		}
 	}
 	return out, nil
+}
+
+// standbyScrub sums up the scrubs of a standby server's own disks and of its volumes.
+func standbyScrub(view *cluster.View, in *cluster.Instance) Scrub {
+	last := LastScrub{Result: cluster.ScrubClean, Copies: 1, Findings: []ScrubFinding{}}
+	for _, m := range view.StandbyParts(in.ID) {
+		if view.StandbyScrubDue(m, time.Now()) {
+			return Scrub{State: "waiting"}
+		}
+		if ended := m.Scrub.Ended.Std(); ended.After(last.Ended) {
+			last.Ended = ended
+		}
+		if m.Scrub.Damage != "" {
+			last.Result, last.Note = cluster.ScrubRepaired, m.Scrub.Damage
+		}
+	}
+	return Scrub{State: "idle", Last: &last}
 }
 
 func (s *server) requestScrub(r *http.Request) (any, error) {

@@ -25,6 +25,16 @@ func (r *statusReport) checkForks() {
 			twice = append(twice, in.Spec.Name)
 		}
 	}
+	for t := range r.view.BackupTargets() {
+		switch show := "kilonova backup target show " + argument(t.Name, t.ID); {
+		case t.Unread.Overdue:
+			r.add(checkStandby, levelProblem, show, "The target %s of another site has not been read since this cluster was down. "+
+				"Servers that were activated there may run twice.", t.Name)
+		case t.Unread.Index != 0:
+			r.add(checkStandby, levelGap, show, "Servers that have backups wait for up to 2 minutes, until the target %s shows that "+
+				"another site has not taken them over.", t.Name)
+		}
+	}
 	const ways = "Both keep their data. Run `kilonova standby reclaim` at the site whose data is to count, or " +
 		"`kilonova standby create --overwrite` at the other."
 	if len(off) > 0 {

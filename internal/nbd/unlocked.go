@@ -18,6 +18,11 @@ func OpenUnlocked(ctx context.Context, s Source) (ReadCloser, error) {
 	if s.Format == "raw" {
 		return os.Open(s.Path)
 	}
-	s.unlocked = true
-	return Start(ctx, s, false)
+	return Start(ctx, s.Unlocked(), false)
+}
+
+// Unlocked returns a source that Start opens for reading without getting in the way of a writer.
+func (s Source) Unlocked() Source {
+	s.unlocked = !IsRBD(s.Path) // Ceph locks an image only for writers.
+	return s
 }

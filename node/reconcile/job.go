@@ -154,6 +154,9 @@ func (j *job) switchOn(ctx context.Context, a virt.Action, o *outcome) error {
 	if err := j.confirm(ctx); err != nil {
 		return err
 	}
+	if view, _ := j.loop.Cluster.Latest(); a.Kind == virt.ActionStart && view.AwaitsTakeoverCheck(j.in) {
+		return errNotOurs // The start was decided with a view from before the outage.
+	}
 	if a.Kind == virt.ActionUnpause {
 		if err := j.unpause(ctx, a.ID); err != nil {
 			return err

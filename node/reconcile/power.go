@@ -29,7 +29,7 @@ type Power interface {
 // untilItsTurn leaves out a start that has to wait, and every action after it.
 func (l *Loop) untilItsTurn(view *cluster.View, in *cluster.Instance, actions []virt.Action) []virt.Action {
 	start := slices.IndexFunc(actions, func(a virt.Action) bool { return a.Kind == virt.ActionStart })
-	if start < 0 || in == nil || l.Power == nil || l.Power.MayStart(view, in) {
+	if start < 0 || in == nil || (l.Power == nil || l.Power.MayStart(view, in)) && !view.AwaitsTakeoverCheck(in) {
 		return actions
 	}
 	now := time.Now()

@@ -18,12 +18,10 @@ import (
 //	repair link, repair target a, repair start a
 //	mark NAME           names the present moment, for --before NAME
 //	sleep DURATION
+//	expect off a SERVER DURATION, expect runs a SERVER, expect problem a WORD
 
 // noticeTime is how long a site gets to read the other's new backups and to act on them.
 const noticeTime = 90 * time.Second
-
-// retryTime is how much longer a server may run twice, because a site backs off from a target that was cut.
-const retryTime = 5 * time.Minute
 
 // take runs one line of a script, and then checks the devices.
 func (p *sitePair) take(line string) {
@@ -41,6 +39,8 @@ func (p *sitePair) take(line string) {
 		d, err := time.ParseDuration(rest)
 		p.a.must(err)
 		time.Sleep(d)
+	case "expect":
+		p.expect(strings.Fields(rest))
 	case "mark": // The moment of a backup is known only to the second.
 		time.Sleep(time.Second)
 		at := time.Now()
@@ -53,6 +53,31 @@ func (p *sitePair) take(line string) {
 	p.checkBranches()
 	for _, s := range p.sites() {
 		s.host.pool.takeCheckpoint()
+	}
+}
+
+// expect checks that a guest stays off for a time, that it runs, or that status fails and has a word.
+func (p *sitePair) expect(words []string) {
+	s := p.siteNamed(words[1])
+	if words[0] == "problem" {
+		if out, err := p.commandAt(s, "status").run(); err == nil || !strings.Contains(out, words[2]) {
+			p.report(&violation{checkWrongSite, s.name + " reports no problem with the word " + words[2] + "\n" + out})
+		}
+		return
+	}
+	v := p.ledger.servers[slices.IndexFunc(p.ledger.servers, func(v *siteServer) bool { return v.name == words[2] })]
+	if words[0] == "runs" {
+		if !s.runs(v) {
+			p.report(&violation{checkDeadEnd, v.name + " does not run at " + s.name})
+		}
+		return
+	}
+	d, err := time.ParseDuration(words[3])
+	s.must(err)
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+		if s.runs(v) {
+			p.report(&violation{checkTwice, v.name + " runs at " + s.name})
+		}
 	}
 }
 
@@ -144,12 +169,9 @@ func (p *sitePair) settle() {
 	}
 	time.Sleep(noticeTime)
 	p.checkBranches()
-	deadline := time.Now().Add(retryTime)
 	for _, v := range p.ledger.servers {
-		for ; p.a.runs(v) && p.b.runs(v); time.Sleep(5 * time.Second) {
-			if time.Now().After(deadline) {
-				p.report(&violation{checkTwice, v.name + " runs at both sites, although each reads the other's backups"})
-			}
+		if p.a.runs(v) && p.b.runs(v) {
+			p.report(&violation{checkTwice, v.name + " runs at both sites, although each reads the other's backups"})
 		}
 		p.report(p.start(v))
 	}

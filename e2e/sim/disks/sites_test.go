@@ -3,14 +3,10 @@ package disks
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
 )
-
-// knownFault finds the failure with which a script of a fault that is not fixed yet must end.
-var knownFault = regexp.MustCompile(`(?m)^# Fails with: (.+)$`)
 
 func newSiteRunner(t *testing.T) runner {
 	t.Helper()
@@ -20,15 +16,10 @@ func newSiteRunner(t *testing.T) runner {
 }
 
 // Two sites switch, fail back, activate by mistake and step back in time. Neither loses a flushed write.
-func TestSiteScripts(t *testing.T) { replaySites(t, "testdata/sites/scripts") }
-
-// Each script shows a fault of the product, and must fail in exactly the way that it names.
-func TestSiteKnownFaults(t *testing.T) { replaySites(t, "testdata/sites/known-faults") }
-
-func replaySites(t *testing.T, dir string) {
+func TestSiteScripts(t *testing.T) {
 	r := newSiteRunner(t)
 	t.Parallel()
-	paths, _ := filepath.Glob(dir + "/*.txt")
+	paths, _ := filepath.Glob("testdata/sites/scripts/*.txt")
 	if *scriptPath != "" {
 		paths = []string{*scriptPath}
 	}
@@ -39,12 +30,7 @@ func replaySites(t *testing.T, dir string) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			res, want := r.run(job{Script: parseScript(string(text))}), knownFault.FindSubmatch(text)
-			switch {
-			case want != nil && res.Broken == nil:
-				t.Error("it passes: remove its line \"Fails with\", and move it to testdata/sites/scripts")
-			case want != nil && regexp.MustCompile("(?s)"+string(want[1])).MatchString(res.Broken.Error()):
-				t.Log(res.Broken)
+			switch res := r.run(job{Script: parseScript(string(text))}); {
 			case res.Broken != nil:
 				t.Errorf("%v\nagain: go test ./e2e/sim/disks -run SiteScripts -args -script %s -trace /tmp/trace", res.Broken, path)
 			case res.Flushes == 0:

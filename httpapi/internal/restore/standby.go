@@ -279,6 +279,7 @@ func (p *standbyPass) addServer(id string, b *cluster.Backup) (err error) {
 	case b == nil:
 		return errNoBackup
 	}
+	_ = p.ensureGroup(b.Saved.Server.Spec.Scheduling.Group) // The copy matters more, and the activation notes the lack.
 	op, planner := p.add(id, b)
 	if exists {
 		return p.begin(op)
@@ -298,6 +299,7 @@ func (p *standbyPass) addServer(id string, b *cluster.Backup) (err error) {
 	if op.Server, err = planner.ToNewServer(ServerChanges{}); err != nil {
 		return err
 	}
+	p.leaveFullGroup(&op.Server.Spec.Scheduling)
 	saved := &b.Saved.Server.Spec
 	op.Server.Spec.Access, op.Server.Spec.NoDrive = saved.Access, saved.NoDrive
 	op.Server.Spec.Locked, op.Server.Spec.LockReason = saved.Locked, saved.LockReason

@@ -197,6 +197,7 @@ func (p *standbyPass) release(servers []*cluster.StandbyMember, last bool) {
 	if last = last && len(p.pending) == 0 && p.selected(""); last {
 		p.releaseRest()
 	}
+	p.ensureCatalog(servers)
 	r.view = p.view
 	r.ensureFloatingIPs(last)
 	for _, note := range r.notes {

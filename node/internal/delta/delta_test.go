@@ -339,3 +339,36 @@ func FuzzDecodeFile(f *testing.F) {
 		}
 	})
 }
+
+// A disk is compared in steps of one chunk. Each kind of change is found, also in a hole and in the short last chunk.
+func TestCompare_FindsTheFirstChunkThatDiffers(t *testing.T) {
+	const none = -1
+	for name, c := range map[string]struct {
+		disk   int
+		change func(*disk)
+		want   int64
+	}{
+		"equal":         {0, func(*disk) {}, none},
+		"written zeros": {0, func(d *disk) { d.blocks[40] = 0 }, none},
+		"larger":        {1, func(d *disk) { d.size += 2 * mib; d.blocks[12] = 9 }, none},
+		"changed":       {0, func(d *disk) { d.blocks[2*segmentBytes/block]++ }, 2 * segmentBytes},
+		"lost":          {0, func(d *disk) { delete(d.blocks, 5) }, mib},
+		"in a hole":     {0, func(d *disk) { d.blocks[40] = 1 }, 10 * mib},
+		"last chunk":    {1, func(d *disk) { d.blocks[8]++ }, 2 * mib},
+		"truncated":     {1, func(d *disk) { d.size = mib }, mib},
+	} {
+		s, m := newSites(t)
+		local := s.to[disks[c.disk].Key]
+		c.change(local)
+		index, err := s.repo.DiskIndex(m, disks[c.disk].Name)
+		check(t, err)
+		var found Comparison
+		for !found.Done && !found.Differs {
+			found, err = Compare(t.Context(), index, local, found.Next, mib)
+			check(t, err)
+		}
+		if found.Differs != (c.want != none) || found.Differs && found.Next != c.want {
+			t.Errorf("%s: got %+v, want a difference at %d", name, found, c.want)
+		}
+	}
+}

@@ -98,6 +98,9 @@ func (a *Agent) releaseGuests(ctx context.Context) {
 	}
 	a.start.on = on
 	for id, obeysUntil := range a.record.Pending {
+		if in, ok := view.Instance(id); ok && view.AwaitsTakeoverCheck(in) { // Higher orders keep waiting for it.
+			a.start.progress = time.Now()
+		}
 		runs := on[id].Power == virt.PowerRunning && a.starting == 0
 		if in, _ := view.Instance(id); !a.shouldRun(in) || runs && time.Now().After(obeysUntil) {
 			delete(a.record.Pending, id)

@@ -101,6 +101,7 @@ func (l *Loop) Run(ctx context.Context) {
 	scans := scanner{cfg: l.cfg}
 	updates := &updater{Loop: l, staging: make(chan struct{}, maxRunning), running: map[string]runningUpdate{}}
 	wg.Go(func() { updates.sweep(ctx) })
+	wg.Go(func() { updates.scrub(ctx) })
 	for {
 		view, changed := l.cfg.Cluster.Latest()
 		l.pass(ctx, view, &wg)

@@ -41,10 +41,11 @@ type targetSettings struct {
 	readOnly   bool
 	adopted    bool // by another cluster, whose backups may show that it has taken servers over
 	standbys   string
+	unread     uint64 // see cluster.UnreadTarget.Index
 }
 
 func settingsOf(view *cluster.View, t *cluster.BackupTarget) targetSettings {
-	s := targetSettings{dir: t.Dir, owner: t.OwnerToken, readOnly: t.ReadOnly, standbys: standbysOn(view, t.ID)}
+	s := targetSettings{dir: t.Dir, owner: t.OwnerToken, readOnly: t.ReadOnly, standbys: standbysOn(view, t.ID), unread: t.Unread.Index}
 	s.adopted = strings.Contains(t.Health.Fault, repository.ErrNotOwner.Error())
 	if t.S3 != nil {
 		s.s3 = *t.S3
@@ -76,6 +77,11 @@ func (s *scanner) pass(ctx context.Context, view *cluster.View, wg *sync.WaitGro
 		cache := cmp.Or(locks[t.ID], new(repository.LockCache))
 		s.scans[t.ID] = scan{settings, cancel, cache}
 		wg.Go(func() { s.run(own, t, settings, newScanMemory(settings, cache)) })
+		if settings.readOnly || settings.adopted {
+			wg.Go(func() { s.watchTakeovers(own, t) })
+		} else {
+			wg.Go(func() { s.announceTakeovers(own, t) })
+		}
 	}
 }
 
@@ -84,7 +90,7 @@ func (s *scanner) run(ctx context.Context, t *cluster.BackupTarget, settings tar
 	described := map[string]cluster.BackupID{}
 	for failures := 0; ; {
 		began, _ := s.cfg.Cluster.Latest()
-		err, pause := s.scan(ctx, t, memory), rescanEvery
+		err, pause := s.scanAfterOutage(ctx, t, settings.unread, memory), rescanEvery
 		switch {
 		case ctx.Err() != nil, err == nil && !settings.readOnly && !settings.adopted && settings.standbys == "":
 			return
@@ -93,7 +99,11 @@ func (s *scanner) run(ctx context.Context, t *cluster.BackupTarget, settings tar
 		default:
 			failures++
 			s.cfg.Log.Warn("failed to compare backup target with the catalog, will retry", "target", t, "err", err)
-			pause = scanDelay.After(failures)
+			if pause = scanDelay.After(failures); settings.unread != 0 {
+				pause = min(pause, noticeEvery)
+			} else if settings.readOnly {
+				pause = min(pause, rescanEvery)
+			}
 		}
 		if settings.standbys != "" {
 			s.describeStandbys(ctx, began, t.ID, err, described)

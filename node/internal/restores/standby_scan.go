@@ -77,6 +77,9 @@ func savedProject(ctx context.Context, view *cluster.View, b *cluster.Backup) (*
 	if err == nil && saved == nil {
 		err = errors.New("the project's newest backup does not describe its networks, as those of version 0.2.0 do not")
 	}
+	if saved != nil && !view.AllKnow(cluster.TimelineCommands) {
+		saved.Catalog = cluster.SavedCatalog{}
+	}
 	return saved, err
 }
 

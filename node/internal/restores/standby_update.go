@@ -182,7 +182,7 @@ func (w *update) addDisk(ctx context.Context, a *attempt, d standbyDisk) error {
 	if d.volume != nil {
 		return nil
 	}
-	at, err := w.locate(d)
+	at, err := w.locate(w.view, w.member, d)
 	if _, missing := os.Stat(at.Path); err != nil || !errors.Is(missing, fs.ErrNotExist) {
 		return err
 	}
@@ -191,7 +191,9 @@ func (w *update) addDisk(ctx context.Context, a *attempt, d standbyDisk) error {
 	for i := range in.Spec.LocalDisks(&in.Spec.Flavor).EphemeralGiB {
 		had = had || d.Name == cluster.EphemeralDiskID(i) && !in.Spec.Boot.IsMoved(d.Name)
 	}
-	if had {
+	if had && d.part.Backup != "" { // A scrub has it fetched again.
+		return fmt.Errorf("the file of disk %s is missing", d.Name)
+	} else if had {
 		return fmt.Errorf("the file of disk %s is missing; delete the standby and create it again", d.Name)
 	}
 	if err := w.dir.Forget(d.Key); err != nil {
@@ -255,11 +257,11 @@ type writtenDisk struct {
 func (d writtenDisk) Close() error { return errors.Join(d.localDisk.Close(), d.closed()) }
 
 // locate returns where a disk is.
-func (w *update) locate(d standbyDisk) (at nbd.Source, err error) {
+func (w *updater) locate(view *cluster.View, m *cluster.StandbyMember, d standbyDisk) (at nbd.Source, err error) {
 	if d.volume != nil {
 		return w.cfg.Volumes.InPlace(d.volume)
 	}
-	in, exists := w.view.Instance(cluster.InstanceID(w.id))
+	in, exists := view.Instance(cluster.InstanceID(m.ID))
 	if driver, ok := w.cfg.Driver.(ownDiskFiles); ok && exists {
 		at.Path, at.Format, err = driver.OwnDiskFile(in.ID, in.DiskEpoch(), virt.DiskID(d.Name))
 	}
@@ -277,7 +279,7 @@ type ownDiskFiles interface {
 func (w *update) open(ctx context.Context, which delta.Disk, writable bool) (localDisk, error) {
 	for _, d := range w.disks {
 		if d.Disk == which {
-			at, err := w.locate(d)
+			at, err := w.locate(w.view, w.member, d)
 			if err != nil {
 				return nil, err
 			}
@@ -295,7 +297,7 @@ func (w *update) grow(ctx context.Context, d standbyDisk) error {
 			Check: func(ctx context.Context) error { _, _, err := w.read(ctx); return err },
 		})
 	}
-	at, err := w.locate(d)
+	at, err := w.locate(w.view, w.member, d)
 	if err != nil {
 		return err
 	}

@@ -92,6 +92,7 @@ const predicates: Record<string, [string, string?] | undefined> = {
   "backup.tested": ["has passed its restore test", "has failed its restore test"],
   "backup_target.locked": ["has locked its protected backups", "could not lock a protected backup"],
   "backup_target.failed": ["cannot be used"],
+  "backup_target.unread": ["was not read after an outage"],
   "backup_target.recovered": ["can be used again"],
   "backup_target.verified": ["was verified", "could not be verified"],
   "backup_target.collected": ["was cleaned up", "could not be cleaned up"],

@@ -1,0 +1,172 @@
+package cluster
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// This file lets a cluster learn that another one has taken its servers over, before they run twice.
+//
+// A first backup takes as long as its disks are large. So each cluster also keeps a short list of its
+// takeovers on its own targets. After an outage, a cluster reads the other sites' targets before it
+// starts a server of which they may have a standby.
+
+// The kinds of these commands. They need TimelineCommands.
+const (
+	KindNoticeTakeovers Kind = 991
+	KindEndTakeoverWait Kind = 992
+)
+
+// TakeoverWait is how long servers wait after an outage for the target of another site.
+const TakeoverWait = 2 * time.Minute
+
+// TakeoverNotice says that a cluster runs a server, and with which count of takeovers.
+type TakeoverNotice struct {
+	Server    InstanceID `json:"server"`
+	Project   ProjectID  `json:"project"`
+	Takeovers uint64     `json:"takeovers"`
+}
+
+// UnreadTarget says that a read-only target has not been read since an outage of this cluster.
+type UnreadTarget struct {
+	Index   uint64 `json:"index,omitempty"` // of the entry that recorded the outage; 0: it has been read
+	Since   Time   `json:"since,omitempty"`
+	Overdue bool   `json:"overdue,omitempty"` // servers no longer wait for it
+}
+
+// NoticeTakeovers stops the servers that another cluster runs with a higher count, and keeps them off.
+type NoticeTakeovers struct {
+	Notices []TakeoverNotice `json:"notices"`
+}
+
+// EndTakeoverWait says that a target has been read since the outage with an index. With Overdue, it says
+// instead that TakeoverWait has passed. It is Stale if that is known, or after another outage.
+type EndTakeoverWait struct {
+	Target  string `json:"target"`
+	Index   uint64 `json:"index"`
+	Overdue bool   `json:"overdue,omitempty"`
+}
+
+// Kind implements Op.
+func (*NoticeTakeovers) Kind() Kind { return KindNoticeTakeovers }
+func (*EndTakeoverWait) Kind() Kind { return KindEndTakeoverWait }
+
+// TakeoverNotices returns what this cluster has to tell other sites, in the order of the servers' IDs.
+func (v *View) TakeoverNotices() (all []TakeoverNotice) {
+	for in := range values(&tablesOf(v).instances) {
+		if in.Takeovers > 0 && !in.IsStandby() && in.Mode.TakenOver == "" && in.Wanted != WantDeleted {
+			all = append(all, TakeoverNotice{in.ID, in.Project, in.Takeovers})
+		}
+	}
+	return all
+}
+
+// IsNews reports whether a notice tells this cluster of a takeover that it does not know.
+func (v *View) IsNews(n TakeoverNotice) bool {
+	in, ok := tablesOf(v).outranked(n)
+	return ok && n.Takeovers > in.Mode.Takeover.Theirs
+}
+
+// outranked returns this cluster's own server if another cluster has a higher count of it.
+func (t *tables) outranked(n TakeoverNotice) (*Instance, bool) {
+	in, ok := t.instances.Get(n.Server)
+	return in, ok && in.Project == n.Project && n.Takeovers > in.Takeovers && !in.IsStandby() && in.Wanted != WantDeleted
+}
+
+func (s backupState) noticeTakeovers(o *NoticeTakeovers) (ids []string, _ *Error) {
+	if err := s.t.checkUpgraded(TimelineCommands, "Notices of takeovers"); err != nil {
+		return nil, err
+	}
+	for _, n := range o.Notices {
+		s.stopIfTakenOver(n, "req-"+string(s.t.derivedBackupID(string(n.Server), "notice")))
+		if old, ok := s.t.outranked(n); ok && n.Takeovers > old.Mode.Takeover.Theirs {
+			in := old.Clone()
+			in.Mode.Takeover.Theirs = n.Takeovers
+			s.instance().saveInstance(in)
+			ids = append(ids, string(in.ID))
+		}
+	}
+	return ids, nil
+}
+
+// noticeTakeover stops the server of an imported backup if that shows that another cluster runs it.
+func (s backupState) noticeTakeover(b *Backup) {
+	saved := cmp.Or(b.Saved.Server, &SavedServer{})
+	s.stopIfTakenOver(TakeoverNotice{saved.ID, b.Project, saved.Takeovers}, "req-"+string(b.ID))
+}
+
+func (s backupState) stopIfTakenOver(n TakeoverNotice, request string) {
+	in, ok := s.t.outranked(n)
+	if !ok || in.Mode.TakenOver != "" {
+		return
+	}
+	s.event().announceInstance(in, "server.taken_over", true, "Another cluster has activated its standby, so it is kept off here.")
+	s.keepOff(in, By{Request: request, User: in.User, Project: in.Project}, true)
+	// The backup also tells the other cluster that the server is off. A standby that needs it asks again.
+	in, _ = s.t.instances.Get(in.ID)
+	_, _ = s.saveOriginal(in)
+}
+
+// outrankNotice raises the counts of a server that is reclaimed above a notice that no backup has
+// followed yet. The other cluster has raised those of its volumes as far. The caller stores the server.
+func (s backupState) outrankNotice(in *Instance) {
+	theirs := in.Mode.Takeover.Theirs
+	if theirs == 0 || theirs < in.Takeovers {
+		return
+	}
+	rise := theirs + 1 - in.Takeovers
+	in.Takeovers += rise
+	for _, old := range collect(resolved(&s.t.volumesOf, &s.t.volumes, string(in.ID)+sep)) {
+		v := old.Clone()
+		v.Takeovers += rise
+		s.volume().saveVolume(v)
+	}
+}
+
+// beginTakeoverWait is called when the whole cluster has been down.
+func (s backupState) beginTakeoverWait() {
+	if !s.t.allKnow(TimelineCommands) {
+		return
+	}
+	for _, old := range chosen(&s.t.backupTargets, func(t *BackupTarget) bool { return t.ReadOnly }) {
+		t := *old
+		t.Unread = UnreadTarget{Index: s.t.meta.Index, Since: s.t.meta.Time}
+		s.saveBackupTarget(t)
+	}
+}
+
+func (s backupState) endTakeoverWait(o *EndTakeoverWait) ([]string, *Error) {
+	if err := s.t.checkUpgraded(TimelineCommands, "Notices of takeovers"); err != nil {
+		return nil, err
+	}
+	t, _ := lookup(&s.t.backupTargets, o.Target)
+	if t.Unread.Index == 0 || t.Unread.Index != o.Index || o.Overdue && t.Unread.Overdue {
+		return nil, Errorf(Stale, "That wait has ended.")
+	}
+	next := *t
+	if next.Unread.Overdue = true; !o.Overdue {
+		next.Unread = UnreadTarget{}
+	} else {
+		s.event().announce(&LogEvent{
+			Action: "backup_target.unread", Failed: true, ObjectType: "backup_target", Object: t.ID, ObjectName: t.Name,
+			Message: "It could not be read after an outage, so the servers start. If the other site has activated them, they run twice.",
+		})
+	}
+	s.saveBackupTarget(next)
+	return []string{t.ID}, nil
+}
+
+// AwaitsTakeoverCheck reports whether a server must not start yet, because another site may have
+// taken it over during an outage. That takes a backup from before the outage.
+func (v *View) AwaitsTakeoverCheck(in *Instance) bool {
+	t := tablesOf(v)
+	for target := range values(&t.backupTargets) {
+		if u := target.Unread; u.Index != 0 && !u.Overdue {
+			return slices.ContainsFunc(collect(t.findBackups(BackupQuery{Source: string(in.ID)})), func(b *Backup) bool {
+				return b.Saved != nil && !t.isForeign(b) && b.DataTime() <= u.Since
+			})
+		}
+	}
+	return false
+}
