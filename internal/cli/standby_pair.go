@@ -166,11 +166,14 @@ func (p *sitePairing) plan(ctx context.Context) error {
 	return err
 }
 
-// findProject finds the project at the first site, by its name there or else by that of its standby.
+// findProject finds the project at the first site. One that both clusters have goes by its name here, as in a failback.
 func (p *sitePairing) findProject(ctx context.Context) error {
-	found, err := projectResource.find(ctx, p.there.cloud, p.req.Project)
-	if own := p.existing(func(s standby) bool { return s.ProjectName == p.req.Project }); err != nil && own.ID != "" {
-		found, err = projectResource.find(ctx, p.there.cloud, own.ProjectID)
+	found, err := projectResource.find(ctx, p.here.cloud, p.req.Project)
+	if err == nil {
+		found, err = projectResource.find(ctx, p.there.cloud, found.ID)
+	}
+	if err != nil {
+		found, err = projectResource.find(ctx, p.there.cloud, p.req.Project)
 	}
 	p.project, p.req.Project = clusterapi.Ref{ID: found.ID, Name: found.Name}, found.ID
 	p.standby = p.existing(func(s standby) bool { return s.ProjectID == found.ID })

@@ -181,3 +181,6 @@ func (c *coverage) String() string {
 	}
 	return s.String()
 }
+
+// knownFault finds the failure with which a script of a fault that is not fixed yet must end.
+var knownFault = regexp.MustCompile(`(?m)^# Fails with: (.+)$`)

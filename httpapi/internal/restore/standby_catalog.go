@@ -66,7 +66,7 @@ func (p *standbyPass) ensureCatalog(released []*cluster.StandbyMember) {
 			continue
 		}
 		if err := p.ensureFlavor(in.Spec.Flavor); err != nil {
-			p.note("The flavor %s was not created. %v", in.Spec.Flavor.Name, err)
+			p.note("The flavor %s was not created, so Terraform may plan to resize its servers. %v", in.Spec.Flavor.Name, err)
 		}
 		if err := p.ensureImage(in.Spec.Image); err != nil {
 			p.note("The image %s was not created. %v", in.Spec.Image, err)
