@@ -168,16 +168,27 @@ func (p *sitePairing) plan(ctx context.Context) error {
 
 // findProject finds the project at the first site. One that both clusters have goes by its name here, as in a failback.
 func (p *sitePairing) findProject(ctx context.Context) error {
-	found, err := projectResource.find(ctx, p.here.cloud, p.req.Project)
-	if err == nil {
-		found, err = projectResource.find(ctx, p.there.cloud, found.ID)
-	}
+	own, err := p.ownProject(ctx, p.req.Project)
 	if err != nil {
+		return err
+	}
+	found, err := projectResource.find(ctx, p.there.cloud, cmp.Or(own, p.req.Project))
+	if err != nil && own != "" {
 		found, err = projectResource.find(ctx, p.there.cloud, p.req.Project)
 	}
 	p.project, p.req.Project = clusterapi.Ref{ID: found.ID, Name: found.Name}, found.ID
 	p.standby = p.existing(func(s standby) bool { return s.ProjectID == found.ID })
 	return doing("cloud "+p.from, err)
+}
+
+// ownProject returns the ID of this cluster's project with a name, or "".
+func (p *sitePairing) ownProject(ctx context.Context, name string) (string, error) {
+	var similar struct{ Results []clusterapi.Found }
+	err := p.here.get(ctx, "/search?q="+url.QueryEscape(name), &similar)
+	if i := slices.IndexFunc(similar.Results, func(f clusterapi.Found) bool { return f.Type == "project" && f.Name == name }); i >= 0 {
+		return similar.Results[i].ID, err
+	}
+	return "", err
 }
 
 func (p *sitePairing) planSchedule(ctx context.Context, r *backupRoute, maxAge time.Duration, remark string) (*standbySchedule, error) {
@@ -207,11 +218,11 @@ func (p *sitePairing) planStandby(ctx context.Context, maxAge time.Duration) err
 	if own, ok := p.here.nameLookup(ctx)([]string{p.project.ID})[p.project.ID]; ok {
 		name, exists = own.Name, true
 	}
-	var similar struct{ Results []clusterapi.Found }
-	if err := p.here.get(ctx, "/search?q="+url.QueryEscape(name), &similar); err != nil {
+	namesake, err := p.ownProject(ctx, name)
+	if err != nil {
 		return err
 	}
-	taken := !exists && slices.ContainsFunc(similar.Results, func(f clusterapi.Found) bool { return f.Type == "project" && f.Name == name })
+	taken := !exists && namesake != ""
 	text := fmt.Sprintf("This cluster keeps project %s ready to start, and raises an alert if it is more than %s old.", name, periodOf(new(int64(maxAge/time.Second))))
 	if p.req.Overwrite {
 		text += " It overwrites its own servers and volumes that the other site has taken over, after a backup of each."
