@@ -36,6 +36,7 @@ type options struct {
 	resyncMiB   int
 	snapshotMiB int
 	backupMiB   int // of data on the disk that is backed up
+	historyDays int // of deleted backups in the bucket of standby-scan/seaweedfs
 }
 
 func main() {
@@ -80,6 +81,7 @@ func command(ctx context.Context, args []string) error {
 	flags.IntVar(&o.resyncMiB, "resync-mib", 1024, "MiB of data for replica/first-build and replica/resync, which needs 20 times as much space")
 	flags.IntVar(&o.loops, "busy", 0, "number of busy loops to run during failover")
 	flags.IntVar(&o.backupMiB, "backup-mib", 2000, "MiB of data on the disk that is backed up, at least 100")
+	flags.IntVar(&o.historyDays, "history-days", 1, "days of deleted backups for standby-scan/seaweedfs")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -203,6 +205,8 @@ func measurements() []measurement {
 		{"backup-instant", "instant restores of 1 and 10 GiB, compared with ordinary ones", measureInstantRestore},
 		{"backup-requests", "the requests of a backup without changes, at two sizes", measureBackupRequests},
 		{"standby", "the age, an update, the activation and the failback of a standby at a second site", measureStandby},
+		{"standby-scan/model", "a standby's scan of a modelled bucket with Object Lock, with and without deleted backups", measureModelScan},
+		{"standby-scan/seaweedfs", "the same in SeaweedFS", measureSeaweedScan},
 		{"backup-pause", "the pause of a running guest for a backup", measureBackupPause},
 		{"backup-changes", "what a backup reads after a stop or a move, on a sparse disk of 1 TiB", measureBackupChanges},
 		{"backup-files", "one small file from a backup of 10 GiB", measureBackupFiles},

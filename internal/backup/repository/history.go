@@ -101,30 +101,17 @@ func (r *Repository) readOldestManifest(ctx context.Context, name string) (m *Ma
 // keptManifests returns the sorted names of the manifests that are current or were locked. Of several
 // attempts with one ID, it returns the one that was stored first.
 func (r *Repository) keptManifests(ctx context.Context, prefix string) (names []string, err error) {
-	versions, err := r.history.Versions(ctx, prefix)
-	if err != nil {
-		return nil, err
+	var kept map[string]keptManifest
+	if r.locks != nil && prefix == manifestPrefix {
+		kept, err = r.locks.list(ctx, r)
+	} else {
+		kept, err = new(LockCache).listVersions(ctx, r.history, prefix)
 	}
-	kept, taken := map[string]bool{}, map[string]bool{}
-	for _, v := range versions {
-		kept[v.Name] = kept[v.Name] || v.Current
-	}
-	versions = slices.DeleteFunc(versions, func(v store.Version) bool { return !attemptName.MatchString(v.Name) })
-	cache := r.locks
-	if cache == nil || prefix != manifestPrefix {
-		cache = new(LockCache)
-	}
-	locked, err := cache.lookUp(ctx, r.history, slices.DeleteFunc(slices.Clone(versions), func(v store.Version) bool { return kept[v.Name] }))
-	if err != nil {
-		return nil, err
-	}
-	for _, v := range versions {
-		if id := idOfManifest(v.Name); !taken[id] && (kept[v.Name] || locked[versionKey{v.Name, v.ID}]) {
-			names, taken[id] = append(names, v.Name), true
-		}
+	for _, m := range kept {
+		names = append(names, m.name)
 	}
 	slices.Sort(names)
-	return names, nil
+	return names, err
 }
 
 // FirstStoredFirst orders manifests so that, of those that claim to be one backup, the one that counts

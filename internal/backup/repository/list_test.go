@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -57,6 +58,7 @@ func TestManifest_WithEndlessListsIsRefused(t *testing.T) {
 type slowLocks struct {
 	*lockingStore
 	asked, busy atomic.Int64
+	listedAll   atomic.Int64 // lists of the versions of all manifests
 	overlapped  atomic.Bool
 }
 
@@ -94,8 +96,62 @@ func TestHistory_AsksOnceForTheLockOfADeletedManifest(t *testing.T) {
 	}
 	scan(strings.Fields("locked a b c d e f g h i j k l m n o p q r s t u v w x y z")...)
 	scan()
+	locks.nextAll = time.Now()
 	scan("new")
 	if !st.overlapped.Load() {
 		t.Error("the requests were made one at a time")
 	}
+}
+
+func (s *slowLocks) Versions(ctx context.Context, prefix string) ([]store.Version, error) {
+	if prefix == manifestPrefix {
+		s.listedAll.Add(1)
+	}
+	return s.lockingStore.Versions(ctx, prefix)
+}
+
+// Scans follow new and deleted backups without a list of all versions. They still find what a reader without a memory
+// finds, whatever is hidden or forged.
+func TestHistory_RoutineScansLeaveOldVersionsAlone(t *testing.T) {
+	st := &slowLocks{lockingStore: &lockingStore{memStore: newMemStore()}}
+	r, locks := newRepo(t, st), new(LockCache)
+	add := func(id string, lockedUntil time.Time) string {
+		name := forge(t, r, id, `"name":"n"`)
+		if !lockedUntil.IsZero() {
+			check(t, st.Lock(t.Context(), name, lockedUntil))
+		}
+		return name
+	}
+	hide := func(name string) { check(t, st.Delete(t.Context(), name)) }
+	scan := func(wantAll int64, want ...string) {
+		t.Helper()
+		reader, err := OpenToRead(t.Context(), st, r.key)
+		check(t, err)
+		reader.UseLockCache(locks)
+		st.listedAll.Store(0)
+		names, err := reader.manifestNames(t.Context(), "")
+		if slices.Sort(want); err != nil || !slices.Equal(names, want) || st.listedAll.Load() != wantAll {
+			t.Fatalf("a scan lists all versions %d times, and finds %v, want %d and %v: %v", st.listedAll.Load(), names, wantAll, want, err)
+		}
+	}
+	later := time.Now().Add(month)
+	plain, ended, locked := add("plain", time.Time{}), add("ended", time.Now().Add(-time.Hour)), add("locked", later)
+	scan(1, plain, ended, locked)
+	hide(plain)
+	hide(ended)
+	fresh := add("fresh", time.Time{})
+	scan(0, ended, locked, fresh)
+	check(t, st.Put(t.Context(), manifestPrefix+"locked."+strings.Repeat("f", 32), []byte("a later attempt")))
+	scan(0, ended, locked, fresh)
+
+	unseen := add("unseen", later)
+	hide(unseen)
+	hide(locked)
+	scan(1, ended, locked, fresh, unseen)
+	scan(0, ended, locked, fresh, unseen)
+
+	paused := add("paused", later)
+	hide(paused)
+	locks.listed = locks.listed.Add(-maxListPause)
+	scan(1, ended, locked, fresh, unseen, paused)
 }

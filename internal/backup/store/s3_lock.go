@@ -81,10 +81,15 @@ func (s *s3Store) LockedUntil(ctx context.Context, v Version) (until time.Time, 
 
 func (s *s3Store) Versions(ctx context.Context, prefix string) (versions []Version, err error) {
 	options := minio.ListObjectsOptions{Prefix: s.key(prefix), Recursive: true, WithVersions: true}
-	err = s.run(ctx, "list the versions of", prefix, func(ctx context.Context) error {
+	err = s.run(ctx, "list the versions of", prefix, func(context.Context) error {
+		// The list has any number of pages, so it times out only while none arrives.
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		stalled := time.AfterFunc(s3Timeout, cancel)
+		defer stalled.Stop()
 		versions = nil
 		for info := range s.client.ListObjectsIter(ctx, s.location.bucket, options) {
-			if info.Err != nil {
+			if stalled.Reset(s3Timeout); info.Err != nil {
 				return info.Err
 			}
 			if name, ok := strings.CutPrefix(info.Key, s.location.prefix); ok && !info.IsDeleteMarker {
