@@ -70,6 +70,8 @@ type InstanceState struct {
 	HostDown  bool   `json:"host_down,omitempty"` // the rest is what the host last reported
 	Trial     string `json:"trial,omitempty"`     // "drill" or "test" if it belongs to one
 	Elsewhere string `json:"elsewhere,omitempty"` // "standby" or "taken_over" if another cluster runs it
+
+	HandedOver bool `json:"handed_over,omitempty"` // it was taken over in a switch, and has written nothing here since
 }
 
 // instanceList answers one request for the list of servers.
@@ -109,6 +111,7 @@ func (l *instanceList) matches() (matches []*cluster.Instance, err error) {
 	query, project := l.URL.Query(), l.own
 	text, status := newSearchText(query.Get("q")), strings.ToUpper(query.Get("status"))
 	tag, host, byProtection := query.Get("tag"), query.Get("host"), query.Get("protected") != ""
+	runBy := query.Get("elsewhere")
 	all, allErr := l.flag("all_projects")
 	protected, protectedErr := l.flag("protected")
 	if err := cmp.Or(allErr, protectedErr); err != nil {
@@ -129,7 +132,7 @@ func (l *instanceList) matches() (matches []*cluster.Instance, err error) {
 		case !l.seesServer(in):
 		case status == "" && shown == osapi.VMStatuses[cluster.VMSoftDeleted], status != "" && status != shown:
 		case tag != "" && !slices.Contains(in.Spec.Tags, tag), host != "" && host != l.hostName(in.Node):
-		case text != "" && !named(in):
+		case runBy != "" && runBy != elsewhere(in), text != "" && !named(in):
 		case byProtection && protected != (l.protection(in).HA == "protected"):
 		default:
 			matches = append(matches, in)
@@ -166,6 +169,7 @@ func (l *instanceList) render(in *cluster.Instance) ListedInstance {
 		InstanceState: InstanceState{
 			Status: osapi.ServerStatus(in), Task: string(in.Status.Task), Progress: in.Status.Progress,
 			Locked: in.Spec.Locked != "", HostDown: l.hostDown(in), Trial: trialOf(l.view, in.Project), Elsewhere: elsewhere(in),
+			HandedOver: elsewhere(in) == "taken_over" && in.Mode.Takeover.HandedOver,
 		},
 		Project: l.projectRef(in.Project), Host: l.hostName(in.Node),
 		Addresses: addressesOf(l.view, in.Ports, false), Tags: append([]string{}, in.Spec.Tags...),

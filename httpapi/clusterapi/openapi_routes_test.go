@@ -112,7 +112,7 @@ var operations = []operation{
 	{"GET /capacity?range&node&project&pool", reader, 200, nil, object{"capacity": clusterapi.Capacity{}},
 		"Show the history and the trends of the cluster, a node, a project or a pool", "usage.md#capacity"},
 	{"GET /names?ids", reader, 200, nil, object{"results": []clusterapi.Found{}}, "Look up the names of objects", "search.md#names"},
-	{"GET /instances?q&status&tag&host&protected&all_projects&sort&descending&limit&offset", reader, 200, nil, clusterapi.Instances{},
+	{"GET /instances?q&status&tag&host&protected&elsewhere&all_projects&sort&descending&limit&offset", reader, 200, nil, clusterapi.Instances{},
 		"List servers with their load and protection", "search.md#servers"},
 	{"POST /instances/{instance}/exec", member, 200, object{"exec": clusterapi.ExecRequest{}}, object{"exec": clusterapi.ExecResult{}},
 		"Run a program in a server", "#exec"},

@@ -4,6 +4,7 @@ import { Notice, Page, Tabs } from "../../components";
 import { useServerOptions } from "../volumes/volume";
 import { BackupList } from "./BackupList";
 import { Files } from "./Files";
+import { KeptOff } from "./KeptOff";
 import { Schedules } from "./Schedules";
 import { StandbyPage } from "./StandbyPage";
 import { Standbys } from "./Standbys";
@@ -42,7 +43,17 @@ function Lists() {
         <Route path="deleted" element={<BackupList key="deleted" deleted />} />
         <Route path="schedules" element={<Schedules kind="backup" />} />
         {isAdmin && <Route path="targets" element={<Targets />} />}
-        {isAdmin && <Route path="standbys" element={<Standbys />} />}
+        {isAdmin && (
+          <Route
+            path="standbys"
+            element={
+              <>
+                <Standbys />
+                <KeptOff />
+              </>
+            }
+          />
+        )}
         <Route path="*" element={<BackupList />} />
       </Routes>
     </Page>

@@ -72,6 +72,7 @@ function Details({ standby }: { standby: Standby }) {
         <Notice tone="bad">{printable(standby.fault)}</Notice>
       )}
       <Problems title="Problems" problems={standby.problems} />
+      <Problems title="What the last activation has left out" problems={activation?.problems ?? []} />
       <Problems title="What an activation would lack" problems={standby.obstacles} />
       <Properties
         items={[

@@ -86,7 +86,7 @@ export function Standbys() {
         {(standbys) => (
           <Table
             label="Standbys"
-            rows={standbys}
+            rows={standbys.map((standby) => ({ ...standby, name: standby.project_name }))}
             empty="A standby keeps a project of another cluster ready to start here, from that cluster's backups."
             actions={(standby) => actionsOf(standby)}
             columns={[
@@ -100,6 +100,7 @@ export function Standbys() {
                   <>
                     <StandbyStatus status={s.status} />
                     <div className="muted">{printable(s.fault)}</div>
+                    {!!s.activation?.problems?.length && <Badge tone="bad">The last activation failed</Badge>}
                   </>
                 ),
               },

@@ -14,6 +14,7 @@ import {
 import { optionsOf } from "../../components/objects";
 import { nameOf } from "../../format";
 import { useTargets } from "./backup";
+import { timeOfHandover } from "./handOver";
 import { fromUnits, inUnits } from "./period";
 import { ExternalNetworkField } from "./RestoreProject";
 import { projectOf, standbysUrl, type Standby } from "./standby";
@@ -105,8 +106,7 @@ export function StandbyDialog({ standby }: { standby?: Standby }) {
       <CheckField
         label="Overwrite this cluster's own servers and volumes"
         name="overwrite"
-        defaultChecked={standby?.overwrite}
-        hint="For a failback. It discards what was written here after the other site took them over."
+        hint="For a failback. It discards what was written here after the other site took them over, and covers only the present takeover."
       />
     </FormDialog>
   );
@@ -115,6 +115,11 @@ export function StandbyDialog({ standby }: { standby?: Standby }) {
 const moments = [
   { value: "newest", label: "The newest backups", hint: "If they cannot be read, the present copies start." },
   { value: "now", label: "The present copies", hint: "This does not wait for the target." },
+  {
+    value: "handover",
+    label: "A handover",
+    hint: "The first site has handed the project over. No write is lost.",
+  },
   { value: "before", label: "An earlier time", hint: "The disks first step back, as after ransomware." },
 ];
 
@@ -125,6 +130,7 @@ export function ActivateDialog({ standby }: { standby: Standby }) {
       confirm: v.checked("confirm"),
       now: moment === "now",
       before: moment === "before" ? new Date(v.text("before")).toISOString() : undefined,
+      not_before: moment === "handover" ? timeOfHandover(v.text("code"), standby.project_id) : undefined,
       ...networksOf(v),
     };
     return api.post(`${standbysUrl}/${standby.id}/activate`, { activation });
@@ -157,6 +163,15 @@ export function ActivateDialog({ standby }: { standby: Standby }) {
           type="datetime-local"
           required
           hint="In your local time"
+        />
+      )}
+      {moment === "handover" && (
+        <TextField
+          label="Handover code"
+          name="code"
+          required
+          autoComplete="off"
+          hint="The first site has shown it. A server starts only if it gets the last backup of that handover."
         />
       )}
       <NetworkFields standby={standby} />

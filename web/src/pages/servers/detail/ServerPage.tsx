@@ -3,6 +3,7 @@ import { poll, useGet } from "../../../api/query";
 import { useSession } from "../../../auth/session";
 import { Anchor, Button, Loaded, Menu, Message, Notice, Page, Tabs } from "../../../components";
 import { nameOf, printable } from "../../../format";
+import { ElsewhereNotice } from "../../backups/ElsewhereNotice";
 import { RestoreNotice } from "../../backups/running";
 import { MoveNotice } from "../../pools/moves";
 import { ActionButton, useServerActions } from "../actions";
@@ -58,6 +59,7 @@ export function ServerPage({ id }: { id: string }) {
         {({ server }) => (
           <>
             <Notices server={server} />
+            {server.status === "SHUTOFF" && <ElsewhereNotice server={server.id} />}
             {!onlyServers && <RestoreNotice server={server} />}
             {!onlyServers && <MoveNotice server={server.id} />}
             <ServerTabs server={server} />

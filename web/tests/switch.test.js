@@ -1,0 +1,164 @@
+import assert from "node:assert/strict";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import {
+  checkScreen,
+  choose,
+  eventually,
+  login,
+  navigate,
+  startCluster,
+  submitDialog,
+  suite,
+} from "./support/index.js";
+import { click, refused, row } from "./support/resources.js";
+import { awaitStatus } from "./support/servers.js";
+
+const targets = "/cluster/v1/backup-targets";
+const standbys = "/cluster/v1/standbys";
+
+// The suite's cluster is the first site, and the second has the standby of its project. Each reads the other's target.
+suite("switch", { size: 1 }, async (it, { cluster, browser, data }) => {
+  const dirs = await Promise.all([1, 2].map(() => mkdtemp(path.join(tmpdir(), "kilonova-switch-"))));
+  const second = await startCluster({ size: 1, firstAddress: 111 });
+  const open = async (t, site) => {
+    const page = await login(t, browser, site.url, site === second ? second.admin : data.admin);
+    await navigate(page, "Backups");
+    await page.getByRole("navigation", { name: "Backups" }).getByRole("link", { name: "Standbys" }).click();
+    return page;
+  };
+  const awaitAll = async (site, status) => {
+    for (const { id } of data.servers) await awaitStatus(site.api, id, status);
+  };
+  const keptOff = (page) => page.getByRole("table", { name: "Projects that are kept off" });
+  const chooseKeptOff = async (page, action) => {
+    await keptOff(page).getByRole("button", { name: "Actions for shop" }).click();
+    await page.getByRole("menuitem", { name: action }).click();
+  };
+  const handOver = async (page) => {
+    await click(page, "Hand a project over");
+    const dialog = page.getByRole("dialog");
+    await dialog.getByLabel("Project", { exact: true }).selectOption({ label: "shop" });
+    await dialog.getByLabel("Target", { exact: true }).selectOption({ label: "own" });
+    await dialog.getByLabel("The other site's standby is ready").check();
+    await checkScreen(page, "hand over");
+    await click(page, "Shut down and hand over");
+    const code = await dialog.getByText(/@\d{4}-/).textContent();
+    await checkScreen(page, "handover code");
+    await click(page, "Close");
+    return code.trim();
+  };
+  const beginActivation = async (t, code) => {
+    const page = await open(t, second);
+    await choose(page, "Actions for shop", "Activate");
+    await page.getByLabel("A handover").check();
+    await page.getByLabel("Handover code").fill(code);
+    await page.getByLabel("These servers are off at the first site").check();
+    return page;
+  };
+  const reasonOf = async (t, text) => {
+    const page = await login(t, browser, cluster.url, data.member);
+    await page.goto(`/ui/servers/${data.servers[0].id}`);
+    await page.getByText(text).waitFor();
+    await checkScreen(page, "server that is kept off");
+  };
+
+  try {
+    const add = async (site, target) =>
+      (await site.api("POST", targets, { backup_target: target })).backup_target;
+    // The backups that announce a takeover count towards this quota.
+    const project = (await data.memberApi("GET", `/compute/v2.1/servers/${data.servers[0].id}`)).server
+      .tenant_id;
+    await cluster.api("PUT", `/volume/v3/os-quota-sets/${project}`, { quota_set: { backups: 100 } });
+    const { recovery_key: firstKey } = await add(cluster, { name: "own", dir: dirs[0] });
+    const { recovery_key: secondKey } = await add(second, { name: "own", dir: dirs[1] });
+    for (const { id } of data.servers)
+      await data.memberApi("POST", "/cluster/v1/backups", { backup: { server: id } });
+    const saved = (site) => async () => {
+      const { backups } = await site.api("GET", "/cluster/v1/backups?all_projects=true&status=available");
+      return backups.length === data.servers.length;
+    };
+    await eventually("the backups", saved(cluster));
+    await add(second, { name: "other", dir: dirs[0], read_only: true, recovery_key: firstKey });
+    await eventually("the second site to list them", saved(second));
+    const provider = { "provider:network_type": "flat", "provider:physical_network": "lan" };
+    const { network } = await second.api("POST", "/network/v2.0/networks", {
+      network: { name: "uplink", "router:external": true, ...provider },
+    });
+    await second.api("POST", "/network/v2.0/subnets", {
+      subnet: { network_id: network.id, ip_version: 4, cidr: "198.51.100.0/24" },
+    });
+    await second.api("POST", standbys, {
+      standby: { project: "shop", target: "other", external_network: "uplink" },
+    });
+    const awaitStandby = (site, test) =>
+      eventually("the standby", async () => test((await site.api("GET", `${standbys}/shop`)).standby));
+    await awaitStandby(second, ({ status }) => status === "ready");
+
+    await it("a handover keeps the servers off and says why, until they are reclaimed", async (t) => {
+      const page = await open(t, cluster);
+      await handOver(page);
+      await awaitAll(cluster, "SHUTOFF");
+      await row(page, "shop").getByText("Handed over").waitFor();
+      await checkScreen(page, "kept off");
+      await reasonOf(t, "was handed over to another site");
+      await chooseKeptOff(page, "Reclaim");
+      await checkScreen(page, "reclaim");
+      await submitDialog(page, { "These servers are off at the other site": true });
+      await awaitAll(cluster, "ACTIVE");
+      await page.getByText("No server is kept off").waitFor();
+    });
+
+    let code;
+    await it("an activation starts nothing without the last backups of its handover", async (t) => {
+      code = await handOver(await open(t, cluster));
+      const page = await beginActivation(t, code.slice(0, -9));
+      await refused(page, /not a whole handover code/);
+      await page.getByLabel("Handover code").fill(`other${code}`);
+      await refused(page, /another project/);
+      await submitDialog(page, {
+        "Handover code": code.replace(/@.*/, `@${new Date(Date.now() + 60_000).toISOString()}`),
+      });
+      await awaitStandby(second, ({ activation }) => activation?.ended_at);
+      assert.deepEqual((await second.api("GET", `${standbys}/shop`)).standby.activation.started, []);
+      await row(page, "shop").getByText("The last activation failed").waitFor();
+      await page.getByRole("link", { name: "shop" }).click();
+      await page.getByText("did not get a backup").first().waitFor();
+    });
+
+    await it("the code finishes the switch, and the old servers become the standby", async (t) => {
+      await submitDialog(await beginActivation(t, code));
+      await awaitAll(second, "ACTIVE");
+      await add(cluster, { name: "other", dir: dirs[1], read_only: true, recovery_key: secondKey });
+      const page = await open(t, cluster);
+      await chooseKeptOff(page, "Make it the standby");
+      await checkScreen(page, "make it the standby");
+      await submitDialog(page);
+      await awaitStandby(cluster, ({ status }) => status === "ready");
+      await page.getByText("No server is kept off").waitFor();
+      await reasonOf(t, "a standby's copy");
+    });
+
+    await it("a site that loses its servers to an activation reclaims them", async (t) => {
+      await cluster.api("POST", `${standbys}/shop/activate`, { activation: { confirm: true } });
+      await awaitAll(cluster, "ACTIVE");
+      await second.api("POST", standbys, { standby: { project: "shop", target: "other" } }); // It scans at once.
+      await awaitAll(second, "SHUTOFF");
+      const page = await open(t, second);
+      await keptOff(page).getByText("Taken over").waitFor();
+      await chooseKeptOff(page, "Make it the standby");
+      const consent = page.getByLabel("Give up what these servers have written here");
+      assert.ok(await consent.evaluate((box) => box.validity.valueMissing));
+      await click(page, "Cancel");
+      await chooseKeptOff(page, "Reclaim");
+      await submitDialog(page, { "These servers are off at the other site": true });
+      await awaitAll(second, "ACTIVE");
+      await awaitAll(cluster, "SHUTOFF");
+      await reasonOf(t, "Another site has taken this server over");
+    });
+  } finally {
+    await second.close();
+    await Promise.all(dirs.map((dir) => rm(dir, { recursive: true, force: true })));
+  }
+});
