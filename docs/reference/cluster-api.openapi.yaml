@@ -1936,6 +1936,11 @@ paths:
           schema:
             type: boolean
         - in: query
+          name: elsewhere
+          required: false
+          schema:
+            type: string
+        - in: query
           name: all_projects
           required: false
           schema:
@@ -6443,6 +6448,10 @@ components:
           items:
             type: string
           type: array
+        warnings:
+          items:
+            type: string
+          type: array
       required:
         - names
         - issuer
@@ -7839,6 +7848,8 @@ components:
           type: string
         flavor:
           type: string
+        handed_over:
+          type: boolean
         host:
           type: string
         host_down:
@@ -8013,6 +8024,8 @@ components:
         chain:
           description: The certificate and its intermediates, in PEM.
           type: string
+        force:
+          type: boolean
         key:
           description: The private key in PEM, unless `chain` has it. It is never shown.
           type: string
@@ -10173,6 +10186,9 @@ components:
         name:
           type: string
         status:
+          type: string
+        steps_back_to:
+          format: date-time
           type: string
       required:
         - id

@@ -58,6 +58,13 @@ func (c *backupCall) showRestorePoint() (any, error) {
 		return nil, cluster.Errorf(cluster.NotFound, "Server %.64s has only backups whose data it has abandoned, as in a restore or a rebuild. "+
 			"To restore one anyway, name it. The last one is %s.", text, abandoned.ID)
 	}
+	for b := range c.view.Backups(cluster.BackupQuery{Kind: cluster.BackupOfServer, Project: in.Project, Status: cluster.BackupAvailable}) {
+		if b.Source.Name == in.Spec.Name && b.Source.ID != string(in.ID) {
+			return nil, cluster.Errorf(cluster.NotFound, "Server %.64s has no backup that can be restored. Backup %s from %s belongs to "+
+				"another server that had this name, with the ID %s. To restore it, name the backup or that ID.",
+				text, b.ID, b.DataTime().Std().UTC().Format(time.RFC3339), b.Source.ID)
+		}
+	}
 	return nil, cluster.Errorf(cluster.NotFound, "Server %.64s has no backup that can be restored.", text)
 }
 

@@ -247,7 +247,7 @@ func (c *backupCall) editSchedule(s *cluster.BackupSchedule, req *BackupSchedule
 	}
 	stored := s.Calendar
 	if req.Schedule != "" {
-		s.Calendar = strings.Join(strings.Fields(usertext.Trim(req.Schedule)), " ")
+		s.Calendar = schedule.Canonical(req.Schedule)
 	}
 	if req.Enabled != nil {
 		s.Disabled = !*req.Enabled

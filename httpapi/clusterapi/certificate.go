@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/go-chi/chi/v5"
@@ -28,12 +29,16 @@ type Certificate struct {
 	Fingerprint string    `json:"fingerprint"` // SHA-256
 	Installed   time.Time `json:"installed"`
 	NodesDown   []string  `json:"nodes_down"` // they serve it once they are back
+
+	Warnings []string `json:"warnings,omitempty"` // why some clients may reject it
 }
 
 // NewCertificate sets or replaces the Certificate.
 type NewCertificate struct {
 	Chain string `json:"chain"`         // PEM
 	Key   string `json:"key,omitempty"` // PEM; empty: it is in Chain
+
+	Force bool `json:"force,omitempty"` // it may lack names that the present one has
 }
 
 func (s *server) certificateRoutes(r chi.Router) {
@@ -63,7 +68,7 @@ func (s *server) showCertificate(r *http.Request) (any, error) {
 	}
 	out := Certificate{
 		Names: certificateNames(chain[0]), Issuer: chain[0].Issuer.String(), Expires: stored.Expires.Std(),
-		Fingerprint: stored.Fingerprint, Installed: stored.Installed.Std(), NodesDown: []string{},
+		Fingerprint: stored.Fingerprint, Installed: stored.Installed.Std(), NodesDown: []string{}, Warnings: certificateWarnings(chain),
 	}
 	members := s.Members.Members()
 	for n := range view.Nodes() {
@@ -129,8 +134,11 @@ func (c NewCertificate) record(view *cluster.View, now time.Time) (out cluster.A
 	if pair == nil {
 		return out, errors.New("the private key does not belong to it")
 	}
-	if err := checkServerCertificate(view, pair.Leaf, now); err != nil {
+	if err := cmp.Or(checkServerCertificate(view, pair.Leaf, now), checkIntermediates(pair.Leaf, chain, now)); err != nil {
 		return out, err
+	}
+	if lost := droppedNames(view, pair.Leaf, now); len(lost) > 0 && !c.Force {
+		return out, fmt.Errorf("it lacks %s, under which clients connect now; to drop that, ask for force (--force)", strings.Join(lost, ", "))
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {

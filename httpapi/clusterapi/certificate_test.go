@@ -1,10 +1,13 @@
 package clusterapi_test
 
 import (
+	"crypto"
 	"crypto/ecdsa"
+	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/json"
 	"encoding/pem"
 	"net"
@@ -85,5 +88,57 @@ func TestSetCertificate_BadInputChangesNothing(t *testing.T) {
 	}
 	if _, _, text := a.ask("GET", "/certificate", "admin", ""); !strings.Contains(text, set.Certificate.Fingerprint) || strings.Contains(text, "BEGIN") {
 		t.Errorf("the answer is %s", text)
+	}
+}
+
+// issue returns a pair whose chain has the leaf and an intermediate that is valid until a time.
+func issue(t *testing.T, until time.Time, key crypto.Signer, names ...string) (leaf, intermediate, keyText string) {
+	caKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	create := func(c, issuer *x509.Certificate, public any) string {
+		c.NotBefore = time.Now().Add(-time.Hour)
+		der, err := x509.CreateCertificate(rand.Reader, c, issuer, public, caKey)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+	}
+	ca := &x509.Certificate{Subject: pkix.Name{CommonName: "Issuing CA"}, NotAfter: until, IsCA: true, BasicConstraintsValid: true}
+	keyDER, _ := x509.MarshalPKCS8PrivateKey(key) // It supports the keys of these tests.
+	return create(&x509.Certificate{DNSNames: names, NotAfter: time.Now().Add(time.Hour)}, ca, key.Public()),
+		create(ca, &x509.Certificate{Subject: pkix.Name{CommonName: "Root"}}, caKey.Public()),
+		string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
+}
+
+// A certificate that is valid by itself can still lock clients out.
+func TestSetCertificate_ChecksItsChainAndWhatItReplaces(t *testing.T) {
+	a, later := newAPI(t), time.Now().Add(time.Hour)
+	p256, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	p521, _ := ecdsa.GenerateKey(elliptic.P521(), rand.Reader)
+	for _, c := range []struct {
+		until        time.Time
+		key          crypto.Signer
+		names        string
+		alone, force bool
+		status       int
+		want         string
+	}{
+		{time.Now().Add(-time.Minute), p256, "a.cloud.test", false, true, 400, `Issuing CA\" expired`},
+		{later, p256, "a.cloud.test b.test", true, false, 200, "fullchain.pem"},
+		{later, p256, "*.cloud.test", false, false, 400, "it lacks b.test,"},
+		{later, p521, "*.cloud.test b.test", false, false, 200, "P-521"},
+		{later, ed25519.NewKeyFromSeed(make([]byte, 32)), "*.cloud.test b.test", false, false, 200, "Ed25519"},
+		{later, p256, "other.test", false, true, 200, `"nodes_down":[]}`},
+	} {
+		chain, intermediate, key := issue(t, c.until, c.key, strings.Fields(c.names)...)
+		if !c.alone {
+			chain += intermediate
+		}
+		status, _, text := a.ask("PUT", "/certificate", "admin", certificateBody(clusterapi.NewCertificate{Chain: chain, Key: key, Force: c.force}))
+		if status != c.status || !strings.Contains(text, c.want) {
+			t.Errorf("want %d with %s, got %d %s", c.status, c.want, status, text)
+		}
 	}
 }

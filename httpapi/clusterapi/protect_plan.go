@@ -62,7 +62,7 @@ type protectPlanner struct {
 
 func (c *backupCall) planProtection(req *ProtectRequest) (*protectPlanner, error) {
 	p := &protectPlanner{backupCall: c, req: req}
-	times := cmp.Or(strings.Join(strings.Fields(usertext.Trim(req.Schedule)), " "), protectTime)
+	times := cmp.Or(schedule.Canonical(req.Schedule), protectTime)
 	calendar, err := schedule.Parse(times, cmp.Or(usertext.Trim(req.TimeZone), "UTC"))
 	if err != nil {
 		return nil, cluster.Errorf(cluster.Invalid, "Invalid backup schedule: %v.", err)
@@ -149,7 +149,9 @@ func (p *protectPlanner) planTarget() error {
 	}
 	for t := range p.view.BackupTargets() {
 		if targetLocation(t) == targetLocation(&wanted) {
-			p.keepTarget(t)
+			if p.keepTarget(t); t.S3 != nil && (t.S3.AccessKey != wanted.S3.AccessKey || t.S3.SecretKey != wanted.S3.SecretKey) {
+				p.Steps[len(p.Steps)-1].Text += " Its S3 key stays; `kilonova backup target set` changes that."
+			}
 			return nil
 		}
 	}
@@ -217,7 +219,7 @@ func (p *protectPlanner) planBackups() {
 	s := enabledSchedule(p.view, ofAllProjects)
 	exists := s != nil
 	if exists {
-		p.step(stepBackups, stepKeep, "Schedule %s saves all projects to target %s.", s.Name, p.targetName(s.Target))
+		p.step(stepBackups, stepKeep, "Schedule %s saves all projects to target %s.%s", s.Name, p.targetName(s.Target), p.otherTime(s))
 	} else {
 		s = p.addSchedule("nightly", ofAllProjects, protectServerRetention, p.target)
 		p.step(stepBackups, stepAdd, "Schedule %s saves all projects at %s (%s), and keeps %d daily, %d weekly and %d monthly backups.",
@@ -236,12 +238,27 @@ func (p *protectPlanner) planBackups() {
 	}
 }
 
+// otherTime says that a schedule which is kept does not run when a new one would, or returns "".
+func (p *protectPlanner) otherTime(s *cluster.BackupSchedule) string {
+	flags := ""
+	if p.req.Schedule != "" && p.template.Calendar != s.Calendar {
+		flags += " --schedule '" + p.template.Calendar + "'"
+	}
+	if p.req.TimeZone != "" && p.template.TimeZone != s.TimeZone {
+		flags += " --time-zone " + p.template.TimeZone
+	}
+	if flags == "" {
+		return ""
+	}
+	return fmt.Sprintf(" Its time stays %s (%s); `kilonova backup schedule set %s%s` changes that.", s.Calendar, s.TimeZone, argument(s.Name, s.ID), flags)
+}
+
 func mayHoldState(t *cluster.BackupTarget) bool { return !t.AddedThroughAPI && !t.ReadOnly }
 
 // planState keeps the rule that administrators cannot read the key of a target that has the state.
 func (p *protectPlanner) planState() {
 	if s := enabledSchedule(p.view, ofState); s != nil {
-		p.step(stepState, stepKeep, "Schedule %s saves the cluster's state to target %s.", s.Name, p.targetName(s.Target))
+		p.step(stepState, stepKeep, "Schedule %s saves the cluster's state to target %s.%s", s.Name, p.targetName(s.Target), p.otherTime(s))
 		return
 	}
 	if p.skips(stepState, "The cluster's state has no backup. Without it, a lost cluster must be set up again by hand.") {
@@ -320,6 +337,9 @@ func (p *protectPlanner) planMail() error {
 	for _, old := range receivers {
 		if old.Mail != nil && old.URL == w.URL && !slices.ContainsFunc(w.Mail.To, func(a string) bool { return !slices.Contains(old.Mail.To, a) }) {
 			p.step(stepMail, stepKeep, "Mail destination %s reports failures to %s.", old.Name, to)
+			if old.Mail.From != w.Mail.From || old.Mail.User != w.Mail.User || old.Secret != w.Secret {
+				p.Steps[len(p.Steps)-1].Text += " Its sender and login stay; to change them, first remove it with `kilonova mail remove`."
+			}
 			return nil
 		}
 	}

@@ -103,11 +103,24 @@ func (c *backupCall) activateStandby() (any, error) {
 	case asked.DryRun:
 		out := describeStandby(c.view, sb)
 		out.setTrial(restore.CheckActivation(c.view, sb, a))
+		if a.Before != 0 {
+			out.setStepBack(c.view.StandbyBackups(sb, a.Before, 0), a.Servers)
+		}
 		return map[string]Standby{"standby": out}, nil
 	case !asked.Confirm:
 		return nil, cluster.Errorf(cluster.Conflict, "Servers that still run at the first site would run twice. Make sure that they do not, and confirm that.")
 	}
 	return c.changeStandby(&cluster.ActivateStandby{ID: sb.ID, Activation: a})
+}
+
+// setStepBack notes the first of the backups of each server, or only of some.
+func (s *Standby) setStepBack(backups []*cluster.Backup, only []cluster.InstanceID) {
+	for i, m := range s.Members {
+		at := slices.IndexFunc(backups, func(b *cluster.Backup) bool { return b.Source.ID == m.ID })
+		if at >= 0 && (len(only) == 0 || slices.Contains(only, cluster.InstanceID(m.ID))) && m.Kind == string(cluster.BackupOfServer) {
+			s.Members[i].StepsBackTo = optionalTime(backups[at].Times.Data)
+		}
+	}
 }
 
 func (c *backupCall) findServersIn(project cluster.ProjectID, names []string) (ids []cluster.InstanceID, err error) {

@@ -78,6 +78,8 @@ type StandbyMember struct {
 	FetchedBytes int64      `json:"fetched_bytes"` // by its last update
 	Fault        string     `json:"fault"`
 	ExpiresAt    *time.Time `json:"expires_at"` // of one that the first site has deleted
+
+	StepsBackTo *time.Time `json:"steps_back_to,omitempty"` // in a dry run with before, the moment of the backup that a server gets
 }
 
 // StandbyProblem says what is wrong with a server or a volume, or without an ID with the whole project.

@@ -115,6 +115,9 @@ func (m *WebhookMail) envelope() (*cluster.MailEnvelope, error) {
 // quoting in a header or in an SMTP command.
 func mailAddresses(text string) (addresses []string, ok bool) {
 	list, err := mail.ParseAddressList(usertext.Trim(text))
+	if err != nil { // Outlook separates addresses with semicolons, and ends a list with one.
+		list, err = mail.ParseAddressList(strings.ReplaceAll(strings.TrimSuffix(usertext.Trim(text), ";"), ";", ","))
+	}
 	for _, a := range list {
 		if len(a.Address) > maxMailAddress || strings.ContainsFunc(a.Address, func(r rune) bool { return r > unicode.MaxASCII }) ||
 			(&mail.Address{Address: a.Address}).String() != "<"+a.Address+">" {
@@ -126,10 +129,12 @@ func mailAddresses(text string) (addresses []string, ok bool) {
 }
 
 // firstMailPending reports whether the event of a mail destination's creation, which makes its first
-// mail, is neither delivered nor skipped. It is the first event that a webhook gets.
+// mail, is neither delivered nor skipped. The command that created it may have logged other events first.
 func firstMailPending(view *cluster.View, w *cluster.Webhook) bool {
 	for e := range view.Events("", w.Cursor) {
-		return e.Action == "webhook.create" && e.Object == w.ID
+		if created := e.Action == "webhook.create" && e.Object == w.ID; created || e.Time > w.Created {
+			return created
+		}
 	}
 	return false
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"net/url"
 	"time"
@@ -9,12 +10,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // backupChoice is how "kilonova backup restore" finds the backup of a server that is named in its place.
 type backupChoice struct {
 	server, before string
-	serverID       string // set by find, unless the server was deleted
+	limit          *time.Time // set by checkArgs, from before
+	serverID       string     // set by find, unless the server was deleted
 }
 
 const chosenByClock = "was chosen by the clock, because no record shows that the server's disks descend from it"
@@ -34,7 +37,8 @@ func (c *backupChoice) checkArgs(cmd *cobra.Command, args []string) error {
 	case len(args) > 0:
 		return usagef("name either a backup or --server, not both")
 	}
-	_, err := parseBefore(c.before)
+	var err error
+	c.limit, err = readBefore(cmd.ErrOrStderr(), c.before, time.Now())
 	return err
 }
 
@@ -43,8 +47,8 @@ func (c *backupChoice) find(ctx context.Context, l *clusterClient, args []string
 		return l.findBackup(ctx, args[0])
 	}
 	path := "/instances" + segment(c.server) + "/restore-point"
-	if before, _ := parseBefore(c.before); before != nil { // checkArgs has seen any error.
-		path += "?" + url.Values{"before": {before.Format(time.RFC3339Nano)}}.Encode()
+	if c.limit != nil {
+		path += "?" + url.Values{"before": {c.limit.Format(time.RFC3339Nano)}}.Encode()
 	}
 	var res struct {
 		Point clusterapi.RestorePoint `json:"restore_point"`
@@ -73,15 +77,24 @@ func (c *backupChoice) aim(req *clusterapi.NewRestore) {
 	}
 }
 
-// parseBefore reads the value of --before. It returns nil for an empty one.
-func parseBefore(text string) (*time.Time, error) {
+// readBefore reads the value of --before, and says how. Lists print UTC, so a time that was copied without its "Z"
+// may be hours off. It returns nil for an empty text.
+func readBefore(notes io.Writer, text string, now time.Time) (*time.Time, error) {
 	if text == "" {
 		return nil, nil
 	}
-	for _, layout := range []string{time.RFC3339, time.DateTime, "2006-01-02 15:04", "2006-01-02T15:04", time.DateOnly} {
-		if t, err := time.ParseInLocation(layout, text, time.Local); err == nil {
-			return &t, nil
-		}
+	t, _, err := usertext.Moment(text, now)
+	if err != nil {
+		return nil, usagef("--before %v", err)
 	}
-	return nil, usagef("--before takes a time such as 2026-12-24 or '2026-12-24 18:00'")
+	local := ""
+	if _, offset := t.In(now.Location()).Zone(); offset != 0 {
+		local = ", which is " + t.In(now.Location()).Format(time.DateTime+" MST") + " on this machine"
+	}
+	printLine(notes, "Using only backups from before %s%s.", cell(t), local)
+	if t.After(now) {
+		printLine(notes, "Warning: that is %s in the future, so it leaves no backup out. Lists print UTC: end a time with Z to mean that.",
+			t.Sub(now).Round(time.Second))
+	}
+	return &t, nil
 }

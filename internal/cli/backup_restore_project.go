@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -59,9 +60,17 @@ func awaitsDisks(b clusterapi.Backup, item clusterapi.RestoredItem) bool {
 	})
 }
 
+func printChosenBackups(cmd *cobra.Command, l *clusterClient, items []clusterapi.RestoredItem) {
+	for _, item := range items {
+		if b, err := backupResource.find(cmd.Context(), l.get, item.BackupID); err == nil { // The wait reports an error.
+			printLine(cmd.ErrOrStderr(), "The %s %s gets its backup from %s.", item.Kind, item.Name, cell(b.Created))
+		}
+	}
+}
+
 func (r *projectRestoreFlags) run(cmd *cobra.Command, l *clusterClient, args []string) error {
 	r.req.Project = args[0]
-	before, err := parseBefore(r.before)
+	before, err := readBefore(cmd.ErrOrStderr(), r.before, time.Now())
 	if r.req.Before = before; err != nil {
 		return err
 	}
@@ -86,6 +95,9 @@ func (r *projectRestoreFlags) run(cmd *cobra.Command, l *clusterClient, args []s
 	}
 	for _, note := range result.Notes {
 		printLine(cmd.ErrOrStderr(), "Note: %s", note)
+	}
+	if before != nil {
+		printChosenBackups(cmd, l, pending)
 	}
 	err = r.wait.until(cmd, "project "+result.ProjectName, func(ctx context.Context) (_ workState, err error) {
 		for len(pending) > 0 {

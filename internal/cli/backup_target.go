@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -105,11 +105,11 @@ func (v *verifyInterval) String() string {
 }
 
 func (v *verifyInterval) Set(text string) error {
-	if text = strings.ToLower(strings.TrimSpace(text)); text == "off" || text == "never" {
+	if meansOff(text) {
 		text = "0"
 	}
-	days, err := strconv.ParseUint(strings.TrimSuffix(text, "d"), 10, 16)
-	if err != nil {
+	days, err := readDays(text)
+	if err != nil || days < 0 || days > math.MaxUint16 || strings.Contains(text, "+") {
 		return errors.New("give a number of days, such as 90d, or off")
 	}
 	*v = verifyInterval(days)

@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // ifGiven returns the value of a flag for a request, or nil if the flag was not given.
@@ -22,10 +25,13 @@ func ifGiven[T any](cmd *cobra.Command, flag string, value T) *T {
 
 var amountWithUnit = regexp.MustCompile(`^([0-9]+(?:\.[0-9]+)?) *([A-Za-z/]+)$`)
 
+func meansOff(text string) bool {
+	return slices.Contains([]string{"0", "off", "none", "never"}, strings.ToLower(strings.TrimSpace(text)))
+}
+
 // readAmount reads a number with a unit, or a word for none. unit returns 0 for one that it does not know.
 func readAmount(text string, unit func(string) float64) (int64, bool) {
-	switch text = strings.TrimSpace(text); strings.ToLower(text) {
-	case "0", "off", "none", "never":
+	if text = strings.TrimSpace(text); meansOff(text) {
 		return 0, true
 	}
 	parts := amountWithUnit.FindStringSubmatch(text)
@@ -40,32 +46,26 @@ func readAmount(text string, unit func(string) float64) (int64, bool) {
 // period is the value of a flag for a long time, in seconds. 0 is off.
 type period int64
 
-const secondsPerDay = 24 * 60 * 60
-
-// periodUnits has no "m", which could mean minutes or months.
-var periodUnits = map[string]float64{
-	"s": 1, "second": 1, "min": 60, "minute": 60, "h": 3600, "hour": 3600, "d": secondsPerDay, "day": secondsPerDay,
-	"w": 7 * secondsPerDay, "week": 7 * secondsPerDay, "month": 31 * secondsPerDay, "y": 366 * secondsPerDay, "year": 366 * secondsPerDay,
-}
-
 func (p *period) Type() string { return "period" }
 
 func (p *period) Set(text string) error {
-	seconds, ok := readAmount(text, func(unit string) float64 {
-		unit = strings.ToLower(unit)
-		return cmp.Or(periodUnits[unit], periodUnits[strings.TrimSuffix(unit, "s")])
-	})
-	if !ok {
+	d, err := usertext.Duration(text)
+	switch amount := amountWithUnit.FindStringSubmatch(strings.TrimSpace(text)); {
+	case meansOff(text):
+		d = 0
+	case amount != nil && amount[2] == "m": // A protection for minutes, where months were meant, would go unnoticed.
+		return fmt.Errorf("write %[1]smin or %[1]smonths", amount[1])
+	case err != nil || d < 0:
 		return errors.New("give a time such as 90min, 12h, 30d, 8w, 6months or 1y, or off")
 	}
-	*p = period(seconds)
+	*p = period(math.Ceil(d.Seconds()))
 	return nil
 }
 
 func (p *period) String() string {
-	for _, unit := range []string{"d", "h", "min", "s"} {
-		if size := period(periodUnits[unit]); *p != 0 && *p%size == 0 {
-			return fmt.Sprint(int64(*p/size), unit)
+	for i, seconds := range []period{24 * 60 * 60, 60 * 60, 60, 1} {
+		if *p != 0 && *p%seconds == 0 {
+			return fmt.Sprint(int64(*p/seconds), []string{"d", "h", "min", "s"}[i])
 		}
 	}
 	return ""

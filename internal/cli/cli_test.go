@@ -349,7 +349,7 @@ func TestCLI_WrongCallsAreUsageErrors(t *testing.T) {
 	t.Setenv("KILONOVA_DATA_DIR", t.TempDir())
 	c := &cli{t: t}
 	for _, line := range []string{
-		"nonsense", "server nonsense", "server show", "server show a b", "server list --nonsense", "server create web", "image create x --file y",
+		"nonsense", "server nonsense", "server show", "server show a b", "server list --nonsense", "server create web", "image create x --file y.zip",
 		"node init extra", "node join", "flavor create x --ram many", "server list extra", "keypair create x",
 	} {
 		_, _, err := c.run(strings.Fields(line)...)

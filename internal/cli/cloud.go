@@ -36,9 +36,14 @@ func (f *cloudFlags) add(cmd *cobra.Command) {
 	choices(cmd, "output", outputFormats...)
 }
 
-// choices completes a flag with the values that it takes.
+// choicesOf is the annotation of a flag with the values that it takes.
+const choicesOf = "choices"
+
+// choices completes a flag with the values that it takes, and has it read them in any case.
 func choices(cmd *cobra.Command, flag string, values ...string) {
-	// It fails only for a flag that does not exist.
+	// These fail only for a flag that does not exist, or that is not in their set.
+	_ = cmd.Flags().SetAnnotation(flag, choicesOf, values)
+	_ = cmd.PersistentFlags().SetAnnotation(flag, choicesOf, values)
 	_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
 }
 

@@ -22,6 +22,7 @@ var apiCertificateColumns = []column[clusterapi.Certificate]{
 	{"SHA-256", "fingerprint", func(c clusterapi.Certificate) any { return c.Fingerprint }},
 	{"Installed", "installed", func(c clusterapi.Certificate) any { return c.Installed }},
 	{"", "nodes_down", func(c clusterapi.Certificate) any { return c.NodesDown }},
+	{"", "warnings", func(c clusterapi.Certificate) any { return append([]string{}, c.Warnings...) }},
 }
 
 func newClusterCertificateCommand() *cobra.Command {
@@ -44,23 +45,26 @@ func newClusterCertificateCommand() *cobra.Command {
 
 func newSetAPICertificateCommand() *cobra.Command {
 	var keyFile string
+	var force bool
 	cmd := clusterCommand("set FILE", "Replace the certificate on all nodes, without a restart", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, l *clusterClient, args []string) error {
 			body, err := readCertificatePair(cmd.InOrStdin(), args[0], keyFile)
-			if err != nil {
+			if body.Force = force; err != nil {
 				return err
 			}
 			return callCertificate(cmd, l, http.MethodPut, attributes{"certificate": body})
 		})
 	cmd.Long = `Replaces the certificate of the API and the web UI on all nodes, without a restart. FILE holds the
-certificate and its intermediates; "-" is standard input. A certificate that has expired or does not
-fit the key is refused. The key cannot be read back.
+certificate and its intermediates; "-" is standard input. A certificate is refused if it or an
+intermediate has expired, or if it does not fit the key. One that lacks a name of the present certificate
+needs --force. The key cannot be read back.
 
 Clients that connect by one of its names must then trust its issuer. A node's own IP address keeps
 the cluster's certificate, so the clouds.yaml of "node init" keeps working.`
 	cmd.Example = "  kilonova cluster certificate set fullchain.pem --key privkey.pem"
 	cmd.ValidArgsFunction = nil // The argument is a file.
 	cmd.Flags().StringVar(&keyFile, "key", "", "`FILE` with the private key (default: the certificate's file)")
+	cmd.Flags().BoolVar(&force, "force", false, "accept a certificate that lacks names of the present one")
 	return cmd
 }
 
@@ -108,6 +112,9 @@ func callCertificate(cmd *cobra.Command, l *clusterClient, method string, body a
 		return err
 	}
 	l.out.say("The nodes serve it under these names. Their own IP addresses keep the cluster's certificate.")
+	for _, warning := range c.Warnings {
+		printLine(cmd.ErrOrStderr(), "Warning: %s", warning)
+	}
 	if len(c.NodesDown) > 0 {
 		l.out.say("These nodes are down, and serve it once they are back: %s.", strings.Join(c.NodesDown, ", "))
 	}

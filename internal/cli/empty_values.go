@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -44,11 +45,11 @@ func emptyFlag(flags *pflag.FlagSet) (err error) {
 }
 
 // mayBeEmpty reports whether the empty string is a value of its own for a flag. It is for a
-// description, an email address and the cluster's API address, and for a saved setting of a node that
+// description, an email address, a flag whose help says so, the cluster's API address, and for a saved setting of a node that
 // is unset by default, which it resets.
 func mayBeEmpty(flags *pflag.FlagSet, f *pflag.Flag) bool {
 	runsNode := flags.Lookup(configSetting) != nil
 	saved := runsNode && !slices.Contains(notRemembered, f.Name) && !slices.Contains(notSettings, f.Name)
-	clears := f.Name == "description" || f.Name == "email" || f.Name == "api-address" && !runsNode
+	clears := f.Name == "description" || f.Name == "email" || strings.Contains(f.Usage, `"" clears`) || f.Name == "api-address" && !runsNode
 	return clears || saved && f.DefValue == ""
 }

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // eventPageSize is how many events one request asks for when all of them are wanted.
@@ -63,30 +63,20 @@ and "-o json" prints one event on each line.`
 
 // sinceTime reads the value of --since.
 func sinceTime(text string, now time.Time) (time.Time, error) {
-	text = strings.TrimSpace(text)
-	if days, ok := strings.CutSuffix(text, "d"); ok {
-		if n, err := strconv.ParseUint(days, 10, 13); err == nil {
-			return now.AddDate(0, 0, -int(n)), nil
-		}
+	t, _, err := usertext.Moment(text, now)
+	if err != nil {
+		return t, usagef("--since %v", err)
 	}
-	if d, err := time.ParseDuration(text); err == nil && d >= 0 {
-		return now.Add(-d), nil
-	}
-	for _, layout := range []string{time.RFC3339, time.DateTime, time.DateOnly} {
-		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
-			return t, nil
-		}
-	}
-	return now, usagef("--since %q is not a time (2026-01-31T12:00:00Z), a date or a duration (90m, 7d)", text)
+	return t, nil
 }
 
 // untilTime reads the value of --until, which includes all of its date or its second.
 func untilTime(text string, now time.Time) (time.Time, error) {
-	t, err := sinceTime(text, now)
+	t, wholeDay, err := usertext.Moment(text, now)
 	if err != nil {
-		return t, usagef("--until %q is not a time (2026-01-31T12:00:00Z), a date or a duration (90m, 7d)", text)
+		return t, usagef("--until %v", err)
 	}
-	if _, err := time.Parse(time.DateOnly, strings.TrimSpace(text)); err == nil {
+	if wholeDay {
 		return t.AddDate(0, 0, 1).Add(-time.Millisecond), nil
 	}
 	if t.Nanosecond() == 0 {

@@ -74,7 +74,7 @@ command compares the checksum of the stored image with that of the data that it 
 	fl.StringVar(&entry.ID, "catalog", "", "ID of a well-known cloud image to download, e.g. debian-12")
 	choices(cmd, "catalog", catalogIDs()...)
 	fl.StringVar(&from.format, "disk-format", "",
-		"format of the disk: qcow2, raw, iso, vmdk, vhd, vhdx, vdi, ova (the disk in an OVA), aki (kernel), ari (ramdisk) or ami; by default the file's extension")
+		"format of the disk: qcow2, raw, iso, vmdk, vhd, vhdx, vdi, ova (the disk in an OVA), aki (kernel), ari (ramdisk) or ami; by default the file's extension, or else its content")
 	fl.StringVar(&opts.ContainerFormat, "container-format", "bare", "container format: bare, ova, ovf, compressed, aki, ari, ...")
 	fl.Int64Var(&from.maxUnpackedGiB, "max-unpacked-size", 0, "size in GiB that an archive may unpack to, in place of the default limit")
 	fl.BoolVar(&public, "public", false, "make the image visible to all projects (administrators only)")

@@ -35,6 +35,7 @@ const downloadStall = 2 * time.Minute
 type imageSource struct {
 	file, url      string
 	format         string
+	unnamed        bool  // neither a flag nor the name tells the format
 	maxUnpackedGiB int64 // 0: the default limit
 }
 
@@ -73,7 +74,7 @@ func (s *imageSource) check() error {
 		return usagef("%s is an archive: extract the disk from it first", s.name())
 	}
 	if !slices.Contains([]string{"qcow2", "raw", "iso", "vmdk", "vdi", "vhd", "vhdx", formatOVA, formatImg}, s.format) {
-		return usagef("--disk-format is required, because the name %s does not tell the format", s.name())
+		s.format, s.unnamed = formatImg, true
 	}
 	return nil
 }
@@ -114,6 +115,8 @@ func (s *imageSource) unpack(ctx context.Context, file *io.SectionReader, opts *
 		return nil, nil, fmt.Errorf("%s: %w: if the disk is that large, raise --max-unpacked-size", s.name(), err)
 	case err != nil:
 		return nil, nil, doing(s.name(), err)
+	case s.unnamed && disk.Format == virtimage.Raw: // Any file passes for that.
+		return nil, nil, errors.Join(usagef("--disk-format is required, because neither the name nor the content of %s tells the format", s.name()), disk.Close())
 	case s.format == formatOVA && disk.Archive != virtimage.OVA:
 		return nil, nil, errors.Join(fmt.Errorf("%s is not an OVA: it is a disk in format %s", s.name(), disk.Format), disk.Close())
 	}

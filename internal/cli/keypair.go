@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"encoding/base64"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"os"
@@ -69,7 +71,7 @@ func newKeypairCreateCommand(f *cloudFlags) *cobra.Command {
 	cmd.Long = `Imports an SSH public key under a name. "server create --key-name" installs the key in a guest.
 The private key is never uploaded. To generate a key pair, use ssh-keygen.`
 	cmd.Example = `  kilonova keypair create me --public-key ~/.ssh/id_ed25519.pub`
-	cmd.Flags().StringVar(&path, "public-key", "", "file with the public key, in OpenSSH's format")
+	cmd.Flags().StringVar(&path, "public-key", "", "file with the public key, in OpenSSH's or PuTTYgen's format")
 	required(cmd, "public-key")
 	return cmd
 }
@@ -80,7 +82,7 @@ func readPublicKey(path string) (string, error) {
 		return "", fmt.Errorf("read the public key: %w", err)
 	}
 	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, maxPublicKey+1))
+	b, err := io.ReadAll(io.LimitReader(withoutBOM(f), maxPublicKey+1))
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("read the public key: %w", err)
@@ -88,8 +90,32 @@ func readPublicKey(path string) (string, error) {
 		return "", fmt.Errorf("read the public key: %s is larger than %d KiB", path, maxPublicKey>>10)
 	case strings.TrimSpace(string(b)) == "":
 		return "", fmt.Errorf("read the public key: %s is empty", path)
-	case strings.Contains(string(b), "PRIVATE KEY-----"):
+	case strings.HasPrefix(string(b), "PuTTY-User-Key-File"):
+		return "", fmt.Errorf("read the public key: %s holds a private key: give the file that PuTTYgen's \"Save public key\" writes", path)
+	case strings.Contains(string(b), ssh2Begin):
+		return fromSSH2(path, string(b))
+	case strings.Contains(string(b), "PRIVATE KEY-----"), strings.Contains(string(b), "PRIVATE KEY ----"):
 		return "", fmt.Errorf("read the public key: %s holds a private key: give the .pub file", path)
 	}
 	return string(b), nil
+}
+
+const ssh2Begin = "---- BEGIN SSH2 PUBLIC KEY ----"
+
+// fromSSH2 converts the format of RFC 4716, which PuTTYgen saves, to OpenSSH's. Its headers have a colon, and continue
+// after a backslash.
+func fromSSH2(path, text string) (string, error) {
+	_, text, _ = strings.Cut(text, ssh2Begin)
+	text, _, _ = strings.Cut(text, "---- END")
+	encoded := ""
+	for line := range strings.Lines(strings.NewReplacer("\\\r\n", "", "\\\n", "", "\r", "\n").Replace(text)) {
+		if !strings.Contains(line, ":") {
+			encoded += strings.TrimSpace(line)
+		}
+	}
+	blob, err := base64.StdEncoding.DecodeString(encoded)
+	if err != nil || len(blob) < 4 || uint64(binary.BigEndian.Uint32(blob)) > uint64(len(blob)-4) {
+		return "", fmt.Errorf("read the public key: the SSH2 key in %s is damaged", path)
+	}
+	return string(blob[4:4+binary.BigEndian.Uint32(blob)]) + " " + encoded + "\n", nil // The key begins with its type.
 }

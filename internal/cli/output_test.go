@@ -194,13 +194,13 @@ func TestUpload_FileThatChanges(t *testing.T) {
 // TestUserData_IsAlwaysEncoded reads text that happens to be base64. It is encoded all the same, and one that is too large is
 // refused.
 func TestUserData_IsAlwaysEncoded(t *testing.T) {
-	if got, err := readUserData(writeTemp(t, "ud", "abcd")); err != nil || string(got) != "YWJjZA==" {
+	if got, err := readUserData(writeTemp(t, "ud", "abcd"), io.Discard); err != nil || string(got) != "YWJjZA==" {
 		t.Errorf("%q, %v", got, err)
 	}
-	if _, err := readUserData(writeTemp(t, "ud", strings.Repeat("x", maxUserData))); err != nil {
+	if _, err := readUserData(writeTemp(t, "ud", strings.Repeat("x", maxUserData)), io.Discard); err != nil {
 		t.Error(err)
 	}
-	if _, err := readUserData(writeTemp(t, "ud", strings.Repeat("x", maxUserData+1))); err == nil {
+	if _, err := readUserData(writeTemp(t, "ud", strings.Repeat("x", maxUserData+1)), io.Discard); err == nil {
 		t.Error("too much user data is taken")
 	}
 }

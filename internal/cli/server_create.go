@@ -2,12 +2,9 @@ package cli
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
 	"net/url"
-	"os"
 
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/keypairs"
@@ -16,9 +13,6 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 )
-
-// maxUserData is Nova's limit, in bytes before they are encoded.
-const maxUserData = 65535 / 4 * 3
 
 // serverRequest is what the flags of `server create` say.
 type serverRequest struct {
@@ -199,7 +193,7 @@ func (c *cloud) serverOptions(ctx context.Context, name string, q *serverRequest
 		return opts, err
 	}
 	if q.userData != "" {
-		if opts.UserData, err = readUserData(q.userData); err != nil {
+		if opts.UserData, err = readUserData(q.userData, c.notes); err != nil {
 			return opts, err
 		}
 	}
@@ -244,22 +238,4 @@ func (c *cloud) nics(ctx context.Context, names, ports []string) (any, error) {
 		out = append(out, servers.Network{Port: p.ID})
 	}
 	return out, nil
-}
-
-// readUserData reads a file and encodes it, always: the library takes text that happens to be base64 for encoded
-// already.
-func readUserData(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, fmt.Errorf("read the user data: %w", err)
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxUserData+1))
-	if err != nil {
-		return nil, fmt.Errorf("read the user data: %w", err)
-	}
-	if len(data) > maxUserData {
-		return nil, fmt.Errorf("read the user data: %s exceeds the limit of %d bytes: have the guest download the rest", path, maxUserData)
-	}
-	return []byte(base64.StdEncoding.EncodeToString(data)), nil
 }

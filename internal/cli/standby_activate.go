@@ -1,12 +1,14 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -31,13 +33,18 @@ func newStandbyActivateCommand() *cobra.Command {
 	var mapping networkMapping
 	var wait backupWait
 	cmd := clusterCommand("activate STANDBY", "Start a standby's servers", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) (err error) {
-		if req.Before, err = parseBefore(before); err != nil {
+		if req.Before, err = readBefore(cmd.ErrOrStderr(), before, time.Now()); err != nil {
 			return err
 		}
 		if req.Networks, err = mapping.networks(); err != nil {
 			return err
 		}
-		if req.ExternalNetwork = mapping.external; req.DryRun {
+		if req.ExternalNetwork = mapping.external; req.Before != nil {
+			if err := l.printStepBack(cmd, args[0], req); err != nil {
+				return err
+			}
+		}
+		if req.DryRun {
 			s, err := l.checkActivation(cmd.Context(), args[0], req)
 			if err != nil {
 				return err
@@ -80,6 +87,18 @@ func (l *clusterClient) requestActivation(ctx context.Context, name string, req 
 	var res struct{ Standby standby }
 	err := l.call(ctx, http.MethodPost, "/standbys"+segment(name)+"/activate", attributes{"activation": req}, &res)
 	return res.Standby, err
+}
+
+// printStepBack shows the backup that each server would get from an activation with a time.
+func (l *clusterClient) printStepBack(cmd *cobra.Command, name string, req clusterapi.NewStandbyActivation) error {
+	req.DryRun = true
+	s, err := l.requestActivation(cmd.Context(), name, req)
+	for _, m := range s.Members {
+		if m.StepsBackTo != nil {
+			printLine(cmd.ErrOrStderr(), "The %s %s gets its backup from %s.", m.Kind, cmp.Or(m.Name, m.ID), cell(*m.StepsBackTo))
+		}
+	}
+	return err
 }
 
 // checkActivation returns an error for what an activation would fail at.
@@ -178,11 +197,11 @@ const takeoverAdvice = "If the other site has activated them, this one has not n
 func (l *clusterClient) takenOver(ctx context.Context) (all []clusterapi.ListedInstance, err error) {
 	for offset := 0; ; {
 		var page clusterapi.Instances
-		if err := l.get(ctx, fmt.Sprint("/instances?all_projects=true&limit=1000&offset=", offset), &page); err != nil {
+		if err := l.get(ctx, fmt.Sprint("/instances?all_projects=true&elsewhere=taken_over&limit=1000&offset=", offset), &page); err != nil {
 			return nil, err
 		}
 		for _, in := range page.Instances {
-			if in.Elsewhere == "taken_over" {
+			if in.Elsewhere == "taken_over" { // Version 0.5.0 ignores the filter.
 				all = append(all, in)
 			}
 		}

@@ -86,6 +86,10 @@ func TestStandbyCreate_PairsTwoSites(t *testing.T) {
 	c.fails("nothing to copy", "standby create shop --target second-site --overwrite --os-cloud first")
 	c.must("standby delete shop --os-cloud first")
 
+	_, notes, err := c.run("standby", "activate", "shop", "--dry-run", "--before", "2099-01-01")
+	if err != nil || !strings.Contains(notes, "in the future") || !strings.Contains(notes, "The server web gets its backup from 20") {
+		t.Errorf("a step back says %s: %v", notes, err)
+	}
 	c.must("standby switch shop --from first")
 	c.fails("blocked", "%s", pair)
 	waitUntil(t, "the first site has a standby", func() bool { return c.one("standby show shop --os-cloud first")["status"] == "ready" })

@@ -52,6 +52,9 @@ var (
 
 var attributeName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9-]*$`)
 
+// loginPlaceholder matches what other products replace with the login name in a filter.
+var loginPlaceholder = regexp.MustCompile(`%(s|u|uid)\b|%\(\w+\)s|[%$]?\{+ ?\.?\w+ ?\}+`)
+
 // CheckSyntax returns an error if a DN, the attribute or the filter is malformed. They may be empty.
 func (s *Settings) CheckSyntax() error {
 	for _, dn := range []string{s.BaseDN, s.GroupBaseDN} {
@@ -61,6 +64,10 @@ func (s *Settings) CheckSyntax() error {
 	}
 	if s.UserAttribute != "" && !attributeName.MatchString(s.UserAttribute) {
 		return fmt.Errorf("%.80q is not the name of an attribute", s.UserAttribute)
+	}
+	if found := loginPlaceholder.FindString(s.UserFilter); found != "" {
+		return fmt.Errorf("the user filter cannot have the placeholder %.40s: the login name is compared with the user attribute "+
+			"(--user-attribute uid), and the filter only adds a condition, such as (objectClass=person)", found)
 	}
 	if _, err := ldap.CompileFilter(s.UserFilter); s.UserFilter != "" && err != nil {
 		return fmt.Errorf("%.80q is not a filter such as (objectClass=person)", s.UserFilter)

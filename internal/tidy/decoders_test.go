@@ -75,7 +75,6 @@ var decoders = map[string]string{
 	"internal/hostnet/services.parseFrame":        "FuzzFrame",
 	"internal/hostnet/services.parseQuery":        "FuzzQuery",
 	"internal/cli.parsePrefixes":                  "the operator's own settings", "internal/cli.parseBridges": "the operator's own settings", "internal/cli.parseTraits": "the operator's own settings",
-	"internal/cli.parseBefore":                    "the operator's own flag, which only package time reads",
 	"internal/cli.parseForwarders":                "the operator's own settings",
 	"internal/cli.parseOptionalAddress":           "the operator's own settings",
 	"httpapi/network/internal/trace.parseAddress": "addresses that Apply has checked",

@@ -78,3 +78,14 @@ func TestFirmwareState_IsKeptOrNamed(t *testing.T) {
 		t.Error("the TPM was not reset")
 	}
 }
+
+func TestLibvirt_KnowsTheTemplatesWithEnrolledKeys(t *testing.T) {
+	for template, want := range map[string]bool{
+		"/usr/share/edk2/ovmf/OVMF_VARS.secboot.fd": true, "/usr/share/OVMF/OVMF_VARS_4M.ms.fd": true, "/usr/share/qemu/ovmf-x86_64-smm-ms-vars.bin": true,
+		"/usr/share/edk2/ovmf/OVMF_VARS.fd": false, "/srv/a.secboot.d/OVMF_VARS.fd": false, "": false,
+	} {
+		if hasEnrolledKeys(template) != want {
+			t.Errorf("%q: want %t", template, want)
+		}
+	}
+}

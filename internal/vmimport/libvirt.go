@@ -41,7 +41,7 @@ func parseLibvirt(text []byte, open func(name, format string) (Disk, error)) (*M
 		Windows:        libvirtWindows(root),
 		Running:        number(root.Attr("id")) > 0,
 	}
-	m.SecureBoot = strings.Contains(os.Child("nvram").Attr("template"), ".ms.") || slices.ContainsFunc(os.All("feature"), func(f *xmltree.Element) bool {
+	m.SecureBoot = hasEnrolledKeys(os.Child("nvram").Attr("template")) || slices.ContainsFunc(os.All("feature"), func(f *xmltree.Element) bool {
 		return f.Attr("name") == "enrolled-keys" && f.Attr("enabled") == "yes"
 	})
 	if arch := cmp.Or(os.Child("type").Attr("arch"), "x86_64"); arch != "x86_64" && arch != "i686" {

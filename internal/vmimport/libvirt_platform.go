@@ -40,6 +40,9 @@ func libvirtUEFI(root *xmltree.Element) bool {
 	return flash && variables || isUEFIFirmware(loader) || !isBIOSFile(loader) && (flash || variables)
 }
 
+// hasEnrolledKeys matches the templates of UEFI variables that turn Secure Boot on, as Debian, Red Hat and SUSE name them.
+var hasEnrolledKeys = anyOf(`.*(\.ms\.|[._]secboot\.|-ms-)[^/]*`)
+
 func isUEFIFirmware(path string) bool { return isUEFIFile(path) && !isBIOSFile(path) }
 
 // firmwareInArguments returns the option of QEMU that names a firmware, or "".

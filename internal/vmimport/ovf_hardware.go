@@ -54,6 +54,9 @@ func (r *ovfReader) readSettings(m *Machine, system *xmltree.Element) {
 	if strings.HasPrefix(system.Value("VirtualHardwareSection", "System", "VirtualSystemType"), "vmx") {
 		m.Chipset = VMwareChipset
 	}
+	if isParavirtual(system) {
+		m.Refuse("It is a paravirtual Xen guest, which may have no boot loader. Convert it to HVM first.")
+	}
 	m.Serial = system.Value("CustomSerialNumber")
 	for _, s := range ovf.Settings(system) {
 		switch {
@@ -127,6 +130,16 @@ func (r *ovfReader) readItems(m *Machine, system *xmltree.Element) {
 		}
 		m.addDisk(name, controller, d, err)
 	}
+}
+
+// isParavirtual reports whether XenCenter has exported a guest without a policy for booting as HVM.
+func isParavirtual(system *xmltree.Element) bool {
+	set := map[string]bool{}
+	for _, e := range system.All("VirtualSystemOtherConfigurationData") {
+		set[e.Attr("Name")] = e.Value("Value") != ""
+	}
+	kind := system.Value("VirtualHardwareSection", "System", "VirtualSystemType")
+	return !set["HVM_boot_policy"] && !strings.HasPrefix(kind, "hvm") && (strings.HasPrefix(kind, "xen-3.0-") || set["PV_bootloader"] || set["PV_kernel"])
 }
 
 // kindOf counts every item as a disk that refers to one and is no removable medium. XenCenter gives

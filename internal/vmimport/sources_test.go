@@ -132,6 +132,20 @@ func TestOVF_KnowsWindowsInEachSpelling(t *testing.T) {
 	}
 }
 
+func TestOVF_RefusesAParavirtualGuestOfXenCenter(t *testing.T) {
+	const policy = `<VirtualSystemOtherConfigurationData Name="HVM_boot_policy"><Value>BIOS order</Value></VirtualSystemOtherConfigurationData>`
+	for _, c := range []struct {
+		kind, settings string
+		refused        bool
+	}{{"xen-3.0-unknown", "", true}, {"xen-3.0-unknown", policy, false}, {"hvm-3.0-unknown", "", false}, {"vmx-19", "", false}} {
+		all, err := DescribeOVF([]byte(`<Envelope><VirtualSystem id="a"><VirtualHardwareSection><System><VirtualSystemType>` + c.kind +
+			`</VirtualSystemType></System>` + c.settings + `</VirtualHardwareSection></VirtualSystem></Envelope>`))
+		if err != nil || strings.Contains(fmt.Sprint(*all[0]), "paravirtual") != c.refused {
+			t.Errorf("%+v is %+v: %v", c, all[0], err)
+		}
+	}
+}
+
 // XenCenter's disks are storage extents without a controller. The third is on no machine.
 func TestOVF_FindsTheDisksOfXenCenter(t *testing.T) {
 	all, err := DescribeOVF([]byte(`<Envelope>

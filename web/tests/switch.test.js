@@ -68,9 +68,7 @@ suite("switch", { size: 1 }, async (it, { cluster, browser, data }) => {
     const add = async (site, target) =>
       (await site.api("POST", targets, { backup_target: target })).backup_target;
     // The backups that announce a takeover count towards this quota.
-    const project = (await data.memberApi("GET", `/compute/v2.1/servers/${data.servers[0].id}`)).server
-      .tenant_id;
-    await cluster.api("PUT", `/volume/v3/os-quota-sets/${project}`, { quota_set: { backups: 100 } });
+    await cluster.api("PUT", `/volume/v3/os-quota-sets/${data.project.id}`, { quota_set: { backups: 100 } });
     const { recovery_key: firstKey } = await add(cluster, { name: "own", dir: dirs[0] });
     const { recovery_key: secondKey } = await add(second, { name: "own", dir: dirs[1] });
     for (const { id } of data.servers)

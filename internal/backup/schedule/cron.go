@@ -59,7 +59,7 @@ func cronTimesOf(expression string) (c cronTimes, err error) {
 	}
 	fields := strings.Fields(text)
 	if len(fields) != len(cronFields) || strings.Contains(text, "=") {
-		return c, errors.New(`use a time such as 02:30, hourly, daily, weekly, monthly, or five cron fields such as "30 2 * * *"`)
+		return c, errors.New(`use a time such as 02:30 or "mon-fri 02:30", hourly, daily, weekly, monthly, or five cron fields such as "30 2 * * *"`)
 	}
 	for i, set := range []*uint64{&c.minutes, &c.hours, &c.days, &c.months, &c.weekdays} {
 		for item := range strings.FieldsFuncSeq(fields[i], func(r rune) bool { return r == ',' }) {

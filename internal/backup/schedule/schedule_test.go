@@ -40,7 +40,10 @@ func TestCalendar_GivesTheNextTimes(t *testing.T) {
 		{"30 2 * * *", "Europe/Berlin", "2026-03-28T01:30 2026-03-29T01:30 2026-03-30T00:30"},
 		{"30 2 * * *", "Europe/Berlin", "2026-10-24T00:30 2026-10-25T01:30 2026-10-26T01:30"},
 		{"30 1 * * *", "America/New_York", "2026-10-31T05:30 2026-11-01T05:30 2026-11-02T06:30"},
-		{"hourly", "Europe/Berlin", "2026-10-24T23:00 2026-10-25T01:00 2026-10-25T02:00"},
+		{"hourly", "Europe/Berlin", "2026-10-24T23:00 2026-10-25T00:00 2026-10-25T01:00 2026-10-25T02:00"},
+		{"*/5 * * * *", "America/New_York", "2026-11-01T05:50 2026-11-01T05:55 2026-11-01T06:00 2026-11-01T06:05"},
+		{"*/20 * * * *", "Australia/Lord_Howe", "2026-04-04T14:40 2026-04-04T15:10 2026-04-04T15:30"}, // back by half an hour
+		{Canonical(" Mon..Wed, fri  22:00"), "", "2026-01-01T10:00 2026-01-02T22:00 2026-01-05T22:00"},
 		{"daily", "America/Santiago", "2026-09-05T04:00 2026-09-06T04:00 2026-09-07T03:00"}, // midnight is skipped
 	} {
 		calendar, err := Parse(c.expression, c.zone)

@@ -34,6 +34,7 @@ type s3Store struct {
 	location  s3Location
 	secret    string
 	retry     backoff.Policy
+	pages     *pageWatch
 }
 
 func (s *s3Store) String() string { return s.location.String() }
@@ -78,6 +79,8 @@ func (s *s3Store) classify(err error) error {
 		return err
 	case permanent(err):
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
+	case s.pages.last.Load() && (!errors.As(err, &answer) || answer.StatusCode < http.StatusMultipleChoices):
+		return fmt.Errorf("%w: %w", ErrOutage, errWebPage)
 	case !errors.As(err, &answer):
 		return fmt.Errorf("%w: %w", ErrOutage, err)
 	}

@@ -115,19 +115,20 @@ func openS3(c S3Config) (Store, error) {
 	if c.VirtualHosted {
 		lookup = minio.BucketLookupDNS
 	}
+	pages := &pageWatch{RoundTripper: transport}
 	client, err := minio.NewCore(location.host, &minio.Options{
 		Creds:        credentials.NewStaticV4(c.AccessKey, c.SecretKey, ""),
 		Secure:       location.scheme == "https",
 		Region:       c.Region,
 		BucketLookup: lookup,
-		Transport:    transport,
+		Transport:    pages,
 		MaxRetries:   1, // s3Store.run retries.
 	})
 	if err != nil {
 		return nil, fmt.Errorf("use S3 at %s: %w", location, err)
 	}
 	retry := backoff.Policy{Min: 500 * time.Millisecond, Max: 10 * time.Second}
-	return &s3Store{*client, transport, location, c.SecretKey, retry}, nil
+	return &s3Store{*client, transport, location, c.SecretKey, retry, pages}, nil
 }
 
 func newTransport(caCert string) (*http.Transport, error) {

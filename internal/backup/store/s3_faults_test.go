@@ -1,8 +1,10 @@
 package store
 
 import (
+	"context"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -86,5 +88,26 @@ func TestVersioned_ReadsTheSettingOfTheBucket(t *testing.T) {
 		if got := Versioned(t.Context(), s3At(t, server.URL, "")); got != want {
 			t.Errorf("%q gives %v", status, got)
 		}
+	}
+}
+
+func TestS3_SaysThatAWebPageIsNoS3Server(t *testing.T) {
+	console := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, "<!doctype html><html><body>Log in</body></html>")
+	}))
+	defer console.Close()
+	for _, region := range []string{"", "us-east-1"} {
+		st, err := Open(Config{S3: &S3Config{URL: console.URL + "/bucket", Region: region, AccessKey: "a", SecretKey: "s"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx := context.WithValue(t.Context(), noRetryKey{}, true)
+		_, read := st.Get(ctx, Marker, nil, 1<<20)
+		for _, err := range []error{read, st.List(ctx, "", func(Object) error { return nil })} {
+			if err == nil || !strings.Contains(err.Error(), "not an S3 server") {
+				t.Errorf("in region %q, the error is %v", region, err)
+			}
+		}
+		st.Close()
 	}
 }

@@ -5,6 +5,7 @@ import { useGet } from "../../api/query";
 import type { Reply } from "../../api/schemas";
 import {
   Button,
+  CheckField,
   FormDialog,
   Loaded,
   Notice,
@@ -22,7 +23,7 @@ const path = `${cluster}/certificate`;
 
 async function replace(values: FormValues) {
   const [chain, key] = await Promise.all([values.file("chain")?.text(), values.file("key")?.text()]);
-  await api.put(path, { certificate: { chain, key } });
+  await api.put(path, { certificate: { chain, key, force: values.checked("force") } });
 }
 
 function ReplaceDialog() {
@@ -46,6 +47,11 @@ function ReplaceDialog() {
         name="key"
         type="file"
         hint="A PEM file, unless the certificate's file has the key. It cannot be read back."
+      />
+      <CheckField
+        label="Allow it to lack names of the present certificate"
+        name="force"
+        hint="Clients that connect by those names are then locked out."
       />
     </FormDialog>
   );
@@ -84,6 +90,11 @@ export function Certificate() {
               These hosts are down, and serve it once they are back: {printable(c.nodes_down.join(", "))}.
             </Notice>
           )}
+          {c?.warnings?.map((warning) => (
+            <Notice key={warning} tone="warn">
+              {printable(warning)}
+            </Notice>
+          ))}
           {c ? (
             <Properties
               items={[
