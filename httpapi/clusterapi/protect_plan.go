@@ -299,7 +299,8 @@ func (p *protectPlanner) planSettings() {
 		p.step(stepRecycleBin, stepKeep, "Deleted servers can be restored for %s.", periodText(cmp.Or(next.RecycleBin, p.DeferredDelete)))
 	case !p.skips(stepRecycleBin, "Deleted servers are erased at once."):
 		next.RecycleBin, p.op.Settings = protectRecycleBin, &cluster.PutSettings{}
-		p.step(stepRecycleBin, stepAdd, "Deleted servers can be restored for %s.", periodText(protectRecycleBin))
+		p.step(stepRecycleBin, stepAdd, "Deleted servers can be restored for %s. Until then they keep their quota, volumes and ports, "+
+			"and `openstack server delete --wait` keeps waiting.", periodText(protectRecycleBin))
 	}
 	if p.op.Settings != nil {
 		p.op.Settings.Settings = next

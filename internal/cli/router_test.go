@@ -57,3 +57,32 @@ func TestCLI_AServerBehindARouter(t *testing.T) {
 	c.must("router delete edge")
 	c.fails("there is no router", "router show edge")
 }
+
+// A project without a network of its own gets a server that is reached from outside, in one step.
+func TestServerCreate_WithAFloatingIPAndAVolume(t *testing.T) {
+	c := startNode(t)
+	c.useToken()
+	c.furnish()
+	const create = "server create --image debian --flavor small --floating-ip "
+	c.fails("create a private network", create+"web")
+	c.must("network create public --external --vlan 7")
+	c.must("subnet create public --network public --range 203.0.113.0/24")
+	c.fails("needs a network that a router", create+"web --network lan")
+	c.fails("is not a size", create+"web --add-volume 100M")
+	if got := c.names("server list") + c.names("router list"); got != "" {
+		t.Fatalf("the refused commands left %s", got)
+	}
+	c.must("security-group create closed")
+	out, notes, err := c.run(strings.Fields(create + "web --add-volume 2G --add-volume 1 --security-group closed")...)
+	if err != nil || !strings.Contains(out, "203.0.113.3") || !strings.Contains(notes, "ssh debian@203.0.113.3") || !strings.Contains(notes, "do not admit SSH") {
+		t.Fatalf("%v\n%s%s", err, notes, out)
+	}
+	if volumes := c.must("volume list"); strings.Count(volumes, "in-use") != 2 {
+		t.Errorf("the volumes are:\n%s", volumes)
+	}
+	c.must("security-group rule add closed --port 22")
+	_, notes, err = c.run(strings.Fields(create + "db --count 2 --security-group closed")...)
+	if err != nil || strings.Count(notes, "ssh debian@") != 2 || strings.Contains(notes, "do not admit") || strings.Contains(notes, "Created a private") {
+		t.Errorf("%v\n%s", err, notes)
+	}
+}

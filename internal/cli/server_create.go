@@ -28,6 +28,7 @@ type serverRequest struct {
 	zone, host string
 	count      int
 	noStart    bool
+	floating   bool
 	ha         *bool
 	wait       waitFlags
 }
@@ -38,6 +39,10 @@ func newServerCreateCommand(f *cloudFlags) *cobra.Command {
 		if err := q.size.checkNew(cmd, q.boot); err != nil {
 			return err
 		}
+		if q.floating && cmd.Flags().Changed("no-wait") {
+			return usagef("--floating-ip waits for the server, so it cannot be used with --no-wait")
+		}
+		q.wait.wait = q.wait.wait || q.floating
 		return c.createServers(cmd.Context(), args[0], q)
 	})
 	cmd.Long = `Creates a server. With --count, it creates several identical ones named NAME-1, NAME-2 and so on.
@@ -47,8 +52,13 @@ Its size is a flavor, or --vcpus, --ram and --disk if the cluster allows custom 
 
 The command returns as soon as the cluster has accepted the request. With --wait, it returns when
 the server is running, and fails if the server cannot start. With --ha, it also waits until the server
-would fail over.`
+would fail over.
+
+With --floating-ip, the command waits for the server, gives it an external address, and prints how to log in.
+Without --network, the server then joins the project's network that has a router, which is created if there
+is none. The command opens no port: it says if the security groups do not admit SSH.`
 	cmd.Example = `  kilonova server create --image debian-12 --flavor small --network lan --key-name me --wait web-1
+  kilonova server create --image debian-12 --flavor small --key-name me --floating-ip --add-volume 10G web-2
   kilonova server create --image debian-12 --vcpus 4 --ram 6G --disk 50G files
   kilonova server create --image debian-12 --flavor small --network lan --user-data cloud-init.yaml --count 3 web
   kilonova server create --image debian-12 --boot-from-volume 20 --volume-type shared --flavor small --ha db`
@@ -65,6 +75,7 @@ would fail over.`
 	fl.StringVar(&q.zone, "availability-zone", "", "availability zone to run in")
 	fl.StringVar(&q.host, "host", "", "node to run on (administrators only)")
 	fl.IntVar(&q.count, "count", 1, "number of servers to create")
+	fl.BoolVar(&q.floating, "floating-ip", false, "give the server a new floating IP, and print how to log in")
 	fl.BoolVar(&q.noStart, "no-start", false, "create the server stopped")
 	addHAFlag(cmd, &q.ha, "as the flavor or the project has it")
 	q.wait.add(cmd)
@@ -83,6 +94,12 @@ func (c *cloud) createServers(ctx context.Context, name string, q serverRequest)
 	opts, err := c.serverOptions(ctx, name, &q)
 	if err != nil {
 		return err
+	}
+	var route outsideRoute
+	if q.floating {
+		if route, err = c.findOutsideRoute(ctx, &opts); err != nil {
+			return err
+		}
 	}
 	s, err := c.compute()
 	if err != nil {
@@ -104,7 +121,10 @@ func (c *cloud) createServers(ctx context.Context, name string, q serverRequest)
 		}
 		for i := range list {
 			var err error
-			if list[i], err = c.settle(ctx, s, list[i], becomes, q.wait.limit); err == nil && q.ha != nil && *q.ha {
+			if list[i], err = c.settle(ctx, s, list[i], becomes, q.wait.limit); err == nil && q.floating {
+				err = c.giveFloatingIP(ctx, &list[i], route, loginUser(q.boot.imageProperties))
+			}
+			if err == nil && q.ha != nil && *q.ha {
 				err = c.awaitProtection(ctx, list[i], q.wait.limit)
 			}
 			errs = append(errs, err)
