@@ -16,6 +16,9 @@ func secretColumns() []column[string] {
 	return []column[string]{{"Admin password", "admin_password", func(p string) any { return p }}}
 }
 
+// rebuildVersion is the first microversion at which a rebuild also replaces a root disk that is a volume.
+const rebuildVersion = "2.93"
+
 func newRebuildCommand(f *cloudFlags) *cobra.Command {
 	var w waitFlags
 	var q confirmation
@@ -31,7 +34,9 @@ func newRebuildCommand(f *cloudFlags) *cobra.Command {
 		}
 		password := ""
 		err = c.serverActionOn(cmd.Context(), args[0], "rebuild", "", w, func(ctx context.Context, s *gophercloud.ServiceClient, id string) error {
-			made, err := servers.Rebuild(ctx, s, id, opts).Extract()
+			with := *s
+			with.Microversion = rebuildVersion
+			made, err := servers.Rebuild(ctx, &with, id, opts).Extract()
 			if err == nil {
 				password = made.AdminPass
 			}
@@ -42,8 +47,8 @@ func newRebuildCommand(f *cloudFlags) *cobra.Command {
 		}
 		return printOne(c.out, secretColumns(), password)
 	})
-	cmd.Long = `Recreates a server's disk from its original image or another one. All data on the disk is lost.
-The server keeps its ID, IP addresses and volumes.`
+	cmd.Long = `Recreates a server's disk from its original image or another one. All data on the disk is lost,
+also if it is a volume. The server keeps its ID, IP addresses and other volumes.`
 	cmd.Flags().StringVar(&opts.ImageRef, "image", "", "the image, by name or ID")
 	cmd.Flags().StringVar(&opts.AdminPass, "password", "", "administrator password for the guest (default: generated and printed)")
 	q.add(cmd)
