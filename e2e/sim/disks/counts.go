@@ -10,6 +10,7 @@ const (
 	excuseUnnoticed  excuse = "the loss of a replica may be unnoticed"
 	excuseContested  excuse = "commands that replace it have overlapped"
 	excuseUnknown    excuse = "a command has replaced it with unknown content"
+	excuseChanging   excuse = "a command was changing it when the status was read"
 	excuseNeverBuilt excuse = "the creation of its server has failed"
 	excuseAwaitsPool excuse = "its server waits for a dead pool"
 )
@@ -22,6 +23,10 @@ const (
 	countPruned        = "backups deleted by a schedule"
 	countCollected     = "collected chunks"
 	countDamaged       = "damaged backups"
+	countAudited       = "forecasts compared with the files"
+	countFailovers     = "disks that failed over as forecast"
+	countKept          = "disks that came back after the loss of a host, with the forecast " // and its outcome
+	countRestored      = "disks that came back after the loss of the cluster"
 	countUnsynced      = "files that lost unsynced writes"
 )
 

@@ -33,7 +33,7 @@ func (h *history) add(a *action, tookEffect bool, subjects []string) {
 	h.effects[a.name()] = h.effects[a.name()] || tookEffect
 	for _, s := range subjects {
 		for _, name := range []string{s, h.server[s]} {
-			if name != "" && tookEffect && !a.isRepair() {
+			if name != "" && tookEffect && !a.isRepair() && !a.isStatus() {
 				h.of(name)[a.name()] = true
 			}
 		}

@@ -131,6 +131,9 @@ func (w *world) lost() *violation {
 		for _, r := range promised[d].flushed.after {
 			kept := func(f file) bool { return (f.belongsTo(d) || f.isImage()) && f.keeps(d, r, d.disputed || !r.flipped) }
 			if r != nil && !slices.ContainsFunc(files, kept) && w.model.holds(d, promised[d]) {
+				if c := d.claim; c != nil && c.hasAllData() {
+					return &violation{checkStatus, fmt.Sprintf("%v, but record %d is on no device", c, r.serial)}
+				}
 				return &violation{checkLost, fmt.Sprintf("record %d of %s", r.serial, d.name)}
 			}
 		}

@@ -27,6 +27,8 @@
 //   - After the loss of a host, a disk has at least its newest backup since it was last replaced, and no write
 //     that it had gone back on (lost_host.go).
 //   - A guest that runs from a backup reads from it (overlays.go), and what it flushes counts like any other write.
+//   - What "kilonova status" promises is in the files (status.go), and comes back after the loss of a host or
+//     of the cluster (losses.go).
 //   - No guest runs twice, and no volume has two writers.
 //   - A standby at a second site catches up, and starts without its target. Each of its servers then has
 //     exactly the disks of one backup (standby.go).

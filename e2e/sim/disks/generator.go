@@ -1,6 +1,7 @@
 package disks
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -11,7 +12,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 )
 
-// A run has between these numbers of operations, faults and repairs.
+// A run has between these numbers of operations, faults and repairs, unless a loss ends it earlier.
 const minSteps, maxSteps = 15, 60
 
 // generator chooses the steps of a run. It looks at the state only to choose steps that can succeed.
@@ -32,6 +33,7 @@ func newGenerator(w *world) *generator {
 	share := 0.25 + 0.6*g.random.Float64()
 	for _, a := range allActions() {
 		switch {
+		case a.isStatus():
 		case a.isRepair():
 			g.repairs = append(g.repairs, a)
 		case a.isFault() && g.random.Float64() < 0.15+0.15*float64(max(1, a.weight))+g.need(a):
@@ -69,7 +71,12 @@ func (g *generator) run() {
 	if g.random.IntN(2) == 0 {
 		g.takeNamed("fault slow-copies")
 	}
-	for range minSteps + g.random.IntN(maxSteps-minSteps) {
+	steps := minSteps + g.random.IntN(maxSteps-minSteps)
+	loss := pick(g.random, []string{"status and lose host", "status and lose host", "status and lose the cluster", "", ""})
+	if loss != "" {
+		steps = 1 + g.random.IntN(steps)
+	}
+	for range steps {
 		if len(servers(g.w.view())) == 0 {
 			g.takeNamed("server create {new} --image")
 			g.takeNamed("volume create {new} --size 1")
@@ -82,6 +89,39 @@ func (g *generator) run() {
 				break
 			}
 		}
+		if g.random.IntN(6) == 0 {
+			g.w.take("status audit")
+		}
+	}
+	if loss != "" {
+		g.endWithLoss(actionNamed(loss))
+	}
+}
+
+// endWithLoss takes the last step. A backup often comes first, and then a few more steps, as a forecast without
+// one promises little.
+func (g *generator) endWithLoss(loss *action) {
+	if len(slices.DeleteFunc(slices.Clone(g.w.hosts), isSilent)) < hostCount-1 { // The status needs a quorum.
+		for _, h := range g.w.hosts {
+			g.w.take("repair start " + h.name)
+		}
+		g.w.take("repair network")
+		g.w.take("sleep 10s")
+	}
+	if g.random.IntN(3) > 0 {
+		g.takeNamed("backup create --server")
+		for range g.random.IntN(5) {
+			if line := g.choose(g.operations); line != "" {
+				g.take(line)
+			}
+		}
+	}
+	c := g.newChoice()
+	if c.server != nil && g.w.hostOf(c.server.Node) != nil && g.random.IntN(4) > 0 {
+		c.host = g.w.hostOf(c.server.Node)
+	}
+	if line := cmp.Or(c.try(loss, false), c.try(actionNamed("status and lose the cluster"), false)); line != "" {
+		g.w.take(line)
 	}
 }
 

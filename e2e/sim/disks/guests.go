@@ -109,6 +109,7 @@ func (w *world) use(h *host, g guestDisk) {
 		return
 	}
 	w.report(w.model.judge(d, promised, read))
+	w.model.update(func() { w.model.noteReturn(d, began, read.newest()) })
 	if base != nil {
 		w.count(countBackupReads, 1)
 	}

@@ -43,6 +43,7 @@ const (
 	checkMixed       check = "a guest read a disk that never existed"
 	checkReplica     check = "a current replica lacks a flushed write"
 	checkBackup      check = "an available backup lacks a flushed write"
+	checkStatus      check = "the status has promised too much"
 	checkRefused     check = "a command that must succeed has failed"
 	checkTwice       check = "a guest runs twice"
 	checkWriters     check = "a disk has two writers"

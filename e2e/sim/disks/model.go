@@ -27,6 +27,9 @@ type disk struct {
 	replaced  int  // counts the commands that have replaced its content
 	reads     int
 
+	claim     *claim // what the status has promised before the loss of a host, until a guest has read that
+	claimedAt time.Time
+
 	history []datedPromise // each change of what a guest must find
 }
 

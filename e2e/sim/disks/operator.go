@@ -35,6 +35,7 @@ func (w *world) settle() {
 	w.trace("the faults end")
 	w.net.heal()
 	w.plugIn()
+	w.replaceLostHost()
 	w.repair(false)
 	w.undoAdministration()
 	if w.hostWhere(func(h *host) bool { return h.pool.dead }) != nil && w.hostWhere(func(h *host) bool { return h.gone }) == nil {
@@ -43,6 +44,8 @@ func (w *world) settle() {
 	w.repair(true)
 	w.attendServers(true)
 	w.readVolumes()
+	w.checkClaims()
+	w.auditStatus()
 	w.checkDevices()
 	w.checkBackups(true)
 	w.checkStandby()
@@ -57,10 +60,14 @@ func (w *world) repair(deadPools bool) {
 			h.cutPower()
 		}
 		if !h.gone && (deadPools || !h.pool.dead) {
-			h.pool.repair()
+			if h.pool.repair() {
+				w.lastFault = time.Now()
+			}
 		}
 		h.slowDown(0)
-		h.start()
+		if h.start() {
+			w.lastFault = time.Now()
+		}
 	}
 }
 
@@ -105,13 +112,18 @@ func (w *world) undoAdministration() {
 
 // operate runs a command, as a step if an action matches it, and returns its output.
 func (w *world) operate(line string) string {
+	output, _ := w.operateOK(line)
+	return output
+}
+
+func (w *world) operateOK(line string) (output string, ok bool) {
 	s, err := parseStep(line)
 	if err != nil {
 		s = &step{action: &action{}, text: line}
 	}
 	s.w, s.view, s.unrecorded = w, w.view(), true
-	s.run()
-	return s.output
+	ok = s.run()
+	return s.output, ok
 }
 
 // A patient is a server or a volume that the operator attends to.

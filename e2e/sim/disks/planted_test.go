@@ -30,6 +30,17 @@ var quietPlants = []change{
 	{"node/internal/backups/capture.go", "Data: ranges(d.Data, d.Size)", "Data: ranges(d.Data, d.Size/2)"},
 }
 
+// latentPlants show only after a power cut, a collection or a loss. Copies and chunks are not synced, a collection
+// deletes chunks that are in use, and the status counts on data that is not there.
+var latentPlants = []change{
+	{"virt/disk/writer.go", "	return f.disk.Sync()\n", "	return nil\n"},
+	{"virt/disk/writer.go", "cmp.Or(f.disk.Sync(), f.checkSpace(0))", "f.checkSpace(0)"},
+	{"internal/backup/store/dir.go", "errors.Join(f.Sync(), f.Close())", "f.Close()"},
+	{"internal/backup/repository/collect.go", "c.used[e.chunk.fingerprint()] = true", "c.used[e.chunk.fingerprint()] = false"},
+	{"httpapi/internal/health/backups.go", "return saved || wasOwnDisk", "return true || saved || wasOwnDisk"},
+	{"httpapi/internal/health/disks.go", "case shared && !d.Copy.Wrong():", "case v != nil && !d.Copy.Wrong():"},
+}
+
 // A knownBug was in 0.4.0, and a review found it.
 type knownBug struct {
 	script string // in testdata/scripts
@@ -70,7 +81,7 @@ func plant(t *testing.T, changes []change) map[string]string {
 	return files
 }
 
-func TestPlants_StillApply(t *testing.T) { plant(t, slices.Concat(plants, quietPlants)) }
+func TestPlants_StillApply(t *testing.T) { plant(t, slices.Concat(plants, quietPlants, latentPlants)) }
 
 func plantedRunner(t *testing.T, changes []change) runner {
 	testenv.OnlyLong(t)
@@ -121,6 +132,31 @@ func TestPlanted_DirectChecksFindQuietDamage(t *testing.T) {
 	} {
 		if res := r.run(job{Script: script}); res.Broken == nil || res.Broken.Check != want {
 			t.Errorf("got %v, want %q", res.Broken, want)
+		}
+	}
+}
+
+// Power cuts, collections and the steps that read the status each find their bug.
+func TestPlanted_FaultsRevealLatentDamage(t *testing.T) {
+	const (
+		create = "kilonova server create x1 --image os --flavor small --network none --host n2 --wait --property kilonova:replicas=1\nsleep 8s\n"
+		backUp = "kilonova backup create --server x1 --name x3 !\n"
+		attach = "kilonova volume create x2 --size 1 --pool fast --property kilonova:replicas=1 --wait\nkilonova volume attach x2 x1 --wait\nsleep 5s\n"
+		detach = "kilonova volume detach x2 x1 --wait\n"
+		again  = "kilonova volume attach x2 x1 --wait\n"
+	)
+	r := plantedRunner(t, latentPlants)
+	for script, want := range map[string]check{
+		attach + detach + "openstack volume create x4 --source x2\nsleep 3s\nfault blackout": checkOlder,
+		backUp + "fault blackout":                                        checkBackup,
+		backUp + "kilonova backup target collect vault --now":            checkBackup,
+		attach + detach + backUp + again + "status audit":                checkStatus,
+		attach + detach + backUp + again + "status and lose the cluster": checkStatus,
+		attach + "status and lose host n2":                               checkStatus,
+	} {
+		res := r.run(job{Script: parseScript(create + script)})
+		if t.Log(res.Broken); res.Broken == nil || res.Broken.Check != want {
+			t.Errorf("got %v, want %q from:\n%s", res.Broken, want, script)
 		}
 	}
 }

@@ -140,7 +140,7 @@ func (c *coverage) missing(others []*action) (unmet map[string][]string, missed,
 	unmet = map[string][]string{}
 	for _, a := range operations() {
 		for _, b := range others {
-			if b.isRepair() || !b.isFault() && a.name() >= b.name() {
+			if b.isRepair() || b.isStatus() || !b.isFault() && a.name() >= b.name() {
 				continue
 			}
 			if possible++; !c.pairs[[2]string{min(a.name(), b.name()), max(a.name(), b.name())}] {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/node"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/sim"
 )
@@ -49,19 +48,11 @@ func (s *secondSite) proposed(op cluster.Op, err error) {
 }
 
 func (w *world) createSecondSite(project cluster.ProjectID) *secondSite {
-	h := &host{w: w, number: hostCount + 1, name: "s1", address: fmt.Sprintf("127.0.0.%d", hostCount+1), dir: rootDir + "/s1"}
-	site := &secondSite{host: h, project: string(project), reports: make(chan *cluster.ReportStandbyUpdate)}
+	site := w.createOtherCluster("s1", hostCount+1)
+	site.project, site.reports = string(project), make(chan *cluster.ReportStandbyUpdate)
 	vault, _ := w.view().BackupTarget("")
 	key := filepath.Join(scratchDir, "key")
-	w.must(mountDevice(h.dir), os.Symlink(backupDir, siteTarget), os.WriteFile(key, []byte(vault.RecoveryKey), 0o600))
-	var err error
-	h.pool, err = newPool(h)
-	w.must(err)
-	clouds, err := node.Init(h.config())
-	w.must(err)
-	w.client.addCloud(h, clouds)
-	h.start()
-	w.client.insist(site.local("pool add fast --node s1 --dir " + h.pool.dir))
+	w.must(os.Symlink(backupDir, siteTarget), os.WriteFile(key, []byte(vault.RecoveryKey), 0o600))
 	w.client.insist(site.local("backup target add vault --read-only --dir " + siteTarget + " --recovery-key-file " + key))
 	return site
 }

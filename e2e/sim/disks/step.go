@@ -62,8 +62,9 @@ var nameless = strings.NewReplacer("kilonova ", "", " --wait", "", " --no-wait",
 
 func (a *action) isFault() bool  { return strings.HasPrefix(a.line, "fault ") }
 func (a *action) isRepair() bool { return strings.HasPrefix(a.line, "repair ") }
+func (a *action) isStatus() bool { return strings.HasPrefix(a.line, "status ") }
 
-var allActions = sync.OnceValue(func() []*action { return slices.Concat(operations(), faults()) })
+var allActions = sync.OnceValue(func() []*action { return slices.Concat(operations(), faults(), statusSteps()) })
 
 // actionNamed returns the first action whose name starts so, or nil.
 func actionNamed(prefix string) *action {
@@ -140,9 +141,11 @@ func (w *world) take(line string) {
 	s, err := parseStep(text)
 	w.must(err)
 	s.w, s.view = w, w.view()
-	if s.isFault() || s.isRepair() || required {
-		if !s.run() && required {
+	if s.isFault() || s.isRepair() || s.isStatus() || required {
+		if ok := s.run(); !ok && required {
 			w.report(&violation{checkRefused, text + "\n" + s.output})
+		} else if ok && (s.isFault() || s.isRepair()) {
+			w.lastFault = time.Now()
 		}
 		return
 	}

@@ -53,6 +53,9 @@ type world struct {
 	job                   job
 	began                 time.Time
 	scanned               time.Time
+	lastFault             time.Time            // or repair
+	lostHost              *host                // after a forecast of that loss
+	allAreBack            bool                 // says "node replace" of that host
 	chunks                map[string]time.Time // in the backup target after the last step
 	traceFile, resultFile io.Writer
 	hosts                 []*host
