@@ -36,7 +36,7 @@ type options struct {
 	resyncMiB   int
 	snapshotMiB int
 	backupMiB   int // of data on the disk that is backed up
-	historyDays int // of deleted backups in the bucket of standby-scan/seaweedfs
+	scanDeleted int // deleted backups in the bucket of standby-scan/seaweedfs
 }
 
 func main() {
@@ -81,7 +81,7 @@ func command(ctx context.Context, args []string) error {
 	flags.IntVar(&o.resyncMiB, "resync-mib", 1024, "MiB of data for replica/first-build and replica/resync, which needs 20 times as much space")
 	flags.IntVar(&o.loops, "busy", 0, "number of busy loops to run during failover")
 	flags.IntVar(&o.backupMiB, "backup-mib", 2000, "MiB of data on the disk that is backed up, at least 100")
-	flags.IntVar(&o.historyDays, "history-days", 1, "days of deleted backups for standby-scan/seaweedfs")
+	flags.IntVar(&o.scanDeleted, "scan-deleted", 1440, "number of deleted backups for standby-scan/seaweedfs")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}

@@ -33,8 +33,8 @@ type scannedBucket struct {
 	oldest          []string        // the names of the manifests that are deleted next
 }
 
-// compareScans scans two buckets in turns. Only the second has versions of deleted manifests, from some days.
-func (b *bench) compareScans(ctx context.Context, kind string, days int, buckets *[2]scannedBucket, requests *atomic.Int64) error {
+// compareScans scans two buckets in turns. Only the second has versions of deleted manifests.
+func (b *bench) compareScans(ctx context.Context, kind string, deleted int, buckets *[2]scannedBucket, requests *atomic.Int64) error {
 	w, err := startWatch(b.dir, nil)
 	if err != nil {
 		return err
@@ -45,6 +45,7 @@ func (b *bench) compareScans(ctx context.Context, kind string, days int, buckets
 			err = errors.Join(err, buckets[i].change(ctx))
 			began, before := time.Now(), requests.Load()
 			err = errors.Join(err, buckets[i].scan(ctx))
+			b.note("scan %d of bucket %d took %v and %d requests", run, i, time.Since(began).Round(time.Millisecond), requests.Load()-before)
 			took[i], asked[i] = append(took[i], millis(time.Since(began))), append(asked[i], float64(requests.Load()-before))
 		}
 	}
@@ -56,7 +57,7 @@ func (b *bench) compareScans(ctx context.Context, kind string, days int, buckets
 	for run := 1; run <= b.runs; run++ {
 		ratio.Values = append(ratio.Values, took[1][run]/took[0][run])
 	}
-	for i, name := range []string{kind + ", a scan without deleted backups", fmt.Sprintf("%s, a scan with %d days of them", kind, days)} {
+	for i, name := range []string{kind + ", a scan without deleted backups", fmt.Sprintf("%s, a scan with %d of them", kind, deleted)} {
 		b.add(figure{Name: name, Unit: "ms", Values: took[i][1:], During: during}, figure{Name: name + ", requests", Values: asked[i][1:]},
 			figure{Name: name + ", the first after a node's start", Unit: "ms", Values: took[i][:1], During: during})
 	}

@@ -14,13 +14,13 @@ import (
 	"github.com/kilonova/kilonova/internal/backup/store"
 )
 
-const modelHistoryDays = 7
+const modelDeleted = 7 * scanServers * scanBackupsPerDay
 
 // measureModelScan compares scans of two buckets in which each request takes the same time.
 func measureModelScan(ctx context.Context, b *bench) error {
 	var requests atomic.Int64
 	var buckets [2]scannedBucket
-	for i, deleted := range []int{0, scanServers * scanBackupsPerDay * modelHistoryDays} {
+	for i, deleted := range []int{0, modelDeleted} {
 		dir, err := os.MkdirTemp(b.dir, "kn-scan")
 		if err != nil {
 			return err
@@ -41,7 +41,7 @@ func measureModelScan(ctx context.Context, b *bench) error {
 			return err
 		}
 	}
-	return b.compareScans(ctx, "modelled bucket", modelHistoryDays, &buckets, &requests)
+	return b.compareScans(ctx, "modelled bucket", modelDeleted, &buckets, &requests)
 }
 
 // modelBucket is a bucket with Object Lock whose server has an index: a list costs one request for each page that it

@@ -38,7 +38,7 @@ func measureSeaweedScan(ctx context.Context, b *bench) error {
 	}))
 	defer distant.Close()
 	var buckets [2]scannedBucket
-	for i, deleted := range []int{0, scanServers * scanBackupsPerDay * b.historyDays} {
+	for i, deleted := range []int{0, b.scanDeleted} {
 		name, s := fmt.Sprint("bucket-", i), &buckets[i]
 		bucket, err := locktest.Open(server.String(), name, "bench", "secret")
 		if err == nil {
@@ -59,7 +59,7 @@ func measureSeaweedScan(ctx context.Context, b *bench) error {
 		}
 	}
 	b.note("scanning")
-	return b.compareScans(ctx, "SeaweedFS", b.historyDays, &buckets, &requests)
+	return b.compareScans(ctx, "SeaweedFS", b.scanDeleted, &buckets, &requests)
 }
 
 // startSeaweedFS starts an S3 server on a loopback address, whose key is bench:secret.

@@ -155,3 +155,30 @@ func TestHistory_RoutineScansLeaveOldVersionsAlone(t *testing.T) {
 	locks.listed = locks.listed.Add(-maxListPause)
 	scan(1, ended, locked, fresh, unseen, paused)
 }
+
+// shortLists ends each list of current objects after one, and reports no error.
+type shortLists struct{ *lockingStore }
+
+func (s shortLists) List(ctx context.Context, prefix string, each func(store.Object) error) error {
+	var all []store.Object
+	err := s.lockingStore.List(ctx, prefix, func(o store.Object) error { all = append(all, o); return nil })
+	if err != nil || len(all) == 0 {
+		return err
+	}
+	return each(slices.MinFunc(all, func(a, b store.Object) int { return strings.Compare(a.Name, b.Name) }))
+}
+
+func TestHistory_FindsNewBackupsOnAServerThatEndsListsEarly(t *testing.T) {
+	st := shortLists{&lockingStore{memStore: newMemStore()}}
+	r, locks := newRepo(t, st), new(LockCache)
+	want := []string{forge(t, r, "a", `"name":"n"`)}
+	for _, id := range []string{"b", "c", "d"} {
+		want = append(want, forge(t, r, id, `"name":"n"`))
+		reader, err := OpenToRead(t.Context(), st, r.key)
+		check(t, err)
+		reader.UseLockCache(locks)
+		if names, err := reader.manifestNames(t.Context(), ""); err != nil || !slices.Equal(names, want) {
+			t.Fatalf("a scan finds %v, want %v: %v", names, want, err)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kilonova/kilonova/internal/backup/store"
@@ -16,6 +17,8 @@ import (
 //
 // That misses only a manifest that was stored, locked and hidden between two lists. All versions are therefore listed
 // after a pause, every hour, and as soon as somebody has hidden a manifest whose lock has not ended.
+// They are always listed once the server has left a current name out. SeaweedFS 4.18 ends a list of current names after
+// 1,000 entries if one of those was deleted.
 
 const (
 	maxListPause    = 3 * time.Minute
@@ -33,6 +36,7 @@ type LockCache struct {
 	kept   map[string]keptManifest  // by ID; is replaced, never changed
 
 	listed, nextAll time.Time
+	omitsNames      atomic.Bool // the server's list of current names is not complete
 }
 
 type versionKey struct{ name, id string }
@@ -77,7 +81,7 @@ func (h *scanHistory) Versions(ctx context.Context, prefix string) ([]store.Vers
 func (c *LockCache) list(ctx context.Context, r *Repository) (kept map[string]keptManifest, err error) {
 	began := time.Now()
 	c.mu.Lock()
-	last, all := c.kept, began.Sub(c.listed) > maxListPause || !began.Before(c.nextAll)
+	last, all := c.kept, began.Sub(c.listed) > maxListPause || !began.Before(c.nextAll) || c.omitsNames.Load()
 	if all {
 		c.nextAll = began.Add(listAllRetry)
 	}
@@ -99,8 +103,8 @@ func (c *LockCache) list(ctx context.Context, r *Repository) (kept map[string]ke
 	return kept, nil
 }
 
-// listChanges brings the result of the last list up to date. attacked means that a locked manifest was hidden.
-func (c *LockCache) listChanges(ctx context.Context, r *Repository, last map[string]keptManifest) (kept map[string]keptManifest, attacked bool, err error) {
+// listChanges brings the result of the last list up to date, or finds that all versions must be listed.
+func (c *LockCache) listChanges(ctx context.Context, r *Repository, last map[string]keptManifest) (kept map[string]keptManifest, needsAll bool, err error) {
 	objects, err := r.list(ctx, manifestPrefix)
 	if err != nil {
 		return nil, false, err
@@ -113,8 +117,20 @@ func (c *LockCache) listChanges(ctx context.Context, r *Repository, last map[str
 			changed[idOfManifest(o.Name)] = !known
 		}
 	}
+	lastGone := ""
 	for id, m := range last {
-		changed[id] = m.lockedUntil.IsZero() && !current[m.name]
+		if changed[id] = m.lockedUntil.IsZero() && !current[m.name]; changed[id] {
+			lastGone = max(lastGone, m.name)
+		}
+	}
+	if lastGone != "" { // A list that has ended early lacks this one too.
+		versions, err := versionsOf(ctx, r.history, lastGone)
+		if err != nil {
+			return nil, false, err
+		} else if slices.ContainsFunc(versions, func(v store.Version) bool { return v.Current }) {
+			c.omitsNames.Store(true)
+			return nil, true, nil
+		}
 	}
 	maps.DeleteFunc(changed, func(_ string, changed bool) bool { return !changed })
 	ids, kept := slices.Collect(maps.Keys(changed)), maps.Clone(last)
@@ -125,10 +141,10 @@ func (c *LockCache) listChanges(ctx context.Context, r *Repository, last map[str
 		defer mu.Unlock()
 		delete(kept, ids[i])
 		maps.Copy(kept, found)
-		attacked = attacked || time.Now().Before(found[ids[i]].lockedUntil)
+		needsAll = needsAll || time.Now().Before(found[ids[i]].lockedUntil)
 		return err
 	})
-	return kept, attacked, err
+	return kept, needsAll, err
 }
 
 // listVersions returns the manifests with a prefix that are current or were locked, by ID. Of several attempts with
