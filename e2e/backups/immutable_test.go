@@ -4,8 +4,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -36,11 +38,15 @@ func startSeaweedFS(s *harness.Cluster) lockedBucket {
 	s.Must(os.WriteFile(config, []byte(`{"identities":[{"name":"cluster","credentials":[{"accessKey":"cluster","secretKey":"secret"}],
 		"actions":["Admin","Read","Write","List","Tagging"]}]}`), 0o600))
 	s.Must(os.WriteFile(secretFile, []byte("secret\n"), 0o600))
+	// Its sockets in /tmp are named after its ports, so two servers must not share those.
+	base := 20000 + 4*int(netip.MustParseAddr(host.Address()).As4()[2])
+	port := func(i int) string { return strconv.Itoa(base + i) }
 	server, err := host.Start("weed", nil, filepath.Join(bin, "weed"), "server", "-dir", dir, "-ip", host.Address(), "-master.telemetry=false",
+		"-master.port", port(0), "-volume.port", port(1), "-filer.port", port(2), "-s3.port", port(3),
 		"-master.volumeSizeLimitMB", "256", "-volume.max", "32", "-s3", "-s3.config", config, "-s3.port.iceberg", "0")
 	s.Must(err)
 	s.T.Cleanup(func() { _ = server.Kill() })
-	url := "http://" + host.Address() + ":8333"
+	url := "http://" + host.Address() + ":" + port(3)
 	bucket, err := locktest.Open(url, "vault", "cluster", "secret")
 	s.Must(err)
 	s.Eventually("SeaweedFS creates the bucket", harness.BootLimit, func() error { return bucket.Create(s.Ctx) })

@@ -19,6 +19,7 @@ import (
 // Two clusters of three hosts are paired with one command, and meet a disaster, a mistaken activation and ransomware.
 func TestTwoSites_OnDirectories(t *testing.T) {
 	first, second := startSites(t, 3)
+	bootWriter(first)
 	tryTwoSites(first, second, "--dir", first.target, "--reverse-dir", second.target)
 }
 
@@ -26,6 +27,7 @@ func TestTwoSites_OnDirectories(t *testing.T) {
 func TestTwoSites_OnSeaweedFS(t *testing.T) {
 	first, second := startSites(t, 3)
 	bucket := startSeaweedFS(first.Cluster)
+	bootWriter(first)
 	behind, err := url.Parse(strings.TrimSuffix(bucket.flags[1], "/vault/site"))
 	first.Must(err)
 	flags := map[*site]func(owner *site) []string{}
@@ -48,7 +50,6 @@ func TestTwoSites_OnSeaweedFS(t *testing.T) {
 }
 
 func tryTwoSites(first, second *site, pairing ...string) {
-	bootWriter(first)
 	first.Kilonova(first.Via, "cluster", "settings", "--cold-start-wait", "0s")
 	first.must("server", "set", first.ID, "--ha")
 	first.AwaitReplica("")
@@ -83,6 +84,13 @@ func (s *site) guests() (n int) {
 func (s *site) checkRunsAlone(other *site) int {
 	s.T.Helper()
 	s.Guest = awaitGuest(s.Cluster, s.ID)
+	before := s.Report() // The console may still end with an earlier boot at this site.
+	s.Eventually("the guest counts", harness.BootLimit, func() error {
+		if now := s.Report(); !now.Ready || now.ID != now.Last().ID || now.ID == before.ID && now.Count == before.Count {
+			return fmt.Errorf("it is at %d in boot %s", now.Count, now.ID)
+		}
+		return nil
+	})
 	s.Eventually("one guest runs", harness.ActLimit, func() error {
 		if here, there := s.guests(), other.guests(); here != 1 || there != 0 {
 			return fmt.Errorf("%s has %d, and %s has %d", s.name, here, other.name, there)

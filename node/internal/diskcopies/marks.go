@@ -36,6 +36,9 @@ func markOf(in *cluster.Instance, f file) mark {
 		if m.Disk = fmt.Sprintln(v.File.Place, v.File.SizeGiB, a.ID); a.Boot { // A rebuild reimages it.
 			m.Disk += fmt.Sprint(in.Epoch)
 		}
+		if v.Takeovers > 0 { // A failback writes it in place.
+			m.Disk += fmt.Sprint(" takeover ", v.Takeovers)
+		}
 	}
 	return m
 }
