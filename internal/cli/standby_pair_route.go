@@ -92,7 +92,8 @@ func (r *backupRoute) wanted() (*backupTarget, error) {
 }
 
 // choose finds the two sides of the route among the targets that exist. It prefers the location that is wanted, then the
-// reading site's target with a name or an ID, then a target that the sites share, and then the writing site's default.
+// reading site's target with a name or an ID, then a target that the sites share, and then the first site's default.
+// The second site's default is never shared unasked, because its key opens the backups of that site's own projects.
 func (r *backupRoute) choose(wanted *backupTarget, named string) {
 	readerOf := func(w backupTarget) backupTarget {
 		return r.reading.target(func(t backupTarget) bool { return t.RepositoryID == w.RepositoryID })
@@ -108,7 +109,7 @@ func (r *backupRoute) choose(wanted *backupTarget, named string) {
 		r.writer, r.reader = r.writing.target(func(t backupTarget) bool { return t.RepositoryID == reader.RepositoryID }), reader
 		return
 	default:
-		if r.writer = r.writing.target(func(t backupTarget) bool { return !t.ReadOnly && readerOf(t).ReadOnly }); r.writer.ID == "" {
+		if r.writer = r.writing.target(func(t backupTarget) bool { return !t.ReadOnly && readerOf(t).ReadOnly }); r.writer.ID == "" && r.prefix == "" {
 			r.writer = r.writing.target(func(t backupTarget) bool { return t.Default })
 		}
 	}

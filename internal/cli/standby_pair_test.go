@@ -35,7 +35,8 @@ func startSites(t *testing.T) *cli {
 func TestStandbyCreate_PairsTwoSites(t *testing.T) {
 	testenv.Slow(t)
 	c, there, back := startSites(t), t.TempDir(), t.TempDir()
-	c.must("cluster protect --dir %s --skip reserve", t.TempDir())
+	state := t.TempDir()
+	c.must("cluster protect --dir %s --skip reserve", state)
 	setup := func() string {
 		return fmt.Sprint(c.names("backup target list"), "|", c.names("backup schedule list"), "|",
 			c.names("backup target list --os-cloud first"), "|", c.names("backup schedule list --os-cloud first"))
@@ -45,8 +46,11 @@ func TestStandbyCreate_PairsTwoSites(t *testing.T) {
 	c.fails("needs --from", "standby create shop --target first --dry-run")
 	c.fails("a place of its own", "standby create shop --from first --dir %s --reverse-dir %[1]s", there)
 	c.fails("blocked", "standby create admin --from first --dir %s --reverse-dir %s", there, back)
-	if out, _, err := c.run("standby", "create", "shop", "--from", "first", "--dir", there); err == nil || !strings.Contains(out, "may hold the state") {
+	if out, _, err := c.run("standby", "create", "shop", "--from", "first", "--dir", there, "--reverse-dir", state); err == nil || !strings.Contains(out, "may hold the state") {
 		t.Errorf("the target with the cluster's state is shared: %v\n%s", err, out)
+	}
+	if out, _, err := c.run("standby", "create", "shop", "--from", "first", "--dir", there); err == nil || !strings.Contains(out, "There is no target") {
+		t.Errorf("this cluster's default target is shared unasked: %v\n%s", err, out)
 	}
 	pair := fmt.Sprintf("standby create shop --from first --dir %s --reverse-dir %s", there, back)
 	if out := c.must("%s --dry-run", pair); strings.Count(out, " add ") != 7 || setup() != before {

@@ -77,19 +77,20 @@ func (p *standbyPass) ensureCatalog(released []*cluster.StandbyMember) {
 	}
 }
 
-// ensureFlavor creates a server's flavor for the project alone. Apply has removed what it may not grant.
+// ensureFlavor creates a server's flavor for the project alone. It has only the size, because extra specs that one server
+// was granted would otherwise be those of any new server.
 func (p *standbyPass) ensureFlavor(f cluster.Flavor) error {
 	_, custom := cluster.ParseCustomSize(f.ID)
 	switch old, exists := p.view.Flavor(f.ID); {
 	case custom || exists && old.OpenTo(p.project):
 		return nil
 	case !exists:
-		f.Revision, f.Private, f.Disabled, f.Access, f.GrownFrom = 0, true, false, nil, cluster.GuestSize{}
+		f.Revision, f.Private, f.Disabled, f.Access, f.GrownFrom, f.ExtraSpecs = 0, true, false, nil, cluster.GuestSize{}, nil
 	case old.VCPUs == f.VCPUs && old.MemoryMiB == f.MemoryMiB && old.DiskGiB == f.DiskGiB && old.Ephemeral == f.Ephemeral &&
-		old.SwapMiB == f.SwapMiB && maps.Equal(old.ExtraSpecs, f.ExtraSpecs): // It gives the project nothing new.
+		old.SwapMiB == f.SwapMiB && len(old.ExtraSpecs) == 0: // The standby of another project may have created it.
 		f = *old
 	default:
-		return cluster.Errorf(cluster.Conflict, "This cluster has another private flavor with its ID.")
+		return cluster.Errorf(cluster.Conflict, "This cluster has a private flavor with its ID. Give the project access to that.")
 	}
 	f.Access = append(slices.Clone(f.Access), p.project)
 	return p.do(&cluster.PutFlavor{Flavor: f})
@@ -117,8 +118,8 @@ func (p *standbyPass) ensureImage(id cluster.ImageID) error {
 	return err
 }
 
-// ensureKeyPair gives a server's key pair to the user with the saved name. That user needs a role in the
-// project, because the first site could otherwise add a key to any account.
+// ensureKeyPair gives a server's key pair to the user with the saved name. A key pair is valid in all projects
+// of its user, so the first site may add one only for a user who has no other rights here.
 func (p *standbyPass) ensureKeyPair(in *cluster.Instance) error {
 	for _, saved := range p.saved.Catalog.KeyPairs {
 		k := saved.KeyPair
@@ -131,9 +132,22 @@ func (p *standbyPass) ensureKeyPair(in *cluster.Instance) error {
 		}
 		if _, exists := p.view.KeyPair(user.ID, k.Name); exists {
 			return nil
+		} else if p.hasOtherRights(user.ID) {
+			return cluster.Errorf(cluster.Conflict, "The user %s has rights beyond the project, and must import it.", user.Name)
 		}
 		k.User = user.ID
 		return p.do(&cluster.CreateKeyPair{KeyPair: k, Project: p.project})
 	}
 	return nil
+}
+
+func (p *standbyPass) hasOtherRights(user cluster.UserID) bool {
+	for project := range p.view.Projects() {
+		for _, role := range p.view.RolesAt(user, cluster.Place{Project: project.ID}) {
+			if project.ID != p.project || role.Name == cluster.RoleAdmin {
+				return true
+			}
+		}
+	}
+	return false
 }

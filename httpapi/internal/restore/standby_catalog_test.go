@@ -22,14 +22,14 @@ func (s *secondSite) backupWithCatalog() *manifest {
 }
 
 // An activation creates what the server names, and nothing that another project would list or that needs a grant.
-// A user gets the key pair only with a role in the project.
+// A user gets the key pair only with a role in the project, and none in another.
 func TestStandby_CreatesWhatItsServersName(t *testing.T) {
 	s := newSecondSite(t, cluster.CommandVersion)
 	s.must(&cluster.PutUser{User: cluster.User{ID: "ann-here", Name: "ann"}})
 	s.follow(s.backupWithCatalog())
 	s.wantNotes(cluster.NetworkMapping{}, "Give the user ann a role", "Debian has its ID here")
 	view := s.view()
-	if f, ok := view.Flavor("s"); !ok || !f.OpenTo("shop") || f.OpenTo("blue") || len(f.ExtraSpecs) != 1 {
+	if f, ok := view.Flavor("s"); !ok || !f.OpenTo("shop") || f.OpenTo("blue") || len(f.ExtraSpecs) != 0 {
 		t.Errorf("the flavor is %+v", f)
 	}
 	if img, ok := view.Image("debian"); !ok || img.Name != "Debian" || img.Owner != "" || !img.Hidden || img.Status != cluster.ImageQueued {
@@ -45,7 +45,13 @@ func TestStandby_CreatesWhatItsServersName(t *testing.T) {
 	}
 
 	member, _ := view.RoleNamed("member")
-	s.must(&cluster.PutAssignment{Assignment: cluster.Assignment{User: "ann-here", Project: "shop", Role: member.ID}})
+	other := cluster.Assignment{User: "ann-here", Project: "blue", Role: member.ID}
+	s.must(&cluster.PutAssignment{Assignment: cluster.Assignment{User: "ann-here", Project: "shop", Role: member.ID}}, &cluster.PutAssignment{Assignment: other})
+	s.activate(cluster.NetworkMapping{})
+	if _, ok := s.view().KeyPair("ann-here", "laptop"); ok {
+		t.Error("a user of another project has got the key pair")
+	}
+	s.must(&cluster.DeleteAssignment{Assignment: other})
 	s.activate(cluster.NetworkMapping{})
 	if _, ok := s.view().KeyPair("ann-here", "laptop"); !ok {
 		t.Error("a second activation has not created the key pair")

@@ -22,9 +22,10 @@ import (
 // an activation may have caused.
 
 const (
-	scrubEvery    = 5 * time.Second
-	scrubStep     = 256 * repository.ChunkSize
-	unreadableFor = 3 // steps in a row
+	scrubEvery      = 5 * time.Second
+	scrubStep       = 256 * repository.ChunkSize
+	unreadableFor   = 3                // steps in a row
+	unreadablePause = 10 * time.Minute // between them, which outlasts a passing fault of the host or its storage
 )
 
 // memberScrub is the position of a scrub. It begins again when the daemon does.
@@ -38,7 +39,7 @@ type memberScrub struct {
 // localError is a failure to read a member's own disk, and not one of its target.
 type localError struct {
 	error
-	lost bool // Otherwise the cause may lie elsewhere, such as in qemu-nbd, and the file is kept.
+	missing bool
 }
 
 func isMissing(at nbd.Source) bool {
@@ -120,10 +121,12 @@ func (u *updater) scrubStep(ctx context.Context, view *cluster.View, m *cluster.
 		switch read = found.Read; {
 		case isLocal:
 			if s.failures++; s.failures < unreadableFor {
-				s.retryAt = time.Now().Add(scrubEvery)
+				if s.retryAt = time.Now().Add(unreadablePause); local.missing {
+					s.retryAt = time.Now().Add(scrubEvery)
+				}
 				return read
 			}
-			report.Unreadable = local.lost
+			report.Unreadable = local.missing || errors.Is(local.error, delta.ErrUnreadable) // Otherwise qemu-nbd may be at fault.
 			report.Damage = printable.Text(fmt.Sprintf("Disk %s cannot be read (%v)", disks[s.disk].Name, err), maxErrorBytes)
 		case err != nil: // The scan reports a target that cannot be read, and an update follows a backup that is gone.
 			s.retryAt = time.Now().Add(time.Minute)
@@ -171,7 +174,7 @@ func (u *updater) compare(ctx context.Context, view *cluster.View, m *cluster.St
 	defer local.Close()
 	found, err := delta.Compare(ctx, index, local, offset, scrubStep)
 	if errors.Is(err, delta.ErrUnreadable) && ctx.Err() == nil {
-		err = localError{err, true}
+		err = localError{err, false}
 	}
 	return found, err
 }

@@ -18,7 +18,8 @@ const (
 	announceEvery = time.Second
 	noticeEvery   = 10 * time.Second
 
-	noticesAtOnce = 256 // in one command
+	noticesAtOnce = 256     // in one command
+	maxTakeovers  = 1 << 32 // A reclaim must be able to exceed the count.
 )
 
 // readTakeovers reports the takeovers that another cluster lists on a target.
@@ -37,7 +38,7 @@ func (s *scanner) readTakeovers(ctx context.Context, target *cluster.BackupTarge
 		return err
 	}
 	view, _ = s.cfg.Cluster.Latest()
-	for some := range slices.Chunk(slices.DeleteFunc(all, func(n cluster.TakeoverNotice) bool { return !view.IsNews(n) }), noticesAtOnce) {
+	for some := range slices.Chunk(slices.DeleteFunc(all, func(n cluster.TakeoverNotice) bool { return n.Takeovers > maxTakeovers || !view.IsNews(n) }), noticesAtOnce) {
 		if err := loop.Propose(ctx, s.cfg.Cluster, &cluster.NoticeTakeovers{Notices: some}); err != nil {
 			return err
 		}
