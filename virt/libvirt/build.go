@@ -77,7 +77,7 @@ func (d *Driver) build(ctx context.Context, g virt.Guest) error {
 		return err
 	}
 	p.uefi, p.baseBytes, p.addresses = firmware.image, subclusterBase(g.Root), d.addressSpaceFor(g)
-	p.vgpus = d.vgpuFunctions(g.Claim)
+	p.vgpus, p.hostBits = d.vgpuFunctions(g.Claim), d.hardware.PhysicalBits()
 	if err := d.removeMediated(g.Stamp.Instance); err != nil { // The start creates those of the new claim.
 		return err
 	}

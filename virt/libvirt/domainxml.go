@@ -26,6 +26,7 @@ type platform struct {
 	baseBytes  int64                    // see subclusterBase
 	settings   hostSettings
 	addresses  addressSpace // of a guest with PCI devices
+	hostBits   int          // of a physical address
 	slots      slotRecord   // see keepSlots
 	vgpus      []string     // the claimed functions that become vGPUs themselves
 
@@ -87,6 +88,9 @@ func domainXML(g virt.Guest, p platform, at place) (string, error) {
 	addGenerationID(&dom, g.Platform.GenerationID, p)
 	setIOThread(&dom, p.ioThread)
 	if err := addDedicated(&dom, g, p); err != nil {
+		return "", err
+	}
+	if err := addLargeGuest(&dom, g, p); err != nil {
 		return "", err
 	}
 	addSettings(&dom, g, p)

@@ -140,6 +140,11 @@ func New(cfg Config) (*Driver, error) {
 	if err := s.prepare(); err != nil {
 		return nil, fmt.Errorf("prepare %s: %w", s.root, err)
 	}
+	if !cfg.mock() && !cfg.xen() {
+		if err := raiseAIOLimit(aioLimitFile); err != nil {
+			cfg.Log.Warn("failed to raise a limit of the kernel, continuing with the present one", "err", err)
+		}
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	d := &Driver{
 		cfg:       cfg,

@@ -138,7 +138,7 @@ func newAddressSpace(regionBytes uint64, memoryMiB int64, hostBits int) addressS
 		return addressSpace{}
 	}
 	window := uint64(max(ovmfWindowMiB, 2<<bits.Len64((regionBytes-1)>>20)))
-	needed := 20 + bits.Len64(uint64(memoryMiB)+4<<10+3*window)
+	needed := addressBitsFor(memoryMiB, window)
 	return addressSpace{windowMiB: window, bits: min(hostBits, max(needed, leastAddressBits))}
 }
 

@@ -38,6 +38,7 @@ func CheckHost(ctx context.Context, cfg Config, report func(check string, requir
 		}
 		report("libvirt-guests", true, err)
 	}
+	report("number of guests", false, checkAIOLimit(aioLimitFile))
 	var noFirmware error
 	if found, _ := filepath.Glob("/usr/share/qemu/firmware/*.json"); len(found) == 0 { // The pattern is valid.
 		noFirmware = errors.New("servers cannot boot with UEFI: install the package ovmf, or qemu-efi-aarch64 on arm64")
