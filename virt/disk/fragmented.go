@@ -13,11 +13,11 @@ const maxReflinkExtents = 4096
 
 // fiemapRequest is struct fiemap of linux/fiemap.h, with space for one extent too many.
 type fiemapRequest struct {
-	_, length     uint64
+	start, length uint64
 	_             uint32 // flags
 	mapped, count uint32
 	_             uint32
-	_             [maxReflinkExtents + 1][7]uint64
+	extents       [maxReflinkExtents + 1][7]uint64
 }
 
 const fsIocFiemap = 0xc020660b

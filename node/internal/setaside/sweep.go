@@ -18,14 +18,15 @@ import (
 	"github.com/kilonova/kilonova/node/failpoint"
 	"github.com/kilonova/kilonova/node/internal/loop"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
 )
 
 // retryProofEvery is the pause after a proof has failed.
 const retryProofEvery = 3 * time.Second
 
-// headroom is the free space below which files that are set aside are deleted early. Guests cannot write
-// that much between two passes.
-func headroom(capacity int64) int64 { return min(capacity/10, 8<<30) }
+// headroom is the free space below which files that are set aside are deleted early. Guests on NVMe take
+// several seconds to write that much, which leaves time for a proof and a commit.
+func headroom(capacity int64) int64 { return min(capacity/10, 64<<30) }
 
 // directory is the state of the files that are set aside in one pool.
 type directory struct {
@@ -34,7 +35,8 @@ type directory struct {
 	device      atomic.Uint64
 	reclaimable atomic.Int64 // bytes
 
-	proved map[name]bool // The first proof for these has succeeded. Only sweep uses it.
+	proved map[name]bool        // The first proof for these has succeeded. Only sweep uses it.
+	frees  map[name]measurement // Only sweep uses it.
 }
 
 func (s *Store) directory(root string) *directory {
@@ -64,7 +66,7 @@ func (s *Store) directories(view *cluster.View) []*directory {
 type entry struct {
 	name
 	record *cluster.SetAsideCopy // nil: the file is no consistent copy, or its record has been dropped
-	bytes  int64                 // that its deletion would free
+	bytes  int64                 // the most that its deletion would free
 }
 
 // entries lists a directory, beginning with the files that are worth the least.
@@ -95,7 +97,7 @@ func (s *Store) sweep(ctx context.Context, d *directory) {
 	s.freeSpace(ctx, d, s.headroom)
 	view, _ := s.Cluster.Latest()
 	all, err := s.entries(d, view)
-	proved, reclaimable, asked := map[name]bool{}, int64(0), false
+	proved, frees, reclaimable, asked := map[name]bool{}, map[name]measurement{}, int64(0), false
 	for _, e := range all {
 		tried, failing := s.failing(e.id)
 		due := isDue(view, e.name, e.record)
@@ -110,18 +112,35 @@ func (s *Store) sweep(ctx context.Context, d *directory) {
 			asked, proved[e.name] = true, s.prove(ctx, e.name, true) == nil
 		}
 		if !due && proved[e.name] && !view.Recovers(e.record) && !s.isHeld(view, e, forgetAfter) {
-			reclaimable += e.bytes
+			frees[e.name] = d.frees[e.name].renewed(e.in(d.root))
+			reclaimable += min(e.bytes, frees[e.name].bytes)
 		}
 		if asked { // A proof can take long.
 			s.freeSpace(ctx, d, s.headroom)
 			asked = false
 		}
 	}
-	d.proved = proved
+	d.proved, d.frees = proved, frees
 	d.reclaimable.Store(reclaimable)
 	if err != nil && ctx.Err() == nil {
 		s.Log.Warn("failed to delete a copy that is set aside, will retry", "err", err)
 	}
+}
+
+// measurement is what the deletion of a file is known to free.
+type measurement struct {
+	bytes int64
+	until time.Time
+}
+
+// renewed measures a file again, which may take a hundredth of the time. A fragmented file takes long.
+func (m measurement) renewed(path string) measurement {
+	began := time.Now()
+	if began.Before(m.until) {
+		return m
+	}
+	bytes, _ := disk.UnsharedBytes(path)
+	return measurement{bytes, began.Add(100 * time.Since(began))}
 }
 
 // isHeld reports whether the proof for any disk of a file's copy has failed within a time.

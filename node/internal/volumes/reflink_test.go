@@ -164,3 +164,30 @@ func TestReflink_IsDeclinedForAFragmentedFileInUse(t *testing.T) {
 		}
 	}
 }
+
+// The deletion of a file frees only what it no longer shares with its reflink. It has more extents than one request lists.
+func TestUnsharedBytes_LeavesOutWhatAReflinkShares(t *testing.T) {
+	const extents, block = 5000, 4096
+	s, dir := subject{T: t}, mountXFS(t, "reflink=1")
+	old, reused := filepath.Join(dir, "old"), filepath.Join(dir, "reused")
+	f, err := os.Create(old)
+	s.must(err)
+	defer f.Close()
+	s.must(f.Truncate(2 * extents * block))
+	for i := range int64(extents) {
+		_, err = f.WriteAt(bytes.Repeat([]byte{1}, block), 2*i*block)
+		s.must(err)
+	}
+	s.must(f.Sync())
+	want := func(blocks int64) {
+		t.Helper()
+		if got, known := disk.UnsharedBytes(old); !known || got != blocks*block {
+			t.Errorf("got %d blocks (%t), want %d", got/block, known, blocks)
+		}
+	}
+	want(extents)
+	s.must(exec.Command("cp", "--reflink=always", old, reused).Run())
+	want(0)
+	s.must(os.Truncate(reused, 2*100*block))
+	want(extents - 100)
+}

@@ -1,0 +1,50 @@
+package disk
+
+import (
+	"math"
+	"os"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// The fields and flags of struct fiemap_extent.
+const (
+	extentOffset, extentLength, extentFlags = 0, 2, 5
+	extentLast, extentShared                = 0x1, 0x2000
+)
+
+// UnsharedBytes returns how much space the deletion of a file would free. That leaves out the blocks that it
+// shares with a reflink or a snapshot. It returns false if the file system does not tell, as ZFS and NFS do not.
+func UnsharedBytes(path string) (bytes int64, known bool) {
+	f, err := os.Open(path)
+	if err != nil {
+		return 0, false
+	}
+	defer f.Close()
+	var fs unix.Statfs_t
+	var st unix.Stat_t
+	if unix.Fstatfs(int(f.Fd()), &fs) != nil || unix.Fstat(int(f.Fd()), &st) != nil {
+		return 0, false
+	} else if st.Nlink > 1 {
+		return 0, true
+	} else if fs.Type == unix.EXT4_SUPER_MAGIC || fs.Type == unix.TMPFS_MAGIC { // They share nothing.
+		return st.Blocks * 512, true
+	}
+	for r := new(fiemapRequest); ; {
+		r.length, r.count = math.MaxUint64-r.start, uint32(len(r.extents))
+		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, f.Fd(), fsIocFiemap, uintptr(unsafe.Pointer(r))); errno != 0 {
+			return 0, false
+		}
+		last := r.mapped == 0
+		for _, e := range r.extents[:r.mapped] {
+			if e[extentFlags]&extentShared == 0 {
+				bytes += int64(e[extentLength])
+			}
+			r.start, last = e[extentOffset]+e[extentLength], e[extentFlags]&extentLast != 0
+		}
+		if last {
+			return min(bytes, st.Blocks*512), true // A compressed extent takes less than its length.
+		}
+	}
+}
