@@ -128,7 +128,7 @@ func TestLimitQueueing_EndsEndlessQueueing(t *testing.T) {
 }
 
 func TestLimitQueueing_NamesAnNVMeControllerThatNeverFails(t *testing.T) {
-	for limit, endless := range map[string]bool{"off": true, "30": false} {
+	for limit, endless := range map[string]bool{"off": true, "600": true, "30": false} {
 		h := Host{Sys: t.TempDir()}
 		files(t, h.Sys+"/class/nvme/nvme1", "ctrl_loss_tmo", "off", "fast_io_fail_tmo", limit)
 		if err := h.LimitQueueing(t.Context(), &LUN{NVMe: true, Paths: []Path{{Device: "nvme1"}}}); (err != nil) != endless {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -62,14 +63,23 @@ func (h Host) settingsOf(wwid string) string {
 	return filepath.Join(cmp.Or(h.Etc, "/etc"), "multipath/conf.d", "kilonova-"+wwid+".conf")
 }
 
+// longQueueing is the time in seconds after which guests have run into their own timeouts.
+const longQueueing = 120
+
+// isLong reports whether a timeout of an NVMe controller is off, or too long.
+func isLong(seconds string) bool {
+	n, _ := strconv.Atoi(seconds)
+	return seconds == "off" || n > longQueueing
+}
+
 // LimitQueueing makes the requests to a LUN fail some time after its last path has, or returns why they may not.
 // multipath's defaults for many arrays queue them for ever, so guests would hang instead of pausing. A LUN that
 // has a limit, or does not queue, keeps its settings.
 func (h Host) LimitQueueing(ctx context.Context, l *LUN) error {
 	if l.NVMe { // The settings belong to a controller, which other namespaces share.
 		for _, p := range l.Paths {
-			if h.attribute("class/nvme", p.Device, "ctrl_loss_tmo") == "off" && h.attribute("class/nvme", p.Device, "fast_io_fail_tmo") == "off" {
-				return fmt.Errorf("%s reconnects for ever: connect it with --fast_io_fail_tmo", p.Device)
+			if isLong(h.attribute("class/nvme", p.Device, "ctrl_loss_tmo")) && isLong(h.attribute("class/nvme", p.Device, "fast_io_fail_tmo")) {
+				return fmt.Errorf("%s holds requests for more than %d s while it reconnects: connect it with --fast_io_fail_tmo=60", p.Device, longQueueing)
 			}
 		}
 		return nil
