@@ -82,7 +82,7 @@ func awaitsThird(view *cluster.View, in *cluster.Instance) bool {
 func (l *Leader) followSuccessors(view *cluster.View) (building int) {
 	for in := range view.InstancesWithThird() {
 		if c := in.UsableThird(); c != nil && c.Third.Replaces {
-			if view.MayPlaceThird(in) && !view.DeclaredDead(c.Node) { // Others make no progress.
+			if c.Build.Full && view.MayPlaceThird(in) && !view.DeclaredDead(c.Node) { // Others have their data, or make no progress.
 				building++
 			}
 			l.successors[in.ID] = uselessReplica{epoch: in.Replica.Epoch, seen: l.rid}

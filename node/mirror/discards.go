@@ -20,7 +20,9 @@ func (c *replicaLink) reclaim(ctx context.Context) (action, reason) {
 	ctx, cancel := c.whileAnswering(ctx)
 	defer cancel()
 	more, err := driver.ReclaimSpace(ctx, pairOf(c.in), c.disks())
-	if !more {
+	if more {
+		c.stir()
+	} else {
 		c.nextReclaim = time.Now().Add(reclaimEvery)
 	}
 	switch {

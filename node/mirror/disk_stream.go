@@ -173,6 +173,8 @@ func (l *diskStream) accept(ctx context.Context) {
 
 func (l *diskStream) carry(ctx context.Context, near net.Conn) error {
 	defer near.Close()
+	l.traffic.Add(1)
+	defer l.traffic.Add(1)
 	l.mu.Lock()
 	if l.wanted.IsZero() {
 		l.wanted = time.Now()
@@ -192,7 +194,10 @@ func (l *diskStream) carry(ctx context.Context, near net.Conn) error {
 		return ctx.Err()
 	}
 	parted := false
-	p := pipe{near: near, far: far, backlog: l.sender.Driver.Backlog(), heard: func(piece []byte) { parted = l.sender.GoOn && l.sender.Driver.Farewell(piece) }}
+	p := pipe{near: near, far: far, backlog: l.sender.Driver.Backlog(), heard: func(piece []byte) {
+		l.traffic.Add(1)
+		parted = l.sender.GoOn && l.sender.Driver.Farewell(piece)
+	}}
 	if !refuses {
 		p.ahead = l.sendAhead()
 	}

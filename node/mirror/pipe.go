@@ -16,8 +16,12 @@ const (
 	stallCheck   = 500 * time.Millisecond
 )
 
-// pipeBuffer is how much is on its way in each direction, in bytes.
-const pipeBuffer = 256 << 10
+// pipeBuffer is how much is on its way in each direction, in bytes. A direction begins with firstBuffer, which
+// is enough for answers and for an idle guest.
+const (
+	pipeBuffer  = 256 << 10
+	firstBuffer = 8 << 10
+)
 
 // pipe passes bytes on between a hypervisor here and a replica elsewhere, until either ends, or the replica answers nothing.
 type pipe struct {
@@ -120,13 +124,16 @@ func (direct) Close() {}
 
 // pour passes bytes on, and tells of each piece before it does.
 func pour(from net.Conn, tell func(piece []byte), to func(piece []byte) error) {
-	b := make([]byte, pipeBuffer)
+	b := make([]byte, firstBuffer)
 	for {
 		n, err := from.Read(b)
 		if n > 0 {
 			if tell(b[:n]); to(b[:n]) != nil {
 				return
 			}
+		}
+		if n == firstBuffer && len(b) == firstBuffer {
+			b = make([]byte, pipeBuffer)
 		}
 		if err != nil {
 			return

@@ -47,7 +47,13 @@ func (f *forwarder) catchUp(ctx context.Context) error {
 	if err := f.sendMarked(ctx); err != nil {
 		return err
 	}
-	if _, in := f.look(); in == nil || in.CurrentThird() != nil || time.Since(f.build.began) < promiseWait {
+	switch _, in := f.look(); {
+	case in == nil || in.CurrentThird() != nil:
+		return nil
+	case time.Since(f.build.began) >= promiseWait:
+	case in.Third.Build.Full: // Another copy gets its turn during the wait.
+		return f.report(ctx, &cluster.ReportThird{Round: in.Third.Round, Build: cluster.ReplicaBuild{Started: true}})
+	default:
 		return nil
 	}
 	for _, d := range f.disks { // No write is to wait for a node that is away.

@@ -159,3 +159,17 @@ func TestThird_DiffersOnlyInUnansweredWritesAfterAFailover(t *testing.T) {
 		})
 	}
 }
+
+// A small third copy is filled at once. While it waits for the promises to end, it leaves its turn to others.
+func TestThird_HoldsNoTurnWhileItWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &writer{chain: newChain(t)}
+		w.placeThird()
+		time.Sleep(promiseWait / 2)
+		if c := w.instance().Third; c.Build.Full || c.Anew() || c.State != cluster.ReplicaBuilding {
+			t.Errorf("during the wait, the third copy is %+v", *c)
+		}
+		w.write(1, 1, stallTimeout)
+		w.awaitThird()
+	})
+}

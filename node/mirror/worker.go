@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -92,7 +93,7 @@ func (k *Sender) mirror(ctx, daemon context.Context, in *cluster.Instance) {
 
 // keep calls the replica current as soon as it is. It returns when the replica lacks something, or may.
 func (c *replicaLink) keep(ctx context.Context) (action, reason) {
-	for ; ctx.Err() == nil; c.rest(ctx) {
+	for c.stir(); ctx.Err() == nil; c.rest(ctx) {
 		if c.follow(); c.failed {
 			return actAbandon, startFailed
 		}
@@ -101,6 +102,9 @@ func (c *replicaLink) keep(ctx context.Context) (action, reason) {
 				return actBypass, startedOwing
 			}
 			return actBypass, startedAlone
+		}
+		if c.isQuiet() {
+			continue
 		}
 		if err := c.followVolumes(ctx); err != nil {
 			return actAbandon, because("the replica cannot follow the change of a volume: %v", err)
@@ -118,6 +122,9 @@ func (c *replicaLink) keep(ctx context.Context) (action, reason) {
 			seen.states, seen.silent = append(seen.states, states[l.disk]), seen.silent || l.silent()
 		}
 		act, why := nextAction(phaseOf(c.now.Replica), seen)
+		if act != actCheckpoint || err != nil {
+			c.stir()
+		}
 		if act == actAbandon && c.now.Replica.State == cluster.ReplicaBuilding { // A read error ends a mirror.
 			c.sender.suspect.Store(c.in.ID, true)
 		}
@@ -197,6 +204,7 @@ type replicaLink struct {
 	open    sync.WaitGroup
 	turn    chan struct{} // holds a token of who acts on the replica: its worker, but for its pauses, or a start of the guest
 	wake    chan struct{} // ends the worker's pause
+	traffic atomic.Uint64 // counts the hypervisor's connections, their ends and the pieces that it has sent
 
 	// Owned by who has the turn.
 	now    *cluster.Instance // with what the state has taken in of its replica since
@@ -213,6 +221,7 @@ type replicaLink struct {
 
 	recording recording
 	adjusted  time.Time // see adjustAhead
+	quiet     quietSpell
 }
 
 func (k *Sender) newLink(in *cluster.Instance) *replicaLink {

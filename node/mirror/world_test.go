@@ -11,6 +11,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -272,6 +273,8 @@ func (w *world) check() {
 
 // guest writes numbers to each of its disks in turn, which are mirrored as QEMU does it. It implements virt.Mirrors for its own node.
 type guest struct {
+	questions atomic.Int64 // calls of Mirrored
+
 	mirrors sync.WaitGroup // those under way, and those that hear that they are over
 
 	virt.Mirrors
@@ -488,6 +491,7 @@ func lives(conn net.Conn) bool {
 
 // Mirrored implements virt.Mirrors.
 func (g *guest) Mirrored(ctx context.Context, _ cluster.InstanceID) (map[virt.DiskID]virt.MirrorState, error) {
+	g.questions.Add(1)
 	if err := g.hears(ctx); err != nil {
 		return nil, err
 	}
