@@ -12,6 +12,8 @@ import (
 
 // statusTotals adds up the servers, or the detached volumes, that are not disposable.
 type statusTotals struct {
+	ordered bool // one of them has a start order
+
 	all, offSite, tested int
 	hostLoss, allLoss    lossTotals
 }
@@ -35,6 +37,7 @@ func (t *statusTotals) add(j *health.Judge, r *health.Report) {
 	if t.all++; t.all == 1 {
 		t.hostLoss, t.allLoss = lossTotals{}, lossTotals{}
 	}
+	t.ordered = t.ordered || r.Ordered
 	t.hostLoss.add(r.HostLoss)
 	t.allLoss.add(r.ClusterLoss)
 	if !j.IsOld(r.OffSiteCopy) {
@@ -82,8 +85,12 @@ const losesDisk = "lose a disk that has no backup"
 
 func (r *statusReport) hostLoss() string {
 	wait := r.view.Settings().Lease.Dead + time.Second - 1
+	var order string
+	if r.servers.ordered {
+		order = ", or later if their start order says so"
+	}
 	return strings.TrimSpace(r.lossSentences(r.servers.hostLoss, "server",
-		outcomeText{health.FailsOver, fmt.Sprintf("begin to restart within %d s, with all data", wait/time.Second)},
+		outcomeText{health.FailsOver, fmt.Sprintf("begin to restart within %d s, with all data", wait/time.Second) + order},
 		outcomeText{health.Intact, "stay down until evacuated, with all data"},
 		outcomeText{health.Restore, "stay down until restored"},
 		outcomeText{health.Partial, losesDisk},

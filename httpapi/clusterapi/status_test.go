@@ -135,6 +135,8 @@ func TestStatus_LeavesOutDisposableServers(t *testing.T) {
 	}
 	a.saysAs("demo", 200, "GET /backup-coverage", "", `"missing":0`)
 	a.status("admin", "problem:hosts problem:state gap:reserve gap:recycle-bin gap:mail")
+	a.attachData() // It outlives the server.
+	a.status("demo", "gap:failover gap:backups")
 }
 
 // BenchmarkStatus has 10,000 servers, each with the 17 backups that "cluster protect" keeps at most.

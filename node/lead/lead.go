@@ -73,7 +73,7 @@ type Leader struct {
 	successors map[cluster.InstanceID]uselessReplica // see followSuccessors
 	retired    map[cluster.InstanceID]time.Time      // whose copy left a drained node, and is not current elsewhere yet, and since when
 	orphans    map[cluster.OperationID]time.Time     // when this leader saw first that the node of what is started elsewhere was removed
-	starts     map[cluster.OperationID]time.Time     // when it saw first that a node starts what was brought there; the state's clock is not this node's
+	starts     map[cluster.OperationID]failoverStart // when it saw first that a node starts what was brought there; the state's clock is not this node's
 
 	poolsDrained time.Time // when drainPools last looked
 	settledViews

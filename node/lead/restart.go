@@ -21,11 +21,58 @@ const startsWithin = 2 * time.Minute
 // become free.
 var errNoCapacity = errors.New("no node can take it now")
 
-// restarts finds nodes for what is started elsewhere because its node died: the more important ones first, and not so many at the same time
+// failoverStart is an instance that is starting on another node, or whose start delay has not passed since.
+type failoverStart struct {
+	since   time.Time
+	project cluster.ProjectID
+	order   int
+	delay   time.Duration
+	ended   bool // since is the end of its start
+}
+
+func beginStart(in *cluster.Instance) failoverStart {
+	if in.Wanted != cluster.WantOn {
+		return failoverStart{since: time.Now(), order: cluster.Unordered}
+	}
+	return failoverStart{since: time.Now(), project: in.Project, order: in.StartOrder(), delay: in.StartDelay()}
+}
+
+// startOrders has the lowest order that each project's failover is at. An order holds up no other project,
+// because a standby takes its orders from another cluster.
+type startOrders map[cluster.ProjectID]int
+
+func (o startOrders) hold(s failoverStart) {
+	if lowest, ok := o[s.project]; !ok || s.order < lowest {
+		o[s.project] = s.order
+	}
+}
+
+func (o startOrders) holdsUp(in *cluster.Instance) bool {
+	lowest, ok := o[in.Project]
+	return ok && in.StartOrder() > lowest
+}
+
+// followDelays keeps the starts that have ended for as long as they hold up higher start orders.
+func (l *Leader) followDelays(starts map[cluster.OperationID]failoverStart, orders startOrders) {
+	for id, s := range l.starts {
+		if _, underWay := starts[id]; underWay {
+			continue
+		} else if !s.ended {
+			s.since, s.ended = time.Now(), true
+		}
+		if time.Since(s.since) < s.delay {
+			starts[id] = s
+			orders.hold(s)
+		}
+	}
+	l.starts = starts
+}
+
+// restarts finds nodes for what is started elsewhere because its node died: in start order, the more important ones first, and not so many at the same time
 // that all of them are slow.
 func (l *Leader) restarts(ctx context.Context, view *cluster.View) {
 	var waiting []*cluster.Instance
-	room, starts := view.Settings().Restarts, map[cluster.OperationID]time.Time{}
+	room, starts, orders := view.Settings().Restarts, map[cluster.OperationID]failoverStart{}, startOrders{}
 	for in := range view.UnderWay() {
 		if in.Op.Kind != cluster.OpEvacuate || !in.Op.Move.Auto {
 			continue
@@ -36,22 +83,25 @@ func (l *Leader) restarts(ctx context.Context, view *cluster.View) {
 				waiting = append(waiting, in)
 			}
 		case cluster.StepFinishing:
-			since, seen := l.starts[in.Op.ID]
+			s, seen := l.starts[in.Op.ID]
 			if !seen {
-				since = time.Now()
+				s = beginStart(in)
 			}
-			starts[in.Op.ID] = since // an instance whose node was lost meanwhile may have to wait for it, and holds up no other
-			if present(view, in.Node) && time.Since(since) < startsWithin {
+			starts[in.Op.ID] = s // an instance whose node was lost meanwhile may have to wait for it, and holds up no other
+			if present(view, in.Node) && time.Since(s.since) < startsWithin {
 				room--
+				orders.hold(s)
 			}
 		}
 	}
-	l.starts = starts
+	l.followDelays(starts, orders)
 	l.forgetOrphans(view)
 	byPriority(waiting)
 	for _, in := range waiting {
 		if room <= 0 || ctx.Err() != nil {
 			return
+		} else if orders.holdsUp(in) {
+			continue
 		}
 		l.attempt(ctx, newTask("fail over instance", "instance", in.ID), func() error {
 			op, release := l.Chooser.placeMove(in)
@@ -60,8 +110,9 @@ func (l *Leader) restarts(ctx context.Context, view *cluster.View) {
 				return fmt.Errorf("%w: %s", errNoCapacity, strings.Join(op.Explanation.Reasons, ", "))
 			}
 			err := l.propose(ctx, op)
-			if err == nil {
-				room--
+			if err == nil { // One that finds no node holds up no other.
+				room, l.starts[in.Op.ID] = room-1, beginStart(in)
+				orders.hold(l.starts[in.Op.ID])
 			}
 			return err
 		})
@@ -110,7 +161,7 @@ func byPriority(all []*cluster.Instance) {
 		return 1
 	}
 	slices.SortFunc(all, func(a, b *cluster.Instance) int {
-		return cmp.Or(cmp.Compare(b.Priority(), a.Priority()), cmp.Compare(free(a), free(b)), cmp.Compare(a.Number, b.Number))
+		return cmp.Or(cmp.Compare(a.StartOrder(), b.StartOrder()), cmp.Compare(b.Priority(), a.Priority()), cmp.Compare(free(a), free(b)), cmp.Compare(a.Number, b.Number))
 	})
 }
 

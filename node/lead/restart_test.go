@@ -2,6 +2,7 @@ package lead
 
 import (
 	"fmt"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -193,4 +194,35 @@ func TestChooser_WithoutNodeTakesNoRoom(t *testing.T) {
 	if fates := c.WithoutNode(soleNode); fates[ids[0]] != "" {
 		t.Errorf("there is no other node: %v", fates)
 	}
+}
+
+// The server with the lowest priority has a start order and a delay. The two others wait for both, and then start together.
+func TestLead_StartsElsewhereInStartOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := sharing(t)
+		ids := guardedOn(t, b, 10, 90, 50)
+		b.apply(&cluster.UpdateInstance{ID: ids[0], Metadata: &map[string]string{cluster.KeyHA: "true", cluster.KeyHAPriority: "10",
+			cluster.KeyStartOrder: "1", cluster.KeyStartDelay: "30"}})
+		wantMoved := func(when string, want ...bool) {
+			t.Helper()
+			for i, id := range ids {
+				if in, _ := b.View().Instance(id); (in.Node == otherNode) != want[i] {
+					t.Errorf("%s, instance %d is on %s", when, i, in.Node)
+				}
+			}
+		}
+		b.apply(&cluster.LoseNode{Node: soleNode})
+		var steps sync.WaitGroup
+		defer steps.Wait()
+		steps.Go(func() { b.leadMoves(time.Minute, Lifecycle{}, nil) })
+		time.Sleep(5 * time.Second)
+		wantMoved("while the first starts", true, false, false)
+		in, _ := b.View().Instance(ids[0])
+		b.apply(&cluster.ReportInstances{Node: otherNode, Reports: []cluster.InstanceReport{{
+			ID: in.ID, Generation: in.Generation, Epoch: in.Epoch, Power: cluster.PowerRunning, Boot: in.Boot}}})
+		time.Sleep(25 * time.Second)
+		wantMoved("during its delay", true, false, false)
+		time.Sleep(10 * time.Second)
+		wantMoved("afterwards", true, true, true)
+	})
 }

@@ -89,8 +89,8 @@ func (l *Leader) failOverFromLostStorage(ctx context.Context, view *cluster.View
 		return
 	}
 	due, room := l.storage.due(view, time.Now()), view.Settings().Restarts
-	for _, since := range l.starts {
-		if time.Since(since) < startsWithin {
+	for _, s := range l.starts {
+		if !s.ended && time.Since(s.since) < startsWithin {
 			room--
 		}
 	}

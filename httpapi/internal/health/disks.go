@@ -160,3 +160,12 @@ func (j *Judge) planRestores(way *serverReturn, v *cluster.Volume) bool {
 	}
 	return way.plan.Way == cluster.ReturnFromBackup
 }
+
+// outlives reports whether the disk is a volume that stays when a server is deleted.
+func (d Disk) outlives(in *cluster.Instance) bool {
+	if d.Volume == nil {
+		return false
+	}
+	a, attached := d.Volume.AttachmentTo(in.ID)
+	return attached && !a.DeleteOnTermination
+}

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"slices"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -36,6 +37,7 @@ type Judge struct {
 type Report struct {
 	Disks      []Disk
 	Disposable bool
+	Ordered    bool     // the server has a start order
 	Failover   Failover // of a server
 
 	HostLoss    Loss
@@ -93,6 +95,8 @@ func (j *Judge) Server(in *cluster.Instance) *Report {
 	schedules := j.schedulesOf(in.Project, cluster.BackupOfServer, string(in.ID))
 	r := &Report{Disposable: in.Spec.Disposable(), Failover: j.Failover(in), NextBackup: nextRun(schedules)}
 	r.Disks = j.disksOf(in, backups, schedules)
+	r.Disposable = r.Disposable && !slices.ContainsFunc(r.Disks, func(d Disk) bool { return d.outlives(in) && !d.Disposable })
+	r.Ordered = in.StartOrder() != cluster.Unordered
 	if r.sumUp(); r.HostLoss.Outcome == Intact && r.Failover.State == Protected {
 		r.HostLoss.Outcome = FailsOver
 	}
