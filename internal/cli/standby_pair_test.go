@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kilonova/kilonova/internal/backup/s3test"
 	"github.com/kilonova/kilonova/internal/testenv"
 	"github.com/kilonova/kilonova/node"
 )
@@ -100,5 +101,26 @@ func TestStandbyCreate_PairsTwoSites(t *testing.T) {
 	c.must("standby switch shop --from second --os-cloud first")
 	if s := c.one("server show web --project shop --os-cloud first"); s["status"] != "ACTIVE" {
 		t.Errorf("the server is %v", s)
+	}
+}
+
+// The first site already backs up to its default target in S3. The second reads that with a key of its own, and gets a new prefix.
+func TestStandbyCreate_PairsThroughS3(t *testing.T) {
+	testenv.Slow(t)
+	c, bucket, secret := startSites(t), s3test.New(t).URL+"/"+s3test.Bucket, writeTemp(t, "secret", "secret")
+	c.must("backup target add vault --s3 %s/a --region us-east-1 --access-key writer --secret-key-file %s --os-cloud first", bucket, secret)
+	c.must("backup create --server web --project shop --os-cloud first")
+	c.fails("give --access-key", "standby create shop --from first")
+	pair := fmt.Sprintf("standby create shop --from first --access-key reader --secret-key-file %s --reverse-s3 %s/b --reverse-region us-east-1", secret, bucket)
+	c.fails("flags begin with --reverse-", "%s", pair)
+	pair += " --reverse-access-key second --reverse-secret-key-file " + secret
+	if s := c.one("%s", pair); s["status"] != "ready" {
+		t.Errorf("the standby is %v", s)
+	}
+	if target := c.one("backup target show first"); target["read_only"] != true || target["s3"].(map[string]any)["access_key"] != "reader" {
+		t.Errorf("the second site reads %v", target)
+	}
+	if out := c.must("%s", pair); strings.Count(out, " keep ") != 7 {
+		t.Errorf("the repetition prints:\n%s", out)
 	}
 }
