@@ -42,6 +42,7 @@ type ReportBackupTarget struct {
 	// Checked says that the collector has tried the target. Fault is then empty if it works.
 	Checked bool   `json:"checked,omitempty"`
 	Fault   string `json:"fault,omitempty"`
+	Adopted bool   `json:"adopted,omitempty" since:"18"`
 
 	// Verified and Collected are the times at which a run began, or 0.
 	Verified  Time `json:"verified,omitempty"`
@@ -171,7 +172,7 @@ func (s backupState) reportBackupTarget(o *ReportBackupTarget) ([]string, *Error
 	t := *old
 	h := &t.Health
 	if o.Checked {
-		h.Fault = eventText(o.Fault, maxBackupFault)
+		h.Fault, h.Adopted = eventText(o.Fault, maxBackupFault), o.Adopted
 	}
 	switch {
 	case h.Fault != "" && old.Health.Fault == "":

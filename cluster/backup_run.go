@@ -224,7 +224,7 @@ func (s backupState) expireBackup(o *ExpireBackup) ([]string, *Error) {
 		return nil, err
 	}
 	b.Run.Avoid = o.Node
-	silent := "node " + s.node().nodeName(o.Node) + " does not answer"
+	silent := "node " + s.t.hostInText(o.Node) + " does not answer"
 	switch {
 	case o.Node == "":
 		s.failBackup(b, "The backup waited too long: "+b.Run.Waiting+".")

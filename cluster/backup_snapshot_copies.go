@@ -65,7 +65,7 @@ func (s backupState) loseSnapshotCopy(id string, at VolumePlace, note string) bo
 	if !ok || !slices.Contains(old.Complete(), at) || s.t.isRestored(BackupID(id)) {
 		return false
 	}
-	n, why := old.clone(), eventText("The copy on "+s.node().nodeName(at.Node)+" is lost: "+note+".", maxBackupFault)
+	n, why := old.clone(), eventText("The copy on "+s.t.hostInText(at.Node)+" is lost: "+note+".", maxBackupFault)
 	if at == n.Files.At && !n.Files.promote(func(NodeID) bool { return true }) {
 		if n.Fault == why {
 			return true

@@ -86,6 +86,8 @@ type BackupTargetHealth struct {
 	LastFailure Time   `json:"last_failure,omitempty"` // when a backup last failed
 	LastDamage  Time   `json:"last_damage,omitempty"`  // when a verification last found damage
 
+	Adopted bool `json:"adopted,omitempty" since:"18"` // the fault is that another cluster owns it; see IsAdopted
+
 	CollectFault string `json:"collect_fault,omitempty"` // why the last garbage collection failed
 
 	// These are the times at which the last complete runs began.

@@ -25,8 +25,8 @@ const (
 	Internal     Code = "internal"     // a fault of ours
 )
 
-// Error is a refusal, with a code and a message for the user. Only these two are sent between
-// nodes; wrapped errors are not.
+// Error is a refusal, with a code and a message for the user. Wrapped errors are not sent
+// between nodes.
 type Error struct {
 	Code    Code   `json:"code"`
 	Message string `json:"message"`
@@ -36,6 +36,11 @@ type Error struct {
 	// node computes it when it applies the command, so it may change without a version gate. A
 	// repeated command whose result comes from a snapshot has none.
 	Reason string `json:"-"`
+
+	// Cause is for Kilonova's own programs; see CauseOf. Object is the ID of what it concerns, if that is
+	// not the request's subject. They are sent between nodes, but not stored.
+	Cause  Cause  `json:"cause,omitempty" cbor:"-"`
+	Object string `json:"object,omitempty" cbor:"-"`
 }
 
 // WithReason sets the reason of a new error, and returns the error.

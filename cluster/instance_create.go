@@ -110,7 +110,7 @@ func (s instanceState) zoneAdmits(in *Instance, node NodeID) *Error {
 	if !ok || where.Zone == "" || where.Forced || where.Zone == s.t.zoneOf(n) || !s.t.allKnow(Version8Commands) {
 		return nil
 	}
-	return Errorf(NoRoom, "The node %s is not in the zone %s any more", n.Name, where.Zone)
+	return Errorf(NoRoom, "The node %s is not in the zone %s any more", s.t.hostInText(n.ID), where.Zone)
 }
 
 // settle gives an instance its node.
@@ -176,9 +176,9 @@ func (s instanceState) serves(id NodeID) *Error {
 	case !ok:
 		return Errorf(NoRoom, "The node %.64s is not in the cluster", id)
 	case n.Witness, !n.Host.Ready:
-		return Errorf(NoRoom, "The hypervisor of node %s is not ready", n.Name)
+		return Errorf(NoRoom, "The hypervisor of node %s is not ready", s.t.hostInText(n.ID))
 	case n.Lost != nil, s.node().expelled(id):
-		return s.t.wording.errorf(NoRoom, "The node %s is declared dead", n.Name)
+		return s.t.wording.errorf(NoRoom, "The node %s is declared dead", s.t.hostInText(n.ID))
 	case n.Service.ForcedDown:
 		return s.t.wording.takesNone(n)
 	}
@@ -237,7 +237,7 @@ func (s instanceState) attach(in *Instance, np *NewPort, undo *undoPorts) *Error
 	u, _ := s.t.usage.Get(p.Project)
 	switch {
 	case s.quota().exceeds(p.Project, QuotaPorts, u.Ports, 1):
-		return Errorf(OverQuota, "Maximum number of ports exceeded")
+		return Errorf(OverQuota, "Maximum number of ports exceeded").Because(CausePortQuota)
 	case s.hasPort(p.ID):
 		return Errorf(Conflict, "Port %s exists already", p.ID)
 	}

@@ -182,7 +182,7 @@ func (t *tables) checkNewSpec(s *Spec) *Error {
 	}
 	in := &Instance{Spec: *s}
 	if t.hypervisorOf(in).Capabilities.Bus != bus {
-		return Errorf(Invalid, "No valid host was found. No host has the disk bus %s (hw_disk_bus).", bus)
+		return Errorf(Invalid, "No valid host was found. No host has the disk bus %s (hw_disk_bus).", bus).Because(CauseNoValidHost)
 	}
 	return t.checkFeatures(in, s.FeatureNeeds()...)
 }

@@ -149,7 +149,7 @@ func (s instanceState) checkGroup(o *CreateInstances) *Error {
 	more := int64(len(o.Items))
 	if s.quota().exceeds(o.Project, QuotaServerGroupMembers, own, more) ||
 		s.quota().exceedsUser(o.Project, o.User, QuotaServerGroupMembers, own, more) {
-		return Errorf(OverQuota, "Quota exceeded, too many servers in group")
+		return Errorf(OverQuota, "Quota exceeded, too many servers in group").Because(CauseGroupQuota)
 	}
 	return nil
 }

@@ -154,7 +154,7 @@ func (s instanceState) fitHardware(in *Instance, f *Flavor, node NodeID) (*Hardw
 	free := NewFreeHardware(n, s.t.hardwareClaimsOn(node), in.ID)
 	c := free.Fit(needs)
 	if c == nil {
-		return nil, Errorf(NoRoom, "The node %s %s", n.Name, free.Shortage(needs))
+		return nil, Errorf(NoRoom, "The node %s %s", s.t.hostInText(n.ID), free.Shortage(needs)).Because(CauseHostCapacity)
 	}
 	c.Instance = in.ID
 	return c, nil

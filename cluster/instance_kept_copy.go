@@ -126,7 +126,7 @@ func missingCopy(id InstanceID, number uint64) *Error {
 
 func (t *tables) describeCopy(c KeptCopy) string {
 	n, _ := t.nodes.Get(c.Node)
-	return fmt.Sprintf("copy %d on %s, which was last consistent at %s", c.Number, n.Name, c.Time.Std().UTC().Format(time.RFC3339))
+	return fmt.Sprintf("copy %d on %s, which was last consistent at %s", c.Number, t.hostInText(n.ID), c.Time.Std().UTC().Format(time.RFC3339))
 }
 
 // primaryFailed reports whether the disks on the instance's own node are damaged or out of reach.

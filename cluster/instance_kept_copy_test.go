@@ -126,7 +126,7 @@ func TestRecover_FromACopyThatFellBehind(t *testing.T) {
 			if c, _ := w.instance("a").KeptCopy(1); !behind.Behind || c.Time != behind.Since || c.Epoch != behind.Epoch || len(c.Volumes) != 2 {
 				t.Fatalf("the replica %+v is kept as %+v", behind, c)
 			}
-			w.refuse(&BeginMove{ID: "a", Operation: "o", What: OpEvacuate}, Conflict, "copy 1 on host-n2")
+			w.refuse(&BeginMove{ID: "a", Operation: "o", What: OpEvacuate}, Conflict, "copy 1 on n2")
 			w.refuse(&DeleteInstance{ID: "a"}, Conflict, "last good data")
 			w.refuse(&DetachVolume{Volume: "v", Instance: "a"}, Conflict, "last good data")
 			w.do(&LoseNode{Node: first, By: operator})

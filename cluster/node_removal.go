@@ -150,10 +150,7 @@ func (t *tables) uselessCopy(in *Instance) string {
 	if r == nil || in.CurrentReplica() != nil {
 		return ""
 	}
-	name := string(r.Node)
-	if n, ok := t.nodes.Get(r.Node); ok {
-		name = n.Name
-	}
+	name := t.hostInText(r.Node)
 	if r.State == ReplicaBuilding && r.Of == in.Epoch {
 		return t.wording.sprintf(
 			" (its replica on %s has been syncing since %s and is incomplete)",

@@ -167,8 +167,8 @@ func TestRemoveNode_StaysWhileItMayWriteToASharedVolume(t *testing.T) {
 // The copy is stale, or being filled. The instance is lost with its node, and says which copy it was not started from, and since when that lacks something.
 func TestRemoveNode_NothingIsStartedFromAStaleCopy(t *testing.T) {
 	for want, change := range map[string]func(*testCluster){
-		"its replica on host-n2 has been stale since 2026-": func(w *testCluster) { w.mirrored("n2"); w.replicaIs(ReplicaStale) },
-		"its replica on host-n2 has been syncing since":     func(w *testCluster) { w.placed("n2") },
+		"its replica on n2 has been stale since 2026-": func(w *testCluster) { w.mirrored("n2"); w.replicaIs(ReplicaStale) },
+		"its replica on n2 has been syncing since":     func(w *testCluster) { w.placed("n2") },
 	} {
 		w := twins(t)
 		change(w)

@@ -62,7 +62,7 @@ func (s quotaState) exceeds(p ProjectID, name QuotaName, used, more int64) bool 
 // checkNetworkQuota refuses one more of a network resource, in Neutron's words.
 func (s quotaState) checkNetworkQuota(p ProjectID, name QuotaName, used int64) *Error {
 	if s.exceeds(p, name, used, 1) {
-		return Errorf(OverQuota, "Quota exceeded for resources: ['%s'].", name)
+		return Errorf(OverQuota, "Quota exceeded for resources: ['%s'].", name).Because(name.cause())
 	}
 	return nil
 }
@@ -99,7 +99,7 @@ func overQuota(u Usage, n int64, each Resources, limit func(QuotaName) int64) *E
 	}
 	list := func(x []string) string { return strings.Join(x, ", ") }
 	return Errorf(OverQuota, "Quota exceeded for %s: Requested %s, but already used %s of %s %s",
-		list(over), list(asked), list(used), list(allowed), list(over))
+		list(over), list(asked), list(used), list(allowed), list(over)).Because(CauseComputeQuota)
 }
 
 func (s quotaState) putQuota(q *Quota) { s.t.quotas.Set(q.Project, q) }

@@ -69,7 +69,7 @@ func (s quotaState) checkDeviceQuota(p ProjectID, n int64, f, was *Flavor) *Erro
 			more -= n * was.deviceCounts()[alias]
 		}
 		if used, _ := s.t.deviceUsage.Get(key(string(p), alias)); more > 0 && s.exceeds(p, name, used, more) {
-			return Errorf(OverQuota, "Quota exceeded for %s: Requested %d, but already used %d of %d %s", name, more, used, s.limit(p, name), name)
+			return Errorf(OverQuota, "Quota exceeded for %s: Requested %d, but already used %d of %d %s", name, more, used, s.limit(p, name), name).Because(CauseDeviceQuota)
 		}
 	}
 	return nil

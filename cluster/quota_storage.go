@@ -89,7 +89,7 @@ func (s quotaState) checkStorageOf(p ProjectID, kind string, used, more Usage) *
 	switch {
 	case more.Volumes > 0 && s.exceeds(p, QuotaVolumes.of(kind), used.Volumes, more.Volumes):
 		return Errorf(OverQuota, "VolumeLimitExceeded: Maximum number of volumes allowed (%d) exceeded for quota '%s'.",
-			limit(QuotaVolumes), QuotaVolumes.of(shown))
+			limit(QuotaVolumes), QuotaVolumes.of(shown)).Because(CauseVolumeQuota)
 	case more.Snapshots > 0 && s.exceeds(p, QuotaSnapshots.of(kind), used.Snapshots, more.Snapshots):
 		which := ""
 		if kind != "" {
@@ -98,7 +98,7 @@ func (s quotaState) checkStorageOf(p ProjectID, kind string, used, more Usage) *
 		return Errorf(OverQuota, "SnapshotLimitExceeded: Maximum number of snapshots allowed (%d) exceeded%s", limit(QuotaSnapshots), which)
 	case more.GiB > 0 && s.exceeds(p, QuotaGigabytes.of(kind), used.GiB, more.GiB):
 		return Errorf(OverQuota, "VolumeSizeExceedsAvailableQuota: Requested volume or snapshot exceeds allowed %s quota. "+
-			"Requested %dG, quota is %dG and %dG has been consumed.", QuotaGigabytes.of(shown), more.GiB, limit(QuotaGigabytes), used.GiB)
+			"Requested %dG, quota is %dG and %dG has been consumed.", QuotaGigabytes.of(shown), more.GiB, limit(QuotaGigabytes), used.GiB).Because(CauseVolumeQuota)
 	}
 	return nil
 }

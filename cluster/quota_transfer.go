@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -30,16 +31,18 @@ func (t *tables) quotaCounts(p ProjectID) map[QuotaName]int64 {
 // checkTransfer refuses a move that has raised the new project's usage above a limit. It names all such limits.
 func (s quotaState) checkTransfer(x *transfer, before map[QuotaName]int64) *Error {
 	var short []string
+	var cause Cause
 	after := s.t.quotaCounts(x.to.ID)
 	for _, name := range slices.Sorted(maps.Keys(after)) {
 		if after[name] > before[name] && s.exceeds(x.to.ID, name, after[name], 0) {
 			short = append(short, fmt.Sprintf("%s is %d and must be %d", name, s.limit(x.to.ID, name), after[name]))
+			cause = cmp.Or(cause, name.cause())
 		}
 	}
 	if len(short) == 0 {
 		return nil
 	}
 	err := x.refuse("the project's quota for %s.", strings.Join(short, ", and that for "))
-	err.Code = OverQuota
+	err.Code, err.Cause, err.Object = OverQuota, cause, string(x.to.ID)
 	return err
 }

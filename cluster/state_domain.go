@@ -136,7 +136,7 @@ type deletedProjects struct {
 func (s *state) checkProjectDeletion(p ProjectID) *Error {
 	for _, d := range domainsOf(s) {
 		if err := d.checkProjectEmpty(p); err != nil {
-			return err
+			return err.Because(CauseProjectNotEmpty)
 		}
 	}
 	return nil

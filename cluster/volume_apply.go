@@ -13,7 +13,7 @@ func missingVolume(id VolumeID) *Error { return missing("Volume", string(id)) }
 
 // invalidVolume begins as Cinder's refusals of what a volume's state does not allow do.
 func invalidVolume(format string, args ...any) *Error {
-	return Errorf(Invalid, "Invalid volume: "+format, args...)
+	return Errorf(Invalid, "Invalid volume: "+format, args...).Because(CauseVolumeState)
 }
 
 func (s volumeState) createVolume(o *CreateVolume) ([]string, *Error) {

@@ -81,7 +81,7 @@ func (s volumeState) bindVolume(v *Volume, in *Instance, a Attachment) (*Volume,
 	case v.Project != in.Project:
 		return nil, missingVolume(v.ID)
 	case twice:
-		return nil, Errorf(Invalid, "Invalid volume: volume %s is already attached to instance %s", v.ID, in.ID)
+		return nil, Errorf(Invalid, "Invalid volume: volume %s is already attached to instance %s", v.ID, in.ID).Because(CauseVolumeState)
 	case !free || len(v.Attachments) > 0 && !v.Traits.Multiattach:
 		return nil, invalidVolume("volume '%s' status must be 'available'. Currently in '%s'", v.ID, v.Status)
 	case v.goesAlong():
@@ -186,7 +186,7 @@ func (s volumeState) bringVolume(v *Volume, id NodeID) *Error {
 		return s.t.wording.errorf(Conflict,
 			"Volume %s is on node %s, and the instance is on node %s: a local volume "+
 				"can be attached only on its own node.",
-			v.ID, s.node().nodeName(v.File.Node), s.node().nodeName(id))
+			v.ID, s.t.hostInText(v.File.Node), s.t.hostInText(id))
 	}
 	if err := s.checkVolumeFits(v, id); err != nil {
 		return err

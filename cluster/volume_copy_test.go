@@ -293,7 +293,7 @@ func TestExtendVolume_WithoutRoomForItsCopy(t *testing.T) {
 	w := vault(t)
 	w.copies("n3")
 	w.fill("n3", 5)
-	w.refuse(&ExtendVolume{ID: "v", SizeGiB: 10}, NoRoom, "host-n3")
+	w.refuse(&ExtendVolume{ID: "v", SizeGiB: 10}, NoRoom, "node n3")
 	w.do(attach("v", "a"))
 	w.guestSays("v", "a", func(r *AttachmentReport) { r.Attached = true })
 	w.do(&ExtendVolume{ID: "v", SizeGiB: 10, InUse: true})

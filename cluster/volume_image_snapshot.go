@@ -82,5 +82,5 @@ func (s volumeState) checkRestorable(v *Volume) *Error {
 		return nil
 	}
 	return Errorf(Conflict, "Volume %s is on node %s, which cannot read snapshot %s on node %s. Migrate the volume or its server there first.",
-		v.ID, s.node().nodeName(v.File.Node), n.ID, s.node().nodeName(n.File.Node))
+		v.ID, s.t.hostInText(v.File.Node), n.ID, s.t.hostInText(n.File.Node))
 }

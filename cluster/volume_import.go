@@ -88,13 +88,13 @@ func (s volumeState) checkImport(v *Volume, o *ImportVolume) *Error {
 	switch {
 	case !created && (v.Status != VolumeAvailable || v.File.Node != ""), anyPool && v.File.SizeGiB > 0 && !created,
 		v.Source != nil || len(v.Attachments) > 0 || o.Import.Written != 0 || o.Import.Done:
-		return invalidVolume("An import needs a new, empty volume, and volume %s is not one.", v.ID)
+		return invalidVolume("An import needs a new, empty volume, and volume %s is not one.", v.ID).Because(CauseImportType)
 	case anyPool && v.Traits.Encrypted:
-		return invalidVolume("An import needs a volume without encryption. Change the type of volume %s afterwards.", v.ID)
+		return invalidVolume("An import needs a volume without encryption. Change the type of volume %s afterwards.", v.ID).Because(CauseImportType)
 	case created:
 		return nil
 	case !anyPool && (v.Backend().ClusterWide() || v.Traits.Encrypted):
-		return invalidVolume("An import needs a local volume without encryption. Change the type of volume %s afterwards.", v.ID)
+		return invalidVolume("An import needs a local volume without encryption. Change the type of volume %s afterwards.", v.ID).Because(CauseImportType)
 	case o.Node == "":
 		return Errorf(NoRoom, "No node can take a volume of %d GiB.", v.SizeGiB)
 	}

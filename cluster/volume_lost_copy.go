@@ -79,7 +79,7 @@ func (s volumeState) reportLostCopy(o *ReportLostCopy) ([]string, *Error) {
 
 // loseCopy reports whether the file at a location was one of a volume's complete copies.
 func (s volumeState) loseCopy(old *Volume, at VolumePlace, since Time, note string) bool {
-	v, lost := old.Clone(), "The copy on "+s.node().nodeName(at.Node)+" is lost: "+note
+	v, lost := old.Clone(), "The copy on "+s.t.hostInText(at.Node)+" is lost: "+note
 	where := lost + "."
 	for _, a := range old.Attachments {
 		if in, ok := s.t.instances.Get(a.Instance); ok && s.instance().loseVolumeCopy(in, old, at, note) {

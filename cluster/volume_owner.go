@@ -25,7 +25,7 @@ func (s volumeState) reassignVolumes(o *ReassignVolumes) ([]string, *Error) {
 	case o.From == o.To:
 		return nil, s.t.wording.errorf(Invalid, "Source and target node must differ")
 	case !to.SharesVolumes() && s.t.cephPools.Len()+s.t.storagePools.Len() == 0:
-		return nil, Errorf(Conflict, "The node %s does not have the directory for shared volumes", to.Name)
+		return nil, Errorf(Conflict, "The node %s does not have the directory for shared volumes", s.t.hostInText(to.ID))
 	}
 	if err := checkAmount("The number of volumes and snapshots", int64(len(o.Volumes)+len(o.Snapshots)), 1, maxTended); err != nil {
 		return nil, err

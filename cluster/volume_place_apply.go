@@ -86,15 +86,15 @@ func (s volumeState) mayMove(v *Volume, to NodeID) *Error {
 		return Errorf(NoRoom, "The node %.64s is not in the cluster", to)
 	case len(v.Attachments) > 1:
 		return s.t.wording.errorf(Conflict,
-			"Volume %s cannot leave node %s while it is attached to several instances", v.ID, from.Name)
+			"Volume %s cannot leave node %s while it is attached to several instances", v.ID, s.t.hostInText(from.ID))
 	case s.t.isDead(v.File.Node):
-		return Errorf(Conflict, "Volume %s is on node %s, which is dead", v.ID, from.Name)
+		return Errorf(Conflict, "Volume %s is on node %s, which is dead", v.ID, s.t.hostInText(from.ID))
 	case s.t.swapsTo(v, to): // The replica's copy becomes the file, which needs neither room nor the source's pool.
 		return nil
 	case v.File.SizeGiB > 0 && s.t.poolFailed(v.File.Node, v.Backend()) && !s.t.replicatedTo(v, to):
 		return unreachable(from, v.Backend())
 	case v.Lost() && !s.t.replicatedTo(v, to): // Its destination would take an outdated file for a good one.
-		return Errorf(Conflict, "Volume %s cannot leave node %s. %s", v.ID, from.Name, v.Fault)
+		return Errorf(Conflict, "Volume %s cannot leave node %s. %s", v.ID, s.t.hostInText(from.ID), v.Fault)
 	case !n.ReachesBackend(v.Backend()):
 		return unreachable(n, v.Backend())
 	case v.Backend().named() && s.t.replicatedTo(v, to): // volumesAccept knows whether that copy becomes the file.

@@ -286,7 +286,7 @@ func TestExtendVolume_FitsWhereItGoes(t *testing.T) {
 	w := places(t)
 	w.do(&MoveVolume{ID: "v", Node: "n2"})
 	w.fill("n2", 10)
-	w.refuse(&ExtendVolume{ID: "v", SizeGiB: 12}, NoRoom, "host-n2")
+	w.refuse(&ExtendVolume{ID: "v", SizeGiB: 12}, NoRoom, "node n2")
 	w.do(&ExtendVolume{ID: "v", SizeGiB: 11})
 }
 

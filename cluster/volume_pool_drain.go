@@ -180,6 +180,7 @@ type PoolDrainItem struct {
 	Moving   *DiskMove
 	Next     *MoveDisks // without its ID; Node would copy the disks
 	Obstacle string
+	Cause    Cause // of the obstacle
 
 	Node NodeID
 }
@@ -267,7 +268,7 @@ func (v *View) chooseDrainTarget(d *PoolDrain, item *PoolDrainItem) {
 		}
 		op := &MoveDisks{Instance: item.Instance, Disks: item.Disks, Pool: to.name, BytesPerSecond: d.BytesPerSecond, Admin: true, Drain: d.ID}
 		if moves, err := t.planDiskMoves(op); err != nil {
-			refusal = err.Message
+			refusal, item.Cause = err.Message, err.Cause
 		} else if !typed {
 			refusal = "The pool " + to.name + " has no volume type."
 		} else if free := v.PoolFreeGiB(to, moves[0].Run.Node); item.Next == nil || free > most {

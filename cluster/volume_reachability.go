@@ -29,7 +29,7 @@ func (s volumeState) volumesReach(in *Instance, id NodeID, r *Replica) *Error {
 	case !ok:
 		return Errorf(NoRoom, "The node %.64s is not in the cluster", id)
 	case apart && (s.t.leavesFiles(in, r) || !s.t.allKnow(VolumeMoveCommands)):
-		return Errorf(Conflict, "Instance %s has a local volume on node %s, so it cannot be on node %s", in.ID, s.node().nodeName(needs.Node), n.Name)
+		return Errorf(Conflict, "Instance %s has a local volume on node %s, so it cannot be on node %s", in.ID, s.t.hostInText(needs.Node), s.t.hostInText(n.ID))
 	}
 	for _, b := range needs.Backends() {
 		if !n.ReachesBackend(b) {

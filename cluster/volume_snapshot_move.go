@@ -71,9 +71,9 @@ func (s volumeState) moveSnapshot(o *MoveSnapshot) ([]string, *Error) {
 	case o.Node == old.File.Node || o.Node == old.File.Next:
 		return []string{string(o.ID)}, nil
 	case s.t.isDead(old.File.Node):
-		return nil, Errorf(Conflict, "Snapshot %s is on node %s, which is dead", o.ID, s.node().nodeName(old.File.Node))
+		return nil, Errorf(Conflict, "Snapshot %s is on node %s, which is dead", o.ID, s.t.hostInText(old.File.Node))
 	case s.t.crowded(o.Node, VolumeID(o.ID)):
-		return nil, Errorf(NoRoom, "The node %s has not deleted an earlier copy of snapshot %s yet", s.node().nodeName(o.Node), o.ID)
+		return nil, Errorf(NoRoom, "The node %s has not deleted an earlier copy of snapshot %s yet", s.t.hostInText(o.Node), o.ID)
 	}
 	if err := s.acceptsSpace(o.Node, old.space()); err != nil {
 		return nil, err

@@ -70,7 +70,7 @@ func (t *tables) admitSnapshot(n *VolumeSnapshot, node *Node) *Error {
 	gib, why := t.firstCharge(n.Backend(), node.ID)
 	switch {
 	case why != "":
-		return Errorf(NoRoom, "The node %s %s", node.Name, why)
+		return Errorf(NoRoom, "The node %s %s", t.hostInText(node.ID), why).Because(CausePoolSpace)
 	case n.Backend().ClusterWide():
 		return t.checkPoolTakes(n.Backend(), layerGiB(n.Backend(), n.SizeGiB))
 	}

@@ -194,7 +194,7 @@ func (t *tables) checkPoolTakes(b VolumeBackend, gib int64) *Error {
 	}
 	if b.named() && b.ClusterWide() {
 		if free := t.poolFreeGiB(b, ""); gib > free {
-			return Errorf(NoRoom, "The pool %s has only %d of the %d GiB needed", b.name, free, gib)
+			return Errorf(NoRoom, "The pool %s has only %d of the %d GiB needed", b.name, free, gib).Because(CausePoolSpace)
 		}
 	}
 	return nil
@@ -203,10 +203,10 @@ func (t *tables) checkPoolTakes(b VolumeBackend, gib int64) *Error {
 // checkSpace refuses more than a node's pools can take.
 func (t *tables) checkSpace(n *Node, need Space) *Error {
 	if (need.Pools == "" || need.DiskGiB > 0) && need.DiskGiB > t.freeDiskGiB(n.ID) {
-		return t.wording.errorf(NoRoom, "The node %s does not have %d GiB of free disk space", n.Name, need.DiskGiB)
+		return t.wording.errorf(NoRoom, "The node %s does not have %d GiB of free disk space", t.hostInText(n.ID), need.DiskGiB).Because(CauseHostCapacity)
 	}
 	if why := t.poolShortage(n.ID, need); why != "" {
-		return Errorf(NoRoom, "The node %s %s", n.Name, why)
+		return Errorf(NoRoom, "The node %s %s", t.hostInText(n.ID), why).Because(CausePoolSpace)
 	}
 	return nil
 }
@@ -225,7 +225,7 @@ func (s volumeState) acceptsSpace(node NodeID, need Space) *Error {
 		return err
 	}
 	if why := s.t.nodePools(node).ForCopies().Shortage(need, "", s.t.freeDiskGiB(node)); why != "" {
-		return Errorf(NoRoom, "The node %s %s", s.node().nodeName(node), why)
+		return Errorf(NoRoom, "The node %s %s", s.t.hostInText(node), why).Because(CausePoolSpace)
 	}
 	return nil
 }

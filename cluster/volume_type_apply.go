@@ -54,7 +54,7 @@ func (s volumeState) saveVolumeType(o *PutVolumeType) ([]string, *Error) {
 		t.Created, t.Updated = before.Created, s.t.meta.Time
 		kind := before.Backend() != t.Backend() || before.Multiattach() != t.Multiattach() || !sameEncryption(before.Encryption, t.Encryption)
 		if kind && s.t.typeInUse(t.ID) {
-			return nil, Errorf(Invalid, "Volume Type is currently in use.")
+			return nil, Errorf(Invalid, "Volume Type is currently in use.").Because(CauseVolumeState)
 		}
 	} else if s.t.volumeTypes.Len() >= maxVolumeTypes {
 		return nil, Errorf(OverQuota, "There are %d volume types already", maxVolumeTypes)

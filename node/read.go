@@ -20,7 +20,7 @@ func (a *consensus) Read(ctx context.Context) (*cluster.View, error) {
 		err = a.raft.WaitApplied(ctx, index)
 	}
 	if err != nil {
-		return nil, cluster.Errorf(cluster.Unavailable, "no quorum is reachable, so the latest state cannot be read: try again")
+		return nil, cluster.Errorf(cluster.Unavailable, "no quorum is reachable, so the latest state cannot be read: try again").Because(cluster.CauseNoQuorum)
 	}
 	return a.raft.View(), nil
 }

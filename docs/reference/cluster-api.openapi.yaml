@@ -5999,6 +5999,8 @@ components:
       type: object
     BackupTarget:
       properties:
+        adopted:
+          type: boolean
         bandwidth_limit:
           description: Bytes per second for each node, at least 131072, or 0 for none.
           format: int64
@@ -6544,6 +6546,10 @@ components:
       type: object
     Concerned:
       properties:
+        after:
+          type: string
+        before:
+          type: string
         count:
           format: int64
           type: integer
@@ -6855,6 +6861,10 @@ components:
       type: object
     Drain:
       properties:
+        blocker_types:
+          additionalProperties:
+            type: string
+          type: object
         blockers:
           description: Up to 50 stuck items, each with its ID and the reason.
           items:

@@ -170,5 +170,6 @@ func (c *backupCall) describeRestored(item restore.Item) RestoredItem {
 	case isVolume && v.Unrestored():
 		out.Status, out.Fault = "error", "The volume could not be restored."+remedy
 	}
+	out.Fault = rest.MessageFor(c.view, c.admin, out.Fault)
 	return out
 }

@@ -45,7 +45,8 @@ type BackupTarget struct {
 
 	RepositoryID string `json:"repository_id,omitempty"` // the same in every cluster that has the target
 
-	ReadOnly bool `json:"read_only"` // another cluster writes to it
+	ReadOnly bool `json:"read_only"`         // another cluster writes to it
+	Adopted  bool `json:"adopted,omitempty"` // the fault is that another cluster has taken it over
 	BackupTargetMaintenance
 	BackupTargetPolicy
 
@@ -112,7 +113,7 @@ func (c *backupCall) describeTarget(t *cluster.BackupTarget) BackupTarget {
 		RepositoryID: t.Repository, ReadOnly: t.ReadOnly, BackupTargetPolicy: describePolicy(t.Policy),
 	}
 	out.VerifyDays, out.VerifyFault, out.WaitingBytes = t.VerifyInterval(), c.view.VerifyFault(t), h.WaitingBytes
-	out.LockFault = c.view.LockFault(t)
+	out.LockFault, out.Adopted = c.view.LockFault(t), h.IsAdopted()
 	var days []BackupTargetDay
 	for _, d := range h.RecentDays() {
 		days = append(days, BackupTargetDay{d.Start.Std().UTC().Format(time.DateOnly), d.SentBytes, d.KeptBytes})

@@ -122,7 +122,7 @@ func (f *Forecast) add(j *health.Judge, in *cluster.Instance) {
 	case forecast.Obstacle == health.NoCapacity:
 		f.Homeless.add(string(in.ID))
 	case forecast.Obstacle == health.Pinned:
-		f.Tied.add(string(in.ID) + ": " + j.View.Stays(in))
+		f.Tied.add(string(in.ID) + ": " + j.View.ReplaceHosts(j.View.Stays(in), ""))
 	default:
 		f.Tied.add(string(in.ID) + ": " + forecast.Why(j.View, in, true))
 	}
@@ -154,7 +154,7 @@ func (c *Check) countCopies(view *cluster.View, in *cluster.Instance) (current [
 func (c *Check) countVolumes(view *cluster.View) {
 	for v := range view.Volumes() {
 		if health.IsLost(view, v) {
-			c.LostVolumes.add(string(v.ID) + ": " + withoutCommand(v.Fault))
+			c.LostVolumes.add(string(v.ID) + ": " + view.ReplaceHosts(withoutCommand(v.Fault), ""))
 		}
 		if !v.WantsCopy() || !health.IsDetached(view, v) && !v.Shelved() {
 			continue

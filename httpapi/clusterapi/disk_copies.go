@@ -62,11 +62,11 @@ type DiskCopies struct {
 }
 
 // describeProblem sets Problem, once all copies are listed. failed means that the server or the volume is in error.
-func (d *DiskCopies) describeProblem(primary cluster.DiskCopy, failed bool) {
+func (d *DiskCopies) describeProblem(view *cluster.View, primary cluster.DiskCopy, failed bool) {
 	others := len(d.SetAside) > 0 || slices.ContainsFunc(d.Copies, func(c DiskCopy) bool { return c.ID != primaryCopy })
 	switch {
 	case primary.Note != "" && primary.Condition != cluster.CopyIncomplete:
-		d.Problem = withoutCommand(primary.Note)
+		d.Problem = view.ReplaceHosts(withoutCommand(primary.Note), "")
 	case primary.Suspect():
 		d.Problem = "the copy in use is " + string(primary.Condition)
 	case failed && others:
@@ -93,7 +93,7 @@ func (s *server) listCopies(r *http.Request) (any, error) {
 	if in.RecoversFrom() != 0 {
 		out.Recovering = strconv.FormatUint(in.RecoversFrom(), 10)
 	} else if failedRecovery {
-		out.Fault = strings.TrimPrefix(in.Replica.Note, cluster.RecoveryFailed)
+		out.Fault = view.ReplaceHosts(strings.TrimPrefix(in.Replica.Note, cluster.RecoveryFailed), "")
 	}
 	all := view.Copies(in)
 	for _, c := range all {
@@ -111,7 +111,7 @@ func (s *server) listCopies(r *http.Request) (any, error) {
 			out.add(list.render(c, 0))
 		}
 	}
-	out.describeProblem(all[0], in.Status.VM == cluster.VMError)
+	out.describeProblem(view, all[0], in.Status.VM == cluster.VMError)
 	return out, nil
 }
 
@@ -128,7 +128,7 @@ var copyStates = map[cluster.CopyCondition]string{cluster.CopyGood: "current", c
 
 // render describes a copy. number is the ID of one that is kept or set aside.
 func (l copyList) render(c cluster.DiskCopy, number uint64) DiskCopy {
-	out := DiskCopy{ID: string(c.Role), State: cmp.Or(copyStates[c.Condition], string(c.Condition)), Note: c.Note, Abandoned: c.Abandoned}
+	out := DiskCopy{ID: string(c.Role), State: cmp.Or(copyStates[c.Condition], string(c.Condition)), Note: l.view.ReplaceHosts(c.Note, ""), Abandoned: c.Abandoned}
 	if n, ok := l.view.Node(c.Node); ok {
 		out.Node, out.NodeUp = n.Name, l.members[n.ID].Up && !l.view.DeclaredDead(n.ID)
 	}

@@ -3,6 +3,7 @@ package clusterapi_test
 import (
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -105,6 +106,10 @@ func TestCopies_EveryReportNamesALostVolume(t *testing.T) {
 	}
 	a.Must(&cluster.ReportLostCopy{At: volume().File.At(), Volume: id, Note: "its pool has gone back"})
 	reports("damaged", 1)
+	a.saysAs("admin", 200, "GET /volumes/"+string(id)+"/copies", "", "The copy on node-1 is lost")
+	if got := rest.MessageFor(a.Local(), false, volume().Fault); !strings.HasPrefix(got, "The copy on a host is lost") {
+		t.Errorf("a member reads %q", got)
+	}
 	a.want(http.StatusNoContent, "POST", "/volumes/"+string(id)+"/recover", `{"copy":"primary"}`, nil)
 	reports("current", 0)
 }

@@ -22,6 +22,8 @@ type Drain struct {
 	Volumes      int `json:"volumes"`       // volumes that no instance has, second copies of such, and snapshots of volumes
 	VolumesStuck int `json:"volumes_stuck"` // of them: not able to leave now; they are among Held
 
+	BlockerTypes map[string]string `json:"blocker_types,omitempty"` // by ID, of those in Held; as in events
+
 	Cold bool `json:"cold"` // running instances that cannot migrate live are stopped, moved and started
 
 	// These repeat fields above under clearer names.
@@ -68,8 +70,8 @@ const (
 
 // drainOf looks how far a node is drained.
 func (s *server) drainOf(view *cluster.View, node cluster.NodeID) *Drain {
-	d := &Drain{Held: []string{}, Copied: []cluster.InstanceID{}}
-	name := func(in *cluster.Instance, why string) { d.name(string(in.ID), why) }
+	d := &Drain{Held: []string{}, Copied: []cluster.InstanceID{}, BlockerTypes: map[string]string{}}
+	name := func(in *cluster.Instance, why string) { d.name("server", string(in.ID), why) }
 	held := func(in *cluster.Instance, why string) {
 		d.Stuck++
 		name(in, why)
@@ -121,22 +123,26 @@ func (s *server) drainOf(view *cluster.View, node cluster.NodeID) *Drain {
 			name(in, "its replica cannot be moved: "+why)
 		}
 	}
+	for i, line := range d.Held {
+		d.Held[i] = view.ReplaceHosts(line, "")
+	}
 	d.Blockers, d.Replicas, d.ReplicasStuck, d.ReplicaInstances = d.Held, d.Copies, d.CopiesStuck, d.Copied
 	return d
 }
 
 // name names something that cannot leave.
-func (d *Drain) name(id, why string) {
+func (d *Drain) name(objectType, id, why string) {
 	if len(d.Held) < maxHeld {
+		d.BlockerTypes[id] = objectType
 		d.Held = append(d.Held, id+": "+why)
 	}
 }
 
 // drainVolumes counts what is left of volumes that go with no instance.
 func (s *server) drainVolumes(d *Drain, view *cluster.View, node cluster.NodeID) {
-	held := func(id, why string) {
+	held := func(objectType, id, why string) {
 		d.VolumesStuck++
-		d.name(id, why)
+		d.name(objectType, id, why)
 	}
 	for v := range view.VolumesOn(node) {
 		if v.Backend().ClusterWide() || len(v.Attachments) > 0 || v.File.Remove {
@@ -144,9 +150,9 @@ func (s *server) drainVolumes(d *Drain, view *cluster.View, node cluster.NodeID)
 		}
 		d.Volumes++
 		if !v.Leaves() && v.Status != cluster.VolumeReverting { // That ends by itself.
-			held(string(v.ID), "this volume is "+string(v.Status))
+			held("volume", string(v.ID), "this volume is "+string(v.Status))
 		} else if !view.AllKnow(cluster.VolumeMoveCommands) {
-			held(string(v.ID), "this volume cannot be moved until all nodes are upgraded")
+			held("volume", string(v.ID), "this volume cannot be moved until all nodes are upgraded")
 		}
 	}
 	for v := range view.VolumesCopiedTo(node) {
@@ -157,7 +163,7 @@ func (s *server) drainVolumes(d *Drain, view *cluster.View, node cluster.NodeID)
 			continue
 		}
 		if why := s.Placer.NoPlaceForVolume(v); why != "" {
-			held(string(v.ID), "the replica of this volume cannot be moved: "+why)
+			held("volume", string(v.ID), "the replica of this volume cannot be moved: "+why)
 		}
 	}
 	for n := range view.SnapshotsOn(node) {
@@ -166,7 +172,7 @@ func (s *server) drainVolumes(d *Drain, view *cluster.View, node cluster.NodeID)
 		}
 		d.Volumes++
 		if why := s.snapshotStays(view, n); why != "" {
-			held(string(n.ID), why)
+			held("volume_snapshot", string(n.ID), why)
 		}
 	}
 }

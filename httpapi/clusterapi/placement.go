@@ -42,13 +42,14 @@ func (s *server) placement(r *http.Request) (any, error) {
 	if !ok {
 		return nil, cluster.Errorf(cluster.NotFound, "Instance %s could not be found.", id)
 	}
-	out := Placement{Instance: id, Now: decision(s.Placer.Explain(in))}
+	now := s.Placer.Explain(in)
+	out := Placement{Instance: id, Now: decision(now)}
 	if err := view.CephWait(id, in.Node); err != nil && in.Node != "" {
 		out.Waiting = err.Error()
 	}
 	if reasons := out.Now.Reasons; out.Now.Node == "" && len(reasons) > 0 {
 		reasons = slices.Clone(reasons)
-		reasons[len(reasons)-1] += noteForAdmin(view, strings.Join(reasons, ", "), id)
+		reasons[len(reasons)-1] += noteForAdmin(view, recyclebin.Refusal{Placed: &now, Subject: string(id)})
 		out.Now.Reasons = reasons
 	}
 	out.Dedicated = describeClaim(view.HardwareClaim(in, in.Node))
@@ -60,8 +61,8 @@ func (s *server) placement(r *http.Request) (any, error) {
 }
 
 // noteForAdmin names the servers in the recycle bin that keep an instance or its disks from moving.
-func noteForAdmin(view *cluster.View, why string, id cluster.InstanceID) string {
-	refusal := recyclebin.Refusal{Code: cluster.Conflict, Message: why, Subject: string(id)}
+func noteForAdmin(view *cluster.View, refusal recyclebin.Refusal) string {
+	refusal.Code = cluster.Conflict
 	return recyclebin.Note(view, refusal, func(*cluster.Instance) bool { return true })
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/recyclebin"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
@@ -67,7 +68,8 @@ func renderPoolDrain(view *cluster.View, d *cluster.PoolDrain) PoolDrain {
 	for _, item := range view.PlanPoolDrain(d) {
 		left := PoolDrainItem{Name: item.Name, ServerID: string(item.Instance), Disks: item.Disks, SizeGiB: item.SizeGiB, Obstacle: item.Obstacle}
 		if item.Obstacle != "" {
-			left.Obstacle += noteForAdmin(view, item.Obstacle, item.Instance)
+			left.Obstacle = view.ReplaceHosts(item.Obstacle, "") +
+				noteForAdmin(view, recyclebin.Refusal{Cause: item.Cause, Message: item.Obstacle, Subject: string(item.Instance)})
 		}
 		if item.Moving != nil {
 			left.Moving, left.Progress = true, renderDiskMove(view, item.Moving, true).Progress

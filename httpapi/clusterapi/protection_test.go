@@ -39,15 +39,15 @@ func TestProtection_IsTheTrueStateAndNotTheRequest(t *testing.T) {
 	}
 
 	a.Must(&cluster.UpdateInstance{ID: "i1", Metadata: &map[string]string{cluster.KeyHA: "true"}})
-	want("admin", unprotected("its root disk is only on node-1", "off"))
+	want("admin", unprotected("its root disk is only on its node", "off"))
 	a.Must(&cluster.UpdateInstance{ID: "i1", Metadata: &map[string]string{cluster.KeyHA: "true", cluster.KeyReplicas: "2"}})
-	want("demo", unprotected("its root disk is only on its host", "missing"))
+	want("demo", unprotected("its root disk is only on its node", "missing"))
 
 	in, _ := a.Local().Instance("i1")
 	a.Must(&cluster.ReportInstances{Node: a.Node.ID, Reports: []cluster.InstanceReport{
 		{ID: "i1", Generation: in.Generation, Epoch: in.Epoch, Power: cluster.PowerRunning}}})
 	a.Must(&cluster.PlaceReplica{ID: "i1", Epoch: in.Epoch, Node: other})
-	want("demo", unprotected("its root disk is only on its host", "building"))
+	want("demo", unprotected("its root disk is only on its node", "building"))
 
 	in, _ = a.Local().Instance("i1")
 	a.Must(&cluster.ReportReplica{Node: a.Node.ID, ID: "i1", Epoch: in.Epoch, Replica: in.Replica.Epoch, Round: in.Replica.Round,

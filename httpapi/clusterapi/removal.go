@@ -48,7 +48,8 @@ func (s *server) removal(r *http.Request) (any, error) {
 		if in.Wanted == cluster.WantDeleted {
 			continue
 		}
-		if goesOn, why := view.Outlives(in); goesOn && knows {
+		goesOn, why := view.Outlives(in)
+		if why = view.ReplaceHosts(why, ""); goesOn && knows {
 			out.GoOn = append(out.GoOn, AffectedInstance{in.ID, in.Spec.Name, why})
 		} else {
 			out.Lost = append(out.Lost, AffectedInstance{in.ID, in.Spec.Name, why})

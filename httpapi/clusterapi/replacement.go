@@ -168,7 +168,7 @@ func renderReplacement(view *cluster.View, r *cluster.NodeReplacement) Replaceme
 func renderReturningServer(view *cluster.View, r *cluster.NodeReplacement, one *cluster.ServerReturn) ReturningServer {
 	out := ReturningServer{
 		Ref: Ref{string(one.Server), one.Name}, From: string(one.Way), BackupID: string(one.Backup), DataTime: optionalTime(one.Data),
-		KeptVolumes: volumeRefs(view, one.Kept), DetachedVolumes: volumeRefs(view, one.Detached), State: string(one.State), Why: one.Why,
+		KeptVolumes: volumeRefs(view, one.Kept), DetachedVolumes: volumeRefs(view, one.Detached), State: string(one.State), Why: view.ReplaceHosts(one.Why, ""),
 	}
 	in, ok := view.Instance(one.Server)
 	if !ok {

@@ -50,7 +50,7 @@ func (s *server) replica(r *http.Request) (any, error) {
 	out := Copies{Instance: id, Asked: view.AsksReplica(in), Copyable: view.MayPlaceReplica(in) || view.MayMoveReplica(in)}
 	out.KeptCopies = len(in.Copies.Kept)
 	if primary := view.Primary(in); primary.Wrong() {
-		out.Damage = primary.Note
+		out.Damage = view.ReplaceHosts(primary.Note, "")
 	}
 	if out.Asked && !out.Copyable {
 		out.Why = view.Uncopied(in)

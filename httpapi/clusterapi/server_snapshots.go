@@ -216,7 +216,7 @@ func drainServerSnapshots(d *Drain, view *cluster.View, node cluster.NodeID) {
 		}
 		if why != "" {
 			d.VolumesStuck++
-			d.name(n.ID, "this server snapshot cannot be moved: "+why)
+			d.name("server_snapshot", n.ID, "this server snapshot cannot be moved: "+why)
 		}
 	}
 }

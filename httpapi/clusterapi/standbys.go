@@ -274,7 +274,7 @@ func describeStandby(view *cluster.View, sb *cluster.Standby) Standby {
 	target, _ := view.BackupTarget(sb.Target)
 	out := Standby{
 		ID: sb.ID, ProjectID: string(project.ID), ProjectName: project.Name, TargetID: target.ID, TargetName: target.Name,
-		Status: string(health.State), Fault: health.Fault, DataAt: optionalTime(health.Data), AgeSeconds: int64(health.Age / time.Second),
+		Status: string(health.State), Fault: view.ReplaceHosts(health.Fault, ""), DataAt: optionalTime(health.Data), AgeSeconds: int64(health.Age / time.Second),
 		MaxAgeSeconds: int64(sb.MaxAge / time.Second), TooOld: health.TooOld, Overwrite: sb.Overwrite, Networks: map[string]string{},
 		ExternalNetwork: string(sb.Mapping.External), Members: []StandbyMember{}, Problems: describeProblems(sb.Problems),
 		Obstacles: []StandbyProblem{}, Activation: describeActivation(view, sb.Activation),
@@ -291,7 +291,7 @@ func describeStandby(view *cluster.View, sb *cluster.Standby) Standby {
 func describeStandbyMember(view *cluster.View, m *cluster.StandbyMember) StandbyMember {
 	out := StandbyMember{
 		ID: m.ID, Kind: string(m.Kind), Name: m.Name, Status: "ready", BackupID: string(m.Backup), DataAt: optionalTime(m.Data),
-		FetchedBytes: m.FetchedBytes, Fault: m.Fault,
+		FetchedBytes: m.FetchedBytes, Fault: view.ReplaceHosts(m.Fault, ""),
 	}
 	if n, ok := view.Node(view.StandbyHost(m)); ok {
 		out.Host = n.Name

@@ -52,6 +52,10 @@ type Concerned struct {
 	Type  string `json:"type"` // as in events
 	Count int    `json:"count"`
 	First []Ref  `json:"first"` // at most 50, by name
+
+	// If After is set, the finding's text is Before, the names of the objects, and After.
+	Before string `json:"before,omitempty"`
+	After  string `json:"after,omitempty"`
 }
 
 // The values of StatusCheck.Level, the worst first.

@@ -24,15 +24,17 @@ func (r *statusReport) add(name, level, cure, format string, args ...any) *Statu
 
 func (c *StatusCheck) about(code, objectType string, objects ...Ref) {
 	slices.SortFunc(objects, func(a, b Ref) int { return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID)) })
-	c.Code, c.About = code, &Concerned{objectType, len(objects), objects[:min(len(objects), maxNamed)]}
+	c.Code, c.About = code, &Concerned{Type: objectType, Count: len(objects), First: objects[:min(len(objects), maxNamed)]}
 }
 
-func namesOf(objects []Ref) string {
+// naming gives a check a text that lists the objects which it is about.
+func (c *StatusCheck) naming(code, objectType, before, after string, objects []Ref) {
 	names := make([]string, len(objects))
 	for i, o := range objects {
 		names[i] = cmp.Or(o.Name, o.ID)
 	}
-	return someNames(names)
+	c.about(code, objectType, objects...)
+	c.Text, c.About.Before, c.About.After = before+someNames(names)+after, before, after
 }
 
 // someNames lists the first names, and counts the rest.
@@ -65,7 +67,7 @@ func (r *statusReport) checkFindings() {
 			cure = "kilonova node token create"
 		}
 		lacking[kind.Subject] = true
-		r.add(kind.Subject, string(kind.Level), cure, "%s: %s.", kind.Title, namesOf(objects)).about(kind.Code, kind.Of, objects...)
+		r.add(kind.Subject, string(kind.Level), cure, "").naming(kind.Code, kind.Of, kind.Title+": ", ".", objects)
 	}
 	if n := t.hostLoss[health.FailsOver].count; n > 0 && !lacking["failover"] {
 		r.add("failover", levelOK, "", "%s would fail over.", counted(n, "server"))

@@ -80,7 +80,7 @@ func (r *statusReport) checkHosts() {
 	}
 	byText := func(a, b hostFinding) int { return cmp.Or(cmp.Compare(a.code, b.code), cmp.Compare(a.after, b.after)) }
 	for _, f := range slices.SortedFunc(maps.Keys(having), byText) {
-		r.add(checkHosts, f.level, f.cure, "%s%s%s.", f.before, namesOf(having[f]), f.after).about(f.code, "node", having[f]...)
+		r.add(checkHosts, f.level, f.cure, "").naming(f.code, "node", f.before, f.after+".", having[f])
 	}
 	switch why := failover.TooFewHosts(r.view); {
 	case !answer:
@@ -99,7 +99,10 @@ func (r *statusReport) checkFailover() {
 	const confirm = "kilonova node confirm-dead NODE"
 	f := failoverOf(r.view)
 	if f.Paused {
-		r.add("failover", levelGap, "kilonova cluster failover resume", "Failover is paused, so no server is protected by HA.").Code = "failover_paused"
+		if f.Reason != "" {
+			f.Reason = " (" + f.Reason + ")"
+		}
+		r.add("failover", levelGap, "kilonova cluster failover resume", "Failover is paused%s, so no server is protected by HA.", f.Reason).Code = "failover_paused"
 	}
 	if len(f.Awaited) > 0 {
 		r.add("failover", levelGap, confirm, "After a cold start, failover waits until %s for %s.", f.WaitEnds.UTC().Format(time.TimeOnly+" UTC"), someNames(f.Awaited)).Code = "cold_start"

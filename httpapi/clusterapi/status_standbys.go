@@ -72,7 +72,7 @@ func (r *statusReport) checkStandbys() {
 			r.add(checkStandby, levelOK, "", "%s is %s old.", subject, age)
 		}
 		if h.Fault != "" {
-			r.add(checkStandby, levelProblem, show, "%s has a fault. %s", subject, h.Fault)
+			r.add(checkStandby, levelProblem, show, "%s has a fault. %s", subject, r.view.ReplaceHosts(h.Fault, ""))
 		}
 		trial := r.trials.Of(r.view, sb)
 		if problems := trial.Problems; len(problems) > 0 {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // Template is a saved server from which new ones are created. It is also an image with the same ID.
@@ -38,7 +39,9 @@ func (c *backupCall) listTemplates() (any, error) {
 	all := []Template{}
 	for image := range c.view.Images() {
 		if image.Template != nil && c.sees(image.Owner) && (project == "" || image.Owner == project) {
-			all = append(all, renderTemplate(c.view, image))
+			t := renderTemplate(c.view, image)
+			t.Fault = rest.MessageFor(c.view, c.admin, t.Fault)
+			all = append(all, t)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Template) int { return compareNatural(a.Name, b.Name) })

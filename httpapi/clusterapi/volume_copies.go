@@ -46,7 +46,7 @@ func (s *server) listVolumeCopies(r *http.Request) (any, error) {
 			out.Fault = r.Fault
 		}
 	}
-	out.describeProblem(all[0], v.Status == cluster.VolumeError)
+	out.describeProblem(view, all[0], v.Status == cluster.VolumeError)
 	return out, nil
 }
 

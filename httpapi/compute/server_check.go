@@ -3,6 +3,7 @@ package compute
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -24,7 +25,8 @@ type serverCheck struct {
 	// does not exist yet.
 	ImageMetadata map[string]string `json:"volume_image_metadata"`
 
-	group cluster.GroupID // that the request names, once it is read
+	group  cluster.GroupID      // that the request names, once it is read
+	placed *cluster.Explanation // why no host takes it
 }
 
 // checkServers is a dry run of several requests for servers, each after those before it. It applies
@@ -66,7 +68,9 @@ func (c *call) runChecks(j *writer, checks []serverCheck) error {
 			err := c.checkServer(scratch, &check)
 			if spent += time.Since(began); err != nil && cluster.CodeOf(err) != cluster.Internal {
 				refusal = c.forCaller(err.Error())
-				refusal += c.recycleBinNote(cluster.CodeOf(err), refusal, string(check.group))
+				refusal += c.recycleBinNote(recyclebin.Refusal{
+					Code: cluster.CodeOf(err), Cause: cluster.CauseOf(err), Placed: check.placed, Message: refusal, Subject: string(check.group),
+				})
 				err = nil
 			}
 			return cmp.Or(err, c.R.Context().Err())
@@ -85,17 +89,18 @@ func (c *call) forCaller(message string) string {
 }
 
 // recycleBinNote is recyclebin.Note for a refusal that is not the request's error.
-func (c *call) recycleBinNote(code cluster.Code, message, subject string) string {
-	return recyclebin.Note(c.View, recyclebin.Refusal{Code: code, Message: message, Subject: subject, Project: c.Caller.ProjectID()}, c.Caller.SeesServer)
+func (c *call) recycleBinNote(r recyclebin.Refusal) string {
+	r.Project = c.Caller.ProjectID()
+	return recyclebin.Note(c.View, r, c.Caller.SeesServer)
 }
 
 // noValidHost says what the fault of a real server would. A member sees only its message, which is cut short.
 func (c *call) noValidHost(reasons []string) error {
 	text := "No valid host was found. There are not enough hosts available. " + strings.Join(reasons, ", ")
-	if c.Caller.Admin() {
-		return bad("%s", text)
+	if !c.Caller.Admin() {
+		text = fmt.Sprintf("%.255s", c.forCaller(text))
 	}
-	return bad("%.255s", c.forCaller(text))
+	return cluster.Errorf(cluster.Invalid, "%s", text).Because(cluster.CauseNoValidHost)
 }
 
 func (c *call) checkServer(scratch *cluster.State, check *serverCheck) error {
@@ -118,7 +123,8 @@ func (c *call) checkServer(scratch *cluster.State, check *serverCheck) error {
 	}
 	if c.Place != nil {
 		if c.Place(c.View, op); op.Items[0].Node == "" {
-			return c.noValidHost(op.Items[0].Explanation.Reasons)
+			check.placed = op.Items[0].Explanation
+			return c.noValidHost(check.placed.Reasons)
 		}
 	}
 	return scratch.Try(op)

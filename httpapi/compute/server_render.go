@@ -4,10 +4,10 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/osapi"
+	"github.com/kilonova/kilonova/httpapi/internal/recyclebin"
 )
 
 // renderer writes servers. It remembers what many servers of a listing share, so each costs little. It belongs to one
@@ -122,8 +122,8 @@ func (p *renderer) fault(j *writer, in *cluster.Instance) {
 		return
 	}
 	message := p.c.forCaller(f.Message)
-	if strings.HasPrefix(message, "No valid host") && !in.Deleted {
-		message += p.c.recycleBinNote(cluster.NoRoom, f.Details+" "+message, string(in.ID))
+	if in.Placement != nil && in.Placement.Node == "" && !in.Deleted {
+		message += p.c.recycleBinNote(recyclebin.Refusal{Code: cluster.NoRoom, Placed: in.Placement, Message: message, Subject: string(in.ID)})
 	}
 	j.key("fault").open('{').fieldNum("code", int64(f.Code)).key("created").seconds(f.Created).field("message", message)
 	if f.Details != "" && (p.admin || f.Code != 500) {

@@ -150,7 +150,7 @@ func typed(err error, types map[cluster.Code]string) error {
 	if err == nil || !ok {
 		return err
 	}
-	return &rest.HTTPError{Status: statusOf(code), Code: code, Type: name, Message: err.Error()}
+	return &rest.HTTPError{Status: statusOf(code), Code: code, Type: name, Message: err.Error(), Cause: cluster.CauseOf(err)}
 }
 
 func statusOf(code cluster.Code) int {

@@ -26,6 +26,9 @@ var (
 	NeutronErrors  Errors = neutronErrors{}  // {"NeutronError": {"type": ..., "message": ..., "detail": ""}}
 )
 
+// causeHeader has the cluster.Cause of a refusal, if there is one.
+const causeHeader = "X-Kilonova-Cause"
+
 // unauthorized is what every service says without a valid token, whatever was wrong with it.
 const unauthorized = "The request you have made requires authentication."
 
@@ -33,8 +36,11 @@ const unauthorized = "The request you have made requires authentication."
 func fail(w http.ResponseWriter, r *http.Request, err error, overrides map[cluster.Code]int) failure {
 	f := explain(err, overrides)
 	x := exchangeOf(r)
-	if x.audit.message = f.message; x.caller != nil {
-		f.message = MessageFor(x.view, x.caller.Admin(), f.message)
+	if x.audit.message = f.message; x.caller != nil || x.audit.local {
+		f.message = MessageFor(x.view, x.caller == nil || x.caller.Admin(), f.message)
+	}
+	if f.refusal.Cause != "" {
+		w.Header().Set(causeHeader, string(f.refusal.Cause))
 	}
 	f.message += recycleBinNote(r, x, f)
 	if f.status >= http.StatusInternalServerError && f.status != http.StatusNotImplemented && f.code != cluster.Unavailable {
@@ -52,13 +58,14 @@ func fail(w http.ResponseWriter, r *http.Request, err error, overrides map[clust
 // recycleBinNote names the servers in the recycle bin that stand behind a refusal, if the caller sees them.
 func recycleBinNote(r *http.Request, x *exchange, f failure) string {
 	refusal := recyclebin.Refusal{Code: f.code, Message: f.message, Subject: r.URL.Path, Deletes: r.Method == http.MethodDelete}
+	refusal.Cause, refusal.Project = f.refusal.Cause, cluster.ProjectID(f.refusal.Object)
 	if f.status == http.StatusConflict {
 		refusal.Code = cmp.Or(f.code, cluster.Conflict)
 	}
 	switch {
 	case x.view == nil:
 	case x.caller != nil:
-		refusal.Project = x.caller.ProjectID()
+		refusal.Project = cmp.Or(refusal.Project, x.caller.ProjectID())
 		return recyclebin.Note(x.view, refusal, x.caller.SeesServer)
 	case x.audit.local:
 		return recyclebin.Note(x.view, refusal, func(*cluster.Instance) bool { return true })

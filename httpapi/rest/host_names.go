@@ -7,16 +7,31 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 )
 
-// hostMention matches a word where the cluster's messages put a host's name: after "node" or "host",
+// hiddenHost matches what MessageFor has put in place of a node's ID, with the words that introduce it.
+var hiddenHost = regexp.MustCompile(`(?:(?:\b[Tt]he )?\b(?:[Nn]ode|[Hh]ost) )?\x00`)
+
+// hostMention matches a word where placement and earlier releases put a host's name: after "node" or "host",
 // and at the start of each of placement's reasons.
 var hostMention = regexp.MustCompile(`((?:\b[Tt]he )?\b(?:[Nn]ode|[Hh]ost) |[.,:] )([\pL\pN_](?:[\pL\pN_.-]*[\pL\pN_])?)`)
 
-// MessageFor returns a message of the cluster as its reader may see it. Only administrators learn the
-// names of hosts.
+// MessageFor returns a message of the cluster as its reader may see it. Messages name hosts by their IDs, and
+// only administrators get the names.
 func MessageFor(view *cluster.View, admin bool, message string) string {
-	if admin || view == nil {
+	switch {
+	case view == nil || message == "":
 		return message
+	case admin:
+		return view.ReplaceHosts(message, "")
 	}
+	return hiddenHost.ReplaceAllStringFunc(view.ReplaceHosts(withoutHostNames(view, message), "\x00"), func(mention string) string {
+		if strings.ContainsAny(mention[:1], "TNH") {
+			return "The host"
+		}
+		return "a host"
+	})
+}
+
+func withoutHostNames(view *cluster.View, message string) string {
 	var b strings.Builder
 	for {
 		m := hostMention.FindStringSubmatchIndex(message)

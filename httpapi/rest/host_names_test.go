@@ -1,11 +1,29 @@
 package rest_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/rest/resttest"
 )
+
+func TestMessageFor_GivesOnlyAdministratorsTheNameForAnID(t *testing.T) {
+	c := resttest.NewCloud(t)
+	for format, member := range map[string]string{
+		"The copy on %s is lost.":    "The copy on a host is lost.",
+		"The node %s has 2 GiB":      "The host has 2 GiB",
+		"It is on node %s (for now)": "It is on a host (for now)",
+	} {
+		message := fmt.Sprintf(format, c.Local().HostInText(c.Node.ID))
+		if got := rest.MessageFor(c.Local(), false, message); got != member {
+			t.Errorf("a member reads %q, want %q", got, member)
+		}
+		if got := rest.MessageFor(c.Local(), true, message); got != fmt.Sprintf(format, c.Node.Name) {
+			t.Errorf("an administrator reads %q", got)
+		}
+	}
+}
 
 func TestMessageFor_HidesHostsFromMembers(t *testing.T) {
 	view := resttest.NewCloud(t).Local()

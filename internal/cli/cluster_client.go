@@ -172,5 +172,5 @@ func refusal(res *http.Response) error {
 	if err != nil {
 		return fmt.Errorf("read the node's response: %w", err)
 	}
-	return &apiError{status: res.StatusCode, message: errorMessage(b, res.StatusCode)}
+	return newAPIError(res.StatusCode, res.Header, errorMessage(b, res.StatusCode))
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gophercloud/gophercloud/v2"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/node"
 )
 
@@ -59,6 +60,11 @@ const maxErrorBody = 1 << 20
 type apiError struct {
 	status  int
 	message string
+	cause   cluster.Cause
+}
+
+func newAPIError(status int, header http.Header, message string) *apiError {
+	return &apiError{status, message, cluster.CauseOf(&cluster.Error{Message: message, Cause: cluster.Cause(header.Get("X-Kilonova-Cause"))})}
 }
 
 func (e *apiError) Error() string {
@@ -98,11 +104,11 @@ func explain(err error) error {
 	case errors.As(err, &answer) && answer.ResponseHeader.Get("Openstack-Auth-Receipt") != "":
 		return errNeedsPasscode
 	case errors.As(err, &answer):
-		message := plainQuotaError(errorMessage(answer.Body, answer.Actual))
-		if answer.Actual == http.StatusServiceUnavailable && strings.Contains(message, "no quorum is reachable") {
-			message += ". " + quorumAdvice
+		refused := newAPIError(answer.Actual, answer.ResponseHeader, plainQuotaError(errorMessage(answer.Body, answer.Actual)))
+		if refused.cause == cluster.CauseNoQuorum {
+			refused.message += ". " + quorumAdvice
 		}
-		return &apiError{status: answer.Actual, message: message}
+		return refused
 	case errors.As(err, &certificate):
 		return fmt.Errorf("%w: set cacert in clouds.yaml, or OS_CACERT, to the cluster's CA certificate (ca.pem, next to clouds.yaml)", certificate.Err)
 	case errors.As(err, &record):

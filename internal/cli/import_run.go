@@ -167,7 +167,8 @@ func (b *importBatch) importDisk(ctx context.Context, p *importPlan, i int, volu
 	}
 	err = fill(v)
 	resumed := slices.ContainsFunc(p.volumes, func(old volumes.Volume) bool { return old.ID == v.ID })
-	if err == nil || resumed && !v.Encrypted || volumeType == cluster.DefaultVolumeType || !strings.Contains(err.Error(), "An import needs a ") {
+	refused, ok := errors.AsType[*apiError](err)
+	if !ok || refused.cause != cluster.CauseImportType || resumed && !v.Encrypted || volumeType == cluster.DefaultVolumeType {
 		return v, err
 	}
 	if _, err = b.awaitVolume(ctx, v, importWait, nil); err == nil {

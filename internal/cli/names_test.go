@@ -27,7 +27,7 @@ func TestCLI_NamesAndShortIDsAcrossProjects(t *testing.T) {
 		"Did you mean kilonova:replicas?", "Creating server till.", "server till: running")
 	till := c.one("server show till")
 	id := till["id"].(string)
-	c.contains(fmt.Sprint(till["high_availability"]), "not protected: its root disk is only on its host")
+	c.contains(fmt.Sprint(till["high_availability"]), "not protected: its root disk is only on its node")
 	c.has(c.one("server show %s", id[:8]), "id", id)
 	c.fails("only administrators", "server list --project admin")
 	c.fails("only administrators", "volume list --all")

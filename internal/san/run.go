@@ -57,12 +57,15 @@ func statusOf(err error) int {
 	return 0
 }
 
+// ErrNotInstalled means that the host lacks a program.
+var ErrNotInstalled = errors.New("is not installed")
+
 // run returns a program's output. The guard is its standard input, because LVM closes other descriptors.
 func run(ctx context.Context, g Guard, program string, args ...string) (string, error) {
 	path, err := exec.LookPath(program)
 	if err != nil {
 		if path, err = exec.LookPath(filepath.Join("/usr/sbin", program)); err != nil {
-			return "", fmt.Errorf("%s is not installed: install the Debian package %s", program, packageOf[program])
+			return "", fmt.Errorf("%s %w: install the Debian package %s", program, ErrNotInstalled, packageOf[program])
 		}
 	}
 	var out, problems bytes.Buffer

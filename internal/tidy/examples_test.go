@@ -45,6 +45,11 @@ var examples = []struct {
 		"node/a.go":    "func f() bool { return v.File.Old != 0 }",
 		"cluster/a.go": "func f() { v.File.Place = 1 }",
 	}, []string{"v.File.Old", "v.File.Place", "gone.go is listed"}},
+	{"TestSentences_AreNotMatched", tree{
+		"cluster/a.go":  `var a, b = Errorf("The pool is full."), Errorf("Its host is down.")`,
+		"node/a.go":     `var a, b, c = strings.Contains(m, "is full"), v.Fault == "Its host is down.", strings.Contains(e.Error(), ErrFull.Error())`,
+		"web/src/a.tsx": `const a = fault.includes("pool is full"), b = /^Its host/.test(why);`,
+	}, []string{"a.go:2: is full", "a.go:2: Its host is down", "a.go:2: the text of a value", "a.tsx:1: pool is full", "a.tsx:1: Its host"}},
 	{"TestDocs_EveryPackageAndExportedNameHasOne", tree{"a.go": "func F() {}; type T int"},
 		[]string{"F has no comment", "T has no comment", "the package has no comment"}},
 	{"TestDocs_StayWithinTheirWordBudget", tree{

@@ -2,7 +2,9 @@ package verify
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"time"
 )
@@ -60,10 +62,10 @@ func (r *Run) startFirmware(ctx context.Context, host string, server object) (ti
 }
 
 func firmwareFinding(host, what string, took time.Duration, err error) Finding {
-	switch {
+	switch refused, _ := errors.AsType[*refusal](err); {
 	case err == nil:
 		return Finding{"firmware", host, OK, fmt.Sprintf("%s started in %.1f s.", what, took.Seconds()), ""}
-	case strings.Contains(err.Error(), "No valid host"):
+	case refused != nil && refused.status == http.StatusBadRequest:
 		return Finding{"firmware", host, Warning, "The host takes no guest that needs " + what + ": " + err.Error(),
 			"Install ovmf, swtpm and swtpm-tools, or qemu-efi-aarch64 on arm64, and restart the node."}
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -171,6 +172,8 @@ func (r *Run) awaitActive(ctx context.Context, g *guest) error {
 		switch {
 		case err != nil:
 			return err
+		case s.Status == "ERROR" && s.Host == "": // It counts like a request that no host could serve.
+			return &refusal{http.StatusBadRequest, s.Fault.Message}
 		case s.Status == "ERROR":
 			return errors.New(s.Fault.Message)
 		case s.Status != "ACTIVE" || s.Task != "":

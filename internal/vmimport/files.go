@@ -369,7 +369,7 @@ func deviceVersion(f *os.File) (string, error) {
 func inspect(r *io.SectionReader, inUse bool) (format string, virtualSize int64, err error) {
 	info, err := image.InspectFully(r, r.Size())
 	if inUse { // It may have grown since it was measured. It is checked again before it is read.
-		info.Problems = slices.DeleteFunc(info.Problems, func(p string) bool { return strings.Contains(p, "beyond its end") })
+		info.Problems = slices.DeleteFunc(info.Problems, func(p string) bool { return slices.Contains(info.BeyondEnd, p) })
 	}
 	switch {
 	case err != nil:

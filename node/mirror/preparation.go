@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -13,12 +12,7 @@ import (
 // prepareWait is how long a peer's request waits for a disk before it is told to ask again.
 const prepareWait = 10 * time.Second
 
-const stillPreparing = "The disk of the replica is still being prepared."
-
-func isPreparing(err error) bool {
-	var refusal *cluster.Error
-	return errors.As(err, &refusal) && refusal.Message == stillPreparing
-}
+func isPreparing(err error) bool { return cluster.CauseOf(err) == cluster.CausePreparing }
 
 // preparation creates one disk of a replica. It outlasts requests, because fetching a base image, and
 // checking and resetting an old copy, take longer the larger they are.
@@ -62,7 +56,7 @@ func (r *Receiver) Prepare(ctx context.Context, c peer.Copy, unmirrored []peer.E
 	select {
 	case <-p.done:
 	default:
-		return false, cluster.Errorf(cluster.Unavailable, stillPreparing)
+		return false, cluster.Errorf(cluster.Unavailable, "The disk of the replica is still being prepared.").Because(cluster.CausePreparing)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

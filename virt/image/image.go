@@ -57,6 +57,8 @@ type Info struct {
 
 	// Problems are reasons never to open the image, as parts of a sentence ("it names a backing file").
 	Problems []string
+
+	BeyondEnd []string // those of the Problems that a longer file might not have
 }
 
 // Inspect examines an image of size bytes. An error means that the data could not be read, not that
@@ -106,6 +108,11 @@ func (in *inspection) found(f Format) { in.info.Formats = append(in.info.Formats
 
 func (in *inspection) problem(format string, args ...any) {
 	in.info.Problems = append(in.info.Problems, fmt.Sprintf(format, args...))
+}
+
+func (in *inspection) beyondEnd(format string, args ...any) {
+	in.problem(format, args...)
+	in.info.BeyondEnd = append(in.info.BeyondEnd, fmt.Sprintf(format, args...))
 }
 
 // virtual records the size that a guest would see, which comes from the image and may be anything.

@@ -193,7 +193,7 @@ func (in *inspection) checkQCOW2Tables(h qcow2Header) {
 		case bytes > 0 && (off == 0 || off%cluster != 0):
 			in.problem("its %s is not aligned to a cluster", name)
 		case !in.within(off, bytes):
-			in.problem("its %s lies beyond its end", name)
+			in.beyondEnd("its %s lies beyond its end", name)
 		default:
 			return true
 		}
@@ -251,7 +251,7 @@ func (in *inspection) checkQCOW2L1(h qcow2Header) {
 			e := binary.BigEndian.Uint64(b)
 			at := e & qcow2Offset
 			if e&reserved != 0 || at%cluster != 0 || at != 0 && !in.within(at, cluster) {
-				in.problem("its L1 table points beyond its end or is damaged")
+				in.beyondEnd("its L1 table points beyond its end or is damaged")
 				return
 			}
 			if last = max(last, at); in.fully && at != 0 {
@@ -287,7 +287,7 @@ func (in *inspection) checkQCOW2L2(h qcow2Header, table uint64) {
 				length = cmp.Or(h.size%h.clusterSize(), h.clusterSize()) // The disk's last cluster may be stored in part.
 			}
 			if !in.within(at, length) {
-				in.problem("it is truncated: its data lies beyond its end")
+				in.beyondEnd("it is truncated: its data lies beyond its end")
 				return
 			}
 		}

@@ -64,7 +64,7 @@ func (in *inspection) checkVMDKGrains(header []byte) {
 		}
 	}
 	if !whole || last > 1 && !in.within(last*vmdkSector, length) { // 0 and 1 stand for grains of zeros.
-		in.problem(lostData)
+		in.beyondEnd(lostData)
 	}
 }
 
@@ -91,7 +91,7 @@ func (in *inspection) checkVHDXBlocks(at, length, blockSize uint64) {
 		blockSize = partial // The disk's last block may be stored in part.
 	}
 	if !whole || used && !in.within(last, blockSize) {
-		in.problem(lostData)
+		in.beyondEnd(lostData)
 	}
 }
 
@@ -108,7 +108,7 @@ func (in *inspection) checkVHDBlocks(table, count, blockSize uint64, hasFooter b
 	})
 	switch {
 	case !whole || !in.within(end, 0):
-		in.problem(lostData)
+		in.beyondEnd(lostData)
 	case !hasFooter && !in.within(end, vhdFooter-1):
 		in.problem("it is truncated: its VHD footer is missing")
 	}

@@ -40,8 +40,8 @@ func lookVDI(in *inspection) {
 	case size > uint64(blocks)*vdiBlock:
 		in.problem("its block map of %d entries does not cover its size", blocks)
 	case table%vdiHead != 0 || !in.within(uint64(table), uint64(blocks)*4):
-		in.problem("its block map lies beyond its end")
+		in.beyondEnd("its block map lies beyond its end")
 	case !in.within(uint64(u32(b[0x158:])), uint64(u32(b[0x184:]))*vdiBlock): // the allocated blocks
-		in.problem(lostData)
+		in.beyondEnd(lostData)
 	}
 }

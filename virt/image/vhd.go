@@ -74,7 +74,7 @@ func (in *inspection) checkVHDDynamic(at, size uint64, hasFooter bool) {
 	case size > uint64(entries)*block:
 		in.problem("its block table of %d entries does not cover its size", entries)
 	case !in.within(table, uint64(entries)*4):
-		in.problem("its block table lies beyond its end")
+		in.beyondEnd("its block table lies beyond its end")
 	default:
 		in.checkVHDBlocks(table, uint64(entries), block, hasFooter)
 	}

@@ -72,7 +72,7 @@ func (in *inspection) checkVMDK() {
 	case descAt == 0 || descLen == 0:
 		in.problem("it has no descriptor")
 	case descLen > vmdkMaxDesc/vmdkSector || descAt > uint64(in.info.Size):
-		in.problem("its descriptor is too large or lies beyond its end")
+		in.beyondEnd("its descriptor is too large or lies beyond its end")
 	default:
 		in.checkVMDKDescriptor(in.read(descAt*vmdkSector, int(descLen)*vmdkSector))
 	}
@@ -83,7 +83,7 @@ func (in *inspection) checkVMDK() {
 	case b == nil:
 		in.problem("its footer is missing or contradicts its header")
 	case u64(b[56:]) > uint64(in.info.Size)/vmdkSector:
-		in.problem("its grain directory lies beyond its end")
+		in.beyondEnd("its grain directory lies beyond its end")
 	case len(in.info.Problems) > 0 || in.info.VirtualSize > MaxVirtualBytes:
 	case in.checkVMDKLayout(b) && directory != vmdkGDAtEnd:
 		in.checkVMDKGrains(b)
@@ -139,9 +139,9 @@ func (in *inspection) checkVMDKLayout(header []byte) bool {
 	case grain == 0 || grain > maxGrain || perTable == 0 || perTable > maxEntries || capacity/(grain*perTable) >= maxTables:
 		in.problem("its grains are out of range")
 	case u64(header[64:]) > sectors: // where the grains begin
-		in.problem(lostData)
+		in.beyondEnd(lostData)
 	case u32(header[8:])&redundant != 0 && u64(header[48:]) > sectors:
-		in.problem("its redundant grain directory lies beyond its end")
+		in.beyondEnd("its redundant grain directory lies beyond its end")
 	default:
 		return true
 	}
@@ -152,7 +152,7 @@ func (in *inspection) checkVMDKLayout(header []byte) bool {
 // mean anything to another program.
 func (in *inspection) checkVMDKDescriptor(text []byte) {
 	if text == nil {
-		in.problem("its descriptor lies beyond its end")
+		in.beyondEnd("its descriptor lies beyond its end")
 		return
 	}
 	text, _, _ = bytes.Cut(text, []byte{0})

@@ -85,7 +85,8 @@ suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
     await checkScreen(page, "overview-member");
 
     const admin = await login(t, browser, cluster.url, cluster.admin);
-    await problems(admin).getByRole("link", { name: hostileName }).waitFor();
+    const inError = problems(admin).getByRole("listitem").filter({ hasText: "In the state ERROR" });
+    await inError.getByRole("link", { name: hostileName }).waitFor();
   });
 
   await it("a reader sees the project, and can change nothing", async (t) => {

@@ -29,7 +29,7 @@ suite("a disk is damaged", {}, async (it, { cluster, browser, data }) => {
 
     const page = await login(t, browser, cluster.url, data.admin);
     await navigate(page, "Overview");
-    await page.getByText("has a damaged disk.").waitFor();
+    await page.getByText("A disk is damaged").waitFor();
     await page.goto(`/ui/servers/${id}`);
     await page.getByRole("button", { name: "Recover" }).click();
     await page.getByLabel(`The replica on ${node}: current`).check();

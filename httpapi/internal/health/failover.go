@@ -1,8 +1,6 @@
 package health
 
 import (
-	"strings"
-
 	"github.com/kilonova/kilonova/cluster"
 )
 
@@ -74,11 +72,11 @@ func (f Failover) Why(view *cluster.View, in *cluster.Instance, admin bool) stri
 	case NoHost:
 		return "it is not on a host"
 	case Pinned:
-		why := view.Stays(in)
-		if !admin {
-			why, _, _ = strings.Cut(why, " (") // The details name the replica's host.
+		shown := *in
+		if !admin && in.CurrentReplica() == nil { // The details of a stale replica are not for members.
+			shown.Replica = nil
 		}
-		return strings.Replace(why, "only on its node", "only on "+host, 1)
+		return view.ReplaceHosts(view.Stays(&shown), "")
 	case Paused:
 		return "failover is paused"
 	case Held:

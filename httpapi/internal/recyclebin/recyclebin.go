@@ -10,7 +10,6 @@ package recyclebin
 import (
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -24,10 +23,12 @@ const maxNamed = 3
 // A Refusal is why a request or a placement failed.
 type Refusal struct {
 	Code    cluster.Code
-	Message string
-	Subject string            // further IDs that it is about, such as the path of the request
-	Deletes bool              // the request was to delete its subject
-	Project cluster.ProjectID // of the caller
+	Cause   cluster.Cause
+	Placed  *cluster.Explanation // of a placement that has found no host
+	Message string               // only the IDs and addresses in it count
+	Subject string               // further IDs that it is about, such as the path of the request
+	Deletes bool                 // the request was to delete its subject
+	Project cluster.ProjectID    // whose quota or addresses it is about
 }
 
 // Note returns sentences to append to the message, or "". It names only servers that visible accepts.
@@ -64,24 +65,15 @@ func Note(view *cluster.View, r Refusal, visible func(*cluster.Instance) bool) s
 // mayBeHeld leaves out the refusals that are about the request itself.
 func (r Refusal) mayBeHeld() bool {
 	if r.Code == cluster.Invalid {
-		return r.Deletes || invalidState.MatchString(r.Message)
+		return r.Deletes || r.Cause != "" // OpenStack reports some conflicts as bad requests.
 	}
 	return r.Code == cluster.Conflict || r.Code == cluster.NoRoom || r.Code == cluster.OverQuota
 }
 
-var (
-	// invalidState matches the conflicts that OpenStack reports as bad requests.
-	invalidState = regexp.MustCompile(`Invalid volume|No valid host|in use`)
-
-	// These match the quotas that each part of a server counts towards.
-	computeQuotas = regexp.MustCompile(`\b(cores|instances|ram)\b`)
-	portQuota     = regexp.MustCompile(`\bports?\b`)
-	volumeQuotas  = regexp.MustCompile(`VolumeLimitExceeded|VolumeSizeExceedsAvailableQuota|for (volumes|gigabytes)`)
-
-	// These match the reasons of placement.
-	groupReason = regexp.MustCompile(`members? of the server group`)
-	poolReason  = regexp.MustCompile(`needed in pool ([\w-]+)`)
-)
+// removedBy reports whether a filter of placement has removed hosts.
+func (r Refusal) removedBy(filter string) bool {
+	return r.Placed != nil && slices.ContainsFunc(r.Placed.Removed, func(c cluster.FilterCount) bool { return c.Filter == filter })
+}
 
 // itself is what a server holds if the refusal names the server.
 const itself = "itself"
@@ -120,11 +112,11 @@ func (q *question) heldBy(in *cluster.Instance) string {
 		return q.quotaHeldBy(in)
 	case q.names[string(in.ID)]:
 		return itself
-	case groupReason.MatchString(q.Message) && q.names[string(in.Spec.Scheduling.Group)]:
+	case q.removedBy("server_group") && q.names[string(in.Spec.Scheduling.Group)]:
 		return "a place in the server group"
 	case in.Node != "" && q.takesCapacity(in):
 		return "capacity on a host"
-	case q.Deletes && q.names[string(in.Project)] && strings.Contains(q.Message, "still owns"):
+	case q.Cause == cluster.CauseProjectNotEmpty && q.names[string(in.Project)]:
 		return "resources of the project"
 	}
 	for v := range q.view.VolumesOf(in.ID) {
@@ -142,14 +134,15 @@ func (q *question) heldBy(in *cluster.Instance) string {
 
 // takesCapacity reports whether a server has some of what the hosts lack.
 func (q *question) takesCapacity(in *cluster.Instance) bool {
-	for _, pool := range poolReason.FindAllStringSubmatch(q.Message, -1) {
-		for v := range q.view.VolumesOf(in.ID) {
-			if v.Backend().Name() == pool[1] {
-				return true
-			}
-		}
+	return q.Cause == cluster.CauseHostCapacity || q.removedBy("capacity") || q.removedBy("dedicated_hardware") && in.Held.Devices ||
+		(q.Cause == cluster.CausePoolSpace || q.removedBy("pool_space")) && q.hasVolume(in)
+}
+
+func (q *question) hasVolume(in *cluster.Instance) bool {
+	for range q.view.VolumesOf(in.ID) {
+		return true
 	}
-	return strings.Contains(q.Message, "short of") || strings.Contains(q.Message, "has no free") && in.Held.Devices
+	return false
 }
 
 func (q *question) portHolds(p *cluster.Port) string {
@@ -169,23 +162,11 @@ func (q *question) portHolds(p *cluster.Port) string {
 }
 
 func (q *question) quotaHeldBy(in *cluster.Instance) string {
-	project, ok := q.view.Project(in.Project)
-	if !ok {
-		return ""
+	holds := map[cluster.Cause]bool{
+		cluster.CauseComputeQuota: true, cluster.CauseDeviceQuota: in.Held.Devices, cluster.CausePortQuota: len(in.Ports) > 0,
+		cluster.CauseVolumeQuota: q.hasVolume(in), cluster.CauseGroupQuota: in.Spec.Scheduling.Group != "",
 	}
-	const moves = " cannot move to project "
-	if strings.Contains(q.Message, moves) {
-		ok = strings.Contains(q.Message, moves+project.Name+":")
-	} else {
-		ok = in.Project == q.Project
-	}
-	hasVolume := false
-	for range q.view.VolumesOf(in.ID) {
-		hasVolume = true
-	}
-	if ok && (computeQuotas.MatchString(q.Message) || strings.Contains(q.Message, "devices_") && in.Held.Devices ||
-		portQuota.MatchString(q.Message) && len(in.Ports) > 0 ||
-		volumeQuotas.MatchString(q.Message) && hasVolume || strings.Contains(q.Message, "servers in group") && in.Spec.Scheduling.Group != "") {
+	if project, ok := q.view.Project(in.Project); ok && in.Project == q.Project && holds[q.Cause] {
 		return fmt.Sprintf("quota of the project %q", project.Name)
 	}
 	return ""

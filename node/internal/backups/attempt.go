@@ -115,7 +115,7 @@ func (a *attempt) failure(view *cluster.View, b *cluster.Backup, err error) *clu
 		return report
 	}
 	if !report.Retry {
-		report.Error = fmt.Sprintf("The backup failed on node %s: %s.", nodeName(view, a.cfg.Node), report.Error)
+		report.Error = fmt.Sprintf("The backup failed on node %s: %s.", view.HostInText(a.cfg.Node), report.Error)
 	}
 	a.cfg.Metrics.attempts.WithLabelValues(resultFailed).Inc()
 	a.cfg.Log.Error("failed to take a backup, it goes to error", "backup", b.ID, "source", b.Source.ID, "err", err)

@@ -126,7 +126,7 @@ func (c *collector) probe(ctx context.Context, view *cluster.View, t *cluster.Ba
 	}
 	report := cluster.ReportBackupTarget{Checked: true}
 	if err != nil {
-		report.Fault = c.describe(view, err)
+		report.Fault, report.Adopted = c.describe(view, err), errors.Is(err, repository.ErrNotOwner) && view.AllKnow(cluster.TimelineCommands)
 		c.cfg.Log.Warn("failed to use a backup target, will retry", "target", t.Name, "err", err)
 	}
 	return c.report(ctx, t, report)

@@ -155,7 +155,9 @@ func (s *sender) pending(view *cluster.View) (events []*cluster.LogEvent) {
 		if !s.wants(e) {
 			continue
 		}
-		if events = append(events, e); len(events) == s.batch {
+		named := *e
+		named.Message = view.ReplaceHosts(e.Message, "")
+		if events = append(events, &named); len(events) == s.batch {
 			break
 		}
 	}

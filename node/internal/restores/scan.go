@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"strings"
 	"sync"
 	"time"
 
@@ -46,7 +45,7 @@ type targetSettings struct {
 
 func settingsOf(view *cluster.View, t *cluster.BackupTarget) targetSettings {
 	s := targetSettings{dir: t.Dir, owner: t.OwnerToken, readOnly: t.ReadOnly, standbys: standbysOn(view, t.ID), unread: t.Unread.Index}
-	s.adopted = strings.Contains(t.Health.Fault, repository.ErrNotOwner.Error())
+	s.adopted = t.Health.IsAdopted()
 	if t.S3 != nil {
 		s.s3 = *t.S3
 	}

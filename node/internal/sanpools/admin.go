@@ -50,7 +50,7 @@ func (ps *Pools) ask(ctx context.Context, n *cluster.Node, q peer.SANStep) (a pe
 	case err == nil:
 		return a, nil
 	case cluster.CodeOf(err) == cluster.Invalid && ctx.Err() == nil:
-		return a, cluster.Errorf(cluster.Invalid, "node %s: %v", n.Name, err)
+		return a, cluster.Errorf(cluster.Invalid, "node %s: %v", n.Name, err).Because(cluster.CauseOf(err))
 	}
 	ps.cfg.Log.Warn("a node did not finish a step on the SAN, the request fails", "node", n.ID, "step", q.Step, "lun", q.WWID, "err", err)
 	return a, cluster.Errorf(cluster.Conflict, "node %s: it or the array did not answer", n.Name)
@@ -135,7 +135,7 @@ func (ps *Pools) prove(ctx context.Context, survivor, victim *cluster.Node, wwid
 		s.WWID = wwid
 		switch _, err := ps.ask(ctx, s.on, s.SANStep); {
 		case err == nil:
-		case cluster.CodeOf(err) != cluster.Invalid || strings.Contains(err.Error(), "is not installed"):
+		case cluster.CodeOf(err) != cluster.Invalid || cluster.CauseOf(err) == cluster.CauseNotInstalled:
 			return "", cluster.Errorf(cluster.CodeOf(err), "The fence could not be tried on %v.", err)
 		default:
 			return printable.Text(err.Error(), maxReason), nil

@@ -46,7 +46,9 @@ func (ps *Pools) SANStep(ctx context.Context, q peer.SANStep) (peer.SANAnswer, e
 		return peer.SANAnswer{}, cluster.Errorf(cluster.Invalid, "it is simulated")
 	}
 	var a peer.SANAnswer
-	if err := abandon.On(ctx, func() (err error) { a, err = ps.step(ctx, q); return err }); err != nil {
+	if err := abandon.On(ctx, func() (err error) { a, err = ps.step(ctx, q); return err }); errors.Is(err, san.ErrNotInstalled) {
+		return peer.SANAnswer{}, cluster.Errorf(cluster.Invalid, "%v", err).Because(cluster.CauseNotInstalled)
+	} else if err != nil {
 		return peer.SANAnswer{}, cluster.Errorf(cluster.Invalid, "%v", err)
 	}
 	return a, nil

@@ -99,7 +99,7 @@ export function Targets() {
                     <div className="muted">
                       {printable(t.fault || t.collect_fault || t.verify_fault || t.warning)}
                     </div>
-                    {t.fault.includes("belongs to another cluster") && (
+                    {t.adopted && (
                       <DialogButton dialog={<TakeOverDialog target={t} />}>{takeOverLabel(t)}</DialogButton>
                     )}
                     {t.lock_fault && <div className="muted">Object Lock: {printable(t.lock_fault)}</div>}

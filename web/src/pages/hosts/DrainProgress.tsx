@@ -31,7 +31,7 @@ export function DrainProgress({ host, drain }: { host: Host; drain: Drain }) {
       {stuck > 0 && (
         <div>
           <h3>Cannot move now</h3>
-          <Reasons lines={drain.blockers} total={stuck} />
+          <Reasons lines={drain.blockers} total={stuck} types={drain.blocker_types} />
         </div>
       )}
     </Section>

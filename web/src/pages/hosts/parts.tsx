@@ -40,8 +40,15 @@ export function ServerLink({ id }: { id: string }) {
 
 const mostReasons = 10;
 
-/** Lists the API's "ID: reason" lines, which are about servers unless they name a volume. */
-export function Reasons({ lines, total = lines.length }: { lines: string[]; total?: number }) {
+interface ReasonsProps {
+  lines: string[];
+  total?: number;
+  /** The type of each object that is no server, by its ID. */
+  types?: Record<string, string>;
+}
+
+/** Lists the API's "ID: reason" lines. */
+export function Reasons({ lines, total = lines.length, types = {} }: ReasonsProps) {
   const shown = lines.slice(0, mostReasons);
   if (shown.length === 0) return null;
   return (
@@ -49,10 +56,8 @@ export function Reasons({ lines, total = lines.length }: { lines: string[]; tota
       {shown.map((line) => {
         const [, id = line, reason = ""] = /^(\S+): (.*)$/s.exec(line) ?? [];
         let link = <ServerLink id={id} />;
-        if (/^(the replica of )?this volume /.test(reason))
-          link = <Link to={`/volumes/${id}`}>Volume {nameOf({ id })}</Link>;
-        if (reason.startsWith("volume snapshots "))
-          link = <Link to="/snapshots">Snapshot {nameOf({ id })}</Link>;
+        if (types[id] === "volume") link = <Link to={`/volumes/${id}`}>Volume {nameOf({ id })}</Link>;
+        if (types[id]?.endsWith("_snapshot")) link = <Link to="/snapshots">Snapshot {nameOf({ id })}</Link>;
         return (
           <li key={line}>
             {link}

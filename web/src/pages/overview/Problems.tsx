@@ -38,38 +38,42 @@ export function problem(
   };
 }
 
-/** Links to the first objects that a finding is about, or else to the page that has its cure. */
-function Subjects({ about }: { about: Check["about"] }) {
+/** Shows a finding with links to the first objects that it is about, or else to the page that has its cure. */
+function Finding({ check: { name, text, about } }: { check: Check }) {
   const { isAdmin } = useSession();
-  const links = (about?.first ?? []).slice(0, mostLinks).flatMap((object) => {
-    const to = pageOf({ ...object, type: about?.type }, isAdmin);
-    return to ? [{ to, name: nameOf(object) }] : [];
-  });
-  if (links.length === 0 || links.length < (about?.count ?? 0)) {
-    links.push({ to: "/protection", name: "Details" });
-  }
-  return links.map(({ to, name }) => (
-    <Fragment key={to}>
-      {" "}
-      <Link to={to}>{name}</Link>
+  const links = (about?.first ?? []).slice(0, mostLinks).map((object, i) => (
+    <Fragment key={object.id}>
+      {i > 0 && ", "}
+      <Link to={pageOf({ ...object, type: about?.type }, isAdmin) ?? "/protection"}>{nameOf(object)}</Link>
     </Fragment>
   ));
+  if (!about?.after) {
+    const [to, label] = name === "failover" ? ["/hosts", "Failover"] : ["/protection", "Details"];
+    return (
+      <>
+        <Message text={printable(text)} /> {about ? links : <Link to={to}>{label}</Link>}
+      </>
+    );
+  }
+  return (
+    <>
+      {about.before}
+      {links}
+      {about.count > mostLinks && ` and ${about.count - mostLinks} more`}
+      {printable(about.after)}
+    </>
+  );
 }
 
 /** Returns the findings of the status that have one level. */
 export function findings(status: Schemas["Status"] | undefined, level: "problem" | "gap"): Problem[] {
   return (status?.checks ?? [])
     .filter((check) => check.level === level)
-    .map(({ name, text, about }) => ({
-      key: text,
+    .map((check) => ({
+      key: check.text,
       tone: level === "problem" ? "bad" : "warn",
-      label: name.replace("-", " "),
-      text: (
-        <>
-          <Message text={printable(text)} />
-          <Subjects about={about} />
-        </>
-      ),
+      label: check.name.replace("-", " "),
+      text: <Finding check={check} />,
     }));
 }
 

@@ -1,0 +1,80 @@
+package cluster
+
+import (
+	"errors"
+	"strings"
+)
+
+// Cause tells programs why something was refused, so that none has to read the message. Causes are
+// sent to peers and clients, so their text must not change. They are not stored, and need no version gate.
+type Cause string
+
+// The causes. Most errors have none.
+const (
+	CauseComputeQuota Cause = "compute_quota" // of instances, cores or memory
+	CauseDeviceQuota  Cause = "device_quota"
+	CausePortQuota    Cause = "port_quota"
+	CauseVolumeQuota  Cause = "volume_quota" // of their number or size
+	CauseGroupQuota   Cause = "group_quota"  // of the members of a server group
+
+	CauseNoValidHost     Cause = "no_valid_host"
+	CauseHostCapacity    Cause = "host_capacity"
+	CausePoolSpace       Cause = "pool_space"
+	CauseVolumeState     Cause = "volume_state"
+	CauseProjectNotEmpty Cause = "project_not_empty"
+	CauseImportType      Cause = "import_type" // an import cannot write to this volume, but could to a new local one
+
+	CauseNoQuorum     Cause = "no_quorum"
+	CausePreparing    Cause = "preparing"     // the disk of a replica is not ready yet
+	CauseNotInstalled Cause = "not_installed" // a host lacks a program
+)
+
+// Because sets the cause of a new error, and returns the error. It accepts nil.
+func (e *Error) Because(cause Cause) *Error {
+	if e != nil {
+		e.Cause = cause
+	}
+	return e
+}
+
+// formerWording has a part of the message with which 0.5.0, which sends no causes, refuses.
+var formerWording = []struct {
+	text  string
+	cause Cause
+}{
+	{"The disk of the replica is still being prepared.", CausePreparing},
+	{"no quorum is reachable", CauseNoQuorum},
+	{"Invalid volume: An import needs a ", CauseImportType},
+	{" is not installed: install the Debian package ", CauseNotInstalled},
+}
+
+// CauseOf finds the cause of err, or returns "".
+func CauseOf(err error) Cause {
+	e, ok := errors.AsType[*Error](err)
+	if !ok {
+		return ""
+	}
+	for _, former := range formerWording {
+		if e.Cause == "" && strings.Contains(e.Message, former.text) {
+			return former.cause
+		}
+	}
+	return e.Cause
+}
+
+// IsAdopted reports whether another cluster has taken the target over. Set 17 has that only in the fault.
+func (h *BackupTargetHealth) IsAdopted() bool {
+	return h.Adopted && h.Fault != "" || strings.Contains(h.Fault, "the repository belongs to another cluster")
+}
+
+func (n QuotaName) cause() Cause {
+	switch n {
+	case QuotaInstances, QuotaCores, QuotaRAM:
+		return CauseComputeQuota
+	case QuotaPorts:
+		return CausePortQuota
+	case QuotaVolumes, QuotaGigabytes:
+		return CauseVolumeQuota
+	}
+	return ""
+}

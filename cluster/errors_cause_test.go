@@ -1,0 +1,26 @@
+package cluster
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+
+	"github.com/fxamacker/cbor/v2"
+)
+
+// A cause reaches a peer, but not a snapshot. A refusal of 0.5.0 has only its sentence.
+func TestCause_IsSentButNotStored(t *testing.T) {
+	plain, caused := Errorf(Conflict, "No."), Errorf(Conflict, "No.").Because(CausePreparing)
+	sent, _ := json.Marshal(caused)
+	received := &Error{}
+	if err := json.Unmarshal(sent, received); err != nil || CauseOf(fmt.Errorf("ask: %w", received)) != CausePreparing {
+		t.Errorf("a peer gets %s: %v", sent, err)
+	}
+	with, _ := cbor.Marshal(caused)
+	if without, _ := cbor.Marshal(plain); string(with) != string(without) || len(with) == 0 {
+		t.Errorf("a cause is stored: %q", with)
+	}
+	if got := CauseOf(Errorf(Unavailable, "The disk of the replica is still being prepared.")); got != CausePreparing || CauseOf(plain) != "" {
+		t.Errorf("the former refusal has the cause %q", got)
+	}
+}
