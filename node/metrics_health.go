@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -29,7 +30,6 @@ var (
 		"Instances by what the loss of their node would mean: fail_over, no_capacity, pinned or waiting, as in kilonova cluster check. Leader only.",
 		[]string{"node", "outcome"}, nil)
 	reserveDesc       = prometheus.NewDesc("kilonova_check_reserve_missing", "1 if the capacity reserved for failover is not available, otherwise 0. Leader only.", nil, nil)
-	findingsDesc      = prometheus.NewDesc("kilonova_status_findings", "Findings of kilonova status, by their level (problem or gap) and subject. Leader only.", []string{"level", "subject"}, nil)
 	problemsDesc      = prometheus.NewDesc("kilonova_status_problems", "Problems that kilonova status reports. At 0 it exits with 0. Leader only.", nil, nil)
 	replicasDesc      = prometheus.NewDesc("kilonova_replicas_requested", "Instances, and volumes that are not attached, that request a replica. Leader only.", []string{"of"}, nil)
 	replicasReadyDesc = prometheus.NewDesc("kilonova_replicas_current", "Instances, and volumes that are not attached, that have a current replica. Leader only.", []string{"of"}, nil)
@@ -49,10 +49,10 @@ type healthCollector struct {
 
 	readStatus func(*cluster.View) clusterapi.Status
 
-	mu      sync.Mutex
-	check   clusterapi.Check
-	status  clusterapi.Status
-	expires time.Time
+	mu       sync.Mutex
+	check    clusterapi.Check
+	problems int
+	expires  time.Time
 }
 
 // Describe implements prometheus.Collector.
@@ -60,7 +60,7 @@ func (*healthCollector) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		hasLeaderDesc, leaseDesc, protectedDesc, readyDesc,
 		nodeUpDesc, nodeDeadDesc, quorumDesc, outcomeDesc, reserveDesc, replicasDesc, replicasReadyDesc,
-		findingsDesc, problemsDesc, cephFencesDesc, cephProblemsDesc,
+		problemsDesc, cephFencesDesc, cephProblemsDesc,
 		poolUsedDesc, poolFreeDesc, storageAlertDesc,
 	} {
 		out <- d
@@ -111,8 +111,8 @@ func (c *healthCollector) collectCluster(w gaugeWriter, view *cluster.View) {
 		w.flag(nodeUpDesc, members[n.ID].Up, n.Name)
 		w.flag(nodeDeadDesc, n.Lost != nil, n.Name)
 	}
-	check, status := c.latestCheck(view)
-	collectFindings(w, status.Checks)
+	check, problems := c.latestCheck(view)
+	w.number(problemsDesc, float64(problems))
 	for _, f := range check.Nodes {
 		w.flag(quorumDesc, f.Quorum, f.Node)
 		w.number(outcomeDesc, float64(f.Restarted), f.Node, "fail_over")
@@ -128,28 +128,13 @@ func (c *healthCollector) collectCluster(w gaugeWriter, view *cluster.View) {
 	w.number(replicasReadyDesc, float64(check.Volumes.Copied), "volumes")
 }
 
-func (c *healthCollector) latestCheck(view *cluster.View) (clusterapi.Check, clusterapi.Status) {
+func (c *healthCollector) latestCheck(view *cluster.View) (_ clusterapi.Check, problems int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if start := time.Now(); start.After(c.expires) {
-		c.check, c.status = clusterapi.CheckCluster(c.api, view), c.readStatus(view)
+		c.check = clusterapi.CheckCluster(c.api, view)
+		c.problems = len(slices.DeleteFunc(c.readStatus(view).Checks, func(f clusterapi.StatusCheck) bool { return f.Level != "problem" }))
 		c.expires = time.Now().Add(min(checkRest*time.Since(start), maxCheckAge))
 	}
-	return c.check, c.status
-}
-
-func collectFindings(w gaugeWriter, checks []clusterapi.StatusCheck) {
-	found, problems := map[[2]string]int{}, 0
-	for _, c := range checks {
-		if c.Level != "ok" {
-			found[[2]string{c.Level, c.Name}]++
-		}
-		if c.Level == "problem" {
-			problems++
-		}
-	}
-	w.number(problemsDesc, float64(problems))
-	for labels, n := range found {
-		w.number(findingsDesc, float64(n), labels[:]...)
-	}
+	return c.check, c.problems
 }

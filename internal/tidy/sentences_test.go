@@ -26,7 +26,7 @@ var sentenceReaders = map[string]string{
 }
 
 // sharedPhrases are words of other programs and formats, and values of fields, that the product also writes.
-var sharedPhrases = []string{"PRIVATE KEY", "negative serial number", "ct timeout", "shut off", "not ready"}
+var sharedPhrases = []string{"PRIVATE KEY", "PUBLIC KEY", "BEGIN SSH", "negative serial number", "ct timeout", "shut off", "not ready"}
 
 var (
 	matcher = regexp.MustCompile(`^(strings\.(Contains|HasPrefix|HasSuffix|Cut|CutPrefix|CutSuffix|Index|Replace|ReplaceAll)|regexp\.MustCompile)$`)

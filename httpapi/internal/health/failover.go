@@ -1,8 +1,6 @@
 package health
 
-import (
-	"github.com/kilonova/kilonova/cluster"
-)
+import "github.com/kilonova/kilonova/cluster"
 
 // FailoverState says whether a server would restart by itself if its host died now.
 type FailoverState string

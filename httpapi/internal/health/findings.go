@@ -134,9 +134,9 @@ func (j *Judge) findServerFaults(r *Report, in *cluster.Instance) {
 }
 
 // findBackupFaults looks at the last backups of a server, and at those of its volumes alone.
-func (j *Judge) findBackupFaults(r *Report, q cluster.BackupQuery, created cluster.Time, schedules []*cluster.BackupSchedule) {
-	h := HistoryOf(j.View, q)
-	if r.addHistory(h, backupDamaged, backupFailed); h.Failed == nil && h.Damaged == nil && !r.Disposable && wasRefused(h, created, schedules) {
+func (j *Judge) findBackupFaults(r *Report, in *cluster.Instance, schedules []*cluster.BackupSchedule) {
+	h := HistoryOf(j.View, cluster.BackupQuery{Project: in.Project, Source: string(in.ID), Inherited: true})
+	if r.addHistory(h, backupDamaged, backupFailed); h.Failed == nil && h.Damaged == nil && !r.Disposable && wasRefused(h, in.Times.Launched, schedules) {
 		r.add(backupRefused, "")
 	}
 	for _, d := range r.Disks {

@@ -106,7 +106,7 @@ func (j *Judge) Server(in *cluster.Instance) *Report {
 		}
 	}
 	j.findServerFaults(r, in)
-	j.findBackupFaults(r, cluster.BackupQuery{Project: in.Project, Source: string(in.ID), Inherited: true}, in.Times.Launched, schedules)
+	j.findBackupFaults(r, in, schedules)
 	j.findBackupGap(r, in, len(backups) > 0)
 	if r.Test.At != 0 && !r.Test.Passed {
 		r.add(testFailed, r.Test.Message)

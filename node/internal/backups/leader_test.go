@@ -36,7 +36,7 @@ func TestSupervisor_TakesWorkFromASilentNode(t *testing.T) {
 	after(0, n.Node.ID)
 	after(silentCollector, "second")
 	after(silentNode, "second")
-	n.finished("server", cluster.BackupError, "node node-1 does not answer")
+	n.finished("server", cluster.BackupError, "node "+string(n.Node.ID)+" does not answer")
 	if b, _ := n.Local().Backup("state"); b.Run.Node != "second" {
 		t.Errorf("the backup of the state has %+v", b.Run)
 	}
