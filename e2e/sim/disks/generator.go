@@ -22,6 +22,8 @@ type generator struct {
 	names  int
 	rare   []string // the last result of rareStates
 
+	sparesHosts bool // the last step will take the one host that a run may lose
+
 	operations, faults, repairs []*action // those that the seed has turned on
 	pools, copies               []string
 }
@@ -74,7 +76,7 @@ func (g *generator) run() {
 	steps := minSteps + g.random.IntN(maxSteps-minSteps)
 	loss := pick(g.random, []string{"status and lose host", "status and lose host", "status and lose the cluster", "", ""})
 	if loss != "" {
-		steps = 1 + g.random.IntN(steps)
+		steps, g.sparesHosts = 1+g.random.IntN(steps), loss == "status and lose host"
 	}
 	for range steps {
 		if len(servers(g.w.view())) == 0 {
@@ -116,6 +118,7 @@ func (g *generator) endWithLoss(loss *action) {
 			}
 		}
 	}
+	g.sparesHosts = false
 	c := g.newChoice()
 	if c.server != nil && g.w.hostOf(c.server.Node) != nil && g.random.IntN(4) > 0 {
 		c.host = g.w.hostOf(c.server.Node)
@@ -471,7 +474,7 @@ func mayKillPool(c *choice) bool {
 
 // mayLoseHost leaves three hosts, which three copies and a quorum need.
 func mayLoseHost(c *choice) bool {
-	return c.w.hostWhere(func(h *host) bool {
+	return !c.sparesHosts && c.w.hostWhere(func(h *host) bool {
 		return h.gone || h.forced || slices.ContainsFunc(c.w.script, func(line string) bool {
 			return strings.Contains(line, "node leave") || strings.Contains(line, "node replace") && !strings.Contains(line, "--keep-node")
 		})

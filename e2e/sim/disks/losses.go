@@ -122,8 +122,9 @@ func (w *world) checkClaims() {
 	}
 }
 
-// olderBackup finds the backups that "restore-project" leaves to its user, because they have a volume that newer ones lack.
-var olderBackup = regexp.MustCompile(`only in an older backup of a server: ([0-9a-f-]+)`)
+// namedBackup finds the backups that "restore-project" leaves to its user: those with a volume that the newest backup
+// of its server lacks, or has older data of.
+var namedBackup = regexp.MustCompile(`Note: The volume .*?[Bb]ackup (?:of a server: )?([0-9a-f-]{36})`)
 
 // loseCluster destroys all hosts and the shared pool, and restores the project on a new cluster as
 // docs/operations/disaster-recovery.md says. That ends the run.
@@ -147,7 +148,6 @@ func loseCluster(s *step) bool {
 		h.cutPower()
 		h.gone = true
 	}
-	w.dropUnsynced(backupFiles)
 	site := w.createNewCluster(vault.RecoveryKey)
 	var said string
 	for range 3 { // The adopted backups appear within moments, and the command creates only what is missing.
@@ -157,8 +157,8 @@ func loseCluster(s *step) bool {
 			break
 		}
 	}
-	for i, named := range olderBackup.FindAllStringSubmatch(said, -1) {
-		out, _ := w.client.run(fmt.Sprintf("backup restore %s --name older-%d --project shop --os-cloud %s", named[1], i, site.name))
+	for i, named := range namedBackup.FindAllStringSubmatch(said, -1) {
+		out, _ := w.client.run(fmt.Sprintf("backup restore %s --name named-%d --project shop --os-cloud %s", named[1], i, site.name))
 		said += out
 	}
 	w.trace("the restore: %s", said)

@@ -233,7 +233,14 @@ func (w *world) giveUpDestroyed(in *cluster.Instance, p *patient) bool {
 		if in.InRecycleBin() {
 			line = "kilonova recycle-bin erase " + string(in.ID) + " --yes"
 		}
-		p.said = w.operate(line)
+		var deleted bool
+		p.said, deleted = w.operateOK(line)
+		survives := slices.ContainsFunc((&step{w: w, view: view}).localDisksOf(in), func(d *disk) bool { return !isDestroyed(d) })
+		if !deleted && !survives { // An outdated copy keeps the server until it is discarded.
+			for _, c := range in.Copies.Kept {
+				w.operate(fmt.Sprintf("kilonova server recover %s --discard %d --yes", in.ID, c.Number))
+			}
+		}
 		return time.Since(p.since) < patience
 	}
 	if !p.evacuated && view.HostIsLost(in) {
@@ -269,7 +276,8 @@ func (w *world) advise(p *patient, kind, name, problem string, urgent bool) {
 		status, _ = w.client.run(kind + " show " + string(in.ID))
 	}
 	named := slices.DeleteFunc(advicePattern.FindAllStringSubmatch(status+p.said, -1), func(m []string) bool {
-		return strings.HasPrefix(m[1], "kilonova server rebuild") && w.isOwed(w.model.root(serverNamed(w.view(), name))) ||
+		return kind == "server" && m[1] == "kilonova volume recover" || // Another sentence has the same with its volume.
+			strings.HasPrefix(m[1], "kilonova server rebuild") && w.isOwed(w.model.root(serverNamed(w.view(), name))) ||
 			strings.HasPrefix(m[1], "kilonova backup ") // These give up data that the operator must find in a copy.
 	})
 	if len(named) == 0 && time.Since(p.since) < 2*patience { // A replica that cannot begin gets two minutes on its node.
@@ -280,7 +288,7 @@ func (w *world) advise(p *patient, kind, name, problem string, urgent bool) {
 	}
 	line := named[0][1] // The status names the cause first.
 	if p.advice > maxAdvice/2 {
-		line = named[(p.advice-1)%len(named)][1]
+		line = named[(p.advice-maxAdvice/2)%len(named)][1]
 	}
 	switch words := append(strings.Fields(line), name); words[2] {
 	case "recover":

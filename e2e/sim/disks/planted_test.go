@@ -35,6 +35,8 @@ var quietPlants = []change{
 var latentPlants = []change{
 	{"virt/disk/writer.go", "	return f.disk.Sync()\n", "	return nil\n"},
 	{"virt/disk/writer.go", "cmp.Or(f.disk.Sync(), f.checkSpace(0))", "f.checkSpace(0)"},
+	{"virt/disk/disk.go", "errors.Join(f.Sync(), f.Close())", "f.Close()"},
+	{"virt/volume/ownership.go", "durable.SyncDir(p.temp()), ", ""},
 	{"internal/backup/store/dir.go", "errors.Join(f.Sync(), f.Close())", "f.Close()"},
 	{"internal/backup/repository/collect.go", "c.used[e.chunk.fingerprint()] = true", "c.used[e.chunk.fingerprint()] = false"},
 	{"httpapi/internal/health/backups.go", "return saved || wasOwnDisk", "return true || saved || wasOwnDisk"},
