@@ -110,6 +110,12 @@ func (t *tables) checkNewBackupID(id BackupID) *Error {
 }
 
 func (s backupState) createBackup(o *CreateBackup) ([]string, *Error) {
+	return s.beginBackup(o, true)
+}
+
+// beginBackup is createBackup. A backup that keeps a site's data in a takeover passes the quota, because
+// a project may have more servers than that allows backups.
+func (s backupState) beginBackup(o *CreateBackup, withinQuota bool) ([]string, *Error) {
 	now := s.t.meta.Time
 	b := &Backup{
 		ID: o.ID, User: o.User, Schedule: o.Schedule, Name: o.Name, Description: o.Description, Metadata: maps.Clone(o.Metadata),
@@ -146,7 +152,7 @@ func (s backupState) createBackup(o *CreateBackup) ([]string, *Error) {
 		return nil, Errorf(Conflict, "No backup can be taken until the restore of the cluster is confirmed.")
 	}
 	b.SizeGiB, b.Run.Node, b.Run.Waiting = plan.sizeGiB, plan.Node, plan.wait
-	if err := s.checkBackupQuota(b); err != nil {
+	if err := s.checkBackupQuota(b); err != nil && withinQuota {
 		return nil, err
 	}
 	if o.Incremental {

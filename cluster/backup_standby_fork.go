@@ -215,7 +215,7 @@ func (s backupState) requestBackupOf(d Disk, name string) *Error {
 		}
 		o.Target = writable[0].ID
 	}
-	_, err := s.createBackup(o)
+	_, err := s.beginBackup(o, false)
 	return err
 }
 

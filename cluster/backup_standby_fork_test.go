@@ -181,3 +181,17 @@ func TestFork_AServerIsNotReclaimedWithoutItsVolume(t *testing.T) {
 	}
 	w.refuse(&HandOverServers{Servers: []InstanceID{"a"}, Reclaim: true}, Conflict, "a standby has its volume")
 }
+
+// A notice stops a server and backs it up, although the project's quota is used up. The reclaim outranks the notice.
+func TestFork_ANoticeStopsAndSavesAServer(t *testing.T) {
+	w := backedUpServer(t)
+	w.do(&PutQuota{Quota: Quota{Project: home, Limits: map[QuotaName]int64{QuotaBackups: 1}}})
+	notice := TakeoverNotice{Server: "a", Project: home, Takeovers: 3}
+	w.do(&NoticeTakeovers{Notices: []TakeoverNotice{notice}})
+	w.says("a", PowerShutdown)
+	w.do(w.startBackup(w.creating("a").ID))
+	w.do(&HandOverServers{Servers: []InstanceID{"a"}, Reclaim: true, By: By{User: "u", Request: "req-1"}})
+	if in, _ := w.s.View().Instance("a"); in.Takeovers != 4 || in.Wanted != WantOn || w.s.View().IsNews(notice) {
+		t.Errorf("after the reclaim, the server has the count %d and is wanted %s", in.Takeovers, in.Wanted)
+	}
+}

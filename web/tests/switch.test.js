@@ -67,8 +67,6 @@ suite("switch", { size: 1 }, async (it, { cluster, browser, data }) => {
   try {
     const add = async (site, target) =>
       (await site.api("POST", targets, { backup_target: target })).backup_target;
-    // The backups that announce a takeover count towards this quota.
-    await cluster.api("PUT", `/volume/v3/os-quota-sets/${data.project.id}`, { quota_set: { backups: 100 } });
     const { recovery_key: firstKey } = await add(cluster, { name: "own", dir: dirs[0] });
     const { recovery_key: secondKey } = await add(second, { name: "own", dir: dirs[1] });
     for (const { id } of data.servers)
