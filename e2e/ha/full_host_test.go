@@ -83,6 +83,11 @@ func (s fullHost) boot(on *cloud.Node) {
 	via, sector := s.Nodes[0], make([]byte, 1<<20)
 	copy(sector, "\xfa\xf4\xeb\xfd") // cli; hlt; jmp to the hlt
 	copy(sector[510:], "\x55\xaa")
+	out, err := via.KilonovaOutside(s.Ctx, "quota", "set", "admin", "--instances", "-1", "--cores", "-1", "--ram", "-1", "--ports", "-1",
+		"--backup-gigabytes", "-1").CombinedOutput()
+	if err != nil {
+		s.T.Fatalf("lift the quota: %v: %s", err, out)
+	}
 	const flavor = "least"
 	s.Must(s.Do(s.Ctx, via, cloud.Request{Method: http.MethodPost, Path: "/compute/v2.1/flavors",
 		Body: harness.Object{"flavor": harness.Object{"id": flavor, "name": flavor, "vcpus": 1, "ram": 64, "disk": 1}}}, nil, http.StatusOK))
