@@ -14,12 +14,12 @@ const RecentDays = 8
 func (j *Judge) IsOld(data cluster.Time) bool { return j.Now.Sub(data.Std()) > RecentDays*cluster.Day }
 
 // addBackups counts backups that have the disk, of which the latest ancestor comes first.
-func (d *Disk) addBackups(backups []*cluster.Backup) {
+func (j *Judge) addBackups(d *Disk, backups []*cluster.Backup, timeline cluster.Timeline) {
 	if len(backups) == 0 {
 		return
 	}
 	newest := backups[0]
-	d.LastBackup = max(d.LastBackup, newest.DataTime())
+	d.LastBackup, d.onTarget = max(d.LastBackup, newest.DataTime()), max(d.onTarget, j.restorableUntil(newest, timeline))
 	if i := slices.IndexFunc(backups, func(b *cluster.Backup) bool { return b.IsCopy() || b.Target != newest.Target }); i >= 0 {
 		d.OffSiteCopy = max(d.OffSiteCopy, backups[i].DataTime())
 	}

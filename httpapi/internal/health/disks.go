@@ -48,14 +48,50 @@ type Disk struct {
 	LastBackup, OffSiteCopy, NextBackup cluster.Time
 
 	HostLoss Loss
+
+	onTarget cluster.Time // see restorableUntil
 }
 
 // ClusterLoss returns what it costs to bring the disk back from its backups alone.
-func (d *Disk) ClusterLoss() Loss {
-	if d.LastBackup == 0 {
+func (d *Disk) ClusterLoss() Loss { return restoreOf(d.onTarget) }
+
+func restoreOf(data cluster.Time) Loss {
+	if data == 0 {
 		return Loss{Outcome: Lost}
 	}
-	return Loss{Restore, d.LastBackup}
+	return Loss{Restore, data}
+}
+
+// restorableUntil returns the time until which a restore without this cluster's state has the data of a disk's
+// newest backup. The target alone does not know that a disk has returned to a branch which it had abandoned, so
+// it may offer the other branch, which has only what both share.
+func (j *Judge) restorableUntil(newest *cluster.Backup, disk cluster.Timeline) cluster.Time {
+	if len(disk) < 2 {
+		return newest.DataTime()
+	}
+	all := slices.Collect(j.View.Backups(cluster.BackupQuery{Source: newest.Source.ID, Target: newest.Target, Status: cluster.BackupAvailable}))
+	if all = slices.DeleteFunc(all, func(b *cluster.Backup) bool { return b.Source.Snapshot != "" }); len(all) == 0 {
+		return newest.DataTime()
+	}
+	chosen := cluster.LatestBackup(all)
+	if !j.View.BackupAbandoned(chosen) {
+		return newest.DataTime()
+	}
+	for _, p := range timelineOf(chosen) {
+		for _, q := range timelineOf(newest) {
+			if p.ID == q.ID {
+				return min(p.Time, q.Time, newest.DataTime())
+			}
+		}
+	}
+	return 0
+}
+
+func timelineOf(b *cluster.Backup) cluster.Timeline {
+	if b.Saved.Server != nil {
+		return b.Saved.Server.Timeline
+	}
+	return b.Saved.Volumes[0].Timeline
 }
 
 // disksOf lists those disks of a server that have data worth saving. There is always one that is not disposable.
@@ -74,7 +110,7 @@ func (j *Judge) disksOf(in *cluster.Instance, backups []*cluster.Backup, schedul
 	}
 	if !in.Spec.Boot.Volume || in.Spec.HasOwnEphemeral() || !slices.ContainsFunc(all, func(d Disk) bool { return !d.Disposable }) {
 		own := Disk{Copy: j.ownCopy(in), NextBackup: nextRun(schedules)}
-		own.addBackups(backups)
+		j.addBackups(&own, backups, in.Timeline)
 		all = slices.Insert(all, 0, own)
 	}
 	way := &serverReturn{in, j.View.PlanReturn(in), j.usableReplica(in)}
@@ -99,8 +135,8 @@ func (j *Judge) ownCopy(in *cluster.Instance) cluster.DiskCopy {
 func (j *Judge) volumeDisk(v *cluster.Volume, ofServer []*cluster.Backup) Disk {
 	d := Disk{Volume: v, Copy: j.View.Primary(v), NextBackup: nextRun(j.schedulesOf(v.Project, cluster.BackupOfVolume, string(v.ID)))}
 	d.Disposable, _ = cluster.ParseBool(v.Metadata[cluster.KeyDisposable])
-	d.addBackups(ofServer)
-	d.addBackups(j.View.BackupsOfVolume(v))
+	j.addBackups(&d, ofServer, v.Timeline)
+	j.addBackups(&d, j.View.BackupsOfVolume(v), v.Timeline)
 	return d
 }
 
@@ -146,7 +182,7 @@ func (j *Judge) lossOf(d *Disk, way *serverReturn) Loss {
 	case j.planRestores(way, v):
 		return Loss{Restore, way.plan.Data}
 	}
-	return d.ClusterLoss()
+	return restoreOf(d.LastBackup)
 }
 
 // planRestores reports whether the replacement of a server's host would bring back older data of a disk.
