@@ -92,10 +92,11 @@ func eachExtent(path string, buffer []byte, do func(offset int64, data []byte) e
 // keeps reports whether the file has the record, or a later write or a discard of the same disk in its place.
 func (f *file) keeps(d *disk, r *record, mustBeIntact bool) bool {
 	has := f.has[r.slot]
+	isOwn := func(later *record) bool { return later.disk == d || f.belongsTo(d) } // A copy begins with its source's records.
 	if last := f.has.newest(); has == nil {
-		return last.disk == d && last.follows(r) && (last.after[r.slot] == nil || last.discards == r.slot && r.slot != 0)
+		return isOwn(last) && last.follows(r) && (last.after[r.slot] == nil || last.discards == r.slot && r.slot != 0)
 	}
-	return (has == r || has != nil && has.disk == d && has.follows(r)) && !(mustBeIntact && f.damaged[r.slot])
+	return (has == r || isOwn(has) && has.follows(r)) && !(mustBeIntact && f.damaged[r.slot])
 }
 
 // isCopyOf reports whether the file is a whole copy of the disk, with all that was flushed. A snapshot

@@ -302,7 +302,7 @@ func (w *world) advise(p *patient, kind, name, problem string, urgent bool) {
 }
 
 // recovery stops the guest, and returns the command that recovers from the first usable copy in the
-// list, or on a later try from the next. Damaged copies come last.
+// list, or on a later try from the next. Damaged copies come last, and the last try accepts a damaged one in use.
 func (w *world) recovery(kind, name string, try int) string {
 	view, path := w.view(), ""
 	in := serverNamed(view, name)
@@ -324,7 +324,7 @@ func (w *world) recovery(kind, name string, try int) string {
 		}
 	}
 	from := "primary"
-	if copies := append(usable, damaged...); len(copies) > 0 {
+	if copies := append(usable, damaged...); len(copies) > 0 && (try < maxAdvice || !slices.Contains(damaged, from)) {
 		from = copies[(try-1)%len(copies)]
 	}
 	if in != nil && in.Status.VM != cluster.VMStopped && from != "primary" {
