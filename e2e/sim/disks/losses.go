@@ -118,8 +118,19 @@ func (w *world) checkClaims() {
 		}
 	}
 	for _, c := range w.openClaims() {
+		if w.isOfUnbuiltServer(c.disk) && w.missingWithout(&claim{disk: c.disk, least: c.least}) == nil {
+			w.excuse(c.disk, excuseNeverBuilt) // Its file has the records, but no guest will read them.
+			continue
+		}
 		w.report(&violation{checkStatus, fmt.Sprintf("%v, but that has not come back", c)})
 	}
+}
+
+func (w *world) isOfUnbuiltServer(d *disk) bool {
+	view := w.view()
+	return slices.ContainsFunc(servers(view), func(in *cluster.Instance) bool {
+		return in.Times.Launched == 0 && in.Status.VM == cluster.VMError && slices.Contains(w.model.disksOf(view, in), d)
+	})
 }
 
 // namedBackup finds the backups that "restore-project" leaves to its user: those with a volume that the newest backup
