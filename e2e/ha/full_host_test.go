@@ -99,7 +99,7 @@ func (s fullHost) boot(on *cloud.Node) {
 	for i := range s.guests {
 		s.CreateServer(via, harness.Object{
 			"name": "guest-" + strconv.Itoa(i), "imageRef": made.ID, "flavorRef": flavor, "networks": []harness.Object{{"uuid": network.ID}},
-			"availability_zone": "nova:" + on.Name(), "metadata": harness.Object{"kilonova:ha": "true"},
+			"availability_zone": "nova:" + on.Name(), "metadata": harness.Object{"kilonova:ha": "true", "kilonova:replicas": "2"},
 		})
 	}
 	s.awaitAll(nil, true)
