@@ -23,6 +23,7 @@ func newRebuildCommand(f *cloudFlags) *cobra.Command {
 	var w waitFlags
 	var q confirmation
 	var opts servers.RebuildOpts
+	var reimage bool
 	cmd := f.command("rebuild SERVER", "Rebuild a server's disk from an image", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
 		image, err := imageResource.find(cmd.Context(), c, opts.ImageRef)
 		if err != nil {
@@ -30,12 +31,18 @@ func newRebuildCommand(f *cloudFlags) *cobra.Command {
 		}
 		opts.ImageRef = image.ID
 		w.check = func(s servers.Server) error {
+			if s.Image["id"] == nil && !reimage {
+				printLine(cmd.ErrOrStderr(), "Note: the root disk of server %s is a volume, and keeps its data. --reimage-boot-volume erases it.", s.Name)
+				return q.ask(c.out, "Rebuild server %s?", s.Name)
+			}
 			return q.ask(c.out, "All data on the root disk of server %s will be lost. Rebuild it?", s.Name)
 		}
 		password := ""
 		err = c.serverActionOn(cmd.Context(), args[0], "rebuild", "", w, func(ctx context.Context, s *gophercloud.ServiceClient, id string) error {
 			with := *s
-			with.Microversion = rebuildVersion
+			if reimage {
+				with.Microversion = rebuildVersion
+			}
 			made, err := servers.Rebuild(ctx, &with, id, opts).Extract()
 			if err == nil {
 				password = made.AdminPass
@@ -47,8 +54,9 @@ func newRebuildCommand(f *cloudFlags) *cobra.Command {
 		}
 		return printOne(c.out, secretColumns(), password)
 	})
-	cmd.Long = `Recreates a server's disk from its original image or another one. All data on the disk is lost,
-also if it is a volume. The server keeps its ID, IP addresses and other volumes.`
+	cmd.Long = `Recreates a server's disk from its original image or another one. All data on the disk is lost.
+The server keeps its ID, IP addresses and volumes. A root disk that is a volume needs --reimage-boot-volume.`
+	cmd.Flags().BoolVar(&reimage, "reimage-boot-volume", false, "also erase a root disk that is a volume")
 	cmd.Flags().StringVar(&opts.ImageRef, "image", "", "the image, by name or ID")
 	cmd.Flags().StringVar(&opts.AdminPass, "password", "", "administrator password for the guest (default: generated and printed)")
 	q.add(cmd)

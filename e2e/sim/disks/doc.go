@@ -43,7 +43,7 @@
 // ends with & runs in the background, and one that ends with ! must succeed. The seed fixes
 // the generator's choices, but not the order of goroutines, so a failure is replayed from its script.
 // It is shrunk to the steps that matter and saved in testdata/scripts, where it is a test. Failures
-// that are not fixed yet wait in testdata/known-faults.
+// that are not fixed yet have a line "# Fails with: PATTERN".
 //
 // # Adding to it
 //

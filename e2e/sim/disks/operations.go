@@ -45,7 +45,7 @@ func serverOperations() []*action {
 		{line: "kilonova server rescue {server} --wait", causes: "RescueInstance", states: atRest},
 		{line: "kilonova server unrescue {server} --wait", causes: "RescueInstance", states: in(cluster.VMRescued), weight: exit,
 			after: after("server rescue")},
-		{line: "kilonova server rebuild {server} --image os --yes --wait", causes: "RebuildInstance", states: atRest, replaces: rootDisk},
+		{line: "kilonova server rebuild {server} --image os --reimage-boot-volume --yes --wait", causes: "RebuildInstance", states: atRest, replaces: rootDisk},
 		{line: "kilonova server set {server} --property kilonova:replicas={copies}", causes: "UpdateInstance", states: atRest},
 		{line: "kilonova server set {server} --property kilonova:ha={boolean}", causes: "UpdateInstance", states: atRest},
 		{line: "kilonova server set {server} --ha", causes: "UpdateInstance", states: atRest},

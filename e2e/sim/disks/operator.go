@@ -296,7 +296,7 @@ func (w *world) advise(p *patient, kind, name, problem string, urgent bool) {
 	case "revert":
 		line = "kilonova server revert " + name + " --wait"
 	case "rebuild":
-		line = "kilonova server rebuild " + name + " --image os --yes --wait"
+		line = "kilonova server rebuild " + name + " --image os --reimage-boot-volume --yes --wait"
 	}
 	p.said, p.since = w.operate(line), time.Now().Add(-patience/2)
 }

@@ -58,9 +58,6 @@ func save(t *testing.T, dir string, r result) string {
 // named random are the steps of fixed seeds. A seed itself takes other steps when goroutines run in another order.
 func TestScripts(t *testing.T) { replay(t, "testdata/scripts") }
 
-// Each script shows a fault of the product, and must fail in exactly the way that it names.
-func TestKnownFaults(t *testing.T) { replay(t, "testdata/known-faults") }
-
 // mustCount finds what a script is meant to reach.
 var mustCount = regexp.MustCompile(`(?m)^# Counts: (.+)$`)
 
@@ -85,7 +82,7 @@ func replay(t *testing.T, dir string) {
 			}
 			switch {
 			case want != nil && res.Broken == nil:
-				t.Error("it passes: remove its line \"Fails with\", and move it to testdata/scripts")
+				t.Error("it passes: remove its line \"Fails with\"")
 			case want != nil && regexp.MustCompile("(?s)"+string(want[1])).MatchString(res.Broken.Error()):
 				t.Log(res.Broken)
 			case res.Broken != nil:
