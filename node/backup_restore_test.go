@@ -202,8 +202,7 @@ func TestRestoreServer_InPlaceAndAsNew(t *testing.T) {
 	r.becomes(server, "ACTIVE")
 	r.holds(volume, "in-use", data)
 	l.until("a verification has found the damage", func() bool { return r.settled(backup).Status == "error" })
-	made, _ = r.restore("/cluster/v1", second, "")
-	r.becomes(made, "ERROR")
+	l.until("the target's other backup is verified too", func() bool { return r.settled(second).Status == "error" })
 }
 
 // The cluster is lost twice. One that is restored from its older state learns of a later backup and

@@ -22,7 +22,7 @@ const (
 // addressBitsFor returns the width of the physical addresses that reach a guest's memory and a window for PCI behind it.
 func addressBitsFor(memoryMiB int64, windowMiB uint64) int {
 	end := uint64(memoryMiB) + 4<<10 + 3*windowMiB
-	if end > amdReservedMiB {
+	if uint64(memoryMiB)+4<<10+ovmfWindowMiB > amdReservedMiB { // QEMU counts only its own window.
 		end += 1 << 20
 	}
 	return 20 + bits.Len64(end)

@@ -59,7 +59,7 @@ var predicates = map[string][2]string{
 	"backup.restored": {"was restored", "could not be restored"}, "backup.deleted": {"was deleted", "could not be deleted"},
 	"backup.verified":      {"was verified", "could not be verified"},
 	"backup_target.failed": {"cannot be used"}, "backup_target.recovered": {"can be used again"},
-	"backup_target.unread": {"was not read after an outage"},
+	"backup_target.unread":    {"was not read after an outage"},
 	"backup_target.verified":  {"was verified", "could not be verified"},
 	"backup_target.collected": {"had its garbage collected", "could not have its garbage collected"},
 	"backup_schedule.failed":  {"did not save everything"}, "backup_schedule.skipped": {"skipped a backup"},
