@@ -59,6 +59,10 @@ func tryTwoSites(first, second *site, pairing ...string) {
 	if out, err := second.try(pairing...); err != nil || !strings.Contains(out, "Nothing was changed") {
 		first.T.Fatalf("a second pairing says %v: %s", err, out)
 	}
+	if out, _ := second.kilonova("status"); strings.Contains(out, "writer") { // The new cluster has other problems.
+		first.T.Errorf("the standby's server raises an alarm: %s", out)
+	}
+	second.must("server", "scrub", second.ID, "--wait")
 	loseAndReturn(first, second)
 	activateByMistake(first, second)
 	stepBackBeforeRansomware(first, second)

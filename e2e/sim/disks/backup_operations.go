@@ -92,7 +92,7 @@ func damageChunk(s *step) bool {
 			newest = path
 		}
 	}
-	if w.checkBackups(false); newest == "" || w.targetIsBusy() {
+	if w.checkBackups(false); newest == "" || newest == w.damagedChunk || w.targetIsBusy() {
 		return false
 	}
 	flip := func() {
@@ -115,6 +115,7 @@ func damageChunk(s *step) bool {
 		flip()
 		return false
 	}
+	w.damagedChunk = newest
 	w.count(countDamaged, hit)
 	w.checkBackups(true)
 	return true

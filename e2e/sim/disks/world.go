@@ -77,6 +77,8 @@ type world struct {
 	backups map[cluster.BackupID]seenBackup
 
 	destroyedReplicas map[replicaID]time.Time // with the last moment at which nobody could know
+
+	damagedChunk string // the last one that a fault has changed; the same fault would repair it
 }
 
 func newWorld(traceFile, resultFile io.Writer) *world {
