@@ -65,7 +65,7 @@ func (v *View) DescribeProject(id ProjectID) *SavedProject {
 		}
 	}
 	for vol := range v.VolumesIn(id) {
-		if _, held := t.standbyMember(BackupOfVolume, string(vol.ID)); !held {
+		if _, held := t.standbyMember(BackupOfVolume, string(vol.ID)); !held && !t.waitsInRecycleBin(vol) {
 			p.Volumes = append(p.Volumes, SavedReference{string(vol.ID), vol.Name})
 		}
 	}
@@ -78,6 +78,15 @@ func (v *View) DescribeProject(id ProjectID) *SavedProject {
 	p.AddressGroups = chosen(&t.addressGroups, func(g *AddressGroup) bool { return g.Project == id })
 	p.describeNetworks(v)
 	return p
+}
+
+// waitsInRecycleBin reports whether only servers in the recycle bin have a volume. A standby then keeps it at
+// the backup of its server, with which it can be activated.
+func (t *tables) waitsInRecycleBin(v *Volume) bool {
+	return len(v.Attachments) > 0 && !slices.ContainsFunc(v.Attachments, func(a Attachment) bool {
+		in, _ := lookup(&t.instances, a.Instance)
+		return in.Mode.Reclaim == 0
+	})
 }
 
 func (p *SavedProject) describeNetworks(v *View) {

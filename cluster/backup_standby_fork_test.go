@@ -195,3 +195,37 @@ func TestFork_ANoticeStopsAndSavesAServer(t *testing.T) {
 		t.Errorf("after the reclaim, the server has the count %d and is wanted %s", in.Takeovers, in.Wanted)
 	}
 }
+
+// The volume of a server in the recycle bin leaves the project's description with it, so a standby keeps both at one backup.
+func TestDescribeProject_LeavesOutTheVolumesOfTheRecycleBin(t *testing.T) {
+	w := backedUpServer(t)
+	if p := w.s.View().DescribeProject(home); len(p.Volumes) != 1 {
+		t.Fatalf("the volumes are %v", p.Volumes)
+	}
+	w.do(&DeleteInstance{ID: "a", Reclaim: 1 << 62})
+	if p := w.s.View().DescribeProject(home); len(p.Servers)+len(p.Volumes) != 0 {
+		t.Errorf("the project has %v and %v", p.Servers, p.Volumes)
+	}
+}
+
+// The replacement of a host plans no return for a standby's server, which nothing would begin.
+func TestPlanReplacement_LeavesAStandbyToItself(t *testing.T) {
+	w := backedUpServer(t)
+	w.activatedElsewhere("theirs", "b")
+	w.says("a", PowerShutdown)
+	w.do(w.startBackup(w.creating("a").ID))
+	w.do(&PutStandby{ID: "sb", Project: home, Target: "t", MaxAge: time.Hour, Overwrite: true})
+	w.do(holdOwn("a", "theirs"))
+	in, _ := w.s.View().Instance("a")
+	n, _ := w.s.View().Node(in.Node)
+	if plan := w.s.View().PlanReplacement(n); !in.IsStandby() || len(plan.Servers) != 0 {
+		t.Errorf("the plan is %+v", plan)
+	}
+	w.do(holdOwn("v", "theirs"))
+	w.do(&UpdateStandbyMember{ID: "a", Backup: "theirs", Volumes: []VolumeID{"v"}})
+	m, _ := w.s.View().StandbyMember("a")
+	w.do(&ReportStandbyUpdate{ID: "a", Number: m.Update.Number, Node: m.Node, Staged: true})
+	if left := w.s.View().PlanReplacement(n).Remains; slices.ContainsFunc(left, func(c SoleCopy) bool { return c.ID == "a" || c.ID == "v" }) {
+		t.Errorf("copies keep the node in the cluster: %v", left)
+	}
+}
