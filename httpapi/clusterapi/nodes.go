@@ -257,9 +257,21 @@ func (s *server) renderWith(view *cluster.View, n *cluster.Node, m Member, witho
 	return out
 }
 
-// exposed says what a host does without, in the operator's words. A simulated host has no guests to protect, and of one that was not
-// looked at nothing is known.
+const guestsStartAtBoot = "libvirt-guests starts guests at boot: a guest that has failed over to another node would run twice " +
+	"and corrupt its disks (set ON_BOOT=ignore in /etc/default/libvirt-guests)"
+
+// exposed returns all warnings about a host's set-up.
 func exposed(h *cluster.HostFacts) []string {
+	out := missingProtections(h)
+	if slices.Contains(h.Traits, cluster.TraitGuestsAtBoot) {
+		out = append(out, guestsStartAtBoot)
+	}
+	return out
+}
+
+// missingProtections says what a host does without, in the operator's words. A simulated host has no guests to protect, and of one that was not
+// looked at nothing is known.
+func missingProtections(h *cluster.HostFacts) []string {
 	if h.Type == "" || h.Type == simulated {
 		return nil
 	}
@@ -277,9 +289,6 @@ func exposed(h *cluster.HostFacts) []string {
 	}
 	if slices.Contains(h.Traits, cluster.TraitNoSeccomp) {
 		out = append(out, "QEMU has no seccomp sandbox: a guest that escapes from QEMU can make any system call (remove seccomp_sandbox = 0 from /etc/libvirt/qemu.conf)")
-	}
-	if slices.Contains(h.Traits, cluster.TraitGuestsAtBoot) {
-		out = append(out, "libvirt-guests starts guests at boot: a guest that has failed over to another node would run twice and corrupt its disks (set ON_BOOT=ignore in /etc/default/libvirt-guests)")
 	}
 	if !h.Watchdog && h.Capabilities.Has(cluster.FeatureHA) {
 		out = append(out, "no hardware watchdog, or another program uses it: if the kernel hangs and then resumes, a guest that has failed over to another node may briefly run twice")

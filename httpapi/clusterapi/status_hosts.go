@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/failover"
 )
 
@@ -27,7 +28,7 @@ const (
 type hostFinding struct{ level, code, before, after, cure string }
 
 // findingsOf says what is wrong with a host, from what "node show" says of it.
-func findingsOf(n *Node) (all []hostFinding) {
+func findingsOf(n *Node, host *cluster.HostFacts) (all []hostFinding) {
 	add := func(level, code, title, cure string) {
 		all = append(all, hostFinding{level, code, title + " ", "", cure})
 	}
@@ -61,7 +62,10 @@ func findingsOf(n *Node) (all []hostFinding) {
 	if n.BMC != nil && n.BMC.Problem != "" {
 		quote(levelProblem, "host_fault", cureCheck, n.BMC.Problem)
 	}
-	quote(levelGap, "host_warning", "", n.Warnings...)
+	if slices.Contains(host.Traits, cluster.TraitGuestsAtBoot) {
+		quote(levelProblem, "guests_start_at_boot", "", guestsStartAtBoot)
+	}
+	quote(levelGap, "host_warning", "", missingProtections(host)...)
 	if len(n.Found) > 0 {
 		add(levelGap, "unknown_domains", "libvirt has domains that the cluster does not know, on", "kilonova node show NODE")
 	}
@@ -73,7 +77,7 @@ func (r *statusReport) checkHosts() {
 	members, having, nodes, answer := r.Members.Members(), map[hostFinding][]Ref{}, 0, true
 	for n := range r.view.Nodes() {
 		shown := r.renderWith(r.view, n, members[n.ID], nil)
-		for _, f := range findingsOf(&shown) {
+		for _, f := range findingsOf(&shown, &n.Host) {
 			having[f] = append(having[f], Ref{string(n.ID), n.Name})
 		}
 		nodes, answer = nodes+1, answer && members[n.ID].Up && n.Lost == nil
