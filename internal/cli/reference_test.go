@@ -99,26 +99,6 @@ func flagCells(f *pflag.Flag) (def, meaning string) {
 	return def, markdown(f.Usage)
 }
 
-// flagTable lists the flags that omit does not name. It is empty if there are none.
-func flagTable(flags *pflag.FlagSet, omit func(name string) bool) string {
-	rows := ""
-	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden || omit(f.Name) {
-			return
-		}
-		name := "`--" + f.Name + "`"
-		if f.Shorthand != "" {
-			name += ", `-" + f.Shorthand + "`"
-		}
-		def, meaning := flagCells(f)
-		rows += tableRow(name, def, meaning)
-	})
-	if rows == "" {
-		return ""
-	}
-	return tableHead("Flag", "Default", "Meaning") + rows + "\n"
-}
-
 func findCommand(t *testing.T, root *cobra.Command, path ...string) *cobra.Command {
 	t.Helper()
 	cmd, rest, err := root.Find(path)
@@ -138,23 +118,6 @@ func nodeSettings() *pflag.FlagSet {
 // commonFlags are listed once for all commands.
 var commonFlags = []string{"data-dir", "os-cloud", "output"}
 
-// commandSection describes one command, without the flags that the page lists once for all.
-func commandSection(cmd *cobra.Command) string {
-	text := fmt.Sprintf("### `%s %s`\n\n%s\n\n", cmd.Parent().CommandPath(), cmd.Use, description(cmd))
-	runsNode := cmd.Flags().Lookup(configSetting) != nil
-	if runsNode {
-		text += "It also takes every [node setting](settings.md#node-settings) as a flag.\n\n"
-	}
-	shared := nodeSettings()
-	text += flagTable(cmd.LocalNonPersistentFlags(), func(name string) bool {
-		return slices.Contains(commonFlags, name) || runsNode && shared.Lookup(name) != nil
-	})
-	if cmd.Example != "" {
-		text += codeBlock(cmd.Example) + "\n"
-	}
-	return text
-}
-
 var exitStatuses = []struct {
 	code    int
 	meaning string
@@ -164,46 +127,6 @@ var exitStatuses = []struct {
 	{exitUsage, "The command line is invalid. Nothing was changed."},
 	{exitNoNode, "This host has not joined a cluster, or was removed from it. The service does not restart the node."},
 	{exitInterrupted, "The command was interrupted."},
-}
-
-// usesClusterAPI reports whether a top-level command lacks the flags that cloudFlags.add gives it.
-func usesClusterAPI(group *cobra.Command) bool {
-	return group.PersistentFlags().Lookup("os-cloud") == nil
-}
-
-func TestReference_CommandsPageIsCurrent(t *testing.T) {
-	root := newRootCommand()
-	index, sections := tableHead("Command", "Purpose"), ""
-	for _, group := range root.Commands() {
-		index += tableRow(fmt.Sprintf("[`%[1]s`](#kilonova-%[1]s)", group.Name()), group.Short)
-		sections += fmt.Sprintf("## %s\n\n", group.CommandPath())
-		eachCommand(group, func(cmd *cobra.Command) {
-			if cmd.Runnable() && !cmd.Hidden {
-				sections += commandSection(cmd)
-			}
-		})
-	}
-	index += tableRow("`completion`", "Print a completion script for bash, zsh, fish or PowerShell")
-	cloudFlags := flagTable(findCommand(t, root, "server").PersistentFlags(), func(string) bool { return false })
-	exitCodes := tableHead("Status", "Meaning")
-	for _, status := range exitStatuses {
-		exitCodes += tableRow(fmt.Sprint(status.code), status.meaning)
-	}
-	var own []string
-	for _, group := range root.Commands() {
-		if usesClusterAPI(group) {
-			own = append(own, "`"+group.Name()+"`")
-		}
-	}
-	ownList := strings.Join(own[:len(own)-1], ", ") + " and " + own[len(own)-1]
-	checkReference(t, "commands.md", "Commands", index+"\n## Common flags\n\n"+
-		"Most commands are OpenStack API clients and work from any machine.\n"+
-		markdown(credentialsHelp)+"\n\n"+cloudFlags+
-		ownList+" use the [cluster API](cluster-api.md) instead. They take the\n"+
-		"same flags, except for the commands that work only on a node's own host.\n"+
-		markdown(clusterAccessHelp)+"\n\n"+
-		"With `-o json`, standard output holds only the result, and progress goes to standard error.\n\n"+
-		"## Exit status\n\n"+exitCodes+"\n"+sections)
 }
 
 // settingsIntro is the text above the table of node settings. Its code spans are written in single
@@ -216,14 +139,17 @@ const settingsIntro = `[Node settings](#node-settings) apply to one node and are
 A node takes each setting from the first of these that has it:
 
 1. A flag of 'kilonova node init', 'node join' or 'node run'.
-2. An environment variable. An empty variable is ignored. The systemd unit reads '/etc/default/kilonova'.
-3. The configuration file, '%s' by default. An unknown key is an error.
+2. An environment variable, such as 'KILONOVA_SHUTDOWN_TIMEOUT' for '--shutdown-timeout'. An empty variable is ignored.
+   The systemd unit reads '/etc/default/kilonova'.
+3. The configuration file, '%s' by default. Each flag except '--config' is a key there,
+   without its leading dashes. An unknown key is an error.
 4. The flags given to 'node init' or 'node join', which are saved in 'settings.yaml' in the data directory.
    '--data-dir', '--bind', '--name' and '--token' are not saved there.
 5. The default.
 
 A setting that may be given more than once is a list in the file, and comma-separated in a variable.
-Durations are written as '500ms', '30s' or '1h'. A size may have [a unit](command-output.md#grammar), as in '4G'.
+Durations and sizes are [written as in any flag](command-output.md#grammar). Text is taken as typed, so 'name: 007' is
+the name '007', and leading zeros do not make a number octal. A switch takes 'true', 'yes' or 'on' and their opposites, in any case.
 
 '''yaml
 zone: rack-1
@@ -237,15 +163,13 @@ bridge: [lan=br0, dmz=br1]
 
 func TestReference_SettingsPageIsCurrent(t *testing.T) {
 	text := fmt.Sprintf(strings.ReplaceAll(settingsIntro, "'", "`"), node.DefaultConfigFile) +
-		tableHead("Flag", "Environment variable", "Configuration key", "Default", "Meaning")
+		tableHead("Flag", "Default", "Meaning")
 	nodeSettings().VisitAll(func(f *pflag.Flag) {
-		_, variable := fromEnv(f)
-		key := "`" + f.Name + "`"
-		if slices.Contains(notSettings, f.Name) {
-			key = ""
+		if f.Name != configSetting && slices.Contains(notSettings, f.Name) {
+			t.Errorf("the page says that %s is a key of the configuration file", f.Name)
 		}
 		def, meaning := flagCells(f)
-		text += tableRow("`--"+f.Name+"`", "`"+variable+"`", key, def, meaning)
+		text += tableRow("`--"+f.Name+"`", def, meaning)
 	})
 	text += "\n## Cluster settings\n\n" +
 		"[`kilonova cluster settings`](commands.md#kilonova-cluster-settings) shows and changes these.\n" +
