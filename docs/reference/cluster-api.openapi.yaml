@@ -3157,7 +3157,7 @@ paths:
   /nodes/{node}/replace:
     post:
       externalDocs:
-        url: ../operations/replace-host.md
+        url: ../operations/host-failure.md#replace-a-dead-host
       operationId: postNodesByNodeReplace
       parameters:
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -3196,7 +3196,7 @@ paths:
   /nodes/{node}/replacement:
     get:
       externalDocs:
-        url: ../operations/replace-host.md
+        url: ../operations/host-failure.md#replace-a-dead-host
       operationId: getNodesByNodeReplacement
       parameters:
         - $ref: '#/components/parameters/Consistency'
@@ -7103,7 +7103,7 @@ components:
             type: string
           type: array
         unconfirmed:
-          description: The nodes that have yet to confirm the [pause](../operations/pause-failover.md).
+          description: The nodes that have yet to confirm the [pause](../operations/high-availability.md#pause-failover).
           items:
             type: string
           type: array
@@ -7997,7 +7997,7 @@ components:
           description: It is never shown.
           type: string
         power_off:
-          description: '[When to cut the power](../operations/bmc.md): `needed` (the default), `always` or `never`.'
+          description: '[When to cut the power](../operations/high-availability.md#fence-hosts-through-their-bmcs): `needed` (the default), `always` or `never`.'
           type: string
         system_uuid:
           description: The UUID that the BMC must report. The default is the host's.
@@ -9885,7 +9885,7 @@ components:
           description: '`spread` or `pack`.'
           type: string
         rebalance:
-          description: '`off`, `suggest` or `auto`; see [Rebalance the hosts](../operations/rebalance.md).'
+          description: '`off`, `suggest` or `auto`; see [Rebalance the hosts](../operations/placement.md#rebalance-the-hosts).'
           type: string
         recycle_bin:
           description: How long deleted servers can be restored. With 0s or off, each node's deferred-delete applies.

@@ -83,7 +83,7 @@ StorageAlert:
   node: The node's name; empty for a pool that the nodes share.
   subject: A pool's name, a disk's serial number or an array's UUID.
 Failover:
-  unconfirmed: The nodes that have yet to confirm the [pause](../operations/pause-failover.md).
+  unconfirmed: The nodes that have yet to confirm the [pause](../operations/high-availability.md#pause-failover).
   awaited: The nodes that are awaited after a cold start, until `wait_ends`.
   stranded: Dead nodes whose HA servers fail over only after `confirm-dead`.
 Forecast:
@@ -113,7 +113,7 @@ Settings:
   guest_overhead_mib: The memory in MiB that each new server reserves on its host besides its flavor's, up to 16384.
   reserve_nodes: How many node failures capacity is reserved for, up to 100.
   placement: '`spread` or `pack`.'
-  rebalance: '`off`, `suggest` or `auto`; see [Rebalance the hosts](../operations/rebalance.md).'
+  rebalance: '`off`, `suggest` or `auto`; see [Rebalance the hosts](../operations/placement.md#rebalance-the-hosts).'
   replica_builds: How many replicas one node builds at once, as source or target.
   replica_build_mibps: Their combined speed limit on one node. 0 means none.
   recycle_bin: How long deleted servers can be restored. With 0s or off, each node's deferred-delete applies.
@@ -169,7 +169,7 @@ NewBMC:
   ca_cert: The CA certificates of a Redfish BMC, in PEM.
   fingerprint: The SHA-256 of the only certificate to accept, instead of `ca_cert`.
   system_uuid: The UUID that the BMC must report. The default is the host's.
-  power_off: '[When to cut the power](../operations/bmc.md): `needed` (the default), `always` or `never`.'
+  power_off: '[When to cut the power](../operations/high-availability.md#fence-hosts-through-their-bmcs): `needed` (the default), `always` or `never`.'
   delay: The silence before a power-off. The default is `5m`.
 Node:
   zone: Its availability zone.
