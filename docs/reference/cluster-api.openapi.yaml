@@ -2920,7 +2920,7 @@ paths:
   /nodes/{node}/check-updates:
     post:
       externalDocs:
-        url: ../operations/roll.md
+        url: ../operations/upgrade.md#roll-through-the-hosts
       operationId: postNodesByNodeCheckUpdates
       parameters:
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -2965,7 +2965,7 @@ paths:
   /nodes/{node}/disks:
     get:
       externalDocs:
-        url: ../operations/host-disks.md
+        url: ../operations/pools.md#watch-the-disks
       operationId: getNodesByNodeDisks
       parameters:
         - $ref: '#/components/parameters/Consistency'
@@ -3063,7 +3063,7 @@ paths:
   /nodes/{node}/log:
     get:
       externalDocs:
-        url: ../operations/roll.md
+        url: ../operations/upgrade.md#roll-through-the-hosts
       operationId: getNodesByNodeLog
       parameters:
         - $ref: '#/components/parameters/Consistency'
@@ -3224,7 +3224,7 @@ paths:
   /nodes/{node}/system:
     get:
       externalDocs:
-        url: ../operations/roll.md
+        url: ../operations/upgrade.md#roll-through-the-hosts
       operationId: getNodesByNodeSystem
       parameters:
         - $ref: '#/components/parameters/Consistency'
@@ -6501,7 +6501,7 @@ components:
             - kept
           type: object
         storage:
-          description: The present [storage alerts](../operations/host-disks.md#alerts).
+          description: The present [storage alerts](../operations/pools.md#alerts).
           items:
             $ref: '#/components/schemas/StorageAlert'
           type: array

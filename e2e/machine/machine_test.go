@@ -117,7 +117,7 @@ func quietBootSector(t *testing.T) []byte {
 	return bytes.Replace(image, sleep(9), sleep(91), 1)
 }
 
-// formCluster does what docs/operations/install.md and add-node.md say. host1 is also the NFS server.
+// formCluster does what docs/operations/install.md says. host1 is also the NFS server.
 func formCluster(t *testing.T, host1, host2 *host) {
 	both := []*host{host1, host2}
 	stepOnAll(t, both, "it has booted", `systemctl is-system-running --wait; configure $name $address`)

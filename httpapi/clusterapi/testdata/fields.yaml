@@ -77,7 +77,7 @@ Check:
   third_copies: The same for servers that ask for three copies. It is absent if none does.
   volumes: '`asked`: detached volumes that ask for a second copy. `copied`: those that have one. `failed`: those
     whose copy failed, with the reasons.'
-  storage: The present [storage alerts](../operations/host-disks.md#alerts).
+  storage: The present [storage alerts](../operations/pools.md#alerts).
 StorageAlert:
   kind: '`space`, `unavailable`, `disk` or `mirror`.'
   node: The node's name; empty for a pool that the nodes share.
