@@ -8350,7 +8350,7 @@ components:
           additionalProperties:
             format: int64
             type: integer
-          description: The [MTU of each bridge](../operations/host-links.md#mtu).
+          description: The [MTU of each bridge](../operations/bridges.md#mtu).
           type: object
         bridges:
           additionalProperties:
@@ -8475,7 +8475,7 @@ components:
             type: string
           type: array
         tunnel_address:
-          description: The address of its [tunnels](../operations/networks.md#give-the-tunnels-their-own-link).
+          description: The address of its [tunnels](../operations/second-link.md#give-the-tunnels-their-own-link).
           type: string
         tunnel_mtu:
           description: The path MTU of its tunnels.

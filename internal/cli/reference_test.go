@@ -148,7 +148,7 @@ A node takes each setting from the first of these that has it:
 5. The default.
 
 A setting that may be given more than once is a list in the file, and comma-separated in a variable.
-Durations and sizes are [written as in any flag](command-output.md#grammar). Text is taken as typed, so 'name: 007' is
+Durations and sizes are [written as in any flag](../operations/command-line.md#values). Text is taken as typed, so 'name: 007' is
 the name '007', and leading zeros do not make a number octal. A switch takes 'true', 'yes' or 'on' and their opposites, in any case.
 
 '''yaml

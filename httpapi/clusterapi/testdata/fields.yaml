@@ -196,8 +196,8 @@ Node:
     `cpu_vendor`, and its closest named model as `host_cpu`.'
   bridges: The bridge of each provider network.
   open_networks: The provider networks that are open to project members.
-  bridge_mtus: The [MTU of each bridge](../operations/host-links.md#mtu).
-  tunnel_address: The address of its [tunnels](../operations/networks.md#give-the-tunnels-their-own-link).
+  bridge_mtus: The [MTU of each bridge](../operations/bridges.md#mtu).
+  tunnel_address: The address of its [tunnels](../operations/second-link.md#give-the-tunnels-their-own-link).
   data_address: The address of its [second link](../operations/second-link.md).
   management_link: '`up`, `degraded`, `down` or `unknown`.'
   data_link: Like `management_link`.
