@@ -1339,7 +1339,7 @@ paths:
   /check:
     get:
       externalDocs:
-        url: cluster-api.md#check
+        url: cluster-api.md#cluster
       operationId: getCheck
       parameters:
         - $ref: '#/components/parameters/Consistency'
@@ -1369,7 +1369,7 @@ paths:
   /cpu-models:
     get:
       externalDocs:
-        url: cluster-api.md#cpu-models
+        url: cluster-api.md#cluster
       operationId: getCpuModels
       parameters:
         - $ref: '#/components/parameters/Consistency'
@@ -2995,7 +2995,7 @@ paths:
   /nodes/{node}/drain:
     post:
       externalDocs:
-        url: cluster-api.md#drain
+        url: cluster-api.md#nodes
       operationId: postNodesByNodeDrain
       parameters:
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -4112,7 +4112,7 @@ paths:
   /settings:
     get:
       externalDocs:
-        url: cluster-api.md#settings
+        url: cluster-api.md#cluster
       operationId: getSettings
       parameters:
         - $ref: '#/components/parameters/Consistency'
@@ -4134,7 +4134,7 @@ paths:
       x-access: administrator
     put:
       externalDocs:
-        url: cluster-api.md#settings
+        url: cluster-api.md#cluster
       operationId: putSettings
       parameters:
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -4572,7 +4572,7 @@ paths:
   /state:
     get:
       externalDocs:
-        url: cluster-api.md#state
+        url: cluster-api.md#cluster
       operationId: getState
       parameters:
         - $ref: '#/components/parameters/Consistency'
