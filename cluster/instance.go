@@ -123,6 +123,9 @@ type Mode struct {
 	CutPower uint64 `json:"cut_power,omitempty" since:"16"`
 
 	Rebalanced Time `json:"rebalanced,omitempty"` // see RebalanceCooldown
+
+	// HomeZone is the zone that a failover took the instance from, and to which it returns. See Settings.SurviveZone.
+	HomeZone string `json:"home_zone,omitempty" since:"18"`
 }
 
 // away tells whether an instance is put away, and can be brought back.

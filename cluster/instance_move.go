@@ -257,6 +257,7 @@ func (s instanceState) takeIn(in *Instance, replica *Replica, answers bool) {
 // arrive makes the destination of a move the instance's node.
 func (s instanceState) arrive(in *Instance) {
 	m := in.Op.Move
+	in.Mode.HomeZone = s.t.homeZoneAfter(in, m)
 	in.Node, in.Epoch, in.Epochs.Disk = m.To, m.Epoch, 0
 	if m.Guard == m.Epoch {
 		in.Mode.Guard = m.Guard

@@ -93,6 +93,10 @@ type Settings struct {
 	// With 0, nothing is reserved.
 	ReserveNodes int `json:"reserve_nodes,omitempty"`
 
+	// SurviveZone keeps the copies of each disk in different availability zones, and makes the reserve cover
+	// the loss of any one zone too.
+	SurviveZone bool `json:"survive_zone,omitempty" since:"18"`
+
 	// GuestOverheadMiB is the memory that each new instance reserves on its node besides its flavor's.
 	// A change leaves existing instances as they are, so it overcommits no node.
 	GuestOverheadMiB int64 `json:"guest_overhead_mib,omitempty" since:"16"`

@@ -74,11 +74,11 @@ func (t *tables) mayCopyVolume(v *Volume, now Time) bool {
 	return v.WantsCopy() && !v.Lost() && t.unreplicable(v) == "" && t.lacksCopy(v, now) && !t.copyComes(v) && !t.outOfReach(v.File.Node, v) && !t.written(v) && t.unread(v)
 }
 
-// lacksCopy tells whether the copy of a volume is of no use, or its node is away for good, or for long, or is being emptied.
+// lacksCopy tells whether the copy of a volume is of no use, or its node is away for good, or for long, or is being emptied, or is in the wrong zone.
 func (t *tables) lacksCopy(v *Volume, now Time) bool {
 	c := &v.File.Copy
 	n, ok := t.nodes.Get(c.Node)
-	return !ok || c.Old != 0 || n.DeadForGood() || t.shedsCopy(n, v) || n.Lost != nil && now > n.Lost.At.Add(copyPatience)
+	return !ok || c.Old != 0 || n.DeadForGood() || t.shedsCopy(n, v) || n.Lost != nil && now > n.Lost.At.Add(copyPatience) || t.volumeCopyStrays(v)
 }
 
 // shedsCopy reports whether a node is being emptied, or the volume's pool on it is being emptied or has failed.
@@ -121,4 +121,11 @@ func (v *View) VolumeCopyDue(vol *Volume, node NodeID) (place uint64, due bool) 
 // declared dead or has lost its pool.
 func (v *View) VolumeTwofold(vol *Volume) bool {
 	return vol.File.Copy.Serves() && !tablesOf(v).outOfReach(vol.File.Node, vol) && !tablesOf(v).outOfReach(vol.File.Copy.Node, vol)
+}
+
+// VolumeCopyStrays reports whether the only fault of a volume's copy is that it is in the zone of the file.
+func (v *View) VolumeCopyStrays(vol *Volume) bool { return tablesOf(v).volumeCopyStrays(vol) }
+
+func (t *tables) volumeCopyStrays(v *Volume) bool {
+	return v.Traits.Zone == "" && t.sharesZone(v.File.Node, v.File.Copy.Node) && t.copyHolds(v)
 }

@@ -204,7 +204,7 @@ func (s volumeState) settleCopies() {
 			s.leaveCopiesOn(v, f.Node)
 		case f.Next.Node != "" && old.copiedTo(f.Next.Node):
 			s.leaveCopiesOn(v, f.Next.Node)
-		case f.Copy.Next.Node != "" && (past || s.t.copyHolds(old)):
+		case f.Copy.Next.Node != "" && (past || s.t.copyHolds(old) && !s.t.volumeCopyStrays(old)):
 			s.leaveNextCopy(v)
 		case past && f.Copy.Serves():
 			v.File.Copy.Old = max(1, s.t.meta.Time)

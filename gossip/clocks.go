@@ -37,6 +37,8 @@ type Clocks struct {
 type reading struct {
 	at    time.Time // here, by the clock that nobody sets
 	there time.Time
+
+	roundTrip time.Duration
 }
 
 // NewClocks knows this machine's clock alone.
@@ -57,7 +59,7 @@ func (c *Clocks) Middle() time.Time {
 	defer c.mu.Unlock()
 	past := now.Sub(c.middle.at)
 	if past < 0 || past >= middleLife {
-		c.middle, past = reading{now, c.find(now)}, 0
+		c.middle, past = reading{at: now, there: c.find(now)}, 0
 	}
 	return c.middle.there.Add(past)
 }
@@ -97,6 +99,16 @@ func (c *Clocks) NotifyPingComplete(other *memberlist.Node, rtt time.Duration, p
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if id := cluster.NodeID(other.Name); c.nodes[id] {
-		c.told[id], c.middle = reading{c.now(), there}, reading{}
+		if last := c.told[id].roundTrip; last > 0 {
+			rtt = min(rtt, last+last/4) // A busy host answers late, which says nothing about the link.
+		}
+		c.told[id], c.middle = reading{c.now(), there, rtt}, reading{}
 	}
+}
+
+// RoundTrip returns about the least time that recent probes of a node have taken, or 0 if there was none.
+func (c *Clocks) RoundTrip(id cluster.NodeID) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.told[id].roundTrip
 }

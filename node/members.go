@@ -15,6 +15,7 @@ import (
 type members struct {
 	consensus *consensus
 	gossip    *gossip.Gossip
+	clocks    *gossip.Clocks
 	refusals  *refusalWatch
 	self      cluster.NodeID
 	seats     int // in Raft
@@ -46,7 +47,7 @@ func (m *members) Members() map[cluster.NodeID]clusterapi.Member {
 	out[m.self] = self
 	for id, member := range out {
 		if member.Up {
-			member.SilentFor = 0
+			member.SilentFor, member.RoundTrip = 0, m.clocks.RoundTrip(id)
 			out[id] = member
 		}
 	}

@@ -180,7 +180,7 @@ func (n *node) openState() error {
 	n.logNames.SetView(raft.View)
 	a := &consensus{raft: raft, peers: n.transport.client, self: n.id.Node, at: n.cfg.at(PeerPort), log: n.cfg.Log, instruments: n.instruments}
 	a.barrier, a.renewals = newSharedBarrier(a.readIndex), a.newRenewalBarrier()
-	n.members = &members{consensus: a, self: n.id.Node, seats: n.cfg.raftSeats(), started: time.Now()}
+	n.members = &members{consensus: a, clocks: n.clocks, self: n.id.Node, seats: n.cfg.raftSeats(), started: time.Now()}
 	a.chooser = lead.NewChooser(seedOf(n.id.Node), raft.View, n.members.placementHints, n.instruments.chosen)
 	n.members.refusals = &refusalWatch{awaitDisconnect: n.transport.client.AwaitDisconnect, changed: a.chooser.ExpireHints}
 	n.state = a

@@ -141,7 +141,7 @@ func whyState(r *Request, s subject) string {
 }
 
 func whyZone(r *Request, s subject) string {
-	if r.needs.zone == "" || r.needs.zone == s.facts.zone {
+	if (r.needs.zone == "" || r.needs.zone == s.facts.zone) && r.needs.notZone != s.facts.zone {
 		return ""
 	}
 	return "is in zone " + s.facts.zone

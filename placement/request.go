@@ -56,6 +56,7 @@ func (r *Request) room() room {
 // needs is what a request demands of a node's facts.
 type needs struct {
 	zone       string
+	notZone    string   // "": none is ruled out
 	traits     []string // required; sorted, as are all the lists here
 	forbidden  []string
 	resources  []string // resource classes beyond vCPU, memory and disk
@@ -308,7 +309,7 @@ func (n *needs) sort() {
 // encode gives the needs as a key for a map.
 func (n *needs) encode() string {
 	var b strings.Builder
-	for _, s := range []string{n.zone, n.arch, n.hypervisor, n.version, n.mode, n.machine, string(n.cpu.Required), string(n.cpu.Granted), n.live.encode()} {
+	for _, s := range []string{n.zone, n.notZone, n.arch, n.hypervisor, n.version, n.mode, n.machine, string(n.cpu.Required), string(n.cpu.Granted), n.live.encode()} {
 		writePart(&b, s)
 	}
 	writePart(&b, n.bus+strconv.Itoa(len(n.features)))

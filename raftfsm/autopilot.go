@@ -101,7 +101,11 @@ func (p pilot) RemoveFailedServer(*autopilot.Server) {}
 
 // CalculatePromotionsAndDemotions implements autopilot.Promoter.
 func (p pilot) CalculatePromotionsAndDemotions(c *autopilot.Config, s *autopilot.State) autopilot.RaftChanges {
-	d := chooseVoters(p.candidates(c, s, time.Now()))
+	choose := chooseVoters
+	if p.r.View().Settings().SurviveZone {
+		choose = chooseVotersByZone
+	}
+	d := choose(p.candidates(c, s, time.Now()))
 	d.demote = slices.DeleteFunc(d.demote, func(id cluster.NodeID) bool { return !p.r.goesOnWithout(context.Background(), id) })
 	changes := autopilot.RaftChanges{Leader: raft.ServerID(d.leader)}
 	for _, id := range d.promote {
@@ -133,7 +137,7 @@ func (p pilot) candidates(c *autopilot.Config, s *autopilot.State, now time.Time
 			since:   now.Sub(m.Health.StableSince),
 		}
 		if node, ok := view.Node(one.id); ok {
-			one.zone, one.pin = view.ZoneOf(node), node.Voter
+			one.zone, one.pin, one.witness = view.ZoneOf(node), node.Voter, node.Witness
 		}
 		all = append(all, one)
 	}

@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -109,11 +110,11 @@ func (r *Raft) isGone(node raft.ServerAddress) bool {
 	return false
 }
 
-// turn is how long this node lets the other voters go first.
+// turn is how long this node lets the other voters go first. Witnesses come last.
 func (r *Raft) turn(gone raft.ServerID) time.Duration {
-	before := 0
+	before, witness := 0, r.isWitness(raft.ServerID(r.cfg.ID))
 	for _, s := range r.configuration() {
-		if s.Suffrage == raft.Voter && s.ID != gone && strings.Compare(string(s.ID), r.self()) < 0 {
+		if s.Suffrage == raft.Voter && s.ID != gone && cmp.Or(compareBool(witness, r.isWitness(s.ID)), strings.Compare(string(s.ID), r.self())) < 0 {
 			before++
 		}
 	}

@@ -141,12 +141,6 @@ func (r *Raft) Unseat(ctx context.Context, id cluster.NodeID) error {
 	return r.mayServe()
 }
 
-// Transfer hands the leadership to the voter whose log is longest, and returns when this node has given it up. It
-// may fail, and then this node leads on.
-func (r *Raft) Transfer(ctx context.Context) error {
-	return r.change(ctx, r.raft.LeadershipTransfer)
-}
-
 // change has raft do something that only a leader can, and waits for it.
 func (r *Raft) change(ctx context.Context, do func() raft.Future) error {
 	ctx, cancel := context.WithTimeout(ctx, ProposeTimeout)

@@ -97,7 +97,7 @@ func (t *terms) lead(ctx context.Context) {
 	if !ok {
 		return
 	}
-	if !t.ready(ctx, &term{number: number, floor: floor}) {
+	if r.declineTerm(); !t.ready(ctx, &term{number: number, floor: floor}) {
 		return
 	}
 	r.cfg.Log.Info("this node is the leader", "term", number, "index", floor)

@@ -26,6 +26,7 @@ type candidate struct {
 	id      cluster.NodeID
 	zone    string
 	pin     cluster.VoterPreference
+	witness bool
 	voter   bool
 	leader  bool
 	healthy bool          // answers, and its log is near the end
@@ -50,9 +51,34 @@ type decision struct {
 
 // chooseVoters decides who gets and who loses a vote. It never takes a vote whose loss would leave too few
 // healthy voters, never the leader's own, and never changes anything because of a short silence.
-func chooseVoters(all []candidate) decision {
+func chooseVoters(all []candidate) decision { return changeVoters(all, pick(all, wantedVoters(all))) }
+
+// chooseVotersByZone is chooseVoters for a cluster that is to survive the loss of a zone. It takes three voters
+// instead of five if only that keeps the majority out of one zone.
+func chooseVotersByZone(all []candidate) decision {
 	chosen := pick(all, wantedVoters(all))
-	var d decision
+	if fewer := pick(all, min(len(chosen), keptVoters)); oneZoneRules(chosen) && !oneZoneRules(fewer) {
+		chosen = fewer
+	}
+	return changeVoters(all, chosen)
+}
+
+// oneZoneRules reports whether one zone has the majority of some voters.
+func oneZoneRules(voters []candidate) bool {
+	inZone := map[string]int{}
+	for _, c := range voters {
+		if inZone[c.zone]++; inZone[c.zone] > len(voters)/2 {
+			return true
+		}
+	}
+	return false
+}
+
+// changeVoters returns the next step towards the chosen voters, and towards a leader that is no witness.
+func changeVoters(all, chosen []candidate) (d decision) {
+	if slices.ContainsFunc(all, func(c candidate) bool { return c.leader && c.witness }) {
+		d.leader = successor(slices.DeleteFunc(slices.Clone(chosen), func(c candidate) bool { return c.witness }))
+	}
 	for _, c := range chosen {
 		if !c.voter && c.healthy {
 			d.promote = append(d.promote, c.id)
@@ -125,13 +151,15 @@ func pick(all []candidate, n int) []candidate {
 }
 
 // successor is who should lead in place of a leader that should not vote; "" when nobody can yet.
-func successor(chosen []candidate) cluster.NodeID {
+func successor(chosen []candidate) (id cluster.NodeID) {
 	for _, c := range chosen {
-		if c.voter && c.healthy {
+		if c.voter && c.healthy && !c.witness {
 			return c.id
+		} else if c.voter && c.healthy {
+			id = cmp.Or(id, c.id)
 		}
 	}
-	return ""
+	return id
 }
 
 // safeWithout tells whether the voters other than id have a healthy majority among themselves.

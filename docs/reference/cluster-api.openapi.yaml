@@ -6534,6 +6534,10 @@ components:
             - copied
             - failed
           type: object
+        zones:
+          items:
+            $ref: '#/components/schemas/ZoneStatus'
+          type: array
       required:
         - nodes
         - reserve
@@ -8459,6 +8463,8 @@ components:
             - hypervisor
             - witness
           type: string
+        round_trip_ms:
+          type: number
         silent_for:
           description: How long it has been unreachable.
           type: string
@@ -8816,6 +8822,8 @@ components:
           items:
             type: string
           type: array
+        survive:
+          type: string
         time_zone:
           type: string
       type: object
@@ -9787,6 +9795,8 @@ components:
           $ref: '#/components/schemas/Ref'
         test_passed:
           type: boolean
+        zone_loss:
+          $ref: '#/components/schemas/DataLoss'
       required:
         - id
         - name
@@ -9914,6 +9924,8 @@ components:
           description: How fast one node reads for scrubs.
           format: int64
           type: integer
+        survive:
+          type: string
         tunnel_encryption:
           description: '`on` or `off`; see [Encrypt private networks](../operations/network-encryption.md).'
           type: string
@@ -10287,6 +10299,10 @@ components:
         volumes:
           items:
             $ref: '#/components/schemas/VolumeStatus'
+          type: array
+        zones:
+          items:
+            $ref: '#/components/schemas/ZoneStatus'
           type: array
       required:
         - ok
@@ -10896,6 +10912,8 @@ components:
           type: string
         project:
           $ref: '#/components/schemas/Ref'
+        zone_loss:
+          $ref: '#/components/schemas/DataLoss'
       required:
         - project
         - level
@@ -10974,6 +10992,39 @@ components:
           type: string
       required:
         - to
+      type: object
+    ZoneStatus:
+      properties:
+        images:
+          format: int64
+          type: integer
+        loss:
+          type: string
+        name:
+          type: string
+        nodes:
+          items:
+            $ref: '#/components/schemas/Ref'
+          type: array
+        quorum:
+          type: boolean
+        servers:
+          additionalProperties:
+            format: int64
+            type: integer
+          type: object
+        volumes:
+          additionalProperties:
+            format: int64
+            type: integer
+          type: object
+      required:
+        - name
+        - quorum
+        - servers
+        - volumes
+        - images
+        - loss
       type: object
   securitySchemes:
     token:

@@ -40,7 +40,8 @@ func (n *Named) add(name string) {
 
 // Check is what the loss of each node would mean, and whether the room is there that is to be kept.
 type Check struct {
-	Nodes   []Forecast `json:"nodes"`
+	Nodes   []Forecast   `json:"nodes"`
+	Zones   []ZoneStatus `json:"zones,omitempty"` // as in Status
 	Reserve struct {
 		Nodes int  `json:"nodes"` // for whose loss room is kept; 0: for none
 		Kept  bool `json:"kept"`  // it is there
@@ -108,6 +109,9 @@ func CheckCluster(c Config, view *cluster.View) Check {
 	}
 	slices.SortFunc(res.Nodes, func(a, b Forecast) int { return strings.Compare(a.Node, b.Node) })
 	res.Reserve.Nodes, res.Reserve.Kept = c.Placer.Reserve()
+	if len(j.Zones()) > 0 {
+		res.Zones = StatusReader(c)(view).Zones
+	}
 	return res
 }
 

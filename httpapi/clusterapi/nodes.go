@@ -37,7 +37,8 @@ type Node struct {
 	Name      string            `json:"name"`
 	Address   string            `json:"address"`
 	Zone      string            `json:"zone"`
-	State     string            `json:"state"` // up, down
+	RoundTrip float64           `json:"round_trip_ms,omitempty"` // from the node that answers
+	State     string            `json:"state"`                   // up, down
 	SilentFor string            `json:"silent_for,omitempty"`
 	Status    string            `json:"status"` // enabled, disabled, draining, not ready
 	Why       string            `json:"why,omitempty"`
@@ -222,7 +223,7 @@ func (s *server) renderWith(view *cluster.View, n *cluster.Node, m Member, witho
 		Exposed: exposed(&n.Host), Found: n.Host.Quarantine, Version: release.Display(n.Version), Enrolled: n.Enrolled.Std(),
 	}
 	out.Hypervisor, out.Unsupported = n.Host.Type, n.Host.Capabilities.Missing()
-	out.Links = linksOf(view, n.ID, m.Up)
+	out.Links, out.RoundTrip = linksOf(view, n.ID, m.Up), float64(m.RoundTrip.Microseconds())/1000
 	if !m.Up {
 		out.State = "down"
 		out.SilentFor = m.SilentFor.Round(time.Second).String()

@@ -21,6 +21,7 @@ const (
 	stepBackups    = "backups"
 	stepTests      = "tests"
 	stepState      = "state"
+	stepZones      = "zones"
 	stepReserve    = "reserve"
 	stepRecycleBin = "recycle-bin"
 	stepMail       = "mail"
@@ -75,7 +76,9 @@ func (c *backupCall) planProtection(req *ProtectRequest) (*protectPlanner, error
 	}
 	p.planBackups()
 	p.planState()
-	p.planSettings()
+	if err := p.planSettings(); err != nil {
+		return nil, err
+	}
 	return p, p.planMail()
 }
 
@@ -282,17 +285,24 @@ func (p *protectPlanner) planState() {
 	}
 }
 
-func (p *protectPlanner) planSettings() {
+func (p *protectPlanner) planSettings() error {
 	next := p.view.Settings()
+	if err := p.planZones(&next); err != nil {
+		return err
+	}
 	switch why := failover.TooFewHosts(p.view); {
 	case next.ReserveNodes > 0:
-		p.step(stepReserve, stepKeep, "Capacity is reserved for the loss of %s.", counted(next.ReserveNodes, "host"))
+		p.step(stepReserve, stepKeep, "Capacity is reserved for the loss of %s.", reservedFor(next))
 	case p.skips(stepReserve, "New servers can take the capacity that a failover needs."):
 	case why != "":
 		p.block(stepReserve, cluster.Conflict, "No capacity can be reserved, because %s.", why)
 	default:
 		next.ReserveNodes, p.op.Settings = 1, &cluster.PutSettings{}
-		p.step(stepReserve, stepAdd, "Capacity is reserved, so that HA servers can restart after the loss of one host.")
+		lost := "host"
+		if next.SurviveZone {
+			lost = "zone"
+		}
+		p.step(stepReserve, stepAdd, "Capacity is reserved, so that HA servers can restart after the loss of one %s.", lost)
 	}
 	switch {
 	case next.RecycleBin > 0 || p.DeferredDelete > 0:
@@ -305,6 +315,7 @@ func (p *protectPlanner) planSettings() {
 	if p.op.Settings != nil {
 		p.op.Settings.Settings = next
 	}
+	return nil
 }
 
 // alertReceivers returns the mail destinations and webhooks that are told of failed backups.

@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/health"
@@ -88,21 +89,23 @@ func (s *server) protectionOf(j *health.Judge, in *cluster.Instance, admin bool)
 	return p
 }
 
-// quorumWithout returns a function that reports whether a quorum would be left without a node.
-func quorumWithout(members map[cluster.NodeID]Member) func(cluster.NodeID) bool {
-	voters, up := 0, 0
-	for _, m := range members {
+// quorumWithout returns a function that reports whether a quorum would be left without some nodes.
+func quorumWithout(members map[cluster.NodeID]Member) func(...cluster.NodeID) bool {
+	voters, up := 0, []cluster.NodeID(nil)
+	for id, m := range members {
 		if m.Voter {
-			voters++
-			if m.Up {
-				up++
+			if voters++; m.Up {
+				up = append(up, id)
 			}
 		}
 	}
-	return func(node cluster.NodeID) bool {
-		if m := members[node]; m.Voter && m.Up {
-			return up-1 > voters/2
+	return func(lost ...cluster.NodeID) bool {
+		left := len(up)
+		for _, id := range up {
+			if slices.Contains(lost, id) {
+				left--
+			}
 		}
-		return up > voters/2
+		return left > voters/2
 	}
 }

@@ -81,6 +81,7 @@ type Member struct {
 	Streams   bool // has the log from one of those in Raft
 	Up        bool
 	SilentFor time.Duration // of a node that is not up; 0: not known
+	RoundTrip time.Duration // from this node; 0: not known
 }
 
 // Minter makes join tokens.

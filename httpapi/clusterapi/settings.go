@@ -17,6 +17,7 @@ type Settings struct {
 	Restarts *int   `json:"restarts,omitempty"` // at the same time
 	Former   string `json:"lease_dead_former,omitempty"`
 	Reserve  *int   `json:"reserve_nodes,omitempty"` // for whose loss room is kept
+	Survive  string `json:"survive,omitempty"`       // "host" or "zone": the loss that copies and the reserve are placed for
 
 	GuestOverheadMiB *int64 `json:"guest_overhead_mib,omitempty"` // reserved for each new server besides its memory
 
@@ -100,6 +101,9 @@ func renderSettings(view *cluster.View, s cluster.Settings) Settings {
 	if s.NeutronDefaults {
 		out.NetworkDefaults = NeutronDefaults
 	}
+	if out.Survive = surviveHost; s.SurviveZone {
+		out.Survive = surviveZone
+	}
 	if s.Pack {
 		out.Placement = Pack
 	}
@@ -152,6 +156,9 @@ func (s *server) changeSettings(r *http.Request) (any, error) {
 		}
 		if err == nil {
 			next.RecycleBin, err = body.Settings.changeRecycleBin(v)
+		}
+		if err == nil {
+			next.SurviveZone, err = survivesZone(v, body.Settings.Survive)
 		}
 		view, changed = v, next
 		return &cluster.PutSettings{Settings: next}, err

@@ -21,6 +21,8 @@ type Status struct {
 	HostLoss    string `json:"host_loss"`
 	ClusterLoss string `json:"cluster_loss"`
 
+	Zones []ZoneStatus `json:"zones,omitempty"` // only if the hosts are in several
+
 	Checks []StatusCheck `json:"checks"` // the worst first
 
 	// Servers has the worst first, as many as the limit allows. Total counts all.
@@ -34,8 +36,8 @@ type Status struct {
 
 // StatusCheck is one finding about the cluster, a project, a server or a volume.
 type StatusCheck struct {
-	// Name is hosts, servers, disks, volumes, failover, replicas, backups, tests, off-site, target, state, reserve,
-	// recycle-bin, mail, schedule, standby or certificate.
+	// Name is hosts, servers, disks, volumes, failover, replicas, zones, backups, tests, off-site, target, state,
+	// reserve, recycle-bin, mail, schedule, standby or certificate.
 	Name string `json:"name"`
 
 	// Level is "ok", "gap" for protection that is not set up, or "problem" for what has failed.
@@ -95,6 +97,7 @@ func (s *server) status(read *scopedRead, project cluster.ProjectID, limit int) 
 	r.now, r.checks = r.judge.Now, []StatusCheck{}
 	servers, volumes := r.judgeServers(), r.judgeVolumes()
 	r.checkFindings()
+	zones := r.checkZones(servers, volumes)
 	r.checkSchedules()
 	if r.admin {
 		r.checkForks()
@@ -106,7 +109,7 @@ func (s *server) status(read *scopedRead, project cluster.ProjectID, limit int) 
 	slices.SortStableFunc(r.checks, func(a, b StatusCheck) int { return levelOrder[a.Level] - levelOrder[b.Level] })
 	return Status{
 		OK:       len(r.checks) == 0 || r.checks[0].Level != levelProblem,
-		HostLoss: r.hostLoss(), ClusterLoss: r.clusterLoss(), Checks: r.checks,
+		HostLoss: r.hostLoss(), ClusterLoss: r.clusterLoss(), Zones: zones, Checks: r.checks,
 		Servers: worstRows(servers, limit, r.renderServer), Total: len(servers),
 		Volumes: worstRows(volumes, limit, r.renderVolume), VolumeTotal: len(volumes),
 	}

@@ -67,7 +67,7 @@ func (r *statusReport) checkFindings() {
 			cure = "kilonova node token create"
 		}
 		lacking[kind.Subject] = true
-		r.add(kind.Subject, string(kind.Level), cure, "").naming(kind.Code, kind.Of, kind.Title+": ", ".", objects)
+		r.add(kind.Subject, string(kind.Level), cure, "").naming(kind.Code, kind.Of, kind.Title+": ", "."+r.obstacleTo(kind, objects[0]), objects)
 	}
 	if n := t.hostLoss[health.FailsOver].count; n > 0 && !lacking["failover"] {
 		r.add("failover", levelOK, "", "%s would fail over.", counted(n, "server"))
@@ -195,9 +195,9 @@ func (r *statusReport) checkSafeguards() {
 	}
 	switch nodes, kept := r.Placer.Reserve(); {
 	case nodes > 0 && !kept:
-		r.add(stepReserve, levelProblem, "kilonova cluster check", "The capacity for the loss of %s is not available.", counted(nodes, "host"))
+		r.add(stepReserve, levelProblem, "kilonova cluster check", "The capacity for the loss of %s is not available.", reservedFor(r.view.Settings()))
 	case nodes > 0:
-		r.add(stepReserve, levelOK, "", "Capacity is reserved for the loss of %s.", counted(nodes, "host"))
+		r.add(stepReserve, levelOK, "", "Capacity is reserved for the loss of %s.", reservedFor(r.view.Settings()))
 	case failover.TooFewHosts(r.view) == "":
 		r.add(stepReserve, levelGap, r.protectCure(), "New servers can take the capacity that a failover needs.")
 	}

@@ -89,14 +89,21 @@ func (r *statusReport) hostLoss() string {
 	if r.servers.ordered {
 		order = ", or later if their start order says so"
 	}
-	return strings.TrimSpace(r.lossSentences(r.servers.hostLoss, "server",
-		outcomeText{health.FailsOver, fmt.Sprintf("begin to restart within %d s, with all data", wait/time.Second) + order},
+	return strings.TrimSpace(r.outageSentences(r.servers.hostLoss, r.volumes.hostLoss,
+		fmt.Sprintf("begin to restart within %d s, with all data", wait/time.Second)+order))
+}
+
+// outageSentences describes the loss of a host or a zone.
+func (r *statusReport) outageSentences(servers, volumes lossTotals, failsOver string) string {
+	return r.lossSentences(servers, "server",
+		outcomeText{health.FailsOver, failsOver},
+		outcomeText{health.Unknown, "depend on shared storage, which may or may not survive"},
 		outcomeText{health.Intact, "stay down until evacuated, with all data"},
 		outcomeText{health.Restore, "stay down until restored"},
 		outcomeText{health.Partial, losesDisk},
 		outcomeText{health.Lost, "stay down, with no backup to restore"},
-	) + r.lossSentences(r.volumes.hostLoss, "detached volume",
-		outcomeText{health.Intact, "keep all data"}, outcomeText{health.Restore, "need a restore"}, outcomeText{health.Lost, "be lost"}))
+	) + r.lossSentences(volumes, "detached volume",
+		outcomeText{health.Intact, "keep all data"}, outcomeText{health.Restore, "need a restore"}, outcomeText{health.Lost, "be lost"})
 }
 
 func (r *statusReport) clusterLoss() string {

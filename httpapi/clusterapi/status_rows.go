@@ -32,6 +32,7 @@ type ServerStatus struct {
 	TestPassed bool       `json:"test_passed"`
 
 	HostLoss    DataLoss     `json:"host_loss"`
+	ZoneLoss    DataLoss     `json:"zone_loss,omitzero"` // only if the hosts are in several zones
 	ClusterLoss DataLoss     `json:"cluster_loss"`
 	Disks       []DiskStatus `json:"disks"`
 }
@@ -42,6 +43,8 @@ type VolumeStatus struct {
 	Project Ref           `json:"project"`
 	Level   string        `json:"level"` // the worst of its gaps, or "ok"
 	Gaps    []StatusCheck `json:"gaps"`
+
+	ZoneLoss DataLoss `json:"zone_loss,omitzero"` // only if the hosts are in several zones
 }
 
 // DiskStatus is the protection of a volume, or of a server's own disks together.
@@ -63,7 +66,7 @@ type DiskStatus struct {
 // DataLoss is what the loss of a host, or of all, would cost.
 type DataLoss struct {
 	// Outcome is "failover" or "intact" if nothing is lost, "restore" if older data returns, "partial" if some of
-	// a server's disks do not return, and "lost" if none does.
+	// a server's disks do not return, and "lost" if none does. For a zone it is "unknown" if shared storage decides.
 	Outcome string `json:"outcome"`
 
 	Since *time.Time `json:"since,omitempty"` // what is restored has every write from before this
@@ -142,7 +145,7 @@ func (r *statusReport) renderServer(row statusRow) ServerStatus {
 		Disposable: row.Disposable, Failover: string(row.Failover.State),
 		LastBackup: optionalTime(row.LastBackup), OffSiteCopy: optionalTime(row.OffSiteCopy), NextBackup: optionalTime(row.NextBackup),
 		LastTest: optionalTime(row.Test.At), TestPassed: row.Test.Passed,
-		HostLoss: renderLoss(row.HostLoss), ClusterLoss: renderLoss(row.ClusterLoss),
+		HostLoss: renderLoss(row.HostLoss), ZoneLoss: renderLoss(row.ZoneLoss), ClusterLoss: renderLoss(row.ClusterLoss),
 	}
 	for _, d := range row.Disks {
 		s.Disks = append(s.Disks, renderDisk(&d))
@@ -152,7 +155,7 @@ func (r *statusReport) renderServer(row statusRow) ServerStatus {
 
 func (r *statusReport) renderVolume(row statusRow) VolumeStatus {
 	v := VolumeStatus{DiskStatus: renderDisk(&row.Disks[0]), Project: row.project, Level: row.level, Gaps: r.renderFindings(row)}
-	v.Disposable = row.Disposable
+	v.Disposable, v.ZoneLoss = row.Disposable, renderLoss(row.ZoneLoss)
 	return v
 }
 

@@ -62,16 +62,18 @@ taken it over. It has the shorter lease of lease-freeze. If you change lease-sto
 The shortest lease, 3s, outlasts one election after the leader's host fails; 7s also outlasts a
 repeated election.`
 
+const surviveUsage = "the loss that copies of disks and the reserve are placed for: host or zone"
+
 func newSettingsCommand() *cobra.Command {
 	var stop, kill, dead, placement, networks, apiAddress, vniRange, rebalance, encryption, keyLifetime, coldWait string
 	var restarts, reserve, tunnelPort int
-	var expiry, freeze, recycleBin string
+	var expiry, freeze, recycleBin, survive string
 	var sizes customSizeFlags
 	cmd := clusterCommand("settings", "Show or change cluster-wide settings", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		var res struct{ Settings clusterapi.Settings }
 		want := clusterapi.Settings{Stop: stop, Kill: kill, Dead: dead, Placement: placement, NetworkDefaults: networks, VNIRange: vniRange, Rebalance: rebalance}
 		want.TunnelEncryption, want.TunnelKeyLifetime, want.ColdStartWait = encryption, keyLifetime, coldWait
-		want.Expiry, want.Freeze, want.RecycleBin = expiry, freeze, recycleBin
+		want.Expiry, want.Freeze, want.RecycleBin, want.Survive = expiry, freeze, recycleBin, survive
 		if cmd.Flags().Changed("tunnel-port") {
 			want.TunnelPort = &tunnelPort
 		}
@@ -120,6 +122,8 @@ func newSettingsCommand() *cobra.Command {
 	cmd.Flags().StringVar(&encryption, "tunnel-encryption", "", "encrypt private networks between nodes: on or off")
 	cmd.Flags().StringVar(&keyLifetime, "tunnel-key-lifetime", "", keyLifetimeUsage)
 	cmd.Flags().IntVar(&reserve, "reserve-nodes", 0, "number of node failures to reserve failover capacity for; creates and resizes cannot use that capacity")
+	cmd.Flags().StringVar(&survive, "survive", "", surviveUsage)
+	choices(cmd, "survive", "host", "zone")
 	cmd.Flags().IntVar(&restarts, "restarts", 0, "maximum number of servers that fail over at the same time")
 	sizes.add(cmd)
 	cmd.Flags().StringVar(&recycleBin, "recycle-bin", "", recycleBinUsage)
@@ -156,6 +160,9 @@ func printSettings(w io.Writer, s clusterapi.Settings) {
 	}
 	if s.Reserve != nil {
 		fmt.Fprintf(w, "reserve-nodes\t%d\tnumber of node failures for which failover capacity is reserved\n", *s.Reserve)
+	}
+	if s.Survive != "" {
+		fmt.Fprintf(w, "survive\t%s\t%s\n", s.Survive, surviveUsage)
 	}
 	fmt.Fprintf(w, "placement\t%s\tschedule new servers on the emptiest nodes (spread) or the fullest that fit (pack)\n", s.Placement)
 	if s.GuestOverheadMiB != nil {

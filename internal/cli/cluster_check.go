@@ -97,6 +97,7 @@ func printCheck(to io.Writer, res *clusterapi.Check) error {
 		printNamed(to, f.Node+": no other node has capacity for ", f.Homeless)
 		printNamed(to, f.Node+": requests HA but cannot fail over: ", f.Tied)
 	}
+	printZoneLosses(to, res.Zones)
 	printFailoverHolds(to, res.Failover)
 	printStorageAlerts(to, res.Storage)
 	if c := res.Replicas; c.Asked > 0 {
@@ -117,7 +118,7 @@ func printCheck(to io.Writer, res *clusterapi.Check) error {
 			said = "is NOT available: no new servers are scheduled"
 		}
 		fmt.Fprintf(to, "The failover capacity reserved for %d node failure(s) (--reserve-nodes) %s.\n", n, said)
-		fmt.Fprintln(to, "The reserve counts only vCPUs, memory and disk. It ignores zones, traits, server groups and replica locations.")
+		fmt.Fprintln(to, "The reserve counts only vCPUs, memory and disk. It ignores traits, server groups and the zones that servers ask for.")
 	}
 	return err
 }

@@ -32,7 +32,8 @@ func newProtectCommand() *cobra.Command {
   backups      nightly backups of all projects: 7 daily, 4 weekly and 6 monthly ones are kept
   tests        a weekly restore test of each server
   state        nightly backups of the cluster's state, of which 14 are kept
-  reserve      capacity for the HA servers of one lost host
+  zones        with --survive zone: each disk has a copy in another availability zone
+  reserve      capacity for the HA servers of one lost host, or of a zone
   recycle-bin  deleted servers can be restored for 24 hours
   mail         alerts about failed backups, dead hosts and full disks
 
@@ -54,6 +55,8 @@ target that root has added. Store that target's recovery key, which is printed o
 	f.StringVar(&q.req.Schedule, "schedule", "", "time of the backups (default: 02:00)")
 	f.StringVar(&q.req.TimeZone, "time-zone", "", "time zone of the schedule, such as Europe/Berlin (default: that of this machine)")
 	f.StringSliceVar(&q.req.Skip, "skip", nil, "`steps` to leave out: state, tests, reserve or recycle-bin")
+	f.StringVar(&q.req.Survive, "survive", "", surviveUsage)
+	choices(cmd, "survive", "host", "zone")
 	f.BoolVar(&q.req.DryRun, "dry-run", false, "only show the plan")
 	choices(cmd, "skip", "state", "tests", "reserve", "recycle-bin")
 	cmd.MarkFlagsRequiredTogether("mail", "mail-server")

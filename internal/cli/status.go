@@ -43,7 +43,7 @@ func newStatusCommand() *cobra.Command {
 		}
 		return err
 	})
-	cmd.Long = `Shows what would be lost with a host or with the whole cluster, each gap in the protection with its
+	cmd.Long = `Shows what would be lost with a host, a zone or the whole cluster, each gap in the protection with its
 cure, and the least protected servers and detached volumes. A server is as protected as its least
 protected disk. Administrators see the cluster, and others their project.
 
@@ -62,7 +62,12 @@ kilonova:disposable=true a volume.`
 func printStatus(to io.Writer, s *clusterapi.Status, now time.Time) error {
 	if s.HostLoss != "" {
 		printLine(to, "If their host is lost:  %s", s.HostLoss)
+	}
+	printZoneLosses(to, s.Zones)
+	if s.HostLoss != "" {
 		printLine(to, "If the cluster is lost: %s", s.ClusterLoss)
+	}
+	if s.HostLoss != "" || len(s.Zones) > 0 {
 		fmt.Fprintln(to)
 	}
 	err := table(to, "LEVEL\tSUBJECT\tFINDING", func(w io.Writer) {
@@ -83,6 +88,12 @@ func printStatus(to io.Writer, s *clusterapi.Status, now time.Time) error {
 		printLine(to, "%d more: see `kilonova status --all`.", more)
 	}
 	return err
+}
+
+func printZoneLosses(to io.Writer, zones []clusterapi.ZoneStatus) {
+	for _, z := range zones {
+		printLine(to, "%-23s %s", "If zone "+z.Name+" is lost:", z.Loss)
+	}
 }
 
 func printServerStatus(to io.Writer, s *clusterapi.Status, now time.Time) error {

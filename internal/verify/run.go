@@ -105,13 +105,14 @@ func (r *Run) check(ctx context.Context) error {
 
 // host is a hypervisor as /cluster/v1 describes it.
 type host struct {
-	Name, Role, State, Status, Why, Version, Architecture string
+	Name, Role, State, Status, Why, Version, Architecture, Zone string
 
 	Bridges      map[string]string
 	Warnings     []string
 	Problems     []string `json:"network_problems"`
 	LinkProblems []string `json:"link_problems"`
 	TunnelMTU    int      `json:"tunnel_mtu"`
+	RoundTrip    float64  `json:"round_trip_ms"`
 }
 
 // checkHosts reports what the nodes say of themselves, and finds those that can run the test guest.
@@ -141,6 +142,7 @@ func (r *Run) checkHosts(ctx context.Context) error {
 	for _, f := range distinct {
 		r.add(Finding{f.Check, someOf(names[f]), f.Result, f.Detail, f.Cure})
 	}
+	r.add(judgeZones(got.Nodes, r.Node)...)
 	if len(r.hosts)+len(r.otherHosts) == 0 {
 		return fmt.Errorf("no host can run the test guest")
 	}

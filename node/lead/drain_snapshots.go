@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/placement"
 )
 
 // drainSnapshots takes the local snapshots off a drained node. Each goes to the node of its volume
@@ -42,7 +43,7 @@ func (l *Leader) moveSnapshot(ctx context.Context, view *cluster.View, n *cluste
 			return err
 		}
 	}
-	to, why, release := l.Chooser.placeVolume(view.SnapshotAsVolume(n))
+	to, why, release := l.Chooser.placeVolume(placement.ForVolume(view.SnapshotAsVolume(n)))
 	defer release()
 	if to == "" {
 		return fmt.Errorf("%w: %s", errNoCapacity, why)

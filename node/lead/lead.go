@@ -96,6 +96,7 @@ func (l *Leader) Run(ctx context.Context) {
 	l.Log.Info("started leader duties")
 	var background sync.WaitGroup
 	defer background.Wait()
+	background.Go(func() { (&rebalancer{Config: &l.Config}).returnServers(ctx) })
 	if l.Measure != nil {
 		background.Go(func() { (&rebalancer{Config: &l.Config}).run(ctx) })
 	}

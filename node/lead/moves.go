@@ -174,6 +174,9 @@ func (c *Chooser) placeMove(in *cluster.Instance) (op *cluster.PlaceMove, releas
 	if in.Op.Kind != cluster.OpEvacuate { // The other servers of a dead node need the space more.
 		requests[0] = requests[0].WithSnapshots(view, in.ID)
 	}
+	if r := in.CurrentReplica(); r != nil { // Beside its replica, the server would need a new one.
+		requests[0] = requests[0].PreferringOutside(view.ZoneToAvoid(r.Node))
+	}
 	decisions := c.decide(requests)
 	if decisions[0].Node == "" && in.Op.Kind == cluster.OpResize && m.Host == "" {
 		requests[0] = placement.ForMove(view, in, &m.Flavor, nil, "", false)

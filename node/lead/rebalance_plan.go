@@ -59,23 +59,29 @@ func (c *Chooser) SuggestMoves(sample Sample) []cluster.RebalanceMove {
 
 // planMoves returns at most limit moves, none of them on a route that has failed. It takes no capacity.
 func (c *Chooser) planMoves(model *loadModel, gap float64, failed map[route]time.Time, limit int) []cluster.RebalanceMove {
+	return c.withPlanner(failed, func(p *planner) {
+		p.model, p.gap = model, gap
+		p.findHosts()
+		for _, next := range []func() bool{p.moveServer, p.moveReplica, p.moveRouter, p.moveBalancer} {
+			for len(p.moves) < limit && next() {
+			}
+			if p.view.Settings().Pack {
+				break
+			}
+		}
+	})
+}
+
+// withPlanner returns the moves that a function plans, and gives back the capacity that they took.
+func (c *Chooser) withPlanner(failed map[route]time.Time, plan func(*planner)) []cluster.RebalanceMove {
 	c.hint()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	p := &planner{Chooser: c, view: c.refresh(), model: model, gap: gap, failed: failed}
+	p := &planner{Chooser: c, view: c.refresh(), failed: failed}
 	c.reserve.follow(p.view)
-	defer func() {
-		for _, undo := range slices.Backward(p.undo) {
-			undo()
-		}
-	}()
-	p.findHosts()
-	for _, next := range []func() bool{p.moveServer, p.moveReplica, p.moveRouter, p.moveBalancer} {
-		for len(p.moves) < limit && next() {
-		}
-		if p.view.Settings().Pack {
-			break
-		}
+	plan(p)
+	for _, undo := range slices.Backward(p.undo) {
+		undo()
 	}
 	return p.moves
 }
@@ -139,7 +145,7 @@ func (p *planner) candidates(from *plannedHost, resource int) (all []candidate) 
 	level, packs := from.share(resource, load{}), p.view.Settings().Pack
 	var lower []*plannedHost
 	for _, h := range p.hosts {
-		if _, failed := p.failed[route{from.ID, h.ID}]; !failed && h.zone == from.zone && level-h.share(resource, load{}) >= p.gap {
+		if _, failed := p.failed[route{from.ID, h.ID}]; !failed && (h.zone == from.zone || p.view.Settings().SurviveZone) && level-h.share(resource, load{}) >= p.gap {
 			lower = append(lower, h)
 		}
 	}
@@ -154,11 +160,11 @@ func (p *planner) candidates(from *plannedHost, resource int) (all []candidate) 
 	// Moving an idle guest helps nobody: it must bring a point, half a CPU or 1 GiB.
 	least := min(0.01, load{0.5, 1024}[resource]/from.size[resource])
 	for _, in := range from.guests {
-		if kind, _ := p.view.WayOutIf(in, false); in.Held.Epoch != 0 || in.Spec.Locked != "" || kind == "" && p.view.CheckFeature(in, cluster.FeatureBlockMigration) != nil {
+		if !p.mayMigrate(in) {
 			continue
 		}
 		demand, replica := p.model.guests[in.ID].value(), in.CurrentReplica()
-		local := !in.Spec.Boot.Volume || in.Spec.HasOwnEphemeral() || p.view.VolumeNeeds(in.ID).Node != ""
+		local := p.hasLocalDisks(in)
 		for i, to := range lower {
 			swaps := replica != nil && replica.Node == to.ID
 			gain := min(demand[resource]/from.size[resource], ceiling-to.share(resource, demand))
@@ -168,12 +174,24 @@ func (p *planner) candidates(from *plannedHost, resource int) (all []candidate) 
 			c := candidate{in: in, to: to, copies: local && !swaps, score: gain}
 			if !c.copies {
 				c.score *= 2
+			} else if to.zone != from.zone { // No disk is copied between zones.
+				continue
 			}
 			all = append(all, c)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b candidate) int { return cmp.Compare(b.score, a.score) })
 	return all
+}
+
+func (p *planner) hasLocalDisks(in *cluster.Instance) bool {
+	return !in.Spec.Boot.Volume || in.Spec.HasOwnEphemeral() || p.view.VolumeNeeds(in.ID).Node != ""
+}
+
+// mayMigrate reports whether an instance can migrate live without anybody's help.
+func (p *planner) mayMigrate(in *cluster.Instance) bool {
+	kind, _ := p.view.WayOutIf(in, false)
+	return in.Held.Epoch == 0 && in.Spec.Locked == "" && (kind != "" || p.view.CheckFeature(in, cluster.FeatureBlockMigration) == nil)
 }
 
 // claim takes the capacity for a move, if the filters, the server group and the failover reserve allow it.

@@ -87,7 +87,7 @@ func (p *planner) moveReplica() bool {
 
 // claimReplica takes the space for a replica on a node to which its instance could fail over.
 func (p *planner) claimReplica(in *cluster.Instance, to *plannedHost) bool {
-	if to.ID == in.Node || p.tries >= maxTries {
+	if to.ID == in.Node || p.view.SharesZone(in, to.ID) && !p.view.SharesZone(in, in.Replica.Node) || p.tries >= maxTries {
 		return false
 	}
 	p.tries++

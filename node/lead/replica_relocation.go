@@ -18,7 +18,7 @@ const relocationsAtOnce = 2
 const retiredFor = 10 * time.Minute
 
 // relocateReplicas moves replicas off draining nodes and off nodes where the server group forbids a
-// failover. It also recreates replicas that an older version made without volumes. It handles a few
+// failover, and out of their server's zone. It also recreates replicas that an older version made without volumes. It handles a few
 // at a time. A current replica stays until its successor, a third copy, is current too. A
 // replica that no other node can take stays. The function scans every instance, so it does not run
 // on every change.
@@ -45,24 +45,33 @@ func (l *Leader) relocateReplicas(ctx context.Context, view *cluster.View) {
 	if l.successors == nil {
 		l.successors = map[cluster.InstanceID]uselessReplica{}
 	}
-	stay, moving := view, l.followSuccessors(view)
+	stay, moving, zones := view, l.followSuccessors(view), l.hasSeveralZones(view)
+	if !zones && view.Settings().SurviveZone { // Gossip may find another zone without a change of the state.
+		stay = nil
+	}
 	for in := range view.InstancesWithReplica() {
 		if len(l.retired)+moving >= relocationsAtOnce || ctx.Err() != nil {
 			return
 		}
-		if !view.MayMoveReplica(in) || awaitsThird(view, in) {
+		if !view.MayMoveReplica(in) {
 			continue
 		}
 		anyhow := drained[in.Replica.Node] || view.ReplicaInDrainedPool(in.Replica) || view.ReplicaMisses(in) != ""
-		if anyhow || view.ReplicaStrays(in, in.Replica.Node) != "" {
-			stay = nil
-			_, failed := l.successors[in.ID]
-			if !failed && !l.Hints()[in.Node].Silent { // of what may be down the copy may be all that is left
-				l.relocateReplica(ctx, view, in, anyhow)
-			}
-			if _, began := l.successors[in.ID]; began && !failed {
-				moving++
-			}
+		leaves := !awaitsThird(view, in) && (anyhow || view.ReplicaStrays(in, in.Replica.Node) != "")
+		if !leaves && !(zones && inOneZone(view, in)) {
+			continue
+		}
+		stay = nil
+		if _, failed := l.successors[in.ID]; failed || l.Hints()[in.Node].Silent { // of what may be down the copy may be all that is left
+			continue
+		}
+		if leaves {
+			l.relocateReplica(ctx, view, in, anyhow)
+		} else {
+			l.copyToOtherZone(ctx, view, in)
+		}
+		if _, began := l.successors[in.ID]; began {
+			moving++
 		}
 	}
 	l.allStay = stay

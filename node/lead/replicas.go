@@ -130,7 +130,7 @@ func (c *Chooser) placeReplica(in *cluster.Instance, reuse bool) (op *cluster.Pl
 	if reuse && view.AllKnow(cluster.ReplicaSwapCommands) && view.ReplicaStrays(in, in.Replica.Node) == "" {
 		requests[0] = requests[0].PreferringReplica(view, in)
 	}
-	decisions := c.decide(requests)
+	decisions := c.decideCopy(view, in, requests)
 	op = &cluster.PlaceReplica{ID: in.ID, Epoch: in.Epoch, Node: decisions[0].Node, Whole: view.AllKnow(cluster.AllDisksReplicaCommands)}
 	if in.Replica != nil {
 		op.Was = in.Replica.Epoch

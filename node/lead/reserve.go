@@ -16,11 +16,14 @@ import (
 //
 // One with a current replica can go on where that is, and nowhere else. That node keeps the room for it, and offers slots in what is free besides. Should both nodes be lost, room helps nobody.
 //
+// With Settings.SurviveZone, the nodes of any one zone may be lost instead; see reserve_zones.go.
+//
 // It is the Chooser's, under its lock.
 type reserve struct {
 	index *placement.Index
 	nodes int // that may be lost
 	seen  *cluster.View
+	zones map[string]zoneOffer // nil unless a zone may be lost
 
 	slot  cluster.Resources
 	sizes map[cluster.Resources]int // of what is guarded, and how many have it
@@ -44,6 +47,8 @@ type offer struct {
 	lost           bool                                 // its instances look for slots already
 	bound          map[cluster.NodeID]cluster.Resources // by the node that they are on: what instances take that can go on here alone
 	short          bool                                 // there is no room for those
+	open           bool                                 // it takes instances
+	zone           string                               // "" unless a zone may be lost
 }
 
 // mostSlots bounds what one node is taken to offer.
@@ -67,6 +72,7 @@ func newReserve(x *placement.Index) *reserve {
 func (r *reserve) forget() {
 	r.seen, r.slot, r.spare, r.short, r.sums = nil, cluster.Resources{}, 0, 0, make([]int, 1)
 	r.sizes, r.held, r.at = map[cluster.Resources]int{}, map[cluster.InstanceID]haInstance{}, map[cluster.NodeID]*offer{}
+	clear(r.zones)
 }
 
 // follow brings the reserve to a view and to what the index says of its nodes.
@@ -75,7 +81,7 @@ func (r *reserve) follow(view *cluster.View) {
 		r.nodes = nodes
 		r.forget()
 	}
-	if r.nodes == 0 {
+	if r.followZones(view); r.nodes == 0 && r.zones == nil {
 		return
 	}
 	if r.seen == view {
@@ -111,7 +117,12 @@ func (r *reserve) follow(view *cluster.View) {
 // look counts an instance as it is in a view.
 func (r *reserve) look(view *cluster.View, id cluster.InstanceID) {
 	in, ok := view.Instance(id)
-	if !ok || in.Node == "" || in.Wanted == cluster.WantDeleted || !view.Protectable(in) {
+	live := ok && in.Node != "" && in.Wanted != cluster.WantDeleted
+	if live && r.zones != nil && in.HA() && view.AsksReplica(in) {
+		r.count(id, onceReplicated(in))
+		return
+	}
+	if !live || !view.Protectable(in) {
 		r.count(id, haInstance{})
 		return
 	}
@@ -193,12 +204,12 @@ func (r *reserve) weigh(view *cluster.View, id cluster.NodeID) {
 		r.add(id, 0)
 		o = r.at[id]
 	}
-	was := o.lost
+	was := *o
 	r.change(o, func() {
-		o.lost = there && n.Lost != nil
+		o.lost, o.zone = there && n.Lost != nil, view.ZoneToAvoid(id)
 		r.appraise(id, o)
 	})
-	if o.lost != was {
+	if o.lost != was.lost || o.zone != was.zone {
 		for other, at := range r.at {
 			if _, goes := at.bound[id]; goes {
 				r.touch(other)
@@ -230,7 +241,7 @@ func (r *reserve) settle(view *cluster.View, node cluster.NodeID, id cluster.Ins
 func (r *reserve) appraise(id cluster.NodeID, o *offer) {
 	o.slots, o.short = 0, false
 	free, open := r.index.Room(id)
-	if !open {
+	if o.open = open; !open {
 		return
 	}
 	if len(o.bound) > 0 {
@@ -263,6 +274,7 @@ func (r *reserve) change(o *offer, do func()) {
 		if o.short {
 			r.short += n
 		}
+		r.addToZone(o, n)
 	}
 	account(-1)
 	do()
@@ -270,7 +282,7 @@ func (r *reserve) change(o *offer, do func()) {
 }
 
 // kept tells whether, whichever nodes are lost, the others have the room for what is guarded on them.
-func (r *reserve) kept() bool { return r.short == 0 && r.enough() }
+func (r *reserve) kept() bool { return r.nodes == 0 || r.short == 0 && r.enough() }
 
 // enough tells whether the others have the slots for what can go anywhere.
 func (r *reserve) enough() bool {
@@ -283,7 +295,7 @@ func (r *reserve) enough() bool {
 		spare -= n * sum
 		left -= n
 	}
-	return spare >= 0
+	return spare >= 0 && r.spare >= r.largestZone()
 }
 
 // refusal explains why a choice was not made.
@@ -291,6 +303,9 @@ func (r *reserve) refusal(e cluster.Explanation) cluster.Explanation {
 	nodes := fmt.Sprintf("%d nodes", r.nodes)
 	if r.nodes == 1 {
 		nodes = "a node"
+	}
+	if r.zones != nil {
+		nodes += " or a zone"
 	}
 	e.Node, e.NodeName, e.Scores = "", "", nil
 	e.Reasons = []string{"the remaining capacity is reserved for failover after the loss of " + nodes + " (kilonova cluster settings --reserve-nodes)"}
@@ -334,5 +349,5 @@ func (c *Chooser) Reserve() (nodes int, kept bool) {
 	defer c.mu.Unlock()
 	view := c.refresh()
 	c.reserve.follow(view)
-	return c.reserve.nodes, c.reserve.kept() && c.unplaced(c.hardwareLosses(view)) == 0 && c.unplaced(c.poolLosses(view)) == 0
+	return c.reserve.nodes, c.reserve.nodes == 0 || c.reserve.kept() && c.unplaced(c.hardwareLosses(view)) == 0 && c.unplaced(c.poolLosses(view)) == 0
 }

@@ -24,7 +24,7 @@ func (r *reserve) bind(g haInstance, n int64) {
 	})
 }
 
-// promised is the most that instances take which go on from their replicas on a node, when any so many others are lost, and those that are lost already.
+// promised is the most that instances take which go on from their replicas on a node, when any so many others or a zone are lost, and those that are lost already.
 func (r *reserve) promised(o *offer) (sum cluster.Resources) {
 	var left []cluster.Resources
 	for node, size := range o.bound {
@@ -44,7 +44,7 @@ func (r *reserve) promised(o *offer) (sum cluster.Resources) {
 			*of(&sum) += *of(&left[i])
 		}
 	}
-	return sum
+	return r.atLeastAZone(o, sum)
 }
 
 // crowded tells whether a node lacks the room for what would go on from a replica there.

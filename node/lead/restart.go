@@ -168,13 +168,24 @@ func byPriority(all []*cluster.Instance) {
 // WithoutNode says where each instance would go that is started elsewhere when a node dies, without taking any room: the important ones choose
 // first. A nil fate of an instance is that there is no room for it.
 func (c *Chooser) WithoutNode(node cluster.NodeID) map[cluster.InstanceID]cluster.NodeID {
+	return c.WithoutNodes([]cluster.NodeID{node})
+}
+
+// WithoutNodes is WithoutNode for nodes that die together.
+func (c *Chooser) WithoutNodes(nodes []cluster.NodeID) map[cluster.InstanceID]cluster.NodeID {
 	c.hint()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	view := c.refresh()
 	var leaving []*cluster.Instance
-	for in := range view.ProtectedOn(node) {
-		if in.HA() && view.Stays(in) == "" { // what is left there takes no room from the others
+	for _, node := range nodes {
+		for in := range view.ProtectedOn(node) {
+			if !in.HA() || view.Stays(in) != "" { // what is left there takes no room from the others
+				continue
+			}
+			if in.CurrentThird() != nil && slices.Contains(nodes, in.Replica.Node) {
+				in = in.WithThirdAsReplica()
+			}
 			leaving = append(leaving, in)
 		}
 	}
@@ -182,6 +193,7 @@ func (c *Chooser) WithoutNode(node cluster.NodeID) map[cluster.InstanceID]cluste
 	requests := make([]placement.Request, len(leaving))
 	for i, in := range leaving {
 		requests[i] = placement.ForLoss(view, in)
+		requests[i].Avoid = nodes
 	}
 	decisions := c.index.ChooseMany(requests)
 	fates := make(map[cluster.InstanceID]cluster.NodeID, len(leaving))

@@ -57,6 +57,8 @@ func (l *Leader) whyPromote(view *cluster.View, in *cluster.Instance) string {
 		return "its node is being drained"
 	case view.ReplicaStrays(in, r.Node) != "" && view.ReplicaStrays(in, in.Third.Node) == "":
 		return "the server's group forbids a failover to its node"
+	case view.SharesZone(in, r.Node) && !view.SharesZone(in, in.Third.Node) && view.ReplicaStrays(in, in.Third.Node) == "" && !mustLeave(view, in.Third):
+		return "its node is in the server's zone"
 	}
 	return ""
 }
@@ -123,6 +125,6 @@ func (c *Chooser) placeThird(in *cluster.Instance, reuse bool) (node cluster.Nod
 	if in.Third != nil && in.UsableThird() == nil && (reuse || c.explain(requests[0]).Node == "") {
 		requests[0] = requests[0].PreferringReplica(view, in.WithThirdAsReplica())
 	}
-	decisions := c.decide(requests)
+	decisions := c.decideCopy(view, in, requests)
 	return decisions[0].Node, strings.Join(decisions[0].Explanation.Reasons, ", "), c.releaser(requests, decisions)
 }

@@ -32,7 +32,7 @@ func (l *Leader) drainVolumes(ctx context.Context, view *cluster.View, node clus
 			continue
 		}
 		l.attempt(ctx, newTask("move volume off a draining node", "volume", v.ID), func() error {
-			to, why, release := l.Chooser.placeVolume(v)
+			to, why, release := l.Chooser.placeVolume(placement.ForVolume(v).PreferringOutside(view.ZoneToAvoid(v.File.Copy.Node)))
 			defer release()
 			if to == "" && v.File.Copy.Serves() {
 				to = v.File.Copy.Node
@@ -57,7 +57,7 @@ func (l *Leader) copyVolumes(ctx context.Context, view *cluster.View) {
 	}
 	l.doubled, l.allSingle = time.Now(), view
 	now := cluster.At(l.doubled)
-	under := map[cluster.NodeID]int{}
+	under, zones := map[cluster.NodeID]int{}, l.hasSeveralZones(view)
 	for v := range view.Volumes() {
 		if v.WantsCopy() {
 			l.allSingle = nil // whether it gets one is a matter of time, too
@@ -70,19 +70,24 @@ func (l *Leader) copyVolumes(ctx context.Context, view *cluster.View) {
 		if ctx.Err() != nil {
 			return
 		}
-		if under[v.File.Node] >= volumesAtOnce || !view.MayCopyVolume(v, now) {
+		strays := view.VolumeCopyStrays(v)
+		if under[v.File.Node] >= volumesAtOnce || strays && !zones || !view.MayCopyVolume(v, now) {
 			continue
 		}
 		if held := v.File.Copy.Node; view.FailoverHeld(held) && l.away(view, held) {
 			continue
 		}
 		l.attempt(ctx, newTask("place volume replica", "volume", v.ID), func() error {
-			to, why, release := l.Chooser.placeVolume(v)
+			request := placement.ForVolume(v).PreferringOutside(view.ZoneToAvoid(v.File.Node))
+			if strays {
+				request = request.OnlyOutside(view.ZoneToAvoid(v.File.Node))
+			}
+			to, why, release := l.Chooser.placeVolume(request)
 			defer release()
 			if to == "" && !v.File.Copy.Serves() {
 				to = v.File.Copy.Node // which has no room for two, perhaps, and needs none: the old one goes
 			}
-			if to == "" {
+			if to == "" && !strays {
 				to = v.File.Copy.By // no other is left
 			}
 			if to == "" {
@@ -98,12 +103,12 @@ func (l *Leader) copyVolumes(ctx context.Context, view *cluster.View) {
 }
 
 // placeVolume chooses a node for a volume's file that has neither that nor its copy. Without one, why says so.
-func (c *Chooser) placeVolume(v *cluster.Volume) (to cluster.NodeID, why string, release func()) {
+func (c *Chooser) placeVolume(request placement.Request) (to cluster.NodeID, why string, release func()) {
 	c.hint()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.refresh()
-	requests := []placement.Request{placement.ForVolume(v)}
+	requests := []placement.Request{request}
 	decisions := c.decide(requests)
 	return decisions[0].Node, strings.Join(decisions[0].Explanation.Reasons, ", "), c.releaser(requests, decisions)
 }

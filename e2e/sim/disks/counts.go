@@ -25,6 +25,7 @@ const (
 	countDamaged       = "damaged backups"
 	countAudited       = "forecasts compared with the files"
 	countFailovers     = "disks that failed over as forecast"
+	countZoneFailovers = "servers that failed over from a zone as forecast"
 	countKept          = "disks that came back after the loss of a host, with the forecast " // and its outcome
 	countRestored      = "disks that came back after the loss of the cluster"
 	countUnsynced      = "files that lost unsynced writes"

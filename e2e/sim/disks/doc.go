@@ -28,7 +28,7 @@
 //     that it had gone back on (lost_host.go).
 //   - A guest that runs from a backup reads from it (overlays.go), and what it flushes counts like any other write.
 //   - What "kilonova status" promises is in the files (status.go), and comes back after the loss of a host or
-//     of the cluster (losses.go).
+//     of the cluster (losses.go). Every fourth seed has zones, and a server that is called safe leaves a lost one (zones.go).
 //   - No guest runs twice, and no volume has two writers.
 //   - A standby at a second site catches up, and starts without its target. Each of its servers then has
 //     exactly the disks of one backup (standby.go).

@@ -67,6 +67,10 @@ func pick[T any](random *rand.Rand, all []T) (one T) {
 }
 
 func (g *generator) run() {
+	zones := g.w.job.Seed%4 == 0
+	if zones {
+		g.w.take("status and form zones")
+	}
 	if g.random.IntN(3) > 0 {
 		g.takeNamed("cluster settings --recycle-bin")
 	}
@@ -97,6 +101,8 @@ func (g *generator) run() {
 	}
 	if loss != "" {
 		g.endWithLoss(actionNamed(loss))
+	} else if zones && g.w.hostWhere(func(h *host) bool { return h.gone || h.forced }) == nil {
+		g.takeNamed("status and lose zone")
 	}
 }
 
@@ -320,6 +326,8 @@ func (c *choice) values(name string) []string {
 		return []string{c.host.name}
 	case "other":
 		return []string{pick(c.random, c.w.hosts).name}
+	case "zone":
+		return []string{zoneOfHost[c.host.name]}
 	case "pool":
 		return c.pools
 	case "copies":

@@ -17,6 +17,8 @@ const (
 	Restore   Outcome = "restore"  // it returns from a backup or an outdated copy
 	Partial   Outcome = "partial"  // some of a server's disks are lost
 	Lost      Outcome = "lost"
+
+	Unknown Outcome = "unknown" // only of a zone: all data survives if its shared storage does
 )
 
 // Loss is what a failure would cost.
@@ -95,7 +97,7 @@ func timelineOf(b *cluster.Backup) cluster.Timeline {
 }
 
 // disksOf lists those disks of a server that have data worth saving. There is always one that is not disposable.
-func (j *Judge) disksOf(in *cluster.Instance, backups []*cluster.Backup, schedules []*cluster.BackupSchedule) (all []Disk) {
+func (j *Judge) disksOf(in *cluster.Instance, way *serverReturn, backups []*cluster.Backup, schedules []*cluster.BackupSchedule) (all []Disk) {
 	for v, a := range j.View.VolumesOf(in.ID) {
 		empty := j.View.Primary(v).Condition == cluster.CopyIncomplete && v.Restore == ""
 		if empty || a.Replaces == cluster.SwapDiskID {
@@ -113,7 +115,6 @@ func (j *Judge) disksOf(in *cluster.Instance, backups []*cluster.Backup, schedul
 		j.addBackups(&own, backups, in.Timeline)
 		all = slices.Insert(all, 0, own)
 	}
-	way := &serverReturn{in, j.View.PlanReturn(in), j.usableReplica(in)}
 	for i := range all {
 		all[i].HostLoss = j.lossOf(&all[i], way)
 	}

@@ -70,6 +70,15 @@ var (
 	NoFailover     = kind("no_failover", "failover", Gap, "No failover", turnOnHA)
 	noReplica      = kind("replica_missing", "replicas", Gap, "A replica is missing, stale or still being built", showServer)
 
+	zonesIgnored = kind("one_zone", "zones", Gap, "All copies are in one zone", SurviveZone)
+	StillOneZone = kind("still_one_zone", "zones", Gap, "No copy is in another zone yet", "")
+	zoneBound    = kind("zone_bound", "zones", Gap, "Created for one zone, and lost with it", "")
+	zoneFull     = kind("zone_full", "zones", Gap, "No host in another zone could take it", showServer)
+
+	volumeZonesIgnored = kind("volume_one_zone", "zones", Gap, "Both copies of a volume are in one zone", SurviveZone)
+	volumeStillOneZone = kind("volume_still_one_zone", "zones", Gap, "No copy of a volume is in another zone yet", "")
+	volumeZoneBound    = kind("volume_zone_bound", "zones", Gap, "A volume was created for one zone, and is lost with it", "")
+
 	backupDamaged = kind("backup_damaged", "backups", Problem, "The last backup is damaged or cannot be read", saveServer)
 	backupFailed  = kind("backup_failed", "backups", Problem, "The last backup has failed", saveServer)
 	backupRefused = kind("backup_refused", "backups", Problem, "The last scheduled backup could not begin", saveServer)

@@ -25,9 +25,11 @@ type Judge struct {
 	// Down reports whether a host is lost although the view does not say so. No forecast counts on its copies.
 	Down func(cluster.NodeID) bool
 
-	// KeepsQuorum reports whether a quorum would be left without a node.
-	KeepsQuorum func(cluster.NodeID) bool
+	// KeepsQuorum reports whether a quorum would be left without some nodes.
+	KeepsQuorum func(...cluster.NodeID) bool
 
+	zones     []*Zone
+	zoneOf    map[cluster.NodeID]*Zone // nil until Zones has run
 	fates     map[cluster.NodeID]map[cluster.InstanceID]cluster.NodeID
 	schedules map[cluster.ProjectID][]*cluster.BackupSchedule // the enabled ones of backups
 }
@@ -42,6 +44,11 @@ type Report struct {
 
 	HostLoss    Loss
 	ClusterLoss Loss
+
+	// ZoneLoss is what the loss of Zone would cost. Zone is nil if the data is on no host, or all hosts are in one zone.
+	Zone     *Zone
+	ZoneLoss Loss
+	Shared   bool // a disk is on shared storage, of which nobody knows which zone it needs
 
 	// These are 0 if there is none. The first two give the time of the data.
 	LastBackup, OffSiteCopy, NextBackup cluster.Time
@@ -94,7 +101,8 @@ func (j *Judge) Server(in *cluster.Instance) *Report {
 	backups := j.View.BackupsOfServer(in)
 	schedules := j.schedulesOf(in.Project, cluster.BackupOfServer, string(in.ID))
 	r := &Report{Disposable: in.Spec.Disposable(), Failover: j.Failover(in), NextBackup: nextRun(schedules)}
-	r.Disks = j.disksOf(in, backups, schedules)
+	way := &serverReturn{in, j.View.PlanReturn(in), j.usableReplica(in)}
+	r.Disks = j.disksOf(in, way, backups, schedules)
 	r.Disposable = r.Disposable && !slices.ContainsFunc(r.Disks, func(d Disk) bool { return d.outlives(in) && !d.Disposable })
 	r.Ordered = in.StartOrder() != cluster.Unordered
 	if r.sumUp(); r.HostLoss.Outcome == Intact && r.Failover.State == Protected {
@@ -106,6 +114,7 @@ func (j *Judge) Server(in *cluster.Instance) *Report {
 		}
 	}
 	j.findServerFaults(r, in)
+	j.judgeZone(r, way)
 	j.findBackupFaults(r, in, schedules)
 	j.findBackupGap(r, in, len(backups) > 0)
 	if r.Test.At != 0 && !r.Test.Passed {
@@ -123,6 +132,7 @@ func (j *Judge) Volume(v *cluster.Volume) *Report {
 	r.Disks = []Disk{d}
 	r.sumUp()
 	j.findVolumeFaults(r, v)
+	j.judgeZone(r, nil)
 	return r
 }
 

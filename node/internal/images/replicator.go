@@ -66,7 +66,7 @@ func (c *Replicator) Replicate(ctx context.Context, root cluster.Hash) ([]cluste
 	}
 	hints := c.cfg.Hints()
 	all := c.candidates(view, hints, have)
-	next := slices.DeleteFunc(slices.Clone(all), func(id cluster.NodeID) bool { return hints[id].Silent })
+	next := spreadOverZones(view, have, slices.DeleteFunc(slices.Clone(all), func(id cluster.NodeID) bool { return hints[id].Silent }))
 	unable := len(all) - len(next)
 	for len(have) < wanted(view) && len(next) > 0 {
 		n := min(wanted(view)-len(have), len(next))
@@ -145,6 +145,29 @@ func (c *Replicator) candidates(view *cluster.View, hints map[cluster.NodeID]pla
 	return out
 }
 
+// inOneZone returns the zone that all of some nodes are in, or "" if they are in several or copies ignore zones.
+func inOneZone(view *cluster.View, nodes []cluster.NodeID) string {
+	zone := view.ZoneToAvoid(nodes[0])
+	if slices.ContainsFunc(nodes, func(id cluster.NodeID) bool { return view.ZoneToAvoid(id) != zone }) {
+		return ""
+	}
+	return zone
+}
+
+// spreadOverZones reorders candidates so that the first two copies are in different zones.
+func spreadOverZones(view *cluster.View, have, candidates []cluster.NodeID) []cluster.NodeID {
+	all := slices.Concat(have, candidates)
+	if len(all) == 0 {
+		return nil
+	}
+	zone := view.ZoneToAvoid(all[0])
+	if i := slices.IndexFunc(all, func(id cluster.NodeID) bool { return view.ZoneToAvoid(id) != zone }); i > len(have) {
+		first := all[i]
+		all = slices.Insert(slices.Delete(all, i, i+1), len(have), first)
+	}
+	return all[len(have):]
+}
+
 // failures are the copies that could not be made, and when each is tried again.
 type failures map[copyOf]failure
 
@@ -186,7 +209,7 @@ func (c *Replicator) Run(ctx context.Context) {
 	}
 }
 
-// addCopy adds one copy of an image that has too few copies on reachable nodes.
+// addCopy adds one copy of an image that has too few copies on reachable nodes, or all of them in one zone.
 func (c *Replicator) addCopy(ctx context.Context, view *cluster.View, img *cluster.Image, failed failures) {
 	hints := c.cfg.Hints()
 	var alive []cluster.NodeID
@@ -195,12 +218,16 @@ func (c *Replicator) addCopy(ctx context.Context, view *cluster.View, img *clust
 			alive = append(alive, id)
 		}
 	}
-	if len(alive) == 0 || len(alive) >= wanted(view) {
+	if len(alive) == 0 {
 		return
 	}
-	for _, id := range c.candidates(view, hints, img.Data.Nodes) {
+	enough, zone := len(alive) >= wanted(view), inOneZone(view, alive)
+	if enough && zone == "" {
+		return
+	}
+	for _, id := range spreadOverZones(view, alive, c.candidates(view, hints, img.Data.Nodes)) {
 		one := copyOf{img.Data.Root, id}
-		if hints[id].Silent || hints[id].DiskFull || time.Now().Before(failed[one].until) {
+		if enough && view.ZoneToAvoid(id) == zone || hints[id].Silent || hints[id].DiskFull || time.Now().Before(failed[one].until) {
 			continue
 		}
 		bounded, cancel := context.WithTimeout(ctx, disk.CopyTime(img.Data.Size))
