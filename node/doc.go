@@ -23,12 +23,20 @@
 //
 //   - loop: how every loop proposes commands and retries them
 //   - volumes, images, firmware: volume and image data, UEFI variables and TPM state
-//   - shareddir, cephpools, cephfence: the health of shared storage, and fencing in Ceph
-//   - backups, schedules, restores, restorecheck: backups of servers and volumes
+//   - shareddir, cephpools, sanpools, storagewatch: pools, their health and their alerts
+//   - diskcopies, setaside, scrub: which copies of a disk are kept, deleted and compared
+//   - snapshots, blockdiff: snapshots of servers, and their copies on other nodes
+//   - backups, schedules, restores, restorecheck, backupfiles: backups of servers and volumes
+//   - delta, standbywatch: the updates and the alerts of standbys
+//   - imports, importjobs: imported disks, and imports from vSphere
+//   - cephfence, bmcfence, failoverhold: fencing, and pauses of failover
+//   - roll, power: updates, reboots and shutdowns of hosts
 //   - network, metadata: networks, routers, load balancers and the metadata service
+//   - links, resume: connections between nodes that outlast the loss of one link
 //   - apiaddr, apicert: the API's virtual address and certificate
+//   - people: the leader's loop for users and roles
 //   - events, usage: the event log, webhooks and usage history
-//   - guestio: consoles and other access to guests
+//   - guestio, localguests: consoles and other access to guests, also without a quorum
 //   - lognames, printable: names beside the IDs in log records, and text that is safe to store
 //
 // # Guarantees

@@ -1,6 +1,7 @@
 package tidy
 
 import (
+	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -23,5 +24,23 @@ func TestDocs_StayWithinTheirWordBudget(t *testing.T) {
 	if len(links) == 0 || words > maxManualWords {
 		t.Errorf("the README and the %d pages of the manual have %d words, and the limit is %d: move details to a page for look-up",
 			len(links), words, maxManualWords)
+	}
+}
+
+// The comment of package node is the map of its subpackages, so a new one must be added to it.
+func TestDocs_NodeListsItsInternalPackages(t *testing.T) {
+	doc, err := os.ReadFile("node/doc.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	folders, err := os.ReadDir("node/internal")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, folder := range folders {
+		listed := regexp.MustCompile(`(?m)^//   - (\w+, )*` + folder.Name() + `[,:]`)
+		if folder.IsDir() && !listed.Match(doc) {
+			t.Errorf("node/doc.go does not list node/internal/%s: add it to the line of its subject", folder.Name())
+		}
 	}
 }

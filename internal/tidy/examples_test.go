@@ -52,6 +52,8 @@ var examples = []struct {
 	}, []string{"a.go:2: is full", "a.go:2: Its host is down", "a.go:2: the text of a value", "a.tsx:1: pool is full", "a.tsx:1: Its host"}},
 	{"TestDocs_EveryPackageAndExportedNameHasOne", tree{"a.go": "func F() {}; type T int"},
 		[]string{"F has no comment", "T has no comment", "the package has no comment"}},
+	{"TestDocs_NodeListsItsInternalPackages", tree{"node/doc.go": "//   - loop: retries", "node/internal/scrub/a.go": ""},
+		[]string{"does not list node/internal/scrub"}},
 	{"TestDocs_StayWithinTheirWordBudget", tree{
 		"README.md":                  "one",
 		"docs/operations/README.md":  "\n## The manual\n[a](install.md)\n## Other pages\n[b](xen.md)",
