@@ -117,6 +117,11 @@ type HostFacts struct {
 
 	UUID string `json:"uuid,omitempty" since:"16"` // the machine's system UUID; "": not known
 
+	// Encrypted says that the data directory is on an encrypted disk. Only then does Plain name, in words, what else
+	// holds guests' data or keys and is not.
+	Encrypted bool   `json:"encrypted,omitempty" since:"18"`
+	Plain     string `json:"plain,omitempty" since:"18"`
+
 	// Reflinks says that local volumes can be copied with reflinks while in use. See SnapshotCommands.
 	Reflinks bool `json:"reflinks,omitempty"`
 

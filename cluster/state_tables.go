@@ -76,6 +76,7 @@ type tables struct {
 	eventTables
 	webhookTables
 	bmcTables
+	recoveryKeyTables
 	backupTargetTables
 	backupTables
 	backupProtectionTables

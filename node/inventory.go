@@ -16,6 +16,7 @@ import (
 	"github.com/kilonova/kilonova/node/internal/apicert"
 	"github.com/kilonova/kilonova/node/internal/loop"
 	"github.com/kilonova/kilonova/node/internal/printable"
+	"github.com/kilonova/kilonova/node/internal/storagewatch"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -44,6 +45,7 @@ type inventory struct {
 	unfed        func() bool          // the hardware watchdog is another program's
 	reflinks     bool                 // local volumes can be copied with reflinks
 	networking   *networking
+	encryption   *storagewatch.Encryption // nil on a simulated host
 	customCert   *apicert.Source
 	log          *slog.Logger
 	caughtUp     bool // it has read a current view
@@ -81,6 +83,11 @@ func (i *inventory) tell(ctx context.Context) error {
 		return errNotInState
 	}
 	want := i.observe(ctx, view, have)
+	if i.encryption != nil {
+		if err := i.encryption.Observe(ctx, view, want); err != nil && ctx.Err() == nil { // The status says that the key is missing.
+			i.log.Warn("failed to store the recovery key of this host, will retry", "err", err)
+		}
+	}
 	if i.goingDown {
 		want.Host.Ready, want.Host.Trouble = false, cluster.TroubleGoingDown
 	}

@@ -297,7 +297,7 @@ func (n *node) openHost() error {
 		poolMonitors: poolMonitors{sharedDir: shared, pools: named, cephPools: pools, san: san},
 		shortage:     diskSpace{n.dir.path}.shortage, imageWarning: h.images.Warning,
 		skew: n.clocks.Ahead, leaves: h.power.Leaving(), customCert: n.customCert,
-		unfed: board.Unfed, networking: h.networking, reflinks: files.Reflinks(),
+		unfed: board.Unfed, networking: h.networking, encryption: n.encryption(), reflinks: files.Reflinks(),
 		advertise: func(found virt.Host) { n.members.gossip.SetAdvert(n.advert(found)) },
 	}
 	return nil

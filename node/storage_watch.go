@@ -28,6 +28,13 @@ func (n *node) watchDisks(s *servers) *storagewatch.Disks {
 	return disks
 }
 
+func (n *node) encryption() *storagewatch.Encryption {
+	if n.cfg.Hypervisor.Simulated() && !n.cfg.Witness {
+		return nil
+	}
+	return &storagewatch.Encryption{Host: hostdisk.Local(false), DataDir: n.dir.path, Cluster: n.state}
+}
+
 func (n *node) leadPoolAlerts(ctx context.Context) {
 	storagewatch.WatchPools(ctx, n.state, func(id cluster.NodeID) bool {
 		up, _ := n.members.Liveness(id)

@@ -3627,6 +3627,37 @@ paths:
       security: []
       summary: Perform a recovery
       x-access: local socket
+  /recovery-keys/{node}:
+    get:
+      externalDocs:
+        url: ../operations/host-encryption.md
+      operationId: getRecoveryKeysByNode
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: node
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  recovery_keys:
+                    items:
+                      $ref: '#/components/schemas/HostRecoveryKey'
+                    type: array
+                required:
+                  - recovery_keys
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      security: []
+      summary: Show the recovery keys of an encrypted host
+      x-access: local socket
   /replacements:
     get:
       operationId: getReplacements
@@ -7369,6 +7400,18 @@ components:
         - cells
         - devices
       type: object
+    HostRecoveryKey:
+      properties:
+        key:
+          type: string
+        node:
+          type: string
+        removed:
+          type: boolean
+      required:
+        - node
+        - key
+      type: object
     HostShutdown:
       properties:
         waits_for:
@@ -8371,6 +8414,8 @@ components:
           allOf:
             - $ref: '#/components/schemas/Drain'
           description: The progress of a drain.
+        encrypted:
+          type: boolean
         enrolled:
           description: When it joined.
           format: date-time

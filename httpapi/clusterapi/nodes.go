@@ -47,6 +47,7 @@ type Node struct {
 	Limit     cluster.Resources `json:"limit"`
 	Found     []string          `json:"quarantine,omitempty"`
 	Exposed   []string          `json:"unprotected,omitempty"` // protections that this host lacks
+	Encrypted bool              `json:"encrypted,omitempty"`   // its data directory is
 	Version   string            `json:"version"`
 	Enrolled  time.Time         `json:"enrolled"`
 	Drain     *Drain            `json:"drain,omitempty"` // while it is draining
@@ -222,7 +223,7 @@ func (s *server) renderWith(view *cluster.View, n *cluster.Node, m Member, witho
 		Hardware: Hardware{KVM: n.Host.KVM, Traits: n.Host.Traits, Architecture: n.Host.Arch, Platform: platformOf(n)}, Networks: networksOf(n),
 		Exposed: exposed(&n.Host), Found: n.Host.Quarantine, Version: release.Display(n.Version), Enrolled: n.Enrolled.Std(),
 	}
-	out.Hypervisor, out.Unsupported = n.Host.Type, n.Host.Capabilities.Missing()
+	out.Hypervisor, out.Unsupported, out.Encrypted = n.Host.Type, n.Host.Capabilities.Missing(), n.Host.Encrypted
 	out.Links, out.RoundTrip = linksOf(view, n.ID, m.Up), float64(m.RoundTrip.Microseconds())/1000
 	if !m.Up {
 		out.State = "down"

@@ -296,6 +296,7 @@ var operations = []operation{
 
 	{"POST /confirm-restore", admin, 204, nil, nil, "Confirm that the cluster from which this one was restored is off", ""},
 	{"GET /backup", socket, 200, nil, mediaType("application/octet-stream"), "Download the cluster state", "#backup-and-recovery"},
+	{"GET /recovery-keys/{node}", socket, 200, nil, object{"recovery_keys": []clusterapi.HostRecoveryKey{}}, "Show the recovery keys of an encrypted host", "../operations/host-encryption.md"},
 	{"GET /recovery", socket, 200, nil, clusterapi.RecoveryPlan{}, "Plan a recovery", "#backup-and-recovery"},
 	{"POST /recovery", socket, 200, nil, clusterapi.RecoveryPlan{}, "Perform a recovery", "#backup-and-recovery"},
 }

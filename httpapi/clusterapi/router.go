@@ -135,6 +135,7 @@ func LocalRouter(c Config) http.Handler {
 	s := &server{Config: c, by: local, socket: true}
 	r.Post(Path+"/host-shutdown", handle(s.shutDownHost))
 	r.Get(Path+"/backup", s.backup)
+	r.Get(Path+"/recovery-keys/{node}", handle(s.showRecoveryKeys))
 	r.Get(Path+"/recovery", handle(s.planRecovery))
 	r.Post(Path+"/recovery", handle(s.recover))
 	r.Mount("/cluster", s.router())

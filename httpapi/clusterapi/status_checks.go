@@ -112,6 +112,7 @@ func (r *statusReport) checkCluster() {
 	r.checkHosts()
 	r.checkFailover()
 	r.checkStorage()
+	r.checkEncryption()
 	r.checkCertificates()
 	r.checkTargets()
 	r.checkState()

@@ -32,7 +32,7 @@ var jobs = map[string][]job{
 	},
 	"node": {
 		{"Add and Remove", "check init token join run leave remove"},
-		{"Inspect", "list show usage system log disks devices cells"},
+		{"Inspect", "list show usage system log disks devices cells recovery-key"},
 		{"Maintain", "drain undrain reboot power-on bmc prepare-poweroff"},
 		{"Recover", "replace confirm-dead recover guest"},
 	},

@@ -20,7 +20,7 @@ func newNodeCommand() *cobra.Command {
 		markLocalOnly(newInitCommand()), markLocalOnly(newJoinCommand()), markLocalOnly(newRunCommand()), newLeaveCommand(), newTokenCommand(),
 		newNodeListCommand(), newNodeShowCommand(), newNodeUsageCommand(), newNodeDevicesCommand(), newNodeCellsCommand(), newNodeGuestCommand(),
 		newNodeSystemCommand(), newNodeLogCommand(), newNodeRebootCommand(),
-		newNodeDisksCommand(), newBMCCommand(), newPowerOnCommand(), newPreparePowerOffCommand(),
+		newNodeDisksCommand(), newNodeRecoveryKeyCommand(), newBMCCommand(), newPowerOnCommand(), newPreparePowerOffCommand(),
 		newConfirmDeadCommand(), newNodeReplaceCommand(), newWatchdogCommand(), newRelayCommand(), newNodeCheckCommand(), newDrainCommand(true), newDrainCommand(false), newRemoveCommand(), newRecoverCommand(),
 	)
 	return cmd

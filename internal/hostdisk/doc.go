@@ -1,5 +1,6 @@
 // Package hostdisk lists a host's disks with their use and SMART health, and turns empty ones into
-// the mounted file system of a pool. It runs lsblk, wipefs, smartctl, mdadm, mkfs.xfs and systemctl.
+// the mounted file system of a pool. It runs lsblk, wipefs, smartctl, mdadm, cryptsetup, mkfs.xfs and systemctl.
+// It also says which file systems are encrypted.
 //
 // Format writes only to a disk that has no signature, or only the one that an unfinished Format of
 // the same pool has left. It draws a UUID and stores it in a pending mount unit before its first

@@ -29,6 +29,7 @@ type plan struct {
 	formatted bool      // the file system is complete, and may hold data
 	empty     []string  // disks without a signature
 	begun     []string  // disks with the signature of an earlier call
+	keyBytes  int       // the length of the key that encrypts the pool; 0: it is plain
 }
 
 // Format makes XFS on one empty disk or on a mirror of two, and mounts it at MountPoint(pool).
@@ -42,6 +43,9 @@ func (h *Host) Format(ctx context.Context, pool string, devices []string) error 
 		return err
 	}
 	p, err := h.plan(ctx, pool, devices)
+	if err == nil {
+		err = h.planEncryption(pool, p)
+	}
 	if err != nil {
 		return fmt.Errorf("%w; nothing was changed", err)
 	}
@@ -83,9 +87,10 @@ func (h *Host) plan(ctx context.Context, pool string, devices []string) (*plan, 
 	if pending == uuid.Nil || pending == complete {
 		p.id, p.formatted = complete, true
 	}
-	own := "xfs " + p.id.String()
+	luks := "crypto_LUKS " + luksUUID(p.id)
+	own := []string{"xfs " + p.id.String(), luks, luks + " " + luks} // LUKS2 has two headers.
 	if len(devices) == 2 {
-		own = "linux_raid_member " + mirrorUUID(p.id)
+		own = []string{"linux_raid_member " + mirrorUUID(p.id)}
 	}
 	for _, device := range devices {
 		b, err := findDisk(blocks, device)
@@ -98,7 +103,7 @@ func (h *Host) plan(ctx context.Context, pool string, devices []string) (*plan, 
 			return nil, err
 		case slices.Contains(p.empty, b.Name) || slices.Contains(p.begun, b.Name):
 			return nil, fmt.Errorf("%s is given twice", b.Name)
-		case p.id != uuid.Nil && strings.Join(signatures, " ") == own:
+		case p.id != uuid.Nil && slices.Contains(own, strings.Join(signatures, " ")):
 			p.begun = append(p.begun, b.Name)
 		default:
 			if err := h.checkEmpty(b, signatures); err != nil {
@@ -108,7 +113,7 @@ func (h *Host) plan(ctx context.Context, pool string, devices []string) (*plan, 
 		}
 	}
 	for _, b := range blocks {
-		if (b.UUID == p.id.String() || b.UUID == mirrorUUID(p.id)) && !slices.Contains(slices.Concat(p.begun, p.empty), b.Name) {
+		if (b.UUID == p.id.String() || b.UUID == mirrorUUID(p.id) || b.UUID == luksUUID(p.id)) && !slices.Contains(slices.Concat(p.begun, p.empty), b.Name) {
 			return nil, fmt.Errorf("%s was already formatted for pool %s: name that device, or wipe it", b.Name, pool)
 		}
 	}
@@ -203,6 +208,11 @@ func (h *Host) checkMountPoint(pool string) error {
 }
 
 func (h *Host) execute(ctx context.Context, pool string, p *plan) (err error) {
+	if p.keyBytes > 0 {
+		if err := h.writeUnlockUnit(pool, p); err != nil {
+			return err
+		}
+	}
 	if !p.formatted {
 		if err := h.writePendingUnit(pool, p.id); err != nil {
 			return err
@@ -214,6 +224,13 @@ func (h *Host) execute(ctx context.Context, pool string, p *plan) (err error) {
 		if device, err = h.buildMirror(ctx, p); err != nil {
 			return err
 		}
+	}
+	units, devices := []string{unitName(pool)}, []string{device}
+	if p.keyBytes > 0 {
+		if device, err = h.openLUKS(ctx, device, p); err != nil {
+			return err
+		}
+		units, devices = append(units, unlockUnit(pool)), append(devices, device)
 	}
 	if !p.formatted {
 		// Discarding a large disk can take many minutes, so -K leaves it out.
@@ -228,5 +245,5 @@ func (h *Host) execute(ctx context.Context, pool string, p *plan) (err error) {
 			return err
 		}
 	}
-	return h.mount(ctx, pool, device)
+	return h.mount(ctx, pool, units, devices)
 }

@@ -16,7 +16,7 @@ type Host struct {
 	// Managed allows more than listing: SMART commands, formatting and watching mirrors.
 	Managed bool
 
-	root    string   // precedes the paths in /etc, /srv and /sys; only tests set it
+	root    string   // precedes the paths in /dev, /etc, /proc, /srv and /sys; only tests set it
 	only    []string // the devices to list instead of all disks; only tests set it
 	run     func(ctx context.Context, program string, args ...string) ([]byte, error)
 	find    func(program string) (string, error)

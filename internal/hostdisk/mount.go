@@ -72,12 +72,12 @@ func (h *Host) writePendingUnit(pool string, id uuid.UUID) error {
 }
 
 // mount mounts a pool's file system now, and whenever its device appears.
-func (h *Host) mount(ctx context.Context, pool, device string) error {
+func (h *Host) mount(ctx context.Context, pool string, units, devices []string) error {
 	for _, command := range [][]string{
-		{"udevadm", "trigger", "--settle", device},
-		{"systemctl", "reenable", unitName(pool)},
+		append([]string{"udevadm", "trigger", "--settle"}, devices...),
+		append([]string{"systemctl", "reenable"}, units...),
 		{"sync", "--file-system", h.unitPath(pool)},
-		{"systemctl", "start", unitName(pool)},
+		append([]string{"systemctl", "start"}, units...),
 	} {
 		if _, err := h.run(ctx, command[0], command[1:]...); err != nil {
 			return err

@@ -31,6 +31,11 @@ func (p *plan) files() map[string]file {
 	if len(p.sshKeys) == 0 {
 		texts["etc/ssh/sshd_config.d/root-password.conf"] = "# Remove this file once root has an SSH key.\nPermitRootLogin yes\n"
 	}
+	if p.storage.encrypt {
+		for _, unit := range []string{"kilonova", "kilonova-enrol", "kilonova-setup", "libvirtd", "libvirt-guests"} {
+			texts["etc/systemd/system/"+unit+".service.d/encrypted.conf"] = "[Unit]\nRequires=kilonova-encrypted.service\nAfter=kilonova-encrypted.service\n"
+		}
+	}
 	files := map[string]file{
 		"root/.ssh/authorized_keys": {lines("%s", p.sshKeys), 0o600},
 		"etc/kilonova/enrol":        {fmt.Sprintf("address=%s\ndata_address=%s\nnode=%s\ntoken=%s\n", address, dataAddress, p.join, p.token), 0o600},

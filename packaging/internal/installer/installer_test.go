@@ -247,3 +247,28 @@ func FuzzReadPlan(f *testing.F) {
 		}
 	})
 }
+
+func TestReadPlan_EncryptsOnlyWithATPM(t *testing.T) {
+	path, withTPM := filepath.Join(t.TempDir(), answersFile), server
+	withTPM.hasTPM = true
+	for _, c := range []struct {
+		m               machine
+		answer, refusal string
+		encrypts        bool
+	}{
+		{withTPM, "encrypt: yes", "", true}, {withTPM, "", "", false}, {server, "encrypt: no", "", false},
+		{server, "encrypt: yes", "no TPM 2.0", false}, {withTPM, "encrypt: perhaps", "encrypt in", false},
+	} {
+		if err := os.WriteFile(path, []byte(answers+c.answer), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		p, err := readPlan(path, c.m)
+		if (err != nil) != (c.refusal != "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
+			t.Errorf("%q: %v", c.answer, err)
+		} else if err == nil {
+			if _, waits := p.files()["etc/systemd/system/libvirtd.service.d/encrypted.conf"]; waits != c.encrypts {
+				t.Errorf("%q: libvirt waits for an encrypted partition: %t", c.answer, waits)
+			}
+		}
+	}
+}

@@ -38,6 +38,7 @@ type machine struct {
 	disks   []disk
 	nics    []nic
 	console string // the serial port on which the dialog runs, if any
+	hasTPM  bool   // of version 2.0
 }
 
 // disk is a block device as lsblk describes it.
@@ -66,6 +67,8 @@ func probeMachine() (m machine, err error) {
 	if err := exec.Command("udevadm", "settle", "--timeout=600").Run(); err != nil {
 		return m, fmt.Errorf("wait for devices: %w", err)
 	}
+	_, err = os.Stat("/dev/tpmrm0")
+	m.hasTPM = err == nil
 	links, err := net.Interfaces()
 	if err != nil {
 		return m, err

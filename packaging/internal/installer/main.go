@@ -88,7 +88,7 @@ func unattended(out io.Writer) error {
 		return err
 	}
 	fmt.Fprint(out, p.summary())
-	return install(p, out)
+	return install(p, out, func() {})
 }
 
 func interactive() error {
@@ -109,11 +109,14 @@ func interactive() error {
 	if err != nil {
 		return err
 	}
-	return install(p, os.Stdout)
+	return install(p, os.Stdout, func() {
+		fmt.Print("Press Enter when you have stored it. ")
+		_, _ = d.readLine() // A terminal that is gone must not keep the host from starting.
+	})
 }
 
-// install writes the system to the plan's disks and reboots.
-func install(p *plan, out io.Writer) (err error) {
+// install writes the system to the plan's disks and reboots. It calls pause after it has shown a recovery key.
+func install(p *plan, out io.Writer, pause func()) (err error) {
 	signal.Ignore(syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTSTP, syscall.SIGHUP) // The script inherits that.
 	// The directory is also the lock. It stays after a success, so that no other console begins again.
 	config := filepath.Join(workDir, "config")
@@ -146,8 +149,20 @@ func install(p *plan, out io.Writer) (err error) {
 	pools := paths(p.storage.disks()[len(p.storage.system):])
 	cmd := exec.Command("/usr/lib/kilonova-installer/write-disk", append([]string{system, config}, pools...)...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(p.passwordHash+"\n"), out, out
+	keyFile := filepath.Join(workDir, "recovery-key")
+	if p.storage.encrypt {
+		cmd.Env = append(os.Environ(), "KEY_FILE="+keyFile)
+	}
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("write %s: %w", system, err)
+	}
+	if p.storage.encrypt {
+		key, err := os.ReadFile(keyFile)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(out, "\nRecovery key: %s\nStore it outside this cluster. It unlocks this host's disks if its TPM is lost.\n", key)
+		pause()
 	}
 	fmt.Fprintln(out, "Kilonova is installed. The host restarts now.")
 	return exec.Command("systemctl", "reboot").Run()

@@ -15,6 +15,7 @@ type storagePlan struct {
 	machine machine
 	system  []chosenDisk // one, or two for a mirror
 	pools   []pool
+	encrypt bool
 }
 
 // chosenDisk is a disk and the name by which the answer has chosen it.
@@ -39,7 +40,15 @@ func (s *storagePlan) questions() []question {
 		{key: "disk", prompt: "Disk to erase and install on", required: true, set: s.addSystemDisk},
 		{key: "mirror-disk", prompt: "Second disk to erase, as its mirror (optional)", skip: noSpareDisk(minDiskGiB), set: s.addSystemDisk},
 		{key: "pools", prompt: "Disks to erase for pools, such as fast=nvme0n1, safe=sdc+sdd (optional)", skip: noSpareDisk(minPoolGiB), set: s.setPools},
+		{key: "encrypt", prompt: "Encrypt guests' data with the TPM (yes or no)", standard: "no", skip: func() bool { return !s.machine.hasTPM }, set: s.setEncrypt},
 	}
+}
+
+func (s *storagePlan) setEncrypt(text string) (err error) {
+	if s.encrypt, err = usertext.Bool(text); s.encrypt && !s.machine.hasTPM {
+		return errors.New("this host has no TPM 2.0, or its firmware has turned that off")
+	}
+	return err
 }
 
 func chosen(disks []chosenDisk, d disk) bool {
@@ -139,6 +148,9 @@ func (s *storagePlan) summary() (text string) {
 		for _, d := range p.disks {
 			text += fmt.Sprintf("Pool:     %s on %s\n", p.name, d.disk)
 		}
+	}
+	if s.encrypt {
+		text += "Data:     encrypted, and unlocked by the TPM\n"
 	}
 	return text
 }

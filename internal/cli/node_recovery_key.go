@@ -1,0 +1,32 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
+)
+
+func newNodeRecoveryKeyCommand() *cobra.Command {
+	cmd := localCommand("recovery-key NODE", "Print the key that unlocks an encrypted host without its TPM", cobra.ExactArgs(1),
+		func(cmd *cobra.Command, l *clusterClient, args []string) error {
+			var res struct {
+				Keys []clusterapi.HostRecoveryKey `json:"recovery_keys"`
+			}
+			if err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "/recovery-keys"+segment(args[0]), &res); err != nil {
+				return err
+			}
+			for _, k := range res.Keys {
+				if k.Removed {
+					printLine(cmd.ErrOrStderr(), "The node %s was removed. Its key was:", k.Node)
+				}
+				if !l.out.json {
+					printLine(l.out.to, "%s", k.Key)
+				}
+			}
+			return l.out.result(res)
+		})
+	cmd.Long = `Prints the recovery key of an encrypted host. Every node has the keys of all, and needs no quorum for this.
+Give the key to kilonova-unlock on a host whose mainboard was replaced. The cluster also keeps
+the keys of removed nodes, and prints those that had the same name last.`
+	return cmd
+}

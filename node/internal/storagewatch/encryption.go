@@ -1,0 +1,48 @@
+package storagewatch
+
+import (
+	"context"
+	"strings"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/hostdisk"
+	"github.com/kilonova/kilonova/node/internal/loop"
+	"github.com/kilonova/kilonova/node/internal/printable"
+)
+
+// libvirtDir has the saved memory and the TPM state of guests.
+const libvirtDir = "/var/lib/libvirt"
+
+// Encryption tells the cluster what an encrypted host leaves in plain text, and its recovery key.
+type Encryption struct {
+	Host    *hostdisk.Host
+	DataDir string
+	Cluster loop.Replica
+}
+
+// Observe fills in the facts of a node's record, and stores its recovery key if the state has another.
+func (e Encryption) Observe(ctx context.Context, view *cluster.View, n *cluster.Node) error {
+	if n.Host.Encrypted, n.Host.Plain = false, ""; !view.AllKnow(cluster.TimelineCommands) || !e.Host.IsEncrypted(resolve(ctx, e.DataDir)) {
+		return nil
+	}
+	var plain []string
+	if e.Host.HasPlainSwap() {
+		plain = append(plain, "swap")
+	}
+	if !n.Witness && !e.Host.IsEncrypted(resolve(ctx, libvirtDir)) {
+		plain = append(plain, libvirtDir)
+	}
+	for p := range view.StoragePools() {
+		// The path of a pool whose mount is missing leads to another disk.
+		status, reported := view.PoolStatus(p.Backend(), n.ID)
+		if dir, _ := p.DirectoryOn(n.ID); dir.Node == n.ID && reported && status.Problem == "" && !e.Host.IsEncrypted(resolve(ctx, dir.Path)) {
+			plain = append(plain, "pool "+p.Name)
+		}
+	}
+	n.Host.Encrypted, n.Host.Plain = true, printable.Text(strings.Join(plain, ", "), 200)
+	key, err := e.Host.RecoveryKey()
+	if stored, ok := view.RecoveryKey(n.ID); key != "" && (!ok || stored.Key != key || stored.Name != n.Name) {
+		return loop.Propose(ctx, e.Cluster, &cluster.PutRecoveryKey{Node: n.ID, Key: key})
+	}
+	return err
+}
