@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/hostdisk"
 	"github.com/kilonova/kilonova/node/internal/loop"
 	"github.com/kilonova/kilonova/node/internal/printable"
 )
@@ -13,9 +12,16 @@ import (
 // libvirtDir has the saved memory and the TPM state of guests.
 const libvirtDir = "/var/lib/libvirt"
 
+// encryptedHost is the part of hostdisk.Host that knows what is encrypted.
+type encryptedHost interface {
+	IsEncrypted(path string) bool
+	HasPlainSwap() bool
+	RecoveryKey() (string, error)
+}
+
 // Encryption tells the cluster what an encrypted host leaves in plain text, and its recovery key.
 type Encryption struct {
-	Host    *hostdisk.Host
+	Host    encryptedHost
 	DataDir string
 	Cluster loop.Replica
 }
