@@ -107,6 +107,9 @@ func (p pilot) CalculatePromotionsAndDemotions(c *autopilot.Config, s *autopilot
 	}
 	d := choose(p.candidates(c, s, time.Now()))
 	d.demote = slices.DeleteFunc(d.demote, func(id cluster.NodeID) bool { return !p.r.goesOnWithout(context.Background(), id) })
+	if time.Now().UnixNano() < p.r.terms.keepUntil.Load() {
+		d.leader = ""
+	}
 	changes := autopilot.RaftChanges{Leader: raft.ServerID(d.leader)}
 	for _, id := range d.promote {
 		changes.Promotions = append(changes.Promotions, raft.ServerID(id))

@@ -18,7 +18,7 @@ func (r *Raft) isWitness(id raft.ServerID) bool {
 	return ok && n.Witness
 }
 
-// bestHost returns the other voter with the longest log that is no witness and answers, and whether any voter is a witness.
+// bestHost returns the other voter with the longest log that may lead and answers, and whether any voter is a witness.
 func (r *Raft) bestHost() (best raft.Server, witnesses bool) {
 	heard, view := r.peers.snapshot(), r.View()
 	for _, s := range r.configuration() {
@@ -27,7 +27,7 @@ func (r *Raft) bestHost() (best raft.Server, witnesses bool) {
 		case s.Suffrage != raft.Voter || !known || view.WasRemoved(n.ID):
 		case n.Witness:
 			witnesses = true
-		case n.ID != r.cfg.ID && time.Since(c.last) <= r.cfg.Timing.Lease && (best.ID == "" || c.index > heard[best.ID].index):
+		case n.ID != r.cfg.ID && n.Voter != cluster.VoterNever && time.Since(c.last) <= r.cfg.Timing.Lease && (best.ID == "" || c.index > heard[best.ID].index):
 			best = s
 		}
 	}
@@ -48,14 +48,36 @@ func (r *Raft) Transfer(ctx context.Context) error {
 	return r.change(ctx, r.raft.LeadershipTransfer)
 }
 
-// declineTerm hands the leadership that a witness has just won to a host. If that fails, the witness leads, and
+// witnessLeadsFor is how long a witness leads after no host has won an election. Dead voters lose their votes meanwhile.
+const witnessLeadsFor = 2 * deadAfter
+
+// decline hands the leadership that a witness has just won to a host. If that fails, the witness leads, and
 // chooseVoters tries again.
-func (r *Raft) declineTerm() {
+func (t *terms) decline(now term) {
+	r, last := t.r, t.last
+	if t.last = now.number; !r.isWitness(raft.ServerID(r.cfg.ID)) {
+		return
+	}
+	if last != 0 && r.termBefore(now) == last { // Perhaps only the witness reaches a majority.
+		t.keepUntil.Store(time.Now().Add(witnessLeadsFor).UnixNano())
+		return
+	}
 	host, _ := r.bestHost()
-	if host.ID == "" || !r.isWitness(raft.ServerID(r.cfg.ID)) {
+	if host.ID == "" {
 		return
 	}
 	if err := r.raft.LeadershipTransferToServer(host.ID, host.Address).Error(); err != nil {
 		r.cfg.Log.Warn("failed to hand the leadership of this witness to a host, will retry", "to", cluster.NodeID(host.ID), "err", err)
 	}
+}
+
+// termBefore returns the number of the last term that had a leader before the given one, or 0 if the log does not say.
+func (r *Raft) termBefore(now term) uint64 {
+	var entry raft.Log
+	for i := now.floor; i > 0 && r.disk.cached.GetLog(i, &entry) == nil; i-- {
+		if entry.Term < now.number {
+			return entry.Term
+		}
+	}
+	return 0
 }

@@ -24,6 +24,9 @@ type terms struct {
 	over    chan struct{}        // closed when the goroutine of the last term has ended; only watch uses it
 	now     atomic.Pointer[term] // nil: not leading, or not ready
 
+	last      uint64       // the number of this node's last term; only the goroutine of a term uses it
+	keepUntil atomic.Int64 // in Unix nanoseconds; until then, a witness hands the leadership to no host
+
 	mu     sync.Mutex
 	cancel context.CancelFunc // ends the present term
 }
@@ -97,7 +100,7 @@ func (t *terms) lead(ctx context.Context) {
 	if !ok {
 		return
 	}
-	if r.declineTerm(); !t.ready(ctx, &term{number: number, floor: floor}) {
+	if t.decline(term{number: number, floor: floor}); !t.ready(ctx, &term{number: number, floor: floor}) {
 		return
 	}
 	r.cfg.Log.Info("this node is the leader", "term", number, "index", floor)

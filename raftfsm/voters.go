@@ -137,6 +137,7 @@ func pick(all []candidate, n int) []candidate {
 		best := slices.MinFunc(pool, func(a, b candidate) int {
 			return cmp.Or(
 				compareBool(a.usable(), b.usable()),
+				compareBool(len(chosen) > 0 || !a.witness, len(chosen) > 0 || !b.witness), // One voter must be able to lead.
 				compareBool(a.pin == cluster.VoterPrefer, b.pin == cluster.VoterPrefer),
 				compareBool(a.leader, b.leader),
 				cmp.Compare(inZone(a), inZone(b)),

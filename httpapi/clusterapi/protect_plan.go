@@ -292,7 +292,7 @@ func (p *protectPlanner) planSettings() error {
 	}
 	switch why := failover.TooFewHosts(p.view); {
 	case next.ReserveNodes > 0:
-		p.step(stepReserve, stepKeep, "Capacity is reserved for the loss of %s.", reservedFor(next))
+		p.step(stepReserve, stepKeep, "Capacity is reserved for the loss of %s.", reservedFor(next, true))
 	case p.skips(stepReserve, "New servers can take the capacity that a failover needs."):
 	case why != "":
 		p.block(stepReserve, cluster.Conflict, "No capacity can be reserved, because %s.", why)

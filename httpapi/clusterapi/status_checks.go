@@ -196,9 +196,9 @@ func (r *statusReport) checkSafeguards() {
 	}
 	switch nodes, kept := r.Placer.Reserve(); {
 	case nodes > 0 && !kept:
-		r.add(stepReserve, levelProblem, "kilonova cluster check", "The capacity for the loss of %s is not available.", reservedFor(r.view.Settings()))
-	case nodes > 0:
-		r.add(stepReserve, levelOK, "", "Capacity is reserved for the loss of %s.", reservedFor(r.view.Settings()))
+		r.add(stepReserve, levelProblem, "kilonova cluster check", "The capacity for the loss of %s is not available.", reservedFor(r.view.Settings(), true))
+	case nodes > 0: // A server whose replica is in its own zone has no capacity in another.
+		r.add(stepReserve, levelOK, "", "Capacity is reserved for the loss of %s.", reservedFor(r.view.Settings(), !r.hasZoneGap()))
 	case failover.TooFewHosts(r.view) == "":
 		r.add(stepReserve, levelGap, r.protectCure(), "New servers can take the capacity that a failover needs.")
 	}

@@ -53,12 +53,16 @@ func (r *statusReport) checkZones(servers, volumes []statusRow) (all []ZoneStatu
 	}
 	r.checkSharedStorage(servers, "server", "server_shared_storage")
 	r.checkSharedStorage(volumes, "volume", "volume_shared_storage")
-	lacking := slices.ContainsFunc(r.checks, func(c StatusCheck) bool { return c.Name == stepZones }) ||
-		slices.ContainsFunc(all, func(z ZoneStatus) bool { return !z.Quorum })
+	lacking := r.hasZoneGap() || slices.ContainsFunc(all, func(z ZoneStatus) bool { return !z.Quorum })
 	if r.servers.hostLoss[health.FailsOver].count > 0 && !lacking {
 		r.add(stepZones, levelOK, "", "Every server that would fail over from its host would do so from its zone too.")
 	}
 	return all
+}
+
+// hasZoneGap reports whether a check has found something that would not survive the loss of a zone.
+func (r *statusReport) hasZoneGap() bool {
+	return slices.ContainsFunc(r.checks, func(c StatusCheck) bool { return c.Name == stepZones && c.Level != levelOK })
 }
 
 func lossesIn(z *health.Zone, rows []statusRow) lossTotals {
@@ -139,9 +143,9 @@ func (r *statusReport) obstacleTo(kind *health.Kind, server Ref) string {
 	return ""
 }
 
-// reservedFor says whose loss the reserve covers.
-func reservedFor(s cluster.Settings) string {
-	if s.SurviveZone {
+// reservedFor says whose loss the reserve is for.
+func reservedFor(s cluster.Settings, zone bool) string {
+	if zone && s.SurviveZone {
 		return counted(s.ReserveNodes, "host") + " or of a zone"
 	}
 	return counted(s.ReserveNodes, "host")

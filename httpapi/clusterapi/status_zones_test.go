@@ -105,8 +105,11 @@ func TestStatus_SaysWhatTheLossOfEachZoneWouldCost(t *testing.T) {
 		t.Errorf("a member is told %s and %+v", texts, s.Zones)
 	}
 
+	a.saysAs("admin", 200, "GET /status", "", "reserved for the loss of 1 host.")
+
 	a.replicateTo("b1")
 	a.zoneFindings("admin", "failover", "ok")
+	a.saysAs("admin", 200, "GET /status", "", "reserved for the loss of 1 host or of a zone.")
 	a.saysAs("admin", 200, "GET /check", "", "1 server would restart in another zone")
 	a.fates[webID] = "a2"
 	a.zoneFindings("admin", "intact", "gap:zone_full")

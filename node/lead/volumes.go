@@ -71,13 +71,14 @@ func (l *Leader) copyVolumes(ctx context.Context, view *cluster.View) {
 			return
 		}
 		strays := view.VolumeCopyStrays(v)
-		if under[v.File.Node] >= volumesAtOnce || strays && !zones || !view.MayCopyVolume(v, now) {
+		place := func() task { return newTask("place volume replica", "volume", v.ID) }
+		if under[v.File.Node] >= volumesAtOnce || strays && (!zones || !l.retries.due(place())) || !view.MayCopyVolume(v, now) {
 			continue
 		}
 		if held := v.File.Copy.Node; view.FailoverHeld(held) && l.away(view, held) {
 			continue
 		}
-		l.attempt(ctx, newTask("place volume replica", "volume", v.ID), func() error {
+		l.attempt(ctx, place(), func() error {
 			request := placement.ForVolume(v).PreferringOutside(view.ZoneToAvoid(v.File.Node))
 			if strays {
 				request = request.OnlyOutside(view.ZoneToAvoid(v.File.Node))
@@ -87,7 +88,7 @@ func (l *Leader) copyVolumes(ctx context.Context, view *cluster.View) {
 			if to == "" && !v.File.Copy.Serves() {
 				to = v.File.Copy.Node // which has no room for two, perhaps, and needs none: the old one goes
 			}
-			if to == "" && !strays {
+			if to == "" && (!strays || view.ZoneToAvoid(v.File.Copy.By) != view.ZoneToAvoid(v.File.Node)) {
 				to = v.File.Copy.By // no other is left
 			}
 			if to == "" {

@@ -15,9 +15,12 @@ import (
 
 // decideCopy chooses the node of a copy of an instance's disks.
 func (c *Chooser) decideCopy(view *cluster.View, in *cluster.Instance, requests []placement.Request) []placement.Decision {
-	defer c.holdPromises(view, in)()
+	release := c.holdPromises(view, in)
 	requests[0] = requests[0].PreferringOutside(view.ZoneToAvoid(in.Node))
-	return c.decide(requests)
+	decisions := c.decide(requests)
+	release()
+	c.reserve.touch(decisions[0].Node)
+	return decisions
 }
 
 // holdPromises makes the index count, until release is called, the capacity that each node needs for the failover
@@ -40,7 +43,6 @@ func (c *Chooser) holdPromises(view *cluster.View, in *cluster.Instance) (releas
 	return func() {
 		for id, size := range held {
 			c.index.Release(id, size)
-			c.reserve.touch(id)
 		}
 	}
 }
@@ -53,7 +55,7 @@ func (c *Chooser) otherZoneFor(in *cluster.Instance) (node cluster.NodeID, why s
 	defer c.mu.Unlock()
 	view := c.refresh()
 	defer c.holdPromises(view, in)()
-	e := c.explain(placement.ForReplica(view, in).OnlyOutside(view.ZoneToAvoid(in.Node)))
+	e := c.explain(placement.ForCopyInOtherZone(view, in))
 	if e.Node == "" {
 		return "", strings.Join(e.Reasons, ", ")
 	}

@@ -46,24 +46,30 @@ func (c *Chooser) planReturn(view *cluster.View) []cluster.RebalanceMove {
 		return nil
 	}
 	return c.withPlanner(nil, func(p *planner) {
+		open := map[string][]*cluster.Node{} // by zone
+		for n := range p.view.Hypervisors() {
+			if _, takes := p.index.Room(n.ID); takes {
+				open[p.view.ZoneOf(n)] = append(open[p.view.ZoneOf(n)], n)
+			}
+		}
 		for _, id := range away {
-			if in, ok := p.view.Instance(id); ok && p.tries < maxTries && p.returnHome(in) {
+			if in, ok := p.view.Instance(id); ok && p.tries < maxTries && p.returnHome(in, open[in.Mode.HomeZone]) {
 				return
 			}
 		}
 	})
 }
 
-// returnHome plans an instance's return to the emptiest host of its home zone that it can reach without a copy.
-func (p *planner) returnHome(in *cluster.Instance) bool {
+// returnHome plans an instance's return to the emptiest of the hosts of its home zone that it can reach without a copy.
+func (p *planner) returnHome(in *cluster.Instance, home []*cluster.Node) bool {
 	var best *cluster.Node
 	var bestFree int64
 	local, replica := p.hasLocalDisks(in), in.CurrentReplica()
-	for n := range p.view.Hypervisors() {
-		if local && (replica == nil || replica.Node != n.ID) || p.view.ZoneOf(n) != in.Mode.HomeZone {
+	for _, n := range home {
+		if local && (replica == nil || replica.Node != n.ID) {
 			continue
 		}
-		if free, open := p.index.Room(n.ID); open && (best == nil || free.MemoryMiB > bestFree) {
+		if free, _ := p.index.Room(n.ID); best == nil || free.MemoryMiB > bestFree {
 			best, bestFree = n, free.MemoryMiB
 		}
 	}

@@ -140,6 +140,43 @@ func TestZones_AnAffinityGroupsReplicasMoveTogetherAndOnce(t *testing.T) {
 	})
 }
 
+func TestZones_AnAffinityGroupStaysUnlessAllOfItFits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := twoNodes(t, false)
+		b.enrolIn("a2", "nova", 8)
+		b.enrolIn("b1", "b", 2)
+		group := b.group(cluster.Affinity)
+		for i := range 3 {
+			b.copiedTo(i, "a2", group)
+		}
+		b.surviveZone(0)
+		if built, got := b.settleCopies(), b.replicaCounts(); built != 0 || got["a2"] != 3 {
+			t.Errorf("after %d builds, the replicas are on %v", built, got)
+		}
+	})
+}
+
+// Of two busy servers, the rebalancer sends to the other zone only the one whose replica is there, and only with the setting.
+func TestZones_RebalancingCopiesNoDiskBetweenZones(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := twoNodes(t, false)
+		b.enrolIn("a2", "nova", 8)
+		b.enrolIn("b1", "b", 8)
+		near, far := b.copiedTo(0, "a2", cluster.Scheduling{}), b.copiedTo(1, "b1", cluster.Scheduling{})
+		time.Sleep(2 * time.Hour)
+		model := newLoadModel()
+		model.hosts[soleNode], model.hosts["b1"] = mean{count: 1}, mean{count: 1}
+		model.guests[near], model.guests[far] = mean{load{3, 0}, 1}, mean{load{1, 0}, 1}
+		if moves := b.chooser().planMoves(model, stopGap, nil, 1); len(moves) > 0 {
+			t.Errorf("without the setting, it plans %+v", moves)
+		}
+		b.surviveZone(0)
+		if moves := b.chooser().planMoves(model, stopGap, nil, 1); len(moves) != 1 || moves[0].ID != string(far) || moves[0].To != "b1" {
+			t.Errorf("it plans %+v", moves)
+		}
+	})
+}
+
 func TestZones_ThreeCopiesLeaveOneZone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := twoNodes(t, false)
@@ -175,6 +212,14 @@ func TestZones_AVolumesCopyLeavesTheZoneOfItsFile(t *testing.T) {
 		b.leadMoves(time.Minute, Lifecycle{}, nil)
 		if f := b.fileOf("v"); f.Copy.Next.Node != "b1" || !f.Copy.Serves() {
 			t.Fatalf("its file is %+v", f)
+		}
+		v, _ := b.View().Volume("v")
+		b.must(&cluster.ReportVolumes{Node: "b1", Volumes: []cluster.VolumeReport{{ID: "v", Generation: v.Generation, Copied: v.File.Copy.Next.Place, Error: "no link"}}})
+		if f := b.fileOf("v"); f.Copy.By != "b1" || f.Copy.Next.Node != "" {
+			t.Fatalf("after a failed copy, its file is %+v", f)
+		}
+		if b.leadMoves(20*time.Minute, Lifecycle{}, nil); b.fileOf("v").Copy.Next.Node != "b1" {
+			t.Fatalf("the only host of the other zone is not tried again: %+v", b.fileOf("v"))
 		}
 	})
 }
