@@ -40,16 +40,27 @@ var mountEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", 
 // IsEncrypted reports whether a path without links is on a file system that has dm-crypt below all of it. It does
 // not touch that file system, which may hang.
 func (h *Host) IsEncrypted(path string) bool {
+	device, _ := h.fileSystemOf(path)
+	return h.isEncryptedDevice(device)
+}
+
+// IsPlain reports whether what is written to a path without links is neither encrypted nor only in memory.
+func (h *Host) IsPlain(path string) bool {
+	device, kind := h.fileSystemOf(path)
+	return kind != "tmpfs" && !h.isEncryptedDevice(device)
+}
+
+func (h *Host) fileSystemOf(path string) (device, kind string) {
 	text, _ := os.ReadFile(h.root + "/proc/self/mounts")
-	var device, innermost string
+	var innermost string
 	for line := range strings.Lines(string(text)) {
-		if f := strings.Fields(line); len(f) > 1 {
+		if f := strings.Fields(line); len(f) > 2 {
 			if at := mountOf(path, []string{mountEscapes.Replace(f[1])}); at != "" && len(at) >= len(innermost) { // A later mount hides an earlier one.
-				device, innermost = f[0], at
+				device, kind, innermost = f[0], f[2], at
 			}
 		}
 	}
-	return h.isEncryptedDevice(device)
+	return device, kind
 }
 
 // HasPlainSwap reports whether the kernel may write guests' memory to a plain disk.

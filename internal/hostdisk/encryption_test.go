@@ -14,15 +14,18 @@ const encryptedDevices = `cd $0; b=sys/class/block
 	mkdir -p proc/self dev/mapper etc/kilonova $b/dm-0/dm $b/dm-1/slaves/dm-0 $b/dm-2/slaves/dm-0 $b/dm-2/slaves/sdb
 	touch dev/dm-1; ln -s ../dm-1 dev/mapper/data; echo CRYPT-LUKS2-1 >$b/dm-0/dm/uuid
 	printf '%s\n' '/dev/sda2 / ext4' "/dev/mapper/data $0 xfs" '/dev/dm-0 /my\040pool xfs' '/dev/dm-2 /half xfs' \
-		'/dev/dm-0 /hidden xfs' 'nas:/x /hidden nfs' >proc/self/mounts`
+		'/dev/dm-0 /hidden xfs' 'nas:/x /hidden nfs' 'none /memory tmpfs' >proc/self/mounts`
 
 func TestIsEncrypted_NeedsDMCryptBelowAllOfAFileSystem(t *testing.T) {
 	h := &loopHost{t: t, Host: &Host{root: t.TempDir()}}
 	h.shell(encryptedDevices, h.root)
 	for path, want := range map[string]bool{h.root + "/x": true, "/my pool/x": true, "/my pools": false, "/half": false, "/hidden/x": false, "/": false} {
-		if h.IsEncrypted(path) != want {
+		if h.IsEncrypted(path) != want || h.IsPlain(path) == want {
 			t.Errorf("%s is encrypted: %t", path, !want)
 		}
+	}
+	if h.IsEncrypted("/memory") || h.IsPlain("/memory") {
+		t.Error("a file system in memory counts as a disk")
 	}
 	for swap, want := range map[string]bool{"/dev/dm-1 partition": false, "/dev/zram0 partition": false, "/dev/sda3 partition": true, "/swap file": true} {
 		if h.shell(`printf 'Filename Type\n`+swap+` 1 0 -2\n' >$0/proc/swaps`, h.root); h.HasPlainSwap() != want {

@@ -9,12 +9,14 @@ import (
 	"github.com/kilonova/kilonova/node/internal/printable"
 )
 
-// libvirtDir has the saved memory and the TPM state of guests.
-const libvirtDir = "/var/lib/libvirt"
+// guestDirs can have guests' data or keys, beside the data directory and the pools.
+var guestDirs = []string{"/var/lib/libvirt", "/var/lib/iscsi", "/var/cache/kilonova", "/var/log/libvirt", "/var/tmp",
+	"/etc/libvirt/qemu", "/etc/libvirt/secrets", "/tmp"}
 
 // encryptedHost is the part of hostdisk.Host that knows what is encrypted.
 type encryptedHost interface {
 	IsEncrypted(path string) bool
+	IsPlain(path string) bool
 	HasPlainSwap() bool
 	RecoveryKey() (string, error)
 }
@@ -35,8 +37,10 @@ func (e Encryption) Observe(ctx context.Context, view *cluster.View, n *cluster.
 	if e.Host.HasPlainSwap() {
 		plain = append(plain, "swap")
 	}
-	if !n.Witness && !e.Host.IsEncrypted(resolve(ctx, libvirtDir)) {
-		plain = append(plain, libvirtDir)
+	for _, dir := range guestDirs {
+		if !n.Witness && e.Host.IsPlain(resolve(ctx, dir)) {
+			plain = append(plain, dir)
+		}
 	}
 	for p := range view.StoragePools() {
 		// The path of a pool whose mount is missing leads to another disk.

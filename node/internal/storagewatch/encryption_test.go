@@ -1,7 +1,9 @@
 package storagewatch
 
 import (
+	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -15,6 +17,7 @@ type fakeHost struct {
 }
 
 func (h *fakeHost) IsEncrypted(path string) bool { return slices.Contains(h.encrypted, path) }
+func (h *fakeHost) IsPlain(path string) bool     { return !h.IsEncrypted(path) }
 func (h *fakeHost) HasPlainSwap() bool           { return !h.IsEncrypted("swap") }
 func (h *fakeHost) RecoveryKey() (string, error) { return h.key, nil }
 
@@ -37,12 +40,20 @@ func TestEncryption_NamesWhatIsPlainAndStoresTheKeyOnce(t *testing.T) {
 		}
 	}
 	observe(false, "", "", 0)
-	host.encrypted = []string{"/missing/data"}
+	host.encrypted = append([]string{"/missing/data"}, guestDirs[1:]...)
 	observe(true, "swap, /var/lib/libvirt, pool fast", "first", 1)
-	host.encrypted = append(host.encrypted, "swap", libvirtDir, "/missing/fast")
+	host.encrypted = append(host.encrypted, "swap", "/var/lib/libvirt", "/missing/fast")
 	observe(true, "", "first", 0)
 	host.key = "second"
 	observe(true, "", "second", 1)
 	host.key = ""
 	observe(true, "", "second", 0)
+}
+
+// The installer's /tmp is in memory.
+func TestEncryption_ChecksWhatTheInstallerEncrypts(t *testing.T) {
+	text, err := os.ReadFile("../../../packaging/installer/files/usr/lib/kilonova/encrypted-directories")
+	if installed := append(strings.Fields(string(text)), "/tmp"); err != nil || !slices.Equal(installed[1:], guestDirs) {
+		t.Errorf("beside the data directory, the installer encrypts %v: %v", installed[1:], err)
+	}
 }

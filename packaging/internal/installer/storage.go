@@ -150,7 +150,7 @@ func (s *storagePlan) summary() (text string) {
 		}
 	}
 	if s.encrypt {
-		text += "Data:     encrypted, and unlocked by the TPM\n"
+		text += "Data:     encrypted, and unlocked by the TPM; old data on these disks is not overwritten\n"
 	}
 	return text
 }
