@@ -22,6 +22,7 @@ func busyTown(t testing.TB) *testCluster {
 	w.do(someAPICertificate("a"))
 	w.do(someBMC(first))
 	w.do(someBMC("n2"))
+	w.do(&PutRecoveryKey{Node: "n2", Key: "key"})
 	w.do(someImportJob("import", "n2", "web"))
 	w.do(&PutProject{Project: Project{ID: "p2", Name: "two", Options: map[string]any{"immutable": true, "n": 7}}})
 	w.do(&PutUser{User: User{ID: "u2", Name: "two", PasswordHash: "$argon2id$x"}})
