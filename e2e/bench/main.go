@@ -29,6 +29,7 @@ type options struct {
 	creates  int
 	kills    int           // of leaders, in one run
 	servers  int           // in the cluster of scale/servers
+	guests   int           // on the host of full-host
 	nodes    int           // in the cluster of scale/nodes
 	idle     time.Duration // for which that cluster is watched
 	loops    int           // that keep processors busy meanwhile
@@ -75,6 +76,7 @@ func command(ctx context.Context, args []string) error {
 	flags.IntVar(&o.creates, "creates", 1000, "number of creates per run")
 	flags.IntVar(&o.kills, "kills", 10, "number of leaders to kill per failover run")
 	flags.IntVar(&o.servers, "servers", 100_000, "number of servers for scale/servers")
+	flags.IntVar(&o.guests, "guests", 48, "number of real guests for full-host, which needs 150 MiB for each")
 	flags.IntVar(&o.nodes, "nodes", 200, "number of nodes for scale/nodes, which needs 50 MiB for each")
 	flags.DurationVar(&o.idle, "idle", 10*time.Minute, "how long scale/nodes watches the idle cluster")
 	flags.IntVar(&o.snapshotMiB, "snapshot-mib", 1024, "MiB of data for replica/snapshots, which needs 14 times as much space")
@@ -91,8 +93,8 @@ func command(ctx context.Context, args []string) error {
 	if o.runs < 1 || o.creates < 1 || o.kills < 1 || o.servers < 1 || o.nodes < 1 || o.snapshotMiB < 1 || o.idle <= 0 {
 		return errors.New("--runs, --creates, --kills, --servers, --nodes, --snapshot-mib and --idle must be above 0")
 	}
-	if o.backupMiB < 100 {
-		return errors.New("--backup-mib must be at least 100")
+	if o.backupMiB < 100 || o.guests < 8 {
+		return errors.New("--backup-mib must be at least 100, and --guests at least 8")
 	}
 	chosen, err := choose(o.only)
 	if err != nil {
@@ -180,6 +182,7 @@ func measurements() []measurement {
 		{"scale/nodes", "a cluster with very many nodes", measureManyNodes},
 		{"start", "from the request to the start of a real domain", measureStart},
 		{"usage", "sampling the usage of real guests", measureUsage},
+		{"full-host", "many real guests on one host: their idle cost, a failover and a drain", measureFullHost},
 		{"operations", "server operations, compared with virsh", measureOperations},
 		{"devices", "volume and port hotplug, compared with virsh", measureDevices},
 		{"rescue", "rescue, compared with virsh", measureRescue},
@@ -197,6 +200,7 @@ func measurements() []measurement {
 	}, replicaMeasurements(), []measurement{
 		{"drbd", "synced writes with DRBD, compared with a plain device", measureDRBD},
 		{"first-writes", "the bytes that QEMU writes for a guest's first writes over its base image", measureFirstWrites},
+		{"io-modes", "a guest's writes with io_uring, compared with native AIO", measureIOModes},
 		{"import", "imports of disks, compared with qemu-img", measureImport},
 		{"import-warm", "what a warm import sends and reads after the shutdown", measureWarmImport},
 		{"copy", "cold migration, compared with a plain TCP stream", measureCopy},

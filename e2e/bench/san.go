@@ -100,7 +100,9 @@ func startOnBlocks(ctx context.Context, host *lab.Host, dir, id string, pool giv
 		ConfigDrive: map[string][]byte{"openstack/latest/meta_data.json": []byte("{}")},
 	}
 	for _, path := range []string{"/raw", "/layers"} {
-		g.Disks = append(g.Disks, virt.Disk{ID: virt.DiskID(uuid.NewString()), Path: path, Format: string(disk.Raw), Block: true})
+		if pool[path] != nil {
+			g.Disks = append(g.Disks, virt.Disk{ID: virt.DiskID(uuid.NewString()), Path: path, Format: string(disk.Raw), Block: true})
+		}
 	}
 	if err = d.Build(ctx, g); err == nil {
 		err = d.Start(ctx, g.Stamp.Instance)

@@ -108,8 +108,17 @@ func sampleCosts(ctx context.Context, init, runs int) (map[string][]float64, err
 	return shares, nil
 }
 
-// cpuByProgram adds up the CPU time of the processes that share the PID namespace of init.
+// cpuByProgram is programsOf for a host that runs all of usagePrograms.
 func cpuByProgram(init int) (map[string]time.Duration, error) {
+	used, err := programsOf(init)
+	if err == nil && len(used) != len(usagePrograms) {
+		return nil, fmt.Errorf("found only %v among the host's processes, want %v", used, usagePrograms)
+	}
+	return used, err
+}
+
+// programsOf adds up the CPU time of the processes that share the PID namespace of init.
+func programsOf(init int) (map[string]time.Duration, error) {
 	host, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", init))
 	if err != nil {
 		return nil, err
@@ -132,9 +141,6 @@ func cpuByProgram(init int) (map[string]time.Duration, error) {
 				used[p] += time.Duration(t.Nano())
 			}
 		}
-	}
-	if len(used) != len(usagePrograms) {
-		return nil, fmt.Errorf("found only %v among the host's processes, want %v", used, usagePrograms)
 	}
 	return used, nil
 }
