@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	minOverlayRatio = 0.7
+	minOverlayRatio = 0.8 // of bare VXLAN
 	minRoutedRatio  = 0.6
 	maxEffectMillis = 200
 
@@ -128,17 +128,21 @@ func (t *topology) awaitPath(ctx context.Context, from *simnet.Endpoint, to neti
 func (t *topology) throughput(ctx context.Context, runs int) ([]figure, error) {
 	from := t.NewBridgedGuest("plain1", t.Nodes[0].Host, t.ProviderAddress(11))
 	to := t.NewBridgedGuest("plain2", t.Nodes[1].Host, t.ProviderAddress(12))
+	near := t.NewTunnelledGuest("bare1", t.Nodes[0].Host, t.Nodes[1].Host, netip.MustParsePrefix("192.168.3.1/24"))
+	far := t.NewTunnelledGuest("bare2", t.Nodes[1].Host, t.Nodes[0].Host, netip.MustParsePrefix("192.168.3.2/24"))
 	paths := []struct {
 		from *simnet.Guest
 		to   netip.Addr
-	}{{from, to.Address()}, {t.client, t.neighbor.Address()}, {t.client, t.db.Address()}, {from, t.floating}}
+	}{{from, to.Address()}, {t.client, t.neighbor.Address()}, {t.client, t.db.Address()}, {from, t.floating}, {near, far.Address()}}
 	figures := []figure{
 		{Name: "TCP throughput over a plain bridge", Unit: "Gbit/s"},
-		{Name: "overlay with security groups, relative to a plain bridge", Unit: "times", Limit: minOverlayRatio, AtLeast: true},
+		{Name: "overlay with security groups, relative to a plain bridge", Unit: "times"},
 		{Name: "routed between private networks, relative to a plain bridge", Unit: "times", Limit: minRoutedRatio, AtLeast: true},
 		{Name: "through a floating IP, relative to a plain bridge", Unit: "times", Limit: minRoutedRatio, AtLeast: true},
+		{Name: "bare VXLAN, relative to a plain bridge", Unit: "times"},
 	}
-	for range runs {
+	overlay := figure{Name: "overlay with security groups, relative to bare VXLAN", Unit: "times", Limit: minOverlayRatio, AtLeast: true}
+	for run := range runs {
 		base := 1e9
 		for i, path := range paths {
 			t.awaitPath(ctx, path.from.Endpoint, path.to)
@@ -151,8 +155,9 @@ func (t *topology) throughput(ctx context.Context, runs int) ([]figure, error) {
 				base = bits
 			}
 		}
+		overlay.Values = append(overlay.Values, figures[1].Values[run]/figures[4].Values[run])
 	}
-	return figures, nil
+	return append(figures, overlay), nil
 }
 
 // effects times changes from the API's answer. The API's node is not the guest's.

@@ -110,15 +110,17 @@ func (g *Guest) Attach(host *lab.Host) error {
 var bridged atomic.Int32
 
 // AttachToBridge connects the guest directly to a host's provider bridge, without Kilonova.
-func (g *Guest) AttachToBridge(host *lab.Host) error {
+func (g *Guest) AttachToBridge(host *lab.Host) error { return g.attachTo(host, host.Bridge()) }
+
+func (g *Guest) attachTo(host *lab.Host, bridgeName string) error {
 	name := fmt.Sprintf("plain%d", bridged.Add(1))
 	err := onHost(host, func() error {
-		bridge, err := netlink.LinkByName(host.Bridge())
+		bridge, err := netlink.LinkByName(bridgeName)
 		if err != nil {
 			return err
 		}
 		attrs := netlink.NewLinkAttrs()
-		attrs.Name, attrs.MasterIndex, attrs.Flags = name, bridge.Attrs().Index, net.FlagUp
+		attrs.Name, attrs.MasterIndex, attrs.Flags, attrs.MTU = name, bridge.Attrs().Index, net.FlagUp, bridge.Attrs().MTU
 		veth := netlink.NewVeth(attrs)
 		veth.PeerName, veth.PeerNamespace = name, netlink.NsFd(g.ns.Fd())
 		return netlink.LinkAdd(veth)
