@@ -77,7 +77,7 @@ func whyMachineType(r *Request, s subject) string {
 	if name := r.needs.machine; name != "" && p.Known() && p.MachineType(name) == "" {
 		return fmt.Sprintf("has no machine type %s in its QEMU %s", name, qemuVersion(s.facts.host.Version))
 	}
-	return ""
+	return r.needs.large.whyNotOn(&s.facts.host, r.needs.machine)
 }
 
 func whyCPUFlags(r *Request, s subject) string {

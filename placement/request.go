@@ -71,6 +71,7 @@ type needs struct {
 	labels     []string
 	free       []string // see cluster.FreeHardware.Labels
 	machine    string   // machine type or alias; "": any
+	large      largeGuest
 	cpu        cluster.CPUFlags
 	live       *liveNeeds // nil: the guest does not migrate live
 }
@@ -97,6 +98,7 @@ func NewRequest(spec *cluster.Spec, labels []string, holders []cluster.NodeID) R
 	n.readExtraSpecs(spec.Flavor.ExtraSpecs)
 	n.readImage(spec.Boot.Properties)
 	n.readHardware(spec)
+	n.large = largeGuestOf(spec)
 	if r.hardware = spec.HardwareNeeds(); r.hardware != nil {
 		n.free = r.hardware.Labels()
 	}
@@ -312,6 +314,7 @@ func (n *needs) encode() string {
 	for _, s := range []string{n.zone, n.notZone, n.arch, n.hypervisor, n.version, n.mode, n.machine, string(n.cpu.Required), string(n.cpu.Granted), n.live.encode()} {
 		writePart(&b, s)
 	}
+	writePart(&b, n.large.encode())
 	writePart(&b, n.bus+strconv.Itoa(len(n.features)))
 	for _, need := range n.features {
 		writePart(&b, need.Option)

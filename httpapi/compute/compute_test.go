@@ -50,6 +50,9 @@ func newLab(t testing.TB) *lab {
 	router := chi.NewRouter()
 	router.Mount(compute.Path, service.Wrap(compute.Router(compute.Config{
 		Backend: l.Cloud, Verifier: l.Cloud, Console: l, Liveness: l, Log: quiet, Now: func() time.Time { return time.Now().Add(l.ahead) },
+		Oversized: func(_ *cluster.Node, spec *cluster.Spec) string {
+			return map[bool]string{true: "runs at most 288 vCPUs"}[spec.Flavor.VCPUs == 289]
+		},
 	})))
 	l.handler = router
 	now := cluster.At(time.Now())

@@ -46,6 +46,9 @@ type Config struct {
 	// Unsuited says why a node cannot run an image that has these properties; "" when it can. nil: each node runs every image.
 	Unsuited func(n *cluster.Node, properties map[string]string) string
 
+	// Oversized says why a node's hypervisor cannot run a server of this size; "" when it can. nil: each can.
+	Oversized func(*cluster.Node, *cluster.Spec) string
+
 	// Place fills in the nodes and explanations of a dry run, and reserves nothing. nil: no node is looked for.
 	Place func(*cluster.View, *cluster.CreateInstances)
 

@@ -87,7 +87,7 @@ func (c *call) refuseBadHardware(spec *cluster.Spec, host *cluster.Node) error {
 	if err := cmp.Or(spec.CheckHardware(), c.refuseBadSettings(spec, host), c.refuseBadIdentity(spec.Boot.Properties)); err != nil {
 		return err
 	}
-	if err := c.refuseUnknownHardware(spec); err != nil {
+	if err := cmp.Or(c.refuseUnknownHardware(spec), c.refuseOversized(spec, host)); err != nil {
 		return err
 	}
 	for _, need := range spec.HostNeeds() {
@@ -140,4 +140,27 @@ func (c *call) noHostMeets(need cluster.HostNeed) (none bool) {
 		none = true
 	}
 	return none
+}
+
+// refuseOversized refuses a size that the server's host cannot run, or no host if that is nil.
+func (c *call) refuseOversized(spec *cluster.Spec, host *cluster.Node) error {
+	if c.Oversized == nil {
+		return nil
+	}
+	why := ""
+	for n := range c.View.Nodes() {
+		if n.Witness || host != nil && n.ID != host.ID {
+			continue
+		}
+		if why = c.Oversized(n, spec); why == "" {
+			return nil
+		}
+	}
+	switch {
+	case why == "":
+		return nil
+	case host != nil:
+		return bad("Flavor %s is too large: the server's host %s.", spec.Flavor.Name, why)
+	}
+	return bad("No valid host was found. Flavor %s is too large for each host. One of them %s.", spec.Flavor.Name, why)
 }

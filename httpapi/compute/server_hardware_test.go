@@ -124,3 +124,13 @@ func TestServers_Arm64HasItsOwnDefaults(t *testing.T) {
 	l.act("demo", "", id, rebuild("")).want(202)
 	isArm64(id)
 }
+
+// A size that no host's QEMU can run is refused when it is chosen, by a create or a resize.
+func TestServers_OversizedFlavorIsRefusedAtOnce(t *testing.T) {
+	l := newLab(t)
+	id := l.server("demo", "s", nil)
+	l.Must(&cluster.PutFlavor{Flavor: cluster.Flavor{ID: "huge", Name: "huge", VCPUs: 289, MemoryMiB: 64, DiskGiB: 100, RxTxFactor: 1}})
+	refs := object{"flavorRef": "huge"}
+	l.do("demo", "2.90", "POST", "/servers", l.request("x", refs)).fails(400, "at most 288 vCPUs")
+	l.act("demo", "", id, object{"resize": refs}).fails(400, "at most 288 vCPUs")
+}
