@@ -4,7 +4,7 @@ import (
 	"bytes"
 	_ "embed"
 	"fmt"
-	"html/template"
+	"html"
 	"io/fs"
 	"net/url"
 	"path"
@@ -42,8 +42,7 @@ type Page struct {
 
 var (
 	//go:embed page.html
-	layoutText string
-	layout     = template.Must(template.New("page").Parse(layoutText))
+	layout string
 
 	markdown = goldmark.New(goldmark.WithExtensions(
 		extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute)), // The policy forbids a style attribute.
@@ -66,7 +65,7 @@ func Render(pages fs.FS, name, root string) (Page, error) {
 	for _, raw := range nodesOf[*ast.HTMLBlock](doc) {
 		raw.Parent().RemoveChild(raw.Parent(), raw)
 	}
-	var body, page bytes.Buffer
+	var body bytes.Buffer
 	if err := markdown.Renderer().Render(&body, source, doc); err != nil {
 		return Page{}, fmt.Errorf("render %s: %w", name, err)
 	}
@@ -75,11 +74,16 @@ func Render(pages fs.FS, name, root string) (Page, error) {
 		title = headings[0].Title
 	}
 	// A wide block scrolls, so the keyboard must be able to reach it.
-	html := strings.NewReplacer("<pre>", `<pre tabindex="0">`, "<table>", `<table tabindex="0">`).Replace(body.String())
-	err = layout.Execute(&page, map[string]any{
-		"Title": title, "Root": root, "Contents": Contents, "Release": releaseOf(pages), "Body": template.HTML(html),
-	})
-	return Page{page.Bytes(), headings, sectionsOf(doc, source, headings)}, err
+	main := strings.NewReplacer("<pre>", `<pre tabindex="0">`, "<table>", `<table tabindex="0">`).Replace(body.String())
+	root = html.EscapeString(root)
+	version := ""
+	if release := releaseOf(pages); release != "" {
+		version = fmt.Sprintf(`<a href="%sCHANGELOG.md">Version %s</a>`, root, html.EscapeString(release))
+	}
+	// This is no html/template, because that makes the linker keep every exported method of the program.
+	page := strings.NewReplacer("{{.Title}}", html.EscapeString(title), "{{.Root}}", root, "{{.Contents}}", Contents,
+		"{{.Version}}", version, "{{.Body}}", main).Replace(layout)
+	return Page{[]byte(page), headings, sectionsOf(doc, source, headings)}, nil
 }
 
 // releaseOf returns the release that the pages describe, which is the changelog's first, or "".
