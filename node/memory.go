@@ -30,7 +30,7 @@ const (
 
 	// Memory goes back to the system when at least that much would, and a sixteenth of what lives, since it costs a collection; and only
 	// when less than quietBytes, or an eighth of what lives, was asked for since the last look, since a busy node would need it again at once.
-	worthTrimming = 12 << 20
+	worthTrimming = 6 << 20
 	quietBytes    = 4 << 20
 )
 
