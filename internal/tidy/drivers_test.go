@@ -16,6 +16,7 @@ var onlyQEMU = map[string]string{
 	"FirmwareFiles":       "simulated guests have neither UEFI variables nor a TPM",
 	"HotplugReporter":     "only guests with disks in Ceph need it",
 	"LayerMerger":         "simulated guests cannot write to a SAN",
+	"JobWatcher":          "it only saves calls to libvirt",
 	"MediaChanger":        "simulated guests read no CD-ROM",
 	"RBDNamespaceChecker": "simulated guests cannot write to Ceph",
 	"SlotReporter":        "simulated guests have no PCI slots",

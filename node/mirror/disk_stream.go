@@ -54,10 +54,9 @@ type diskFilling struct {
 }
 
 // silent tells whether the replica's disk has been out of reach for so long that it is to be given up. One that nobody can write to is, too: each connection breaks.
-func (l *diskStream) silent() bool {
-	if l.lostWrites() {
-		return true
-	}
+func (l *diskStream) silent() bool { return l.lostWrites() || l.unreachable() }
+
+func (l *diskStream) unreachable() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.open == nil && (l.absent || time.Since(l.reached) > holdBack || !l.wanted.IsZero() && time.Since(l.wanted) > holdBack)
@@ -82,6 +81,20 @@ func (l *diskStream) watch(ctx context.Context) {
 			l.standReady(ctx)
 			<-l.turn
 		default:
+			l.awaitEnd(ctx)
+		}
+	}
+}
+
+// awaitEnd returns when the connection that the hypervisor has, if any, is over.
+func (l *diskStream) awaitEnd(ctx context.Context) {
+	l.mu.Lock()
+	open, over := l.open != nil, l.over
+	l.mu.Unlock()
+	if open {
+		select {
+		case <-over:
+		case <-ctx.Done():
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // A connection on which something was sent and nothing comes back for stallTimeout is dead: a host that lost its power says nothing. It is
-// looked at every stallCheck.
+// looked at every stallCheck while an answer is due.
 const (
 	stallTimeout = 4 * time.Second
 	stallCheck   = 500 * time.Millisecond
@@ -34,13 +34,24 @@ type pipe struct {
 	mu      sync.Mutex
 	backlog virt.Backlog
 	owed    time.Time // since when an answer is waited for, and none has come; zero: none is
+
+	due chan struct{} // holds a token when an answer has become due
 }
 
 func (p *pipe) asked(piece []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.backlog.Asked(piece); p.owed.IsZero() {
-		p.owed = time.Now()
+		p.owe()
+	}
+}
+
+// owe is called with p.mu held.
+func (p *pipe) owe() {
+	p.owed = time.Now()
+	select {
+	case p.due <- struct{}{}:
+	default:
 	}
 }
 
@@ -50,7 +61,7 @@ func (p *pipe) answered(piece []byte) {
 	defer p.mu.Unlock()
 	p.owed = time.Time{}
 	if p.backlog.Answered(piece) {
-		p.owed = time.Now()
+		p.owe()
 	}
 }
 
@@ -65,7 +76,7 @@ func (p *pipe) waits(limit time.Duration) bool {
 
 // run closes both when it returns.
 func (p *pipe) run() {
-	p.began = time.Now()
+	p.began, p.due = time.Now(), make(chan struct{}, 1)
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	var once sync.Once
@@ -84,19 +95,32 @@ func (p *pipe) run() {
 		defer end()
 		pour(p.far, p.answered, through.Replies)
 	})
-	tick := time.NewTicker(stallCheck)
-	defer tick.Stop()
-	for running := true; running; {
-		select {
-		case <-done:
-			running = false
-		case <-tick.C:
-			if p.stalls() {
-				end()
-			}
-		}
+	if p.awaitStall(done) {
+		end()
 	}
 	wg.Wait()
+}
+
+// awaitStall returns false when done is closed first. An idle pipe has no timer.
+func (p *pipe) awaitStall(done <-chan struct{}) bool {
+	for {
+		select {
+		case <-done:
+			return false
+		case <-p.due:
+		}
+		for owed := true; owed; {
+			select {
+			case <-done:
+				return false
+			case <-time.After(stallCheck):
+			}
+			if p.stalls() {
+				return true
+			}
+			owed = p.waits(-1)
+		}
+	}
 }
 
 // farWriter counts all that the replica is asked, so that a write that was sent ahead can stall the pipe, too.

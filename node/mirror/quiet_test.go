@@ -30,3 +30,28 @@ func TestSender_SeldomAsksAboutAnIdleGuest(t *testing.T) {
 		}
 	})
 }
+
+// JobEvents implements virt.JobWatcher.
+func (g *guest) JobEvents(cluster.InstanceID) uint64 { return g.events.Load() }
+
+// A hypervisor that sends events is asked once a minute, and at once after an event or when events may be lost.
+func TestSender_AsksAfterAnEvent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		defer w.open()()
+		defer w.daemon()()
+		w.guest.events.Store(1)
+		for _, next := range []uint64{2, 0} {
+			w.goOn(3 * quietFor)
+			before := w.guest.questions.Load()
+			if w.goOn(3 * watchedFor); w.guest.questions.Load()-before > 3 {
+				t.Errorf("the hypervisor was asked %d times in three idle minutes", w.guest.questions.Load()-before)
+			}
+			before = w.guest.questions.Load()
+			w.guest.events.Store(next)
+			if w.goOn(3 * lookEvery); w.guest.questions.Load()-before < 2 {
+				t.Errorf("the hypervisor was not asked at each look after its number became %d", next)
+			}
+		}
+	})
+}

@@ -126,7 +126,7 @@ func (c *replicaLink) leave() { <-c.turn }
 // rest is the worker's pause, in which a start may have the turn.
 func (c *replicaLink) rest(ctx context.Context) {
 	c.leave()
-	backoff.SleepOrWake(ctx, lookEvery, c.wake)
+	backoff.SleepOrWake(ctx, c.untilLook(), c.wake)
 	c.turn <- struct{}{} // also when ctx has ended: nothing is started any more from then on
 }
 

@@ -273,7 +273,8 @@ func (w *world) check() {
 
 // guest writes numbers to each of its disks in turn, which are mirrored as QEMU does it. It implements virt.Mirrors for its own node.
 type guest struct {
-	questions atomic.Int64 // calls of Mirrored
+	questions atomic.Int64  // calls of Mirrored
+	events    atomic.Uint64 // see JobEvents
 
 	mirrors sync.WaitGroup // those under way, and those that hear that they are over
 

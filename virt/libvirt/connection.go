@@ -12,6 +12,7 @@ import (
 	rpc "github.com/digitalocean/go-libvirt"
 	"github.com/digitalocean/go-libvirt/socket/dialers"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -32,6 +33,8 @@ type link struct {
 	timeout time.Duration
 	log     *slog.Logger  // told at level debug how long each call took
 	opening chan struct{} // holds one token: one dial at a time
+
+	jobEvent func(cluster.InstanceID) // unless nil, is called for each event of a QEMU
 
 	mu     sync.Mutex
 	all    map[*session]bool
@@ -242,6 +245,9 @@ func (k *link) open(ctx context.Context) (*session, error) {
 	raw, err := dialLibvirt(ctx, k.socket)
 	if err != nil {
 		return nil, err
+	}
+	if k.jobEvent != nil {
+		raw = &eventTap{Conn: raw, heard: k.jobEvent}
 	}
 	conn := &tripwire{Conn: raw, lost: make(chan struct{}), opened: make(chan struct{})}
 	l := rpc.NewWithDialer(dialers.NewAlreadyConnected(conn))

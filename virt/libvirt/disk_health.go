@@ -76,14 +76,19 @@ func (d *Driver) RestoreDisk(id cluster.InstanceID, epoch uint64, which virt.Dis
 
 // FailedDisks implements virt.DiskKeeper.
 func (d *Driver) FailedDisks(ctx context.Context, id cluster.InstanceID, thorough bool) ([]virt.DiskID, error) {
-	if _, heard := d.crash.failed.Load(id); !heard && !thorough || d.cfg.mock() {
+	due, passed := d.jobs.checkDue(id)
+	if _, heard := d.crash.failed.Load(id); !heard && !(thorough && due) || d.cfg.mock() {
 		return nil, nil
 	}
 	dom, err := d.needRunning(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	return d.failedDisks(ctx, dom)
+	failed, err := d.failedDisks(ctx, dom)
+	if err == nil && len(failed) == 0 {
+		passed()
+	}
+	return failed, err
 }
 
 // failedDisks reads QEMU's counts of the errors that it has passed on to the guest. After ENOSPC, QEMU

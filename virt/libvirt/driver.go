@@ -120,6 +120,7 @@ type background struct {
 	wg       sync.WaitGroup
 	once     sync.Once
 	records  *writerecord.Store
+	jobs     jobEvents
 
 	agentCalls chan struct{}             // holds a token for each call of Exec that waits for an agent
 	usageCalls atomic.Int32              // that libvirtd has not answered

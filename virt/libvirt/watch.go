@@ -113,6 +113,7 @@ func ping(ctx context.Context, k *link) error {
 // watchOnce connects, subscribes and forwards until the connection is lost or ctx ends.
 func (d *Driver) watchOnce(ctx context.Context) (connected bool, err error) {
 	k := newLink(d.cfg.Socket, d.cfg.URI, watchOpenTimeout, d.log)
+	k.jobEvent = d.jobs.note
 	events, end, err := subscribe(ctx, k)
 	defer end()
 	if err != nil {
@@ -124,6 +125,8 @@ func (d *Driver) watchOnce(ctx context.Context) (connected bool, err error) {
 	d.caps.forget()
 	d.views.listen(true)
 	defer d.views.listen(false)
+	d.jobs.listen(!d.cfg.mock() && !d.cfg.xen() && subscribeToJobs(ctx, k))
+	defer d.jobs.listen(false)
 	d.emit(virt.Event{})
 	tick := time.NewTicker(watchPingEvery)
 	defer tick.Stop()
@@ -134,6 +137,9 @@ func (d *Driver) watchOnce(ctx context.Context) (connected bool, err error) {
 				return true, errors.New("libvirtd closed the connection")
 			}
 			d.crash.observe(e)
+			if rpc.DomainEventType(e.Event) == rpc.DomainEventStopped {
+				d.jobs.forget(instanceID(e.Dom.UUID))
+			}
 			d.views.forget(instanceID(e.Dom.UUID))
 			d.emit(virt.Event{ID: instanceID(e.Dom.UUID)})
 			// A guest also resumes when it starts, is restored or has migrated here.
