@@ -33,11 +33,10 @@ type drainTry struct {
 // allows it, a cold move follows each live migration that fails. It looks at every node, so
 // not at each change.
 func (l *Leader) drain(ctx context.Context, view *cluster.View) {
-	now := time.Now()
-	if now.Sub(l.drained) < drainEvery || view.Shutdown() != nil {
+	if view.Shutdown() != nil || !l.drainTurns.beginScan(view, isLeaving) {
 		return
 	}
-	l.drained = now
+	now := time.Now()
 	for n := range view.Nodes() {
 		if n.Service.Draining && !l.Hints()[n.ID].Silent {
 			latest, _ := l.Cluster.Latest() // with what has begun to leave other nodes
@@ -55,11 +54,17 @@ func (l *Leader) drain(ctx context.Context, view *cluster.View) {
 	}
 }
 
+// isLeaving reports whether an instance counts among those that move off their node.
+func isLeaving(in *cluster.Instance) bool {
+	return in.Op != nil && in.Op.Move != nil && !in.Leftover(in.Op.Move.From)
+}
+
 // drainNode begins the moves that are due. Affinity groups go first, member by member, and nothing else leaves meanwhile: it might take the room that the first has found for all.
 func (l *Leader) drainNode(ctx context.Context, view *cluster.View, node cluster.NodeID) {
 	moving := 0
 	for in := range view.UnderWay() {
-		if in.Op.Move != nil && in.Op.Move.From == node && !in.Leftover(node) {
+		if isLeaving(in) && in.Op.Move.From == node {
+			l.drainTurns.take(in)
 			moving++
 		}
 	}
@@ -116,6 +121,7 @@ func (l *Leader) send(ctx context.Context, view *cluster.View, in *cluster.Insta
 		return l.propose(ctx, &cluster.BeginMove{ID: in.ID, Operation: cluster.OperationID(uuid.NewString()), What: kind, Drain: true,
 			By: cluster.By{Request: "req-" + uuid.NewString()}}) // nobody's own: its owner did not ask for it
 	})
+	l.drainTurns.take(in)
 	return true
 }
 

@@ -2,6 +2,7 @@ package lead
 
 import (
 	"fmt"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -61,6 +62,7 @@ func TestDrain_MovesWhatIsOffAndConfirms(t *testing.T) {
 }
 
 // Seven instances leave, and never more than a few at once: each takes of what the nodes' disks and wires can do.
+// The next ones leave as soon as those have arrived.
 func TestDrain_MovesAFewAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := twoNodes(t, true)
@@ -80,8 +82,12 @@ func TestDrain_MovesAFewAtOnce(t *testing.T) {
 			b.tell(in, off)
 		}
 		b.setDraining(soleNode, true)
+		var leading sync.WaitGroup
+		defer leading.Wait()
+		leading.Go(func() { b.leadMoves(drainEvery, Lifecycle{}, nil) })
 		for left, round := 7, 0; left > 0; round++ {
-			b.leadMoves(5*time.Second, Lifecycle{}, nil)
+			time.Sleep(drainEvery / 10)
+			synctest.Wait()
 			moving := 0
 			for in := range b.View().Instances() {
 				if in.Op == nil || in.Op.Step != cluster.StepCopying {

@@ -57,23 +57,23 @@ type Config struct {
 // Leader is what the leader does on its own account, for as long as its term lasts. Make it with New, then call Run.
 type Leader struct {
 	Config
-	retries    retryTracker
-	gateways   gatewayPlanner
-	storage    storageLosses
-	reclaimed  time.Time // when reclaim looked last
-	drained    time.Time // when drain did
-	mirrored   time.Time // when replicas did
-	doubled    time.Time // when copyVolumes did
-	rid        time.Time // when relocateReplicas did
-	awaited    time.Time // when stopAwaiting did
-	withdrawn  time.Time // when withdrawUnclaimed did
-	drains     map[cluster.InstanceID]drainTry
-	useless    map[cluster.InstanceID]uselessReplica
-	thirds     thirdHistory
-	successors map[cluster.InstanceID]uselessReplica // see followSuccessors
-	retired    map[cluster.InstanceID]time.Time      // whose copy left a drained node, and is not current elsewhere yet, and since when
-	orphans    map[cluster.OperationID]time.Time     // when this leader saw first that the node of what is started elsewhere was removed
-	starts     map[cluster.OperationID]failoverStart // when it saw first that a node starts what was brought there; the state's clock is not this node's
+	retries         retryTracker
+	gateways        gatewayPlanner
+	storage         storageLosses
+	reclaimed       time.Time // when reclaim looked last
+	mirrored        time.Time // when replicas did
+	doubled         time.Time // when copyVolumes did
+	awaited         time.Time // when stopAwaiting did
+	withdrawn       time.Time // when withdrawUnclaimed did
+	drainTurns      turns
+	relocationTurns turns
+	drains          map[cluster.InstanceID]drainTry
+	useless         map[cluster.InstanceID]uselessReplica
+	thirds          thirdHistory
+	successors      map[cluster.InstanceID]uselessReplica // see followSuccessors
+	retired         map[cluster.InstanceID]time.Time      // whose copy left a drained node, and is not current elsewhere yet, and since when
+	orphans         map[cluster.OperationID]time.Time     // when this leader saw first that the node of what is started elsewhere was removed
+	starts          map[cluster.OperationID]failoverStart // when it saw first that a node starts what was brought there; the state's clock is not this node's
 
 	poolsDrained time.Time // when drainPools last looked
 	settledViews

@@ -282,7 +282,7 @@ func BenchmarkLead_IdlePassAmong10000Instances(b *testing.B) {
 	l := New(Config{Chooser: c, Log: slog.New(slog.DiscardHandler)})
 	for b.Loop() {
 		l.placeWaiting(b.Context(), view)
-		l.mirrored, l.rid, l.doubled = time.Time{}, time.Time{}, time.Time{} // a second has passed
+		l.mirrored, l.relocationTurns.scanned, l.doubled = time.Time{}, time.Time{}, time.Time{} // a second has passed
 		l.replicas(b.Context(), view)
 		l.relocateReplicas(b.Context(), view)
 		l.copyVolumes(b.Context(), view)

@@ -23,10 +23,9 @@ const retiredFor = 10 * time.Minute
 // replica that no other node can take stays. The function scans every instance, so it does not run
 // on every change.
 func (l *Leader) relocateReplicas(ctx context.Context, view *cluster.View) {
-	if time.Since(l.rid) < drainEvery || !view.AllKnow(cluster.ReplicaDrainCommands) {
+	if !l.relocationTurns.beginScan(view, fillsThird) || !view.AllKnow(cluster.ReplicaDrainCommands) {
 		return
 	}
-	l.rid = time.Now()
 	if view == l.allStay && len(l.retired) == 0 {
 		return
 	}
@@ -71,10 +70,16 @@ func (l *Leader) relocateReplicas(ctx context.Context, view *cluster.View) {
 			l.copyToOtherZone(ctx, view, in)
 		}
 		if _, began := l.successors[in.ID]; began {
+			l.relocationTurns.take(in)
 			moving++
 		}
 	}
 	l.allStay = stay
+}
+
+func fillsThird(in *cluster.Instance) bool {
+	c := in.UsableThird()
+	return c != nil && c.Build.Full
 }
 
 // awaitsThird reports whether an instance's replica can leave its node only by way of a third copy that
@@ -92,15 +97,16 @@ func (l *Leader) followSuccessors(view *cluster.View) (building int) {
 	for in := range view.InstancesWithThird() {
 		if c := in.UsableThird(); c != nil && c.Third.Replaces {
 			if c.Build.Full && view.MayPlaceThird(in) && !view.DeclaredDead(c.Node) { // Others have their data, or make no progress.
+				l.relocationTurns.take(in)
 				building++
 			}
-			l.successors[in.ID] = uselessReplica{epoch: in.Replica.Epoch, seen: l.rid}
+			l.successors[in.ID] = uselessReplica{epoch: in.Replica.Epoch, seen: l.relocationTurns.scanned}
 		}
 	}
 	maps.DeleteFunc(l.successors, func(id cluster.InstanceID, u uselessReplica) bool {
 		in, ok := view.Instance(id)
 		return !ok || in.CurrentReplica() == nil || in.Replica.Epoch != u.epoch ||
-			view.DeclaredDead(in.Replica.Node) || l.rid.Sub(u.seen) > replicaLongest
+			view.DeclaredDead(in.Replica.Node) || l.relocationTurns.scanned.Sub(u.seen) > replicaLongest
 	})
 	return building
 }
@@ -120,7 +126,7 @@ func (l *Leader) relocateReplica(ctx context.Context, view *cluster.View, in *cl
 		if view.MayPlaceThird(in) && next.Node != in.Replica.Node {
 			err := l.propose(ctx, &cluster.PlaceThird{ID: in.ID, Replica: in.Replica.Epoch, Node: next.Node, Replaces: true})
 			if err == nil {
-				l.successors[in.ID] = uselessReplica{epoch: in.Replica.Epoch, seen: l.rid}
+				l.successors[in.ID] = uselessReplica{epoch: in.Replica.Epoch, seen: l.relocationTurns.scanned}
 			}
 			return err
 		}

@@ -109,7 +109,7 @@ func (l *Leader) copyToOtherZone(ctx context.Context, view *cluster.View, in *cl
 		}
 		err := l.propose(ctx, op)
 		if err == nil {
-			l.successors[in.ID] = uselessReplica{epoch: in.Replica.Epoch, seen: l.rid}
+			l.successors[in.ID] = uselessReplica{epoch: in.Replica.Epoch, seen: l.relocationTurns.scanned}
 		}
 		return err
 	})
