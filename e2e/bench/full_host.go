@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -20,12 +21,14 @@ const (
 
 	drainedAtOnce = 2 // servers
 
-	fullHostPoll    = 500 * time.Millisecond
+	fullHostPoll    = 250 * time.Millisecond
 	fullHostTimeout = 15 * time.Minute
 
 	// idleGuestsFor has one of each periodic task of a node, such as both kinds of usage samples.
 	idleGuestsFor = 2 * usageInterval
 )
+
+var fullHostFlags = []string{"--log-level", "info", "--cpu-ratio", "500", "--memory-ratio", "10", "--disk-ratio", "500"}
 
 // fullHost is a cluster whose HA guests halt in their boot sector, so that they cost no CPU time.
 type fullHost struct {
@@ -47,7 +50,7 @@ func measureFullHost(ctx context.Context, b *bench) error {
 		{Name: "drain of a host's servers and replicas", Unit: "s"},
 		{Name: "drain, relative to the live migrations of its servers alone", Unit: "times", Limit: maxDrainRatio},
 	}
-	o := cloud.Options{Nodes: 3, Flags: []string{"--log-level", "info", "--cpu-ratio", "500", "--memory-ratio", "10", "--disk-ratio", "500"}}
+	o := cloud.Options{Nodes: 3, Flags: fullHostFlags}
 	return b.watched(func() (_ []figure, err error) {
 		for run := 0; run < b.runs && err == nil; run++ {
 			err = b.withLabOptions(ctx, o, func(t *labCluster) error {
@@ -76,7 +79,7 @@ func (h *fullHost) full() *cloud.Node { return h.cloud.Nodes[1] }
 func (h *fullHost) idleCost(ctx context.Context) ([]float64, error) {
 	emptyCPU, emptyMiB, err := h.idleUse(ctx, settleTime)
 	if err == nil {
-		err = h.boot(ctx)
+		err = h.boot(ctx, h.full())
 	}
 	if err != nil {
 		return nil, err
@@ -92,11 +95,11 @@ func (h *fullHost) idleUse(ctx context.Context, span time.Duration) (percent, mi
 	if err := sleep(ctx, 3*settleTime); err != nil {
 		return 0, 0, err
 	}
-	before, _, err := programsOf(h.full().Host.PID())
+	before, err := programsOf(h.full().Host.PID())
 	if err = errors.Join(err, sleep(ctx, span)); err != nil {
 		return 0, 0, err
 	}
-	after, daemon, err := programsOf(h.full().Host.PID())
+	after, err := programsOf(h.full().Host.PID())
 	if err != nil {
 		return 0, 0, err
 	}
@@ -105,11 +108,12 @@ func (h *fullHost) idleUse(ctx context.Context, span time.Duration) (percent, mi
 		h.note("%s: %s %% of a core", program, number(share))
 		percent += share
 	}
-	bytes, err := rssOf(daemon)
+	bytes, err := rssOf(h.full().Daemon.PID())
 	return percent, float64(bytes) / (1 << 20), err
 }
 
-func (h *fullHost) boot(ctx context.Context) error {
+// boot spreads the guests over some hosts.
+func (h *fullHost) boot(ctx context.Context, on ...*cloud.Node) error {
 	sector := make([]byte, 1<<20)
 	copy(sector, "\xfa\xf4\xeb\xfd") // cli; hlt; jmp to the hlt
 	copy(sector[510:], "\x55\xaa")
@@ -124,14 +128,14 @@ func (h *fullHost) boot(ctx context.Context) error {
 		var made struct{ Server struct{ ID string } }
 		err = h.admin.post(ctx, "/compute/v2.1/servers", map[string]any{"server": map[string]any{
 			"name": "guest", "imageRef": image.ID, "flavorRef": flavor, "networks": []map[string]any{{"uuid": h.resources.network}},
-			"availability_zone": "nova:" + h.full().Name(), "metadata": map[string]string{"kilonova:ha": "true", cluster.KeyReplicas: "2"},
+			"host": on[len(h.ids)%len(on)].Name(), "metadata": map[string]string{"kilonova:ha": "true", cluster.KeyReplicas: "2"},
 		}}, &made)
 		h.ids = append(h.ids, made.Server.ID)
 	}
 	if err != nil {
 		return err
 	}
-	return h.awaitReplicas(ctx, nil)
+	return h.awaitReplicas(ctx)
 }
 
 // await calls done until it is true.
@@ -148,13 +152,13 @@ func (h *fullHost) await(ctx context.Context, what string, done func() (bool, er
 	}
 }
 
-// awaitReplicas waits until each server has a current replica, and none is on a node, which may be nil.
-func (h *fullHost) awaitReplicas(ctx context.Context, notOn *cloud.Node) error {
+// awaitReplicas waits until each server has a current replica, and none is on some nodes.
+func (h *fullHost) awaitReplicas(ctx context.Context, notOn ...*cloud.Node) error {
 	left := h.ids
 	return h.await(ctx, "all replicas are current", func() (bool, error) {
 		for ; len(left) > 0; left = left[1:] {
 			name, err := (&replicated{labCluster: h.labCluster, id: left[0]}).currentOn(ctx)
-			if name == "" || notOn != nil && name == notOn.Name() {
+			if name == "" || slices.ContainsFunc(notOn, func(n *cloud.Node) bool { return n.Name() == name }) {
 				return false, err
 			}
 		}
@@ -162,16 +166,17 @@ func (h *fullHost) awaitReplicas(ctx context.Context, notOn *cloud.Node) error {
 	})
 }
 
-// awaitServers waits until a number of servers are active on other nodes than one.
-func (h *fullHost) awaitServers(ctx context.Context, count int, notOn *cloud.Node) error {
-	return h.await(ctx, "the servers have left "+notOn.Name(), func() (bool, error) {
+// awaitServers waits until a number of servers are active on other nodes than some.
+func (h *fullHost) awaitServers(ctx context.Context, count int, notOn ...*cloud.Node) error {
+	return h.await(ctx, "the servers have left "+notOn[0].Name(), func() (bool, error) {
 		active := 0
 		for _, n := range h.cloud.Nodes {
 			var found struct{ Servers []struct{ ID string } }
-			if n == notOn {
+			if n.Witness || slices.Contains(notOn, n) {
 				continue
 			} else if err := h.admin.get(ctx, "/compute/v2.1/servers?status=ACTIVE&host="+n.Name(), &found); err != nil {
-				return false, err
+				h.note("%v", err) // The cluster may be electing a leader.
+				return false, nil
 			}
 			active += len(found.Servers)
 		}
@@ -179,17 +184,27 @@ func (h *fullHost) awaitServers(ctx context.Context, count int, notOn *cloud.Nod
 	})
 }
 
+// cutPower returns the time until the first guest of some hosts runs elsewhere, and from then until the last does.
+func (h *fullHost) cutPower(ctx context.Context, hosts ...*cloud.Node) (first, rest time.Duration, err error) {
+	var group errgroup.Group
+	began := time.Now()
+	for _, n := range hosts {
+		group.Go(n.Host.PowerCut)
+	}
+	err = errors.Join(h.awaitServers(ctx, 1, hosts...), group.Wait())
+	if first = time.Since(began); err == nil {
+		err = h.awaitServers(ctx, h.guests, hosts...)
+	}
+	return first, time.Since(began) - first, err
+}
+
 func (h *fullHost) failover(ctx context.Context) ([]float64, error) {
 	dead := h.full()
-	if err := errors.Join(dead.Host.PowerCut(), h.awaitServers(ctx, 1, dead)); err != nil {
+	_, took, err := h.cutPower(ctx, dead)
+	if err != nil {
 		return nil, err
 	}
-	began := time.Now()
-	if err := h.awaitServers(ctx, h.guests, dead); err != nil {
-		return nil, err
-	}
-	took := time.Since(began)
-	if err := errors.Join(dead.PowerOn(ctx), dead.WaitReady(ctx), h.awaitReplicas(ctx, nil)); err != nil {
+	if err := errors.Join(dead.PowerOn(ctx), dead.WaitReady(ctx), h.awaitReplicas(ctx)); err != nil {
 		return nil, err
 	}
 	manual, err := h.startTwins(ctx)
@@ -277,7 +292,7 @@ func (h *fullHost) drain(ctx context.Context) ([]float64, error) {
 	began := time.Now()
 	err = errors.Join(err, h.migrateAway(ctx, ids))
 	migrations := time.Since(began)
-	if err = errors.Join(err, h.migrateAway(ctx, ids), h.awaitReplicas(ctx, nil)); err != nil { // They return.
+	if err = errors.Join(err, h.migrateAway(ctx, ids), h.awaitReplicas(ctx)); err != nil { // They return.
 		return nil, err
 	}
 	h.note("%d servers migrate in %v", len(ids), migrations.Round(time.Second/10))

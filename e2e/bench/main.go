@@ -29,7 +29,7 @@ type options struct {
 	creates  int
 	kills    int           // of leaders, in one run
 	servers  int           // in the cluster of scale/servers
-	guests   int           // on the host of full-host
+	guests   int           // of full-host and zone-failover
 	nodes    int           // in the cluster of scale/nodes
 	idle     time.Duration // for which that cluster is watched
 	loops    int           // that keep processors busy meanwhile
@@ -76,7 +76,7 @@ func command(ctx context.Context, args []string) error {
 	flags.IntVar(&o.creates, "creates", 1000, "number of creates per run")
 	flags.IntVar(&o.kills, "kills", 10, "number of leaders to kill per failover run")
 	flags.IntVar(&o.servers, "servers", 100_000, "number of servers for scale/servers")
-	flags.IntVar(&o.guests, "guests", 48, "number of real guests for full-host, which needs 150 MiB for each")
+	flags.IntVar(&o.guests, "guests", 48, "number of real guests for full-host and zone-failover, which need 150 MiB for each")
 	flags.IntVar(&o.nodes, "nodes", 200, "number of nodes for scale/nodes, which needs 50 MiB for each")
 	flags.DurationVar(&o.idle, "idle", 10*time.Minute, "how long scale/nodes watches the idle cluster")
 	flags.IntVar(&o.snapshotMiB, "snapshot-mib", 1024, "MiB of data for replica/snapshots, which needs 14 times as much space")
@@ -183,6 +183,7 @@ func measurements() []measurement {
 		{"start", "from the request to the start of a real domain", measureStart},
 		{"usage", "sampling the usage of real guests", measureUsage},
 		{"full-host", "many real guests on one host: their idle cost, a failover and a drain", measureFullHost},
+		{"zone-failover", "the power loss of a zone with many real guests, compared with that of a host", measureZoneFailover},
 		{"operations", "server operations, compared with virsh", measureOperations},
 		{"devices", "volume and port hotplug, compared with virsh", measureDevices},
 		{"rescue", "rescue, compared with virsh", measureRescue},
