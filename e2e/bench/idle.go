@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"time"
 )
 
@@ -30,7 +31,7 @@ func measureIdle(ctx context.Context, b *bench) error {
 	if err := sleep(ctx, settleTime); err != nil {
 		return err
 	}
-	cpu, rss := map[string][]float64{}, map[string][]float64{}
+	cpu, rss, own := map[string][]float64{}, map[string][]float64{}, map[string][]float64{}
 	w, err := startWatch(b.dir, t.pids())
 	if err != nil {
 		return err
@@ -46,9 +47,11 @@ func measureIdle(ctx context.Context, b *bench) error {
 				role = "leader"
 			}
 			bytes, err := rssOf(p.Process().Pid)
-			if err != nil {
+			anonymous, ownErr := statusBytes(p.Process().Pid, "RssAnon")
+			if err := errors.Join(err, ownErr); err != nil {
 				return err
 			}
+			own[role] = append(own[role], float64(anonymous)/(1<<20))
 			cpu[role] = append(cpu[role], 100*used[i].Seconds()/idleFor.Seconds())
 			rss[role] = append(rss[role], float64(bytes)/(1<<20))
 		}
@@ -57,6 +60,7 @@ func measureIdle(ctx context.Context, b *bench) error {
 	for _, role := range []string{"leader", "follower"} {
 		b.add(
 			figure{Name: "idle " + role + ", memory (RSS)", Unit: "MiB", Values: rss[role], Limit: maxIdleMiB, During: during},
+			figure{Name: "idle " + role + ", memory without the program's pages", Unit: "MiB", Values: own[role], During: during},
 			figure{Name: "idle " + role + ", CPU", Unit: "% of a core", Values: cpu[role], Limit: maxIdlePercent, During: during},
 		)
 	}

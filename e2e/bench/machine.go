@@ -169,19 +169,22 @@ func parseProcess(stat string) (time.Duration, error) {
 }
 
 // rssOf is how many bytes of memory a process has resident.
-func rssOf(pid int) (int64, error) {
+func rssOf(pid int) (int64, error) { return statusBytes(pid, "VmRSS") }
+
+// statusBytes returns a size from a process's status, in bytes.
+func statusBytes(pid int, field string) (int64, error) {
 	text, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "status"))
 	if err != nil {
 		return 0, err
 	}
 	for line := range strings.Lines(string(text)) {
-		if rest, ok := strings.CutPrefix(line, "VmRSS:"); ok {
+		if rest, ok := strings.CutPrefix(line, field+":"); ok {
 			kib, err := strconv.ParseInt(strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(rest), "kB")), 10, 64)
 			if err != nil {
-				return 0, fmt.Errorf("read VmRSS: %w", err)
+				return 0, fmt.Errorf("read %s: %w", field, err)
 			}
 			return kib << 10, nil
 		}
 	}
-	return 0, fmt.Errorf("read VmRSS of process %d: there is none", pid)
+	return 0, fmt.Errorf("read %s of process %d: there is none", field, pid)
 }

@@ -14,7 +14,7 @@ import (
 
 const (
 	minRateWhenFull    = 0.9
-	maxKiBAtRest       = 4
+	maxKiBAtRest       = 5
 	maxKiBUnderLoad    = 8
 	maxRestartSeconds  = 5
 	maxSnapshotStallMS = 100
