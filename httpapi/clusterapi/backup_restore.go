@@ -101,14 +101,19 @@ func (c *backupCall) restoreBackup() (any, error) {
 	if body.Restore.Replace && b.Kind == cluster.BackupOfServer {
 		return c.restoreInPlace(planner, body.Restore)
 	}
-	op, err := c.planRestore(planner, body.Restore)
+	if b.Kind == cluster.BackupOfVolume {
+		op, err := c.planVolumeRestore(planner, body.Restore)
+		if err != nil {
+			return nil, err
+		}
+		id, err := c.change(op)
+		return map[string]Restore{"restore": {VolumeID: id}}, err
+	}
+	op, err := planServerRestore(planner, body.Restore)
 	if err != nil {
 		return nil, err
 	}
-	id, err := c.change(op)
-	if b.Kind == cluster.BackupOfVolume {
-		return map[string]Restore{"restore": {VolumeID: id}}, err
-	}
+	id, err := c.createIfItFits(op, op.Server.ID)
 	return map[string]Restore{"restore": {ServerID: id, Warning: planner.Warning()}}, err
 }
 
@@ -131,7 +136,7 @@ func (c *backupCall) takePlace(p *restore.Planner, req *NewRestore) (any, error)
 		out.Warning = strings.TrimSpace(out.Warning + " The server does not get these floating IPs, which were released or are in use: " +
 			strings.Join(missed, ", ") + ".")
 	}
-	out.ServerID, err = c.change(op)
+	out.ServerID, err = c.createIfItFits(op, op.New.Server.ID)
 	return map[string]Restore{"restore": out}, err
 }
 
@@ -178,10 +183,7 @@ func (c *backupCall) restoreProject(b *cluster.Backup, req *NewRestore) (cluster
 	return c.project, nil
 }
 
-func (c *backupCall) planRestore(p *restore.Planner, req *NewRestore) (cluster.Op, error) {
-	if p.Backup.Kind == cluster.BackupOfVolume {
-		return c.planVolumeRestore(p, req)
-	}
+func planServerRestore(p *restore.Planner, req *NewRestore) (*cluster.RestoreServerBackup, error) {
 	changes := restore.ServerChanges{Name: req.Name, Flavor: req.Flavor, VolumeType: req.VolumeType, SecurityGroups: req.SecurityGroups}
 	if req.Networks != nil {
 		changes.Networks = []restore.NIC{}

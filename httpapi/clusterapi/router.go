@@ -62,6 +62,10 @@ type Config struct {
 
 	Planner MovePlanner // nil: no moves are suggested
 
+	// Place says where an instance in the view of a fork would go, and reserves nothing. nil: clones and
+	// restores are accepted even if no node can take them.
+	Place func(*cluster.View, *cluster.Instance) (cluster.NodeID, cluster.Explanation)
+
 	Certificates CertificateLister // nil: the status does not look at certificates
 
 	Diagnostics Diagnostics // nil: there are no verifications and no support bundles

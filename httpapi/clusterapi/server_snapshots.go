@@ -199,7 +199,7 @@ func (c *backupCall) cloneServer(n *cluster.ServerSnapshot) (any, error) {
 	if host, ok := c.view.Node(n.Files.At.Node); ok && asked && n.PlaceOn(host.ID) != 0 && !host.ReachesBackend(pool) {
 		return nil, cluster.Errorf(cluster.Conflict, "The host of snapshot %q does not have the pool %s.", n.Name, pool.Name())
 	}
-	id, err := c.change(&cluster.CloneServer{As: *as})
+	id, err := c.createIfItFits(&cluster.CloneServer{As: *as}, as.Server.ID)
 	return map[string]Restore{"restore": {ServerID: id, Warning: planner.Warning()}}, err
 }
 

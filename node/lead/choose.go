@@ -105,16 +105,34 @@ func (c *Chooser) place(in *cluster.Instance) (op *cluster.PlaceInstance, releas
 	c.hint()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	view := c.refresh()
+	requests, decisions := c.chooseFor(c.refresh(), in)
+	return &cluster.PlaceInstance{
+		ID: in.ID, Generation: in.Generation, Epoch: in.Epoch,
+		Node: decisions[0].Node, Explanation: decisions[0].Explanation,
+	}, c.releaser(requests, decisions)
+}
+
+// DryRunPlace is like DryRun, for an instance that waits for a node in the fork.
+func (c *Chooser) DryRunPlace(view *cluster.View, in *cluster.Instance) (cluster.NodeID, cluster.Explanation) {
+	c.hint()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	count := c.count
+	c.count = func(cluster.NodeID) {}
+	requests, decisions := c.chooseFor(c.follow(view), in)
+	c.release(requests, decisions)
+	c.count = count
+	return decisions[0].Node, decisions[0].Explanation
+}
+
+// chooseFor decides the node of one instance, and holds its capacity.
+func (c *Chooser) chooseFor(view *cluster.View, in *cluster.Instance) ([]placement.Request, []placement.Decision) {
 	requests := []placement.Request{placement.ForInstance(view, in).WithSnapshots(view, in.ID)}
 	decisions := c.decide(requests)
 	if in.Mode.Restore == "" || in.Times.Launched == 0 || in.Mode.Shelved != "" || in.Mode.InVolumes { // The reserve is for a server that has lost its host.
 		c.withinReserve(view, requests, decisions, in.HA())
 	}
-	return &cluster.PlaceInstance{
-		ID: in.ID, Generation: in.Generation, Epoch: in.Epoch,
-		Node: decisions[0].Node, Explanation: decisions[0].Explanation,
-	}, c.releaser(requests, decisions)
+	return requests, decisions
 }
 
 // Explain says where an instance would go now, and why, without taking any room.

@@ -1,0 +1,34 @@
+package clusterapi
+
+import (
+	"strings"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/recyclebin"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// createIfItFits proposes a command that creates the server id without a host, unless a dry run finds no
+// host for it. Another request can still take the capacity first, and the server then ends in error.
+func (c *backupCall) createIfItFits(op cluster.Op, id cluster.InstanceID) (string, error) {
+	if c.Place == nil || rest.Repeats(c.r, c.view) { // The first attempt may have taken the last capacity.
+		return c.change(op)
+	}
+	fork := c.view.Fork()
+	if fork.Try(op) != nil { // The real command gives the reason.
+		return c.change(op)
+	}
+	in, _ := fork.View().Instance(id)
+	node, why := c.Place(fork.View(), in)
+	if node != "" {
+		return c.change(op)
+	}
+	text := "The server was not created, because no host can take it: "
+	if _, clone := op.(*cluster.CloneServer); clone && in.Spec.Scheduling.Host != "" {
+		text = "The server was not created, because a clone is built on the host of its snapshot, which cannot take it: "
+	}
+	text = rest.MessageFor(c.view, c.admin, text+strings.Join(why.Reasons, ", ")+".")
+	text += recyclebin.Note(c.view, recyclebin.Refusal{Code: cluster.NoRoom, Placed: &why, Message: text, Project: in.Project},
+		func(holder *cluster.Instance) bool { return c.admin || holder.Project == in.Project })
+	return "", cluster.Errorf(cluster.Conflict, "%s", text)
+}
