@@ -178,6 +178,7 @@ func newBackupListCommand() *cobra.Command {
 	filters["project_id"] = cmd.Flags().String("project", "", "only the backups of this project, by name or ID")
 	filters["kind"] = cmd.Flags().String("kind", "", "only backups of this kind: server, volume or cluster")
 	filters["status"] = cmd.Flags().String("status", "", "only backups with this status: creating, available, restoring, deleting, deleted or error")
+	acceptAll(cmd)
 	choices(cmd, "kind", "server", "volume", "cluster")
 	choices(cmd, "status", "creating", "available", "restoring", "deleting", "deleted", "error")
 	return cmd

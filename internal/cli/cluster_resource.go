@@ -124,6 +124,7 @@ func (r clusterResource[T]) listCommand() *cobra.Command {
 	})
 	if strings.Contains(r.listQuery, "all_projects") {
 		cmd.Flags().String("project", "", "list only the "+r.noun+"s of this project, by name or ID")
+		acceptAll(cmd)
 	}
 	return cmd
 }

@@ -140,12 +140,19 @@ type projectFlags struct {
 	all     bool
 }
 
-// add leaves out --all for the kinds whose lists always have everything that the user sees.
+// acceptAll lets --all pass for a list that always has every project that the user sees.
+func acceptAll(cmd *cobra.Command) {
+	cmd.Flags().Bool("all", false, "list those of all projects that you can see, as without the flag")
+	_ = cmd.Flags().MarkHidden("all") // it fails only for a flag that does not exist
+}
+
 func (p *projectFlags) add(f *cloudFlags, cmd *cobra.Command, plural string, perProject bool) {
 	cmd.Flags().StringVar(&p.project, "project", "", "list only the "+plural+" of this project, by name or ID")
 	f.completeFlags(cmd, map[string]string{"project": "PROJECT"})
 	if perProject {
 		cmd.Flags().BoolVar(&p.all, "all", false, "list the "+plural+" of all projects (administrators only)")
+	} else {
+		acceptAll(cmd)
 	}
 }
 

@@ -44,6 +44,7 @@ A snapshot stays with its server, and is no backup. To save a root disk as an im
 		return serverSnapshotResource.printList(l, all)
 	})
 	list.Flags().String("project", "", "list only the snapshots of this project, by name or ID")
+	acceptAll(list)
 	cmd.AddCommand(newSnapshotCreateCommand(), newSnapshotRollbackCommand(), newSnapshotDeleteCommand(), newSnapshotScheduleCommand(), list,
 		clusterCommand("show SERVER NAME", "Show a snapshot", cobra.ExactArgs(2), func(cmd *cobra.Command, l *clusterClient, args []string) error {
 			n, err := l.findServerSnapshot(cmd.Context(), args[0], args[1])
