@@ -11,6 +11,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/health"
 	"github.com/kilonova/kilonova/httpapi/internal/osapi"
+	"github.com/kilonova/kilonova/httpapi/internal/recyclebin"
 )
 
 const (
@@ -174,6 +175,7 @@ func (l *instanceList) render(in *cluster.Instance) ListedInstance {
 		Project: l.projectRef(in.Project), Host: l.hostName(in.Node),
 		Addresses: addressesOf(l.view, in.Ports, false), Tags: append([]string{}, in.Spec.Tags...),
 		Flavor: flavor.Name, VCPUs: flavor.VCPUs, MemoryMiB: flavor.MemoryMiB, Created: in.Times.Created.Std(),
-		Load: l.load(in), Protection: l.protection(in), Restorable: l.view.Restorable(in), KeptUntil: keptUntil,
+		Load: l.load(in), Protection: l.protection(in), KeptUntil: keptUntil,
+		Restorable: l.view.Restorable(in) && (in.InRecycleBin() || !recyclebin.Declines(l.view, in.Project)),
 	}
 }

@@ -310,7 +310,7 @@ func (p *protectPlanner) planSettings() error {
 	case !p.skips(stepRecycleBin, "Deleted servers are erased at once."):
 		next.RecycleBin, p.op.Settings = protectRecycleBin, &cluster.PutSettings{}
 		p.step(stepRecycleBin, stepAdd, "Deleted servers can be restored for %s. Until then they keep their quota, volumes and ports, "+
-			"and `openstack server delete --wait` keeps waiting.", periodText(protectRecycleBin))
+			"and `openstack server delete --wait` keeps waiting. `kilonova project set PROJECT --recycle-bin=false` exempts a project.", periodText(protectRecycleBin))
 	}
 	if p.op.Settings != nil {
 		p.op.Settings.Settings = next

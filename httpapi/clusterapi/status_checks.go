@@ -10,6 +10,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/failover"
 	"github.com/kilonova/kilonova/httpapi/internal/health"
+	"github.com/kilonova/kilonova/httpapi/internal/recyclebin"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
@@ -203,10 +204,24 @@ func (r *statusReport) checkSafeguards() {
 		r.add(stepReserve, levelGap, r.protectCure(), "New servers can take the capacity that a failover needs.")
 	}
 	if keeps := cmp.Or(r.view.Settings().RecycleBin, r.DeferredDelete); keeps > 0 {
-		r.add(stepRecycleBin, levelOK, "", "Deleted servers can be restored for %s.", periodText(keeps))
+		r.add(stepRecycleBin, levelOK, "", "Deleted servers can be restored for %s%s.", periodText(keeps), r.withoutRecycleBin())
 	} else {
 		r.add(stepRecycleBin, levelGap, r.protectCure(), "Deleted servers are erased at once.")
 	}
+}
+
+// withoutRecycleBin returns a clause that names the projects which decline the recycle bin, or "".
+func (r *statusReport) withoutRecycleBin() string {
+	var names []string
+	for p := range r.view.Projects() {
+		if recyclebin.Declines(r.view, p.ID) {
+			names = append(names, p.Name)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return ", except in " + someNames(names)
 }
 
 func (r *statusReport) checkAlerts() {

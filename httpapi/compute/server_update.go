@@ -6,6 +6,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/osapi"
+	"github.com/kilonova/kilonova/httpapi/internal/recyclebin"
 )
 
 // changeServer changes the server that the path names. decide is asked again with a newer server when another change came
@@ -85,6 +86,9 @@ func (c *call) destroy(reclaim cluster.Time) error {
 	in, err := c.server()
 	if err != nil {
 		return c.unlessRepeated(err)
+	}
+	if !in.InRecycleBin() && recyclebin.Declines(c.View, in.Project) { // One that is in the bin keeps its deadline.
+		reclaim = 0
 	}
 	_, err = c.Change(&cluster.DeleteInstance{ID: in.ID, Request: c.Caller.RequestID, User: c.Caller.User.ID, Project: c.Caller.ProjectID(),
 		Reclaim: reclaim})

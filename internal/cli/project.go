@@ -1,6 +1,10 @@
 package cli
 
-import "github.com/spf13/cobra"
+import (
+	"strconv"
+
+	"github.com/spf13/cobra"
+)
 
 func newProjectCommand() *cobra.Command {
 	f := &cloudFlags{}
@@ -16,9 +20,12 @@ func newProjectCommand() *cobra.Command {
 		return projectResource.create(cmd.Context(), c, a)
 	})
 	create.Flags().StringVar(&domain, "domain", "", "domain, by name or ID (default: your own)")
-	var ha *bool
+	var ha, bin *bool
 	set := f.command("set PROJECT", "Change a project", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
 		a := givenTexts(cmd, "name", "description")
+		if bin != nil {
+			a["kilonova:recycle_bin"] = strconv.FormatBool(*bin)
+		}
 		if ha != nil {
 			p, err := projectResource.find(cmd.Context(), c, args[0])
 			if err == nil {
@@ -36,6 +43,7 @@ func newProjectCommand() *cobra.Command {
 	})
 	set.Example = "  kilonova project set shop --ha"
 	set.Flags().VarPF(optionalBool{&ha}, "ha", "", "give the project's new servers HA, unless they are created with --ha=false").NoOptDefVal = "true"
+	set.Flags().VarPF(optionalBool{&bin}, "recycle-bin", "", "keep deleted servers in the cluster's recycle bin; with =false, erase them at once").NoOptDefVal = "true"
 	addChangeFlags(set, "project")
 	for _, c := range []*cobra.Command{create, set} {
 		c.Flags().String("description", "", "description of the project")

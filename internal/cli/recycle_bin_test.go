@@ -75,3 +75,19 @@ func TestPlainQuotaError_PutsEachFigureBesideItsUnit(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+// A project that declines the bin erases what it deletes from then on.
+func TestCLI_AProjectDeclinesTheRecycleBin(t *testing.T) {
+	c := startNode(t)
+	c.useToken()
+	c.furnish()
+	c.must("cluster settings --recycle-bin 24h")
+	for _, step := range [][2]string{{"kept", "true"}, {"erased", "false"}, {"again", "true"}} {
+		c.must("project set admin --recycle-bin=%s", step[1])
+		c.must("server create %s --image debian --flavor small --network lan --wait", step[0])
+		c.must("server delete %s --wait", step[0])
+	}
+	if got := c.names("recycle-bin list"); strings.Contains(got, "erased") || !strings.Contains(got, "kept") || !strings.Contains(got, "again") {
+		t.Errorf("the bin has %q", got)
+	}
+}
