@@ -3100,6 +3100,34 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Show the end of a host's log
       x-access: administrator
+  /nodes/{node}/loss:
+    get:
+      externalDocs:
+        url: status.md#what-a-loss-would-cost
+      operationId: getNodesByNodeLoss
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: node
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  loss:
+                    $ref: '#/components/schemas/HostLoss'
+                required:
+                  - loss
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Predict what the loss of a host would do to each server
+      x-access: administrator
   /nodes/{node}/power-on:
     post:
       operationId: postNodesByNodePowerOn
@@ -3328,6 +3356,23 @@ paths:
           $ref: '#/components/responses/Error'
       summary: List the drains of pools
       x-access: administrator
+  /program:
+    get:
+      operationId: getProgram
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        "200":
+          content:
+            application/octet-stream:
+              schema:
+                format: binary
+                type: string
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Download this node's executable, which is also the client
+      x-access: reader
   /projects/{project}/end-drill:
     post:
       externalDocs:
@@ -7400,6 +7445,27 @@ components:
         - cells
         - devices
       type: object
+    HostLoss:
+      properties:
+        outcomes:
+          additionalProperties:
+            format: int64
+            type: integer
+          type: object
+        quorum:
+          type: boolean
+        servers:
+          items:
+            $ref: '#/components/schemas/ServerLoss'
+          type: array
+        text:
+          type: string
+      required:
+        - quorum
+        - text
+        - outcomes
+        - servers
+      type: object
     HostRecoveryKey:
       properties:
         key:
@@ -9699,8 +9765,30 @@ components:
         - missing
         - requested
       type: object
+    ServerLoss:
+      properties:
+        id:
+          type: string
+        name:
+          type: string
+        outcome:
+          type: string
+        restarts_on:
+          type: string
+        since:
+          format: date-time
+          type: string
+      required:
+        - id
+        - name
+        - outcome
+      type: object
     ServerOptions:
       properties:
+        cluster_backups:
+          items:
+            type: string
+          type: array
         custom_sizes:
           type: boolean
         default_ha:
@@ -10327,8 +10415,18 @@ components:
           type: array
         cluster_loss:
           type: string
+        cluster_outcomes:
+          additionalProperties:
+            format: int64
+            type: integer
+          type: object
         host_loss:
           type: string
+        host_outcomes:
+          additionalProperties:
+            format: int64
+            type: integer
+          type: object
         ok:
           type: boolean
         servers:
@@ -10808,6 +10906,8 @@ components:
         per_day:
           description: The growth, in the resource's unit.
           type: number
+        soon:
+          type: boolean
         state:
           description: See [Trends](usage.md#trends).
           enum:

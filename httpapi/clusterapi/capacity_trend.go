@@ -13,6 +13,9 @@ const (
 
 	// horizonDays is the furthest that a month of history is projected.
 	horizonDays = 730
+
+	// soonDays is how long before a resource is full the status warns of it.
+	soonDays = 30
 )
 
 // Trend says whether the use of a resource grows, and when that makes it full.
@@ -21,6 +24,7 @@ type Trend struct {
 	Days   int     `json:"days"`              // with a value, among the last 30
 	PerDay float64 `json:"per_day,omitempty"` // the growth, in the resource's unit
 	FullOn string  `json:"full_on,omitempty"` // a date in UTC, for the state "filling"
+	Soon   bool    `json:"soon,omitempty"`    // it is full, or will be within 30 days
 }
 
 // trendOf projects a resource. daily holds the averages of consecutive days, and ends with today.
@@ -41,7 +45,7 @@ func trendOf(g Gauge, daily []*float64, now time.Time) Trend {
 	}
 	switch left := (g.Limit - level) / t.PerDay; {
 	case g.Limit >= 0 && level >= g.Limit && level > 0 && g.Unit != unitShare:
-		t.State = "full"
+		t.State, t.Soon = "full", true
 	case t.Days < minTrendDays:
 		t.State = "too_little_history"
 	case t.PerDay == 0:
@@ -52,6 +56,7 @@ func trendOf(g Gauge, daily []*float64, now time.Time) Trend {
 		t.State = "distant"
 	default:
 		t.State, t.FullOn = "filling", now.UTC().Add(time.Duration(left*24*float64(time.Hour))).Format(time.DateOnly)
+		t.Soon = left < soonDays
 	}
 	return t
 }

@@ -119,6 +119,7 @@ type server struct {
 
 	streams streamCounts
 	builds  cluster.BuildQueue
+	filling fillingCache
 	trials  restore.Trials
 	tickets *recent.Map[string, *ticket] // of download links
 
@@ -193,7 +194,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 	r.MethodNotAllowed(notFound)
 	r.Route("/v1", func(r chi.Router) {
 		// These routes need only authentication. Their handlers call scope.
-		r.Get("/ca", handle(s.showCA))
+		s.clientRoutes(r)
 		r.Get("/addresses", handle(s.listAddresses))
 		r.Get("/instances/{instance}/usage", handle(s.instanceUsage))
 		r.With(rest.WithBodyLimit(maxExecBody)).Post("/instances/{instance}/exec", handle(s.exec))
@@ -277,6 +278,12 @@ func (s *server) overviewRoutes(r chi.Router) {
 	r.Get("/capacity", s.scoped(s.showCapacity))
 }
 
+// clientRoutes serve what a user needs to set up the command line.
+func (s *server) clientRoutes(r chi.Router) {
+	r.Get("/ca", handle(s.showCA))
+	r.Get("/program", s.sendProgram)
+}
+
 func (s *server) protectionRoutes(r chi.Router) {
 	r.Get("/instances/{instance}/protection", handle(s.protection))
 	r.Put("/instances/{instance}/protection", s.forBackups(http.StatusOK, (*backupCall).changeProtection))
@@ -310,6 +317,7 @@ func (s *server) nodeRoutes(r chi.Router) {
 	r.Post("/nodes/{node}/undrain", handle(s.drain(false)))
 	r.Post("/nodes/{node}/confirm-dead", handle(s.confirmDead))
 	r.Delete("/nodes/{node}", handle(s.removeNode))
+	r.Get("/nodes/{node}/loss", handle(s.showHostLoss))
 	r.Get("/nodes/{node}/removal", handle(s.removal))
 	s.replacementRoutes(r)
 	r.Get("/nodes/{node}/disks", handle(s.listHostDisks))

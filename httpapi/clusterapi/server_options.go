@@ -23,6 +23,9 @@ type ServerOptions struct {
 	// DefaultHA is true if new servers of the caller's project get HA unless they decline it.
 	DefaultHA bool `json:"default_ha,omitempty"`
 
+	// ClusterBackups has the times of the enabled schedules that back up all projects, which members cannot list.
+	ClusterBackups []string `json:"cluster_backups,omitempty"`
+
 	// NoFileRestore says why this node cannot restore single files from backups.
 	NoFileRestore string `json:"no_file_restore,omitempty"`
 }
@@ -40,6 +43,11 @@ func (s *server) serverOptions(r *http.Request) (any, error) {
 	options.RecycleBinSeconds = int64(cmp.Or(view.Settings().RecycleBin, s.DeferredDelete).Seconds())
 	if p, ok := view.Project(project); ok {
 		options.DefaultHA = failover.IsDefault(p)
+	}
+	for schedule := range view.BackupSchedulesOf("") {
+		if schedule.Of.AllProjects && !schedule.Disabled && !schedule.Snapshots {
+			options.ClusterBackups = append(options.ClusterBackups, schedule.Calendar)
+		}
 	}
 	if files, ok := s.Files.(interface{ Obstacle() string }); ok { // It says why it cannot work on this host.
 		options.NoFileRestore = files.Obstacle()

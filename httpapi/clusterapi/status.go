@@ -21,6 +21,10 @@ type Status struct {
 	HostLoss    string `json:"host_loss"`
 	ClusterLoss string `json:"cluster_loss"`
 
+	// These count the same servers by the outcome of each loss.
+	HostOutcomes    map[string]int `json:"host_outcomes,omitempty"`
+	ClusterOutcomes map[string]int `json:"cluster_outcomes,omitempty"`
+
 	Zones []ZoneStatus `json:"zones,omitempty"` // only if the hosts are in several
 
 	Checks []StatusCheck `json:"checks"` // the worst first
@@ -37,7 +41,7 @@ type Status struct {
 // StatusCheck is one finding about the cluster, a project, a server or a volume.
 type StatusCheck struct {
 	// Name is hosts, servers, disks, volumes, failover, replicas, zones, backups, tests, off-site, target, state,
-	// reserve, recycle-bin, mail, schedule, standby, encryption or certificate.
+	// reserve, recycle-bin, mail, schedule, standby, encryption, capacity or certificate.
 	Name string `json:"name"`
 
 	// Level is "ok", "gap" for protection that is not set up, or "problem" for what has failed.
@@ -110,6 +114,7 @@ func (s *server) status(read *scopedRead, project cluster.ProjectID, limit int) 
 	return Status{
 		OK:       len(r.checks) == 0 || r.checks[0].Level != levelProblem,
 		HostLoss: r.hostLoss(), ClusterLoss: r.clusterLoss(), Zones: zones, Checks: r.checks,
+		HostOutcomes: r.servers.hostLoss.counts(), ClusterOutcomes: r.servers.allLoss.counts(),
 		Servers: worstRows(servers, limit, r.renderServer), Total: len(servers),
 		Volumes: worstRows(volumes, limit, r.renderVolume), VolumeTotal: len(volumes),
 	}

@@ -111,9 +111,11 @@ func (r *statusReport) checkSchedules() {
 // checkCluster adds what only administrators see.
 func (r *statusReport) checkCluster() {
 	r.checkHosts()
+	r.checkQuorum()
 	r.checkFailover()
 	r.checkStorage()
 	r.checkEncryption()
+	r.checkCapacity()
 	r.checkCertificates()
 	r.checkTargets()
 	r.checkState()

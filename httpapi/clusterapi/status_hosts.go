@@ -98,6 +98,20 @@ func (r *statusReport) checkHosts() {
 	}
 }
 
+// checkQuorum names the hosts without which the others would have no quorum. A cluster with too few hosts
+// has a finding for that already.
+func (r *statusReport) checkQuorum() {
+	var needed []Ref
+	for n := range r.view.Nodes() {
+		if !r.judge.Down(n.ID) && !r.judge.KeepsQuorum(n.ID) {
+			needed = append(needed, Ref{string(n.ID), n.Name})
+		}
+	}
+	if len(needed) > 0 && failover.TooFewHosts(r.view) == "" {
+		r.add(checkHosts, levelGap, cureCheck, "").naming("quorum_at_risk", "node", "The cluster would lose its quorum with any of ", ".", needed)
+	}
+}
+
 // checkFailover reports what holds automatic failover back.
 func (r *statusReport) checkFailover() {
 	const confirm = "kilonova node confirm-dead NODE"

@@ -134,7 +134,7 @@ func TestStatus_LeavesOutDisposableServers(t *testing.T) {
 		t.Errorf("the status is %+v", s)
 	}
 	a.saysAs("demo", 200, "GET /backup-coverage", "", `"missing":0`)
-	a.status("admin", "problem:hosts problem:state gap:reserve gap:recycle-bin gap:mail")
+	a.status("admin", "problem:hosts problem:state gap:hosts gap:reserve gap:recycle-bin gap:mail")
 	a.attachData() // It outlives the server.
 	a.status("demo", "gap:failover gap:backups")
 }
