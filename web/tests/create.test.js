@@ -1,9 +1,12 @@
 // The intents, the defaults and the draft of the create form. servers.test.js compares it with its command.
 
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import path from "node:path";
 import {
   checkScreen,
   choose,
+  connect,
   eventually,
   hostileName,
   login,
@@ -56,8 +59,8 @@ suite("the create form", {}, async (it, { cluster, browser, data }) => {
     await page.getByText("no backup target").waitFor();
     await page.getByText("lets SSH in").waitFor();
     await checkScreen(page, "create-image");
-    const height = await page.evaluate(() => document.documentElement.scrollHeight);
-    assert.equal(height, page.viewportSize().height, "the form fits a laptop's screen");
+    const button = await page.locator("[type=submit]").boundingBox();
+    assert.ok(button.y + button.height <= page.viewportSize().height, "the defaults need no scrolling");
     await click(page, "Add a key");
     await submitDialog(page, { Name: "laptop", "Public key": publicKey() });
     await click(page, "Allow SSH and ping");
@@ -76,6 +79,85 @@ suite("the create form", {}, async (it, { cluster, browser, data }) => {
     await field("a-closed").check();
     await page.getByText("No router of this project connects").waitFor();
     assert.ok(!(await field("Floating IP").isChecked()));
+  });
+
+  /** Returns the login of the member in a new project, which has no network. */
+  const newProject = async (name) => {
+    const { project } = await cluster.api("POST", "/identity/v3/projects", { project: { name } });
+    const [user] = (await cluster.api("GET", `/identity/v3/users?name=${data.member.name}`)).users;
+    const [role] = (await cluster.api("GET", "/identity/v3/roles?name=member")).roles;
+    await cluster.api("PUT", `/identity/v3/projects/${project.id}/users/${user.id}/roles/${role.id}`);
+    return { ...data.member, project: name };
+  };
+
+  await it("a project without a network gets one, a floating IP and a volume in one step", async (t) => {
+    const { page, field, submit } = await open(t, "first", await newProject("bare"));
+    assert.ok(await field("New private network").isChecked());
+    await field("Extra volume (GiB)").fill("10");
+    const command = await page.getByRole("group", { name: "Equivalent command" }).textContent();
+    assert.match(command.replace(/\s*\\\s*/g, " "), /^kilonova .* small --add-volume 10G --floating-ip /);
+    const server = await submit();
+    const [, floating] = server.addresses.auto_allocated_network;
+    await page.getByText(`ssh USER@${floating.addr}`).waitFor();
+    assert.equal(floating["OS-EXT-IPS:type"], "floating");
+    const [{ id }] = server["os-extended-volumes:volumes_attached"];
+    assert.equal((await cluster.api("GET", `/volume/v3/volumes/${id}`)).volume.size, 10);
+  });
+
+  await it("with only a shared network, the form and First steps make a private one", async (t) => {
+    const networks = "/network/v2.0/networks";
+    const { network } = await cluster.api("POST", networks, { network: { name: "campus", shared: true } });
+    const subnet = { network_id: network.id, ip_version: 4, cidr: "10.9.0.0/24" };
+    await cluster.api("POST", "/network/v2.0/subnets", { subnet });
+    t.after(() => cluster.api("DELETE", `${networks}/${network.id}`));
+    const member = await newProject("pairs");
+    const { page, field } = await open(t, "pair", member);
+    await field("Count").fill("2");
+    await field("Floating IP").check();
+    assert.ok(!(await field("campus").isChecked()));
+    await click(page, "Create 2 servers");
+    await page.waitForURL("/ui/servers");
+    const { floatingips } = await (await connect(cluster, member))("GET", "/network/v2.0/floatingips");
+    assert.equal(new Set(floatingips.map((ip) => ip.port_id)).size, 2);
+
+    const guided = await login(t, browser, cluster.url, await newProject("guided"));
+    await guided.goto("/ui/start");
+    await click(guided, "Create network and router");
+    await submitDialog(guided);
+    await guided.getByText("Servers reach the outside through").waitFor();
+  });
+
+  await it("many flavors are searched, and a clone that cannot fit is refused", async (t) => {
+    for (let i = 1; i <= 10; i++) {
+      const flavor = { name: `huge-${i}`, vcpus: 1, ram: 2 ** 22 + i, disk: 20 };
+      const { id } = (await cluster.api("POST", "/compute/v2.1/flavors", { flavor })).flavor;
+      t.after(() => cluster.api("DELETE", `/compute/v2.1/flavors/${id}`));
+    }
+    const { page } = await open(t, "picky");
+    const flavors = page.getByRole("group", { name: "Flavor" });
+    await flavors.getByRole("searchbox").fill("HUGE-7");
+    assert.deepEqual(await flavors.locator("label").allTextContents(), ["small", "huge-7"]);
+
+    const server_snapshot = { server: data.servers[1].id, name: "now" };
+    await api("POST", "/cluster/v1/server-snapshots", { server_snapshot });
+    const { id } = await awaitSaved(api, "server-snapshots", data.servers[1].id);
+    const clone = { name: "giant", flavor: "huge-7" };
+    const refusal = await api("POST", `/cluster/v1/server-snapshots/${id}/clone`, { clone }).catch(String);
+    assert.match(refusal, /409 .*cannot take it/);
+    assert.doesNotMatch(refusal, /node\d/);
+    t.diagnostic(refusal);
+  });
+
+  await it("Account has the program, and the command with which it logs in", async (t) => {
+    const page = await login(t, browser, cluster.url, data.member);
+    await page.goto("/ui/account");
+    const [download] = await Promise.all([page.waitForEvent("download"), click(page, "Download kilonova")]);
+    const dir = path.dirname(cluster.nodes[0].dir);
+    await download.saveAs(path.join(dir, download.suggestedFilename()));
+    const commands = await page.getByRole("group", { name: "Commands to log in" }).textContent();
+    const script = `${commands} --ca-file 1/ca.pem --password-file - && ./kilonova server list`;
+    const options = { cwd: dir, env: { HOME: dir, PATH: process.env.PATH }, input: data.member.password };
+    assert.match(execFileSync("sh", ["-ec", script], options).toString(), /web-1/);
   });
 
   await it("what was typed survives other pages and a reload, but not a logout", async (t) => {
@@ -139,7 +221,7 @@ suite("the create form", {}, async (it, { cluster, browser, data }) => {
     const { page, field, submit } = await open(t, "by-flavor");
     await page.goto("/ui/servers/new?volume=none");
     await field("Cloud image").check();
-    await field("Flavor").selectOption(flavor.id);
+    await field(flavor.name).check();
     await page.reload();
     assert.ok(await field("Cloud image").isChecked());
     assert.equal((await submit()).metadata["kilonova:replicas"], "2");

@@ -42,7 +42,7 @@ suite("seeing the estate", {}, async (it, { cluster, browser, data }) => {
 
   await it("the overview has the problems of the status, and healthy hosts have no warning", async (t) => {
     const page = await open(t);
-    const problems = page.getByRole("list", { name: "Problems" });
+    const problems = page.getByRole("list", { name: /^(Problems|Risks)$/ });
     await problems.getByText("No scheduled backups").waitFor();
     await page.getByText("1 problem", { exact: true }).waitFor();
     await addBackupTarget(cluster);
@@ -52,20 +52,10 @@ suite("seeing the estate", {}, async (it, { cluster, browser, data }) => {
     const gaps = status.checks.filter(({ level }) => level === "gap");
     assert.ok(status.ok);
     await page.getByText(`${gaps.length} risks`, { exact: true }).waitFor();
-    assert.equal(await page.locator(".forecasts .badge").count(), 0);
+    assert.equal(await page.locator(".host-tile .badge").count(), 0);
     await navigate(page, "Hosts");
     await page.getByText("Servers without HA wait").first().waitFor();
     assert.deepEqual(await page.locator("table .badge.warn, table .badge.bad").allTextContents(), []);
-
-    await page.route("**/capacity?pool=local*", async (route) => {
-      const json = await api("GET", "/cluster/v1/capacity?pool=local");
-      const full_on = new Date(Date.now() + 9 * 86_400_000).toISOString().slice(0, 10);
-      json.capacity.resources[0].trend = { state: "filling", days: 30, per_day: GiB, full_on };
-      await route.fulfill({ json });
-    });
-    await page.goto("/ui/");
-    await problems.getByText("Disk used in the pool local: Grows by 30 GiB a month. Full around").waitFor();
-    await page.unroute("**/capacity?pool=local*");
 
     await page.route("**/v1/status*", (route) =>
       route.fulfill({ json: { status: { ...status, checks: [] } } }),
@@ -74,7 +64,7 @@ suite("seeing the estate", {}, async (it, { cluster, browser, data }) => {
     await page.getByText("No problems").waitFor();
     await page.route("**/v1/status*", (route) => route.abort());
     await page.goto("/ui/");
-    await page.getByText("3 of 3 voters").waitFor();
+    await page.getByText("3 of 3 hosts up").waitFor();
     assert.equal(await page.getByText("No problems").count(), 0);
   });
 

@@ -11,6 +11,7 @@ import {
   submitDialog,
   suite,
 } from "./support/index.js";
+import { hostTile } from "./support/resources.js";
 
 const hostOf = (server) => server["OS-EXT-SRV-ATTR:host"];
 
@@ -121,7 +122,7 @@ suite("hosts", {}, async (it, { cluster, browser, data }) => {
 
     await navigate(page, "Overview");
     const stuck = page
-      .getByRole("list", { name: "Problems" })
+      .getByRole("list", { name: /^(Problems|Risks)$/ })
       .getByRole("listitem")
       .filter({ hasText: "The drain cannot move everything" });
     await stuck.getByRole("link", { name: "node2" }).click();
@@ -150,13 +151,17 @@ suite("hosts", {}, async (it, { cluster, browser, data }) => {
     await page.getByText("2 of 3 hosts up").waitFor();
     await page.getByRole("link", { name: "doomed: unreachable" }).waitFor();
     await page
-      .getByRole("list", { name: "If a host fails" })
-      .getByText("would lose its quorum")
-      .first()
+      .getByRole("list", { name: /^(Problems|Risks)$/ })
+      .getByText("lose its quorum with any of")
       .waitFor();
-    await page.getByRole("list", { name: "Problems" }).getByRole("link", { name: "node3" }).waitFor();
+    await hostTile(page, "node1").hover();
+    await page.getByRole("status", { name: "If a host fails" }).getByText("would lose its quorum").waitFor();
     await page
-      .getByRole("list", { name: "Problems" })
+      .getByRole("list", { name: /^(Problems|Risks)$/ })
+      .getByRole("link", { name: "node3" })
+      .waitFor();
+    await page
+      .getByRole("list", { name: /^(Problems|Risks)$/ })
       .getByText(/replica is missing.*: replicated|would not work: replicated/)
       .waitFor();
     await checkScreen(page, "overview-host-down");

@@ -12,6 +12,7 @@ import {
   submitDialog,
   suite,
 } from "./support/index.js";
+import { hostTile } from "./support/resources.js";
 import { awaitStatus, findServers, liftQuota, showServer } from "./support/servers.js";
 
 suite("a host fails", {}, async (it, { cluster, browser, data }) => {
@@ -48,10 +49,8 @@ suite("a host fails", {}, async (it, { cluster, browser, data }) => {
     await moveTo3(page, [web1, web2]);
     const exposed = await listed("host=node3");
     await navigate(page, "Overview");
-    await page
-      .getByRole("list", { name: "If a host fails" })
-      .getByRole("listitem")
-      .filter({ hasText: "node3" })
+    await hostTile(page, "node3").hover();
+    await hostTile(page, "node3")
       .getByRole("link", { name: `Show the ${exposed.length} servers that would stay down` })
       .click();
     await page.getByText(`${exposed.length} servers would stay down if node3 failed.`).waitFor();

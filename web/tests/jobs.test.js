@@ -82,7 +82,7 @@ async function newServers({ api, data, job, named, scratch }) {
   const begin = async (user, name) => {
     await user.navigate("Servers");
     await user.click("Create server");
-    await user.field("Flavor");
+    await user.sees("Flavor");
     await user.type("Name", name);
   };
 
@@ -580,7 +580,7 @@ async function hosts({ cluster, job }) {
   });
 
   await job("Two of three hosts down", async (user) => {
-    await user.sees("3 of 3 voters");
+    await user.sees("3 of 3 hosts up");
     await Promise.all(nodes.slice(1).map((node) => node.kill()));
     await user.sees(/Missing.*: node2 \(.*\), node3 \(/);
     await user.sees("kilonova node recover");

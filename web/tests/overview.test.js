@@ -10,6 +10,7 @@ import {
   navigate,
   suite,
 } from "./support/index.js";
+import { hostTile } from "./support/resources.js";
 
 /** Creates a project with one member, and returns the member's login. */
 async function createProject(api, name) {
@@ -38,9 +39,9 @@ suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
   const act = (id, action) => api("POST", `/compute/v2.1/servers/${id}/action`, action);
   const createNetwork = (call, name) => call("POST", "/network/v2.0/networks", { network: { name } });
   const events = (page) => page.getByRole("table", { name: "Events" });
-  const problems = (page) => page.getByRole("list", { name: "Problems" });
+  const problems = (page) => page.getByRole("list", { name: /^(Problems|Risks)$/ });
 
-  await it("an administrator sees the quorum, the hosts and what their loss would mean", async (t) => {
+  await it("an administrator sees the load, the hosts and what their loss would mean", async (t) => {
     const metadata = { "kilonova:ha": "true", "kilonova:replicas": "2" };
     await Promise.all(
       ["db-1", "db-2", "db-3"].map((name) => createServer(memberApi, { ...template, name, metadata })),
@@ -52,8 +53,9 @@ suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
     );
     const page = await login(t, browser, cluster.url, data.admin);
     await problems(page).getByText("No scheduled backups").waitFor();
-    await page.getByText("3 of 3 voters").waitFor();
-    await page.getByText(/^The leader is node\d$/).waitFor();
+    await page.getByText("6 servers, 3 ready to fail over").waitFor();
+    await page.getByText(/ · Leader$/).waitFor();
+    await page.getByRole("figure", { name: "CPU load" }).locator("canvas").waitFor();
     await page.getByRole("link", { name: "web-2: stopped" }).waitFor();
     await page.getByRole("link", { name: `${hostileName}: running` }).waitFor();
     await page
@@ -63,11 +65,21 @@ suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
     await page.getByRole("group", { name: "Really used" }).getByText("Memory").waitFor();
     const { nodes } = await api("GET", "/cluster/v1/check");
     const { node, restarted } = nodes.find((forecast) => forecast.restarted > 0);
-    const forecast = page
-      .getByRole("list", { name: "If a host fails" })
-      .getByRole("listitem")
-      .filter({ hasText: node });
-    assert.match(await forecast.textContent(), new RegExp(`${restarted} servers? would restart on`));
+    const forecast = page.getByRole("status", { name: "If a host fails" });
+    const tile = hostTile(page, node);
+    const before = await tile.boundingBox();
+    await tile.hover();
+    await forecast.getByText(new RegExp(`${restarted} servers? would begin to restart`)).waitFor();
+    assert.equal(await tile.getByRole("link", { name: /^db-.: would restart$/ }).count(), restarted);
+    await page
+      .getByText(/Takes over db-/)
+      .first()
+      .waitFor();
+    assert.deepEqual((await tile.boundingBox()).height, before.height);
+    await page.mouse.move(0, 0);
+    await forecast.getByText("Point at a host").waitFor();
+    await page.getByRole("button", { name: `What if ${node} fails?` }).press("Enter");
+    await forecast.getByText(`If ${node} fails:`).waitFor();
     await checkScreen(page, "overview");
   });
 
@@ -116,6 +128,18 @@ suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
       await page.goto(`/ui/events?${filter}`);
       await page.getByText("No events match.").or(page.getByRole("alert")).waitFor();
     }
+  });
+
+  await it("repeated logins are folded, and lead to all of them", async (t) => {
+    const page = await login(t, browser, cluster.url, data.admin);
+    await Promise.all([1, 2, 3].map(() => connect(cluster, data.reader)));
+    await navigate(page, "Events");
+    const rows = events(page).getByRole("row").filter({ hasText: "shop-reader logged in" });
+    const link = rows.getByRole("link", { name: /^\d+ earlier logins$/ });
+    await link.waitFor();
+    assert.equal(await rows.count(), 1);
+    await link.click();
+    await rows.nth(2).waitFor();
   });
 
   await it("an auditor finds who opened a port, and exports it", async (t) => {
@@ -213,7 +237,7 @@ suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
 
   await it("when its node is killed the page says so, shows no empty list, and recovers", async (t) => {
     const page = await login(t, browser, cluster.url, data.admin);
-    await page.getByText("3 of 3 voters").waitFor();
+    await page.getByText("3 of 3 hosts up").waitFor();
     // The code of the other pages is fetched a moment after the login.
     for (const area of ["Hosts", "Users", "Events"]) {
       const url = await page.waitForFunction(
@@ -229,7 +253,7 @@ suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
         .getByText(/is unreachable/)
         .first()
         .waitFor();
-      await page.getByText("3 of 3 voters").waitFor({ state: "detached" });
+      await page.getByText("3 of 3 hosts up").waitFor({ state: "detached" });
       assert.equal(await page.getByText("No problems").count(), 0);
       assert.equal(await page.getByRole("list", { name: "Hosts" }).getByRole("listitem").count(), 3);
       await checkScreen(page, "overview-unreachable", { expectError: true });
@@ -282,7 +306,7 @@ suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
 
   await it("without a quorum the overview says so", async (t) => {
     const page = await login(t, browser, cluster.url, data.admin);
-    await page.getByText("3 of 3 voters").waitFor();
+    await page.getByText("3 of 3 hosts up").waitFor();
     await Promise.all(cluster.nodes.slice(1).map((node) => node.kill()));
     await page.getByRole("heading", { name: "No quorum" }).waitFor();
     assert.equal(await page.getByText("No problems").count(), 0);
@@ -295,7 +319,9 @@ suite("the overview of a new cluster", { size: 1, empty: true }, async (it, { cl
   await it("an empty cluster points to the guide", async (t) => {
     const page = await login(t, browser, cluster.url, cluster.admin);
     await page.getByText("This cluster has no servers yet").waitFor();
-    await page.getByText("The quorum would be lost").waitFor();
+    await page.getByRole("heading", { name: "No data yet" }).waitFor();
+    await hostTile(page, "node1").click();
+    await page.getByText("The cluster would lose its quorum").waitFor();
     await checkScreen(page, "overview-new");
     await page.getByRole("link", { name: "First steps" }).click();
     await page.waitForURL("/ui/start");

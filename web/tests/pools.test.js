@@ -55,7 +55,7 @@ suite("storage pools", { size: 1 }, async (it, { cluster, browser, data }) => {
     await page.getByRole("link", { name: "Create server" }).click();
     await page.getByRole("heading", { name: "Create server" }).waitFor();
     await page.getByLabel("Name", { exact: true }).fill("db");
-    await page.getByLabel("Flavor").selectOption(flavor.id);
+    await page.getByRole("radio", { name: flavor.name, exact: true }).check();
     await openAdvanced(page);
     await page.getByLabel("Pool", { exact: true }).selectOption("fast");
     await page.getByText("--pool fast").waitFor();

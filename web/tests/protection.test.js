@@ -1,6 +1,15 @@
 import assert from "node:assert/strict";
 import { mkdtemp } from "node:fs/promises";
-import { checkScreen, choose, eventually, hostileName, login, navigate, suite } from "./support/index.js";
+import {
+  checkScreen,
+  choose,
+  eventually,
+  hostileName,
+  login,
+  navigate,
+  submitDialog,
+  suite,
+} from "./support/index.js";
 import { startMailServer } from "./support/mail.js";
 import { act, click, row } from "./support/resources.js";
 import { awaitSaved, findServers } from "./support/servers.js";
@@ -50,6 +59,49 @@ suite("protection", {}, async (it, { cluster, browser, data }) => {
     await row(page, hostileName).getByText("Disposable").waitFor();
     await findings(page).getByText("No failover: web-2.").waitFor();
     assert.equal(await page.getByRole("button", { name: "Protect cluster" }).count(), 0);
+  });
+
+  await it("the checklist's buttons turn on HA and take the first backups", async (t) => {
+    const page = await login(t, browser, cluster.url, data.member);
+    await navigate(page, "Protection");
+    await click(findings(page), "Turn on HA");
+    await page.getByRole("dialog").getByText("web-2").waitFor();
+    assert.equal(await page.getByRole("dialog").getByRole("listitem").count(), 1);
+    await checkScreen(page, "protection-cure");
+    await submitDialog(page);
+    await findings(page).getByText("2 servers would fail over.").waitFor();
+    await click(findings(page), "Back up now");
+    await submitDialog(page);
+    await findings(page).getByText("No server's last backup is older than").waitFor();
+    await page.getByText("2 of 2 passed").waitFor();
+
+    await page.goto("/ui/servers/new");
+    await page.getByText("The cluster backs up every project.").waitFor();
+    assert.ok(await page.getByRole("switch", { name: "Nightly backups" }).isChecked());
+  });
+
+  await it("a project declines the recycle bin, and the delete dialog says so", async (t) => {
+    const page = await login(t, browser, cluster.url, data.admin);
+    await page.goto("/ui/projects");
+    await act(page, data.member.project, "Edit", { "Erase deleted servers at once": true });
+    await page.goto("/ui/protection");
+    await findings(page).getByText("restored for 24 hours, except in shop.").waitFor();
+    await page.goto(`/ui/servers/${data.servers[1].id}`);
+    await choose(page, "Actions", "Delete");
+    await page
+      .getByRole("dialog")
+      .getByText(/cannot be undone/)
+      .waitFor();
+  });
+
+  await it("a drill is ended on the Backups page", async (t) => {
+    const project = { name: "rehearsal", tags: ["kilonova-drill"] };
+    await cluster.api("POST", "/identity/v3/projects", { project });
+    const page = await login(t, browser, cluster.url, data.admin);
+    await navigate(page, "Backups");
+    await click(page, "End drill");
+    await submitDialog(page);
+    assert.deepEqual((await cluster.api("GET", "/identity/v3/projects?name=rehearsal")).projects, []);
   });
 
   await it("a project's default turns the create form's switch on", async (t) => {

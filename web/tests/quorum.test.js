@@ -11,7 +11,10 @@ suite("the quorum is lost", {}, async (it, { cluster, browser, data }) => {
     await survivor.command("mail", "add", "ops", "--server", mail.address, "--to", "ops@example.com");
     const page = await login(t, browser, cluster.url, data.admin);
     const member = await login(t, browser, cluster.url, data.member);
-    await page.getByText("3 of 3 voters").waitFor();
+    await eventually("three voters", async () => {
+      const { nodes } = await cluster.api("GET", "/cluster/v1/nodes");
+      return nodes.every(({ raft }) => ["leader", "voter"].includes(raft));
+    });
     await navigate(page, "Servers");
     await page.getByLabel("Select web-1").waitFor();
     await Promise.all(lost.map((node) => node.kill()));

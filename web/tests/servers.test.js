@@ -44,6 +44,8 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
     return page;
   };
   await liftQuota(cluster.api, data.project);
+  // The volumes outlive the servers that the tests delete.
+  await cluster.api("PUT", `/volume/v3/os-quota-sets/${data.project.id}`, { quota_set: { volumes: -1 } });
 
   await it("filters are plain text, and live in the URL", async (t) => {
     const [db] = await Promise.all([create("DB.(1)", { tags: ["prod"] }), create("dbx1")]);
@@ -202,7 +204,8 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
     const userData = "#cloud-config\n# $HOME `echo no` \\\nEOF\nhostname: x";
     const page = await open(t, data.member, `/new?image=${data.image.id}`);
     await page.getByLabel("Name").fill(name);
-    await page.getByLabel("Flavor").selectOption(data.flavors.large.id);
+    await page.getByRole("radio", { name: "large" }).check();
+    await page.getByLabel("Extra volume").fill("2");
     await openAdvanced(page);
     await page.getByLabel(hostileName).check();
     await page.getByLabel("Tags").fill("a b, -c");
@@ -228,7 +231,7 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
       userData: `${userData}\n`,
       serverGroups: [],
       tags: ["-c", "a b"],
-      volumeSizes: [],
+      volumeSizes: [2],
     });
   });
 
@@ -272,6 +275,7 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
       const page = await open(t, data.member, "/new");
       await page.getByLabel("Name").fill("typed");
       await page.getByLabel("Memory (GiB)").fill("3");
+      await page.getByLabel("Extra volume").fill("2");
       await openAdvanced(page);
       await page.getByLabel("Fixed IP").fill(address);
       assert.equal((await createBothWays(page, program, "typed")).flavor, "custom-2c-3072m-20g");
@@ -341,6 +345,10 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
     for (const { id } of Object.values(data.flavors))
       await cluster.api("DELETE", `/compute/v2.1/flavors/${id}`);
     const page = await open(t, { ...cluster.admin, project: "empty" }, "/new");
+    await page.getByLabel("New private network").waitFor();
+    // Without an external network, the form cannot offer that.
+    await page.route("**/v2.0/networks*", (route) => route.fulfill({ json: { networks: [] } }));
+    await page.reload();
     for (const name of ["Add an image.", "An administrator must add one.", "Create a network."]) {
       await page.getByRole("link", { name }).waitFor();
     }

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { mkdtemp } from "node:fs/promises";
 import { awaitColour } from "./support/consoles.js";
 import { checkScreen, createServer, eventually, login, suite } from "./support/index.js";
+import { hostTile } from "./support/resources.js";
 import {
   addBackupTarget,
   addIso,
@@ -41,7 +42,7 @@ suite("jobs of the first year", {}, async (it, { cluster, browser, data }) => {
 
   await job("Is everything protected?", async (user) => {
     await user.sees("The cluster's state has no backup");
-    await user.sees("Partly tolerated");
+    await user.sees("3 servers, 0 ready to fail over");
     await user.navigate("Protection");
     await user.sees("3 servers would be lost");
     user.tookAtMost(1);
@@ -151,9 +152,9 @@ suite("jobs of the first year", {}, async (it, { cluster, browser, data }) => {
 
   await job("Protect a host's servers", async (user) => {
     const host = (await showServer(cluster.api, web1.id))["OS-EXT-SRV-ATTR:host"];
-    const forecast = user.main.getByRole("list", { name: "If a host fails" }).getByRole("listitem");
+    await hostTile(user.page, host).hover();
     user.clicks++;
-    await forecast.filter({ hasText: host }).getByText("that would stay down").click();
+    await hostTile(user.page, host).getByText("that would stay down").click();
     await user.click("Protect them");
     user.clicks++;
     await user.dialog.locator("[type=submit]").click();
@@ -193,7 +194,7 @@ suite("jobs of the first year", {}, async (it, { cluster, browser, data }) => {
   );
 
   await job("Keyboard", async (user) => {
-    await user.sees("3 of 3 voters");
+    await user.sees("3 of 3 hosts up");
     await user.page.keyboard.press("Control+k");
     await user.dialog.getByRole("combobox").fill("reboot web-2");
     await user.page.keyboard.press("Enter");

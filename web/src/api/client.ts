@@ -23,6 +23,16 @@ export async function request(method: string, path: string, options: RequestOpti
   }
 }
 
+/** Saves a response as the file that it names. */
+export async function download(path: string): Promise<void> {
+  const response = await request("GET", path);
+  const link = document.createElement("a");
+  link.download = /filename="?([^"]+)/.exec(response.headers.get("Content-Disposition") ?? "")?.[1] ?? "";
+  link.href = URL.createObjectURL(await response.blob());
+  link.click();
+  URL.revokeObjectURL(link.href);
+}
+
 /** A write that may have taken effect although it failed. The message says what the user can do. */
 export class UnknownOutcome extends ApiError {
   constructor(

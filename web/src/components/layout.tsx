@@ -11,12 +11,14 @@ interface PageProps {
   parent?: { label: string; to: string };
   /** Shown beside the title. */
   status?: ReactNode;
+  /** Shown before the title. */
+  icon?: ReactNode;
   description?: ReactNode;
   actions?: ReactNode;
   children: ReactNode;
 }
 
-export function Page({ title, parent, status, description, actions, children }: PageProps) {
+export function Page({ title, parent, status, icon, description, actions, children }: PageProps) {
   return (
     <div className="page">
       <title>{`${title} · Kilonova`}</title>
@@ -27,9 +29,12 @@ export function Page({ title, parent, status, description, actions, children }: 
               ← {parent.label}
             </Link>
           )}
-          <div className="row">
-            <h1>{title}</h1>
-            {status}
+          <div className="page-title">
+            {icon}
+            <div className="row">
+              <h1>{title}</h1>
+              {status}
+            </div>
           </div>
           {description && <p className="muted">{description}</p>}
         </div>

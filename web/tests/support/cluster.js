@@ -113,9 +113,15 @@ class Node {
 /**
  * Starts a cluster. KILONOVA_BIN names the program, and KILONOVA_LOOPBACK the first three octets of the
  * addresses, and firstAddress the last one of the first node. By default, every node has the provider network "lan".
- * node.start("run") restarts a killed node.
+ * flagsOf(i) gives one node further flags. node.start("run") restarts a killed node.
  */
-export async function startCluster({ size = 3, flags = [], bridges = ["lan=br0"], firstAddress = 1 } = {}) {
+export async function startCluster({
+  size = 3,
+  flags = [],
+  flagsOf = () => [],
+  bridges = ["lan=br0"],
+  firstAddress = 1,
+} = {}) {
   const { KILONOVA_BIN, KILONOVA_LOOPBACK } = process.env;
   if (!KILONOVA_BIN || !KILONOVA_LOOPBACK) throw new Error('run these tests with "make test-ui"');
   // A data directory's path can have 30 characters before the paths of its sockets get too long.
@@ -124,6 +130,7 @@ export async function startCluster({ size = 3, flags = [], bridges = ["lan=br0"]
     new Node(`node${i + 1}`, `${KILONOVA_LOOPBACK}.${firstAddress + i}`, root, [
       ...bridges.map((b) => `--bridge=${b}`),
       ...flags,
+      ...flagsOf(i),
     ]);
   const nodes = Array.from({ length: size }, (_, i) => newNode(i));
   const close = async () => {

@@ -72,3 +72,8 @@ export function publicKey() {
   const field = (bytes) => Buffer.concat([Buffer.from([0, 0, 0, bytes.length]), bytes]);
   return `ssh-ed25519 ${Buffer.concat([field(Buffer.from("ssh-ed25519")), field(randomBytes(32))]).toString("base64")}`;
 }
+
+/** Returns a host's tile on the overview. */
+export function hostTile(page, name) {
+  return page.locator(".host-tile").filter({ has: page.getByRole("link", { name, exact: true }) });
+}

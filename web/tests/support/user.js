@@ -7,7 +7,8 @@
 import assert from "node:assert/strict";
 import { navigate } from "./browser.js";
 
-const controls = "a, button, label, summary";
+/** A card is one control, whose radio button covers its label. */
+const controls = "a, button, summary, .card, label:not(.card label)";
 
 export class User {
   clicks = 0;

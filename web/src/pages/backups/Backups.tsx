@@ -3,6 +3,7 @@ import { useSession } from "../../auth/session";
 import { Notice, Page, Tabs } from "../../components";
 import { useServerOptions } from "../volumes/volume";
 import { BackupList } from "./BackupList";
+import { Drills } from "./Drills";
 import { Files } from "./Files";
 import { KeptOff } from "./KeptOff";
 import { Schedules } from "./Schedules";
@@ -29,6 +30,7 @@ function Lists() {
       {isAdmin && obstacle && (
         <Notice tone="warn">{obstacle} Whole servers and volumes can be restored.</Notice>
       )}
+      <Drills />
       <Tabs
         label="Backups"
         tabs={[

@@ -10,7 +10,7 @@ import { nameOf } from "../../format";
 import { useHosts } from "../hosts/nodes";
 import { usePools } from "../pools/pool";
 import { RangeButtons, ranges, units, UsageGraph, type Range } from "../usage/UsageGraphs";
-import { capacityQuery, describeTrend, isFullSoon, titleOf, type Resource, type Subject } from "./trend";
+import { capacityQuery, describeTrend, titleOf, type Resource, type Subject } from "./trend";
 
 const kinds = ["node", "project", "pool"] as const;
 
@@ -79,7 +79,7 @@ function ResourceGraph({ resource, times, span }: { resource: Resource; times: n
   const fitted = values.every((value) => (value ?? 0) < (total ?? 0) / 5);
   return (
     <UsageGraph graph={graph} usage={usage} span={span} total={total} fitted={fitted} present={used}>
-      <p className={isFullSoon(resource) ? "usage-trend soon" : "usage-trend muted"}>
+      <p className={resource.trend.soon ? "usage-trend soon" : "usage-trend muted"}>
         {describeTrend(resource)}
       </p>
     </UsageGraph>

@@ -38,11 +38,6 @@ const titles: Record<string, string | undefined> = {
 
 export const titleOf = ({ name }: Resource) => titles[name] ?? name;
 
-const soonMs = 30 * 86_400_000;
-
-export const isFullSoon = ({ trend }: Resource) =>
-  trend.state === "full" || (!!trend.full_on && Date.parse(trend.full_on) < Date.now() + soonMs);
-
 export function describeTrend({ trend, unit }: Resource): string {
   const growth = `Grows by ${units[unit].format(30 * (trend.per_day ?? 0))} a month.`;
   const date = new Date(trend.full_on ?? 0).toLocaleDateString("en", {

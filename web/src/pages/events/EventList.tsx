@@ -16,7 +16,7 @@ import {
   Table,
   Time,
 } from "../../components";
-import { nameOf, parseTime, printable } from "../../format";
+import { count, nameOf, parseTime, printable } from "../../format";
 import { sentenceOf } from "./sentence";
 import { liveKey, useEventStream } from "./stream";
 import "./events.css";
@@ -107,10 +107,22 @@ function EventDialog({ event }: { event: ClusterEvent }) {
   );
 }
 
-function Summary({ event, withMessage }: { event: ClusterEvent; withMessage: boolean }) {
+interface Row {
+  id: string;
+  event: ClusterEvent;
+  /** How many earlier logins the row stands for. */
+  folded?: number;
+}
+
+function Summary({ event, folded, withMessage }: Row & { withMessage: boolean }) {
   return (
     <div className={event.result === "failed" ? "event-summary failed" : "event-summary"}>
-      <Sentence event={event} />
+      <Sentence event={event} />{" "}
+      {!!folded && (
+        <Link className="muted" to={withQuery("/events", { action: event.action, user: event.user?.id })}>
+          {count(folded, "earlier login")}
+        </Link>
+      )}
       {withMessage && event.message && (
         <div className="event-message">
           <Message text={printable(event.message)} />
@@ -121,6 +133,20 @@ function Summary({ event, withMessage }: { event: ClusterEvent; withMessage: boo
       )}
     </div>
   );
+}
+
+/** Shows only the newest successful login of each user, and counts the others. Commands log in very often. */
+function foldLogins(events: ClusterEvent[]): Row[] {
+  const logins = new Map<string, Required<Row>>();
+  return events.flatMap((event) => {
+    const row: Required<Row> = { id: String(event.id), event, folded: 0 };
+    const user =
+      event.action === "user.login" && event.result === "succeeded" && (event.user ?? event.object)?.id;
+    const newest = user && logins.get(user);
+    if (newest) newest.folded++;
+    else if (user) logins.set(user, row);
+    return newest ? [] : [row];
+  });
 }
 
 interface EventListProps {
@@ -135,8 +161,12 @@ export function EventList({ filter = {}, limit = 20, compact = false }: EventLis
   const { isAdmin } = useSession();
   const newest = !filter.before;
   const live = useEventStream(newest);
+  // A compact list has no older pages, so it reads ahead to make up for what is folded.
+  const read = compact ? limit * 5 : limit;
+  const rowsOf = (events: ClusterEvent[]): Row[] =>
+    filter.action || filter.q ? events.map((event) => ({ id: String(event.id), event })) : foldLogins(events);
   // The additional event shows whether there is an older page.
-  const path = withQuery(`${cluster}/events`, { ...parametersOf(filter), limit: limit + 1 });
+  const path = withQuery(`${cluster}/events`, { ...parametersOf(filter), limit: read + 1 });
   const query = useQuery({
     queryKey: [newest ? liveKey : "events", path],
     queryFn: async ({ signal }) => (await api.get<Schemas["Events"]>(path, { signal })).events,
@@ -148,13 +178,13 @@ export function EventList({ filter = {}, limit = 20, compact = false }: EventLis
         <div className="stack event-list">
           <Table
             label="Events"
-            rows={events.slice(0, limit).map((event) => ({ id: String(event.id), event }))}
+            rows={rowsOf(events.slice(0, read)).slice(0, limit)}
             empty={Object.values(filter).some(Boolean) ? "No events match." : "There are no events yet."}
             columns={[
               { title: "Time", cell: ({ event }) => <Time value={event.time} /> },
               {
                 title: "What happened",
-                cell: ({ event }) => <Summary event={event} withMessage={!compact} />,
+                cell: (row) => <Summary {...row} withMessage={!compact} />,
               },
               isAdmin &&
                 !compact &&

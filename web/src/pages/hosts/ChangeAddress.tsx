@@ -30,7 +30,11 @@ export function ChangeAddressDialog({ host }: { host: Host }) {
       <p>
         When the list of hosts shows the new address, press Ctrl-C and run{" "}
         <code>systemctl start kilonova</code>.{" "}
-        <a href={manualUrl("operations/change-address.md")} target="_blank" rel="noreferrer">
+        <a
+          href={manualUrl("operations/configure.md#change-a-nodes-address-or-name")}
+          target="_blank"
+          rel="noreferrer"
+        >
           The manual has the details.
         </a>
       </p>

@@ -196,6 +196,7 @@ function Summary({ host }: { host: Host }) {
               ["Role", hypervisor ? "Hypervisor" : "Witness"],
               ["Raft role", raftRoles[host.raft]],
               ["Zone", printable(plainZone(host.zone))],
+              !!host.encrypted && ["Encryption", "The data directory is encrypted."],
               [
                 "Lease",
                 `${lease.freeze ? `Freezes HA servers after ${lease.freeze}, or stops them` : "Stops HA servers"} after ${lease.stop} without renewal; declared dead after ${lease.dead}`,

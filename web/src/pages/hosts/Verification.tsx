@@ -1,6 +1,6 @@
 // Tests the cluster on its own hardware, and downloads a support bundle.
 
-import { api, cluster, request } from "../../api/client";
+import { api, cluster, download } from "../../api/client";
 import { useGet } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
 import {
@@ -113,11 +113,4 @@ function VerifyDialog({ hosts }: { hosts: string[] }) {
   );
 }
 
-async function downloadBundle(): Promise<void> {
-  const response = await request("GET", `${cluster}/support-bundle`);
-  const link = document.createElement("a");
-  link.download = /filename="?([^"]+)/.exec(response.headers.get("Content-Disposition") ?? "")?.[1] ?? "";
-  link.href = URL.createObjectURL(await response.blob());
-  link.click();
-  URL.revokeObjectURL(link.href);
-}
+const downloadBundle = () => download(`${cluster}/support-bundle`);

@@ -49,8 +49,6 @@ export function useHostUsage(hosts: number) {
   });
 }
 
-export const isVoter = (host: Host) => host.raft === "leader" || host.raft === "voter";
-
 export const drainLeft = (drain: Drain) => drain.left + drain.replicas + drain.volumes;
 
 /** Counts what will not leave unless somebody acts. */

@@ -1,4 +1,4 @@
-import { api, ApiError, cluster, send } from "../../api/client";
+import { api, ApiError, cluster, download, send } from "../../api/client";
 import { poll, useGet } from "../../api/query";
 import type { Reply } from "../../api/schemas";
 import { loginWithPassword } from "../../auth/login";
@@ -14,7 +14,7 @@ import {
   Section,
   TextField,
 } from "../../components";
-import { nameOf, printable } from "../../format";
+import { nameOf, printable, shellWord } from "../../format";
 import { cloudsYaml } from "./clouds";
 import { Credentials } from "./Credentials";
 import { routeOf, type User } from "./directory";
@@ -69,6 +69,16 @@ export default function Account() {
   const federated = useGet<{ user: User }>(routeOf("user", user.id), { every: poll.slow }).data?.user
     .federated;
   const auth = { username: user.name, user_domain_name: user.domain.name, project_id: project.id };
+  const login = [
+    "./kilonova",
+    "login",
+    location.origin,
+    `--user=${user.name}`,
+    `--domain=${user.domain.name}`,
+    `--project=${project.id}`,
+  ]
+    .map(shellWord)
+    .join(" ");
   return (
     <Page title="Account">
       <div className="columns" style={{ ["--column" as string]: "420px" }}>
@@ -106,9 +116,14 @@ export default function Account() {
           boxed
           title="Command line"
           actions={
-            <Button small onClick={() => perform(downloadCa)}>
-              Download the CA
-            </Button>
+            <>
+              <Button small onClick={() => perform(() => download(`${cluster}/program`))}>
+                Download kilonova
+              </Button>
+              <Button small onClick={() => perform(downloadCa)}>
+                Download the CA
+              </Button>
+            </>
           }
         >
           {provider ? (
@@ -116,9 +131,15 @@ export default function Account() {
           ) : (
             <>
               <p className="muted">
-                Save this as <code>~/.config/openstack/clouds.yaml</code>. Set <code>OS_CLOUD=kilonova</code>,
-                and put your password in <code>OS_PASSWORD</code>. With a second factor, create an application
-                credential instead.
+                The program <code>kilonova</code> is one file, for Linux on the hosts' architecture. Download
+                it, and log in:
+              </p>
+              <CopyBlock label="Commands to log in" text={`chmod +x kilonova\n${login}`} />
+              <p className="muted">
+                For <code>openstack</code> and Terraform, save this as{" "}
+                <code>~/.config/openstack/clouds.yaml</code>. Set <code>OS_CLOUD=kilonova</code>, and put your
+                password in <code>OS_PASSWORD</code>. With a second factor, create an application credential
+                instead.
               </p>
               <CopyBlock label="clouds.yaml" text={cloudsYaml("password", auth)} />
             </>

@@ -45,6 +45,7 @@ export default function Projects() {
 /** Edits the given project, or creates one. */
 function ProjectDialog({ project }: { project?: Entry }) {
   const ha = isTrue(String(project?.["kilonova:ha"]));
+  const erases = String(project?.["kilonova:recycle_bin"]).toLowerCase() === "false";
   const navigate = useNavigate();
   return (
     <FormDialog
@@ -56,7 +57,8 @@ function ProjectDialog({ project }: { project?: Entry }) {
           const protection = { ha: values.checked("ha") };
           if (protection.ha !== ha)
             await api.put(`${cluster}/projects/${project.id}/protection`, { protection });
-          const changes = values.edits(fields);
+          const bin = values.checked("erases") !== erases && { "kilonova:recycle_bin": String(erases) };
+          const changes = bin ? { ...values.edits(fields), ...bin } : values.edits(fields);
           return changes && api.patch(routeOf("project", project.id), { project: changes });
         }
         const body = { project: { ...fields, domain_id: values.optional("domain") } };
@@ -67,12 +69,20 @@ function ProjectDialog({ project }: { project?: Entry }) {
       <TextField name="name" label="Name" required defaultValue={project?.name} />
       <TextField name="description" label="Description" defaultValue={project?.description ?? ""} />
       {project ? (
-        <CheckField
-          name="ha"
-          label="High availability for new servers"
-          defaultChecked={ha}
-          hint="Existing servers are not changed."
-        />
+        <>
+          <CheckField
+            name="ha"
+            label="High availability for new servers"
+            defaultChecked={ha}
+            hint="Existing servers are not changed."
+          />
+          <CheckField
+            name="erases"
+            label="Erase deleted servers at once"
+            defaultChecked={erases}
+            hint="They skip the recycle bin, as Terraform and other tools expect."
+          />
+        </>
       ) : (
         <DomainField />
       )}

@@ -22,6 +22,7 @@ export interface Entry extends Named {
   domain_id: string;
   /** A property of projects. Clients can give it any type. */
   "kilonova:ha"?: unknown;
+  "kilonova:recycle_bin"?: unknown;
 }
 
 export interface User extends Entry {

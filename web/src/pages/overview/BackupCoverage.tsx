@@ -47,7 +47,7 @@ function Missing({ coverage }: { coverage: Schemas["BackupCoverage"] }) {
   return (
     <Section
       title="No recent backup"
-      description={`${missing} of ${count(servers, "server")} ${missing === 1 ? "has" : "have"} no backup from the last ${count(days, "day")}.`}
+      description={`${missing.toLocaleString("en")} of ${count(servers, "server")} ${missing === 1 ? "has" : "have"} no backup from the last ${count(days, "day")}.`}
       actions={actions}
     >
       <Table

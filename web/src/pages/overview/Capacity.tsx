@@ -1,53 +1,47 @@
-import type { UseQueryResult } from "@tanstack/react-query";
+import { useQuery } from "@tanstack/react-query";
 import { Link } from "react-router";
-import { Meter, Section } from "../../components";
-import { bytes, GiB, messageOf, MiB, percent } from "../../format";
-import type { Host, HostUsage, Resources } from "../hosts/nodes";
+import { Loaded, Meter, Section } from "../../components";
+import { bytes, percent } from "../../format";
+import { capacityQuery, type Resource } from "../capacity/trend";
 
-const sum = <T,>(items: T[], value: (item: T) => number) =>
-  items.reduce((total, item) => total + value(item), 0);
+const groups: Record<string, Record<string, string>> = {
+  "Promised to servers": { promised_vcpus: "vCPUs", promised_memory: "Memory", promised_disk: "Disk" },
+  "Really used": { cpu: "CPU", memory: "Memory", disk: "Disk" },
+};
+
+function Gauge({ label, resource }: { label: string; resource?: Resource }) {
+  if (typeof resource?.used !== "number")
+    return <Meter label={label} used={0} limit={0} text="Not reported yet" />;
+  const { used, limit, unit } = resource;
+  return (
+    <Meter
+      label={label}
+      used={used}
+      limit={limit ?? -1}
+      format={unit === "bytes" ? bytes : undefined}
+      text={unit === "share" ? `${percent(used)} on average` : undefined}
+    />
+  );
+}
 
 /** Compares what servers were promised with what the hosts measure. */
-export function Capacity({ hosts, usage }: { hosts: Host[]; usage: UseQueryResult<HostUsage[]> }) {
-  const up = hosts.filter((host) => host.state === "up" && host.role === "hypervisor");
-  const ids = new Set(up.map((host) => host.id));
-  const samples = usage.isSuccess ? usage.data.filter((sample) => ids.has(sample.id)) : [];
-  const cpu = sum(samples, (sample) => sample.cpu) / samples.length;
-  const promised = (resource: keyof Resources, unit: number) => ({
-    used: sum(up, (host) => host.used[resource]) * unit,
-    limit: sum(up, (host) => host.limit[resource]) * unit,
-  });
-  const measured = (used: Exclude<keyof HostUsage, "id" | "name">, total: typeof used) => ({
-    used: sum(samples, (sample) => sample[used]),
-    limit: sum(samples, (sample) => sample[total]),
-  });
+export function Capacity() {
   return (
     <Section title="Capacity" actions={<Link to="/capacity">History and trends</Link>}>
-      <div className="panel capacity">
-        <div className="stack" role="group" aria-label="Promised to servers">
-          <h3 className="eyebrow">Promised to servers</h3>
-          <Meter label="vCPUs" {...promised("vcpus", 1)} />
-          <Meter label="Memory" {...promised("memory_mib", MiB)} format={bytes} />
-          <Meter label="Disk" {...promised("disk_gib", GiB)} format={bytes} />
-        </div>
-        <div className="stack" role="group" aria-label="Really used">
-          <h3 className="eyebrow">Really used</h3>
-          {samples.length > 0 ? (
-            <>
-              <Meter label="CPU" used={cpu} limit={1} text={`${percent(cpu)} on average`} />
-              <Meter label="Memory" {...measured("memory", "memory_total")} format={bytes} />
-              <Meter label="Disk" {...measured("disk_used", "disk_total")} format={bytes} />
-            </>
-          ) : (
-            <p className="muted">
-              {usage.error ? messageOf(usage.error) : "No host has reported its usage yet."}
-            </p>
-          )}
-        </div>
-        {up.length < hosts.filter((host) => host.role === "hypervisor").length && (
-          <p className="muted">Hosts that are down are not counted.</p>
+      <Loaded query={useQuery(capacityQuery({}, "day"))}>
+        {({ capacity: { resources } }) => (
+          <div className="panel capacity">
+            {Object.entries(groups).map(([title, labels]) => (
+              <div key={title} className="stack" role="group" aria-label={title}>
+                <h3 className="eyebrow">{title}</h3>
+                {Object.entries(labels).map(([name, label]) => (
+                  <Gauge key={name} label={label} resource={resources.find((r) => r.name === name)} />
+                ))}
+              </div>
+            ))}
+          </div>
         )}
-      </div>
+      </Loaded>
     </Section>
   );
 }

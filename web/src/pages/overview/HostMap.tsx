@@ -1,75 +1,138 @@
-import { compute } from "../../api/client";
-import { useList } from "../../api/query";
-import { Badge, Section } from "../../components";
-import { count, percent } from "../../format";
-import { manyHosts, type Host, type HostUsage } from "../hosts/nodes";
-import { conditionOf, HostBadge, HostLink } from "../hosts/parts";
-import {
-  CountedSquares,
-  Legend,
-  mostServersRead,
-  ServerSquares,
-  stateOf,
-  stateOfVm,
-  tally,
-  type ServerSummary,
-  type State,
-} from "./squares";
+// The zones and hosts with their servers, and what the loss of the host under the pointer would do.
 
-/** Counts a host's servers by state. The servers themselves are more exact, if they were read. */
-function statesOn(host: Host, servers?: ServerSummary[]): (readonly [State, number])[] {
-  if (host.state === "down") return [["unknown", host.instances]];
-  if (servers) return servers.map((server) => [stateOf(server), 1]);
-  return Object.entries(host.vm_states ?? {}).map(([vmState, n]) => [stateOfVm(vmState), n]);
+import { Building2, Zap } from "lucide-react";
+import { useState, type ReactNode } from "react";
+import { cluster, withQuery } from "../../api/client";
+import { poll, useGet } from "../../api/query";
+import type { Reply, Schemas } from "../../api/schemas";
+import { Badge, Loaded, plainZone, Section } from "../../components";
+import { count, nameOf, printable } from "../../format";
+import { isSuspected, manyHosts, nodeRoute, type Host, type HostUsage } from "../hosts/nodes";
+import { conditionOf, HostLink } from "../hosts/parts";
+import { HostTile, statesOn, StayDownLink } from "./HostTile";
+import { Legend, mostServersNamed, StateBar, tally } from "./squares";
+
+type Zone = Schemas["ZoneStatus"];
+
+/** Reads the servers of each host by its ID, unless there are too many to name. */
+function useNamedServers(hosts: Host[]) {
+  const few = hosts.length <= manyHosts && hosts.every((host) => host.instances <= mostServersNamed);
+  const open = hosts.map(({ id }) => id).join();
+  const query = useGet<Schemas["ServerTree"]>(
+    few && withQuery(`${cluster}/server-tree`, { by: "host", all_projects: true, open }),
+  );
+  return (host: Host) =>
+    query.isSuccess ? (query.data.groups.find(({ id }) => id === host.id)?.servers ?? []) : undefined;
 }
 
-/** Shows a tile for each host. For a large cluster it needs nothing but the list of hosts. */
-export function HostMap({ hosts, usage }: { hosts: Host[]; usage?: HostUsage[] }) {
+interface HostMapProps {
+  hosts: Host[];
+  usage?: HostUsage[];
+  zones?: Zone[];
+}
+
+/** For a large cluster, the map needs nothing but the list of hosts. */
+export function HostMap({ hosts, usage, zones }: HostMapProps) {
   const dense = hosts.length > manyHosts;
-  const few = !dense && hosts.reduce((n, host) => n + host.instances, 0) <= mostServersRead;
-  const query = useList<ServerSummary>(few && `${compute}/servers/detail?all_tenants=1`, "servers");
-  const servers = query.isError ? undefined : query.data;
-  const serversOn = (host: Host) => servers?.filter((s) => s["OS-EXT-SRV-ATTR:host"] === host.name).reverse();
+  const serversOn = useNamedServers(hosts);
+  const [pointed, setPointed] = useState<string>();
+  const [pinned, setPinned] = useState<string>();
+  const upHost = (id?: string) => hosts.find((host) => host.id === id && host.state === "up");
+  const chosen = upHost(pinned) ?? upHost(pointed);
+  const unsettled = hosts.some(isSuspected);
+  const forecast = useGet<Reply<"getNodesByNodeLoss">>(
+    !!chosen && !unsettled && `${nodeRoute(chosen.id)}/loss`,
+    { every: dense ? poll.slow : poll.normal },
+  );
+  const loss = forecast.isSuccess ? forecast.data.loss : undefined;
   const most = Math.max(...hosts.map((host) => host.instances));
-  const columns = Math.max(dense ? 12 : 18, Math.ceil(Math.sqrt(most * 3)));
+  const columns = Math.max(dense ? 12 : 24, Math.ceil(Math.sqrt(most * 3)));
   const healthy = (host: Host) => Number(conditionOf(host)[0] === "good" && !host.vm_states?.error);
   const ordered = dense ? hosts.toSorted((a, b) => healthy(a) - healthy(b)) : hosts;
+  const tiles = (some: Host[], label: string) => (
+    <ul className={dense ? "host-map dense" : "host-map"} aria-label={label}>
+      {some.map((host) => (
+        <HostTile
+          key={host.id}
+          {...{ host, dense, columns, loss }}
+          servers={serversOn(host)}
+          load={usage?.find(({ id }) => id === host.id)}
+          chosen={host === chosen}
+          pinned={host.id === pinned}
+          onPoint={(on) => setPointed(on ? host.id : undefined)}
+          onPin={() => setPinned(host.id === pinned ? undefined : host.id)}
+        />
+      ))}
+    </ul>
+  );
+  const zonesOf = (some: Host[]) => some.map(({ zone }) => zone).sort();
+  // A zone that has only a witness comes last.
+  const zoneNames = [
+    ...new Set([...zonesOf(hosts.filter(({ role }) => role !== "witness")), ...zonesOf(hosts)]),
+  ];
   return (
     <Section
       title="Hosts"
-      actions={<Legend counts={tally(hosts.flatMap((h) => statesOn(h, serversOn(h))))} />}
+      actions={<Legend counts={tally(hosts.flatMap((host) => statesOn(host, serversOn(host))))} />}
     >
-      <ul className={dense ? "host-map dense" : "host-map"} aria-label="Hosts">
-        {ordered.map((host) => {
-          const own = serversOn(host);
-          const load = usage?.find((u) => u.id === host.id);
-          const [tone] = conditionOf(host);
-          return (
-            <li key={host.id} className={`host-tile ${tone}`}>
-              <div className="host-tile-head">
-                <HostLink name={host.name} />
-                {!dense && host.raft === "leader" && <span className="eyebrow">leader</span>}
-                {(!dense || tone !== "good") && <HostBadge host={host} />}
-              </div>
-              {own ? (
-                <ServerSquares servers={own} state={host.state === "up" ? stateOf : () => "unknown"} />
-              ) : (
-                <CountedSquares counts={tally(statesOn(host))} columns={columns} />
-              )}
-              {!dense && (
-                <p className="muted">
-                  {host.role === "witness" ? "Witness" : count(host.instances, "server")}
-                  {load && host.state === "up" && ` · CPU ${percent(load.cpu)}`}
-                  {!!load?.memory_total &&
-                    host.state === "up" &&
-                    ` · memory ${percent(load.memory / load.memory_total)}`}
-                </p>
-              )}
-            </li>
-          );
-        })}
-      </ul>
+      {zoneNames.length === 1 ? (
+        tiles(ordered, "Hosts")
+      ) : (
+        <div className="zones">
+          {zoneNames.map((name) => {
+            const own = ordered.filter(({ zone }) => zone === name);
+            return (
+              <ZoneFrame key={name} name={name} hosts={own} status={zones?.find((z) => z.name === name)}>
+                {tiles(own, `Hosts in ${printable(plainZone(name))}`)}
+              </ZoneFrame>
+            );
+          })}
+        </div>
+      )}
+      <div className={chosen ? "forecast shown" : "forecast"} role="status" aria-label="If a host fails">
+        <Zap />
+        {!chosen ? (
+          <p>Point at a host, or tap it, to see what its loss would do.</p>
+        ) : unsettled ? (
+          <p>There is no forecast until the cluster knows which hosts are down.</p>
+        ) : (
+          <Loaded query={forecast}>
+            {({ loss }) => (
+              <p>
+                <strong>If {nameOf(chosen)} fails:</strong> {loss.text}{" "}
+                {dense && <StayDownLink host={chosen} loss={loss} />}
+              </p>
+            )}
+          </Loaded>
+        )}
+      </div>
     </Section>
+  );
+}
+
+function ZoneFrame(props: { name: string; hosts: Host[]; status?: Zone; children: ReactNode }) {
+  const { name, hosts, status, children } = props;
+  const hypervisors = hosts.filter(({ role }) => role !== "witness").length;
+  return (
+    <div
+      className={hypervisors > 0 ? "zone" : "zone witnesses"}
+      style={{ flexGrow: Math.min(hypervisors, 4) }}
+    >
+      <div className="host-tile-head">
+        <Building2 />
+        <h3>{printable(plainZone(name))}</h3>
+        {status && !status.quorum && <Badge tone="warn">needed for the quorum</Badge>}
+      </div>
+      {children}
+      {status && (
+        <div className="zone-loss">
+          {Object.keys(status.servers).length > 0 && <StateBar counts={status.servers} />}
+          <p>
+            <strong>If this zone is lost:</strong> {status.loss}
+          </p>
+        </div>
+      )}
+    </div>
   );
 }
 

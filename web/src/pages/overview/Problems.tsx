@@ -19,27 +19,13 @@ export interface Problem {
 const shownAtFirst = 6;
 const mostLinks = 3;
 
-export function problem(
-  key: string,
-  tone: Problem["tone"],
-  label: string,
-  link: ReactNode,
-  text: string,
-): Problem {
-  return {
-    key: `${label} ${key}`,
-    tone,
-    label,
-    text: (
-      <>
-        {link} <Message text={printable(text)} />
-      </>
-    ),
-  };
-}
+const pages: Record<string, [path: string, label: string] | undefined> = {
+  failover: ["/hosts", "Failover"],
+  capacity: ["/capacity", "Capacity"],
+};
 
-/** Shows a finding with links to the first objects that it is about, or else to the page that has its cure. */
-function Finding({ check: { name, text, about } }: { check: Check }) {
+/** Shows a finding with links to the first objects that it is about, or else, unless plain, to its cure. */
+export function Finding({ check: { name, text, about }, plain }: { check: Check; plain?: boolean }) {
   const { isAdmin } = useSession();
   const links = (about?.first ?? []).slice(0, mostLinks).map((object, i) => (
     <Fragment key={object.id}>
@@ -48,10 +34,10 @@ function Finding({ check: { name, text, about } }: { check: Check }) {
     </Fragment>
   ));
   if (!about?.after) {
-    const [to, label] = name === "failover" ? ["/hosts", "Failover"] : ["/protection", "Details"];
+    const [to, label] = pages[name] ?? ["/protection", "Details"];
     return (
       <>
-        <Message text={printable(text)} /> {about ? links : <Link to={to}>{label}</Link>}
+        <Message text={printable(text)} /> {about ? links : !plain && <Link to={to}>{label}</Link>}
       </>
     );
   }
@@ -77,14 +63,13 @@ export function findings(status: Schemas["Status"] | undefined, level: "problem"
     }));
 }
 
-/** Lists problems, the serious ones first. Without any, it shows nothing. */
-export function Problems({ problems }: { problems: Problem[] }) {
+/** Lists problems, or risks if it has that title. Without any, it shows nothing. */
+export function Problems({ problems, title }: { problems: Problem[]; title?: "Risks" }) {
   const [all, setAll] = useState(false);
   if (problems.length === 0) return null;
-  const ordered = problems.toSorted((a, b) => Number(b.tone === "bad") - Number(a.tone === "bad"));
   return (
     <Section
-      title="Needs attention"
+      title={title ?? "Needs attention"}
       actions={
         problems.length > shownAtFirst && (
           <Button small onClick={() => setAll(!all)}>
@@ -93,8 +78,8 @@ export function Problems({ problems }: { problems: Problem[] }) {
         )
       }
     >
-      <ul className="panel findings problems" aria-label="Problems">
-        {ordered.slice(0, all ? undefined : shownAtFirst).map(({ key, tone, label, text }) => (
+      <ul className="panel findings problems" aria-label={title ?? "Problems"}>
+        {problems.slice(0, all ? undefined : shownAtFirst).map(({ key, tone, label, text }) => (
           <li key={key}>
             <Badge tone={tone}>{label}</Badge>
             <p>{text}</p>

@@ -13,7 +13,7 @@ import {
   Legend,
   mostServersRead,
   onDeadHost,
-  ServerSquares,
+  ServerMarks,
   stateOf,
   tally,
   type ServerSummary,
@@ -60,7 +60,7 @@ function Servers({ servers }: { servers: ServerSummary[] }) {
         description={servers.length > shown.length && `These are the newest ${shown.length}.`}
         actions={<Link to="/servers">All servers</Link>}
       >
-        <ServerSquares servers={shown} state={state} />
+        <ServerMarks servers={shown} state={state} />
         <Legend counts={tally(shown.map((server) => [state(server), 1]))} />
       </Section>
     </>

@@ -1,8 +1,9 @@
-// Servers as small squares in the colour of their state.
+// Servers as small squares in the colour of their state, or of what a loss would do to them.
 
 import { Link } from "react-router";
 import type { Named } from "../../auth/session";
 import { nameOf } from "../../format";
+import "./squares.css";
 
 export interface ServerSummary extends Named {
   status: string;
@@ -16,12 +17,20 @@ export interface ServerSummary extends Named {
 /** The most servers that the overview reads one by one. */
 export const mostServersRead = 200;
 
+/** The most servers that one group shows by name. */
+export const mostServersNamed = 40;
+
 const labels = {
   running: "running",
   busy: "changing",
   stopped: "stopped",
   error: "in error",
   unknown: "unreachable",
+  failover: "would restart",
+  intact: "would wait",
+  restore: "would need a restore",
+  partial: "would lose a disk",
+  lost: "would be lost",
 };
 
 export type State = keyof typeof labels;
@@ -39,6 +48,12 @@ const vmStates: Record<string, State | undefined> = {
 
 export const stateOfVm = (vmState: string): State => vmStates[vmState] ?? "stopped";
 
+export function stateOfStatus(status: string): State {
+  if (["ACTIVE", "RESCUE"].includes(status)) return "running";
+  if (/BUILD|REBOOT|RESIZE|MIGRATING|PASSWORD/.test(status)) return "busy";
+  return status === "ERROR" ? "error" : "stopped";
+}
+
 export const onDeadHost = (server: ServerSummary) => ["UNKNOWN", "DOWN"].includes(server.host_status ?? "");
 
 export function stateOf(server: ServerSummary): State {
@@ -54,9 +69,9 @@ export function tally(entries: (readonly [State, number])[]): Counts {
 const present = (counts: Counts) => states.filter((state) => counts[state]);
 const describe = (counts: Counts, state: State) => `${counts[state]?.toLocaleString("en")} ${labels[state]}`;
 
-export function Legend({ counts }: { counts: Counts }) {
+export function Legend({ counts, label = "Servers by state" }: { counts: Counts; label?: string }) {
   return (
-    <ul className="legend" aria-label="Servers by state">
+    <ul className="legend" aria-label={label}>
       {present(counts).map((state) => (
         <li key={state}>
           <span className={`square ${state}`} /> {describe(counts, state)}
@@ -66,27 +81,37 @@ export function Legend({ counts }: { counts: Counts }) {
   );
 }
 
-/** Links each square to its server. The keyboard skips them, and uses the lists of servers. */
-export function ServerSquares({
-  servers,
-  state,
-}: {
-  servers: ServerSummary[];
-  state: (s: ServerSummary) => State;
-}) {
+/** Shows the counts as parts of one bar. */
+export function StateBar({ counts }: { counts: Counts }) {
   return (
-    <div className="squares">
+    <div className="state-bar" aria-hidden="true">
+      {present(counts).map((state) => (
+        <span key={state} className={`square ${state}`} style={{ flexGrow: counts[state] }} />
+      ))}
+    </div>
+  );
+}
+
+/** Links to each server, with its name if there are few. The keyboard skips them, and uses the lists of servers. */
+export function ServerMarks<T extends Named>({ servers, state }: { servers: T[]; state: (s: T) => State }) {
+  const named = servers.length <= mostServersNamed;
+  if (servers.length === 0) return null;
+  return (
+    <div className={named ? "chips" : "squares"}>
       {servers.map((server) => {
         const title = `${nameOf(server)}: ${labels[state(server)]}`;
         return (
           <Link
             key={server.id}
             to={`/servers/${server.id}`}
-            className={`square ${state(server)}`}
+            className={state(server)}
             tabIndex={-1}
             title={title}
             aria-label={title}
-          />
+          >
+            <span className={`square ${state(server)}`} />
+            {named && <span>{nameOf(server)}</span>}
+          </Link>
         );
       })}
     </div>
@@ -94,7 +119,15 @@ export function ServerSquares({
 }
 
 /** Draws squares from counts alone, with one element for each state, however many servers there are. */
-export function CountedSquares({ counts, columns }: { counts: Counts; columns: number }) {
+export function CountedSquares({
+  counts,
+  total,
+  columns,
+}: {
+  counts: Counts;
+  total: number;
+  columns: number;
+}) {
   let drawn = 0;
   const paths = present(counts).map((state) => {
     let d = "";
@@ -103,11 +136,11 @@ export function CountedSquares({ counts, columns }: { counts: Counts; columns: n
     }
     return <path key={state} className={`square ${state}`} d={d} />;
   });
-  if (drawn === 0) return null;
+  if (total === 0) return null;
   return (
     <svg
       className="counted-squares"
-      viewBox={`0 0 ${columns * 5 - 1} ${Math.ceil(drawn / columns) * 5 - 1}`}
+      viewBox={`0 0 ${columns * 5 - 1} ${Math.ceil(Math.max(drawn, total) / columns) * 5 - 1}`}
       role="img"
       aria-label={present(counts)
         .map((state) => describe(counts, state))

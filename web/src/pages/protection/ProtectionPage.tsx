@@ -1,5 +1,6 @@
 // What a failure would cost, and which protection is missing. "kilonova status" shows the same.
 
+import { Flame, ServerCrash, type LucideIcon } from "lucide-react";
 import { Link } from "react-router";
 import { api, cluster } from "../../api/client";
 import { poll } from "../../api/query";
@@ -9,38 +10,14 @@ import { Badge, Loaded, Page, perform, Section, Table, Time, type Actions } from
 import { DialogButton, ObjectLink } from "../../components/objects";
 import { nameOf, printable } from "../../format";
 import { useHasTarget } from "../backups/backup";
+import { Legend, StateBar, type Counts } from "../overview/squares";
 import { changeProtection } from "../servers/protect";
-import { Command } from "./Command";
+import { Checklist } from "./Checklist";
 import { ProtectDialog } from "./ProtectDialog";
 import { toneOf, useStatus, type Check, type ServerStatus } from "./status";
 import "./protection.css";
 
 const mostServers = 200;
-
-/** The pages on which each kind of finding is fixed. Those about servers are fixed in the table. */
-const places: Record<string, [label: string, path: string] | undefined> = {
-  hosts: ["Hosts", "/hosts"],
-  target: ["Targets", "/backups/targets"],
-  "off-site": ["Targets", "/backups/targets"],
-  standby: ["Standbys", "/backups/standbys"],
-  mail: ["Mail", "/settings/mail"],
-};
-
-function Finding({ check: { name, level, text, cure, about } }: { check: Check }) {
-  const place = about?.type === "backup_schedule" ? ["Schedules", "/backups/schedules"] : places[name];
-  return (
-    <li>
-      <Badge tone={toneOf(level)}>{level === "ok" ? "OK" : level}</Badge>
-      <div>
-        <p>
-          {printable(text)} {level !== "ok" && place?.[1] && <Link to={place[1]}>{place[0]}</Link>}
-        </p>
-        {cure && name === "state" && <span className="muted">As root on a node: </span>}
-        {cure && <Command text={cure} />}
-      </div>
-    </li>
-  );
-}
 
 const failovers: Record<string, [level: string, text: string] | undefined> = {
   protected: ["ok", "Protected"],
@@ -182,6 +159,29 @@ function Volumes({ status: { volumes, volume_total: total } }: { status: Schemas
   );
 }
 
+function Loss({
+  Icon,
+  title,
+  text,
+  counts = {},
+}: {
+  Icon: LucideIcon;
+  title: string;
+  text: string;
+  counts?: Counts;
+}) {
+  return (
+    <section className="panel">
+      <h2>
+        <Icon /> {title}
+      </h2>
+      <StateBar counts={counts} />
+      {Object.keys(counts).length > 1 && <Legend counts={counts} label={title} />}
+      <p>{text}</p>
+    </section>
+  );
+}
+
 export default function ProtectionPage() {
   const { isAdmin } = useSession();
   const protect = isAdmin && (
@@ -192,40 +192,29 @@ export default function ProtectionPage() {
   return (
     <Page title="Protection" description="What a failure would cost, and what is missing." actions={protect}>
       <Loaded query={useStatus(mostServers, poll.normal)}>
-        {({ status }) => {
-          const open = status.checks.filter(({ level }) => level !== "ok");
-          const fine = status.checks.filter(({ level }) => level === "ok");
-          return (
-            <>
-              {status.host_loss && (
-                <dl className="protection-losses">
-                  <div className="panel">
-                    <dt className="eyebrow">If their host is lost</dt>
-                    <dd>{status.host_loss}</dd>
-                  </div>
-                  <div className="panel">
-                    <dt className="eyebrow">If the cluster is lost</dt>
-                    <dd>{status.cluster_loss}</dd>
-                  </div>
-                </dl>
-              )}
-              {status.checks.length > 0 && (
-                <ul className="panel protect-steps" aria-label="Findings">
-                  {open.map((check) => (
-                    <Finding key={check.text} check={check} />
-                  ))}
-                  {fine.length > 0 && (
-                    <Finding
-                      check={{ name: "", level: "ok", text: fine.map(({ text }) => text).join(" ") }}
-                    />
-                  )}
-                </ul>
-              )}
-              <Servers status={status} />
-              {status.volume_total > 0 && <Volumes status={status} />}
-            </>
-          );
-        }}
+        {({ status }) => (
+          <>
+            {status.host_loss && (
+              <div className="protection-losses">
+                <Loss
+                  Icon={ServerCrash}
+                  title="If their host is lost"
+                  text={status.host_loss}
+                  counts={status.host_outcomes}
+                />
+                <Loss
+                  Icon={Flame}
+                  title="If the cluster is lost"
+                  text={status.cluster_loss}
+                  counts={status.cluster_outcomes}
+                />
+              </div>
+            )}
+            <Checklist status={status} />
+            <Servers status={status} />
+            {status.volume_total > 0 && <Volumes status={status} />}
+          </>
+        )}
       </Loaded>
     </Page>
   );

@@ -7,7 +7,7 @@ export type Check = Schemas["StatusCheck"];
 export type ServerStatus = Schemas["ServerStatus"];
 
 /** Reads the protection of the cluster, or of a member's project, with up to so many servers. */
-export function useStatus(limit: number, every?: number) {
+export function useStatus(limit: number, every?: number | false) {
   return useGet<Reply<"getStatus">>(withQuery(`${cluster}/status`, { limit: String(limit) }), { every });
 }
 

@@ -138,7 +138,8 @@ function Consequences({ servers, keptFor }: { servers: Listed[]; keptFor: number
       {erased.length > 0 && (
         <p>
           <strong>{subject(erased, "is", "are")} erased at once, and this cannot be undone.</strong>{" "}
-          {keptFor > 0 && "The recycle bin takes no server that is archived, has no host or has never run. "}
+          {keptFor > 0 &&
+            "The recycle bin takes no server that is archived, has no host or has never run, or whose project declines it. "}
           Local disks and snapshots are lost. Attached volumes are kept, unless they are set to be deleted
           with the server.
         </p>

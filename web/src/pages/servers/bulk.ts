@@ -1,13 +1,13 @@
 // Sends one request for each of several servers.
 
+import type { Named } from "../../auth/session";
 import { count, messageOf, nameOf } from "../../format";
-import type { Listed as Server } from "./listed";
 
 const parallelRequests = 4;
 const mostNamed = 8;
 
 /** Sends the action to the servers while the dialog is open. It returns the message of each failure. */
-export async function sendToAll(
+export async function sendToAll<Server extends Named>(
   send: (server: Server) => Promise<unknown>,
   servers: Server[],
   isOpen: () => boolean,
@@ -28,13 +28,13 @@ export async function sendToAll(
   return { accepted, failures };
 }
 
-export function listNames(servers: Server[]): string {
+export function listNames(servers: Named[]): string {
   const names = servers.slice(0, mostNamed).map(nameOf).join(", ");
   return servers.length > mostNamed ? `${names} and ${servers.length - mostNamed} more` : names;
 }
 
 /** Says what was done before the user closed the dialog. */
-export function describeCancelled(verb: string, total: number, accepted: Server[], failed: Server[]): string {
+export function describeCancelled(verb: string, total: number, accepted: Named[], failed: Named[]): string {
   const left = total - accepted.length - failed.length;
   return [
     left > 0 ? `Cancelled for ${left} of ${count(total, "server")}.` : "It was too late to cancel.",

@@ -17,6 +17,7 @@ export interface Image extends Named {
   min_disk: number;
   min_ram: number;
   os_type?: string;
+  os_distro?: string;
   hw_firmware_type?: string;
 }
 

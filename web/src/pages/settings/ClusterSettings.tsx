@@ -16,6 +16,14 @@ const placements: Choices = {
   pack: { label: "Pack", hint: "A new server goes to the fullest host that has the capacity." },
 };
 
+const survivals: Choices = {
+  host: { label: "A host", hint: "The copies of a disk are on different hosts, which can be in one zone." },
+  zone: {
+    label: "A zone",
+    hint: "The copies are in different zones, and the reserve covers the largest. Each write waits for the link between the zones.",
+  },
+};
+
 const rebalancing: Choices = {
   off: { label: "Off", hint: "The cluster is rebalanced only when an administrator asks for it." },
   suggest: {
@@ -134,24 +142,24 @@ function Leases({ settings }: { settings: Settings }) {
 }
 
 function Placement({ settings }: { settings: Settings }) {
+  const reserved = count(settings.reserve_nodes, "host") + (settings.survive === "zone" ? " or a zone" : "");
   return (
     <Group
       title="Placement"
       description="Where servers start, and what is kept free."
       settings={settings}
-      keys={["placement", "reserve_nodes", "restarts", "guest_overhead_mib", "cold_start_wait"]}
+      keys={["placement", "survive", "reserve_nodes", "restarts", "guest_overhead_mib", "cold_start_wait"]}
       shown={[
         ["New servers", placements[settings.placement]?.label],
-        [
-          "Reserve",
-          settings.reserve_nodes > 0 ? `For the loss of ${count(settings.reserve_nodes, "host")}` : "None",
-        ],
+        ["Survive the loss of", survivals[settings.survive]?.label],
+        ["Reserve", settings.reserve_nodes > 0 ? `For the loss of ${reserved}` : "None"],
         ["Failovers at once", settings.restarts],
         ["Memory overhead", `${settings.guest_overhead_mib} MiB for each new server`],
         ["Wait after a cold start", settings.cold_start_wait],
       ]}
     >
       <Radios name="placement" label="New servers" choices={placements} value={settings.placement} />
+      <Radios name="survive" label="Survive the loss of" choices={survivals} value={settings.survive} />
       <TextField
         name="reserve_nodes"
         label="Reserve"

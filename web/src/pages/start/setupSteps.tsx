@@ -1,7 +1,7 @@
 // The steps that create what a server needs.
 
 import { Link } from "react-router";
-import { Notice } from "../../components";
+import { FormDialog, Notice } from "../../components";
 import { lookUp, ObjectLink, type ApiObject } from "../../components/objects";
 import { count } from "../../format";
 import { DefaultFlavorsDialog } from "../compute/flavorDialogs";
@@ -12,6 +12,7 @@ import { Uploads } from "../images/uploads";
 import { externalNetworkOf, externalNetworks, interfacesOf } from "../networks/model";
 import { CreateNetworkDialog, NoBridge, ProviderNetworkDialog } from "../networks/networkDialogs";
 import { CreateRouterDialog, GatewayDialog } from "../networks/routerDialogs";
+import { createPrivateNetwork } from "../servers/create/catalog";
 import { serverNetworks, type Facts } from "./facts";
 import type { Step } from "./Step";
 
@@ -74,6 +75,18 @@ export function externalStep(facts: Facts): Step {
     const router = n.routers.find((r) => interfacesOf(r, n).length > 0);
     const text = "A router connects your network to the external network, and makes floating IPs possible.";
     if (networks.length === 0) return { ...step, text: `${text} Create the network first.` };
+    if (!router && networks.every((net) => net.project_id !== facts.projectId)) {
+      const dialog = (
+        <FormDialog
+          title="Create network and router"
+          submitLabel="Create"
+          onSubmit={() => createPrivateNetwork(facts.projectId)}
+        >
+          <p>The project gets a private network with a subnet, and a router to the external network.</p>
+        </FormDialog>
+      );
+      return { ...step, text, buttons: [["Create network and router", dialog]] };
+    }
     return {
       ...step,
       text,

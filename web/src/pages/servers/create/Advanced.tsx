@@ -11,7 +11,15 @@ import { PoolField } from "../../pools/pool";
 import { useVolumeTypeOptions } from "../../volumes/volume";
 import { optionsOf } from "../choices";
 import { takesServers } from "../server";
-import { countOf, hasLocalDisk, imageIdOf, leastDiskOf, makesVolume, type Order } from "./order";
+import {
+  countOf,
+  hasLocalDisk,
+  hasVolumeType,
+  imageIdOf,
+  leastDiskOf,
+  makesVolume,
+  type Order,
+} from "./order";
 import { bind, withEmpty, type PartProps as Props } from "./part";
 import { CheckList } from "./sections";
 
@@ -43,6 +51,7 @@ export function Advanced(props: Props) {
         {own && (
           <>
             <RootDisk {...props} />
+            {hasVolumeType(props.order) && <VolumeType {...props} />}
             {props.order.networks.length > 0 && <FiltersAndAddress {...props} />}
             <Placement {...props} />
           </>
@@ -77,25 +86,28 @@ function NewVolume({ leastDisk, ...props }: Props & { leastDisk: number }) {
   const blank =
     props.order.intent === "iso" ? "The volume starts empty, and the ISO image is a CD-ROM. " : "";
   return (
-    <div className="field-row">
-      <TextField
-        label="Volume size (GiB)"
-        type="number"
-        min={leastDisk}
-        {...bind(props, "volumeSize")}
-        hint={`${blank}The volume is kept when the server is deleted.`}
-        required
-      />
-      <Loaded query={useVolumeTypeOptions()}>
-        {(types) => (
-          <SelectField
-            label="Volume type"
-            {...bind(props, "volumeType")}
-            options={withEmpty("Default", types)}
-          />
-        )}
-      </Loaded>
-    </div>
+    <TextField
+      label="Volume size (GiB)"
+      type="number"
+      min={leastDisk}
+      {...bind(props, "volumeSize")}
+      hint={`${blank}The volume is kept when the server is deleted.`}
+      required
+    />
+  );
+}
+
+function VolumeType(props: Props) {
+  return (
+    <Loaded query={useVolumeTypeOptions()}>
+      {(types) => (
+        <SelectField
+          label="Volume type"
+          {...bind(props, "volumeType")}
+          options={withEmpty("Default", types)}
+        />
+      )}
+    </Loaded>
   );
 }
 

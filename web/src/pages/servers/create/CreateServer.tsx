@@ -1,6 +1,6 @@
 import { useEffect, useRef } from "react";
 import { Link, useNavigate } from "react-router";
-import { api, compute, getAll, network } from "../../../api/client";
+import { api, compute, getAll, network, withQuery } from "../../../api/client";
 import { poll } from "../../../api/query";
 import { useSession } from "../../../auth/session";
 import {
@@ -23,11 +23,18 @@ import { followUp, readUntil } from "../followUp";
 import { act, serverPath, type Server } from "../server";
 import { cloneServer, cloneSnapshot } from "../snapshots";
 import { Advanced } from "./Advanced";
-import { loadCatalog, offerOf, type Catalog } from "./catalog";
+import {
+  createPrivateNetwork,
+  loadCatalog,
+  loadGateways,
+  newNetwork,
+  offerOf,
+  type Catalog,
+} from "./catalog";
 import { commandOf } from "./command";
 import { useOrder } from "./draft";
 import { nightlyCommand, scheduleNightly, useNightly } from "./nightly";
-import { countOf, driversOf, gatewayOf, isCopy, poolOf, requestOf, type Order } from "./order";
+import { canFloat, countOf, driversOf, isCopy, poolOf, requestOf, type Order } from "./order";
 import { demandsOf, exceeds, leftOf, QuotaPanel, QuotaShortage, useQuota, type QuotaSet } from "./quota";
 import { KeyField, Networking, Protection, Size } from "./sections";
 import { Source } from "./source";
@@ -53,14 +60,28 @@ export function CreateServer() {
   );
 }
 
-/** Gives the server's first port a new floating IP. */
-async function addFloatingIp(serverId: string, order: Order, external: string) {
-  const path = `${network}/ports?device_id=${serverId}&network_id=${order.networks[0]}`;
-  const [port] = await getAll<{ id: string }>(path, "ports");
-  if (!port) throw new Error("It has no port.");
-  await api.post(`${network}/floatingips`, {
-    floatingip: { floating_network_id: external, port_id: port.id },
-  });
+/** The API names one server, or the reservation of several. */
+interface Made {
+  server?: { id: string };
+  reservation_id?: string;
+}
+
+/** Gives each server's port on the first network a new floating IP. */
+async function addFloatingIps({ server, reservation_id }: Made, order: Order, catalog: Catalog) {
+  const [first = ""] = order.networks;
+  const servers = server
+    ? [server]
+    : await getAll<{ id: string }>(withQuery(`${compute}/servers`, { reservation_id }), "servers");
+  for (const { id } of servers) {
+    const [port] = await getAll<{ id: string }>(
+      `${network}/ports?device_id=${id}&network_id=${first}`,
+      "ports",
+    );
+    if (!port) throw new Error("It has no port.");
+    await api.post(`${network}/floatingips`, {
+      floatingip: { floating_network_id: catalog.gateways[first], port_id: port.id },
+    });
+  }
 }
 
 /** Puts a CD into the first empty drive. The API allows that only once the server is built. */
@@ -73,7 +94,7 @@ async function insertWhenBuilt(serverId: string, image: string) {
   await act(server, { insertMedium: { imageRef: image } });
 }
 
-/** Carries out the order, and returns the ID of the first server unless the user has abandoned a clone. */
+/** Carries out the order, and returns the ID of the server or the reservation, unless the user has abandoned a clone. */
 async function place(order: Order, catalog: Catalog, wanted: () => boolean): Promise<string | undefined> {
   const name = order.name.trim();
   const pool = poolOf(order);
@@ -82,21 +103,18 @@ async function place(order: Order, catalog: Catalog, wanted: () => boolean): Pro
     return order.snapshot
       ? cloneSnapshot(order.snapshot, name, pool)
       : cloneServer(order.original, name, wanted, pool);
-  const { server } = await api.post<{ server: { id: string } }>(
-    `${compute}/servers`,
-    requestOf(order, catalog),
-  );
-  // The server exists from here on, so a failure must not leave the form open to be submitted again.
+  const made = await api.post<Made>(`${compute}/servers`, requestOf(order, catalog));
+  // The servers exist from here on, so a failure must not leave the form open to be submitted again.
+  const id = made.server?.id;
   const drivers = driversOf(order);
-  if (drivers)
-    followUp(`insert the drivers CD of ${printable(name)}`, () => insertWhenBuilt(server.id, drivers));
-  const external = order.floating && gatewayOf(order, catalog);
-  if (external) {
-    await addFloatingIp(server.id, order, external).catch((error: unknown) =>
-      toast(`${printable(name)} was created, but got no floating IP. ${messageOf(error)}`, "bad"),
+  if (id && drivers)
+    followUp(`insert the drivers CD of ${printable(name)}`, () => insertWhenBuilt(id, drivers));
+  if (order.floating && canFloat(order, catalog)) {
+    await addFloatingIps(made, order, catalog).catch((error: unknown) =>
+      toast(`${printable(name)} was created, but lacks a floating IP. ${messageOf(error)}`, "bad"),
     );
   }
-  return server.id;
+  return id ?? made.reservation_id;
 }
 
 function useIsMounted(): () => boolean {
@@ -122,7 +140,7 @@ function CreateForm({
   const { project } = useSession();
   const offer = offerOf(catalog, project.id);
   const draft = useOrder(offer);
-  const floatingAvailable = leftOf(quota, "floatingip") > 0;
+  const floatingAvailable = leftOf(quota, "floatingip") >= countOf(draft.order);
   const fromScratch = !isCopy(draft.order) && draft.order.intent !== "template";
   const nightly = useNightly();
   const order = {
@@ -138,7 +156,14 @@ function CreateForm({
 
   const create = async () => {
     if (needsSchedule) await scheduleNightly(); // No server is created if its backups cannot be.
-    const id = await place(order, catalog, isMounted);
+    let [networks, gateways] = [order.networks, catalog.gateways];
+    if (fromScratch && networks.includes(newNetwork)) {
+      const made = await createPrivateNetwork(project.id);
+      networks = networks.map((id) => (id === newNetwork ? made : id));
+      draft.set({ networks }); // The network stays if the server is refused.
+      gateways = await loadGateways(project.id);
+    }
+    const id = await place({ ...order, networks }, { ...catalog, gateways }, isMounted);
     if (!id) return;
     draft.forget();
     toast(`Creating ${n === 1 ? printable(order.name) : count(n, "server")}.`);
@@ -171,8 +196,8 @@ function CreateForm({
             <Source {...part} />
             {fromScratch && (
               <>
-                <Protection {...part} nightly={nightly} />
                 <Size {...part} customSizes={customSizes} />
+                <Protection {...part} nightly={nightly} />
                 <Networking {...part} floatingAvailable={floatingAvailable} />
               </>
             )}

@@ -8,6 +8,7 @@ import { optionsOf } from "../choices";
 import { describeSize } from "../server";
 import { disksOfTemplate, nicsOfTemplate, sizeOfTemplate } from "../templates";
 import { templateOf } from "./order";
+import { newNetwork } from "./catalog";
 import { bind, withEmpty, type PartProps } from "./part";
 
 export function FromTemplate(props: PartProps) {
@@ -48,7 +49,10 @@ export function FromTemplate(props: PartProps) {
             <SelectField
               label="Other network"
               {...bind(props, "otherNetwork")}
-              options={withEmpty("As the template", optionsOf(offer.networks))}
+              options={withEmpty(
+                "As the template",
+                optionsOf(offer.networks.filter(({ id }) => id !== newNetwork)),
+              )}
             />
           </div>
         </>

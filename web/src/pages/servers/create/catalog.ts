@@ -1,6 +1,6 @@
 // What the create form can choose from.
 
-import { compute, getAll, network } from "../../../api/client";
+import { api, compute, getAll, network } from "../../../api/client";
 import type { Named } from "../../../auth/session";
 import type { Port, Router } from "../../networks/model";
 import * as choices from "../choices";
@@ -20,7 +20,7 @@ export interface Catalog {
   templates: Template[];
 }
 
-async function loadGateways(project: string): Promise<Catalog["gateways"]> {
+export async function loadGateways(project: string): Promise<Catalog["gateways"]> {
   const [routers, ports] = await Promise.all([
     getAll<Router>(`${network}/routers?project_id=${project}`, "routers"),
     getAll<Port>(`${network}/ports?project_id=${project}&device_owner=network:router_interface`, "ports"),
@@ -51,6 +51,26 @@ export async function loadCatalog(project: string): Promise<Catalog> {
   return { images, flavors, volumes, networks, gateways, securityGroups, serverGroups, keys, templates };
 }
 
+/** Stands for the private network that the cluster would create with a router, in place of its ID. */
+export const newNetwork = "new";
+
+/** Creates the project's private network and its router, unless they exist. It returns the network's ID. */
+export async function createPrivateNetwork(project: string): Promise<string> {
+  const path = `${network}/auto-allocated-topology/${project}`;
+  return (await api.get<{ auto_allocated_topology: { id: string } }>(path)).auto_allocated_topology.id;
+}
+
+/** A project that has no way out is offered a new network, if there is an external one. */
+function networksFor({ networks, gateways }: Catalog, project: string): choices.Network[] {
+  const existing = choices.connectable(networks, project);
+  if (Object.keys(gateways).length > 0 || !networks.some((n) => n["router:external"])) return existing;
+  const flags = { shared: false, "router:external": false, port_security_enabled: true };
+  return [
+    ...existing,
+    { id: newNetwork, name: "New private network", project_id: project, subnets: [], ...flags },
+  ];
+}
+
 /** Returns the part of the catalog that the form offers. */
 export function offerOf(catalog: Catalog, project: string): Catalog {
   return {
@@ -60,7 +80,7 @@ export function offerOf(catalog: Catalog, project: string): Catalog {
       .filter(({ id }) => !catalog.templates.some((t) => t.id === id)),
     templates: catalog.templates.filter(({ status }) => status === "available"),
     volumes: catalog.volumes.filter((v) => v.bootable === "true" && v.status === "available"),
-    networks: choices.connectable(catalog.networks, project),
+    networks: networksFor(catalog, project),
     securityGroups: choices.usableBy(catalog.securityGroups, project),
   };
 }

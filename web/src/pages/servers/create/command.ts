@@ -3,7 +3,7 @@
 import type { Named } from "../../../auth/session";
 import { pasteable, printable, shellWord } from "../../../format";
 import { haKey, replicasKey } from "../server";
-import type { Catalog } from "./catalog";
+import { newNetwork, type Catalog } from "./catalog";
 import * as orders from "./order";
 import type { Order } from "./order";
 
@@ -43,8 +43,13 @@ function bootFlags(order: Order, catalog: Catalog) {
   return [
     flag("image", reference(catalog.images, orders.imageIdOf(order)) || "IMAGE"),
     onVolume && flag("boot-from-volume", order.volumeSize || "SIZE"),
-    onVolume && order.volumeType && flag("volume-type", order.volumeType),
   ];
+}
+
+function volumeFlags(order: Order, openstack: boolean) {
+  const [size, type] = [order.dataVolume, orders.volumeTypeOf(order)];
+  if (!openstack) return [size && flag("add-volume", `${size}G`), type && flag("volume-type", type)];
+  return [size && flag("block-device", `source_type=blank,destination_type=volume,volume_size=${size}`)];
 }
 
 function sizeFlags(order: Order, catalog: Catalog, openstack: boolean) {
@@ -57,17 +62,22 @@ function sizeFlags(order: Order, catalog: Catalog, openstack: boolean) {
   ];
 }
 
+const groupFlags = (order: Order, catalog: Catalog) =>
+  order.securityGroups.map((id) => flag("security-group", reference(catalog.securityGroups, id)));
+
+/** Whether "--floating-ip" alone creates the network that the server is to be on. */
+const getsNewNetwork = (order: Order) => order.floating && order.networks.join() === newNetwork;
+
 function networkFlags(order: Order, catalog: Catalog, openstack: boolean) {
   if (order.networks.length === 0) return [openstack ? "--nic none" : "--network none"];
+  if (!openstack && getsNewNetwork(order)) return groupFlags(order, catalog);
   const address = openstack && orders.fixedIpOf(order);
   const nic = (id: string, i: number) =>
     address && i === 0
       ? flag("nic", `net-id=${id},${address.includes(":") ? "v6" : "v4"}-fixed-ip=${address}`)
       : flag("network", reference(catalog.networks, id));
-  return [
-    ...order.networks.map(nic),
-    ...order.securityGroups.map((id) => flag("security-group", reference(catalog.securityGroups, id))),
-  ];
+  const networks = order.networks.map((id) => (id === newNetwork ? "auto_allocated_network" : id));
+  return [...networks.map(nic), ...groupFlags(order, catalog)];
 }
 
 /** "openstack" has no --ha, so it gets the properties that the cluster would set. */
@@ -102,7 +112,7 @@ function withUserData(command: string, userData: string): string {
 }
 
 /**
- * Only "openstack" sets a server group and a fixed IP. Only "kilonova" sets the type of a boot
+ * Only "openstack" sets a server group and a fixed IP. Only "kilonova" sets the type of a
  * volume, and installs on one. A comment names what the command leaves out.
  */
 export function commandOf(order: Order, catalog: Catalog): string {
@@ -113,19 +123,24 @@ export function commandOf(order: Order, catalog: Catalog): string {
     Boolean,
   );
   const openstack =
-    extras.length > 0 && !(orders.makesVolume(order) && (order.intent === "iso" || order.volumeType));
+    extras.length > 0 &&
+    !(orders.makesVolume(order) && order.intent === "iso") &&
+    !orders.volumeTypeOf(order);
   const count = orders.countOf(order);
   const userData = orders.userDataOf(order);
   const drivers = orders.driversOf(order);
-  const floating = order.floating && orders.gatewayOf(order, catalog);
+  const floating = order.floating && orders.canFloat(order, catalog);
+  const external = catalog.gateways[order.networks[0] ?? ""];
   const properties = Object.entries(orders.imagePropertiesOf(order, catalog)).map((pair) => pair.join("="));
   const pool = orders.poolOf(order);
   const create = [
     openstack ? "openstack --os-compute-api-version 2.74 server create" : "kilonova server create",
     ...bootFlags(order, catalog),
     ...sizeFlags(order, catalog, openstack),
+    ...volumeFlags(order, openstack),
     pool && (openstack ? flag("hint", `${orders.poolHint}=${pool}`) : flag("pool", pool)),
     ...networkFlags(order, catalog, openstack),
+    floating && !openstack && "--floating-ip",
     order.key && flag("key-name", orPlaceholder(order.key, "KEY")),
     ...haFlags(order, openstack),
     order.zone && flag("availability-zone", orPlaceholder(order.zone, "ZONE")),
@@ -139,12 +154,18 @@ export function commandOf(order: Order, catalog: Catalog): string {
   ];
   return [
     properties.length > 0 && `# First give the image these properties: ${properties.join(" ")}`,
+    order.networks.includes(newNetwork) &&
+      (openstack || !getsNewNetwork(order)) &&
+      "openstack network auto allocated topology create",
     withUserData(create.filter(Boolean).join(" \\\n  "), userData),
     !openstack && extras.length > 0 && `# This command cannot set ${extras.join(" or ")}.`,
     drivers &&
       `kilonova server cdrom insert ${lastArgument(name)} ${shellWord(reference(catalog.images, drivers))}`,
     floating &&
-      `kilonova floating-ip create ${shellWord(reference(catalog.networks, floating))} ${flag("server", name)}`,
+      openstack &&
+      (external && count === 1
+        ? `kilonova floating-ip create ${shellWord(reference(catalog.networks, external))} ${flag("server", name)}`
+        : "# This command adds no floating IP."),
   ]
     .filter(Boolean)
     .join("\n");

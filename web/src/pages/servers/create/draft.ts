@@ -7,7 +7,7 @@ import { currentSession, onSessionChange, scopeOf, useSession } from "../../../a
 import { useServerOptions } from "../../volumes/volume";
 import { isInstaller, type Flavor, type Image } from "../choices";
 import { haKey, isTrue } from "../server";
-import type { Catalog } from "./catalog";
+import { newNetwork, type Catalog } from "./catalog";
 import { imageIdOf, isWindows, leastDiskOf, type Order } from "./order";
 
 type Draft = Partial<Order>;
@@ -38,6 +38,8 @@ function restore(key: string, offer: Catalog): Draft {
   for (const field of Object.keys(lists) as (keyof typeof lists)[]) {
     if (draft[field] && !lists[field].some(({ id }) => id === draft[field])) draft[field] = "";
   }
+  if (!networks.some(({ id }) => id === newNetwork) && draft.networks?.includes(newNetwork))
+    delete draft.networks;
   if (draft.key && !offer.keys.includes(draft.key)) delete draft.key;
   return draft;
 }
@@ -101,11 +103,12 @@ function complete(draft: Draft, first: Catalog, offer: Catalog, haByProject: boo
       drivers: "",
       fixedIp: "",
       securityGroups: [],
-      floating: true,
+      dataVolume: "",
       backups: false,
     },
     ...{ userData: "", serverGroup: "", zone: "", host: "", tags: "", pool: "" },
     ...{ template: pick(({ templates }) => templates[0])?.id ?? "", otherFlavor: "", otherNetwork: "" },
+    floating: Number(draft.count ?? 1) <= 1,
     storage: "local",
     timeZone: Intl.DateTimeFormat().resolvedOptions().timeZone,
     volumeSize: String(Math.max(leastDiskOf(image), windows ? windowsSize.disk : 20)),

@@ -6,6 +6,7 @@ import { useSession } from "../../../auth/session";
 import { messageOf, nameOf, shellWord } from "../../../format";
 import { schedulesUrl, useTargets, type Schedule } from "../../backups/backup";
 import { day, suggestedDays as days } from "../../backups/period";
+import { useServerOptions } from "../../volumes/volume";
 import { nightlyTag } from "./order";
 
 const time = "02:30";
@@ -18,11 +19,12 @@ export interface Nightly {
 }
 
 /** A time of day, or a cron expression that restricts no day. */
-const runsDaily = ({ schedule }: Schedule) => /^(hourly|daily|\d+:\d+|\S+ \S+ \* \* \*)$/i.test(schedule);
+const runsDaily = (schedule: string) => /^(hourly|daily|\d+:\d+|\S+ \S+ \* \* \*)$/i.test(schedule);
 
 export function useNightly(): Nightly {
   const { isAdmin, project } = useSession();
   const targets = useTargets();
+  const ofCluster = useServerOptions().data?.cluster_backups;
   const path = withQuery(schedulesUrl, { all_projects: isAdmin || undefined });
   const schedules = useList<Schedule>(path, "backup_schedules", { every: poll.slow });
   if (!targets.data || !schedules.data) {
@@ -30,8 +32,9 @@ export function useNightly(): Nightly {
     return { state: "unavailable", hint: error ? messageOf(error) : "Reading the schedules…" };
   }
   const ours = schedules.data.filter((s) => s.all_projects || s.project_id === project.id);
-  const whole = ours.find((s) => s.enabled && (s.all_projects || s.project) && runsDaily(s));
+  const whole = ours.find((s) => s.enabled && (s.all_projects || s.project) && runsDaily(s.schedule));
   if (whole) return { state: "covered", hint: `The schedule ${nameOf(whole)} covers the whole project.` };
+  if (ofCluster?.some(runsDaily)) return { state: "covered", hint: "The cluster backs up every project." };
   const tagged = ours.filter((s) => s.tag === nightlyTag);
   const running = tagged.find((s) => s.enabled);
   if (running) return { state: "scheduled", hint: `It joins the schedule ${nameOf(running)}.` };

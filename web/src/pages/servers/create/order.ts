@@ -4,7 +4,7 @@ import { GiB } from "../../../format";
 import type { Image } from "../choices";
 import { haKey, type FlavorSize } from "../server";
 import { flavorRefOf, sizeOf, type TypedSize } from "../size";
-import type { Catalog } from "./catalog";
+import { newNetwork, type Catalog } from "./catalog";
 
 /** What the server starts from. Objects are given by their IDs. */
 interface Source {
@@ -31,6 +31,8 @@ interface Hardware {
   /** The pool of a root disk that has the size of the flavor, or of all disks of a copy. */
   pool: string;
   volumeSize: string;
+  /** The size in GiB of an empty volume that is attached too, if any. */
+  dataVolume: string;
   volumeType: string;
   windows: boolean;
   /** An empty string leaves it to the image. */
@@ -84,6 +86,9 @@ export const makesVolume = (order: Order) => order.intent !== "volume" && order.
 export const hasLocalDisk = (order: Order) => order.intent !== "volume" && order.storage === "local";
 export const poolHint = "kilonova:pool";
 export const poolOf = (order: Order) => ((isCopy(order) || hasLocalDisk(order)) && order.pool) || undefined;
+/** All new volumes have one type. The command cannot name it together with a pool, so the form does not. */
+export const hasVolumeType = (order: Order) => makesVolume(order) || (!!order.dataVolume && !poolOf(order));
+export const volumeTypeOf = (order: Order) => (hasVolumeType(order) && order.volumeType) || undefined;
 export const driversOf = (order: Order) => (order.intent === "iso" && order.windows ? order.drivers : "");
 export const fixedIpOf = (order: Order) =>
   countOf(order) === 1 && order.networks.length > 0 ? order.fixedIp.trim() : "";
@@ -99,10 +104,9 @@ export function tagsOf(order: Order): string[] {
   return [...new Set([...typed, order.backups ? nightlyTag : ""])].filter(Boolean);
 }
 
-/** Returns the external network that could give the server a floating IP. */
-export function gatewayOf(order: Order, catalog: Catalog): string | undefined {
-  const single = countOf(order) === 1 && order.intent !== "template";
-  return single ? catalog.gateways[order.networks[0] ?? ""] : undefined;
+/** Whether a router connects the first network to the outside, or will. */
+export function canFloat({ intent, networks: [first = ""] }: Order, catalog: Catalog): boolean {
+  return intent !== "template" && (first === newNetwork || !!catalog.gateways[first]);
 }
 
 /** Returns the flavor, or the size that the fields start from without one. */
@@ -149,17 +153,25 @@ export function base64(data: Uint8Array): string {
   return btoa(Array.from(data, (byte) => String.fromCharCode(byte)).join(""));
 }
 
+type BlockDevice = { volume_size?: number; [field: string]: unknown };
+
 /** Returns the volumes that a server boots from. An installer gets a blank one, and is itself a CD-ROM. */
-export function bootVolumesOf(order: Order): { volume_size?: number; [field: string]: unknown }[] {
+function bootVolumesOf(order: Order): BlockDevice[] {
   if (hasLocalDisk(order)) return [];
   const root = { destination_type: "volume", boot_index: 0 };
   if (order.intent === "volume") return [{ ...root, source_type: "volume", uuid: order.volume }];
-  const made = { ...root, volume_size: Number(order.volumeSize), volume_type: order.volumeType || undefined };
+  const made = { ...root, volume_size: Number(order.volumeSize), volume_type: volumeTypeOf(order) };
   if (order.intent === "image") return [{ ...made, source_type: "image", uuid: order.image }];
   return [
     { ...made, source_type: "blank" },
     { source_type: "image", destination_type: "local", device_type: "cdrom", uuid: order.iso, boot_index: 1 },
   ];
+}
+
+export function blockDevicesOf(order: Order): BlockDevice[] {
+  const blank = { source_type: "blank", destination_type: "volume", boot_index: -1 };
+  const data = { ...blank, volume_size: Number(order.dataVolume), volume_type: volumeTypeOf(order) };
+  return [...bootVolumesOf(order), ...(order.dataVolume ? [data] : [])];
 }
 
 /** Returns the body of the request that creates the servers. */
@@ -174,6 +186,7 @@ export function requestOf(order: Order, catalog: Catalog) {
     user_data: base64(userData) || undefined,
     min_count: countOf(order),
     max_count: countOf(order),
+    return_reservation_id: countOf(order) > 1 || undefined,
   };
   if (order.intent === "template") {
     const networks = order.otherNetwork ? [{ uuid: order.otherNetwork }] : undefined;
@@ -186,13 +199,13 @@ export function requestOf(order: Order, catalog: Catalog) {
     fixed_ip: (i === 0 && fixedIpOf(order)) || undefined,
   }));
   const properties = imagePropertiesOf(order, catalog);
+  const devices = blockDevicesOf(order);
   return {
     server: {
       ...common,
       flavorRef: orderedFlavorRef(order, catalog),
-      ...(hasLocalDisk(order)
-        ? { imageRef: imageIdOf(order) }
-        : { block_device_mapping_v2: bootVolumesOf(order) }),
+      ...(hasLocalDisk(order) && { imageRef: imageIdOf(order) }),
+      ...(devices.length > 0 && { block_device_mapping_v2: devices }),
       ...(Object.keys(properties).length > 0 && { "kilonova:image_properties": properties }),
       networks: connected ? nics : "none",
       security_groups: connected ? order.securityGroups.map((name) => ({ name })) : [],

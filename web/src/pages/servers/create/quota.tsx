@@ -10,7 +10,7 @@ import { together } from "../../../components/objects";
 import { bytes, GiB, MiB, nameOf } from "../../../format";
 import { deletedStatus, listUrl } from "../listed";
 import type { Catalog } from "./catalog";
-import { bootVolumesOf, countOf, isCopy, orderedSize, templateOf, type Order } from "./order";
+import { blockDevicesOf, countOf, isCopy, orderedSize, templateOf, type Order } from "./order";
 
 /** Neutron calls the usage "used", and the other services "in_use". */
 export type QuotaSet = Record<string, { limit: number; in_use?: number; used?: number } | undefined>;
@@ -51,7 +51,7 @@ function needsOf(order: Order, catalog: Catalog) {
     return { vcpus: template.vcpus, ram: template.memory_mib, ...other, sizes: template.volumes_gib };
   }
   if (isCopy(order) || order.intent === "template") return { vcpus: 0, ram: 0, sizes: [] };
-  return { ...orderedSize(order, catalog), sizes: bootVolumesOf(order).flatMap((v) => v.volume_size ?? []) };
+  return { ...orderedSize(order, catalog), sizes: blockDevicesOf(order).flatMap((v) => v.volume_size ?? []) };
 }
 
 /** Lists what the order takes of each quota that has a limit. */

@@ -1,16 +1,19 @@
 // The fields of the create form that most new servers need.
 
 import { useSession } from "../../../auth/session";
-import { CheckField, FieldGroup, Notice, SelectField } from "../../../components";
+import { CheckField, FieldGroup, Notice, SelectField, TextField } from "../../../components";
 import { DialogButton } from "../../../components/objects";
-import { printable } from "../../../format";
+import { bytes, count, MiB, printable } from "../../../format";
 import { AddKeyDialog } from "../../compute/KeyPairs";
 import { useSecurityGroups } from "../../networks/securityRules";
 import { AllowDialog, allowsSsh } from "../../start/accessStep";
-import { flavorOptions, optionsOf } from "../choices";
+import { optionsOf } from "../choices";
+import type { FlavorSize } from "../server";
 import { SizeFields } from "../size";
+import { Cards, type Card } from "./Cards";
+import { newNetwork } from "./catalog";
 import type { Nightly } from "./nightly";
-import { baseOf, countOf, gatewayOf, hasLocalDisk, imageIdOf, leastDiskOf } from "./order";
+import { baseOf, canFloat, hasLocalDisk, imageIdOf, leastDiskOf } from "./order";
 import { bind, withEmpty, type PartProps as Props } from "./part";
 
 export function Protection({ order, set, nightly }: Props & { nightly: Nightly }) {
@@ -36,29 +39,52 @@ export function Protection({ order, set, nightly }: Props & { nightly: Nightly }
   );
 }
 
-export function Size({ order, offer, set, customSizes }: Props & { customSizes: boolean }) {
+export function Size({ customSizes, ...props }: Props & { customSizes: boolean }) {
+  const { order, offer, set } = props;
   const leastDisk = leastDiskOf(offer.images.find(({ id }) => id === imageIdOf(order)));
+  const cards: Card[] = optionsOf(offer.flavors).map((option, i) => ({
+    ...option,
+    detail: offer.flavors[i] && <FlavorDetail {...offer.flavors[i]} />,
+  }));
+  if (customSizes) cards.push({ value: "", label: "Custom", detail: "Only the typed size" });
   return (
-    <div className="columns server-pair server-size">
-      <SelectField
-        label="Flavor"
-        value={order.flavor}
-        onChange={({ target }) => set({ flavor: target.value, size: {} })}
-        options={withEmpty(
-          customSizes ? "None: only the typed size" : "Choose…",
-          flavorOptions(offer.flavors),
-        )}
-        required={!customSizes}
-      />
-      {customSizes && (
-        <SizeFields
-          base={baseOf(order, offer)}
-          typed={order.size}
-          onChange={(size) => set({ size })}
-          leastDisk={hasLocalDisk(order) ? leastDisk : undefined}
+    <>
+      <div className="server-sizes">
+        <Cards
+          label="Flavor"
+          cards={cards}
+          value={order.flavor}
+          onChange={(flavor) => set({ flavor, size: {} })}
         />
-      )}
-    </div>
+      </div>
+      <div className={customSizes ? "server-size custom" : "server-size"}>
+        {customSizes && (
+          <SizeFields
+            base={baseOf(order, offer)}
+            typed={order.size}
+            onChange={(size) => set({ size })}
+            leastDisk={hasLocalDisk(order) ? leastDisk : undefined}
+          />
+        )}
+        <TextField
+          label="Extra volume (GiB)"
+          type="number"
+          min={1}
+          placeholder="None"
+          {...bind(props, "dataVolume")}
+        />
+      </div>
+    </>
+  );
+}
+
+function FlavorDetail({ vcpus, ram, disk }: FlavorSize) {
+  return (
+    <>
+      {count(vcpus, "vCPU")} · {bytes(ram * MiB)}
+      <br />
+      {disk ? `${disk} GiB disk` : "Disk of the image"}
+    </>
   );
 }
 
@@ -118,18 +144,26 @@ function SshBlocked({ order, offer }: Props) {
 function FloatingIp({ available, ...props }: Props & { available: boolean }) {
   const { order, offer, set } = props;
   const external = offer.networks.find(({ id }) => id === order.networks[0])?.["router:external"];
+  const routed = canFloat(order, offer);
+  const needsNetwork = !routed && offer.networks.some(({ id }) => id === newNetwork);
   const obstacle =
     (external && "The server is on an external network, and needs none.") ||
-    (countOf(order) > 1 && "Add them to the servers afterwards.") ||
-    (!gatewayOf(order, offer) && "No router of this project connects its first network to the outside.") ||
-    (!available && "The project has used up its quota of floating IPs.");
+    (!routed && !needsNetwork && "No router of this project connects its first network to the outside.") ||
+    (!available && "The project has too little quota of floating IPs left.");
   return (
     <CheckField
       label="Floating IP"
-      checked={order.floating && !obstacle}
+      checked={order.floating && routed && !obstacle}
       disabled={!!obstacle}
-      onChange={({ target }) => set({ floating: target.checked })}
-      hint={obstacle || "A new address that reaches the server from outside."}
+      onChange={({ target }) =>
+        set({ floating: target.checked, ...(needsNetwork && { networks: [newNetwork] }) })
+      }
+      hint={
+        obstacle ||
+        (needsNetwork
+          ? "It puts the server on a new private network with a router."
+          : "A new address that reaches the server from outside.")
+      }
     />
   );
 }

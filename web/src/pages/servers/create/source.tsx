@@ -1,31 +1,34 @@
 // The first fields of the create form: the name, and what the server starts from.
 
+import { ArchiveRestore, Cloud, Copy, Disc3, HardDrive, LayoutTemplate, Plus } from "lucide-react";
 import { Link } from "react-router";
 import { useGet } from "../../../api/query";
 import type { Schemas } from "../../../api/schemas";
-import { CheckField, FieldGroup, Loaded, SelectField, TextField } from "../../../components";
+import { CheckField, Loaded, SelectField, TextField } from "../../../components";
 import { DialogButton } from "../../../components/objects";
 import { nameOf, parseTime } from "../../../format";
 import { backupsUrl, isRestorable } from "../../backups/backup";
 import { restoreExplanation } from "../../backups/dialogs";
 import { useServerNames } from "../../compute/lists";
 import { CatalogDialog, UploadDialog } from "../../images/addDialogs";
+import { SystemMark } from "../../images/SystemMark";
 import { Uploads } from "../../images/uploads";
 import { PoolField } from "../../pools/pool";
 import { isInstaller, optionsOf, volumeOptions } from "../choices";
 import { cloneExplanation } from "../snapshotDialogs";
 import { useServerSnapshots } from "../snapshots";
+import { Cards } from "./Cards";
 import { FromTemplate } from "./FromTemplate";
-import { countOf, hasCount, isCopy, isWindows, type Order } from "./order";
+import { countOf, hasCount, isCopy, isWindows, leastDiskOf, type Order } from "./order";
 import { bind, withEmpty, type PartProps } from "./part";
 
 const intents = [
-  { intent: "image", label: "Cloud image", hint: "Ready to boot", Fields: CloudImage },
-  { intent: "iso", label: "ISO installer", hint: "Onto an empty disk", Fields: Installer },
-  { intent: "template", label: "Template", hint: "A server that you saved", Fields: FromTemplate },
-  { intent: "clone", label: "Clone", hint: "A copy of a server", Fields: Original },
-  { intent: "backup", label: "Backup", hint: "Restore as a new server", Fields: Backup },
-  { intent: "volume", label: "Existing volume", hint: "A disk that you have", Fields: BootVolume },
+  { intent: "image", label: "Cloud image", Icon: Cloud, Fields: CloudImage },
+  { intent: "iso", label: "ISO installer", Icon: Disc3, Fields: Installer },
+  { intent: "template", label: "Template", Icon: LayoutTemplate, Fields: FromTemplate },
+  { intent: "clone", label: "Clone", Icon: Copy, Fields: Original },
+  { intent: "backup", label: "Backup", Icon: ArchiveRestore, Fields: Backup },
+  { intent: "volume", label: "Existing volume", Icon: HardDrive, Fields: BootVolume },
 ] as const;
 
 export function Source(props: PartProps) {
@@ -33,54 +36,46 @@ export function Source(props: PartProps) {
   const Fields = intents.find(({ intent }) => intent === order.intent)?.Fields ?? CloudImage;
   return (
     <>
-      <FieldGroup label="Start from">
-        <div className="server-intents">
-          {intents.map(({ intent, label, hint }) => (
-            <CheckField
-              key={intent}
-              type="radio"
-              name="intent"
-              label={label}
-              hint={hint}
-              checked={order.intent === intent}
-              onChange={() => set({ intent })}
-            />
-          ))}
-        </div>
-      </FieldGroup>
-      <div className={order.intent === "image" ? "columns server-pair" : "stack"}>
-        <div className="server-name-count">
-          <TextField
-            label="Name"
-            {...bind(props, "name")}
-            hint={countOf(order) > 1 && "The servers get the suffixes -1, -2 and so on."}
-            required
-            maxLength={250}
-            autoFocus
-          />
-          {hasCount(order) && (
-            <TextField label="Count" type="number" min={1} max={1000} required {...bind(props, "count")} />
-          )}
-        </div>
-        <Fields {...props} />
+      <div className="server-name-count">
+        <TextField
+          label="Name"
+          {...bind(props, "name")}
+          hint={countOf(order) > 1 && "The servers get the suffixes -1, -2 and so on."}
+          required
+          maxLength={250}
+          autoFocus
+        />
+        {hasCount(order) && (
+          <TextField label="Count" type="number" min={1} max={1000} required {...bind(props, "count")} />
+        )}
       </div>
+      <div className="server-intents">
+        <Cards
+          label="Start from"
+          cards={intents.map(({ intent, label, Icon }) => ({ value: intent, label, icon: <Icon /> }))}
+          value={order.intent}
+          onChange={(intent) => set({ intent: intent as Order["intent"] })}
+        />
+      </div>
+      <Fields {...props} />
       {isCopy(order) && <PoolField optional="As the original" {...bind(props, "pool")} />}
     </>
   );
 }
 
-function CloudImage(props: PartProps) {
-  const images = props.offer.images.filter((image) => !isInstaller(image));
+function CloudImage({ order, offer, set }: PartProps) {
+  const images = offer.images.filter((image) => !isInstaller(image));
+  const cards = optionsOf(images).map((option, i) => ({
+    ...option,
+    icon: <SystemMark origin={images[i]} />,
+    detail: `Disk from ${leastDiskOf(images[i])} GiB`,
+  }));
   return (
-    <div className="server-with-button">
-      <SelectField
-        label="Image"
-        {...bind(props, "image")}
-        options={withEmpty(images.length ? "Choose…" : "There is none yet", optionsOf(images))}
-        required
-      />
-      <DialogButton dialog={<CatalogDialog />}>Add cloud image</DialogButton>
-    </div>
+    <Cards label="Image" cards={cards} value={order.image} onChange={(image) => set({ image })}>
+      <DialogButton dialog={<CatalogDialog />}>
+        <Plus /> Add cloud image
+      </DialogButton>
+    </Cards>
   );
 }
 

@@ -1,24 +1,13 @@
 import { Link } from "react-router";
-import { image } from "../../../api/client";
-import { poll, useGet } from "../../../api/query";
+import { poll } from "../../../api/query";
 import { useSession } from "../../../auth/session";
 import { Badge, Properties, Section } from "../../../components";
 import { printable } from "../../../format";
-import type { Image } from "../../images/image";
 import { usePorts } from "../../networks/model";
-import { volumesUrl, type Volume } from "../../volumes/volume";
 import { loadNetworks, useLoad } from "../choices";
 import type { Server } from "../server";
 import { SshCommand } from "../SshCommand";
-
-/** Reads the properties of the image that the server, or else its first volume, was made from. */
-function useOrigin(server: Server) {
-  const once = { every: poll.never };
-  const [root] = server["os-extended-volumes:volumes_attached"];
-  const own = useGet<Image>(!!server.image && `${image}/images/${server.image.id}`, once).data;
-  const volume = useGet<{ volume: Volume }>(!server.image && !!root && `${volumesUrl}/${root.id}`, once).data;
-  return own ?? volume?.volume.volume_image_metadata;
-}
+import { bestAddressOf, useOrigin } from "./Header";
 
 /** Tells whether the server has ports, and all are on unmanaged networks. */
 function useUnmanaged(server: Server): boolean {
@@ -45,9 +34,8 @@ export function Connect({ server }: { server: Server }) {
   const unmanaged = useUnmanaged(server);
   const mayKeepAddress = useMayKeepAddress(server);
   const networks = Object.entries(server.addresses);
-  const all = networks.flatMap(([, addresses]) => addresses);
-  const floating = all.find((address) => address["OS-EXT-IPS:type"] === "floating");
-  const best = floating ?? all.find(({ addr }) => !addr.includes(":")) ?? all[0];
+  const best = bestAddressOf(server);
+  const floating = best?.["OS-EXT-IPS:type"] === "floating";
   const ports = (
     <Link to={`/servers/${server.id}/hardware#nics`}>{best ? "Add a floating IP" : "Add a NIC"}</Link>
   );

@@ -14,6 +14,7 @@ import { serverPath, useHostIsDown, type Server } from "../server";
 import { Backups } from "./Backups";
 import { ConsoleTab } from "./ConsoleTab";
 import { Hardware } from "./Hardware";
+import { ServerFacts, ServerMark } from "./Header";
 import { History, LastFailure } from "./History";
 import { OperatorSummary } from "./OperatorSummary";
 import { Placement } from "./Placement";
@@ -52,12 +53,14 @@ export function ServerPage({ id }: { id: string }) {
     <Page
       title={server ? nameOf(server) : "Server"}
       parent={{ label: "Servers", to: "/servers" }}
+      icon={server && <ServerMark server={server} />}
       status={current && <ServerStatus server={current} />}
       actions={current && <ActionButtons server={current} />}
     >
       <Loaded query={query}>
         {({ server }) => (
           <>
+            <ServerFacts server={server} />
             <Notices server={server} />
             {server.status === "SHUTOFF" && <ElsewhereNotice server={server.id} />}
             {!onlyServers && <RestoreNotice server={server} />}

@@ -20,7 +20,7 @@ import {
 import { DialogButton } from "../../../components/objects";
 import { nameOf, printable } from "../../../format";
 import { ActionButton } from "../actions";
-import { HostLink, LinkTo } from "../display";
+import { LinkTo } from "../display";
 import { misspelling } from "../metadataKeys";
 import { describeSize, serverPath, useHostIsDown, type Server } from "../server";
 import { Access } from "./Access";
@@ -42,20 +42,20 @@ export function Summary({ server }: Props) {
   ));
   return (
     <>
-      {!hostIsDown && <Graphs server={server} />}
       <div className="columns server-summary">
         <div className="stack">
           <Connect server={server} />
-          <Section title="Details" boxed actions={actions}>
-            <Details server={server} />
-          </Section>
-          <Metadata server={server} />
+          {!hostIsDown && <Graphs server={server} />}
+          <Notes server={server} />
+          <Tags server={server} />
         </div>
         <div className="stack">
           <ProtectionCard server={server} />
+          <Section title="Details" boxed actions={actions}>
+            <Details server={server} />
+          </Section>
           <PowerSettings server={server} />
-          <Notes server={server} />
-          <Tags server={server} />
+          <Metadata server={server} />
         </div>
       </div>
       {isAdmin && (
@@ -104,7 +104,6 @@ function Details({ server }: Props) {
           "Project",
           <LinkTo area="projects" id={server.tenant_id} among={owner && [owner.project]} />,
         ],
-        isAdmin && ["Host", <HostLink name={server["OS-EXT-SRV-ATTR:host"]} />],
         ["Availability zone", printable(plainZone(server["OS-EXT-AZ:availability_zone"]))],
         server.locked && ["Locked", printable(server.locked_reason ?? "Yes")],
         ["Created", <Time value={server.created} />],

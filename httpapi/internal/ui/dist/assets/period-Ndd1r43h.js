@@ -1,1 +1,0 @@
-import{s as a,R as o}from"./index-CcEFiB_l.js";const s=86400,e=7;function f(t){return t%s===0?a(t/s,"day"):o(t)}function i(t,n){return Number((t/n).toPrecision(4))}function c(t,n,r=0){return t===i(r,n)?r:Math.round((t??0)*n)}export{s as d,c as f,i,f as p,e as s};

@@ -1,1 +1,0 @@
-import{h as s,w as u,E as a}from"./index-CcEFiB_l.js";function o(t,r){return s(u(`${a}/status`,{limit:String(t)}),{every:r})}function e(t){return t==="problem"?"bad":t==="gap"?"warn":"good"}export{e as t,o as u};
