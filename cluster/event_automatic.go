@@ -112,5 +112,5 @@ func (s eventState) announceMove(in *Instance, op *Operation, m *Migration) {
 		s.announceInstance(in, action, true, cmp.Or(op.Failure, "The migration ended with the status "+m.Status+"."))
 		return
 	}
-	s.announceInstance(in, action, false, "Moved from "+s.node().nodeName(m.From)+" to "+s.node().nodeName(cmp.Or(m.To, in.Node))+".")
+	s.announceInstance(in, action, false, "Moved from "+s.t.hostInText(m.From)+" to "+s.t.hostInText(cmp.Or(m.To, in.Node))+".")
 }

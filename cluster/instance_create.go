@@ -152,7 +152,7 @@ func (s instanceState) accepts(id NodeID, r Resources) *Error {
 		return err
 	}
 	if n, _ := s.t.nodes.Get(id); n.Service.Disabled || n.Service.Draining {
-		return s.t.wording.takesNone(n)
+		return s.t.takesNone(n)
 	}
 	return s.fits(id, r)
 }
@@ -180,13 +180,13 @@ func (s instanceState) serves(id NodeID) *Error {
 	case n.Lost != nil, s.node().expelled(id):
 		return s.t.wording.errorf(NoRoom, "The node %s is declared dead", s.t.hostInText(n.ID))
 	case n.Service.ForcedDown:
-		return s.t.wording.takesNone(n)
+		return s.t.takesNone(n)
 	}
 	return nil
 }
 
-func (w wording) takesNone(n *Node) *Error {
-	return w.errorf(NoRoom, "The node %s does not accept new instances", n.Name)
+func (t *tables) takesNone(n *Node) *Error {
+	return t.wording.errorf(NoRoom, "The node %s does not accept new instances", t.hostInText(n.ID))
 }
 
 // fits tells why a node has no room for so much; nil: it has.

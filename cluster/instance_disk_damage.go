@@ -113,7 +113,7 @@ func (s instanceState) reportReplicaDamage(in *Instance, o *ReportDiskDamage) ([
 // outdateDamaged gives up the replica or the third copy on a node because it is damaged.
 func (s instanceState) outdateDamaged(in *Instance, node NodeID, why string) {
 	epoch := in.ReplicaOn(node).Epoch
-	s.event().announceInstance(in, "server.disk_damaged", true, "in the replica on "+s.node().nodeName(node)+", "+why)
+	s.event().announceInstance(in, "server.disk_damaged", true, "in the replica on "+s.t.hostInText(node)+", "+why)
 	switch {
 	case in.Replica == nil || in.Replica.Node != node:
 		s.outdateThird(in, why)

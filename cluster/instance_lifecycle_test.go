@@ -264,7 +264,7 @@ func TestRemoveNode_ByForceLeavesNothingBehind(t *testing.T) {
 	w.do(&RemoveNode{ID: "n2", Force: true})
 
 	in := w.wantState("a", VMError, TaskNone, PowerNoState)
-	if in.Node != "" || in.Epoch != epoch+1 || !strings.Contains(in.Status.Fault.Message, "host-n2") {
+	if in.Node != "" || in.Epoch != epoch+1 || !strings.Contains(w.s.View().ReplaceHosts(in.Status.Fault.Message, ""), "host-n2") {
 		t.Fatalf("instance is %+v", in)
 	}
 	v := w.s.View()

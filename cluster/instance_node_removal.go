@@ -52,7 +52,7 @@ func (s instanceState) salvage(old *Instance, n *Node) {
 	}
 	in := old.Clone()
 	s.dropOperation(in)
-	s.endActions(in, resultError, fmt.Sprintf("The node %s was removed from the cluster.", n.Name))
+	s.endActions(in, resultError, fmt.Sprintf("The node %s was removed from the cluster.", s.t.hostInText(n.ID)))
 	if in.Mode.away() {
 		s.keepCopied(in)
 		s.offload(in, in.Mode.Shelved)
@@ -82,9 +82,9 @@ func (s instanceState) lose(in *Instance, n *Node, copies bool) {
 	c.Node = ""
 	c.Epoch, c.Epochs.Disk = c.newEpoch(), 0
 	c.Generation++
-	why := fmt.Sprintf("The node %s was removed from the cluster.", n.Name)
+	why := fmt.Sprintf("The node %s was removed from the cluster.", s.t.hostInText(n.ID))
 	if alone := s.t.tied(in); copies && alone != "" {
-		why = clip(fmt.Sprintf("The node %s was removed from the cluster: %s.", n.Name, alone), maxText)
+		why = clip(fmt.Sprintf("The node %s was removed from the cluster: %s.", s.t.hostInText(n.ID), alone), maxText)
 	}
 	c.Status = Status{VM: VMError, Fault: &Fault{Code: faultCode, Message: why, Created: s.t.meta.Time}}
 	s.endActions(c, resultError, why)
@@ -143,14 +143,14 @@ func (s instanceState) leaveBehind(in *Instance, n *Node) {
 		if c, ok := s.t.instances.Get(in.ID); ok {
 			c = c.Clone()
 			c.Status.Fault.Message = s.t.wording.sprintf(
-				"The instance was on node %s of the original cluster when the backup was taken.", n.Name)
+				"The instance was on node %s of the original cluster when the backup was taken.", s.t.hostInText(n.ID))
 			c.Mode.Reclaim = 0
 			s.saveInstance(c)
 		}
 		return
 	}
 	c := in.Clone()
-	s.endActions(c, resultError, fmt.Sprintf("The cluster that node %s was part of was restored from a backup.", n.Name))
+	s.endActions(c, resultError, fmt.Sprintf("The cluster that node %s was part of was restored from a backup.", s.t.hostInText(n.ID)))
 	s.offload(c, "")
 	s.saveInstance(c)
 }

@@ -85,7 +85,7 @@ func (s instanceState) recoverInstance(o *RecoverInstance) ([]string, *Error) {
 
 // checkRecovery refuses to start an instance from a copy on a node.
 func (s instanceState) checkRecovery(in *Instance, node NodeID) *Error {
-	switch name := s.node().nodeName(node); {
+	switch name := s.t.hostInText(node); {
 	case in.betweenNodes() || in.Mode.Await != "" || in.Mode.Restore != "" || in.RunsFromBackup():
 		return Errorf(Conflict, "Instance %s is being moved or restored. Wait for that, or evacuate it if its host is down.", in.ID)
 	case in.Mode.Reclaim != 0 || in.Mode.away() && !s.t.unshelvesDamaged(in):
@@ -105,10 +105,10 @@ func (s instanceState) checkRecovery(in *Instance, node NodeID) *Error {
 	needs := s.t.volumeNeeds(in.ID, nil)
 	for _, b := range needs.Backends() {
 		if !s.t.poolIsOn(b.name, node) {
-			return Errorf(Conflict, "The copy is on %s, which lacks the server's pool. Run `kilonova pool add %s --node %[1]s --dir PATH` first.", n.Name, b.name)
+			return Errorf(Conflict, "The copy is on %s, which lacks the server's pool. Run `kilonova pool add %s --node %[1]s --dir PATH` first.", s.t.hostInText(node), b.name)
 		}
 		if !n.ReachesBackend(b) {
-			return unreachable(n, b)
+			return s.t.unreachable(n, b)
 		}
 	}
 	return firstOf(s.keepsOn(node, room), s.groupAdmits(in, node), s.hardwareAdmits(in, &in.Spec.Flavor, node))

@@ -166,7 +166,7 @@ func (s instanceState) describeFindings(all []ScrubFinding) string {
 	for _, f := range all {
 		what, where := "the copies differ", fmt.Sprintf("at offset %d", f.Offset)
 		if f.Kind != FindingUndecided {
-			what = fmt.Sprintf("the copy on %s is %s", s.node().nodeName(f.Node), f.Kind)
+			what = fmt.Sprintf("the copy on %s is %s", s.t.hostInText(f.Node), f.Kind)
 		}
 		if f.Offset == OffsetOfSize {
 			where = "in the size"

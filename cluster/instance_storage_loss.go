@@ -61,7 +61,7 @@ func (s instanceState) failOverInstance(o *FailOverInstance) ([]string, *Error) 
 	}
 	in := old.Clone()
 	from, _ := s.t.nodes.Get(in.Node)
-	s.event().announceInstance(in, "server.storage_lost", true, unreachable(from, backend).Message+".")
+	s.event().announceInstance(in, "server.storage_lost", true, s.t.unreachable(from, backend).Message+".")
 	s.restartElsewhere(in, By{}, true)
 	ids, err := s.placeMove(&PlaceMove{ID: o.ID, Operation: in.Op.ID, Node: o.Node, Explanation: o.Explanation,
 		Answers: s.t.allKnow(ProofCommands)})

@@ -262,7 +262,11 @@ func (s nodeState) startWithNeutronDefaults(first ProjectID) {
 // takeOut removes a node from all domains and deletes its record. c is of the kind nodeLeaving.
 func (s nodeState) takeOut(c nodeChange) {
 	s.notifyNodeChange(c)
+	gone := removal{Node: c.node.ID, At: s.t.meta.Time}
+	if s.t.allKnow(TimelineCommands) { // The leaving node counts, or the last one would always pass.
+		gone.Name = c.node.Name
+	}
 	s.dropNode(c.node)
-	s.putRemoval(removal{Node: c.node.ID, At: s.t.meta.Time})
+	s.putRemoval(gone)
 	s.notifyNodeChange(nodeChange{kind: nodeRemoved, node: c.node})
 }

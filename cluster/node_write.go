@@ -45,4 +45,5 @@ func (s nodeState) putJoinToken(j *JoinToken) { s.t.joinTokens.Set(j.ID, j) }
 type removal struct {
 	Node NodeID `json:"node"`
 	At   Time   `json:"at"`
+	Name string `json:"name,omitempty" since:"18"` // for the messages that mention it
 }

@@ -167,7 +167,7 @@ func TestRestoreCluster_NothingIsPlacedBeforeTheOperatorConfirms(t *testing.T) {
 	if _, ok := v.Instance("c"); ok {
 		t.Error("the instance that was being deleted is there")
 	}
-	if in := w.instance("b"); in.Status.VM != VMError || !strings.Contains(in.Status.Fault.Message, "host-n1") {
+	if in := w.instance("b"); in.Status.VM != VMError || !strings.Contains(v.ReplaceHosts(in.Status.Fault.Message, ""), "host-n1") {
 		t.Errorf("the instance with a local disk is %+v, %+v", in.Status, in.Status.Fault)
 	}
 	for range v.JoinTokens() {

@@ -1,6 +1,9 @@
 package cluster
 
-import "regexp"
+import (
+	"cmp"
+	"regexp"
+)
 
 // hostInText returns how a message that members may read names a node: by its ID, for which only
 // administrators get the name. Earlier command sets wrote the name.
@@ -24,11 +27,24 @@ func (v *View) ReplaceHosts(message, text string) string {
 func (t *tables) replaceHosts(message, text string) string {
 	return possibleID.ReplaceAllStringFunc(message, func(word string) string {
 		n, exists := t.nodes.Get(NodeID(word))
-		if _, removed := t.removed.Get(NodeID(word)); text != "" && (exists || removed) {
-			return text
-		} else if exists {
-			return n.Name
+		gone, removed := t.removed.Get(NodeID(word))
+		switch {
+		case exists:
+			return cmp.Or(text, n.Name)
+		case removed:
+			return cmp.Or(text, gone.Name, word)
 		}
 		return word
 	})
+}
+
+// IsHostName reports whether a node has a name, or had it when it was removed. Earlier command sets kept no
+// names of removed nodes.
+func (v *View) IsHostName(name string) bool {
+	_, found := v.NodeNamed(name)
+	tablesOf(v).removed.Scan(func(_ NodeID, gone removal) bool {
+		found = found || gone.Name == name
+		return !found
+	})
+	return found
 }

@@ -92,7 +92,7 @@ func (s volumeState) checkVolumeFits(v *Volume, id NodeID) *Error {
 	case !ok:
 		return Errorf(NoRoom, "The node %.64s is not in the cluster", id)
 	case !n.ReachesBackend(v.Backend()):
-		return unreachable(n, v.Backend())
+		return s.t.unreachable(n, v.Backend())
 	case v.Backend().ClusterWide():
 		return nil
 	}

@@ -40,7 +40,7 @@ func (s volumeState) attachVolume(o *AttachVolume) ([]string, *Error) {
 			return nil, err
 		}
 		if n, ok := s.t.nodes.Get(in.Node); ok && s.t.poolFailed(in.Node, v.Backend()) {
-			return nil, unreachable(n, v.Backend())
+			return nil, s.t.unreachable(n, v.Backend())
 		}
 	}
 	if in.Node != "" {

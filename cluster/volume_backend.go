@@ -148,14 +148,14 @@ func (n *Node) ReachesBackend(b VolumeBackend) bool {
 }
 
 // unreachable is the refusal to use a backend on a node that does not reach it.
-func unreachable(n *Node, b VolumeBackend) *Error {
+func (t *tables) unreachable(n *Node, b VolumeBackend) *Error {
 	if b.kind == PoolCeph {
-		return Errorf(Conflict, "The node %s cannot reach the Ceph pool %s", n.Name, b.name)
+		return Errorf(Conflict, "The node %s cannot reach the Ceph pool %s", t.hostInText(n.ID), b.name)
 	}
 	if b.named() {
-		return Errorf(Conflict, "The pool %s is not available on node %s", b.name, n.Name)
+		return Errorf(Conflict, "The pool %s is not available on node %s", b.name, t.hostInText(n.ID))
 	}
-	return Errorf(Conflict, "The node %s does not have the directory for shared volumes", n.Name)
+	return Errorf(Conflict, "The node %s does not have the directory for shared volumes", t.hostInText(n.ID))
 }
 
 func poolBackend(name string) VolumeBackend { return VolumeBackend{name, PoolCeph} }

@@ -169,7 +169,7 @@ func (s volumeState) removeVolumesFrom(n *Node) {
 			s.dropVolume(v)
 			continue
 		default:
-			s.loseFile(c, "The node "+n.Name+", which had the volume, was removed from the cluster.")
+			s.loseFile(c, "The node "+s.t.hostInText(n.ID)+", which had the volume, was removed from the cluster.")
 		}
 		c.Generation++
 		s.saveVolume(c)
@@ -184,7 +184,7 @@ func (s volumeState) removeVolumesFrom(n *Node) {
 			continue
 		default:
 			c.File.Node, c.File.Format = "", ""
-			c.Status, c.Fault = SnapshotError, "The node "+n.Name+", which had the snapshot, was removed from the cluster."
+			c.Status, c.Fault = SnapshotError, "The node "+s.t.hostInText(n.ID)+", which had the snapshot, was removed from the cluster."
 		}
 		c.Generation++
 		s.saveSnapshot(c)

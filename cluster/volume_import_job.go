@@ -250,7 +250,7 @@ func (s volumeState) announceImportJob(j *ImportJob, action string, failed bool,
 
 func (s volumeState) failImportJobsOn(n *Node) {
 	for _, j := range chosen(&s.t.importJobs, func(j *ImportJob) bool { return j.Node == n.ID }) {
-		s.endImportJob(*j, "The node "+n.Name+", which ran the import, is dead or was removed.")
+		s.endImportJob(*j, "The node "+s.t.hostInText(n.ID)+", which ran the import, is dead or was removed.")
 	}
 }
 

@@ -215,7 +215,7 @@ func (t *tables) checkDiskMover(id NodeID, d movableDisk, to VolumeBackend, size
 	}
 	for _, b := range []VolumeBackend{d.backend, to} {
 		if !n.ReachesBackend(b) {
-			return unreachable(n, b)
+			return t.unreachable(n, b)
 		}
 		if why := t.fenceAgainst(VolumeID(d.id), b, id); why != "" {
 			return Errorf(Conflict, "The disk %s cannot move now: %s.", d.id, why)

@@ -92,11 +92,11 @@ func (s volumeState) mayMove(v *Volume, to NodeID) *Error {
 	case s.t.swapsTo(v, to): // The replica's copy becomes the file, which needs neither room nor the source's pool.
 		return nil
 	case v.File.SizeGiB > 0 && s.t.poolFailed(v.File.Node, v.Backend()) && !s.t.replicatedTo(v, to):
-		return unreachable(from, v.Backend())
+		return s.t.unreachable(from, v.Backend())
 	case v.Lost() && !s.t.replicatedTo(v, to): // Its destination would take an outdated file for a good one.
 		return Errorf(Conflict, "Volume %s cannot leave node %s. %s", v.ID, s.t.hostInText(from.ID), v.Fault)
 	case !n.ReachesBackend(v.Backend()):
-		return unreachable(n, v.Backend())
+		return s.t.unreachable(n, v.Backend())
 	case v.Backend().named() && s.t.replicatedTo(v, to): // volumesAccept knows whether that copy becomes the file.
 		return nil
 	}
@@ -184,8 +184,8 @@ func (s volumeState) resumeStrandedFiles(in *Instance) {
 		}
 		s.resumeFilesOf(in, []*Volume{old})
 		if v, _ := s.t.volumes.Get(old.ID); v.File.At() != old.File.At() {
-			s.announceVolume(v, "volume.recovered", false, "The volume continues from its file on "+s.node().nodeName(v.File.Node)+
-				", without what was written since its server moved. Its file on "+n.Name+" cannot be used.")
+			s.announceVolume(v, "volume.recovered", false, "The volume continues from its file on "+s.t.hostInText(v.File.Node)+
+				", without what was written since its server moved. Its file on "+s.t.hostInText(n.ID)+" cannot be used.")
 		}
 	}
 }

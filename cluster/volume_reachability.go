@@ -33,7 +33,7 @@ func (s volumeState) volumesReach(in *Instance, id NodeID, r *Replica) *Error {
 	}
 	for _, b := range needs.Backends() {
 		if !n.ReachesBackend(b) {
-			return unreachable(n, b)
+			return s.t.unreachable(n, b)
 		}
 	}
 	if !apart {

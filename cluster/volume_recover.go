@@ -83,9 +83,9 @@ func (t *tables) checkVolumeRecovery(v *Volume, node NodeID) *Error {
 	n, _ := lookup(&t.nodes, node)
 	switch {
 	case t.isDead(node):
-		return Errorf(Conflict, "The copy is on %s, which is down.", n.Name)
+		return Errorf(Conflict, "The copy is on %s, which is down.", t.hostInText(n.ID))
 	case !n.ReachesBackend(v.Backend()):
-		return unreachable(n, v.Backend())
+		return t.unreachable(n, v.Backend())
 	case v.Status != VolumeAvailable && v.Status != VolumeInUse && v.Status != VolumeError, v.File.Remove,
 		t.backingUp(v.ID, ""), t.isCopied(v.ID, ""), len(v.Attachments) > 1:
 		return Errorf(Conflict, "Volume %s is %s, is being copied or has several servers, and cannot be recovered now.", v.ID, v.Status)
@@ -115,7 +115,7 @@ func (s volumeState) recoverFromSecondCopy(old *Volume) ([]string, *Error) {
 	v, data := old.Clone(), s.t.dataAt(old, cmp.Or(c.Old, old.File.Old, s.t.meta.Time))
 	s.leaveNextCopy(v)
 	v.File.Copy = VolumeCopy{}
-	s.switchToRecovered(v, c.At(), c.SizeGiB, data, "its second copy on "+s.node().nodeName(c.Node))
+	s.switchToRecovered(v, c.At(), c.SizeGiB, data, "its second copy on "+s.t.hostInText(c.Node))
 	return []string{string(v.ID)}, nil
 }
 
@@ -161,7 +161,7 @@ func (s volumeState) finishVolumeRecovery(o *FinishVolumeRecovery) ([]string, *E
 	if next.Recovery = (VolumeRecovery{}); err == nil {
 		s.instance().putSetAsideCopy(&next)
 		s.switchToRecovered(v.Clone(), at, v.SizeGiB, s.t.keptData(v, &c.Copy), fmt.Sprintf("copy %d on %s, which was last consistent at %s",
-			c.ID, s.node().nodeName(o.Node), c.Copy.Time.Std().UTC().Format(time.RFC3339)))
+			c.ID, s.t.hostInText(o.Node), c.Copy.Time.Std().UTC().Format(time.RFC3339)))
 		return []string{string(r.Volume)}, nil
 	}
 	next.Recovery = VolumeRecovery{Volume: r.Volume, Fault: err.Message, Failed: s.t.meta.Time}

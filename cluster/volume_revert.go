@@ -54,7 +54,7 @@ func (s volumeState) revertVolume(o *RevertVolume) ([]string, *Error) {
 	}
 	if n.File.RevertTo = ""; v.Backend() != n.Backend() {
 		if !node.ReachesBackend(v.Backend()) {
-			return nil, unreachable(node, v.Backend())
+			return nil, s.t.unreachable(node, v.Backend())
 		}
 		n.File.RevertTo = PoolRef(string(v.Backend().kind) + ":" + v.Backend().name)
 	}

@@ -172,7 +172,7 @@ func (s volumeState) registerSANKey(o *RegisterSANKey) ([]string, *Error) {
 	case c.Revision != o.Revision:
 		return nil, errFenceChanged(&c)
 	case c.Fence.State != "" && (o.Registering || o.Key != c.Key()):
-		return nil, Errorf(Conflict, "The node %s is fenced in the pool %s.", n.Name, p.Name)
+		return nil, Errorf(Conflict, "The node %s is fenced in the pool %s.", s.t.hostInText(n.ID), p.Name)
 	}
 	c.Addresses, c.Registering, c.Revision = []string{o.Key}, o.Registering, s.t.meta.Index
 	s.putCephClient(&c)

@@ -114,6 +114,9 @@ func (c *backupCall) describeTarget(t *cluster.BackupTarget) BackupTarget {
 	}
 	out.VerifyDays, out.VerifyFault, out.WaitingBytes = t.VerifyInterval(), c.view.VerifyFault(t), h.WaitingBytes
 	out.LockFault, out.Adopted = c.view.LockFault(t), h.IsAdopted()
+	for _, fault := range []*string{&out.Fault, &out.CollectFault, &out.VerifyFault, &out.LockFault} {
+		*fault = c.view.ReplaceHosts(*fault, "")
+	}
 	var days []BackupTargetDay
 	for _, d := range h.RecentDays() {
 		days = append(days, BackupTargetDay{d.Start.Std().UTC().Format(time.DateOnly), d.SentBytes, d.KeptBytes})

@@ -134,7 +134,7 @@ func (c *backupCall) cancelImportJob() (any, error) {
 }
 
 func renderImportJob(view *cluster.View, j *cluster.ImportJob) ImportJob {
-	out := ImportJob{ID: j.ID, Status: j.Status, Fault: j.Fault, Started: j.Created.Std(), Finished: optionalTime(j.Finished)}
+	out := ImportJob{ID: j.ID, Status: j.Status, Fault: view.ReplaceHosts(j.Fault, ""), Started: j.Created.Std(), Finished: optionalTime(j.Finished)}
 	_ = json.Unmarshal([]byte(j.Request), &out.Order) // beginImportJob has encoded it.
 	unreported := func(m cluster.ImportJobMachine) bool { return m.Status == cluster.ImportFailed && m.Message == "" }
 	if out.Order.Warm && slices.ContainsFunc(j.Machines, unreported) {

@@ -185,7 +185,7 @@ func (p *protectPlanner) keepTarget(t *cluster.BackupTarget) {
 	case t.ReadOnly:
 		p.block(stepTarget, cluster.Conflict, "Target %s belongs to another cluster, and is read-only here. Use another location.", t.Name)
 	case t.Health.Fault != "":
-		p.block(stepTarget, cluster.Conflict, "Target %s cannot be used: %s.", t.Name, strings.TrimSuffix(t.Health.Fault, "."))
+		p.block(stepTarget, cluster.Conflict, "Target %s cannot be used: %s.", t.Name, strings.TrimSuffix(p.view.ReplaceHosts(t.Health.Fault, ""), "."))
 	default:
 		p.step(stepTarget, stepKeep, "Target %s is at %s. `kilonova backup target recovery-key %s` prints its key.",
 			t.Name, targetLocation(t), argument(t.Name, t.ID))

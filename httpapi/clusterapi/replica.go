@@ -69,7 +69,7 @@ func (s *server) replica(r *http.Request) (any, error) {
 
 func (s *server) replicaOf(view *cluster.View, in *cluster.Instance) *Replica {
 	c := in.Replica
-	out := &Replica{Node: string(c.Node), State: c.State, Since: c.Since.Std(), Why: c.Note, DiskGiB: c.RoomGiB(),
+	out := &Replica{Node: string(c.Node), State: c.State, Since: c.Since.Std(), Why: view.ReplaceHosts(c.Note, ""), DiskGiB: c.RoomGiB(),
 		Volumes: []cluster.VolumeID{}, Build: replicaBuildOf(&s.builds, view, in)}
 	for _, v := range c.Volumes {
 		out.Volumes = append(out.Volumes, v.ID)

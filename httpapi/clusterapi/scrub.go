@@ -46,12 +46,12 @@ func (s *server) showScrub(r *http.Request) (any, error) {
 	out := Scrub{State: "idle"}
 	switch due := view.ScrubDue(in, time.Now()); {
 	case due && scrub.Progress.Disk != "":
-		out = Scrub{State: "running", Percent: scrub.Progress.Percent, Error: scrub.Error}
+		out = Scrub{State: "running", Percent: scrub.Progress.Percent, Error: view.ReplaceHosts(scrub.Error, "")}
 	case due, scrub.Requested && in.Replica != nil:
 		out = Scrub{State: "waiting", Percent: scrub.Progress.Percent}
 	}
 	if last := scrub.Last; last.Result != "" {
-		out.Last = &LastScrub{last.Ended.Std(), last.Result, len(last.Copies), last.Note, []ScrubFinding{}}
+		out.Last = &LastScrub{last.Ended.Std(), last.Result, len(last.Copies), view.ReplaceHosts(last.Note, ""), []ScrubFinding{}}
 		for _, f := range last.Findings {
 			name := string(f.Node)
 			if n, ok := view.Node(f.Node); ok {

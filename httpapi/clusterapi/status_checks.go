@@ -125,7 +125,7 @@ func (r *statusReport) checkCluster() {
 
 func (r *statusReport) checkTargets() {
 	for t := range r.view.BackupTargets() {
-		fault := cmp.Or(t.Health.Fault, r.view.LockFault(t), r.view.VerifyFault(t), t.Health.CollectFault)
+		fault := r.view.ReplaceHosts(cmp.Or(t.Health.Fault, r.view.LockFault(t), r.view.VerifyFault(t), t.Health.CollectFault), "")
 		if h := t.Health; fault == "" && h.VerifyRequested != 0 && h.LastDamage >= h.VerifyRequested {
 			fault = "a backup is damaged, and the others are being verified"
 		}
@@ -174,9 +174,9 @@ func (r *statusReport) checkState() {
 	}
 	switch {
 	case h.Damaged != nil:
-		r.add(stepState, levelProblem, cure, "The last backup of the cluster's state cannot be restored. %s", h.Damaged.Fault).Code = "backup_damaged"
+		r.add(stepState, levelProblem, cure, "The last backup of the cluster's state cannot be restored. %s", r.view.ReplaceHosts(h.Damaged.Fault, "")).Code = "backup_damaged"
 	case h.Failed != nil:
-		r.add(stepState, levelProblem, cure, "The last backup of the cluster's state has failed. %s", h.Failed.Fault)
+		r.add(stepState, levelProblem, cure, "The last backup of the cluster's state has failed. %s", r.view.ReplaceHosts(h.Failed.Fault, ""))
 	case h.Usable == nil && (h.Running || scheduled != nil && scheduled.Run.Open):
 		r.add(stepState, levelGap, "", "The first backup of the cluster's state is under way.")
 	case h.Usable == nil:

@@ -43,7 +43,7 @@ func (s *server) listVolumeCopies(r *http.Request) (any, error) {
 		case r.Volume == v.ID && r.Place != 0:
 			out.Recovering = one.ID
 		case r.Volume == v.ID && r.Failed >= v.Times.Updated:
-			out.Fault = r.Fault
+			out.Fault = view.ReplaceHosts(r.Fault, "")
 		}
 	}
 	out.describeProblem(view, all[0], v.Status == cluster.VolumeError)

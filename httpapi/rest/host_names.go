@@ -40,7 +40,7 @@ func withoutHostNames(view *cluster.View, message string) string {
 		}
 		lead := message[m[2]:m[3]]
 		quoted := strings.ContainsAny(lead, ".,:") && !strings.HasPrefix(message[m[1]:], " ") // A reason continues after the name.
-		if _, isHost := view.NodeNamed(message[m[4]:m[5]]); !isHost || quoted {
+		if quoted || !view.IsHostName(message[m[4]:m[5]]) {
 			b.WriteString(message[:m[4]]) // The word may itself be "node".
 			message = message[m[4]:]
 			continue

@@ -3,7 +3,9 @@ package rest_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/rest/resttest"
 )
@@ -36,6 +38,31 @@ func TestMessageFor_HidesHostsFromMembers(t *testing.T) {
 		"Server node-1 is on node node-10":                        "Server node-1 is on node node-10",
 	} {
 		if got := rest.MessageFor(view, false, message); got != want || rest.MessageFor(view, true, message) != message {
+			t.Errorf("a member reads %q, want %q", got, want)
+		}
+	}
+}
+
+// A host is removed with a server on it. Faults from before name it by its ID or, from earlier releases, by its name.
+func TestMessageFor_HidesRemovedHostsFromMembers(t *testing.T) {
+	c := resttest.NewCloud(t)
+	other := c.Node
+	other.ID, other.Name, other.Address = "other-id", "rack7", "192.0.2.99"
+	c.Must(&cluster.PutJoinToken{Token: cluster.JoinToken{ID: "t", Hash: cluster.Hash{1}, Uses: 1, Expires: cluster.At(time.Now().Add(time.Hour))}})
+	c.Must(&cluster.EnrolNode{Token: "t", Secret: cluster.Hash{1}, Node: other})
+	c.Must(&cluster.CreateInstances{Request: "r", Project: c.Projs["demo"], User: c.Users["demo"],
+		Spec:  cluster.Spec{Flavor: cluster.Flavor{ID: "1", Name: "f", VCPUs: 1, MemoryMiB: 64}},
+		Items: []cluster.NewInstance{{ID: "a", Name: "a", Hostname: "a", Node: other.ID, Explanation: &cluster.Explanation{}}}})
+	c.Must(&cluster.RemoveNode{ID: other.ID, Force: true})
+	in, _ := c.Local().Instance("a")
+	if got := rest.MessageFor(c.Local(), true, in.Status.Fault.Message); got != "The node rack7 was removed from the cluster." {
+		t.Errorf("an administrator reads %q", got)
+	}
+	for message, want := range map[string]string{
+		in.Status.Fault.Message:                        "The host was removed from the cluster.",
+		"The pool vip is not available on node rack7.": "The pool vip is not available on a host.",
+	} {
+		if got := rest.MessageFor(c.Local(), false, message); got != want {
 			t.Errorf("a member reads %q, want %q", got, want)
 		}
 	}

@@ -38,7 +38,7 @@ func connect(nic *virt.NIC, port *cluster.Port, network *cluster.Network, view *
 	bridge, ok := node.Bridges[network.Physical]
 	if !ok && network.Type != cluster.NetworkVXLAN && !port.Binding.Direct {
 		return cluster.Errorf(cluster.NoRoom,
-			"node %s has no bridge for the physical network %q: start it with --bridge %s=BRIDGE", node.Name, network.Physical, network.Physical)
+			"node %s has no bridge for the physical network %q: start it with --bridge %s=BRIDGE", view.HostInText(node.ID), network.Physical, network.Physical)
 	}
 	if node.Switches(port, network) {
 		nic.Tap = spec.TapName(string(port.ID))
@@ -57,7 +57,7 @@ func directNIC(port *cluster.Port, in *cluster.Instance, view *cluster.View, nod
 			return virt.NIC{Port: port.ID, MAC: port.MAC, Spoofing: true, Function: claim.Devices[i].Address, VLAN: int(network.Segment)}, nil
 		}
 	}
-	return virt.NIC{}, cluster.Errorf(cluster.NoRoom, "port %s has no virtual function on node %s", port.ID, node.Name)
+	return virt.NIC{}, cluster.Errorf(cluster.NoRoom, "port %s has no virtual function on node %s", port.ID, view.HostInText(node.ID))
 }
 
 // switchReported returns an error while this node has a switch that its record does not show yet. A
@@ -69,7 +69,7 @@ func (j *job) switchReported() error {
 	}
 	for _, id := range j.in.Ports {
 		if port, ok := j.view.Port(id); ok && port.Switched && !port.Binding.Direct {
-			return cluster.Errorf(cluster.Unavailable, "node %s has not reported its networking yet", node.Name)
+			return cluster.Errorf(cluster.Unavailable, "node %s has not reported its networking yet", j.view.HostInText(node.ID))
 		}
 	}
 	return nil

@@ -122,13 +122,6 @@ func (a *attempt) failure(view *cluster.View, b *cluster.Backup, err error) *clu
 	return report
 }
 
-func nodeName(view *cluster.View, id cluster.NodeID) string {
-	if n, ok := view.Node(id); ok {
-		return n.Name
-	}
-	return string(id)
-}
-
 // supervise runs work, reports its progress, and ends it if it stalls or is too slow. Work that does
 // not return after that, because a read hangs, is left behind.
 func (a *attempt) supervise(ctx context.Context, limit time.Duration, work func(context.Context) (*cluster.ReportBackup, error)) (*cluster.ReportBackup, error) {

@@ -94,7 +94,7 @@ func (c *collector) report(ctx context.Context, t *cluster.BackupTarget, report 
 }
 
 func (c *collector) describe(view *cluster.View, err error) string {
-	return printable.Text(fmt.Sprintf("node %s: %v", nodeName(view, c.cfg.Node), err), maxErrorBytes)
+	return printable.Text(fmt.Sprintf("node %s: %v", view.HostInText(c.cfg.Node), err), maxErrorBytes)
 }
 
 func (c *collector) probeDue(_ *cluster.View, t *cluster.BackupTarget) (bool, cluster.Time) {

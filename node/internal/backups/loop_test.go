@@ -177,7 +177,9 @@ func TestLoop_FailsClearlyWithoutItsTarget(t *testing.T) {
 	n.run()
 	n.do(&cluster.CreateBackup{ID: "unmounted", Server: server})
 	b := n.finished("unmounted", cluster.BackupError, "must have the same directory mounted")
-	n.await("the target is in error", func(*cluster.View) bool { return strings.Contains(n.target().Health.Fault, "node-1") })
+	n.await("the target is in error", func(v *cluster.View) bool {
+		return strings.Contains(v.ReplaceHosts(n.target().Health.Fault, ""), "node-1")
+	})
 	if left, _ := os.ReadDir(n.dir); len(left) > 0 || strings.Contains(b.Fault, n.target().RecoveryKey) {
 		t.Errorf("the directory has %v, and the fault is %q", left, b.Fault)
 	}

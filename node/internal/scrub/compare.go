@@ -226,8 +226,7 @@ func (c *comparison) read(ctx context.Context, blocks []int64, unreadable map[pl
 	wg.Wait()
 	for i, err := range errs {
 		if err != nil {
-			n, _ := c.view.Node(c.Copies[i].Node)
-			return nil, fmt.Errorf("read the copy on %s: %w", n.Name, err)
+			return nil, fmt.Errorf("read the copy on %s: %w", c.view.HostInText(c.Copies[i].Node), err)
 		}
 	}
 	for p := range unreadable {
