@@ -43,6 +43,7 @@ type ReportBackupTarget struct {
 	Checked bool   `json:"checked,omitempty"`
 	Fault   string `json:"fault,omitempty"`
 	Adopted bool   `json:"adopted,omitempty" since:"18"`
+	Disk    string `json:"disk,omitempty" since:"18"`
 
 	// Verified and Collected are the times at which a run began, or 0.
 	Verified  Time `json:"verified,omitempty"`
@@ -172,7 +173,7 @@ func (s backupState) reportBackupTarget(o *ReportBackupTarget) ([]string, *Error
 	t := *old
 	h := &t.Health
 	if o.Checked {
-		h.Fault, h.Adopted = eventText(o.Fault, maxBackupFault), o.Adopted
+		h.Fault, h.Adopted, h.Disk = eventText(o.Fault, maxBackupFault), o.Adopted, clip(o.Disk, maxBackupLocation)
 	}
 	switch {
 	case h.Fault != "" && old.Health.Fault == "":

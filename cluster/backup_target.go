@@ -88,6 +88,9 @@ type BackupTargetHealth struct {
 
 	Adopted bool `json:"adopted,omitempty" since:"18"` // the fault is that another cluster owns it; see IsAdopted
 
+	// Disk identifies the disk or the file server of a directory, as the collector has last seen it.
+	Disk string `json:"disk,omitempty" since:"18"`
+
 	CollectFault string `json:"collect_fault,omitempty"` // why the last garbage collection failed
 
 	// These are the times at which the last complete runs began.

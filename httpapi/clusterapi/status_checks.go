@@ -147,6 +147,10 @@ func (r *statusReport) checkTargets() {
 	}
 	switch first, ok := r.view.BackupTarget(""); {
 	case !ok:
+	case copies != nil && r.judge.ShareDisk(copies.Target, copies.Of.Target) && (copied < all || all == 0):
+		r.add("off-site", levelGap, "kilonova backup target add NAME --s3 URL --for-copies-of "+argument(first.Name, first.ID),
+			"Schedule %s copies backups to the disk or the file server that has their originals.", copies.Name).
+			about("same_disk", "backup_schedule", Ref{copies.ID, copies.Name})
 	case copied == all && (copies != nil || all > 0):
 		r.add("off-site", levelOK, "", "A second target has backups of %s.", share)
 	case copies != nil:

@@ -156,6 +156,29 @@ func TestStatus_ACopyDoesNotHideADamagedBackup(t *testing.T) {
 	}
 }
 
+// Backups are copied to a second directory, which turns out to be on the disk of the first.
+func TestStatus_ACopyOnTheSameDiskIsNotOffSite(t *testing.T) {
+	a := newProtectedServer(t)
+	first, _ := a.Local().BackupTarget("")
+	a.Must(&cluster.CreateBackupTarget{Target: cluster.BackupTarget{ID: "far", Name: "far", Dir: "/far", RecoveryKey: first.RecoveryKey, Repository: "far", Home: a.Node.ID}})
+	a.Must(&cluster.PutBackupSchedule{Schedule: cluster.BackupSchedule{
+		ID: "copies", Name: "copies", Target: "far", Of: cluster.ScheduledSources{Target: first.ID}, Calendar: "daily", Managed: true,
+	}})
+	a.runSchedule("nightly", "1")
+	saved, _ := a.Local().Backup(a.endBackups(""))
+	a.runSchedule("copies", "1")
+	a.Must(&cluster.StartBackup{ID: "copies1", Node: first.Collector, Manifest: "copies1"})
+	a.Must(&cluster.ReportBackup{ID: "copies1", Manifest: "copies1", Done: true, Disks: saved.Stored.Disks})
+	a.Must(&cluster.ReportBackupTarget{ID: first.ID, Node: first.Collector, Checked: true, Disk: "nas"})
+	for disk, offSite := range map[string]bool{"": true, "other": true, "nas": false} {
+		a.Must(&cluster.ReportBackupTarget{ID: "far", Node: first.Collector, Checked: true, Disk: disk})
+		body := a.as("admin", 200, "GET /status", "")
+		if strings.Contains(body, `"off_site_copy":null`) == offSite || strings.Contains(body, "same_disk") == offSite {
+			t.Errorf("with the copies on the disk %q, the status is %s", disk, body)
+		}
+	}
+}
+
 // The HA server of a drill has no replica, and its volume no backup.
 func TestCheck_LeavesOutDrills(t *testing.T) {
 	a := newProtectedServer(t)

@@ -20,9 +20,28 @@ func (j *Judge) addBackups(d *Disk, backups []*cluster.Backup, timeline cluster.
 	}
 	newest := backups[0]
 	d.LastBackup, d.onTarget = max(d.LastBackup, newest.DataTime()), max(d.onTarget, j.restorableUntil(newest, timeline))
-	if i := slices.IndexFunc(backups, func(b *cluster.Backup) bool { return b.IsCopy() || b.Target != newest.Target }); i >= 0 {
+	if i := slices.IndexFunc(backups, func(b *cluster.Backup) bool { return j.isOffSite(b, newest) }); i >= 0 {
 		d.OffSiteCopy = max(d.OffSiteCopy, backups[i].DataTime())
 	}
+}
+
+// isOffSite reports whether a backup would outlive the target of its original, or else that of the newest backup.
+func (j *Judge) isOffSite(b, newest *cluster.Backup) bool {
+	if !b.IsCopy() {
+		return b.Target != newest.Target && !j.ShareDisk(b.Target, newest.Target)
+	}
+	first := "" // the default target
+	if original, ok := j.View.Backup(b.Source.Original); ok {
+		first = original.Target
+	}
+	return !j.ShareDisk(b.Target, first)
+}
+
+// ShareDisk reports whether two targets are different directories of one disk or one file server.
+func (j *Judge) ShareDisk(target, other string) bool {
+	a, hasA := j.View.BackupTarget(target)
+	b, hasB := j.View.BackupTarget(other)
+	return hasA && hasB && a.ID != b.ID && a.Health.Disk != "" && a.Health.Disk == b.Health.Disk
 }
 
 // hasVolume reports whether a server's backup has the data of one of its present volumes.

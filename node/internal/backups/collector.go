@@ -13,6 +13,7 @@ import (
 	"github.com/kilonova/kilonova/node/failpoint"
 	"github.com/kilonova/kilonova/node/internal/loop"
 	"github.com/kilonova/kilonova/node/internal/printable"
+	"github.com/kilonova/kilonova/node/internal/shareddir"
 )
 
 // collector maintains one target while the state names this node as its collector. Its duties run
@@ -121,10 +122,14 @@ func (c *collector) probe(ctx context.Context, view *cluster.View, t *cluster.Ba
 		return err
 	})
 	c.probed = time.Now()
-	if (err != nil) == (t.Health.Fault != "") && (err == nil || c.describe(view, err) == t.Health.Fault) || ctx.Err() != nil {
+	report := cluster.ReportBackupTarget{Checked: true, Disk: t.Health.Disk}
+	if err == nil && view.AllKnow(cluster.TimelineCommands) {
+		report.Disk = shareddir.DiskOf(c.cfg.Node, t.Dir)
+	}
+	sameFault := (err != nil) == (t.Health.Fault != "") && (err == nil || c.describe(view, err) == t.Health.Fault)
+	if sameFault && report.Disk == t.Health.Disk || ctx.Err() != nil {
 		return nil
 	}
-	report := cluster.ReportBackupTarget{Checked: true}
 	if err != nil {
 		report.Fault, report.Adopted = c.describe(view, err), errors.Is(err, repository.ErrNotOwner) && view.AllKnow(cluster.TimelineCommands)
 		c.cfg.Log.Warn("failed to use a backup target, will retry", "target", t.Name, "err", err)

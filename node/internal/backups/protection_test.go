@@ -63,6 +63,10 @@ func TestCopy_ContinuesAfterARestartWithoutReadingTheGuest(t *testing.T) {
 		t.Errorf("the hypervisor was last asked for %q, and the copy took %d attempts", n.request.Name, copied.Run.Attempts)
 	}
 
+	if copies, _ := n.Local().BackupTarget("u"); copies.Health.Disk == "" || copies.Health.Disk != n.target().Health.Disk {
+		t.Errorf("two temporary directories are on the disks %q and %q", copies.Health.Disk, n.target().Health.Disk)
+	}
+
 	n.stop()
 	n.do(&cluster.DeleteBackupTarget{ID: "t", Force: true})
 	second.ID, second.Name = "t", "vault"

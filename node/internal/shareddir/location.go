@@ -3,7 +3,10 @@ package shareddir
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
+
+	"github.com/kilonova/kilonova/cluster"
 )
 
 // location says where a directory really is, whatever symbolic links and bind mounts lead to it.
@@ -11,6 +14,7 @@ type location struct {
 	path   string // without symbolic links
 	device string // of its file system, as MAJOR:MINOR
 	inside string // its path from the root of that file system
+	source string // what is mounted, such as a device or SERVER:/EXPORT
 }
 
 func locate(dir string) (location, error) {
@@ -36,6 +40,9 @@ func locateIn(table, path string) location {
 		if point := mountEscapes.Replace(fields[pointField]); within(path, point) && len(point) >= longest {
 			found.device, longest = fields[deviceField], len(point)
 			found.inside = filepath.Join(mountEscapes.Replace(fields[rootField]), strings.TrimPrefix(path, point))
+			if _, rest, _ := strings.Cut(line, " - "); len(strings.Fields(rest)) > 1 {
+				found.source = strings.Fields(rest)[1]
+			}
 		}
 	}
 	return found
@@ -50,4 +57,27 @@ func within(path, dir string) bool {
 func (l location) overlaps(other location) bool {
 	nested := func(a, b string) bool { return within(a, b) || within(b, a) }
 	return nested(l.path, other.path) || l.device == other.device && nested(l.inside, other.inside)
+}
+
+// fileServer finds the server in the source of an NFS or an SMB mount.
+var fileServer = regexp.MustCompile(`^(?://([^/]+)/|([^/]+):/)`)
+
+// DiskOf returns a text that is the same for the directories of one file server, or of one disk of a node.
+// It is empty if dir is no directory.
+func DiskOf(node cluster.NodeID, dir string) string {
+	l, err := locate(dir)
+	if err != nil || dir == "" {
+		return ""
+	}
+	return l.disk(node)
+}
+
+func (l location) disk(node cluster.NodeID) string {
+	if m := fileServer.FindStringSubmatch(l.source); m != nil {
+		return m[1] + m[2]
+	}
+	if whole, err := os.ReadFile("/sys/dev/block/" + l.device + "/../dev"); err == nil { // It is a partition.
+		l.device = strings.TrimSpace(string(whole))
+	}
+	return string(node) + "/" + l.device
 }

@@ -184,3 +184,17 @@ func TestNotable_ReportsMoreOftenAsAPoolFills(t *testing.T) {
 		}
 	}
 }
+
+func TestDisk_IsTheSameForOneServerOrOneDevice(t *testing.T) {
+	const table = `1 0 0:20 / / rw - btrfs /dev/sda2 rw
+2 1 0:20 /home /home rw shared:1 - btrfs /dev/sda2 rw
+3 1 0:31 / /mnt/a rw - nfs4 nas:/a rw
+4 1 0:32 / /mnt/b rw shared:2 master:1 - cifs //nas/b rw
+5 1 0:33 / /mnt/c rw - nfs4 [2001:db8::1]:/ rw
+`
+	for path, want := range map[string]string{"/srv": "n/0:20", "/home/x": "n/0:20", "/mnt/a/x": "nas", "/mnt/b": "nas", "/mnt/c": "[2001:db8::1]"} {
+		if got := locateIn(table, path).disk("n"); got != want {
+			t.Errorf("%s is on %q, want %q", path, got, want)
+		}
+	}
+}
