@@ -92,6 +92,9 @@ func (s instanceState) checkRecovery(in *Instance, node NodeID) *Error {
 		return Errorf(Conflict, "Instance %s is deleted or shelved. Restore or unshelve it first.", in.ID)
 	case !s.t.primaryFailed(in) && !in.rests() && in.Status.VM != VMError:
 		return Errorf(Conflict, "Instance %s has no damaged disk, and its host is not declared dead. Stop the server first.", in.ID)
+	case node == in.Node && (in.Status.VM == VMError || in.AwaitsRecovery()) && s.t.allKnow(TimelineCommands): // It cannot migrate.
+		return Errorf(Conflict, "The copy is on %s, which the server has to leave first. Recover it from a copy on another host. If it "+
+			"has none, make it start with `--from primary` or a rebuild, and migrate it.", name)
 	case node == in.Node:
 		return Errorf(Conflict, "The copy is on %s, the server's own host. Migrate the server to another host first.", name)
 	case s.t.isDead(node):

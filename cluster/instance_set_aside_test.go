@@ -71,6 +71,23 @@ func TestSetAside_AMoveLeavesItsSourceAndItsReplica(t *testing.T) {
 	w.setsAside("a")
 }
 
+// A server that cannot migrate is not told to, when the chosen copy is on its own host.
+func TestSetAside_ACopyOnTheOwnHostNamesAWayOut(t *testing.T) {
+	w := shelves(t)
+	w.migrates("n3")
+	source := w.setsAside("a", string(first)+":2")[0]
+	w.migrates(first)
+	w.stopA()
+	w.refuse(&RecoverInstance{ID: "a", Copy: source.Copy.Number}, Conflict, "Migrate the server to another host first")
+	w.do(w.damage(ReportDiskDamage{Changed: true, Stopped: true}))
+	w.refuse(&RecoverInstance{ID: "a", Copy: source.Copy.Number}, Conflict, "--from primary")
+	w.do(&RecoverInstance{ID: "a"})
+	w.says("a", PowerRunning)
+	w.migrates("n2")
+	w.stopA()
+	w.do(&RecoverInstance{ID: "a", Copy: source.Copy.Number})
+}
+
 // A revert fetches a volume back from the destination. If that host is lost meanwhile, the file from
 // before the move is the last one, so it must be listed.
 func TestSetAside_ARevertedMoveKeepsItsVolumesOnTheSource(t *testing.T) {

@@ -201,6 +201,18 @@ func TestKeptCopy_OutlastsOverwritingAndRemoval(t *testing.T) {
 	}
 }
 
+// The pool of a kept copy was replaced by an empty one.
+func TestStage_SaysThatTheCopyHasLostItsFile(t *testing.T) {
+	p := newPair(t)
+	p.replicaIs(cluster.ReplicaBuilding)
+	p.must(os.Remove(p.copy))
+	in := p.in().Clone()
+	in.Replica = &cluster.Replica{Node: "other", Epoch: 3, Of: in.Epoch, Recovers: 1}
+	if err := p.replica.stage(t.Context(), p.Local(), in); err == nil || !strings.Contains(err.Error(), "lost its file") || strings.Contains(err.Error(), p.copy) {
+		t.Errorf("the recovery fails with %v", err)
+	}
+}
+
 // A replica that cannot be saved is not written to until its primary has discarded the copy.
 func TestBeforeWrite_SaysThatItCannotKeepALargeDisk(t *testing.T) {
 	p := newPair(t)

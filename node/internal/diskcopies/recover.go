@@ -74,7 +74,7 @@ func (g *Guard) stage(ctx context.Context, view *cluster.View, in *cluster.Insta
 		if which != virt.DiskRoot && errors.Is(err, fs.ErrNotExist) || which == virt.DiskSwap && in.Resources().DiskGiB != c.DiskGiB {
 			continue // A resize has added or changed it since.
 		}
-		if err == nil {
+		if err = withoutPaths(err); err == nil {
 			err = g.Driver.RestoreDisk(in.ID, in.Replica.Epoch, which, path)
 		}
 		if err != nil {
@@ -103,6 +103,16 @@ func (g *Guard) stage(ctx context.Context, view *cluster.View, in *cluster.Insta
 	return growOwnDisks(ctx, in, files)
 }
 
+// withoutPaths explains why the file of a kept copy could not be saved.
+func withoutPaths(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return errors.New("the copy has lost its file, as when its pool is replaced; choose another copy")
+	} else if link := new(os.LinkError); errors.As(err, &link) {
+		return fmt.Errorf("the pool of the copy has failed: %w", link.Err)
+	}
+	return err
+}
+
 // stageVolume gives the file of a volume its data from a kept copy. A copy from before a move between
 // pools may have that data as one of the server's own disks.
 func (g *Guard) stageVolume(ctx context.Context, view *cluster.View, in *cluster.Instance, c cluster.KeptCopy, f file) error {
@@ -115,7 +125,7 @@ func (g *Guard) stageVolume(ctx context.Context, view *cluster.View, in *cluster
 	if errors.Is(err, fs.ErrNotExist) && which != f.id && which != virt.DiskRoot { // The copy never had it.
 		return g.Volumes.MakeCopy(ctx, f.volume, at)
 	}
-	if err == nil && missing(f.path) {
+	if err = withoutPaths(err); err == nil && missing(f.path) {
 		err = g.Volumes.MakeCopy(ctx, f.volume, at)
 	}
 	if err != nil {
