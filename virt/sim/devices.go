@@ -12,6 +12,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
 )
 
 // AttachDisk adds a volume.
@@ -103,7 +104,7 @@ func (d *Driver) letGo(ctx context.Context, op Op, id cluster.InstanceID, f func
 func (d *Driver) ResizeDisk(ctx context.Context, id cluster.InstanceID, disk virt.DiskID, bytes int64) error {
 	return d.change(ctx, OpResizeDisk, id, func(r *record, now time.Time) (bool, error) {
 		if i := r.Storage.volume(disk); i >= 0 {
-			if err := growVolume(r.Storage.Volumes[i], bytes); err != nil {
+			if err := growVolume(ctx, r.Storage.Volumes[i], bytes); err != nil {
 				return false, fmt.Errorf("disk %s: %w", disk, err)
 			}
 			r.unmirror(disk)
@@ -128,7 +129,7 @@ func (d *Driver) ResizeDisk(ctx context.Context, id cluster.InstanceID, disk vir
 	})
 }
 
-func growVolume(v volume, bytes int64) error {
+func growVolume(ctx context.Context, v volume, bytes int64) error {
 	if !filepath.IsAbs(v.Path) {
 		return nil // The backend extends an RBD image.
 	}
@@ -138,7 +139,12 @@ func growVolume(v volume, bytes int64) error {
 		return nil
 	case err != nil:
 		return err
-	case bytes < info.Size():
+	case v.Encrypted:
+		if payload, err := disk.SizeLUKS(ctx, v.Path); err == nil {
+			bytes += info.Size() - payload
+		}
+	}
+	if bytes < info.Size() {
 		return fmt.Errorf("cannot shrink the disk to %d bytes from %d: data would be lost", bytes, info.Size())
 	}
 	return os.Truncate(v.Path, bytes)

@@ -12,7 +12,7 @@ import (
 )
 
 // GuestDisks lists, sorted, the disks of a guest that is up on which GuestWriteAt stores bytes. It
-// omits read-only and encrypted volumes, and those that are not raw files.
+// omits read-only volumes, and those that are not raw files. Of an encrypted one, the guest sees the container.
 func (d *Driver) GuestDisks(id cluster.InstanceID) []virt.DiskID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -27,7 +27,7 @@ func (d *Driver) GuestDisks(id cluster.InstanceID) []virt.DiskID {
 		}
 	}
 	for _, v := range r.Storage.Volumes {
-		if v.isFile() && !v.ReadOnly && !v.Encrypted {
+		if v.isFile() && !v.ReadOnly {
 			disks = append(disks, v.ID)
 		}
 	}

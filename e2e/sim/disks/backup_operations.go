@@ -23,16 +23,35 @@ func backupOperations() []*action {
 		{line: "kilonova backup verify {any_backup}", causes: "VerifyBackup", after: after("backup create --server")},
 		{line: "kilonova backup schedule create {new} --server {server} --keep-last 1", states: atRest, do: runSchedule,
 			causes: "PutBackupSchedule BeginScheduledRun PruneScheduledBackups"},
+		{line: "off-site copy", causes: "BeginScheduledRun", when: hasBackups, do: copyOffSite, after: after("backup create --server")},
 	}
 }
 
 func hasBackups(c *choice) bool { return len(c.w.seenBackups()) > 0 }
 
+// copyOffSite runs a schedule that copies backups to a second target. It first creates both, unless they exist.
+func copyOffSite(s *step) bool {
+	for _, line := range []string{
+		"backup target add far --dir " + offSiteDir + " --for-copies-of vault",
+		"backup schedule create far --copy-from vault --target far --keep-last 2",
+		"backup schedule run far",
+	} {
+		out, _ := s.w.client.run(line + " --data-dir " + s.w.client.entry().config().DataDir)
+		s.w.trace("%s: %s", line, out)
+	}
+	s.w.checkBackups(false)
+	return s.w.hasOffSiteCopy()
+}
+
+func (w *world) hasOffSiteCopy() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(w.seenBackups())), func(b seenBackup) bool { return b.offSite })
+}
+
 func deleteBackup(s *step) bool {
 	s.w.checkBackups(false)
 	var named []cluster.BackupID
 	for id, seen := range s.w.seenBackups() {
-		if seen.name == s.args["any_backup"] && !seen.deleted {
+		if seen.name == s.args["any_backup"] && !seen.deleted && !seen.offSite {
 			named = append(named, id)
 		}
 	}
@@ -104,7 +123,7 @@ func damageChunk(s *step) bool {
 		w.must(err)
 		_, err = f.Write(data)
 		w.must(err, f.Sync(), f.Close(), os.Chtimes(newest, time.Time{}, info.ModTime()))
-		w.vault.Store(nil)
+		w.repositories.Clear()
 	}
 	flip()
 	hit := w.markDamaged()
@@ -129,7 +148,7 @@ func (w *world) targetIsBusy() bool {
 			return true
 		}
 	}
-	return w.secondBegun.Load() || w.hasUnplugged() || w.net.hasFaults() || w.hostWhere(isSilent) != nil ||
+	return w.secondBegun.Load() || w.storageServerFails() || w.net.hasFaults() || w.hostWhere(isSilent) != nil ||
 		slices.ContainsFunc(slices.Collect(view.Instances()), func(in *cluster.Instance) bool { return in.RunsFromBackup() || in.Mode.Restore != "" })
 }
 

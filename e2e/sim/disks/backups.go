@@ -25,6 +25,7 @@ type seenBackup struct {
 	disks map[string]content  // as they were read, by the same names
 	has   map[*disk]*record   // the newest record that was read of each disk
 
+	offSite bool // it is on the second target
 	deleted bool // a user may have deleted it
 	damaged bool // a fault has made it unreadable
 }
@@ -70,6 +71,7 @@ func (w *world) checkBackups(all bool) {
 		disks, has := w.checkBackup(b, seen.must)
 		w.updateBackup(b.ID, func(s *seenBackup) {
 			s.name, s.source, s.schedule, s.taken = b.Name, b.Source.ID, b.Schedule, b.Times.Created.Std()
+			s.offSite = b.IsCopy()
 			if s.must = seen.must; disks != nil {
 				s.disks, s.has = disks, has
 			}
@@ -170,15 +172,20 @@ func (m *model) readRecords(from io.ReaderAt) (read content, err error) {
 
 // openBackup opens one disk of a backup with nothing but the target's files and its recovery key.
 func (w *world) openBackup(b *cluster.Backup, name string) (*repository.DiskReader, error) {
-	ctx, repo := context.Background(), w.vault.Load()
-	if repo == nil {
+	ctx, dir := context.Background(), backupFiles
+	if b.IsCopy() {
+		dir = offSiteDir
+	}
+	opened, _ := w.repositories.Load(dir)
+	repo, ok := opened.(*repository.Repository)
+	if !ok {
 		target, _ := w.view().BackupTarget("")
 		key, keyErr := repository.ParseKey(target.RecoveryKey)
-		st, err := store.Open(store.Config{Dir: backupFiles})
+		st, err := store.Open(store.Config{Dir: dir})
 		w.must(keyErr, err)
 		repo, err = repository.Open(ctx, st, key, repository.Owner{})
 		w.must(err)
-		w.vault.Store(repo)
+		w.repositories.Store(dir, repo)
 	}
 	manifest, err := repo.Manifest(ctx, b.Stored.Manifest)
 	if err != nil {

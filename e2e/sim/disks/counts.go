@@ -13,6 +13,7 @@ const (
 	excuseChanging   excuse = "a command was changing it when the status was read"
 	excuseNeverBuilt excuse = "the creation of its server has failed"
 	excuseAwaitsPool excuse = "its server waits for a dead pool"
+	excuseNoReplica  excuse = "a local multi-attach volume rules out a replica"
 )
 
 // These events are counted, so that a script or a summary can show that they happen.
@@ -28,6 +29,12 @@ const (
 	countZoneFailovers = "servers that failed over from a zone as forecast"
 	countKept          = "disks that came back after the loss of a host, with the forecast " // and its outcome
 	countRestored      = "disks that came back after the loss of the cluster"
+	countEncrypted     = "encrypted volumes that were given to a guest"
+	countSharedWrites  = "writes that follow those of another guest"
+	countOffSite       = "off-site copies compared with the files"
+	countStandby       = "disks of a standby compared with its age"
+	countMirrored      = "servers whose loss had to keep a mirrored disk"
+	countLostShown     = "lost disks that the status showed"
 	countUnsynced      = "files that lost unsynced writes"
 )
 

@@ -29,7 +29,10 @@
 //   - A guest that runs from a backup reads from it (overlays.go), and what it flushes counts like any other write.
 //   - What "kilonova status" promises is in the files (status.go), and comes back after the loss of a host or
 //     of the cluster (losses.go). Every fourth seed has zones, and a server that is called safe leaves a lost one (zones.go).
-//   - No guest runs twice, and no volume has two writers.
+//   - The status lists silent hosts and lost disks, fails if it lists a problem, and calls no off-site copy or
+//     standby newer than it is (status_findings.go).
+//   - An evacuation keeps every write if another host's files have followed the guest (mirrors.go).
+//   - No guest runs twice, and only a multi-attach volume has two writers. An encrypted one is opened with its own key.
 //   - A standby at a second site catches up, and starts without its target. Each of its servers then has
 //     exactly the disks of one backup (standby.go).
 //   - At the end every server runs and is as protected as it asked to be, and every volume can be read.
@@ -49,12 +52,12 @@
 //
 // An operation or a fault is one line in its table. An operation says which disks it deletes, replaces
 // or saves, which commands it causes, and which steps make it possible. A test fails for a command that has neither an operation nor
-// a reason in testdata/commands.txt. A new placeholder needs a case in choice.values.
+// a reason in testdata/commands.txt. A new placeholder needs a case in placeholders.go.
 //
 // # Limits
 //
 // A power cut drops unsynced data (unsynced.go), but no change to a directory and nothing of Raft's log. A killed
 // daemon runs its cleanups first, though without its peers and its hypervisor. Days pass only while all hosts are
-// off. Only a host's pool fails alone, not its data directory, and the shared pool never hangs or fills. There is no
-// Ceph, SAN, encryption or multi-attach.
+// off. Only a host's pool fails alone, not its data directory. Encrypted volumes have a header and a key, but no
+// cipher (encryption.go). There is no Ceph or SAN.
 package disks

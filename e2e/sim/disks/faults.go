@@ -40,6 +40,9 @@ func faults() []*action {
 		{line: "fault slow-hypervisors", do: slowHypervisors},
 		{line: "fault slow-copies", do: slowCopies},
 		{line: "fault unplug-shared-pool", when: sharedPoolIsUsed, do: func(s *step) bool { return s.w.unplug(sharedDir, &s.w.sharedUnplugged) }},
+		{line: "fault hang-shared-pool", when: sharedPoolIsUsed, weight: 2, do: hangSharedPool},
+		{line: "fault hang-shared-pool on {host}", when: sharedPoolIsUsed, weight: 2, do: hangSharedPool},
+		{line: "fault fill-shared-pool", when: sharedPoolIsUsed, weight: 2, do: fillSharedPool},
 		{line: "fault unplug-target", when: hasBackups, do: func(s *step) bool { return s.w.unplug(backupDir, &s.w.targetUnplugged) }},
 		{line: "fault damage-newest-chunk", when: hasBackups, do: damageChunk},
 		{line: "fault flip-byte {host} {disk}", do: func(s *step) bool { return !s.host().gone && s.w.flipByte(s.host(), s.args["disk"]) }},
@@ -51,7 +54,7 @@ func faults() []*action {
 		{line: "repair second-target", when: hasStandby, do: plugTarget},
 		{line: "repair start {host}", when: func(c *choice) bool { return !c.host.gone && c.host.stopDaemon == nil }, do: onHost((*host).start)},
 		{line: "repair pool {host}", when: mayRepairPool, do: func(s *step) bool { return s.host().pool.repair() }},
-		{line: "repair storage-server", when: func(c *choice) bool { return c.w.hasUnplugged() }, do: func(s *step) bool { return s.w.plugIn() }},
+		{line: "repair storage-server", when: func(c *choice) bool { return c.w.storageServerFails() }, do: func(s *step) bool { return s.w.plugIn() }},
 		{line: "repair network", when: func(c *choice) bool { return c.w.net.hasFaults() }, do: func(s *step) bool { s.w.net.heal(); return true }},
 	}
 }

@@ -26,6 +26,7 @@ type generator struct {
 
 	operations, faults, repairs []*action // those that the seed has turned on
 	pools, copies               []string
+	traits                      []string // of special volume types
 }
 
 // newGenerator turns a random subset of the features and faults on. A run with few of them goes deeper
@@ -44,8 +45,9 @@ func newGenerator(w *world) *generator {
 			g.operations = append(g.operations, a)
 		}
 	}
-	g.pools = pick(g.random, [][]string{{"fast"}, {"fast", "local"}, {"fast", "local"}, {"fast", "local", "nas"}})
+	g.pools = pick(g.random, [][]string{{"fast"}, {"fast", "local"}, {"fast", "local"}, {"fast", "local", "nas"}, {"fast", "nas"}})
 	g.copies = pick(g.random, [][]string{{"2"}, {"2"}, {"2", "3"}, {"1", "2", "3"}})
+	g.traits = pick(g.random, [][]string{nil, nil, nil, nil, {"encrypted"}, {"encrypted"}, {"multiattach"}, {"multiattach"}})
 	return g
 }
 
@@ -84,10 +86,7 @@ func (g *generator) run() {
 	}
 	for range steps {
 		if len(servers(g.w.view())) == 0 {
-			g.takeNamed("server create {new} --image")
-			g.takeNamed("volume create {new} --size 1")
-			g.takeNamed("volume attach")
-			g.w.take("sleep 10s")
+			g.createFirstServer()
 		}
 		for range 20 { // A group may have no action that is possible now.
 			if line := g.choose(g.chooseGroup()); line != "" {
@@ -106,6 +105,28 @@ func (g *generator) run() {
 	}
 }
 
+// createFirstServer gives it a volume, which a second server shares if it can.
+func (g *generator) createFirstServer() {
+	g.takeNamed("server create {new} --image")
+	volume := g.newName()
+	if g.traits == nil {
+		g.takeNamed("volume create {new} --size 1 --pool")
+	} else {
+		g.takeNamed("volume create {new} --size 1 --type")
+	}
+	g.takeNamed("volume attach")
+	if c, v := g.newChoice(), volumeNamed(g.w.view(), volume); v != nil && v.Traits.Multiattach {
+		line, second := c.fill(actionNamed("server create {new} --image")), g.newName()
+		if h := g.w.hostOf(v.File.Node); h != nil && !v.Backend().ClusterWide() {
+			line += " --host " + h.name
+		}
+		g.names++
+		g.w.take(line)
+		g.w.take("kilonova volume attach " + volume + " " + second + " --wait")
+	}
+	g.w.take("sleep 10s")
+}
+
 // endWithLoss takes the last step. A backup often comes first, and then a few more steps, as a forecast without
 // one promises little.
 func (g *generator) endWithLoss(loss *action) {
@@ -118,6 +139,9 @@ func (g *generator) endWithLoss(loss *action) {
 	}
 	if g.random.IntN(3) > 0 {
 		g.takeNamed("backup create --server")
+		if g.random.IntN(4) == 0 {
+			g.takeNamed("off-site copy")
+		}
 		for range g.random.IntN(5) {
 			if line := g.choose(g.operations); line != "" {
 				g.take(line)
@@ -295,127 +319,6 @@ func (c *choice) chooseHost() *host {
 		}
 	}
 	return pick(c.random, c.w.hosts)
-}
-
-// fill returns the action's line with values, or "" if a placeholder has none.
-func (c *choice) fill(a *action) string {
-	complete := true
-	line := placeholder.ReplaceAllStringFunc(a.line, func(p string) string {
-		value := ""
-		if complete {
-			value = pick(c.random, c.values(strings.Trim(p, "{}")))
-		}
-		complete = value != ""
-		return value
-	})
-	if !complete {
-		return ""
-	}
-	return line
-}
-
-// values returns what a placeholder may stand for.
-func (c *choice) values(name string) []string {
-	switch name {
-	case "new":
-		return []string{c.newName()}
-	case "options":
-		return []string{fmt.Sprintf("--pool %s --property kilonova:replicas=%s --property kilonova:ha=%t --wait",
-			pick(c.random, append([]string{"local"}, c.pools...)), pick(c.random, c.copies), c.random.IntN(3) > 0)}
-	case "host":
-		return []string{c.host.name}
-	case "other":
-		return []string{pick(c.random, c.w.hosts).name}
-	case "zone":
-		return []string{zoneOfHost[c.host.name]}
-	case "pool":
-		return c.pools
-	case "copies":
-		return []string{"1", "2", "2", "3"}
-	case "volume_copies":
-		return []string{"1", "2", "2"}
-	case "boolean":
-		return []string{"true", "true", "false"}
-	case "hours":
-		return []string{"25h", "25h", "200h"}
-	case "bus":
-		return []string{"scsi", "virtio"}
-	case "larger":
-		return []string{fmt.Sprint(c.volume.SizeGiB + 1)}
-	case "volume", "attached", "detached":
-		return c.volumes(name)
-	case "volume_copy":
-		return c.copiesAt("/volumes/"+string(c.volume.ID), false)
-	}
-	if c.server == nil {
-		return nil
-	}
-	switch name {
-	case "server":
-		return []string{c.server.Spec.Name}
-	case "disk":
-		return []string{pick(c.random, c.w.model.disksOf(c.view, c.server)).name}
-	case "copy", "kept":
-		return c.copiesAt("/instances/"+string(c.server.ID), name == "kept")
-	}
-	if name == "any_backup" {
-		return c.keptBackups()
-	}
-	return c.savedCopies(name)
-}
-
-// volumes chooses a volume that has a name, and is detached or a data volume of the server.
-func (c *choice) volumes(kind string) []string {
-	var all []*cluster.Volume
-	for v := range c.view.Volumes() {
-		attached := len(v.Attachments) > 0 && c.server != nil && v.Attachments[0].Instance == c.server.ID && !v.Attachments[0].Boot
-		if v.Name != "" && !strings.Contains(v.Name, " ") && (attached && kind != "detached" || len(v.Attachments) == 0 && kind != "attached") {
-			all = append(all, v)
-		}
-	}
-	slices.SortFunc(all, func(a, b *cluster.Volume) int { return strings.Compare(a.Name, b.Name) })
-	if i := slices.IndexFunc(all, func(v *cluster.Volume) bool { return c.prepared && c.volume != nil && v.ID == c.volume.ID }); i >= 0 {
-		all = all[i : i+1]
-	}
-	if c.volume = pick(c.random, all); c.volume == nil {
-		return nil
-	}
-	return []string{c.volume.Name}
-}
-
-func (c *choice) copiesAt(path string, onlyNumbered bool) (ids []string) {
-	for _, one := range c.w.listCopies(path) {
-		if one.ID != "primary" && one.ID != "replica" || !onlyNumbered && (one.ID == "replica" || c.random.IntN(4) == 0) {
-			ids = append(ids, one.ID)
-		}
-	}
-	return ids
-}
-
-func (c *choice) savedCopies(kind string) (names []string) {
-	c.w.mu.Lock()
-	defer c.w.mu.Unlock()
-	for name, s := range c.w.saved {
-		if s.kind == kind && !c.w.wasDeleted(name) && (kind != "snapshot" || s.server == c.server.Spec.Name) {
-			names = append(names, name)
-		}
-	}
-	if c.prepared && slices.Contains(names, c.made) {
-		return []string{c.made}
-	}
-	slices.Sort(names)
-	return names
-}
-
-// keptBackups returns the backups that users have taken and not deleted.
-func (c *choice) keptBackups() (names []string) {
-	for _, seen := range c.w.seenBackups() {
-		if !seen.deleted && seen.schedule == "" && seen.name != "" {
-			names = append(names, seen.name)
-		}
-	}
-	slices.Sort(names)
-	return names
 }
 
 // These are the conditions of actions.

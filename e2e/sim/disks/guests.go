@@ -18,11 +18,12 @@ type guestDisk struct {
 	driver *sim.Driver
 	guest  cluster.InstanceID
 	id     virt.DiskID
+	start  int64 // of its data, after the header of a container
 }
 
 // ReadAt reads as the guest.
 func (g guestDisk) ReadAt(p []byte, offset int64) (int, error) {
-	if err := g.driver.GuestReadAt(g.guest, g.id, p, offset); err != nil {
+	if err := g.driver.GuestReadAt(g.guest, g.id, p, g.start+offset); err != nil {
 		return 0, err
 	}
 	return len(p), nil
@@ -50,7 +51,7 @@ func (w *world) runGuests() {
 		w.sleep(0)
 		w.eachGuest(func(h *host, driver *sim.Driver, id cluster.InstanceID) {
 			for _, one := range driver.GuestDisks(id) {
-				g := guestDisk{driver, id, one}
+				g := guestDisk{driver, id, one, 0}
 				if _, waits := busy.LoadOrStore(g, true); !waits {
 					go func() {
 						defer busy.Delete(g)
@@ -79,24 +80,37 @@ func (w *world) diskOf(g guestDisk) *disk {
 	return nil
 }
 
+func (w *world) isMultiattach(id virt.DiskID) bool {
+	v, ok := w.view().Volume(cluster.VolumeID(id))
+	return ok && v.Traits.Multiattach
+}
+
 // use reads a disk, flushes it, and writes one record, which it flushes half of the time. A discard may
 // follow that flush. So at most one change is ever unflushed, and every state that a crash can leave is one
-// that the model knows.
+// that the model knows. The guests of a multi-attach volume take turns, and leave nothing unflushed, as
+// under a cluster file system.
 func (w *world) use(h *host, g guestDisk) {
 	d := w.diskOf(g)
 	if d == nil {
 		return
 	}
+	shared := w.isMultiattach(g.id)
+	if shared {
+		if !d.turn.TryLock() {
+			return
+		}
+		defer d.turn.Unlock()
+	}
 	base, readable := h.overlays.readBackup(g)
-	if !readable {
+	promised, began := w.model.promised(d), time.Now()
+	g, err := g.unlocked()
+	if !readable || err != nil {
 		return
 	}
-	promised := w.model.promised(d)
-	began := time.Now()
 	var read content
 	sector := make([]byte, recordBytes)
 	for slot := range read {
-		if g.driver.GuestReadAt(g.guest, g.id, sector, slotOffset(slot)) != nil {
+		if _, err := g.ReadAt(sector, slotOffset(slot)); err != nil {
 			return
 		}
 		base.showThrough(sector, slot)
@@ -120,19 +134,28 @@ func (w *world) use(h *host, g guestDisk) {
 	if time.Since(began) > time.Second { // The guest may have rebooted meanwhile.
 		return
 	}
-	r := w.model.newRecord(d, read, draw(slots-coldSlots))
-	if slot := coldSlots + int(draw(3*(slots-coldSlots))); slot < slots && slot != r.slot && read[slot] != nil {
+	if shared && d.lastWriter != g.guest {
+		w.count(countSharedWrites, min(1, len(d.lastWriter)))
+		d.lastWriter = g.guest
+	}
+	w.write(g, d, promised, read, shared)
+}
+
+// write adds one record to what a guest has just read and flushed.
+func (w *world) write(g guestDisk, d *disk, promised promise, read content, shared bool) {
+	began, r := time.Now(), w.model.newRecord(d, read, draw(slots-coldSlots))
+	if slot := coldSlots + int(draw(3*(slots-coldSlots))); slot < slots && slot != r.slot && read[slot] != nil && !shared {
 		w.model.update(func() { r.discards = slot })
 	}
-	if g.driver.GuestWriteAt(g.guest, g.id, r.encode(), slotOffset(r.slot)) != nil {
+	if g.driver.GuestWriteAt(g.guest, g.id, r.encode(), g.start+slotOffset(r.slot)) != nil {
 		return
 	}
-	if r.discards == 0 && draw(2) == 0 || g.driver.GuestFlush(g.guest, g.id) != nil {
+	if r.discards == 0 && !shared && draw(2) == 0 || g.driver.GuestFlush(g.guest, g.id) != nil {
 		return
 	}
 	w.model.flush(d, promised, r)
 	if r.discards != 0 && time.Since(began) <= time.Second &&
-		g.driver.GuestDiscard(g.guest, g.id, virt.Extent{Offset: slotOffset(r.discards), Length: discardBytes}) == nil {
+		g.driver.GuestDiscard(g.guest, g.id, virt.Extent{Offset: g.start + slotOffset(r.discards), Length: discardBytes}) == nil {
 		w.count(countDiscards, 1)
 	}
 }
@@ -154,7 +177,7 @@ func (w *world) doubleRun() (found *violation) {
 		hosts[id] = h
 		for _, one := range driver.GuestDisks(id) {
 			v, isVolume := w.view().Volume(cluster.VolumeID(one))
-			if other := writers[one]; other != nil && isVolume && found == nil {
+			if other := writers[one]; other != nil && isVolume && !v.Traits.Multiattach && found == nil {
 				found = &violation{checkWriters, fmt.Sprintf("guests on %s and %s have %s", other.name, h.name, volumeName(v))}
 			}
 			writers[one] = h

@@ -33,7 +33,8 @@ type host struct {
 	id      cluster.NodeID
 	pool    *pool
 
-	overlays overlays
+	overlays   overlays
+	sharedHung atomic.Bool
 
 	boots  atomic.Int64
 	lives  atomic.Int64               // counts the daemons that have ended
@@ -212,6 +213,7 @@ func (h *host) Hypervisor(cfg sim.Config) (virt.Driver, error) {
 		}
 		h.driver.Store(driver)
 		h.paceCopies()
+		driver.SetHung(sharedDir, h.sharedHung.Load())
 	}
 	return lastingDriver{h.driver.Load(), h}, nil
 }
@@ -230,8 +232,8 @@ func (h *host) Gossip(cfg *gossip.Config) {
 }
 
 func (h *host) AwaitDirectory(dir string) {
-	for dir == h.pool.dir && h.pool.hung.Load() {
-		time.Sleep(500 * time.Millisecond)
+	for dir == h.pool.dir && h.pool.hung.Load() || dir == sharedDir && h.sharedHung.Load() {
+		h.w.sleep(500 * time.Millisecond)
 	}
 }
 

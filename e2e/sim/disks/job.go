@@ -44,6 +44,8 @@ const (
 	checkReplica     check = "a current replica lacks a flushed write"
 	checkBackup      check = "an available backup lacks a flushed write"
 	checkStatus      check = "the status has promised too much"
+	checkHidden      check = "the status hides a problem"
+	checkKey         check = "a volume is opened with the wrong key"
 	checkRefused     check = "a command that must succeed has failed"
 	checkTwice       check = "a guest runs twice"
 	checkWriters     check = "a disk has two writers"

@@ -138,12 +138,16 @@ func (w *world) isOfUnbuiltServer(d *disk) bool {
 var namedBackup = regexp.MustCompile(`Note: The volume .*?[Bb]ackup (?:of a server: )?([0-9a-f-]{36})`)
 
 // loseCluster destroys all hosts and the shared pool, and restores the project on a new cluster as
-// docs/operations/disaster-recovery.md says. That ends the run.
+// docs/operations/disaster-recovery.md says. If there are off-site copies, the first target is lost too. That ends the run.
 func loseCluster(s *step) bool {
 	w := s.w
 	w.plugIn()
 	w.checkBackups(true)
 	f, ok := w.readStatus()
+	target := backupDir
+	if w.hasOffSiteCopy() {
+		f, target = f.offSite(), offSiteDir
+	}
 	claims := w.claims(f, ofCluster)
 	if !ok || len(claims) == 0 {
 		return false
@@ -159,7 +163,7 @@ func loseCluster(s *step) bool {
 		h.cutPower()
 		h.gone = true
 	}
-	site := w.createNewCluster(vault.RecoveryKey)
+	site := w.createNewCluster(target, vault.RecoveryKey)
 	var said string
 	for range 3 { // The adopted backups appear within moments, and the command creates only what is missing.
 		time.Sleep(5 * time.Second)
@@ -188,12 +192,12 @@ func loseCluster(s *step) bool {
 }
 
 // createNewCluster installs a cluster of one host with the pools of the lost one, and adopts the target.
-func (w *world) createNewCluster(recoveryKey string) *secondSite {
+func (w *world) createNewCluster(target, recoveryKey string) *secondSite {
 	site, key := w.createOtherCluster("r1", hostCount+2), filepath.Join(scratchDir, "key")
 	shared := filepath.Join(site.dir, "nas")
 	w.must(mountDevice(shared), os.WriteFile(key, []byte(recoveryKey), 0o600))
 	w.client.insist(site.local("pool add nas --shared-dir " + shared))
-	w.client.insist(site.local("backup target add vault --adopt --dir " + backupDir + " --recovery-key-file " + key))
+	w.client.insist(site.local("backup target add vault --adopt --dir " + target + " --recovery-key-file " + key))
 	return site
 }
 

@@ -42,9 +42,8 @@ func (s *step) lostServers() (all []*cluster.Instance) {
 	}
 	onHost := func(c cluster.KeptCopy) bool { return c.Node == s.host().id }
 	for _, in := range servers(s.view) {
-		r := in.CurrentReplica()
-		mirrored := r != nil && in.Node != "" && !s.w.hostOf(r.Node).off && !s.w.hostOf(r.Node).gone
-		if !mirrored && !in.InRecycleBin() && (in.Node == s.host().id || in.Node == "" && slices.ContainsFunc(in.Copies.Kept, onHost)) {
+		isLost := in.Node == s.host().id || in.Node == "" && slices.ContainsFunc(in.Copies.Kept, onHost)
+		if isLost && !in.InRecycleBin() && (in.Node == "" || !s.w.isMirrored(in)) {
 			all = append(all, in)
 		}
 	}

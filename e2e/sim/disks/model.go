@@ -31,6 +31,9 @@ type disk struct {
 	claimedAt time.Time
 
 	history []datedPromise // each change of what a guest must find
+
+	turn       sync.Mutex // of the guests of a multi-attach volume; it guards lastWriter
+	lastWriter cluster.InstanceID
 }
 
 // datedPromise is what a disk had to hold from some moment on.

@@ -85,6 +85,8 @@ func moveOperations() []*action {
 func volumeOperations() []*action {
 	return []*action{
 		{line: "kilonova volume create {new} --size 1 --pool {pool} --property kilonova:replicas={volume_copies} --wait", causes: "CreateVolume", when: fewVolumes},
+		{line: "kilonova volume create {new} --size 1 --type {special} --wait", causes: "CreateVolume PutVolumeType", when: fewVolumes, weight: 2,
+			do: withType((*step).command)},
 		{line: "kilonova volume attach {detached} {server} --wait", causes: "AttachVolume", states: atRest, weight: 4,
 			after: after("volume detach")},
 		{line: "kilonova volume detach {attached} {server} --wait", causes: "DetachVolume", states: atRest, weight: 2},
@@ -94,8 +96,8 @@ func volumeOperations() []*action {
 			after: after("volume detach")},
 		{line: "openstack volume set {volume} --property kilonova:replicas={volume_copies}", causes: "UpdateVolume",
 			do: volumeRequest("/{id}/metadata", `{"metadata":{"kilonova:replicas":"{volume_copies}"}}`)},
-		{line: "openstack volume set {detached} --type {pool} --retype-policy on-demand", causes: "RetypeVolume MoveDisks",
-			do:    volumeRequest("/{id}/action", `{"os-retype":{"new_type":"{pool}","migration_policy":"on-demand"}}`),
+		{line: "openstack volume set {detached} --type {type} --retype-policy on-demand", causes: "RetypeVolume MoveDisks",
+			do:    withType(volumeRequest("/{id}/action", `{"os-retype":{"new_type":"{type}","migration_policy":"on-demand"}}`)),
 			after: after("volume detach")},
 		{line: "openstack volume create {new} --source {volume}", causes: "CreateVolume", when: fewVolumes, copies: volumeDisk,
 			do: volumeRequest("", `{"volume":{"name":"{new}","source_volid":"{id}"}}`)},
@@ -207,6 +209,28 @@ func volumeRequest(path, body string) func(*step) bool {
 		_, err := s.w.client.request("POST", "/volume/v3/volumes"+fill(path), fill(body), nil)
 		s.w.trace("%s: %v", s.text, err)
 		return err == nil
+	}
+}
+
+// withType first creates the step's volume type if that is POOL-encrypted or POOL-multiattach, and is missing.
+func withType(do func(*step) bool) func(*step) bool {
+	return func(s *step) bool {
+		name := s.args["special"] + s.args["type"]
+		pool, trait, _ := strings.Cut(name, "-")
+		if _, exists := s.view.VolumeType(name); !exists && trait != "" {
+			var made struct {
+				Type struct{ ID string } `json:"volume_type"`
+			}
+			specs := map[string]string{"multiattach": `,"multiattach":"<is> True"`}[trait]
+			_, err := s.w.client.request("POST", "/volume/v3/types",
+				fmt.Sprintf(`{"volume_type":{"name":%q,"extra_specs":{"volume_backend_name":%q%s}}}`, name, pool, specs), &made)
+			if err == nil && trait == "encrypted" {
+				_, err = s.w.client.request("POST", "/volume/v3/types/"+made.Type.ID+"/encryption",
+					`{"encryption":{"provider":"luks","control_location":"front-end"}}`, nil)
+			}
+			s.w.trace("the type %s: %v", name, err)
+		}
+		return do(s)
 	}
 }
 

@@ -200,6 +200,9 @@ func (w *world) problemOf(in *cluster.Instance, protected bool, reads map[*disk]
 		return "is active, but no guest reads " + unread
 	case !protected:
 		return ""
+	case w.hasLocalMultiattach(in):
+		w.excuse(disks[0], excuseNoReplica)
+		return ""
 	case w.client.get("/instances/"+string(in.ID)+"/protection", &got) != nil:
 		return "has no protection status"
 	case got.Replica != "off" && got.Replica != "current", got.Third != "" && got.Third != "current":
@@ -251,6 +254,15 @@ func (w *world) giveUpDestroyed(in *cluster.Instance, p *patient) bool {
 		if d := w.model.volume(view, v); isDestroyed(d) && a.State != cluster.Detaching {
 			w.excuse(d, excuseDestroyed)
 			w.operate("kilonova volume detach " + string(v.ID) + " " + string(in.ID) + " --wait")
+		}
+	}
+	return false
+}
+
+func (w *world) hasLocalMultiattach(in *cluster.Instance) bool {
+	for v := range w.view().VolumesOf(in.ID) {
+		if v.Traits.Multiattach && !v.Backend().ClusterWide() {
+			return true
 		}
 	}
 	return false

@@ -56,10 +56,15 @@ func (p *pool) setHung(hung bool) {
 
 func (p *pool) hang() { p.setHung(true) }
 
-func (p *pool) fill() {
+func (p *pool) fill() { p.full = fillDevice(p.dir) == nil }
+
+// fillDevice shrinks a device to what it holds.
+func fillDevice(dir string) error {
 	var s unix.Statfs_t
-	p.h.w.must(unix.Statfs(p.dir, &s))
-	p.full = unix.Mount("", p.dir, "", unix.MS_REMOUNT, fmt.Sprintf("nr_blocks=%d", max(1, s.Blocks-s.Bfree))) == nil
+	if err := unix.Statfs(dir, &s); err != nil {
+		return err
+	}
+	return unix.Mount("", dir, "", unix.MS_REMOUNT, fmt.Sprintf("nr_blocks=%d", max(1, s.Blocks-s.Bfree)))
 }
 
 func (p *pool) unplug() {

@@ -267,19 +267,19 @@ func moveBegan(in *cluster.Instance) time.Time {
 	return in.Op.Began.Std()
 }
 
-// rootOnOneHost leaves out a root disk that is a volume or has a current replica, which an evacuation keeps.
+// rootOnOneHost leaves out a root disk that is a volume or has a mirror, which an evacuation keeps.
 func rootOnOneHost(s *step) []*disk {
-	if bootVolume(s) != nil || s.server() != nil && s.server().CurrentReplica() != nil {
+	if bootVolume(s) != nil || s.server() != nil && s.w.isMirrored(s.server()) {
 		return nil
 	}
 	return rootDisk(s)
 }
 
-// disksOfOlderCopy is empty for a recovery from the current replica, which loses nothing. It leaves out the
+// disksOfOlderCopy is empty for a recovery from the replica, which must lose nothing or be refused. It leaves out the
 // volumes on shared storage, which have no other copy.
 func disksOfOlderCopy(s *step) []*disk {
 	switch in := s.server(); {
-	case in == nil, s.args["copy"] == "replica" && in.CurrentReplica() != nil:
+	case in == nil, s.args["copy"] == "replica":
 		return nil
 	default:
 		return s.localDisksOf(in)

@@ -30,6 +30,7 @@ func (w *world) watchReplicas() {
 	for range time.Tick(replicaScanEvery) {
 		w.sleep(0)
 		w.checkReplicas()
+		w.noteMirrors()
 	}
 }
 

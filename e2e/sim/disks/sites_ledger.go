@@ -90,7 +90,7 @@ func (p *sitePair) runGuests(s *site) {
 				}
 				var d *disk
 				if p.ledger.update(func() { d = p.ledger.disks[key] }); d != nil {
-					p.use(guestDisk{driver, id, one}, siteDisk{s, d})
+					p.use(guestDisk{driver, id, one, 0}, siteDisk{s, d})
 				}
 			}
 		})

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/sim"
 )
 
@@ -140,6 +139,7 @@ func (w *world) checkStandby() {
 			w.report(&violation{checkStandbyLags, w.standbyLag(site)})
 		}
 	}
+	w.auditStandby()
 	w.must(os.Remove(siteTarget))
 	copies := site.servers()
 	out, err := w.client.run(site.local("standby activate shop --yes --now"))
@@ -167,6 +167,9 @@ func (w *world) standbyLag(site *secondSite) string {
 	view := w.view()
 	for _, in := range servers(view) {
 		for b := range view.Backups(cluster.BackupQuery{Source: string(in.ID), Status: cluster.BackupAvailable}) {
+			if b.IsCopy() {
+				continue
+			}
 			if m, ok := site.view().StandbyMember(string(in.ID)); !ok || m.Data < b.Times.Data || site.view().StandbyBusy(m) {
 				sb, _ := site.view().Standby(site.project)
 				return fmt.Sprintf("%s lacks backup %s: %s", in.Spec.Name, b.Name, site.view().StandbyHealth(sb, 0).Fault)
@@ -198,10 +201,12 @@ func (s *secondSite) compare(m *cluster.StandbyMember) *violation {
 		}
 		defer saved.Close()
 		compared = append(compared, string(one))
+		g, err := guestDisk{driver, id, one, 0}.unlocked()
+		s.w.must(err)
 		got, want := make([]byte, recordBytes), make([]byte, recordBytes)
 		for slot := range slots {
 			_, err := saved.ReadAt(want, slotOffset(slot))
-			s.w.must(err, driver.GuestReadAt(id, virt.DiskID(one), got, slotOffset(slot)))
+			s.w.must(err, driver.GuestReadAt(id, one, got, g.start+slotOffset(slot)))
 			if !bytes.Equal(got, want) {
 				has, _ := decodeRecord(got)
 				wanted, _ := decodeRecord(want)
@@ -217,8 +222,9 @@ func (s *secondSite) compare(m *cluster.StandbyMember) *violation {
 func (s *secondSite) compareWithDeleted(m *cluster.StandbyMember) *violation {
 	id, driver, seen := cluster.InstanceID(m.ID), s.driver.Load(), s.w.seenBackups()[m.Backup]
 	for _, one := range driver.GuestDisks(id) {
-		got, err := s.w.model.readRecords(guestDisk{driver, id, one})
-		s.w.must(err)
+		g, openErr := guestDisk{driver, id, one, 0}.unlocked()
+		got, err := s.w.model.readRecords(g)
+		s.w.must(openErr, err)
 		if want, ok := seen.disks[string(one)]; ok && got != want {
 			return &violation{checkStandbyCopy, fmt.Sprintf("disk %s of %s has the records %v, and backup %s had %v",
 				one, m.Name, serials(got), seen.name, serials(want))}

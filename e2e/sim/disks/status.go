@@ -51,9 +51,10 @@ func (w *world) readStatus() (f forecast, ok bool) {
 			return f, false
 		}
 		f = forecast{view: w.view()}
-		out, _ := w.client.run("status -o json") // It fails whenever it lists a problem.
+		out, err := w.client.run("status -o json")
 		if json.NewDecoder(strings.NewReader(out)).Decode(&f.Status) == nil && w.view().Index() == f.view.Index() {
 			w.trace("status: %s", strings.Join(strings.Fields(out), " "))
+			w.report(checkExit(f.Status, err))
 			w.report(f.checkSentence(f.HostLoss, ofHost))
 			w.report(f.checkSentence(f.ClusterLoss, ofCluster))
 			return f, true
@@ -61,6 +62,28 @@ func (w *world) readStatus() (f forecast, ok bool) {
 		time.Sleep(100 * time.Millisecond)
 	}
 	return f, false
+}
+
+// offSite returns the forecast with the off-site copies in place of the backups.
+func (f forecast) offSite() forecast {
+	loss := func(copied *time.Time) clusterapi.DataLoss {
+		if copied == nil {
+			return clusterapi.DataLoss{Outcome: "lost"}
+		}
+		return clusterapi.DataLoss{Outcome: "restore", Since: copied}
+	}
+	f.Servers, f.Volumes = slices.Clone(f.Servers), slices.Clone(f.Volumes)
+	for i := range f.Servers {
+		s := &f.Servers[i]
+		s.ClusterLoss, s.Disks = loss(s.OffSiteCopy), slices.Clone(s.Disks)
+		for j, d := range s.Disks {
+			s.Disks[j].ClusterLoss = loss(d.OffSiteCopy)
+		}
+	}
+	for i, v := range f.Volumes {
+		f.Volumes[i].ClusterLoss = loss(v.OffSiteCopy)
+	}
+	return f
 }
 
 // A failure selects one of the two forecasts of a row.
@@ -177,9 +200,18 @@ func (w *world) auditStatus() bool {
 	}
 	w.checkBackups(false)
 	for _, c := range w.claims(f, ofCluster) {
-		if w.count(countAudited, 1); !w.someBackupHas(c, f.view) {
+		if w.count(countAudited, 1); !w.someBackupHas(c, f.view, false) {
 			w.report(&violation{checkStatus, fmt.Sprintf("%v, but no backup has that", c)})
 		}
+	}
+	for _, c := range w.claims(f.offSite(), ofCluster) {
+		if w.count(countOffSite, 1); !w.someBackupHas(c, f.view, true) {
+			w.report(&violation{checkStatus, fmt.Sprintf("%v, but no off-site copy has that", c)})
+		}
+	}
+	if w.isQuiet() {
+		w.report(w.hiddenProblem(f))
+		w.auditStandby()
 	}
 	for _, c := range w.claims(f, ofHost) {
 		if !c.hasAllData() || !w.isQuiet() {
@@ -194,10 +226,10 @@ func (w *world) auditStatus() bool {
 }
 
 // someBackupHas reports whether a backup that was read, and is in the catalog, has what a claim promises.
-func (w *world) someBackupHas(c *claim, view *cluster.View) bool {
+func (w *world) someBackupHas(c *claim, view *cluster.View, offSite bool) bool {
 	for id, seen := range w.seenBackups() {
 		b, ok := view.Backup(id)
-		if !ok || seen.damaged && !isRestorable(b) {
+		if !ok || offSite && !seen.offSite || seen.damaged && !isRestorable(b) {
 			continue
 		}
 		if seen.has == nil || slices.ContainsFunc(slices.Collect(maps.Values(seen.has)), func(r *record) bool { return w.model.meets(c, r) }) {

@@ -15,7 +15,7 @@ import (
 // surroundings are the faults that concern all hosts: the storage server's, the speed of copies, and days without power.
 type surroundings struct {
 	sharedUnplugged, targetUnplugged atomic.Bool
-	copiesAreSlow                    atomic.Bool
+	sharedFull, copiesAreSlow        atomic.Bool
 
 	skipped   time.Duration
 	skipUntil atomic.Pointer[time.Time]
@@ -35,15 +35,50 @@ func (w *world) unplug(dir string, unplugged *atomic.Bool) bool {
 	return true
 }
 
-func (w *world) hasUnplugged() bool { return w.sharedUnplugged.Load() || w.targetUnplugged.Load() }
+// storageServerFails reports whether the shared pool or the backup target has a fault.
+func (w *world) storageServerFails() bool {
+	return w.sharedUnplugged.Load() || w.targetUnplugged.Load() || w.sharedFull.Load() ||
+		w.hostWhere(func(h *host) bool { return h.sharedHung.Load() }) != nil
+}
 
-// plugIn mounts the storage server's devices again. That hides whatever was written in their place.
+// hangSharedPool stalls the mount of one host, or of all. It stays so when they boot again.
+func hangSharedPool(s *step) (did bool) {
+	for _, h := range s.w.hosts {
+		if s.host() == nil || s.host() == h {
+			did = h.setSharedHung(true) || did
+		}
+	}
+	return did
+}
+
+func (h *host) setSharedHung(hung bool) (changed bool) {
+	changed = h.sharedHung.Swap(hung) != hung
+	if driver := h.driver.Load(); driver != nil {
+		driver.SetHung(sharedDir, hung)
+	}
+	return changed
+}
+
+func fillSharedPool(s *step) bool {
+	return !s.w.sharedFull.Swap(true) && fillDevice(sharedFiles) == nil
+}
+
+// plugIn ends the storage server's faults. Mounting its devices again hides whatever was written in their place.
 func (w *world) plugIn() (did bool) {
+	if did = w.sharedFull.Swap(false); did {
+		w.must(unix.Mount("", sharedFiles, "", unix.MS_REMOUNT, deviceSize))
+	}
+	for _, h := range w.hosts {
+		did = h.setSharedHung(false) || did
+	}
 	for dir, unplugged := range map[string]*atomic.Bool{sharedDir: &w.sharedUnplugged, backupDir: &w.targetUnplugged} {
 		if unplugged.Swap(false) {
 			w.must(unix.Unmount(dir, unix.MNT_DETACH))
 			did = true
 		}
+	}
+	if did {
+		w.lastFault = time.Now()
 	}
 	return did
 }

@@ -120,7 +120,7 @@ func noteSync(root, open string, buffer []byte) error {
 		_, err := to.WriteAt(data, offset)
 		return err
 	})
-	if strings.HasPrefix(path, backupDir+"/") || strings.Contains(path, "/images/") {
+	if strings.HasPrefix(path, backupDir+"/") || strings.HasPrefix(path, offSiteDir+"/") || strings.Contains(path, "/images/") {
 		err = errors.Join(err, addSkippedTime(root, open))
 	}
 	return errors.Join(err, to.Truncate(info.Size()), to.Close())

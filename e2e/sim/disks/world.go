@@ -24,7 +24,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/backup/repository"
 	"github.com/kilonova/kilonova/node"
 )
 
@@ -33,6 +32,7 @@ const (
 	rootDir    = "/tmp"
 	sharedDir  = rootDir + "/nas"
 	backupDir  = rootDir + "/backups"
+	offSiteDir = rootDir + "/off-site"
 	scratchDir = rootDir + "/scratch"
 
 	// The checks read the shared pool and the backup target here, where no fault unplugs them.
@@ -67,7 +67,7 @@ type world struct {
 	secondBegun           atomic.Bool
 	changed               chan struct{} // filled when a domain has changed
 	newest                atomic.Pointer[cluster.View]
-	vault                 atomic.Pointer[repository.Repository] // nil until a backup is read
+	repositories          sync.Map // by their directories, the targets that have been read
 	surroundings
 
 	mu      sync.Mutex // guards what follows
@@ -77,6 +77,7 @@ type world struct {
 	backups map[cluster.BackupID]seenBackup
 
 	destroyedReplicas map[replicaID]time.Time // with the last moment at which nobody could know
+	mirrors           map[mirrorID]mirror
 
 	damagedChunk string // the last one that a fault has changed; the same fault would repair it
 }
@@ -132,11 +133,11 @@ func isolate(parent string) error {
 	}
 	err = errors.Join(netlink.LinkSetUp(lo), unix.Mount("proc", "/proc", "proc", 0, ""),
 		mountDevice(rootDir), mountRemote(sharedDir, sharedFiles), mountRemote(backupDir, backupFiles),
-		mountDevice(scratchDir), os.Mkdir(syncedDir, 0o700))
+		mountDevice(offSiteDir), mountDevice(scratchDir), os.Mkdir(syncedDir, 0o700))
 	if err != nil {
 		return err
 	}
-	return startClock()
+	return errors.Join(startClock(), installLUKS()) // The clock has to watch the real programs.
 }
 
 func isUp(l netlink.Link) bool { return l.Attrs().Flags&net.FlagUp != 0 }
@@ -144,7 +145,7 @@ func isUp(l netlink.Link) bool { return l.Attrs().Flags&net.FlagUp != 0 }
 // checkMemory ends a run whose files are no longer sparse, before it exhausts the machine's memory.
 func (w *world) checkMemory() error {
 	const maxBytes = 1 << 30
-	dirs, used := []string{sharedFiles, backupFiles, scratchDir}, uint64(0)
+	dirs, used := []string{sharedFiles, backupFiles, offSiteDir, scratchDir}, uint64(0)
 	for _, h := range w.hosts {
 		dirs = append(dirs, h.dir, h.pool.dir)
 	}
