@@ -174,7 +174,7 @@ func (r *restorer) volumeOf(server string) string {
 }
 
 // A simulated server is restored in place and as a new one, whose flavor and image are gone. A
-// damaged backup leaves the old server running, and a new one in error.
+// damaged backup leaves the old server running, and has the whole target verified.
 func TestRestoreServer_InPlaceAndAsNew(t *testing.T) {
 	testenv.NeedPrograms(t, "qemu-img", "qemu-nbd")
 	l := newLAN(t)
@@ -203,6 +203,22 @@ func TestRestoreServer_InPlaceAndAsNew(t *testing.T) {
 	r.holds(volume, "in-use", data)
 	l.until("a verification has found the damage", func() bool { return r.settled(backup).Status == "error" })
 	l.until("the target's other backup is verified too", func() bool { return r.settled(second).Status == "error" })
+}
+
+// A restore is the first to read a damaged backup. It says so, and the new server does not start.
+func TestRestoreServer_AsNewFromADamagedBackup(t *testing.T) {
+	testenv.NeedPrograms(t, "qemu-img", "qemu-nbd")
+	l := newLAN(t)
+	r := l.restorer(l.first())
+	server, _ := r.serverWithVolume(noise(1 << 20))
+	backup := r.save("server", server)
+	r.damage()
+	made, fault := r.restore("/cluster/v1", backup, `"name":"copy"`)
+	if !strings.Contains(fault, "damaged") {
+		t.Errorf("the restore of a damaged backup ended with %q", fault)
+	}
+	r.becomes(made, "ERROR")
+	r.becomes(server, "ACTIVE")
 }
 
 // The cluster is lost twice. One that is restored from its older state learns of a later backup and
