@@ -55,7 +55,12 @@ export function ServerFacts({ server }: { server: Server }) {
           HostIcon,
           <>
             <HostLink name={host} />
-            {zone === plainZone(zone) && ` in ${printable(zone)}`}
+            {zone === plainZone(zone) && (
+              <>
+                {" "}
+                <span className="server-zone">in {printable(zone)}</span>
+              </>
+            )}
           </>,
         ]
       : ["Zone", HostIcon, zone === plainZone(zone) && printable(zone)],
