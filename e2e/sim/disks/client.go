@@ -34,6 +34,7 @@ var (
 type client struct {
 	w     *world
 	token string
+	only  *host // the host of another cluster, or nil
 
 	mu        sync.Mutex
 	committed map[string]bool
@@ -44,8 +45,8 @@ func newClient(w *world) *client {
 	return &client{w: w, committed: map[string]bool{}, unrefused: map[string]int{}}
 }
 
-// logIn gets one token for the whole run, because checking a password costs more than most commands.
-func (c *client) logIn(cloudsFile string) {
+// getToken gets one token for the whole run, because checking a password costs more than most commands.
+func (c *client) getToken(cloudsFile string) {
 	clouds, err := os.ReadFile(cloudsFile)
 	c.w.must(err)
 	const domain = `"domain":{"id":"default"}`
@@ -53,6 +54,11 @@ func (c *client) logIn(cloudsFile string) {
 		domain+`,"password":"`+string(passwordPattern.FindSubmatch(clouds)[1])+`"}}},"scope":{"project":{"name":"admin",`+domain+`}}}}`, nil)
 	c.w.must(err)
 	c.token = header.Get("X-Subject-Token")
+}
+
+// logIn makes the administrator available under the name of each host.
+func (c *client) logIn(cloudsFile string) {
+	c.getToken(cloudsFile)
 	text := "clouds:\n"
 	for _, h := range c.w.hosts {
 		text += fmt.Sprintf("  %s: {auth_type: token, auth: {auth_url: 'http://%s:%d/identity/v3', token: '%s'}}\n",
@@ -74,6 +80,9 @@ func (c *client) addCloud(h *host, cloudsFile string) {
 }
 
 func (c *client) entry() *host {
+	if c.only != nil {
+		return c.only
+	}
 	if h := c.w.hostWhere(func(h *host) bool { return h.stopDaemon != nil && !c.w.net.isIsolated(h) }); h != nil {
 		return h
 	}

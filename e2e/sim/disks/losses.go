@@ -197,6 +197,7 @@ func (w *world) createNewCluster(target, recoveryKey string) *secondSite {
 	shared := filepath.Join(site.dir, "nas")
 	w.must(mountDevice(shared), os.WriteFile(key, []byte(recoveryKey), 0o600))
 	w.client.insist(site.local("pool add nas --shared-dir " + shared))
+	site.copyVolumeTypes()
 	w.client.insist(site.local("backup target add vault --adopt --dir " + target + " --recovery-key-file " + key))
 	return site
 }
@@ -209,9 +210,9 @@ func (w *world) createOtherCluster(name string, number int) *secondSite {
 	var err error
 	h.pool, err = newPool(h)
 	w.must(err)
-	clouds, err := node.Init(h.config())
+	site.cloudsFile, err = node.Init(h.config())
 	w.must(err)
-	w.client.addCloud(h, clouds)
+	w.client.addCloud(h, site.cloudsFile)
 	h.start()
 	w.client.insist(site.local("pool add fast --node " + name + " --dir " + h.pool.dir))
 	return site

@@ -212,28 +212,6 @@ func volumeRequest(path, body string) func(*step) bool {
 	}
 }
 
-// withType first creates the step's volume type if that is POOL-encrypted or POOL-multiattach, and is missing.
-func withType(do func(*step) bool) func(*step) bool {
-	return func(s *step) bool {
-		name := s.args["special"] + s.args["type"]
-		pool, trait, _ := strings.Cut(name, "-")
-		if _, exists := s.view.VolumeType(name); !exists && trait != "" {
-			var made struct {
-				Type struct{ ID string } `json:"volume_type"`
-			}
-			specs := map[string]string{"multiattach": `,"multiattach":"<is> True"`}[trait]
-			_, err := s.w.client.request("POST", "/volume/v3/types",
-				fmt.Sprintf(`{"volume_type":{"name":%q,"extra_specs":{"volume_backend_name":%q%s}}}`, name, pool, specs), &made)
-			if err == nil && trait == "encrypted" {
-				_, err = s.w.client.request("POST", "/volume/v3/types/"+made.Type.ID+"/encryption",
-					`{"encryption":{"provider":"luks","control_location":"front-end"}}`, nil)
-			}
-			s.w.trace("the type %s: %v", name, err)
-		}
-		return do(s)
-	}
-}
-
 // abortMigration starts a live migration and aborts it, as one lasts only milliseconds.
 func abortMigration(s *step) bool {
 	in := s.server()

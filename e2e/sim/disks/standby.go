@@ -27,8 +27,9 @@ const (
 // secondSite is created by the first step that needs it.
 type secondSite struct {
 	*host
-	project string
-	reports chan *cluster.ReportStandbyUpdate // those that a fault is waiting for
+	cloudsFile string
+	project    string
+	reports    chan *cluster.ReportStandbyUpdate // those that a fault is waiting for
 }
 
 func (s *secondSite) view() *cluster.View { return (*s.state.Load())() }
@@ -48,6 +49,7 @@ func (s *secondSite) proposed(op cluster.Op, err error) {
 
 func (w *world) createSecondSite(project cluster.ProjectID) *secondSite {
 	site := w.createOtherCluster("s1", hostCount+1)
+	site.copyVolumeTypes()
 	site.project, site.reports = string(project), make(chan *cluster.ReportStandbyUpdate)
 	vault, _ := w.view().BackupTarget("")
 	key := filepath.Join(scratchDir, "key")
@@ -134,6 +136,7 @@ func (w *world) checkStandby() {
 		return
 	}
 	_ = os.Symlink(backupDir, siteTarget) // It exists unless a fault has removed it.
+	site.copyVolumeTypes()
 	for deadline := time.Now().Add(catchUp); w.standbyLag(site) != ""; time.Sleep(2 * time.Second) {
 		if time.Now().After(deadline) {
 			w.report(&violation{checkStandbyLags, w.standbyLag(site)})
