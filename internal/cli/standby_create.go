@@ -180,8 +180,7 @@ func (c *standbyCreation) awaitCopies(s standby) (standby, error) {
 	case err != nil:
 		return standby{}, err
 	case idle:
-		return s, fmt.Errorf("the standby has nothing to copy, because the target %s shows no takeover of this cluster's servers or volumes. "+
-			"The other site must activate them and back them up there. Run the command again once \"kilonova status\" reports the takeover", s.TargetName)
+		return c.withdrawOverwrite(s)
 	case s.Fault != "":
 		return s, fmt.Errorf("the standby is incomplete, and keeps trying: %s", s.Fault)
 	}
@@ -189,6 +188,19 @@ func (c *standbyCreation) awaitCopies(s standby) (standby, error) {
 		printLine(c.cmd.ErrOrStderr(), "Note: %s", problemText(p))
 	}
 	return s, nil
+}
+
+// withdrawOverwrite ends a call that has found no takeover. Its consent would cover one that comes just afterwards.
+func (c *standbyCreation) withdrawOverwrite(s standby) (_ standby, err error) {
+	failure := fmt.Errorf("the standby has nothing to copy, because the target %s shows no takeover of this cluster's servers or volumes. "+
+		"The other site must activate them and back them up there. Run the command again once \"kilonova status\" reports the takeover", s.TargetName)
+	if req := c.over(s); req.Overwrite {
+		req.Project, req.Overwrite = s.ProjectID, false
+		if s, err = standbyResource.send(c.cmd.Context(), c.here, http.MethodPost, "", req); err != nil {
+			err = fmt.Errorf("--overwrite still applies for up to a minute: %w", err)
+		}
+	}
+	return s, errors.Join(failure, err)
 }
 
 // preparesOverwrite reports whether this cluster is stopping or saving what a standby is to overwrite.

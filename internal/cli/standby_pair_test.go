@@ -89,6 +89,9 @@ func TestStandbyCreate_PairsTwoSites(t *testing.T) {
 	defer func(old time.Duration) { takeoverWait = old }(takeoverWait)
 	takeoverWait = time.Second
 	c.fails("nothing to copy", "standby create shop --target second-site --overwrite --os-cloud first")
+	if s := c.one("standby show shop --os-cloud first"); s["overwrite"] != false {
+		t.Errorf("an overwrite that has failed leaves %v", s)
+	}
 	c.must("standby delete shop --os-cloud first")
 
 	_, notes, err := c.run("standby", "activate", "shop", "--dry-run", "--before", "2099-01-01")
