@@ -127,7 +127,9 @@ suite("interrupted changes and unusual text", { size: 1 }, async (it, { cluster,
     for (const kind of ["image", "volume"]) {
       await page.goto(`/ui/servers/new?${kind}=${encodeURIComponent(keys)}`);
       assert.ok((await copy()).includes(`--${kind} ${kind.toUpperCase()} `));
-      assert.equal(await page.getByRole("combobox", { name: new RegExp(`^${kind}$`, "i") }).inputValue(), "");
+      const images = page.getByRole("group", { name: "Image", exact: true });
+      if (kind === "image") assert.equal(await images.getByRole("radio", { checked: true }).count(), 0);
+      else assert.equal(await page.getByRole("combobox", { name: /^volume$/i }).inputValue(), "");
     }
     await page.getByLabel("Name").fill("a\x1b[201~b");
     await openAdvanced(page);

@@ -41,7 +41,7 @@ test("a real guest's consoles", async (t) => {
     );
     await painted;
 
-    await openTab(page, "Console");
+    await openTab(page, "Screen");
     await awaitColour(page, "red", (red, _, blue) => red > 100 && blue < 50);
     const pasted = "Pasted ~!@#$%^&*()_+{}|:\"<>? `-=[]\\;',./ 09 azAZ";
     await page.keyboard.type("typed on the screen\n", { delay: 30 });

@@ -28,7 +28,7 @@ export function awaitStatus(api, id, status) {
 export async function openTab(page, name) {
   const follow = (list, link) =>
     page.getByRole("navigation", { name: list }).getByRole("link", { name: link, exact: true }).click();
-  if (!["Serial console", "Boot log"].includes(name)) return follow("Server", name);
+  if (!["Screen", "Serial console", "Boot log"].includes(name)) return follow("Server", name);
   await follow("Server", "Console");
   await follow("Views", name);
 }
