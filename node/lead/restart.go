@@ -97,13 +97,26 @@ func (l *Leader) restarts(ctx context.Context, view *cluster.View) {
 	l.followDelays(starts, orders)
 	l.forgetOrphans(view)
 	byPriority(waiting)
+	var heldUp []*cluster.Instance
+	var claims []func()
+	defer func() {
+		for _, release := range claims {
+			release()
+		}
+	}()
 	for _, in := range waiting {
 		if room <= 0 || ctx.Err() != nil {
 			return
 		} else if orders.holdsUp(in) {
+			heldUp = append(heldUp, in)
 			continue
 		}
 		l.attempt(ctx, newTask("fail over instance", "instance", in.ID), func() error {
+			for _, earlier := range heldUp { // They keep their capacity, as WithoutNodes predicts.
+				_, release := l.Chooser.placeMove(earlier)
+				claims = append(claims, release)
+			}
+			heldUp = nil
 			op, release := l.Chooser.placeMove(in)
 			defer release()
 			if op.Node == "" {
@@ -153,6 +166,7 @@ func (l *Leader) forgetOrphans(view *cluster.View) {
 }
 
 // byPriority puts what is started first at the front. Of equally important ones those that can go on from a replica alone choose before the others, who could take their room.
+// Start orders only rearrange the places that one project's instances have.
 func byPriority(all []*cluster.Instance) {
 	free := func(in *cluster.Instance) int {
 		if in.CurrentReplica() != nil {
@@ -161,8 +175,18 @@ func byPriority(all []*cluster.Instance) {
 		return 1
 	}
 	slices.SortFunc(all, func(a, b *cluster.Instance) int {
-		return cmp.Or(cmp.Compare(a.StartOrder(), b.StartOrder()), cmp.Compare(b.Priority(), a.Priority()), cmp.Compare(free(a), free(b)), cmp.Compare(a.Number, b.Number))
+		return cmp.Or(cmp.Compare(b.Priority(), a.Priority()), cmp.Compare(free(a), free(b)), cmp.Compare(a.Number, b.Number))
 	})
+	queues := map[cluster.ProjectID][]*cluster.Instance{}
+	for _, in := range all {
+		queues[in.Project] = append(queues[in.Project], in)
+	}
+	for _, queue := range queues {
+		slices.SortStableFunc(queue, func(a, b *cluster.Instance) int { return cmp.Compare(a.StartOrder(), b.StartOrder()) })
+	}
+	for i, in := range all {
+		all[i], queues[in.Project] = queues[in.Project][0], queues[in.Project][1:]
+	}
 }
 
 // WithoutNode says where each instance would go that is started elsewhere when a node dies, without taking any room: the important ones choose

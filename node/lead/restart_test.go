@@ -2,6 +2,7 @@ package lead
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -225,4 +226,46 @@ func TestLead_StartsElsewhereInStartOrder(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		wantMoved("afterwards", true, true, true)
 	})
+}
+
+// Two servers of one project have start orders, and the other node has capacity for two of three.
+func TestLead_AServerThatAwaitsItsStartOrderKeepsItsCapacity(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := sharing(t)
+		ids := guardedOn(t, b, 50, 50)
+		for i, id := range ids {
+			b.must(&cluster.UpdateInstance{ID: id, Metadata: &map[string]string{cluster.KeyHA: "true", cluster.KeyStartOrder: fmt.Sprint(i + 1)}})
+		}
+		b.must(&cluster.PutProject{Project: cluster.Project{ID: "p2", Name: "two"}})
+		const other = "22222222-2222-4222-8222-000000000009"
+		boot := cluster.Volume{ID: "33333333-2222-4222-8222-000000000009", Project: "p2", User: "u1", Name: "boot", SizeGiB: 1, Type: "shared"}
+		b.must(&cluster.CreateInstances{Request: "req-2", Project: "p2", User: "u1",
+			Spec: cluster.Spec{Flavor: cluster.Flavor{ID: "1", Name: "tiny", VCPUs: 1, MemoryMiB: 64}, Boot: cluster.BootSource{Volume: true},
+				Metadata: map[string]string{cluster.KeyHA: "true"}},
+			Items: []cluster.NewInstance{{ID: other, Name: "other", Hostname: "other", Node: soleNode, Explanation: &cluster.Explanation{Node: soleNode},
+				Volumes: []cluster.NewVolume{{New: &boot, Attachment: cluster.Attachment{ID: "44444444-2222-4222-8222-000000000009", Boot: true}}}}}})
+		b.must(&cluster.ProtectInstances{Node: soleNode, Guards: []cluster.Protection{{ID: other, Epoch: b.instance(other).Epoch}}})
+		n, _ := b.View().Node(otherNode)
+		n = n.Clone()
+		n.Capacity.VCPUs, n.Capacity.VCPURatio = 2, 1000
+		b.must(&cluster.UpdateNode{Node: *n})
+		if fates := b.chooser().WithoutNode(soleNode); fates[ids[1]] != otherNode || fates[other] != "" {
+			t.Fatalf("the forecast is %v", fates)
+		}
+		b.must(&cluster.LoseNode{Node: soleNode})
+		b.leadMoves(5*time.Second, Lifecycle{}, nil)
+		if got := b.on(ids[0], ids[1], other); !slices.Equal(got, []cluster.NodeID{otherNode, soleNode, soleNode}) {
+			t.Errorf("while the first starts, the servers are on %v", got)
+		}
+	})
+}
+
+func TestByPriority_AStartOrderOutranksNoOtherProject(t *testing.T) {
+	server := func(name string, project cluster.ProjectID, key, value string) *cluster.Instance {
+		return &cluster.Instance{ID: cluster.InstanceID(name), Project: project, Spec: cluster.Spec{Metadata: map[string]string{key: value}}}
+	}
+	all := []*cluster.Instance{server("app", "a", cluster.KeyHAPriority, "60"), server("db", "a", cluster.KeyStartOrder, "1"), server("vital", "b", cluster.KeyHAPriority, "100")}
+	if byPriority(all); all[0].ID != "vital" || all[1].ID != "db" {
+		t.Errorf("the order is %s, %s, %s", all[0].ID, all[1].ID, all[2].ID)
+	}
 }
