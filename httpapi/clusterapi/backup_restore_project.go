@@ -51,6 +51,11 @@ const commitTimeout = 15 * time.Second
 // commitStep is the restore.Commit of a request with many commands. They take no part in its idempotency
 // key, because a repetition plans others.
 func (c *backupCall) commitStep(op cluster.Op) (*cluster.View, error) {
+	if server, ok := op.(*cluster.RestoreServerBackup); ok {
+		if err := c.checkFit(c.Backend.Local(), op, server.Server.ID); err != nil {
+			return c.Backend.Local(), err
+		}
+	}
 	ctx, cancel := context.WithTimeout(c.r.Context(), commitTimeout)
 	defer cancel()
 	res, err := c.Backend.Propose(ctx, cluster.Command{ID: cluster.RequestID(rest.NewUUID()), Time: cluster.At(time.Now()), Op: op})

@@ -11,24 +11,34 @@ import (
 // createIfItFits proposes a command that creates the server id without a host, unless a dry run finds no
 // host for it. Another request can still take the capacity first, and the server then ends in error.
 func (c *backupCall) createIfItFits(op cluster.Op, id cluster.InstanceID) (string, error) {
-	if c.Place == nil || rest.Repeats(c.r, c.view) { // The first attempt may have taken the last capacity.
-		return c.change(op)
+	if !rest.Repeats(c.r, c.view) { // The first attempt may have taken the last capacity.
+		if err := c.checkFit(c.view, op, id); err != nil {
+			return "", err
+		}
 	}
-	fork := c.view.Fork()
+	return c.change(op)
+}
+
+// checkFit is that dry run.
+func (c *backupCall) checkFit(view *cluster.View, op cluster.Op, id cluster.InstanceID) error {
+	if c.Place == nil {
+		return nil
+	}
+	fork := view.Fork()
 	if fork.Try(op) != nil { // The real command gives the reason.
-		return c.change(op)
+		return nil
 	}
 	in, _ := fork.View().Instance(id)
 	node, why := c.Place(fork.View(), in)
 	if node != "" {
-		return c.change(op)
+		return nil
 	}
 	text := "The server was not created, because no host can take it: "
 	if _, clone := op.(*cluster.CloneServer); clone && in.Spec.Scheduling.Host != "" {
 		text = "The server was not created, because a clone is built on the host of its snapshot, which cannot take it: "
 	}
-	text = rest.MessageFor(c.view, c.admin, text+strings.Join(why.Reasons, ", ")+".")
-	text += recyclebin.Note(c.view, recyclebin.Refusal{Code: cluster.NoRoom, Placed: &why, Message: text, Project: in.Project},
+	text = rest.MessageFor(view, c.admin, text+strings.Join(why.Reasons, ", ")+".")
+	text += recyclebin.Note(view, recyclebin.Refusal{Code: cluster.NoRoom, Placed: &why, Message: text, Project: in.Project},
 		func(holder *cluster.Instance) bool { return c.admin || holder.Project == in.Project })
-	return "", cluster.Errorf(cluster.Conflict, "%s", text)
+	return cluster.Errorf(cluster.Conflict, "%s", text)
 }

@@ -21,3 +21,18 @@ func TestCLI_RefusesACopyThatCannotFit(t *testing.T) {
 	c.must("server clone web twin")
 	c.must("backup restore %s --name revived", backup)
 }
+
+func TestCLI_RestoreOfAProjectLeavesNoServerThatCannotFit(t *testing.T) {
+	c := startNode(t)
+	c.must("backup target add vault --dir %s", t.TempDir())
+	c.useToken()
+	c.furnish()
+	c.must("server create web --image debian --flavor small --network lan --wait")
+	c.must("backup create --server web")
+	c.must("server delete web --wait")
+	c.must("node drain n1")
+	c.fails("no host can take it", "backup restore-project admin --target vault")
+	if got := c.names("server list"); got != "" {
+		t.Errorf("after the refusal, the servers are %q", got)
+	}
+}
