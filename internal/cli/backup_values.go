@@ -43,6 +43,12 @@ func readAmount(text string, unit func(string) float64) (int64, bool) {
 	return int64(math.Ceil(n * factor)), factor != 0 && n*factor < 1<<53
 }
 
+// A term in "m" is clearly in minutes only beside hours or seconds.
+var (
+	termInM        = regexp.MustCompile(`(?i)([0-9.]+) *m(?:[^a-z]|$)`)
+	hoursOrSeconds = regexp.MustCompile(`(?i)[0-9] *[hs]`)
+)
+
 // period is the value of a flag for a long time, in seconds. 0 is off.
 type period int64
 
@@ -50,10 +56,10 @@ func (p *period) Type() string { return "period" }
 
 func (p *period) Set(text string) error {
 	d, err := usertext.Duration(text)
-	switch amount := amountWithUnit.FindStringSubmatch(strings.TrimSpace(text)); {
+	switch amount := termInM.FindStringSubmatch(text); {
 	case meansOff(text):
 		d = 0
-	case amount != nil && amount[2] == "m": // A protection for minutes, where months were meant, would go unnoticed.
+	case amount != nil && !hoursOrSeconds.MatchString(text): // A protection for minutes, where months were meant, would go unnoticed.
 		return fmt.Errorf("write %[1]smin or %[1]smonths", amount[1])
 	case err != nil || d < 0:
 		return errors.New("give a time such as 90min, 12h, 30d, 8w, 6months or 1y, or off")

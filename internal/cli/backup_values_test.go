@@ -5,7 +5,7 @@ import "testing"
 func TestPeriod_ReadsWhatPeopleType(t *testing.T) {
 	for text, want := range map[string]string{
 		"30d": "30d", " 2 Weeks ": "14d", "36h": "36h", "1.5h": "90min", "90s": "90s", "1y": "366d", "6months": "186d", "OFF": "",
-		"30": "error", "6m": "error", "-1d": "error", "d": "error", "99999999999999y": "error", "": "error",
+		"30": "error", "6m": "error", "1y6m": "error", "6m 2d": "error", "1h30m": "90min", "1m30s": "90s", "-1d": "error", "d": "error", "99999999999999y": "error", "": "error",
 	} {
 		var p period
 		if err := p.Set(text); (err != nil) != (want == "error") || err == nil && p.String() != want {

@@ -66,6 +66,9 @@ func (c *cloud) findOutsideRoute(ctx context.Context, opts *servers.CreateOpts) 
 			opts.Networks = []servers.Network{{UUID: id}}
 		}
 	}
+	if opts.Networks == nil {
+		return outsideRoute{}, usagef("--floating-ip with --template needs --network or --port")
+	}
 	nics, _ := opts.Networks.([]servers.Network)
 	for _, nic := range nics {
 		if nic.Port != "" {

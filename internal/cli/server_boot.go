@@ -54,6 +54,7 @@ func (b *bootFlags) add(f *cloudFlags, cmd *cobra.Command) {
 
 // apply adds the root disk and the new volumes to opts.
 func (b *bootFlags) apply(ctx context.Context, c *cloud, opts *servers.CreateOpts) error {
+	typed := b.volumeType // --pool sets one for the root disk alone.
 	if err := b.applyRoot(ctx, c, opts); err != nil {
 		return err
 	}
@@ -65,7 +66,7 @@ func (b *bootFlags) apply(ctx context.Context, c *cloud, opts *servers.CreateOpt
 		}
 		opts.BlockDevice = append(opts.BlockDevice, servers.BlockDevice{
 			SourceType: servers.SourceBlank, DestinationType: servers.DestinationVolume, BootIndex: -1,
-			VolumeSize: gib, VolumeType: b.volumeType, DeleteOnTermination: b.deleteWithServer,
+			VolumeSize: gib, VolumeType: typed, DeleteOnTermination: b.deleteWithServer,
 		})
 	}
 	return nil

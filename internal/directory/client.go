@@ -53,7 +53,7 @@ var (
 var attributeName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9-]*$`)
 
 // loginPlaceholder matches what other products replace with the login name in a filter.
-var loginPlaceholder = regexp.MustCompile(`%(s|u|uid)\b|%\(\w+\)s|[%$]?\{+ ?\.?\w+ ?\}+`)
+var loginPlaceholder = regexp.MustCompile(`%(s|u|uid)\b|%\(\w+\)s|[%$]?\{+ ?\.?(\d|\w*(?i:user|login|name|uid|input|mail|account)\w*) ?\}+`)
 
 // CheckSyntax returns an error if a DN, the attribute or the filter is malformed. They may be empty.
 func (s *Settings) CheckSyntax() error {

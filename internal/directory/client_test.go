@@ -56,7 +56,7 @@ func TestFoldDN_IsEqualForSpellingsOfOneDN(t *testing.T) {
 
 func TestCheckSyntax_RefusesAPlaceholderForTheLoginName(t *testing.T) {
 	for filter, refused := range map[string]bool{
-		"(uid=%s)": true, "(sAMAccountName={0})": true, "(uid={{.Username}})": true, "(uid=%{username})": true, "(uid=%u)": true,
+		"(uid=%s)": true, "(userPassword={SASL}*)": false, "(sAMAccountName={0})": true, "(uid={{.Username}})": true, "(uid=%{username})": true, "(uid=%u)": true,
 		"(objectClass=person)": false, "(memberOf=cn={31B2F340-016D},dc=example)": false, "(department=100%sales)": false,
 	} {
 		if err := (&Settings{UserFilter: filter}).CheckSyntax(); (err != nil) != refused || refused && !strings.Contains(err.Error(), "--user-attribute") {
