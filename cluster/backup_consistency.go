@@ -25,7 +25,7 @@ func (b *Backup) checkConsistent() *Error {
 
 // checkConsistent refuses a description with an ID that is missing or stands for two things. It must have no empty entry.
 func (p *SavedProject) checkConsistent() *Error {
-	disks := slices.Concat(p.Servers, p.Volumes)
+	disks := slices.Concat(p.Servers, p.Volumes, p.Outliving)
 	return firstOf(
 		checkDistinct("server or volume", disks, func(r SavedReference) string { return r.ID }),
 		checkDistinct("network", p.Networks, func(n *Network) string { return string(n.ID) }),

@@ -27,6 +27,9 @@ type SavedProject struct {
 	Servers []SavedReference `json:"servers,omitempty"` // that existed
 	Volumes []SavedReference `json:"volumes,omitempty"`
 
+	// Outliving are the other volumes, which will outlive their servers in the recycle bin. A standby ignores them.
+	Outliving []SavedReference `json:"outliving,omitempty" since:"18"`
+
 	// Networks are the project's own, and those that its ports, routers and floating IPs use.
 	Networks      []*Network           `json:"networks,omitempty"`
 	Subnets       []*Subnet            `json:"subnets,omitempty"`
@@ -65,8 +68,12 @@ func (v *View) DescribeProject(id ProjectID) *SavedProject {
 		}
 	}
 	for vol := range v.VolumesIn(id) {
-		if _, held := t.standbyMember(BackupOfVolume, string(vol.ID)); !held && !t.waitsInRecycleBin(vol) {
+		switch _, held := t.standbyMember(BackupOfVolume, string(vol.ID)); {
+		case held:
+		case !t.waitsInRecycleBin(vol):
 			p.Volumes = append(p.Volumes, SavedReference{string(vol.ID), vol.Name})
+		case slices.ContainsFunc(vol.Attachments, func(a Attachment) bool { return !a.DeleteOnTermination }):
+			p.Outliving = append(p.Outliving, SavedReference{string(vol.ID), vol.Name})
 		}
 	}
 	for g := range v.SecurityGroupsOf(id) {

@@ -139,7 +139,7 @@ func (r *projectRestore) chooseBackups() {
 			withServer[string(v.ID)] = b
 		}
 	}
-	for _, v := range r.saved.Volumes {
+	for _, v := range slices.Concat(r.saved.Volumes, r.saved.Outliving) {
 		name, latest, used := cmp.Or(v.Name, v.ID), holding[v.ID], withServer[v.ID]
 		if own := newest[v.ID]; used == nil && own != nil && own.Kind == cluster.BackupOfVolume {
 			used, r.volumes = own, append(r.volumes, own)

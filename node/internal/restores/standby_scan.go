@@ -78,7 +78,7 @@ func savedProject(ctx context.Context, view *cluster.View, b *cluster.Backup) (*
 		err = errors.New("the project's newest backup does not describe its networks, as those of version 0.2.0 do not")
 	}
 	if saved != nil && !view.AllKnow(cluster.TimelineCommands) {
-		saved.Catalog = cluster.SavedCatalog{}
+		saved.Catalog, saved.Outliving = cluster.SavedCatalog{}, nil
 	}
 	return saved, err
 }
