@@ -118,10 +118,10 @@ func (w *world) auditStandby() {
 }
 
 // alwaysSaved returns the disks that a standby with some age must have of a server. It needs a backup from before then.
-// They are those that are in all its backups, and that no user has replaced.
+// They are those that are in all its backups, and that no user has replaced. A deleted server does not count.
 func (w *world) alwaysSaved(view *cluster.View, in *cluster.Instance, since time.Time) (all []*disk) {
 	backups := (&step{w: w, view: view}).backupsOf(in)
-	if !slices.ContainsFunc(backups, func(b seenBackup) bool { return !b.offSite && !b.taken.After(since) }) {
+	if in.InRecycleBin() || !slices.ContainsFunc(backups, func(b seenBackup) bool { return !b.offSite && !b.taken.After(since) }) {
 		return nil
 	}
 	return slices.DeleteFunc(w.model.disksOf(view, in), func(d *disk) bool {
