@@ -17,7 +17,11 @@ const (
 	stallTime         = time.Minute      // until a client takes the next piece of a reply
 	idleTimeout       = 2 * time.Minute
 	maxHeaderBytes    = 64 << 10
-	maxStreams        = 250 // HTTP/2 requests at once on one connection
+
+	// maxStreams limits the HTTP/2 requests at once on one connection. It is well above what admission lets one project
+	// have waiting, so that the excess gets a quick refusal. A client whose streams are used up opens a connection for each
+	// further request instead, and those handshakes can take all CPU time before any request is admitted or refused.
+	maxStreams = 2048
 
 	// MaxConnections is how many clients may be connected at a time. More wait in the kernel's queue.
 	MaxConnections = 4096

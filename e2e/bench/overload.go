@@ -7,10 +7,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -75,20 +77,31 @@ type offer struct {
 	lost     int
 	why      error // that the first of them was not answered
 
-	rate, median, tail, share, silent []float64 // of the runs
+	dialed atomic.Int64 // connections, in the present run
+
+	rate, median, tail, share, silent, connections []float64 // of the runs
 }
 
 func newOffer(t *testCluster, names *load) *offer {
 	transport := t.admin.at("").http.Transport.(*http.Transport)
 	transport.ForceAttemptHTTP2 = true // few connections carry all: what is measured are requests, not handshakes
-	return &offer{cluster: t, names: names, http: &http.Client{Transport: transport, Timeout: overloadAnswer}}
+	o := &offer{cluster: t, names: names, http: &http.Client{Transport: transport, Timeout: overloadAnswer}}
+	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		o.dialed.Add(1)
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	return o
 }
 
 // make offers so many creates a second for a while and waits for all answers.
 func (o *offer) make(ctx context.Context, s *resources, perSecond float64) {
-	o.accepted, o.refused, o.lost = nil, 0, 0
-	var wg sync.WaitGroup
 	urls := o.cluster.urls()
+	for _, url := range urls { // Go's client dials for each request until its first connection is open.
+		o.ask(ctx, url, s.server(fmt.Sprintf("bench-%d", o.names.names.Add(1)), 1))
+	}
+	o.accepted, o.refused, o.lost = nil, 0, 0
+	o.dialed.Store(0)
+	var wg sync.WaitGroup
 	start := time.Now()
 	n := int(perSecond * overloadTime.Seconds())
 	for i := range n {
@@ -104,7 +117,7 @@ func (o *offer) make(ctx context.Context, s *resources, perSecond float64) {
 	slices.Sort(o.accepted)
 	o.rate = append(o.rate, float64(len(o.accepted))/all)
 	o.share = append(o.share, 100*float64(o.refused)/float64(n))
-	o.silent = append(o.silent, float64(o.lost))
+	o.silent, o.connections = append(o.silent, float64(o.lost)), append(o.connections, float64(o.dialed.Load()))
 	if len(o.accepted) > 0 {
 		o.median, o.tail = append(o.median, quantile(o.accepted, 0.5)), append(o.tail, quantile(o.accepted, 0.99))
 	}
@@ -160,7 +173,10 @@ func (o *offer) report(b *bench, times, saturated float64, during machine) {
 		b.note("%gx offered, not answered: %v", times, o.why)
 	}
 	name := func(what string) string { return fmt.Sprintf("overload, %gx offered, %s", times, what) }
-	kept := 0.0
+	kept, unanswered := 0.0, 0.0
+	for _, lost := range o.silent {
+		unanswered += lost
+	}
 	if times >= 1 {
 		kept = minKeptShare * saturated
 	}
@@ -169,6 +185,7 @@ func (o *offer) report(b *bench, times, saturated float64, during machine) {
 		figure{Name: name("p50 of accepted requests"), Unit: "ms", Values: o.median, During: during},
 		figure{Name: name("p99 of accepted requests"), Unit: "ms", Values: o.tail, Limit: maxAcceptedTail, During: during},
 		figure{Name: name("rejected with Retry-After"), Unit: "%", Values: o.share, During: during},
-		figure{Name: name("not answered"), Values: o.silent, Limit: 0.5, During: during},
+		figure{Name: name("further connections that the client opened"), Values: o.connections, During: during},
+		figure{Name: name("not answered, in all runs together"), Values: []float64{unanswered}, Limit: 0.5, During: during},
 	)
 }
