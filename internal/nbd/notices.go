@@ -7,7 +7,8 @@ import (
 	"sync"
 )
 
-// noticeBuffer holds a write of 64 KiB with its header, so that one system call reads it.
+// noticeBuffer holds a write of 64 KiB with its header, so that one system call reads it. A connection
+// gets it with its first write, so an idle guest has none.
 const noticeBuffer = 128 << 10
 
 // ServeNotices serves a disk that stores nothing to one client, until the connection ends. It answers
@@ -17,7 +18,7 @@ func ServeNotices(conn net.Conn, size int64, notice func(offset, length int64) e
 	var pending sync.WaitGroup
 	defer pending.Wait()
 	defer conn.Close()
-	in := bufio.NewReaderSize(conn, noticeBuffer)
+	in := bufio.NewReader(conn)
 	if (&Server{size: size}).negotiate(in, conn, true) != nil {
 		return
 	}
@@ -28,6 +29,7 @@ func ServeNotices(conn net.Conn, size int64, notice func(offset, length int64) e
 			return
 		}
 		if h.Command == cmdWrite {
+			in = bufio.NewReaderSize(in, noticeBuffer) // It returns a reader that is large enough as it is.
 			if _, err := in.Discard(int(h.Length)); err != nil {
 				return
 			}

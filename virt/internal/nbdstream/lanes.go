@@ -10,7 +10,10 @@ const (
 	MaxLanes = 4
 
 	laneRequests = 16 // qemu-nbd reads no more from a connection until it has answered one
-	laneBuffer   = 256 << 10
+
+	// A lane's buffer grows once it has been full. The replies to writes never fill the first.
+	firstLaneBuffer = 8 << 10
+	laneBuffer      = 256 << 10
 )
 
 // Spread returns a connection to a server that can have more writes in flight than one connection of that
@@ -109,7 +112,7 @@ func (s *lanes) choose(m message) (*lane, error) {
 // receive reads a lane once. It leaves out the handshakes that the client has not made.
 func (s *lanes) receive(l *lane) (a arrival) {
 	if l.buffer == nil {
-		l.buffer = make([]byte, laneBuffer)
+		l.buffer = make([]byte, firstLaneBuffer)
 	}
 	n, err := l.Read(l.buffer)
 	answered := 0
@@ -124,6 +127,9 @@ func (s *lanes) receive(l *lane) (a arrival) {
 	})
 	if a.err == nil {
 		a.err = err
+	}
+	if n == len(l.buffer) && n < laneBuffer {
+		l.buffer = make([]byte, laneBuffer)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
