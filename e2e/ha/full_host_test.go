@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -24,21 +23,14 @@ type fullHost struct {
 	guests int
 }
 
-// One host runs 150 QEMUs with replicas and a private network, under the kernel's default limit for AIO. They outlast
+// One host runs 150 QEMUs with replicas and a private network, under the limits of a stock Debian. They outlast
 // a restart of the daemon and of libvirtd, are backed up, fail over after a power cut, and are drained from their next host.
 func TestFullHost(t *testing.T) {
-	const limit = "/proc/sys/fs/aio-max-nr" // The lab's hosts share it with the machine.
-	before, err := os.ReadFile(limit)
-	if err == nil {
-		err = os.WriteFile(limit, []byte("65536"), 0)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.WriteFile(limit, before, 0) })
+	useStockKernelLimits(t)
 	ratios := []string{"--cpu-ratio", "500", "--memory-ratio", "10", "--disk-ratio", "500"}
 	s := fullHost{harness.NewLongCluster(t, cloud.Options{Nodes: 3, Flags: ratios}, 40*time.Minute), *fullHostGuests}
 	full, via := s.Nodes[1], s.Nodes[0]
+	s.useUnitLimits()
 	s.step("boot", func() { s.boot(full) })
 	s.logIdleCost(full)
 	s.step("restart of the daemon and libvirtd", func() {
@@ -46,6 +38,7 @@ func TestFullHost(t *testing.T) {
 		s.Must(full.Start(s.Ctx))
 		s.Must(full.KillLibvirt(s.Ctx))
 		s.Eventually("libvirtd runs again", harness.ActiveLimit, func() error { return full.StartLibvirt(s.Ctx) })
+		s.useUnitLimits()
 		s.awaitAll(nil, true)
 	})
 	s.step("backup", func() {
@@ -66,6 +59,7 @@ func TestFullHost(t *testing.T) {
 		s.awaitAll(full, false)
 	})
 	s.Must(full.PowerOn(s.Ctx))
+	s.useUnitLimits()
 	s.awaitAll(nil, true)
 	s.step("drain", func() {
 		s.Kilonova(via, "node", "drain", s.Nodes[2].Name())
