@@ -2,11 +2,12 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
 const (
@@ -59,7 +60,16 @@ func (h *fullHost) loseInZone(ctx context.Context, hosts []*cloud.Node) (first, 
 	if _, err := survivor.Kilonova(ctx, "cluster", "settings", "--survive", "zone"); err != nil {
 		return 0, 0, err
 	}
-	if err := errors.Join(h.boot(ctx, hosts...), h.awaitReplicas(ctx, h.cloud.Nodes[:2]...)); err != nil {
+	if err := h.boot(ctx, hosts...); err != nil {
+		return 0, 0, err
+	}
+	err = h.await(ctx, "all servers would survive the loss of their zone", func() (bool, error) {
+		var got struct{ Status clusterapi.Status }
+		err := h.admin.get(ctx, "/cluster/v1/status", &got)
+		unsafe := func(s clusterapi.ServerStatus) bool { return s.ZoneLoss.Outcome != "failover" }
+		return len(got.Status.Servers) == h.guests && !slices.ContainsFunc(got.Status.Servers, unsafe), err
+	})
+	if err != nil {
 		return 0, 0, err
 	}
 	return h.cutPower(ctx, hosts...)
