@@ -4,8 +4,8 @@
 // The first test installs Kilonova's Debian package on a stock Debian 12 and 13 with systemd and
 // AppArmor. QEMU emulates a CPU with AMD's virtualization extensions for them, so their guests run
 // under the real KVM module. The test covers migration, rebalancing, VLANs, trunks, encrypted tunnels,
-// NFS faults and operations on servers, also with UEFI and a TPM.
-// The first host is also the NFS server, and both mount its
+// NFS faults, operations on servers, also with UEFI and a TPM, a replica's discards, an instant restore and
+// a standby. The first host is also the NFS server, and both mount its
 // export with the kernel's client. The hosts are connected only to each other. The test runs shell
 // commands on them through QEMU's guest agent, with the functions in testdata/functions.sh.
 // Everything there is slow, so only the guest that migrates runs Linux; the others are boot sectors

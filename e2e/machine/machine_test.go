@@ -61,12 +61,15 @@ func builtPackage(t *testing.T) string {
 func runScenarios(t *testing.T, cable *tappedCable, host1, host2 *host) {
 	t.Run("LiveMigration", func(t *testing.T) { migrateLive(t, host1, host2) })
 	t.Run("Replica", func(t *testing.T) { keepReplica(t, host1, host2) })
+	t.Run("Trim", func(t *testing.T) { trimReplica(t, host1, host2) })
+	t.Run("InstantRestore", func(t *testing.T) { restoreInstantly(t, host1, host2) })
 	t.Run("Rebalance", func(t *testing.T) { rebalance(t, host1, host2) })
 	t.Run("VLANs", func(t *testing.T) { carryVLANs(t, host2) })
 	t.Run("TrunkAndEncryption", func(t *testing.T) { encryptTunnels(t, cable, host1, host2) })
 	t.Run("NFSFaults", func(t *testing.T) { breakNFS(t, host1, host2) })
 	t.Run("Operations", func(t *testing.T) { operateServers(t, host2) })
 	t.Run("UEFIAndTPM", func(t *testing.T) { startUEFIWithTPM(t, host2) })
+	t.Run("Standby", func(t *testing.T) { activateStandby(t, host1, host2) }) // It splits the cluster.
 	for _, h := range []*host{host1, host2} {
 		h.try(t, "AppArmor has denied nothing", `empty denials`)
 		if !t.Failed() {
@@ -117,6 +120,12 @@ func quietBootSector(t *testing.T) []byte {
 	return bytes.Replace(image, sleep(9), sleep(91), 1)
 }
 
+// nodeSettings end the command that enrols a host.
+// Emulated hosts send about 1 MB/s, so no migration would converge with the default downtime.
+// On a busy machine they can also be too slow for the probe behind --virt-type auto.
+const nodeSettings = ` --bridge lan=br0 --virt-type kvm --live-migration-downtime 30s --token-life 12h --enrol-only
+	systemctl start kilonova`
+
 // formCluster does what docs/operations/install.md says. host1 is also the NFS server.
 func formCluster(t *testing.T, host1, host2 *host) {
 	both := []*host{host1, host2}
@@ -126,14 +135,10 @@ func formCluster(t *testing.T, host1, host2 *host) {
 	host1.step(t, "it exports a directory", `export_directory no_root_squash`)
 	stepOnAll(t, both, "the directory is mounted", `mount_directory`)
 
-	// Emulated hosts send about 1 MB/s, so no migration would converge with the default downtime.
-	// On a busy machine they can also be too slow for the probe behind --virt-type auto.
-	const settings = ` --bridge lan=br0 --shared-dir $shared --virt-type kvm --live-migration-downtime 30s --token-life 12h --enrol-only
-		systemctl start kilonova`
-	host1.step(t, "a cluster is created", `kilonova node init --bind `+host1.address+settings)
+	host1.step(t, "a cluster is created", `kilonova node init --bind `+host1.address+` --shared-dir $shared`+nodeSettings)
 	join := host1.step(t, "there is a join token", `await 300 kilonova node token create | grep -o 'kn1[^ ]*'`)
 	t.Log(host2.step(t, "it lacks nothing to join", `kilonova node check `+host1.address+` --bind `+host2.address+` --bridge lan=br0`))
-	host2.step(t, "it has joined", `kilonova node join `+host1.address+` --token `+join+` --bind `+host2.address+settings)
+	host2.step(t, "it has joined", `kilonova node join `+host1.address+` --token `+join+` --bind `+host2.address+` --shared-dir $shared`+nodeSettings)
 	stepOnAll(t, both, "the node has KVM and shared volumes", `
 		await 600 shows $name '"status": "enabled"'
 		await 600 shows $name '"kvm": true'

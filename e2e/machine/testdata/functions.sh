@@ -229,9 +229,22 @@ guest_io() {
 	local alias log=/var/log/libvirt/qemu/instance-$1.log
 	alias=$(virsh dumpxml "$1" --xpath "//disk[target/@dev='$2']/alias" | cut -d'"' -f2)
 	empty virsh qemu-monitor-command --hmp "$1" "qemu-io -d /machine/peripheral/$alias/virtio-backend \"$3\""
-	await 30 sh -c "tail -n 2 $log | grep '^\(read\|wrote\) 1048576/1048576'"
+	await 30 sh -c "tail -n 2 $log | grep '^\(read\|wrote\|discard\) \([0-9]*\)/\2 bytes'"
 	! grep 'failed' "$log"
 }
+
+# root_disk_takes ID OPERATOR MIB compares the space that a server's root disk takes on this host.
+root_disk_takes() {
+	local used
+	used=$(($(stat -c %b $data/instances/"$1"/disks-*/disk.root) / 2048))
+	echo "$used MiB"
+	[ $used "$2" "$3" ]
+}
+
+new_directory() { mkdir $shared/"$1" && echo "$shared/$1"; }
+has_backups() { [ "$(kilonova backup list --target "$1" | grep -c available)" -ge "$2" ]; }
+started_with_overlay() { grep "$data/instances/$1/disks-[0-9]*/disk.overlay-" "/var/log/libvirt/qemu/instance-$1.log"; }
+overlays_of() { ls -l "/proc/$(process "$1")/fd" | grep /disk.overlay-; }
 
 # no_unit_fails first starts the units again that have only run out of time, as on a busy emulated host.
 no_unit_fails() {
