@@ -21,7 +21,7 @@ func (c *backupCall) createIfItFits(op cluster.Op, id cluster.InstanceID) (strin
 
 // checkFit is that dry run.
 func (c *backupCall) checkFit(view *cluster.View, op cluster.Op, id cluster.InstanceID) error {
-	if c.Place == nil {
+	if c.DryRun == nil {
 		return nil
 	}
 	fork := view.Fork()
@@ -29,7 +29,7 @@ func (c *backupCall) checkFit(view *cluster.View, op cluster.Op, id cluster.Inst
 		return nil
 	}
 	in, _ := fork.View().Instance(id)
-	node, why := c.Place(fork.View(), in)
+	node, why := c.DryRun.DryRunPlace(fork.View(), in)
 	if node != "" {
 		return nil
 	}

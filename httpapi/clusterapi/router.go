@@ -62,9 +62,7 @@ type Config struct {
 
 	Planner MovePlanner // nil: no moves are suggested
 
-	// Place says where an instance in the view of a fork would go, and reserves nothing. nil: clones and
-	// restores are accepted even if no node can take them.
-	Place func(*cluster.View, *cluster.Instance) (cluster.NodeID, cluster.Explanation)
+	DryRun DryRunPlacer // nil: clones and restores are accepted even if no node can take them
 
 	Certificates CertificateLister // nil: the status does not look at certificates
 
@@ -92,6 +90,12 @@ type Member struct {
 type Minter interface {
 	// Mint commits a token for so many machines and returns its text, which holds the secret.
 	Mint(ctx context.Context, uses int, life time.Duration, zone string) (text string, t cluster.JoinToken, err error)
+}
+
+// DryRunPlacer tries placements.
+type DryRunPlacer interface {
+	// DryRunPlace says where an instance in the view of a fork would go, and reserves nothing.
+	DryRunPlace(*cluster.View, *cluster.Instance) (cluster.NodeID, cluster.Explanation)
 }
 
 // Placer explains placements.
