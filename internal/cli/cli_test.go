@@ -233,7 +233,7 @@ func TestCLI_RefusalsSayWhatToDo(t *testing.T) {
 	if got := c.names("image list"); got != "debian" {
 		t.Errorf("images %s: the refused one is left", got)
 	}
-	c.must("flavor create greedy --ram 99999999 --disk 1")
+	c.must("flavor create greedy --ram 900000 --disk 1")
 	c.fails("uota", "server create big --image debian --flavor greedy --wait")
 	c.must("flavor create huge --ram 512 --disk 9999999") // no quota counts the root disk
 	c.fails("server big is in ERROR: No valid host was found. There are not enough hosts available. n1 short of ", "server create big --image debian --flavor huge --wait")
