@@ -118,10 +118,14 @@ func (w *world) auditStandby() {
 }
 
 // alwaysSaved returns the disks that a standby with some age must have of a server. It needs a backup from before then.
-// They are those that are in all its backups, and that no user has replaced. A deleted server does not count.
+// They are those that are in all its backups, and that no user has replaced. A server that was deleted does not
+// count, even if it has left the recycle bin since.
 func (w *world) alwaysSaved(view *cluster.View, in *cluster.Instance, since time.Time) (all []*disk) {
 	backups := (&step{w: w, view: view}).backupsOf(in)
-	if in.InRecycleBin() || !slices.ContainsFunc(backups, func(b seenBackup) bool { return !b.offSite && !b.taken.After(since) }) {
+	w.mu.Lock()
+	wasDeleted := in.InRecycleBin() || w.history.met[in.Spec.Name]["server delete {server}"]
+	w.mu.Unlock()
+	if wasDeleted || !slices.ContainsFunc(backups, func(b seenBackup) bool { return !b.offSite && !b.taken.After(since) }) {
 		return nil
 	}
 	return slices.DeleteFunc(w.model.disksOf(view, in), func(d *disk) bool {
