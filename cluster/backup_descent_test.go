@@ -114,6 +114,20 @@ func TestDescent_EveryForkAbandonsWhatCameAfterItsPoint(t *testing.T) {
 	}
 }
 
+// No volume's timeline shows the rollback of a server that has only its own disk.
+func TestDescent_ARollbackOfOneDiskAbandonsLaterBackups(t *testing.T) {
+	w := newTestCluster(t)
+	w.do(create("a", first))
+	w.says("a", PowerRunning)
+	w.do(someBackupTarget("t"))
+	w.backUpA("b")
+	w.takeServerSnapshot("a", "s")
+	w.backUpA("later")
+	w.do(&RollBackServer{ID: "r", Snapshot: "s"})
+	w.reportRestore(ReportBackupRestore{Done: true})
+	w.wantNewest("a", "b")
+}
+
 // A replicated server is restored in place, and its host dies before the new replica is current. The
 // replica's former state has the later time, and abandoned data.
 func TestDescent_AKeptCopyFromBeforeARestoreIsNotChosen(t *testing.T) {

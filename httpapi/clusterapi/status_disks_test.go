@@ -29,13 +29,15 @@ func newProtectedServer(t *testing.T) *api {
 }
 
 // attachData gives the server a local volume.
-func (a *api) attachData() {
+func (a *api) attachData() { a.attachVolume(dataID, "data") }
+
+func (a *api) attachVolume(id cluster.VolumeID, name string) {
 	a.t.Helper()
-	a.Must(&cluster.CreateVolume{Volume: cluster.Volume{ID: dataID, Name: "data", Project: a.Projs["demo"], User: a.Users["demo"], SizeGiB: 1, Type: "local"}})
-	a.Must(&cluster.AttachVolume{Volume: dataID, Attachment: cluster.Attachment{ID: "at", Instance: webID}})
-	v, _ := a.Local().Volume(dataID)
-	a.Must(&cluster.ReportVolumes{Node: a.Node.ID, Volumes: []cluster.VolumeReport{{ID: dataID, Generation: v.Generation, SizeGiB: 1}},
-		Attachments: []cluster.AttachmentReport{{Volume: dataID, Instance: webID, Epoch: 1, Attached: true}}})
+	a.Must(&cluster.CreateVolume{Volume: cluster.Volume{ID: id, Name: name, Project: a.Projs["demo"], User: a.Users["demo"], SizeGiB: 1, Type: "local"}})
+	a.Must(&cluster.AttachVolume{Volume: id, Attachment: cluster.Attachment{ID: cluster.AttachmentID(name), Instance: webID}})
+	v, _ := a.Local().Volume(id)
+	a.Must(&cluster.ReportVolumes{Node: a.Node.ID, Volumes: []cluster.VolumeReport{{ID: id, Generation: v.Generation, SizeGiB: 1}},
+		Attachments: []cluster.AttachmentReport{{Volume: id, Instance: webID, Epoch: 1, Attached: true}}})
 }
 
 // codes checks the codes of a member's findings, and returns the whole answer.
@@ -98,6 +100,15 @@ func TestStatus_AServerIsAsProtectedAsItsLeastProtectedDisk(t *testing.T) {
 
 	a.Must(&cluster.UpdateVolume{ID: dataID, Metadata: &map[string]string{cluster.KeyDisposable: "true"}})
 	a.wantLosses(a.codes(""), "restore", "restore")
+}
+
+func TestStatus_ABackupOfOneVolumeDoesNotCountForAnother(t *testing.T) {
+	a := newProtectedServer(t)
+	a.attachData()
+	a.runSchedule("nightly", "1")
+	a.endBackups("")
+	a.attachVolume("c9f0f895-fb98-4b91-8f3a-0d4e2a7c6b11", "logs")
+	a.wantLosses(a.codes("has_unsaved_volume"), "partial", "partial")
 }
 
 // A volume that no server has gets a row, and is a problem once its host is removed. So is the host's server.

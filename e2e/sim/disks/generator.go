@@ -138,7 +138,11 @@ func (g *generator) endWithLoss(loss *action) {
 		g.w.take("sleep 10s")
 	}
 	if g.random.IntN(3) > 0 {
-		g.takeNamed("backup create --server")
+		if c := g.newChoice(); c.mayPrepare() && sometimes(c) {
+			c.outdateBackup()
+		} else {
+			g.takeNamed("backup create --server")
+		}
 		if g.random.IntN(4) == 0 {
 			g.takeNamed("off-site copy")
 		}

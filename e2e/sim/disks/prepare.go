@@ -83,3 +83,33 @@ func (c *choice) refresh() {
 		c.server = serverNamed(c.view, string(c.server.ID))
 	}
 }
+
+// outdateBackup takes a backup, and then a step after which that backup no longer has the server's present disks.
+func (c *choice) outdateBackup() {
+	steps := pick(c.random, [][2]string{
+		{"snapshot create", "snapshot rollback"},
+		{"backup create --server", "backup restore {backup} --replace"},
+		{"volume create {new} --size 1 --pool", "volume attach"},
+	})
+	if sometimes(c) { // A volume could show the change in place of the server's own disk.
+		c.takeNow("volume detach")
+	}
+	c.prepared, c.volume, c.made = true, nil, c.newName()
+	c.takeNow(steps[0])
+	c.w.take("sleep 6s")
+	c.takeNow("backup create --server")
+	c.takeNow(steps[1])
+	c.w.take("sleep 4s")
+}
+
+// takeNow takes the operation whose name starts so, if it is possible.
+func (c *choice) takeNow(prefix string) {
+	if c.server == nil {
+		return
+	}
+	if line := c.try(actionNamed(prefix), false); line != "" {
+		c.names++
+		c.w.take(line)
+		c.refresh()
+	}
+}
