@@ -19,6 +19,29 @@
 // The History and the observations are safe for concurrent use. Each client, each observer and the
 // nemesis is one goroutine, and runPlan waits for all of them.
 //
+// # Faults of a replicated server's copies
+//
+// Each takes a server with a current replica away from the clients, and begins only while no other fault is
+// active. It ends when the guest writes again and its replica equals its disks, which delays the later faults.
+//
+//   - "damage a disk" deletes, truncates or partly zeroes the file of a stopped guest's root disk or volume. The
+//     server must start from its replica with every write.
+//   - "damage a replica" does the same to a file of the replica, but zeroes no volume. The server must start
+//     without an operator.
+//   - "fail disk writes" makes a running guest's file immutable until its node reports the I/O errors. The server
+//     must restart with every acknowledged write.
+//   - "cut the power of both copies" cuts that of the replica's host, and then the server's. The first returns, and
+//     the second is confirmed dead. An evacuation must be refused, the kept copy must have every write from before
+//     the first cut, and the former disks must be pinned.
+//   - "cut the power during a disk move" does so at each step of a live move in turn. The guest must return with
+//     every write.
+//   - "cut all links" separates all hosts for at least 15 s. The guest must be frozen, and the same QEMU must resume.
+//   - "reach only the replica" leaves the server's host only that link, for as long. The guest must keep running,
+//     or be frozen before the replica's host takes it over.
+//
+// Where a server needs an operator, also after the last fault, chaos accepts the disks of a guest that was started
+// by hand. Otherwise it chooses the newest good copy. It then discards the pinned ones.
+//
 // # Checkers
 //
 // Each entry is a property, followed by the planted bugs that its checker must find. "Input" is a

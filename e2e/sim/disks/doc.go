@@ -14,6 +14,11 @@
 // generator takes up to 60 steps with them. Then the faults end, and an operator (operator.go) tries to get
 // every server running and protected.
 //
+// Hosts lose power, are cut off or are destroyed. Pools die, fill, hang, flip a byte, or return empty or outdated,
+// and the backup target is unmounted or damaged. A power cut takes each file back to its last fsync, which a
+// seccomp filter shows to the test. A blackout can last 200 hours, after which collections and schedules are due.
+// The cluster has 45 s to notice that a fault has destroyed a copy.
+//
 // # Checks
 //
 // The checks read the files and ask the guests. They know nothing of the product's guards.
@@ -39,6 +44,21 @@
 //     The operator gets there with the commands that "server show" or "volume show" names.
 //
 // Each excuse exempts one disk for one cause, and is counted (counts.go).
+//
+// # The status
+//
+// Each forecast of "kilonova status -o json" becomes a record that must come back: the newest flushed one for
+// "failover" and "intact", and the last one flushed before "since" for "restore". After one step in six, the run looks
+// for those records in the files. Two runs in five end with the loss of a host and "node replace", and one with the
+// loss of the cluster and "backup restore-project". Guests must then read the records. Findings other than those
+// above are not checked, and neither is a forecast that is too gloomy.
+//
+// # Two sites
+//
+// The model of a run with two sites (sites.go) knows only what the guests have flushed and what the operator has typed.
+// The run fails if a flushed write is at neither site, if a switch loses a write, if a step back keeps a later one, or
+// if a server runs at both sites after each has read the other's backups. A backup is enough for the writes of a copy
+// that the operator has abandoned by name.
 //
 // # Scripts
 //
