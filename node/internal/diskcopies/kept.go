@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -81,11 +82,30 @@ func (g *Guard) save(view *cluster.View, id cluster.InstanceID, c cluster.KeptCo
 	if !ok {
 		return "", fs.ErrNotExist
 	}
-	from, err := g.Volumes.CopyPath(v, at)
+	from, err := g.outdatedPath(v, at)
 	if err != nil {
 		return "", err
 	}
 	return path, disk.LinkOrCopy(from, path)
+}
+
+// outdatedPath returns the file of a volume in a kept copy. If the volume has been reimaged since, that
+// file still has the name of an earlier edition.
+func (g *Guard) outdatedPath(v *cluster.Volume, at cluster.ReplicaVolume) (string, error) {
+	path, err := g.Volumes.CopyPath(v, at)
+	if err != nil || v.File.Edition == 0 || !missing(path) {
+		return path, err
+	}
+	entries, err := os.ReadDir(filepath.Dir(path))
+	for _, e := range entries {
+		earlier := v.Clone()
+		earlier.File.Edition, _ = strconv.ParseUint(strings.TrimPrefix(filepath.Ext(e.Name()), "."), 10, 64) // The first has no number.
+		file, err := g.Volumes.CopyPath(earlier, at)
+		if err != nil || earlier.File.Edition < v.File.Edition && filepath.Base(file) == e.Name() {
+			return file, err
+		}
+	}
+	return path, err
 }
 
 // saveBeforeRemoval is save for a file that is about to be deleted. A failover waits for the removal,
