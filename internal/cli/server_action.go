@@ -103,7 +103,10 @@ func (c *cloud) serverActionOn(ctx context.Context, arg, what, becomes string, w
 		}
 		return err
 	}
-	return c.finish(ctx, s, found, becomes, w.limit)
+	if err := c.finish(ctx, s, found, becomes, w.limit); err != nil || what != "rebuild" {
+		return err
+	}
+	return actionFailure(ctx, s, found, what) // The status does not show whether a recovery has taken its place.
 }
 
 // started says that an action on a server has begun, or returns why it has not.
@@ -125,11 +128,17 @@ func (c *cloud) finish(ctx context.Context, s *gophercloud.ServiceClient, server
 
 // failure tells how the last thing that was done to a server failed; nil: it did not.
 func (c *cloud) failure(ctx context.Context, s *gophercloud.ServiceClient, server servers.Server) error {
+	return actionFailure(ctx, s, server, "")
+}
+
+// actionFailure returns why the last action of a kind has failed, or the last of all if kind is empty.
+func actionFailure(ctx context.Context, s *gophercloud.ServiceClient, server servers.Server, kind string) error {
 	pages, err := instanceactions.List(s, server.ID, nil).AllPages(ctx)
 	if err != nil {
 		return doing("list the actions of server "+server.Name, err)
 	}
 	all, err := instanceactions.ExtractInstanceActions(pages)
+	all = slices.DeleteFunc(all, func(a instanceactions.InstanceAction) bool { return kind != "" && a.Action != kind })
 	if err != nil || len(all) == 0 {
 		return err
 	}
