@@ -109,6 +109,13 @@ func (v *Volume) asStoredAt(node NodeID, c ReplicaVolume) *Volume {
 	return there
 }
 
+// AtEdition returns a volume as it would be with a file of another edition. It is only for finding that file.
+func (v *Volume) AtEdition(edition uint64) *Volume {
+	then := v.Clone()
+	then.File.Edition = edition
+	return then
+}
+
 const lostVolumeHint = " `kilonova volume recover` lists the copies that are left."
 
 // Lost reports whether the volume's file is gone or lacks writes, and no copy has taken its place.

@@ -98,10 +98,9 @@ func (g *Guard) outdatedPath(v *cluster.Volume, at cluster.ReplicaVolume) (strin
 	}
 	entries, err := os.ReadDir(filepath.Dir(path))
 	for _, e := range entries {
-		earlier := v.Clone()
-		earlier.File.Edition, _ = strconv.ParseUint(strings.TrimPrefix(filepath.Ext(e.Name()), "."), 10, 64) // The first has no number.
-		file, err := g.Volumes.CopyPath(earlier, at)
-		if err != nil || earlier.File.Edition < v.File.Edition && filepath.Base(file) == e.Name() {
+		edition, _ := strconv.ParseUint(strings.TrimPrefix(filepath.Ext(e.Name()), "."), 10, 64) // The first has no number.
+		file, err := g.Volumes.CopyPath(v.AtEdition(edition), at)
+		if err != nil || edition < v.File.Edition && filepath.Base(file) == e.Name() {
 			return file, err
 		}
 	}
