@@ -108,3 +108,25 @@ func TestLabelOf(t *testing.T) {
 		t.Errorf("a disk that is not there has the label %q", got)
 	}
 }
+
+// A disk that fails is no sign of another writer, but a block with other content is.
+func TestCount_TellsAFailedReadFromForeignData(t *testing.T) {
+	for want, fault := range map[string]func(*ring) error{
+		"UNWRITTEN": func(r *ring) error { return r.file.Close() },
+		"FOREIGN":   func(r *ring) error { _, err := r.file.WriteAt([]byte("other"), offset(3)); return err },
+	} {
+		path, r := writeRecords(t, 3)
+		out, err := os.Create(path + ".console")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := fault(r); err != nil {
+			t.Fatal(err)
+		}
+		(&heart{ring: r, now: record{boot: 1, count: 3, id: "0a0b0c0d"}, out: out}).count()
+		_ = out.Close()
+		if said, _ := os.ReadFile(out.Name()); !strings.HasPrefix(string(said), "KILONOVA-GUEST "+want) {
+			t.Errorf("the guest said %q, want %s", said, want)
+		}
+	}
+}

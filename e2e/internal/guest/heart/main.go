@@ -203,7 +203,12 @@ func (h *heart) count() {
 	next := h.now
 	next.count++
 	if h.ring != nil {
-		if found, err := h.ring.read(h.now.count); h.ring.began && (err != nil || found != h.now) {
+		found, err := h.ring.read(h.now.count)
+		if readFailed(err) { // Linux 6.12 also fails the reads of an ext4 whose journal it could not write.
+			h.say("UNWRITTEN count=%d %v", next.count, err)
+			return
+		}
+		if h.ring.began && (err != nil || found != h.now) {
 			h.say("FOREIGN expected=%v found=%v %v", h.now, found, err)
 		}
 		if err := h.ring.write(next); err != nil {

@@ -36,6 +36,11 @@ var (
 	errSum   = errors.New("its checksum is wrong")
 )
 
+// readFailed reports whether an error means that the disk returned no block, rather than a wrong one.
+func readFailed(err error) bool {
+	return err != nil && !errors.Is(err, errEmpty) && !errors.Is(err, errSum)
+}
+
 // decode reads a block.
 func decode(block []byte) (r record, err error) {
 	if bytes.Equal(block, empty) {

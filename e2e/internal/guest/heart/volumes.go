@@ -3,7 +3,6 @@ package main
 import (
 	"crypto/rand"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -77,7 +76,7 @@ func (h *heart) countOnVolumes() {
 	for _, t := range h.tallies {
 		if t.ring.began {
 			found, err := t.ring.read(t.now.count)
-			if err != nil && !errors.Is(err, errEmpty) && !errors.Is(err, errSum) {
+			if readFailed(err) {
 				h.letGo(t)
 				continue
 			}
