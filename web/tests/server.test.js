@@ -363,7 +363,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
 
   await it("a server that fits nowhere shows its fault and the reasons", async (t) => {
     const { flavor } = await cluster.api("POST", "/compute/v2.1/flavors", {
-      flavor: { name: "huge", vcpus: 1, ram: 4 << 20, disk: 1 },
+      flavor: { name: "huge", vcpus: 1, ram: 900 << 10, disk: 1 },
     });
     const { server } = await api("POST", serversPath, {
       server: { ...data.template, name: "too-large", flavorRef: flavor.id },
