@@ -48,10 +48,14 @@ suite("seeing the estate", {}, async (it, { cluster, browser, data }) => {
     await addBackupTarget(cluster);
     await problems.getByText("The cluster's state has no backup").waitFor();
     await cluster.nodes[0].command("backup", "create", "--cluster", "--target", "vault");
-    const { status } = await api("GET", "/cluster/v1/status");
-    const gaps = status.checks.filter(({ level }) => level === "gap");
+    let status;
+    // A new cluster has one more risk until all its nodes vote.
+    await eventually("the overview to count the risks of the status", async () => {
+      ({ status } = await api("GET", "/cluster/v1/status"));
+      const gaps = status.checks.filter(({ level }) => level === "gap");
+      return page.getByText(`${gaps.length} risks`, { exact: true }).isVisible();
+    });
     assert.ok(status.ok);
-    await page.getByText(`${gaps.length} risks`, { exact: true }).waitFor();
     assert.equal(await page.locator(".host-tile .badge").count(), 0);
     await navigate(page, "Hosts");
     await page.getByText("Servers without HA wait").first().waitFor();
