@@ -78,9 +78,8 @@ suite(
       await act(page, "vault", "Edit", { Name: hostileName, "Extra specs": "tier=gold" });
       const type = await findByName(data.memberApi, "/volume/v3/types", hostileName);
       assert.deepEqual(type.extra_specs, {}); // A member reads only the public specs.
-      assert.deepEqual((await findByName(api, "/volume/v3/types", hostileName)).extra_specs, {
-        tier: "gold",
-      });
+      const { extra_specs: all } = await api("GET", `/volume/v3/types/${type.id}/extra_specs`);
+      assert.deepEqual(all, { tier: "gold" });
       const made = await createVolume(data.memberApi, { size: 1, volume_type: type.id });
       assert.equal(made.encrypted, true);
       await choose(page, `Actions for ${hostileName}`, "Delete");
