@@ -1,37 +1,45 @@
 package cli
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
-	"strings"
+	"path"
 	"testing"
+	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
-	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 )
 
-func TestActionFailure_FindsARebuildThatALaterActionHasSuperseded(t *testing.T) {
-	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		if strings.HasSuffix(r.URL.Path, "/req-2") {
-			fmt.Fprint(w, `{"instanceAction": {"events": [{"details": "superseded by evacuate"}]}}`)
-			return
-		}
-		fmt.Fprint(w, `{"instanceActions": [
+func TestServerAction_FailsForARebuildThatALaterActionHasSuperseded(t *testing.T) {
+	const id = "11111111-2222-4333-8444-555555555555"
+	answers := map[string]string{
+		id:      `{"server": {"id": "` + id + `", "name": "web", "status": "ACTIVE"}}`,
+		"req-2": `{"instanceAction": {"events": [{"details": "superseded by evacuate"}]}}`,
+		"os-instance-actions": `{"instanceActions": [
 			{"action": "evacuate", "request_id": "req-3", "start_time": "2027-01-05T10:02:00.000000"},
 			{"action": "rebuild", "request_id": "req-2", "start_time": "2027-01-05T10:01:00.000000", "message": "Error"},
-			{"action": "rebuild", "request_id": "req-1", "start_time": "2027-01-05T10:00:00.000000"}]}`)
+			{"action": "rebuild", "request_id": "req-1", "start_time": "2027-01-05T10:00:00.000000"}]}`,
+	}
+	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, answers[path.Base(r.URL.Path)])
 	}))
 	defer api.Close()
-	compute := &gophercloud.ServiceClient{ProviderClient: &gophercloud.ProviderClient{}, Endpoint: api.URL + "/"}
-	server := servers.Server{ID: "a", Name: "web"}
+	provider := &gophercloud.ProviderClient{EndpointLocator: func(gophercloud.EndpointOpts) (string, error) { return api.URL + "/", nil }}
+	c := &cloud{provider: provider, out: printer{to: io.Discard}, notes: io.Discard}
+	wait := func(what string) error {
+		accepted := func(context.Context, *gophercloud.ServiceClient, string) error { return nil }
+		return c.serverActionOn(t.Context(), id, what, "ACTIVE", waitFlags{wait: true, limit: time.Minute}, accepted)
+	}
 
 	const want = "the rebuild of server web failed: superseded by evacuate"
-	if err := actionFailure(t.Context(), compute, server, "rebuild"); err == nil || err.Error() != want {
+	if err := wait("rebuild"); err == nil || err.Error() != want {
 		t.Errorf("got %v, want %q", err, want)
 	}
-	if err := actionFailure(t.Context(), compute, server, ""); err != nil {
+	if err := wait("evacuate"); err != nil {
 		t.Errorf("the last action has succeeded, but got %v", err)
 	}
 }
