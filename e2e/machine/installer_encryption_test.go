@@ -23,13 +23,7 @@ func TestInstaller_EncryptsTheDisks(t *testing.T) {
 	tool(t, "truncate", "--size=3G", pool)
 	poolDisk := strings.Fields("-drive if=none,format=raw,cache=unsafe,id=data,file=" + pool + " -device virtio-blk-pci,drive=data,serial=data")
 	h := startInstaller(t, 1, newCable(t)[0], "disk: system\npools: {fast: data}\nencrypt: yes\ncluster: new\n", slices.Concat(fromCD(iso), poolDisk, withTPM(t, t.TempDir()))...)
-	h.awaitConsole(t, "Kilonova is installed")
-	console, _ := os.ReadFile(filepath.Join(h.dir, "console"))
-	shown := regexp.MustCompile(`Recovery key: (\S+)`).FindSubmatch(console)
-	if shown == nil {
-		t.Fatalf("the console shows no recovery key: %s", console)
-	}
-	key := string(shown[1])
+	key := h.shownRecoveryKey(t)
 	h.awaitConsole(t, "web UI is at https://"+h.address+":8774/ui/")
 	if stored := h.value(t, "the cluster has the recovery key", `await 900 kilonova node recovery-key host1`); stored != key {
 		t.Errorf("the cluster has the key %q, and the console has shown %q", stored, key)
@@ -52,6 +46,7 @@ func TestInstaller_EncryptsTheDisks(t *testing.T) {
 		}
 	}
 	h.try(t, "the status has no gap in the encryption", `await 120 sh -c 'kilonova status | grep "every node are encrypted"'; no_unit_fails`)
+	h.try(t, "/tmp is in memory, and nothing is swapped out", `same tmpfs "$(findmnt --noheadings --output FSTYPE /tmp)"; empty swapon --show`)
 	secrets := append(strings.Fields(h.step(t, "it has keys", `sed -n 's/^ *password: *//p' $data/clouds.yaml | tr -d \'\"
 		grep -rlZ 'BEGIN .*PRIVATE KEY' $data --exclude-dir=raft | xargs -0 grep -haA1 'BEGIN .*PRIVATE KEY' | grep -aE '^[A-Za-z0-9+/]{64}$'`)), marker, key)
 	plain := h.value(t, "it has an identity", "cat /etc/machine-id")
@@ -97,6 +92,18 @@ func TestInstaller_EncryptsTheDisks(t *testing.T) {
 		}
 	}
 	h.step(t, "it starts unattended", recovered)
+}
+
+// shownRecoveryKey waits for the end of the installation, and returns the key on the console.
+func (h *host) shownRecoveryKey(t *testing.T) string {
+	t.Helper()
+	h.awaitConsole(t, "Kilonova is installed")
+	console, _ := os.ReadFile(filepath.Join(h.dir, "console"))
+	shown := regexp.MustCompile(`Recovery key: (\S+)`).FindSubmatch(console)
+	if shown == nil {
+		t.Fatalf("the console shows no recovery key: %s", console)
+	}
+	return string(shown[1])
 }
 
 // markingBootSector returns, for printf, a boot sector that inverts some bytes into its memory, writes those to its

@@ -19,7 +19,7 @@ const (
 )
 
 // One host with a BIOS installs from a CD and creates a cluster. Another with UEFI installs from a USB
-// stick and joins. Nobody types anything, the media stay in, and a guest boots on the result.
+// stick, encrypts its disk and joins. Nobody types anything, the media stay in, and a guest boots on the result.
 func TestInstaller_TwoUnattendedHostsFormACluster(t *testing.T) {
 	iso, cable := installerImage(t), newCable(t)
 	host1 := startInstaller(t, 1, cable[0], "disk: system\ncluster: new\n", fromCD(iso)...)
@@ -28,9 +28,9 @@ func TestInstaller_TwoUnattendedHostsFormACluster(t *testing.T) {
 
 	variables := filepath.Join(t.TempDir(), "variables")
 	tool(t, "cp", "/usr/share/OVMF/OVMF_VARS_4M.fd", variables)
-	host2 := startInstaller(t, 2, cable[1], "disk: /dev/disk/by-id/virtio-system\ncluster: "+host1.address+"\ntoken: "+token+"\n",
+	host2 := startInstaller(t, 2, cable[1], "disk: /dev/disk/by-id/virtio-system\nencrypt: yes\ncluster: "+host1.address+"\ntoken: "+token+"\n", append(withTPM(t, t.TempDir()),
 		"-drive", "if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd", "-drive", "if=pflash,format=raw,file="+variables,
-		"-drive", "if=none,id=medium,format=raw,readonly=on,file="+iso, "-device", "qemu-xhci", "-device", "usb-storage,drive=medium,bootindex=2")
+		"-drive", "if=none,id=medium,format=raw,readonly=on,file="+iso, "-device", "qemu-xhci", "-device", "usb-storage,drive=medium,bootindex=2")...)
 	host2.awaitConsole(t, "web UI is at https://"+host2.address+":8774/ui/")
 
 	stepOnAll(t, []*host{host1, host2}, "it is set up", `set -x
@@ -51,6 +51,10 @@ func TestInstaller_TwoUnattendedHostsFormACluster(t *testing.T) {
 			t.Errorf("both hosts have %s", part)
 		}
 	}
+	if stored, shown := host1.value(t, "it has the other's recovery key", `await 900 kilonova node recovery-key host2`), host2.shownRecoveryKey(t); stored != shown {
+		t.Errorf("the first host has the key %q, and the second has shown %q", stored, shown)
+	}
+	host1.try(t, "the status names the plain host", `await 120 sh -c 'kilonova status | grep "plain text on the disks of .*host1"'`)
 	host1.step(t, "a guest boots on the second host", `
 		use_token `+host1.address+` $(new_token); . /root/openrc
 		kilonova network create private
