@@ -5,10 +5,11 @@ import "testing"
 // restoreInstantly starts a server from its backup. Its QEMU opens an overlay and the daemon's socket, and
 // later the restored disk. The host's QEMU must be one that gets instant restores.
 func restoreInstantly(t *testing.T, h, other *host) {
+	// A restore that ends before the start has begun needs no overlay. With 128 MiB the two take equally long.
 	h.step(t, "a server has a backup that takes a while to restore", `
 		kilonova backup target add near --dir $(new_directory near)
 		kilonova server create --image tiny --flavor tiny --network none --host `+h.name+` $wait saved
-		guest_io $(id_of server saved) vda 'write -P 1 512M 128M'
+		for at in {256..896..128}; do guest_io $(id_of server saved) vda "write -P 1 ${at}M 128M"; done
 		kilonova backup create --server saved --target near --name saved
 		kilonova server delete $wait saved`)
 	id := h.value(t, "a new server starts from the backup", `

@@ -24,18 +24,24 @@ func withDisks(t *testing.T, dir string, devices ...string) []string {
 	return args
 }
 
-// A host makes pools of its disks. It then boots with one pool's disk failing, another's dead, and half
-// of a mirror gone. The steps are in testdata/disks.sh.
-func TestMachine_DisksBecomePools(t *testing.T) {
+// hostWithDiskTools returns the package, and the image of a Debian 13 that can make pools and encrypt them.
+func hostWithDiskTools(t *testing.T) (deb, image string) {
 	testenv.OnlyLong(t)
-	deb := builtPackage(t)
+	deb = builtPackage(t)
 	ctx, cancel := context.WithTimeout(t.Context(), buildLimit)
 	defer cancel()
-	packages := append(dependencies(t, deb), "xfsprogs", "mdadm", "smartmontools")
+	packages := append(dependencies(t, deb), "xfsprogs", "mdadm", "smartmontools", "cryptsetup-bin", "tpm2-tools", "systemd-cryptsetup")
 	image, err := guest.BuildHost(ctx, lab.CacheDir(), guest.Debian13, packages, func(step string) { t.Log(step) })
 	if err != nil {
 		t.Fatal(err)
 	}
+	return deb, image
+}
+
+// A host makes pools of its disks. It then boots with one pool's disk failing, another's dead, and half
+// of a mirror gone. The steps are in testdata/disks.sh.
+func TestMachine_DisksBecomePools(t *testing.T) {
+	deb, image := hostWithDiskTools(t)
 	files, disks := hostFiles(t, map[string]string{"kilonova.deb": deb, "disks.sh": "testdata/disks.sh"}), t.TempDir()
 	h := newHost(1, t.TempDir())
 	step := func(what, function string) {

@@ -29,7 +29,7 @@
 // its guests devices, dedicated CPUs and huge pages. It runs in "make test-machine".
 //
 // The sixth test powers one Debian 13 host off under a guest, and the seventh makes pools of a host's
-// disks and lets them fail. They run in "make test-machine".
+// disks and lets them fail. The eighth encrypts a host by hand. They run in "make test-machine".
 //
 // The test of a SAN gives two Debian 13 hosts an iSCSI target over two paths, in "make test-san".
 // "make test-lio" gives them an array with standby paths, for which multipath queues requests.

@@ -1,4 +1,4 @@
-# The steps of TestMachine_DisksBecomePools. Disks are named by their serial numbers.
+# The steps of the tests of a host's disks. Disks are named by their serial numbers.
 set -E
 trap '[ $BASH_SUBSHELL != 0 ] || echo "line $LINENO failed: $BASH_COMMAND"' ERR
 pools=/srv/kilonova-pools
@@ -14,7 +14,7 @@ sectors_written() { for serial; do awk '{ print $7 }' "/sys/block/$(basename "$(
 create_cluster() {
 	systemctl is-system-running --wait || true
 	configure host1 192.0.2.11
-	mkdir /etc/systemd/system/kilonova.service.d
+	mkdir -p /etc/systemd/system/kilonova.service.d
 	printf '[Service]\nTimeoutSec=20min\nPrivateMounts=yes\n' >/etc/systemd/system/kilonova.service.d/test.conf
 	dpkg --install /mnt/kilonova.deb >/dev/null
 	kilonova node init --bind 127.0.0.1 --virt-type kvm --shutdown-timeout 5s --token-life 12h --enrol-only >/dev/null
