@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,11 +16,14 @@ import (
 
 // stuckRaft has a member that is in no state, and refuses every change, which wakes the leader all the same.
 type stuckRaft struct {
+	mu      sync.Mutex
 	changed chan struct{}
 	tries   int
 }
 
 func (s *stuckRaft) Latest() (*cluster.View, <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	return cluster.NewState().View(), s.changed
 }
 
@@ -38,6 +42,8 @@ func (s *stuckRaft) RemoveMember(context.Context, cluster.NodeID) error { return
 func (s *stuckRaft) Unseat(context.Context, cluster.NodeID) error { return s.refuse() }
 
 func (s *stuckRaft) refuse() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.tries++
 	close(s.changed)
 	s.changed = make(chan struct{})
