@@ -8,6 +8,9 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 )
 
+// betweenLooks keeps the ends of a count away from the looks. Goroutines that wake at the same moment run in any order.
+const betweenLooks = lookEvery / 2
+
 // The hypervisor of a guest that does not write is seldom asked. After one write, it is asked at each look again.
 func TestSender_SeldomAsksAboutAnIdleGuest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -19,7 +22,7 @@ func TestSender_SeldomAsksAboutAnIdleGuest(t *testing.T) {
 			w.goOn(d)
 			return w.guest.questions.Load() - before
 		}
-		w.goOn(3 * quietFor)
+		w.goOn(betweenLooks + 3*quietFor)
 		w.is("at first", cluster.ReplicaCurrent)
 		if n := questionsIn(time.Minute); n < 5 || n > 6 {
 			t.Errorf("the hypervisor was asked %d times in an idle minute", n)
@@ -41,6 +44,7 @@ func TestSender_AsksAfterAnEvent(t *testing.T) {
 		defer w.open()()
 		defer w.daemon()()
 		w.guest.events.Store(1)
+		w.goOn(betweenLooks)
 		for _, next := range []uint64{2, 0} {
 			w.goOn(3 * quietFor)
 			before := w.guest.questions.Load()
