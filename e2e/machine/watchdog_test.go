@@ -121,8 +121,9 @@ func untilReset(t *testing.T, accel string, args []string) (string, time.Duratio
 	ctx, cancel := context.WithTimeout(t.Context(), resetLimit)
 	defer cancel()
 	began := time.Now()
+	// The memory holds the binary twice, and the unpacked ramdisk may take only half of it.
 	cmd := exec.CommandContext(ctx, "qemu-system-x86_64", append([]string{
-		"-machine", "pc,accel=" + accel, "-m", "256", "-display", "none", "-no-reboot", "-nic", "none", "-serial", "stdio"}, args...)...)
+		"-machine", "pc,accel=" + accel, "-m", "512", "-display", "none", "-no-reboot", "-nic", "none", "-serial", "stdio"}, args...)...)
 	var console, complaint bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &console, &complaint
 	if err := cmd.Run(); err != nil {
