@@ -29,6 +29,7 @@ type Client struct {
 	readFlags uint16
 	contexts  map[string]uint32 // the server's ID of each metadata context
 	done      chan struct{}     // closed when receive has returned
+	sending   chan struct{}     // full during a write to conn, which may parse the stream and so cannot take two at once
 
 	mu      sync.Mutex
 	pending map[uint64]*request // by cookie
@@ -60,7 +61,7 @@ func Dial(ctx context.Context, socket, export, bitmap string) (*Client, error) {
 // Connect is Dial for an existing connection, which it closes if it fails.
 func Connect(ctx context.Context, conn net.Conn, export, bitmap string) (*Client, error) {
 	c := &Client{conn: conn, in: bufio.NewReader(conn), contexts: map[string]uint32{},
-		done: make(chan struct{}), pending: map[uint64]*request{}}
+		done: make(chan struct{}), sending: make(chan struct{}, 1), pending: map[uint64]*request{}}
 	contexts := []string{contextAllocation}
 	if bitmap != "" {
 		contexts = append(contexts, contextBitmap+bitmap)
@@ -126,12 +127,15 @@ func (c *Client) do(command uint16, length uint32, r *request) error {
 	c.pending[cookie] = r
 	c.mu.Unlock()
 
-	// A net.Conn does not interleave concurrent writes.
 	header := requestHeader{magicRequest, 0, command, cookie, uint64(r.offset), length}
 	if command == cmdRead {
 		header.Flags = c.readFlags
 	}
-	if _, err := c.conn.Write(append(appendFixed(nil, header), r.payload...)); err != nil {
+	message := append(appendFixed(nil, header), r.payload...)
+	c.sending <- struct{}{}
+	_, err := c.conn.Write(message)
+	<-c.sending
+	if err != nil {
 		c.conn.Close() // receive then fails the request
 	}
 	<-r.done
