@@ -7,7 +7,7 @@ package cluster
 //
 // Version 1 is the first command set. Version 2 added operations on instances, server groups,
 // aggregates and volumes. Neither has a gate.
-const CommandVersion uint32 = 18
+const CommandVersion = CommandSet19
 
 // Version 3 added leases and automatic failover.
 const (
@@ -490,3 +490,6 @@ const (
 	// timelines of disks, and the consent and the backup that a standby needs to overwrite an original.
 	TimelineCommands uint32 = 18
 )
+
+// CommandSet19 gates everything that 0.7.0 changes in Apply.
+const CommandSet19 uint32 = 19
