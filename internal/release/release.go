@@ -1,5 +1,5 @@
-// Package release lists the releases that this build must stay compatible with. The tests of
-// upgrades and scripts/apidiff cover each of them.
+// Package release lists the releases whose stored data this build must open. The tests of
+// upgrades cover each of them.
 //
 // The list is releases.txt, with one line for each release: its number, its commit and its command
 // set. The version of this build is in the file VERSION at the root.

@@ -47,7 +47,6 @@ func TestReleases_HaveTheirFixturesAndChangelog(t *testing.T) {
 			"node/testdata/upgrade/v%d.backup", "cluster/testdata/replay/v%d.cbor.gz"} {
 			read(t, fmt.Sprintf(name, r.Commands))
 		}
-		read(t, "scripts/testdata/api-"+r.Number+".zip")
 		if !strings.Contains(changelog, "\n## "+r.Number+" (") {
 			t.Errorf("CHANGELOG.md has no section for %s", r.Number)
 		}
