@@ -25,6 +25,9 @@ func (s identityState) saveProject(o *PutProject) ([]string, *Error) {
 	if !exists {
 		s.network().closeDefaultGroup(p.ID)
 	}
+	if exists && old.HA() && !p.HA() && s.t.allKnow(CommandSet19) {
+		s.volume().touchCopiesIn(p.ID)
+	}
 	return []string{string(p.ID)}, nil
 }
 

@@ -207,7 +207,7 @@ func (t *tables) restorable(in *Instance) bool {
 func (t *tables) leavesVolumes(in *Instance) bool {
 	for v := range t.local(in.ID) {
 		a, _ := v.AttachmentTo(in.ID)
-		if _, copied := in.CurrentReplica().Copy(v.ID); copied && !a.DeleteOnTermination && !v.WantsCopy() {
+		if _, copied := in.CurrentReplica().Copy(v.ID); copied && !a.DeleteOnTermination && !t.wantsCopy(v) {
 			return true
 		}
 	}

@@ -11,6 +11,9 @@ func (v *View) SharesZone(in *Instance, node NodeID) bool {
 // homeZoneAfter returns an instance's Mode.HomeZone after a move. A move within its present zone keeps that, and
 // any move between zones other than a failover is somebody's choice, which ends it.
 func (t *tables) homeZoneAfter(in *Instance, m *Move) string {
+	if !t.chosen().SurviveZone {
+		return ""
+	}
 	from, to := t.zoneToAvoid(m.From), t.zoneToAvoid(m.To)
 	if home := cmp.Or(in.Mode.HomeZone, from); to != "" && home != to && (m.Auto || from == to) {
 		return home

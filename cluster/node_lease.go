@@ -90,12 +90,14 @@ type Settings struct {
 
 	// ReserveNodes is the number of simultaneous node failures for which capacity is reserved, so
 	// that all HA instances can fail over. An instance that would use that capacity is not placed.
-	// With 0, nothing is reserved.
-	ReserveNodes int `json:"reserve_nodes,omitempty"`
+	// 0 stands for the default of one node, unless NoReserve is set. See Reserve.
+	ReserveNodes int  `json:"reserve_nodes,omitempty"`
+	NoReserve    bool `json:"no_reserve,omitempty" since:"19"`
 
-	// SurviveZone keeps the copies of each disk in different availability zones, and makes the reserve cover
-	// the loss of any one zone too.
+	// By default, the copies of each disk prefer different availability zones. SurviveZone also makes
+	// the reserve cover the loss of any one zone, and with SurviveHost copies ignore zones.
 	SurviveZone bool `json:"survive_zone,omitempty" since:"18"`
+	SurviveHost bool `json:"survive_host,omitempty" since:"19"`
 
 	// GuestOverheadMiB is the memory that each new instance reserves on its node besides its flavor's.
 	// A change leaves existing instances as they are, so it overcommits no node.

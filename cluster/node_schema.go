@@ -38,6 +38,7 @@ type nodeTables struct {
 	nodeByName    btree.Map[string, NodeID]
 	nodeByAddress btree.Map[string, NodeID]
 	legacyNodes   btree.Map[NodeID, bool]    // those before PlainMessageCommands; see chooseWording
+	hostsByZone   btree.Map[string, string]  // Node.Zone, by that zone and the ID; no witnesses
 	olderNodes    btree.Map[NodeID, bool]    // those before CommandVersion
 	removed       btree.Map[NodeID, removal] // node IDs that may never come back
 	joinTokens    btree.Map[TokenID, *JoinToken]
@@ -115,6 +116,7 @@ func (nodeTables) tables() []tableDef {
 		single(50, func(t *tables) *Settings { return t.settings }, func(s nodeState, x *Settings) { s.t.settings = x }),
 		stored(51, func(t *tables) *btree.Map[Keyset, *Rotation] { return &t.rotations }, nodeState.putRotation),
 		derived("nodes with legacy wording", func(t *tables) *btree.Map[NodeID, bool] { return &t.legacyNodes }),
+		derived("hosts by zone", func(t *tables) *btree.Map[string, string] { return &t.hostsByZone }),
 		derived("nodes with an older command set", func(t *tables) *btree.Map[NodeID, bool] { return &t.olderNodes }),
 		derived("nodes by name", func(t *tables) *btree.Map[string, NodeID] { return &t.nodeByName }),
 		derived("nodes by address", func(t *tables) *btree.Map[string, NodeID] { return &t.nodeByAddress }),

@@ -5,6 +5,10 @@ func (s nodeState) putNode(n *Node) {
 	var name, address string
 	if old, ok := s.t.nodes.Set(n.ID, n); ok {
 		name, address = old.Name, old.Address
+		s.t.hostsByZone.Delete(key(old.Zone, string(n.ID)))
+	}
+	if !n.Witness {
+		s.t.hostsByZone.Set(key(n.Zone, string(n.ID)), n.Zone)
 	}
 	reindex(&s.t.nodeByName, name, n.Name, n.ID)
 	reindex(&s.t.nodeByAddress, address, n.Address, n.ID)
@@ -23,6 +27,7 @@ func (s nodeState) putNode(n *Node) {
 func (s nodeState) dropNode(n *Node) {
 	s.t.nodeFeed.note(s.t.meta.Index, n.ID)
 	s.t.nodes.Delete(n.ID)
+	s.t.hostsByZone.Delete(key(n.Zone, string(n.ID)))
 	s.t.legacyNodes.Delete(n.ID)
 	s.t.olderNodes.Delete(n.ID)
 	reindex(&s.t.nodeByName, n.Name, "", n.ID)

@@ -52,9 +52,27 @@ const (
 	copyPause    = 5 * time.Minute
 )
 
-// WantsCopy reports whether the volume should have its own copy while no guest writes to it.
-func (v *Volume) WantsCopy() bool {
-	return (v.AsksCopy() || v.Shelved()) && v.Uncopied() == "" && !v.Importing() && !v.File.Remove && v.File.Node != "" && v.File.SizeGiB > 0
+// WantsCopy reports whether a volume should have its own copy while no guest writes to it.
+func (v *View) WantsCopy(vol *Volume) bool { return tablesOf(v).wantsCopy(vol) }
+
+func (t *tables) wantsCopy(v *Volume) bool {
+	asks := v.AsksCopy() || v.Shelved() || t.projectAsksCopy(v)
+	return asks && v.Uncopied() == "" && !v.Importing() && !v.File.Remove && v.File.Node != "" && v.File.SizeGiB > 0
+}
+
+// projectAsksCopy reports whether a volume gets a copy because its project has HA. Its own
+// KeyReplicas overrides that. A volume that a restore or a standby writes gets none, because the
+// copy would miss those writes.
+func (t *tables) projectAsksCopy(v *Volume) bool {
+	p, ok := t.projects.Get(v.Project)
+	return ok && p.HA() && v.Metadata[KeyReplicas] == "" && v.Restore == "" && !v.Backend().ClusterWide() && t.allKnow(CommandSet19)
+}
+
+// HA reports whether the project has the property KeyHA. Its new servers then get HA, and its
+// detached volumes a second copy.
+func (p *Project) HA() bool {
+	on, _ := ParseBool(p.Extra[KeyHA])
+	return on
 }
 
 // VolumesCopiedTo yields the volumes whose copy a node has, or makes, by ID.
@@ -71,7 +89,7 @@ func (v *View) MayCopyVolume(vol *Volume, now Time) bool {
 
 // mayCopyVolume asks last what takes a look at all volumes of a node.
 func (t *tables) mayCopyVolume(v *Volume, now Time) bool {
-	return v.WantsCopy() && !v.Lost() && t.unreplicable(v) == "" && t.lacksCopy(v, now) && !t.copyComes(v) && !t.outOfReach(v.File.Node, v) && !t.written(v) && t.unread(v)
+	return t.wantsCopy(v) && !v.Lost() && t.unreplicable(v) == "" && t.lacksCopy(v, now) && !t.copyComes(v) && !t.outOfReach(v.File.Node, v) && !t.written(v) && t.unread(v)
 }
 
 // lacksCopy tells whether the copy of a volume is of no use, or its node is away for good, or for long, or is being emptied, or is in the wrong zone.

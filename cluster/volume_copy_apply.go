@@ -198,7 +198,7 @@ func (s volumeState) settleCopies() {
 			continue
 		case f.Whole:
 			continue
-		case !old.WantsCopy(), f.Copy.Old != 0 && s.t.mirrored(old):
+		case !s.t.wantsCopy(old), f.Copy.Old != 0 && s.t.mirrored(old):
 			s.leaveVolumeCopy(v)
 		case old.copiedTo(f.Node):
 			s.leaveCopiesOn(v, f.Node)
@@ -255,7 +255,7 @@ func (s volumeState) forgetOff(in *Instance) {
 func (s volumeState) handOver(in *Instance, id VolumeID) {
 	old, ok := s.t.volumes.Get(id)
 	c, copied := in.CurrentReplica().Copy(id)
-	if !ok || !copied || !old.WantsCopy() || old.File.Node != in.Node || old.SizeGiB != c.SizeGiB || !s.t.allKnow(Version9Commands) {
+	if !ok || !copied || !s.t.wantsCopy(old) || old.File.Node != in.Node || old.SizeGiB != c.SizeGiB || !s.t.allKnow(Version9Commands) {
 		return
 	}
 	r := in.Replica.without(id)
@@ -298,6 +298,13 @@ func (s volumeState) touchCopies(node NodeID) {
 		s.touchCopy(v)
 	}
 	for v := range resolved(&s.t.copiesOn, &s.t.volumes, string(node)+sep) {
+		s.touchCopy(v)
+	}
+}
+
+// touchCopiesIn has settleCopies look at a project's volumes.
+func (s volumeState) touchCopiesIn(p ProjectID) {
+	for v := range resolved(&s.t.volumesIn, &s.t.volumes, string(p)+sep) {
 		s.touchCopy(v)
 	}
 }

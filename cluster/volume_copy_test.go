@@ -392,3 +392,31 @@ func TestLoseNode_WhileAVolumeIsTakenOff(t *testing.T) {
 	w.at("v", "n2", "")
 	w.status("v", VolumeAvailable)
 }
+
+// A project gets HA. Its detached volume then keeps a second copy without any metadata, unless it declines
+// that or a node is too old. The copy goes when the project's HA does.
+func TestVolumeCopy_IsTheDefaultInAProjectWithHA(t *testing.T) {
+	w := vault(t)
+	setHA := func(value string) {
+		old, _ := w.s.View().Project(home)
+		p := *old
+		p.Extra = map[string]string{KeyHA: value}
+		w.do(&PutProject{Project: p})
+	}
+	wants := func() bool { return w.s.View().WantsCopy(w.volume("v")) }
+	w.do(&UpdateVolume{ID: "v", Metadata: &map[string]string{KeyReplicas: "1"}})
+	if setHA("true"); wants() {
+		t.Error("a volume that declines a copy gets one")
+	}
+	w.do(&UpdateVolume{ID: "v", Metadata: &map[string]string{}})
+	if w.knows("n3", CommandSet19-1); wants() {
+		t.Error("it gets a copy before all nodes are upgraded")
+	}
+	w.knows("n3", CommandSet19)
+	w.copies("n2")
+	w.do(&LoseNode{Node: first, By: operator})
+	w.at("v", "n2", "")
+	if setHA("false"); w.volume("v").File.Copy.Node != "" || len(w.volume("v").Metadata) > 0 {
+		t.Errorf("without HA, the volume is %+v", w.volume("v"))
+	}
+}

@@ -239,7 +239,7 @@ func (t *tables) fenceAgainst(id VolumeID, b VolumeBackend, node NodeID) string 
 func (t *tables) protectionLost(in *Instance, moved []movableDisk, to VolumeBackend) string {
 	if in == nil {
 		after := []movableDisk{{backend: to}}
-		if v := moved[0].volume; v.AsksCopy() && t.hostsReaching(moved) > 1 && t.hostsReaching(after) < 2 {
+		if v := moved[0].volume; (v.AsksCopy() || t.projectAsksCopy(v)) && t.hostsReaching(moved) > 1 && t.hostsReaching(after) < 2 {
 			return "the volume could have no replica, because no other host has that pool"
 		}
 		return ""

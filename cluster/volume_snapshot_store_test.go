@@ -81,7 +81,7 @@ func TestShelve_KeepsTwoCopiesOfLocalVolumes(t *testing.T) {
 	}
 	w.do(&UnshelveInstance{ID: "a"})
 	w.do(&PlaceInstance{ID: "a", Generation: w.instance("a").Generation, Epoch: w.instance("a").Epoch, Node: "n3"})
-	if w.says("a", PowerRunning); w.volume("v").WantsCopy() {
+	if w.says("a", PowerRunning); w.s.View().WantsCopy(w.volume("v")) {
 		t.Error("the volume of the running server still asks for a copy of its own")
 	}
 }

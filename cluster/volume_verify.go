@@ -65,7 +65,7 @@ func (c *verifier) places(v *Volume) {
 		c.fail("volume %s is at %v and moving to %v, which conflicts with its %d allocated places", v.ID, f.At(), next, f.Given)
 	}
 	if second := f.Copy; second.Node != "" {
-		if _, ok := tablesOf(c.v).nodes.Get(second.Node); !ok || !v.WantsCopy() || second.Node == f.Node || second.Node == next.Node || second.Place > f.Given {
+		if _, ok := tablesOf(c.v).nodes.Get(second.Node); !ok || !c.v.WantsCopy(v) || second.Node == f.Node || second.Node == next.Node || second.Place > f.Given {
 			c.fail("volume %s is at %v and moving to %v, and has the invalid replica %+v", v.ID, f.At(), next, second)
 		}
 		if second.Old == 0 && tablesOf(c.v).writtenPast(v) {
@@ -74,7 +74,7 @@ func (c *verifier) places(v *Volume) {
 	}
 	if to := f.Copy.Next; to.Node != "" {
 		_, ok := tablesOf(c.v).nodes.Get(to.Node)
-		if !ok || !v.WantsCopy() || to.Node == f.Node || to.Node == next.Node || to.Node == f.Copy.Node && f.Copy.Serves() || to.Place > f.Given || tablesOf(c.v).writtenPast(v) {
+		if !ok || !c.v.WantsCopy(v) || to.Node == f.Node || to.Node == next.Node || to.Node == f.Copy.Node && f.Copy.Serves() || to.Place > f.Given || tablesOf(c.v).writtenPast(v) {
 			c.fail("volume %s is at %v and moving to %v, and has the invalid pending replica %+v", v.ID, f.At(), next, f.Copy)
 		}
 	}

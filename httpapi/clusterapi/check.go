@@ -160,7 +160,7 @@ func (c *Check) countVolumes(view *cluster.View) {
 		if health.IsLost(view, v) {
 			c.LostVolumes.add(string(v.ID) + ": " + view.ReplaceHosts(withoutCommand(v.Fault), ""))
 		}
-		if !v.WantsCopy() || !health.IsDetached(view, v) && !v.Shelved() {
+		if !view.WantsCopy(v) || !health.IsDetached(view, v) && !v.Shelved() {
 			continue
 		}
 		if c.Volumes.Asked++; view.VolumeTwofold(v) {

@@ -66,7 +66,7 @@ var operations = []operation{
 	{"GET /status?project_id&limit", reader, 200, nil, object{"status": clusterapi.Status{}},
 		"Show what a failure would cost, and which protection is missing", "../operations/protect.md#check"},
 	{"POST /protect", admin, 200, object{"protect": clusterapi.ProtectRequest{}}, object{"plan": clusterapi.ProtectPlan{}},
-		"Set up the backups, the reserve, the recycle bin and the mail that are missing", "../operations/protect.md"},
+		"Set up the backups, the recycle bin and the mail that are missing", "../operations/protect.md"},
 	{"GET /cpu-models", admin, 200, nil, object{"cpu_models": clusterapi.CPUModels{}}, "List the CPU models that all nodes have", "#cluster"},
 	{"GET /certificate", admin, 200, nil, object{"certificate": (*clusterapi.Certificate)(nil)}, "Show your certificate for the API, or null", ""},
 	{"PUT /certificate", admin, 200, object{"certificate": clusterapi.NewCertificate{}}, object{"certificate": clusterapi.Certificate{}},

@@ -21,9 +21,9 @@ type ProtectRequest struct {
 	Schedule string `json:"schedule,omitempty"`
 	TimeZone string `json:"time_zone,omitempty"`
 
-	Survive string `json:"survive,omitempty"` // "zone" spreads copies over availability zones
+	Survive string `json:"survive,omitempty"` // as in Settings
 
-	Skip   []string `json:"skip,omitempty"` // steps to leave out: state, tests, reserve and recycle-bin
+	Skip   []string `json:"skip,omitempty"` // steps to leave out: state, tests and recycle-bin
 	DryRun bool     `json:"dry_run,omitempty"`
 }
 
@@ -38,7 +38,7 @@ type ProtectPlan struct {
 
 // ProtectStep is one part of a ProtectPlan.
 type ProtectStep struct {
-	Name string `json:"name"` // target, backups, tests, state, zones, reserve, recycle-bin or mail
+	Name string `json:"name"` // target, backups, tests, state, zones, recycle-bin or mail
 
 	// Action is "add", "keep" or "skip". Only a dry run has "blocked", for which the request itself fails.
 	Action string `json:"action"`

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/failover"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/internal/backup/schedule"
 	"github.com/kilonova/kilonova/internal/usertext"
@@ -22,12 +21,11 @@ const (
 	stepTests      = "tests"
 	stepState      = "state"
 	stepZones      = "zones"
-	stepReserve    = "reserve"
 	stepRecycleBin = "recycle-bin"
 	stepMail       = "mail"
 )
 
-var optionalSteps = []string{stepState, stepTests, stepReserve, stepRecycleBin}
+var optionalSteps = []string{stepState, stepTests, stepRecycleBin}
 
 // The values of ProtectStep.Action.
 const (
@@ -289,20 +287,6 @@ func (p *protectPlanner) planSettings() error {
 	next := p.view.Settings()
 	if err := p.planZones(&next); err != nil {
 		return err
-	}
-	switch why := failover.TooFewHosts(p.view); {
-	case next.ReserveNodes > 0:
-		p.step(stepReserve, stepKeep, "Capacity is reserved for the loss of %s.", reservedFor(next, true))
-	case p.skips(stepReserve, "New servers can take the capacity that a failover needs."):
-	case why != "":
-		p.block(stepReserve, cluster.Conflict, "No capacity can be reserved, because %s.", why)
-	default:
-		next.ReserveNodes, p.op.Settings = 1, &cluster.PutSettings{}
-		lost := "host"
-		if next.SurviveZone {
-			lost = "zone"
-		}
-		p.step(stepReserve, stepAdd, "Capacity is reserved, so that HA servers can restart after the loss of one %s.", lost)
 	}
 	switch {
 	case next.RecycleBin > 0 || p.DeferredDelete > 0:

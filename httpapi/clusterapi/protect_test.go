@@ -73,7 +73,7 @@ func TestProtect_SetsUpEverythingOnce(t *testing.T) {
 	a := newAPI(t)
 	a.threeHosts()
 	const request = `"dir":"/nas","time_zone":"Europe/Berlin","mail":{"url":"smtp://relay.test","mail":{"to":["ops@example.org"]}}`
-	const added = "target:add backups:add tests:add state:add reserve:add recycle-bin:add mail:add"
+	const added = "target:add backups:add tests:add state:add recycle-bin:add mail:add"
 	if steps, plan := a.protect("root", 200, request+`,"dry_run":true`); steps != added || plan.RecoveryKey != "" {
 		t.Errorf("the dry run is %+v", plan)
 	}
@@ -87,7 +87,7 @@ func TestProtect_SetsUpEverythingOnce(t *testing.T) {
 			t.Errorf("the schedules lack %s: %s", want, schedules)
 		}
 	}
-	if s := a.Local().Settings(); s.ReserveNodes != 1 || s.RecycleBin != 24*time.Hour {
+	if s := a.Local().Settings(); s.RecycleBin != 24*time.Hour {
 		t.Errorf("the settings are %+v", s)
 	}
 	a.as("admin", 403, "GET /backup-targets/backups/recovery-key", "")
@@ -111,16 +111,15 @@ func TestProtect_RefusalsChangeNothing(t *testing.T) {
 		status        int
 		fields, words string
 	}{
-		{"root", 409, `"dir":"/nas"`, "has only 1. Nothing was changed. To set up the rest, skip this step (--skip reserve)"},
-		{"root", 400, `"skip":["reserve"]`, "--dir"},
+		{"root", 400, ``, "--dir"},
 		{"root", 400, `"dir":"nas"`, "absolute"},
 		{"root", 400, `"dir":"/nas","skip":["backups"]`, "cannot be skipped"},
 		{"root", 400, `"dir":"/nas","schedule":"soon"`, "Invalid backup schedule"},
-		{"root", 400, `"dir":"/nas","skip":["reserve"],"mail":{"url":"smtp://relay.test"}`, "recipient"},
-		{"root", 409, `"dir":"/used","skip":["reserve"]`, "already holds"},
-		{"root", 400, `"dir":"/nas","skip":["reserve"],"mail":{"name":"a\u0000","url":"smtp://relay.test","mail":{"to":["a@example.org"]}}`, "name"},
-		{"admin", 403, `"dir":"/nas","skip":["reserve"]`, "--skip state"},
-		{restrictedToken, 403, `"dir":"/nas","skip":["reserve","state"]`, "restricted"},
+		{"root", 400, `"dir":"/nas","mail":{"url":"smtp://relay.test"}`, "recipient"},
+		{"root", 409, `"dir":"/used"`, "already holds"},
+		{"root", 400, `"dir":"/nas","mail":{"name":"a\u0000","url":"smtp://relay.test","mail":{"to":["a@example.org"]}}`, "name"},
+		{"admin", 403, `"dir":"/nas"`, "--skip state"},
+		{restrictedToken, 403, `"dir":"/nas","skip":["state"]`, "restricted"},
 		{"demo", 403, `"dry_run":true`, ""},
 	} {
 		if text, _ := a.protect(c.token, c.status, c.fields); !strings.Contains(text, c.words) {
@@ -136,11 +135,11 @@ func TestProtect_KeepsTheStateFromAdministrators(t *testing.T) {
 	a := newAPI(t)
 	a.threeHosts()
 	if steps, plan := a.protect("admin", 200, `"dir":"/nas","skip":["state","tests"]`); plan.RecoveryKey == "" ||
-		steps != "target:add backups:add tests:skip state:skip reserve:add recycle-bin:add mail:skip" {
+		steps != "target:add backups:add tests:skip state:skip recycle-bin:add mail:skip" {
 		t.Errorf("the result is %+v", plan)
 	}
 	a.protect("root", 403, `"dir":"/nas"`)
-	if steps, _ := a.protect("root", 200, `"dir":"/vault"`); steps != "target:add backups:keep tests:add state:add reserve:keep recycle-bin:keep mail:skip" {
+	if steps, _ := a.protect("root", 200, `"dir":"/vault"`); steps != "target:add backups:keep tests:add state:add recycle-bin:keep mail:skip" {
 		t.Errorf("root's steps are %s", steps)
 	}
 	for s := range a.Local().BackupSchedules() {

@@ -5,7 +5,6 @@ import (
 	"net/http"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/failover"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
@@ -42,7 +41,7 @@ func (s *server) serverOptions(r *http.Request) (any, error) {
 	options := ServerOptions{CustomSizes: admin || view.Settings().CustomSizes.Allowed, UnreachableVolumeTypes: []string{}}
 	options.RecycleBinSeconds = int64(cmp.Or(view.Settings().RecycleBin, s.DeferredDelete).Seconds())
 	if p, ok := view.Project(project); ok {
-		options.DefaultHA = failover.IsDefault(p)
+		options.DefaultHA = p.HA()
 	}
 	for schedule := range view.BackupSchedulesOf("") {
 		if schedule.Of.AllProjects && !schedule.Disabled && !schedule.Snapshots {

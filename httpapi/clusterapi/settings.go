@@ -17,7 +17,7 @@ type Settings struct {
 	Restarts *int   `json:"restarts,omitempty"` // at the same time
 	Former   string `json:"lease_dead_former,omitempty"`
 	Reserve  *int   `json:"reserve_nodes,omitempty"` // for whose loss room is kept
-	Survive  string `json:"survive,omitempty"`       // "host" or "zone": the loss that copies and the reserve are placed for
+	Survive  string `json:"survive,omitempty"`       // "auto", "host" or "zone": the loss that copies and the reserve are placed for
 
 	GuestOverheadMiB *int64 `json:"guest_overhead_mib,omitempty"` // reserved for each new server besides its memory
 
@@ -86,7 +86,7 @@ func (s *server) showSettings(r *http.Request) (any, error) {
 func renderSettings(view *cluster.View, s cluster.Settings) Settings {
 	out := Settings{
 		Stop: s.Lease.Stop.String(), Kill: s.Lease.Kill.String(), Dead: s.Lease.Dead.String(), Least: s.Lease.Least().String(), Restarts: &s.Restarts,
-		Reserve: &s.ReserveNodes, Placement: Spread, NetworkDefaults: FlatDefaults, APIAddress: &s.APIAddress, Rebalance: rebalanceMode(s),
+		Reserve: new(s.Reserve()), Survive: survival(s), Placement: Spread, NetworkDefaults: FlatDefaults, APIAddress: &s.APIAddress, Rebalance: rebalanceMode(s),
 	}
 	out.TunnelPort, out.VNIRange = renderTunnel(s.Tunnel)
 	out.renderFreeze(s.Lease)
@@ -100,9 +100,6 @@ func renderSettings(view *cluster.View, s cluster.Settings) Settings {
 	out.CustomSizes, out.CustomDiskGiB = &s.CustomSizes.Allowed, &diskLimit
 	if s.NeutronDefaults {
 		out.NetworkDefaults = NeutronDefaults
-	}
-	if out.Survive = surviveHost; s.SurviveZone {
-		out.Survive = surviveZone
 	}
 	if s.Pack {
 		out.Placement = Pack
@@ -124,9 +121,6 @@ func (s *server) changeSettings(r *http.Request) (any, error) {
 	var view *cluster.View
 	_, err = rest.Update(r, s.Backend, func(v *cluster.View) (cluster.Op, error) {
 		next, err := body.Settings.onto(v.Settings())
-		if err == nil && next.ReserveNodes > 0 && !v.AllKnow(cluster.KeyRotationCommands) {
-			err = cluster.Errorf(cluster.Conflict, "A node runs a version that does not support reserved failover capacity: upgrade it first")
-		}
 		if err == nil && next.Pack && !v.AllKnow(cluster.ReplicaCatchUpCommands) {
 			err = cluster.Errorf(cluster.Conflict, "A node runs a version that does not support pack placement: upgrade it first")
 		}
@@ -158,7 +152,7 @@ func (s *server) changeSettings(r *http.Request) (any, error) {
 			next.RecycleBin, err = body.Settings.changeRecycleBin(v)
 		}
 		if err == nil {
-			next.SurviveZone, err = survivesZone(v, body.Settings.Survive)
+			err = setSurvival(&next, body.Settings.Survive)
 		}
 		view, changed = v, next
 		return &cluster.PutSettings{Settings: next}, err
@@ -201,7 +195,7 @@ func (s *Settings) onto(next cluster.Settings) (cluster.Settings, error) {
 		next.GuestOverheadMiB = *s.GuestOverheadMiB
 	}
 	if s.Reserve != nil {
-		next.ReserveNodes = *s.Reserve
+		next.ReserveNodes, next.NoReserve = *s.Reserve, *s.Reserve == 0
 	}
 	switch s.NetworkDefaults {
 	case "":

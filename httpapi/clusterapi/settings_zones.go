@@ -4,41 +4,53 @@ import "github.com/kilonova/kilonova/cluster"
 
 // The values of Settings.Survive.
 const (
-	surviveHost = "host"
-	surviveZone = "zone"
+	surviveAuto = "auto" // copies prefer another zone, and the reserve covers hosts
+	surviveHost = "host" // copies ignore zones
+	surviveZone = "zone" // the reserve also covers a zone
 )
 
-// survivesZone returns the setting that a request asks for, or the present one if it asks for none.
-func survivesZone(view *cluster.View, asked string) (bool, error) {
-	switch asked {
-	case "":
-		return view.Settings().SurviveZone, nil
-	case surviveHost:
-		return false, nil
-	case surviveZone:
-		if !view.AllKnow(cluster.TimelineCommands) {
-			return false, cluster.Errorf(cluster.Conflict, "Copies cannot be spread over zones until all nodes are upgraded.")
-		}
-		return true, nil
+func survival(s cluster.Settings) string {
+	switch {
+	case s.SurviveZone:
+		return surviveZone
+	case s.SurviveHost:
+		return surviveHost
 	}
-	return false, cluster.Errorf(cluster.Invalid, "survive is %.64q: want %s or %s", asked, surviveHost, surviveZone)
+	return surviveAuto
 }
 
-// planZones offers to spread copies over zones if the hosts are in several, and does so if the request asks for it.
+// setSurvival stores the value that a request asks for, if it asks for one.
+func setSurvival(s *cluster.Settings, asked string) error {
+	switch asked {
+	case "":
+	case surviveAuto, surviveHost, surviveZone:
+		s.SurviveHost, s.SurviveZone = asked == surviveHost, asked == surviveZone
+	default:
+		return cluster.Errorf(cluster.Invalid, "survive is %.64q: want %s, %s or %s", asked, surviveAuto, surviveHost, surviveZone)
+	}
+	return nil
+}
+
+var survivalTexts = map[string]string{
+	surviveAuto: "Copies of disks are spread over zones. To reserve the capacity of a whole zone too, add --survive zone.",
+	surviveHost: "Both copies of a disk can be in one zone.",
+	surviveZone: "Copies of disks are spread over zones, and the reserve covers the loss of a zone.",
+}
+
+// planZones says what survives the loss of a zone, and changes that if the request asks for it.
 func (p *protectPlanner) planZones(next *cluster.Settings) error {
-	asked, err := survivesZone(p.view, p.req.Survive)
-	switch several := len(p.judge(p.view).Zones()) > 0; {
-	case err != nil:
+	was := survival(*next)
+	if err := setSurvival(next, p.req.Survive); err != nil {
 		return err
-	case next.SurviveZone:
-		p.step(stepZones, stepKeep, "Copies of disks are spread over zones.")
-	case asked && !several:
+	}
+	switch now, several := survival(*next), len(p.judge(p.view).Zones()) > 0; {
+	case now != was && now == surviveZone && !several:
 		p.block(stepZones, cluster.Conflict, "All hosts are in one availability zone, so no copy could survive its loss.")
-	case asked:
-		next.SurviveZone, p.op.Settings = true, &cluster.PutSettings{}
-		p.step(stepZones, stepAdd, "Copies of disks are spread over zones. Each write to a replica then waits for the link between them.")
+	case now != was:
+		next.NoReserve, p.op.Settings = next.NoReserve && now != surviveZone, &cluster.PutSettings{}
+		p.step(stepZones, stepAdd, "%s", survivalTexts[now])
 	case several:
-		p.step(stepZones, stepSkip, "Both copies of a disk can be in one zone. To survive the loss of a zone, add --survive zone.")
+		p.step(stepZones, stepKeep, "%s", survivalTexts[now])
 	}
 	return nil
 }

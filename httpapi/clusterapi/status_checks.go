@@ -194,6 +194,8 @@ func (r *statusReport) checkState() {
 	}
 }
 
+const checkReserve = "reserve"
+
 func (r *statusReport) checkSafeguards() {
 	tests := slices.ContainsFunc(slices.Collect(r.view.BackupSchedules()), func(s *cluster.BackupSchedule) bool {
 		return !s.Disabled && s.Settings().TestEvery != 0
@@ -203,11 +205,11 @@ func (r *statusReport) checkSafeguards() {
 	}
 	switch nodes, kept := r.Placer.Reserve(); {
 	case nodes > 0 && !kept:
-		r.add(stepReserve, levelProblem, "kilonova cluster check", "The capacity for the loss of %s is not available.", reservedFor(r.view.Settings(), true))
+		r.add(checkReserve, levelProblem, "kilonova cluster check", "The capacity for the loss of %s is not available.", reservedFor(r.view.Settings(), true))
 	case nodes > 0: // A server whose replica is in its own zone has no capacity in another.
-		r.add(stepReserve, levelOK, "", "Capacity is reserved for the loss of %s.", reservedFor(r.view.Settings(), !r.hasZoneGap()))
-	case failover.TooFewHosts(r.view) == "":
-		r.add(stepReserve, levelGap, r.protectCure(), "New servers can take the capacity that a failover needs.")
+		r.add(checkReserve, levelOK, "", "Capacity is reserved for the loss of %s.", reservedFor(r.view.Settings(), !r.hasZoneGap()))
+	case r.view.Settings().NoReserve && failover.TooFewHosts(r.view) == "":
+		r.add(checkReserve, levelGap, "kilonova cluster settings --reserve-nodes 1", "New servers can take the capacity that a failover needs.")
 	}
 	if keeps := cmp.Or(r.view.Settings().RecycleBin, r.DeferredDelete); keeps > 0 {
 		r.add(stepRecycleBin, levelOK, "", "Deleted servers can be restored for %s%s.", periodText(keeps), r.withoutRecycleBin())

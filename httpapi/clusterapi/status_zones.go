@@ -45,15 +45,12 @@ func (r *statusReport) checkZones(servers, volumes []statusRow) (all []ZoneStatu
 			r.checkZoneQuorum(z)
 		}
 	}
-	if cure := ""; len(lone) > 0 {
-		if !r.view.Settings().SurviveZone {
-			cure = health.SurviveZone
-		}
-		r.add(stepZones, levelGap, cure, "").naming("image_one_zone", "image", "All copies of an image are in one zone: ", ".", lone)
+	if len(lone) > 0 && r.view.SpreadsCopies() {
+		r.add(stepZones, levelGap, "", "").naming("image_one_zone", "image", "All copies of an image are in one zone: ", ".", lone)
 	}
 	r.checkSharedStorage(servers, "server", "server_shared_storage")
 	r.checkSharedStorage(volumes, "volume", "volume_shared_storage")
-	lacking := r.hasZoneGap() || slices.ContainsFunc(all, func(z ZoneStatus) bool { return !z.Quorum })
+	lacking := !r.view.SpreadsCopies() || r.hasZoneGap() || slices.ContainsFunc(all, func(z ZoneStatus) bool { return !z.Quorum })
 	if r.servers.hostLoss[health.FailsOver].count > 0 && !lacking {
 		r.add(stepZones, levelOK, "", "Every server that would fail over from its host would do so from its zone too.")
 	}
@@ -146,7 +143,7 @@ func (r *statusReport) obstacleTo(kind *health.Kind, server Ref) string {
 // reservedFor says whose loss the reserve is for.
 func reservedFor(s cluster.Settings, zone bool) string {
 	if zone && s.SurviveZone {
-		return counted(s.ReserveNodes, "host") + " or of a zone"
+		return counted(s.Reserve(), "host") + " or of a zone"
 	}
-	return counted(s.ReserveNodes, "host")
+	return counted(s.Reserve(), "host")
 }

@@ -83,19 +83,21 @@ func TestStatus_SaysWhatTheLossOfEachZoneWouldCost(t *testing.T) {
 
 	a.enrolIn("b1", "192.0.2.24", "b", false)
 	a.enrolIn("b2", "192.0.2.25", "b", false)
-	s, texts := a.zoneFindings("admin", "lost", "gap:one_zone")
+	s, texts := a.zoneFindings("admin", "lost", "gap:still_one_zone")
 	if home := s.Zones[2]; len(s.Zones) != 3 || !home.Quorum || home.Servers["lost"] != 1 || len(home.Nodes) != 2 ||
-		home.Loss != "1 server would stay down, with no backup to restore." || !strings.Contains(texts, "--survive zone") {
+		home.Loss != "1 server would stay down, with no backup to restore." {
 		t.Errorf("the zones are %+v, and the checks say %s", s.Zones, texts)
 	}
-	if steps, _ := a.protect("root", 200, `"dir":"/nas"`); !strings.Contains(steps, "zones:skip") {
+	a.saysAs("admin", 200, "PUT /settings", `{"settings":{"survive":"host"}}`, `"survive":"host"`)
+	a.zoneFindings("admin", "lost", "")
+	if steps, _ := a.protect("root", 200, `"dir":"/nas"`); !strings.Contains(steps, "zones:keep") {
 		t.Errorf("the steps are %s", steps)
 	}
 	if steps, _ := a.protect("root", 200, `"survive":"zone"`); !strings.Contains(steps, "zones:add") {
 		t.Errorf("the steps are %s", steps)
 	}
 	a.saysAs("admin", 200, "GET /settings", "", `"survive":"zone"`)
-	a.saysAs("admin", 400, "PUT /settings", `{"settings":{"survive":"rack"}}`, "want host or zone")
+	a.saysAs("admin", 400, "PUT /settings", `{"settings":{"survive":"rack"}}`, "want auto, host or zone")
 
 	a.crowded = "b1 short of 1 vCPU"
 	if _, texts = a.zoneFindings("admin", "lost", "gap:still_one_zone"); !strings.Contains(texts, a.crowded) {

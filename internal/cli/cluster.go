@@ -62,7 +62,7 @@ taken it over. It has the shorter lease of lease-freeze. If you change lease-sto
 The shortest lease, 3s, outlasts one election after the leader's host fails; 7s also outlasts a
 repeated election.`
 
-const surviveUsage = "the loss that copies of disks and the reserve are placed for: host or zone"
+const surviveUsage = "auto spreads copies of disks over zones, zone also reserves the capacity of a zone, and host ignores zones"
 
 func newSettingsCommand() *cobra.Command {
 	var stop, kill, dead, placement, networks, apiAddress, vniRange, rebalance, encryption, keyLifetime, coldWait string
@@ -123,7 +123,7 @@ func newSettingsCommand() *cobra.Command {
 	cmd.Flags().StringVar(&keyLifetime, "tunnel-key-lifetime", "", keyLifetimeUsage)
 	cmd.Flags().IntVar(&reserve, "reserve-nodes", 0, "number of node failures to reserve failover capacity for; creates and resizes cannot use that capacity")
 	cmd.Flags().StringVar(&survive, "survive", "", surviveUsage)
-	choices(cmd, "survive", "host", "zone")
+	choices(cmd, "survive", "auto", "host", "zone")
 	cmd.Flags().IntVar(&restarts, "restarts", 0, "maximum number of servers that fail over at the same time")
 	sizes.add(cmd)
 	cmd.Flags().StringVar(&recycleBin, "recycle-bin", "", recycleBinUsage)

@@ -25,15 +25,14 @@ type protectFlags struct {
 
 func newProtectCommand() *cobra.Command {
 	q := &protectFlags{}
-	cmd := clusterCommand("protect", "Set up backups, restore tests, the failover reserve, the recycle bin and mail", cobra.NoArgs, q.run)
+	cmd := clusterCommand("protect", "Set up backups, restore tests, the recycle bin and mail", cobra.NoArgs, q.run)
 	cmd.Long = `Sets up what the cluster lacks of these steps, and prints them:
 
   target       the empty directory or bucket that holds the backups
   backups      nightly backups of all projects: 7 daily, 4 weekly and 6 monthly ones are kept
   tests        a weekly restore test of each server
   state        nightly backups of the cluster's state, of which 14 are kept
-  zones        with --survive zone: each disk has a copy in another availability zone
-  reserve      capacity for the HA servers of one lost host, or of a zone
+  zones        with --survive zone: capacity for the HA servers of one lost availability zone
   recycle-bin  deleted servers can be restored for 24 hours
   mail         alerts about failed backups, dead hosts and full disks
 
@@ -43,7 +42,7 @@ Run it as root on a node. The cluster's state holds the keys of all hosts, so it
 target that root has added. Store that target's recovery key, which is printed once, outside the cluster.`
 	cmd.Example = `  kilonova cluster protect --dir /mnt/backups --mail ops@example.com --mail-server smtp.example.com
   kilonova cluster protect --s3 https://s3.example.com/backups --access-key ID --secret-key-file secret --dry-run
-  kilonova cluster protect --dir /mnt/backups --skip reserve`
+  kilonova cluster protect --dir /mnt/backups --skip recycle-bin`
 	q.target.addLocation(cmd)
 	f := cmd.Flags()
 	f.StringArrayVar(&q.mail.To, "mail", nil, "`address` that gets alerts; may be a list or given more than once")
@@ -54,11 +53,11 @@ target that root has added. Store that target's recovery key, which is printed o
 	f.StringVar(&q.mailCA, "mail-ca-file", "", "`file` with the mail server's CA certificates (default: the leader's trust store)")
 	f.StringVar(&q.req.Schedule, "schedule", "", "time of the backups (default: 02:00)")
 	f.StringVar(&q.req.TimeZone, "time-zone", "", "time zone of the schedule, such as Europe/Berlin (default: that of this machine)")
-	f.StringSliceVar(&q.req.Skip, "skip", nil, "`steps` to leave out: state, tests, reserve or recycle-bin")
+	f.StringSliceVar(&q.req.Skip, "skip", nil, "`steps` to leave out: state, tests or recycle-bin")
 	f.StringVar(&q.req.Survive, "survive", "", surviveUsage)
-	choices(cmd, "survive", "host", "zone")
+	choices(cmd, "survive", "auto", "host", "zone")
 	f.BoolVar(&q.req.DryRun, "dry-run", false, "only show the plan")
-	choices(cmd, "skip", "state", "tests", "reserve", "recycle-bin")
+	choices(cmd, "skip", "state", "tests", "recycle-bin")
 	cmd.MarkFlagsRequiredTogether("mail", "mail-server")
 	cmd.MarkFlagsRequiredTogether("mail-user", "mail-password-file")
 	return cmd

@@ -22,18 +22,17 @@ func TestServerProtection_OnOneHost(t *testing.T) {
 	c.must("snapshot schedule delete often")
 }
 
-// Root protects a cluster of one host. The command refuses the reserve and a missing directory, and
+// Root protects a cluster of one host. The command refuses a missing directory, and
 // then saves the cluster's state at once.
 func TestClusterProtect_OnOneHost(t *testing.T) {
 	c, dir := startNode(t), t.TempDir()
 	c.fails("there are problems", "status")
-	c.fails("--skip reserve", "cluster protect --dir %s", dir)
-	c.fails("blocked", "cluster protect --dir %s --dry-run", dir)
-	c.fails("does not exist", "cluster protect --dir %s/missing --skip reserve", dir)
+	c.fails("blocked", "cluster protect --dry-run")
+	c.fails("does not exist", "cluster protect --dir %s/missing", dir)
 	if got := c.names("backup target list") + c.names("backup schedule list"); got != "" {
 		t.Fatalf("the refused commands left %s", got)
 	}
-	out := c.must("cluster protect --dir %s --skip reserve", dir)
+	out := c.must("cluster protect --dir %s", dir)
 	if key := c.must("backup target recovery-key backups"); !strings.Contains(out, "Recovery key: "+key) {
 		t.Errorf("the key is not printed:\n%s", out)
 	}
@@ -41,7 +40,7 @@ func TestClusterProtect_OnOneHost(t *testing.T) {
 	if out := c.must("status"); !strings.Contains(out, "The last backup of the cluster's state") {
 		t.Errorf("the status is:\n%s", out)
 	}
-	if out := c.must("cluster protect --dir %s --skip reserve", dir); strings.Contains(out, "added") || strings.Contains(out, "Recovery key") {
+	if out := c.must("cluster protect --dir %s", dir); strings.Contains(out, "added") || strings.Contains(out, "Recovery key") {
 		t.Errorf("the repetition prints:\n%s", out)
 	}
 }

@@ -138,11 +138,11 @@ func TestCLI_DoesWhatWasTyped(t *testing.T) {
 		t.Fatal(err)
 	}
 	closed.Close()
-	c.fails("its first mail had an error", "cluster protect --dir %s --skip reserve --mail a@example.org;b@example.org; --mail-server %s", t.TempDir(), closed.Addr())
+	c.fails("its first mail had an error", "cluster protect --dir %s --mail a@example.org;b@example.org; --mail-server %s", t.TempDir(), closed.Addr())
 	if out := c.must("mail list"); !strings.Contains(out, "a@example.org, b@example.org") {
 		t.Errorf("the recipients are:\n%s", out)
 	}
-	if out := c.must("cluster protect --skip reserve --schedule 23:17"); !strings.Contains(out, "schedule set nightly --schedule '23:17'") {
+	if out := c.must("cluster protect --schedule 23:17"); !strings.Contains(out, "schedule set nightly --schedule '23:17'") {
 		t.Errorf("another time prints:\n%s", out)
 	}
 	if _, _, err := c.run("backup", "schedule", "set", "nightly", "--schedule", "mon..fri 22:00", "--exclude", ""); err != nil ||

@@ -42,7 +42,7 @@ func newProjectCommand() *cobra.Command {
 		return changeIdentity(cmd, c, projectResource, args[0], a)
 	})
 	set.Example = "  kilonova project set shop --ha"
-	set.Flags().VarPF(optionalBool{&ha}, "ha", "", "give the project's new servers HA, unless they are created with --ha=false").NoOptDefVal = "true"
+	set.Flags().VarPF(optionalBool{&ha}, "ha", "", "give the project's new servers HA, unless they are created with --ha=false, and its detached volumes a second copy").NoOptDefVal = "true"
 	set.Flags().VarPF(optionalBool{&bin}, "recycle-bin", "", "keep deleted servers in the cluster's recycle bin; with =false, erase them at once").NoOptDefVal = "true"
 	addChangeFlags(set, "project")
 	for _, c := range []*cobra.Command{create, set} {

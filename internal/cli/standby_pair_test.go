@@ -37,7 +37,7 @@ func TestStandbyCreate_PairsTwoSites(t *testing.T) {
 	testenv.Slow(t)
 	c, there, back := startSites(t), t.TempDir(), t.TempDir()
 	state := t.TempDir()
-	c.must("cluster protect --dir %s --skip reserve", state)
+	c.must("cluster protect --dir %s", state)
 	setup := func() string {
 		return fmt.Sprint(c.names("backup target list"), "|", c.names("backup schedule list"), "|",
 			c.names("backup target list --os-cloud first"), "|", c.names("backup schedule list --os-cloud first"))

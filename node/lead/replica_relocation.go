@@ -45,7 +45,7 @@ func (l *Leader) relocateReplicas(ctx context.Context, view *cluster.View) {
 		l.successors = map[cluster.InstanceID]uselessReplica{}
 	}
 	stay, moving, zones := view, l.followSuccessors(view), l.hasSeveralZones(view)
-	if !zones && view.Settings().SurviveZone { // Gossip may find another zone without a change of the state.
+	if !zones && view.SpreadsCopies() { // Gossip may find another zone without a change of the state.
 		stay = nil
 	}
 	for in := range view.InstancesWithReplica() {

@@ -77,7 +77,7 @@ func (r *reserve) forget() {
 
 // follow brings the reserve to a view and to what the index says of its nodes.
 func (r *reserve) follow(view *cluster.View) {
-	if nodes := view.Settings().ReserveNodes; nodes != r.nodes {
+	if nodes := view.ReservedNodes(); nodes != r.nodes {
 		r.nodes = nodes
 		r.forget()
 	}
@@ -118,7 +118,7 @@ func (r *reserve) follow(view *cluster.View) {
 func (r *reserve) look(view *cluster.View, id cluster.InstanceID) {
 	in, ok := view.Instance(id)
 	live := ok && in.Node != "" && in.Wanted != cluster.WantDeleted
-	if live && r.zones != nil && in.HA() && view.AsksReplica(in) {
+	if live && in.HA() && view.AsksReplica(in) {
 		r.count(id, onceReplicated(in))
 		return
 	}
@@ -206,7 +206,9 @@ func (r *reserve) weigh(view *cluster.View, id cluster.NodeID) {
 	}
 	was := *o
 	r.change(o, func() {
-		o.lost, o.zone = there && n.Lost != nil, view.ZoneToAvoid(id)
+		if o.lost = there && n.Lost != nil; r.zones != nil {
+			o.zone = view.ZoneToAvoid(id)
+		}
 		r.appraise(id, o)
 	})
 	if o.lost != was.lost || o.zone != was.zone {

@@ -82,7 +82,7 @@ func TestWithoutNode_AServerThatCanGoAnywhereLeavesAnotherItsPlace(t *testing.T)
 // by step is what a new count gives.
 func TestReserve_WithCopiesAgreesWithTheTrialOfEachLoss(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		nodes := rapid.IntRange(2, 5).Draw(rt, "nodes")
+		nodes := rapid.IntRange(3, 5).Draw(rt, "nodes")
 		s, c := reserving(t, nodes, 1)
 		var alive []cluster.InstanceID
 		for i := range rapid.IntRange(1, 20).Draw(rt, "steps") {

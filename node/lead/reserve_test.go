@@ -29,7 +29,7 @@ func reserving(t testing.TB, n, reserve int) (*cluster.State, *Chooser) {
 func keepRoom(t testing.TB, s *cluster.State, nodes int) {
 	t.Helper()
 	next := s.View().Settings()
-	next.ReserveNodes = nodes
+	next.ReserveNodes, next.NoReserve = nodes, nodes == 0
 	write(t, s, &cluster.PutSettings{Settings: next})
 }
 
@@ -120,7 +120,8 @@ func TestReserve_IsThereForRestarts(t *testing.T) {
 
 // A guest grows only as far as the reserve stays.
 func TestReserve_IsNotForLargerGuests(t *testing.T) {
-	s, c := reserving(t, 2, 1)
+	s, c := reserving(t, 3, 1)
+	puts(t, s, "full", 8, member(2).ID, "")
 	boots(t, s, c, "ha", 4, true)
 	boots(t, s, c, "other", 1, false)
 	made, _ := s.View().Instance("other")
@@ -144,7 +145,7 @@ func TestReserve_IsNotForLargerGuests(t *testing.T) {
 // one; and what is counted step by step is what a new count gives.
 func TestReserve_AgreesWithTheTrialOfEachLoss(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		s, c := reserving(t, rapid.IntRange(2, 5).Draw(rt, "nodes"), 1)
+		s, c := reserving(t, rapid.IntRange(3, 5).Draw(rt, "nodes"), 1)
 		var alive []string
 		for i := range rapid.IntRange(1, 30).Draw(rt, "steps") {
 			if len(alive) > 0 && rapid.IntRange(0, 3).Draw(rt, "what") == 0 {

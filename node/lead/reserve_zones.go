@@ -53,25 +53,26 @@ func (r *reserve) largestZone() (most int) {
 func (r *reserve) atLeastAZone(o *offer, sum cluster.Resources) cluster.Resources {
 	for zone := range r.zones {
 		if zone != o.zone {
-			more := r.boundFrom(o, zone)
+			more := r.boundFrom(o, "", zone)
 			sum.VCPUs, sum.MemoryMiB = max(sum.VCPUs, more.VCPUs), max(sum.MemoryMiB, more.MemoryMiB)
 		}
 	}
 	return sum
 }
 
-// boundFrom returns what fails over to a node from a zone, and from the nodes that are lost already.
-func (r *reserve) boundFrom(o *offer, zone string) (sum cluster.Resources) {
+// boundFrom returns what fails over to a node from another node, from a zone, and from the nodes that are lost
+// already. The other node or the zone may be "".
+func (r *reserve) boundFrom(o *offer, from cluster.NodeID, zone string) (sum cluster.Resources) {
 	for node, size := range o.bound {
-		if at := r.at[node]; at != nil && (at.lost || at.zone == zone) {
+		if at := r.at[node]; node == from || at != nil && (at.lost || zone != "" && at.zone == zone) {
 			sum = sum.Add(size)
 		}
 	}
 	return sum
 }
 
-// onceReplicated says how an HA instance counts when the replica that it has or awaits is current. A whole zone's
-// replicas are built at once after its repair, and each must find the others' promises.
+// onceReplicated says how an HA instance counts when the replica that it has or awaits is current. Its capacity
+// is thus reserved while the replica is being built, and replicas that are built at once find each other's promises.
 func onceReplicated(in *cluster.Instance) haInstance {
 	next := in.Replica
 	if c := in.UsableThird(); c != nil && c.Third.Replaces {

@@ -59,7 +59,7 @@ func (l *Leader) copyVolumes(ctx context.Context, view *cluster.View) {
 	now := cluster.At(l.doubled)
 	under, zones := map[cluster.NodeID]int{}, l.hasSeveralZones(view)
 	for v := range view.Volumes() {
-		if v.WantsCopy() {
+		if view.WantsCopy(v) {
 			l.allSingle = nil // whether it gets one is a matter of time, too
 		}
 		if view.VolumeCopyComes(v) {

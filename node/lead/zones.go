@@ -9,7 +9,7 @@ import (
 	"github.com/kilonova/kilonova/placement"
 )
 
-// This file keeps copies in another zone than their data in use; see cluster.Settings.SurviveZone. A new copy prefers
+// This file keeps copies in another zone than their data in use; see cluster.View.SpreadsCopies. A new copy prefers
 // another zone. One that is in the wrong zone stays until its successor is current, and moves only to a node where
 // its server could run.
 
@@ -24,21 +24,22 @@ func (c *Chooser) decideCopy(view *cluster.View, in *cluster.Instance, requests 
 }
 
 // holdPromises makes the index count, until release is called, the capacity that each node needs for the failover
-// of the other instances of an instance's zone. Otherwise all their replicas would go to the emptiest node.
+// of the other instances of an instance's node, or of its zone if the reserve covers zones. Otherwise all their
+// replicas would go to the emptiest node.
 func (c *Chooser) holdPromises(view *cluster.View, in *cluster.Instance) (release func()) {
-	zone, held := view.ZoneToAvoid(in.Node), map[cluster.NodeID]cluster.Resources{}
-	if r := c.reserve; zone != "" {
-		r.follow(view)
-		own := r.held[in.ID]
-		for id, o := range r.at {
-			if o.zone == zone || len(o.bound) == 0 {
-				continue
-			}
-			if held[id] = r.boundFrom(o, zone); own.copy == id {
-				held[id] = held[id].Sub(own.size)
-			}
-			c.index.Claim(id, held[id])
+	r, zone, held := c.reserve, "", map[cluster.NodeID]cluster.Resources{}
+	if r.follow(view); r.zones != nil {
+		zone = view.ZoneToAvoid(in.Node)
+	}
+	own := r.held[in.ID]
+	for id, o := range r.at {
+		if zone != "" && o.zone == zone || len(o.bound) == 0 {
+			continue
 		}
+		if held[id] = r.boundFrom(o, in.Node, zone); own.copy == id {
+			held[id] = held[id].Sub(own.size)
+		}
+		c.index.Claim(id, held[id])
 	}
 	return func() {
 		for id, size := range held {
@@ -75,7 +76,7 @@ func (c *Chooser) NoPlaceInOtherZone(in *cluster.Instance) (why string) {
 
 // hasSeveralZones reports whether copies are spread over zones, and at least two zones take them now.
 func (l *Leader) hasSeveralZones(view *cluster.View) bool {
-	if !view.Settings().SurviveZone {
+	if !view.SpreadsCopies() {
 		return false
 	}
 	first := ""

@@ -35,7 +35,7 @@ func (b *book) enrolIn(id cluster.NodeID, zone string, vcpus int64) {
 
 func (b *book) surviveZone(reserve int) {
 	s := b.View().Settings()
-	s.SurviveZone, s.ReserveNodes = true, reserve
+	s.SurviveHost, s.SurviveZone, s.ReserveNodes, s.NoReserve = false, true, reserve, reserve == 0
 	b.must(&cluster.PutSettings{Settings: s})
 }
 
@@ -101,12 +101,15 @@ func TestZones_ExistingCopiesMoveOnlyWhereTheirServersCouldRun(t *testing.T) {
 		b := twoNodes(t, false)
 		b.enrolIn("a2", "nova", 8)
 		b.enrolIn("b1", "b", 2)
+		ignoring := b.View().Settings()
+		ignoring.SurviveHost = true
+		b.must(&cluster.PutSettings{Settings: ignoring})
 		bound := b.copiedTo(0, "a2", cluster.Scheduling{Zone: "nova"})
 		for i := range 3 {
 			b.copiedTo(1+i, "a2", cluster.Scheduling{})
 		}
 		if built := b.settleCopies(); built != 0 {
-			t.Fatalf("%d replicas moved without the setting", built)
+			t.Fatalf("%d replicas moved although copies ignore zones", built)
 		}
 		b.surviveZone(0)
 		late := b.copiedTo(4, "", cluster.Scheduling{})

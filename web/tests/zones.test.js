@@ -25,16 +25,6 @@ suite("two rooms", { flagsOf }, async (it, { cluster, browser, data }) => {
     await checkScreen(page, "overview-zones");
   });
 
-  await it("the checklist offers to survive the loss of a zone, once", async (t) => {
-    const page = await login(t, browser, cluster.url, data.admin);
-    await navigate(page, "Protection");
-    const offers = page.getByRole("button", { name: "Turn on", exact: true });
-    await offers.first().click();
-    await submitDialog(page);
-    await eventually("the offer to go", async () => (await offers.count()) === 0);
-    assert.equal((await cluster.api("GET", "/cluster/v1/settings")).settings.survive, "zone");
-  });
-
   await it("the settings show what the cluster survives, and change it", async (t) => {
     await cluster.nodes[0].command("cluster", "settings", "--survive", "zone");
     const page = await login(t, browser, cluster.url, data.admin);

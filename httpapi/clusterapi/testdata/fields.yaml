@@ -111,7 +111,7 @@ Settings:
   lease_dead_former: 'Read-only: the previous `lease_dead`, while nodes may still hold leases with the old times.'
   restarts: How many servers fail over at once, up to 1,000.
   guest_overhead_mib: The memory in MiB that each new server reserves on its host besides its flavor's, up to 16384.
-  reserve_nodes: How many node failures capacity is reserved for, up to 100.
+  reserve_nodes: How many node failures capacity is reserved for, up to 100. The default is 1.
   placement: '`spread` or `pack`.'
   rebalance: '`off`, `suggest` or `auto`; see [Rebalance the hosts](../operations/placement.md#rebalance-the-hosts).'
   replica_builds: How many replicas one node builds at once, as source or target.

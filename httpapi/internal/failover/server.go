@@ -63,12 +63,6 @@ func Set(spec *cluster.Spec, key, value string) {
 	spec.Metadata = metadata
 }
 
-// IsDefault reports whether a project's new servers get HA. The project then has the property kilonova:ha=true.
-func IsDefault(p *cluster.Project) bool {
-	on, _ := cluster.ParseBool(p.Extra[cluster.KeyHA])
-	return on
-}
-
 // ForNewServer applies what a request asks for. If asked is nil, the project's default applies, unless
 // the server or its flavor is disposable or turns HA off.
 func ForNewServer(view *cluster.View, project cluster.ProjectID, asked *bool, spec *cluster.Spec, volumes []*cluster.Volume) error {
@@ -81,7 +75,7 @@ func ForNewServer(view *cluster.View, project cluster.ProjectID, asked *bool, sp
 	}
 	declines := spec.Metadata[cluster.KeyHA]+spec.Flavor.ExtraSpecs[cluster.KeyHA] != "" && !asksHA(spec)
 	p, ok := view.Project(project)
-	if !ok || !IsDefault(p) || declines || spec.Disposable() {
+	if !ok || !p.HA() || declines || spec.Disposable() {
 		return nil
 	}
 	if why := obstacle(view, volumes); why != "" {

@@ -70,12 +70,10 @@ var (
 	NoFailover     = kind("no_failover", "failover", Gap, "No failover", turnOnHA)
 	noReplica      = kind("replica_missing", "replicas", Gap, "A replica is missing, stale or still being built", showServer)
 
-	zonesIgnored = kind("one_zone", "zones", Gap, "All copies are in one zone", SurviveZone)
 	StillOneZone = kind("still_one_zone", "zones", Gap, "No copy is in another zone yet", "")
 	zoneBound    = kind("zone_bound", "zones", Gap, "Created for one zone, and lost with it", "")
 	zoneFull     = kind("zone_full", "zones", Gap, "No host in another zone could take it", showServer)
 
-	volumeZonesIgnored = kind("volume_one_zone", "zones", Gap, "Both copies of a volume are in one zone", SurviveZone)
 	volumeStillOneZone = kind("volume_still_one_zone", "zones", Gap, "No copy of a volume is in another zone yet", "")
 	volumeZoneBound    = kind("volume_zone_bound", "zones", Gap, "A volume was created for one zone, and is lost with it", "")
 
@@ -204,7 +202,7 @@ func (j *Judge) findVolumeFaults(r *Report, v *cluster.Volume) {
 	} else if c := r.Disks[0].Copy; j.isUnreachable(c, !v.Backend().ClusterWide()) {
 		r.add(volumeAway, c.Note)
 	}
-	if v.WantsCopy() && v.File.Copy.Why != "" {
+	if j.View.WantsCopy(v) && v.File.Copy.Why != "" {
 		r.add(copyFailed, v.File.Copy.Why)
 	}
 	h := HistoryOf(j.View, cluster.BackupQuery{Project: v.Project, Source: string(v.ID)})

@@ -7,9 +7,6 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 )
 
-// SurviveZone is the command that spreads copies over zones.
-const SurviveZone = "kilonova cluster settings --survive zone"
-
 // ZonePlacer is a Placer that can forecast the loss of a zone. Without one, no server is said to fail over from a zone.
 type ZonePlacer interface {
 	// WithoutNodes is WithoutNode for nodes that are lost together.
@@ -158,9 +155,9 @@ func (j *Judge) findZoneGap(r *Report, in *cluster.Instance) {
 			r.ZoneLoss.Outcome = FailsOver
 		}
 	}
-	bound, waiting, ignored := zoneBound, StillOneZone, zonesIgnored
+	bound, waiting := zoneBound, StillOneZone
 	if in == nil {
-		bound, waiting, ignored = volumeZoneBound, volumeStillOneZone, volumeZonesIgnored
+		bound, waiting = volumeZoneBound, volumeStillOneZone
 	}
 	survives := func(l Loss) bool { return l.Outcome == Intact || l.Outcome == FailsOver }
 	switch full := failover.Obstacle == NoCapacity; {
@@ -169,9 +166,7 @@ func (j *Judge) findZoneGap(r *Report, in *cluster.Instance) {
 		r.add(bound, "")
 	case full:
 		r.add(zoneFull, "")
-	case j.View.Settings().SurviveZone:
+	case j.View.SpreadsCopies():
 		r.add(waiting, "")
-	default:
-		r.add(ignored, "")
 	}
 }

@@ -118,15 +118,18 @@ func TestCopies_AreSpreadOverZones(t *testing.T) {
 		far.ID, far.Name, far.Address, far.Zone, far.Capacity.DiskGiB = "n4", "n4", "127.0.0.4", "b", 1
 		cloud.Must(&cluster.PutJoinToken{Token: cluster.JoinToken{ID: "far", Hash: cluster.Hash{8}, Uses: 1, Expires: cluster.At(time.Now().Add(time.Hour))}})
 		cloud.Must(&cluster.EnrolNode{Token: "far", Secret: cluster.Hash{8}, Node: far})
+		s := cloud.Local().Settings()
+		s.SurviveHost = true
+		cloud.Must(&cluster.PutSettings{Settings: s})
 		old, err := c.Replicate(t.Context(), cluster.Hash{1})
 		if err != nil || slices.Contains(old, far.ID) {
-			t.Fatalf("without the setting, the image is on %v: %v", old, err)
+			t.Fatalf("while copies ignore zones, the image is on %v: %v", old, err)
 		}
 		id := cluster.ImageID(rest.NewUUID())
 		cloud.Must(&cluster.PutImage{Image: cluster.Image{ID: id, Status: cluster.ImageActive, Visibility: cluster.Shared,
 			Data: &cluster.ImageData{Root: cluster.Hash{1}, Size: 7, Nodes: old}}})
-		s := cloud.Local().Settings()
-		s.SurviveZone = true
+		s = cloud.Local().Settings()
+		s.SurviveHost = false
 		cloud.Must(&cluster.PutSettings{Settings: s})
 		if have, err := c.Replicate(t.Context(), cluster.Hash{2}); len(have) != 3 || !slices.Contains(have, far.ID) {
 			t.Errorf("a new image is on %v: %v", have, err)

@@ -2,16 +2,15 @@
 
 import { Check as Tick, TriangleAlert, X } from "lucide-react";
 import type { ReactNode } from "react";
-import { api, cluster } from "../../api/client";
-import { useGet } from "../../api/query";
-import type { Reply, Schemas } from "../../api/schemas";
+import { api } from "../../api/client";
+import type { Schemas } from "../../api/schemas";
 import { useSession } from "../../auth/session";
 import { Button, LinkButton, perform, Section } from "../../components";
 import { DialogButton } from "../../components/objects";
 import { schedulesUrl } from "../backups/backup";
 import { Finding } from "../overview/Problems";
 import { Command } from "./Command";
-import { BackUpDialog, SurviveZoneDialog, TurnOnHaDialog } from "./cureDialogs";
+import { BackUpDialog, TurnOnHaDialog } from "./cureDialogs";
 import { ProtectDialog } from "./ProtectDialog";
 import { toneOf, type Check } from "./status";
 
@@ -31,7 +30,7 @@ const subjects: Record<string, [title: string, page?: string, path?: string] | u
   "off-site": ["Off-site copies", "targets", "/backups/targets"],
   standby: ["Second site", "standbys", "/backups/standbys"],
   state: ["Backup of the cluster's state"],
-  reserve: ["Spare capacity", "hosts", "/hosts"],
+  reserve: ["Spare capacity", "settings", "/settings"],
   capacity: ["Capacity", "trends", "/capacity"],
   "recycle-bin": ["Recycle bin"],
   mail: ["Alerts", "mail settings", "/settings/mail"],
@@ -42,11 +41,10 @@ const subjects: Record<string, [title: string, page?: string, path?: string] | u
 const curedByHa = ["no_failover", "needs_replica"];
 const curedByBackup = /^(volume_)?(no_backup|backups?_\w+|has_unsaved_volume)$/;
 const curedBySchedule = ["no_schedule", "volume_no_schedule", "has_excluded_volume"];
-const curedByZones = ["one_zone", "volume_one_zone", "image_one_zone", "survives_only_host"];
-const stepsOfProtect = ["tests", "reserve", "recycle-bin", "mail"];
+const stepsOfProtect = ["tests", "recycle-bin", "mail"];
 
 /** Returns the button for an open finding, if the UI can do anything about it. */
-function useCure(survivesZone: boolean): (check: Check) => ReactNode {
+function useCure(): (check: Check) => ReactNode {
   const { isAdmin, canWrite } = useSession();
   const opens = (label: string, dialog: ReactNode) => (
     <DialogButton small dialog={dialog}>
@@ -77,7 +75,6 @@ function useCure(survivesZone: boolean): (check: Check) => ReactNode {
       );
     }
     if (!isAdmin) return null;
-    if (curedByZones.includes(code) && !survivesZone) return opens("Turn on", <SurviveZoneDialog />);
     if (stepsOfProtect.includes(name) && level === "gap") return opens("Set up", <ProtectDialog />);
     // The finding itself links to the servers, volumes and images that it is about.
     const linked = ["server", "volume", "image"].includes(about?.type ?? "");
@@ -111,22 +108,10 @@ function Item({ check, cure }: { check: Check; cure?: ReactNode }) {
   );
 }
 
-/** A cluster with several zones is offered their protection even while no server lacks it. */
-const zoneOffer: Check = {
-  name: "zones",
-  level: "gap",
-  code: "survives_only_host",
-  text: "Both copies of a disk can end up in the same zone.",
-};
-
 export function Checklist({ status }: { status: Schemas["Status"] }) {
-  const { isAdmin } = useSession();
-  const settings = useGet<Reply<"getSettings">>(isAdmin && !!status.zones && `${cluster}/settings`).data;
-  const survive = settings?.settings.survive;
-  const cureOf = useCure(survive !== "host");
-  const offers = survive === "host" && !status.checks.some(({ code = "" }) => curedByZones.includes(code));
-  const open = [...status.checks.filter(({ level }) => level !== "ok"), ...(offers ? [zoneOffer] : [])];
-  const passed = status.checks.filter(({ name, level }) => level === "ok" && !(offers && name === "zones"));
+  const cureOf = useCure();
+  const open = status.checks.filter(({ level }) => level !== "ok");
+  const passed = status.checks.filter(({ level }) => level === "ok");
   const all = [...passed, ...open.toReversed()];
   if (all.length === 0) return null;
   const progress = (

@@ -27,7 +27,7 @@ type Plan = Schemas["ProtectPlan"];
 type Step = Schemas["ProtectStep"];
 
 /** The steps that the cluster can leave out if they are blocked. */
-const optionalSteps = ["state", "reserve"];
+const optionalSteps = ["state"];
 
 async function send(request: Schemas["ProtectRequest"]): Promise<Plan> {
   const protect = { ...request, time_zone: Intl.DateTimeFormat().resolvedOptions().timeZone };

@@ -74,20 +74,3 @@ export function BackUpDialog({ code }: { code: string }) {
     </ForEachDialog>
   );
 }
-
-export function SurviveZoneDialog() {
-  return (
-    <FormDialog
-      title="Survive the loss of a zone"
-      submitLabel="Turn on"
-      success="Copies are being spread over the zones."
-      onSubmit={() => api.put(`${cluster}/settings`, { settings: { survive: "zone" } })}
-    >
-      <p>
-        The copies of each disk are kept in different zones, and existing replicas move by themselves. Each
-        write to a replica then waits for the link between the zones.
-      </p>
-      <p>If the cluster reserves capacity for failover, the reserve grows to cover the largest zone.</p>
-    </FormDialog>
-  );
-}

@@ -17,11 +17,12 @@ const placements: Choices = {
 };
 
 const survivals: Choices = {
-  host: { label: "A host", hint: "The copies of a disk are on different hosts, which can be in one zone." },
-  zone: {
-    label: "A zone",
-    hint: "The copies are in different zones, and the reserve covers the largest. Each write waits for the link between the zones.",
+  auto: {
+    label: "Automatic",
+    hint: "The copies of a disk prefer different zones, and each write waits for the link between them. The reserve covers hosts.",
   },
+  host: { label: "A host", hint: "The copies of a disk are on different hosts, which can be in one zone." },
+  zone: { label: "A zone", hint: "The copies are in different zones, and the reserve covers the largest." },
 };
 
 const rebalancing: Choices = {

@@ -13,7 +13,6 @@ import { useNetworking } from "../networks/model";
 import { usePhysicalNetworks } from "../networks/networkDialogs";
 import { useSecurityGroups } from "../networks/securityRules";
 import { useQuota } from "../servers/create/quota";
-import { path as settingsUrl, type Settings } from "../settings/SettingsGroup";
 import { useServerOptions } from "../volumes/volume";
 import { accessStep } from "./accessStep";
 import type { Facts, Server } from "./facts";
@@ -40,7 +39,6 @@ const steps = [
 export default function Start() {
   const { isAdmin, canWrite, project, user } = useSession();
   const physical = usePhysicalNetworks();
-  const settings = useGet<{ settings: Settings }>(isAdmin && settingsUrl).data?.settings;
   const query = together(
     useNetworking(project.id),
     useImages(poll.fast),
@@ -70,7 +68,7 @@ export default function Start() {
             quota,
             recycleBinSeconds: options.recycle_bin_seconds,
             backsUpAllProjects: schedules.some((s) => s.enabled && s.all_projects),
-            suggestsHa: !!options.default_ha || !!settings?.reserve_nodes,
+            suggestsHa: !!options.default_ha,
             userName: user.name,
             n,
             hasBridge: bridges.length > 0,

@@ -22,7 +22,7 @@ export interface Facts {
   quota: QuotaSet;
   recycleBinSeconds: number;
   backsUpAllProjects: boolean;
-  /** The project asks for high availability, or the cluster reserves capacity for it. */
+  /** The project asks for high availability. */
   suggestsHa: boolean;
   userName: string;
   n: Networking;

@@ -1,4 +1,4 @@
-// The step that sets up backups, the failover reserve and alerts.
+// The step that sets up backups and alerts.
 
 import { Link } from "react-router";
 import { ProtectDialog } from "../protection/ProtectDialog";
