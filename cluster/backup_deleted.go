@@ -14,9 +14,22 @@ import (
 // BackupQuery for this status find it.
 const BackupDeleted BackupStatus = "deleted"
 
-// KeepManagedBackups is how long the backup of an administrator's schedule can be recovered after a
-// member has deleted it, if its target keeps no deleted backups.
-const KeepManagedBackups = 7 * 24 * time.Hour
+// KeepsDeleted returns how long a backup that somebody deletes can be recovered.
+func (p BackupTargetPolicy) KeepsDeleted() time.Duration {
+	if p.KeepDeleted == 0 && !p.KeepNone {
+		return 7 * Day
+	}
+	return p.KeepDeleted
+}
+
+// BackupDeletion returns the command with which a person deletes a backup.
+func (v *View) BackupDeletion(b *Backup, admin bool) *DeleteBackup {
+	if !v.AllKnow(CommandSet19) {
+		return &DeleteBackup{ID: b.ID, ByMember: !admin}
+	}
+	target, _ := lookup(&tablesOf(v).backupTargets, b.Target)
+	return &DeleteBackup{ID: b.ID, Keep: target.Policy.KeepsDeleted()}
+}
 
 // RecoverBackup undoes the deletion of a backup.
 type RecoverBackup struct {
@@ -53,11 +66,12 @@ func (s backupState) dropDeletedBackup(b *Backup) {
 
 // keepDeleted moves a backup to the deleted ones if it is to be kept, and reports whether it did.
 // A damaged backup is never kept, because it may stop the target's garbage collection.
-func (s backupState) keepDeleted(old *Backup, byMember bool) bool {
+func (s backupState) keepDeleted(old *Backup, o *DeleteBackup) bool {
 	target, _ := lookup(&s.t.backupTargets, old.Target)
-	keep := target.Policy.KeepDeleted
-	if keep == 0 && byMember && !old.charged() && s.t.allKnow(BackupSafeguardCommands) {
-		keep = KeepManagedBackups
+	keep := cmp.Or(target.Policy.KeepDeleted, o.Keep)
+	byDefault := keep == 0 && o.ByMember && !old.charged() && s.t.allKnow(BackupSafeguardCommands)
+	if byDefault {
+		keep = 7 * Day
 	}
 	if keep == 0 || old.Stored.Damaged {
 		return false
@@ -66,7 +80,7 @@ func (s backupState) keepDeleted(old *Backup, byMember bool) bool {
 	b := *old
 	b.Status, b.Fault, b.Stored.VerifyRequested = BackupDeleted, "", false
 	b.Revision, b.Times.Updated = s.t.meta.Index, s.t.meta.Time
-	b.Protection.KeptByDefault = target.Policy.KeepDeleted == 0
+	b.Protection.KeptByDefault = byDefault
 	s.setDeadline(&b, keep)
 	s.putDeletedBackup(&b)
 	return true

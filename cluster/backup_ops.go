@@ -68,8 +68,10 @@ type DeleteBackup struct {
 	// Purge leaves no time to recover the backup, which may be deleted already. It needs BackupProtectionCommands.
 	Purge bool `json:"purge,omitempty"`
 
-	// ByMember says that the caller is not an administrator; see KeepManagedBackups. It needs
-	// BackupSafeguardCommands.
+	// Keep is how long the backup can be recovered if its target's policy names no time. A retention sets none.
+	Keep time.Duration `json:"keep,omitempty" since:"19"`
+
+	// ByMember keeps the backup of an administrator's schedule for a week. CommandSet19 has Keep instead.
 	ByMember bool `json:"by_member,omitempty" since:"16"`
 }
 
@@ -290,7 +292,7 @@ func (s backupState) deleteBackup(o *DeleteBackup) ([]string, *Error) {
 	if !ok {
 		return nil, missingBackup(o.ID)
 	}
-	if err := firstOf(s.t.checkUnprotected(old), s.t.checkBackupUnused(old)); err != nil {
+	if err := firstOf(s.t.checkUnprotected(old), s.t.checkBackupUnused(old), checkProtection("The time to keep the backup", o.Keep)); err != nil {
 		return nil, err
 	}
 	b := *old
@@ -309,7 +311,7 @@ func (s backupState) deleteBackup(o *DeleteBackup) ([]string, *Error) {
 		if err := s.t.checkWritable(b.Target); err != nil {
 			return nil, err
 		}
-		if o.Purge || !s.keepDeleted(old, o.ByMember) {
+		if o.Purge || !s.keepDeleted(old, o) {
 			b.Status, b.Fault = BackupDeleting, ""
 			s.saveBackup(&b)
 		}

@@ -15,8 +15,10 @@ const (
 
 // BackupTargetPolicy is how a target treats its backups.
 type BackupTargetPolicy struct {
-	// KeepDeleted is how long a deleted backup can be recovered.
+	// KeepDeleted is how long a deleted backup can be recovered, also one that a retention has deleted.
+	// 0 stands for the default, unless KeepNone is set. See KeepsDeleted.
 	KeepDeleted time.Duration `json:"keep_deleted,omitempty"`
+	KeepNone    bool          `json:"keep_none,omitempty" since:"19"`
 
 	// ObjectLock locks the objects of each protected backup in the bucket.
 	ObjectLock bool `json:"object_lock,omitempty"`

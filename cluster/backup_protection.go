@@ -45,8 +45,8 @@ type BackupProtection struct {
 	// gets that only for a backup that counts towards the quotas.
 	Recovered bool `json:"recovered,omitempty"`
 
-	// KeptByDefault says that a deleted backup is kept only for KeepManagedBackups. Nobody has asked for
-	// that, so it does not prevent the removal of its target.
+	// KeptByDefault says that a deleted backup is kept only for DeleteBackup.ByMember, and
+	// does not prevent the removal of its target.
 	KeptByDefault bool `json:"kept_by_default,omitempty" since:"16"`
 }
 

@@ -95,13 +95,13 @@ func (instanceTables) commands() []commandDef {
 		op(KindSetPower, "SetPower", instanceState.setPower).
 			guards(ungated, outdatesReplicaIf((*SetPower).endsMirror), obeysLock),
 		op(KindDeleteInstance, "DeleteInstance", instanceState.deleteInstance).
-			guards(ungated, discardsCopy((*DeleteInstance).risks).except("both copies of its own disks are to be deleted"), obeysLock),
+			guards(ungated, discardsCopy((*DeleteInstance).risks).except("both copies of its own disks are to be deleted"), needsUnlock),
 		op(KindReportInstances, "ReportInstances", instanceState.reportInstances).
 			guards(ungated, reportedByHost, ignoresLock),
 		op(KindForgetInstance, "ForgetInstance", instanceState.forgetInstance).
 			guards(ungated, keepsCopies, ignoresLock),
 		op(KindRebuildInstance, "RebuildInstance", instanceState.rebuildInstance).
-			guards(ungated, outdatesReplica, obeysLock),
+			guards(ungated, outdatesReplica, needsUnlock),
 		op(KindRescueInstance, "RescueInstance", instanceState.rescueInstance).
 			guards(ungated, keepsCopies, obeysLock),
 		op(KindBeginMove, "BeginMove", instanceState.beginMove).

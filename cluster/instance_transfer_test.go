@@ -69,11 +69,11 @@ func TestLock_StopsRetypeAndReimage(t *testing.T) {
 	w := withDisksToMove(t, nil)
 	w.do(&UpdateInstance{ID: "a", Locked: new("admin")})
 	for _, op := range []Op{&RetypeVolume{ID: "v", Type: "shared"}, &UpdateVolume{ID: "v", Type: "local"}, &ReimageVolume{ID: "v"}} {
-		if CodeOf(w.s.View().CheckLocks(op)) != Conflict {
+		if CodeOf(w.s.View().CheckLocks(op, false)) != Conflict {
 			t.Errorf("%s passes the lock", op.Kind())
 		}
 	}
-	if err := w.s.View().CheckLocks(&UpdateVolume{ID: "v", Name: new("data")}); err != nil {
+	if err := w.s.View().CheckLocks(&UpdateVolume{ID: "v", Name: new("data")}, false); err != nil {
 		t.Errorf("the lock stops a new name: %v", err)
 	}
 }

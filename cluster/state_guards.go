@@ -84,8 +84,9 @@ func skipsCopyCheck(reason string) copyGuard { return copyGuard{exempt: reason} 
 
 // A lockGuard says whether a server's lock stops a command.
 type lockGuard struct {
-	locked selector
-	exempt bool
+	locked     selector
+	alsoAdmins bool
+	exempt     bool
 }
 
 var (
@@ -94,6 +95,9 @@ var (
 
 	// obeysLock is for a command that only an administrator may request for a locked server.
 	obeysLock = lockGuard{locked: serversOf}
+
+	// needsUnlock is for a command that erases a server's disks. A lock refuses it from everybody.
+	needsUnlock = lockGuard{locked: serversOf, alsoAdmins: true}
 
 	// ignoresLock is for a command that only nodes send, or that members may request for a locked
 	// server too.
@@ -105,11 +109,11 @@ func obeysLockIf[P serverOp](applies func(P, *View) bool) lockGuard {
 	return lockGuard{locked: serversIf(applies)}
 }
 
-// CheckLocks returns Conflict if the op would change a locked server. The API calls it for every
-// command of a caller who is not an administrator.
-func (v *View) CheckLocks(op Op) error {
-	if locked := guardsOf(op).lock.locked; locked != nil {
-		for _, id := range locked(v, op) {
+// CheckLocks returns Conflict if the op would change a locked server in a way that its caller may not.
+// The API calls it for every command.
+func (v *View) CheckLocks(op Op, admin bool) error {
+	if guard := guardsOf(op).lock; guard.locked != nil && (!admin || guard.alsoAdmins) {
+		for _, id := range guard.locked(v, op) {
 			if in, ok := tablesOf(v).instances.Get(id); ok && in.Spec.Locked != "" {
 				return Errorf(Conflict, "Instance %s is locked", id)
 			}

@@ -51,7 +51,7 @@ func TestGuards_EveryCommandDeclaresThem(t *testing.T) {
 		}
 		if _, ok := op.(serverOp); !ok && (g.lock.locked != nil || g.copies.outdated != nil) {
 			t.Errorf("%s needs the method servers for its guards", k)
-		} else if view.CheckLocks(op) != nil || len(view.LastCopyRisks(op)) > 0 {
+		} else if view.CheckLocks(op, false) != nil || len(view.LastCopyRisks(op)) > 0 {
 			t.Errorf("%s is stopped in a cluster without servers", k)
 		}
 	}

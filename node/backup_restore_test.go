@@ -234,7 +234,7 @@ func TestRestoreServer_AfterTheLossOfTheCluster(t *testing.T) {
 	state := r.at.backup(t)
 	later := r.save("server", server)
 	gone := func() bool { return r.call(r.at, "GET", "/cluster/v1/backups/"+deleted, "", nil, nil) == 404 }
-	r.send("DELETE", "/cluster/v1/backups/"+deleted, "", nil, 204)
+	r.send("DELETE", "/cluster/v1/backups/"+deleted+"?purge=true", "", nil, 204)
 	l.until("the backup is deleted", gone)
 	replaceCluster := func(cfg Config, err error) {
 		t.Helper()

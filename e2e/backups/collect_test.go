@@ -105,7 +105,7 @@ func TestBackups_SurviveACollectionWithoutTheirManifests(t *testing.T) {
 	}
 	f.Must(os.Rename(aside, folder))
 
-	f.Must(f.Do(f.Ctx, f.Via, cloud.Request{Method: http.MethodDelete, Path: "/cluster/v1/backups/" + deleted.ID}, nil, http.StatusNoContent))
+	f.Must(f.Do(f.Ctx, f.Via, cloud.Request{Method: http.MethodDelete, Path: "/cluster/v1/backups/" + deleted.ID + "?purge=true"}, nil, http.StatusNoContent))
 	waiting, freed := f.collect(""), f.collect("?now=true")
 	if waiting.WaitingBytes == 0 || freed.StoredBytes != waiting.StoredBytes-waiting.WaitingBytes || freed.Status != "available" {
 		t.Errorf("the target is %+v, and then %+v", waiting, freed)

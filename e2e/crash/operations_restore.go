@@ -60,5 +60,5 @@ func restoreInstantly(ctx context.Context, p *trial) error {
 	if b.Fault != "" {
 		return errors.New(b.Fault)
 	}
-	return p.api().ask(ctx, http.MethodDelete, backups+"/"+b.ID, nil, nil)
+	return p.api().ask(ctx, http.MethodDelete, backups+"/"+b.ID+"?purge=true", nil, nil)
 }

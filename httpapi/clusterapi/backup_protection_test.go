@@ -136,3 +136,17 @@ func TestBackups_OfAnAdministratorSurviveAMemberByDefault(t *testing.T) {
 	a.as("admin", 204, "DELETE /backups/"+id, "")
 	a.as("admin", 404, "POST /backups/"+id+"/recover", "")
 }
+
+// Nobody has set anything. An administrator's deletion can be undone for a week, until the target is told to keep nothing.
+func TestBackups_DeletedOnesAreKeptByDefault(t *testing.T) {
+	a := withServerAndTarget(t)
+	a.wantText(a.as("demo", 200, "GET /backup-targets/offsite", ""), `"keep_deleted_seconds":604800`)
+	backup := "/backups/" + string(a.saveServer(webID))
+	a.as("admin", 204, "DELETE "+backup, "")
+	a.wantText(a.as("admin", 409, "DELETE /backup-targets/offsite", ""), "can still be recovered")
+	a.as("admin", 200, "POST "+backup+"/recover", "")
+
+	a.wantText(a.as("admin", 200, "PATCH /backup-targets/offsite", `{"backup_target":{"keep_deleted_seconds":0}}`), `"keep_deleted_seconds":0`)
+	a.as("admin", 204, "DELETE "+backup, "")
+	a.as("admin", 404, "POST "+backup+"/recover", "")
+}

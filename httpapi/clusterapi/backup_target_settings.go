@@ -95,7 +95,7 @@ type BackupTargetPolicy struct {
 }
 
 func describePolicy(p cluster.BackupTargetPolicy) BackupTargetPolicy {
-	return BackupTargetPolicy{int64(p.KeepDeleted / time.Second), p.ObjectLock, p.Bandwidth}
+	return BackupTargetPolicy{int64(p.KeepsDeleted() / time.Second), p.ObjectLock, p.Bandwidth}
 }
 
 // policyOver returns the policy that results from changing p.
@@ -103,6 +103,7 @@ func (r *BackupTargetRequest) policyOver(p cluster.BackupTargetPolicy) (_ cluste
 	p.ObjectLock, p.Bandwidth = *cmp.Or(r.ObjectLock, &p.ObjectLock), *cmp.Or(r.BandwidthLimit, &p.Bandwidth)
 	if r.KeepDeletedSeconds != nil {
 		p.KeepDeleted, err = duration("The time to keep deleted backups", *r.KeepDeletedSeconds)
+		p.KeepNone = p.KeepDeleted == 0
 	}
 	return p, err
 }

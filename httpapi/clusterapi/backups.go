@@ -287,8 +287,9 @@ func (c *backupCall) deleteBackup() (any, error) {
 		err = cluster.Errorf(cluster.Forbidden, "Only administrators can delete the copy of a backup.")
 	}
 	if err == nil {
-		byMember := !c.admin && c.view.AllKnow(cluster.BackupSafeguardCommands)
-		_, err = c.change(&cluster.DeleteBackup{ID: b.ID, Force: force, Purge: purge, ByMember: byMember})
+		op := c.view.BackupDeletion(b, c.admin)
+		op.Force, op.Purge = force, purge
+		_, err = c.change(op)
 	}
 	return nil, err
 }

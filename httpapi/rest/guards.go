@@ -13,10 +13,10 @@ func checkGuards(view *cluster.View, caller *Caller, c *cluster.Command) error {
 	if _, repeated := view.Answered(c); repeated {
 		return nil
 	}
-	if err := view.CheckVersion(c.Op); err != nil || caller == nil || caller.Admin() {
+	if err := view.CheckVersion(c.Op); err != nil {
 		return err
 	}
-	return view.CheckLocks(c.Op)
+	return view.CheckLocks(c.Op, caller == nil || caller.Admin())
 }
 
 // checkRouteLock refuses a member's request for a locked server, if its route declares that. The

@@ -192,8 +192,7 @@ func (c *call) deleteBackup() error {
 			return err
 		}
 	}
-	byMember := !c.Caller.Admin() && c.View.AllKnow(cluster.BackupSafeguardCommands)
-	return c.then(&cluster.DeleteBackup{ID: b.ID, ByMember: byMember}, http.StatusAccepted)
+	return c.then(c.View.BackupDeletion(b, c.Caller.Admin()), http.StatusAccepted)
 }
 
 func (c *call) actOnBackup() error {
@@ -212,7 +211,9 @@ func (c *call) actOnBackup() error {
 		if err := c.admin("volume_extension:backup_admin_actions:force_delete"); err != nil {
 			return err
 		}
-		return c.then(&cluster.DeleteBackup{ID: b.ID, Force: true}, http.StatusAccepted)
+		op := c.View.BackupDeletion(b, true)
+		op.Force = true
+		return c.then(op, http.StatusAccepted)
 	}
 	return bad("There is no such action: %s", clip(name))
 }

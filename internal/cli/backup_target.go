@@ -137,7 +137,7 @@ func (t *targetFlags) add(cmd *cobra.Command) {
 	f.BoolVar(&t.isDefault, "default", false, "make this the default target")
 	f.Var(&t.verifyEvery, "verify-every", "read all data once in this many days to verify it, or off (at first 30d, and off for a read-only target)")
 	f.Lookup("verify-every").DefValue = ""
-	f.Var(&t.keepDeleted, "keep-deleted", "let deleted backups be recovered for this long, such as 7d, or off")
+	f.Var(&t.keepDeleted, "keep-deleted", "let deleted and expired backups be recovered for this long, or off (default: only deleted ones, for 7d)")
 	f.BoolVar(&t.objectLock, "object-lock", false, "lock protected backups with the bucket's Object Lock, which nobody can undo")
 	f.Var(&t.bandwidth, "bandwidth", "limit each node's backups, copies and verifications, such as 50MiB/s or 200Mbit/s, or off")
 }

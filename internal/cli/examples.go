@@ -26,7 +26,7 @@ var examples = map[string][]string{
 	"backup schedule set":           {"nightly --schedule 03:00 --keep-daily 14"},
 	"backup target collect":         {"nas"},
 	"backup target remove":          {"nas"},
-	"backup target set":             {"nas --bandwidth 50MiB/s --keep-deleted 7d"},
+	"backup target set":             {"nas --bandwidth 50MiB/s --keep-deleted 14d"},
 	"backup target verify":          {"nas --no-wait"},
 	"backup test":                   {"before-upgrade"},
 	"backup verify":                 {"before-upgrade"},

@@ -142,14 +142,6 @@ func newEraseDeletedCommand(f *cloudFlags) *cobra.Command {
 	return cmd
 }
 
-// confirmDeletion asks before a running or locked server is deleted.
-func (q *confirmation) confirmDeletion(c *cloud, s servers.Server) error {
-	if s.Locked != nil && *s.Locked && c.isAdmin() { // The API refuses everybody else.
-		return doing("server "+s.Name, q.ask(c.out, "Server %s is locked. Delete it anyway?", s.Name))
-	}
-	return q.ifRunning(c, "Delete it and its local disks?")(s)
-}
-
 // sayIfKept tells how to undo a deletion. It says nothing if the server is not in the recycle bin, or
 // if that cannot be read.
 func (c *cloud) sayIfKept(ctx context.Context, s servers.Server) {

@@ -42,7 +42,10 @@ func TestCLI_RecycleBin(t *testing.T) {
 	c.fails("deleted server", "recycle-bin erase web")
 
 	c.must("server lock %s", second["id"])
+	c.fails("is locked", "server delete %s --wait", second["id"])
+	c.must("server unlock %s", second["id"])
 	c.must("server delete %s --wait", second["id"])
+	c.must("server lock %s", second["id"])
 	c.fails("is locked", "recycle-bin erase web")
 	c.must("server unlock %s", second["id"])
 	c.must("recycle-bin erase --wait web")

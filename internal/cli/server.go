@@ -246,7 +246,7 @@ func newServerDeleteCommand(f *cloudFlags) *cobra.Command {
 	var w waitFlags
 	var q confirmation
 	cmd := serverResource.commandForEach(f, "delete", "Delete servers, by name or ID", func(ctx context.Context, c *cloud, found servers.Server, arg string) error {
-		if err := q.confirmDeletion(c, found); err != nil {
+		if err := q.ifRunning(c, "Delete it and its local disks?")(found); err != nil {
 			return err
 		}
 		if err := c.started("delete", found, serverResource.delete(ctx, c, found.ID)); err != nil {

@@ -56,7 +56,7 @@ func newServerActionCommands(f *cloudFlags) []*cobra.Command {
 			cmd.Long = revertHelp
 		}
 	}
-	return append(all, newLockCommand(f, "lock", "Lock servers so that only administrators can change them", func(ctx context.Context, s *gophercloud.ServiceClient, id string) error {
+	return append(all, newLockCommand(f, "lock", "Lock servers, so that nobody can delete or rebuild them and only administrators can change them", func(ctx context.Context, s *gophercloud.ServiceClient, id string) error {
 		return servers.Lock(ctx, s, id).ExtractErr()
 	}), newLockCommand(f, "unlock", "Unlock servers", func(ctx context.Context, s *gophercloud.ServiceClient, id string) error {
 		return servers.Unlock(ctx, s, id).ExtractErr()

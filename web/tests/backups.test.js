@@ -130,14 +130,14 @@ suite("backups", { size: 1 }, async (it, { cluster, browser, data }) => {
       }
     });
 
-    await it("a backup is protected by default, and its protection only grows", async (t) => {
+    await it("a backup is protected on request, and its protection only grows", async (t) => {
       const page = await open(t, data.member);
       await click(page, "Create backup");
       await page.getByLabel("Server", { exact: true }).selectOption({ label: "web-2" });
       await page.getByText("Exclude disks").click();
       await page.getByLabel("Swap disks").waitFor();
       await checkScreen(page, "backup-create");
-      await submitDialog(page, { Name: "safe" });
+      await submitDialog(page, { Name: "safe", "Protect from deletion": true });
       assert.equal(daysUntil((await available("/cluster/v1/backups", "safe")).protected_until), 7);
       await row(page, "safe").getByText("Protected until").waitFor();
       assert.match(await whyNotDelete(page, row(page, "safe")), /protected until/);
@@ -153,7 +153,7 @@ suite("backups", { size: 1 }, async (it, { cluster, browser, data }) => {
     await it("a deleted backup is recovered, and purged by an administrator", async (t) => {
       const page = await open(t, data.member);
       await click(page, "Create backup");
-      await submitDialog(page, { Server: { label: "web-2" }, Name: "loose", "Protect from deletion": false });
+      await submitDialog(page, { Server: { label: "web-2" }, Name: "loose" });
       await row(page, "loose").getByText("available").waitFor();
       await choose(page, "Actions for loose", "Delete");
       await page.getByText("You can recover it for 3 days").waitFor();
@@ -210,7 +210,7 @@ suite("backups", { size: 1 }, async (it, { cluster, browser, data }) => {
       await page.getByLabel("Target").waitFor();
       await checkScreen(page, "backup-schedule");
       await submitDialog(page, { Name: "nightly", When: "30 2 * * *" });
-      assert.equal((await showSchedule("nightly")).protect_seconds, 7 * day);
+      assert.equal((await showSchedule("nightly")).protect_seconds ?? 0, 0);
 
       // An edit changes only what the user does, even if the form cannot show a setting exactly.
       for (const seconds of [0, 1000]) {
@@ -244,7 +244,7 @@ suite("backups", { size: 1 }, async (it, { cluster, browser, data }) => {
       await click(page, "Create schedule");
       await page.getByLabel("Of", { exact: true }).selectOption("copy_from");
       await checkScreen(page, "backup-schedule-copies");
-      await submitDialog(page, { Name: "second-site", "Keep last": 5, "Protect from deletion": false });
+      await submitDialog(page, { Name: "second-site", "Keep last": 5 });
       await row(page, "copies from vault to offsite").waitFor();
       await act(page, "nightly", "Edit", { "Days between restore tests": 14 });
       await row(page, "Restore test every 14 days").waitFor();

@@ -72,7 +72,7 @@ suite("a host fails", {}, async (it, { cluster, browser, data }) => {
       "the backup",
       async () => (await data.memberApi("GET", "/cluster/v1/backups?status=available")).backups.length,
     );
-    assert.ok((await data.memberApi("GET", "/cluster/v1/backups")).backups[0].protected_until);
+    assert.ok(!(await data.memberApi("GET", "/cluster/v1/backups")).backups[0].protected_until);
     await page.getByRole("button", { name: /^Tasks/ }).click();
     await page.getByRole("listitem").filter({ hasText: "Back up saved" }).getByText("done").waitFor();
     await page.keyboard.press("Escape");

@@ -140,7 +140,7 @@ suite("the jobs on a server's page", {}, async (it, { cluster, browser, data }) 
     await addBackupTarget(cluster);
     await page.reload();
     await click(page, "Back up");
-    await submitDialog(page, { Name: "nightly", "Protect from deletion": false });
+    await submitDialog(page, { Name: "nightly" });
     await state("Last backup", /now|ago/);
     await api("POST", "/cluster/v1/backups", { backup: { server: "web-1", name: "nightly" } });
 
@@ -150,7 +150,7 @@ suite("the jobs on a server's page", {}, async (it, { cluster, browser, data }) 
     await submitDialog(page, { Time: "03:15" });
     await page.getByText(/The schedule ledger-daily backs it up next/).waitFor();
     const { backup_schedule: daily } = await api("GET", "/cluster/v1/backup-schedules/ledger-daily");
-    assert.equal(daily.protect_seconds, 7 * 86400);
+    assert.equal(daily.protect_seconds ?? 0, 0);
     assert.equal(await row(page, "nightly").count(), 1);
     await checkScreen(page, "server-backups");
     await click(page, "Restore");

@@ -104,7 +104,7 @@ suite("the recycle bin and templates", { size: 1 }, async (it, { cluster, browse
     await page.route(`**${serversPath}/${late.id}`, (route) =>
       send(late, { lock: null }).then(() => route.fallback()),
     );
-    await refused(page, "bulk-late: It has just been locked.");
+    await refused(page, "is locked");
     for (const { id } of [locked, late]) assert.equal((await showServer(api, id)).status, "ACTIVE");
     await eventually("the other to go", async () => !(await findServers(api, plain.name)).length);
   });

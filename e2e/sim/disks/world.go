@@ -193,7 +193,7 @@ func (w *world) createCluster() {
 		h.id = n.ID
 	}
 	w.client.insist("pool add nas --shared-dir " + sharedDir + local)
-	w.client.insist("backup target add vault --dir " + backupDir + local)
+	w.client.insist("backup target add vault --keep-deleted off --dir " + backupDir + local) // A deletion then leaves garbage to collect.
 	w.client.insist("image create os --file " + image)
 	for image := range w.view().Images() {
 		w.image = string(image.ID)

@@ -310,7 +310,7 @@ BackupTarget:
     deletions and collections with 409. `adopt` makes it writable. Only POST sets it.
   verify_days: The interval of automatic verification, up to 3650, or 0 for off. The default is 30, and 0 for a
     read-only target.
-  keep_deleted_seconds: How long a deleted backup can be [recovered](../operations/backups-protection.md).
+  keep_deleted_seconds: How long a deleted backup can be [recovered](../operations/backups-protection.md). The default is 7 days, and 0 keeps none.
   object_lock: Protected backups are locked in the bucket.
   lock_fault: Why a protected backup is not locked.
   bandwidth_limit: Bytes per second for each node, at least 131072, or 0 for none.

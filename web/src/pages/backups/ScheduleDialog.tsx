@@ -209,7 +209,7 @@ export function ScheduleDialog({ kind, schedule, only }: Props) {
       )}
       <Times when={shown.schedule} zone={schedule?.time_zone} />
       <Retention kind={kind} keep={shown.keep} />
-      {backups && <ProtectionField seconds={schedule && (schedule.protect_seconds ?? 0)} />}
+      {backups && <ProtectionField seconds={schedule?.protect_seconds} />}
       {mayTest && <RestoreTestField seconds={schedule?.test_every_seconds} />}
       {readsDisks && (
         <CheckField

@@ -4,7 +4,7 @@ import { count, duration } from "../../format";
 
 export const day = 86400;
 
-/** The period that forms suggest for a protection, for deleted backups and between restore tests. */
+/** The period that forms suggest for a protection and between restore tests. */
 export const suggestedDays = 7;
 
 export function periodText(seconds: number): string {

@@ -30,8 +30,8 @@ function DaysField({ days }: { days: number }) {
   );
 }
 
-/** Offers protection for new backups. It is on unless seconds, a schedule's present setting, is 0. */
-export function ProtectionField({ seconds = suggestedDays * day }: { seconds?: number }) {
+/** Offers protection for new backups. seconds is a schedule's present setting. */
+export function ProtectionField({ seconds = 0 }: { seconds?: number }) {
   const [on, setOn] = useState(seconds > 0);
   return (
     <>

@@ -17,7 +17,7 @@ import {
 import { optionsOf } from "../../components/objects";
 import { MiB, nameOf } from "../../format";
 import { targetsUrl, useTargets, type Target } from "./backup";
-import { day, fromUnits, inUnits, suggestedDays } from "./period";
+import { day, fromUnits, inUnits } from "./period";
 
 export function showKey(target: Target, key: string): void {
   openDialog(
@@ -63,9 +63,9 @@ function PolicyFields({ target, s3, readOnly }: { target?: Target; s3: boolean; 
           type="number"
           step="any"
           min={0}
-          required
-          defaultValue={target ? inUnits(target.keep_deleted_seconds, day) : suggestedDays}
-          hint="Until then they can be recovered, and take space. With 0, a deletion is final."
+          placeholder="7"
+          defaultValue={target ? inUnits(target.keep_deleted_seconds, day) : ""}
+          hint="Until then they can be recovered, and take space. A time that you set also covers expired backups. With 0, a deletion is final."
         />
       )}
       <TextField
@@ -86,9 +86,11 @@ function PolicyFields({ target, s3, readOnly }: { target?: Target; s3: boolean; 
 function policyOf(v: FormValues, old?: Target): Schemas["BackupTargetRequest"] {
   const bandwidth = { bandwidth_limit: fromUnits(v.number("bandwidth"), MiB, old?.bandwidth_limit) };
   if (old?.read_only) return bandwidth;
+  const days = v.number("keep_deleted");
+  const kept = days === undefined ? undefined : fromUnits(days, day, old?.keep_deleted_seconds);
   return {
     ...bandwidth,
-    keep_deleted_seconds: fromUnits(v.number("keep_deleted"), day, old?.keep_deleted_seconds),
+    keep_deleted_seconds: kept === old?.keep_deleted_seconds ? undefined : kept,
     object_lock: v.checked("object_lock"),
   };
 }

@@ -1,4 +1,4 @@
-// Deletes or erases servers, after saying what will happen to each. It never touches a locked one.
+// Deletes or erases servers, after saying what will happen to each. The API refuses locked ones.
 
 import { useLocation, useNavigate } from "react-router";
 import { api, withQuery } from "../../api/client";
@@ -53,11 +53,7 @@ export function DeleteDialog(props: Props) {
   const [only] = servers.length === 1 ? servers : [];
 
   const remove = async (_: unknown, isOpen: () => boolean) => {
-    const { accepted, failures } = await sendToAll(
-      (server) => removeUnlessLocked(server, !!erase),
-      unlocked,
-      isOpen,
-    );
+    const { accepted, failures } = await sendToAll(erase ? eraseServer : deleteServer, unlocked, isOpen);
     if (!isOpen())
       return toast(describeCancelled(verb, unlocked.length, accepted, [...failures.keys()]), "bad");
     if (accepted.length > 0) toast(`${verb} requested for ${listNames(accepted)}.`);
@@ -83,11 +79,11 @@ export function DeleteDialog(props: Props) {
   );
 }
 
-/** The API lets administrators delete a locked server, so the lock is read again at the last moment. */
-async function removeUnlessLocked({ id }: Listed, erase: boolean) {
-  const { server } = await api.get<{ server: { locked: boolean; status: string } }>(serverPath(id));
-  if (server.locked) throw new Error("It has just been locked.");
-  if (!erase) return api.delete(serverPath(id));
+const deleteServer = ({ id }: Listed) => api.delete(serverPath(id));
+
+/** forceDelete would also erase a server that has left the recycle bin, so its status is read again. */
+async function eraseServer({ id }: Listed) {
+  const { server } = await api.get<{ server: { status: string } }>(serverPath(id));
   if (server.status !== deletedStatus) throw new Error("It has just been restored.");
   return api.post(`${serverPath(id)}/action`, { forceDelete: null });
 }

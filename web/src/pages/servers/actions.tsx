@@ -26,6 +26,8 @@ interface Rule {
   duringTask?: boolean;
   /** Whether members can do it to a locked server. */
   despiteLock?: boolean;
+  /** Whether a lock stops administrators too. */
+  needsUnlock?: boolean;
   /** Whether an operator can do it too. */
   operator?: boolean;
   danger?: boolean;
@@ -116,7 +118,7 @@ const data: Lifecycle[] = [
     dialog: dialogs.Rescue,
   },
   { label: "Leave rescue mode", states: "rescued", body: { unrescue: null } },
-  { label: "Rebuild", states: "active stopped error", danger: true, dialog: dialogs.Rebuild },
+  { label: "Rebuild", states: "active stopped error", danger: true, needsUnlock: true, dialog: dialogs.Rebuild },
 ];
 
 const move: Lifecycle[] = [
@@ -205,7 +207,7 @@ export function useServerActions(): (server: Server) => Action[] {
       danger: action.danger,
       disabled:
         (action.unsupported?.(server) && `The hypervisor of ${nameOf(server)} cannot do this.`) ||
-        (server.locked && !isAdmin && !action.despiteLock && `${nameOf(server)} is locked.`) ||
+        (server.locked && (isAdmin ? action.needsUnlock : !action.despiteLock) && `${nameOf(server)} is locked.`) ||
         (!!task && !action.duringTask && `${nameOf(server)} is busy: ${plainState(task)}.`),
       run: () => run(action, server),
     }));

@@ -68,7 +68,7 @@ export function Lock({ server }: Props) {
       onSubmit={(v) => act(server, { lock: { locked_reason: v.optional("reason") } })}
       fields={<TextField label="Reason" name="reason" hint="Optional." maxLength={255} />}
     >
-      Until it is unlocked, only administrators can stop or change it, and nobody can delete it here.
+      Until it is unlocked, only administrators can stop or change it, and nobody can delete or rebuild it.
     </ActionDialog>
   );
 }

@@ -5,11 +5,11 @@ import { poll, useList } from "../../../api/query";
 import { useSession } from "../../../auth/session";
 import { messageOf, nameOf, shellWord } from "../../../format";
 import { schedulesUrl, useTargets, type Schedule } from "../../backups/backup";
-import { day, suggestedDays as days } from "../../backups/period";
 import { useServerOptions } from "../../volumes/volume";
 import { nightlyTag } from "./order";
 
 const time = "02:30";
+const days = 7;
 const timeZone = () => Intl.DateTimeFormat().resolvedOptions().timeZone;
 
 export interface Nightly {
@@ -41,7 +41,7 @@ export function useNightly(): Nightly {
   if (tagged[0]) return { state: "unavailable", hint: `The schedule ${nameOf(tagged[0])} is disabled.` };
   if (targets.data.every((target) => target.read_only))
     return { state: "unavailable", hint: "The cluster has no backup target yet." };
-  return { state: "unscheduled", hint: `At ${time}. Each is kept and protected for ${days} days.` };
+  return { state: "unscheduled", hint: `At ${time}. Each is kept for ${days} days.` };
 }
 
 export function scheduleNightly(): Promise<unknown> {
@@ -52,7 +52,6 @@ export function scheduleNightly(): Promise<unknown> {
       schedule: time,
       time_zone: timeZone(),
       keep: { daily: days },
-      protect_seconds: days * day,
     },
   });
 }
@@ -64,6 +63,6 @@ export function nightlyCommand(projectId: string): string {
     `--project ${shellWord(projectId)}`,
     `--tag ${nightlyTag}`,
     `--schedule ${time} --time-zone ${shellWord(timeZone())}`,
-    `--keep-daily ${days} --protect ${days}d`,
+    `--keep-daily ${days}`,
   ].join(" \\\n  ");
 }
