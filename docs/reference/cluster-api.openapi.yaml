@@ -3550,7 +3550,7 @@ paths:
           description: OK
         default:
           $ref: '#/components/responses/Error'
-      summary: Set up the backups, the reserve, the recycle bin and the mail that are missing
+      summary: Set up the backups, the recycle bin and the mail that are missing
       x-access: administrator
   /quorum:
     get:
@@ -6109,7 +6109,7 @@ components:
         id:
           type: string
         keep_deleted_seconds:
-          description: How long a deleted backup can be [recovered](../operations/backups-protection.md).
+          description: How long a deleted backup can be [recovered](../operations/backups-protection.md). The default is 7 days, and 0 keeps none.
           format: int64
           type: integer
         last_collected:
@@ -10042,7 +10042,7 @@ components:
           format: int64
           type: integer
         reserve_nodes:
-          description: How many node failures capacity is reserved for, up to 100.
+          description: How many node failures capacity is reserved for, up to 100. The default is 1.
           format: int64
           type: integer
         restarts:

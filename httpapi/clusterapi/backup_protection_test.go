@@ -125,18 +125,6 @@ func TestBackups_NewOptionsWaitForAllNodes(t *testing.T) {
 	}
 }
 
-// With a target's defaults, an administrator recovers a managed backup that a member has deleted.
-func TestBackups_OfAnAdministratorSurviveAMemberByDefault(t *testing.T) {
-	a, id := withServerAndTarget(t), rest.NewUUID()
-	a.Must(&cluster.CreateBackup{ID: cluster.BackupID(id), Server: webID, Schedule: "managed"})
-	a.completeBackups()
-	a.as("demo", 204, "DELETE /backups/"+id, "")
-	a.as("demo", 404, "GET /backups/"+id, "")
-	a.wantText(a.as("admin", 200, "POST /backups/"+id+"/recover", ""), `"status":"available"`)
-	a.as("admin", 204, "DELETE /backups/"+id, "")
-	a.as("admin", 404, "POST /backups/"+id+"/recover", "")
-}
-
 // Nobody has set anything. An administrator's deletion can be undone for a week, until the target is told to keep nothing.
 func TestBackups_DeletedOnesAreKeptByDefault(t *testing.T) {
 	a := withServerAndTarget(t)

@@ -77,7 +77,9 @@ func (a *api) NoPlaceForVolume(*cluster.Volume) string { return a.crowded }
 func (a *api) NoPlaceForCopy(*cluster.Instance) string { return a.crowded }
 
 // Reserve implements clusterapi.Placer.
-func (a *api) Reserve() (int, bool) { return a.Local().Settings().ReserveNodes, len(a.fates) > 0 }
+func (a *api) Reserve() (int, bool) {
+	return max(a.Local().ReservedNodes(), a.Local().Settings().ReserveNodes), len(a.fates) > 0
+}
 
 // ask sends a request below /cluster/v1 and gives the status, the headers and the body.
 func (a *api) ask(method, path, token, body string, headers ...string) (int, http.Header, string) {

@@ -69,7 +69,7 @@ func TestStatus_FollowsTheTrueProtection(t *testing.T) {
 	a.fates = map[cluster.InstanceID]cluster.NodeID{webID: "host2"}
 	a.instance(webID, a.Node.ID, &cluster.Explanation{Node: a.Node.ID})
 	a.reportRunning(webID)
-	s := a.status("admin", "problem:state gap:failover gap:backups gap:reserve gap:recycle-bin gap:mail")
+	s := a.status("admin", "problem:state gap:failover gap:backups gap:recycle-bin gap:mail")
 	if s.HostLoss != "1 server would stay down, with no backup to restore." || s.Checks[0].Cure != "kilonova cluster protect --dir PATH" {
 		t.Errorf("the status is %+v", s)
 	}
@@ -126,6 +126,7 @@ func TestStatus_FollowsTheTrueProtection(t *testing.T) {
 func TestStatus_LeavesOutDisposableServers(t *testing.T) {
 	a := newAPI(t)
 	a.members[a.threeHosts()] = clusterapi.Member{Voter: true}
+	a.as("admin", 200, "PUT /settings", `{"settings":{"reserve_nodes":0}}`)
 	a.instance(webID, a.Node.ID, &cluster.Explanation{Node: a.Node.ID})
 	a.reportRunning(webID)
 	a.status("demo", "gap:failover gap:backups")
