@@ -20,12 +20,28 @@ func (t *tables) withLocalGrants(b *Backup, present *Instance) *Backup {
 	backup, contents, server := *b, *b.Saved, *b.Saved.Server
 	backup.Saved, contents.Server = &contents, &server
 	t.keepCPUGrants(&server.Spec.Boot, present)
-	flavor := &server.Spec.Flavor
-	flavor.ExtraSpecs = maps.Clone(flavor.ExtraSpecs)
-	maps.DeleteFunc(flavor.ExtraSpecs, func(key, value string) bool {
-		return slices.Contains(grantingSpecs, key) && !t.grantsSpec(b.Project, present, key, value)
-	})
+	server.Spec.Flavor.ExtraSpecs = t.grantedSpecs(b.Project, present, server.Spec.Flavor.ExtraSpecs)
 	return &backup
+}
+
+// GrantedSpecs returns saved extra specs without the grants that no flavor of a project has in this cluster.
+func (v *View) GrantedSpecs(project ProjectID, saved map[string]string) map[string]string {
+	return tablesOf(v).grantedSpecs(project, &Instance{}, saved)
+}
+
+func (t *tables) grantedSpecs(project ProjectID, present *Instance, saved map[string]string) map[string]string {
+	specs := maps.Clone(saved)
+	maps.DeleteFunc(specs, func(key, value string) bool {
+		return slices.Contains(grantingSpecs, key) && !t.grantsSpec(project, present, key, value)
+	})
+	return specs
+}
+
+// limitsRestore reports whether a restore gets only a member's images and CPU features, whoever asks for it,
+// because another cluster writes to the backup's target.
+func (t *tables) limitsRestore(b *Backup) bool {
+	target, _ := lookup(&t.backupTargets, b.Target)
+	return target.ReadOnly && t.allKnow(CommandSet19)
 }
 
 func (t *tables) grantsSpec(project ProjectID, present *Instance, key, value string) bool {

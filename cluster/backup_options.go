@@ -25,6 +25,9 @@ type BackupTargetPolicy struct {
 
 	// Bandwidth limits the bytes per second of each node's backups, copies and verifications. 0 is no limit.
 	Bandwidth int64 `json:"bandwidth,omitempty"`
+
+	// IgnoreTakeovers keeps the cluster that writes to the target from stopping servers here.
+	IgnoreTakeovers bool `json:"ignore_takeovers,omitempty" since:"19"`
 }
 
 // ScheduleOptions are further settings of a schedule.

@@ -170,12 +170,15 @@ func (s backupState) restoreServerBackup(o *RestoreServerBackup) ([]string, *Err
 
 func (s backupState) restoreAsNewServer(b *Backup, o *RestoreServerBackup) ([]string, *Error) {
 	var user ProjectID
-	if o.Unprivileged {
+	if o.Unprivileged || s.t.limitsRestore(b) {
 		user = o.Project
 	}
 	plan, err := s.t.planRestoredServer(b, o.Server.ID, &o.Spec, nil, user)
 	if err != nil {
 		return nil, err
+	}
+	if s.t.limitsRestore(b) {
+		s.t.keepCPUGrants(plan.Boot, &Instance{})
 	}
 	if o.Unprivileged {
 		plan.Boot.GrantedCPUFlags = plan.Boot.GrantedCPUFlags.Common(o.Spec.Boot.GrantedCPUFlags)
@@ -254,7 +257,7 @@ func (s backupState) replaceWith(b *Backup, old *Instance, o *ReplaceServer, as 
 	}
 	r := &BackupRestore{ID: o.Restore.ID, Backup: b.ID, Node: in.Node, Instant: o.Restore.Instant}
 	var user ProjectID
-	if !o.Restore.AnyProject && s.t.allKnow(NewOwnerCommands) {
+	if !o.Restore.AnyProject && s.t.allKnow(NewOwnerCommands) || s.t.limitsRestore(b) {
 		user = in.Project
 	}
 	if r.Server, err = s.t.planRestoredServer(b, in.ID, &in.Spec, present, user); err != nil {

@@ -174,6 +174,7 @@ func (s backupState) completeBackup(b *Backup, o *ReportBackup) {
 		h.StoredBytes += progress.UploadedBytes
 		s.t.countBackupDay(h, progress.UploadedBytes)
 	})
+	s.markBackedUp(b)
 	s.endScheduledBackup(b)
 }
 

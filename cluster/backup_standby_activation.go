@@ -96,6 +96,9 @@ func (s backupState) activateStandby(o *ActivateStandby) ([]string, *Error) {
 			s.endUpdate(m.ID)
 		}
 	}
+	if asked.Before != 0 { // Whoever has spoilt the later backups may still control the first site.
+		s.ignoreTakeoversFrom(sb.Target)
+	}
 	sb.Problems, sb.Activation = nil, &StandbyActivation{
 		Servers: asked.Servers, Mapping: asked.Mapping, By: asked.By, Now: asked.Now, Before: asked.Before, NotBefore: asked.NotBefore,
 		Number: s.t.meta.Index, Began: s.t.meta.Time,

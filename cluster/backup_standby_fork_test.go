@@ -196,6 +196,20 @@ func TestFork_ANoticeStopsAndSavesAServer(t *testing.T) {
 	}
 }
 
+// No other cluster can have a server that was never backed up. One whose backup has been deleted may still run there.
+func TestFork_ANoticeStopsOnlyAServerThatHasHadABackup(t *testing.T) {
+	w := backedUpServer(t)
+	w.active("never-saved")
+	for _, b := range collect(w.s.View().Backups(BackupQuery{Source: "a"})) {
+		w.do(&DeleteBackup{ID: b.ID})
+		w.do(&ReportBackupDeleted{ID: b.ID})
+	}
+	w.do(&NoticeTakeovers{Notices: []TakeoverNotice{{"a", home, 1}, {"never-saved", home, 1}}})
+	if saved, other := w.instance("a"), w.instance("never-saved"); saved.Wanted != WantOff || other.Wanted != WantOn {
+		t.Errorf("the saved server is wanted %s, and the other %s", saved.Wanted, other.Wanted)
+	}
+}
+
 // The volume of a server in the recycle bin leaves the project's description with it, so a standby keeps both at one backup.
 func TestDescribeProject_LeavesOutTheVolumesOfTheRecycleBin(t *testing.T) {
 	w := backedUpServer(t)

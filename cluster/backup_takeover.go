@@ -71,7 +71,40 @@ func (v *View) IsNews(n TakeoverNotice) bool {
 // outranked returns this cluster's own server if another cluster has a higher count of it.
 func (t *tables) outranked(n TakeoverNotice) (*Instance, bool) {
 	in, ok := t.instances.Get(n.Server)
-	return in, ok && in.Project == n.Project && n.Takeovers > in.Takeovers && !in.IsStandby() && in.Wanted != WantDeleted
+	return in, ok && in.Project == n.Project && n.Takeovers > in.Takeovers && !in.IsStandby() && in.Wanted != WantDeleted &&
+		(!t.allKnow(CommandSet19) || t.mayRunElsewhere(in))
+}
+
+// mayRunElsewhere reports whether another cluster can have a server's disks. A claim for any other server
+// is false. The backup that was activated need not exist any more, because a retention may have expired it.
+func (t *tables) mayRunElsewhere(in *Instance) bool {
+	if in.BackedUp || in.Takeovers > 0 || in.Mode.TakenOver != "" {
+		return true
+	}
+	for b := range t.findBackups(BackupQuery{Source: string(in.ID)}) { // BackedUp is newer than some backups.
+		if b.Saved != nil && !t.isForeign(b) {
+			return true
+		}
+	}
+	return false
+}
+
+// markBackedUp records that a backup of a server has been completed.
+func (s backupState) markBackedUp(b *Backup) {
+	if old, ok := s.t.instances.Get(InstanceID(b.Source.ID)); ok && !old.BackedUp && !b.IsCopy() && s.t.allKnow(CommandSet19) {
+		in := old.Clone()
+		in.BackedUp = true
+		s.instance().saveInstance(in)
+	}
+}
+
+// ignoreTakeoversFrom stops accepting takeovers from a target.
+func (s backupState) ignoreTakeoversFrom(target string) {
+	if old, ok := s.t.backupTargets.Get(target); ok && old.ReadOnly && s.t.allKnow(CommandSet19) {
+		t := *old
+		t.Policy.IgnoreTakeovers = true
+		s.saveBackupTarget(t)
+	}
 }
 
 func (s backupState) noticeTakeovers(o *NoticeTakeovers) (ids []string, _ *Error) {
@@ -92,6 +125,9 @@ func (s backupState) noticeTakeovers(o *NoticeTakeovers) (ids []string, _ *Error
 
 // noticeTakeover stops the server of an imported backup if that shows that another cluster runs it.
 func (s backupState) noticeTakeover(b *Backup) {
+	if target, _ := lookup(&s.t.backupTargets, b.Target); target.Policy.IgnoreTakeovers {
+		return
+	}
 	saved := cmp.Or(b.Saved.Server, &SavedServer{})
 	s.stopIfTakenOver(TakeoverNotice{saved.ID, b.Project, saved.Takeovers}, "req-"+string(b.ID))
 }
@@ -129,7 +165,7 @@ func (s backupState) beginTakeoverWait() {
 	if !s.t.allKnow(TimelineCommands) {
 		return
 	}
-	for _, old := range chosen(&s.t.backupTargets, func(t *BackupTarget) bool { return t.ReadOnly }) {
+	for _, old := range chosen(&s.t.backupTargets, func(t *BackupTarget) bool { return t.ReadOnly && !t.Policy.IgnoreTakeovers }) {
 		t := *old
 		t.Unread = UnreadTarget{Index: s.t.meta.Index, Since: s.t.meta.Time}
 		s.saveBackupTarget(t)

@@ -54,6 +54,7 @@ type Instance struct {
 	Timeline Timeline `json:"timeline,omitempty" since:"18"` // of its own disks
 
 	Activated Time `json:"activated,omitempty" since:"18"` // when this cluster last took it over
+	BackedUp  bool `json:"backed_up,omitempty" since:"19"` // at any time, so another cluster may have a standby of it
 }
 
 // Epochs holds an instance's epochs other than its current one.

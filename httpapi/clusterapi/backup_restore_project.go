@@ -19,6 +19,8 @@ type NewProjectRestore struct {
 	Drill           bool       `json:"drill,omitempty"`            // connects nothing to the outside
 	ExternalNetwork string     `json:"external_network,omitempty"` // a name or ID, for gateways and floating IPs
 	Before          *time.Time `json:"before,omitempty"`           // leaves out later backups
+
+	Networks map[string]string `json:"networks,omitempty"` // from saved names or IDs to those here
 }
 
 // ProjectRestore is the response to a NewProjectRestore. The disks are still being written.
@@ -107,6 +109,13 @@ func (c *backupCall) planProjectRestore(target *cluster.BackupTarget, asked *New
 		if req.External, err = c.findExternalNetwork(asked); err != nil {
 			return nil, err
 		}
+	}
+	if asked.Drill && len(asked.Networks) > 0 {
+		return nil, cluster.Errorf(cluster.Invalid, "A drill has only networks of its own.")
+	}
+	mapping, err := c.findMapping(asked.Networks, "")
+	if req.Networks = mapping.Networks; err != nil {
+		return nil, err
 	}
 	reader, ok := c.Repositories.(savedProjects)
 	if !ok {

@@ -92,15 +92,17 @@ type BackupTargetPolicy struct {
 	KeepDeletedSeconds int64 `json:"keep_deleted_seconds"` // for which a deleted backup can be recovered
 	ObjectLock         bool  `json:"object_lock"`          // protected backups are locked in the bucket
 	BandwidthLimit     int64 `json:"bandwidth_limit"`      // bytes per second for each node; 0 is none
+	IgnoreTakeovers    bool  `json:"ignore_takeovers"`     // the cluster that writes to the target cannot stop servers here
 }
 
 func describePolicy(p cluster.BackupTargetPolicy) BackupTargetPolicy {
-	return BackupTargetPolicy{int64(p.KeepsDeleted() / time.Second), p.ObjectLock, p.Bandwidth}
+	return BackupTargetPolicy{int64(p.KeepsDeleted() / time.Second), p.ObjectLock, p.Bandwidth, p.IgnoreTakeovers}
 }
 
 // policyOver returns the policy that results from changing p.
 func (r *BackupTargetRequest) policyOver(p cluster.BackupTargetPolicy) (_ cluster.BackupTargetPolicy, err error) {
 	p.ObjectLock, p.Bandwidth = *cmp.Or(r.ObjectLock, &p.ObjectLock), *cmp.Or(r.BandwidthLimit, &p.Bandwidth)
+	p.IgnoreTakeovers = *cmp.Or(r.IgnoreTakeovers, &p.IgnoreTakeovers)
 	if r.KeepDeletedSeconds != nil {
 		p.KeepDeleted, err = duration("The time to keep deleted backups", *r.KeepDeletedSeconds)
 		p.KeepNone = p.KeepDeleted == 0

@@ -97,6 +97,7 @@ type BackupTargetRequest struct {
 	KeepDeletedSeconds *int64 `json:"keep_deleted_seconds,omitempty"`
 	ObjectLock         *bool  `json:"object_lock,omitempty"`
 	BandwidthLimit     *int64 `json:"bandwidth_limit,omitempty"`
+	IgnoreTakeovers    *bool  `json:"ignore_takeovers,omitempty"`
 }
 
 type backupTargetBody struct {

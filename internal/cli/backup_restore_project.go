@@ -25,6 +25,7 @@ var restoredItemColumns = []column[clusterapi.RestoredItem]{
 type projectRestoreFlags struct {
 	req            clusterapi.NewProjectRestore
 	target, before string
+	mapping        networkMapping
 	wait           backupWait
 }
 
@@ -43,10 +44,11 @@ with "kilonova backup end-drill".`
 	f.StringVar(&r.target, "target", "", "target that has the backups")
 	f.BoolVar(&r.req.Drill, "drill", false, "restore on isolated networks, without gateways and floating IPs")
 	f.StringVar(&r.req.As, "as", "", "name of a new project to restore into (default: the saved name)")
-	f.StringVar(&r.req.ExternalNetwork, "external-network", "", "network for gateways and floating IPs (default: the one with the saved name, or the default one)")
+	r.mapping.addFlags(cmd)
 	f.StringVar(&r.before, "before", "", "use only backups from before this local time, such as 2026-12-24 or '2026-12-24 18:00'")
 	_ = cmd.MarkFlagRequired("target") // It fails only for a flag that does not exist.
 	cmd.MarkFlagsMutuallyExclusive("drill", "external-network")
+	cmd.MarkFlagsMutuallyExclusive("drill", "network")
 	return r.wait.addFlags(cmd)
 }
 
@@ -69,9 +71,12 @@ func printChosenBackups(cmd *cobra.Command, l *clusterClient, items []clusterapi
 }
 
 func (r *projectRestoreFlags) run(cmd *cobra.Command, l *clusterClient, args []string) error {
-	r.req.Project = args[0]
+	r.req.Project, r.req.ExternalNetwork = args[0], r.mapping.external
 	before, err := readBefore(cmd.ErrOrStderr(), r.before, time.Now())
 	if r.req.Before = before; err != nil {
+		return err
+	}
+	if r.req.Networks, err = r.mapping.networks(); err != nil {
 		return err
 	}
 	var result clusterapi.ProjectRestore

@@ -48,6 +48,7 @@ var targetDetails = []column[backupTarget]{
 	{"Verify every", "verify_days", func(t backupTarget) any { return forAdmins(t, (*verifyInterval)(&t.VerifyDays).String()) }},
 	{"Keep deleted", "keep_deleted_seconds", func(t backupTarget) any { return periodOf(&t.KeepDeletedSeconds) }},
 	{"Object Lock", "object_lock", func(t backupTarget) any { return forAdmins(t, t.ObjectLock) }},
+	{"Ignores takeovers", "ignore_takeovers", func(t backupTarget) any { return forAdmins(t, t.IgnoreTakeovers) }},
 	{"Bandwidth limit", "bandwidth_limit", func(t backupTarget) any { return forAdmins(t, (*bandwidth)(&t.BandwidthLimit).String()) }},
 	{"Collector", "collector", func(t backupTarget) any { return t.Collector }},
 	{"Last verified", "last_verified", func(t backupTarget) any { return timeOrZero(t.LastVerified) }},
@@ -87,6 +88,7 @@ type targetFlags struct {
 	adopt, isDefault, readOnly bool
 	verifyEvery                verifyInterval
 	keepDeleted                period
+	ignoreTakeovers            bool
 	bandwidth                  bandwidth
 	objectLock                 bool
 	forCopiesOf                string
@@ -139,6 +141,7 @@ func (t *targetFlags) add(cmd *cobra.Command) {
 	f.Lookup("verify-every").DefValue = ""
 	f.Var(&t.keepDeleted, "keep-deleted", "let deleted and expired backups be recovered for this long, or off (default: only deleted ones, for 7d)")
 	f.BoolVar(&t.objectLock, "object-lock", false, "lock protected backups with the bucket's Object Lock, which nobody can undo")
+	f.BoolVar(&t.ignoreTakeovers, "ignore-takeovers", false, "keep servers running although the cluster that writes to the target claims to have taken them over")
 	f.Var(&t.bandwidth, "bandwidth", "limit each node's backups, copies and verifications, such as 50MiB/s or 200Mbit/s, or off")
 }
 
@@ -146,7 +149,7 @@ func (t *targetFlags) add(cmd *cobra.Command) {
 func (t *targetFlags) request(cmd *cobra.Command, l *clusterClient, name string) (req clusterapi.BackupTargetRequest, err error) {
 	req = clusterapi.BackupTargetRequest{Name: name, Dir: t.dir, Adopt: t.adopt, ReadOnly: t.readOnly, ForCopiesOf: t.forCopiesOf}
 	req.KeepDeletedSeconds, req.ObjectLock = ifGiven(cmd, "keep-deleted", int64(t.keepDeleted)), ifGiven(cmd, "object-lock", t.objectLock)
-	req.BandwidthLimit = ifGiven(cmd, "bandwidth", int64(t.bandwidth))
+	req.BandwidthLimit, req.IgnoreTakeovers = ifGiven(cmd, "bandwidth", int64(t.bandwidth)), ifGiven(cmd, "ignore-takeovers", t.ignoreTakeovers)
 	if cmd.Flags().Changed("verify-every") {
 		req.VerifyDays = new(int(t.verifyEvery))
 	}

@@ -310,6 +310,7 @@ BackupTarget:
     deletions and collections with 409. `adopt` makes it writable. Only POST sets it.
   verify_days: The interval of automatic verification, up to 3650, or 0 for off. The default is 30, and 0 for a
     read-only target.
+  ignore_takeovers: The cluster that writes to the target [cannot stop servers here](../operations/second-site-disaster.md#after-an-attack).
   keep_deleted_seconds: How long a deleted backup can be [recovered](../operations/backups-protection.md). The default is 7 days, and 0 keeps none.
   object_lock: Protected backups are locked in the bucket.
   lock_fault: Why a protected backup is not locked.

@@ -29,6 +29,9 @@ type builder struct {
 	// keepsIDs gives each new resource the ID of the saved one, unless something else has that.
 	keepsIDs bool
 
+	// limited gives only the rights of standby_rights.go, because another cluster wrote what is restored.
+	limited bool
+
 	tag   string   // of each network; may be empty
 	notes []string // what differs from the original
 

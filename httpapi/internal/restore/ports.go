@@ -59,6 +59,9 @@ func (p *Planner) followNIC(was *cluster.SavedPort, asked NIC) *cluster.SavedPor
 }
 
 func (p *Planner) port(nic NIC, was *cluster.SavedPort, groups []string) (cluster.NewPort, error) {
+	if p.limits != nil && nic == (NIC{}) {
+		return p.limits.limitedPort(*was, groups)
+	}
 	id, _ := rest.CanonicalUUID(cmp.Or(nic.Port, string(was.ID)))
 	existing, ok := p.View.Port(cluster.PortID(id))
 	ok = ok && existing.Project == p.Project

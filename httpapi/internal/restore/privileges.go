@@ -10,10 +10,14 @@ import (
 
 // Warning names what the planned server does not get from the saved one, or is "".
 func (p *Planner) Warning() string {
-	if len(p.dropped) == 0 {
-		return ""
+	var sentences []string
+	if len(p.dropped) > 0 {
+		sentences = []string{"The new server does not get these from the saved one: " + strings.Join(p.dropped, ", ") + "."}
 	}
-	return "The new server does not get these from the saved one: " + strings.Join(p.dropped, ", ") + "."
+	if p.limits != nil {
+		sentences = append(sentences, p.limits.notes...)
+	}
+	return strings.Join(sentences, " ")
 }
 
 // dropPrivileges takes from a new server what a member of its project could not ask for, and refuses

@@ -16,11 +16,12 @@ const keyRestoredFrom = "restored_from"
 
 // ProjectRequest asks for the restore of a whole project.
 type ProjectRequest struct {
-	Backups  []*cluster.Backup     // of the project on one target, newest first; all can be restored
-	Saved    *cluster.SavedProject // from the newest of them
-	As       string                // the name of a new project; empty keeps the saved name and ID
-	Drill    bool                  // connects nothing to the outside
-	External *cluster.Network      // for gateways and floating IPs; may be nil
+	Backups  []*cluster.Backup            // of the project on one target, newest first; all can be restored
+	Saved    *cluster.SavedProject        // from the newest of them
+	As       string                       // the name of a new project; empty keeps the saved name and ID
+	Drill    bool                         // connects nothing to the outside
+	External *cluster.Network             // for gateways and floating IPs; may be nil
+	Networks map[string]cluster.NetworkID // that stand for saved ones, by their names or IDs
 	By       cluster.By
 	Silent   []cluster.NodeID // that no volume is restored on
 }
@@ -57,7 +58,8 @@ type projectRestore struct {
 // volumes. It skips what exists, so it can be repeated after a failure.
 func Project(view *cluster.View, commit Commit, req *ProjectRequest) (*ProjectResult, error) {
 	r := &projectRestore{request: req, saved: req.Saved, external: req.External, ports: map[cluster.PortID]cluster.PortID{}}
-	r.view, r.commit, r.isolated = view, commit, req.Drill
+	r.view, r.commit, r.isolated, r.networks = view, commit, req.Drill, req.Networks
+	r.limited = onReadOnlyTarget(view, req.Backups[0])
 	r.chooseBackups()
 	if err := r.ensureOwnProject(); err != nil {
 		return nil, err
@@ -165,11 +167,18 @@ func (r *projectRestore) ensureOwnProject() error {
 	if r.isolated {
 		p.Tags = []string{cluster.DrillTag}
 	}
-	_, exists := r.view.Project(p.ID)
+	present, exists := r.view.Project(p.ID)
+	if exists && r.limited && present.Name != p.Name {
+		return cluster.Errorf(cluster.Conflict, "The saved project has the ID of this cluster's project %.64q. Give the restored one a new name with as (--as).", present.Name)
+	}
 	if _, taken := r.view.ProjectNamed(p.Name); taken && !exists {
 		return cluster.Errorf(cluster.Conflict, "This cluster has another project named %.64q. Give the restored one a new name with as (--as).", p.Name)
 	}
 	r.project, r.seed = p.ID, string(p.ID)
+	if exists && r.limited {
+		r.takeQuota(r.saved.Limits)
+		return nil
+	}
 	r.inPlace = exists && p.ID == r.saved.ID && r.request.Backups[0].Saved.Cluster == r.view.Authority().ClusterID
 	if r.inPlace {
 		return nil
@@ -178,7 +187,11 @@ func (r *projectRestore) ensureOwnProject() error {
 }
 
 func (r *projectRestore) planner(b *cluster.Backup) *Planner {
-	return &Planner{View: r.view, Backup: b, Project: r.project, By: r.request.By, Admin: true}
+	p := &Planner{View: r.view, Backup: b, Project: r.project, By: r.request.By, Admin: true}
+	if r.limited {
+		p.limits = r
+	}
+	return p
 }
 
 func marked(metadata map[string]string, source string) map[string]string {

@@ -148,7 +148,7 @@ func (r *projectRestore) externalNetwork(saved cluster.NetworkID) (*cluster.Netw
 	if r.external != nil {
 		return r.external, true
 	}
-	if n, ok := r.view.Network(saved); ok && n.External && (!r.keepsIDs || r.view.IsExternalFor(r.project, n)) {
+	if n, ok := r.view.Network(saved); ok && n.External && (!r.limited || r.view.IsExternalFor(r.project, n)) {
 		return n, true
 	}
 	if i := slices.IndexFunc(r.saved.Networks, func(n *cluster.Network) bool { return n.ID == saved }); i >= 0 {
@@ -265,7 +265,7 @@ func (r *projectRestore) ensurePort(saved cluster.SavedPort) (err error) {
 	}
 	r.remap(&saved)
 	var port cluster.NewPort
-	if r.keepsIDs {
+	if r.limited {
 		port.New, err = r.standbyPort(saved)
 	} else {
 		port, err = (&Planner{View: r.view, Backup: &cluster.Backup{}, Project: r.project, Admin: true}).port(NIC{}, &saved, nil)

@@ -35,6 +35,10 @@ type Planner struct {
 	// standby means that nobody has seen what the backup asks for, so it gets no private volume type.
 	standby bool
 
+	// limits is set if another cluster writes to the backup's target. What the request does not name
+	// then gets a standby's rights.
+	limits *projectRestore
+
 	dropped []string // see Warning
 }
 
@@ -44,6 +48,7 @@ func (p *Planner) RestoreInto(project cluster.ProjectID) {
 	b := p.Backup
 	_, owned := p.View.Project(b.Project)
 	p.Project, p.newOwner = project, project != b.Project && (owned || b.Saved != nil && b.Saved.Cluster == p.View.Authority().ClusterID)
+	p.limitIfForeign()
 }
 
 // privileged reports whether the restore may keep saved things that no member could ask for.
@@ -51,7 +56,7 @@ func (p *Planner) privileged() bool { return p.Admin && !p.newOwner }
 
 // mayUse reports whether a new volume may have a type. asked is true if the request names it or its pool.
 func (p *Planner) mayUse(t *cluster.VolumeType, asked bool) bool {
-	return p.privileged() && !p.standby || p.Admin && asked || t.OpenTo(p.Project)
+	return p.privileged() && !p.standby && p.limits == nil || p.Admin && asked || t.OpenTo(p.Project)
 }
 
 func bad(format string, args ...any) error { return cluster.Errorf(cluster.Invalid, format, args...) }

@@ -40,6 +40,13 @@ func (p *Planner) ToNewServer(changes ServerChanges) (*cluster.RestoreServerBack
 	if g, ok := p.View.ServerGroup(saved.Spec.Scheduling.Group); ok && g.Project == p.Project {
 		spec.Scheduling.Group = g.ID
 	}
+	if p.limits != nil && changes.Flavor == "" {
+		spec.Flavor.ExtraSpecs = p.View.GrantedSpecs(p.Project, spec.Flavor.ExtraSpecs)
+		p.limits.noteSpecs(server.Name, saved.Spec.Flavor.ExtraSpecs, spec.Flavor.ExtraSpecs)
+		if flags := spec.Boot.GrantedCPUFlags; flags != "" {
+			p.limits.withhold("The server %s does not keep its grant of these CPU features: %.200s.", server.Name, flags)
+		}
+	}
 	if changes.lost != nil {
 		keepSettings(spec, &changes.lost.Spec)
 	}

@@ -82,6 +82,7 @@ func AdvanceStandby(view *cluster.View, commit Commit, sb *cluster.Standby, now 
 func newStandbyPass(view *cluster.View, sb *cluster.Standby, now cluster.Time) *standbyPass {
 	p := &standbyPass{standby: sb, now: now, saved: sb.Saved, pending: map[string]bool{}}
 	p.view, p.project, p.seed, p.keepsIDs = view, sb.Project, string(sb.Project), true
+	p.limited = true
 	return p
 }
 

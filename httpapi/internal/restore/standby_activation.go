@@ -259,7 +259,7 @@ func (p *standbyPass) releaseRest() {
 		p.record(m.Kind, v, err)
 	}
 	if p.standby.Activated == 0 {
-		p.takeQuota()
+		p.takeQuota(p.saved.Limits)
 	}
 	for _, b := range p.saved.LoadBalancers {
 		if _, exists := p.view.LoadBalancer(cluster.LoadBalancerID(b.ID)); !exists {

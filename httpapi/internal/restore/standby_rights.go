@@ -11,8 +11,21 @@ import (
 	"github.com/kilonova/kilonova/httpapi/internal/osapi"
 )
 
-// This file gives a standby the rights of a member of its project. It has an owner's rights only on the project's own
+// This file gives a standby, and any restore from a read-only target, the rights of a member of its project. It has
+// an owner's rights only on the project's own
 // networks, and on those that the operator has mapped. Apply limits its flavors, CPU features and images.
+
+func onReadOnlyTarget(view *cluster.View, b *cluster.Backup) bool {
+	target, ok := view.BackupTarget(b.Target)
+	return ok && target.ReadOnly
+}
+
+// limitIfForeign gives the planner a standby's rights if another cluster writes to its backup's target.
+func (p *Planner) limitIfForeign() {
+	if onReadOnlyTarget(p.View, p.Backup) {
+		p.limits = &projectRestore{builder: builder{view: p.View, project: p.Project, limited: true}}
+	}
+}
 
 // withhold notes something that the project has at the first site, and may not have here.
 func (b *builder) withhold(format string, args ...any) {
@@ -33,14 +46,23 @@ func (r *projectRestore) withholdOn(n *cluster.Network, what string) {
 
 // standbyPort returns a new port for a saved one that was remapped.
 func (r *projectRestore) standbyPort(saved cluster.SavedPort) (*cluster.Port, error) {
+	made, err := r.limitedPort(saved, nil)
+	if err == nil && made.New == nil {
+		err = cluster.Errorf(cluster.Conflict, "Its port %s is in use in this cluster.", saved.ID)
+	}
+	return made.New, err
+}
+
+// limitedPort is Planner.port with a standby's rights.
+func (r *projectRestore) limitedPort(saved cluster.SavedPort, groups []string) (none cluster.NewPort, _ error) {
 	planner := &Planner{View: r.view, Backup: &cluster.Backup{}, Project: r.project, Admin: true}
 	n, ok := r.view.Network(cluster.NetworkID(saved.Network.ID))
 	if !ok || !r.controls(n) {
 		var err error
 		if n, err = planner.network("", saved.Network); cluster.CodeOf(err) == cluster.Invalid {
-			return nil, bad("This cluster has no usable network for %.64q. Name one with networks (--network OLD=NEW).", cmp.Or(saved.Network.Name, saved.Network.ID))
+			return none, bad("This cluster has no usable network for %.64q. Name one with networks (--network).", cmp.Or(saved.Network.Name, saved.Network.ID))
 		} else if err != nil {
-			return nil, err
+			return none, err
 		}
 	}
 	saved.Network.ID, planner.Backup.Project, planner.Admin = string(n.ID), r.project, r.controls(n)
@@ -48,17 +70,15 @@ func (r *projectRestore) standbyPort(saved cluster.SavedPort) (*cluster.Port, er
 		r.withholdOn(n, fmt.Sprintf("The port %s does not keep its MAC address", saved.ID))
 		saved.MAC = osapi.RandomMAC()
 	}
-	made, err := planner.port(NIC{}, &saved, nil)
-	if err != nil {
-		return nil, err
-	} else if made.New == nil {
-		return nil, cluster.Errorf(cluster.Conflict, "Its port %s is in use in this cluster.", saved.ID)
+	made, err := planner.port(NIC{}, &saved, groups)
+	if err != nil || made.New == nil {
+		return made, err
 	}
 	if policy, ok := r.view.QoSPolicy(made.New.QoSPolicy); ok && policy.Project != r.project && !policy.Shared {
 		made.New.QoSPolicy = ""
 	}
 	r.takeFilters(made.New, &saved)
-	return made.New, nil
+	return made, nil
 }
 
 // takeFilters gives a port the saved port security and address pairs, where the standby may choose them.
@@ -73,7 +93,7 @@ func (r *projectRestore) takeFilters(port *cluster.Port, saved *cluster.SavedPor
 
 // snat reports whether the gateway of a saved router translates addresses on an external network.
 func (r *projectRestore) snat(saved *cluster.Router, external *cluster.Network) bool {
-	if saved.Gateway.SNAT || !r.keepsIDs || r.controls(external) || r.external != nil && r.external.ID == external.ID {
+	if saved.Gateway.SNAT || !r.limited || r.controls(external) || r.external != nil && r.external.ID == external.ID {
 		return saved.Gateway.SNAT
 	}
 	r.withholdOn(external, fmt.Sprintf("The router %s cannot turn SNAT off", cmp.Or(saved.Name, string(saved.ID))))
@@ -103,38 +123,43 @@ func (p *standbyPass) noteGrants(m *cluster.StandbyMember) {
 		return
 	}
 	saved := &m.Saved.Server.Spec
-	for _, key := range slices.Sorted(maps.Keys(saved.Flavor.ExtraSpecs)) {
-		if _, has := in.Spec.Flavor.ExtraSpecs[key]; !has {
-			p.withhold("The server %s lacks the extra spec %.64s. To allow it, give the project a flavor with the same value.", m.Name, key)
-		}
-	}
+	p.noteSpecs(m.Name, saved.Flavor.ExtraSpecs, in.Spec.Flavor.ExtraSpecs)
 	if lost := saved.Boot.GrantedCPUFlags.Without(in.Spec.Hardware().CPU.Required); lost != "" {
 		p.withhold("The server %s lacks these CPU features, which an administrator of this cluster must add: %.200s.", m.Name, lost)
 	}
 }
 
+// noteSpecs notes the saved extra specs that a server did not get.
+func (b *builder) noteSpecs(server string, saved, got map[string]string) {
+	for _, key := range slices.Sorted(maps.Keys(saved)) {
+		if _, has := got[key]; !has {
+			b.withhold("The server %s lacks the extra spec %.64s. To allow it, give the project a flavor with the same value.", server, key)
+		}
+	}
+}
+
 // takeQuota gives the project the saved limits for which this cluster has none.
-func (p *standbyPass) takeQuota() {
-	quota := cluster.Quota{Project: p.project}
-	if present, ok := p.view.Quota(p.project); ok {
+func (b *builder) takeQuota(savedLimits map[cluster.QuotaName]int64) {
+	quota := cluster.Quota{Project: b.project}
+	if present, ok := b.view.Quota(b.project); ok {
 		quota = *present
 	}
 	limits := map[cluster.QuotaName]int64{}
 	maps.Copy(limits, quota.Limits)
 	for _, name := range slices.Sorted(maps.Keys(cluster.DefaultQuota)) {
-		switch saved, ok := p.saved.Limits[name]; {
-		case !ok || saved == p.view.Limit(p.project, name):
-		case p.view.Limit(p.project, name) == cluster.Unlimited:
+		switch saved, ok := savedLimits[name]; {
+		case !ok || saved == b.view.Limit(b.project, name):
+		case b.view.Limit(b.project, name) == cluster.Unlimited:
 			limits[name] = saved
 		default:
-			p.note("The project keeps this cluster's limit of %d for %s. The saved one is %d.", p.view.Limit(p.project, name), name, saved)
+			b.note("The project keeps this cluster's limit of %d for %s. The saved one is %d.", b.view.Limit(b.project, name), name, saved)
 		}
 	}
 	if maps.Equal(limits, quota.Limits) {
 		return
 	}
 	quota.Limits = limits
-	if err := p.do(&cluster.PutQuota{Quota: quota}); err != nil {
-		p.note("The project did not get its quota. %v", err)
+	if err := b.do(&cluster.PutQuota{Quota: quota}); err != nil {
+		b.note("The project did not get its quota. %v", err)
 	}
 }

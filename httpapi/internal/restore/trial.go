@@ -29,6 +29,7 @@ func ForTest(view *cluster.View, commit Commit, backup *cluster.Backup, server c
 		id, _ := b.networkID(cluster.NetworkID(p.Network.ID))
 		p.Network.ID, p.PortSecurity, p.SecurityGroups, p.AddressPairs = string(id), false, nil, nil
 	})
+	planner.limitIfForeign()
 	spec := &planner.Backup.Saved.Server.Spec
 	spec.Metadata, spec.Flavor.ExtraSpecs = maps.Clone(spec.Metadata), maps.Clone(spec.Flavor.ExtraSpecs)
 	for _, key := range notForTests {

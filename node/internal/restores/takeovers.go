@@ -38,6 +38,9 @@ func (s *scanner) readTakeovers(ctx context.Context, target *cluster.BackupTarge
 		return err
 	}
 	view, _ = s.cfg.Cluster.Latest()
+	if now, ok := view.BackupTarget(target.ID); !ok || now.Policy.IgnoreTakeovers {
+		return nil
+	}
 	for some := range slices.Chunk(slices.DeleteFunc(all, func(n cluster.TakeoverNotice) bool { return n.Takeovers > maxTakeovers || !view.IsNews(n) }), noticesAtOnce) {
 		if err := loop.Propose(ctx, s.cfg.Cluster, &cluster.NoticeTakeovers{Notices: some}); err != nil {
 			return err

@@ -23,9 +23,9 @@ import {
 } from "../../components";
 import { ObjectLink, optionsOf, together, type ApiObject } from "../../components/objects";
 import { nameOf, printable } from "../../format";
-import { networksUrl } from "../networks/model";
 import { volumesUrl } from "../volumes/volume";
 import { targetsUrl } from "./backup";
+import { NetworkFields, networksOf } from "./NetworkFields";
 
 type Item = Schemas["RestoredItem"];
 
@@ -34,25 +34,6 @@ interface Restored {
   id: string;
   status: string;
   fault?: { message: string };
-}
-
-export function ExternalNetworkField({ defaultValue }: { defaultValue?: string }) {
-  return (
-    <Loaded query={useList<ApiObject>(`${networksUrl}?router:external=true`, "networks")}>
-      {(networks) => (
-        <SelectField
-          label="External network"
-          name="external_network"
-          defaultValue={defaultValue}
-          options={[
-            { value: "", label: "The one with the former name, or the default" },
-            ...optionsOf(networks),
-          ]}
-          hint="For gateways and floating IPs"
-        />
-      )}
-    </Loaded>
-  );
 }
 
 /** With drillOf, it offers only a drill of that project. */
@@ -65,7 +46,7 @@ export function RestoreProjectDialog({ target, drillOf }: { target: ApiObject; d
       project: drillOf?.id ?? v.text("project"),
       as: v.optional("as"),
       drill,
-      external_network: v.optional("external_network"),
+      ...(drill ? {} : networksOf(v)),
       before: before && new Date(before).toISOString(),
     };
     const { project_restore: result } = await api.post<Reply<"postBackupTargetsByTargetRestoreProject">>(
@@ -117,7 +98,7 @@ export function RestoreProjectDialog({ target, drillOf }: { target: ApiObject; d
         name="as"
         hint={`Optional. The default is the former name${drill ? " followed by -drill" : ""}.`}
       />
-      {!drill && <ExternalNetworkField />}
+      {!drill && <NetworkFields />}
       <TextField
         label="Only backups before"
         name="before"

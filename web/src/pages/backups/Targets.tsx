@@ -21,10 +21,12 @@ function settingsOf({
   keep_deleted_seconds: kept,
   object_lock: lock,
   bandwidth_limit: limit,
+  ignore_takeovers: ignores,
 }: Target): string[] {
   return [
     kept && `Keeps deleted backups for ${periodText(kept)}`,
     lock && "Object Lock",
+    ignores && "Ignores takeovers",
     limit && `At most ${bytes(limit)}/s`,
   ].filter((text) => typeof text === "string");
 }

@@ -7,7 +7,6 @@ import {
   FormDialog,
   Loaded,
   SelectField,
-  TextAreaField,
   TextField,
   type FormValues,
 } from "../../components";
@@ -15,42 +14,12 @@ import { optionsOf } from "../../components/objects";
 import { nameOf } from "../../format";
 import { useTargets } from "./backup";
 import { timeOfHandover } from "./handOver";
+import { NetworkFields, networksOf } from "./NetworkFields";
 import { fromUnits, inUnits } from "./period";
-import { ExternalNetworkField } from "./RestoreProject";
 import { projectOf, standbysUrl, type Standby } from "./standby";
 
 const minute = 60;
 const usualMaxAge = 15 * minute;
-
-function NetworkFields({ standby }: { standby?: Standby }) {
-  return (
-    <>
-      <TextAreaField
-        label="Networks"
-        name="networks"
-        rows={2}
-        placeholder="lan=lan-site-2"
-        defaultValue={Object.entries(standby?.networks ?? {})
-          .map((pair) => pair.join("="))
-          .join("\n")}
-        hint="Provider and shared networks that have another name here. One on each line: there=here."
-      />
-      <ExternalNetworkField defaultValue={standby?.external_network} />
-    </>
-  );
-}
-
-function networksOf(v: FormValues) {
-  const lines = v.text("networks").split("\n");
-  const pairs = lines
-    .filter((line) => line.trim())
-    .map((line) => {
-      const [, there, here] = /^\s*(\S.*?)\s*=\s*(\S.*?)\s*$/.exec(line) ?? [];
-      if (!there || !here) throw new Error(`The line "${line}" is not of the form there=here.`);
-      return [there, here] as const;
-    });
-  return { networks: Object.fromEntries(pairs), external_network: v.optional("external_network") };
-}
 
 function SourceFields() {
   return (

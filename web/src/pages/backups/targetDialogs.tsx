@@ -78,6 +78,14 @@ function PolicyFields({ target, s3, readOnly }: { target?: Target; s3: boolean; 
         defaultValue={target?.bandwidth_limit ? inUnits(target.bandwidth_limit, MiB) : ""}
         hint="For each host's backups, copies and verifications. Restores have no limit."
       />
+      {target && readOnly && (
+        <CheckField
+          label="Ignore takeovers"
+          name="ignore_takeovers"
+          defaultChecked={target.ignore_takeovers}
+          hint="The other cluster cannot stop servers here. If it takes one over, that server runs twice."
+        />
+      )}
       {s3 && !readOnly && <ObjectLockField initial={target?.object_lock} />}
     </>
   );
@@ -85,7 +93,7 @@ function PolicyFields({ target, s3, readOnly }: { target?: Target; s3: boolean; 
 
 function policyOf(v: FormValues, old?: Target): Schemas["BackupTargetRequest"] {
   const bandwidth = { bandwidth_limit: fromUnits(v.number("bandwidth"), MiB, old?.bandwidth_limit) };
-  if (old?.read_only) return bandwidth;
+  if (old?.read_only) return { ...bandwidth, ignore_takeovers: v.checked("ignore_takeovers") };
   const days = v.number("keep_deleted");
   const kept = days === undefined ? undefined : fromUnits(days, day, old?.keep_deleted_seconds);
   return {
