@@ -40,10 +40,11 @@ type ReportBackupTarget struct {
 	Node NodeID `json:"node"`
 
 	// Checked says that the collector has tried the target. Fault is then empty if it works.
-	Checked bool   `json:"checked,omitempty"`
-	Fault   string `json:"fault,omitempty"`
-	Adopted bool   `json:"adopted,omitempty" since:"18"`
-	Disk    string `json:"disk,omitempty" since:"18"`
+	Checked  bool   `json:"checked,omitempty"`
+	Fault    string `json:"fault,omitempty"`
+	Adopted  bool   `json:"adopted,omitempty" since:"18"`
+	Disk     string `json:"disk,omitempty" since:"18"`
+	DataDisk bool   `json:"data_disk,omitempty" since:"19"`
 
 	// Verified and Collected are the times at which a run began, or 0.
 	Verified  Time `json:"verified,omitempty"`
@@ -174,6 +175,7 @@ func (s backupState) reportBackupTarget(o *ReportBackupTarget) ([]string, *Error
 	h := &t.Health
 	if o.Checked {
 		h.Fault, h.Adopted, h.Disk = eventText(o.Fault, maxBackupFault), o.Adopted, clip(o.Disk, maxBackupLocation)
+		h.DataDisk = o.DataDisk
 	}
 	switch {
 	case h.Fault != "" && old.Health.Fault == "":

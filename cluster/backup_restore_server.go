@@ -14,7 +14,8 @@ type RestoreServerBackup struct {
 	// Spec's image and boot source are replaced by those of the backup.
 	Spec Spec `json:"spec"`
 
-	// Server has a new volume for each of the backup's, in the same order, and no node.
+	// Server has a new volume for each of the backup's, in the same order, and no node. Since
+	// CommandSet19, an existing volume can stand for a saved multiattach one, and keeps its data.
 	Server NewInstance `json:"server"`
 
 	// Root, if set, is a new volume that takes the place of the server's own root disk. Apply chooses
@@ -197,8 +198,11 @@ func (s backupState) restoreAsNewServer(b *Backup, o *RestoreServerBackup) ([]st
 	if len(o.Server.Volumes) != len(b.Saved.Volumes) {
 		return nil, Errorf(Invalid, "The server needs one new volume for each of the backup's %d.", len(b.Saved.Volumes))
 	}
+	var shared []RestoredVolume
 	for i, nv := range o.Server.Volumes {
-		if err := checkNewRestoredVolume(b, b.Saved.Volumes[i].ID, nv); err != nil {
+		if saved := &b.Saved.Volumes[i]; nv.New == nil && nv.Existing != "" && saved.Traits.Multiattach && s.t.allKnow(CommandSet19) {
+			shared = append(shared, RestoredVolume{Disk: string(saved.ID), Volume: nv.Existing})
+		} else if err := checkNewRestoredVolume(b, b.Saved.Volumes[i].ID, nv); err != nil {
 			return nil, err
 		}
 	}
@@ -211,6 +215,9 @@ func (s backupState) restoreAsNewServer(b *Backup, o *RestoreServerBackup) ([]st
 		s.markRestored(r, made.Clone(), RestoredVolume{Disk: RootDiskID, New: true})
 	}
 	for i, nv := range o.Server.Volumes {
+		if nv.New == nil {
+			continue
+		}
 		made, _ := s.t.volumes.Get(nv.New.ID)
 		v, saved := made.Clone(), &b.Saved.Volumes[i]
 		v.Traits.ReadOnly, v.Traits.ModeSaid = saved.Traits.ReadOnly, saved.Traits.ModeSaid
@@ -220,7 +227,7 @@ func (s backupState) restoreAsNewServer(b *Backup, o *RestoreServerBackup) ([]st
 	in := made.Clone()
 	r.Server.Boot.Layout = in.Spec.Boot.Layout // It has the names of the disks by now.
 	r.Server.applyTo(in)
-	in.Platform.Slots = s.t.restoredSlots(b.Saved, in, r.Volumes)
+	in.Platform.Slots = s.t.restoredSlots(b.Saved, in, append(shared, r.Volumes...))
 	if b.Kind == BackupOfServer && s.t.allKnow(TakePlaceCommands) {
 		in.RestoredFrom = b.ID
 	}

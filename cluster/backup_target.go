@@ -89,7 +89,9 @@ type BackupTargetHealth struct {
 	Adopted bool `json:"adopted,omitempty" since:"18"` // the fault is that another cluster owns it; see IsAdopted
 
 	// Disk identifies the disk or the file server of a directory, as the collector has last seen it.
-	Disk string `json:"disk,omitempty" since:"18"`
+	// DataDisk says that the collector's data directory is on that disk too.
+	Disk     string `json:"disk,omitempty" since:"18"`
+	DataDisk bool   `json:"data_disk,omitempty" since:"19"`
 
 	CollectFault string `json:"collect_fault,omitempty"` // why the last garbage collection failed
 

@@ -52,7 +52,7 @@ func (r *restorer) restoreProject(fields string) (result clusterapi.ProjectResto
 		var res map[string]clusterapi.ProjectRestore
 		r.send("POST", "/cluster/v1/backup-targets/t/restore-project", `{"project_restore":{`+fields+`}}`, &res, 202)
 		result = res["project_restore"]
-		return !strings.Contains(fmt.Sprint(result.Items), "restoring")
+		return !strings.Contains(fmt.Sprint(result.Items), "restoring") && !strings.Contains(fmt.Sprint(result.Items), "waiting")
 	})
 	if len(result.Items) != 2 || result.Items[0].Status != "restored" || result.Items[1].Status != "restored" {
 		r.t.Fatalf("the result is %+v", result)
@@ -120,6 +120,33 @@ func TestRestoreProject_InASecondCluster(t *testing.T) {
 			r.checkAndEndDrill(result)
 		}
 	}
+}
+
+// Two servers share a volume, and each one's backup has it. The restored servers share one volume too.
+func TestRestoreProject_RestoresASharedVolumeOnce(t *testing.T) {
+	testenv.NeedPrograms(t, "qemu-img", "qemu-nbd")
+	l := newLAN(t)
+	r, data := l.restorer(l.first()), noise(1<<20)
+	r.send("POST", "/volume/v3/types", `{"volume_type":{"name":"both","extra_specs":{"multiattach":"<is> True"}}}`, nil, 200)
+	volume := r.volume(fmt.Sprintf(`"size":1,"volume_type":"both","imageRef":%q`, r.upload(r.at, data)))
+	mapping := fmt.Sprintf(`"networks":"none","block_device_mapping_v2":[{"source_type":"volume","destination_type":"volume","uuid":%q}]`, volume)
+	for _, server := range []string{r.server(mapping), r.server(mapping)} {
+		r.save("server", server)
+	}
+	result := r.restoreProject(`"project":"admin","as":"shop"`)
+	var list struct {
+		Volumes []struct {
+			ID          string
+			Attachments []any
+		}
+	}
+	r.becomes(result.Items[0].ID, "ACTIVE")
+	r.becomes(result.Items[1].ID, "ACTIVE")
+	r.send("GET", "/volume/v3/volumes/detail?all_tenants=true&project_id="+result.ProjectID, "", &list, 200)
+	if len(list.Volumes) != 1 || len(list.Volumes[0].Attachments) != 2 {
+		t.Fatalf("the restored volumes are %+v", list.Volumes)
+	}
+	r.holds(list.Volumes[0].ID, "in-use", data)
 }
 
 // The test of an intact backup passes, and that of a damaged one fails. Neither leaves anything behind.

@@ -45,7 +45,7 @@ func (n *node) openBackups(h *host) *backups.Loop {
 	})
 	return backups.New(backups.Config{
 		Node: n.id.Node, Version: n.cfg.Version, Cluster: n.state, Driver: driver, Firmware: firmware, Volumes: h.volumes,
-		Replicas: replicas, Metrics: metrics, Log: n.cfg.Log,
+		DataDir: n.cfg.DataDir, Replicas: replicas, Metrics: metrics, Log: n.cfg.Log,
 	})
 }
 

@@ -35,10 +35,10 @@ type ProjectRestore struct {
 type RestoredItem struct {
 	Kind     string    `json:"kind"` // "server" or "volume"
 	Name     string    `json:"name"`
-	ID       string    `json:"id"` // empty if it was refused
+	ID       string    `json:"id"` // empty if it waits or was refused
 	BackupID string    `json:"backup_id"`
 	Saved    time.Time `json:"saved"`
-	Status   string    `json:"status"` // "restoring", "restored" or "error"
+	Status   string    `json:"status"` // "waiting", "restoring", "restored" or "error"
 	Fault    string    `json:"fault"`
 }
 
@@ -177,6 +177,8 @@ func (c *backupCall) describeRestored(item restore.Item) RestoredItem {
 	switch {
 	case item.Err != nil:
 		out.Status, out.Fault = "error", item.Err.Error()
+	case item.Waiting:
+		out.Status = "waiting"
 	case isServer && in.Status.Fault != nil:
 		out.Status, out.Fault = "error", in.Status.Fault.Message+remedy
 	case isServer && in.Status.VM == cluster.VMBuilding, isVolume && v.Status == cluster.VolumeRestoring:

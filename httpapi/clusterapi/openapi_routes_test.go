@@ -362,7 +362,7 @@ var enums = map[string][]string{
 	"Backup.kind":               {"server", "volume", "cluster"},
 	"Backup.status":             {"creating", "available", "restoring", "deleting", "deleted", "error"},
 	"RestoreTest.status":        {"queued", "running", "passed", "failed"},
-	"RestoredItem.status":       {"restoring", "restored", "error"},
+	"RestoredItem.status":       {"waiting", "restoring", "restored", "error"},
 	"ServerSnapshot.status":     {"creating", "available", "restoring", "moving", "error"},
 	"BackupTarget.status":       {"available", "degraded", "error"},
 }

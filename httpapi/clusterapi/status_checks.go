@@ -133,6 +133,10 @@ func (r *statusReport) checkTargets() {
 			r.add(stepTarget, levelProblem, "kilonova backup target show "+argument(t.Name, t.ID), "Target %s has a fault: %s.", t.Name, strings.TrimSuffix(fault, ".")).
 				about("target_fault", "backup_target", Ref{t.ID, t.Name})
 		}
+		if t.Health.DataDisk && !t.ReadOnly {
+			r.add(stepTarget, levelGap, "kilonova backup target add NAME --s3 URL --default", "Target %s is on the disk of a host's data directory, so its backups are lost with that host.", t.Name).
+				about("target_on_data_disk", "backup_target", Ref{t.ID, t.Name})
+		}
 	}
 	var copies *cluster.BackupSchedule
 	for s := range r.view.BackupSchedulesOf("") {

@@ -190,6 +190,22 @@ func TestStatus_ACopyOnTheSameDiskIsNotOffSite(t *testing.T) {
 	}
 }
 
+// The only target turns out to be on the disk of the server's host. Its backups survive nothing.
+func TestStatus_ATargetOnTheDataDiskIsLostWithTheHost(t *testing.T) {
+	a := newProtectedServer(t)
+	target, _ := a.Local().BackupTarget("")
+	a.runSchedule("nightly", "1")
+	a.endBackups("")
+	for onDataDisk, want := range map[bool]string{false: "restore", true: "lost"} {
+		a.Must(&cluster.ReportBackupTarget{ID: target.ID, Node: target.Collector, Checked: true, Disk: "sda", DataDisk: onDataDisk})
+		body := a.as("admin", 200, "GET /status", "")
+		a.wantText(body, `"host_loss":{"outcome":"`+want, `"cluster_loss":{"outcome":"`+want)
+		if strings.Contains(body, "target_on_data_disk") != onDataDisk {
+			t.Errorf("the status is %s", body)
+		}
+	}
+}
+
 // The HA server of a drill has no replica, and its volume no backup.
 func TestCheck_LeavesOutDrills(t *testing.T) {
 	a := newProtectedServer(t)

@@ -88,7 +88,7 @@ func (r *projectRestoreFlags) run(cmd *cobra.Command, l *clusterClient, args []s
 		}
 		result = res["project_restore"]
 		for _, item := range result.Items {
-			if item.Status == "restoring" {
+			if item.Status == "restoring" || item.Status == "waiting" {
 				restoring, started[item.ID] = append(restoring, item), true
 			}
 		}

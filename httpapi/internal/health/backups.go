@@ -19,10 +19,25 @@ func (j *Judge) addBackups(d *Disk, backups []*cluster.Backup, timeline cluster.
 		return
 	}
 	newest := backups[0]
-	d.LastBackup, d.onTarget = max(d.LastBackup, newest.DataTime()), max(d.onTarget, j.restorableUntil(newest, timeline))
+	if newest.DataTime() >= d.LastBackup {
+		d.LastBackup, d.backupHost = newest.DataTime(), j.hostOfTarget(newest.Target)
+	}
+	backups = slices.DeleteFunc(slices.Clone(backups), func(b *cluster.Backup) bool { return j.hostOfTarget(b.Target) != "" })
+	if len(backups) > 0 {
+		d.onTarget = max(d.onTarget, j.restorableUntil(backups[0], timeline))
+	}
 	if i := slices.IndexFunc(backups, func(b *cluster.Backup) bool { return j.isOffSite(b, newest) }); i >= 0 {
 		d.OffSiteCopy = max(d.OffSiteCopy, backups[i].DataTime())
 	}
+}
+
+// hostOfTarget returns the node whose data directory shares a disk with a target, or "". Such a target is lost
+// with that node.
+func (j *Judge) hostOfTarget(id string) cluster.NodeID {
+	if t, ok := j.View.BackupTarget(id); ok && t.Health.DataDisk {
+		return t.Collector
+	}
+	return ""
 }
 
 // isOffSite reports whether a backup would outlive the target of its original, or else that of the newest backup.

@@ -51,7 +51,8 @@ type Disk struct {
 
 	HostLoss Loss
 
-	onTarget cluster.Time // see restorableUntil
+	onTarget   cluster.Time   // see restorableUntil
+	backupHost cluster.NodeID // that LastBackup is lost with; see hostOfTarget
 }
 
 // ClusterLoss returns what it costs to bring the disk back from its backups alone.
@@ -180,11 +181,16 @@ func (j *Judge) lossOf(d *Disk, way *serverReturn) Loss {
 		return Loss{Outcome: Intact}
 	case !shared && way.replica.Condition == cluster.CopyGood && (way.plan.Way == cluster.ReturnFromReplica || j.View.Stays(way.server) == ""):
 		return Loss{Outcome: Intact}
-	case j.planRestores(way, v):
+	case j.planRestores(way, v) && (way.plan.Way != cluster.ReturnFromBackup || !d.losesBackupWithHost()):
 		return Loss{Restore, way.plan.Data}
+	}
+	if d.losesBackupWithHost() {
+		return d.ClusterLoss()
 	}
 	return restoreOf(d.LastBackup)
 }
+
+func (d *Disk) losesBackupWithHost() bool { return d.backupHost != "" && d.backupHost == d.Copy.Node }
 
 // planRestores reports whether the replacement of a server's host would bring back older data of a disk.
 func (j *Judge) planRestores(way *serverReturn, v *cluster.Volume) bool {

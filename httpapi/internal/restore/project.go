@@ -2,6 +2,7 @@ package restore
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -36,8 +37,9 @@ type ProjectResult struct {
 // Item is a server or a volume of a project.
 type Item struct {
 	Backup  *cluster.Backup
-	ID      string // empty if Err is set
+	ID      string // empty if Waiting or Err is set
 	Existed bool
+	Waiting bool // for a shared volume; a later repetition creates it
 	Err     error
 }
 
@@ -67,10 +69,7 @@ func Project(view *cluster.View, commit Commit, req *ProjectRequest) (*ProjectRe
 	if err := r.ensureNetworking(); err != nil {
 		return nil, err
 	}
-	result := &ProjectResult{Project: r.project}
-	for _, b := range r.servers {
-		result.Items = append(result.Items, r.ensureServer(b))
-	}
+	result := &ProjectResult{Project: r.project, Items: r.ensureServers()}
 	for _, b := range r.volumes {
 		result.Items = append(result.Items, r.ensureVolume(b))
 	}
@@ -138,7 +137,9 @@ func (r *projectRestore) chooseBackups() {
 		}
 		r.servers = append(r.servers, b)
 		for _, v := range b.Saved.Volumes {
-			withServer[string(v.ID)] = b
+			if other := withServer[string(v.ID)]; other == nil || b.Times.Data > other.Times.Data {
+				withServer[string(v.ID)] = b
+			}
 		}
 	}
 	for _, v := range slices.Concat(r.saved.Volumes, r.saved.Outliving) {
@@ -211,12 +212,14 @@ func (r *projectRestore) findServer(source string) (*cluster.Instance, bool) {
 	return nil, false
 }
 
-func (r *projectRestore) ensureServer(b *cluster.Backup) Item {
+func (r *projectRestore) ensureServer(b *cluster.Backup, refused map[cluster.VolumeID]string) Item {
 	in, existed := r.findServer(b.Source.ID)
 	if existed && in.Mode.Reclaim != 0 {
 		return Item{Backup: b, Err: cluster.Errorf(cluster.Conflict, "Server %s is deleted, but not yet reclaimed. Restore it, or force its deletion.", in.ID)}
 	} else if !existed {
-		if err := r.createServer(b); err != nil {
+		if err := r.createServer(b, refused); errors.Is(err, errAwaitsVolume) {
+			return Item{Backup: b, Waiting: true}
+		} else if err != nil {
 			return Item{Backup: b, Err: err}
 		}
 		var found bool
@@ -243,7 +246,7 @@ func (r *projectRestore) noteAddresses(owner string, id cluster.PortID, saved cl
 	}
 }
 
-func (r *projectRestore) createServer(b *cluster.Backup) error {
+func (r *projectRestore) createServer(b *cluster.Backup, refused map[cluster.VolumeID]string) error {
 	if r.isolated { // The server's backup may be older than the project's description.
 		if err := r.ensureNetworksOf(b.Saved.Server.Ports); err != nil {
 			return err
@@ -257,14 +260,15 @@ func (r *projectRestore) createServer(b *cluster.Backup) error {
 	for i, v := range op.Server.Volumes {
 		v.New.Metadata = marked(v.New.Metadata, string(b.Saved.Volumes[i].ID))
 	}
+	if err := r.shareVolumes(op, b, refused); err != nil {
+		return err
+	}
 	return r.do(op)
 }
 
 func (r *projectRestore) ensureVolume(b *cluster.Backup) Item {
-	for v := range r.view.VolumesIn(r.project) {
-		if string(v.ID) == b.Source.ID || v.Metadata[keyRestoredFrom] == b.Source.ID {
-			return Item{Backup: b, ID: string(v.ID), Existed: true}
-		}
+	if v, ok := r.findVolume(b.Source.ID); ok {
+		return Item{Backup: b, ID: string(v.ID), Existed: true}
 	}
 	op, err := r.planner(b).ToNewVolume("", "")
 	if err == nil {

@@ -122,12 +122,13 @@ func (c *collector) probe(ctx context.Context, view *cluster.View, t *cluster.Ba
 		return err
 	})
 	c.probed = time.Now()
-	report := cluster.ReportBackupTarget{Checked: true, Disk: t.Health.Disk}
+	report := cluster.ReportBackupTarget{Checked: true, Disk: t.Health.Disk, DataDisk: t.Health.DataDisk}
 	if err == nil && view.AllKnow(cluster.TimelineCommands) {
 		report.Disk = shareddir.DiskOf(c.cfg.Node, t.Dir)
+		report.DataDisk = report.Disk != "" && report.Disk == shareddir.DiskOf(c.cfg.Node, c.cfg.DataDir) && view.AllKnow(cluster.CommandSet19)
 	}
 	sameFault := (err != nil) == (t.Health.Fault != "") && (err == nil || c.describe(view, err) == t.Health.Fault)
-	if sameFault && report.Disk == t.Health.Disk || ctx.Err() != nil {
+	if sameFault && report.Disk == t.Health.Disk && report.DataDisk == t.Health.DataDisk || ctx.Err() != nil {
 		return nil
 	}
 	if err != nil {

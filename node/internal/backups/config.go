@@ -23,6 +23,7 @@ type Volumes interface {
 type Config struct {
 	Node     cluster.NodeID
 	Version  string // of this build, for backups of the cluster's state
+	DataDir  string // of this node
 	Cluster  loop.Cluster
 	Driver   virt.Backups       // nil if the hypervisor cannot read disks
 	Firmware virt.FirmwareFiles // nil if guests have no such state

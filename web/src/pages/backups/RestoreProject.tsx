@@ -122,7 +122,7 @@ function updated(item: Item, objects: Restored[]): Item {
   };
 }
 
-const tones = { restoring: "busy", restored: "good", error: "bad" } as const;
+const tones = { waiting: "warn", restoring: "busy", restored: "good", error: "bad" } as const;
 
 function Items({ items }: { items: Item[] }) {
   const rows = items.map((item) => ({ id: item.backup_id, item }));
