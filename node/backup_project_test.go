@@ -129,8 +129,13 @@ func TestRestoreProject_RestoresASharedVolumeOnce(t *testing.T) {
 	r, data := l.restorer(l.first()), noise(1<<20)
 	r.send("POST", "/volume/v3/types", `{"volume_type":{"name":"both","extra_specs":{"multiattach":"<is> True"}}}`, nil, 200)
 	volume := r.volume(fmt.Sprintf(`"size":1,"volume_type":"both","imageRef":%q`, r.upload(r.at, data)))
-	mapping := fmt.Sprintf(`"networks":"none","block_device_mapping_v2":[{"source_type":"volume","destination_type":"volume","uuid":%q}]`, volume)
-	for _, server := range []string{r.server(mapping), r.server(mapping)} {
+	servers := []string{r.server(`"config_drive":true`), r.server(`"config_drive":true`)}
+	r.microversion = "compute 2.60"
+	for _, server := range servers {
+		r.post("/servers/"+server+"/os-volume_attachments", fmt.Sprintf(`{"volumeAttachment":{"volumeId":%q}}`, volume), nil, 200)
+		r.holds(volume, "in-use", data)
+	}
+	for _, server := range servers {
 		r.save("server", server)
 	}
 	result := r.restoreProject(`"project":"admin","as":"shop"`)

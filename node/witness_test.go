@@ -17,6 +17,8 @@ import (
 
 // administrator is a client of the API of a node, with the password that init wrote.
 type administrator struct {
+	microversion string // such as "compute 2.60"; may be empty
+
 	t     *testing.T
 	token string
 	http  http.Client
@@ -52,6 +54,9 @@ func (a *administrator) call(at *running, method, path, contentType string, body
 	}
 	req.Header.Set("X-Auth-Token", a.token)
 	req.Header.Set("Content-Type", contentType)
+	if a.microversion != "" {
+		req.Header.Set("OpenStack-API-Version", a.microversion)
+	}
 	res, err := a.http.Do(req)
 	if err != nil {
 		a.t.Fatal(err)

@@ -6108,6 +6108,9 @@ components:
           type: string
         id:
           type: string
+        ignore_takeovers:
+          description: The cluster that writes to the target [cannot stop servers here](../operations/second-site-disaster.md#after-an-attack).
+          type: boolean
         keep_deleted_seconds:
           description: How long a deleted backup can be [recovered](../operations/backups-protection.md). The default is 7 days, and 0 keeps none.
           format: int64
@@ -6198,6 +6201,7 @@ components:
         - keep_deleted_seconds
         - object_lock
         - bandwidth_limit
+        - ignore_takeovers
       type: object
     BackupTargetDay:
       properties:
@@ -6229,6 +6233,8 @@ components:
         for_copies_of:
           description: A target whose recovery key the new one gets. Only POST sets it.
           type: string
+        ignore_takeovers:
+          type: boolean
         keep_deleted_seconds:
           format: int64
           type: integer
@@ -8239,6 +8245,10 @@ components:
           type: boolean
         external_network:
           type: string
+        networks:
+          additionalProperties:
+            type: string
+          type: object
         project:
           type: string
       required:
@@ -9415,6 +9425,7 @@ components:
           type: string
         status:
           enum:
+            - waiting
             - restoring
             - restored
             - error

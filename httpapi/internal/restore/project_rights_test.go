@@ -47,6 +47,11 @@ func (s *secondSite) firstPort(item Item) (*cluster.Instance, *cluster.Port) {
 func TestProject_FromAReadOnlyTargetHasAMembersRights(t *testing.T) {
 	s := newSecondSite(t, cluster.CommandVersion)
 	m, b := s.greedyBackup()
+	m.Project.Limits[cluster.QuotaInstances] = 1000
+	old, _ := s.view().Quota("shop")
+	quota := *old
+	quota.Limits = map[cluster.QuotaName]int64{cluster.QuotaInstances: 3}
+	s.must(&cluster.PutQuota{Quota: quota})
 	result := s.restoreProject(&ProjectRequest{Backups: []*cluster.Backup{b}, Saved: m.Project})
 	in, port := s.firstPort(result.Items[0])
 	if !port.PortSecurity || port.FixedIPs[0].Address == "10.1.0.1" || len(in.Spec.Flavor.ExtraSpecs) > 0 {
@@ -55,7 +60,7 @@ func TestProject_FromAReadOnlyTargetHasAMembersRights(t *testing.T) {
 	if _, taken := s.view().AddressTaken("blue-net-v4", "10.0.0.9"); taken {
 		t.Error("the project has a port on another project's network")
 	}
-	if s.view().Limit("shop", cluster.QuotaCores) == cluster.Unlimited {
+	if s.view().Limit("shop", cluster.QuotaInstances) != 3 {
 		t.Error("the backup has raised the project's quota")
 	}
 	for _, word := range []string{"port security", "SNAT", "pci_passthrough:alias", "port vip"} {

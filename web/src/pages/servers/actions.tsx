@@ -118,7 +118,13 @@ const data: Lifecycle[] = [
     dialog: dialogs.Rescue,
   },
   { label: "Leave rescue mode", states: "rescued", body: { unrescue: null } },
-  { label: "Rebuild", states: "active stopped error", danger: true, needsUnlock: true, dialog: dialogs.Rebuild },
+  {
+    label: "Rebuild",
+    states: "active stopped error",
+    danger: true,
+    needsUnlock: true,
+    dialog: dialogs.Rebuild,
+  },
 ];
 
 const move: Lifecycle[] = [
@@ -207,7 +213,9 @@ export function useServerActions(): (server: Server) => Action[] {
       danger: action.danger,
       disabled:
         (action.unsupported?.(server) && `The hypervisor of ${nameOf(server)} cannot do this.`) ||
-        (server.locked && (isAdmin ? action.needsUnlock : !action.despiteLock) && `${nameOf(server)} is locked.`) ||
+        (server.locked &&
+          (isAdmin ? action.needsUnlock : !action.despiteLock) &&
+          `${nameOf(server)} is locked.`) ||
         (!!task && !action.duringTask && `${nameOf(server)} is busy: ${plainState(task)}.`),
       run: () => run(action, server),
     }));
