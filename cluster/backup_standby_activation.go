@@ -96,9 +96,6 @@ func (s backupState) activateStandby(o *ActivateStandby) ([]string, *Error) {
 			s.endUpdate(m.ID)
 		}
 	}
-	if asked.Before != 0 { // Whoever has spoilt the later backups may still control the first site.
-		s.ignoreTakeoversFrom(sb.Target)
-	}
 	sb.Problems, sb.Activation = nil, &StandbyActivation{
 		Servers: asked.Servers, Mapping: asked.Mapping, By: asked.By, Now: asked.Now, Before: asked.Before, NotBefore: asked.NotBefore,
 		Number: s.t.meta.Index, Began: s.t.meta.Time,
@@ -147,6 +144,9 @@ func (s backupState) releaseStandbyMember(o *ReleaseStandbyMember) ([]string, *E
 	a.Released, sb.Activation = append(slices.Clone(a.Released), InstanceID(m.ID)), &a
 	if err := s.releaseServer(m, o, a.By); err != nil {
 		return nil, err
+	}
+	if a.Before != 0 { // Whoever has corrupted the later backups may still control the first site.
+		s.ignoreTakeoversFrom(sb.Target)
 	}
 	if err := s.announceTakeover(InstanceID(m.ID)); err != nil {
 		s.advanceActivation(sb, &ReportStandby{Notes: []string{"The first site cannot learn of the activation until the project is backed up here. " + err.Message}})

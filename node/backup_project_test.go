@@ -135,6 +135,10 @@ func TestRestoreProject_RestoresASharedVolumeOnce(t *testing.T) {
 		r.post("/servers/"+server+"/os-volume_attachments", fmt.Sprintf(`{"volumeAttachment":{"volumeId":%q}}`, volume), nil, 200)
 		r.holds(volume, "in-use", data)
 	}
+	r.post("/servers/"+servers[0]+"/action", `{"os-stop":null}`, nil, 202)
+	r.post("/servers/"+servers[1]+"/action", `{"os-stop":null}`, nil, 202)
+	r.becomes(servers[0], "SHUTOFF")
+	r.becomes(servers[1], "SHUTOFF")
 	for _, server := range servers {
 		r.save("server", server)
 	}

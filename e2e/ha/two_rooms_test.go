@@ -59,6 +59,7 @@ func (r *twoRooms) setUp(external harness.Network) {
 	private := r.NewPrivateNetwork("private", "10.0.1.0/24")
 	r.NewRouter("router", external, private.Subnet)
 	ping := r.NewSecurityGroup("ping", harness.Object{"protocol": "icmp"})
+	r.Kilonova(r.witness, "cluster", "settings", "--survive", "host")
 	for i, room := range r.rooms {
 		for _, n := range r.rooms[1-i] { // The replica then begins in the guest's own room.
 			r.SetEnabled(r.witness, n, false)
@@ -74,8 +75,8 @@ func (r *twoRooms) setUp(external harness.Network) {
 			r.SetEnabled(r.witness, n, true)
 		}
 	}
-	r.awaitStatus("lost", "All copies are in one zone: guest0, guest1.")
-	r.Kilonova(r.witness, "cluster", "settings", "--survive", "zone", "--reserve-nodes", "1")
+	r.awaitStatus("lost", "guest1")
+	r.Kilonova(r.witness, "cluster", "settings", "--survive", "zone")
 	r.awaitStatus("failover", "would restart in another zone, with all data")
 	r.answer()
 }

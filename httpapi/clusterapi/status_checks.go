@@ -133,6 +133,11 @@ func (r *statusReport) checkTargets() {
 			r.add(stepTarget, levelProblem, "kilonova backup target show "+argument(t.Name, t.ID), "Target %s has a fault: %s.", t.Name, strings.TrimSuffix(fault, ".")).
 				about("target_fault", "backup_target", Ref{t.ID, t.Name})
 		}
+		if t.Policy.IgnoreTakeovers {
+			r.add(stepTarget, levelGap, "kilonova backup target set "+argument(t.Name, t.ID)+" --ignore-takeovers=false",
+				"Takeovers on target %s are ignored, so a server that its cluster takes over would run twice.", t.Name).
+				about("takeovers_ignored", "backup_target", Ref{t.ID, t.Name})
+		}
 		if t.Health.DataDisk && !t.ReadOnly {
 			r.add(stepTarget, levelGap, "kilonova backup target add NAME --s3 URL --default", "Target %s is on the disk of a host's data directory, so its backups are lost with that host.", t.Name).
 				about("target_on_data_disk", "backup_target", Ref{t.ID, t.Name})

@@ -108,11 +108,16 @@ func TestPlanner_LimitsAnAdministratorsRestoreFromAReadOnlyTarget(t *testing.T) 
 func TestStandby_IgnoresTakeoversAfterSteppingBack(t *testing.T) {
 	for _, stepsBack := range []bool{false, true} {
 		s := newSecondSite(t, cluster.CommandVersion)
-		s.follow(s.serverBackup())
-		s.wantStarted(s.activate(cluster.NetworkMapping{}))
+		m := s.serverBackup()
+		s.follow(m)
+		activation := asked(cluster.NetworkMapping{})
 		if stepsBack {
-			s.must(&cluster.ActivateStandby{ID: "sb", Activation: cluster.StandbyActivation{Before: s.now}})
+			activation.Now, activation.Before = false, s.now
 		}
+		s.must(&cluster.ActivateStandby{ID: "sb", Activation: activation})
+		s.must(&cluster.DescribeStandby{ID: "sb", Saved: m.Project, Activation: s.standby().Activation.Number})
+		s.settle()
+		s.wantStarted(s.standby())
 		claim := s.serverBackup()
 		claim.Backup.Saved.Server.Takeovers = 9
 		if err := s.scan(claim); err != nil {

@@ -52,8 +52,6 @@ func (r *projectRestore) shareVolumes(op *cluster.RestoreServerBackup, b *cluste
 		case !exists && refused[saved.ID] != "":
 			return cluster.Errorf(cluster.Conflict, "Its volume %s comes with the server %s, which was not created.", name, refused[saved.ID])
 		case !exists:
-		case r.isolated: // Its data is never written to a file that a second guest could open.
-			r.note("In a drill, each server has its own copy of the shared volume %s.", name)
 		case v.Unrestored() && v.Restore == "":
 			return cluster.Errorf(cluster.Conflict, "Its volume %s could not be restored. Delete that, and run the restore again.", name)
 		case v.Restore != "":
