@@ -133,7 +133,7 @@ func (d *Driver) defineLayers(ctx context.Context, dom rpc.Domain, all map[virt.
 	if err != nil {
 		return err
 	}
-	if saved, err := d.hasSaved(ctx, dom); err != nil || !saved || d.cutShort(dom) {
+	if saved, err := d.hasUsableMemory(ctx, dom); err != nil || !saved {
 		return err
 	}
 	text, err = ask(ctx, d.rpc, "read saved definition", func(l *rpc.Libvirt) (string, error) {

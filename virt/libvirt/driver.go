@@ -109,6 +109,7 @@ type testSettings struct {
 type domainLocks struct {
 	nicLocks   instanceLocks // of changes of cards, and of starts: what was decided last is done last
 	mirrorEnds instanceLocks // held while mirrors are ended, or must not be
+	saveMarks  sync.Mutex    // see markSave
 	xenStarts  sync.Map      // has the rpc.UUID of each Xen domain that this driver is starting
 }
 

@@ -20,7 +20,7 @@ func (d *Driver) Domains(ctx context.Context) ([]virt.Domain, error) {
 	if err != nil {
 		return nil, err
 	}
-	saved, err := d.saved(ctx)
+	saved, err := d.withUsableMemory(ctx, records)
 	if err != nil {
 		return nil, err
 	}
@@ -30,7 +30,7 @@ func (d *Driver) Domains(ctx context.Context) ([]virt.Domain, error) {
 		if d.crash.terminated(r) {
 			reason = int32(rpc.DomainShutoffCrashed)
 		}
-		hasMemory := saved[r.dom.UUID] && !d.cutShort(r.dom)
+		hasMemory := saved[r.dom.UUID]
 		if hasMemory && state == rpc.DomainShutoff && rpc.DomainShutoffReason(reason) == rpc.DomainShutoffCrashed {
 			reason = int32(rpc.DomainShutoffSaved) // libvirtd died after it had saved the memory and ended QEMU.
 		}

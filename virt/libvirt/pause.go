@@ -177,13 +177,16 @@ func (d *Driver) save(ctx context.Context, id cluster.InstanceID) error {
 		return err
 	}
 	defer saved()
+	if err := d.markSave(dom); err != nil {
+		return err
+	}
 	err = d.saveWithChanges(ctx, dom, func() error {
 		return d.slowly(ctx, "save domain", func(l *rpc.Libvirt) error {
 			return l.DomainManagedSave(dom, uint32(rpc.DomainSaveRunning)) // so that Start lets it go on, paused or not
 		})
 	})
 	if err == nil {
-		return d.keepSaved(ctx, dom)
+		return errors.Join(d.unmarkSave(dom), d.keepSaved(ctx, dom))
 	}
 	if fromLibvirt(err) && !errors.Is(err, virt.ErrNotFound) {
 		if on, lookErr := d.active(ctx, dom); lookErr == nil && !on {

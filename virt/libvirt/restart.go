@@ -52,7 +52,7 @@ func (d *Driver) startMirrored(ctx context.Context, id cluster.InstanceID, socke
 
 // onWithMirrors starts a domain that was just seen off. Somebody else may start it first, or let it go on: then it may have written before it was mirrored, and is left to run.
 func (d *Driver) onWithMirrors(ctx context.Context, id cluster.InstanceID, dom rpc.Domain, sockets map[virt.DiskID]string, mirrored func()) error {
-	restores, err := d.hasSaved(ctx, dom)
+	restores, err := d.hasUsableMemory(ctx, dom)
 	if err != nil {
 		return err
 	}

@@ -87,11 +87,20 @@ func (d *Driver) hasSaved(ctx context.Context, dom rpc.Domain) (bool, error) {
 
 // needSaved gives nil when the domain's memory is on disk.
 func (d *Driver) needSaved(ctx context.Context, dom rpc.Domain) error {
-	has, err := d.hasSaved(ctx, dom)
-	if err == nil && (!has || d.cutShort(dom)) {
+	has, err := d.hasUsableMemory(ctx, dom)
+	if err == nil && !has {
 		return virt.ErrNotRunning
 	}
 	return err
+}
+
+// hasUsableMemory reports whether the domain has saved memory that a start would restore.
+func (d *Driver) hasUsableMemory(ctx context.Context, dom rpc.Domain) (bool, error) {
+	if has, err := d.hasSaved(ctx, dom); err != nil || !has {
+		return false, err
+	}
+	unusable, err := d.memoryUnusable(ctx, dom)
+	return !unusable && err == nil, err
 }
 
 // keepSaved is needSaved, and has the memory outlast a loss of power: libvirt leaves its last word, that the file is whole, to the cache.
@@ -113,16 +122,25 @@ func (d *Driver) keepSaved(ctx context.Context, dom rpc.Domain) error {
 	return nil
 }
 
-// restores tells whether a start of the domain goes on from saved memory. What was cut short makes way: not every libvirt starts a domain beside each such file.
+// restores tells whether a start of the domain goes on from saved memory. It deletes memory that is unusable.
 func (d *Driver) restores(ctx context.Context, dom rpc.Domain) (bool, error) {
-	if !d.cutShort(dom) {
+	if unusable, err := d.memoryUnusable(ctx, dom); err != nil {
+		return false, err
+	} else if !unusable {
 		return d.hasSaved(ctx, dom)
 	}
 	on, err := d.active(ctx, dom)
 	if err != nil || on { // it may be just being written
 		return false, err
 	}
-	return false, d.unsave(ctx, dom)
+	// A save may have ended since the first look.
+	if usable, err := d.hasUsableMemory(ctx, dom); err != nil || usable {
+		return usable, err
+	}
+	if err := errors.Join(d.unsave(ctx, dom), d.syncSavedDir()); err != nil {
+		return false, err
+	}
+	return false, d.unmarkSave(dom)
 }
 
 // unsave throws saved memory away.

@@ -168,3 +168,51 @@ func TestQEMU_RepeatedSaveDeletesTheMemoryOfAGuestThatRanOn(t *testing.T) {
 		t.Errorf("the next start would restore memory that is older than the disks: %+v", d)
 	}
 }
+
+// libvirtd dies during a save, the next one resumes the guest and keeps the file, and then QEMU dies too.
+func TestQEMU_MemoryOfAnUnfinishedSaveIsNotRestored(t *testing.T) {
+	b := newBench(t, nil)
+	b.start()
+	b.must("save", b.driver.Save(b.ctx, b.id))
+	file := b.driver.savedFile(b.dom())
+	b.must("keep the saved memory", os.Link(file, file+".kept"))
+	b.must("resume", b.driver.Start(b.ctx, b.id))
+	dir := b.driver.seen(savedDir)
+	run(t, "chattr", "+i", dir) // The second save fails, and is therefore never seen complete.
+	err := b.driver.Save(b.ctx, b.id)
+	if run(t, "chattr", "-i", dir); err == nil {
+		t.Fatal("the memory was saved to a directory that cannot be written")
+	}
+	b.must("restore the saved memory", os.Rename(file+".kept", file))
+	b.restartLibvirt()
+	b.eventually("libvirt reports a running guest with saved memory", func() bool {
+		has, err := b.driver.hasSaved(b.ctx, b.dom())
+		return err == nil && has && b.seen().Power == virt.PowerRunning
+	})
+	b.must("end QEMU", b.driver.destroy(b.ctx, b.dom()))
+	if d := b.seen(); d.Saved {
+		t.Errorf("memory that is older than the disks counts as saved: %+v", d)
+	}
+	b.must("start", b.driver.Start(b.ctx, b.id))
+	if state, reason, err := b.driver.state(b.ctx, b.dom()); err != nil || state != rpc.DomainRunning || rpc.DomainRunningReason(reason) != rpc.DomainRunningBooted {
+		t.Errorf("the guest has not booted: state %d, reason %d, %v", state, reason, err)
+	}
+}
+
+// The daemon ends during a save, and libvirt completes it. The memory must also outlast a restart of libvirtd.
+func TestQEMU_SaveThatCompletesUnwatchedIsRestored(t *testing.T) {
+	b := newBench(t, nil)
+	b.start()
+	b.must("mark", b.driver.markSave(b.dom()))
+	b.must("save", tell(b.ctx, b.driver.rpc, "save", func(l *rpc.Libvirt) error { return l.DomainManagedSave(b.dom(), 0) }))
+	before, _ := b.count()
+	if d := b.seen(); !d.Saved {
+		t.Fatalf("the domain is listed as %+v, want it saved", d)
+	}
+	b.restartLibvirt()
+	b.eventually("the guest resumes", func() bool { return b.driver.Start(b.ctx, b.id) == nil })
+	b.counted(before + 2)
+	if _, restarted := b.count(); restarted {
+		t.Error("the guest rebooted")
+	}
+}
