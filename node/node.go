@@ -152,7 +152,7 @@ func runOnce(ctx context.Context, cfg Config, failed func(error)) error {
 
 // open opens the parts. close ends those that were opened, also after an error.
 func (n *node) open() error {
-	steps := []func() error{n.openCustomCert, n.openTransport, n.openState, n.mayBegin, n.openGossip, n.openHost, n.openLocalStops}
+	steps := []func() error{n.openCustomCert, n.openTransport, n.openState, n.mayBegin, n.openGossip, n.checkUpgrade, n.openHost, n.openLocalStops}
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return err
@@ -312,15 +312,20 @@ func (n *node) lead(ctx context.Context) {
 	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { n.host.imageReplicator.Run(ctx) })
 	raft := n.state.raft
 	wg.Go(func() { n.grantLeases(ctx) })
 	wg.Go(func() { n.yieldWhenFull(ctx) })
-	wg.Go(func() { n.leadEvents(ctx) })
-	wg.Go(func() { n.leadPoolAlerts(ctx) })
-	wg.Go(func() { n.leadBackups(ctx) })
-	wg.Go(func() { n.watchStandbys(ctx) })
-	wg.Go(func() { n.leadCephFences(ctx) })
+	wg.Go(func() {
+		if !n.awaitFloor(ctx) {
+			return
+		}
+		wg.Go(func() { n.host.imageReplicator.Run(ctx) })
+		wg.Go(func() { n.leadEvents(ctx) })
+		wg.Go(func() { n.leadPoolAlerts(ctx) })
+		wg.Go(func() { n.leadBackups(ctx) })
+		wg.Go(func() { n.watchStandbys(ctx) })
+		wg.Go(func() { n.leadCephFences(ctx) })
+	})
 	wg.Go(func() { n.members.refusals.run(ctx, n.id.Node, raft.View) })
 	members := &raftMembership{raft: raft, self: n.id.Node, hints: n.members.hints, seats: n.cfg.raftSeats(), log: n.cfg.Log}
 	lead.New(lead.Config{
@@ -350,35 +355,19 @@ func (n *node) run(ctx context.Context) error {
 		return err
 	}
 	defer servers.close()
-	wg.Go(func() { n.host.loop.Run(ctx) })
-	wg.Go(func() { n.host.firewall.Run(ctx) })
-	wg.Go(func() { n.host.networking.run(ctx) })
-	wg.Go(func() { n.host.firmware.Run(ctx) })
-	wg.Go(func() { n.host.power.Run(ctx) })
-	wg.Go(func() { n.host.restores.Run(ctx) })
-	wg.Go(func() { n.host.operations.loop.Run(ctx) })
-	wg.Go(func() { n.host.replicas.run(ctx) })
+	// These upgrade or remove a node that is below the floor, or keep this one reachable.
 	wg.Go(func() { n.host.inventory.run(ctx) })
-	wg.Go(func() { n.host.inventory.monitorPools(ctx) })
-	wg.Go(func() { n.host.volumes.Run(ctx) })
-	wg.Go(func() { n.host.setAside.Run(ctx) })
-	wg.Go(func() { n.host.backups.Run(ctx) })
-	wg.Go(func() { n.runSnapshots(ctx) })
-	wg.Go(func() { n.watchRestoreTests(ctx) })
-	wg.Go(func() { n.host.images.RunSweep(ctx, n.state.Read) })
-	wg.Go(func() { n.host.images.RunRepair(ctx) })
-	wg.Go(func() { n.tendCephFence(ctx) })
-	wg.Go(func() { n.runSANFences(ctx) })
-	wg.Go(func() { n.checkBMCs(ctx) })
-	wg.Go(func() { n.runRollHooks(ctx) })
 	wg.Go(func() { n.runLinks(ctx) })
 	wg.Go(func() { n.keepIdentity(ctx) })
 	wg.Go(func() { n.customCert.Run(ctx) })
-	wg.Go(func() { n.watchCertificates(ctx) })
-	wg.Go(func() { n.holdAPIAddress(ctx, servers.serveAPI) })
 	wg.Go(func() { n.maintainClouds(ctx) })
 	wg.Go(func() { n.tuneGC(ctx) })
 	wg.Go(func() { n.watchMembers(ctx) })
+	wg.Go(func() {
+		if n.awaitFloor(ctx) {
+			n.startLoops(ctx, &wg, servers)
+		}
+	})
 	notifySystemd("READY=1")
 	n.cfg.Log.Info("serving", "node", n.id.Node, "name", n.cfg.Name, "api", n.cfg.at(APIPort), "cluster", n.id.ClusterID)
 	select {
@@ -392,4 +381,30 @@ func (n *node) run(ctx context.Context) error {
 		n.transferLeadership()
 		return nil
 	}
+}
+
+// startLoops starts the loops that wait for the floor.
+func (n *node) startLoops(ctx context.Context, wg *sync.WaitGroup, servers *servers) {
+	wg.Go(func() { n.host.loop.Run(ctx) })
+	wg.Go(func() { n.host.firewall.Run(ctx) })
+	wg.Go(func() { n.host.networking.run(ctx) })
+	wg.Go(func() { n.host.firmware.Run(ctx) })
+	wg.Go(func() { n.host.power.Run(ctx) })
+	wg.Go(func() { n.host.restores.Run(ctx) })
+	wg.Go(func() { n.host.operations.loop.Run(ctx) })
+	wg.Go(func() { n.host.replicas.run(ctx) })
+	wg.Go(func() { n.host.inventory.monitorPools(ctx) })
+	wg.Go(func() { n.host.volumes.Run(ctx) })
+	wg.Go(func() { n.host.setAside.Run(ctx) })
+	wg.Go(func() { n.host.backups.Run(ctx) })
+	wg.Go(func() { n.runSnapshots(ctx) })
+	wg.Go(func() { n.watchRestoreTests(ctx) })
+	wg.Go(func() { n.host.images.RunSweep(ctx, n.state.Read) })
+	wg.Go(func() { n.host.images.RunRepair(ctx) })
+	wg.Go(func() { n.tendCephFence(ctx) })
+	wg.Go(func() { n.runSANFences(ctx) })
+	wg.Go(func() { n.checkBMCs(ctx) })
+	wg.Go(func() { n.runRollHooks(ctx) })
+	wg.Go(func() { n.watchCertificates(ctx) })
+	wg.Go(func() { n.holdAPIAddress(ctx, servers.serveAPI) })
 }

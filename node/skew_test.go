@@ -1,9 +1,10 @@
 package node
 
 import (
-	"errors"
+	"context"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -12,55 +13,59 @@ import (
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
-// The nodes of a cluster are upgraded one after the other, and one of them gets another address meanwhile. The command that says so is of the new
-// version: it is not used as long as a node knows only the older one, and then it is. What was acknowledged during all that is there.
+// lastRelease starts three voters that report the command set of the last release.
+func (l *lan) lastRelease() []*running {
+	var all []*running
+	for i := 1; i <= 3; i++ {
+		cfg := l.config(i)
+		cfg.commands = cluster.MinCommandVersion
+		var err error
+		if i == 1 {
+			_, err = Init(cfg)
+		} else {
+			err = Join(l.t.Context(), cfg, all[0].cfg.Bind, l.token(all[0], nil))
+		}
+		if err != nil {
+			l.t.Fatal(err)
+		}
+		all = append(all, l.run(cfg))
+		l.until("the first node leads", func() bool { return all[0].ask(http.MethodGet, "", nil, nil) == nil })
+	}
+	l.until("three voters", func() bool { return all[1].votersUp(3) && all[2].votersUp(3) })
+	return all
+}
+
+func (l *lan) restartWith(r *running, commands uint32) *running {
+	if err := r.stop(); err != nil {
+		l.t.Fatal(err)
+	}
+	cfg := r.cfg
+	cfg.commands = commands
+	return l.run(cfg)
+}
+
+// The nodes of a cluster are upgraded one after the other. A new command is refused until the last one has been, and
+// what was acknowledged meanwhile is there.
 func TestUpgrade_NewCommandsWaitForTheLastNode(t *testing.T) {
 	l := newLAN(t)
-	older := func(i int) Config {
-		cfg := l.config(i)
-		cfg.commands = cluster.RelocateCommands - 1
-		return cfg
+	all := l.lastRelease()
+	w := l.writes(all[1])
+	waits := func() bool {
+		body := map[string]any{"devices": clusterapi.DeviceSelection{Node: "n1", Addresses: []string{"41:00.0"}}}
+		err := all[1].ask(http.MethodPost, "/devices/release", body, nil)
+		return err != nil && strings.Contains(err.Error(), "all nodes are upgraded")
 	}
-	if _, err := Init(older(1)); err != nil {
-		t.Fatal(err)
+	for i := range all {
+		l.until("the new command is refused", waits)
+		all[i] = l.restartWith(all[i], 0)
+		l.until("the node is back", func() bool { return all[i].votersUp(3) })
 	}
-	n1 := l.run(older(1))
-	l.until("the first node leads", func() bool { return n1.ask(http.MethodGet, "", nil, nil) == nil })
-	others := make([]*running, 2)
-	for i := range others {
-		cfg := older(2 + i)
-		if err := Join(t.Context(), cfg, n1.cfg.Bind, l.token(n1, nil)); err != nil {
-			t.Fatal(err)
-		}
-		others[i] = l.run(cfg)
-	}
-	n2, n3 := others[0], others[1]
-	l.until("three voters", func() bool { return n2.votersUp(3) && n3.votersUp(3) })
-	w := l.writes(n2)
-	upgrade := func(r *running, bind string) *running {
-		if err := r.stop(); err != nil {
-			t.Fatal(err)
-		}
-		cfg := r.cfg
-		cfg.commands, cfg.MovedFrom, cfg.Bind = 0, cfg.Bind, bind
-		return l.run(cfg)
-	}
-	n2 = upgrade(n2, n2.cfg.Bind)
-	l.until("the second is back", func() bool { return n2.votersUp(3) && n3.votersUp(3) })
-	was, now := n1.cfg.Bind, l.config(11).Bind
-	n1 = upgrade(n1, now)
-	for end := time.Now().Add(2 * time.Second); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-		if nodes, err := n3.nodes(); err == nil && nodes["n1"].Address != was {
-			t.Fatal("a command was used that one of the nodes does not know")
-		}
-	}
-	n3 = upgrade(n3, n3.cfg.Bind)
-	l.until("all know the new command, and it was used", func() bool { return n3.knows("n1", now) && n2.knows("n1", now) && n1.votersUp(3) })
+	l.until("the new command reaches the log", func() bool { return !waits() })
 	made := w.end()
 	if len(made) == 0 {
 		t.Fatal("nothing was acknowledged meanwhile, so this proves nothing")
 	}
-	for _, r := range []*running{n1, n2, n3} {
+	for _, r := range all {
 		var res struct{ Tokens []clusterapi.Token }
 		if err := r.ask(http.MethodGet, "/tokens", nil, &res); err != nil {
 			t.Fatal(err)
@@ -73,33 +78,47 @@ func TestUpgrade_NewCommandsWaitForTheLastNode(t *testing.T) {
 	}
 }
 
-// A leader that has moved cannot record its address before the last node is upgraded, and that node
-// has to reach the leader to report its upgrade.
-func TestUpgrade_ReachesALeaderThatHasMoved(t *testing.T) {
+// One node reports a command set below the floor. Nothing can be changed, and no other node starts beside it. Once it
+// is stopped the others start, and once it is removed they work again.
+func TestUpgrade_NodeBelowTheFloorIsUpgradedOrRemovedFirst(t *testing.T) {
 	l := newLAN(t)
-	first, second := l.config(1), l.config(2)
-	first.commands, second.commands = cluster.RelocateCommands-1, cluster.RelocateCommands-1
-	if _, err := Init(first); err != nil {
-		t.Fatal(err)
+	all := l.lastRelease()
+	old := l.restartWith(all[2], cluster.MinCommandVersion-1)
+	write := func(r *running) error { return r.ask(http.MethodPost, "/tokens", map[string]any{}, nil) }
+	refuses := func(r *running) func() bool {
+		return func() bool {
+			err := write(r)
+			return err != nil && strings.Contains(err.Error(), "until the node n3 is upgraded")
+		}
 	}
-	n1 := l.run(first)
-	l.until("the first node leads", func() bool { return n1.ask(http.MethodGet, "", nil, nil) == nil })
-	if err := Join(t.Context(), second, first.Bind, l.token(n1, nil)); err != nil {
-		t.Fatal(err)
-	}
-	n2 := l.run(second)
-	l.until("the first node is the only voter", func() bool {
-		nodes, err := n2.nodes()
-		return err == nil && nodes["n2"].State == "up" && nodes["n2"].Part == "spare"
+	l.until("a change is refused", refuses(all[1]))
+	// A start does not replay the last entry of the log, so another one has to follow the old record.
+	old.cfg.Version = "0.5.0"
+	old = l.restartWith(old, cluster.MinCommandVersion-1)
+	l.until("the old node has reported again", func() bool {
+		nodes, err := all[1].nodes()
+		return err == nil && nodes["n3"].Version == "0.5.0"
 	})
-	if err := errors.Join(n2.stop(), n1.stop()); err != nil {
+
+	if err := all[1].stop(); err != nil {
 		t.Fatal(err)
 	}
-	first.commands, second.commands = 0, 0
-	first.MovedFrom, first.Bind = first.Bind, l.config(11).Bind
-	l.run(first)
-	n2 = l.run(second)
-	l.until("the second node knows the new address", func() bool { return n2.knows("n1", first.Bind) })
+	cfg := all[1].cfg
+	cfg.commands = 0
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if err := Run(ctx, cfg); err == nil || !strings.Contains(err.Error(), old.cfg.Bind+" runs") {
+		t.Fatalf("a start beside the old node returned %v", err)
+	}
+
+	if err := old.stop(); err != nil {
+		t.Fatal(err)
+	}
+	all[0] = l.restartWith(all[0], 0)
+	all[1] = l.run(cfg)
+	l.until("a change is still refused", refuses(all[1]))
+	l.until("the old node is removed", func() bool { return all[1].ask(http.MethodDelete, "/nodes/n3?force=true", nil, nil) == nil })
+	l.until("a change is accepted", func() bool { return write(all[1]) == nil })
 }
 
 // writes makes join tokens through a node, again and again, whether it answers or not.

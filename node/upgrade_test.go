@@ -13,9 +13,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/release"
 )
 
@@ -39,6 +41,9 @@ func TestUpgrade_DataDirectoriesOfEveryFormatAreOpened(t *testing.T) {
 			n := l.run(cfg)
 			l.until("it leads", func() bool { return n.knows("fixture", cfg.Bind) })
 			f := fixture{newAdministrator(t, n, n), n, l}
+			if version >= 15 {
+				f.removesSecondNode(version)
+			}
 			f.holds(version)
 			made := f.writesOn()
 			if err := n.stop(); err != nil {
@@ -61,6 +66,9 @@ func TestUpgrade_DataDirectoriesOfEveryFormatAreOpened(t *testing.T) {
 			}
 			if version >= 17 { // Those of the project ruins.
 				creates += 6
+			}
+			if version >= 18 { // Those of the project depot.
+				creates += 2
 			}
 			f.get("/cluster/v1/events?action=server.create", &log)
 			log.Events = slices.DeleteFunc(log.Events, func(e cluster.EventJSON) bool { return e.Action != "server.create" })
@@ -130,6 +138,9 @@ func restoreBackup(t *testing.T, version uint32) {
 	instances := 3
 	if version >= 17 { // The projects ruins and shop have six more.
 		instances += 6
+	}
+	if version >= 18 { // The project depot has two.
+		instances += 2
 	}
 	if head.Commands != version || head.Instances != instances {
 		t.Errorf("the backup's header is %+v", head)
@@ -312,10 +323,14 @@ func (f *fixture) holds(version uint32) {
 		f.restoresLostVolume()
 		f.activatesStandby()
 	}
+	if version >= 18 {
+		f.holdsLogTail()
+	}
 }
 
-// holdsCopies looks for the replica of a server, and rolls another back to the release's snapshot.
-func (f *fixture) holdsCopies() {
+// removesSecondNode removes the node that is never upgraded, after a look at its replica. Until then, the cluster
+// of a release below the floor refuses changes.
+func (f *fixture) removesSecondNode(version uint32) {
 	f.t.Helper()
 	var runs struct{ Servers []struct{ ID string } }
 	f.get("/compute/v2.1/servers?name=runs", &runs)
@@ -323,6 +338,47 @@ func (f *fixture) holdsCopies() {
 	if f.get("/cluster/v1/instances/"+runs.Servers[0].ID+"/replica", &replica); !bytes.Contains(replica, []byte(`"second"`)) {
 		f.t.Errorf("the replica is %s", replica)
 	}
+	if version < cluster.MinCommandVersion {
+		f.lan.until("a change is refused", func() bool {
+			err := f.at.ask(http.MethodPost, "/tokens", map[string]any{}, nil)
+			return err != nil && strings.Contains(err.Error(), "until the node second is upgraded")
+		})
+	}
+	f.lan.until("the node is confirmed dead", func() bool { return f.at.ask(http.MethodPost, "/nodes/second/confirm-dead", nil, nil) == nil })
+	if err := f.at.ask(http.MethodDelete, "/nodes/second?force=true", nil, nil); err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+// holdsLogTail looks for what only the entries after the newest snapshot have, and checks the state that they leave.
+func (f *fixture) holdsLogTail() {
+	f.t.Helper()
+	var churn struct {
+		Servers []struct{ Metadata map[string]string }
+	}
+	if f.get("/compute/v2.1/servers/detail?all_tenants=1&name=churn", &churn); len(churn.Servers) != 1 || churn.Servers[0].Metadata["round"] != "1000" {
+		f.t.Errorf("the server that the log changes is %+v", churn.Servers)
+	}
+	var list struct{ Ports []struct{ Name string } }
+	f.get("/network/v2.0/ports", &list)
+	var names []string
+	for _, p := range list.Ports {
+		if strings.HasPrefix(p.Name, "tail-") {
+			names = append(names, p.Name)
+		}
+	}
+	if !slices.Equal(names, []string{"tail-999"}) {
+		f.t.Errorf("the log leaves the ports %v, want only its last", names)
+	}
+	var res struct{ State clusterapi.State }
+	if f.get("/cluster/v1/state", &res); len(res.State.Broken) > 0 {
+		f.t.Errorf("the state is inconsistent: %v", res.State.Broken)
+	}
+}
+
+// holdsCopies rolls a server back to the release's snapshot.
+func (f *fixture) holdsCopies() {
+	f.t.Helper()
 	var list struct {
 		Snapshots []struct{ ID, Status, Fault string } `json:"server_snapshots"`
 	}

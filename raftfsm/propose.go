@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,14 +43,15 @@ type outcome struct {
 // Propose has a command agreed upon and applied. Result.Err is set when it was refused, which is an outcome like
 // any other. Only the leader can; elsewhere a NotLeaderError says who leads. Its other errors are ErrNotApplied,
 // ErrUnknownOutcome, and for a command that cannot be encoded, or is too large, what the codec says. A command
-// that some node could not read is refused with the error of cluster.View.CheckVersion.
+// that some node could not read is refused with the error of cluster.View.CheckFloor or CheckVersion.
 func (r *Raft) Propose(ctx context.Context, c cluster.Command) (cluster.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, ProposeTimeout)
 	defer cancel()
 	if err := r.mayServe(); err != nil {
 		return cluster.Result{}, err
 	}
-	if err := r.View().CheckVersion(c.Op); err != nil {
+	view := r.View()
+	if err := cmp.Or(view.CheckFloor(c.Op), view.CheckVersion(c.Op)); err != nil {
 		return cluster.Result{}, err
 	}
 	c.Time = min(c.Time, r.latestTime())

@@ -25,7 +25,7 @@ type Config struct {
 	NoLeases bool          // nodes do without, as those of large clusters do
 	Hardware bool          // most hosts have dedicated CPUs, huge pages and GPUs, and hosts are drained
 	Replicas bool          // some HA guests have a replica, so they are frozen at the end of a short lease
-	Upgrade  bool          // one node has the command set of 0.3.0 until some time in the last round
+	Upgrade  bool          // one node has the command set of the last release until some time in the last round
 	Trace    io.Writer     // gets a line for each thing that happens; nil: nobody asks
 
 	scenario func(context.Context, *World) // what happens instead of the rounds; nil: those

@@ -13,7 +13,7 @@
 //
 //   - The watchdog (lease.go), which reads the same lease notices as the real one, and has its
 //     lease.Freezer.
-//   - A node of 0.3.0 (upgrade.go): today's code, which reports command set 15 and freezes nothing.
+//   - A node of the last release (upgrade.go): today's code, which reports that release's command set.
 //   - Raft (ledger.go, election.go): one ordered log, a leader with a term, replicas that lag, are
 //     partitioned or restore a snapshot, and proposals that are lost, or committed but not
 //     answered.

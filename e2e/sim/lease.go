@@ -63,7 +63,7 @@ func (d *daemon) hold(reach *access, boot string) reconcile.Lease {
 	cfg := lease.Config{
 		Node: m.id, Cluster: reach, Driver: m.driver, Board: m.meeting(), Boot: boot, Clock: m.uptime, Log: slog.New(slog.DiscardHandler),
 	}
-	if m.w.cfg.Replicas && !m.former.Load() {
+	if m.w.cfg.Replicas {
 		cfg.Guests, cfg.Peers = m.driver, &wire{w: m.w, d: d}
 	}
 	holder, err := lease.NewHolder(cfg)

@@ -77,21 +77,3 @@ func TestOutage_PlantedBugsAreFound(t *testing.T) {
 		})
 	}
 }
-
-// All links are cut while one node runs 0.3.0, which reboots the guest. After the upgrade, the same
-// outage only freezes it.
-func TestOutage_FreezesOnceAllNodesAreUpgraded(t *testing.T) {
-	r := withReplicatedGuest(t, Config{Upgrade: true}, func(w *World, ctx context.Context, in *cluster.Instance) {
-		w.cut(w.eachAlone(), nil)
-		pause(ctx, outageTime)
-		w.cut(nil, nil)
-		pause(ctx, outageTime)
-		w.upgrade(ctx)
-		w.chooseShortLease(ctx)
-		pause(ctx, outageTime)
-		w.cutAllLinks(ctx, in)
-	})
-	if r.Broken != nil || r.Starts != 2 || r.Resumes != 1 {
-		t.Errorf("want 2 starts and 1 resume: %v: %v", r, r.Broken)
-	}
-}

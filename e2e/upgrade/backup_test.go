@@ -8,12 +8,12 @@ import (
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 )
 
-// A guest whose changed blocks are tracked migrates live to a node of 0.3.0, which knows no record of
-// them, and back. It keeps running, and has a backup before and after each move.
+// A guest whose changed blocks are tracked migrates live to a node of the last release, and back.
+// It keeps running, and has a backup before and after each move.
 func TestUpgrade_ABackedUpGuestMigratesBothWays(t *testing.T) {
 	today := harness.NeedHosts(t)
 	small := harness.BuildSmall(t)
-	s := harness.NewCluster(t, cloud.Options{Nodes: 2, Binary: buildRelease(t, "0.3.0")})
+	s := harness.NewCluster(t, cloud.Options{Nodes: 2, Binary: buildRelease(t, lastRelease)})
 	s.CreateGuestResources(small)
 	run := func(line string) { t.Helper(); s.Kilonova(s.Nodes[0], strings.Fields(line)...) }
 	upgraded := s.Nodes[1]

@@ -1,3 +1,3 @@
-// Package upgrade tests rolling upgrades from earlier builds, which it compiles from the repository's
+// Package upgrade tests rolling upgrades from the last release, which it compiles from the repository's
 // history. It runs in "make test-e2e".
 package upgrade

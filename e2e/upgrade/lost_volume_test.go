@@ -19,14 +19,14 @@ import (
 // frailPool is the directory of the pool frail, which only the first node has.
 const frailPool = "/run/frail"
 
-// Three nodes run 0.5.0 and two guests with replicas. A pool goes back in time, and loses a detached
+// Three nodes run the last release and two guests with replicas. A pool goes back in time, and loses a detached
 // volume and those of a running and a stopped server. After each node's upgrade the three volumes
 // are still lost, and the replicas are current on their nodes. After the last upgrade the lost
-// volumes can no longer be used, and a guest survives its host.
+// volumes still cannot be used, and a guest survives its host.
 func TestUpgrade_KeepsLostVolumesLostAndReplicasCurrent(t *testing.T) {
 	today := harness.NeedHosts(t)
 	small := harness.BuildSmall(t)
-	s := harness.NewCluster(t, cloud.Options{Nodes: 3, Binary: buildRelease(t, "0.5.0")})
+	s := harness.NewCluster(t, cloud.Options{Nodes: 3, Binary: buildRelease(t, lastRelease)})
 	s.CreateGuestResources(small)
 	s.SetReplicaLease()
 	mirrored := s.BootGuest("mirrored", s.Nodes[2], "--property", cluster.KeyHA+"=true", "--property", cluster.KeyReplicas+"=2")

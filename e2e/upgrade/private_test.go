@@ -10,14 +10,14 @@ import (
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 )
 
-// Three nodes run 0.2.0, with two guests on a private network behind a router. They are upgraded one
+// Three nodes run the last release, with two guests on a private network behind a router. They are upgraded one
 // after the other. One guest pings the other through the tunnel throughout and loses no packet, the
 // floating IP keeps working, and all nodes have the same state hash after each step.
 func TestUpgrade_GuestsOnAPrivateNetworkNoticeNothing(t *testing.T) {
 	t.Parallel()
 	today := harness.NeedHosts(t)
 	small := harness.BuildSmall(t)
-	s := harness.NewCluster(t, cloud.Options{Nodes: 3, Outside: true, Binary: buildRelease(t, "0.2.0")})
+	s := harness.NewCluster(t, cloud.Options{Nodes: 3, Outside: true, Binary: buildRelease(t, lastRelease)})
 	lan, private := s.CreateCloudResources(small), s.NewPrivateNetwork("private", "10.0.0.0/24")
 	s.NewRouter("edge", lan, private.Subnet)
 	group := s.NewSecurityGroup("pings", harness.Object{"protocol": "icmp"})

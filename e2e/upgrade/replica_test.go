@@ -9,18 +9,12 @@ import (
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 )
 
-// Three nodes run a release and an HA guest with a replica and a snapshot. The guest has a current
+// Three nodes run the last release and an HA guest with a replica and a snapshot. The guest has a current
 // replica after each node's upgrade. It is then rolled back to the snapshot, and survives its host.
 func TestUpgrade_KeepsReplicasAndServerSnapshots(t *testing.T) {
-	for _, number := range []string{"0.3.0", "0.4.0", "0.5.0"} {
-		t.Run(number, func(t *testing.T) { upgradeWithReplica(t, number) })
-	}
-}
-
-func upgradeWithReplica(t *testing.T, number string) {
 	today := harness.NeedHosts(t)
 	small := harness.BuildSmall(t)
-	s := harness.NewCluster(t, cloud.Options{Nodes: 3, Binary: buildRelease(t, number)})
+	s := harness.NewCluster(t, cloud.Options{Nodes: 3, Binary: buildRelease(t, lastRelease)})
 	s.CreateGuestResources(small)
 	s.SetReplicaLease()
 	g := s.BootGuest("kept", s.Nodes[2], "--property", cluster.KeyHA+"=true", "--property", cluster.KeyReplicas+"=2")

@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -19,58 +18,12 @@ import (
 	"github.com/kilonova/kilonova/internal/testenv"
 )
 
-// Commits whose nodes know less than those of today: the third command set, before keys could be rotated and disks have replicas, and the eighth.
-const (
-	thirdSet  = "c5e8d417f2baf708258d1fd0e06e755ad9fc762a"
-	eighthSet = "95d0b0eac750220639399bce64a13611e8fd70ab"
-)
-
-// Three nodes run a former build of Kilonova, and guests. One after the other gets today's. The guests run on in their processes, whoever is asked in between
-// answers the same and carries out what is asked of him, and what only today's build knows waits for the last node.
-func TestUpgrade_OneNodeAfterTheOther(t *testing.T) {
-	t.Parallel()
-	testenv.OnlyLong(t)
-	today := harness.NeedHosts(t)
-	u := &upgrade{former: buildFormer(t, thirdSet), today: today}
-	small := harness.BuildSmall(t)
-	s := harness.NewCluster(t, cloud.Options{Nodes: 3, Binary: u.former})
-	s.CreateGuestResources(small)
-	s.Run("guests count on two nodes of the former build", func(s *harness.Cluster) {
-		u.kept = []*harness.Guest{s.BootGuest("first", s.Nodes[0]), s.BootGuest("second", s.Nodes[1])}
-		u.processes = s.QEMUs(u.servers())
-	})
-	last := s.AwaitLeader()
-	order := append(slices.DeleteFunc(slices.Clone(s.Nodes), func(n *cloud.Node) bool { return n == last }), last)
-	for i, n := range order {
-		s.Run(fmt.Sprintf("node %d of 3 is upgraded", i+1), func(s *harness.Cluster) { u.swap(s, n, u.today) })
-		if n != last {
-			s.Run("what is new is refused", func(s *harness.Cluster) {
-				if err := u.rotate(s, n); err == nil || !strings.Contains(err.Error(), "upgrade it first") {
-					s.T.Errorf("a rotation of the key, which the others do not know: %v", err)
-				}
-			})
-		}
-	}
-	s.Run("what is new is done", func(s *harness.Cluster) {
-		s.Eventually("a rotation of the key begins", harness.MemberLimit, func() error { return u.rotate(s, last) }) // when every node has said what it knows
-	})
-	s.Run("guests move as ever", func(s *harness.Cluster) {
-		l := u.kept[0].On(s)
-		before, from := l.Report(), l.Host
-		l.Action("os-migrateLive", map[string]any{"host": nil, "block_migration": "auto"})
-		l.AwaitMigration(before)
-		if l.Host == from {
-			s.T.Errorf("it is still on %s: %s", from, l.LastMessage())
-		}
-	})
-}
-
 // Three nodes get today's build one after the other while clients create servers through the others. Everything that was acknowledged is there, and nodes of two builds
 // that have applied the same entries have the same state.
 func TestUpgrade_WhileServersAreMade(t *testing.T) {
 	t.Parallel()
 	today := harness.NeedHosts(t)
-	s := harness.NewCluster(t, cloud.Options{Nodes: 3, Driver: "sim", DiskMiB: 1024, Binary: buildFormer(t, eighthSet), Flags: []string{"--sim-boot-delay", "50ms"}})
+	s := harness.NewCluster(t, cloud.Options{Nodes: 3, Driver: "sim", DiskMiB: 1024, Binary: buildRelease(t, lastRelease), Flags: []string{"--sim-boot-delay", "50ms"}})
 	p := s.CreateSimResources(s.Nodes[0])
 	promised := map[string]string{}
 	for i, n := range s.Nodes {
@@ -178,12 +131,6 @@ func (u *upgrade) works(s *harness.Cluster, via *cloud.Node) {
 	}
 	l.Via = s.Other(via.Name())
 	l.Release()
-}
-
-// rotate asks a node for what the former build does not know.
-func (u *upgrade) rotate(s *harness.Cluster, at *cloud.Node) error {
-	_, err := at.Host.Run(s.Ctx, s.Binary(), "cluster", "rotate-gossip-key", "--data-dir", at.Host.DataDir())
-	return err
 }
 
 // buildFormer builds a former commit, once on a machine. It needs the repository's history.
