@@ -219,9 +219,24 @@ func (v *View) AsLastSeen(id InstanceID, project ProjectID) *Instance {
 	return in
 }
 
+// pinLastBackups exempts a server's newest backup on each target from retention.
+func (s backupState) pinLastBackups(in *Instance) {
+	seen := map[string]bool{}
+	for _, old := range s.t.backupsOfServer(in, true) {
+		if !seen[old.Target] {
+			b := *old
+			seen[b.Target], b.Protection.Pinned = true, true
+			s.saveBackup(&b)
+		}
+	}
+}
+
 // mayPrune reports whether a retention may delete a backup. Its schedule must have a newer one, which
 // has abandoned data only if this one has too. The last backup before a fork stays for forkRetention.
 func (t *tables) mayPrune(b *Backup) bool {
+	if b.Protection.Pinned {
+		return false
+	}
 	var next *Backup
 	superseded := t.isAbandoned(b)
 	for newer := range t.findBackups(BackupQuery{Source: b.Source.ID, Schedule: b.Schedule, Status: BackupAvailable}) {

@@ -332,3 +332,42 @@ func TestDescent_ARevertKeepsTheFormerReplicaAnAncestor(t *testing.T) {
 		t.Errorf("the copies are %+v", all)
 	}
 }
+
+// A server is evacuated without its disks, and is then backed up for weeks. Its former disks and their last backup stay.
+func TestEvacuate_KeepsTheFormerDisksAndTheirLastBackup(t *testing.T) {
+	w := newTestCluster(t)
+	w.enrol("n2", "192.0.2.2")
+	w.active("a")
+	w.do(someBackupTarget("t"))
+	w.do(someBackupSchedule(ScheduledSources{Server: "a"}))
+	run := func(suffix string) {
+		w.runSchedule(suffix)
+		w.do(w.startBackup(BackupID("a" + suffix)))
+	}
+	run("1")
+	run("2")
+	if err := w.s.View().CheckEvacuationKeepsDisks(w.instance("a"), ""); err == nil || !strings.Contains(err.Error(), "node replace") {
+		t.Errorf("the check says %v", err)
+	}
+	former := w.instance("a").DiskEpoch()
+	w.giveUp("a")
+	w.do(&PlaceMove{ID: "a", Operation: "o9", Node: "n2"})
+	w.says("a", PowerRunning)
+	w.gone("a", first)
+	run("3")
+	w.now = w.now.Add(3 * forkRetention)
+	w.do(&PruneScheduledBackups{ID: "s", Revision: w.backupSchedule().Revision, Backups: []BackupID{"a1", "a2"}})
+	var left []BackupID
+	for b := range w.s.View().Backups(BackupQuery{Schedule: "s", Status: BackupAvailable}) {
+		left = append(left, b.ID)
+	}
+	if !slices.Equal(left, []BackupID{"a3", "a2"}) {
+		t.Errorf("the backups %v are left, want a3 and a2", left)
+	}
+	kept := w.instance("a").Copies.Kept
+	if len(kept) != 1 || !kept[0].Pinned || kept[0].Node != first || kept[0].Epoch != former {
+		t.Fatalf("the kept copies are %+v, want the former disks, pinned", kept)
+	}
+	w.do(&DiscardCopy{ID: "a", Copy: kept[0].Number})
+	w.do(&DeleteBackup{ID: "a2"})
+}

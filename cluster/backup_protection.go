@@ -41,6 +41,9 @@ type BackupProtection struct {
 	Locked      bool `json:"locked,omitempty"`
 	LockedUntil Time `json:"locked_until,omitempty"`
 
+	// Pinned says that it was the last backup of disks that an evacuation has recreated. No retention deletes it.
+	Pinned bool `json:"pinned,omitempty" since:"19"`
+
 	// Recovered says that the backup was deleted and recovered. No retention deletes it again. A member
 	// gets that only for a backup that counts towards the quotas.
 	Recovered bool `json:"recovered,omitempty"`

@@ -23,6 +23,9 @@ const KindCancelRestore Kind = 408
 // What it has written since an instant restore started it is lost. It needs InstantRestoreCommands.
 type CancelRestore struct {
 	Server InstanceID `json:"server"`
+
+	// KeepWrites refuses the command if the server has started from its backup.
+	KeepWrites bool `json:"keep_writes,omitempty" since:"19"`
 }
 
 // Kind implements Op.
@@ -289,12 +292,28 @@ func (s backupState) cancelRestore(o *CancelRestore) ([]string, *Error) {
 	if !ok {
 		return nil, Errorf(Conflict, "Server %s is not being restored.", in.Spec.Name)
 	}
+	if o.KeepWrites && in.RunsFromBackup() {
+		return nil, cancelDiscardsWrites(in)
+	}
 	why := "it was cancelled"
 	if r.Overlay != nil && s.t.allKnow(TimelineCommands) {
 		why += ", which has discarded what the server had written since it started from the backup"
 	}
 	s.abandonRestore(r, why, "")
 	return []string{string(in.ID)}, nil
+}
+
+// CheckCancelKeepsWrites returns Conflict if a CancelRestore would discard what the server has written.
+func CheckCancelKeepsWrites(in *Instance) error {
+	if in.RunsFromBackup() {
+		return cancelDiscardsWrites(in)
+	}
+	return nil
+}
+
+func cancelDiscardsWrites(in *Instance) *Error {
+	return Errorf(Conflict, "Server %s has started from its backup, and would lose what it has written since. Wait until the "+
+		"restore is complete, or cancel it with `--discard-writes`.", in.Spec.Name)
 }
 
 const runsFromBackup = "it runs from a backup until its restore is complete"

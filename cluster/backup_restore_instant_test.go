@@ -51,6 +51,7 @@ func TestInstantRestore_OutlastsFailuresAndKeepsTheFormerDisks(t *testing.T) {
 
 func TestInstantRestore_CancelReturnsToTheFormerDisks(t *testing.T) {
 	w, before, file := runningFromBackup(t)
+	w.refuse(&CancelRestore{Server: "a", KeepWrites: true}, Conflict, "--discard-writes")
 	w.do(&CancelRestore{Server: "a"})
 	w.hasFirmware("a", "later", "later")
 	grave, _ := w.s.View().Tombstone(first, "a")

@@ -135,7 +135,7 @@ func (t *tables) hardwareClaim(in *Instance, node NodeID) *HardwareClaim {
 func (v *View) MoveNeeds(in *Instance, f *Flavor) *HardwareNeeds { return tablesOf(v).moveNeeds(in, f) }
 
 func (t *tables) moveNeeds(in *Instance, f *Flavor) *HardwareNeeds {
-	n := t.hardwareNeeds(&in.Spec, f, in.Ports)
+	n := t.hardwareNeeds(in.Project, &in.Spec, f, in.Ports)
 	if n != nil && in.Op != nil && in.Op.Kind == OpLive {
 		if c := t.hardwareClaim(in, in.Node); c != nil {
 			n.PageKiB = c.PageKiB
@@ -170,6 +170,7 @@ func (s instanceState) claimHardware(in *Instance, f *Flavor, node NodeID, epoch
 	if c, _ := s.fitHardware(in, f, node); c != nil {
 		c.Epoch = epoch
 		s.putHardwareClaim(c)
+		s.node().recordDeviceData(c, in.Project)
 	}
 }
 
@@ -210,6 +211,8 @@ func (s instanceState) releaseHardware() {
 		for _, c := range collect(prefixed(&s.t.hardwareClaims, prefix+sep)) {
 			if !s.t.needsClaim(c) {
 				s.dropHardwareClaim(c)
+			} else if in, ok := s.t.instances.Get(c.Instance); ok { // It may have other devices or another project now.
+				s.node().recordDeviceData(c, in.Project)
 			}
 		}
 	}

@@ -336,3 +336,43 @@ func drawClaimOp(t *rapid.T, v *View, specs *rapid.Generator[string]) Op {
 	}
 	return op
 }
+
+// A server had a disk before its node reported it as storage, as at an upgrade. The disk goes to no other project
+// until it is released, even if it is withdrawn and offered again.
+func TestHardwareClaim_StorageDeviceStaysWithItsProject(t *testing.T) {
+	w := equipped(t)
+	w.activeAsking("a", first, oneGPU)
+	stored, _ := w.s.View().Node(first)
+	n := *stored
+	n.Host.Inventory.Devices = slices.Clone(n.Host.Inventory.Devices)
+	d, _ := n.Host.Inventory.Device(gpuAddress(0))
+	d.Storage = true
+	w.do(&UpdateNode{Node: n})
+	disk := []NodeDevice{{first, gpuAddress(0)}}
+	w.refuse(&ReleaseDevices{Devices: disk}, Conflict, "in use by the server a")
+	w.do(&DeleteInstance{ID: "a"})
+	w.gone("a", first)
+	w.do(&WithdrawDevices{Devices: disk})
+	w.do(&OfferDevices{Devices: disk, Alias: "gpu"})
+
+	w.do(&PutProject{Project: Project{ID: "other", Name: "other"}})
+	waiting := func(id string, project ProjectID) *PlaceInstance {
+		c := createAsking(id, "", oneGPU)
+		c.Project, c.Items[0].Ports = project, nil
+		w.do(c)
+		in := w.instance(id)
+		return &PlaceInstance{ID: in.ID, Generation: in.Generation, Epoch: in.Epoch, Node: first}
+	}
+	stranger := waiting("b", "other")
+	w.refuse(stranger, NoRoom, "data of another project")
+	w.do(waiting("c", home))
+	w.do(&DeleteInstance{ID: "c"})
+	w.gone("c", first)
+
+	w.do(&ReleaseDevices{Devices: disk})
+	w.refuse(&ReleaseDevices{Devices: disk}, NotFound, "kept for a project")
+	w.do(stranger)
+	w.do(&DeleteInstance{ID: "b"})
+	w.gone("b", first)
+	w.refuse(waiting("d", home), NoRoom, "data of another project")
+}

@@ -209,7 +209,8 @@ func (f *FreeHardware) pickMoreDevices(n *HardwareNeeds, cells cellSet, picks *d
 	for i := range n.Devices {
 		for j := 0; j < len(f.devices) && picks[i] < 0; j++ {
 			d := &f.devices[j]
-			if (d.cell < 0 && unknown || d.cell >= 0 && cells.has(d.cell)) && d.serves(&n.Devices[i]) && f.left(d, picks[:len(n.Devices)]) {
+			if (d.cell < 0 && unknown || d.cell >= 0 && cells.has(d.cell)) && d.serves(&n.Devices[i]) &&
+				!d.withheldFrom(n.Project) && f.left(d, picks[:len(n.Devices)]) {
 				picks[i] = int16(j)
 			}
 		}

@@ -33,6 +33,8 @@ type freeDevice struct {
 	onCard int  // the mediated devices that are left on all functions of its card
 	cell   int  // the index of its cell; -1: unknown
 	own    bool // the instance that asks has it now
+
+	project ProjectID // see Node.DeviceProject
 }
 
 // NewFreeHardware subtracts claims from a node's inventory. Those of the instance asker count as free
@@ -62,7 +64,9 @@ func NewFreeHardware(n *Node, claims []*HardwareClaim, asker InstanceID) *FreeHa
 			f.addDevices(&n.Offers[i], own, others)
 		}
 	}
-	slices.SortStableFunc(f.devices, func(a, b freeDevice) int { return cmp.Compare(oneIf(b.own), oneIf(a.own)) })
+	slices.SortStableFunc(f.devices, func(a, b freeDevice) int { // A project reuses its storage devices before it takes more.
+		return cmp.Or(cmp.Compare(oneIf(b.own), oneIf(a.own)), cmp.Compare(oneIf(a.project == ""), oneIf(b.project == "")))
+	})
 	return f
 }
 
@@ -121,7 +125,7 @@ func (f *FreeHardware) addDevices(offer *DeviceOffer, own, others []*HardwareCla
 		if !offer.covers(host) || offer.Type == "" && host.Problem != "" {
 			continue
 		}
-		d := freeDevice{HostDevice: host, offer: offer, slots: max(1, host.mediatedCount(offer.Type))}
+		d := freeDevice{HostDevice: host, offer: offer, slots: max(1, host.mediatedCount(offer.Type)), project: f.node.DeviceProject(host)}
 		wanted := d.claimed("")
 		d.slots -= int(mostOfEach(others, func(c *HardwareClaim) int64 { return c.slotsOf(&wanted) }))
 		d.own = slices.ContainsFunc(own, func(c *HardwareClaim) bool { return c.slotsOf(&wanted) > 0 })
@@ -142,6 +146,11 @@ func (d *freeDevice) claimed(port PortID) ClaimedDevice {
 
 func (d *freeDevice) serves(n *DeviceNeed) bool {
 	return d.offer.Alias == n.Alias && d.offer.Physical == n.Physical
+}
+
+// withheldFrom reports whether the device may hold the data of another project.
+func (d *freeDevice) withheldFrom(project ProjectID) bool {
+	return d.project != "" && d.project != project
 }
 
 // The labels of FreeHardware.Labels and HardwareNeeds.Labels, beside those of devices.

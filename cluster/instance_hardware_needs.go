@@ -41,6 +41,7 @@ type HardwareNeeds struct {
 	PageKiB        int64  // the size of its huge pages, or AnyHugePage; 0: ordinary pages
 	Devices        []DeviceNeed
 	DevicePolicy   string
+	Project        ProjectID // gets no device with the data of another
 }
 
 // GuestCell is one NUMA node of a guest.
@@ -286,12 +287,12 @@ func deviceList(text string) (string, bool) {
 	return fmt.Sprintf("ALIAS:COUNT, or several with commas between them, for at most %d devices", maxGuestDevices), ok
 }
 
-// HardwareNeeds returns what an instance with a spec and ports needs, or nil if that is nothing.
-func (v *View) HardwareNeeds(spec *Spec, ports []PortID) *HardwareNeeds {
-	return tablesOf(v).hardwareNeeds(spec, &spec.Flavor, ports)
+// HardwareNeeds returns what a project's instance with a spec and ports needs, or nil if that is nothing.
+func (v *View) HardwareNeeds(project ProjectID, spec *Spec, ports []PortID) *HardwareNeeds {
+	return tablesOf(v).hardwareNeeds(project, spec, &spec.Flavor, ports)
 }
 
-func (t *tables) hardwareNeeds(spec *Spec, f *Flavor, ports []PortID) *HardwareNeeds {
+func (t *tables) hardwareNeeds(project ProjectID, spec *Spec, f *Flavor, ports []PortID) *HardwareNeeds {
 	n := spec.hardwareNeedsAs(f)
 	for _, id := range ports {
 		if p, ok := t.ports.Get(id); ok && p.Binding.Direct {
@@ -300,8 +301,9 @@ func (t *tables) hardwareNeeds(spec *Spec, f *Flavor, ports []PortID) *HardwareN
 			n.Devices = append(n.Devices, DeviceNeed{Port: id, Physical: network.Physical})
 		}
 	}
-	if n != nil && !t.allKnow(DedicatedHardwareCommands) {
+	if n == nil || !t.allKnow(DedicatedHardwareCommands) {
 		return nil
 	}
+	n.Project = project
 	return n
 }

@@ -14,7 +14,7 @@ func (f *FreeHardware) Shortage(n *HardwareNeeds) string {
 	case len(n.Devices) > maxGuestDevices:
 		return fmt.Sprintf("cannot give a server more than %d devices", maxGuestDevices)
 	case f.pickDevices(n, allCells, &picks) < len(n.Devices):
-		return f.deviceShortage(n.Devices[slices.Index(picks[:], -1)])
+		return f.deviceShortage(n.Devices[slices.Index(picks[:], -1)], n.Project)
 	case len(n.Cells) > len(f.cells):
 		return fmt.Sprintf("has %d of the %d NUMA cells that are needed", len(f.cells), len(n.Cells))
 	}
@@ -30,7 +30,7 @@ func (f *FreeHardware) Shortage(n *HardwareNeeds) string {
 	return "has too few NUMA cells with both the CPUs and the memory"
 }
 
-func (f *FreeHardware) deviceShortage(need DeviceNeed) string {
+func (f *FreeHardware) deviceShortage(need DeviceNeed, project ProjectID) string {
 	offered := false
 	for i := range f.node.Offers {
 		o := &f.node.Offers[i]
@@ -45,6 +45,8 @@ func (f *FreeHardware) deviceShortage(need DeviceNeed) string {
 	switch free := f.Devices(need); {
 	case !offered:
 		return "offers no " + need.String()
+	case slices.ContainsFunc(f.devices, func(d freeDevice) bool { return d.serves(&need) && d.withheldFrom(project) }):
+		return fmt.Sprintf("withholds a %s that has the data of another project, until `kilonova device release`", need)
 	case free > 0:
 		return fmt.Sprintf("needs another %s, and has only %d free", need, free)
 	}

@@ -258,11 +258,42 @@ func (v *View) CheckEvacuation(in *Instance) *Error { return tablesOf(v).checkEv
 
 func (t *tables) checkEvacuation(in *Instance) *Error {
 	kept := in.Copies.Kept
+	if t.allKnow(CommandSet19) { // Those that an earlier evacuation has left have none of the present data.
+		kept = slices.DeleteFunc(slices.Clone(kept), func(c KeptCopy) bool { return t.copyStanding(in, &c).descent == abandoned })
+	}
 	if len(kept) == 0 || in.CurrentReplica() != nil || in.betweenNodes() || t.tied(in) == "" || t.hasAllVolumes(in) {
 		return nil
 	}
 	return Errorf(Conflict, "Instance %s would lose its data in an evacuation, but it has %s. Run `kilonova server recover %s` "+
 		"to start the server from that copy, or to discard it.", in.ID, t.describeCopy(kept[len(kept)-1]), in.ID)
+}
+
+// hasOwnData reports whether the instance has disks of its own, rather than volumes, whose data somebody wants.
+func (i *Instance) hasOwnData() bool {
+	return (!i.Spec.Boot.Volume || i.Spec.HasOwnEphemeral()) && i.Node != "" && !i.NeverBuilt() && !i.Spec.Disposable()
+}
+
+// keepsFormerDisks reports whether an evacuation that recreates the instance's disks pins those on its node.
+func (t *tables) keepsFormerDisks(in *Instance) bool {
+	return in.hasOwnData() && !in.RunsFromBackup() && t.allKnow(CommandSet19)
+}
+
+// CheckEvacuationKeepsDisks refuses an evacuation that may recreate the disks of an instance which is not
+// disposable. to is the requested destination, or "".
+func (v *View) CheckEvacuationKeepsDisks(in *Instance, to NodeID) error {
+	r := in.CurrentReplica()
+	switch {
+	case !in.hasOwnData() || in.mayReturnToSource() && in.Op.Step == StepFinishing:
+		return nil
+	case r == nil || in.Spec.HasOwnEphemeral() && !r.Whole:
+		return Errorf(Conflict, "An evacuation would recreate the local disks of server %s without their data. If its host will not "+
+			"return, run `kilonova node replace %s`, which restores it from a backup, or evacuate it with `--erase-disks`.",
+			in.Spec.Name, tablesOf(v).hostInText(in.Node))
+	case to != "" && to != r.Node:
+		return Errorf(Conflict, "An evacuation to that host would recreate the local disks of server %s without their data. Its "+
+			"replica is on %s. Choose that host, or evacuate it with `--erase-disks`.", in.Spec.Name, tablesOf(v).hostInText(r.Node))
+	}
+	return nil
 }
 
 // checkReleasable refuses to take a volume from an instance while its good data may be only in a copy

@@ -173,7 +173,7 @@ func TestRecover_KeepsALargerRootDisk(t *testing.T) {
 	}
 }
 
-// An evacuation to another host than the replica's starts from the image. The replica is pinned.
+// An evacuation to another host than the replica's starts from the image. The former disks and the replica are pinned.
 func TestEvacuate_PinsTheReplicaThatItDoesNotUse(t *testing.T) {
 	w := twins(t)
 	w.mirrored("n2")
@@ -181,7 +181,7 @@ func TestEvacuate_PinsTheReplicaThatItDoesNotUse(t *testing.T) {
 	w.do(&PlaceMove{ID: "a", Operation: "o", Node: "n3"})
 	w.says("a", PowerRunning)
 	w.mirrored("n2")
-	w.keeps("n2!")
+	w.keeps("n1!", "n2!")
 	w.do(&DeleteInstance{ID: "a"})
 	w.keeps()
 }

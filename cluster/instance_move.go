@@ -211,14 +211,22 @@ func (s instanceState) takeIn(in *Instance, replica *Replica, answers bool) {
 	}
 	former := s.formerDisks(in, replica, answers)
 	var third *Replica
+	var pinned bool
 	if replica != nil {
 		third = s.thirdAfterFailover(in, answers)
 		s.keepPrimary(in)
 		in.Replica = nil
 	} else if s.t.tied(in) != "" || in.CurrentReplica() != nil {
+		if pinned = s.t.keepsFormerDisks(in); pinned {
+			s.keepPrimary(in)
+			s.backup().pinLastBackups(in)
+		}
 		s.pinCopies(in, "the server was evacuated without its disks")
 	}
 	room := in.Resources()
+	if pinned {
+		room.DiskGiB = 0 // The pinned copy reserves it.
+	}
 	if third != nil {
 		defer s.leaveToThird(in, third, Resources{DiskGiB: room.DiskGiB})
 		in.Third, room.DiskGiB = nil, 0

@@ -30,6 +30,8 @@ type Node struct {
 	Open     []string          `json:"open,omitempty"`    // the provider networks among Bridges that members may make networks on
 	Roll     *NodeRoll         `json:"roll,omitempty"`    // shared between copies: replace it, never write into it
 	Offers   []DeviceOffer     `json:"offers,omitempty"`  // sorted by address
+
+	DeviceData []DeviceData `json:"device_data,omitempty" since:"19"`
 }
 
 // VoterPreference lets an operator pin whether a node may vote.
@@ -158,7 +160,7 @@ type ServiceState struct {
 func (n *Node) Clone() *Node {
 	c := *n
 	c.Bridges, c.Open = maps.Clone(n.Bridges), slices.Clone(n.Open)
-	c.Offers = slices.Clone(n.Offers)
+	c.Offers, c.DeviceData = slices.Clone(n.Offers), slices.Clone(n.DeviceData)
 	c.Host.Traits = append([]string(nil), n.Host.Traits...)
 	c.Host.Quarantine = append([]string(nil), n.Host.Quarantine...)
 	c.Host.Network.DeadUplinks = slices.Clone(n.Host.Network.DeadUplinks)

@@ -108,7 +108,7 @@ func (s nodeState) enrolNode(o *EnrolNode) ([]string, *Error) {
 	s.putJoinToken(&used)
 
 	n := o.Node
-	n.Lost, n.Roll, n.Offers = nil, nil, nil
+	n.Lost, n.Roll, n.Offers, n.DeviceData = nil, nil, nil, nil
 	s.t.meta.NodeCount++
 	n.Number = s.t.meta.NodeCount
 	n.Token, n.Revision = o.Token, s.t.meta.Index
@@ -160,11 +160,12 @@ func (s nodeState) updateNode(o *UpdateNode) ([]string, *Error) {
 	}
 	n.Number, n.Zone, n.Voter, n.Witness, n.Service = old.Number, old.Zone, old.Voter, old.Witness, old.Service
 	n.Token, n.Key, n.Enrolled, n.Lost, n.Roll = old.Token, old.Key, old.Enrolled, old.Lost, old.Roll
-	n.Offers = old.Offers
+	n.Offers, n.DeviceData = old.Offers, old.DeviceData
 	n.followEncryption(old)
 	s.volume().dropStalePoolTraits(&n)
 	n.Revision, n.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putNode(&n)
+	s.recordPresentDeviceData(n.ID)
 	s.instance().heardOf(n.ID)
 	s.volume().adoptOwnerless(&n)
 	if !slices.Equal(old.Host.Traits, n.Host.Traits) && s.t.allKnow(ProofCommands) {

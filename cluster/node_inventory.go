@@ -54,6 +54,9 @@ type HostDevice struct {
 	Parent  string `json:"parent,omitempty"` // the physical function of a virtual function
 	Network bool   `json:"network,omitempty"`
 
+	// Storage means that the device or one of its companions can keep a guest's data. See DeviceData.
+	Storage bool `json:"storage,omitempty" since:"19"`
+
 	Controller string `json:"controller,omitempty"` // the PCI function that a USB device is connected to
 
 	// Companions go to the same guest: the rest of its IOMMU group, and a GPU's other functions.

@@ -67,6 +67,8 @@ func (nodeTables) commands() []commandDef {
 			guards(DedicatedHardwareCommands, keepsCopies, noServer),
 		op(KindWithdrawDevices, "WithdrawDevices", nodeState.withdrawDevices).
 			guards(DedicatedHardwareCommands, keepsCopies, noServer),
+		op(KindReleaseDevices, "ReleaseDevices", nodeState.releaseDevices).
+			guards(CommandSet19, keepsCopies, noServer),
 		op(KindControlRebalancing, "ControlRebalancing", nodeState.controlRebalancing).
 			guards(RebalanceCommands, keepsCopies, noServer),
 		op(KindRebalance, "Rebalance", transactional(nodeState.rebalance)).

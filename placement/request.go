@@ -177,7 +177,7 @@ func forItem(v *cluster.View, c *cluster.CreateInstances, item int) Request {
 	r := NewRequest(&c.Spec, labelsOf(v, networks), holdersOf(v, c.Spec.Image))
 	r.Instance = c.Items[item].ID
 	if r.hardware != nil || len(direct) > 0 {
-		r.needHardware(v.HardwareNeeds(&c.Spec, direct), false)
+		r.needHardware(v.HardwareNeeds(c.Project, &c.Spec, direct), false)
 	}
 	return r.withVolumes(v, v.NewVolumeNeeds(c.Items[item].Volumes))
 }

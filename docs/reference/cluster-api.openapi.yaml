@@ -1446,6 +1446,42 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Offer devices to servers
       x-access: administrator
+  /devices/release:
+    post:
+      externalDocs:
+        url: ../operations/devices.md#disks
+      operationId: postDevicesRelease
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                devices:
+                  $ref: '#/components/schemas/DeviceSelection'
+              required:
+                - devices
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  devices:
+                    items:
+                      $ref: '#/components/schemas/HostDevice'
+                    type: array
+                required:
+                  - devices
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Let storage devices, given by `node` and `addresses`, go to any project again
+      x-access: administrator
   /devices/withdraw:
     post:
       operationId: postDevicesWithdraw
@@ -1988,12 +2024,17 @@ paths:
           required: true
           schema:
             type: string
+        - in: query
+          name: discard_writes
+          required: false
+          schema:
+            type: boolean
       responses:
         "204":
           description: No Content
         default:
           $ref: '#/components/responses/Error'
-      summary: Cancel the restore of a server
+      summary: Cancel the restore of a server. One that has started from its backup needs `?discard_writes=true`.
       x-access: member
   /instances/{instance}/copies:
     get:
@@ -5662,6 +5703,8 @@ components:
           type: string
         name:
           type: string
+        pinned:
+          type: boolean
         progress:
           description: Of the backup or the restore, from 0 to 100.
           format: int64
@@ -7355,6 +7398,8 @@ components:
           format: int64
           nullable: true
           type: integer
+        kept_for:
+          type: string
         max_per_gpu:
           format: int64
           type: integer

@@ -226,7 +226,7 @@ func TestInstant_FromADirectory(t *testing.T) {
 		i.Command("echo former >/disk/mark; sync")
 		i.restore("--replace")
 		before := i.console()
-		backupCommand(i.Cluster, nil, "cancel-restore", "writer", "--yes")
+		backupCommand(i.Cluster, nil, "cancel-restore", "writer", "--discard-writes", "--yes")
 		i.AwaitReport(bootedAgain, before)
 		if mark, n := i.Command("cat /disk/mark"), i.checkDisks(); !strings.Contains(mark, "former") || n < former {
 			i.T.Fatalf("the guest has the mark %q and step %d, want at least %d", mark, n, former)

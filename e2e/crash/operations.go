@@ -118,7 +118,7 @@ func moveOperations() []operation {
 
 // awayOperations are requested by an operator after the server's host has lost power.
 func awayOperations() []operation {
-	evacuate := step{act("evacuate", map[string]any{}), "ACTIVE"}
+	evacuate := step{evacuateLost, "ACTIVE"}
 	failed := []string{"ERROR"}
 	return []operation{
 		{name: "evacuate", action: "evacuate", do: evacuate, done: active, undone: failed, away: true, anew: true},

@@ -17,7 +17,7 @@ func hardwareOperations() []operation {
 			done: active, undone: resized, anew: true},
 		{name: "migrate-gpu", action: "migrate", flavor: "gpu", do: step{act("migrate", nil), "VERIFY_RESIZE"}, done: resized, undone: active},
 		{name: "live-migrate-pinned", action: "live-migration", flavor: "pinned", do: live, done: active, undone: active, memory: true},
-		{name: "evacuate-gpu", action: "evacuate", flavor: "gpu", do: step{act("evacuate", map[string]any{}), "ACTIVE"},
+		{name: "evacuate-gpu", action: "evacuate", flavor: "gpu", do: step{evacuateLost, "ACTIVE"},
 			done: active, undone: failed, away: true, anew: true},
 		{name: "delete-gpu", action: "delete", flavor: "gpu", do: step{destroyServer, ""}, done: gone, undone: gone},
 	}

@@ -47,6 +47,12 @@ func (p *trial) newestBackup(ctx context.Context) (string, error) {
 	return got.Point.BackupID, err
 }
 
+func evacuateLost(ctx context.Context, p *trial) error {
+	// Another trial may have confirmed it. If nobody has, the evacuation is refused.
+	_ = p.api().post(ctx, "/cluster/v1/nodes/"+p.host+"/confirm-dead", nil, nil)
+	return act("evacuate", map[string]any{})(ctx, p)
+}
+
 func restoreLost(ctx context.Context, p *trial) error {
 	backup, err := p.newestBackup(ctx)
 	if err != nil {

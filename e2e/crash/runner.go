@@ -235,13 +235,16 @@ func (w *wave) fell(ctx context.Context) error {
 	})
 }
 
-// decide ends a move that waits for its user, or discards the disks that a restored server has left.
+// decide ends a move that waits for its user, or discards the disks that a restored or evacuated server has left.
 func (p *trial) decide(ctx context.Context) error {
 	if p.id == "" {
 		return nil
 	}
 	if p.operation.away && p.operation.action == "restoreBackup" { // It is an error if they were not kept.
 		return p.api().ask(ctx, http.MethodDelete, "/cluster/v1/instances/"+p.id+"/copies/1", nil, nil)
+	}
+	if p.operation.away && p.operation.anew { // An evacuation that failed, or whose guest had arrived, has left none.
+		_ = p.api().ask(ctx, http.MethodDelete, "/cluster/v1/instances/"+p.id+"/copies/1", nil, nil)
 	}
 	s, err := p.api().server(ctx, p.id)
 	if err != nil || s.Status != "VERIFY_RESIZE" {

@@ -147,7 +147,7 @@ func several(s *harness.Cluster) {
 }
 
 // The guest's host loses power. While it is only silent the guest cannot be evacuated; when the operator says that it is dead, the guest
-// is built anew elsewhere, with its ID and address. When the dead host comes back, it does not run the guest, and its old disk goes.
+// is built anew elsewhere, with its ID and address. When the dead host comes back, it does not run the guest, and has no domain for it.
 func evacuate(l *harness.Guest) {
 	dead := l.Node(l.Host)
 	l.Via = l.Other(dead.Name())

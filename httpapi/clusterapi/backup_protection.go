@@ -16,6 +16,9 @@ type BackupSafety struct {
 	CopyOf           string       `json:"copy_of"`           // the ID of its original on another target
 	Excluded         []string     `json:"excluded"`          // the IDs of the volumes that it leaves out, and "swap"
 	RestoreTest      *RestoreTest `json:"restore_test"`      // null if it has had none
+
+	// Pinned means that no retention deletes it, because it was the last backup of disks that an evacuation has recreated.
+	Pinned bool `json:"pinned,omitempty"`
 }
 
 // RestoreTest is a backup's present restore test, or else its last one.
@@ -32,6 +35,7 @@ type BackupProtection struct {
 
 func (c *backupCall) describeSafety(b *cluster.Backup) BackupSafety {
 	out := BackupSafety{LockedUntil: optionalTime(b.Protection.LockedUntil), CopyOf: string(b.Source.Original), Excluded: append([]string{}, b.Excluded...)}
+	out.Pinned = b.Protection.Pinned
 	if end := optionalTime(c.view.ProtectionEnd(b)); b.Status == cluster.BackupDeleted {
 		out.RecoverableUntil = end
 	} else if b.Protected() {

@@ -3,6 +3,7 @@ package clusterapi
 import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // RunningRestore is the restore of a server that has not ended.
@@ -92,6 +93,11 @@ func (c *backupCall) cancelRestore() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = c.change(&cluster.CancelRestore{Server: in.ID})
+	discard, _ := usertext.Bool(c.r.URL.Query().Get("discard_writes")) // Anything else means no.
+	if err := cluster.CheckCancelKeepsWrites(in); err != nil && !discard {
+		return nil, err
+	}
+	// The server may start before the command is applied.
+	_, err = c.change(&cluster.CancelRestore{Server: in.ID, KeepWrites: !discard && c.view.AllKnow(cluster.CommandSet19)})
 	return nil, err
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
-// DeviceSelection is the body of a request to offer or withdraw devices, below the key "devices".
+// DeviceSelection is the body of a request to offer, withdraw or release devices, below the key "devices".
 type DeviceSelection struct {
 	Node      string   `json:"node,omitempty"`      // a name or an ID; needed with addresses
 	Addresses []string `json:"addresses,omitempty"` // as lspci prints them, or usb-PORT
@@ -28,12 +28,32 @@ type DeviceSelection struct {
 func (s *server) deviceRoutes(r chi.Router) {
 	r.Get("/nodes/{node}/hardware", handle(s.nodeHardware))
 	r.Get("/devices", handle(s.listOffers))
-	r.Post("/devices/offer", handle(s.changeOffers(true)))
-	r.Post("/devices/withdraw", handle(s.changeOffers(false)))
+	r.Post("/devices/offer", handle(s.changeDevices((*DeviceSelection).offer)))
+	r.Post("/devices/withdraw", handle(s.changeDevices((*DeviceSelection).withdraw)))
+	r.Post("/devices/release", handle(s.changeDevices((*DeviceSelection).release)))
 }
 
-// changeOffers replies with the devices that it has offered or withdrawn.
-func (s *server) changeOffers(offer bool) func(*http.Request) (any, error) {
+func (req *DeviceSelection) offer(v *cluster.View) (cluster.Op, []cluster.NodeDevice, error) {
+	chosen, err := req.choose(v, true)
+	return &cluster.OfferDevices{Devices: chosen, Alias: req.Alias, Type: req.MediatedType, Physical: req.PhysicalNetwork, PerCard: req.MaxPerCard}, chosen, err
+}
+
+func (req *DeviceSelection) withdraw(v *cluster.View) (cluster.Op, []cluster.NodeDevice, error) {
+	chosen, err := req.choose(v, false)
+	return &cluster.WithdrawDevices{Devices: chosen}, chosen, err
+}
+
+// release takes only addresses, because each one says that somebody has erased that device.
+func (req *DeviceSelection) release(v *cluster.View) (cluster.Op, []cluster.NodeDevice, error) {
+	if len(req.Addresses) == 0 {
+		return nil, nil, cluster.Errorf(cluster.Invalid, "Name the node and the address of each device to release.")
+	}
+	chosen, err := req.choose(v, false)
+	return &cluster.ReleaseDevices{Devices: chosen}, chosen, err
+}
+
+// changeDevices replies with the devices that it has changed.
+func (s *server) changeDevices(build func(*DeviceSelection, *cluster.View) (cluster.Op, []cluster.NodeDevice, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		body, err := rest.DecodeStrict[struct {
 			Devices DeviceSelection `json:"devices"`
@@ -43,14 +63,12 @@ func (s *server) changeOffers(offer bool) func(*http.Request) (any, error) {
 		}
 		req := &body.Devices
 		var chosen []cluster.NodeDevice
-		_, err = rest.Update(r, s.Backend, func(v *cluster.View) (_ cluster.Op, err error) {
+		_, err = rest.Update(r, s.Backend, func(v *cluster.View) (op cluster.Op, err error) {
 			if !v.AllKnow(cluster.DedicatedHardwareCommands) {
 				return nil, cluster.Errorf(cluster.Conflict, "Devices cannot be offered until all nodes are upgraded.")
 			}
-			if chosen, err = req.choose(v, offer); !offer {
-				return &cluster.WithdrawDevices{Devices: chosen}, err
-			}
-			return &cluster.OfferDevices{Devices: chosen, Alias: req.Alias, Type: req.MediatedType, Physical: req.PhysicalNetwork, PerCard: req.MaxPerCard}, err
+			op, chosen, err = build(req, v)
+			return op, err
 		})
 		if err != nil {
 			return nil, err

@@ -52,6 +52,9 @@ type HostDevice struct {
 	Status  string               `json:"status"`  // available, offered, in use or unusable
 	Problem string               `json:"problem"` // why it is unusable
 	Servers []cluster.InstanceID `json:"servers"`
+
+	// KeptFor is the ID of the project whose data a storage device may hold. No other gets it until it is released.
+	KeptFor cluster.ProjectID `json:"kept_for,omitempty"`
 }
 
 func (s *server) nodeHardware(r *http.Request) (any, error) {
@@ -122,7 +125,7 @@ func renderDevice(n *cluster.Node, d *cluster.HostDevice, servers []cluster.Inst
 	out := HostDevice{
 		Node: n.Name, Address: d.Address, ID: d.ID, Name: d.Name, Cell: known(d.Cell), Group: known(d.Group), Parent: d.Parent,
 		Companions: append([]string{}, d.Companions...), MediatedTypes: append([]cluster.MediatedType{}, d.Types...),
-		Status: "available", Problem: d.Problem, Servers: append([]cluster.InstanceID{}, servers...),
+		Status: "available", Problem: d.Problem, Servers: append([]cluster.InstanceID{}, servers...), KeptFor: n.DeviceProject(d),
 	}
 	for _, o := range n.Offers {
 		if o.Address == d.Address {

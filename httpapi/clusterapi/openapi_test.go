@@ -218,7 +218,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	node.Host.Platform = cluster.HostPlatform{Accelerator: "kvm", Models: "Nehalem"}
 	node.Host.Inventory = cluster.HostInventory{
 		Cells:   []cluster.HostCell{{Shared: cluster.CPUSet{0}, Pages: []cluster.PagePool{{SizeKiB: 2048, Count: 8}}}},
-		Devices: []cluster.HostDevice{{Address: "0000:41:00.0", ID: "10de:2236", Cell: -1, Group: 3}},
+		Devices: []cluster.HostDevice{{Address: "0000:41:00.0", ID: "10de:2236", Cell: -1, Group: 3, Storage: true}},
 	}
 	e.Must(&cluster.UpdateNode{Node: node})
 	e.do("POST /devices/offer", `{"devices":{"id":"10DE:2236","alias":"gpu"}}`)
@@ -229,6 +229,16 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	e.do("GET /failover", "")
 	e.do("POST /failover/resume", "")
 	e.do("GET /quorum", "")
+	e.Must(&cluster.CreateInstances{
+		Request: "req-0", Project: e.Projs["demo"], User: e.Users["demo"],
+		Spec: cluster.Spec{Flavor: cluster.Flavor{ID: "g", Name: "gpu", VCPUs: 1, MemoryMiB: 64, DiskGiB: 1,
+			ExtraSpecs: map[string]string{"pci_passthrough:alias": "gpu:1"}}},
+		Items: []cluster.NewInstance{{ID: "disk-user", Name: "disk-user", Hostname: "disk-user", Node: node.ID}},
+	})
+	e.Must(&cluster.DeleteInstance{ID: "disk-user"})
+	grave, _ := e.Local().Tombstone(node.ID, "disk-user")
+	e.Must(&cluster.ReportInstances{Node: node.ID, Reports: []cluster.InstanceReport{{ID: "disk-user", Epoch: grave.Epoch, Gone: true}}})
+	e.do("POST /devices/release", `{"devices":{"node":"`+node.Name+`","addresses":["41:00.0"]}}`)
 	e.do("POST /devices/withdraw", `{"devices":{"alias":"gpu"}}`)
 	e.instance(webID, e.Node.ID, &cluster.Explanation{Considered: 1, Node: e.Node.ID})
 

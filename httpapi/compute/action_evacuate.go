@@ -38,8 +38,8 @@ func evacuateSchema(v version) *schema.Schema {
 	return schema.Record(known)
 }
 
-// evacuateServer is an operator's word that the server's node is dead: the server is built anew elsewhere. While the node
-// may live, which is as long as its service is up, that would be a second copy, so it is refused.
+// evacuateServer is an operator's word that the server's node is dead: the server is built anew elsewhere. It is refused
+// until the guest is known to have ended, because a node that does not answer may still run it.
 func evacuateServer(c *call, in *cluster.Instance, raw json.RawMessage) error {
 	body, err := decodeAction[struct {
 		Host   string         `json:"host"`
@@ -55,6 +55,7 @@ func evacuateServer(c *call, in *cluster.Instance, raw json.RawMessage) error {
 	case bool(body.Shared) && body.Pass != nil:
 		return bad("admin password can't be changed on existing disk")
 	}
+	var destination cluster.NodeID
 	if body.Host != "" {
 		to, ok := c.View.NodeNamed(body.Host)
 		switch {
@@ -63,6 +64,7 @@ func evacuateServer(c *call, in *cluster.Instance, raw json.RawMessage) error {
 		case to.ID == in.Node && c.first():
 			return bad("The target host can't be the same one.")
 		}
+		destination = to.ID
 	}
 	if err := c.inState(in, "evacuate", canEvacuate); err != nil { // whatever its node was doing, and a lock does not matter
 		return err
@@ -77,13 +79,16 @@ func evacuateServer(c *call, in *cluster.Instance, raw json.RawMessage) error {
 		if err := c.View.CheckEvacuation(in); err != nil {
 			return err
 		}
-		// Nova leaves the fencing to its caller. Kilonova's own clients ask for this check.
-		if err := c.View.CheckGuestEnded(in); err != nil && c.R.URL.Query().Has("only_if_off") {
+		if err := c.View.CheckGuestEnded(in); err != nil {
 			return err
 		}
 		if v := c.View.LeftBehind(in); v != nil && in.Op == nil { // one that is on the move may have it at the other end, too
 			return cluster.Errorf(cluster.Conflict, "Cannot 'evacuate' instance %s: its volume %s is stored only on host %s. The instance resumes when that host is back.",
 				in.ID, v.ID, from.Name)
+		}
+		// Nova's clients expect a rebuild from the image. Kilonova's own ask for this check.
+		if err := c.View.CheckEvacuationKeepsDisks(in, destination); err != nil && c.R.URL.Query().Has("keep_disks") {
+			return err
 		}
 	}
 	if c.Version >= evacuateStopped && !c.View.AllKnow(cluster.EvacuateStoppedCommands) {

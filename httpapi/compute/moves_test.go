@@ -207,6 +207,21 @@ func TestEvacuate_NotWithoutALocalVolume(t *testing.T) {
 	}
 }
 
+// A host does not answer, but may only be cut off. Once it is forced down, Kilonova's own clients still keep the disks.
+func TestEvacuate_WaitsForConfirmationAndKeepsDisksIfAsked(t *testing.T) {
+	l := newStage(t)
+	id := l.staged(0)
+	evacuate := func(query string) *answer {
+		return l.do("admin", "2.92", "POST", "/servers/"+string(id)+"/action"+query, object{"evacuate": object{}})
+	}
+	l.down = true
+	evacuate("").fails(409, "would then run twice")
+	l.Must(&cluster.SetNodeService{ID: l.Node.ID, Service: cluster.ServiceState{ForcedDown: true}})
+	evacuate("?keep_disks=true").fails(409, "kilonova node replace node-1")
+	l.do("admin", "2.92", "POST", "/servers/"+string(id)+"/metadata", object{"metadata": object{cluster.KeyDisposable: "true"}}).want(200)
+	evacuate("?keep_disks=true").want(200)
+}
+
 // From 2.95 on an evacuated server is off at its destination. A node of a former build could not leave it so.
 func TestEvacuate_StopsFrom295On(t *testing.T) {
 	l := newLab(t)
@@ -220,6 +235,7 @@ func TestEvacuate_StopsFrom295On(t *testing.T) {
 	if a, b := l.status(old), l.status(stopped); a != "ACTIVE" || b != "SHUTOFF" {
 		t.Errorf("at 2.94 it is %s, at 2.95 %s", a, b)
 	}
+	l.Must(&cluster.DiscardCopy{ID: old, Copy: 1})
 	former := other.Clone()
 	former.Commands = cluster.EvacuateStoppedCommands - 1
 	l.Must(&cluster.UpdateNode{Node: *former})

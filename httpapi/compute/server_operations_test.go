@@ -64,6 +64,10 @@ var operations = map[string]operation{
 		do: func(l *guestLab, token string, id cluster.InstanceID) *answer {
 			l.down = true
 			defer func() { l.down = false }()
+			if n, ok := l.Local().Node(l.Node.ID); ok && !n.Dead() && !l.unheard {
+				l.Must(&cluster.SetNodeService{ID: n.ID, Service: cluster.ServiceState{ForcedDown: true}})
+				defer l.Must(&cluster.SetNodeService{ID: n.ID, Service: n.Service})
+			}
 			return l.act(token, "2.30", id, object{"evacuate": object{}})
 		}},
 	"rescue":   {words: "rescue", do: by("rescue", "", nil), states: broken},

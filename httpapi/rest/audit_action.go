@@ -86,6 +86,7 @@ var pathRewrites = [][2]string{
 	{"rebalance/stop", "clusters/stop_rebalance"},
 	{"rebalance", "clusters/rebalance"},
 	{"devices/offer", "clusters/offer_devices"},
+	{"devices/release", "clusters/release_devices"},
 	{"devices/withdraw", "clusters/withdraw_devices"},
 	{"recovery", "clusters/recover"},
 	{"backup", "clusters/backup"},

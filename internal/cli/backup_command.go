@@ -32,8 +32,13 @@ var backupColumns = []column[clusterapi.Backup]{
 
 // abandonedColumn is in a list only if a backup in it has the mark.
 var abandonedColumn = column[clusterapi.Backup]{"Data", "data", func(b clusterapi.Backup) any {
-	if b.Abandoned {
+	switch {
+	case b.Abandoned && b.Pinned:
+		return "abandoned, pinned"
+	case b.Abandoned:
 		return "abandoned"
+	case b.Pinned:
+		return "pinned"
 	}
 	return ""
 }}

@@ -28,7 +28,7 @@ func withSafetyColumns(all []clusterapi.Backup) clusterResource[clusterapi.Backu
 		column[clusterapi.Backup]{"Protected until", "protected_until", func(b clusterapi.Backup) any { return timeOrZero(b.ProtectedUntil) }})
 	add(func(b clusterapi.Backup) bool { return b.RecoverableUntil != nil },
 		column[clusterapi.Backup]{"Recoverable until", "recoverable_until", func(b clusterapi.Backup) any { return timeOrZero(b.RecoverableUntil) }})
-	add(func(b clusterapi.Backup) bool { return b.Abandoned }, abandonedColumn)
+	add(func(b clusterapi.Backup) bool { return b.Abandoned || b.Pinned }, abandonedColumn)
 	return r
 }
 

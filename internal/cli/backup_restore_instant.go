@@ -54,27 +54,29 @@ func restoresText(b clusterapi.Backup) any {
 func newCancelRestoreCommand() *cobra.Command {
 	var confirm confirmation
 	var wait backupWait
+	var discard bool
 	cmd := clusterCommand("cancel-restore SERVER", "Cancel the restore of a server", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
 		path := "/instances" + segment(args[0])
 		var res clusterapi.ServerRestore
 		if err := l.get(cmd.Context(), path+"/restore", &res); err != nil {
 			return err
 		}
-		r := res.Restore
-		if r != nil { // One that is still being written may start from its backup at any moment.
+		r, action, question := res.Restore, "/cancel-restore", "Cancel the restore of server %s?"
+		if discard {
+			action += "?discard_writes=true"
+			question = "Cancel the restore of server %s, and discard what it has written since it started from the backup?"
+		}
+		if r != nil {
 			path = "/instances/" + r.ServerID
-			if err := confirm.ask(l.out, "Cancel the restore of server %s? If it has started from the backup, what it has written since will be lost.", args[0]); err != nil {
+			if err := confirm.ask(l.out, question, args[0]); err != nil {
 				return err
 			}
 		}
-		if err := l.call(cmd.Context(), http.MethodPost, path+"/cancel-restore", nil, nil); err != nil {
+		if err := l.call(cmd.Context(), http.MethodPost, path+action, nil, nil); err != nil {
 			return err
 		}
 		if l.out.say("Cancelled the restore of server %s.", args[0]); r == nil {
 			return nil
-		}
-		if r.State != clusterapi.RestoreWriting {
-			printLine(cmd.ErrOrStderr(), "What it has written to its disks and volumes since it started from the backup is discarded.")
 		}
 		_, err := wait.whileServer(cmd, l, r.ServerID, func(in clusterapi.ListedInstance) bool { return hasTask(in) && !in.HostDown })
 		return err
@@ -82,7 +84,8 @@ func newCancelRestoreCommand() *cobra.Command {
 	cmd.Long = `Cancel the restore of a server. One that was restored in place returns to the disks that it had before.
 A new one is left in error, without disks.
 
-A server that already runs from the backup loses what it has written since it started.`
+Once the server has started from the backup, the command is refused without --discard-writes.`
+	cmd.Flags().BoolVar(&discard, "discard-writes", false, "discard what the server has written since it started from the backup")
 	cmd.Example = "  kilonova backup cancel-restore web-1"
 	confirm.add(cmd)
 	return wait.addFlags(cmd)

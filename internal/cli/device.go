@@ -56,6 +56,9 @@ func deviceNote(d hostDevice) string {
 	} else if len(d.Companions) > 0 {
 		notes = append(notes, "goes with "+strings.Join(d.Companions, ", "))
 	}
+	if d.KeptFor != "" {
+		notes = append(notes, "kept for project "+string(d.KeptFor))
+	}
 	for _, t := range d.MediatedTypes {
 		note := fmt.Sprintf("%d of type %s", t.Count, t.Name)
 		if t.Profile != "" {
@@ -134,13 +137,18 @@ With --physical-network, the virtual functions of a NIC become ports with the vn
 	withdraw := selectionCommand(&req, "withdraw", "End the offer of devices that no server has", "Withdrew")
 	withdraw.Example = `  kilonova device withdraw node1 41:00.0
   kilonova device withdraw --alias gpu`
-	cmd.AddCommand(list, offer, withdraw)
+	release := changeDevicesCommand(&req, "release", "Let storage devices go to any project again", "Released")
+	release.Use, release.Args = "release NODE ADDRESS...", cobra.MinimumNArgs(2)
+	release.Long = `A storage device that a server has had goes only to servers of the same project, because it may hold their
+data. Erase the device, and then release it. This command erases nothing.`
+	release.Example = "  kilonova device release node1 5e:00.0"
+	cmd.AddCommand(list, offer, withdraw, release)
 	return cmd
 }
 
-// selectionCommand makes a command that sends a selection of devices, and prints those that changed.
-func selectionCommand(req *clusterapi.DeviceSelection, verb, short, past string) *cobra.Command {
-	cmd := clusterCommand(verb+" [NODE [ADDRESS...]]", short, cobra.ArbitraryArgs, func(cmd *cobra.Command, l *clusterClient, args []string) error {
+// changeDevicesCommand makes a command that sends a selection of devices, and prints those that changed.
+func changeDevicesCommand(req *clusterapi.DeviceSelection, verb, short, past string) *cobra.Command {
+	return clusterCommand(verb+" [NODE [ADDRESS...]]", short, cobra.ArbitraryArgs, func(cmd *cobra.Command, l *clusterClient, args []string) error {
 		if len(args) > 0 {
 			req.Node, req.Addresses = args[0], args[1:]
 		}
@@ -160,6 +168,11 @@ func selectionCommand(req *clusterapi.DeviceSelection, verb, short, past string)
 		}
 		return l.out.result(got.Devices)
 	})
+}
+
+// selectionCommand is changeDevicesCommand with the flags that select devices.
+func selectionCommand(req *clusterapi.DeviceSelection, verb, short, past string) *cobra.Command {
+	cmd := changeDevicesCommand(req, verb, short, past)
 	cmd.Flags().StringVar(&req.ID, "id", "", "select all devices with this vendor and product, e.g. 10de:2236")
 	cmd.Flags().StringVar(&req.Alias, "alias", "", "name under which flavors ask for the devices")
 	cmd.Flags().StringVar(&req.PhysicalNetwork, "physical-network", "", "physical network that the NICs are connected to")

@@ -97,7 +97,8 @@ func TestCLI_OutlivesTheFirstNode(t *testing.T) {
 		_, _, err := c.run("node", "confirm-dead", "n1", "--yes")
 		return err == nil
 	})
-	c.must("server evacuate web --host n2 --wait")
+	c.fails("kilonova node replace n1", "server evacuate web --host n2")
+	c.must("server evacuate web --host n2 --erase-disks --wait")
 	if s := c.one("server show web"); s["host_down"] != false || s["host"] != "n2" {
 		t.Errorf("after the evacuation: %v", s)
 	}

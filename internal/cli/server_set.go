@@ -134,22 +134,29 @@ func newServerSetCommand(f *cloudFlags) *cobra.Command {
 
 func newEvacuateCommand(f *cloudFlags) *cobra.Command {
 	var w waitFlags
-	cmd := f.command("evacuate SERVER...", "Rebuild servers of a dead host on other nodes (administrators only)", cobra.MinimumNArgs(1),
+	var erase bool
+	cmd := f.command("evacuate SERVER...", "Start the servers of a dead host on other nodes (administrators only)", cobra.MinimumNArgs(1),
 		func(cmd *cobra.Command, c *cloud, args []string) error {
-			body := attributes{"evacuate": givenTexts(cmd, "host")}
+			body, action := attributes{"evacuate": givenTexts(cmd, "host")}, "/action?keep_disks=true"
+			if erase {
+				action = "/action"
+			}
 			return c.each(cmd.Context(), args, func(ctx context.Context, arg string) error {
 				return c.serverActionOn(ctx, arg, "evacuate", "", w, func(ctx context.Context, _ *gophercloud.ServiceClient, id string) error {
-					return service(c.compute).call(ctx, http.MethodPost, "servers/"+id+"/action?only_if_off=true", body, "", nil)
+					return service(c.compute).call(ctx, http.MethodPost, "servers/"+id+action, body, "", nil)
 				})
 			})
 		})
 	cmd.Long = `Starts servers on other nodes because their host is down. A server keeps its ID, its addresses and
-its shared and Ceph volumes. A root disk that was only on the dead host is recreated from the image,
-and its data is lost. If the host can be repaired, its servers come back with their data when it boots.
-If an outdated replica survives, the evacuation is refused: use "kilonova server recover".
+its shared and Ceph volumes, and starts from its current replica if it has one. If an outdated replica
+survives, the evacuation is refused: use "kilonova server recover".
+
+A server whose local disks are only on the dead host is evacuated only if it is disposable, or with
+--erase-disks. To keep its data, repair the host, or restore its backup with "kilonova node replace".
 
 Power the host off first, and confirm that with "kilonova node confirm-dead". Until then, a server
 that may still run there is not evacuated.`
+	cmd.Flags().BoolVar(&erase, "erase-disks", false, "recreate local disks from the image; the former disks and their last backup are kept")
 	cmd.Flags().String("host", "", "destination node (default: chosen by the scheduler)")
 	w.add(cmd)
 	return cmd

@@ -128,7 +128,7 @@ suite("a host fails", {}, async (it, { cluster, browser, data }) => {
     await row(page, /^plain/)
       .getByRole("button", { name: "Evacuate" })
       .click();
-    await submitDialog(page);
+    await submitDialog(page, { "Erase its local disks": true });
     await page.getByRole("table", { name: "Servers that restarted" }).getByText("plain").waitFor();
     cluster.nodes[2].start("run");
     await page.getByText("No host is down.").waitFor();

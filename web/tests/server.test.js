@@ -455,7 +455,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await page.getByRole("link", { name: "restore the backup" }).waitFor();
     await checkScreen(page, "server-evacuate");
     await page.keyboard.press("Escape");
-    await act("Evacuate", "ACTIVE", {});
+    await act("Evacuate", "ACTIVE", { "Erase its local disks": true });
     await eventually("another host", async () => hostOf(await showServer(cluster.api, id)) !== victim.name);
     await member.getByText("host down").waitFor({ state: "detached" });
   });

@@ -247,7 +247,7 @@ func (w *world) giveUpDestroyed(in *cluster.Instance, p *patient) bool {
 		return time.Since(p.since) < patience
 	}
 	if !p.evacuated && view.HostIsLost(in) {
-		p.said, p.evacuated = w.operate("kilonova server evacuate "+string(in.ID)+" --wait"), true
+		p.said, p.evacuated = w.operate("kilonova server evacuate "+string(in.ID)+" --erase-disks --wait"), true
 		return true
 	}
 	for v, a := range view.VolumesOf(in.ID) {

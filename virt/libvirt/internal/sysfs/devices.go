@@ -20,16 +20,18 @@ const (
 	usbDevices = "sys/bus/usb/devices"
 
 	// These begin the class codes of the PCI specification.
+	classStorage = "01"
 	classNetwork = "02"
 	classDisplay = "03"
 	classBridge  = "0604"
+	classUSB     = "0c03"
 
 	maxText = 120
 )
 
 // classNames name the base classes that a guest can have. The others belong to the chipset and the CPUs.
 var classNames = map[string]string{
-	"00": "Device", "01": "Storage controller", classNetwork: "Network controller", classDisplay: "Display controller",
+	"00": "Device", classStorage: "Storage controller", classNetwork: "Network controller", classDisplay: "Display controller",
 	"04": "Multimedia controller", "05": "Memory controller", "07": "Communication controller", "09": "Input controller",
 	"0b": "Processor", "0c": "Serial bus controller", "0d": "Wireless controller", "10": "Encryption controller",
 	"11": "Signal processor", "12": "Accelerator", "40": "Coprocessor", "ff": "Device",
@@ -75,10 +77,12 @@ func (h Host) pci(users []user) (all []cluster.HostDevice) {
 			continue
 		}
 		d := f.HostDevice
+		d.Storage = strings.HasPrefix(f.class, classStorage) || strings.HasPrefix(f.class, classUSB) // Disks may be plugged into it.
 		for _, other := range functions {
 			if other.unit != f.unit || other == f {
 				continue
 			}
+			d.Storage = d.Storage || strings.HasPrefix(other.class, classStorage)
 			if d.Companions = append(d.Companions, other.Address); d.Problem == "" && other.Problem != "" {
 				d.Problem = fmt.Sprintf("it cannot be separated from %s, and %s", other.Address, other.Problem)
 			}
@@ -168,11 +172,18 @@ func (h Host) usb(users []user) (all []cluster.HostDevice) {
 			all = append(all, cluster.HostDevice{
 				Address: cluster.USBPrefix + filepath.Base(dir), ID: vendor + ":" + read(dir, "idProduct"), Cell: -1, Group: -1,
 				Name: cmp.Or(printable(read(dir, "manufacturer")+" "+read(dir, "product")), "USB device"), Problem: inUse(dir, users),
-				Controller: controllerOf(dir),
+				Controller: controllerOf(dir), Storage: isUSBStorage(dir),
 			})
 		}
 	}
 	return all
+}
+
+// isUSBStorage reports whether a USB device has an interface of the mass storage class.
+func isUSBStorage(dir string) bool {
+	const massStorage = "08"
+	interfaces, _ := filepath.Glob(filepath.Join(dir, "*:*"))
+	return slices.ContainsFunc(interfaces, func(path string) bool { return read(path, "bInterfaceClass") == massStorage })
 }
 
 // controllerOf returns the name of the device that has the root hub above a USB device.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -76,6 +77,25 @@ usb-1-2 Key [2J board []
 `
 	if got.String() != want {
 		t.Errorf("the devices are:\n%s\nwant:\n%s", &got, want)
+	}
+}
+
+func TestInventory_KnowsWhichDevicesKeepData(t *testing.T) {
+	h := tree(t, slices.Concat(
+		pciFunction("0000:01:00.0", "030000", 1), pciFunction("0000:01:00.2", "0c0330", 1), // a GPU with a USB-C port
+		pciFunction("0000:02:00.0", "010802", 2), pciFunction("0000:02:00.1", "020000", 2),
+		[]string{
+			usbDevices + "/1-1/idVendor=0781", usbDevices + "/1-1/1-1:1.0/bInterfaceClass=08",
+			usbDevices + "/1-2/idVendor=046d", usbDevices + "/1-2/1-2:1.0/bInterfaceClass=03",
+		})...)
+	var got []string
+	for _, d := range h.Inventory().Devices {
+		if d.Storage {
+			got = append(got, d.Address)
+		}
+	}
+	if want := []string{"0000:01:00.2", "0000:02:00.0", "0000:02:00.1", "usb-1-1"}; !slices.Equal(got, want) {
+		t.Errorf("the storage devices are %v, want %v", got, want)
 	}
 }
 

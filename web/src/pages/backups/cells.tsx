@@ -49,6 +49,7 @@ export function BackupStatus({ backup }: Props) {
       <div className="row">
         <Status value={backup.verifying ? "verifying" : backup.status} /> {busy && `${backup.progress} %`}
         {backup.abandoned && <Badge tone="warn">abandoned data</Badge>}
+        {backup.pinned && <Badge>pinned</Badge>}
         {test && <Badge tone={testTones[test.status]}>test {test.status}</Badge>}
       </div>
       <div className="muted">{printable(backup.fault || backup.waiting)}</div>

@@ -35,11 +35,14 @@ export function RestoreNotice({ server }: { server: ApiObject }) {
   const path = `${cluster}/instances/${server.id}`;
   const { restore, trial } =
     useGet<Schemas["ServerRestore"]>(`${path}/restore`, { every: poll.fast }).data ?? {};
+  const started = restore?.state !== "restoring";
+  const outcome =
+    "A server that was restored in place returns to its former disks, and a new one is left without disks.";
   const cancel = confirmAction(
-    "Cancel restore",
+    started ? "Discard writes and cancel" : "Cancel restore",
     `Cancel the restore of ${nameOf(server)}`,
-    "A server that was restored in place returns to its former disks, and a new one is left without disks. What it has written since it started from the backup is lost.",
-    () => api.post(`${path}/cancel-restore`),
+    started ? `${outcome} What it has written since it started from the backup is lost.` : outcome,
+    () => api.post(`${path}/cancel-restore${started ? "?discard_writes=true" : ""}`),
   );
   return (
     <>

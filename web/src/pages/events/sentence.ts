@@ -138,6 +138,7 @@ const verbs: Record<string, string | undefined> = {
   live_migrate: "live migrate",
   live_resize: "resize",
   offer_devices: "offer devices to",
+  release_devices: "release devices of",
   withdraw_devices: "withdraw devices from",
   shut_down: "shut down",
   stop_rebalance: "stop rebalancing",

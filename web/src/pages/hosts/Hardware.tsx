@@ -102,6 +102,7 @@ const typeName = ({ name, profile }: Device["mediated_types"][number]) =>
 function DeviceName({ device }: { device: Device }) {
   const notes = [
     device.problem && `It cannot be used${device.status === "available" ? " whole" : ""}: ${device.problem}.`,
+    device.kept_for && `It may hold the data of project ${device.kept_for}, and goes to no other.`,
     device.parent && `It is a virtual function of ${device.parent}.`,
     device.companions.length > 0 && `It goes to a server together with ${list.format(device.companions)}.`,
     ...device.mediated_types.map(
@@ -130,7 +131,7 @@ function DeviceTable({ host, devices }: { host: Host; devices: Device[] }) {
       // Equal devices have the same ID and name, so the rows and their menus go by the address.
       rows={devices.map((device) => ({ id: device.address, name: device.address, device }))}
       empty="The host has not reported any devices."
-      actions={({ device }) => deviceActions(host, device, devices)}
+      actions={({ device }) => [...deviceActions(host, device, devices), ...releaseActions(host, device)]}
       columns={[
         {
           title: "Address",
@@ -179,6 +180,17 @@ function usesOf(device: Device, devices: Device[]) {
     },
     (functions || (!!device.parent && !device.problem)) && { value: "ports", label: "SR-IOV ports" },
   ].filter((use) => !!use);
+}
+
+function releaseActions(host: Host, device: Device): Actions {
+  if (!device.kept_for) return [];
+  const release = confirmAction(
+    "Release",
+    `Release ${printable(device.address)}`,
+    "Any project can then get this device, and read what is on it. Erase it first.",
+    () => api.post(`${cluster}/devices/release`, { devices: { node: host.id, addresses: [device.address] } }),
+  );
+  return [{ ...release, disabled: device.servers.length > 0 && "A server has it." }];
 }
 
 function deviceActions(host: Host, device: Device, devices: Device[]): Actions {

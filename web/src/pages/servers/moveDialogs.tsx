@@ -116,7 +116,7 @@ export function Evacuate({ server }: Props) {
       verb="Evacuate"
       danger
       onSubmit={(v) =>
-        api.post(`${serverPath(server.id)}/action?only_if_off=true`, {
+        api.post(`${serverPath(server.id)}/action${v.checked("erase") ? "" : "?keep_disks=true"}`, {
           evacuate: { host: v.optional("host") },
         })
       }
@@ -125,14 +125,20 @@ export function Evacuate({ server }: Props) {
           {!replicated && <BackupAdvice server={server} />}
           <Notice tone="warn">
             Make sure that {server["OS-EXT-SRV-ATTR:host"]} is powered off, and confirm on its page that it is
-            dead. If the guest still runs there, it will run twice and can corrupt its disks.
+            dead. Until then, a server that may still run there is not evacuated.
           </Notice>
           <Destination server={server} />
+          <CheckField
+            name="erase"
+            label="Erase its local disks"
+            hint="Disks without a replica on the destination are recreated from the image. The former disks and their last backup are kept until you delete them."
+          />
         </>
       }
     >
-      Starts the server on another host. A root disk that has no current replica is recreated from the image,
-      and its data is lost. {replicated && "This server has a current replica."}
+      Starts the server on another host. If its local disks are only on the dead host, it must be disposable,
+      or you must erase them. To restore it from a backup instead, replace the host.{" "}
+      {replicated && "This server has a current replica."}
     </ActionDialog>
   );
 }
