@@ -40,6 +40,7 @@ func (r *restorer) checkAndEndDrill(drill clusterapi.ProjectRestore) {
 	if got.Trial != "drill" || got.Restore == nil || got.Restore.State != clusterapi.RestoreTrial {
 		r.t.Errorf("the server is %+v, with the restore %+v", got, got.Restore)
 	}
+	r.send("POST", "/cluster/v1/instances/"+drill.Items[0].ID+"/cancel-restore", "", nil, 409) // It would lose its writes.
 	for collection, name := range map[string]string{"networks": "inside", "routers": "edge", "security-groups": "members", "ports": "vip"} {
 		if outside, inside := r.listed(collection, "name="+name), r.listed(collection, "name="+name+"&project_id="+drill.ProjectID); len(outside) != 0 || len(inside) != 1 {
 			r.t.Errorf("a search of the %s finds %+v, and with the project %+v", collection, outside, inside)

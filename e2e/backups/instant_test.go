@@ -226,6 +226,9 @@ func TestInstant_FromADirectory(t *testing.T) {
 		i.Command("echo former >/disk/mark; sync")
 		i.restore("--replace")
 		before := i.console()
+		if said := fmt.Sprint(i.node.Kilonova(i.Ctx, "backup", "cancel-restore", "writer", "--yes")); !strings.Contains(said, "--discard-writes") {
+			i.T.Fatalf("a cancel that does not discard the writes says %s", said)
+		}
 		backupCommand(i.Cluster, nil, "cancel-restore", "writer", "--discard-writes", "--yes")
 		i.AwaitReport(bootedAgain, before)
 		if mark, n := i.Command("cat /disk/mark"), i.checkDisks(); !strings.Contains(mark, "former") || n < former {
