@@ -28,6 +28,9 @@ type TunnelEncryption struct {
 	Send     uint64      `json:"send,omitempty"`     // the number of the key that nodes send with; 0: none
 	Required bool        `json:"required,omitempty"` // nodes drop plain text
 	Exposed  bool        `json:"exposed,omitempty"`  // a node that knows the newest key was removed
+
+	// Trial says that the key serves only the probes of a cluster whose encryption is pending.
+	Trial bool `json:"trial,omitempty" since:"19"`
 }
 
 // TunnelKey is the secret from which each pair of nodes derives its own keys.
@@ -118,13 +121,15 @@ func (v *View) TunnelEncryptionDue(now Time) bool {
 
 func (t *tables) nextEncryption(now Time, secret []byte) (e TunnelEncryption, due bool) {
 	e, settings := t.encryption(), t.chosen().Tunnel
-	e.Step++
+	e.Step, e.Trial = e.Step+1, t.encryptionPending()
 	newKey := TunnelKey{Number: e.Step, Secret: secret, Created: now}
 	if len(e.Keys) == 0 {
 		e.Keys = []TunnelKey{newKey}
-		return e, settings.Encrypt
+		return e, settings.Encrypt || e.Trial && len(t.tunnelNodes()) > 0
 	}
 	switch newest := e.Keys[len(e.Keys)-1]; {
+	case e.Trial:
+		return e, false
 	case !settings.Encrypt && e.Required:
 		e.Required = false
 	case !settings.Encrypt && e.Send != 0:

@@ -52,7 +52,6 @@ func TestTunnelEncryption_ChangesInConfirmedSteps(t *testing.T) {
 	w.knows("n3", CommandVersion)
 	w.confirmEncryption(first, "n2")
 	plain := w.s.View().PrivateMTU()
-	w.takeEncryptionSteps()
 	w.setEncryption(true)
 	w.takeEncryptionSteps("accept [1], send 0, required false", "accept [1], send 1, required false", "accept [1], send 1, required true")
 	if mtu := w.s.View().PrivateMTU(); mtu != plain-espOverhead {

@@ -52,6 +52,11 @@ type HostNetwork struct {
 	// the same sequence numbers twice. They need TunnelEncryptionCommands.
 	EncryptionStep  uint64 `json:"encryption_step,omitempty"`
 	EncryptionEpoch uint64 `json:"encryption_epoch,omitempty"`
+
+	// ESPProbePassed says that the node has the key of a trial, and that every other node answers its
+	// encrypted probes of ESPProbeMTU bytes. That is 0 while no tunnel is in use.
+	ESPProbePassed bool `json:"esp_probe_passed,omitempty" since:"19"`
+	ESPProbeMTU    int  `json:"esp_probe_mtu,omitempty" since:"19"`
 }
 
 // Reaches reports whether the node can attach ports to a network.

@@ -18,6 +18,9 @@ type TunnelSettings struct {
 	// These need TunnelEncryptionCommands. See TunnelEncryption.
 	Encrypt     bool          `json:"encrypt,omitempty"`
 	KeyLifetime time.Duration `json:"key_lifetime,omitempty"`
+
+	// Plain says that an administrator chose plain text. See View.TunnelEncryptionPending.
+	Plain bool `json:"plain,omitempty" since:"19"`
 }
 
 // WithDefaults returns the values that are in effect.

@@ -47,6 +47,9 @@ func (s nodeState) initCluster(o *InitCluster) ([]string, *Error) {
 	if o.ShortLease {
 		s.startWithShortLease()
 	}
+	if len(o.TunnelSecret) > 0 || o.PlainTunnels {
+		s.startWithEncryption(o.TunnelSecret)
+	}
 	s.identity().putUser(&user)
 	role := o.Roles[admin].ID
 	s.identity().putAssignment(Assignment{User: user.ID, Project: project.ID, Role: role})

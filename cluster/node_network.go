@@ -47,3 +47,15 @@ func (n *Node) followEncryption(old *Node) {
 		now.EncryptionEpoch++
 	}
 }
+
+// startWithEncryption gives a new cluster its first tunnel key, so that it never sends plain text.
+// Without a secret it records the choice of plain text.
+func (s nodeState) startWithEncryption(secret []byte) {
+	next := s.t.chosen()
+	next.Revision, next.Tunnel.Encrypt, next.Tunnel.Plain = s.t.meta.Index, len(secret) > 0, len(secret) == 0
+	s.t.settings = &next
+	if next.Tunnel.Encrypt {
+		key := TunnelKey{Number: 1, Secret: secret, Created: s.t.meta.Time}
+		s.network().putTunnelEncryption(&TunnelEncryption{Step: 1, Keys: []TunnelKey{key}, Send: 1, Required: true})
+	}
+}

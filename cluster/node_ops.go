@@ -15,6 +15,10 @@ type InitCluster struct {
 	GuestOverheadMiB int64 `json:"guest_overhead_mib,omitempty" since:"16"` // see Settings
 
 	ShortLease bool `json:"short_lease,omitempty" since:"16"` // sets Lease.Freeze to NewClusterFreeze
+
+	// TunnelSecret is the first secret of encrypted tunnels. PlainTunnels turns their encryption off.
+	TunnelSecret []byte `json:"tunnel_secret,omitempty" since:"19"`
+	PlainTunnels bool   `json:"plain_tunnels,omitempty" since:"19"`
 }
 
 // PutAuthority replaces the cluster's CA and keys. It is refused with Stale unless

@@ -45,6 +45,9 @@ type Networks struct {
 	// NeutronDefaults is the first value of cluster.Settings.NeutronDefaults. Only Init reads it.
 	NeutronDefaults bool
 
+	// PlainTunnels creates a cluster whose tunnels are not encrypted. Only Init reads it.
+	PlainTunnels bool
+
 	// ConsoleOrigins are the sites, such as a dashboard, whose pages may open consoles. An entry may
 	// hold several, separated by commas. See consoleproxy.ParseOrigin.
 	ConsoleOrigins []string

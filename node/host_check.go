@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kilonova/kilonova/internal/hostnet/ipsec"
 	"github.com/kilonova/kilonova/virt/libvirt"
 )
 
@@ -52,6 +53,9 @@ func CheckHost(ctx context.Context, cfg Config, member string) []Finding {
 		add("connection to the cluster", true, checkMemberPorts(ctx, member))
 	}
 	add("clock", false, checkClock())
+	if cfg.buildsNetworks() {
+		add("tunnel encryption", false, unless(!cfg.lacksESP(), "%v, so the cluster needs --tunnel-encryption off", ipsec.ErrNoESP))
+	}
 	if cfg.Witness || cfg.Hypervisor.Simulated() {
 		return all
 	}

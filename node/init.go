@@ -14,6 +14,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/gossip"
 	"github.com/kilonova/kilonova/httpapi/identity"
+	"github.com/kilonova/kilonova/internal/hostnet/ipsec"
 	"github.com/kilonova/kilonova/node/pki"
 	"github.com/kilonova/kilonova/raftfsm"
 )
@@ -22,7 +23,12 @@ import (
 // clouds.yaml is. On a directory that it made it changes nothing and returns the same; one that joined a cluster it refuses.
 //
 // The node's identity is written last: a machine that loses power before has no cluster yet, and Init starts over.
-func Init(cfg Config) (clouds string, err error) { return begin(cfg, resume, cfg.bootstrapState) }
+func Init(cfg Config) (clouds string, err error) {
+	if !cfg.PlainTunnels && !cfg.enrolled() && cfg.lacksESP() {
+		return "", fmt.Errorf("cannot encrypt private networks, because %w: use another kernel, or pass --tunnel-encryption off", ipsec.ErrNoESP)
+	}
+	return begin(cfg, resume, cfg.bootstrapState)
+}
 
 // resume is what Init does on a directory that is enrolled already. One that joined made no cluster and has no clouds.yaml.
 func resume(dir *dataDir, id enrolment, cfg *Config) error {
@@ -106,6 +112,11 @@ func (c *Config) bootstrapState(cfg raftfsm.Config, f founder) ([][]byte, error)
 	}
 	op := first.Op.(*cluster.InitCluster)
 	op.GuestOverheadMiB = c.Capacity.GuestOverheadMiB
+	if f.node.Commands >= cluster.CommandSet19 {
+		if op.PlainTunnels = c.PlainTunnels; !c.PlainTunnels {
+			op.TunnelSecret = randomBytes(cluster.TunnelSecretLength)
+		}
+	}
 	return op.Authority.GossipKeys, raftfsm.Bootstrap(cfg, first)
 }
 

@@ -114,6 +114,7 @@ func enrol(ctx context.Context, dir *dataDir, cfg *Config, id enrolment, through
 	res, err := peer.Join(ctx, conn, peer.JoinRequest{
 		Token: token.ID, Secret: token.Secret,
 		Node: nodeRecord(cfg, id.Node), PeerCSR: peerCSR, APICSR: apiCSR, Commands: cfg.commandVersion(),
+		LacksESP: cfg.lacksESP(),
 	})
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/internal/hostnet/ipsec"
 	"github.com/kilonova/kilonova/node/internal/loop"
 	"github.com/kilonova/kilonova/node/pki"
 )
@@ -115,6 +116,10 @@ func checkApplicant(view *cluster.View, r peer.JoinRequest) error {
 	}
 	if n.Witness && !view.AllKnow(cluster.KeyRotationCommands) {
 		return cluster.Errorf(cluster.Conflict, "a node of the cluster runs a version that does not support witnesses: upgrade it first")
+	}
+	if r.LacksESP && (view.Settings().Tunnel.Encrypt || view.TunnelEncryptionPending()) {
+		return cluster.Errorf(cluster.Conflict, "the joining machine cannot encrypt private networks, because %v: "+
+			"use another kernel, or run `kilonova cluster settings --tunnel-encryption off`", ipsec.ErrNoESP)
 	}
 	for other := range view.Nodes() {
 		switch {

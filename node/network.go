@@ -48,7 +48,7 @@ type networking struct {
 func (n *node) openNetworking() *networking {
 	w := &networking{changed: make(chan struct{}, 1), latest: n.state.Latest}
 	simulated := n.cfg.Hypervisor.Simulated()
-	if n.cfg.Witness || simulated && !n.cfg.Hypervisor.Sim.Networks {
+	if !n.cfg.buildsNetworks() {
 		w.without.Ready, w.without.HAProxy = !n.cfg.Witness, !n.cfg.Witness
 		return w
 	}
@@ -97,6 +97,10 @@ func (w *networking) facts() cluster.HostNetwork {
 	facts := w.without
 	if w.loop != nil {
 		facts = w.loop.Facts()
+	} else if facts.Ready { // A simulated node has no kernel to give keys to.
+		view, _ := w.latest()
+		trial, running := view.EncryptionTrial()
+		facts.EncryptionStep, facts.ESPProbePassed, facts.ESPProbeMTU = view.TunnelEncryption().Step, running, trial.MTU
 	}
 	var problems []string
 	for _, problem := range facts.Problems[:min(len(facts.Problems), maxNetworkProblems)] {
@@ -134,6 +138,24 @@ func (w *networking) run(ctx context.Context) {
 	upgrade.Go(func() { w.reportAfterUpgrade(ctx, cluster.HostNetworkCommands) })
 	if w.loop != nil {
 		w.loop.Run(ctx)
+	} else if w.without.Ready {
+		w.confirmEncryption(ctx)
+	}
+}
+
+// confirmEncryption has a simulated node report each step of the tunnels' encryption at once.
+func (w *networking) confirmEncryption(ctx context.Context) {
+	for step := uint64(0); ; {
+		view, changed := w.latest()
+		if next := view.TunnelEncryption().Step; next != step {
+			step = next
+			w.factsChanged()
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 

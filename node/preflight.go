@@ -14,8 +14,7 @@ import (
 // Join creates anything. It accepts a node that is enrolled already, whose start reports the same
 // problems and loses nothing.
 func checkBeforeEnrolment(cfg *Config) error {
-	dir := &dataDir{path: absolute(cfg.DataDir)}
-	if id, _ := dir.enrolment(); id.ClusterID != "" {
+	if cfg.enrolled() {
 		return nil
 	}
 	if err := checkBind(cfg); err != nil {
@@ -33,10 +32,16 @@ func checkBeforeEnrolment(cfg *Config) error {
 	if shared := cfg.SharedDir; shared != "" && !filepath.IsAbs(shared) {
 		return fmt.Errorf("--shared-dir %q must be an absolute path, such as /mnt/kilonova", shared)
 	}
-	if longest := dir.file(socketFile); len(longest) > virt.MaxSocketPath {
+	if longest := filepath.Join(absolute(cfg.DataDir), socketFile); len(longest) > virt.MaxSocketPath {
 		return fmt.Errorf("%s is too long for a socket path: choose a shorter --data-dir", longest)
 	}
 	return nil
+}
+
+// enrolled reports whether the data directory belongs to a cluster.
+func (c *Config) enrolled() bool {
+	id, _ := (&dataDir{path: absolute(c.DataDir)}).enrolment()
+	return id.ClusterID != ""
 }
 
 // checkPortsFree opens and closes each port that the daemon listens on.

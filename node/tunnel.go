@@ -1,9 +1,12 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
+	"net/netip"
 
 	"github.com/kilonova/kilonova/internal/hostnet"
+	"github.com/kilonova/kilonova/internal/hostnet/ipsec"
 )
 
 // The limits of --tunnel-mtu: the datagram that every IPv4 host must accept, and the largest one.
@@ -27,4 +30,15 @@ func (c *Config) checkTunnelAddress() error {
 		return fmt.Errorf("--tunnel-address %s is not an address of this machine", c.TunnelAddress)
 	}
 	return nil
+}
+
+// buildsNetworks reports whether the node is meant to build networks in its kernel.
+func (c *Config) buildsNetworks() bool {
+	return !c.Witness && (!c.Hypervisor.Simulated() || c.Hypervisor.Sim.Networks)
+}
+
+// lacksESP reports whether the node would build tunnels that its kernel cannot encrypt.
+func (c *Config) lacksESP() bool {
+	bind, _ := netip.ParseAddr(c.Bind) // Validate refuses a bad address.
+	return c.buildsNetworks() && ipsec.KernelLacksESP(cmp.Or(c.TunnelAddress, bind).Unmap().Is6())
 }

@@ -31,6 +31,9 @@
 // The sixth test powers one Debian 13 host off under a guest, and the seventh makes pools of a host's
 // disks and lets them fail. The eighth encrypts a host by hand. They run in "make test-machine".
 //
+// The test of the defaults watches the cable between two Debian 13 hosts that got no option for safety.
+// It runs in "make test-machine", as does the measurement of what the tunnels' encryption costs.
+//
 // The test of a SAN gives two Debian 13 hosts an iSCSI target over two paths, in "make test-san".
 // "make test-lio" gives them an array with standby paths, for which multipath queues requests.
 //

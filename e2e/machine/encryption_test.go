@@ -45,6 +45,9 @@ sleep 1d
 // encryptTunnels keeps one connection between guests on two hosts while encryption is turned on, its
 // key is rotated, a host loses its keys, and the guest with the trunk moves.
 func encryptTunnels(t *testing.T, cable *tappedCable, host1, host2 *host) {
+	const settled = `settled() { kilonova cluster settings | grep -E "tunnel-encryption +$1$"; }; await 600 settled `
+	const turnOff = `kilonova cluster settings --tunnel-encryption off; ` + settled + `'off +private networks are not encrypted between nodes'`
+	host1.step(t, "encryption is turned off", turnOff)
 	plain := cable.capture(func() {
 		startEchoGuests(t, host1, host2)
 		host1.step(t, "the client talks through its subport", echoes)
@@ -56,7 +59,6 @@ func encryptTunnels(t *testing.T, cable *tappedCable, host1, host2 *host) {
 	cable.send(1, plain[ping])
 	host2.step(t, "without encryption, a forged packet reaches the guest", pinged+"2")
 
-	const settled = `settled() { kilonova cluster settings | grep -E "tunnel-encryption +$1$"; }; await 600 settled `
 	host1.step(t, "encryption is turned on", `kilonova cluster settings --tunnel-encryption on; `+settled+`'on +private networks are encrypted between nodes'`)
 	encrypted := cable.capture(func() { host1.step(t, "the connection continues", echoes) })
 	if slices.ContainsFunc(encrypted, hasPlainText) || slices.ContainsFunc(encrypted, isVXLAN) || !slices.ContainsFunc(encrypted, isESP) {
@@ -78,7 +80,7 @@ func encryptTunnels(t *testing.T, cable *tappedCable, host1, host2 *host) {
 		kilonova cluster settings --tunnel-key-lifetime 24h; `+echoes)
 	host2.step(t, "it recovers from the loss of its keys", `ip xfrm state flush; `+echoes)
 	host2.step(t, "the trunk moves live", `kilonova server migrate client --live --host `+host2.name+` $wait; `+echoes)
-	host1.step(t, "encryption is turned off", `kilonova cluster settings --tunnel-encryption off; `+settled+`'off +private networks are not encrypted between nodes'`)
+	host1.step(t, "encryption is turned off", turnOff)
 	stepOnAll(t, []*host{host1, host2}, "it has no keys left", `await 300 empty ip xfrm state`)
 	host1.step(t, "the connection was never lost", `kilonova server console-log client | empty grep -a DISCONNECTED; kilonova server delete $wait client server`)
 }

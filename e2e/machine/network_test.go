@@ -32,7 +32,7 @@ var kernelTests = []struct {
 		"TestSubport_CarriesOneVLANToItsNetwork", "TestDSCP_MarksWhatAPortSends",
 	}},
 	{"droplog", []string{"TestLogger_LogsDropsAtALimitedRate"}},
-	{"ipsec", []string{"TestSync_LosesNoPacketAndRefusesPlainText"}},
+	{"ipsec", []string{"TestSync_LosesNoPacketAndRefusesPlainText", "TestSync_EncryptsOnlyMarkedProbesInATrial"}},
 	{"balancer", []string{"TestClosedConnections_GiveTheirPortBack"}},
 	{".", []string{"TestOpen_RemovesTheProbeOfAKilledDaemon"}},
 }

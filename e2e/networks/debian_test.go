@@ -2,6 +2,7 @@ package networks
 
 import (
 	"encoding/base64"
+	"fmt"
 	"net/http"
 	"os"
 	"strings"
@@ -49,7 +50,7 @@ func TestDebian_TakesALoginWithoutAConfigDrive(t *testing.T) {
 			"hostname; cat /run/told; ip addr; ip route; sudo blkid; ping -c 1 "+lab.FarAddress+" && ping -c 1 -I 2001:db8:5::11 2001:db8:5::1")
 		return err
 	})
-	for _, want := range []string{"web-1\n", "user data ran", "inet 10.0.0.11/24", "inet6 2001:db8:5::11/128", "mtu 1450", "default via 10.0.0.1"} {
+	for _, want := range []string{"web-1\n", "user data ran", "inet 10.0.0.11/24", "inet6 2001:db8:5::11/128", fmt.Sprint("mtu ", cloud.PrivateMTU()), "default via 10.0.0.1"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("the guest does not say %q", want)
 		}

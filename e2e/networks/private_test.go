@@ -50,7 +50,7 @@ func TestPrivateNetworks(t *testing.T) {
 
 func (p *privateTest) dhcp() {
 	p.red1.says("ip addr show eth0", "inet 10.0.0.11/24")
-	p.red1.says("ip link show eth0", "mtu 1450")
+	p.red1.says("ip link show eth0", fmt.Sprint("mtu ", cloud.PrivateMTU()))
 	p.red1.says("ip route", "192.0.2.0/24 via 10.0.0.12")
 	p.red1.says("ip route", "default via 10.0.0.1")
 	p.red1.says("cat /var/run/lease.eth0", "10.0.0.123")

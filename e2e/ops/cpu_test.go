@@ -62,7 +62,7 @@ func refusesCPUModels(s *harness.Cluster, n *cloud.Node) {
 	dir := filepath.Join(n.Host.DataDir(), "second")
 	for model, want := range map[string]string{"Pentium9": `unknown CPU model "Pentium9"`, "Skylake-Server": "lacks features of CPU model Skylake-Server"} {
 		out, err := n.Host.Run(s.Ctx, s.Binary(), "node", "init", "--enrol-only", "--bind", n.Host.Address(), "--data-dir", dir,
-			"--virt-type", "qemu", "--cpu-model", model)
+			"--virt-type", "qemu", "--cpu-model", model, "--tunnel-encryption", "off")
 		if said := fmt.Sprint(out, err); err == nil || !strings.Contains(said, want) || !strings.Contains(said, "Nehalem") {
 			s.T.Errorf("%s: %s", model, said)
 		}

@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
@@ -23,9 +24,12 @@ func (s *Settings) renderEncryption(view *cluster.View, t cluster.TunnelSettings
 		return
 	}
 	status := &TunnelEncryptionStatus{Enforced: e.Required, Key: e.Send, Summary: "being turned off"}
-	for _, n := range view.TunnelEncryptionLaggards() {
-		status.WaitingFor = append(status.WaitingFor, n.Name)
+	if trial, running := view.EncryptionTrial(); running && !t.Encrypt && !t.Plain {
+		status.WaitingFor, status.Summary = nodeNames(trial.Unproven), "will be turned on "+trialCondition(trial)
+		s.TunnelEncryptionStatus = status
+		return
 	}
+	status.WaitingFor = nodeNames(view.TunnelEncryptionLaggards())
 	if t.Encrypt {
 		s.TunnelEncryption, status.Summary = "on", "being turned on"
 		if status.Enforced {
@@ -38,6 +42,34 @@ func (s *Settings) renderEncryption(view *cluster.View, t cluster.TunnelSettings
 	s.TunnelEncryptionStatus = status
 }
 
+func nodeNames(nodes []*cluster.Node) (names []string) {
+	for _, n := range nodes {
+		names = append(names, n.Name)
+	}
+	return names
+}
+
+// trialCondition says when pending encryption will be turned on.
+func trialCondition(trial cluster.EncryptionTrial) string {
+	switch {
+	case trial.MTU > trial.MaxMTU:
+		return fmt.Sprintf("once the hosts' links have an MTU that is %d bytes larger, or no private network has an MTU above %d",
+			trial.MTU-trial.MaxMTU, trial.MaxMTU)
+	case trial.Passed():
+		return "now"
+	}
+	return "once the encrypted probes of " + someNames(nodeNames(trial.Unproven)) +
+		" are answered, for which all hosts must be up, have ESP in their kernels and admit IP protocol 50"
+}
+
+// checkTunnels reports the plain tunnels that an upgraded cluster still has.
+func (r *statusReport) checkTunnels() {
+	if trial, running := r.view.EncryptionTrial(); running && trial.MTU > 0 {
+		r.add("encryption", levelProblem, "kilonova cluster settings", "Private networks cross the hosts' network in plain text. Encryption will be turned on %s.",
+			trialCondition(trial)).Code = "tunnels_not_encrypted"
+	}
+}
+
 // changeEncryption applies the requested changes of the encryption to tunnel settings.
 func (s *Settings) changeEncryption(view *cluster.View, next *cluster.TunnelSettings) (err error) {
 	present := next.WithDefaults()
@@ -45,6 +77,7 @@ func (s *Settings) changeEncryption(view *cluster.View, next *cluster.TunnelSett
 		if next.Encrypt, err = usertext.Bool(s.TunnelEncryption); err != nil {
 			return cluster.Errorf(cluster.Invalid, "tunnel_encryption is %.40q: want on or off", s.TunnelEncryption)
 		}
+		next.Plain = !next.Encrypt && view.AllKnow(cluster.CommandSet19)
 	}
 	if s.TunnelKeyLifetime != "" {
 		if next.KeyLifetime, err = time.ParseDuration(s.TunnelKeyLifetime); err != nil || next.KeyLifetime < cluster.MinTunnelKeyLifetime {

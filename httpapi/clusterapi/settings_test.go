@@ -242,3 +242,21 @@ func TestSettings_ShowTheProgressOfEncryption(t *testing.T) {
 		a.Must(&cluster.UpdateNode{Node: node})
 	}
 }
+
+// The plain tunnels of an upgraded cluster are a problem that names what is missing, until somebody chooses.
+func TestStatus_ReportsPendingEncryption(t *testing.T) {
+	a := newAPI(t)
+	node := a.Node
+	node.Host.Network.Ready = true
+	a.Must(&cluster.UpdateNode{Node: node})
+	a.Must(&cluster.PutNetwork{Network: cluster.Network{ID: "private", Project: a.Projs["demo"], Type: cluster.NetworkVXLAN, MTU: 1450}})
+	a.Must(&cluster.AdvanceTunnelEncryption{Secret: make([]byte, cluster.TunnelSecretLength)})
+	a.saysAs("admin", 200, "GET /status", "", "40 bytes larger, or no private network has an MTU above 1410")
+	node.Host.Network.MTU = 1540
+	a.Must(&cluster.UpdateNode{Node: node})
+	a.saysAs("admin", 200, "GET /status", "", "once the encrypted probes of node-1 are answered")
+	a.want(http.StatusOK, "PUT", "/settings", `{"settings":{"tunnel_encryption":"off"}}`, nil)
+	if text := a.as("admin", 200, "GET /status", ""); strings.Contains(text, "tunnels_not_encrypted") {
+		t.Errorf("plain text was chosen, and the status is %s", text)
+	}
+}

@@ -115,6 +115,7 @@ func (r *statusReport) checkCluster() {
 	r.checkFailover()
 	r.checkStorage()
 	r.checkEncryption()
+	r.checkTunnels()
 	r.checkCapacity()
 	r.checkCertificates()
 	r.checkTargets()

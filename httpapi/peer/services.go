@@ -99,6 +99,8 @@ type JoinRequest struct {
 	PeerCSR  []byte          `json:"peer_csr"` // PKCS#10, DER
 	APICSR   []byte          `json:"api_csr"`
 	Commands uint32          `json:"commands"` // newest command version that it knows
+
+	LacksESP bool `json:"lacks_esp,omitempty"` // it would build tunnels that its kernel cannot encrypt
 }
 
 // JoinResponse is what it needs to be a member.

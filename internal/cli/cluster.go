@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/internal/usertext"
 	"github.com/kilonova/kilonova/node/lease"
 )
 
@@ -30,6 +31,7 @@ const networkDefaultsUsage = "flat networks and open default security groups (fl
 const (
 	tunnelPortUsage  = "UDP port of the VXLAN tunnels between nodes"
 	vniRangeUsage    = "VXLAN network identifiers of new private networks and routers"
+	encryptionUsage  = "encrypt private networks between nodes: on or off"
 	keyLifetimeUsage = "time after which the cluster replaces the key of encrypted tunnels"
 )
 
@@ -42,6 +44,18 @@ func neutronDefaults(value, backup string) (bool, error) {
 		return false, errors.New("--network-defaults cannot be used with --restore: the backup has the cluster's settings")
 	}
 	return value == clusterapi.NeutronDefaults, nil
+}
+
+// plainTunnels reads the flag --tunnel-encryption of "node init".
+func plainTunnels(cmd *cobra.Command, value, backup string) (bool, error) {
+	on, err := usertext.Bool(value)
+	switch {
+	case err != nil:
+		return false, fmt.Errorf("--tunnel-encryption is %q: want on or off", value)
+	case backup != "" && cmd.Flags().Changed("tunnel-encryption"):
+		return false, errors.New("--tunnel-encryption cannot be used with --restore: the backup has the cluster's settings")
+	}
+	return !on, nil
 }
 
 const settingsHelp = `Shows the cluster-wide settings, or changes those given as flags.
@@ -119,7 +133,7 @@ func newSettingsCommand() *cobra.Command {
 	cmd.Flags().StringVar(&apiAddress, "api-address", "", apiAddressUsage+`; "" removes it`)
 	cmd.Flags().IntVar(&tunnelPort, "tunnel-port", 0, tunnelPortUsage)
 	cmd.Flags().StringVar(&vniRange, "vni-range", "", vniRangeUsage+", as FIRST-LAST")
-	cmd.Flags().StringVar(&encryption, "tunnel-encryption", "", "encrypt private networks between nodes: on or off")
+	cmd.Flags().StringVar(&encryption, "tunnel-encryption", "", encryptionUsage)
 	cmd.Flags().StringVar(&keyLifetime, "tunnel-key-lifetime", "", keyLifetimeUsage)
 	cmd.Flags().IntVar(&reserve, "reserve-nodes", 0, "number of node failures to reserve failover capacity for; creates and resizes cannot use that capacity")
 	cmd.Flags().StringVar(&survive, "survive", "", surviveUsage)

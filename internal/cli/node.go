@@ -29,7 +29,7 @@ func newNodeCommand() *cobra.Command {
 func newInitCommand() *cobra.Command {
 	var s settings
 	var enrolOnly bool
-	var backup, networks, apiAddress string
+	var backup, networks, apiAddress, encryption string
 	cmd := &cobra.Command{
 		Use:   "init --bind ADDRESS",
 		Short: "Create a cluster with this host as its first node, and run the node",
@@ -52,6 +52,9 @@ It has the state of the old cluster, and a new ID, CA and keys.`,
 				return err
 			}
 			if cfg.NeutronDefaults, err = neutronDefaults(networks, backup); err != nil {
+				return err
+			}
+			if cfg.PlainTunnels, err = plainTunnels(cmd, encryption, backup); err != nil {
 				return err
 			}
 			if cfg.API.Address, err = firstAPIAddress(apiAddress, backup); err != nil {
@@ -80,6 +83,7 @@ It has the state of the old cluster, and a new ID, CA and keys.`,
 	s.addFlags(cmd)
 	cmd.Flags().BoolVar(&enrolOnly, "enrol-only", false, "set up the node but do not run it, so that systemd can")
 	cmd.Flags().StringVar(&networks, "network-defaults", "flat", networkDefaultsUsage)
+	cmd.Flags().StringVar(&encryption, "tunnel-encryption", "on", encryptionUsage)
 	cmd.Flags().StringVar(&apiAddress, "api-address", "", apiAddressUsage)
 	cmd.Flags().StringVar(&backup, "restore", "", "create the cluster from this backup file")
 	return cmd

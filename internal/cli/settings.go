@@ -152,10 +152,10 @@ func (s *settings) config(cmd *cobra.Command) (node.Config, error) {
 const configSetting = "config"
 
 // notSettings are flags that neither a variable nor the file sets.
-var notSettings = []string{"config", "help", "enrol-only", "restore", "moved-from", "network-defaults", "api-address"}
+var notSettings = []string{"config", "help", "enrol-only", "restore", "moved-from", "network-defaults", "tunnel-encryption", "api-address"}
 
 // notRemembered are flags that say whom this one call is for, or that the node's identity holds.
-var notRemembered = []string{"data-dir", "bind", "name", "token", "help", "enrol-only", "restore", "network-defaults", "api-address"}
+var notRemembered = []string{"data-dir", "bind", "name", "token", "help", "enrol-only", "restore", "network-defaults", "tunnel-encryption", "api-address"}
 
 // remember keeps the settings that were given as flags, beside those of earlier calls.
 func remember(flags *pflag.FlagSet, given []string) error {

@@ -9,8 +9,16 @@ import (
 )
 
 // advanceEncryption takes the next step of turning the tunnels' encryption on or off, or of
-// rotating their key, once the nodes have confirmed the last one.
+// rotating their key, once the nodes have confirmed the last one. It turns pending encryption on
+// once all nodes have passed their probes.
 func (l *Leader) advanceEncryption(ctx context.Context, view *cluster.View) {
+	if trial, running := view.EncryptionTrial(); running && trial.Passed() {
+		l.attempt(ctx, newTask("turn the encryption of tunnels on"), func() error {
+			settings := view.Settings()
+			settings.Tunnel.Encrypt = true
+			return l.propose(ctx, &cluster.PutSettings{Settings: settings})
+		})
+	}
 	if !view.TunnelEncryptionDue(cluster.At(time.Now())) {
 		return
 	}

@@ -31,6 +31,7 @@ const soleNode cluster.NodeID = "6a3c8a52-0000-4000-8000-000000000001"
 func newBook(t *testing.T) *book {
 	b := &book{t: t, Backend: resttest.NewBackend(t)}
 	b.apply(&cluster.InitCluster{
+		PlainTunnels: true,
 		Authority: cluster.Authority{ClusterID: "c1", CACert: []byte("c"), CAKey: []byte("k"), GossipKeys: [][]byte{make([]byte, 32)},
 			TokenKeys: []cluster.SigningKey{{ID: "k", Seed: make([]byte, 32)}}},
 		Node: cluster.Node{ID: soleNode, Name: "n1", Address: "192.0.2.1", Zone: "nova", Commands: cluster.CommandVersion,

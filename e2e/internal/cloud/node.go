@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/e2e/internal/lab"
+	"github.com/kilonova/kilonova/internal/hostnet/ipsec"
+	"github.com/kilonova/kilonova/internal/hostnet/spec"
 )
 
 // apiPort is the port of the API on a node's address.
@@ -63,7 +65,28 @@ func (n *Node) flags() []string {
 }
 
 func (n *Node) initArgs() []string {
-	return slices.Concat([]string{"node", "init", "--bind", n.Host.Address()}, n.flags(), n.cloud.opts.InitFlags)
+	return slices.Concat([]string{"node", "init", "--bind", n.Host.Address()}, n.flags(), encryptionFlags(n.binary()), n.cloud.opts.InitFlags)
+}
+
+// encryptionFlags returns the flags that a program's "node init" needs on this machine's kernel. They
+// turn the tunnels' encryption off only if that lacks ESP. Releases before 0.7.0 need none.
+func encryptionFlags(binary string) []string {
+	const flag = "--tunnel-encryption"
+	if !ipsec.KernelLacksESP(false) {
+		return nil
+	}
+	if help, _ := exec.Command(binary, "node", "init", "--help").Output(); !bytes.Contains(help, []byte(flag)) {
+		return nil
+	}
+	return []string{flag, "off"}
+}
+
+// PrivateMTU returns the MTU that the private networks of a new cluster get in the lab.
+func PrivateMTU() int {
+	if ipsec.KernelLacksESP(false) {
+		return 1500 - spec.TunnelOverhead
+	}
+	return 1500 - spec.TunnelOverhead - spec.ESPOverhead
 }
 
 func (n *Node) joinArgs(via *Node) []string {

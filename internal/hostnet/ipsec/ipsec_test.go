@@ -3,6 +3,7 @@ package ipsec
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"net/netip"
 	"os"
@@ -12,6 +13,7 @@ import (
 
 	ht "github.com/kilonova/kilonova/internal/hostnet/hostnettest"
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
+	"github.com/kilonova/kilonova/internal/hostnet/probe"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
 	"github.com/kilonova/kilonova/internal/hostnet/vswitch"
 )
@@ -121,6 +123,60 @@ func TestSync_LosesNoPacketAndRefusesPlainText(t *testing.T) {
 	}
 }
 
+// A firewall that drops ESP fails the probes of a trial, and harms no guest.
+func TestSync_EncryptsOnlyMarkedProbesInATrial(t *testing.T) {
+	for _, version := range []string{"IPv4", "IPv6"} {
+		t.Run(version, func(t *testing.T) {
+			hosts, ends, guests := twoGuests(t, version == "IPv6")
+			if KernelLacksESP(version == "IPv6") {
+				t.Skip("this kernel has no ESP; make test-machine runs this test on Debian's")
+			}
+			var prober *probe.Prober
+			var plan probe.Plan
+			for i, h := range hosts {
+				ht.Must(t, Sync(h.Dir.Host(), Tunnels{Keys: []Key{key1}, ProbeMark: probe.Mark}.between(ends[i], ends[1-i])))
+				host := func(e Endpoint) probe.Host { return probe.Host{Number: e.Number, Tunnel: e.Address} }
+				prober, plan = &probe.Prober{Dir: h.Dir, Wait: time.Second}, probe.Plan{Self: host(ends[i]), Peers: []probe.Host{host(ends[1-i])}, MTU: 1390}
+				_, err := prober.Check(plan)
+				ht.Must(t, err)
+			}
+			reaches := func(want bool) {
+				t.Helper()
+				ht.MustPing(t, guests[1], guestAddress(0))
+				if got, err := prober.Reaches(plan); got != want || err != nil {
+					t.Fatalf("the probes are answered: %t, %v", got, err)
+				}
+			}
+			reaches(true)
+			ht.Nft(t, hosts[0].Dir.Host(), "table inet operator { chain input { type filter hook input priority 0; meta l4proto 50 drop; }; }")
+			reaches(false)
+			ht.Must(t, Sync(hosts[1].Dir.Host(), Tunnels{}))
+			reaches(true) // The policy for probes is gone.
+		})
+	}
+}
+
+// BenchmarkTunnel compares a TCP stream between two guests with and without encryption, in turns.
+func BenchmarkTunnel(b *testing.B) {
+	for _, linkMTU := range []int{1500, 9000} {
+		b.Run(fmt.Sprint("MTU", linkMTU), func(b *testing.B) {
+			stream := func(step Tunnels, overhead int) func() time.Duration {
+				hosts, ends, guests := connectGuests(b, false, linkMTU, linkMTU-overhead)
+				for i, h := range hosts {
+					ht.Must(b, Sync(h.Dir.Host(), step.between(ends[i], ends[1-i])))
+				}
+				ht.MustPing(b, guests[0], guestAddress(1))
+				return ht.Stream(b, guests[0], guests[1], netip.AddrPortFrom(guestAddress(1), 9))
+			}
+			plain, encrypted := stream(Tunnels{}, spec.TunnelOverhead), stream(steps[2], spec.TunnelOverhead+spec.ESPOverhead)
+			for b.Loop() {
+				without, with := plain(), encrypted()
+				b.Logf("MTU %d: plain %v, encrypted %v, ratio %.2f", linkMTU, without, with, float64(with)/float64(without))
+			}
+		})
+	}
+}
+
 // mustEchoFullPackets sends TCP segments that, with ESP, are larger than the hosts' links carry.
 func mustEchoFullPackets(t *testing.T, guests [2]*netns.Namespace) {
 	const size = 20000
@@ -148,18 +204,24 @@ func mustHaveDroppedNothing(t *testing.T, h *ht.Host) {
 
 func guestAddress(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}) }
 
-func twoGuests(t *testing.T, ipv6 bool) (hosts [2]*ht.Host, ends [2]Endpoint, guests [2]*netns.Namespace) {
+func twoGuests(t *testing.T, ipv6 bool) ([2]*ht.Host, [2]Endpoint, [2]*netns.Namespace) {
+	return connectGuests(t, ipv6, 1500, 1430)
+}
+
+func connectGuests(t testing.TB, ipv6 bool, linkMTU, mtu int) (hosts [2]*ht.Host, ends [2]Endpoint, guests [2]*netns.Namespace) {
 	lab := ht.New(t)
 	for i := range hosts {
 		if hosts[i] = lab.AddHost(); ipv6 {
 			hosts[i].Tunnel = hosts[i].Tunnel6
 			hosts[i].Restart()
 		}
+		host := hosts[i].Dir.Host()
+		ht.Must(t, errors.Join(host.LinkSetMTU(ht.Link(t, host, "eth0"), linkMTU), lab.Wire.LinkSetMTU(ht.Link(t, lab.Wire, fmt.Sprint("u", i+1)), linkMTU)))
 		ends[i] = Endpoint{Address: hosts[i].Tunnel, Number: int64(i + 1)}
 	}
 	for i, h := range hosts {
 		port := spec.Port{ID: "guest", MAC: spec.MAC{2, 0, 0, 0, 0, byte(i + 1)}, Guest: &spec.Guest{}}
-		h.Apply(&spec.Network{ID: "n", MTU: 1430, Uplink: spec.Uplink{VNI: 1}, Ports: []spec.Port{port}, Hosts: []netip.Addr{ends[1-i].Address}})
+		h.Apply(&spec.Network{ID: "n", MTU: mtu, Uplink: spec.Uplink{VNI: 1}, Ports: []spec.Port{port}, Hosts: []netip.Addr{ends[1-i].Address}})
 		guests[i] = h.Guest(port.ID, netip.PrefixFrom(guestAddress(i), 24))
 	}
 	return hosts, ends, guests

@@ -28,6 +28,9 @@ type Tunnels struct {
 	Keys     []Key  // that it accepts, oldest first
 	Send     uint64 // the number of the key that it sends with; 0: it sends plain text
 	Required bool   // it drops plain text
+
+	// ProbeMark, unless it is 0, has the packets with this mark encrypted although Send is 0.
+	ProbeMark uint32
 }
 
 // association identifies an SA.
@@ -41,6 +44,7 @@ type policy struct {
 	from, to netip.Addr
 	port     int
 	inbound  bool
+	mark     uint32 // that the packets have; 0: any
 }
 
 // associations returns a host's SAs and their keys. The kernel chooses among those to one peer, so
@@ -69,7 +73,7 @@ func identify(key Key, from, to Endpoint) association {
 // also across releases.
 func derive(key Key, from, to Endpoint) []byte {
 	info := fmt.Sprintf("kilonova tunnel %d from %d %s %d to %d %s %d", key.Number, from.Number, from.Address, from.Epoch, to.Number, to.Address, to.Epoch)
-	material, err := hkdf.Key(sha256.New, key.Secret, nil, info, 32+4)
+	material, err := hkdf.Key(sha256.New, key.Secret, nil, info, keyLength)
 	if err != nil {
 		panic(err) // only for a length that HKDF cannot give
 	}
@@ -79,14 +83,16 @@ func derive(key Key, from, to Endpoint) []byte {
 func (t Tunnels) policies() map[policy]bool {
 	all := map[policy]bool{}
 	if t.Required { // IPv6 accepts a packet from another machine that has this host's address as its source.
-		all[policy{t.Self.Address, t.Self.Address, t.Port, true}] = true
+		all[policy{t.Self.Address, t.Self.Address, t.Port, true, 0}] = true
 	}
 	for _, peer := range t.Peers {
 		if t.Send != 0 {
-			all[policy{t.Self.Address, peer.Address, t.Port, false}] = true
+			all[policy{t.Self.Address, peer.Address, t.Port, false, 0}] = true
+		} else if t.ProbeMark != 0 {
+			all[policy{t.Self.Address, peer.Address, t.Port, false, t.ProbeMark}] = true
 		}
 		if t.Required {
-			all[policy{peer.Address, t.Self.Address, t.Port, true}] = true
+			all[policy{peer.Address, t.Self.Address, t.Port, true, 0}] = true
 		}
 	}
 	return all

@@ -1,8 +1,10 @@
 package ipsec
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"net/netip"
 
@@ -19,10 +21,30 @@ const (
 	policyPriority = 0x7fff6b6d
 
 	replayWindow = 4096 // packets; the queues of a NIC reorder them
+
+	keyLength = 32 + 4 // bytes; see derive
 )
 
 // ErrNoESP says that the kernel cannot encrypt tunnels.
 var ErrNoESP = errors.New("the kernel lacks ESP or AES-GCM (modules esp4, esp6, xfrm_user and gcm)")
+
+// KernelLacksESP reports whether the kernel refuses an SA for tunnels of an IP version. It adds one
+// from and to the loopback address, which no policy uses. Without root it cannot tell, and says no.
+func KernelLacksESP(ipv6 bool) bool {
+	loopback := netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	if ipv6 {
+		loopback = netip.IPv6Loopback()
+	}
+	key := make([]byte, keyLength)
+	rand.Read(key) // It never fails.
+	entry := association{loopback, loopback, requestID}.entry(key)
+	entry.Reqid, entry.Limits.TimeHard = 0, 5 // The kernel removes it after so many seconds.
+	err := netlink.XfrmStateAdd(entry)
+	if err == nil {
+		_ = netlink.XfrmStateDel(entry)
+	}
+	return errors.Is(explain(err), ErrNoESP)
+}
 
 // HasKeys reports whether a host has any SA that Sync made.
 func HasKeys(host *netns.Namespace) (has bool, err error) {
@@ -111,7 +133,11 @@ func listPolicies() (map[policy]bool, error) {
 	all := map[policy]bool{}
 	for _, e := range entries {
 		if e.Priority == policyPriority {
-			all[policy{addressOf(e.Src.IP), addressOf(e.Dst.IP), e.DstPort, e.Dir == netlink.XFRM_DIR_IN}] = true
+			p := policy{from: addressOf(e.Src.IP), to: addressOf(e.Dst.IP), port: e.DstPort, inbound: e.Dir == netlink.XFRM_DIR_IN}
+			if e.Mark != nil {
+				p.mark = e.Mark.Value
+			}
+			all[p] = true
 		}
 	}
 	return all, nil
@@ -136,6 +162,9 @@ func (p policy) entry() *netlink.XfrmPolicy {
 	}
 	if p.inbound {
 		e.Dir = netlink.XFRM_DIR_IN
+	}
+	if p.mark != 0 {
+		e.Mark = &netlink.XfrmMark{Value: p.mark, Mask: math.MaxUint32}
 	}
 	return e
 }

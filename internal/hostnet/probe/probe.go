@@ -22,6 +22,9 @@ import (
 // namespace is the name of the namespace that probes are sent from.
 const namespace = "kn-check"
 
+// Mark is the packet mark of the probes that Reaches sends. No packet of a guest has it.
+const Mark = 0x706b6e01
+
 // Plan says what to probe.
 type Plan struct {
 	Encrypted bool // the tunnels use ESP

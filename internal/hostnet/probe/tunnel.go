@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -24,8 +25,8 @@ const (
 	// headers is the size of an IPv4 header and an ICMP echo header.
 	headers = 28
 
-	// The sequence numbers of the two echo requests that each peer gets.
-	small, fullSize = 1, 2
+	// The sequence numbers of the echo requests.
+	small, fullSize, markedFullSize = 1, 2, 3
 )
 
 // address returns the host's address inside the probe tunnel, from the range of RFC 6598.
@@ -43,7 +44,7 @@ func (p *Prober) checkTunnels(ns *netns.Namespace, plan Plan) ([]Finding, error)
 		p.peers = nil
 		return nil, fmt.Errorf("set up the probe tunnel: %w", err)
 	}
-	answered, err := p.pingPeers(ns, plan)
+	answered, err := p.pingPeers(ns, plan, 0)
 	if err != nil {
 		return nil, fmt.Errorf("probe the tunnels: %w", err)
 	}
@@ -58,6 +59,18 @@ func (p *Prober) checkTunnels(ns *netns.Namespace, plan Plan) ([]Finding, error)
 		}
 	}
 	return findings, nil
+}
+
+// Reaches reports whether all peers, even those that are down, answer a full-size probe that has
+// Mark. An IPsec policy can single such probes out. Check must have been called with the plan.
+func (p *Prober) Reaches(plan Plan) (bool, error) {
+	ns, err := p.Dir.Get(namespace)
+	if err != nil {
+		return false, err
+	}
+	answered, err := p.pingPeers(ns, plan, Mark)
+	silent := func(peer Host) bool { return !answered[echo{peer.address().String(), markedFullSize}] }
+	return err == nil && !slices.ContainsFunc(plan.Peers, silent), err
 }
 
 // ensureTunnel replaces the VXLAN device if it is not the one that this Prober made for the plan.
@@ -110,7 +123,8 @@ type echo struct {
 }
 
 // pingPeers sends each peer a small and a full-size echo request, and returns the answers.
-func (p *Prober) pingPeers(ns *netns.Namespace, plan Plan) (map[echo]bool, error) {
+// With a mark it sends only a full-size one.
+func (p *Prober) pingPeers(ns *netns.Namespace, plan Plan, mark int) (map[echo]bool, error) {
 	var conn *net.IPConn
 	err := ns.Do(func() (err error) {
 		conn, err = net.ListenIP("ip4:icmp", nil)
@@ -120,8 +134,20 @@ func (p *Prober) pingPeers(ns *netns.Namespace, plan Plan) (map[echo]bool, error
 		return nil, err
 	}
 	defer conn.Close()
-	if raw, err := conn.SyscallConn(); err == nil { // room for the answers of hundreds of peers
-		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 8<<20) })
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return nil, err
+	}
+	_ = raw.Control(func(fd uintptr) { // It fails only for a closed socket.
+		_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 8<<20) // for the answers of hundreds of peers
+		err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_MARK, mark)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("mark the probes: %w", err)
+	}
+	sizes := map[int]int{small: 0, fullSize: max(plan.MTU-headers, 0)}
+	if mark != 0 {
+		sizes = map[int]int{markedFullSize: sizes[fullSize]}
 	}
 	_ = conn.SetDeadline(time.Now().Add(p.Wait))
 	expected := 0
@@ -129,7 +155,7 @@ func (p *Prober) pingPeers(ns *netns.Namespace, plan Plan) (map[echo]bool, error
 		if peer.Down {
 			continue
 		}
-		for sequence, size := range map[int]int{small: 0, fullSize: max(plan.MTU-headers, 0)} {
+		for sequence, size := range sizes {
 			request, _ := (&icmp.Message{Type: ipv4.ICMPTypeEcho, Body: &icmp.Echo{Seq: sequence, Data: make([]byte, size)}}).Marshal(nil)
 			_, _ = conn.WriteTo(request, &net.IPAddr{IP: peer.address()}) // a failure shows as no answer
 			expected++

@@ -36,6 +36,7 @@ func (l *Loop) diagnose(ctx context.Context) {
 		if err != nil {
 			l.Log.Debug("failed to probe the network, will retry", "err", err)
 		}
+		l.probeEncryption(prober, plan)
 		counted := map[probe.Finding]int{}
 		for _, f := range findings {
 			counted[f] = rounds[f] + 1
@@ -72,6 +73,9 @@ func (l *Loop) probePlan() probe.Plan {
 		if n.Type == cluster.NetworkVXLAN && l.planner.tunnels {
 			plan.MTU = max(plan.MTU, n.MTU)
 		}
+	}
+	if trial, running := view.EncryptionTrial(); running && plan.MTU == 0 && l.planner.tunnels {
+		plan.MTU = trial.MTU
 	}
 	for _, n := range l.planner.networks {
 		if n.Uplink.Bridge != "" && n.Uplink.VLAN == 0 && !slices.Contains(plan.Bridges, n.Uplink.Bridge) {

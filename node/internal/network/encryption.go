@@ -7,6 +7,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/hostnet/ipsec"
+	"github.com/kilonova/kilonova/internal/hostnet/probe"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
 )
 
@@ -18,6 +19,9 @@ type encryption struct {
 	port      uint16 // the tunnel port in that view
 	confirmed uint64 // the last step that succeeded
 	newEpoch  uint64 // the epoch that the node has asked for and has no keys of yet, or 0
+	trial     bool   // that view has pending encryption
+	passes    int    // how many rounds of encrypted probes in a row were answered
+	probedMTU int    // in those rounds
 	err       error
 	cleanUp   sync.Once
 }
@@ -40,11 +44,12 @@ func (l *Loop) encryptTunnels(restore bool) {
 		return
 	}
 	changed, known := view.NodesChanged(e.index)
-	if !restore && known && e.err == nil && state.Step == e.tried && settings.Port == e.port && len(slices.Collect(changed)) == 0 {
+	if !restore && known && (e.err == nil || state.Trial) && state.Step == e.tried && settings.Port == e.port && len(slices.Collect(changed)) == 0 {
 		return
 	}
 	confirmed, asked := e.confirmed, e.newEpoch
 	e.index, e.tried, e.port = view.Index(), state.Step, settings.Port
+	e.trial = view.TunnelEncryptionPending()
 	want := planEncryption(view, self)
 	if e.err = l.checkEpoch(self, &want); e.err == nil {
 		e.err = ipsec.Sync(l.Dir.Host(), want)
@@ -60,6 +65,45 @@ func (l *Loop) encryptTunnels(restore bool) {
 	if e.confirmed != confirmed || e.newEpoch != asked {
 		l.Changed()
 	}
+}
+
+// probeEncryption sends one round of the trial's encrypted probes. It counts only rounds in a row,
+// so that the other nodes have probed a new node before that reports a pass.
+func (l *Loop) probeEncryption(prober *probe.Prober, plan probe.Plan) {
+	view, _ := l.Cluster.Latest()
+	trial, running := view.EncryptionTrial()
+	passed := running && trial.MTU <= min(trial.MaxMTU, plan.MTU) && l.hasTrialKey(view)
+	if passed && trial.MTU > 0 {
+		var err error
+		if passed, err = prober.Reaches(plan); err != nil {
+			l.Log.Debug("failed to send encrypted probes, will retry", "err", err)
+		}
+	}
+	e := &l.encryption
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	had := e.passes >= probeRepeats
+	if !passed || trial.MTU != e.probedMTU {
+		e.passes, e.probedMTU = 0, trial.MTU
+	}
+	if passed {
+		e.passes++
+	}
+	if had != (e.passes >= probeRepeats) {
+		l.Changed()
+	}
+}
+
+// hasTrialKey restores the trial's key and policies, without which the probes would pass in plain text.
+func (l *Loop) hasTrialKey(view *cluster.View) bool {
+	if ipsec.KernelLacksESP(l.host.Tunnel().Is6()) {
+		return false
+	}
+	l.encryptTunnels(true)
+	e := &l.encryption
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.err == nil && e.newEpoch == 0 && e.confirmed == view.TunnelEncryption().Step
 }
 
 // checkEpoch asks for a new epoch if the kernel has lost keys that it has used, as in a reboot. It
@@ -89,6 +133,9 @@ func planEncryption(view *cluster.View, self *cluster.Node) ipsec.Tunnels {
 	}
 	state := view.TunnelEncryption()
 	plan := ipsec.Tunnels{Self: endpoint(self), Port: spec.UDPPort(view.Settings().Tunnel.Port).Number(), Send: state.Send, Required: state.Required}
+	if state.Trial {
+		plan.ProbeMark = probe.Mark
+	}
 	for _, key := range state.Keys {
 		plan.Keys = append(plan.Keys, ipsec.Key{Number: key.Number, Secret: key.Secret})
 	}
@@ -105,12 +152,15 @@ func (e *encryption) report(facts *cluster.HostNetwork) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	facts.EncryptionStep, facts.EncryptionEpoch = max(facts.EncryptionStep, e.confirmed), max(facts.EncryptionEpoch, e.newEpoch)
+	if e.passes >= probeRepeats {
+		facts.ESPProbePassed, facts.ESPProbeMTU = true, e.probedMTU
+	}
 }
 
 func (e *encryption) problems() []string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.err == nil {
+	if e.err == nil || e.trial { // A failed trial harms no traffic, and the cluster's status reports it.
 		return nil
 	}
 	return []string{"the encryption of tunnels could not be set up: " + e.err.Error()}

@@ -55,7 +55,7 @@ const encryption: Choices = {
   },
   on: {
     label: "On",
-    hint: "First allow IP protocol 50 (ESP) between the hosts. A firewall that blocks it cuts the private networks.",
+    hint: "The default. A firewall that blocks IP protocol 50 (ESP) between the hosts cuts the private networks.",
   },
 };
 
