@@ -11,23 +11,20 @@ import (
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
-// MetricsHandler serves /metrics with the handler that serve returns for the caller, who is nil
-// for a request without credentials. It accepts a token, or an application credential by basic
-// authentication. It checks them against this node's own view, so that it works without a quorum.
+// MetricsHandler serves /metrics with the handler that serve returns for the caller. It needs a
+// token, or an application credential by basic authentication. It checks them against this node's
+// own view, so that it works without a quorum.
 func MetricsHandler(b rest.Backend, tokens *identity.Tokens, log *slog.Logger, serve func(*rest.Caller) http.Handler) http.Handler {
 	basic := identity.NewBasicAuth(b, tokens)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var caller *rest.Caller
 		var err error
 		if token := r.Header.Get(rest.TokenHeader); token != "" {
-			// The public metrics need no token, so a script that sends an expired one still gets them.
-			if verified, err := tokens.Verify(b.Local(), token, time.Now()); err == nil {
-				caller = verified
-			}
+			caller, err = tokens.Verify(b.Local(), token, time.Now())
 		} else {
 			caller, err = basic.Verify(r, b.Local())
 		}
-		if err == nil && caller != nil {
+		if err == nil {
 			err = mayScrape(caller)
 		}
 		if err != nil {
@@ -37,9 +34,7 @@ func MetricsHandler(b rest.Backend, tokens *identity.Tokens, log *slog.Logger, s
 			rest.KeystoneErrors.Fail(w, r, err)
 			return
 		}
-		if caller != nil {
-			w.Header().Set("Cache-Control", "no-store")
-		}
+		w.Header().Set("Cache-Control", "no-store")
 		serve(caller).ServeHTTP(w, r)
 	})
 }

@@ -15,18 +15,23 @@ import (
 )
 
 // metricsHandler registers the metrics of usage, leases, fault tolerance and certificates, and
-// serves all metrics. Those of instances and backup schedules are only for callers who may see them.
+// serves all metrics. Anybody but an administrator gets only those of the instances and backup
+// schedules that they may see.
 func (n *node) metricsHandler(tokens *identity.Tokens, api clusterapi.Config, recorder *usage.Recorder) http.Handler {
 	n.metrics.MustRegister(recorder.HostMetrics(), &healthCollector{node: n, api: api, readStatus: clusterapi.StatusReader(api)}, n.host.networking)
 	n.exportCertificateExpiries()
 	return httpapi.MetricsHandler(n.state, tokens, n.cfg.Log, func(c *rest.Caller) http.Handler {
-		owned, reads := prometheus.NewRegistry(), c != nil && c.RequireReader() == nil
-		if reads || c != nil && c.OnlyServers() {
+		owned, reads := prometheus.NewRegistry(), c.RequireReader() == nil
+		if reads || c.OnlyServers() {
 			owned.MustRegister(recorder.InstanceMetrics(c.SeesServer))
 		}
 		if n.state.raft.IsLeader() {
 			owned.MustRegister(scheduleCollector{n.state.Local().BackupSchedules(), func(p cluster.ProjectID) bool { return reads && c.Sees(p) }})
 		}
-		return promhttp.HandlerFor(prometheus.Gatherers{n.metrics, owned}, promhttp.HandlerOpts{})
+		shown := prometheus.Gatherers{owned}
+		if c.Admin() {
+			shown = append(shown, n.metrics)
+		}
+		return promhttp.HandlerFor(shown, promhttp.HandlerOpts{})
 	})
 }

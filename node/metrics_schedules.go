@@ -17,8 +17,7 @@ var (
 		"When the last run of an enabled schedule began, or 0 if it has not run. Leader only.", bySchedule, nil)
 )
 
-// scheduleCollector exports the backup schedules of the projects that a caller sees. It adds up the
-// failures of all others under empty labels, so that the alert fires without credentials too.
+// scheduleCollector exports the backup schedules of the projects that a caller sees.
 type scheduleCollector struct {
 	schedules iter.Seq[*cluster.BackupSchedule]
 	sees      func(cluster.ProjectID) bool
@@ -32,18 +31,11 @@ func (scheduleCollector) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c scheduleCollector) Collect(out chan<- prometheus.Metric) {
-	w, hidden := gaugeWriter(out), 0.0
+	w := gaugeWriter(out)
 	for s := range c.schedules {
-		switch {
-		case s.Disabled:
-		case c.sees(s.Project):
+		if !s.Disabled && c.sees(s.Project) {
 			w.number(scheduleFailuresDesc, float64(s.Run.Failures), string(s.Project), s.Name)
 			w.number(scheduleLastRunDesc, s.Run.Began.Sub(0).Seconds(), string(s.Project), s.Name)
-		default:
-			hidden += float64(s.Run.Failures)
 		}
-	}
-	if hidden > 0 {
-		w.number(scheduleFailuresDesc, hidden, "", "")
 	}
 }

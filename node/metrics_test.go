@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -29,9 +32,25 @@ func TestMetrics_TellOfTheNodeAndTheCluster(t *testing.T) {
 			res.Body.Close()
 		}
 	}
+	clouds, err := os.ReadFile(filepath.Join(n1.cfg.DataDir, cloudsFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	login, err := client.Post(base+"/identity/v3/auth/tokens", "application/json", strings.NewReader(fmt.Sprintf(
+		`{"auth":{"identity":{"methods":["password"],"password":{"user":{"name":"admin","domain":{"id":"default"},"password":%q}}},"scope":{"system":{"all":true}}}}`,
+		regexp.MustCompile(`password: *"?([^"\s]+)`).FindSubmatch(clouds)[1])))
+	if err != nil {
+		t.Fatal(err)
+	}
+	login.Body.Close()
+	scrape, err := http.NewRequest(http.MethodGet, base+"/metrics", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	scrape.Header.Set("X-Auth-Token", login.Header.Get("X-Subject-Token"))
 	var text string
 	l.until("the node has told of itself", func() bool {
-		res, err := client.Get(base + "/metrics")
+		res, err := client.Do(scrape)
 		if err != nil {
 			return false
 		}

@@ -145,7 +145,7 @@ func TestSecrets_AreWrittenNowhere(t *testing.T) {
 		send("POST", r[0], token, r[1])
 	}
 	send("GET", "/compute/v2.1/servers", token+"x", "")
-	_, metrics := send("GET", "/metrics", "", "")
+	_, metrics := send("GET", "/metrics", token, "")
 	secrets := map[string]string{"the administrator's password": admin, "a wrong password": guess, "a user's password": word, "user data": data,
 		"user data, encoded": base64.StdEncoding.EncodeToString([]byte(data)), "a server's password": pass, "a token": token, "a token's signature": token[strings.LastIndex(token, ".")+1:],
 		"a join token": joinToken, "a join token's secret": joinToken[len(joinToken)-20:]}

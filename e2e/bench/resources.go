@@ -152,6 +152,7 @@ func (c *client) metric(ctx context.Context, name string) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
+	req.Header.Set("X-Auth-Token", c.token)
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return 0, err

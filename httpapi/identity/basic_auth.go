@@ -21,12 +21,11 @@ func NewBasicAuth(b rest.Backend, tokens *Tokens) *BasicAuth {
 	return &BasicAuth{&server{backend: b, tokens: tokens, limiter: newLimiter()}}
 }
 
-// Verify returns who sent a request. It returns nil and no error if the request has no user name
-// in the form of a credential's ID: a reverse proxy may pass on the login of its own users.
+// Verify returns who sent a request.
 func (a *BasicAuth) Verify(r *http.Request, view *cluster.View) (*rest.Caller, error) {
 	id, secret, _ := r.BasicAuth()
 	if !credentialID.MatchString(id) {
-		return nil, nil
+		return nil, cluster.Errorf(cluster.Unauthorized, "The request needs a token, or the ID and secret of an application credential.")
 	}
 	p := &proof{methods: []string{methodCredential}}
 	var err error

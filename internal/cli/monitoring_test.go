@@ -118,8 +118,8 @@ func TestMetrics_NameServersOnlyToThoseWhoMaySeeThem(t *testing.T) {
 		headers []string
 		want    string // the status, and the names in the response
 	}{
-		{"nobody", nil, "200"},
-		{"a proxy's user", basic("alice", "x"), "200"},
+		{"nobody", nil, "401"},
+		{"a proxy's user", basic("alice", "x"), "401"},
 		{"an administrator", []string{"X-Auth-Token", admin}, "200 ours theirs tenant all"},
 		{"a member", []string{"X-Auth-Token", bob}, "200 theirs tenant"},
 		{"a member's credential", basic(plain, secret), "200 theirs tenant"},
@@ -127,7 +127,7 @@ func TestMetrics_NameServersOnlyToThoseWhoMaySeeThem(t *testing.T) {
 		{"a credential for compute", basic(credential("compute", `{"service":"compute","method":"GET","path":"/**"}`), secret), "401"},
 		{"a wrong secret", basic(plain, "wrong"), "401"},
 		{"a deleted credential", basic(deleted, secret), "401"},
-		{"a forged token", []string{"X-Auth-Token", "forged"}, "200"},
+		{"a forged token", []string{"X-Auth-Token", "forged"}, "401"},
 	} {
 		status, _, text := c.request(http.MethodGet, "/metrics", "", scrape.headers...)
 		got := fmt.Sprint(status)
@@ -136,8 +136,9 @@ func TestMetrics_NameServersOnlyToThoseWhoMaySeeThem(t *testing.T) {
 				got += " " + name
 			}
 		}
-		if got != scrape.want || strings.Contains(text, "kilonova_node_cpus") != (status == http.StatusOK) {
-			t.Errorf("%s gets %q, want %q", scrape.who, got, scrape.want)
+		others := regexp.MustCompile(`(?m)^(go_|process_|kilonova_(node|raft|http))`).MatchString(text)
+		if got != scrape.want || others != (scrape.who == "an administrator") {
+			t.Errorf("%s gets %q, want %q; it gets the metrics of hosts: %t", scrape.who, got, scrape.want, others)
 		}
 	}
 }

@@ -18,9 +18,8 @@ import (
 const metricsIntro = "Every node serves these metrics in the Prometheus text format at `https://NODE:8774/metrics`. It also\n" +
 	"serves the standard `go_*` and `process_*` metrics. A counter or histogram with labels may be absent\n" +
 	"until its first event. See [Monitor the cluster](../operations/monitor.md).\n\n" +
-	"Only `kilonova_instance_*`, which a node exports for its own instances, and `kilonova_backup_schedule_*` need authentication.\n" +
-	"An administrator gets all, and any other role those of its project. The failures of other schedules are\n" +
-	"added up under empty labels. Usage counters\n" +
+	"An administrator gets all metrics. Any other role gets only its project's `kilonova_instance_*`, which a node exports\n" +
+	"for its own instances, and `kilonova_backup_schedule_*`. A request without a credential gets 401. Usage counters\n" +
 	"start at 0 when the daemon starts, and those of an instance also when it stops or moves.\n" +
 	"[Usage](usage.md#history) says what the figures include.\n\n"
 

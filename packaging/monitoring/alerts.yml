@@ -1,5 +1,5 @@
 # Prometheus alert rules for Kilonova. They expect one scrape job for each cluster, and
-# KilonovaScrapeFailing expects it to be named "kilonova". None needs the metrics of instances.
+# KilonovaScrapeFailing expects it to be named "kilonova". The job needs an administrator's credential.
 groups:
   - name: kilonova
     rules:
@@ -211,7 +211,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The last run of backup schedule {{ or $labels.schedule `(name hidden)` }} did not save everything."
+          summary: "The last run of backup schedule {{ $labels.schedule }} did not save everything."
           description: Run kilonova backup schedule list, and read its last fault.
 
       - alert: KilonovaBackupDamaged

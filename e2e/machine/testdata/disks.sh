@@ -97,7 +97,7 @@ survive_reboot() {
 	kilonova node disks host1 | tee /tmp/output
 	has ' single .* pool +fast .*failing'
 	counts guest
-	curl -sS --cacert "$OS_CACERT" https://127.0.0.1:8774/metrics >/tmp/output
+	curl -sS --cacert "$OS_CACERT" -H "X-Auth-Token: $OS_TOKEN" https://127.0.0.1:8774/metrics >/tmp/output
 	has '^kilonova_storage_alert\{kind="disk",node="host1"\} 2'
 	has '^kilonova_pool_free_bytes\{pool="safe"\}'
 }
