@@ -47,7 +47,7 @@ func CheckHost(ctx context.Context, cfg Config, member string) []Finding {
 		all = append(all, f)
 	}
 	if cfg.Bind != "" {
-		add("address and ports", true, checkBeforeEnrolment(&cfg))
+		add("address and ports", true, checkCanStart(&cfg))
 	}
 	if member != "" {
 		add("connection to the cluster", true, checkMemberPorts(ctx, member))

@@ -8,12 +8,23 @@ import (
 
 	"github.com/kilonova/kilonova/node/internal/printable"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/libvirt"
 )
 
-// checkBeforeEnrolment refuses a host on which the daemon could not start, before Init, Restore or
-// Join creates anything. It accepts a node that is enrolled already, whose start reports the same
-// problems and loses nothing.
+// checkBeforeEnrolment refuses a host on which the daemon could not start or guests could run twice,
+// before Init, Restore or Join creates anything. It accepts a node that is enrolled already, whose
+// start reports the same problems and loses nothing.
 func checkBeforeEnrolment(cfg *Config) error {
+	if !cfg.enrolled() && !cfg.Witness && !cfg.Hypervisor.Simulated() {
+		if err := libvirt.CheckGuestsAtBoot(); err != nil {
+			return err
+		}
+	}
+	return checkCanStart(cfg)
+}
+
+// checkCanStart refuses the settings of a new node with which its daemon could not start.
+func checkCanStart(cfg *Config) error {
 	if cfg.enrolled() {
 		return nil
 	}

@@ -1,7 +1,6 @@
 package clusterapi
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -19,9 +18,8 @@ var gatedProtections = []struct {
 	{cluster.ExitCommands, "copies of templates and of shelved servers' volumes"},
 }
 
-// protectionGaps says where a node, together with the cluster's settings, protects less than it seems
-// to. protected is the number of its HA-protected instances.
-func protectionGaps(view *cluster.View, n *cluster.Node, protected int) (out []string) {
+// protectionGaps names the protections that a node of an older release keeps off.
+func protectionGaps(n *cluster.Node) (out []string) {
 	var off []string
 	for _, p := range gatedProtections {
 		if n.Commands < p.gate {
@@ -30,10 +28,6 @@ func protectionGaps(view *cluster.View, n *cluster.Node, protected int) (out []s
 	}
 	if len(off) > 0 {
 		out = append(out, "it runs an older release, so these are off on all nodes until it is upgraded or removed: "+strings.Join(off, "; "))
-	}
-	if l := view.Settings().Lease; n.Host.Watchdog && protected > 0 && l.Short() != l && view.AllKnow(cluster.FreezeCommands) {
-		out = append(out, fmt.Sprintf("the hardware watchdog can reset the host later than its guests fail over: if the kernel hangs and then resumes, "+
-			"a guest may briefly run twice, but cannot write to the new one's disks (`kilonova cluster settings --lease-freeze %v` waits for the reset)", l.Stop))
 	}
 	return out
 }

@@ -242,7 +242,7 @@ func (s *server) renderWith(view *cluster.View, n *cluster.Node, m Member, witho
 	counts, states := view.CountInstancesOn(n.ID)
 	out.Instances, out.Guarded, out.Mirrors = counts.All, counts.Protected, counts.Replicated
 	out.Servers = Servers{VMStates: states, WithoutReplica: withoutReplica[n.ID]}
-	out.Exposed = append(out.Exposed, protectionGaps(view, n, counts.Protected)...)
+	out.Exposed = append(out.Exposed, protectionGaps(n)...)
 	out.Warnings, out.HAProtected, out.Replicated, out.AwaitingFencing = out.Exposed, out.Guarded, out.Mirrors, out.Awaited
 	l := view.Settings().Lease
 	out.Terms = Terms{Stop: l.Stop.String(), Kill: l.Kill.String(), Dead: l.Dead.String(), Formula: "dead >= (stop + kill) x 1.05 + stop / 10 = " + l.Least().String()}

@@ -138,18 +138,22 @@ func TestLimitQueueing_NamesAnNVMeControllerThatNeverFails(t *testing.T) {
 }
 
 // The array wants CHAP for sessions, and breaks off a discovery that offers it, as LIO does by default.
+// The secret reaches the records, but never the arguments of iscsiadm.
 func TestLogin_DiscoversWithoutCHAPWhereTheArrayHasNone(t *testing.T) {
-	t.Chdir(t.TempDir())
+	h := Host{Etc: t.TempDir(), Lib: t.TempDir()}
+	files(t, h.Lib, "iscsi/discovery", "")
+	t.Chdir(filepath.Join(h.Lib, "iscsi"))
 	program(t, "iscsiadm", `case "$*" in
+		*right*) echo "the secret is among the arguments" >&2; exit 1 ;;
 		*discoverydb*--op=update*) echo "$*" >discovery ;;
 		*--discover*) ! grep -q CHAP discovery || exit 19 ;;
 		*--op=update*) echo "$*" >session ;;
 		*--login) grep -q 'CHAP.*=right$' session || exit 24 ;;
 		esac`)
-	if err := (Host{}).Login(t.Context(), "192.0.2.1:3260", "u", "right"); err != nil {
+	if err := h.Login(t.Context(), "192.0.2.1:3260", "u", "right"); err != nil {
 		t.Error(err)
 	}
-	if err := (Host{}).Login(t.Context(), "192.0.2.1:3260", "u", "wrong"); err == nil || !strings.Contains(err.Error(), "refuses the CHAP") {
+	if err := h.Login(t.Context(), "192.0.2.1:3260", "u", "wrong"); err == nil || !strings.Contains(err.Error(), "refuses the CHAP") {
 		t.Errorf("a wrong secret gives %v", err)
 	}
 }

@@ -1,10 +1,13 @@
 package san
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -39,7 +42,13 @@ func (h Host) HasSession(portal string) bool {
 func (h Host) Login(ctx context.Context, portal, user, password string) error {
 	discovery := []string{"--mode=discoverydb", "--type=sendtargets", "--portal=" + portal}
 	discover := func(user string) error { // It leaves the records of other portals as they are.
-		return iscsiadm(ctx, discovery, []string{"--op=new"}, chap("discovery.sendtargets.auth.", user, password), []string{"--discover", "--op=new"})
+		if err := iscsiadm(ctx, discovery, "--op=new"); err != nil {
+			return err
+		}
+		if err := h.setCHAP(ctx, discovery, "discovery.sendtargets.auth.", user, password); err != nil {
+			return err
+		}
+		return iscsiadm(ctx, discovery, "--discover", "--op=new")
 	}
 	err := discover(user)
 	if status := statusOf(err); user != "" && (status == loginRefused || status == loginFailed) {
@@ -48,8 +57,12 @@ func (h Host) Login(ctx context.Context, portal, user, password string) error {
 			err = plain
 		}
 	}
+	nodes := []string{"--mode=node", "--portal=" + portal}
 	if err == nil {
-		err = iscsiadm(ctx, []string{"--mode=node", "--portal=" + portal}, chap("node.session.auth.", user, password), []string{"--login"})
+		err = h.setCHAP(ctx, nodes, "node.session.auth.", user, password)
+	}
+	if err == nil {
+		err = iscsiadm(ctx, nodes, "--login")
 	}
 	switch {
 	case err == nil:
@@ -64,21 +77,61 @@ func (h Host) Login(ctx context.Context, portal, user, password string) error {
 	return fmt.Errorf("log in at %s: %w", portal, err)
 }
 
-// chap returns the arguments that store a user and a secret in the settings with a prefix, or turn CHAP off.
-func chap(prefix, user, password string) []string {
+// setCHAP stores a user and a secret in the records' settings with a prefix, or turns CHAP off. Every
+// user of the host can read a program's arguments, so iscsiadm stores a placeholder for the secret.
+func (h Host) setCHAP(ctx context.Context, records []string, prefix, user, password string) error {
 	if user == "" {
-		return []string{"--op=update", "--name=" + prefix + "authmethod", "--value=None"}
+		return iscsiadm(ctx, records, "--op=update", "--name="+prefix+"authmethod", "--value=None")
 	}
-	return []string{"--op=update", "--name=" + prefix + "authmethod", "--value=CHAP",
-		"--name=" + prefix + "username", "--value=" + user, "--name=" + prefix + "password", "--value=" + password}
+	placeholder := rand.Text()
+	err := iscsiadm(ctx, records, "--op=update", "--name="+prefix+"authmethod", "--value=CHAP",
+		"--name="+prefix+"username", "--value="+user, "--name="+prefix+"password", "--value="+placeholder)
+	if err != nil {
+		return err
+	}
+	total := 0
+	for _, parent := range []string{cmp.Or(h.Etc, "/etc"), cmp.Or(h.Lib, "/var/lib")} {
+		changed, err := replaceInRecords(filepath.Join(parent, "iscsi"), []byte(placeholder), []byte(password))
+		if err != nil {
+			return fmt.Errorf("store the CHAP secret: %w", err)
+		}
+		total += changed
+	}
+	if total == 0 {
+		return errors.New("store the CHAP secret: open-iscsi keeps its records neither in /etc/iscsi nor in /var/lib/iscsi")
+	}
+	return nil
 }
 
-// iscsiadm runs commands on the same records, until one fails.
-func iscsiadm(ctx context.Context, records []string, commands ...[]string) error {
-	for _, args := range commands {
-		if _, err := run(ctx, Guard{}, "iscsiadm", slices.Concat(records, args)...); err != nil && statusOf(err) != sessionExists {
+// replaceInRecords replaces a text in the records below a directory of open-iscsi, and counts those
+// that had it. It writes each beside the records first, where iscsiadm does not take it for one.
+func replaceInRecords(dir string, old, text []byte) (changed int, err error) {
+	err = filepath.WalkDir(dir+"/", func(path string, entry fs.DirEntry, err error) error {
+		var record []byte
+		if err == nil && entry.Type().IsRegular() {
+			record, err = os.ReadFile(path)
+		}
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		if err != nil || !bytes.Contains(record, old) {
 			return err
 		}
+		changed++
+		next := filepath.Join(dir, ".kilonova-"+string(old))
+		defer os.Remove(next)
+		if err := os.WriteFile(next, bytes.ReplaceAll(record, old, text), 0o600); err != nil {
+			return err
+		}
+		return os.Rename(next, path)
+	})
+	return changed, err
+}
+
+// iscsiadm runs a command on some records.
+func iscsiadm(ctx context.Context, records []string, args ...string) error {
+	if _, err := run(ctx, Guard{}, "iscsiadm", slices.Concat(records, args)...); statusOf(err) != sessionExists {
+		return err
 	}
 	return nil
 }

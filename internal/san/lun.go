@@ -20,6 +20,7 @@ import (
 type Host struct {
 	Sys string // where sysfs is mounted; "": /sys
 	Etc string // where the settings of open-iscsi and multipath are; "": /etc
+	Lib string // where newer versions of open-iscsi keep their records; "": /var/lib
 }
 
 // LUN is a disk with a world-wide identifier, over all of its paths.

@@ -1,6 +1,7 @@
 package libvirt
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,14 @@ import (
 var guestsFiles = []struct{ script, settings string }{
 	{"/usr/lib/libvirt/libvirt-guests.sh", "/etc/default/libvirt-guests"},
 	{"/usr/libexec/libvirt-guests.sh", "/etc/sysconfig/libvirt-guests"},
+}
+
+// CheckGuestsAtBoot returns an error if libvirt-guests starts guests when this host boots.
+func CheckGuestsAtBoot() error {
+	if settings := revivingSettings("/"); settings != "" {
+		return fmt.Errorf("libvirt-guests starts guests at boot, which may have failed over and would run twice: set ON_BOOT=ignore in %s", settings)
+	}
+	return nil
 }
 
 // revivingSettings returns the settings file that has to keep libvirt-guests from starting guests, or "".

@@ -3,7 +3,6 @@ package libvirt
 import (
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"time"
 
@@ -33,10 +32,7 @@ func CheckHost(ctx context.Context, cfg Config, report func(check string, requir
 	if report("libvirt", true, err); err == nil {
 		report("KVM", cfg.VirtType == KVM, ready.KVM)
 		report("live migration", false, ready.Mirrors)
-		if ready.Revives != "" {
-			err = fmt.Errorf("it starts guests at boot that may have failed over: set ON_BOOT=ignore in %s", ready.Revives)
-		}
-		report("libvirt-guests", true, err)
+		report("libvirt-guests", true, CheckGuestsAtBoot())
 	}
 	report("number of guests", false, checkAIOLimit(aioLimitFile))
 	var noFirmware error
@@ -50,7 +46,6 @@ func CheckHost(ctx context.Context, cfg Config, report func(check string, requir
 type Readiness struct {
 	KVM     error  // why guests would be emulated
 	Mirrors error  // why a live migration cannot copy disks
-	Revives string // the settings file with which libvirt-guests starts guests at boot
 }
 
 // CheckReadiness examines a host without changing it. It fails if libvirt cannot run QEMU guests.
@@ -67,5 +62,5 @@ func CheckReadiness(ctx context.Context, cfg Config) (Readiness, error) {
 		return Readiness{}, err
 	}
 	version := qemuVersion{int(n / 1_000_000), int(n / 1_000 % 1_000), int(n % 1_000)}
-	return Readiness{KVM: NewProber().Usable(ctx), Mirrors: version.checkCopy(cfg.AssumeMirrorFix), Revives: revivingSettings("/")}, nil
+	return Readiness{KVM: NewProber().Usable(ctx), Mirrors: version.checkCopy(cfg.AssumeMirrorFix)}, nil
 }
