@@ -130,6 +130,9 @@ type Settings struct {
 	// RecycleBin is how long deleted instances can be restored. With 0, each node's own setting applies.
 	RecycleBin time.Duration `json:"recycle_bin,omitempty" since:"16"`
 
+	// PlainVolumeKeys accepts encrypted volumes on nodes' disks although a node stores their keys in plain text.
+	PlainVolumeKeys bool `json:"plain_volume_keys,omitempty" since:"19"`
+
 	// Former is the longest Dead of earlier settings whose leases may still be valid, or 0.
 	Former time.Duration `json:"former,omitempty"`
 }

@@ -100,6 +100,7 @@ func field(t *testing.T, answer, object, name string) string {
 
 func TestRestoreVolume_FollowsCinder(t *testing.T) {
 	c := newRestoreCloud(t)
+	c.AllowPlainVolumeKeys()
 	saved := c.mine("/volume/v3/volumes", `{"volume":{"size":2,"name":"data","metadata":{"a":"saved"},"volume_type":"local-encrypted"}}`)
 	c.Must(&cluster.UpdateVolume{ID: cluster.VolumeID(saved), Bootable: new(true)})
 	backup := c.complete(&cluster.CreateBackup{Volume: cluster.VolumeID(saved)})

@@ -125,7 +125,7 @@ func TestSecrets_AreWrittenNowhere(t *testing.T) {
 	}
 	credentials, volumes := "/identity/v3/users/"+string(user)+"/application_credentials", "/volume/v3/"+string(project)+"/volumes"
 	for path, body := range map[string]string{credentials: `{"application_credential":{"name":"ci","secret":"` + appSecret + `"}}`,
-		volumes: `{"volume":{"name":"v","size":1,"volume_type":"local-encrypted"}}`} {
+		volumes: `{"volume":{"name":"v","size":1,"volume_type":"shared-encrypted"}}`} {
 		if res, text := send("POST", path, token, body); res.StatusCode/100 != 2 {
 			t.Fatalf("POST %s: %s: %s", path, res.Status, text)
 		}

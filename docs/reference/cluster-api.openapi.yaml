@@ -10083,6 +10083,9 @@ components:
         placement:
           description: '`spread` or `pack`.'
           type: string
+        plain_volume_keys:
+          description: '`refuse` or `allow` [encrypted volumes on the hosts'' own disks](volume.md#volume-types) while a host is not encrypted.'
+          type: string
         rebalance:
           description: '`off`, `suggest` or `auto`; see [Rebalance the hosts](../operations/placement.md#rebalance-the-hosts).'
           type: string

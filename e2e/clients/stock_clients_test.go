@@ -47,6 +47,7 @@ func TestStockClients_AnswersHaveTheFieldsOfARealCloud(t *testing.T) {
 	steps := readScript(t, filepath.Join("testdata", "clients.script"))
 	w := harness.NewFailpoints(t)
 	s := harness.NewCluster(t, cloud.Options{Nodes: 3, Driver: "sim", DiskMiB: 1024, Env: w.Env, Flags: []string{"--sim-boot-delay", "50ms"}})
+	s.AllowPlainVolumeKeys()
 	dir := t.TempDir()
 	names := map[string]string{
 		"{file}": filepath.Join(dir, "image"), "{out}": filepath.Join(dir, "saved"), "{key}": filepath.Join(dir, "key.pub"),

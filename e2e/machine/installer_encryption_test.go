@@ -22,7 +22,7 @@ func TestInstaller_EncryptsTheDisks(t *testing.T) {
 	pool := filepath.Join(dir, "pool")
 	tool(t, "truncate", "--size=3G", pool)
 	poolDisk := strings.Fields("-drive if=none,format=raw,cache=unsafe,id=data,file=" + pool + " -device virtio-blk-pci,drive=data,serial=data")
-	h := startInstaller(t, 1, newCable(t)[0], "disk: system\npools: {fast: data}\nencrypt: yes\ncluster: new\n", slices.Concat(fromCD(iso), poolDisk, withTPM(t, t.TempDir()))...)
+	h := startInstaller(t, 1, newCable(t)[0], "disk: system\npools: {fast: data}\ncluster: new\n", slices.Concat(fromCD(iso), poolDisk, withTPM(t, t.TempDir()))...)
 	key := h.shownRecoveryKey(t)
 	h.awaitConsole(t, "web UI is at https://"+h.address+":8774/ui/")
 	if stored := h.value(t, "the cluster has the recovery key", `await 900 kilonova node recovery-key host1`); stored != key {

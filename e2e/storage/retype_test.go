@@ -28,6 +28,7 @@ func TestRetype_KeepsTheData(t *testing.T) {
 			s.T.Errorf("the answer is %s, %v", a.Body, err)
 		}
 	})
+	s.AllowPlainVolumeKeys()
 	for _, kind := range []string{"shared", "local-encrypted", "local"} {
 		s.Run("a detached volume becomes "+kind, func(s *harness.Cluster) {
 			detach(l.On(s), data)

@@ -56,6 +56,12 @@ func createResources(ctx context.Context, t *testCluster) (*resources, error) {
 	if err != nil {
 		return nil, fmt.Errorf("log in: %w", err)
 	}
+	// The tests of encrypted volumes run on hosts that are not encrypted.
+	if _, err := provider.Request(ctx, http.MethodPut, t.first().URL()+"/cluster/v1/settings", &gophercloud.RequestOpts{
+		JSONBody: map[string]any{"settings": map[string]any{"plain_volume_keys": "allow"}}, OkCodes: []int{http.StatusOK},
+	}); err != nil {
+		return nil, fmt.Errorf("allow encrypted volumes: %w", err)
+	}
 	var authURLs []string
 	for _, p := range t.Nodes {
 		authURLs = append(authURLs, strings.Replace(auth.IdentityEndpoint, t.first().Addr, p.Addr, 1))

@@ -44,3 +44,26 @@ func TestEncryption_StatusNamesWhatIsPlainAndOnlyRootReadsKeys(t *testing.T) {
 		}
 	}
 }
+
+// An encrypted volume from before the upgrade lies beside its key until every host is encrypted.
+func TestEncryption_StatusReportsVolumesBesideTheirKeys(t *testing.T) {
+	a := newAPI(t)
+	a.Must(&cluster.CreateVolume{Volume: cluster.Volume{ID: "v", Name: "payroll", Project: a.Projs["demo"], User: a.Users["demo"],
+		SizeGiB: 1, Type: "local-encrypted", Secret: []byte("key")}})
+	reported := func(want bool) {
+		t.Helper()
+		if text := a.as("admin", 200, "GET /status", ""); strings.Contains(text, "the key of payroll") != want {
+			t.Errorf("the status is %s", text)
+		}
+	}
+	reported(true)
+	a.as("admin", 400, "PUT /settings", `{"settings":{"plain_volume_keys":"maybe"}}`)
+	a.as("admin", 200, "PUT /settings", `{"settings":{"plain_volume_keys":"allow"}}`)
+	reported(false)
+	a.as("admin", 200, "PUT /settings", `{"settings":{"plain_volume_keys":"refuse"}}`)
+	reported(true)
+	node := a.Node
+	node.Host.Encrypted = true
+	a.Must(&cluster.UpdateNode{Node: node})
+	reported(false)
+}

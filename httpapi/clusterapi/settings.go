@@ -48,6 +48,8 @@ type Settings struct {
 	TunnelEncryption  string `json:"tunnel_encryption,omitempty"`   // "on" or "off"
 	TunnelKeyLifetime string `json:"tunnel_key_lifetime,omitempty"` // a duration such as 24h
 
+	PlainVolumeKeys string `json:"plain_volume_keys,omitempty"` // "refuse" or "allow"
+
 	// TunnelEncryptionStatus is only shown. It is absent while tunnels are plain and meant to be.
 	TunnelEncryptionStatus *TunnelEncryptionStatus `json:"tunnel_encryption_status,omitempty"`
 
@@ -91,6 +93,7 @@ func renderSettings(view *cluster.View, s cluster.Settings) Settings {
 	out.TunnelPort, out.VNIRange = renderTunnel(s.Tunnel)
 	out.renderFreeze(s.Lease)
 	out.renderEncryption(view, s.Tunnel)
+	out.renderVolumeKeys(s)
 	out.GuestOverheadMiB = &s.GuestOverheadMiB
 	out.ColdStartWait = s.ColdStartLimit().String()
 	out.RecycleBin = s.RecycleBin.String()
@@ -203,6 +206,9 @@ func (s *Settings) onto(next cluster.Settings) (cluster.Settings, error) {
 		next.NeutronDefaults = s.NetworkDefaults == NeutronDefaults
 	default:
 		return next, cluster.Errorf(cluster.Invalid, "network_defaults is %q: want %s or %s", s.NetworkDefaults, FlatDefaults, NeutronDefaults)
+	}
+	if err := s.changeVolumeKeys(&next); err != nil {
+		return next, err
 	}
 	switch s.Placement {
 	case "":

@@ -116,6 +116,7 @@ func (r *statusReport) checkCluster() {
 	r.checkStorage()
 	r.checkEncryption()
 	r.checkTunnels()
+	r.checkVolumeKeys()
 	r.checkCapacity()
 	r.checkCertificates()
 	r.checkTargets()

@@ -105,6 +105,7 @@ func TestLiveResize_OfTheDiskMakesTheReplicaStale(t *testing.T) {
 // A root disk in a volume is extended when the rest of the resize has succeeded.
 func TestLiveResize_ExtendsTheFlavorRootLast(t *testing.T) {
 	l := newLab(t)
+	l.AllowPlainVolumeKeys()
 	l.rootVolumeFlavor("two", 2, "local-encrypted")
 	l.rootVolumeFlavor("three", 3, "local-encrypted")
 	id := l.server("demo", "s", object{"flavorRef": "two"})

@@ -99,6 +99,9 @@ func (c *call) createOldVolume() error {
 	if err := o.checkDevice(d); err != nil {
 		return err
 	}
+	if err := o.checkVolumeKeys(d); err != nil {
+		return err
+	}
 	v := o.newVolume(d, "")
 	v.Name, v.Description, v.Metadata, v.Traits.Zone = w.Name, w.Description, w.Metadata, w.Zone
 	res, err := c.Change(&cluster.CreateVolume{Volume: *v})

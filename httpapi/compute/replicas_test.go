@@ -59,6 +59,8 @@ func TestReplicas_VolumesThatCouldNotBeCopiedAreRefused(t *testing.T) {
 		one["block_device_mapping_v2"] = []object{device}
 		return l.do("demo", "2.92", "POST", "/servers", object{"server": one})
 	}
+	ask("local-encrypted", -1).want(409) // It would lie beside its key.
+	l.AllowPlainVolumeKeys()
 	ask("local-encrypted", -1).want(202)
 	ask("local-multiattach", -1).fails(400, "multiattach")
 	ask("shared-encrypted", -1).want(202)

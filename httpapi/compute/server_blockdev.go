@@ -114,6 +114,9 @@ func (o *order) readDevices() error {
 			if err := o.checkDevice(d); err != nil {
 				return err
 			}
+			if err := o.checkVolumeKeys(d); err != nil {
+				return err
+			}
 			o.devices = append(o.devices, d)
 		}
 	}
@@ -319,6 +322,14 @@ func (o *order) newVolume(d *blockDevice, server string) *cluster.Volume {
 		v.Secret = []byte(randomText(passphraseLength, passwordChars))
 	}
 	return v
+}
+
+// checkVolumeKeys refuses a new volume that its encryption would not protect.
+func (o *order) checkVolumeKeys(d *blockDevice) error {
+	if d.Source == "volume" {
+		return nil
+	}
+	return o.View.CheckVolumeKeys(cmp.Or(d.Type, o.View.DefaultVolumeTypeOf(o.Caller.ProjectID())))
 }
 
 // passphraseLength gives an encrypted volume's passphrase more than 256 random bits.

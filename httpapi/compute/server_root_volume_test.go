@@ -32,6 +32,7 @@ func (l *lab) bootVolumeID(id cluster.InstanceID) cluster.VolumeID {
 // A flavor names a volume type. Its servers boot from a volume, and behave like servers from an image.
 func TestFlavorRoot_BehavesLikeAnImageBoot(t *testing.T) {
 	l := newLab(t)
+	l.AllowPlainVolumeKeys()
 	l.rootVolumeFlavor("two", 2, "local-encrypted")
 	l.rootVolumeFlavor("three", 3, "local-encrypted")
 	l.rootVolumeFlavor("one", 1, "local-encrypted")
@@ -70,6 +71,7 @@ func TestFlavorRoot_BehavesLikeAnImageBoot(t *testing.T) {
 // A boot volume that the user asks for is left alone, so an old client's rebuild does not erase it.
 func TestFlavorRoot_OnlyReplacesALocalDisk(t *testing.T) {
 	l := newLab(t)
+	l.AllowPlainVolumeKeys()
 	l.rootVolumeFlavor("two", 2, "local-encrypted")
 	l.rootVolumeFlavor("broken", 2, "missing")
 	id := l.server("demo", "s", object{"flavorRef": "two", "imageRef": nil, "block_device_mapping_v2": []object{
@@ -131,6 +133,7 @@ func TestFlavorRoot_IsMarkedOnARestoredServer(t *testing.T) {
 // A flavor names the pool of root disks, and a scheduler hint overrides it.
 func TestFlavorRoot_IsInTheNamedPool(t *testing.T) {
 	l := newLab(t)
+	l.AllowPlainVolumeKeys()
 	l.Must(&cluster.AddStoragePool{Name: "nas", PoolKind: cluster.PoolSharedDir, TypeID: "t", Directories: []cluster.PoolDirectory{{Path: "/nas", ID: "d"}}})
 	l.Must(&cluster.PutFlavor{Flavor: cluster.Flavor{ID: "pooled", Name: "pooled", VCPUs: 1, MemoryMiB: 64, DiskGiB: 2, RxTxFactor: 1,
 		ExtraSpecs: map[string]string{cluster.KeyPool: "nas"}}})

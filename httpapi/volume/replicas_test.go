@@ -11,6 +11,7 @@ import (
 // knows nothing of that, nothing is promised.
 func TestReplicas_AVolumeThatCouldHaveNoneIsRefused(t *testing.T) {
 	s := newSite(t)
+	s.AllowPlainVolumeKeys()
 	made := func(more string) string {
 		return `{"volume": {"size": 1, "metadata": {"kilonova:replicas": "2"}` + more + `}}`
 	}

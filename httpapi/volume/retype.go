@@ -51,6 +51,11 @@ func (c *call) retype(v *cluster.Volume, raw json.RawMessage) error {
 	if !c.View.AllKnow(cluster.VolumeRetypeCommands) {
 		return bad("Invalid volume: Retype needs volume migration, which is not available until all nodes are upgraded.")
 	}
+	if !v.Traits.Encrypted || v.Backend().ClusterWide() {
+		if err := c.View.CheckVolumeKeys(t.ID); err != nil {
+			return err
+		}
+	}
 	if c.movesToPool(v, t) {
 		return c.then(&cluster.MoveDisks{
 			ID: rest.NewUUID(), Disks: []string{string(v.ID)}, Pool: t.Backend().Name(), Type: t.ID, User: c.Caller.User.ID,

@@ -72,6 +72,7 @@ func TestTransfers_AreListedAndDeleted(t *testing.T) {
 
 func TestTransfers_BadInputIsRefused(t *testing.T) {
 	s := newSite(t)
+	s.AllowPlainVolumeKeys()
 	_, path := s.offered()
 	s.says(400, "demo", "POST /os-volume-transfer", `{"transfer": {"volume_id": "ID"}}`, "Invalid volume: status must be available")
 	s.get(404, "other", "POST /os-volume-transfer", `{"transfer": {"volume_id": "ID"}}`)

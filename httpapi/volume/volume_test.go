@@ -224,9 +224,25 @@ func TestVolume_FromAnImageAndBack(t *testing.T) {
 	}
 }
 
+// While a node is plain, no encrypted volume is made on a node's disk, neither by creation nor by a retype.
+func TestVolume_IsNotEncryptedBesideItsKey(t *testing.T) {
+	s := newSite(t)
+	const create = `{"volume": {"size": 1, "volume_type": "local-encrypted"}}`
+	s.get(http.StatusConflict, "demo", "POST /volumes", create)
+	s.get(http.StatusAccepted, "demo", "POST /volumes", `{"volume": {"size": 1, "volume_type": "shared-encrypted"}}`)
+	s.get(http.StatusConflict, "demo", "POST /volumes/"+s.id+"/action", `{"os-retype": {"new_type": "local-encrypted", "migration_policy": "on-demand"}}`)
+	for n := range s.Local().Nodes() {
+		n = n.Clone()
+		n.Host.Encrypted = true
+		s.Must(&cluster.UpdateNode{Node: *n})
+	}
+	s.get(http.StatusAccepted, "demo", "POST /volumes", create)
+}
+
 // An encrypted volume has a key that no reply holds.
 func TestVolume_EncryptedOnesHideTheirKeys(t *testing.T) {
 	s := newSite(t)
+	s.AllowPlainVolumeKeys()
 	s.get(http.StatusAccepted, "demo", "POST /volumes", `{"volume": {"size": 1, "volume_type": "local-encrypted"}}`)
 	v, _ := s.Local().Volume(cluster.VolumeID(s.id))
 	if len(v.Secret) < 32 {

@@ -142,7 +142,7 @@ func (c *call) typed(v *cluster.Volume, name string) error {
 	if t.Encrypted() && len(v.Secret) == 0 {
 		v.Secret = osapi.NewPassphrase()
 	}
-	return nil
+	return c.View.CheckVolumeKeys(t.ID)
 }
 
 // source takes over what the volume begins as, and gives the type that follows from it: a copy has the original's, and an encrypted

@@ -77,17 +77,18 @@ The shortest lease, 3s, outlasts one election after the leader's host fails; 7s 
 repeated election.`
 
 const surviveUsage = "auto spreads copies of disks over zones, zone also reserves the capacity of a zone, and host ignores zones"
+const volumeKeysUsage = "refuse or allow encrypted volumes on the hosts' own disks while a host stores their keys in plain text"
 
 func newSettingsCommand() *cobra.Command {
 	var stop, kill, dead, placement, networks, apiAddress, vniRange, rebalance, encryption, keyLifetime, coldWait string
 	var restarts, reserve, tunnelPort int
-	var expiry, freeze, recycleBin, survive string
+	var expiry, freeze, recycleBin, survive, volumeKeys string
 	var sizes customSizeFlags
 	cmd := clusterCommand("settings", "Show or change cluster-wide settings", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		var res struct{ Settings clusterapi.Settings }
 		want := clusterapi.Settings{Stop: stop, Kill: kill, Dead: dead, Placement: placement, NetworkDefaults: networks, VNIRange: vniRange, Rebalance: rebalance}
 		want.TunnelEncryption, want.TunnelKeyLifetime, want.ColdStartWait = encryption, keyLifetime, coldWait
-		want.Expiry, want.Freeze, want.RecycleBin, want.Survive = expiry, freeze, recycleBin, survive
+		want.Expiry, want.Freeze, want.RecycleBin, want.Survive, want.PlainVolumeKeys = expiry, freeze, recycleBin, survive, volumeKeys
 		if cmd.Flags().Changed("tunnel-port") {
 			want.TunnelPort = &tunnelPort
 		}
@@ -139,14 +140,21 @@ func newSettingsCommand() *cobra.Command {
 	cmd.Flags().StringVar(&survive, "survive", "", surviveUsage)
 	choices(cmd, "survive", "auto", "host", "zone")
 	cmd.Flags().IntVar(&restarts, "restarts", 0, "maximum number of servers that fail over at the same time")
+	cmd.Flags().StringVar(&volumeKeys, "plain-volume-keys", "", volumeKeysUsage)
+	choices(cmd, "plain-volume-keys", "refuse", "allow")
 	sizes.add(cmd)
 	cmd.Flags().StringVar(&recycleBin, "recycle-bin", "", recycleBinUsage)
+	addLimitFlags(cmd)
+	return cmd
+}
+
+// addLimitFlags adds the settings that changedInt64 reads.
+func addLimitFlags(cmd *cobra.Command) {
 	cmd.Flags().Int64("replica-builds", 0, replicaBuildsUsage)
 	cmd.Flags().Int64("replica-build-mibps", 0, replicaSpeedUsage)
 	cmd.Flags().Int64("scrub-days", 0, scrubDaysUsage)
 	cmd.Flags().Int64("scrub-mibps", 0, scrubSpeedUsage)
 	cmd.Flags().Int64("guest-overhead-mib", 0, guestOverheadUsage)
-	return cmd
 }
 
 func printSettings(w io.Writer, s clusterapi.Settings) {
@@ -204,6 +212,7 @@ func printSettings(w io.Writer, s clusterapi.Settings) {
 	if s.RecycleBin != "" {
 		fmt.Fprintf(w, "recycle-bin\t%s\t%s\n", s.RecycleBin, recycleBinUsage)
 	}
+	fmt.Fprintf(w, "plain-volume-keys\t%s\t%s\n", s.PlainVolumeKeys, volumeKeysUsage)
 	printCustomSizes(w, s)
 }
 

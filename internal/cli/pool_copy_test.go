@@ -60,6 +60,7 @@ func TestCLI_ImportsIntoAnEncryptedType(t *testing.T) {
 	testenv.Slow(t)
 	ova, c := newOVA(t), startNode(t)
 	c.furnish()
+	c.must("cluster settings --plain-volume-keys allow")
 	c.must("import run %s --volume-type local-encrypted", ova)
 	c.has(c.one("volume show shop-disk2"), "type", "local-encrypted")
 	if got := c.list("volume list"); len(got) != 3 {

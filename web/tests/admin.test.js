@@ -79,9 +79,12 @@ suite("administration", { size: 1, flags }, async (it, { cluster, browser, data 
     await submitDialog(page, { "Allow them for members": true, "Largest root disk (GiB)": 500 });
     const { custom_sizes, custom_max_disk_gib } = await settings();
     assert.deepEqual([custom_sizes, custom_max_disk_gib], [true, 500]);
+    await click(page, "Edit Volume keys");
+    await submitDialog(page, { Allow: true });
+    assert.equal((await settings()).plain_volume_keys, "allow");
     for (const [label, value] of [
-      ["On", "on"],
       ["Off", "off"],
+      ["On", "on"],
     ]) {
       await click(page, "Edit Network encryption");
       await submitDialog(page, { [label]: true });

@@ -57,6 +57,7 @@ suite(
     });
 
     await it("a volume type is created, limited, opened to a project and deleted", async (t) => {
+      await cluster.nodes[0].command("cluster", "settings", "--plain-volume-keys", "allow");
       const page = await login(t, browser, cluster.url, data.admin);
       await openStorage(page, "Volume types");
       await click(page, "Create volume type");

@@ -203,6 +203,7 @@ suite(
     });
 
     await it("a volume is created from an image, with a type", async (t) => {
+      await cluster.nodes[0].command("cluster", "settings", "--plain-volume-keys", "allow");
       const page = await open(t, data.member, "Images");
       await choose(page, "Actions for debian-12", "Create volume");
       await checkScreen(page, "volume-create");

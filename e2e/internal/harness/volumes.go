@@ -16,10 +16,19 @@ func (s *Cluster) MakeVolume(name string, more Object) string {
 	for k, v := range more {
 		volume[k] = v
 	}
+	if volume["volume_type"] == "local-encrypted" {
+		s.AllowPlainVolumeKeys()
+	}
 	var made struct{ Volume struct{ ID string } }
 	s.Must(s.Do(s.Ctx, s.Nodes[0], cloud.Request{Method: http.MethodPost, Path: "/volume/v3/volumes", Body: Object{"volume": volume}}, &made, http.StatusAccepted))
 	s.AwaitVolume(made.Volume.ID, "available")
 	return made.Volume.ID
+}
+
+// AllowPlainVolumeKeys admits encrypted volumes on the lab's hosts, which are not encrypted.
+func (s *Cluster) AllowPlainVolumeKeys() {
+	s.T.Helper()
+	s.Kilonova(s.Nodes[0], "cluster", "settings", "--plain-volume-keys", "allow")
 }
 
 // Attach gives the server a volume.

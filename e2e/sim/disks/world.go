@@ -192,6 +192,7 @@ func (w *world) createCluster() {
 		n, _ := w.view().NodeNamed(h.name)
 		h.id = n.ID
 	}
+	w.client.insist("cluster settings --plain-volume-keys allow" + local)
 	w.client.insist("pool add nas --shared-dir " + sharedDir + local)
 	w.client.insist("backup target add vault --keep-deleted off --dir " + backupDir + local) // A deletion then leaves garbage to collect.
 	w.client.insist("image create os --file " + image)

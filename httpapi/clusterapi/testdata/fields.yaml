@@ -127,6 +127,7 @@ Settings:
     A change gets 409 while there are private networks or routers.
   vni_range: '`FIRST-LAST`, from 1 through 16777214. When it is used up, a new private network or router gets 409.'
   tunnel_encryption: '`on` or `off`; see [Encrypt private networks](../operations/network-encryption.md).'
+  plain_volume_keys: '`refuse` or `allow` [encrypted volumes on the hosts'' own disks](volume.md#volume-types) while a host is not encrypted.'
   tunnel_key_lifetime: A duration of at least `1m`.
   api_address: The [virtual API address](../operations/api-access.md#add-a-virtual-api-address), or `""` for none.
     An address outside the subnet of the node that answers gets 400, and a node's address gets 409.

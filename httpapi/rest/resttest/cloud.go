@@ -71,6 +71,13 @@ func NewCloudWith(t testing.TB, passwordHash string) *Cloud {
 	return c
 }
 
+// AllowPlainVolumeKeys admits encrypted volumes on the disks of nodes that are not encrypted.
+func (c *Cloud) AllowPlainVolumeKeys() {
+	settings := c.Local().Settings()
+	settings.PlainVolumeKeys = true
+	c.Must(&cluster.PutSettings{Settings: settings})
+}
+
 func (c *Cloud) newProject(name string) cluster.ProjectID {
 	c.Projs[name] = cluster.ProjectID(rest.NewHexID())
 	return c.Projs[name]

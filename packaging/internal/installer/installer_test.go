@@ -256,7 +256,7 @@ func TestReadPlan_EncryptsOnlyWithATPM(t *testing.T) {
 		answer, refusal string
 		encrypts        bool
 	}{
-		{withTPM, "encrypt: yes", "", true}, {withTPM, "", "", false}, {server, "encrypt: no", "", false},
+		{withTPM, "encrypt: yes", "", true}, {withTPM, "", "", true}, {withTPM, "encrypt: no", "", false}, {server, "", "", false},
 		{server, "encrypt: yes", "no TPM 2.0", false}, {withTPM, "encrypt: perhaps", "encrypt in", false},
 	} {
 		if err := os.WriteFile(path, []byte(answers+c.answer), 0o600); err != nil {

@@ -40,7 +40,7 @@ func (s *storagePlan) questions() []question {
 		{key: "disk", prompt: "Disk to erase and install on", required: true, set: s.addSystemDisk},
 		{key: "mirror-disk", prompt: "Second disk to erase, as its mirror (optional)", skip: noSpareDisk(minDiskGiB), set: s.addSystemDisk},
 		{key: "pools", prompt: "Disks to erase for pools, such as fast=nvme0n1, safe=sdc+sdd (optional)", skip: noSpareDisk(minPoolGiB), set: s.setPools},
-		{key: "encrypt", prompt: "Encrypt guests' data with the TPM (yes or no)", standard: "no", skip: func() bool { return !s.machine.hasTPM }, set: s.setEncrypt},
+		{key: "encrypt", prompt: "Encrypt guests' data with the TPM (yes or no)", standard: "yes", skip: func() bool { return !s.machine.hasTPM }, set: s.setEncrypt},
 	}
 }
 

@@ -59,6 +59,17 @@ const encryption: Choices = {
   },
 };
 
+const volumeKeys: Choices = {
+  refuse: {
+    label: "Refuse",
+    hint: "No encrypted volume is created on the hosts' own disks until every host is encrypted.",
+  },
+  allow: {
+    label: "Allow",
+    hint: "A discarded disk can then reveal both a volume and its key.",
+  },
+};
+
 function Radios({
   name,
   label,
@@ -295,6 +306,25 @@ function Encryption({ settings }: { settings: Settings }) {
   );
 }
 
+function VolumeKeys({ settings }: { settings: Settings }) {
+  return (
+    <Group
+      title="Volume keys"
+      description="Whether encrypted volumes may lie beside their keys on hosts that are not encrypted."
+      settings={settings}
+      keys={["plain_volume_keys"]}
+      shown={[["Keys in plain text", volumeKeys[settings.plain_volume_keys]?.label]]}
+    >
+      <Radios
+        name="plain_volume_keys"
+        label="Keys in plain text"
+        choices={volumeKeys}
+        value={settings.plain_volume_keys}
+      />
+    </Group>
+  );
+}
+
 function ApiAddress({ settings }: { settings: Settings }) {
   const holder = useGet<Schemas["Overview"]>(cluster).data?.api_address_holder;
   return (
@@ -328,6 +358,7 @@ export function ClusterSettings() {
           <Rebalancing settings={settings} />
           <NetworkDefaults settings={settings} />
           <Encryption settings={settings} />
+          <VolumeKeys settings={settings} />
           <ApiAddress settings={settings} />
           <CustomSizes settings={settings} />
           <ReplicaBuilds settings={settings} />
