@@ -57,6 +57,7 @@ func TestMachine_DefaultsAreSafe(t *testing.T) {
 		echo ON_BOOT=start >>/etc/default/libvirt-guests
 		refused 'set ON_BOOT=ignore' kilonova node init --bind `+host1.address+` --enrol-only
 		refused 'set ON_BOOT=ignore' kilonova node join `+host2.address+` --bind `+host1.address+` --enrol-only`)
+	host1.step(t, "it has no hardware watchdog", `modprobe --remove iTCO_wdt; [ ! -e /dev/watchdog ]`)
 	host1.step(t, "a cluster is created", `kilonova node init --bind `+host1.address+simulatedGuests)
 	host1.step(t, "it has the software watchdog", `grep Software /sys/class/watchdog/watchdog0/identity`)
 	token := host1.value(t, "there is a join token", `await 300 kilonova node token create | grep -o 'kn1[^ ]*'`)
