@@ -20,6 +20,7 @@ func TestImage_ChoosesTheVolumeType(t *testing.T) {
 	volume := func(more string) string { return fmt.Sprintf(`{"volume":{"size":1,"imageRef":%q%s}}`, c.image, more) }
 	server := fmt.Sprintf(`{"server":{"name":"x","flavorRef":"1","block_device_mapping_v2":[
 		{"uuid":%q,"source_type":"image","destination_type":"volume","volume_size":1,"boot_index":0}]}}`, c.image)
+	c.AllowPlainVolumeKeys()
 	encrypted, _ := c.Local().VolumeType("local-encrypted")
 	for _, ref := range []string{encrypted.Name, encrypted.ID} {
 		mark(ref)

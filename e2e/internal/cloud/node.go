@@ -65,17 +65,17 @@ func (n *Node) flags() []string {
 }
 
 func (n *Node) initArgs() []string {
-	return slices.Concat([]string{"node", "init", "--bind", n.Host.Address()}, n.flags(), encryptionFlags(n.binary()), n.cloud.opts.InitFlags)
+	return slices.Concat([]string{"node", "init", "--bind", n.Host.Address()}, n.flags(), n.encryptionFlags(), n.cloud.opts.InitFlags)
 }
 
-// encryptionFlags returns the flags that a program's "node init" needs on this machine's kernel. They
-// turn the tunnels' encryption off only if that lacks ESP. Releases before 0.7.0 need none.
-func encryptionFlags(binary string) []string {
+// encryptionFlags returns the flags that "node init" needs on this machine's kernel. They
+// turn the tunnels' encryption off only if that lacks ESP. A restore and a release before 0.7.0 take none.
+func (n *Node) encryptionFlags() []string {
 	const flag = "--tunnel-encryption"
-	if !ipsec.KernelLacksESP(false) {
+	if !ipsec.KernelLacksESP(false) || slices.Contains(n.Flags, "--restore") {
 		return nil
 	}
-	if help, _ := exec.Command(binary, "node", "init", "--help").Output(); !bytes.Contains(help, []byte(flag)) {
+	if help, _ := exec.Command(n.binary(), "node", "init", "--help").Output(); !bytes.Contains(help, []byte(flag)) {
 		return nil
 	}
 	return []string{flag, "off"}
