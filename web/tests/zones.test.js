@@ -1,13 +1,5 @@
 import assert from "node:assert/strict";
-import {
-  checkScreen,
-  createServer,
-  eventually,
-  login,
-  navigate,
-  submitDialog,
-  suite,
-} from "./support/index.js";
+import { checkScreen, createServer, login, navigate, submitDialog, suite } from "./support/index.js";
 
 const flagsOf = (i) => [`--zone=room-${"aab"[i]}`];
 

@@ -15,13 +15,12 @@ import {
   Message,
   Notice,
   openDialog,
-  SelectField,
   Table,
   TextField,
   Time,
   type FormValues,
 } from "../../components";
-import { ObjectLink, optionsOf, together, type ApiObject } from "../../components/objects";
+import { ObjectLink, together, type ApiObject } from "../../components/objects";
 import { nameOf, printable } from "../../format";
 import { volumesUrl } from "../volumes/volume";
 import { targetsUrl } from "./backup";

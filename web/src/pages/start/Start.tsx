@@ -1,7 +1,8 @@
 // The guide from an empty cluster to a running server. It keeps no state: the API says what is done.
 
-import { compute } from "../../api/client";
+import { cluster, compute } from "../../api/client";
 import { poll, useGet, useList } from "../../api/query";
+import type { Reply } from "../../api/schemas";
 import { useSession } from "../../auth/session";
 import { Loaded, Notice, Page } from "../../components";
 import { together } from "../../components/objects";
@@ -39,6 +40,7 @@ const steps = [
 export default function Start() {
   const { isAdmin, canWrite, project, user } = useSession();
   const physical = usePhysicalNetworks();
+  const reserve = useGet<Reply<"getCheck">>(isAdmin && `${cluster}/check`).data?.reserve;
   const query = together(
     useNetworking(project.id),
     useImages(poll.fast),
@@ -61,14 +63,15 @@ export default function Start() {
       )}
       <Loaded query={query}>
         {([n, images, flavors, keys, groups, { servers }, bridges, quota, options, schedules]) => {
+          const backsUpAllProjects = schedules.some((s) => s.enabled && s.all_projects);
           const facts: Facts = {
             isAdmin,
             projectId: project.id,
             projectName: project.name,
             quota,
             recycleBinSeconds: options.recycle_bin_seconds,
-            backsUpAllProjects: schedules.some((s) => s.enabled && s.all_projects),
-            suggestsHa: !!options.default_ha,
+            backsUpAllProjects,
+            suggestsHa: !!options.default_ha || (backsUpAllProjects && !!reserve?.nodes),
             userName: user.name,
             n,
             hasBridge: bridges.length > 0,

@@ -22,7 +22,7 @@ export interface Facts {
   quota: QuotaSet;
   recycleBinSeconds: number;
   backsUpAllProjects: boolean;
-  /** The project asks for high availability. */
+  /** The project asks for high availability, or the cluster is protected and can fail over. */
   suggestsHa: boolean;
   userName: string;
   n: Networking;
