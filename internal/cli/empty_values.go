@@ -33,7 +33,7 @@ func refuseEmptyValues(cmd *cobra.Command) {
 // emptyFlag reports a flag that was given with an empty value.
 func emptyFlag(flags *pflag.FlagSet) (err error) {
 	flags.Visit(func(f *pflag.Flag) {
-		empty := f.Value.String() == ""
+		empty := f.Value.String() == "" && f.Value.Type() != "period" // That is how a period prints off.
 		if many, ok := f.Value.(pflag.SliceValue); ok {
 			empty = slices.Contains(many.GetSlice(), "")
 		}
