@@ -91,7 +91,7 @@ func (s instanceState) moveNIC(in *Instance, was, p *Port, to *NICMove) *Error {
 		return missing("Network", string(to.Network))
 	case s.hasPort(to.Port):
 		return Errorf(Conflict, "Port %s exists already", to.Port)
-	case in.Status.VM != VMStopped && !node.Switches(was, from):
+	case in.Status.VM != VMStopped && (was.Binding.Direct || !from.NeedsSwitch() && !(was.Switched && node.Host.Network.Ready)):
 		return Errorf(Conflict, "Stop the server to change the network of this NIC, which is attached directly to a bridge.")
 	}
 	for r := range in.replicas() {

@@ -125,9 +125,8 @@ type Port struct {
 	// Model is that of the guest's NIC; see Spec.NICModel. PutPort sets it only for a new port.
 	Model string `json:"model,omitempty" since:"16"`
 
-	// Switched says that the port's guest is attached to the network's own switch, which filters
-	// with nftables and serves DHCP and metadata. Otherwise it is attached directly to the provider
-	// bridge and filtered by libvirt. Apply decides this when an instance gets the port.
+	// Switched is set while an instance has the port. It is false only in the states and logs of
+	// releases that attached some guests directly to a provider bridge.
 	Switched bool `json:"switched,omitempty"`
 }
 

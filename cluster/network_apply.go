@@ -100,6 +100,7 @@ func (s networkState) deleteNetwork(o *DeleteNetwork) ([]string, *Error) {
 	}
 	for _, sub := range s.subnetsOf(o.ID) {
 		s.dropSubnet(sub)
+		s.dropGrants(string(sub.ID))
 	}
 	s.dropNetwork(n)
 	s.dropRBACPolicies(string(n.ID))
@@ -152,7 +153,7 @@ func (s networkState) saveSubnet(o *PutSubnet) ([]string, *Error) {
 	if err := firstOf(s.t.checkSubnet(&n), revised("Subnet", string(n.ID), n.Revision, old.Revision, exists)); err != nil {
 		return nil, err
 	}
-	if err := firstOf(s.checkGateway(&n), s.checkGatewayNotRouted(old, &n), checkIPv6Modes(&n)); err != nil {
+	if err := firstOf(s.checkGateway(&n), s.checkGatewayNotRouted(old, &n), checkIPv6Modes(&n), o.Grants.check(GrantRoutable)); err != nil {
 		return nil, err
 	}
 	if exists {
@@ -164,6 +165,10 @@ func (s networkState) saveSubnet(o *PutSubnet) ([]string, *Error) {
 	}
 	n.Revision, n.Created, n.Updated = s.t.meta.Index, firstTime(old.Created, s.t.meta.Time), s.t.meta.Time
 	s.putSubnet(&n)
+	if len(n.Nameservers()) > 0 {
+		s.dropGrant(GrantHostDNS, string(n.ID))
+	}
+	s.changeGrants(string(n.ID), o.Grants)
 	if !exists {
 		s.addEUI64(&n)
 		s.extendGateways(&n)
@@ -230,6 +235,7 @@ func (s networkState) deleteSubnet(o *DeleteSubnet) ([]string, *Error) {
 		return nil, Errorf(Conflict, "Unable to complete operation on subnet %s: One or more ports have an IP allocation from this subnet.", o.ID)
 	}
 	s.dropSubnet(n)
+	s.dropGrants(string(n.ID))
 	s.touchNetwork(n.Network)
 	return []string{string(o.ID)}, nil
 }

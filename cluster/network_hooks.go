@@ -11,12 +11,16 @@ func (networkState) verify(c *verifier) {
 		c.qosPolicies()
 		c.trunks()
 		c.networkLogs()
+		c.networkGrants()
 		c.observedPorts()
 	}
 }
 
 func (networkState) settleSteps() []settleStep {
-	return []settleStep{settleAt(stageCascade, networkState.settleDroppedPorts).evenIfRefused()}
+	return []settleStep{
+		settleAt(stageCascade, networkState.closeNetworkDefaults),
+		settleAt(stageCascade, networkState.settleDroppedPorts).evenIfRefused(),
+	}
 }
 
 // noteDroppedPort remembers that the present command has replaced or deleted a port that other
@@ -27,7 +31,7 @@ func (s networkState) noteDroppedPort(id PortID) {
 		named = true
 		break
 	}
-	if named || s.t.networkLogs.Len() > 0 || s.t.observedAddresses(id) != nil {
+	if named || s.t.networkLogs.Len() > 0 || s.t.networkGrants.Len() > 0 || s.t.observedAddresses(id) != nil {
 		s.droppedTargets = append(s.droppedTargets, id)
 	}
 }
@@ -40,7 +44,10 @@ func (s networkState) settleDroppedPorts() {
 		if !exists || p.Device == "" {
 			s.t.observedPorts.Delete(id)
 		}
-		if !exists {
+		if exists {
+			s.trimOpenIngress(p)
+		} else {
+			s.dropGrants(string(id))
 			s.leaveTrunk(id)
 			s.dropNetworkLogs(func(l *NetworkLog) bool { return l.Port == id })
 		}

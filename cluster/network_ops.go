@@ -17,6 +17,8 @@ type PutSubnet struct {
 
 	// Request applies to a new subnet that has a Pool and no CIDR. It needs NetworkingCommands.
 	Request SubnetRequest `json:"request,omitzero"`
+
+	Grants GrantChanges `json:"grants,omitempty" since:"19"`
 }
 
 // DeleteSubnet removes a subnet. Conflict while a port has an address on it, unless that is autoconfigured.
@@ -34,6 +36,8 @@ type DeleteSubnet struct {
 type PutPort struct {
 	Port Port `json:"port"`
 	Bare bool `json:"bare,omitempty"`
+
+	Grants GrantChanges `json:"grants,omitempty" since:"19"`
 }
 
 // DeletePort removes a port and frees its addresses. Removing one that an instance uses takes it off the instance.

@@ -28,8 +28,9 @@ func (s networkState) savePort(o *PutPort) ([]string, *Error) {
 	if err := firstOf(s.checkBalancerPort(old, &p), s.t.checkDirectPort(old, &p), s.t.checkTrunkKeeps(old, &p), s.t.checkPortQoS(old, &p)); err != nil {
 		return nil, err
 	}
-	var err *Error
+	err := o.Grants.check(GrantReachHosts)
 	switch {
+	case err != nil:
 	case !exists:
 		err = s.makePort(&p, o.Bare)
 	case s.t.isServicePort(old):
@@ -40,6 +41,7 @@ func (s networkState) savePort(o *PutPort) ([]string, *Error) {
 	if err != nil {
 		return nil, err
 	}
+	s.changeGrants(string(p.ID), o.Grants)
 	return []string{string(p.ID)}, nil
 }
 

@@ -39,15 +39,6 @@ func TestAddressPairs_AreAddressesOfTheGroupAndNotOfThePort(t *testing.T) {
 	if changed, ok := w.s.View().SecurityGroupsChanged(seen); !ok || !slices.Contains(slices.Collect(changed), "web") {
 		t.Error("nobody is told that the group has other addresses")
 	}
-	p, _ := w.s.View().Port("two")
-	if f := w.s.View().Firewall(p); !f.Own() || len(f.Pairs) != 2 {
-		t.Errorf("its firewall is %+v", f)
-	}
-	w.do(paired("all", AddressPair{Address: "0.0.0.0/0"}))
-	p, _ = w.s.View().Port("all")
-	if f := w.s.View().Firewall(p); f.Restricted || !f.Own() {
-		t.Errorf("a port of the untouched default group has the firewall %+v", f)
-	}
 }
 
 // A server runs while its port gets a pair: its node is told to change the card.

@@ -226,5 +226,6 @@ func (s networkState) deleteRouter(o *DeleteRouter) ([]string, *Error) {
 	}
 	s.dropServicePort(r.Gateway.Port)
 	s.dropRouter(r)
+	s.dropGrants(string(r.ID))
 	return []string{string(r.ID)}, nil
 }

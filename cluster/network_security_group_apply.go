@@ -285,6 +285,11 @@ func (s networkState) deleteSecurityRule(o *DeleteSecurityGroupRule) ([]string, 
 	}
 	s.dropSecurityRule(r)
 	s.touchSecurityGroup(r.Group)
+	if r.RemoteGroup == r.Group {
+		for _, p := range collect(s.t.portsWithGroup(r.Group)) {
+			s.trimOpenIngress(p)
+		}
+	}
 	return []string{string(o.ID)}, nil
 }
 

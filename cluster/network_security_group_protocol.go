@@ -19,9 +19,8 @@ const protocolDCCP = 33
 // ipv6Headers are the protocol numbers that mean nothing in IPv4.
 var ipv6Headers = []int{43, 44, protocolICMPv6, 59, 60}
 
-// NeedsSwitch reports whether libvirt's filters cannot match the rule's protocol. Such a rule has no
-// effect on a port that is not Switched.
-func (r *SecurityGroupRule) NeedsSwitch() bool {
+// needsNetworking reports whether the rule's protocol is one that NetworkingCommands added.
+func (r *SecurityGroupRule) needsNetworking() bool {
 	n, ok := r.Number()
 	return ok && r.Protocol != "" && !slices.Contains(protocolNumbers, n)
 }
@@ -30,7 +29,7 @@ func (r *SecurityGroupRule) NeedsSwitch() bool {
 func (t *tables) checkProtocol(r *SecurityGroupRule) (int, *Error) {
 	n, ok := r.Number()
 	switch {
-	case (!ok || r.NeedsSwitch()) && !t.allKnow(NetworkingCommands):
+	case (!ok || r.needsNetworking()) && !t.allKnow(NetworkingCommands):
 		return 0, Errorf(Invalid, "Security group rule protocol %.40s not supported. Only protocol values [%s] and their integer representation are supported.",
 			r.Protocol, strings.Join(protocolNames, ", ")).WithReason("SecurityGroupRuleInvalidProtocol")
 	case !ok:

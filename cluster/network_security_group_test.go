@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -41,15 +42,26 @@ func (w *testCluster) passes(id PortID) string {
 	if !ok {
 		w.t.Fatalf("port %s is not there", id)
 	}
-	f := v.Firewall(p)
-	if !f.Restricted {
+	var lines []string
+	for _, g := range v.PortGroups(p) {
+		for _, r := range v.PortRules(p, g) {
+			remotes := []string{r.RemotePrefix}
+			if r.RemoteGroup != "" || r.RemoteAddressGroup != "" {
+				remotes = prefixTexts(v.RemoteAddresses(r))
+			}
+			protocol, _ := r.Number()
+			for _, remote := range remotes {
+				lines = append(lines, strings.TrimSpace(fmt.Sprintf("%s %s %d %d:%d %s",
+					r.Direction, r.EtherType, protocol, *cmp.Or(r.PortMin, new(-1)), *cmp.Or(r.PortMax, new(-1)), remote)))
+			}
+		}
+	}
+	slices.Sort(lines)
+	text := strings.Join(lines, "\n")
+	if !p.PortSecurity || text == "egress IPv4 0 -1:-1\negress IPv6 0 -1:-1\ningress IPv4 0 -1:-1\ningress IPv6 0 -1:-1" {
 		return "everything"
 	}
-	var lines []string
-	for _, r := range f.Rules {
-		lines = append(lines, strings.TrimSpace(fmt.Sprintf("%s %s %d %d:%d %s", r.Direction, r.EtherType, r.Protocol, r.Min, r.Max, r.Remote)))
-	}
-	return strings.Join(lines, "\n")
+	return text
 }
 
 // A cluster is upgraded. Its ports let through what they did. Somebody takes a rule away from the default group: from then on it is kept, and
@@ -128,31 +140,6 @@ func TestFirewall_FollowsRulesAndMembers(t *testing.T) {
 	w.do(&PutPort{Port: *open})
 	if got := w.passes("open"); got != "everything" {
 		t.Fatalf("a port without security lets through %s", got)
-	}
-}
-
-// Ports have several groups, whose rules say the same twice, or say what another says already.
-func TestFirewall_SaysNothingTwice(t *testing.T) {
-	w := newTestCluster(t)
-	for _, id := range []string{"a", "b"} {
-		w.do(groupOp(id))
-		w.do(rule("ssh-"+id, SecurityGroupID(id), ports(22, 22)))
-	}
-	w.do(grouped("p", "a", "b"))
-	if got := w.passes("p"); got != "egress IPv4 0 -1:-1\negress IPv6 0 -1:-1\ningress IPv4 6 22:22" {
-		t.Fatalf("it lets through %s", got)
-	}
-	w.do(rule("all", "b", func(r *SecurityGroupRule) { r.RemotePrefix = "0.0.0.0/0" }))
-	if got := w.passes("p"); got != "egress IPv4 0 -1:-1\negress IPv6 0 -1:-1\ningress IPv4 0 -1:-1" {
-		t.Fatalf("with a rule for everything it lets through %s", got)
-	}
-	w.do(rule("all6", "a", func(r *SecurityGroupRule) { r.EtherType = IPv6 }))
-	if got := w.passes("p"); got != "everything" {
-		t.Fatalf("together the groups let everything through, and it lets through %s", got)
-	}
-	w.do(grouped("q", "a", DefaultSecurityGroupID(home)))
-	if got := w.passes("q"); got != "everything" {
-		t.Fatalf("with the default group it lets through %s", got)
 	}
 }
 

@@ -57,6 +57,9 @@ type HostNetwork struct {
 	// encrypted probes of ESPProbeMTU bytes. That is 0 while no tunnel is in use.
 	ESPProbePassed bool `json:"esp_probe_passed,omitempty" since:"19"`
 	ESPProbeMTU    int  `json:"esp_probe_mtu,omitempty" since:"19"`
+
+	// Addresses are those of all its interfaces, sorted. See View.HostAccess.
+	Addresses []string `json:"addresses,omitempty" since:"19"`
 }
 
 // Reaches reports whether the node can attach ports to a network.
@@ -66,12 +69,6 @@ func (n *Node) Reaches(network *Network) bool {
 	}
 	_, ok := n.Bridges[network.Physical]
 	return ok && (!network.NeedsSwitch() || n.Host.Network.Ready)
-}
-
-// Switches reports whether a guest on this node is attached to the network's own switch through the
-// port, and not directly to a provider bridge.
-func (n *Node) Switches(p *Port, network *Network) bool {
-	return !p.Binding.Direct && (network.NeedsSwitch() || p.Switched && n.Host.Network.Ready)
 }
 
 // The VXLAN network identifiers that Apply assigns.

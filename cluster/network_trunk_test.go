@@ -11,6 +11,8 @@ func (w *testCluster) fillTrafficTables() {
 	w.addPorts("parent", "sub")
 	w.do(trunkOp("trunk", "parent", Subport{"sub", 7}))
 	w.do(&PutNetworkLog{Log: NetworkLog{ID: "log", Project: home, Port: "sub"}})
+	sub, _ := w.s.View().Port("sub")
+	w.do(&PutPort{Port: *sub, Grants: GrantChanges{GrantReachHosts: true}})
 	w.setEncryption(true)
 	w.do(w.nextEncryptionStep())
 }

@@ -83,9 +83,8 @@ func TestInitCluster_WithNeutronDefaultsClosesTheFirstDefaultGroup(t *testing.T)
 	}
 }
 
-// For libvirt's filters, an address group is expanded and a protocol that they cannot match stays
-// closed. A change of the address group is a change of the security groups that name it.
-func TestFirewall_ExpandsAddressGroupsAndLeavesOutOtherProtocols(t *testing.T) {
+// A rule admits the addresses of its address group. A change of the address group is a change of the security groups that name it.
+func TestFirewall_FollowsAddressGroups(t *testing.T) {
 	w := newTestCluster(t)
 	w.fillSharingTables()
 	w.do(groupOp("web"))
@@ -93,7 +92,7 @@ func TestFirewall_ExpandsAddressGroupsAndLeavesOutOtherProtocols(t *testing.T) {
 	w.do(rule("vrrp", "web", func(r *SecurityGroupRule) { r.Protocol = "vrrp" }))
 	w.do(rule("listed", "web", func(r *SecurityGroupRule) { r.RemoteAddressGroup = "ag" }))
 	w.refuse(rule("again", "web", func(r *SecurityGroupRule) { r.Protocol = "112" }), Conflict, "already exists")
-	if got := w.passes("p"); !strings.Contains(got, "ingress IPv4 0 -1:-1 192.0.2.0/24") || strings.Count(got, "ingress") != 1 {
+	if got := w.passes("p"); !strings.Contains(got, "ingress IPv4 0 -1:-1 192.0.2.0/24") || !strings.Contains(got, "ingress IPv4 112") {
 		t.Errorf("the port admits\n%s", got)
 	}
 	g, _ := w.s.View().AddressGroup("ag")
@@ -103,7 +102,7 @@ func TestFirewall_ExpandsAddressGroupsAndLeavesOutOtherProtocols(t *testing.T) {
 	if changed, _ := w.s.View().SecurityGroupsChanged(before); !slices.Contains(slices.Collect(changed), "web") {
 		t.Error("the security group is not among the changed ones")
 	}
-	if got := w.passes("p"); strings.Contains(got, "ingress") {
+	if got := w.passes("p"); strings.Contains(got, "192.0.2.") {
 		t.Errorf("an empty address group admits\n%s", got)
 	}
 }

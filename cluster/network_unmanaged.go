@@ -66,7 +66,8 @@ func (t *tables) observedAddresses(id PortID) []string {
 // IsObservable reports whether an address can be among a port's observed addresses.
 func IsObservable(a netip.Addr) bool { return a.IsGlobalUnicast() && !a.Is4In6() && a.Zone() == "" }
 
-// NeedsSwitch reports whether the network's guests cannot be attached directly to a provider bridge.
+// NeedsSwitch reports whether a node must have said that it builds networks before it gets this one.
+// A node that cannot build any reports no bridges, and so gets no flat network either.
 func (n *Network) NeedsSwitch() bool { return n.Type != NetworkFlat || n.Unmanaged }
 
 // EnforcesPortSecurity reports whether only administrators, and not the network's owner, may have a

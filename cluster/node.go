@@ -166,6 +166,7 @@ func (n *Node) Clone() *Node {
 	c.Host.Network.DeadUplinks = slices.Clone(n.Host.Network.DeadUplinks)
 	c.Host.Network.Unreachable = slices.Clone(n.Host.Network.Unreachable)
 	c.Host.Network.BridgeMTUs = maps.Clone(n.Host.Network.BridgeMTUs)
+	c.Host.Network.Addresses = slices.Clone(n.Host.Network.Addresses)
 	c.Host.Network.Problems = slices.Clone(n.Host.Network.Problems)
 	if n.Lost != nil {
 		lost := *n.Lost

@@ -35,6 +35,7 @@ func (s nodeState) initCluster(o *InitCluster) ([]string, *Error) {
 	}
 	project.Revision, user.Revision = index, index
 	s.identity().putProject(&project)
+	s.t.meta.NetworksClosed = node.Commands >= CommandSet19
 	if o.NeutronDefaults {
 		s.startWithNeutronDefaults(project.ID)
 	}

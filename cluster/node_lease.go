@@ -108,7 +108,7 @@ type Settings struct {
 	Pack bool `json:"pack,omitempty"`
 
 	// NeutronDefaults makes networks without provider attributes private, and has new default
-	// security groups admit only their members. It needs NetworkingCommands.
+	// security groups admit only their members. It is on unless an operator has turned it off.
 	NeutronDefaults bool `json:"neutron_defaults,omitempty"`
 
 	// APIAddress is the virtual API address, or "". See APIHolder. It needs APIAddressCommands.

@@ -32,7 +32,13 @@ func (h *HostNetwork) check() *Error {
 			return err
 		}
 	}
+	for _, a := range h.Addresses {
+		if err := checkAddress("The node's address", a); err != nil {
+			return err
+		}
+	}
 	return firstOf(
+		checkAmount("The number of the node's addresses", int64(len(h.Addresses)), 0, MaxHostAddresses),
 		checkAmount("The number of the node's unreachable networks", int64(len(h.Unreachable)), 0, MaxUnreachable),
 		checkAmount("The number of the node's bridge MTUs", int64(len(h.BridgeMTUs)), 0, maxBridges),
 	)

@@ -51,6 +51,7 @@ type tables struct {
 	qosPolicyTables
 	trunkTables
 	networkLogTables
+	networkGrantTables
 	observedPortTables
 	tunnelEncryptionTables
 	instanceTables
@@ -120,6 +121,8 @@ type meta struct {
 	VNI       uint32 `json:"vni,omitempty"`        // the last one that nextVNI returned
 
 	Rebalancing bool `json:"rebalancing,omitempty"` // see View.Rebalancing
+
+	NetworksClosed bool `json:"networks_closed,omitempty"` // closeNetworkDefaults has nothing to do
 }
 
 const sep = "\x00"

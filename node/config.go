@@ -23,7 +23,7 @@ import (
 
 // The ports of a node, all on its bind address.
 const (
-	APIPort    = 8774
+	APIPort    = cluster.APIPort
 	PeerPort   = 7443
 	GossipPort = 7946
 )
@@ -42,8 +42,8 @@ type Networks struct {
 	Open       []string          // the labels among them that members may make networks on; others are the administrators'
 	ImportFrom []netip.Prefix    // where images may be imported from, beside the public internet
 
-	// NeutronDefaults is the first value of cluster.Settings.NeutronDefaults. Only Init reads it.
-	NeutronDefaults bool
+	// FlatDefaults turns cluster.Settings.NeutronDefaults off. Only Init reads it.
+	FlatDefaults bool
 
 	// PlainTunnels creates a cluster whose tunnels are not encrypted. Only Init reads it.
 	PlainTunnels bool
@@ -52,11 +52,9 @@ type Networks struct {
 	// hold several, separated by commas. See consoleproxy.ParseOrigin.
 	ConsoleOrigins []string
 
-	// DNSForwarders answer guests' queries for names outside their network. Empty: the host's own.
+	// DNSForwarders and HostResolver say who answers guests' queries for outside names. See network.DNS.
 	DNSForwarders []netip.AddrPort
-
-	// NoHostResolver keeps guests' queries from the host's own DNS servers if DNSForwarders is empty.
-	NoHostResolver bool
+	HostResolver  *bool
 
 	// PortConnections limits the tracked connections that a port opens, and those that it accepts.
 	// Zero is the default, and a negative number is no limit.

@@ -15,7 +15,6 @@
 //   - operate: multi-step operations, such as migrations
 //   - mirror: disk replicas
 //   - lease: leases and the watchdog for HA-protected instances
-//   - firewall: security groups
 //   - pki, peernet: certificates and the peer port
 //   - failpoint: fault injection for tests
 //

@@ -135,7 +135,7 @@ func found(dir *dataDir, cfg *Config, establish founding, now time.Time) error {
 		return err
 	}
 	raft := raftfsm.Config{ID: nodeID, Addr: cfg.at(PeerPort), Dir: dir.file(raftDir), Log: cfg.Log}
-	keys, err := establish(raft, founder{authority, nodeRecord(cfg, nodeID), password, now, cfg.NeutronDefaults, cfg.API.firstAddress()})
+	keys, err := establish(raft, founder{authority, nodeRecord(cfg, nodeID), password, now, !cfg.FlatDefaults, cfg.API.firstAddress()})
 	if err != nil {
 		return err
 	}

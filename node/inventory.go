@@ -156,6 +156,9 @@ func (i *inventory) observe(ctx context.Context, view *cluster.View, have *clust
 	n.Host.Quarantine = orNil(listed(i.quarantine()))
 	var bridgeless string
 	n.Bridges, bridgeless = bridges(i.cfg.Bridges, host)
+	if i.networking.failed() {
+		n.Bridges = nil // Flat networks need the switch too.
+	}
 	n.Host.Trouble = printable.Text(allTroubles(i.shortage(), bridgeless, unshared, unreached, unpinned, wrongClock(i.skew()), badCert, i.imageWarning()), maxTrouble) // the worst first
 	n.Open = orNil(i.cfg.Open)
 	return n
@@ -169,6 +172,7 @@ func (i *inventory) networkFacts(view *cluster.View) cluster.HostNetwork {
 	facts := i.networking.facts()
 	facts.HAProxy = facts.HAProxy && view.AllKnow(cluster.Layer7Commands)
 	if self, ok := view.Node(i.self); ok && !facts.Ready {
+		facts.Addresses = self.Host.Network.Addresses
 		facts.Tunnel = self.Host.Network.Tunnel // The kernel keeps the tunnels of an earlier daemon.
 		facts.EncryptionStep, facts.EncryptionEpoch = self.Host.Network.EncryptionStep, self.Host.Network.EncryptionEpoch
 	}

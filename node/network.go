@@ -11,7 +11,6 @@ import (
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/internal/hostnet"
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
-	"github.com/kilonova/kilonova/internal/hostnet/services"
 	"github.com/kilonova/kilonova/node/internal/metadata"
 	"github.com/kilonova/kilonova/node/internal/network"
 	"github.com/kilonova/kilonova/node/internal/printable"
@@ -22,11 +21,8 @@ import (
 // DefaultPortConnections is the default of Networks.PortConnections.
 const DefaultPortConnections = hostnet.DefaultPortConnections
 
-// resolvConf names the host's DNS servers.
-const resolvConf = "/etc/resolv.conf"
-
 // networkProbeTimeout is generous, because the probe loads kernel modules while the host boots, and a
-// node whose probe fails has no private networks until it restarts. The unit allows 120 s for a start.
+// node whose probe fails has no networks until it restarts. The unit allows 120 s for a start.
 const networkProbeTimeout = 90 * time.Second
 
 // What a node's record holds of its networking problems.
@@ -44,7 +40,7 @@ type networking struct {
 }
 
 // openNetworking returns a working value on every node. One that cannot build networks says why in
-// its record, and attaches guests directly to provider bridges.
+// its record, and takes no guests that have ports.
 func (n *node) openNetworking() *networking {
 	w := &networking{changed: make(chan struct{}, 1), latest: n.state.Latest}
 	simulated := n.cfg.Hypervisor.Simulated()
@@ -56,15 +52,16 @@ func (n *node) openNetworking() *networking {
 	defer cancel()
 	dir, err := hostnet.Open(ctx, netns.DefaultDir)
 	if err != nil {
-		n.cfg.Log.Warn("failed to set up networking, this node will serve only flat networks without DHCP", "err", err)
-		w.without.Problems = []string{"private networks are not available: " + err.Error()}
+		n.cfg.Log.Warn("failed to set up networking, this node will take no servers that have ports", "err", err)
+		w.without.Problems = []string{"networks are not available: " + err.Error()}
 		return w
 	}
 	_, veths := n.host.driver.(virt.VethUser)
 	w.loop = network.New(network.Config{
 		Node: n.id.Node, Cluster: n.state, Log: n.cfg.Log, Dir: dir,
 		Tunnel:  network.TunnelSettings{Bind: netip.MustParseAddr(n.cfg.Bind), Address: n.cfg.TunnelAddress, MTU: n.cfg.TunnelMTU},
-		Bridges: n.cfg.Bridges, GuestVeths: simulated || veths, Forwarders: n.cfg.dnsForwarders, PortConnections: n.cfg.portConnections(),
+		Bridges: n.cfg.Bridges, GuestVeths: simulated || veths, PortConnections: n.cfg.portConnections(),
+		DNS:      network.DNS{Forwarders: n.cfg.DNSForwarders, HostResolver: n.cfg.HostResolver, AskRouter: n.transport.client.AskThroughRouter},
 		Metadata: metadata.New(metadata.Config{Node: n.id.Node, Cluster: n.state, Log: n.cfg.Log}).Handler,
 		Up: func(id cluster.NodeID) bool {
 			up, _ := n.members.Liveness(id)
@@ -80,17 +77,8 @@ func (c *Config) portConnections() int {
 	return max(cmp.Or(c.PortConnections, DefaultPortConnections), 0)
 }
 
-// dnsForwarders returns the servers that answer guests' queries for names outside their network.
-func (c *Config) dnsForwarders() []netip.AddrPort {
-	if len(c.DNSForwarders) > 0 || c.NoHostResolver {
-		return c.DNSForwarders
-	}
-	servers, err := services.ReadNameservers(resolvConf)
-	if err != nil {
-		c.Log.Debug("failed to read the host's DNS servers, guests' queries are not forwarded", "err", err)
-	}
-	return servers
-}
+// failed reports whether the node should build networks and cannot.
+func (w *networking) failed() bool { return len(w.without.Problems) > 0 }
 
 // facts returns what the node's record should say.
 func (w *networking) facts() cluster.HostNetwork {
@@ -123,6 +111,14 @@ func (w *networking) Traffic(ctx context.Context, id cluster.LoadBalancerID) (ma
 	return all, err
 }
 
+// resolver returns what sends other nodes' DNS queries out of this node's routers, or nil.
+func (w *networking) resolver() peer.RouterResolver {
+	if w.loop == nil {
+		return nil
+	}
+	return w.loop
+}
+
 // balancerTraffic reads the counters of a load balancer on any node.
 func (n *node) balancerTraffic(ctx context.Context, at cluster.NodeID, id cluster.LoadBalancerID) (map[string]peer.ListenerTraffic, error) {
 	if at == n.id.Node {
@@ -136,6 +132,7 @@ func (w *networking) run(ctx context.Context) {
 	defer upgrade.Wait()
 	upgrade.Go(func() { w.reportAfterUpgrade(ctx, cluster.NetworkingCommands) })
 	upgrade.Go(func() { w.reportAfterUpgrade(ctx, cluster.HostNetworkCommands) })
+	upgrade.Go(func() { w.reportAfterUpgrade(ctx, cluster.CommandSet19) })
 	if w.loop != nil {
 		w.loop.Run(ctx)
 	} else if w.without.Ready {

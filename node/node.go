@@ -19,7 +19,6 @@ import (
 	"github.com/kilonova/kilonova/durable"
 	"github.com/kilonova/kilonova/gossip"
 	"github.com/kilonova/kilonova/internal/simhost"
-	"github.com/kilonova/kilonova/node/firewall"
 	"github.com/kilonova/kilonova/node/internal/apicert"
 	"github.com/kilonova/kilonova/node/internal/backups"
 	"github.com/kilonova/kilonova/node/internal/cephpools"
@@ -76,7 +75,6 @@ type host struct {
 	imageReplicator *images.Replicator
 	publisher       *images.Publisher
 	lease           *lease.Holder
-	firewall        *firewall.Syncer
 	networking      *networking
 	firmware        *firmware.Syncer
 	power           *power.Agent
@@ -122,6 +120,9 @@ func runOnce(ctx context.Context, cfg Config, failed func(error)) error {
 		return dir.notEnrolled()
 	}
 	if err := sameRole(id, &cfg); err != nil {
+		return err
+	}
+	if err := checkNoBridgedGuests(ctx, &cfg, id.ClusterID); err != nil {
 		return err
 	}
 	if id, err = dir.relocate(ctx, id, &cfg); err != nil {
@@ -275,13 +276,12 @@ func (n *node) openHost() error {
 	}
 	h.replicas = n.openReplicas(h)
 	h.networking = n.openNetworking()
-	h.firewall = firewall.New(firewall.Config{Node: n.id.Node, Cluster: n.state, Driver: h.driver, Log: n.cfg.Log})
 	firmwareFiles, _ := h.driver.(virt.FirmwareFiles)
 	h.firmware = firmware.New(firmware.Config{Node: n.id.Node, Cluster: n.state, Driver: firmwareFiles, Log: n.cfg.Log})
 	h.power = n.newPowerAgent(h.driver, boot)
 	h.loop = reconcile.New(reconcile.Config{
 		Node: n.id.Node, Cluster: h.firmware, Driver: h.driver, Power: h.power, Log: n.cfg.Log,
-		Firewall: h.firewall, Network: h.networking.guests(), Replicas: h.replicas.gate(), Lease: n.guestLease(h.lease), Images: h.images, Volumes: h.volumes,
+		Network: h.networking.guests(), Replicas: h.replicas.gate(), Lease: n.guestLease(h.lease), Images: h.images, Volumes: h.volumes,
 		Disks: h.replicas.disks(), Busy: h.busy, Starts: min(max(2, runtime.NumCPU()), maxStarts), Grace: n.cfg.Hypervisor.Shutdown,
 		Incarnation: boot, LastKnown: n.dir.lastIncarnation(), BeforeRemoveDisks: h.replicas.receiver.KeepOldDisks,
 		ReleaseDisks: h.setAside.ReleaseDisks, Changed: h.volumes.GuestsChanged, Fitted: h.volumes.VolumeHotplugged,
@@ -386,7 +386,6 @@ func (n *node) run(ctx context.Context) error {
 // startLoops starts the loops that wait for the floor.
 func (n *node) startLoops(ctx context.Context, wg *sync.WaitGroup, servers *servers) {
 	wg.Go(func() { n.host.loop.Run(ctx) })
-	wg.Go(func() { n.host.firewall.Run(ctx) })
 	wg.Go(func() { n.host.networking.run(ctx) })
 	wg.Go(func() { n.host.firmware.Run(ctx) })
 	wg.Go(func() { n.host.power.Run(ctx) })

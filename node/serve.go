@@ -114,7 +114,8 @@ func (n *node) serve() (*servers, error) {
 		Disks: n.host.operations.source, Landings: n.host.operations.destination, Replicas: n.host.replicas.receiver,
 		Promiser: n.host.lease, Power: n.host.power, HostDisks: n.watchDisks(s), Scrubs: n.host.replicas.scrubs(),
 		System: n.hostSystem(), Copies: n.host.setAside,
-		Imports: importer, Survivor: rescue, Usage: s.usage, GuestLoads: s.usage, Capacities: capacities, Traffic: n.host.networking, Log: n.cfg.Log,
+		Imports: importer, Survivor: rescue, Usage: s.usage, GuestLoads: s.usage, Capacities: capacities, Traffic: n.host.networking,
+		Resolver: n.host.networking.resolver(), Log: n.cfg.Log,
 	}), ReadHeaderTimeout: handshakeGrace, ConnContext: withAsker}
 	peers.RegisterOnShutdown(streams.end)
 	s.start(peers, func() error { return peers.Serve(n.transport.port.Proto(peernet.ProtoHTTP)) })

@@ -24,7 +24,7 @@ func TestBuildDeb_HoldsWhatANodeNeeds(t *testing.T) {
 	files := run(t, "dpkg-deb", "--contents", deb)
 	for _, want := range []string{
 		"-rwxr-xr-x root/root", "./usr/bin/kilonova\n", "./lib/systemd/system/kilonova.service\n", "./lib/systemd/system/kilonova-guests.service\n",
-		"./lib/systemd/system/kilonova-softdog.service\n", "./lib/systemd/system/libvirtd.service.d/kilonova.conf\n", "./etc/kilonova/\n",
+		"./lib/systemd/system/kilonova-softdog.service\n", "./etc/kilonova/\n",
 		"./etc/default/kilonova\n", "./usr/share/man/man8/kilonova.8.gz\n", "./usr/share/man/man8/kilonova-ceph.8.gz\n",
 		"./usr/share/man/man5/kilonova-config.5.gz\n",
 		"./usr/share/kilonova/monitoring/alerts.yml\n", "./usr/share/kilonova/monitoring/dashboard.json\n",

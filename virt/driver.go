@@ -44,7 +44,6 @@ type Driver interface {
 
 	PowerControl
 	Devices
-	Firewall
 	Disks
 	Mover
 	Inside

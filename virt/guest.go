@@ -129,21 +129,15 @@ type Kernel struct {
 	Cmdline string // os_command_line
 }
 
-// NIC is a guest's network interface, on a Linux bridge of this node or on a tap device.
+// NIC is a guest's network interface, on a tap device or a virtual function.
 type NIC struct {
-	Port      cluster.PortID
-	MAC       string
-	Bridge    string
-	MTU       int      // bytes; 0: the bridge's own
-	Addresses []string // the only source addresses that the guest may use; empty: any
-	Spoofing  bool     // true: port security is off, nothing is filtered
-	Down      bool     // it has no link: nothing passes it
-	In, Out   cluster.Rate
+	Port cluster.PortID
+	MAC  string
+	MTU  int  // bytes; 0: the tap device's own
+	Down bool // it has no link: nothing passes it
 
 	// Tap names a tap device that the caller creates before the guest needs it. The caller also
-	// filters and limits its traffic, so the driver ignores Addresses, Spoofing, Firewall, In and Out.
-	// The device has several queues exactly if the NIC has. If Bridge is set too, a guest that was
-	// started on that bridge stays there, with its filter, until its domain is built again.
+	// filters and limits its traffic. The device has several queues exactly if the NIC has.
 	Tap string
 
 	// Function is the PCI address of a virtual function in Guest.Claim. The guest gets that in place of
@@ -159,8 +153,6 @@ type NIC struct {
 	Slot      string // see NICSlot; a NIC that is replaced returns there
 
 	ReceiveRing int // the entries in each receive queue of a virtio NIC; 0: the hypervisor's default
-
-	Firewall cluster.Firewall // what its groups let through, and from which addresses besides its own it may send; zero: everything, from none
 }
 
 // Owner identifies the guest's project, user and flavor in the domain's metadata.

@@ -60,30 +60,13 @@ type Devices interface {
 	// ResizeDisk tells a running guest that a disk has grown, and grows its file.
 	ResizeDisk(ctx context.Context, id cluster.InstanceID, disk DiskID, bytes int64) error
 
-	// AttachNIC adds a NIC. If one with that MAC exists, it is updated to the bridge, filters and
+	// AttachNIC adds a NIC. If one with that MAC exists, it is updated to the link state and
 	// MTU of n, as far as that is possible without detaching it.
 	AttachNIC(ctx context.Context, id cluster.InstanceID, n NIC) error
 
 	// DetachNIC removes the NIC with that MAC, like DetachDisk. If the guest does not release the
 	// NIC, the driver tries to keep its link down.
 	DetachNIC(ctx context.Context, id cluster.InstanceID, mac string) error
-}
-
-// Firewall manages the packet filters of NICs. Build, AttachNIC and Receive also apply
-// NIC.Firewall. Whatever the order of those calls and Protect, a port gets the rules with the
-// highest cluster.Firewall.Index.
-type Firewall interface {
-	// Protect applies n.Firewall to the NIC with that MAC, in the running guest and in its
-	// definition. Removing a rule ends the connections that it allowed. A missing domain or NIC is
-	// not an error. After an error the NIC is unchanged. The hypervisor is not called for a NIC
-	// that allows all traffic and has always done so on this host.
-	Protect(ctx context.Context, id cluster.InstanceID, n NIC) error
-
-	// Protected lists the ports that this host keeps rules for.
-	Protected(ctx context.Context) ([]cluster.PortID, error)
-
-	// Unprotect deletes the rules of a port. It fails while a domain has a NIC that uses them.
-	Unprotect(ctx context.Context, port cluster.PortID) error
 }
 
 // Disks reads and creates the files of an instance's own disks, which are those that Build creates.
@@ -182,16 +165,13 @@ type Mover interface {
 type Landing struct {
 	Stamp   Stamp             `json:"stamp"`             // that the domain has to carry there
 	Disks   map[DiskID]string `json:"disks"`             // path there of each disk
-	Bridges map[string]string `json:"bridges"`           // MAC -> bridge there
-	Filters map[string]string `json:"filters,omitempty"` // MAC -> what filters the card there, in the words of its hypervisor
 	Console string            `json:"console"`           // path there of the console log
 	Config  string            `json:"config"`            // path there of the config drive; "": none
 	NVRAM   string            `json:"nvram"`             // path there; "": none
 	Kernel  string            `json:"kernel,omitempty"`  // path there of the kernel that the guest boots; "": none
 	Ramdisk string            `json:"ramdisk,omitempty"` // path there of its ramdisk; "": none
 
-	// Interfaces has each NIC's definition there, by MAC, in the format of the hypervisor. It lets a
-	// NIC move from a bridge to a tap device or back.
+	// Interfaces has each NIC's definition there, by MAC, in the format of the hypervisor.
 	Interfaces map[string]string `json:"interfaces,omitempty"`
 
 	// Definition is the whole domain there, in the format of a hypervisor that needs none of the above.

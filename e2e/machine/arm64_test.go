@@ -44,7 +44,7 @@ func TestArm64_DebianBootsWithCloudInit(t *testing.T) {
 		systemctl start kilonova`)
 	h.step(t, "the probe finds KVM", `await 900 shows host1 '"kvm": true'; shows host1 aarch64; use_token `+h.address+` $(new_token)`)
 	h.step(t, "there are a network, a flavor and images", `
-		kilonova network create --shared lan
+		kilonova network create --physical lan --shared lan
 		kilonova subnet create --network lan --range 10.0.0.0/24 lan-v4
 		kilonova flavor create --vcpus 1 --ram 768 --disk 2 small
 		kilonova image create --disk-format raw --file /mnt/tiny.raw --property architecture=x86_64 pc

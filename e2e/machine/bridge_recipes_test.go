@@ -42,7 +42,6 @@ func TestBridgeRecipes_WorkOnDebian(t *testing.T) {
 	monitor := filepath.Join(t.TempDir(), "qmp")
 	h := bootCabledHost(t, image, files, monitor)
 	h.step(t, "it has booted, and its NICs lead to a switch", `systemctl is-system-running --wait || true; cable`)
-	h.step(t, "the settings for all recipes are written", recipe(t, "## Create the provider bridge"))
 
 	for _, manager := range []struct{ heading, unit string }{
 		{"ifupdown", "networking"}, {"systemd-networkd", "systemd-networkd"}, {"NetworkManager", "NetworkManager"},

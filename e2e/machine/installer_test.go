@@ -97,7 +97,6 @@ func TestInstaller_AsksOnTheConsole(t *testing.T) {
 		ip link show master br0 | grep 52:54:00:00:01:01
 		empty ip -oneline address show br0
 		ip address | grep ' `+h.address+`/24 '
-		grep -x 8 /proc/sys/net/ipv4/conf/br0/arp_ignore
 		sshd -T | grep -x 'permitrootlogin yes'`)
 }
 

@@ -144,7 +144,7 @@ func formCluster(t *testing.T, host1, host2 *host) {
 		await 600 shows $name '"kvm": true'
 		await 300 sharing $name`)
 
-	host1.step(t, "root creates a network without giving credentials", `kilonova network create --shared lan`)
+	host1.step(t, "root creates a network without giving credentials", `kilonova network create --physical lan --shared lan`)
 	token := host1.value(t, "there is an API token", `new_token`)
 	stepOnAll(t, both, "its API accepts the token", `use_token $address `+token+`; . /root/openrc; kilonova network show lan`)
 	host1.step(t, "there are addresses, an image and flavors", `

@@ -43,7 +43,7 @@ func newStaticGuest(t *testing.T, nodes int, nic, device string) *staticGuest {
 	g.Must(os.WriteFile(filepath.Join(content, "orders"), []byte("42 orders\n"), 0o600))
 	g.Must(exec.CommandContext(g.Ctx, "/sbin/mkfs.ext4", "-q", "-U", dataUUID, "-d", content, g.data, "16M").Run())
 	g.command("network delete lan")
-	g.command("network create lan --unmanaged")
+	g.command("network create lan --physical lan --unmanaged")
 	return g
 }
 

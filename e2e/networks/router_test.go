@@ -33,7 +33,7 @@ func TestRouter(t *testing.T) {
 	r.await(r.web, r.db, r.direct)
 	r.step("the router connects its networks", r.eastWest)
 	r.step("guests reach the outside from the router's address", r.snat)
-	r.step("other names are resolved by the host's DNS server", r.forwarding)
+	r.step("other names are resolved by the external network's DNS server", r.forwarding)
 	r.step("IPv6 addresses come by SLAAC and are routed", r.ipv6)
 	r.step("a flat network has DHCP and metadata", r.flat)
 	r.step("a floating IP leads to its guest", r.floatingIP)
@@ -81,6 +81,7 @@ func (r *routerTest) snat() {
 }
 
 func (r *routerTest) forwarding() {
+	r.NetworkUpdate("subnets", r.lan.Subnet, object{"dns_nameservers": []string{lab.FarAddress}})
 	r.db.says("nslookup -type=a "+lab.FarName+".", lab.FarAddress)
 	if asked := r.Lab.Outside().Queries(); !slices.Contains(asked, lab.FarName) {
 		r.T.Errorf("the outside's DNS server was asked for %q", asked)

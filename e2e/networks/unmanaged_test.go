@@ -46,7 +46,7 @@ func (s *site) unmanagedPort() (port harness.NetworkResource, leased string) {
 	leased = strings.TrimSuffix(cidr, "0/24") + "77"
 	s.serveDHCP(leased)
 	s.command("network delete lan") // A managed flat network cannot share the bridge.
-	s.command("network create lan --unmanaged")
+	s.command("network create lan --physical lan --unmanaged")
 	s.command("port create nic --network lan --security-group open")
 	var list struct{ Ports []harness.NetworkResource }
 	s.Must(s.Get(s.Ctx, s.Nodes[0], harness.NetworkAPI+"ports?name=nic", &list))

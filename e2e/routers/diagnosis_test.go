@@ -81,10 +81,6 @@ func TestProbes_ReportFaultsOfTheHostsNetwork(t *testing.T) {
 			"nft delete table inet fault", "full-size VXLAN packets",
 		},
 		{
-			"a bridge that exposes the host", "echo 0 >/proc/sys/net/ipv6/conf/br0/disable_ipv6",
-			"echo 1 >/proc/sys/net/ipv6/conf/br0/disable_ipv6", "link-local IPv6 address of bridge br0",
-		},
-		{
 			"a firewall that drops bridged packets",
 			"echo 1 >/proc/sys/net/bridge/bridge-nf-call-iptables; iptables -P FORWARD DROP",
 			"iptables -P FORWARD ACCEPT", "firewall drops packets that cross bridge",

@@ -62,8 +62,7 @@ func (t *tour) run(ctx context.Context) (err error) {
 		}
 		err = errors.Join(err, t.progress.step("removing all hosts, guests and networks", t.cloud.Close))
 	}()
-	t.cloud, err = cloud.Up(ctx, cloud.Options{Binary: t.binary, Nodes: t.nodes, Step: t.progress.step,
-		InitFlags: []string{"--network-defaults", "neutron"}})
+	t.cloud, err = cloud.Up(ctx, cloud.Options{Binary: t.binary, Nodes: t.nodes, Step: t.progress.step})
 	if err != nil {
 		return interrupted(ctx, err)
 	}

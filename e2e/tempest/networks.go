@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"net/http"
 
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack"
@@ -49,16 +48,4 @@ func makeNetwork(ctx context.Context, c *gophercloud.ServiceClient, attributes m
 		return nil, fmt.Errorf("create subnet %s: %w", cidr, err)
 	}
 	return subnet, nil
-}
-
-// useNeutronDefaults makes the networks that Tempest creates private, so that its projects can all
-// use the same ranges.
-func useNeutronDefaults(ctx context.Context, p *gophercloud.ProviderClient, nodeURL string) error {
-	_, err := p.Request(ctx, http.MethodPut, nodeURL+"/cluster/v1/settings", &gophercloud.RequestOpts{
-		JSONBody: map[string]any{"settings": map[string]any{"network_defaults": "neutron"}}, OkCodes: []int{http.StatusOK},
-	})
-	if err != nil {
-		return fmt.Errorf("set the network defaults: %w", err)
-	}
-	return nil
 }

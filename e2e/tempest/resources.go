@@ -72,7 +72,7 @@ func createResources(ctx context.Context, t *testCluster) (*resources, error) {
 			return nil, err
 		}
 	}
-	return s, useNeutronDefaults(ctx, provider, t.first().URL())
+	return s, nil
 }
 
 func (s *resources) makeImages(ctx context.Context, p *gophercloud.ProviderClient, e gophercloud.EndpointOpts) error {

@@ -44,7 +44,7 @@ func TestScenarios_PassWithRealGuests(t *testing.T) {
 		testenv.Missing(t, "%v", err)
 	}
 	image := harness.BuildSSH(t)
-	c := harness.NewLongCluster(t, cloud.Options{Nodes: 3, Outside: true, InitFlags: []string{"--network-defaults", "neutron"}}, 6*timeout)
+	c := harness.NewLongCluster(t, cloud.Options{Nodes: 3, Outside: true}, 6*timeout)
 	tests := newScenarioSuite(c, image)
 	regex := cmp.Or(*scenarios, allScenarios)
 	var results []result

@@ -24,8 +24,7 @@ type site struct {
 }
 
 func newSite(t *testing.T, name string) *site {
-	c := harness.NewLongCluster(t, cloud.Options{Nodes: 1, Driver: "sim", DiskMiB: 1024, Flags: []string{"--sim-boot-delay", "50ms", "--disk-ratio", "100"},
-		InitFlags: []string{"--network-defaults", "neutron"}}, timeout)
+	c := harness.NewLongCluster(t, cloud.Options{Nodes: 1, Driver: "sim", DiskMiB: 1024, Flags: []string{"--sim-boot-delay", "50ms", "--disk-ratio", "100"}}, timeout)
 	s := &site{Cluster: c, name: name, target: t.TempDir(), keyFile: filepath.Join(t.TempDir(), "key")}
 	supplies := newWorkspace(s.Ctx, t, filepath.Join("testdata", "site"), s.CloudsFile())
 	supplies.plan()

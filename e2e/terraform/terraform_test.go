@@ -106,8 +106,7 @@ func TestTerraform_WhatItMadeIsWhatWasAskedFor(t *testing.T) {
 	needTools(t.Context(), t)
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	c, err := cloud.Up(ctx, cloud.Options{Binary: binary, Nodes: nodes, Driver: "sim", DiskMiB: 1024, Flags: []string{"--sim-boot-delay", "50ms"},
-		InitFlags: []string{"--network-defaults", "neutron"}})
+	c, err := cloud.Up(ctx, cloud.Options{Binary: binary, Nodes: nodes, Driver: "sim", DiskMiB: 1024, Flags: []string{"--sim-boot-delay", "50ms"}})
 	if err != nil {
 		t.Fatal(err)
 	}

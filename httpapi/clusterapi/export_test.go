@@ -4,4 +4,5 @@ package clusterapi
 type (
 	TokenRequest  = tokenRequest
 	RotateRequest = rotateRequest
+	RevokeRequest = revokeRequest
 )

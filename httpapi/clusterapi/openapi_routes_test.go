@@ -105,6 +105,8 @@ var operations = []operation{
 	{"POST /tokens", admin, 201, clusterapi.TokenRequest{}, clusterapi.Token{}, "Create a join token", "#join-tokens"},
 	{"DELETE /tokens/{token}", admin, 204, nil, nil, "Revoke a join token by its ID", ""},
 	{"POST /users/{user}/reset-totp", admin, 204, nil, nil, "Remove a user's second factor", "../operations/second-factor.md#reset-it"},
+	{"GET /network-grants", admin, 200, nil, object{"network_grants": []clusterapi.NetworkGrant{}}, "List the network grants", "#network-grants"},
+	{"POST /network-grants/revoke-kept", admin, 200, clusterapi.RevokeRequest{}, object{"revoked": 0}, "Revoke the grants that an upgrade has kept", "#network-grants"},
 	{"GET /keys", admin, 200, nil, object{"keys": []clusterapi.Rotation{}}, "Show the key rotations", "#keys"},
 	{"POST /keys/{keys}/rotate", admin, 200, clusterapi.RotateRequest{}, clusterapi.Rotation{}, "Start or force a rotation", "#keys"},
 

@@ -274,6 +274,8 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	e.do("POST /users/demo/reset-totp", "")
 	e.Must(&cluster.PutRecoveryKey{Node: e.Node.ID, Key: "key"})
 	e.do("GET /recovery-keys/node-1", "")
+	e.do("GET /network-grants", "")
+	e.do("POST /network-grants/revoke-kept", `{"kinds":["reach-hosts"]}`)
 	e.do("POST /keys/gossip/rotate", `{"keep":"1h"}`)
 	e.do("POST /nodes/node-1/drain", `{"cold":true}`)
 	for path := range strings.FieldsSeq(strings.ReplaceAll(`/ /ca /addresses /state /check /cpu-models /settings /nodes /nodes/node-1

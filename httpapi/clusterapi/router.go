@@ -231,6 +231,8 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Put("/settings", handle(s.changeSettings))
 		r.Get("/cpu-models", handle(s.cpuModels))
 		r.Get("/check", handle(s.check))
+		r.Get("/network-grants", handle(s.listNetworkGrants))
+		r.Post("/network-grants/revoke-kept", handle(s.revokeKeptGrants))
 		r.Get("/keys", handle(s.listKeys))
 		r.Post("/keys/{keys}/rotate", handle(s.rotateKeys))
 		r.Post("/confirm-restore", handle(s.confirmRestore))

@@ -41,7 +41,7 @@ type Status struct {
 // StatusCheck is one finding about the cluster, a project, a server or a volume.
 type StatusCheck struct {
 	// Name is hosts, servers, disks, volumes, failover, replicas, zones, backups, tests, off-site, target, state,
-	// reserve, recycle-bin, mail, schedule, standby, encryption, capacity or certificate.
+	// reserve, recycle-bin, mail, schedule, standby, encryption, networks, capacity or certificate.
 	Name string `json:"name"`
 
 	// Level is "ok", "gap" for protection that is not set up, or "problem" for what has failed.

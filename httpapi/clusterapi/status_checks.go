@@ -117,6 +117,7 @@ func (r *statusReport) checkCluster() {
 	r.checkEncryption()
 	r.checkTunnels()
 	r.checkVolumeKeys()
+	r.checkKeptGrants()
 	r.checkCapacity()
 	r.checkCertificates()
 	r.checkTargets()

@@ -11,7 +11,7 @@ import (
 // can configure itself by DHCP and the metadata service on its first NIC.
 //
 // A server on a flat network always gets the drive. Clients such as Ansible send false by default,
-// their guests may depend on the drive, and a node without a switch serves no metadata there.
+// their guests may depend on the drive.
 func (o *order) chooseConfigDrive() error {
 	if o.want.ConfigDrive == nil || bool(*o.want.ConfigDrive) || len(o.nics) == 0 {
 		return nil

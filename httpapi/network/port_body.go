@@ -38,6 +38,9 @@ type portBody struct {
 	ProjectID      cluster.ProjectID         `json:"project_id"`
 	Observed       []string                  `json:"kilonova:observed_addresses,omitempty"`
 	Model          string                    `json:"kilonova:nic_model,omitempty"`
+
+	ReachHosts  bool `json:"kilonova:reach_hosts,omitempty"`
+	OpenIngress bool `json:"kilonova:open_ingress,omitempty"`
 	portDNSBody
 	*bindingBody
 }
@@ -79,6 +82,7 @@ func (r *portRenderer) item(p *cluster.Port) item {
 		CreatedAt: rest.Nova(p.Created), UpdatedAt: rest.Nova(p.Updated), RevisionNumber: p.Revision, ProjectID: p.Project,
 		portDNSBody: portDNS(r.view, p), TrunkDetails: trunkDetailsOf(r.view, p), Observed: r.view.ObservedAddresses(p.ID),
 		QosPolicy: orNull(p.QoSPolicy), NetworkQos: qosOfNetwork(r.view, p.Network), Model: p.Model,
+		ReachHosts: r.view.HasGrant(cluster.GrantReachHosts, string(p.ID)), OpenIngress: r.view.HasGrant(cluster.GrantOpenIngress, string(p.ID)),
 	}
 	host, active := binding(r.view, p)
 	if active && !p.Down {

@@ -20,7 +20,7 @@ const nicModel = "kilonova:nic_model"
 var portAttributes = []string{
 	"name", "description", "network_id", "admin_state_up", "mac_address", "fixed_ips", "device_id", "device_owner", "port_security_enabled",
 	"security_groups", "binding:host_id", "binding:vnic_type", "binding:profile", "allowed_address_pairs",
-	"extra_dhcp_opts", "tags", "dns_name", "qos_policy_id", nicModel,
+	"extra_dhcp_opts", "tags", "dns_name", "qos_policy_id", nicModel, reachHosts, openIngress,
 }
 
 // portRefusal names the refusals of ports that have no Reason.
@@ -69,6 +69,10 @@ func seesPort(v *cluster.View, c *rest.Caller, p *cluster.Port) bool {
 func buildPort(_ *http.Request, v *cluster.View, c *rest.Caller, a attributes, port *cluster.Port) (cluster.Op, error) {
 	put := &cluster.PutPort{Port: *port}
 	p := &put.Port
+	var err error
+	if put.Grants, err = readGrants(v, c, a, string(p.ID), p.Project); err != nil {
+		return nil, err
+	}
 	if p.Revision != 0 {
 		return put, applyPort(v, c, a, p, "update_port")
 	}

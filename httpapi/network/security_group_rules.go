@@ -135,11 +135,6 @@ func (s *server) createRules(r *http.Request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		if rule.NeedsSwitch() || rule.RemoteAddressGroup != "" {
-			if err := requireNetworking(v, "Address groups and further IP protocols"); err != nil {
-				return nil, err
-			}
-		}
 		g, err := findGroup(v, c, string(rule.Group))
 		if err == nil && !c.Sees(g.Project) {
 			err = noGroup(string(g.ID))

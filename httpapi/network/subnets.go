@@ -15,7 +15,7 @@ import (
 var subnetAttributes = []string{
 	"name", "description", "network_id", "cidr", "ip_version", "gateway_ip", "enable_dhcp", "allocation_pools", "dns_nameservers",
 	"host_routes", "ipv6_ra_mode", "ipv6_address_mode", "subnetpool_id", "service_types", "prefixlen",
-	"use_default_subnetpool",
+	"use_default_subnetpool", routable,
 }
 
 // fixedUnlessNull are the attributes of a subnet that cannot change, and that an update may send as null.
@@ -76,6 +76,7 @@ type subnetBody struct {
 	RevisionNumber uint64                `json:"revision_number"`
 	ProjectID      cluster.ProjectID     `json:"project_id"`
 	External       bool                  `json:"router:external"` // of its network
+	Routable       bool                  `json:"kilonova:routable,omitempty"`
 }
 
 func subnetItem(v *cluster.View, n *cluster.Subnet) item {
@@ -85,6 +86,7 @@ func subnetItem(v *cluster.View, n *cluster.Subnet) item {
 		Pool: rest.OrNull(string(n.Pool)), RAMode: rest.OrNull(string(n.RAMode)), AddressMode: rest.OrNull(string(n.AddressMode)),
 		Description: n.Description, ServiceTypes: []string{}, Tags: orEmpty(n.Tags),
 		CreatedAt: rest.Nova(n.Created), UpdatedAt: rest.Nova(n.Updated), RevisionNumber: n.Revision,
+		Routable: v.HasGrant(cluster.GrantRoutable, string(n.ID)),
 	}
 	if network, ok := v.Network(n.Network); ok {
 		b.External = network.External
@@ -158,6 +160,10 @@ func subnetRefusal(err error) error {
 func buildSubnet(r *http.Request, v *cluster.View, c *rest.Caller, a attributes, subnet *cluster.Subnet) (cluster.Op, error) {
 	put := &cluster.PutSubnet{Subnet: *subnet}
 	n := &put.Subnet
+	var err error
+	if put.Grants, err = readGrants(v, c, a, string(n.ID), n.Project); err != nil {
+		return nil, err
+	}
 	if n.Revision != 0 {
 		return put, applySubnet(v, a, n)
 	}
@@ -175,6 +181,9 @@ func buildSubnet(r *http.Request, v *cluster.View, c *rest.Caller, a attributes,
 	n.Network = network.ID
 	if err := cmp.Or(chooseRange(v, c, a, put), applyIPv6Modes(v, a, n), applySubnet(v, a, n)); err != nil {
 		return nil, err
+	}
+	if c.Admin() && !a.has(routable) && n.Pool == "" && ipVersion(n.CIDR) == 6 && v.AllKnow(cluster.CommandSet19) {
+		put.Grants[cluster.GrantRoutable] = true
 	}
 	if n.CIDR == "" {
 		if n.Gateway != "" || len(n.Pools) > 0 {

@@ -47,6 +47,7 @@ func Router(s Services) http.Handler {
 	h.poolRoutes(r)
 	h.sanRoutes(r)
 	h.trafficRoutes(r)
+	h.dnsRoutes(r)
 	h.powerRoutes(r)
 	return r
 }

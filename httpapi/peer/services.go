@@ -36,6 +36,7 @@ type Services struct {
 	GuestLoads GuestLoadStore
 	Capacities CapacityStore
 	Traffic    TrafficStore
+	Resolver   RouterResolver
 	Power      PowerReporter
 	Log        *slog.Logger
 }

@@ -92,6 +92,7 @@ var pathRewrites = [][2]string{
 	{"backup", "clusters/backup"},
 	{"support-bundle", "clusters/download_support_bundle"},
 	{"keys/{keys}/rotate", "clusters/rotate_keys/{keys}"},
+	{"network-grants/revoke-kept", "clusters/revoke_kept_grants"},
 	{"system", "systems"},
 	{"ldap/directories", "directories"},
 	{"sso/providers", "identity_providers"},

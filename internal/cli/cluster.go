@@ -19,7 +19,7 @@ import (
 func newClusterCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "cluster", Short: "Manage the cluster", Long: "Manage the cluster.\n\n" + clusterAccessHelp}
 	cmd.AddCommand(newShowCommand(), newSettingsCommand(), newCheckCommand(), newClusterFailoverCommand(), newRotateGossipCommand(), newRotateCACommand(),
-		newClusterBackupCommand(), newConfirmRestoreCommand(), newCPUModelCommand(), newRollCommand(), newRebalanceCommand())
+		newClusterBackupCommand(), newConfirmRestoreCommand(), newGrantsCommand(), newCPUModelCommand(), newRollCommand(), newRebalanceCommand())
 	cmd.AddCommand(newClusterShutdownCommand(), newClusterStartCommand(), newClusterVerifyCommand())
 	cmd.AddCommand(newCapacityCommand(), newProtectCommand(), newClusterCertificateCommand())
 	return cmd
@@ -35,15 +35,15 @@ const (
 	keyLifetimeUsage = "time after which the cluster replaces the key of encrypted tunnels"
 )
 
-// neutronDefaults reads the flag --network-defaults of "node init".
-func neutronDefaults(value, backup string) (bool, error) {
+// flatDefaults reads the flag --network-defaults of "node init".
+func flatDefaults(value, backup string) (bool, error) {
 	switch {
 	case value != clusterapi.FlatDefaults && value != clusterapi.NeutronDefaults:
 		return false, fmt.Errorf("--network-defaults is %q: want flat or neutron", value)
-	case value == clusterapi.NeutronDefaults && backup != "":
+	case value == clusterapi.FlatDefaults && backup != "":
 		return false, errors.New("--network-defaults cannot be used with --restore: the backup has the cluster's settings")
 	}
-	return value == clusterapi.NeutronDefaults, nil
+	return value == clusterapi.FlatDefaults, nil
 }
 
 // plainTunnels reads the flag --tunnel-encryption of "node init".

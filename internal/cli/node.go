@@ -51,7 +51,7 @@ It has the state of the old cluster, and a new ID, CA and keys.`,
 			if err != nil {
 				return err
 			}
-			if cfg.NeutronDefaults, err = neutronDefaults(networks, backup); err != nil {
+			if cfg.FlatDefaults, err = flatDefaults(networks, backup); err != nil {
 				return err
 			}
 			if cfg.PlainTunnels, err = plainTunnels(cmd, encryption, backup); err != nil {
@@ -82,7 +82,7 @@ It has the state of the old cluster, and a new ID, CA and keys.`,
 	}
 	s.addFlags(cmd)
 	cmd.Flags().BoolVar(&enrolOnly, "enrol-only", false, "set up the node but do not run it, so that systemd can")
-	cmd.Flags().StringVar(&networks, "network-defaults", "flat", networkDefaultsUsage)
+	cmd.Flags().StringVar(&networks, "network-defaults", "neutron", networkDefaultsUsage)
 	cmd.Flags().StringVar(&encryption, "tunnel-encryption", "on", encryptionUsage)
 	cmd.Flags().StringVar(&apiAddress, "api-address", "", apiAddressUsage)
 	cmd.Flags().StringVar(&backup, "restore", "", "create the cluster from this backup file")

@@ -11,6 +11,8 @@ import (
 
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/ports"
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/cluster"
 )
 
 // cloudPort is a port with the attributes that ports.Port lacks.
@@ -20,6 +22,8 @@ type cloudPort struct {
 		PortSecurity bool     `json:"port_security_enabled"`
 		Observed     []string `json:"kilonova:observed_addresses"`
 		Model        string   `json:"kilonova:nic_model"`
+		ReachHosts   bool     `json:"kilonova:reach_hosts"`
+		OpenIngress  bool     `json:"kilonova:open_ingress"`
 	}
 }
 
@@ -56,6 +60,18 @@ var portColumns = []column[cloudPort]{
 	{"Network", "network", func(p cloudPort) any { return p.NetworkID }},
 	{"Owner", "device_owner", func(p cloudPort) any { return p.DeviceOwner }},
 	{"Device", "device", func(p cloudPort) any { return p.DeviceID }},
+	{"Grants", "grants", func(p cloudPort) any { return p.grants() }},
+}
+
+func (p cloudPort) grants() []string {
+	grants := []string{}
+	if p.more.OpenIngress {
+		grants = append(grants, string(cluster.GrantOpenIngress))
+	}
+	if p.more.ReachHosts {
+		grants = append(grants, string(cluster.GrantReachHosts))
+	}
+	return grants
 }
 
 func newPortCommand() *cobra.Command {
@@ -115,11 +131,14 @@ func (q *portFlags) add(f *cloudFlags, cmd *cobra.Command) {
 	fl.StringArrayVar(&q.allowed, "allowed-address", nil, "further address or prefix that the guest may send from, or none; may be given more than once")
 	fl.BoolVar(&q.unfiltered, "no-port-security", false, "filter nothing, as a firewall or DHCP server needs; removes the security groups and allowed addresses")
 	fl.BoolVar(&q.secured, "port-security", false, "filter the port; needs --security-group")
+	addSwitch(cmd, "reach-hosts", "let the port open connections to the hosts' own addresses (administrators only)",
+		"no-reach-hosts", "keep the port from the hosts")
 	f.completeFlags(cmd, map[string]string{"security-group": "GROUP"})
 }
 
 func (q *portFlags) attributes(cmd *cobra.Command, c *cloud) (attributes, error) {
 	a := givenTexts(cmd, "name", "description")
+	setSwitch(cmd, a, "kilonova:reach_hosts", "reach-hosts", "no-reach-hosts")
 	switch {
 	case q.unfiltered && (q.secured || len(unlessNone(q.groups))+len(unlessNone(q.allowed)) > 0):
 		return nil, usagef("--no-port-security cannot be used with --port-security, --security-group or --allowed-address")
@@ -202,6 +221,9 @@ func newPortSetCommand(f *cloudFlags) *cobra.Command {
 				a["admin_state_up"] = enables
 			}
 		}
+		if given, _ := cmd.Flags().GetBool("no-open-ingress"); given {
+			a["kilonova:open_ingress"] = false
+		}
 		if len(a) == 0 {
 			return nothingToChange(cmd)
 		}
@@ -215,6 +237,7 @@ func newPortSetCommand(f *cloudFlags) *cobra.Command {
 	cmd.Flags().String("name", "", "new name")
 	cmd.Flags().Bool("enable", false, "connect the port")
 	cmd.Flags().Bool("disable", false, "disconnect the port, so that it passes no traffic")
+	cmd.Flags().Bool("no-open-ingress", false, "revoke the grant open-ingress, so that only the rules of its security groups admit traffic")
 	cmd.MarkFlagsMutuallyExclusive("enable", "disable")
 	q.add(f, cmd)
 	return cmd

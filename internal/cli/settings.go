@@ -67,7 +67,7 @@ func (s *settings) addFlags(cmd *cobra.Command) {
 	f.StringArrayVar(&s.traits, "trait", nil, "trait of this host, e.g. CUSTOM_SSD, which flavors request with trait:CUSTOM_SSD=required; may be given more than once")
 	f.StringArrayVar(&s.importFrom, "import-from", nil, "non-public address range that images may be imported from and webhooks may be sent to, e.g. 10.0.5.0/24; may be given more than once")
 	f.StringArrayVar(&s.cfg.ConsoleOrigins, "console-origin", nil, "site whose pages may open consoles, e.g. https://horizon.example.com; may be given more than once")
-	f.StringArrayVar(&s.forwarders, "dns-forwarder", nil, "DNS server that answers guests' queries for outside names, as ADDRESS or ADDRESS:PORT; may be given more than once (default: those in /etc/resolv.conf)")
+	f.StringArrayVar(&s.forwarders, "dns-forwarder", nil, "DNS server that answers guests' queries for outside names, as ADDRESS or ADDRESS:PORT; may be given more than once (default: those of the router's external network)")
 	s.guests.addFlags(f)
 	s.addTunnelFlags(f)
 	h := &s.cfg.Hypervisor

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"reflect"
 	"testing"
 
 	"github.com/spf13/pflag"
@@ -10,8 +11,8 @@ import (
 
 func TestGuestNetworkSettings_ReachTheConfiguration(t *testing.T) {
 	for flag, want := range map[string]*node.Networks{
-		"--dns-host-resolver":        {PortConnections: node.DefaultPortConnections},
-		"--dns-host-resolver=false":  {PortConnections: node.DefaultPortConnections, NoHostResolver: true},
+		"--dns-host-resolver":        {PortConnections: node.DefaultPortConnections, HostResolver: new(true)},
+		"--dns-host-resolver=false":  {PortConnections: node.DefaultPortConnections, HostResolver: new(false)},
 		"--port-connections=0":       {PortConnections: -1},
 		"--port-connections=1000":    {PortConnections: 1000},
 		"--port-connections=-1":      nil,
@@ -25,7 +26,7 @@ func TestGuestNetworkSettings_ReachTheConfiguration(t *testing.T) {
 			t.Fatal(err)
 		}
 		err := settings.apply(&got)
-		if (err != nil) != (want == nil) || want != nil && (got.PortConnections != want.PortConnections || got.NoHostResolver != want.NoHostResolver) {
+		if (err != nil) != (want == nil) || want != nil && (got.PortConnections != want.PortConnections || !reflect.DeepEqual(got.HostResolver, want.HostResolver)) {
 			t.Errorf("%s gives %+v, %v", flag, got, err)
 		}
 	}

@@ -152,6 +152,7 @@ func newSubnetSetCommand(f *cloudFlags) *cobra.Command {
 			a["dns_nameservers"] = append([]string{}, unlessNone(q.dns)...)
 		}
 		setSwitch(cmd, a, "enable_dhcp", "dhcp", "no-dhcp")
+		setSwitch(cmd, a, "kilonova:routable", "routable", "no-routable")
 		return a, err
 	})
 	cmd.Long = `Changes a subnet. Each of --pool and --dns replaces the subnet's whole list.`
@@ -160,5 +161,7 @@ func newSubnetSetCommand(f *cloudFlags) *cobra.Command {
 	fl.StringArrayVar(&q.pools, "pool", nil, "allocation pool as FIRST-LAST; may be given more than once")
 	fl.StringArrayVar(&q.dns, "dns", nil, "address of a DNS server, or none; may be given more than once")
 	addSwitch(cmd, "dhcp", "let guests use DHCP", "no-dhcp", "tell guests not to use DHCP")
+	addSwitch(cmd, "routable", "let routers send the addresses of this IPv6 subnet to external networks (administrators only)",
+		"no-routable", "keep its addresses inside")
 	return cmd
 }

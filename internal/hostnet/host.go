@@ -41,7 +41,7 @@ type Config struct {
 
 	Metadata   func(port string) http.Handler
 	Names      services.Names
-	Forwarders func() []netip.AddrPort
+	ForwardDNS services.Forward
 
 	// Confirm tells from a current view whether this host holds a port, and that view's index.
 	Confirm func(ctx context.Context, network, port string) (epoch uint64, held bool, err error)
@@ -95,7 +95,7 @@ func New(c Config) *Host {
 	h.networks = newResources[spec.Network]("network", spec.NetworkPrefix,
 		h.switches,
 		fence.New(fence.Config{Dir: c.Dir, Log: c.Log, Epoch: h.epoch.Load, Confirm: c.Confirm}),
-		services.New(services.Config{Dir: c.Dir, Log: c.Log, Metadata: c.Metadata, Names: c.Names, Forwarders: c.Forwarders}),
+		services.New(services.Config{Dir: c.Dir, Log: c.Log, Metadata: c.Metadata, Names: c.Names, Forward: c.ForwardDNS}),
 		h.gateways,
 		droplog.New(c.Dir, c.Log),
 	)

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"math"
 	"net/netip"
+	"slices"
 
 	"github.com/vishvananda/netlink"
 
+	"github.com/kilonova/kilonova/internal/hostnet/fence"
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
 	"github.com/kilonova/kilonova/internal/hostnet/provider"
 	"github.com/kilonova/kilonova/internal/hostnet/spec"
@@ -97,4 +99,27 @@ func HasAddress(address netip.Addr) bool {
 		}
 	}
 	return false
+}
+
+// Addresses returns the sorted addresses at which other machines may reach this host.
+func (h *Host) Addresses() ([]netip.Addr, error) {
+	all, err := h.dir.Host().AddrList(nil, netlink.FAMILY_ALL)
+	var addresses []netip.Addr
+	for _, a := range all {
+		if !a.IP.IsLoopback() && !a.IP.IsMulticast() {
+			addresses = append(addresses, netns.Addr(a.IP))
+		}
+	}
+	slices.SortFunc(addresses, netip.Addr.Compare)
+	return slices.Compact(addresses), err
+}
+
+// IsolateBridge takes this host off a provider bridge on which it has no address. See provider.Isolate.
+func (h *Host) IsolateBridge(name string) error {
+	return provider.Isolate(h.dir.Host(), name, func(link netlink.Link, a netip.Addr) error {
+		if mac := link.Attrs().HardwareAddr; len(mac) == len(spec.MAC{}) {
+			return fence.Announce(link.Attrs().Index, spec.MAC(mac), a)
+		}
+		return nil
+	})
 }

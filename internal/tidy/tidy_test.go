@@ -113,7 +113,6 @@ var layers = map[string][]string{
 	"node/operate":           {"cluster", "virt", "httpapi/peer", "node/reconcile", "node/failpoint", "node/internal/blockdiff"},
 	"node/mirror":            {"cluster", "durable", "virt", "httpapi/peer", "node/reconcile"},
 	"node/reconcile":         {"cluster", "virt", "node/failpoint", "internal/hostnet/spec"},
-	"node/firewall":          {"cluster", "virt", "node/reconcile"},
 	"node":                   {"cluster", "internal/directory", "internal/simhost", "durable", "internal/bmc", "internal/supportbundle", "internal/verify", "raftfsm", "gossip", "placement", "virt", "httpapi", "internal/hostnet", "internal/rbd", "internal/san", "internal/backup", "internal/sparse", "internal/guestexec", "internal/unpack"},
 	"e2e":                    {"internal/hostnet", "cluster", "raftfsm", "gossip", "placement", "virt", "httpapi", "node", "internal/loopback", "internal/testenv", "internal/backup", "internal/cephtest", "internal/sparse"},
 	"e2e/sim/disks":          {"cluster", "gossip", "virt", "httpapi", "node", "internal/backup", "internal/cli", "internal/simhost", "internal/testenv"},

@@ -254,7 +254,7 @@ func (d *Destination) receive(ctx context.Context, m peer.Move, source cluster.N
 	if d.driver.Sockets().Dir == "" {
 		return nil, fmt.Errorf("prepare for live migration: %w", virt.ErrUnsupported)
 	}
-	if d.network != nil && reconcile.UsesSwitch(in, view, d.node) {
+	if d.network != nil && reconcile.UsesSwitch(in, view) {
 		if err := d.network.Ready(ctx, in.ID); err != nil {
 			return nil, fmt.Errorf("prepare the instance's ports: %w", err)
 		}

@@ -61,7 +61,7 @@ func tellSwitch(ctx context.Context, network Network, log *slog.Logger, id clust
 // switched reports whether the instance uses this node's switch.
 func (l *Loop) switched(in *cluster.Instance) bool {
 	view, _ := l.Cluster.Latest()
-	return l.Network != nil && reconcile.UsesSwitch(in, view, l.Node)
+	return l.Network != nil && reconcile.UsesSwitch(in, view)
 }
 
 // guestAt tells this node's switch where a migrating guest runs.
@@ -93,7 +93,7 @@ func (w *work) switchOver(ctx context.Context, in *cluster.Instance) {
 	here.Go(func() { w.guestAt(ctx, in, in.Op.Move.To) })
 	view, _ := w.Cluster.Latest()
 	peers, ok := w.Landings.(networkPeers)
-	if !ok || !reconcile.UsesSwitch(in, view, in.Op.Move.To) {
+	if !ok || !reconcile.UsesSwitch(in, view) {
 		return
 	}
 	bounded, cancel := context.WithTimeout(ctx, switchTimeout)
@@ -123,9 +123,8 @@ func (w *work) followConnections(ctx context.Context, in *cluster.Instance) (sto
 
 // sendConnections copies the guest's tracked connections to the destination once.
 func (w *work) sendConnections(ctx context.Context, in *cluster.Instance) {
-	view, _ := w.Cluster.Latest()
 	peers, ok := w.Landings.(networkPeers)
-	if !ok || !w.switched(in) || !reconcile.UsesSwitch(in, view, in.Op.Move.To) {
+	if !ok || !w.switched(in) {
 		return
 	}
 	bounded, cancel := context.WithTimeout(ctx, connectionsTimeout)
@@ -161,7 +160,7 @@ func (d *Destination) SwitchOver(ctx context.Context, m peer.Move) error {
 
 // guestHere tells the switch that a guest is about to resume on this node.
 func (d *Destination) guestHere(ctx context.Context, view *cluster.View, in *cluster.Instance) {
-	if d.network != nil && reconcile.UsesSwitch(in, view, d.node) {
+	if d.network != nil && reconcile.UsesSwitch(in, view) {
 		tellSwitch(ctx, d.network, d.log, in.ID, d.node)
 	}
 }

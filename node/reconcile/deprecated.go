@@ -5,13 +5,6 @@ import (
 	"github.com/kilonova/kilonova/virt"
 )
 
-// Cards describes the network interfaces of an instance.
-//
-// Deprecated: Use NICs.
-func Cards(in *cluster.Instance, view *cluster.View, self cluster.NodeID) ([]virt.NIC, error) {
-	return NICs(in, view, self)
-}
-
 // Whole describes the guest of an instance, including its volumes.
 //
 // Deprecated: Use GuestWithVolumes.

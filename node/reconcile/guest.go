@@ -133,25 +133,12 @@ func OwnDisks(in *cluster.Instance) []virt.Disk {
 	return slices.DeleteFunc(disks, func(d virt.Disk) bool { return in.Spec.Boot.IsMoved(string(d.ID)) })
 }
 
-// NICs describes the network interfaces of an instance for the hypervisor of node self.
-func NICs(in *cluster.Instance, view *cluster.View, self cluster.NodeID) ([]virt.NIC, error) {
-	node, ok := view.Node(self)
-	if !ok {
-		return nil, cluster.Errorf(cluster.NotFound, "node %s is not a member of the cluster", self)
-	}
-	cards, _, err := networkCards(in, view, node)
-	return cards, err
-}
-
-// networkCards describes an instance's network cards twice: to the hypervisor and to the guest.
 func networkCards(in *cluster.Instance, view *cluster.View, node *cluster.Node) (cards []virt.NIC, told []configdrive.NIC, err error) {
-	tuning, _ := cluster.ReadTuning(in.Spec.Flavor.ExtraSpecs)
 	for _, id := range in.Ports {
 		nic, card, err := networkCard(id, view, node)
 		if err != nil {
 			return nil, nil, err
 		}
-		nic.In, nic.Out = tuning.In, tuning.Out
 		nic.Slot = virt.NICSlot(in.Platform.Slots, nic.MAC)
 		port, _ := view.Port(id)
 		shapeNIC(&nic, &in.Spec, port)
@@ -174,7 +161,7 @@ func networkCard(id cluster.PortID, view *cluster.View, node *cluster.Node) (vir
 	if !ok {
 		return virt.NIC{}, configdrive.NIC{}, cluster.Errorf(cluster.NotFound, "network %s of port %s no longer exists", port.Network, id)
 	}
-	nic := virt.NIC{Port: id, MAC: port.MAC, MTU: network.MTU, Spoofing: !port.PortSecurity, Down: port.Down}
+	nic := virt.NIC{Port: id, MAC: port.MAC, MTU: network.MTU, Down: port.Down}
 	if err := connect(&nic, port, network, view, node); err != nil {
 		return virt.NIC{}, configdrive.NIC{}, err
 	}
@@ -183,11 +170,10 @@ func networkCard(id cluster.PortID, view *cluster.View, node *cluster.Node) (vir
 		card.Addresses = []configdrive.Address{{Method: "dhcp"}}
 	}
 	for _, ip := range port.FixedIPs {
-		nic.Addresses = append(nic.Addresses, ip.Address)
 		if a, ok := address(ip, view); ok {
 			a.Method = addressMethod(port, ip, network, view, card.Addresses)
 			leased := slices.ContainsFunc(card.Addresses, func(a configdrive.Address) bool { return a.Method == "dhcp" })
-			if node.Switches(port, network) && !leased {
+			if !port.Binding.Direct && !leased {
 				addServices(&a, ip, view)
 			}
 			card.Addresses = append(card.Addresses, a)

@@ -8,29 +8,25 @@ import (
 	"github.com/kilonova/kilonova/virt/configdrive"
 )
 
-// A flat network's address is static, because one node has no switch. A guest on a switch is told of
-// the host's services. One on the provider bridge is not, because it could not reach them.
-func TestNetworkData_NamesTheServicesOnlyBehindASwitch(t *testing.T) {
+// A guest with a static address is told of the host's services.
+func TestNetworkData_NamesTheServices(t *testing.T) {
 	c := newFlatCloud(t)
 	view, _ := c.Latest()
-	stored, _ := view.Node(here)
-	node := stored.Clone()
-	for _, node.Host.Network.Ready = range []bool{false, true} {
-		_, nics, err := networkCards(c.instance(one), view, node)
-		if err != nil {
-			t.Fatal(err)
-		}
-		files, err := configdrive.Files(configdrive.Meta{NICs: nics})
-		if err != nil {
-			t.Fatal(err)
-		}
-		told := string(files["openstack/latest/network_data.json"])
-		for _, part := range []string{
-			`{"network":"169.254.169.254","netmask":"255.255.255.255","gateway":"0.0.0.0"}`, `{"type":"dns","address":"169.254.169.253"}`,
-		} {
-			if strings.Contains(told, part) != node.Host.Network.Ready {
-				t.Errorf("the node has a switch: %v; about %s the guest is told %s", node.Host.Network.Ready, part, told)
-			}
+	node, _ := view.Node(here)
+	_, nics, err := networkCards(c.instance(one), view, node)
+	if err != nil {
+		t.Fatal(err)
+	}
+	files, err := configdrive.Files(configdrive.Meta{NICs: nics})
+	if err != nil {
+		t.Fatal(err)
+	}
+	told := string(files["openstack/latest/network_data.json"])
+	for _, part := range []string{
+		`{"network":"169.254.169.254","netmask":"255.255.255.255","gateway":"0.0.0.0"}`, `{"type":"dns","address":"169.254.169.253"}`,
+	} {
+		if !strings.Contains(told, part) {
+			t.Errorf("%s is not in %s", part, told)
 		}
 	}
 }

@@ -33,7 +33,8 @@ func TestGuest_ACardWhosePortIsDownHasNoLink(t *testing.T) {
 	in := c.instance(one).Clone()
 	in.Ports = []cluster.PortID{"port"}
 	view, _ := c.Latest()
-	if cards, err := NICs(in, view, here); err != nil || len(cards) != 1 || !cards[0].Down {
+	node, _ := view.Node(here)
+	if cards, _, err := networkCards(in, view, node); err != nil || len(cards) != 1 || !cards[0].Down {
 		t.Errorf("its cards are %+v, %v", cards, err)
 	}
 }
@@ -65,7 +66,7 @@ func TestGuest_IsTunedAsItsFlavorSays(t *testing.T) {
 	if about := string(g.ConfigDrive["openstack/latest/meta_data.json"]); !strings.Contains(about, `"tags":["public"]`) && !strings.Contains(about, `"tags": ["public"]`) {
 		t.Errorf("the guest does not find its card by its tag: %s", about)
 	}
-	if g.Tuning.CPU.Shares != 512 || len(g.NICs) != 1 || g.NICs[0].In.Average != 100 {
+	if g.Tuning.CPU.Shares != 512 || len(g.NICs) != 1 {
 		t.Errorf("tuned %+v, with the cards %+v", g.Tuning, g.NICs)
 	}
 }

@@ -132,9 +132,6 @@ func (j *job) build(ctx context.Context, a virt.Action, o *outcome) error {
 	if err := j.confirm(ctx); err != nil {
 		return err
 	}
-	if err := j.switchReported(); err != nil {
-		return err
-	}
 	g, err := j.guest()
 	if err != nil {
 		return err
@@ -186,11 +183,6 @@ func (j *job) switchOn(ctx context.Context, a virt.Action, o *outcome) error {
 				o.half = err != nil
 				return err
 			}
-		}
-	}
-	if f := j.loop.Firewall; f != nil {
-		if err := f.BeforeStart(ctx, j.in); err != nil {
-			return err
 		}
 	}
 	if err := j.order(ctx, a.ID, start); err != nil {

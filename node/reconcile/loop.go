@@ -81,15 +81,8 @@ type Replicas interface {
 	BeforeUnpause(ctx context.Context, in *cluster.Instance) error
 }
 
-// Firewall keeps what cards let through.
-type Firewall interface {
-	// BeforeStart gives the cards of an instance the rules that hold now. It is not started when they cannot have them.
-	BeforeStart(ctx context.Context, in *cluster.Instance) error
-}
-
 // Config is what a Loop is made of.
 type Config struct {
-	Firewall Firewall // nil: what the instance was built with holds
 	Network  Network  // nil: nobody waits for tap devices
 	Replicas Replicas // nil: there are none
 	Disks    Disks    // nil: disks are not checked

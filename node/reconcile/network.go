@@ -19,33 +19,27 @@ type Network interface {
 	Ready(ctx context.Context, id cluster.InstanceID) error
 }
 
-// UsesSwitch reports whether any port of an instance is attached to a network's switch on a node.
-func UsesSwitch(in *cluster.Instance, view *cluster.View, on cluster.NodeID) bool {
-	node, ok := view.Node(on)
-	return ok && slices.ContainsFunc(in.Ports, func(id cluster.PortID) bool {
+// UsesSwitch reports whether any port of an instance is attached to a network's switch.
+func UsesSwitch(in *cluster.Instance, view *cluster.View) bool {
+	return slices.ContainsFunc(in.Ports, func(id cluster.PortID) bool {
 		port, ok := view.Port(id)
-		if !ok {
-			return false
-		}
-		network, ok := view.Network(port.Network)
-		return ok && node.Switches(port, network)
+		return ok && !port.Binding.Direct
 	})
 }
 
-// connect gives a NIC its tap device or its bridge. A switched port of a flat network gets both,
-// because its guest may have started on the bridge before the node had a switch.
+// connect gives a NIC its tap device.
 func connect(nic *virt.NIC, port *cluster.Port, network *cluster.Network, view *cluster.View, node *cluster.Node) error {
-	bridge, ok := node.Bridges[network.Physical]
-	if !ok && network.Type != cluster.NetworkVXLAN && !port.Binding.Direct {
+	if port.Binding.Direct {
+		return nil
+	}
+	if facts := &node.Host.Network; !facts.Ready && len(facts.Problems) > 0 {
+		return cluster.Errorf(cluster.Unavailable, "node %s cannot set up networks", view.HostInText(node.ID))
+	}
+	if _, ok := node.Bridges[network.Physical]; !ok && network.Type != cluster.NetworkVXLAN {
 		return cluster.Errorf(cluster.NoRoom,
 			"node %s has no bridge for the physical network %q: start it with --bridge %s=BRIDGE", view.HostInText(node.ID), network.Physical, network.Physical)
 	}
-	if node.Switches(port, network) {
-		nic.Tap = spec.TapName(string(port.ID))
-	}
-	if network.Type == cluster.NetworkFlat {
-		nic.Bridge, nic.Firewall = bridge, view.Firewall(port)
-	}
+	nic.Tap = spec.TapName(string(port.ID))
 	return nil
 }
 
@@ -54,30 +48,15 @@ func directNIC(port *cluster.Port, in *cluster.Instance, view *cluster.View, nod
 	network, _ := view.Network(port.Network)
 	if claim := view.HardwareClaim(in, node.ID); claim != nil {
 		if i := slices.IndexFunc(claim.Devices, func(d cluster.ClaimedDevice) bool { return d.Port == port.ID }); i >= 0 {
-			return virt.NIC{Port: port.ID, MAC: port.MAC, Spoofing: true, Function: claim.Devices[i].Address, VLAN: int(network.Segment)}, nil
+			return virt.NIC{Port: port.ID, MAC: port.MAC, Function: claim.Devices[i].Address, VLAN: int(network.Segment)}, nil
 		}
 	}
 	return virt.NIC{}, cluster.Errorf(cluster.NoRoom, "port %s has no virtual function on node %s", port.ID, view.HostInText(node.ID))
 }
 
-// switchReported returns an error while this node has a switch that its record does not show yet. A
-// domain that was built now would be on the provider bridge, and the switch would expect it on a tap.
-func (j *job) switchReported() error {
-	node, ok := j.view.Node(j.loop.Node)
-	if j.loop.Network == nil || !ok || node.Host.Network.Ready {
-		return nil
-	}
-	for _, id := range j.in.Ports {
-		if port, ok := j.view.Port(id); ok && port.Switched && !port.Binding.Direct {
-			return cluster.Errorf(cluster.Unavailable, "node %s has not reported its networking yet", j.view.HostInText(node.ID))
-		}
-	}
-	return nil
-}
-
 // awaitNetwork returns when the hypervisor can open the tap devices of the instance's ports.
 func (j *job) awaitNetwork(ctx context.Context) error {
-	if j.loop.Network == nil || !UsesSwitch(j.in, j.view, j.loop.Node) {
+	if j.loop.Network == nil || !UsesSwitch(j.in, j.view) {
 		return nil
 	}
 	if err := j.loop.Network.Ready(ctx, j.id); err != nil {
@@ -93,7 +72,7 @@ func addressMethod(port *cluster.Port, ip cluster.FixedIP, network *cluster.Netw
 		return ""
 	}
 	ipv6 := strings.Contains(subnet.CIDR, ":")
-	if network.Type == cluster.NetworkFlat && (ipv6 || !hasDHCPEverywhere(port, network, view)) {
+	if network.Type == cluster.NetworkFlat && (ipv6 || !hasDHCPEverywhere(network, view)) {
 		return ""
 	}
 	method := "dhcp"
@@ -108,12 +87,12 @@ func addressMethod(port *cluster.Port, ip cluster.FixedIP, network *cluster.Netw
 }
 
 // hasDHCPEverywhere reports whether a port of a flat network gets DHCP on every node that its guest
-// may move to. A node without a switch attaches the guest directly to the bridge.
-func hasDHCPEverywhere(port *cluster.Port, network *cluster.Network, view *cluster.View) bool {
+// may move to.
+func hasDHCPEverywhere(network *cluster.Network, view *cluster.View) bool {
 	for n := range view.Nodes() {
 		if n.Reaches(network) && !n.ServesDHCP(network) {
 			return false
 		}
 	}
-	return port.Switched
+	return true
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/kilonova/kilonova/virt"
 )
 
-// A port of a private network has a tap device and no bridge, and its guest is told to use DHCP.
+// A port of a private network has a tap device, and its guest is told to use DHCP.
 // A second address, which DHCP cannot give it, is static.
 func TestGuest_OnAPrivateNetworkUsesATapAndDHCP(t *testing.T) {
 	c := newCloud(t)
@@ -29,7 +29,7 @@ func TestGuest_OnAPrivateNetworkUsesATapAndDHCP(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n := g.NICs[0]; n.Tap != spec.TapName("port") || n.Bridge != "" || n.MTU != 1450 || !UsesSwitch(in, view, here) {
+	if n := g.NICs[0]; n.Tap != spec.TapName("port") || n.MTU != 1450 || !UsesSwitch(in, view) {
 		t.Errorf("its NIC is %+v", n)
 	}
 	told := string(g.ConfigDrive["openstack/latest/network_data.json"])
@@ -68,14 +68,21 @@ func (s *readySwitch) Ready(context.Context, cluster.InstanceID) error {
 	return nil
 }
 
-// Right after an upgrade, a server is placed on a node that has not reported its switch. It must
-// wait for that report and start on a tap device.
-func TestLoop_BuildsNothingOnTheBridgeBeforeTheSwitchIsReported(t *testing.T) {
+// A server is placed on a node that cannot set up networks. It must wait until the node can.
+func TestLoop_BuildsNoGuestWithPortsWithoutASwitch(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {
 		network := &readySwitch{}
 		w.stop()
 		w.network = network
 		w.start("boot-1", "boot-1")
+		report := func(facts cluster.HostNetwork) {
+			view, _ := w.Latest()
+			node, _ := view.Node(here)
+			node = node.Clone()
+			node.Host.Network = facts
+			w.must(&cluster.UpdateNode{Node: *node})
+		}
+		report(cluster.HostNetwork{Problems: []string{"nft is missing"}})
 		w.must(&cluster.PutNetwork{Network: cluster.Network{ID: "net", Project: "p1", Physical: "lan"}})
 		w.must(&cluster.PutPort{Port: cluster.Port{ID: "port", Project: "p1", Network: "net", MAC: "fa:00:00:00:00:01"}})
 		w.must(&cluster.CreateInstances{Request: "req-1", Project: "p1", User: "u1",
@@ -86,11 +93,7 @@ func TestLoop_BuildsNothingOnTheBridgeBeforeTheSwitchIsReported(t *testing.T) {
 		if p := w.power(one); p != virt.PowerUnknown {
 			t.Fatalf("before the report its domain is %v", p)
 		}
-		view, _ := w.Latest()
-		node, _ := view.Node(here)
-		node = node.Clone()
-		node.Host.Network.Ready = true
-		w.must(&cluster.UpdateNode{Node: *node})
+		report(cluster.HostNetwork{Ready: true})
 		w.settle(time.Minute)
 		if p := w.power(one); p != virt.PowerRunning || network.calls.Load() != 1 {
 			t.Errorf("its domain is %v after %d calls of Ready", p, network.calls.Load())

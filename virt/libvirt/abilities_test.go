@@ -40,7 +40,7 @@ func (r *rig) whole(d *daemon) *virttest.Backend {
 	}
 	r.NIC = func(*testing.T) virt.NIC {
 		id := uuid.New()
-		return virt.NIC{Port: cluster.PortID(id.String()), MAC: fmt.Sprintf("fa:16:3e:%02x:%02x:%02x", id[0], id[1], id[2]), Bridge: "br0", Spoofing: true}
+		return virt.NIC{Port: cluster.PortID(id.String()), MAC: fmt.Sprintf("fa:16:3e:%02x:%02x:%02x", id[0], id[1], id[2]), Tap: freeTap()}
 	}
 	far := &rig{}
 	r.Memory = func(t *testing.T, id cluster.InstanceID) string {

@@ -67,11 +67,6 @@ func (d *Driver) build(ctx context.Context, g virt.Guest) error {
 	if err != nil {
 		return err
 	}
-	if p.filtered {
-		if err := d.secureAll(ctx, &g); err != nil {
-			return err
-		}
-	}
 	firmware, err := d.planFirmware(ctx, g, p)
 	if err != nil {
 		return err
@@ -90,11 +85,6 @@ func (d *Driver) build(ctx context.Context, g virt.Guest) error {
 	}
 	if err := errors.Join(firmware.apply(), d.keepSecrets(ctx, g.Disks)); err != nil {
 		return err
-	}
-	if p.filtered && slices.ContainsFunc(g.NICs, bridged) {
-		if err := d.defineFilters(ctx); err != nil {
-			return err
-		}
 	}
 	d.views.forget(g.Stamp.Instance)
 	defer d.views.forget(g.Stamp.Instance)

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -124,8 +124,8 @@ func checkDisk(d virt.Disk) error {
 }
 
 func checkNIC(n virt.NIC) error {
-	if _, err := portDevice(n.Port); err != nil {
-		return err
+	if _, err := parseID(cluster.InstanceID(n.Port)); err != nil {
+		return fmt.Errorf("port ID %q is not a UUID in canonical form", n.Port)
 	}
 	mac, err := net.ParseMAC(n.MAC)
 	if err != nil || len(mac) != 6 {
@@ -134,19 +134,11 @@ func checkNIC(n virt.NIC) error {
 	if mac[0]&1 != 0 {
 		return fmt.Errorf("MAC %s is a multicast address", n.MAC)
 	}
-	if n.Tap != "" && !bridgePattern.MatchString(n.Tap) {
+	if n.Function == "" && !bridgePattern.MatchString(n.Tap) {
 		return fmt.Errorf("tap device %q is not a valid interface name", n.Tap)
-	}
-	if (bridged(n) || n.Bridge != "") && !bridgePattern.MatchString(n.Bridge) {
-		return fmt.Errorf("bridge %q is not a valid interface name", n.Bridge)
 	}
 	if n.MTU != 0 && (n.MTU < minMTU || n.MTU > maxMTU) {
 		return fmt.Errorf("MTU %d: want %d to %d", n.MTU, minMTU, maxMTU)
-	}
-	for _, a := range n.Addresses {
-		if ip, err := netip.ParseAddr(a); err != nil || ip.Zone() != "" || ip.Is4In6() {
-			return fmt.Errorf("address %q: want a plain IPv4 or IPv6 address", a)
-		}
 	}
 	return nil
 }

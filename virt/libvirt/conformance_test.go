@@ -44,7 +44,6 @@ func newRig(t *testing.T, d *daemon, uri string) *rig {
 	}}
 	if os.Getuid() == 0 {
 		r.chroot = filepath.Dir(filepath.Dir(filepath.Dir(d.socket))) // above run/libvirt
-		r.config.ebtables = d.ebtables
 	}
 	if uri != DefaultURI {
 		r.config.Disks = plainDisks{}
@@ -99,21 +98,8 @@ func (r *rig) open(t *testing.T) *Driver {
 		t.Fatal(err)
 	}
 	d.chroot = r.chroot
-	d.firewalls.bridge.Dir = switchedOn(t)
 	t.Cleanup(func() { d.Close() })
 	return d
-}
-
-// switchedOn is a directory that says that iptables sees what bridges carry. The driver's own network is not libvirtd's here.
-func switchedOn(t *testing.T) string {
-	t.Helper()
-	dir := t.TempDir()
-	for _, name := range []string{"bridge-nf-call-iptables", "bridge-nf-call-ip6tables"} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte("1\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return dir
 }
 
 func (r *rig) reopen(t *testing.T) virt.Driver {

@@ -21,12 +21,13 @@ import (
 
 	rpc "github.com/digitalocean/go-libvirt"
 	"github.com/google/uuid"
-	"github.com/kilonova/kilonova/internal/testenv"
 	"go.uber.org/goleak"
+
+	"github.com/kilonova/kilonova/internal/testenv"
 )
 
 // daemon is a libvirtd of the tests' own. As root it lives in mount, network and PID namespaces of its own,
-// with a bridge br0, and knows QEMU; without root it is a session daemon that only runs libvirt's test driver.
+// with tap devices for freeTap, and knows QEMU; without root it is a session daemon that only runs libvirt's test driver.
 type daemon struct {
 	socket string
 	netns  string // path of its network namespace, which outlives a libvirtd that is killed
@@ -57,8 +58,7 @@ if [ -e /dev/kvm ] && ! grep -q '^user = "root"' /etc/libvirt/qemu.conf; then
   mount --bind "$1/no-kvm" /dev/kvm
 fi
 ip link set lo up
-ip link add br0 type bridge
-ip link set br0 up
+{ seq -f "tuntap add mode tap kntest%g" 0 63; echo "tuntap add mode tap multi_queue knqueues"; } | ip -batch -
 while :; do
   libvirtd --pid-file "$1/libvirtd.pid" || true
   sleep 0.1
@@ -220,11 +220,6 @@ func (d *daemon) freeze(t *testing.T) (resume func()) {
 	resume = func() { syscall.Kill(pid, syscall.SIGCONT) }
 	t.Cleanup(resume)
 	return resume
-}
-
-// ebtables runs it where the daemon's guests have their network.
-func (d *daemon) ebtables(_ context.Context, args ...string) ([]byte, error) {
-	return d.inside(append([]string{"ebtables"}, args...)...).CombinedOutput()
 }
 
 // inside gives a command that runs in the daemon's network namespace.

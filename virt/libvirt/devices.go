@@ -1,7 +1,6 @@
 package libvirt
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -9,14 +8,13 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/nwfilter"
 )
 
 // deviceList gives the guest's devices.
 func deviceList(g virt.Guest, h hardware, p platform, at place) (*libvirtxml.DomainDeviceList, error) {
 	l := &libvirtxml.DomainDeviceList{Disks: disks(g, h, p, at)}
 	for _, n := range g.NICs {
-		i, err := card(n, h, p)
+		i, err := card(n, h)
 		if err != nil {
 			return nil, err
 		}
@@ -107,22 +105,16 @@ func serialPort(at place) libvirtxml.DomainSerial {
 }
 
 // card gives a network card.
-func card(n virt.NIC, h hardware, p platform) (libvirtxml.DomainInterface, error) {
-	device, err := portDevice(n.Port)
-	if err != nil {
-		return libvirtxml.DomainInterface{}, err
-	}
+func card(n virt.NIC, h hardware) (libvirtxml.DomainInterface, error) {
 	if n.Function != "" {
 		return virtualFunction(n)
 	}
 	i := libvirtxml.DomainInterface{
 		MAC:    &libvirtxml.DomainInterfaceMAC{Address: n.MAC},
-		Source: &libvirtxml.DomainInterfaceSource{Bridge: &libvirtxml.DomainInterfaceSourceBridge{Bridge: n.Bridge}},
-		Target: &libvirtxml.DomainInterfaceTarget{Dev: device},
+		Source: &libvirtxml.DomainInterfaceSource{Ethernet: &libvirtxml.DomainInterfaceSourceEthernet{}},
+		Target: &libvirtxml.DomainInterfaceTarget{Dev: n.Tap, Managed: "no"}, // libvirt only opens it.
 		Model:  &libvirtxml.DomainInterfaceModel{Type: h.vifModel},
 		Alias:  &libvirtxml.DomainAlias{Name: nicPrefix + string(n.Port)},
-
-		Bandwidth: bandwidth(n.In, n.Out),
 	}
 	tuneNIC(&i, n)
 	if n.Down {
@@ -131,26 +123,8 @@ func card(n virt.NIC, h hardware, p platform) (libvirtxml.DomainInterface, error
 	if n.MTU > 0 {
 		i.MTU = &libvirtxml.DomainInterfaceMTU{Size: uint(n.MTU)}
 	}
-	if n.Tap != "" {
-		useTap(&i, n.Tap)
-	} else if p.filtered && !n.Spoofing {
-		if i.FilterRef, err = nwfilter.Ref(n); err != nil {
-			return i, err
-		}
-	}
 	return i, nil
 }
 
 // agentChannel is the name of the channel on which QEMU's guest agent listens.
 const agentChannel = "org.qemu.guest_agent.0"
-
-// portDeviceLength is how much of a port's ID a tap device's name holds; Linux allows 15 characters.
-const portDeviceLength = 11
-
-// portDevice names the tap device of a port, as Nova does.
-func portDevice(port cluster.PortID) (string, error) {
-	if _, err := parseID(cluster.InstanceID(port)); err != nil {
-		return "", fmt.Errorf("port ID %q is not a UUID in canonical form", port)
-	}
-	return "tap" + string(port)[:portDeviceLength], nil
-}

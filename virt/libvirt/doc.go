@@ -11,8 +11,8 @@
 // and disk.ephemeral are raw. A user alias (ua-disk-..., ua-vol-..., ua-nic-...) identifies each
 // disk and NIC in the definition, in the running domain and after a migration.
 //
-// The internal packages kvmprobe, nbd, nwfilter and scratch hold the KVM test guest, the NBD stream
-// parsers, the network filters and the scratch files of backups.
+// The internal packages kvmprobe, nbd and scratch hold the KVM test guest, the NBD stream
+// parsers and the scratch files of backups.
 //
 // # Guarantees
 //
@@ -33,9 +33,7 @@
 //   - Disk passphrases exist only in the memory of libvirtd and QEMU. If libvirtd has lost one, the
 //     stopped domain is reported with generation 0, so that it is rebuilt before it is started.
 //   - User input never becomes a path or an XML element. Paths are derived from validated UUIDs.
-//   - The filter of a NIC that is attached directly to a bridge is in place before the guest runs
-//     its first instruction, or the guest does not start. Domains do not listen on network sockets
-//     and never start automatically.
+//   - Domains do not listen on network sockets and never start automatically.
 //   - KVM is used only after it has run a test guest on this host; see Prober.
 //
 // # Requirements

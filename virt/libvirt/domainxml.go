@@ -21,7 +21,6 @@ type platform struct {
 	diskCache  func(file string) string // none, or writeback where the file system knows no direct I/O
 	uefiVars   bool                     // UEFI variables are kept beside the disk
 	uefi       uefiImage                // the guest's firmware; zero: libvirt chooses
-	filtered   bool                     // network cards get their filters
 	ioThread   bool                     // see allowsIOThreads
 	baseBytes  int64                    // see subclusterBase
 	settings   hostSettings

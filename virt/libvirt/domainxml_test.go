@@ -19,9 +19,9 @@ var update = flag.Bool("update", false, "write the golden files anew")
 const testID cluster.InstanceID = "5f1d3a52-6b8a-4c6e-9a3a-2f0c7a1e9b10"
 
 var testPlatforms = map[string]platform{
-	"kvm":  {domainType: "kvm", arch: "x86_64", cpuMode: "host-passthrough", diskCache: always("none"), filtered: true, uefiVars: true, confinement: "apparmor"},
-	"qemu": {domainType: "qemu", arch: "x86_64", cpuMode: "maximum", diskCache: always("writeback"), filtered: true, uefiVars: true, confinement: unconfined},
-	"arm":  {domainType: "kvm", arch: "aarch64", cpuMode: "host-passthrough", diskCache: always("none"), filtered: true, uefiVars: true},
+	"kvm":  {domainType: "kvm", arch: "x86_64", cpuMode: "host-passthrough", diskCache: always("none"), uefiVars: true, confinement: "apparmor"},
+	"qemu": {domainType: "qemu", arch: "x86_64", cpuMode: "maximum", diskCache: always("writeback"), uefiVars: true, confinement: unconfined},
+	"arm":  {domainType: "kvm", arch: "aarch64", cpuMode: "host-passthrough", diskCache: always("none"), uefiVars: true},
 	"test": {domainType: mockDomain, arch: "i686", diskCache: always("none")},
 }
 
@@ -35,10 +35,9 @@ func testGuest() virt.Guest {
 		Kernel: virt.Kernel{},
 		NICs: []virt.NIC{
 			{
-				Port: "68f096f7-8155-4cfc-8b87-dedb565cc2eb", MAC: ownMAC, Bridge: "br0", MTU: 1450,
-				Addresses: []string{ownIP, ownIP2, ownIP6},
+				Port: "68f096f7-8155-4cfc-8b87-dedb565cc2eb", MAC: ownMAC, Tap: "knt0", MTU: 1450,
 			},
-			{Port: "78f096f7-8155-4cfc-8b87-dedb565cc2eb", MAC: otherMAC, Bridge: "br1", Spoofing: true},
+			{Port: "78f096f7-8155-4cfc-8b87-dedb565cc2eb", MAC: otherMAC, Tap: "knt1"},
 		},
 		ConfigDrive: map[string][]byte{"a": nil},
 		Owner:       virt.Owner{ProjectID: "p1", ProjectName: "acme", UserID: "u1", UserName: "eve", FlavorName: "small"},
@@ -92,7 +91,6 @@ func everyHardware() map[string]virt.Guest {
 	guests["kernel"] = g
 	g = testGuest()
 	g.Tuning = testTuning()
-	g.NICs[0].In, g.NICs[0].Out = g.Tuning.In, g.Tuning.Out
 	guests["tuned"] = g
 	guests["new Windows"] = newWindowsGuest()
 	return guests
@@ -243,11 +241,9 @@ func TestCheckGuest_BadInputIsRefused(t *testing.T) {
 		"port":            func(g *virt.Guest) { g.NICs[0].Port = "../../x" },
 		"MAC":             func(g *virt.Guest) { g.NICs[0].MAC = "fa:16:3e" },
 		"group MAC":       func(g *virt.Guest) { g.NICs[0].MAC = "01:00:5e:00:00:01" },
-		"bridge":          func(g *virt.Guest) { g.NICs[0].Bridge = "../br0" },
-		"long bridge":     func(g *virt.Guest) { g.NICs[0].Bridge = "a-name-of-16-char" },
+		"tap":             func(g *virt.Guest) { g.NICs[0].Tap = "../br0" },
+		"long tap":        func(g *virt.Guest) { g.NICs[0].Tap = "a-name-of-16-char" },
 		"MTU":             func(g *virt.Guest) { g.NICs[0].MTU = 10 },
-		"address":         func(g *virt.Guest) { g.NICs[0].Addresses = []string{"192.0.2.0/24"} },
-		"address in zone": func(g *virt.Guest) { g.NICs[0].Addresses = []string{"fe80::1%eth0"} },
 		"many cards":      func(g *virt.Guest) { g.NICs = make([]virt.NIC, maxNICs+1) },
 	} {
 		g := testGuest()

@@ -15,7 +15,6 @@ import (
 
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/internal/writerecord"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/nwfilter"
 	"github.com/kilonova/kilonova/virt/libvirt/internal/sysfs"
 )
 
@@ -70,8 +69,6 @@ type Config struct {
 	// AssumeMirrorFix allows copying the disks of running guests whatever their QEMU's version, for
 	// builds that have the fix for lost writes backported.
 	AssumeMirrorFix bool
-
-	ebtables func(ctx context.Context, args ...string) ([]byte, error) // nil: this host's; for tests
 }
 
 // Driver runs guests through one libvirtd. Use New to create one.
@@ -81,8 +78,6 @@ type Driver struct {
 	store         store
 	rpc           *link
 	prober        *Prober
-	filter        filterState
-	firewalls     firewalls
 	caps          hostCaps
 	crash         crashes
 	views         views
@@ -149,14 +144,13 @@ func New(cfg Config) (*Driver, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	d := &Driver{
-		cfg:       cfg,
-		log:       cfg.Log,
-		store:     s,
-		rpc:       newLink(cfg.Socket, cfg.URI, cfg.CallTimeout, cfg.Log),
-		prober:    NewProber(),
-		firewalls: firewalls{chains: nwfilter.Chains{Run: cfg.ebtables}},
-		events:    make(chan virt.Event, eventBuffer),
-		clocks:    make(guestClocks, eventBuffer),
+		cfg:    cfg,
+		log:    cfg.Log,
+		store:  s,
+		rpc:    newLink(cfg.Socket, cfg.URI, cfg.CallTimeout, cfg.Log),
+		prober: NewProber(),
+		events: make(chan virt.Event, eventBuffer),
+		clocks: make(guestClocks, eventBuffer),
 	}
 	d.lifetime, d.cancel = ctx, cancel
 	d.records = writerecord.NewStore(filepath.Join(cfg.DataDir, recordsDir), func() string { return d.seen(migrationDir) }, cfg.Log)

@@ -152,7 +152,7 @@ func equippedGuest(g virt.Guest) virt.Guest {
 	g.Properties = map[string]string{propOSType: "windows", propVideoModel: "vga"}
 	g.Hardware = cluster.Hardware{Firmware: cluster.FirmwareBIOS, TPM: "tpm-crb", Tablet: "virtio", Keyboard: true, VideoMiB: 32, PMU: "off",
 		HyperV: true, HPET: true, BootMenu: true, HideHypervisor: true, MaxSockets: 2}
-	g.NICs = []virt.NIC{{Port: cluster.PortID(uuid.NewString()), MAC: ownMAC, Bridge: "br0", Addresses: []string{ownIP}, Queues: 4, PackedRing: true}}
+	g.NICs = []virt.NIC{{Port: cluster.PortID(uuid.NewString()), MAC: ownMAC, Tap: "knqueues", Queues: 4, PackedRing: true}}
 	return g
 }
 

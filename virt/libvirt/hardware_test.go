@@ -25,9 +25,6 @@ func TestDomainXML_IsValidByLibvirtsSchema(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := r.Driver.(*Driver).defineFilters(t.Context()); err != nil {
-		t.Fatal(err)
-	}
 	_, traits, err := r.Driver.(*Driver).describePlatform(t.Context(), p)
 	if err != nil {
 		t.Fatal(err)
@@ -74,7 +71,7 @@ func TestQEMU_BootsOnEveryHardware(t *testing.T) {
 		g := r.guest(t)
 		g.Stamp = virt.Stamp{Cluster: testCluster, Instance: cluster.InstanceID(uuid.NewString()), Generation: 1, Epoch: 1}
 		g.Properties = properties
-		g.NICs = []virt.NIC{{Port: cluster.PortID(uuid.NewString()), MAC: ownMAC, Bridge: "br0", MTU: 1400, Addresses: []string{ownIP}}}
+		g.NICs = []virt.NIC{{Port: cluster.PortID(uuid.NewString()), MAC: ownMAC, Tap: freeTap(), MTU: 1400}}
 		boot(t, r, g)
 		if err := r.Driver.Remove(t.Context(), g.Stamp.Instance); err != nil {
 			t.Error(err)
@@ -114,34 +111,15 @@ func awaitConsole(t *testing.T, r *rig, id cluster.InstanceID, want string) {
 	t.Fatalf("%q is not on the console:\n%s", want, &text)
 }
 
-// The card of a running guest is on its bridge, under its name, with its MTU and its filter; and nothing of the
-// guest listens on a network, its screen included.
-func TestQEMU_CardIsFilteredAndNothingListens(t *testing.T) {
+// Nothing of a running guest listens on a network, its screen included.
+func TestQEMU_NothingListens(t *testing.T) {
 	d := needQEMU(t)
 	r := newRig(t, d, DefaultURI)
 	g := r.guest(t)
 	g.Stamp = virt.Stamp{Cluster: testCluster, Instance: cluster.InstanceID(uuid.NewString()), Generation: 1, Epoch: 1}
 	port := cluster.PortID(uuid.NewString())
-	g.NICs = []virt.NIC{{Port: port, MAC: ownMAC, Bridge: "br0", MTU: 1400, Addresses: []string{ownIP, ownIP6}}}
+	g.NICs = []virt.NIC{{Port: port, MAC: ownMAC, Tap: freeTap(), MTU: 1400}}
 	boot(t, r, g)
-	device, _ := portDevice(port)
-	for what, c := range map[string]struct {
-		args []string
-		want []string
-	}{
-		"link":   {[]string{"ip", "link", "show", device}, []string{"mtu 1400", "master br0"}},
-		"filter": {[]string{"ebtables", "-t", "nat", "-L"}, []string{"-i " + device, "--ip-src " + ownIP, "--ip6-src " + ownIP6, "-s " + ownMAC}},
-	} {
-		out, err := d.inside(c.args...).CombinedOutput()
-		if err != nil {
-			t.Fatalf("%s: %v: %s", what, err, out)
-		}
-		for _, want := range c.want {
-			if !strings.Contains(string(out), want) {
-				t.Errorf("%s: no %q in\n%s", what, want, out)
-			}
-		}
-	}
 	for _, file := range []string{"tcp", "tcp6", "udp", "udp6"} {
 		out, err := os.ReadFile("/proc/" + filepath.Base(filepath.Dir(filepath.Dir(d.netns))) + "/net/" + file)
 		if err != nil {
@@ -150,32 +128,6 @@ func TestQEMU_CardIsFilteredAndNothingListens(t *testing.T) {
 		if lines := strings.Split(strings.TrimSpace(string(out)), "\n"); len(lines) != 1 {
 			t.Errorf("something listens on %s:\n%s", file, out)
 		}
-	}
-	if err := r.Driver.Stop(t.Context(), g.Stamp.Instance, virt.Destroy); err != nil {
-		t.Fatal(err)
-	}
-	if out, _ := d.inside("ebtables", "-t", "nat", "-L").CombinedOutput(); strings.Contains(string(out), device) {
-		t.Errorf("the filter outlives the guest:\n%s", out)
-	}
-}
-
-// libvirtd was killed while it filtered the card of a guest that started. What it left in ebtables does not keep the guest from starting.
-func TestQEMU_StartsDespiteAnEarlierFilter(t *testing.T) {
-	port := cluster.PortID(uuid.NewString())
-	b := newBench(t, func(g *virt.Guest) {
-		g.NICs = []virt.NIC{{Port: port, MAC: ownMAC, Bridge: "br0", MTU: 1400, Addresses: []string{ownIP}}}
-	})
-	d := libvirtd(t)
-	device, _ := portDevice(port)
-	for _, rule := range []string{"-N libvirt-I-" + device, "-N J-" + device + "-arp-mac", "-A libvirt-I-" + device + " -p ARP -j J-" + device + "-arp-mac", "-A PREROUTING -i " + device + " -j libvirt-I-" + device} {
-		if out, err := d.ebtables(b.ctx, append([]string{"-t", "nat"}, strings.Fields(rule)...)...); err != nil {
-			t.Fatalf("%s: %v: %s", rule, err, out)
-		}
-	}
-	b.start()
-	b.must("stop", b.driver.Stop(b.ctx, b.id, virt.Destroy))
-	if out, err := d.ebtables(b.ctx, "-t", "nat", "-L"); err != nil || strings.Contains(string(out), device) {
-		t.Errorf("%v, and this is left:\n%s", err, out)
 	}
 }
 
@@ -202,16 +154,16 @@ func TestQEMU_BootsAKernelDirectly(t *testing.T) {
 	awaitConsole(t, r, g.Stamp.Instance, "Kilonova OpenStack Compute")
 }
 
-// Where there is no such bridge the guest cannot start. It must be said by name, and nothing must be left on.
-func TestQEMU_AMissingBridgeIsNamed(t *testing.T) {
+// Where there is no such tap device the guest cannot start. It must be said by name, and nothing must be left on.
+func TestQEMU_AMissingTapIsNamed(t *testing.T) {
 	r := newRig(t, needQEMU(t), DefaultURI)
 	g := r.guest(t)
 	g.Stamp = virt.Stamp{Cluster: testCluster, Instance: cluster.InstanceID(uuid.NewString()), Generation: 1, Epoch: 1}
-	g.NICs = []virt.NIC{{Port: cluster.PortID(uuid.NewString()), MAC: ownMAC, Bridge: "br-nowhere"}}
+	g.NICs = []virt.NIC{{Port: cluster.PortID(uuid.NewString()), MAC: ownMAC, Tap: "knt-nowhere"}}
 	if err := r.Driver.Build(t.Context(), g); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.Driver.Start(t.Context(), g.Stamp.Instance); err == nil || !strings.Contains(err.Error(), "br-nowhere") {
+	if err := r.Driver.Start(t.Context(), g.Stamp.Instance); err == nil || !strings.Contains(err.Error(), "knt-nowhere") {
 		t.Errorf("start: %v", err)
 	}
 }

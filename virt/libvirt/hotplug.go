@@ -197,7 +197,7 @@ func (d *Driver) attach(ctx context.Context, f deviceChange, what plug, text str
 	if flags&rpc.DomainDeviceModifyLive == 0 {
 		return do()
 	}
-	return d.plugIn(id, what, func() error { return d.retryAfterStaleChains(ctx, do) })
+	return d.plugIn(id, what, do)
 }
 
 // needSCSI makes sure that the domain has a SCSI controller: the one that libvirt would add by itself is of a kind
@@ -302,22 +302,10 @@ func (d *Driver) attachNIC(ctx context.Context, id cluster.InstanceID, n virt.NI
 	if err != nil {
 		return err
 	}
-	p, err := d.platform(ctx)
-	if err != nil {
-		return err
-	}
 	if f.disconnected(n) {
 		return errDisconnectedNIC
 	}
-	if n = f.live.asAttached(n); p.filtered && bridged(n) {
-		if err := d.defineFilters(ctx); err != nil {
-			return err
-		}
-		if n, err = d.secure(ctx, n); err != nil {
-			return err
-		}
-	}
-	c, err := card(n, hardware{vifModel: f.model()}, p)
+	c, err := card(n, hardware{vifModel: f.model()})
 	if err != nil {
 		return err
 	}
@@ -342,7 +330,23 @@ func (d *Driver) attachNIC(ctx context.Context, id cluster.InstanceID, n virt.NI
 	if err := xml.Unmarshal(text, &wanted); err != nil {
 		return err
 	}
-	return d.changeCard(ctx, f, c, f.flags(!live || has.same(wanted.wiring), !defined || had.same(wanted.wiring))) // where it was before
+	where := f.flags(!live || has.same(wanted.wiring), !defined || had.same(wanted.wiring)) // where it was before
+	if where == 0 {
+		return nil
+	}
+	c.Boot = has.Boot
+	return d.updateCard(ctx, f.dom, c, where)
+}
+
+func (d *Driver) updateCard(ctx context.Context, dom rpc.Domain, c libvirtxml.DomainInterface, where rpc.DomainDeviceModifyFlags) error {
+	text, err := xml.Marshal(&c)
+	if err != nil {
+		return err
+	}
+	defer d.views.forget(instanceID(dom.UUID))
+	return tell(ctx, d.rpc, "update NIC", func(l *rpc.Libvirt) error {
+		return l.DomainUpdateDeviceFlags(dom, string(text), where)
+	})
 }
 
 // model gives the model of the guest's first card.

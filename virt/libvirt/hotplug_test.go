@@ -115,7 +115,7 @@ func TestQEMU_SparePortsAreThere(t *testing.T) {
 	b.start()
 	for i := range sparePorts {
 		if i%2 == 0 {
-			n := virt.NIC{Port: cluster.PortID(uuid.NewString()), MAC: "fa:16:3e:00:01:" + strconv.FormatInt(int64(0x10+i), 16), Bridge: "br0", Spoofing: true}
+			n := virt.NIC{Port: cluster.PortID(uuid.NewString()), MAC: "fa:16:3e:00:01:" + strconv.FormatInt(int64(0x10+i), 16), Tap: freeTap()}
 			b.must("attach card", b.driver.AttachNIC(b.ctx, b.id, n))
 			continue
 		}
@@ -126,21 +126,20 @@ func TestQEMU_SparePortsAreThere(t *testing.T) {
 	}
 }
 
-// A card comes to a running guest, with its filter; it is given another address; while off it is taken away.
+// A card comes to a running guest, and its link is taken down; while off it is taken away.
 func TestQEMU_CardsAreAttachedChangedAndDetached(t *testing.T) {
 	b := newBench(t, nil)
 	b.start()
-	n := virt.NIC{Port: cluster.PortID(uuid.NewString()), MAC: ownMAC, Bridge: "br0", Addresses: []string{ownIP}}
-	for _, address := range []string{ownIP, ownIP, ownIP2} {
-		n.Addresses = []string{address}
+	n := virt.NIC{Port: cluster.PortID(uuid.NewString()), MAC: ownMAC, Tap: freeTap()}
+	for _, n.Down = range []bool{false, false, true} {
 		b.must("attach", b.driver.AttachNIC(b.ctx, b.id, n))
 		for _, flag := range []string{"", "--inactive"} {
 			argv := []string{"virsh", "-c", "qemu+unix:///system?socket=" + b.config.Socket, "dumpxml", "instance-" + string(b.id)}
 			if flag != "" {
 				argv = append(argv, flag)
 			}
-			if text := run(t, argv...); !strings.Contains(text, "value='"+address+"'") || strings.Count(text, ownMAC) != 1 {
-				t.Errorf("%s: the filter does not know %s", flag, address)
+			if text := run(t, argv...); strings.Contains(text, "<link state='down'/>") != n.Down || strings.Count(text, ownMAC) != 1 {
+				t.Errorf("%s: the link should be down: %t", flag, n.Down)
 			}
 		}
 	}
@@ -154,9 +153,9 @@ func TestQEMU_CardsAreAttachedChangedAndDetached(t *testing.T) {
 	if d := b.seen(); d.NICs != "" {
 		t.Errorf("cards are %q", d.NICs)
 	}
-	n.Bridge = "../br0"
+	n.Tap = "../knt0"
 	if err := b.driver.AttachNIC(b.ctx, b.id, n); err == nil {
-		t.Error("a bridge of that name was taken")
+		t.Error("a tap device of that name was taken")
 	}
 }
 
@@ -165,7 +164,7 @@ func TestQEMU_CardsAreAttachedChangedAndDetached(t *testing.T) {
 func TestQEMU_ACardThatAGuestKeepsHasNoLink(t *testing.T) {
 	b := newBench(t, nil)
 	b.start()
-	n := virt.NIC{Port: cluster.PortID(uuid.NewString()), MAC: ownMAC, Bridge: "br0", Addresses: []string{ownIP}}
+	n := virt.NIC{Port: cluster.PortID(uuid.NewString()), MAC: ownMAC, Tap: freeTap()}
 	link := func() string {
 		return run(t, "virsh", "-c", "qemu+unix:///system?socket="+b.config.Socket, "domif-getlink", "instance-"+string(b.id), ownMAC)
 	}
@@ -296,7 +295,7 @@ func TestQEMU_LinuxLetsGoOfDisksAndCards(t *testing.T) {
 	// Sent while the guest's kernel is still starting: the request has to be repeated, or it is lost.
 	volume := virt.Disk{ID: virt.DiskID(uuid.NewString()), Path: b.volume("raw"), Format: "raw"}
 	scsi := virt.Disk{ID: virt.DiskID(uuid.NewString()), Path: b.volume("qcow2"), Format: "qcow2", Bus: "scsi"}
-	card := virt.NIC{Port: cluster.PortID(uuid.NewString()), MAC: ownMAC, Bridge: "br0", Addresses: []string{ownIP}}
+	card := virt.NIC{Port: cluster.PortID(uuid.NewString()), MAC: ownMAC, Tap: freeTap()}
 	for range 2 {
 		b.must("attach", b.driver.AttachDisk(b.ctx, b.id, volume))
 		b.must("attach", b.driver.AttachDisk(b.ctx, b.id, scsi))

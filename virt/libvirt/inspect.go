@@ -77,7 +77,7 @@ func (d *Driver) Domains(ctx context.Context) ([]virt.Domain, error) {
 				dom.Stamp.Generation = 0
 			}
 		}
-		if (dom.Power == virt.PowerOff || dom.Power == virt.PowerCrashed) && !dom.Saved && d.store.needsBuild(dom.ID) {
+		if (dom.Power == virt.PowerOff || dom.Power == virt.PowerCrashed) && !dom.Saved && (d.store.needsBuild(dom.ID) || v.hasBridgedNIC()) {
 			dom.Stamp.Generation = 0
 		}
 		list = append(list, dom)

@@ -16,7 +16,6 @@ import (
 
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/nwfilter"
 )
 
 const (
@@ -80,7 +79,7 @@ func (d *Driver) receive(ctx context.Context, g virt.Guest) (virt.Landing, error
 	if err != nil {
 		return virt.Landing{}, err
 	}
-	l := virt.Landing{Stamp: g.Stamp, Disks: map[virt.DiskID]string{}, Bridges: map[string]string{}, Filters: map[string]string{}, Console: at.console(),
+	l := virt.Landing{Stamp: g.Stamp, Disks: map[virt.DiskID]string{}, Console: at.console(),
 		Kernel: g.Kernel.Path, Ramdisk: g.Kernel.Ramdisk, Pinning: g.Pinning}
 	if l.IOThread, err = d.allowsIOThreads(ctx); err != nil {
 		return l, err
@@ -93,10 +92,7 @@ func (d *Driver) receive(ctx context.Context, g virt.Guest) (virt.Landing, error
 	if err != nil {
 		return l, err
 	}
-	if err := d.expectCards(ctx, &g, p, &l); err != nil {
-		return l, err
-	}
-	if l.Interfaces, err = interfaceDefinitions(g.NICs, h, p); err != nil {
+	if l.Interfaces, err = interfaceDefinitions(g.NICs, h); err != nil {
 		return l, err
 	}
 	if l.Sources, err = rbdSources(g.Disks); err != nil {
@@ -121,40 +117,6 @@ func (d *Driver) receive(ctx context.Context, g virt.Guest) (virt.Landing, error
 		}
 	}
 	return l, errors.Join(makeConfigDrive(g, at), firmware.apply(), d.keepSecrets(ctx, g.Disks))
-}
-
-// expectCards makes the filters of the guest's cards, and tells the source what each refers to here: its source may let through something else by then.
-func (d *Driver) expectCards(ctx context.Context, g *virt.Guest, p platform, l *virt.Landing) error {
-	for _, n := range g.NICs {
-		l.Bridges[n.MAC] = n.Bridge
-	}
-	if !p.filtered || !slices.ContainsFunc(g.NICs, bridged) {
-		return nil
-	}
-	if err := errors.Join(d.defineFilters(ctx), d.secureAll(ctx, g)); err != nil {
-		return err
-	}
-	var devices []string
-	for _, n := range g.NICs {
-		if n.Spoofing || !bridged(n) {
-			continue
-		}
-		ref, err := nwfilter.Ref(n)
-		if err != nil {
-			return err
-		}
-		device, err := portDevice(n.Port)
-		if err != nil {
-			return err
-		}
-		devices = append(devices, device)
-		text, err := xml.Marshal(ref)
-		if err != nil {
-			return err
-		}
-		l.Filters[n.MAC] = string(text)
-	}
-	return d.firewalls.chains.Clear(ctx, devices...) // whoever sends the guest cannot do anything about them
 }
 
 // awaitDisk makes the file that a disk will be copied into. Volumes have theirs.
@@ -285,31 +247,6 @@ func landDisk(d *libvirtxml.DomainDisk, l virt.Landing, moved movedDisks) error 
 	d.Source.Index = 0
 	d.BackingStore = nil // that of the other host is found there
 	return nil
-}
-
-func landCard(c *libvirtxml.DomainInterface, l virt.Landing) error {
-	if landed, err := landTap(c, l); landed || err != nil {
-		return err
-	}
-	if c.MAC == nil || c.Source == nil || c.Source.Bridge == nil {
-		return errors.New("the domain has a NIC that Kilonova does not manage")
-	}
-	for mac, bridge := range l.Bridges {
-		if strings.EqualFold(mac, c.MAC.Address) {
-			c.Source.Bridge.Bridge = bridge
-			return landFilter(c, l.Filters[mac])
-		}
-	}
-	return fmt.Errorf("the destination does not expect NIC %s", c.MAC.Address)
-}
-
-// landFilter gives a card the filter that the destination has for it. Nodes of older builds name none: the guest's own is one that they know.
-func landFilter(c *libvirtxml.DomainInterface, text string) error {
-	if text == "" {
-		return nil
-	}
-	c.FilterRef = &libvirtxml.DomainInterfaceFilterRef{}
-	return xml.Unmarshal([]byte(text), c.FilterRef)
 }
 
 // restampWhole is restamp for the whole of a domain's metadata, in which nobody gives the names their prefix.

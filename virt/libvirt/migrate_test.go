@@ -98,7 +98,7 @@ func (j *journey) seenNICs() string {
 func TestQEMU_GuestMigratesWithItsDisks(t *testing.T) {
 	j := newJourney(t, func(g *virt.Guest) {
 		g.Disks = []virt.Disk{{ID: virt.DiskEphemeral, Make: virt.MadeDisk{SizeMiB: 16, Use: "ephemeral"}}}
-		g.NICs = []virt.NIC{{Port: cluster.PortID(uuid.NewString()), MAC: ownMAC, Bridge: "br0", Addresses: []string{ownIP}}}
+		g.NICs = []virt.NIC{{Port: cluster.PortID(uuid.NewString()), MAC: ownMAC, Tap: freeTap()}}
 	})
 	var told []cluster.MoveProgress
 	began := time.Now()
@@ -248,14 +248,14 @@ func TestLandingXML_NothingOfThisHostIsLeft(t *testing.T) {
 	stamp.Epoch = 99
 	l := virt.Landing{
 		Stamp: stamp, Disks: map[virt.DiskID]string{virt.DiskRoot: "/there/root", "v1": "/there/volume"},
-		Bridges: map[string]string{strings.ToUpper(ownMAC): "br7", otherMAC: "br8"},
-		Console: "/there/console.log", Config: "/there/config", NVRAM: "/there/nvram", Kernel: "/there/k", Ramdisk: "/there/r",
+		Interfaces: map[string]string{ownMAC: tapXML("knt7"), otherMAC: tapXML("knt8")},
+		Console:    "/there/console.log", Config: "/there/config", NVRAM: "/there/nvram", Kernel: "/there/k", Ramdisk: "/there/r",
 	}
 	got, err := landingXML(text, l)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if strings.Contains(got, "/here/") || strings.Contains(got, `"br0"`) || strings.Contains(got, `"br1"`) {
+	if strings.Contains(got, "/here/") || strings.Contains(got, `"knt0"`) || strings.Contains(got, `"knt1"`) {
 		t.Errorf("something of this host is left:\n%s", got)
 	}
 	var dom libvirtxml.Domain
@@ -267,7 +267,7 @@ func TestLandingXML_NothingOfThisHostIsLeft(t *testing.T) {
 	}
 	for name, spoil := range map[string]func(*virt.Landing){
 		"a disk":  func(l *virt.Landing) { l.Disks = map[virt.DiskID]string{virt.DiskRoot: "/there/root"} },
-		"a card":  func(l *virt.Landing) { l.Bridges = nil },
+		"a card":  func(l *virt.Landing) { l.Interfaces = nil },
 		"a drive": func(l *virt.Landing) { l.Config = "" },
 	} {
 		short := l
@@ -287,7 +287,7 @@ func FuzzLandingXML(f *testing.F) {
 	f.Add(text)
 	f.Add(`<domain type="kvm"><metadata/><devices><disk/><interface/></devices></domain>`)
 	f.Add(`<domain>`)
-	l := virt.Landing{Disks: map[virt.DiskID]string{virt.DiskRoot: "/r"}, Config: "/c", Bridges: map[string]string{ownMAC: "b", otherMAC: "b"}}
+	l := virt.Landing{Disks: map[virt.DiskID]string{virt.DiskRoot: "/r"}, Config: "/c", Interfaces: map[string]string{ownMAC: tapXML("a"), otherMAC: tapXML("b")}}
 	f.Fuzz(func(t *testing.T, text string) {
 		if out, err := landingXML(text, l); err == nil {
 			if _, err := parseView(out); err != nil {

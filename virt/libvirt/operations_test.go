@@ -404,7 +404,7 @@ func TestQEMU_ConsolesCanBeDialled(t *testing.T) {
 // Somebody asks what a guest uses, and for its agent, which it has not.
 func TestQEMU_DiagnosticsTellWhatItUses(t *testing.T) {
 	b := newBench(t, func(g *virt.Guest) {
-		g.NICs = []virt.NIC{{Port: cluster.PortID(uuid.NewString()), MAC: ownMAC, Bridge: "br0"}}
+		g.NICs = []virt.NIC{{Port: cluster.PortID(uuid.NewString()), MAC: ownMAC, Tap: freeTap()}}
 	})
 	_, err := b.driver.Diagnostics(b.ctx, b.id)
 	b.is("of one that is off", err, virt.ErrNotRunning)

@@ -96,7 +96,7 @@ func TestQEMU_LibvirtDiesWhileItAttaches(t *testing.T) {
 	b := newLinux(t)
 	for round := range 24 {
 		volume := virt.Disk{ID: virt.DiskID(uuid.NewString()), Path: b.volume("raw"), Format: "raw"}
-		card := virt.NIC{Port: cluster.PortID(uuid.NewString()), MAC: ownMAC, Bridge: "br0", Spoofing: true}
+		card := virt.NIC{Port: cluster.PortID(uuid.NewString()), MAC: ownMAC, Tap: freeTap()}
 		attach := func() error { return b.driver.AttachDisk(b.ctx, b.id, volume) }
 		if round%2 == 1 {
 			attach = func() error { return b.driver.AttachNIC(b.ctx, b.id, card) }

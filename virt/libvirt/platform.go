@@ -68,7 +68,7 @@ func (d *Driver) platform(ctx context.Context) (platform, error) {
 		p.domainType = mockDomain
 		return p, nil
 	}
-	p.filtered, p.uefiVars, p.confinement = true, true, confinement(caps)
+	p.uefiVars, p.confinement = true, confinement(caps)
 	accel, err := d.accelerator(ctx)
 	if err != nil {
 		return platform{}, err

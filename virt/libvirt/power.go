@@ -108,23 +108,21 @@ func (d *Driver) createDomain(ctx context.Context, id cluster.InstanceID, dom rp
 		_, err := l.DomainCreateWithFlags(dom, uint32(flags))
 		return err
 	}
-	return d.retryAfterStaleChains(ctx, func() error {
-		if restores { // reading a large memory takes its time
-			defer d.clocks.behind(id)
-			return d.slowly(ctx, "restore domain", create)
+	if restores { // reading a large memory takes its time
+		defer d.clocks.behind(id)
+		return d.slowly(ctx, "restore domain", create)
+	}
+	err := tell(ctx, d.rpc, "create domain", create)
+	if isHeld(err) {
+		// An earlier start may still be at work, for example while swtpm makes its keys.
+		if starting, lookErr := d.active(ctx, dom); starting || lookErr != nil {
+			return errors.Join(err, lookErr)
 		}
-		err := tell(ctx, d.rpc, "create domain", create)
-		if isHeld(err) {
-			// An earlier start may still be at work, for example while swtpm makes its keys.
-			if starting, lookErr := d.active(ctx, dom); starting || lookErr != nil {
-				return errors.Join(err, lookErr)
-			}
-			if err = d.redefine(ctx, dom); err == nil {
-				err = tell(ctx, d.rpc, "create domain", create)
-			}
+		if err = d.redefine(ctx, dom); err == nil {
+			err = tell(ctx, d.rpc, "create domain", create)
 		}
-		return err
-	})
+	}
+	return err
 }
 
 // isHeld tells whether libvirt refused something since it still works on the domain.

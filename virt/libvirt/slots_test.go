@@ -16,7 +16,7 @@ import (
 )
 
 func numberedNIC(n int, model string) virt.NIC {
-	return virt.NIC{Port: cluster.PortID(uuid.NewString()), MAC: fmt.Sprintf("fa:16:3e:00:02:%02x", n), Bridge: "br0", Spoofing: true, Model: model}
+	return virt.NIC{Port: cluster.PortID(uuid.NewString()), MAC: fmt.Sprintf("fa:16:3e:00:02:%02x", n), Tap: freeTap(), Model: model}
 }
 
 // record does what a node does, and returns the slots.

@@ -1,90 +1,80 @@
 package libvirt
 
 import (
-	"encoding/xml"
+	"context"
+	"errors"
+	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"libvirt.org/go/libvirtxml"
 
-	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 )
 
-// flatNICs returns one NIC as a host without a switch has it, and as a host with a switch has it.
-func flatNICs() (onBridge, onTap virt.NIC) {
-	onBridge = virt.NIC{Port: "0a1b2c3d-0000-4000-8000-000000000001", MAC: "fa:16:3e:00:00:01", Bridge: "br0", MTU: 1450,
-		Addresses: []string{"192.0.2.7"}, Down: true, In: cluster.Rate{Average: 100}}
-	onTap = onBridge
-	onTap.Tap = "knt0a1b2c3d0000"
-	return onBridge, onTap
+const (
+	ownMAC   = "fa:16:3e:00:00:01"
+	otherMAC = "fa:16:3e:00:00:02"
+)
+
+var tapsTaken atomic.Int64
+
+// freeTap returns the one of each test daemon's tap devices that has been unused for longest.
+func freeTap() string { return fmt.Sprint("kntest", tapsTaken.Add(1)%64) }
+
+func tapXML(name string) string {
+	return `<interface type="ethernet"><target dev="` + name + `" managed="no"/></interface>`
 }
 
-func interfaceXML(t *testing.T, n virt.NIC) string {
-	t.Helper()
-	all, err := interfaceDefinitions([]virt.NIC{n}, hardware{vifModel: "virtio"}, platform{filtered: true})
-	if err != nil {
+// libvirt only opens a tap device. A running guest's NIC of another port must be replaced.
+func TestTap_IsNotManagedByLibvirt(t *testing.T) {
+	n := virt.NIC{Port: "0a1b2c3d-0000-4000-8000-000000000001", MAC: ownMAC, Tap: "knt0a1b2c3d0000", MTU: 1450, Down: true}
+	all, err := interfaceDefinitions([]virt.NIC{n}, hardware{vifModel: "virtio"})
+	if err = errors.Join(err, checkNIC(n)); err != nil {
 		t.Fatal(err)
 	}
-	return all[n.MAC]
-}
-
-// libvirt only opens a tap device. It neither filters nor limits it.
-func TestTap_IsNotManagedByLibvirt(t *testing.T) {
-	_, n := flatNICs()
-	n.Bridge = ""
-	if err := checkNIC(n); err != nil {
-		t.Error(err)
-	}
-	text := interfaceXML(t, n)
-	for part, want := range map[string]bool{
-		`type="ethernet"`: true, `dev="knt0a1b2c3d0000" managed="no"`: true, `<mtu size="1450"`: true, `<link state="down"`: true,
-		"filterref": false, "bandwidth": false, "bridge": false,
-	} {
-		if strings.Contains(text, part) != want {
-			t.Errorf("has %s is %t, want %t: %s", part, !want, want, text)
+	for _, part := range []string{`type="ethernet"`, `dev="knt0a1b2c3d0000" managed="no"`, `<mtu size="1450"`, `<link state="down"`} {
+		if !strings.Contains(all[ownMAC], part) {
+			t.Errorf("%s is not in %s", part, all[ownMAC])
 		}
+	}
+	v, err := parseView("<domain><devices>" + all[ownMAC] + "</devices></domain>")
+	f, other := deviceChange{on: true, live: v}, n
+	if other.Port = "0a1b2c3d-0000-4000-8000-000000000002"; err != nil || f.disconnected(n) || !f.disconnected(other) {
+		t.Errorf("disconnected from its own port: %t, from another: %t (%v)", f.disconnected(n), f.disconnected(other), err)
 	}
 	if n.Tap = "../x"; checkNIC(n) == nil {
 		t.Error("a path was accepted as the name of a tap device")
 	}
 }
 
-// A guest on a flat network migrates between hosts with and without a switch, in every combination.
-func TestTap_AMigratedNICIsAttachedAsItsDestinationSays(t *testing.T) {
-	onBridge, onTap := flatNICs()
-	for _, from := range []virt.NIC{onBridge, onTap} {
-		for _, to := range []virt.NIC{onBridge, onTap} {
-			var c libvirtxml.DomainInterface
-			if err := xml.Unmarshal([]byte(interfaceXML(t, from)), &c); err != nil {
-				t.Fatal(err)
-			}
-			want := interfaceXML(t, to)
-			if err := landCard(&c, virt.Landing{Bridges: map[string]string{to.MAC: to.Bridge}, Interfaces: map[string]string{to.MAC: want}}); err != nil {
-				t.Fatal(err)
-			}
-			if got, _ := xml.Marshal(&c); string(got) != want {
-				t.Errorf("from tap %q to tap %q:\n got %s\nwant %s", from.Tap, to.Tap, got, want)
-			}
-		}
+// A node of 0.6.0 may want a NIC directly in its bridge. The guest would arrive there without a filter.
+func TestLandCard_RefusesADestinationWithoutATap(t *testing.T) {
+	var c libvirtxml.DomainInterface
+	if err := c.Unmarshal(`<interface type="ethernet"><mac address="` + ownMAC + `"/></interface>`); err != nil {
+		t.Fatal(err)
+	}
+	bridged := `<interface type="bridge"><source bridge="br0"/></interface>`
+	if landCard(&c, virt.Landing{Interfaces: map[string]string{ownMAC: bridged}}) == nil {
+		t.Error("the NIC would be put into a bridge")
+	}
+	if err := landCard(&c, virt.Landing{Interfaces: map[string]string{ownMAC: tapXML("knt7")}}); err != nil || c.Target.Dev != "knt7" {
+		t.Errorf("the NIC is on %+v (%v)", c.Target, err)
 	}
 }
 
-// A running guest keeps the attachment that it started with, and a NIC of another port is replaced.
-func TestTap_ARunningGuestKeepsItsAttachment(t *testing.T) {
-	onBridge, onTap := flatNICs()
-	for _, c := range [][2]virt.NIC{{onBridge, onTap}, {onTap, onBridge}} {
-		has, wanted := c[0], c[1]
-		v, err := parseView("<domain><devices>" + interfaceXML(t, has) + "</devices></domain>")
-		if err != nil {
-			t.Fatal(err)
-		}
-		f := deviceChange{on: true, live: v}
-		if got := v.asAttached(wanted); got.Tap != has.Tap || f.disconnected(wanted) {
-			t.Errorf("a NIC on tap %q is taken to be on tap %q, disconnected: %t", has.Tap, got.Tap, f.disconnected(wanted))
-		}
-		if wanted.Port = "0a1b2c3d-0000-4000-8000-000000000002"; !f.disconnected(wanted) {
-			t.Errorf("a NIC on tap %q is kept for another port", has.Tap)
-		}
+// A guest is started while its NIC changes. The change would find it off, and the start would use the old NIC.
+func TestStart_WaitsForChangesOfCards(t *testing.T) {
+	d := &Driver{}
+	done, err := d.nicLocks.take(t.Context(), "a")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer done()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := d.Start(ctx, "a"); !errors.Is(err, context.Canceled) {
+		t.Errorf("it does not wait: %v", err)
 	}
 }

@@ -37,26 +37,6 @@ func ioTune(t cluster.DiskTuning) *libvirtxml.DomainDiskIOTune {
 	}
 }
 
-// bandwidth bounds a card.
-func bandwidth(in, out cluster.Rate) *libvirtxml.DomainInterfaceBandwidth {
-	if in.Average == 0 && out.Average == 0 { // without which libvirt takes none of the others
-		return nil
-	}
-	side := func(r cluster.Rate) *libvirtxml.DomainInterfaceBandwidthParams {
-		if r.Average == 0 {
-			return nil
-		}
-		number := func(n int64) *int {
-			if n == 0 {
-				return nil
-			}
-			return ptr(int(n))
-		}
-		return &libvirtxml.DomainInterfaceBandwidthParams{Average: number(r.Average), Peak: number(r.Peak), Burst: number(r.Burst)}
-	}
-	return &libvirtxml.DomainInterfaceBandwidth{Inbound: side(in), Outbound: side(out)}
-}
-
 // random is the guest's source of random numbers, which every guest has whose flavor does not forbid it.
 func random(t cluster.RandomTuning) []libvirtxml.DomainRNG {
 	if t.Off {

@@ -38,7 +38,6 @@ func TestDomainXML_HasTheBoundsOfVolumes(t *testing.T) {
 func TestDomainXML_HasTheBoundsOfTheFlavor(t *testing.T) {
 	g := testGuest()
 	g.Tuning = testTuning()
-	g.NICs[1].In, g.NICs[1].Out = g.Tuning.In, g.Tuning.Out
 	g.Disks = []virt.Disk{
 		{ID: virt.DiskSwap, Make: virt.MadeDisk{SizeMiB: 1, Use: useSwap}}, {ID: "volume", Path: "/v", Format: "raw"},
 	}

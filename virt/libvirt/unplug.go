@@ -65,7 +65,7 @@ func (d *Driver) DetachNIC(ctx context.Context, id cluster.InstanceID, mac strin
 	return nil
 }
 
-// unplug takes the link of a running guest's card down, and the card out of the definition, so that Protect does not give the link back.
+// unplug takes the link of a running guest's card down, and the card out of the definition.
 func (d *Driver) unplug(ctx context.Context, id cluster.InstanceID, mac string) error {
 	done, err := d.nicLocks.take(ctx, id)
 	if err != nil {

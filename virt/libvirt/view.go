@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/xml"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -120,7 +119,7 @@ type nicView struct {
 // wiring is what can be changed of a card that a guest has.
 type wiring struct {
 	Source struct {
-		Bridge string `xml:"bridge,attr"`
+		Bridge string `xml:"bridge,attr"` // on Xen, the veth that stands for the tap device
 	} `xml:"source"`
 	Link struct {
 		State string `xml:"state,attr"`
@@ -128,11 +127,6 @@ type wiring struct {
 	MTU struct {
 		Size string `xml:"size,attr"`
 	} `xml:"mtu"`
-	Filter struct {
-		Name       string                                  `xml:"filter,attr"`
-		Parameters []libvirtxml.DomainInterfaceFilterParam `xml:"parameter"`
-	} `xml:"filterref"`
-	Bandwidth *libvirtxml.DomainInterfaceBandwidth `xml:"bandwidth"`
 }
 
 // same tells whether a card is wired as another one, so that there is nothing to change.
@@ -141,15 +135,8 @@ func (w wiring) same(other wiring) bool {
 		if x.Link.State == "" {
 			x.Link.State = linkUp
 		}
-		x.Filter.Parameters = slices.Clone(x.Filter.Parameters)
-		slices.SortStableFunc(x.Filter.Parameters, func(a, b libvirtxml.DomainInterfaceFilterParam) int { return strings.Compare(a.Name, b.Name) })
 	}
-	return reflect.DeepEqual(w, other)
-}
-
-// sameFilter tells whether two cards refer to one filter, with the same parameters.
-func (w wiring) sameFilter(other wiring) bool {
-	return wiring{Filter: w.Filter}.same(wiring{Filter: other.Filter})
+	return w == other
 }
 
 type charView struct {

@@ -13,7 +13,6 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/nwfilter"
 )
 
 const (
@@ -29,7 +28,6 @@ var watchBackoff = backoff.Policy{Min: 200 * time.Millisecond, Max: 5 * time.Sec
 // them up. It subscribes again after every loss.
 func (d *Driver) watch(ctx context.Context) {
 	retry, told := watchBackoff.Min, false
-	var left nwfilter.PendingRename
 	for ctx.Err() == nil {
 		connected, err := d.watchOnce(ctx)
 		if ctx.Err() != nil {
@@ -37,18 +35,11 @@ func (d *Driver) watch(ctx context.Context) {
 		}
 		if connected {
 			d.emit(virt.Event{})
-			retry, told, left = watchBackoff.Min, false, nwfilter.PendingRename{}
+			retry, told = watchBackoff.Min, false
 		}
 		if !told {
 			d.log.Warn("cannot reach libvirt, will retry", "socket", d.cfg.Socket, "err", err)
 			told = true
-		}
-		if !connected && d.cfg.URI == DefaultURI {
-			if named, err := d.firewalls.chains.FinishRename(ctx, &left); len(named) > 0 {
-				d.log.Warn("libvirtd was killed while renaming ebtables chains, finishing the rename so that it can start", "named", named, "err", err)
-			} else if err != nil {
-				d.log.Debug("failed to check for ebtables chains that block libvirtd from starting", "err", err)
-			}
 		}
 		select {
 		case <-ctx.Done():
@@ -120,8 +111,6 @@ func (d *Driver) watchOnce(ctx context.Context) (connected bool, err error) {
 		return false, err
 	}
 	d.log.Info("connected to libvirt", "socket", d.cfg.Socket, "uri", d.cfg.URI)
-	d.filter.forget() // a libvirtd that was replaced may know other filters
-	d.firewalls.forget()
 	d.caps.forget()
 	d.views.listen(true)
 	defer d.views.listen(false)

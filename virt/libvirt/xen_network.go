@@ -60,11 +60,8 @@ func (*XenDriver) UsesVeths() {}
 func guestVeth(tap string) string { return "kng" + strings.TrimPrefix(tap, "knt") }
 
 func xenNIC(n virt.NIC, script string) (none libvirtxml.DomainInterface, err error) {
-	switch {
-	case n.Function != "" || n.Model != "" && n.Model != cluster.BusVirtio:
+	if n.Function != "" || n.Model != "" && n.Model != cluster.BusVirtio {
 		return none, xenLacks(cluster.FeatureHardwareOptions)
-	case n.Tap == "": // Nothing would filter it.
-		return none, fmt.Errorf("%w: a Xen guest needs its node's switch: see the network problems in `kilonova node show`", virt.ErrUnsupported)
 	}
 	return libvirtxml.DomainInterface{
 		MAC:    &libvirtxml.DomainInterfaceMAC{Address: n.MAC},
@@ -136,12 +133,3 @@ func checkNICNumbers(ctx context.Context, domain string) error {
 	}
 	return err
 }
-
-// Protect does nothing, because the switch filters every NIC.
-func (*XenDriver) Protect(context.Context, cluster.InstanceID, virt.NIC) error { return nil }
-
-// Protected implements virt.Firewall.
-func (*XenDriver) Protected(context.Context) ([]cluster.PortID, error) { return nil, nil }
-
-// Unprotect implements virt.Firewall.
-func (*XenDriver) Unprotect(context.Context, cluster.PortID) error { return nil }

@@ -49,7 +49,6 @@ func TestXenDomain_IsReadBack(t *testing.T) {
 // Nothing is silently left out of a guest, least of all the filter of a NIC.
 func TestXenDomain_RefusesWhatXenLacks(t *testing.T) {
 	for words, change := range map[string]func(*virt.Guest){
-		"switch":           func(g *virt.Guest) { g.NICs[0].Tap, g.NICs[0].Bridge = "", "br0" },
 		"encrypted":        func(g *virt.Guest) { g.Disks[0].Secret = []byte("s") },
 		"SAN":              func(g *virt.Guest) { g.Disks[0].Block = true },
 		"created for QEMU": func(g *virt.Guest) { g.Layout.DiskBus = cluster.BusVirtio },

@@ -94,7 +94,7 @@ func (r *record) bootMessages(b *boot) []string {
 		lines = append(lines, fmt.Sprintf("vda: boot %d of this disk", b.Count))
 	}
 	for i, n := range r.NICs {
-		lines = append(lines, strings.TrimSpace(fmt.Sprintf("eth%d: %s %s", i, n.MAC, strings.Join(n.Addresses, " "))))
+		lines = append(lines, fmt.Sprintf("eth%d: %s", i, n.MAC))
 	}
 	return append(lines, "Hostname set to <"+name+">", name+" login:")
 }

@@ -54,10 +54,7 @@ func (d *Driver) AttachNIC(ctx context.Context, id cluster.InstanceID, n virt.NI
 			return false, errors.New("the NIC has no MAC address")
 		}
 		if slices.ContainsFunc(r.NICs, func(o nic) bool { return o.MAC == n.MAC }) {
-			return r.secure(card(n)), nil
-		}
-		if b := d.missingBridge([]nic{card(n)}); b != "" {
-			return false, fmt.Errorf("this host has no bridge %q", b)
+			return false, nil
 		}
 		r.NICs = append(slices.Clone(r.NICs), card(n))
 		r.say(now, "sim: NIC %s attached", n.MAC)

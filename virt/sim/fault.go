@@ -33,8 +33,6 @@ const (
 	OpResizeDisk Op = "resize-disk"
 	OpAttachNIC  Op = "attach-nic"
 	OpDetachNIC  Op = "detach-nic"
-	OpProtect    Op = "protect"
-	OpProtected  Op = "protected"
 
 	OpCapture Op = "capture"
 	OpExport  Op = "export"

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -31,10 +30,6 @@ func (d *Driver) Receive(ctx context.Context, g virt.Guest) (virt.Landing, error
 	return act(ctx, d, OpReceive, func() (virt.Landing, error) {
 		id := g.Stamp.Instance
 		r := d.records[id]
-		cards := make([]nic, 0, len(g.NICs))
-		for _, n := range g.NICs {
-			cards = append(cards, card(n))
-		}
 		err := checkGuest(g)
 		switch {
 		case err != nil:
@@ -42,8 +37,6 @@ func (d *Driver) Receive(ctx context.Context, g virt.Guest) (virt.Landing, error
 			err = fmt.Errorf("this host has no migration sockets: %w", virt.ErrUnsupported)
 		case r.Defined:
 			err = errors.New("the instance already has a domain on this host")
-		case d.missingBridge(cards) != "":
-			err = fmt.Errorf("this host has no bridge %q", d.missingBridge(cards))
 		}
 		if err == nil {
 			r.Storage, err = r.Storage.built(g)
@@ -61,7 +54,7 @@ func (d *Driver) Receive(ctx context.Context, g virt.Guest) (virt.Landing, error
 // landing names the places of a guest's parts on this host.
 func (d *Driver) landing(g virt.Guest, s storage) virt.Landing {
 	dir := filepath.Join(d.cfg.Sockets, "instances", filepath.Base(string(g.Stamp.Instance)))
-	l := virt.Landing{Stamp: g.Stamp, Disks: map[virt.DiskID]string{}, Bridges: map[string]string{}, Filters: map[string]string{},
+	l := virt.Landing{Stamp: g.Stamp, Disks: map[virt.DiskID]string{},
 		Interfaces: map[string]string{}, Console: filepath.Join(dir, "console.log")}
 	if len(g.ConfigDrive) > 0 {
 		l.Config = filepath.Join(dir, "config.iso")
@@ -75,10 +68,7 @@ func (d *Driver) landing(g virt.Guest, s storage) virt.Landing {
 		l.Disks[v.ID] = v.Path
 	}
 	for _, n := range g.NICs {
-		l.Bridges[n.MAC], l.Interfaces[n.MAC] = n.Bridge, n.Tap
-		if text, err := json.Marshal(n.Firewall); err == nil { // plain data
-			l.Filters[n.MAC] = string(text)
-		}
+		l.Interfaces[n.MAC] = n.Tap
 	}
 	return l
 }
@@ -342,11 +332,7 @@ func (d *Driver) land(finish message, l virt.Landing, id cluster.InstanceID, loa
 		r.Machine.Dedicated = here
 		r.NICs, r.Platform = slices.Clone(from.NICs), from.Platform
 		for i := range r.NICs {
-			n := &r.NICs[i]
-			n.Bridge, n.Tap = l.Bridges[n.MAC], l.Interfaces[n.MAC]
-			if err := landFirewall(n, l.Filters[n.MAC]); err != nil {
-				return struct{}{}, err
-			}
+			r.NICs[i].Tap = l.Interfaces[r.NICs[i].MAC]
 		}
 		r.Storage.Volumes = slices.Clone(from.Storage.Volumes)
 		for i := range r.Storage.Volumes {

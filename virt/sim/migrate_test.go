@@ -42,7 +42,7 @@ func newPair(t *testing.T, files ...string) *pair {
 func (p *pair) receive(t *testing.T) {
 	t.Helper()
 	g := guest(vm)
-	g.Stamp.Epoch, g.DiskEpoch, g.NICs[0].Bridge = 2, 2, "br7"
+	g.Stamp.Epoch, g.DiskEpoch, g.NICs[0].Tap = 2, 2, "knt7"
 	var err error
 	p.landing, err = p.to.Receive(t.Context(), g)
 	must(t, err)

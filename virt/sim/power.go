@@ -48,9 +48,6 @@ func (d *Driver) start(ctx context.Context, id cluster.InstanceID, paused bool) 
 		case r.Power != virt.PowerOff:
 			return false, fmt.Errorf("it is %s, not off", powerName(r.Power))
 		}
-		if b := d.missingBridge(r.NICs); b != "" {
-			return false, fmt.Errorf("this host has no bridge %q", b)
-		}
 		if err := d.checkDevices(r); err != nil {
 			return false, err
 		}
@@ -74,15 +71,6 @@ func (d *Driver) start(ctx context.Context, id cluster.InstanceID, paused bool) 
 		}
 		return true, nil
 	})
-}
-
-func (d *Driver) missingBridge(cards []nic) string {
-	for _, n := range cards {
-		if n.Tap == "" && d.cfg.Host.Bridges != nil && !d.cfg.Host.Bridges[n.Bridge] {
-			return n.Bridge
-		}
-	}
-	return ""
 }
 
 // Stop powers the domain off, at once or, for virt.Shutdown, after Config.Shutdown.

@@ -91,12 +91,9 @@ func (r *record) synced(disk virt.DiskID) bool {
 }
 
 type nic struct {
-	MAC       string           `json:"mac"`
-	Bridge    string           `json:"bridge"`
-	Tap       string           `json:"tap,omitempty"`
-	Addresses []string         `json:"addresses,omitempty"`
-	Port      cluster.PortID   `json:"port,omitempty"`
-	Firewall  cluster.Firewall `json:"firewall,omitzero"`
+	MAC  string         `json:"mac"`
+	Tap  string         `json:"tap,omitempty"`
+	Port cluster.PortID `json:"port,omitempty"`
 }
 
 // upgrade brings a record that was read to the present format.
@@ -156,13 +153,9 @@ func (r *record) define(g virt.Guest) error {
 	r.Machine = machine{Name: g.Name, VCPUs: g.VCPUs, MemoryMiB: g.MemoryMiB, Agent: g.Properties[agentProperty] == "yes"}
 	r.Machine.Dedicated = dedicated(g.Claim)
 	r.Platform.Defined = definedPlatform{Platform: g.Platform, Requested: cluster.ExplicitMachineType(g.Properties)}
-	old := r.NICs
 	r.NICs = nil
 	for _, n := range g.NICs {
 		r.NICs = append(r.NICs, card(n))
-	}
-	for _, n := range old {
-		r.secure(n) // what it was told later than this was decided
 	}
 	if r.Power == virt.PowerUnknown {
 		r.Power, r.Reason = virt.PowerOff, "never started"
@@ -181,7 +174,7 @@ const (
 const agentProperty = "hw_qemu_guest_agent"
 
 func card(n virt.NIC) nic {
-	return nic{MAC: n.MAC, Bridge: n.Bridge, Tap: n.Tap, Addresses: n.Addresses, Port: n.Port, Firewall: n.Firewall}
+	return nic{MAC: n.MAC, Tap: n.Tap, Port: n.Port}
 }
 
 // powerOn boots the guest.

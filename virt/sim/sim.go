@@ -41,8 +41,7 @@ const eventBuffer = 256
 // Config says what the host is and how its guests behave. The zero Config is a usable host in memory.
 type Config struct {
 	// Host is the result of Driver.Host. Type, Version, CPU, MemoryMiB, DiskGiB, DiskFreeGiB and
-	// Confinement have defaults. If Bridges is not nil, a guest with a NIC on any other bridge does
-	// not start.
+	// Confinement have defaults.
 	Host virt.Host
 
 	// File keeps the records over a restart of the process; "": in memory only. It is made if missing.

@@ -12,10 +12,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"go.uber.org/goleak"
+
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/sim"
-	"go.uber.org/goleak"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -27,7 +28,7 @@ func guest(id cluster.InstanceID) virt.Guest {
 		Stamp: virt.Stamp{Cluster: "c-1", Instance: id, Generation: 1, Epoch: 1},
 		Name:  "web-1", VCPUs: 2, MemoryMiB: 512,
 		Root:        virt.RootDisk{Base: "/base/x.raw", BaseFormat: "raw", SizeGiB: 3},
-		NICs:        []virt.NIC{{MAC: "fa:16:3e:00:00:01", Bridge: "br0", Addresses: []string{"192.0.2.5", "2001:db8::5"}}},
+		NICs:        []virt.NIC{{MAC: "fa:16:3e:00:00:01", Tap: "knt0"}},
 		ConfigDrive: map[string][]byte{"openstack/latest/user_data": []byte("hunter2")},
 	}
 }
@@ -86,7 +87,7 @@ func TestStart_ConsoleTellsTheBootAsTimePasses(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		late := console(t, d, vm)
-		for _, s := range []string{"web-1 login:", "192.0.2.5", "2001:db8::5", "fa:16:3e:00:00:01"} {
+		for _, s := range []string{"web-1 login:", "fa:16:3e:00:00:01"} {
 			if !strings.Contains(late, s) {
 				t.Errorf("the console lacks %q:\n%s", s, late)
 			}
@@ -322,14 +323,6 @@ func TestConsole_NameCannotForgeLines(t *testing.T) {
 			t.Errorf("forged: %q", text)
 		}
 	})
-}
-
-func TestStart_MissingBridgeIsNamed(t *testing.T) {
-	d := open(t, sim.Config{Host: virt.Host{Bridges: map[string]bool{"br1": true}}})
-	must(t, d.Build(t.Context(), guest(vm)))
-	if err := d.Start(t.Context(), vm); err == nil || !strings.Contains(err.Error(), `"br0"`) {
-		t.Errorf("start without its bridge: %v", err)
-	}
 }
 
 func TestHost_DefaultsAreUsable(t *testing.T) {

@@ -53,7 +53,7 @@ func TestConformance_Sim(t *testing.T) {
 			},
 			NIC: func(*testing.T) virt.NIC {
 				n++
-				return virt.NIC{Port: cluster.PortID(fmt.Sprint("port-", n)), MAC: fmt.Sprintf("fa:16:3e:00:00:%02x", n), Bridge: "br0"}
+				return virt.NIC{Port: cluster.PortID(fmt.Sprint("port-", n)), MAC: fmt.Sprintf("fa:16:3e:00:00:%02x", n), Tap: fmt.Sprint("knt", n)}
 			},
 			Memory: func(_ *testing.T, id cluster.InstanceID) string { return fmt.Sprint("boot ", looks(id).Boot) },
 			Epochs: func(_ *testing.T, id cluster.InstanceID) []uint64 { held, _ := h.Look(id); return held.Epochs },

@@ -2,11 +2,9 @@ package virttest
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/virt"
 )
 
 // testCase is a named test of the suite.
@@ -25,9 +23,6 @@ func Run(t *testing.T, setup Setup) {
 				if s.must("describe host", err); !host.Capabilities.Has(f) {
 					t.Skipf("the driver does not declare %s", f.Text())
 				}
-			}
-			if _, veths := s.Driver.(virt.VethUser); veths && strings.HasPrefix(c.name, "Protect_") {
-				t.Skip("the node's switch filters this driver's NICs")
 			}
 			c.scenario(s)
 		})
@@ -92,9 +87,6 @@ var parts = []testCase{
 	{"AttachDisk_TwiceIsTheSameAsOnceAndLasts", attachDisk},
 	{"AttachDisk_RefusesWhatCannotBe", attachDiskRefuses},
 	{"AttachNIC_TwiceIsTheSameAsOnceAndLasts", attachNIC},
-	{"Protect_TheLatestWordCounts", protect},
-	{"Protect_IsInForceFromTheStart", buildProtected},
-	{"Protect_ReachesSavedMemory", protectSaved},
 	{"Build_BringsVolumesAndTakesThemAway", buildWithDisk},
 	{"Build_RefusesDisksThatCannotBe", buildRefusesDisks},
 	{"Build_MakesTheOtherDisks", madeDisks},

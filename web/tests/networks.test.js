@@ -76,6 +76,7 @@ suite("networks", { size: 1 }, async (it, { cluster, browser, data }) => {
       Shared: true,
       "Address range": "198.51.100.0/24",
       Gateway: "198.51.100.254",
+      "DNS servers": "198.51.100.1",
       "First address to assign": "198.51.100.10",
       "Last address to assign": "198.51.100.19",
     });

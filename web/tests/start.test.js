@@ -17,6 +17,7 @@ suite("first steps", { size: 1, empty: true }, async (it, { cluster, browser }) 
     await done("Network");
     await take("External access", "Create external network", {
       "Address range": "203.0.113.0/24",
+      "DNS servers": "203.0.113.1",
       "First address to assign": "203.0.113.100",
       "Last address to assign": "203.0.113.199",
     });

@@ -6,6 +6,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
 	"github.com/kilonova/kilonova/e2e/internal/guest"
 )
@@ -61,6 +62,34 @@ type Network struct {
 // CreateCloudResources is CreateGuestResources for a lab with an outside. The network "lan" that it
 // returns is external and has DHCP, and its gateway is the outside's router.
 func (s *Cluster) CreateCloudResources(image guest.Small) Network {
+	s.T.Helper()
+	lan := s.CreateClosedCloudResources(image)
+	s.OpenDefaultGroup()
+	return lan
+}
+
+// OpenDefaultGroup lets the administrator's default security group admit everything.
+func (s *Cluster) OpenDefaultGroup() {
+	s.T.Helper()
+	var found struct{ Projects []struct{ ID string } }
+	s.Must(s.Get(s.Ctx, s.Nodes[0], "/identity/v3/projects?name=admin", &found))
+	for _, version := range []cluster.EtherType{cluster.IPv4, cluster.IPv6} {
+		rule := Object{"security_group_id": cluster.DefaultSecurityGroupID(cluster.ProjectID(found.Projects[0].ID)), "direction": "ingress", "ethertype": version}
+		request := cloud.Request{Method: http.MethodPost, Path: NetworkAPI + "security-group-rules", Body: Object{"security_group_rule": rule}}
+		s.Must(s.Do(s.Ctx, s.Nodes[0], request, nil, http.StatusCreated, http.StatusConflict)) // A cluster with flat defaults has the rule.
+	}
+}
+
+// BootOn boots a guest with the key pair "me" on a node and a network, and waits until it has a lease.
+func (s *Cluster) BootOn(name string, on *cloud.Node, network string) *Guest {
+	s.T.Helper()
+	request := s.PlainServer(name)
+	request["host"], request["networks"], request["key_name"] = on.Name(), []Object{{"uuid": network}}, "me"
+	return s.AwaitGuest(on, s.WaitStatus(on, s.CreateServer(on, request), "ACTIVE", BootLimit))
+}
+
+// CreateClosedCloudResources is CreateCloudResources without a change of the default security group.
+func (s *Cluster) CreateClosedCloudResources(image guest.Small) Network {
 	s.T.Helper()
 	s.createImageAndFlavors(image)
 	n := s.NetworkCreate("networks", Object{"name": "lan", "shared": true, "router:external": true,

@@ -79,14 +79,15 @@ const (
 	LargeFlavor = "roomy" // 2 GiB
 )
 
-// CreateGuestResources makes an image of the small guest, two flavors and a network, and lifts the
-// administrator's quota.
+// CreateGuestResources makes an image of the small guest, two flavors and a network. It lifts the
+// administrator's quota, and opens the default security group.
 func (s *Cluster) CreateGuestResources(small guest.Small) {
 	s.T.Helper()
 	s.createImageAndFlavors(small)
 	cidr, machine := s.Lab.GuestNetwork()
 	subnet := strings.TrimSuffix(cidr, "0/24")
 	s.newNetwork(s.Nodes[0], Object{"cidr": cidr, "gateway_ip": machine, "allocation_pools": []Object{{"start": subnet + "10", "end": subnet + "250"}}})
+	s.OpenDefaultGroup()
 }
 
 func (s *Cluster) createImageAndFlavors(small guest.Small) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -128,10 +127,7 @@ func (f *fabric) connect(host int, address byte, ns *namespace) error {
 		if err := addBridge(hostBridge); err != nil {
 			return err
 		}
-		// As the manual advises, guests do not reach the host through a bridge without an address.
-		err := errors.Join(os.WriteFile("/proc/sys/net/ipv6/conf/"+hostBridge+"/disable_ipv6", []byte("1"), 0),
-			os.WriteFile("/proc/sys/net/ipv4/conf/"+hostBridge+"/rp_filter", []byte("2"), 0))
-		return errors.Join(err, attach("eth1", hostBridge))
+		return attach("eth1", hostBridge)
 	})
 }
 

@@ -40,6 +40,7 @@ type Outside struct {
 
 	mu      sync.Mutex
 	queries []string
+	clients []string
 }
 
 // StartOutside creates the lab's outside and makes it the DNS server of all hosts. Close ends it.
@@ -158,6 +159,9 @@ func (o *Outside) answer(w dns.ResponseWriter, query *dns.Msg) {
 		if !slices.Contains(o.queries, name) {
 			o.queries = append(o.queries, name)
 		}
+		if client, _, _ := net.SplitHostPort(w.RemoteAddr().String()); name == FarName && !slices.Contains(o.clients, client) {
+			o.clients = append(o.clients, client)
+		}
 		o.mu.Unlock()
 		header := dns.RR_Header{Name: q.Name, Rrtype: q.Qtype, Class: dns.ClassINET, Ttl: 60}
 		switch {
@@ -177,6 +181,13 @@ func (o *Outside) Queries() []string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return slices.Clone(o.queries)
+}
+
+// Clients returns the addresses from which the DNS server was asked for FarName, each once.
+func (o *Outside) Clients() []string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Clone(o.clients)
 }
 
 // Do calls fn in the outside's network namespace. Sockets that fn opens and processes that it

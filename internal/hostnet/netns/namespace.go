@@ -113,3 +113,13 @@ func (n *Namespace) Nft(ctx context.Context, script string) (string, error) {
 	}
 	return stdout.String(), nil
 }
+
+// Setting returns a value below /proc/sys/net, or "" if there is none.
+func (n *Namespace) Setting(path string) string {
+	var value []byte
+	_ = n.Do(func() (err error) {
+		value, err = os.ReadFile("/proc/sys/net/" + path)
+		return err
+	})
+	return strings.TrimSpace(string(value))
+}

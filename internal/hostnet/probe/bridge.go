@@ -39,7 +39,7 @@ var ipv6Packet = []byte{
 // filtersBridges reports whether the host's IP firewall sees bridged packets. The settings are
 // missing unless br_netfilter is loaded.
 func filtersBridges(host *netns.Namespace) bool {
-	return setting(host, "bridge/bridge-nf-call-iptables") == "1" || setting(host, "bridge/bridge-nf-call-ip6tables") == "1"
+	return host.Setting("bridge/bridge-nf-call-iptables") == "1" || host.Setting("bridge/bridge-nf-call-ip6tables") == "1"
 }
 
 // checkBridges sends an IP packet and another frame between two ports of each bridge. If only the

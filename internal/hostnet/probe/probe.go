@@ -35,8 +35,7 @@ type Plan struct {
 	MTU     int      // of the largest private network; 0: there is none, and tunnels are not probed
 	Bridges []string // the provider bridges that are in use
 
-	IPv6Bridges  []string // those of Bridges whose guests use IPv6
-	GuestBridges []string // the bridges that carry a flat network, also for the guests of other hosts
+	IPv6Bridges []string // those of Bridges whose guests use IPv6
 }
 
 // Host is a host of the cluster.
@@ -56,8 +55,6 @@ const (
 	MTUTooSmall
 	BridgeFiltered
 	BridgeFilteredIPv6
-	HostExposedIPv4
-	HostExposedIPv6
 )
 
 // Finding is a probe that failed. One lost packet can cause it, so callers wait for it to repeat.
@@ -76,12 +73,11 @@ type Prober struct {
 
 // Check sets up what the plan needs, removes what it does not, and sends one round of probes.
 func (p *Prober) Check(plan Plan) ([]Finding, error) {
-	exposed := checkExposure(p.Dir.Host(), plan.GuestBridges)
 	if !filtersBridges(p.Dir.Host()) {
 		plan.Bridges = nil
 	}
 	if plan.MTU == 0 && len(plan.Bridges) == 0 {
-		return exposed, p.remove()
+		return nil, p.remove()
 	}
 	ns, err := p.Dir.Ensure(namespace)
 	if err != nil {
@@ -93,7 +89,7 @@ func (p *Prober) Check(plan Plan) ([]Finding, error) {
 	}
 	tunnels, tunnelErr := p.checkTunnels(ns, plan)
 	bridges, bridgeErr := p.checkBridges(ns, plan)
-	return slices.Concat(tunnels, bridges, exposed), errors.Join(tunnelErr, bridgeErr)
+	return slices.Concat(tunnels, bridges), errors.Join(tunnelErr, bridgeErr)
 }
 
 func (p *Prober) remove() error {

@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,6 +65,7 @@ type testRouter struct {
 	noSNAT   bool
 	routes   []spec.Route
 	foreign  []netip.Prefix
+	routable netip.Prefix
 	floating []*floatingIP
 }
 
@@ -146,7 +148,7 @@ func (c *cloud) plan(h *host) (networks []*spec.Network, routers []*spec.Router)
 	}
 	for _, r := range c.routers {
 		router := &spec.Router{
-			ID: r.id(), Routes: r.routes, Foreign: r.foreign,
+			ID: r.id(), Routes: r.routes, Foreign: r.foreign, Routable: []netip.Prefix{cmp.Or(r.routable, netip.MustParsePrefix("::/0"))},
 			Transit: spec.Transit{VNI: uint32(9000 + r.number), MTU: 1450, IsGateway: r.gateway == h, Gateway: r.gateway.Tunnel},
 		}
 		for _, number := range r.networks {

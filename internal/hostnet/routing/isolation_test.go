@@ -143,4 +143,8 @@ func TestForeignPrefixes_DoNotLeave(t *testing.T) {
 			t.Errorf("a datagram from %s leaves: got %t", from, !leaves)
 		}
 	}
+	r.routable = prefix("fd00:1::/64")
+	if c.apply(); c.arrives(g.Namespace, addr("fd00:7:2::1"), ht.Far6, c.Outside) || !c.arrives(g.Namespace, g.ip6, ht.Far6, c.Outside) {
+		t.Error("only the routable prefix must leave")
+	}
 }

@@ -89,6 +89,7 @@ type ruleset struct {
 	internal6   set
 	foreign4    set // sources that are not the router's, whatever its subnets and routes are
 	foreign6    set
+	routable6   set
 
 	inward, outward set // floating IP to fixed address, and the reverse
 	selfCalls       set // fixed address . its own floating IP
@@ -129,6 +130,9 @@ func (l *layout) ruleset() *ruleset {
 			r.foreign4.add("%s", p)
 		}
 	}
+	for _, p := range outermost(l.Routable) {
+		r.routable6.add("%s", p)
+	}
 	sources := l.sources()
 	for _, f := range l.floating {
 		r.held.add("%s", f.Address)
@@ -162,13 +166,17 @@ func (l *layout) foreign() []netip.Prefix {
 	for _, s := range l.External {
 		all = append(all, s.Prefix.Masked())
 	}
-	var outermost []netip.Prefix
+	return outermost(all)
+}
+
+// outermost returns the prefixes that lie within no other, sorted.
+func outermost(all []netip.Prefix) (result []netip.Prefix) {
 	for _, p := range slices.SortedFunc(slices.Values(all), netip.Prefix.Compare) {
-		if len(outermost) == 0 || !outermost[len(outermost)-1].Contains(p.Addr()) {
-			outermost = append(outermost, p)
+		if len(result) == 0 || !result[len(result)-1].Contains(p.Addr()) {
+			result = append(result, p)
 		}
 	}
-	return outermost
+	return result
 }
 
 // sources maps fixed addresses to the floating IPs that their own connections leave by.
@@ -330,6 +338,6 @@ func (r *ruleset) forwardIPv6(w *ruleWriter) {
 	w.rule("iifname %s ip6 daddr %s accept", r.links, r.internal6)
 	w.rule("iifname %s drop", r.links)
 	w.rule("oifname %s ip6 saddr %s drop", r.links, r.foreign6)
-	w.rule("oifname %s ip6 saddr %s accept", r.links, r.internal6)
+	w.rule("oifname %s ip6 saddr %s ip6 saddr %s accept", r.links, r.internal6, r.routable6)
 	w.rule("oifname %s drop", r.links)
 }

@@ -1,6 +1,7 @@
 package services
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"log/slog"
@@ -93,7 +94,9 @@ func newHost(t *testing.T) *host {
 func (h *host) start() {
 	h.services = New(Config{
 		Dir: h.Dir, Names: fixedNames{}, Log: slog.New(slog.NewTextHandler(h.t.Output(), nil)),
-		Forwarders: func() []netip.AddrPort { return *h.forwarders.Load() },
+		Forward: func(ctx context.Context, _ string, query []byte, tcp bool) ([]byte, error) {
+			return Exchange(ctx, h.Dir.Host(), *h.forwarders.Load(), query, tcp)
+		},
 		Metadata: func(port string) http.Handler {
 			return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				size := 0

@@ -2,6 +2,7 @@ package services
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -10,6 +11,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"github.com/kilonova/kilonova/internal/hostnet/netns"
 )
 
 // The limits of forwarding one query. Resolvers also use at most three servers.
@@ -17,6 +20,15 @@ const (
 	forwardTimeout = 2 * time.Second // for each forwarder
 	maxForwarders  = 3
 )
+
+// DNSPort is the port of DNS servers.
+const DNSPort = dnsPort
+
+// Forward returns the answer to a query of a network's guest. Both are DNS messages. See Exchange.
+type Forward func(ctx context.Context, network string, query []byte, tcp bool) ([]byte, error)
+
+// ErrNoForwarder says that no DNS server answers for a network, so its queries are refused.
+var ErrNoForwarder = errors.New("the network has no DNS server for outside names")
 
 // ReadNameservers returns the servers that a file in the format of /etc/resolv.conf names.
 func ReadNameservers(path string) ([]netip.AddrPort, error) {
@@ -33,8 +45,8 @@ func ReadNameservers(path string) ([]netip.AddrPort, error) {
 	return servers, nil
 }
 
-// forward asks the forwarders in turn over "udp" or "tcp", and returns the reply for the guest. They
-// get a new message with the guest's question, and nothing else of what the guest wrote.
+// forward returns the reply to a query for an outside name. Forwarders get a new message with the
+// guest's question, and nothing else of what the guest wrote.
 func (s *server) forward(g *guest, query *dns.Msg, transport string) *dns.Msg {
 	reply := newReply(g.network, query, dns.RcodeServerFailure)
 	select {
@@ -43,37 +55,75 @@ func (s *server) forward(g *guest, query *dns.Msg, transport string) *dns.Msg {
 	default:
 		return reply
 	}
-	var forwarders []netip.AddrPort
-	if s.cfg.Forwarders != nil {
-		forwarders = s.cfg.Forwarders()
-	}
 	q, opt := query.Question[0], query.IsEdns0()
 	upstream := new(dns.Msg).SetQuestion(q.Name, q.Qtype).SetEdns0(maxDatagramBytes, opt != nil && opt.Do())
 	upstream.CheckingDisabled, upstream.AuthenticatedData = query.CheckingDisabled, query.AuthenticatedData
-	for _, forwarder := range forwarders[:min(len(forwarders), maxForwarders)] {
-		answer, err := s.exchange(upstream, transport, forwarder)
-		if err != nil {
-			s.log.Debug("failed to forward a DNS query", "port", g.ID, "forwarder", forwarder, "err", err)
-			continue
-		}
-		matches := len(answer.Question) == 1 && strings.EqualFold(answer.Question[0].Name, q.Name)
-		if !matches || answer.Rcode != dns.RcodeSuccess && answer.Rcode != dns.RcodeNameError {
-			continue
-		}
-		reply.Rcode, reply.Truncated, reply.AuthenticatedData = answer.Rcode, answer.Truncated, answer.AuthenticatedData
-		extra := slices.DeleteFunc(answer.Extra, func(r dns.RR) bool { return r.Header().Rrtype == dns.TypeOPT })
-		reply.Answer, reply.Ns, reply.Extra = answer.Answer, answer.Ns, append(extra, reply.Extra...)
-		break
+	answer, err := s.ask(g.network.ID, upstream, transport == "tcp")
+	if errors.Is(err, ErrNoForwarder) {
+		reply.Rcode = dns.RcodeRefused
 	}
+	if err != nil {
+		s.log.Debug("failed to forward a DNS query", "port", g.ID, "err", err)
+		return reply
+	}
+	reply.Rcode, reply.Truncated, reply.AuthenticatedData = answer.Rcode, answer.Truncated, answer.AuthenticatedData
+	extra := slices.DeleteFunc(answer.Extra, func(r dns.RR) bool { return r.Header().Rrtype == dns.TypeOPT })
+	reply.Answer, reply.Ns, reply.Extra = answer.Answer, answer.Ns, append(extra, reply.Extra...)
 	return reply
 }
 
-func (s *server) exchange(query *dns.Msg, transport string, forwarder netip.AddrPort) (*dns.Msg, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, forwardTimeout)
+func (s *server) ask(network string, query *dns.Msg, tcp bool) (*dns.Msg, error) {
+	if s.cfg.Forward == nil {
+		return nil, ErrNoForwarder
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, (maxForwarders+1)*forwardTimeout)
 	defer cancel()
+	message, err := query.Pack()
+	if err == nil {
+		message, err = s.cfg.Forward(ctx, network, message, tcp)
+	}
+	if err != nil {
+		return nil, err
+	}
+	answer := new(dns.Msg)
+	return answer, answer.Unpack(message)
+}
+
+// Exchange sends a query from a namespace to DNS servers in turn, and returns the first answer that
+// gives records or denies the name.
+func Exchange(ctx context.Context, from *netns.Namespace, servers []netip.AddrPort, message []byte, tcp bool) ([]byte, error) {
+	query, ok := parseQuery(message)
+	if !ok || len(query.Question) != 1 {
+		return nil, errors.New("the message is not a query for one name")
+	}
+	failure := ErrNoForwarder
+	for _, server := range servers[:min(len(servers), maxForwarders)] {
+		answer, err := exchange(ctx, from, query, tcp, server)
+		switch {
+		case err != nil:
+			failure = fmt.Errorf("ask %s: %w", server, err)
+		case len(answer.Question) != 1 || !strings.EqualFold(answer.Question[0].Name, query.Question[0].Name):
+			failure = fmt.Errorf("%s answered another question", server)
+		case answer.Rcode != dns.RcodeSuccess && answer.Rcode != dns.RcodeNameError:
+			failure = fmt.Errorf("%s answered with %s", server, dns.RcodeToString[answer.Rcode])
+		default:
+			answer.Compress = true
+			return answer.Pack()
+		}
+	}
+	return nil, failure
+}
+
+func exchange(ctx context.Context, from *netns.Namespace, query *dns.Msg, tcp bool, server netip.AddrPort) (*dns.Msg, error) {
+	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
+	defer cancel()
+	transport := "udp"
+	if tcp {
+		transport = "tcp"
+	}
 	var c net.Conn
-	err := s.cfg.Dir.Host().Do(func() (err error) {
-		c, err = new(net.Dialer).DialContext(ctx, transport, forwarder.String())
+	err := from.Do(func() (err error) {
+		c, err = new(net.Dialer).DialContext(ctx, transport, server.String())
 		return err
 	})
 	if err != nil {

@@ -30,9 +30,8 @@ type Config struct {
 	// Names resolves the names of servers. If it is nil, there are none.
 	Names Names
 
-	// Forwarders returns the DNS servers for all other names, which are reached from the host's
-	// namespace. See ReadNameservers.
-	Forwarders func() []netip.AddrPort
+	// Forward answers the queries for all other names. If it is nil, they are refused.
+	Forward Forward
 }
 
 // Names resolves the names of the servers on a network, on whichever host they are.

@@ -17,11 +17,21 @@ type Network struct {
 
 	TunnelPort UDPPort // on a provider network, the port of other hosts that guests must not reach
 
+	HostFilter HostFilter
+
 	// Unmanaged lets secured guests use any IP address, and has the addresses of all guests observed.
 	Unmanaged bool
 
 	Domain     string // the DNS domain of the servers' names, without a final dot
 	ForwardDNS bool   // the network has a way out, so queries for other names are forwarded
+}
+
+// HostFilter keeps the ports of a network from opening connections to the cluster's hosts. ICMP and
+// replies pass.
+type HostFilter struct {
+	Addresses []netip.Addr // of the hosts; empty: nothing is filtered
+	Ports     []uint16     // the TCP ports that are open on all of them
+	Resolvers []netip.Addr // DNS servers, whose port 53 is open even if they are hosts
 }
 
 // Uplink is how a network's frames leave the host. Either VNI or Bridge is set.
@@ -70,6 +80,8 @@ type Port struct {
 	// Standby marks the end of a live migration at which the guest does not run. The port is fully
 	// built, but frames for its MAC go to the uplink, where Remote has an entry for it.
 	Standby bool
+
+	ReachesHosts bool // the network's HostFilter does not apply to it
 
 	DSCP *int // the code point that the IP packets from the port get; nil: they keep theirs
 

@@ -29,6 +29,9 @@ type Router struct {
 	// Translated are the fixed addresses that have a floating IP on any host.
 	Translated []netip.Addr
 
+	// Routable are the IPv6 prefixes whose packets may leave by the gateway port.
+	Routable []netip.Prefix
+
 	// Foreign are other projects' prefixes. Packets from them do not leave by the gateway port, although
 	// the router has a subnet or a route that overlaps them.
 	Foreign []netip.Prefix

@@ -54,7 +54,8 @@ type tenant struct {
 	sets    []spec.AddressSet
 	subnets []spec.Subnet
 
-	unmanaged bool
+	unmanaged  bool
+	hostFilter spec.HostFilter
 }
 
 type placedPort struct {
@@ -107,7 +108,7 @@ func (n *tenant) device(host *ht.Host, number int, distributed bool) *placedPort
 }
 
 func (n *tenant) spec(host *ht.Host) *spec.Network {
-	s := &spec.Network{ID: n.id, MTU: n.mtu, Uplink: n.uplink, Sets: n.sets, Subnets: n.subnets, TunnelPort: n.port, Unmanaged: n.unmanaged}
+	s := &spec.Network{ID: n.id, MTU: n.mtu, Uplink: n.uplink, Sets: n.sets, Subnets: n.subnets, TunnelPort: n.port, Unmanaged: n.unmanaged, HostFilter: n.hostFilter}
 	for _, p := range n.ports {
 		if p.host == host {
 			s.Ports = append(s.Ports, p.Port)

@@ -43,6 +43,7 @@ func render(n *spec.Network, members []netip.Addr, portConnections int) (ruleset
 	if !r.provider {
 		clampMSS(forward, n.MTU)
 	}
+	r.protectHosts(forward)
 	forward.add("iifname vmap @egress")
 	forward.add("oifname vmap @ingress")
 
@@ -251,11 +252,7 @@ func (r *renderer) providerUplink(from, to *chain, members []netip.Addr) {
 	for _, f := range []family{ipv4, ipv6} {
 		s := r.addSet("members_"+f.header, f.addressType)
 		s.unknown = members == nil
-		for _, m := range members {
-			if familyOf(m) == f {
-				s.add(m)
-			}
-		}
+		s.addAll(f, members)
 		to.add("ether type %s udp dport %d %[1]s daddr @members_%[1]s drop", f.header, r.network.TunnelPort.Number())
 	}
 	if r.network.Uplink.VLAN != 0 {

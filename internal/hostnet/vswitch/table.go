@@ -3,6 +3,7 @@ package vswitch
 import (
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 )
@@ -82,6 +83,15 @@ func (c *chain) add(format string, args ...any) {
 }
 
 func (s *set) add(element fmt.Stringer) { s.elements[element.String()] = "" }
+
+// addAll adds the addresses of one IP version.
+func (s *set) addAll(f family, addresses []netip.Addr) {
+	for _, a := range addresses {
+		if familyOf(a) == f {
+			s.add(a)
+		}
+	}
+}
 
 func (s *set) kind() string {
 	if s.isMap {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
-	"net/netip"
 	"sync"
 	"testing"
 	"time"
@@ -36,7 +35,7 @@ func TestLoop_AnnouncesAnIdleGuestAfterAFailover(t *testing.T) {
 	l := New(Config{
 		Node: "n1", Cluster: quietCluster{fixedView{view: c.state.View()}}, Log: slog.New(slog.DiscardHandler), Dir: h.Dir, GuestVeths: true,
 		Tunnel: TunnelSettings{Bind: h.Tunnel}, Bridges: map[string]string{"wan": ht.ProviderBridge}, Up: func(cluster.NodeID) bool { return true },
-		Metadata: func(string) http.Handler { return http.NotFoundHandler() }, Forwarders: func() []netip.AddrPort { return nil }, Changed: func() {},
+		Metadata: func(string) http.Handler { return http.NotFoundHandler() }, Changed: func() {},
 	})
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup

@@ -45,7 +45,7 @@ func (l *Loop) diagnose(ctx context.Context) {
 		findings = slices.DeleteFunc(findings, func(f probe.Finding) bool { return rounds[f] < probeRepeats })
 		view, _ := l.Cluster.Latest()
 		tunnel := l.tunnelState(view)
-		faults := slices.Concat(tunnel.problems, describeFaults(plan, tunnel.mtu, findings), l.providerFaults(doubts))
+		faults := slices.Concat(tunnel.problems, describeFaults(plan, tunnel.mtu, findings), l.providerFaults(doubts), l.protectHost())
 		l.faults.Store(&faults)
 		if !backoff.Sleep(ctx, probeEvery) {
 			return
@@ -83,7 +83,7 @@ func (l *Loop) probePlan() probe.Plan {
 		}
 	}
 	slices.Sort(plan.Bridges)
-	l.planBridgeChecks(&plan, view)
+	l.planBridgeChecks(&plan)
 	return plan
 }
 

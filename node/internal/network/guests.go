@@ -23,7 +23,7 @@ func (l *Loop) switchedPorts(id cluster.InstanceID) []*cluster.Port {
 	for _, port := range view.PortsWithSubports(in) {
 		network, ok := view.Network(port.Network)
 		// A subport that this node cannot reach degrades its trunk, and does not keep the guest from starting.
-		if ok && node.Switches(port, network) && (port.Device == string(id) || node.Reaches(network)) {
+		if ok && !port.Binding.Direct && (port.Device == string(id) || node.Reaches(network)) {
 			ports = append(ports, port)
 		}
 	}

@@ -1,7 +1,6 @@
 package network
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -9,7 +8,6 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/hostnet"
 	"github.com/kilonova/kilonova/internal/hostnet/limits"
-	"github.com/kilonova/kilonova/internal/hostnet/probe"
 )
 
 // A witness and a host that cannot build networks have no filter for their own processes.
@@ -122,13 +120,4 @@ func TestUsage_IsReportedWhileATableIsFull(t *testing.T) {
 	expect(time.Minute)
 	u.Host.Entries, u.Router, u.Connections, u.LimitedPorts = 900, hostnet.ConnectionTable{ID: "r", Entries: 1000}, 8000, []string{"p"}
 	expect(0, "of this host is nearly full", "of router r is nearly full", "nf_conntrack_buckets", "for port p")
-}
-
-func TestDescribeBridgeFaults_NamesTheSetting(t *testing.T) {
-	faults := fmt.Sprint(describeBridgeFaults(map[probe.Fault][]string{probe.HostExposedIPv6: {"br.7"}, probe.HostExposedIPv4: {"br0"}}))
-	for _, want := range []string{"net.ipv6.conf.br/7.disable_ipv6=1", "net.ipv4.conf.br0.rp_filter=1"} {
-		if !strings.Contains(faults, want) {
-			t.Errorf("%s lacks %q", faults, want)
-		}
-	}
 }

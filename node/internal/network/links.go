@@ -121,7 +121,7 @@ func (l *Loop) answersOthers(network string) bool {
 	}
 	for port := range view.PortsOf(n.ID) {
 		if in, ok := view.InstanceBehind(port); ok {
-			if node, ok := view.Node(in.Node); ok && node.Switches(port, n) && reaches(node) {
+			if node, ok := view.Node(in.Node); ok && !port.Binding.Direct && reaches(node) {
 				return true
 			}
 		}

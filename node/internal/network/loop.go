@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
-	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -41,7 +40,7 @@ type Config struct {
 	Bridges    map[string]string // provider network -> Linux bridge, as configured
 	GuestVeths bool              // see hostnet.Config
 	Metadata   func(port string) http.Handler
-	Forwarders func() []netip.AddrPort // the DNS servers that guests' queries are forwarded to
+	DNS        DNS
 
 	PortConnections int // see hostnet.Config
 
@@ -66,7 +65,8 @@ type Loop struct {
 	encryption encryption
 	usage      usageReport
 
-	faults atomic.Pointer[[]string] // what diagnose has found
+	faults    atomic.Pointer[[]string] // what diagnose has found
+	addresses atomic.Pointer[[]string] // of this host
 
 	links linkState
 
@@ -87,7 +87,7 @@ func New(c Config) *Loop {
 	l.planner.bridges = c.Bridges
 	l.host = hostnet.New(hostnet.Config{
 		Dir: c.Dir, Tunnel: c.Tunnel.Bind, GuestVeths: c.GuestVeths, Log: c.Log, Metadata: c.Metadata, Names: names{c.Cluster},
-		Forwarders: c.Forwarders, Confirm: l.confirm, UplinksChanged: c.Changed, ReportHealth: l.health.report,
+		ForwardDNS: l.forwardDNS, Confirm: l.confirm, UplinksChanged: c.Changed, ReportHealth: l.health.report,
 		ReportFault:     l.health.reportFault,
 		PortConnections: hostnet.RaiseLimits(c.Dir, c.PortConnections, c.Log),
 		AnswersOthers:   l.answersOthers,
@@ -221,6 +221,7 @@ func (l *Loop) Facts() cluster.HostNetwork {
 		if tunnel.address != l.Tunnel.Bind {
 			facts.Tunnel = tunnel.address.String()
 		}
+		facts.Addresses = l.hostAddresses(view, self)
 		facts.EncryptionStep, facts.EncryptionEpoch = self.Host.Network.EncryptionStep, self.Host.Network.EncryptionEpoch
 		l.encryption.report(&facts)
 	}

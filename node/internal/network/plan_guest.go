@@ -21,34 +21,19 @@ func (t *topology) planGuestPort(g guestPort) spec.Port {
 	for _, o := range port.DHCPOptions {
 		guest.DHCPOptions = append(guest.DHCPOptions, spec.DHCPOption{Name: o.Name, Value: o.Value, IPv6: o.IPVersion == 6})
 	}
-	for _, group := range groupsOf(t.view, port) {
+	for _, group := range t.view.PortGroups(port) {
 		guest.Stateless = group.Stateless // a port's groups are all of one kind
-		for _, r := range t.view.SecurityGroupRules(group) {
+		for _, r := range t.view.PortRules(port, group) {
 			guest.Rules = append(guest.Rules, planRule(r))
 			t.noteSet(r)
 		}
 	}
 	plan := spec.Port{
 		ID: string(port.ID), MAC: parseMAC(port.MAC), Addresses: addressesOf(port), Down: port.Down,
-		Standby: t.locate(in).node != t.self.ID, Guest: guest,
+		Standby: t.locate(in).node != t.self.ID, Guest: guest, ReachesHosts: t.reachesHosts(port),
 	}
 	t.addQoS(&plan, port)
 	return plan
-}
-
-// groupsOf returns the security groups of a port.
-func groupsOf(view *cluster.View, port *cluster.Port) []*cluster.SecurityGroup {
-	var groups []*cluster.SecurityGroup
-	for _, id := range port.SecurityGroups() {
-		group, ok := view.SecurityGroup(id)
-		if !ok { // a default group that is not stored
-			group, ok = view.SecurityGroupOf(port.Project, id)
-		}
-		if ok {
-			groups = append(groups, group)
-		}
-	}
-	return groups
 }
 
 func rateOf(r cluster.Rate) spec.Rate {

@@ -28,7 +28,7 @@ func (t *topology) planNetwork(n *cluster.Network, ports []spec.Port) *spec.Netw
 		return nil
 	}
 	plan.Subnets, plan.Unmanaged = t.planSubnets(n.ID), n.Unmanaged
-	plan.Sets = t.planSets(ports)
+	plan.Sets, plan.HostFilter = t.planSets(ports), t.planHostFilter(n)
 	for r := range t.view.RoutersOn(n.ID) {
 		plan.ForwardDNS = plan.ForwardDNS || r.Gateway.Port != "" && !r.Down
 	}
@@ -96,7 +96,7 @@ func (t *topology) planSubnets(network cluster.NetworkID) []spec.Subnet {
 func (t *topology) localPorts(n *cluster.Network, groups set[cluster.SecurityGroupID]) []spec.Port {
 	var ports []spec.Port
 	for _, g := range t.guests[n.ID] {
-		if !t.self.Switches(g.port, n) {
+		if g.port.Binding.Direct {
 			continue
 		}
 		ports = append(ports, t.planGuestPort(g))
@@ -109,12 +109,14 @@ func (t *topology) localPorts(n *cluster.Network, groups set[cluster.SecurityGro
 		if r.Node == t.self.ID || private && t.runsHere(r) {
 			device := spec.Device{Namespace: spec.RouterPrefix + string(r.ID), Distributed: private, Exclusive: !private}
 			device.Foreign = r.Project != n.Project && !t.hasGatewayAddress(port)
-			ports = append(ports, devicePort(port, device))
+			plan := t.devicePort(port, device)
+			plan.ReachesHosts = plan.ReachesHosts || !private && t.opensHosts(r)
+			ports = append(ports, plan)
 		}
 	}
 	for b := range t.view.LoadBalancersOn(n.ID) {
 		if port, ok := t.view.Port(b.Port); ok && b.Node == t.self.ID {
-			plan := devicePort(port, spec.Device{Namespace: spec.BalancerPrefix + string(b.ID), Exclusive: !private})
+			plan := t.devicePort(port, spec.Device{Namespace: spec.BalancerPrefix + string(b.ID), Exclusive: !private})
 			plan.Down = false // as in Octavia, the load balancer's own state counts and not its port's
 			t.addQoS(&plan, port)
 			ports = append(ports, plan)
@@ -131,8 +133,11 @@ func (t *topology) hasGatewayAddress(port *cluster.Port) bool {
 	})
 }
 
-func devicePort(port *cluster.Port, device spec.Device) spec.Port {
-	return spec.Port{ID: string(port.ID), MAC: parseMAC(port.MAC), Addresses: addressesOf(port), Down: port.Down, Device: &device}
+func (t *topology) devicePort(port *cluster.Port, device spec.Device) spec.Port {
+	return spec.Port{
+		ID: string(port.ID), MAC: parseMAC(port.MAC), Addresses: addressesOf(port), Down: port.Down, Device: &device,
+		ReachesHosts: t.reachesHosts(port),
+	}
 }
 
 // addRemotePorts says which other hosts have a private network, and which MACs are there.

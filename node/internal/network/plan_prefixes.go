@@ -18,7 +18,8 @@ type prefixClaim struct {
 	external cluster.NetworkID
 	subnet   cluster.SubnetID
 	project  cluster.ProjectID
-	pooled   bool // it is from a subnet pool that an administrator has shared
+	pooled   bool // an administrator has shared its subnet pool, or has given it the grant
+	routable bool // see cluster.View.IsRoutable
 	created  cluster.Time
 }
 
@@ -35,16 +36,10 @@ func routesUnchanged(r *cluster.Router, p netip.Prefix) bool {
 	return r.Gateway.Port != "" && (p.Addr().Is6() || !r.Gateway.SNAT)
 }
 
-// isOperatorsPool reports whether a pool has an attribute that only administrators can set.
-func isOperatorsPool(view *cluster.View, id cluster.SubnetPoolID) bool {
-	pool, ok := view.SubnetPool(id)
-	return ok && (pool.Shared || pool.Default)
-}
-
 // poolsChanged reports whether a claim's pool was shared or unshared, which no feed of a view tells.
 func (p *Planner) poolsChanged(view *cluster.View) bool {
 	for id, was := range p.pools {
-		if isOperatorsPool(view, id) != was {
+		if view.IsOperatorsPool(id) != was {
 			clear(p.pools)
 			return true
 		}
@@ -57,11 +52,12 @@ func (p *Planner) poolsChanged(view *cluster.View) bool {
 func (p *Planner) claimsOf(view *cluster.View, r *cluster.Router) []prefixClaim {
 	var claims []prefixClaim
 	claim := func(s *cluster.Subnet) {
-		pooled := isOperatorsPool(view, s.Pool)
 		if s.Pool != "" {
-			p.pools[s.Pool] = pooled
+			p.pools[s.Pool] = view.IsOperatorsPool(s.Pool)
 		}
-		claims = append(claims, prefixClaim{parsePrefix(s.CIDR), r.Gateway.Network, s.ID, s.Project, pooled, s.Created})
+		grant, granted := view.NetworkGrant(cluster.GrantRoutable, string(s.ID))
+		vouched := p.pools[s.Pool] || granted && !grant.Kept
+		claims = append(claims, prefixClaim{parsePrefix(s.CIDR), r.Gateway.Network, s.ID, s.Project, vouched, vouched || granted, s.Created})
 	}
 	for _, i := range r.Interfaces {
 		port, ok := view.Port(i.Port)
@@ -123,6 +119,24 @@ func (p *Planner) updateClaims(view *cluster.View, networks set[cluster.NetworkI
 			routers[r.ID] = true
 		}
 	}
+}
+
+// routablePrefixes returns the IPv6 prefixes that a router lets out.
+func (p *Planner) routablePrefixes(view *cluster.View, r *cluster.Router) (prefixes []netip.Prefix) {
+	if !view.AllKnow(cluster.CommandSet19) { // The grants do not exist yet.
+		return []netip.Prefix{netip.PrefixFrom(netip.IPv6Unspecified(), 0)}
+	}
+	for _, c := range p.claims[r.ID] {
+		if c.routable && c.prefix.Addr().Is6() {
+			prefixes = append(prefixes, c.prefix)
+		}
+	}
+	if grant, ok := view.NetworkGrant(cluster.GrantRoutedPrefixes, string(r.ID)); ok {
+		for _, text := range grant.Values {
+			prefixes = append(prefixes, parsePrefix(text).Masked())
+		}
+	}
+	return prefixes
 }
 
 // foreignPrefixes returns the parts of a router's subnets and routes that belong to other projects

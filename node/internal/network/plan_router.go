@@ -88,7 +88,7 @@ func (t *topology) addExternal(plan *routerPlan, r *cluster.Router, external *cl
 	reachable := t.self.Reaches(external)
 	if port, ok := t.view.Port(r.Gateway.Port); ok && router.Transit.IsGateway && reachable && !port.Down {
 		router.Gateway = &spec.ExternalPort{Port: string(port.ID), MAC: parseMAC(port.MAC), Addresses: addressesOf(port)}
-		plan.externalPorts = append(plan.externalPorts, devicePort(port, device))
+		plan.externalPorts = append(plan.externalPorts, t.devicePort(port, device))
 	}
 	for f := range t.view.FloatingIPsVia(r.ID) {
 		fixed := parseAddress(f.FixedAddress)
@@ -104,10 +104,13 @@ func (t *topology) addExternal(plan *routerPlan, r *cluster.Router, external *cl
 			Port: string(port.ID), MAC: parseMAC(port.MAC), Address: parseAddress(f.Address), Fixed: fixed,
 			Forwardings: planForwardings(f),
 		})
-		planned := devicePort(port, device)
+		planned := t.devicePort(port, device)
 		planned.Standby = at.node != t.self.ID
 		t.addQoS(&planned, port)
 		plan.externalPorts = append(plan.externalPorts, planned)
+	}
+	for i := range plan.externalPorts {
+		plan.externalPorts[i].ReachesHosts = t.opensHosts(r)
 	}
 	slices.SortFunc(router.Translated, netip.Addr.Compare)
 }

@@ -29,6 +29,9 @@ type Planner struct {
 	port    spec.UDPPort
 	tunnels bool // the cluster has had a private network or a router
 
+	hosts      cluster.HostAccess
+	hostInputs string // what that depends on besides the nodes
+
 	handovers map[cluster.InstanceID]handover
 	touched   set[cluster.NetworkID] // to plan again, whatever the feeds say
 
@@ -102,7 +105,7 @@ func (p *Planner) changed(view *cluster.View) (set[cluster.NetworkID], set[clust
 	groupIDs, groupsKnown := view.SecurityGroupsChanged(p.index)
 	oldPort := p.port
 	p.port = spec.UDPPort(view.Settings().Tunnel.Port)
-	if p.nodesChanged(view) || p.port != oldPort || p.poolsChanged(view) || !p.planned || !networksKnown || !routersKnown || !groupsKnown {
+	if p.hostsChanged(view, p.nodesChanged(view)) || p.port != oldPort || p.poolsChanged(view) || !p.planned || !networksKnown || !routersKnown || !groupsKnown {
 		for n := range view.Networks() {
 			networks[n.ID] = true
 		}
@@ -168,7 +171,7 @@ func (p *Planner) nodesChanged(view *cluster.View) bool {
 
 func describeNode(view *cluster.View, n *cluster.Node) string {
 	return fmt.Sprint(n.TunnelAddress(), n.Host.Network.Ready, n.Host.Network.MTU, n.Bridges, n.Host.Network.Unreachable,
-		failedToStart(n), maySendVXLAN(view, n))
+		n.Address, n.Host.Network.Addresses, failedToStart(n), maySendVXLAN(view, n))
 }
 
 // updateRouter plans one router, and adds the networks that follow from it to networks.
@@ -177,7 +180,7 @@ func (p *Planner) updateRouter(t *topology, id cluster.RouterID, networks set[cl
 	if r, ok := t.view.Router(id); ok {
 		p.tunnels = true
 		if plan = t.planRouter(r); plan != nil && plan.router.Gateway != nil {
-			plan.router.Foreign = p.foreignPrefixes(r)
+			plan.router.Foreign, plan.router.Routable = p.foreignPrefixes(r), p.routablePrefixes(t.view, r)
 		}
 		for _, i := range r.Interfaces {
 			networks[i.Network] = true // the hosts of a router have all of its networks

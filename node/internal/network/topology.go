@@ -17,10 +17,12 @@ type topology struct {
 	bridges   map[string]string // see Planner
 	slow      set[string]       // see Planner
 	port      spec.UDPPort
+	hosts     cluster.HostAccess
 
 	guests  map[cluster.NetworkID][]guestPort // on this host
 	members map[cluster.NetworkID]*members
 	sets    map[setKey]spec.AddressSet
+	granted set[cluster.NetworkID] // have a port that may reach the hosts; nil: not known yet
 }
 
 // guestPort is a port and the instance that has it.
@@ -50,7 +52,7 @@ func (p *Planner) newTopology(view *cluster.View) *topology {
 	t := &topology{
 		view: view, self: &cluster.Node{ID: self}, handovers: p.handovers, bridges: p.bridges, slow: p.slow, port: p.port,
 		guests: map[cluster.NetworkID][]guestPort{}, members: map[cluster.NetworkID]*members{},
-		sets: map[setKey]spec.AddressSet{},
+		sets: map[setKey]spec.AddressSet{}, hosts: p.hosts,
 	}
 	if n, ok := view.Node(self); ok {
 		own := *n
@@ -80,7 +82,7 @@ func (p *Planner) newTopology(view *cluster.View) *topology {
 func (t *topology) addSubports(parent *cluster.Port, in *cluster.Instance) {
 	for _, sub := range t.view.Subports(parent.ID) {
 		port, ok := t.view.Port(sub.Port)
-		if network, found := t.view.Network(parent.Network); ok && found && t.self.Switches(parent, network) {
+		if ok && !parent.Binding.Direct {
 			carrier := spec.Parent{Network: string(parent.Network), Port: string(parent.ID), VLAN: uint16(sub.VLAN)}
 			t.guests[port.Network] = append(t.guests[port.Network], guestPort{port, in, carrier})
 		}

@@ -29,10 +29,6 @@ func (n *networkPlan) files() networkFiles {
 		f[networkDir+"br0.network"] = bridge + "[Link]\nRequiredForOnline=carrier\n[Network]\n" + noAddress
 		f.addPort("host", "bond1", n.host, n.bondMode, f.addAddress("host", n.host, n.gateway))
 	}
-	if !shared || n.host.vlan != 0 {
-		f["etc/sysctl.d/90-br0.conf"] = "# Guests must not reach the host through their bridge.\n" +
-			"-net.ipv6.conf.br0.disable_ipv6 = 1\n-net.ipv4.conf.br0.rp_filter = 1\n-net.ipv4.conf.br0.arp_ignore = 8\n"
-	}
 	if len(n.data.nics) > 0 {
 		f.addPort("data", "bond2", n.data, n.bondMode, f.addAddress("data", n.data, netip.Addr{}))
 	}

@@ -153,7 +153,7 @@ export async function startCluster({
     await enabled(nodes.length);
   };
   try {
-    first.start("init", "--network-defaults", "neutron");
+    first.start("init");
     await enabled(1);
     for (const node of others) await join(node);
     await enabled(size);

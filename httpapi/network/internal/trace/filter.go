@@ -12,6 +12,8 @@ import (
 // The ICMP types of an echo request.
 const echoRequest, echoRequest6 = 8, 128
 
+const dnsPort = 53
+
 // filter passes the packet through a port's security groups. remote is the other end's address.
 func (t *tracer) filter(port *cluster.Port, direction cluster.Direction, remote netip.Addr) (_ Result, passes bool) {
 	if port.Down {
@@ -22,16 +24,9 @@ func (t *tracer) filter(port *cluster.Port, direction cluster.Direction, remote 
 		return Result{}, true
 	}
 	var names []string
-	for _, id := range port.SecurityGroups() {
-		group, ok := t.view.SecurityGroup(id)
-		if !ok {
-			group, ok = t.view.SecurityGroupOf(port.Project, id)
-		}
-		if !ok {
-			continue
-		}
+	for _, group := range t.view.PortGroups(port) {
 		names = append(names, label(group.Name, group.ID))
-		for _, rule := range t.view.SecurityGroupRules(group) {
+		for _, rule := range t.view.PortRules(port, group) {
 			if rule.Direction != direction || !t.matches(rule, remote) {
 				continue
 			}
@@ -48,6 +43,14 @@ func (t *tracer) filter(port *cluster.Port, direction cluster.Direction, remote 
 	preposition := map[cluster.Direction]string{cluster.Ingress: "from", cluster.Egress: "to"}[direction]
 	return end(Dropped, "No %s rule of security group %s allows %s %s %s.",
 		direction, strings.Join(names, " or "), t.traffic(), preposition, remote), false
+}
+
+// isKeptFromHost reports whether a provider network drops the packet because it is for a host.
+func (t *tracer) isKeptFromHost(network cluster.NetworkID) bool {
+	hosts := t.view.HostAccess()
+	open := t.Protocol == ICMP || t.Protocol == TCP && slices.Contains(hosts.Ports, uint16(t.Port)) ||
+		t.Port == dnsPort && slices.Contains(t.view.Nameservers(network), t.To)
+	return hosts.IsHost(t.To) && !open && !t.view.HasGrant(cluster.GrantReachHosts, string(t.first))
 }
 
 func (t *tracer) traffic() string {

@@ -28,7 +28,7 @@ func (t *tracer) send() Result {
 		return end(Dropped, "Server %s has no route to %s: none of its subnets contains the address or has a gateway for it.",
 			label(in.Spec.Name, in.ID), t.To)
 	}
-	t.source = best.from
+	t.first, t.source = best.port.ID, best.from
 	t.step("Server %s%s sends the packet from %s through port %s.", label(in.Spec.Name, in.ID), t.on(in.Node), t.source, best.port.ID)
 	if result, passes := t.filter(best.port, cluster.Egress, t.To); !passes {
 		return result
@@ -37,13 +37,12 @@ func (t *tracer) send() Result {
 }
 
 func (t *tracer) service() Result {
-	node, _ := t.view.Node(t.From.Node)
 	for port := range t.view.PortsOfDevice(string(t.From.ID)) {
-		if network, ok := t.view.Network(port.Network); ok && node != nil && node.Switches(port, network) && !port.Down {
+		if !port.Binding.Direct && !port.Down {
 			return end(Delivered, "The server's own host answers for metadata and DNS, whatever the security groups say.")
 		}
 	}
-	return end(Dropped, "The server has no enabled port with metadata and DNS. A port from before these services must be attached again.")
+	return end(Dropped, "The server has no enabled port with metadata and DNS.")
 }
 
 // guestRoute returns the route that a guest has from DHCP or its config drive. Of several default

@@ -14,6 +14,8 @@ func (t *tracer) cross(id cluster.NetworkID, next netip.Addr) Result {
 	t.step("It crosses network %s to %s.", name, next)
 	port := t.owner(id, next)
 	switch {
+	case port == nil && network.Type != cluster.NetworkVXLAN && t.isKeptFromHost(id):
+		return end(Dropped, "%s is an address of a host, which only ports with the grant reach-hosts can reach.", t.To)
 	case port == nil && network.Unmanaged:
 		return end(Leaves, "Network %s is unmanaged, so its own routers decide how the packet reaches %s.", name, next)
 	case port == nil && network.Type != cluster.NetworkVXLAN:

@@ -2,6 +2,7 @@ package trace
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
 )
@@ -74,6 +75,9 @@ func (t *tracer) forward(r *cluster.Router) Result {
 	if r.Node == "" {
 		return end(Dropped, "Router %s has no gateway node: no live node has a bridge for its external network.", name)
 	}
+	if t.To.Is6() && !t.isRoutable(r) {
+		return end(Dropped, "Router %s does not let %s out, because no administrator has made its subnet routable.", name, t.source)
+	}
 	if r.Gateway.SNAT && t.To.Is4() {
 		t.source = best.from
 		t.step("Router %s%s changes the source address to %s (source NAT).", name, t.on(r.Node), t.source)
@@ -81,6 +85,19 @@ func (t *tracer) forward(r *cluster.Router) Result {
 		t.step("Router %s%s routes it to its external network without NAT.", name, t.on(r.Node))
 	}
 	return t.cross(best.port.Network, best.next)
+}
+
+// isRoutable reports whether a router lets the packet's IPv6 source out.
+func (t *tracer) isRoutable(r *cluster.Router) bool {
+	port, _ := t.view.Port(t.first)
+	for _, ip := range port.FixedIPs {
+		if s, ok := t.view.Subnet(ip.Subnet); ok && contains(s.CIDR, t.source) && t.view.IsRoutable(s) {
+			return true
+		}
+	}
+	grant, ok := t.view.NetworkGrant(cluster.GrantRoutedPrefixes, string(r.ID))
+	return !t.view.AllKnow(cluster.CommandSet19) ||
+		ok && slices.ContainsFunc(grant.Values, func(prefix string) bool { return contains(prefix, t.source) })
 }
 
 func (t *tracer) routerRoute(r *cluster.Router) route {

@@ -56,6 +56,7 @@ type tracer struct {
 	Request
 	view    *cluster.View
 	steps   []string
+	first   cluster.PortID // that the server sends from
 	source  netip.Addr
 	routers int
 }

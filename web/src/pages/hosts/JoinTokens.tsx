@@ -34,7 +34,7 @@ const lifetimes = [
 function joinCommand(through: Host, token: string, address: string, witness: boolean): string {
   const bridges = Object.entries(through.bridges ?? {}).flatMap(([name, bridge]) => [
     "--bridge",
-    `${name}=${bridge}`,
+    `${name}=${bridge}${through.open_networks?.includes(name) ? ",open" : ""}`,
   ]);
   const flags = ["--token", token, "--bind", address, ...(witness ? ["--witness"] : bridges), "--enrol-only"];
   return `kilonova node join ${[through.address, ...flags].map(shellWord).join(" ")}\nsystemctl start kilonova`;

@@ -33,13 +33,18 @@ export function NoBridge() {
   );
 }
 
-function DnsField({ servers = [] }: { servers?: string[] }) {
+function DnsField({ servers = [], required }: { servers?: string[]; required?: boolean }) {
   return (
     <TextField
       label="DNS servers"
       name="dns"
       defaultValue={servers.join(", ")}
-      hint="Optional. By default, each server's host answers."
+      required={required}
+      hint={
+        required
+          ? "Your network's DNS servers. They also answer for the private networks behind its routers."
+          : "Optional on a private network, where those of the router's external network answer."
+      }
     />
   );
 }
@@ -88,7 +93,7 @@ function SubnetFields({ provider }: { provider?: boolean }) {
           name="gateway"
           hint={`${provider ? "Your network's router. " : ""}By default, the first address of the range.`}
         />
-        <DnsField />
+        <DnsField required={provider} />
       </div>
       <div className="field-row">
         <TextField label="First address to assign" name="start" required={provider} />
@@ -149,7 +154,7 @@ async function createNetwork(v: FormValues, attributes: object, isPrivate: boole
 
 export function CreateNetworkDialog({ name }: { name?: string }) {
   const { isAdmin } = useSession();
-  // Without a type, an administrator's network can be flat. Members cannot name a type.
+  // With flat defaults, an administrator's network without a type can be flat. Members cannot name a type.
   const attributes = isAdmin ? { "provider:network_type": "vxlan" } : {};
   return (
     <FormDialog
