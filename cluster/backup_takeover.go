@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"slices"
-	"time"
 )
 
 // This file lets a cluster learn that another one has taken its servers over, before they run twice.
@@ -17,9 +16,6 @@ const (
 	KindNoticeTakeovers Kind = 991
 	KindEndTakeoverWait Kind = 992
 )
-
-// TakeoverWait is how long servers wait after an outage for the target of another site.
-const TakeoverWait = 2 * time.Minute
 
 // TakeoverNotice says that a cluster runs a server, and with which count of takeovers.
 type TakeoverNotice struct {
@@ -41,7 +37,7 @@ type NoticeTakeovers struct {
 }
 
 // EndTakeoverWait says that a target has been read since the outage with an index. With Overdue, it says
-// instead that TakeoverWait has passed. It is Stale if that is known, or after another outage.
+// instead that servers shall start without that. It is Stale if that is known, or after another outage.
 type EndTakeoverWait struct {
 	Target  string `json:"target"`
 	Index   uint64 `json:"index"`

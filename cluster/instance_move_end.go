@@ -50,6 +50,9 @@ func (s instanceState) revert(in *Instance) {
 	there, was := in.Resources(), *in
 	if !in.Spec.Boot.Volume {
 		in.Timeline = s.t.fork(in, s.t.dataAtSource(in, in.Op))
+		if s.t.allKnow(CommandSet19) {
+			in.renewGenerationID()
+		}
 	}
 	in.Node, in.Epoch, in.Epochs.Disk = m.From, in.newEpoch(), m.WasDisk
 	in.Spec.Flavor, in.Held = m.Was, in.Op.WasHeld

@@ -50,8 +50,8 @@ func (v *View) TransferNotes(in *Instance, to *Project) []string {
 	if g, ok := t.groups.Get(in.Spec.Scheduling.Group); ok {
 		notes = append(notes, fmt.Sprintf("It leaves the server group %s.", g.Name))
 	}
-	if len(collect(v.ServerGrants(in.ID))) > 0 {
-		notes = append(notes, "Its own operators keep their access.")
+	if len(collect(v.ServerGrants(in.ID))) > 0 && t.allKnow(CommandSet19) {
+		notes = append(notes, "Its own operators lose their access.")
 	}
 	return notes
 }
@@ -97,6 +97,9 @@ func (s instanceState) transferInstance(o *TransferInstance) ([]string, *Error) 
 	if checked {
 		s.backup().transferDescriptions(x, in)
 		s.volume().transferDiskMoves(x)
+	}
+	if s.t.allKnow(CommandSet19) {
+		s.identity().dropGrantsOn(in.ID)
 	}
 	s.note(in, transferTransition.action, o.By)
 	s.saveInstance(in)

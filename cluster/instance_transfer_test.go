@@ -77,3 +77,16 @@ func TestLock_StopsRetypeAndReimage(t *testing.T) {
 		t.Errorf("the lock stops a new name: %v", err)
 	}
 }
+
+// The users whom the old project has made operators of a server do not follow it.
+func TestTransferInstance_DropsItsOperators(t *testing.T) {
+	w := newTestCluster(t)
+	w.addBlue()
+	w.do(create("a", first))
+	w.reports("a", power(PowerRunning))
+	w.do(&PutServerGrant{Grant: ServerGrant{Server: "a", User: root}})
+	w.do(&TransferInstance{ID: "a", Project: "blue"})
+	if left := collect(w.s.View().ServerGrants("a")); len(left) > 0 {
+		t.Errorf("its operators are %v", left)
+	}
+}

@@ -50,7 +50,7 @@ func (r *restorer) restoreProject(fields string) (result clusterapi.ProjectResto
 	r.t.Helper()
 	r.lan.until("the project is restored", func() bool {
 		var res map[string]clusterapi.ProjectRestore
-		r.send("POST", "/cluster/v1/backup-targets/t/restore-project", `{"project_restore":{`+fields+`}}`, &res, 202)
+		r.send("POST", "/cluster/v1/backup-targets/t/restore-project", `{"project_restore":{"confirm":true,`+fields+`}}`, &res, 202)
 		result = res["project_restore"]
 		return !strings.Contains(fmt.Sprint(result.Items), "restoring") && !strings.Contains(fmt.Sprint(result.Items), "waiting")
 	})
@@ -97,7 +97,8 @@ func TestRestoreProject_InASecondCluster(t *testing.T) {
 		return len(list.Backups) == 3
 	})
 	r.externalNetwork()
-	r.send("POST", "/cluster/v1/backup-targets/t/restore-project", `{"project_restore":{"project":"admin"}}`, nil, 409)
+	r.send("POST", "/cluster/v1/backup-targets/t/restore-project", `{"project_restore":{"project":"admin","confirm":true}}`, nil, 409)
+	r.send("POST", "/cluster/v1/backup-targets/t/restore-project", `{"project_restore":{"project":"admin","as":"unconfirmed"}}`, nil, 409)
 
 	for _, drill := range []bool{true, false} {
 		result := r.restoreProject(map[bool]string{true: `"project":"admin","drill":true`, false: `"project":"admin","as":"shop"`}[drill])

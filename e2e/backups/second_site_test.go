@@ -90,7 +90,7 @@ func TestSecondSite_RestoresAProject(t *testing.T) {
 	backupCommand(second, nil, "target", "add", "far", "--dir", far, "--read-only", "--recovery-key-file", keyFile)
 	restore := func(flags ...string) (*harness.Guest, clusterapi.ProjectRestore) {
 		var result clusterapi.ProjectRestore
-		backupCommand(second, &result, append([]string{"restore-project", "admin", "--target", "far"}, flags...)...)
+		backupCommand(second, &result, append([]string{"restore-project", "admin", "--target", "far", "--yes"}, flags...)...)
 		t.Log(result.Notes)
 		restored := awaitGuest(second, result.Items[0].ID)
 		got := second.PortsOf(restored.ID)[0]

@@ -20,6 +20,9 @@ type NewProjectRestore struct {
 	ExternalNetwork string     `json:"external_network,omitempty"` // a name or ID, for gateways and floating IPs
 	Before          *time.Time `json:"before,omitempty"`           // leaves out later backups
 
+	// Confirm says that the originals are off. A real restore from a read-only target needs it.
+	Confirm bool `json:"confirm,omitempty"`
+
 	Networks map[string]string `json:"networks,omitempty"` // from saved names or IDs to those here
 }
 
@@ -103,6 +106,10 @@ func (c *backupCall) planProjectRestore(target *cluster.BackupTarget, asked *New
 	req = &restore.ProjectRequest{As: asked.As, Drill: asked.Drill, By: c.by(c.r), Silent: c.silentNodes()}
 	if req.Backups, err = c.backupsOfProject(target, asked); err != nil {
 		return nil, err
+	}
+	if target.ReadOnly && !asked.Drill && !asked.Confirm {
+		return nil, cluster.Errorf(cluster.Conflict, "Servers that still run in the cluster that writes to %s would run twice. "+
+			"Confirm that they are off, or restore as a drill.", target.Name)
 	}
 	req.By.User = cmp.Or(req.By.User, socketUser)
 	if asked.ExternalNetwork != "" {

@@ -98,6 +98,9 @@ type BackupTargetRequest struct {
 	ObjectLock         *bool  `json:"object_lock,omitempty"`
 	BandwidthLimit     *int64 `json:"bandwidth_limit,omitempty"`
 	IgnoreTakeovers    *bool  `json:"ignore_takeovers,omitempty"`
+
+	// SkipTakeoverCheck starts the servers that wait after an outage until this target has been read.
+	SkipTakeoverCheck bool `json:"skip_takeover_check,omitempty"`
 }
 
 type backupTargetBody struct {
@@ -313,6 +316,11 @@ func (c *backupCall) updateTarget() (any, error) {
 		return nil, cluster.Errorf(cluster.Invalid, "One target is always the default. Make another target the default instead.")
 	case req.ReadOnly && (!old.ReadOnly || req.Adopt):
 		return nil, cluster.Errorf(cluster.Invalid, "Only a new target can be made read-only. Remove this one and add it again.")
+	}
+	if u := old.Unread; req.SkipTakeoverCheck && u.Index != 0 && !u.Overdue {
+		if c.view, err = c.commitStep(&cluster.EndTakeoverWait{Target: old.ID, Index: u.Index, Overdue: true}); err != nil {
+			return nil, err
+		}
 	}
 	op := &cluster.UpdateBackupTarget{ID: old.ID, Name: req.Name, Default: req.Default != nil && *req.Default, Dir: req.Dir}
 	if op.S3, err = req.S3.over(old.S3); err == nil {

@@ -1,6 +1,10 @@
 package clusterapi
 
-import "github.com/kilonova/kilonova/cluster"
+import (
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+)
 
 const checkStandby = "standby"
 
@@ -31,8 +35,12 @@ func (r *statusReport) checkForks() {
 			r.add(checkStandby, levelProblem, show, "The target %s of another site has not been read since this cluster was down. "+
 				"Servers that were activated there may run twice.", t.Name)
 		case t.Unread.Index != 0:
-			r.add(checkStandby, levelGap, show, "Servers that have backups wait for up to 2 minutes, until the target %s shows that "+
-				"another site has not taken them over.", t.Name)
+			level := levelGap
+			if r.now.Sub(t.Unread.Since.Std()) > usualTakeoverCheck {
+				level = levelProblem
+			}
+			r.add(checkStandby, level, "kilonova backup target set "+argument(t.Name, t.ID)+" --skip-takeover-check",
+				"Servers that have backups wait until the target %s shows that another site has not taken them over.", t.Name)
 		}
 	}
 	const ways = "Both keep their data. Run `kilonova standby reclaim` at the site whose data is to count, or " +
@@ -83,3 +91,6 @@ func (r *statusReport) checkStandbys() {
 		}
 	}
 }
+
+// usualTakeoverCheck is how long after an outage another site's target may stay unread without being a problem.
+const usualTakeoverCheck = 2 * time.Minute

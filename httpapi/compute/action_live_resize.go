@@ -37,5 +37,11 @@ func liveResizeServer(c *call, in *cluster.Instance, raw json.RawMessage) error 
 	if err := c.checkFlavorRoot(in, f); err != nil {
 		return err
 	}
+	if c.CheckGrowth != nil && c.first() {
+		growth := cluster.Resources{VCPUs: f.VCPUs - in.Spec.Flavor.VCPUs, MemoryMiB: f.MemoryMiB - in.Spec.Flavor.MemoryMiB}
+		if err := c.CheckGrowth(in, growth); err != nil {
+			return err
+		}
+	}
 	return c.accept(&cluster.BeginLiveResize{ID: in.ID, By: c.by(), Flavor: *f.Clone()})
 }

@@ -99,7 +99,7 @@ func (c *call) rebuild(in *cluster.Instance, body *rebuildBody) (*cluster.Rebuil
 	}
 	if body.Metadata != nil {
 		c.keepReservedKeys(in.Spec.Metadata, *body.Metadata)
-		if err := c.checkPowerSettings(in.Spec.Metadata, *body.Metadata); err != nil {
+		if err := c.checkOwnKeys(in.Spec.Metadata, *body.Metadata); err != nil {
 			return nil, err
 		}
 		if limit := c.metadataLimit(); limit >= 0 && int64(len(*body.Metadata)) > limit {

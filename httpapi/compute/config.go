@@ -52,6 +52,9 @@ type Config struct {
 	// Place fills in the nodes and explanations of a dry run, and reserves nothing. nil: no node is looked for.
 	Place func(*cluster.View, *cluster.CreateInstances)
 
+	// CheckGrowth refuses a live resize that would use the failover reserve. nil: there is none.
+	CheckGrowth func(in *cluster.Instance, growth cluster.Resources) error
+
 	// DeferredDelete is how long a deleted server may be restored, as Nova's reclaim_instance_interval; 0: not at all.
 	DeferredDelete time.Duration
 

@@ -252,4 +252,10 @@ func TestDelete_DeferredCanBeRestored(t *testing.T) {
 	if in := l.instance(id); in.Wanted != cluster.WantDeleted {
 		t.Errorf("wanted is %s", in.Wanted)
 	}
+
+	shelved := l.server("demo", "shelved", nil) // The bin cannot keep it, so only a forced deletion erases it.
+	l.act("demo", "", shelved, object{"shelve": nil}).want(202)
+	l.carryOn(shelved, nil)
+	l.do("demo", "", "DELETE", "/servers/"+string(shelved), nil).fails(409, "cannot keep the shelved server")
+	l.act("demo", "", shelved, object{"forceDelete": nil}).want(202)
 }

@@ -98,7 +98,7 @@ func (o *order) describe() error {
 	if limit := o.metadataLimit(); limit >= 0 && int64(len(w.Metadata)) > limit {
 		return tooMuchMetadata(limit)
 	}
-	if err := o.checkPowerSettings(nil, w.Metadata); err != nil {
+	if err := o.checkOwnKeys(nil, w.Metadata); err != nil {
 		return err
 	}
 	o.spec = cluster.Spec{Name: w.Name, Description: w.Description, Metadata: w.Metadata, Tags: sortedTags(w.Tags),

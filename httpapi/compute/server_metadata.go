@@ -143,7 +143,7 @@ func (c *call) changeMetadata(action string, change func(map[string]string) erro
 		if limit := c.metadataLimit(); limit >= 0 && int64(len(m)) > limit && len(m) > len(in.Spec.Metadata) {
 			return nil, tooMuchMetadata(limit)
 		}
-		if err := c.checkPowerSettings(in.Spec.Metadata, m); err != nil {
+		if err := c.checkOwnKeys(in.Spec.Metadata, m); err != nil {
 			return nil, err
 		}
 		spec := in.Spec

@@ -90,6 +90,9 @@ func (c *call) destroy(reclaim cluster.Time) error {
 	if !in.InRecycleBin() && recyclebin.Declines(c.View, in.Project) { // One that is in the bin keeps its deadline.
 		reclaim = 0
 	}
+	if reclaim != 0 && in.Status.VM == cluster.VMOffloaded && in.Wanted != cluster.WantDeleted {
+		return conflict("The recycle bin cannot keep the shelved server %s. Unshelve it first, or force its deletion, which erases it at once.", in.ID)
+	}
 	_, err = c.Change(&cluster.DeleteInstance{ID: in.ID, Request: c.Caller.RequestID, User: c.Caller.User.ID, Project: c.Caller.ProjectID(),
 		Reclaim: reclaim})
 	return err

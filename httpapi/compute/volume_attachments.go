@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/failover"
 	"github.com/kilonova/kilonova/httpapi/internal/osapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/schema"
@@ -150,7 +151,7 @@ func (c *call) attachVolume() error {
 	if v.Traits.Multiattach && c.Version < 60 {
 		return bad("Multiattach volumes are only supported starting with compute API version 2.60.")
 	}
-	if err := c.replicable(&in.Spec, v); err != nil && c.first() {
+	if err := failover.CheckAttachment(c.View, in, v); err != nil && c.first() {
 		return err
 	}
 	if err := refuseBadSectors(v.ImageMetadata, in.Spec.DeviceModels().DiskBus); err != nil {

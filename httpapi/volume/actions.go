@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/failover"
 	"github.com/kilonova/kilonova/httpapi/internal/osapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/schema"
@@ -177,6 +178,9 @@ func (c *call) attach(v *cluster.Volume, raw json.RawMessage) error {
 		return err
 	}
 	in, err := c.instance(orEmpty(body.Instance))
+	if err == nil {
+		err = failover.CheckAttachment(c.View, in, v)
+	}
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/internal/failover"
 	"github.com/kilonova/kilonova/httpapi/internal/osapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/schema"
@@ -139,6 +140,9 @@ func (c *call) createAttachment() error {
 		return err
 	}
 	in, err := c.instance(orEmpty(body.Attachment.Instance))
+	if err == nil {
+		err = failover.CheckAttachment(c.View, in, v)
+	}
 	if err != nil {
 		return err
 	}

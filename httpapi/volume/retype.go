@@ -61,6 +61,11 @@ func (c *call) retype(v *cluster.Volume, raw json.RawMessage) error {
 			ID: rest.NewUUID(), Disks: []string{string(v.ID)}, Pool: t.Backend().Name(), Type: t.ID, User: c.Caller.User.ID,
 		}, http.StatusAccepted)
 	}
+	for n := range c.View.SnapshotsOf(v.ID) {
+		if t.Encrypted() && !v.Traits.Encrypted {
+			return bad("Invalid volume: its snapshot %s would keep its data in plain text. Delete its snapshots first.", n.ID)
+		}
+	}
 	op := &cluster.RetypeVolume{ID: v.ID, Type: t.ID}
 	if t.Encrypted() {
 		op.Secret = osapi.NewPassphrase()

@@ -1,6 +1,8 @@
 package volume_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -29,5 +31,16 @@ func TestRetype_WithMigration(t *testing.T) {
 	got := show()
 	if got["volume_type"] != "shared-encrypted" || got["encrypted"] != true || got["migration_status"] != "success" || got[host] == before[host] {
 		t.Errorf("the volume was %v and is %v", before, got)
+	}
+}
+
+// A snapshot would keep the data of a volume that is being encrypted readable.
+func TestRetype_EncryptsNoVolumeWithSnapshots(t *testing.T) {
+	s := newSite(t)
+	v := s.get(202, "demo", "POST /volumes", `{"volume": {"size": 1}}`)["volume"].(map[string]any)["id"].(string)
+	s.get(202, "demo", "POST /snapshots", `{"snapshot": {"volume_id": "`+v+`"}}`)
+	got := s.get(400, "demo", "POST /volumes/"+v+"/action", `{"os-retype": {"new_type": "shared-encrypted", "migration_policy": "on-demand"}}`)
+	if !strings.Contains(fmt.Sprint(got), "plain text") {
+		t.Errorf("the refusal is %v", got)
 	}
 }

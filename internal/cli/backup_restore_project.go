@@ -43,6 +43,7 @@ with "kilonova backup end-drill".`
 	f := cmd.Flags()
 	f.StringVar(&r.target, "target", "", "target that has the backups")
 	f.BoolVar(&r.req.Drill, "drill", false, "restore on isolated networks, without gateways and floating IPs")
+	f.BoolVarP(&r.req.Confirm, "yes", "y", false, "confirm that the servers are off in the cluster that writes to a read-only target")
 	f.StringVar(&r.req.As, "as", "", "name of a new project to restore into (default: the saved name)")
 	r.mapping.addFlags(cmd)
 	f.StringVar(&r.before, "before", "", "use only backups from before this local time, such as 2026-12-24 or '2026-12-24 18:00'")
@@ -78,6 +79,12 @@ func (r *projectRestoreFlags) run(cmd *cobra.Command, l *clusterClient, args []s
 	}
 	if r.req.Networks, err = r.mapping.networks(); err != nil {
 		return err
+	}
+	if target, err := targetResource.find(cmd.Context(), l.get, r.target); err == nil && target.ReadOnly && !r.req.Drill { // The request reports an error.
+		if err := confirmOff(cmd, l, r.req.Confirm, "the other site"); err != nil {
+			return err
+		}
+		r.req.Confirm = true
 	}
 	var result clusterapi.ProjectRestore
 	started := map[string]bool{} // The servers of an earlier run may be doing anything by now.

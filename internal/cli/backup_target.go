@@ -92,6 +92,8 @@ type targetFlags struct {
 	bandwidth                  bandwidth
 	objectLock                 bool
 	forCopiesOf                string
+
+	skipTakeoverCheck bool
 }
 
 // verifyInterval is the value of --verify-every: a number of days, or 0 for off.
@@ -142,6 +144,9 @@ func (t *targetFlags) add(cmd *cobra.Command) {
 	f.Var(&t.keepDeleted, "keep-deleted", "let deleted and expired backups be recovered for this long, or off (default: only deleted ones, for 7d)")
 	f.BoolVar(&t.objectLock, "object-lock", false, "lock protected backups with the bucket's Object Lock, which nobody can undo")
 	f.BoolVar(&t.ignoreTakeovers, "ignore-takeovers", false, "keep servers running although the cluster that writes to the target claims to have taken them over")
+	if cmd.Name() == "set" {
+		f.BoolVar(&t.skipTakeoverCheck, "skip-takeover-check", false, "start the servers that wait after an outage; you confirm that the other site does not run them")
+	}
 	f.Var(&t.bandwidth, "bandwidth", "limit each node's backups, copies and verifications, such as 50MiB/s or 200Mbit/s, or off")
 }
 
@@ -150,6 +155,7 @@ func (t *targetFlags) request(cmd *cobra.Command, l *clusterClient, name string)
 	req = clusterapi.BackupTargetRequest{Name: name, Dir: t.dir, Adopt: t.adopt, ReadOnly: t.readOnly, ForCopiesOf: t.forCopiesOf}
 	req.KeepDeletedSeconds, req.ObjectLock = ifGiven(cmd, "keep-deleted", int64(t.keepDeleted)), ifGiven(cmd, "object-lock", t.objectLock)
 	req.BandwidthLimit, req.IgnoreTakeovers = ifGiven(cmd, "bandwidth", int64(t.bandwidth)), ifGiven(cmd, "ignore-takeovers", t.ignoreTakeovers)
+	req.SkipTakeoverCheck = t.skipTakeoverCheck
 	if cmd.Flags().Changed("verify-every") {
 		req.VerifyDays = new(int(t.verifyEvery))
 	}

@@ -263,8 +263,8 @@ func (b *importBatch) chooseNetworks(ctx context.Context) error {
 		return err
 	}
 	owners := map[string]string{} // of the MAC addresses on each network
+	first := map[string]string{}  // by network, the source network of the first NIC that gets it
 	for _, p := range b.pending() {
-		first := map[string]int{} // by network, the first NIC that gets it
 		for i, nic := range p.NICs {
 			given := cmp.Or(mappedNetwork(mapped, p.NetworkNames(nic)), b.flags.network)
 			n, found := defaultNetwork(all, p.NetworkNames(nic), b.projectID())
@@ -279,10 +279,13 @@ func (b *importBatch) chooseNetworks(ctx context.Context) error {
 				p.Refuse("NIC %d is on the network %q. Choose one for it with --network-map or --network.", i+1, nic.Network)
 				continue
 			}
-			if other, shared := first[n.ID]; !shared {
-				first[n.ID] = i
-			} else if p.NICs[other].Network != nic.Network {
-				p.Warn("NICs %d and %d were on different networks, and both get %s. Give --network-map to keep them apart.", other+1, i+1, n.Name)
+			switch other, shared := first[n.ID]; {
+			case !shared:
+				first[n.ID] = nic.Network
+			case other != nic.Network && given == "":
+				p.Refuse("NIC %d was on %q, and would join the machines of %q on %s. Choose a network for each with --network-map.", i+1, nic.Network, other, n.Name)
+			case other != nic.Network:
+				p.Warn("NIC %d was on %q, and gets %s like the NICs of %q. Give --network-map to keep them apart.", i+1, nic.Network, n.Name, other)
 			}
 			if mapped[nic.Network] == "" && len(p.NetworkNames(nic)) > 1 && (mapped[nic.ShortNetwork] != "" || given == "" && n.Name == nic.ShortNetwork) {
 				p.Warn("NIC %d was on %q, and gets %s like all networks of %q. Map their full names to keep them apart.", i+1, nic.Network, n.Name, nic.ShortNetwork)

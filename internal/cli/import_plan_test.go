@@ -108,11 +108,10 @@ func TestCLI_ImportsLargeSectors(t *testing.T) {
 	c.must("server devices nas --disk-bus scsi")
 }
 
-// Two port groups of one switch get one network only with a warning, also if they are imported one by one.
+// Two port groups of one switch get one network only if the user chooses that, and with a warning, also if they are imported one by one.
 func TestCLI_ImportKeepsNetworksApart(t *testing.T) {
 	dir, c := t.TempDir(), startNode(t)
 	c.furnish()
-	c.must("network create inside")
 	for name, groups := range map[string][]string{"firewall": {"dmz", "office"}, "web": {"dmz"}} {
 		text := "<domain><name>" + name + "</name><memory>131072</memory><devices><disk><source file='" + name + "'/><target dev='vda' bus='virtio'/></disk>"
 		for _, group := range groups {
@@ -123,6 +122,10 @@ func TestCLI_ImportKeepsNetworksApart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	if out, _, _ := c.run("import", "plan", dir+"/firewall.xml"); !strings.Contains(out, "would join the machines of") {
+		t.Errorf("with one network and no choice, the plan says %s", out)
+	}
+	c.must("network create inside")
 	for arguments, warns := range map[string]bool{
 		"@firewall.xml --network lan": true,
 		"@firewall.xml --network-map ovs/dmz=lan --network-map ovs/office=inside": false,

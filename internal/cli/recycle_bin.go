@@ -142,6 +142,14 @@ func newEraseDeletedCommand(f *cloudFlags) *cobra.Command {
 	return cmd
 }
 
+// deleteServer deletes a server, or with force erases it at once.
+func deleteServer(ctx context.Context, c *cloud, id string, force bool) error {
+	if force {
+		return service(c.compute).call(ctx, http.MethodPost, "servers/"+id+"/action", attributes{"forceDelete": nil}, "", nil)
+	}
+	return serverResource.delete(ctx, c, id)
+}
+
 // sayIfKept tells how to undo a deletion. It says nothing if the server is not in the recycle bin, or
 // if that cannot be read.
 func (c *cloud) sayIfKept(ctx context.Context, s servers.Server) {

@@ -245,11 +245,12 @@ func (c *cloud) showServer(ctx context.Context, s servers.Server) error {
 func newServerDeleteCommand(f *cloudFlags) *cobra.Command {
 	var w waitFlags
 	var q confirmation
+	var force bool
 	cmd := serverResource.commandForEach(f, "delete", "Delete servers, by name or ID", func(ctx context.Context, c *cloud, found servers.Server, arg string) error {
 		if err := q.ifRunning(c, "Delete it and its local disks?")(found); err != nil {
 			return err
 		}
-		if err := c.started("delete", found, serverResource.delete(ctx, c, found.ID)); err != nil {
+		if err := c.started("delete", found, deleteServer(ctx, c, found.ID, force)); err != nil {
 			return err
 		}
 		if c.sayIfKept(ctx, found); !w.wait {
@@ -272,6 +273,7 @@ func newServerDeleteCommand(f *cloudFlags) *cobra.Command {
 		}
 		return c.awaitRelease(ctx, found, w.limit)
 	})
+	cmd.Flags().BoolVar(&force, "force", false, "erase the servers at once, and do not keep them in the recycle bin")
 	q.add(cmd)
 	w.add(cmd)
 	return cmd

@@ -344,6 +344,24 @@ func (c *Chooser) withinReserve(view *cluster.View, requests []placement.Request
 	}
 }
 
+// CheckGrowth refuses to let a running instance take capacity on its node that the reserve needs.
+func (c *Chooser) CheckGrowth(in *cluster.Instance, growth cluster.Resources) error {
+	c.hint()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := c.reserve
+	if r.follow(c.refresh()); r.nodes == 0 || !c.index.Claim(in.Node, growth) {
+		return nil
+	}
+	r.touch(in.Node)
+	fits := r.enough() && !r.crowded(in.Node)
+	c.index.Release(in.Node, growth)
+	if r.touch(in.Node); fits {
+		return nil
+	}
+	return cluster.Errorf(cluster.Conflict, "The server cannot grow: %s.", r.refusal(cluster.Explanation{}).Reasons[0])
+}
+
 // Reserve tells how many nodes' loss room is kept for, and whether there is that room now.
 func (c *Chooser) Reserve() (nodes int, kept bool) {
 	c.hint()

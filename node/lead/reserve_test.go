@@ -236,3 +236,22 @@ func TestDryRun_LeavesTheChooserAsItWas(t *testing.T) {
 		t.Errorf("%d servers fit in the dry run and %d afterwards, want 3", tried, placed)
 	}
 }
+
+// HA guests fill all but the reserve. None of them can then grow while it runs.
+func TestCheckGrowth_LeavesTheReserve(t *testing.T) {
+	s, c := reserving(t, 3, 1)
+	boots(t, s, c, "first", 1, true)
+	in, _ := s.View().Instance("first")
+	if err := c.CheckGrowth(in, cluster.Resources{VCPUs: 1}); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 24 {
+		boots(t, s, c, fmt.Sprint("ha", i), 1, true)
+	}
+	if err := c.CheckGrowth(in, cluster.Resources{VCPUs: 3}); err == nil || !strings.Contains(err.Error(), "reserved for failover") {
+		t.Errorf("growth into the reserve gives %v", err)
+	}
+	if _, kept := c.Reserve(); !kept {
+		t.Error("the check has left a claim")
+	}
+}

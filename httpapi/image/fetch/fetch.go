@@ -76,6 +76,9 @@ func New(inside []netip.Prefix, ours func(netip.Addr) bool) *Client {
 			if len(via) > maxRedirects {
 				return Refusal("it redirects too often")
 			}
+			if via[0].URL.Scheme == "https" && r.URL.Scheme != "https" {
+				return Refusal("it redirects from HTTPS to an address that nothing authenticates")
+			}
 			return check(r.URL)
 		},
 	}

@@ -126,3 +126,16 @@ func TestOpen_GivesTheFile(t *testing.T) {
 		}
 	}
 }
+
+// TLS is all that authenticates a download, so a redirect must not leave it.
+func TestOpen_FollowsNoRedirectFromHTTPSToHTTP(t *testing.T) {
+	plain := serve(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "forged") })
+	secure := httptest.NewTLSServer(http.RedirectHandler(plain.URL, http.StatusFound))
+	defer secure.Close()
+	c := New(prefixes("127.0.0.0/8"), nobody)
+	c.http.Transport.(*http.Transport).TLSClientConfig = secure.Client().Transport.(*http.Transport).TLSClientConfig
+	var refusal Refusal
+	if _, _, err := c.Open(t.Context(), secure.URL); !errors.As(err, &refusal) || plain.asked > 0 {
+		t.Errorf("the plain server was asked %d times: %v", plain.asked, err)
+	}
+}

@@ -44,6 +44,15 @@ func obstacle(view *cluster.View, volumes []*cluster.Volume) string {
 	return "no two hosts have all the pools of its disks"
 }
 
+// CheckAttachment refuses a volume that would leave a server without the replica that it asks for.
+func CheckAttachment(view *cluster.View, in *cluster.Instance, v *cluster.Volume) error {
+	_, attached := v.AttachmentTo(in.ID)
+	if why := view.Unreplicable(v); why != "" && !attached && !v.Backend().ClusterWide() && (in.Spec.AsksReplica() || view.AsksReplica(in)) {
+		return cluster.Errorf(cluster.Invalid, "The server cannot have a replica (%s): one of its volumes %s.", cluster.KeyReplicas, why)
+	}
+	return nil
+}
+
 // Disable turns HA off, also if the flavor asks for it. A replica stays.
 func Disable(spec *cluster.Spec) {
 	if Set(spec, cluster.KeyHA, ""); asksHA(spec) {

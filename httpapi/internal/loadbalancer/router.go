@@ -222,17 +222,14 @@ func versions(w http.ResponseWriter, r *http.Request) {
 const ownProvider = "kilonova"
 
 // providers are the names that a load balancer's provider can have. Clients send Octavia's names by
-// default, and all of them mean the same here.
-var providers = []string{ownProvider, "amphora", "amphorav2", "haproxy", "octavia", "ovn"}
+// default, and all of them mean the same here. "ovn" is not among them: its clients expect members to
+// see the client's address, and would restrict nobody.
+var providers = []string{ownProvider, "amphora", "amphorav2", "haproxy", "octavia"}
 
 func listProviders(c *call) (object, error) {
 	list := []object{{"name": ownProvider, "description": "Load balancing on a node, in its kernel or with HAProxy."}}
 	for _, name := range providers[1:] {
-		description := "Another name for the provider " + ownProvider + "."
-		if name == "ovn" {
-			description += " Unlike OVN, it does not keep the client's address: members see the virtual IP."
-		}
-		list = append(list, object{"name": name, "description": description})
+		list = append(list, object{"name": name, "description": "Another name for the provider " + ownProvider + "."})
 	}
 	return c.list("providers", list)
 }

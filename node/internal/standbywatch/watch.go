@@ -1,7 +1,6 @@
 package standbywatch
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -33,7 +32,6 @@ type Watcher struct {
 	Try func(*cluster.View, *cluster.Standby) []cluster.StandbyProblem
 
 	standbys atomic.Pointer[map[string]watched] // by ID; nil unless Run is running
-	outages  map[uint64]time.Time               // when this leader first saw each, by its index
 }
 
 // watched is what the last pass knew of a standby.
@@ -51,7 +49,6 @@ func (w *Watcher) Run(ctx context.Context) {
 	defer w.standbys.Store(nil)
 	for before := map[string]watched{}; backoff.Sleep(ctx, passEvery); {
 		view, _ := w.Cluster.Latest()
-		w.endOverdueWaits(ctx, view)
 		after := map[string]watched{}
 		for sb := range view.Standbys() {
 			if sb.Activated != 0 {
@@ -65,20 +62,6 @@ func (w *Watcher) Run(ctx context.Context) {
 		}
 		w.standbys.Store(&after)
 		before = after
-	}
-}
-
-// endOverdueWaits lets servers start that have waited too long for another site's target. It measures that
-// itself, because the hosts' clocks may still be set after an outage.
-func (w *Watcher) endOverdueWaits(ctx context.Context, view *cluster.View) {
-	seen := w.outages
-	w.outages = map[uint64]time.Time{}
-	for t := range view.BackupTargets() {
-		if u := t.Unread; u.Index != 0 && !u.Overdue {
-			if w.outages[u.Index] = cmp.Or(seen[u.Index], time.Now()); time.Since(w.outages[u.Index]) >= cluster.TakeoverWait-passEvery {
-				_ = loop.Propose(ctx, w.Cluster, &cluster.EndTakeoverWait{Target: t.ID, Index: u.Index, Overdue: true}) // The next pass repeats it.
-			}
-		}
 	}
 }
 

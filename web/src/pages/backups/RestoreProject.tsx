@@ -45,6 +45,7 @@ export function RestoreProjectDialog({ target, drillOf }: { target: ApiObject; d
       project: drillOf?.id ?? v.text("project"),
       as: v.optional("as"),
       drill,
+      confirm: !drill && v.checked("confirm"),
       ...(drill ? {} : networksOf(v)),
       before: before && new Date(before).toISOString(),
     };
@@ -98,6 +99,7 @@ export function RestoreProjectDialog({ target, drillOf }: { target: ApiObject; d
         hint={`Optional. The default is the former name${drill ? " followed by -drill" : ""}.`}
       />
       {!drill && <NetworkFields />}
+      {!drill && <CheckField name="confirm" label="The original servers are off" required />}
       <TextField
         label="Only backups before"
         name="before"

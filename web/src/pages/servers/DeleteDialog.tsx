@@ -79,7 +79,11 @@ export function DeleteDialog(props: Props) {
   );
 }
 
-const deleteServer = ({ id }: Listed) => api.delete(serverPath(id));
+/** The recycle bin cannot keep a shelved server, and the dialog has said so. */
+const deleteServer = ({ id, status }: Listed) =>
+  status === "SHELVED_OFFLOADED"
+    ? api.post(`${serverPath(id)}/action`, { forceDelete: null })
+    : api.delete(serverPath(id));
 
 /** forceDelete would also erase a server that has left the recycle bin, so its status is read again. */
 async function eraseServer({ id }: Listed) {
