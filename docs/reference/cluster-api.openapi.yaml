@@ -2780,6 +2780,61 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Look up the names of objects
       x-access: reader
+  /network-grants:
+    get:
+      externalDocs:
+        url: cluster-api.md#network-grants
+      operationId: getNetworkGrants
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  network_grants:
+                    items:
+                      $ref: '#/components/schemas/NetworkGrant'
+                    type: array
+                required:
+                  - network_grants
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List the network grants
+      x-access: administrator
+  /network-grants/revoke-kept:
+    post:
+      externalDocs:
+        url: cluster-api.md#network-grants
+      operationId: postNetworkGrantsRevokeKept
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/revokeRequest'
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  revoked:
+                    format: int64
+                    type: integer
+                required:
+                  - revoked
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Revoke the grants that an upgrade has kept
+      x-access: administrator
   /nodes:
     get:
       externalDocs:
@@ -6294,6 +6349,8 @@ components:
         shared:
           description: Another cluster gets the recovery key, so the target never holds this cluster's state, even if root adds it. Only POST sets it.
           type: boolean
+        skip_takeover_check:
+          type: boolean
         verify_days:
           format: int64
           type: integer
@@ -8143,6 +8200,27 @@ components:
         - name
         - count
       type: object
+    NetworkGrant:
+      properties:
+        kept:
+          type: boolean
+        kind:
+          type: string
+        object:
+          $ref: '#/components/schemas/Ref'
+        project:
+          $ref: '#/components/schemas/Ref'
+        server:
+          $ref: '#/components/schemas/Ref'
+        type:
+          type: string
+      required:
+        - kind
+        - kept
+        - type
+        - object
+        - project
+      type: object
     NewBMC:
       properties:
         address:
@@ -8286,6 +8364,8 @@ components:
         before:
           format: date-time
           type: string
+        confirm:
+          type: boolean
         drill:
           type: boolean
         external_network:
@@ -11229,6 +11309,15 @@ components:
         - volumes
         - images
         - loss
+      type: object
+    revokeRequest:
+      properties:
+        kinds:
+          items:
+            type: string
+          type: array
+      required:
+        - kinds
       type: object
   securitySchemes:
     token:

@@ -74,24 +74,16 @@
     <controller type="pci" model="pcie-root-port"></controller>
     <controller type="pci" model="pcie-root-port"></controller>
     <controller type="pci" model="pcie-root-port"></controller>
-    <interface type="bridge">
+    <interface type="ethernet">
       <mac address="fa:16:3e:00:00:01"></mac>
-      <source bridge="br0"></source>
-      <target dev="tap68f096f7-81"></target>
+      <target dev="knt0" managed="no"></target>
       <model type="virtio"></model>
-      <filterref filter="kilonova-clean">
-        <parameter name="IPV4" value="192.0.2.10"></parameter>
-        <parameter name="IPV4" value="192.0.2.11"></parameter>
-        <parameter name="IPV6" value="fe80::f816:3eff:fe00:1"></parameter>
-        <parameter name="IPV6" value="2001:db8::10"></parameter>
-      </filterref>
       <mtu size="1450"></mtu>
       <alias name="ua-nic-68f096f7-8155-4cfc-8b87-dedb565cc2eb"></alias>
     </interface>
-    <interface type="bridge">
+    <interface type="ethernet">
       <mac address="fa:16:3e:00:00:02"></mac>
-      <source bridge="br1"></source>
-      <target dev="tap78f096f7-81"></target>
+      <target dev="knt1" managed="no"></target>
       <model type="virtio"></model>
       <alias name="ua-nic-78f096f7-8155-4cfc-8b87-dedb565cc2eb"></alias>
     </interface>
