@@ -12,10 +12,7 @@ func (s networkState) closeNetworkDefaults() {
 		return
 	}
 	s.t.meta.NetworksClosed = true
-	if settings := s.t.chosen(); !settings.NeutronDefaults {
-		settings.Revision, settings.NeutronDefaults = s.t.meta.Index, true
-		s.t.settings = &settings
-	}
+	s.node().useNeutronDefaults()
 	for _, p := range collect(values(&s.t.projects)) {
 		s.keepOpenIngress(p.ID)
 	}

@@ -119,6 +119,14 @@ func (s nodeState) stay(old *Instance, alive bool) {
 	s.instance().saveInstance(in)
 }
 
+// useNeutronDefaults changes the setting without a request, as the upgrade to command set 19 does.
+func (s nodeState) useNeutronDefaults() {
+	if settings := s.t.chosen(); !settings.NeutronDefaults {
+		settings.Revision, settings.NeutronDefaults = s.t.meta.Index, true
+		s.t.settings = &settings
+	}
+}
+
 func (s nodeState) saveSettings(o *PutSettings) ([]string, *Error) {
 	present := s.t.chosen()
 	if o.Settings.Revision != present.Revision {

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/go-chi/chi/v5"
+
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
@@ -21,6 +23,11 @@ type NetworkGrant struct {
 // revokeRequest names the kinds of kept grants to revoke.
 type revokeRequest struct {
 	Kinds []cluster.GrantKind `json:"kinds"` // empty: all
+}
+
+func (s *server) networkGrantRoutes(r chi.Router) {
+	r.Get("/network-grants", handle(s.listNetworkGrants))
+	r.Post("/network-grants/revoke-kept", handle(s.revokeKeptGrants))
 }
 
 func renderGrant(view *cluster.View, g *cluster.NetworkGrant) NetworkGrant {

@@ -231,8 +231,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Put("/settings", handle(s.changeSettings))
 		r.Get("/cpu-models", handle(s.cpuModels))
 		r.Get("/check", handle(s.check))
-		r.Get("/network-grants", handle(s.listNetworkGrants))
-		r.Post("/network-grants/revoke-kept", handle(s.revokeKeptGrants))
+		s.networkGrantRoutes(r)
 		r.Get("/keys", handle(s.listKeys))
 		r.Post("/keys/{keys}/rotate", handle(s.rotateKeys))
 		r.Post("/confirm-restore", handle(s.confirmRestore))
@@ -248,9 +247,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		s.bmcRoutes(r)
 		s.certificateRoutes(r)
 		s.diagnosticRoutes(r)
-		r.Get("/webhooks", handle(s.listWebhooks))
-		r.With(rest.WithBodyLimit(rest.MaxBodyWithCA)).Post("/webhooks", reply(http.StatusCreated, s.createWebhook))
-		r.Delete("/webhooks/{webhook}", handle(s.deleteWebhook))
+		s.webhookRoutes(r)
 		r.Post("/users/{user}/reset-totp", handle(s.resetTOTP))
 		s.joinTokenRoutes(r)
 		r.Get("/instances/{instance}/placement", handle(s.placement))
@@ -259,6 +256,12 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		s.serverAccessRoutes(r)
 	})
 	return r
+}
+
+func (s *server) webhookRoutes(r chi.Router) {
+	r.Get("/webhooks", handle(s.listWebhooks))
+	r.With(rest.WithBodyLimit(rest.MaxBodyWithCA)).Post("/webhooks", reply(http.StatusCreated, s.createWebhook))
+	r.Delete("/webhooks/{webhook}", handle(s.deleteWebhook))
 }
 
 // handle turns what a handler returns into the reply. A nil body is 204.

@@ -279,9 +279,8 @@ func (b *importBatch) chooseNetworks(ctx context.Context) error {
 				p.Refuse("NIC %d is on the network %q. Choose one for it with --network-map or --network.", i+1, nic.Network)
 				continue
 			}
-			switch other, shared := first[n.ID]; {
-			case !shared:
-				first[n.ID] = nic.Network
+			first[n.ID] = cmp.Or(first[n.ID], nic.Network)
+			switch other := first[n.ID]; {
 			case other != nic.Network && given == "":
 				p.Refuse("NIC %d was on %q, and would join the machines of %q on %s. Choose a network for each with --network-map.", i+1, nic.Network, other, n.Name)
 			case other != nic.Network:

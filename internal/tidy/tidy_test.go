@@ -104,7 +104,7 @@ var layers = map[string][]string{
 	"httpapi/clusterapi":     {"cluster", "httpapi/internal/recyclebin", "internal/bmc", "internal/verify", "internal/vmimport", "internal/sparse", "httpapi/rest", "httpapi/internal/listing", "httpapi/internal/osapi", "httpapi/internal/restore", "httpapi/internal/failover", "httpapi/internal/health", "internal/backup/schedule", "internal/backup/s3url", "internal/guestexec"},
 	"httpapi/peer":           {"cluster", "internal/sparse", "internal/guestexec"},
 	"httpapi/consoleproxy":   {"cluster", "httpapi/rest"},
-	"httpapi/volume":         {"cluster", "httpapi/rest", "httpapi/internal/listing", "httpapi/schema", "httpapi/internal/osapi", "httpapi/internal/restore"},
+	"httpapi/volume":         {"cluster", "httpapi/rest", "httpapi/internal/listing", "httpapi/schema", "httpapi/internal/osapi", "httpapi/internal/restore", "httpapi/internal/failover"},
 	"httpapi/internal/osapi": {"cluster", "httpapi/rest", "httpapi/schema"},
 	"node/pki":               {"cluster"},
 	"node/peernet":           {"cluster", "node/pki", "node/internal/links"},

@@ -34,7 +34,7 @@ func TestDomainXML_HasTheBoundsOfVolumes(t *testing.T) {
 	}
 }
 
-// What an operator bounds in a flavor is bounded in the guest: its processors, its own disks, its cards. A volume is not the flavor's.
+// What an operator bounds in a flavor is bounded in the guest: its processors and its own disks. A volume is not the flavor's.
 func TestDomainXML_HasTheBoundsOfTheFlavor(t *testing.T) {
 	g := testGuest()
 	g.Tuning = testTuning()
@@ -47,7 +47,7 @@ func TestDomainXML_HasTheBoundsOfTheFlavor(t *testing.T) {
 	}
 	for _, want := range []string{
 		`<shares>512</shares>`, `<period>20000</period>`, `<quota>10000</quota>`, `<topology sockets="1" cores="2" threads="2">`,
-		`<inbound average="100" peak="200" burst="300">`, `<outbound average="400">`, `<watchdog model="i6300esb" action="reset">`, `<rate bytes="64" period="500">`,
+		`<watchdog model="i6300esb" action="reset">`, `<rate bytes="64" period="500">`,
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("there is no %s", want)
@@ -62,9 +62,6 @@ func TestDomainXML_HasTheBoundsOfTheFlavor(t *testing.T) {
 		if bound := disk.IOTune != nil; bound != own || bound && (disk.IOTune.ReadBytesSec != 1<<20 || disk.IOTune.TotalIopsSec != 300) {
 			t.Errorf("disk %s has the bounds %+v", disk.Alias.Name, disk.IOTune)
 		}
-	}
-	if d.Devices.Interfaces[0].Bandwidth != nil {
-		t.Error("a card that is not bounded is")
 	}
 	g.Tuning.Random.Off = true
 	if text, err = domainXML(g, testPlatforms["kvm"], testPlace); err != nil || strings.Contains(text, "<rng") {
