@@ -7,12 +7,13 @@ import (
 	"slices"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/internal/hostnet/netns"
 )
 
-// Isolate takes the host off a bridge on which the operator has given it no address. Linux gives such
-// a bridge a link-local IPv6 address, and there answers ARP and accepts packets for the addresses of
+// Isolate takes the host off a bridge on which the operator has given it no address or route. Linux gives
+// such a bridge a link-local IPv6 address, and there answers ARP and accepts packets for the addresses of
 // all other interfaces. The IPv4 settings change nothing for an address that the bridge gets later.
 //
 // A neighbour may have learnt the bridge's MAC for another interface's address. announce must correct
@@ -27,6 +28,10 @@ func Isolate(host *netns.Namespace, name string, announce func(netlink.Link, net
 		return a.LinkIndex == bridge.Attrs().Index && (a.IP.To4() != nil || !a.IP.IsLinkLocalUnicast())
 	}) {
 		return err
+	}
+	routes, err := host.RouteList(bridge, netlink.FAMILY_ALL)
+	if err != nil || slices.ContainsFunc(routes, func(r netlink.Route) bool { return r.Protocol != unix.RTPROT_KERNEL }) {
+		return err // The host routes over the bridge without an address.
 	}
 	turnOn := func(path, value string) error {
 		if host.Setting(path) != "0" {

@@ -53,3 +53,17 @@ func TestIsolate_TakesTheHostOffABridgeWithoutAnAddress(t *testing.T) {
 		t.Errorf("the bridge's own address does not answer: %v", err)
 	}
 }
+
+func TestIsolate_LeavesABridgeWithARoute(t *testing.T) {
+	t.Parallel()
+	host := ht.New(t).AddHost().Dir.Host()
+	ht.Configure(t, host, ht.ProviderBridge, netip.MustParsePrefix("fe80::1/64"))
+	bridge := ht.Link(t, host, ht.ProviderBridge)
+	guests, err := netlink.ParseIPNet("2001:db8:7::/64")
+	ht.Must(t, err)
+	ht.Must(t, host.RouteAdd(&netlink.Route{LinkIndex: bridge.Attrs().Index, Dst: guests}))
+	ht.Must(t, provider.Isolate(host, ht.ProviderBridge, func(netlink.Link, netip.Addr) error { return nil }))
+	if left, err := host.AddrList(bridge, netlink.FAMILY_V6); len(left) == 0 || err != nil {
+		t.Errorf("the bridge has lost its address (%v)", err)
+	}
+}

@@ -25,9 +25,9 @@ func (r *renderer) protectHosts(forward *chain) {
 		}
 	}
 	// On a private network, only a router leads to the hosts. A guest may have the same address as one.
-	toHosts := ""
+	toHosts, fromHosts := "", `iifname != "`+spec.GuestLinkPrefix+`*"`
 	if !r.provider {
-		toHosts = `oifname "` + spec.DeviceLinkPrefix + `*" `
+		toHosts, fromHosts = `oifname "`+spec.DeviceLinkPrefix+`*" `, `iifname "`+spec.DeviceLinkPrefix+`*"`
 	}
 	for _, f := range []family{ipv4, ipv6} {
 		addresses, resolvers := r.addSet("nodes_"+f.header, f.addressType), r.addSet("resolvers_"+f.header, f.addressType)
@@ -35,8 +35,11 @@ func (r *renderer) protectHosts(forward *chain) {
 		resolvers.addAll(f, hosts.Resolvers)
 		flow := strings.Join([]string{f.addressType, f.addressType, "inet_service", "inet_service"}, " . ")
 		r.addSet("asked_"+f.header, flow+"; size 65536; flags dynamic, timeout; timeout 3m").unknown = true
-		forward.add(`ether type %s %[1]s saddr @nodes_%[1]s iifname != "%s*" meta l4proto udp `+
-			"update @asked_%[1]s { %[1]s daddr . %[1]s saddr . udp dport . udp sport }", f.header, spec.GuestLinkPrefix)
+		forward.add("ether type %s %[1]s saddr @nodes_%[1]s %s meta l4proto udp "+
+			"update @asked_%[1]s { %[1]s daddr . %[1]s saddr . udp dport . udp sport }", f.header, fromHosts)
+		if !r.provider { // The router would pass a guest's datagram on as if a host had sent it.
+			forward.add("ether type %s %[1]s saddr @nodes_%[1]s %siifname != @reach_hosts meta l4proto udp drop", f.header, toHosts)
+		}
 		forward.add("ether type %s %[1]s daddr @nodes_%[1]s %siifname != @reach_hosts jump to_nodes_%[1]s", f.header, toHosts)
 
 		c := r.chain("to_nodes_" + f.header)

@@ -96,3 +96,27 @@ func TestHostFilter_OnAPrivateNetworkConcernsOnlyRouters(t *testing.T) {
 		t.Error("a host's address is reached through a router")
 	}
 }
+
+// A guest on another host that sends from a host's address does not begin a flow in that host's name.
+func TestHostFilter_OnAPrivateNetworkBelievesOnlyRouters(t *testing.T) {
+	t.Parallel()
+	lab := ht.New(t)
+	here, there := lab.AddHost(), lab.AddHost()
+	n := newTenant(t, 7, here, there)
+	n.hostFilter = spec.HostFilter{Addresses: []netip.Addr{ip4(3)}}
+	guest, other, router := n.guest(here, 1, spec.Guest{}), n.guest(there, 2, spec.Guest{}), n.device(here, 3, false)
+	ht.MustPing(t, guest.ns, ip4(3))
+	ht.MustPing(t, other.ns, ip4(1))
+	ht.Configure(t, other.ns, "lo", netip.PrefixFrom(ip4(3), 32))
+	inGuest := listenUDP(t, guest.ns, netip.AddrPortFrom(ip4(1), 5000))
+	onHost := listenUDP(t, router.ns, netip.AddrPortFrom(ip4(3), 53))
+	if !arrives(t, listenUDP(t, other.ns, netip.AddrPortFrom(ip4(3), 53)), inGuest, ht.Timeout) {
+		t.Fatal("the other guest's datagram does not arrive")
+	}
+	if arrives(t, inGuest, onHost, ht.Silence) {
+		t.Error("the other guest has opened the way to the host")
+	}
+	if !arrives(t, onHost, inGuest, ht.Timeout) || !arrives(t, inGuest, onHost, ht.Timeout) {
+		t.Error("the guest cannot answer a datagram that a router has passed on")
+	}
+}
