@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// This file keeps deleted backups recoverable. They have a table of their own, so that no list, quota
+// This file keeps deleted backups recoverable. They have a table of their own, so that no list, usage
 // or retention sees them, and their manifests stay until their deadline.
 
 // BackupDeleted is the status of a backup that can still be recovered. Only View.DeletedBackup and a
@@ -15,8 +15,8 @@ import (
 const BackupDeleted BackupStatus = "deleted"
 
 // KeepsDeleted returns how long a backup that somebody deletes can be recovered.
-func (p BackupTargetPolicy) KeepsDeleted() time.Duration {
-	if p.KeepDeleted == 0 && !p.KeepNone {
+func (v *View) KeepsDeleted(p BackupTargetPolicy) time.Duration {
+	if p.KeepDeleted == 0 && !p.KeepNone && v.AllKnow(CommandSet19) {
 		return 7 * Day
 	}
 	return p.KeepDeleted
@@ -28,7 +28,7 @@ func (v *View) BackupDeletion(b *Backup, admin bool) *DeleteBackup {
 		return &DeleteBackup{ID: b.ID, ByMember: !admin}
 	}
 	target, _ := lookup(&tablesOf(v).backupTargets, b.Target)
-	return &DeleteBackup{ID: b.ID, Keep: target.Policy.KeepsDeleted()}
+	return &DeleteBackup{ID: b.ID, Keep: v.KeepsDeleted(target.Policy)}
 }
 
 // RecoverBackup undoes the deletion of a backup.

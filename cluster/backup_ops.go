@@ -154,7 +154,7 @@ func (s backupState) beginBackup(o *CreateBackup, withinQuota bool) ([]string, *
 		return nil, Errorf(Conflict, "No backup can be taken until the restore of the cluster is confirmed.")
 	}
 	b.SizeGiB, b.Run.Node, b.Run.Waiting = plan.sizeGiB, plan.Node, plan.wait
-	if err := s.checkBackupQuota(b); err != nil && withinQuota {
+	if err := firstOf(s.checkBackupQuota(b), s.checkDeletedGigabytes(b)); err != nil && withinQuota {
 		return nil, err
 	}
 	if o.Incremental {

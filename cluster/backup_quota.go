@@ -67,3 +67,22 @@ func (s backupState) checkBackupGigabytes(p ProjectID, more int64) *Error {
 	}
 	return nil
 }
+
+// checkDeletedGigabytes refuses a manual backup while the project's deleted ones exceed its quota by
+// themselves. They are not charged, so a member could otherwise fill a target by creating and deleting.
+func (s backupState) checkDeletedGigabytes(b *Backup) *Error {
+	if !b.charged() || b.Schedule != "" || !s.t.allKnow(CommandSet19) {
+		return nil
+	}
+	var kept int64
+	for deleted := range values(&s.t.deletedBackups) {
+		if deleted.Project == b.Project && deleted.Schedule == "" {
+			kept += deleted.SizeGiB
+		}
+	}
+	if kept > 0 && s.quota().exceeds(b.Project, QuotaBackupGigabytes, 0, kept) {
+		return Errorf(OverQuota, "The project's deleted backups still take %dG, which is more than its quota of %dG. "+
+			"Wait until they expire, or ask an administrator to purge them.", kept, s.quota().limit(b.Project, QuotaBackupGigabytes))
+	}
+	return nil
+}

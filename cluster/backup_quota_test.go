@@ -118,3 +118,14 @@ func TestBackupFault_OmitsTheTargetsLocation(t *testing.T) {
 		}
 	}
 }
+
+func TestBackupQuota_LimitsWhatDeletedBackupsTake(t *testing.T) {
+	w := withScheduledVolume(t)
+	w.limit(QuotaBackupGigabytes, 1)
+	for _, id := range []BackupID{"one", "two"} {
+		w.takeBackup(&CreateBackup{ID: id, Volume: "v"})
+		w.do(&DeleteBackup{ID: id, Keep: Day})
+	}
+	w.refused(OverQuota, &CreateBackup{ID: "three", Volume: "v"})
+	w.do(&RecoverBackup{ID: "two"})
+}

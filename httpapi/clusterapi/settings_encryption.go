@@ -77,7 +77,11 @@ func (s *Settings) changeEncryption(view *cluster.View, next *cluster.TunnelSett
 		if next.Encrypt, err = usertext.Bool(s.TunnelEncryption); err != nil {
 			return cluster.Errorf(cluster.Invalid, "tunnel_encryption is %.40q: want on or off", s.TunnelEncryption)
 		}
-		next.Plain = !next.Encrypt && view.AllKnow(cluster.CommandSet19)
+		upgraded := view.AllKnow(cluster.CommandSet19)
+		if !next.Encrypt && !present.Encrypt && !upgraded {
+			return cluster.Errorf(cluster.Conflict, "The tunnels are not encrypted, but that cannot be stored as your choice until all nodes are upgraded.")
+		}
+		next.Plain = !next.Encrypt && upgraded
 	}
 	if s.TunnelKeyLifetime != "" {
 		if next.KeyLifetime, err = time.ParseDuration(s.TunnelKeyLifetime); err != nil || next.KeyLifetime < cluster.MinTunnelKeyLifetime {

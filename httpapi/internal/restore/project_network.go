@@ -2,6 +2,7 @@ package restore
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -77,14 +78,18 @@ func (r *projectRestore) ensureRules(saved *cluster.SecurityGroup) error {
 		}
 	}
 	for _, present := range r.view.SecurityGroupRules(g) {
-		if i := slices.IndexFunc(missing, func(m cluster.SecurityGroupRule) bool { return m.ID == present.ID }); i >= 0 {
+		if i := slices.IndexFunc(missing, func(m cluster.SecurityGroupRule) bool {
+			return m.ID == present.ID && m.RemoteGroup == present.RemoteGroup // An open default group has the IDs of a closed one.
+		}); i >= 0 {
 			missing = slices.Delete(missing, i, i+1)
 		} else if err := r.do(&cluster.DeleteSecurityGroupRule{Project: r.project, ID: present.ID}); err != nil {
 			return err
 		}
 	}
 	for _, rule := range missing {
-		if err := r.do(&cluster.CreateSecurityGroupRule{Project: r.project, Rule: rule}); err != nil {
+		// The upgrade to 0.7.0 can make an initial rule equal to one that a user had added.
+		err := r.do(&cluster.CreateSecurityGroupRule{Project: r.project, Rule: rule})
+		if e, ok := errors.AsType[*cluster.Error](err); err != nil && (!ok || e.Reason != "SecurityGroupRuleExists") {
 			return err
 		}
 	}
