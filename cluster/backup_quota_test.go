@@ -126,6 +126,6 @@ func TestBackupQuota_LimitsWhatDeletedBackupsTake(t *testing.T) {
 		w.takeBackup(&CreateBackup{ID: id, Volume: "v"})
 		w.do(&DeleteBackup{ID: id, Keep: Day})
 	}
-	w.refused(OverQuota, &CreateBackup{ID: "three", Volume: "v"})
+	w.refuse(&CreateBackup{ID: "three", Volume: "v"}, OverQuota, "deleted backups")
 	w.do(&RecoverBackup{ID: "two"})
 }
