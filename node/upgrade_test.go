@@ -325,6 +325,7 @@ func (f *fixture) holds(version uint32) {
 	}
 	if version >= 18 {
 		f.holdsLogTail()
+		f.keepsPortOpen()
 	}
 }
 
@@ -374,6 +375,20 @@ func (f *fixture) holdsLogTail() {
 	if f.get("/cluster/v1/state", &res); len(res.State.Broken) > 0 {
 		f.t.Errorf("the state is inconsistent: %v", res.State.Broken)
 	}
+}
+
+// keepsPortOpen checks that the port in an open default group has a grant to stay open.
+func (f *fixture) keepsPortOpen() {
+	f.t.Helper()
+	f.lan.until("the open port has a kept grant", func() bool {
+		var list struct {
+			Grants []clusterapi.NetworkGrant `json:"network_grants"`
+		}
+		f.get("/cluster/v1/network-grants", &list)
+		return slices.ContainsFunc(list.Grants, func(g clusterapi.NetworkGrant) bool {
+			return g.Kept && g.Kind == cluster.GrantOpenIngress && g.Object.Name == "open"
+		})
+	})
 }
 
 // holdsCopies rolls a server back to the release's snapshot.
