@@ -188,7 +188,7 @@ var auditedTypes = map[string]auditedType{
 	"join_token": audited(&JoinToken{}, "uses expires zone").
 		from(func(t *tables, id string) any { return orNil(t.joinTokens.Get(TokenID(id))) }),
 	"cluster.update_settings": audited(&Settings{}, `lease restarts reserve_nodes no_reserve survive_zone survive_host
-		guest_overhead_mib pack neutron_defaults api_address tunnel
+		guest_overhead_mib pack neutron_defaults api_address tunnel plain_volume_keys
 		custom_sizes rebalance cold_start_wait replica_builds scrubs recycle_bin`).from(func(t *tables, _ string) any { return new(t.chosen()) }),
 	"cluster.offer_devices":    auditedHosts,
 	"cluster.withdraw_devices": auditedHosts,

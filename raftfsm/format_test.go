@@ -18,6 +18,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+
+	"github.com/kilonova/kilonova/cluster"
 )
 
 // The state in testdata/format1.tar.gz, and where its log ends.
@@ -92,6 +94,11 @@ func TestFormat_ADirectoryOfAFormerBuildIsOpenedAndProtected(t *testing.T) {
 	l.wait("it leads", r.IsLeader)
 	if got := fmt.Sprint(r.View().Hash()); got != formerState {
 		t.Errorf("the state is %s", got)
+	}
+	for n := range r.View().Nodes() {
+		upgraded := *n
+		upgraded.Commands = cluster.CommandVersion
+		l.must(r, &cluster.UpdateNode{Node: upgraded})
 	}
 	l.must(r, project(50))
 	l.stop(r)

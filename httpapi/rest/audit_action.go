@@ -254,7 +254,7 @@ var singularNouns = []string{
 // names one item of the part.
 func partVerb(method, noun string, item bool) string {
 	first, _, _ := strings.Cut(noun, "_")
-	isVerb := slices.Contains([]string{"add", "remove", "delete", "rotate", "onboard", "offer", "withdraw"}, first)
+	isVerb := slices.Contains([]string{"add", "remove", "delete", "rotate", "onboard", "offer", "withdraw", "release", "revoke"}, first)
 	switch {
 	case isVerb, !strings.HasSuffix(noun, "s") && !slices.Contains(singularNouns, noun):
 		return noun

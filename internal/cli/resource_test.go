@@ -59,8 +59,8 @@ func TestClusterResource_ListReadsEveryPage(t *testing.T) {
 // What can be listed can be shown, and the shell completes its name.
 func TestCommands_EveryListHasAShowWithCompletion(t *testing.T) {
 	eachCommand(newRootCommand(), func(list *cobra.Command) {
-		// The lists of tokens, events, devices, operators, guests and LUNs show everything. The machines of an import are shown by its plan.
-		if list.Name() != "list" || slices.Contains([]string{"token", "events", "device", "operator", "guest", "import", "san"}, list.Parent().Name()) {
+		// The lists of tokens, events, devices, operators, guests, grants and LUNs show everything. The machines of an import are shown by its plan.
+		if list.Name() != "list" || slices.Contains([]string{"token", "events", "device", "operator", "guest", "grants", "import", "san"}, list.Parent().Name()) {
 			return
 		}
 		show, _, _ := list.Parent().Find([]string{"show"})

@@ -222,11 +222,6 @@ func (d *daemon) freeze(t *testing.T) (resume func()) {
 	return resume
 }
 
-// inside gives a command that runs in the daemon's network namespace.
-func (d *daemon) inside(args ...string) *exec.Cmd {
-	return exec.Command("nsenter", append([]string{"--net=" + d.netns}, args...)...)
-}
-
 // host is a daemon that tests have in common; starting one takes a second, and seconds more when it first looks at QEMU.
 type host struct {
 	conf   string // qemu.conf

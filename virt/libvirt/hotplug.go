@@ -180,8 +180,6 @@ func (f deviceChange) bus() string {
 	return f.defined.Disks[0].Target.Bus
 }
 
-func ptr[T any](v T) *T { return &v }
-
 // attach gives a domain a device.
 func (d *Driver) attach(ctx context.Context, f deviceChange, what plug, text string, flags rpc.DomainDeviceModifyFlags) error {
 	if flags == 0 {

@@ -44,8 +44,8 @@ func CheckHost(ctx context.Context, cfg Config, report func(check string, requir
 
 // Readiness says what a host's hypervisor lacks. Each field is empty if nothing is wrong.
 type Readiness struct {
-	KVM     error  // why guests would be emulated
-	Mirrors error  // why a live migration cannot copy disks
+	KVM     error // why guests would be emulated
+	Mirrors error // why a live migration cannot copy disks
 }
 
 // CheckReadiness examines a host without changing it. It fails if libvirt cannot run QEMU guests.

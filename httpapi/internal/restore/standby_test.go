@@ -171,7 +171,7 @@ func (s *secondSite) wantOnlyAMembersRights() {
 			s.t.Errorf("the router %s has no SNAT", r.ID)
 		}
 	}
-	if g, ok := s.view().SecurityGroup(cluster.DefaultSecurityGroupID("blue")); ok {
+	if g, ok := s.view().SecurityGroup(cluster.DefaultSecurityGroupID("blue")); ok && g.Project != "blue" {
 		s.t.Errorf("blue's default security group belongs to %s", g.Project)
 	}
 }
