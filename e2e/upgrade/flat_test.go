@@ -49,11 +49,11 @@ func TestUpgrade_GuestsOnTheBridgeAreNamed(t *testing.T) {
 	}
 	n.Binary = release
 	s.Must(n.Start(s.Ctx))
-	old.ServerCommand("SHUTOFF", "stop")
+	old.ServerCommand("SHUTOFF", "stop", old.ID)
 
 	restart(today, "true")
 	s.Must(n.WaitReady(s.Ctx))
-	old.ServerCommand("ACTIVE", "start")
+	old.ServerCommand("ACTIVE", "start", old.ID)
 	definition, err := n.Host.Run(s.Ctx, "virsh", "dumpxml", old.ID, "--xpath", "//interface")
 	if s.Must(err); !strings.Contains(definition, "ethernet") || strings.Contains(definition, "filterref") {
 		t.Errorf("the guest's NIC is\n%s", definition)

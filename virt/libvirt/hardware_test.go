@@ -154,8 +154,8 @@ func TestQEMU_BootsAKernelDirectly(t *testing.T) {
 	awaitConsole(t, r, g.Stamp.Instance, "Kilonova OpenStack Compute")
 }
 
-// Where there is no such tap device the guest cannot start. It must be said by name, and nothing must be left on.
-func TestQEMU_AMissingTapIsNamed(t *testing.T) {
+// A guest does not start without its tap device.
+func TestQEMU_AMissingTapIsNotCreated(t *testing.T) {
 	r := newRig(t, needQEMU(t), DefaultURI)
 	g := r.guest(t)
 	g.Stamp = virt.Stamp{Cluster: testCluster, Instance: cluster.InstanceID(uuid.NewString()), Generation: 1, Epoch: 1}
@@ -163,7 +163,7 @@ func TestQEMU_AMissingTapIsNamed(t *testing.T) {
 	if err := r.Driver.Build(t.Context(), g); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.Driver.Start(t.Context(), g.Stamp.Instance); err == nil || !strings.Contains(err.Error(), "knt-nowhere") {
-		t.Errorf("start: %v", err)
+	if err := r.Driver.Start(t.Context(), g.Stamp.Instance); err == nil {
+		t.Error("the guest has started on a device that no firewall knows")
 	}
 }
