@@ -43,6 +43,7 @@ func TestUpgrade_KeepsOpenPortsOpenAndClosesNewOnes(t *testing.T) {
 	says(old, harness.AskForGreeting(host), harness.Greeting)
 	says(old, lookUp, "Address: "+lab.FarAddress)
 	old.Command("nc -ll -p 7007 -e cat >/dev/null 2>&1 &")
+	says(old, "cat /proc/net/tcp /proc/net/tcp6", ":1B5F ") // It listens.
 	connection, err := s.Lab.Outside().Dial(floating+":7007", time.Minute)
 	s.Must(err)
 	defer connection.Close()
