@@ -98,7 +98,7 @@ func TestFormat_ADirectoryOfAFormerBuildIsOpenedAndProtected(t *testing.T) {
 	for n := range r.View().Nodes() {
 		upgraded := *n
 		upgraded.Commands = cluster.CommandVersion
-		l.must(r, &cluster.UpdateNode{Node: upgraded})
+		l.must(r, cluster.Command{Time: now, Op: &cluster.UpdateNode{Node: upgraded}})
 	}
 	l.must(r, project(50))
 	l.stop(r)
