@@ -269,7 +269,7 @@ Protection:
   replica: '`off`, `missing`, `building`, `current` or `stale`.'
   needs_replica: Whether it is unprotected because it has local disks and asks for no replica.
   disk_damaged: Whether a local disk is damaged, or was changed while the server was off.
-  kept_copies: The number of outdated copies from which it can be [recovered](../operations/recover-server.md).
+  kept_copies: The number of outdated copies from which it can be [recovered](../operations/host-failure.md#recover-a-server-from-a-copy).
 DiskCopy:
   id: '`primary`, `replica`, or the number of a kept copy.'
   consistent_at: When the copy last had every write; null if it is incomplete.
@@ -301,7 +301,7 @@ BackupTarget:
   name: Unique.
   default: Backups go here unless they name a target.
   dir: An absolute path, for a directory.
-  s3: '[`url`](../operations/backups-s3.md#addresses), `region`, `access_key`, `virtual_hosted` and `proxy`, whose
+  s3: '[`url`](../operations/backups.md#targets-in-s3), `region`, `access_key`, `virtual_hosted` and `proxy`, whose
     password is hidden. Requests also have `secret_key` and `ca_cert` (PEM, at most 384 KiB), which are never shown.
     A new `url` needs `virtual_hosted` again.'
   recovery_key: Sent together with `adopt` or `read_only`. Only the response to POST shows it. Only POST sets it.
@@ -311,8 +311,8 @@ BackupTarget:
     deletions and collections with 409. `adopt` makes it writable. Only POST sets it.
   verify_days: The interval of automatic verification, up to 3650, or 0 for off. The default is 30, and 0 for a
     read-only target.
-  ignore_takeovers: The cluster that writes to the target [cannot stop servers here](../operations/second-site-disaster.md#after-an-attack).
-  keep_deleted_seconds: How long a deleted backup can be [recovered](../operations/backups-protection.md). The default is 7 days, and 0 keeps none.
+  ignore_takeovers: The cluster that writes to the target [cannot stop servers here](../operations/second-site.md#after-an-attack).
+  keep_deleted_seconds: How long a deleted backup can be [recovered](../operations/backups.md#protect-backups). The default is 7 days, and 0 keeps none.
   object_lock: Protected backups are locked in the bucket.
   lock_fault: Why a protected backup is not locked.
   bandwidth_limit: Bytes per second for each node, at least 131072, or 0 for none.

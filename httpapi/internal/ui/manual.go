@@ -19,9 +19,6 @@ const (
 
 	// sectionsFile has the text of all pages, which the manual's own search reads.
 	sectionsFile = "sections.json"
-
-	// movedFile has a line "OLD NEW" for each page that has moved, with paths below docs.
-	movedFile = "docs/moved.txt"
 )
 
 // manualTypes are the content types of the manual's files. Others are not served.
@@ -35,7 +32,7 @@ var manualTypes = map[string]string{
 // WithManual serves Markdown pages and their pictures below /ui/manual/, and passes other requests
 // to next. Like the UI's files, they need neither a login nor a quorum. pages may be nil.
 func WithManual(next http.Handler, pages fs.FS) http.Handler {
-	files, moved := manualFiles(pages), movedPages(pages)
+	files := manualFiles(pages)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name, below := strings.CutPrefix(r.URL.Path, manualPath)
 		if !below && r.URL.Path+"/" != manualPath {
@@ -46,9 +43,6 @@ func WithManual(next http.Handler, pages fs.FS) http.Handler {
 		switch {
 		case !below || name == "":
 			http.Redirect(w, r, manualPath+manual.Contents, http.StatusFound)
-		case moved[name] != "":
-			// Browsers would cache a permanent redirect, and a later release may move the text again.
-			http.Redirect(w, r, manualPath+moved[name], http.StatusFound)
 		case files[name] == nil:
 			http.Error(w, "The manual has no such page.", http.StatusNotFound)
 		default:
@@ -56,21 +50,6 @@ func WithManual(next http.Handler, pages fs.FS) http.Handler {
 			files[name]().serve(w, r, manualTypes[path.Ext(name)])
 		}
 	})
-}
-
-// movedPages returns the present place of each page that has moved, by its former name.
-func movedPages(pages fs.FS) map[string]string {
-	moved := map[string]string{}
-	if pages == nil {
-		return moved
-	}
-	list, _ := fs.ReadFile(pages, movedFile) // Without the file, no page has moved.
-	for line := range strings.Lines(string(list)) {
-		if from, to, ok := strings.Cut(strings.TrimSpace(line), " "); ok && from != "#" {
-			moved["docs/"+from] = "docs/" + to
-		}
-	}
-	return moved
 }
 
 // manualFiles returns the files by name. Each is rendered and compressed on first use. The pages are

@@ -36,42 +36,14 @@ func fetchManual(h http.Handler, path string) *httptest.ResponseRecorder {
 	return w
 }
 
-// leadsSomewhere reports whether a link leaves the manual, or reaches a page and its heading
-// through at most one redirect.
+// leadsSomewhere reports whether a link leaves the manual, or reaches a page and its heading.
 func leadsSomewhere(h http.Handler, from, link string) bool {
 	to, err := (&url.URL{Path: from}).Parse(link)
 	if err != nil || to.IsAbs() || !strings.HasPrefix(to.Path, manualPath) {
 		return err == nil
 	}
 	w := fetchManual(h, to.Path)
-	if w.Code == http.StatusFound {
-		if to, err = to.Parse(w.Header().Get("Location")); err != nil {
-			return false
-		}
-		w = fetchManual(h, to.Path)
-	}
 	return w.Code == http.StatusOK && (to.Fragment == "" || strings.Contains(w.Body.String(), ` id="`+to.Fragment+`"`))
-}
-
-// Somebody has a bookmark of a page that an earlier release served, and that page has since been
-// merged into another.
-func TestManual_OldLinksLeadSomewhere(t *testing.T) {
-	pages := shippedPages(t)
-	h := WithManual(Handler(), pages)
-	released, err := os.ReadFile("testdata/released_pages.txt")
-	if err != nil || len(released) == 0 {
-		t.Fatalf("read the pages of earlier releases: %v", err)
-	}
-	for _, name := range strings.Fields(string(released)) {
-		if !leadsSomewhere(h, manualPath, name) {
-			t.Errorf("%s is gone: say in %s where its text is now", name, movedFile)
-		}
-	}
-	for from, to := range movedPages(pages) {
-		if pages[from] != nil || !leadsSomewhere(h, manualPath, from) {
-			t.Errorf("%s: %s still exists, or %s does not", movedFile, from, to)
-		}
-	}
 }
 
 // Every link from the UI's sources, from the search and between pages leads to a page and a heading.

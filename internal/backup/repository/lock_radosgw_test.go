@@ -26,7 +26,7 @@ func TestLock_WithTheDocumentedRightsOnRadosgw(t *testing.T) {
 	bucket, err := locktest.Open(g.URL, "vault", owner.AccessKey, owner.SecretKey)
 	check(t, err)
 	check(t, bucket.Create(ctx))
-	guide, err := os.ReadFile("../../../docs/operations/backups-protection.md")
+	guide, err := os.ReadFile("../../../docs/operations/backups.md")
 	check(t, err)
 	policy := string(regexp.MustCompile("(?s)```json(.*?)```").FindSubmatch(guide)[1])
 	check(t, bucket.SetPolicy(ctx, strings.ReplaceAll(policy, `"Effect"`, `"Principal": {"AWS": ["arn:aws:iam:::user/cluster"]}, "Effect"`)))

@@ -16,7 +16,7 @@ const pages: [RegExp, string][] = [
   [/^\/servers\/./, "operations/web-ui.md#a-servers-page"],
   [/^\/servers/, "operations/web-ui.md#find-things"],
   [/^\/templates/, "operations/templates.md"],
-  [/^\/recycle-bin/, "operations/recycle-bin.md"],
+  [/^\/recycle-bin/, "operations/protect.md#undo-a-delete"],
   [/^\/protection/, "operations/protect.md"],
   [/^\/capacity/, "reference/usage.md#capacity"],
   [/^\/events/, "operations/events.md"],
