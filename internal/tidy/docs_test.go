@@ -9,7 +9,7 @@ import (
 
 // maxManualWords limits what every user reads: the README, and the pages that the manual's index lists under
 // "The manual". They are counted as "wc -w" does.
-const maxManualWords = 13_000
+const maxManualWords = 12_000
 
 func TestDocs_StayWithinTheirWordBudget(t *testing.T) {
 	const folder = "docs/operations/"

@@ -59,7 +59,7 @@ var examples = []struct {
 		"docs/operations/README.md":  "\n## The manual\n[a](install.md)\n## Other pages\n[b](xen.md)",
 		"docs/operations/install.md": strings.Repeat("word ", maxManualWords),
 		"docs/operations/xen.md":     "These words do not count.",
-	}, []string{"have 13001 words"}},
+	}, []string{"have 12001 words"}},
 	{"TestDrivers_TheSimulatedOneHasWhatQEMUHas", tree{
 		"virt/a.go":         "type Half interface{ A(); B() }",
 		"virt/libvirt/a.go": "func (*Driver) A() {}; func (*Driver) B() {}",
