@@ -93,7 +93,9 @@ type host struct {
 // ErrNotEnrolled when the directory belongs to no cluster, ErrRemoved when its node is no longer part of one.
 // If the replicated state has failed, Run may return before all cleanups have ended, and the process should exit.
 func Run(ctx context.Context, cfg Config) error {
-	cfg.machine = simhost.From(ctx)
+	if cfg.machine = simhost.From(ctx); cfg.machine != nil {
+		cfg.ahead = cfg.machine.ClockLead
+	}
 	for {
 		err := limitCleanup(func(failed func(error)) error { return runOnce(ctx, cfg, failed) })
 		if !errors.Is(err, errRecovering) {

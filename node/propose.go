@@ -55,6 +55,9 @@ type consensus struct {
 // same request ID, which makes repeating safe.
 func (a *consensus) Propose(ctx context.Context, c cluster.Command) (cluster.Result, error) {
 	start := time.Now()
+	if a.machine != nil {
+		c.Time = c.Time.Add(a.machine.ClockLead())
+	}
 	res, err := a.propose(ctx, c)
 	a.instruments.proposed(c.Op, err, time.Since(start))
 	if a.machine != nil {

@@ -23,6 +23,9 @@ type Host interface {
 	// Uptime replaces CLOCK_BOOTTIME.
 	Uptime() time.Duration
 
+	// ClockLead says how far the time that the node puts into commands is ahead.
+	ClockLead() time.Duration
+
 	// Hypervisor returns the driver of this boot. Closing it leaves the guests running.
 	Hypervisor(sim.Config) (virt.Driver, error)
 

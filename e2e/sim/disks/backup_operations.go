@@ -23,11 +23,26 @@ func backupOperations() []*action {
 		{line: "kilonova backup verify {any_backup}", causes: "VerifyBackup", after: after("backup create --server")},
 		{line: "kilonova backup schedule create {new} --server {server} --keep-last 1", states: atRest, do: runSchedule,
 			causes: "PutBackupSchedule BeginScheduledRun PruneScheduledBackups"},
+		{line: "run the backup schedules", causes: "BeginScheduledRun PruneScheduledBackups", when: hasBackups, do: rerunSchedules,
+			after: after("backup schedule create", "volume detach")},
 		{line: "off-site copy", causes: "BeginScheduledRun", when: hasBackups, do: copyOffSite, after: after("backup create --server")},
 	}
 }
 
 func hasBackups(c *choice) bool { return len(c.w.seenBackups()) > 0 }
+
+// rerunSchedules runs each schedule of a server's backups once more.
+func rerunSchedules(s *step) (ran bool) {
+	for schedule := range s.w.view().BackupSchedules() {
+		if schedule.Of.Server != "" && !schedule.Snapshots {
+			out, _ := s.w.client.run("backup schedule run " + schedule.ID)
+			s.w.trace("%s: %s", s.text, out)
+			s.w.checkBackups(false)
+			ran = true
+		}
+	}
+	return ran
+}
 
 // copyOffSite runs a schedule that copies backups to a second target. It first creates both, unless they exist.
 func copyOffSite(s *step) bool {
@@ -136,6 +151,33 @@ func damageChunk(s *step) bool {
 	}
 	w.damagedChunk = newest
 	w.count(countDamaged, hit)
+	w.checkBackups(true)
+	return true
+}
+
+// rewindTarget removes what was written to the target after its last backup but one. The cluster must notice by
+// itself within two of its checks, and nothing uses the target until then.
+func rewindTarget(s *step) bool {
+	w, written := s.w, chunkFiles()
+	w.checkBackups(false)
+	manifests, _ := filepath.Glob(backupFiles + "/backups/*")
+	if len(manifests) < 2 || w.targetIsBusy() || w.hasOffSiteCopy() {
+		return false
+	}
+	for _, path := range manifests {
+		info, err := os.Stat(path)
+		w.must(err)
+		written[path] = info.ModTime()
+	}
+	slices.SortFunc(manifests, func(a, b string) int { return written[b].Compare(written[a]) })
+	for path, at := range written {
+		if path == manifests[0] || at.After(written[manifests[1]]) {
+			w.must(os.Remove(path))
+		}
+	}
+	w.repositories.Clear()
+	w.count(countDamaged, w.markDamaged())
+	time.Sleep(130 * time.Second)
 	w.checkBackups(true)
 	return true
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -99,13 +100,34 @@ func (w *world) checkCatalog(id cluster.BackupID, seen seenBackup) *violation {
 		if seen.schedule != "" && other.Schedule == seen.schedule && other.Stored.Manifest != "" && other.Times.Created.Std().After(seen.taken) {
 			w.updateBackup(id, func(s *seenBackup) { s.deleted = true })
 			w.count(countPruned, 1)
-			return nil
+			return w.checkLatestStays(view, seen)
 		}
 	}
 	if !exists {
 		return &violation{checkBackupGone, seen.name + " is gone"}
 	}
 	return &violation{checkBackupGone, fmt.Sprintf("%s is %s: %s", seen.name, b.Status, b.Fault)}
+}
+
+// checkLatestStays checks that a schedule has left another backup of each volume that still exists, unless a
+// user has deleted that.
+func (w *world) checkLatestStays(view *cluster.View, pruned seenBackup) *violation {
+	for name := range pruned.must {
+		v, exists := view.Volume(cluster.VolumeID(name))
+		if !exists || v.File.Remove || w.model.promised(pruned.must[name].disk).replaced > 0 {
+			continue
+		}
+		stays := slices.ContainsFunc(slices.Collect(view.Backups(cluster.BackupQuery{})), func(b *cluster.Backup) bool {
+			_, has := b.Disk(name)
+			return has && b.Times.Finished.Std().After(pruned.taken)
+		})
+		if !stays && !slices.ContainsFunc(slices.Collect(maps.Values(w.seenBackups())), func(b seenBackup) bool {
+			return b.must[name].disk != nil && b.taken.After(pruned.taken)
+		}) {
+			return &violation{checkBackupGone, fmt.Sprintf("a schedule has deleted %s, the latest backup of volume %s", pruned.name, v.Name)}
+		}
+	}
+	return nil
 }
 
 func (w *world) owedBy(b *cluster.Backup) map[string]owedDisk {

@@ -45,6 +45,7 @@ func faults() []*action {
 		{line: "fault fill-shared-pool", when: sharedPoolIsUsed, weight: 2, do: fillSharedPool},
 		{line: "fault unplug-target", when: hasBackups, do: func(s *step) bool { return s.w.unplug(backupDir, &s.w.targetUnplugged) }},
 		{line: "fault damage-newest-chunk", when: hasBackups, do: damageChunk},
+		{line: "fault rewind-target", when: hasBackups, do: rewindTarget},
 		{line: "fault flip-byte {host} {disk}", do: func(s *step) bool { return !s.host().gone && s.w.flipByte(s.host(), s.args["disk"]) }},
 		{line: "fault kill-second-site during backup {new} of {server}", when: hasStandby, do: interruptUpdate((*host).killDaemon, false)},
 		{line: "fault power-cut-second-site during backup {new} of {server}", when: hasStandby, do: interruptUpdate((*host).cutPower, false)},

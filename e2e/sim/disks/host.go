@@ -35,6 +35,7 @@ type host struct {
 
 	overlays   overlays
 	sharedHung atomic.Bool
+	clockLead  atomic.Int64
 
 	boots  atomic.Int64
 	lives  atomic.Int64               // counts the daemons that have ended
@@ -190,6 +191,8 @@ func (h *host) watchdog(driver *sim.Driver, boot string) {
 func (h *host) Boot() string { return fmt.Sprintf("boot-%d", h.boots.Load()) }
 
 func (h *host) Uptime() time.Duration { return time.Hour + time.Since(h.w.began) }
+
+func (h *host) ClockLead() time.Duration { return time.Duration(h.clockLead.Load()) }
 
 // lastingDriver stays open when the daemon ends, as libvirtd does.
 type lastingDriver struct {

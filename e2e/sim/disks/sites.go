@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -38,6 +39,7 @@ type sitePair struct {
 	ledger  *ledger
 
 	linkIsCut bool
+	injected  atomic.Int64 // counts faults and repairs
 	marks     map[string]mark
 	command   chan struct{} // closed once the last command has ended
 }

@@ -66,7 +66,9 @@ func (c siteCommand) send() (string, error) {
 func (c siteCommand) run() (string, error) {
 	switch {
 	case c.is("back up"):
-		return c.backUp()
+		return c.backUpAndPromise()
+	case c.is("replace"):
+		return c.replace()
 	case c.is("server create"), c.is("volume create"), c.is("volume attach"):
 		return c.addDisk()
 	case c.is("standby activate"):
@@ -127,7 +129,7 @@ func (c siteCommand) arrivals() (all []*siteServer) {
 		if !v.original[c.at] {
 			all = append(all, v)
 		}
-		v.home = nil
+		v.home, v.saved = nil, nil
 		for _, d := range v.disks {
 			delete(c.ledger.least, siteDisk{c.at, d})
 			delete(c.ledger.moved, siteDisk{c.at, d})
@@ -140,6 +142,7 @@ func (c siteCommand) arrivals() (all []*siteServer) {
 // activate gives nothing up: the other site's writes must stay. If it fails, each server may have arrived or not.
 func (c siteCommand) activate() (string, error) {
 	var arrivals []*siteServer
+	promiseSaved := c.expectSaved()
 	c.ledger.update(func() { arrivals = c.arrivals() })
 	next := c.at.model.nextSerial()
 	out, err := c.send()
@@ -149,6 +152,7 @@ func (c siteCommand) activate() (string, error) {
 				continue
 			}
 			v.home, v.givenUp[c.at] = c.at, false
+			promiseSaved(v)
 			for _, name := range c.values("--before") {
 				for _, d := range v.disks {
 					c.ledger.without[siteDisk{c.at, d}] = span{c.marks[name].next, next}

@@ -20,7 +20,7 @@ func generateSiteSteps(p *sitePair) {
 	g := &siteGenerator{sitePair: p, random: rand.New(rand.NewPCG(p.a.job.Seed, 2))}
 	g.createProject()
 	kinds := []func(){g.switchSites, g.switchSites, g.backUp, g.backUp, g.repair}
-	for _, kind := range []func(){g.activate, g.stepBack, g.disaster, g.reclaim, g.giveUp, g.changePower, g.fault} {
+	for _, kind := range []func(){g.activate, g.stepBack, g.disaster, g.reclaim, g.giveUp, g.changePower, g.fault, g.setClock} {
 		if g.oneIn(3) {
 			continue // A run with few kinds of step goes deeper.
 		}
@@ -58,6 +58,11 @@ func (g *siteGenerator) createProject() {
 	g.take("a: back up")
 	g.take("sleep 60s") // The second site reads the target every minute.
 	g.take("b: standby create shop --target a")
+	if !shared && g.oneIn(4) {
+		g.take("a: replace " + pick(g.random, []string{"web", "db"}))
+		g.take("a: back up")
+		g.take("sleep 30s") // Until the standby has read that backup, it rightly keeps the former server.
+	}
 	g.mark()
 }
 
@@ -151,7 +156,16 @@ func (g *siteGenerator) fault() {
 	g.take(pick(g.random, []string{"fault cut-link", "fault cut-target " + name, "fault power-cut " + name}))
 }
 
-// repair ends all faults.
+// setClock puts a site's clock ahead or corrects it. A repair of the other faults leaves it as it is.
+func (g *siteGenerator) setClock() {
+	if s := pick(g.random, g.sites()); s.host.ClockLead() != 0 {
+		g.take("repair clock " + s.name)
+	} else {
+		g.take("fault clock-ahead " + s.name + " " + pick(g.random, []string{"30s", "8m", "1h", "50h"}))
+	}
+}
+
+// repair ends all other faults.
 func (g *siteGenerator) repair() {
 	if g.linkIsCut {
 		g.take("repair link")

@@ -47,6 +47,8 @@ type siteServer struct {
 	home     *site          // where the operator last put it; nil: a command has left that open
 	original map[*site]bool // the site has run it, and has neither handed it over nor given it up since
 	givenUp  map[*site]bool // the operator allows the site's copy to be overwritten
+
+	saved map[siteDisk]*record // what the last backups since its last move must have
 }
 
 // ledger holds the promises of a run with two sites.
@@ -56,6 +58,7 @@ type ledger struct {
 	ids      map[string]string // of the servers and volumes, by name
 	disks    map[string]*disk  // by the ID of a volume, or of the server that boots from it
 	branches []*branch
+	replaced []string // the IDs of the servers whose place another has taken
 
 	least   map[siteDisk]*record // what a guest must find
 	moved   map[siteDisk]bool    // a switch has promised that, and no guest has read the disk since
@@ -83,6 +86,7 @@ func (l *ledger) update(change func()) {
 func (p *sitePair) runGuests(s *site) {
 	for range time.Tick(writeEvery) {
 		s.eachGuest(func(_ *host, driver *sim.Driver, id cluster.InstanceID) {
+			p.checkNotReplaced(s, id)
 			for _, one := range driver.GuestDisks(id) {
 				key := string(one)
 				if one == virt.DiskRoot {

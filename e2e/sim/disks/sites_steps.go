@@ -10,10 +10,11 @@ import (
 
 // This file takes the steps of a run with two sites, and checks how it ends. A step is one of these:
 //
-//	a: COMMAND          any command line at a site, or "back up"; it may end with & or !
+//	a: COMMAND          any command line at a site, "back up" or "replace SERVER"; it may end with & or !
 //	fault cut-link      each site reaches only its own target
 //	fault cut-target a  no site reaches that target
 //	fault power-cut a
+//	fault clock-ahead a DURATION, repair clock a
 //	fault kill-pool a, fault rewind-pool a, fault flip-byte a DISK
 //	repair link, repair target a, repair start a
 //	mark NAME           names the present moment, for --before NAME
@@ -110,6 +111,7 @@ func (p *sitePair) begin(s *site, line string) {
 // inject takes a fault or a repair.
 func (p *sitePair) inject(words []string) {
 	words = append(words, "", "", "")
+	p.injected.Add(1)
 	at := func() *site { return p.siteNamed(words[2]) }
 	switch kind := words[0] + " " + words[1]; kind {
 	case "fault cut-link", "repair link":
@@ -120,6 +122,12 @@ func (p *sitePair) inject(words []string) {
 		at().host.cutPower()
 	case "repair start":
 		at().host.start()
+	case "fault clock-ahead":
+		lead, err := time.ParseDuration(words[3])
+		p.a.must(err)
+		at().host.clockLead.Store(int64(lead))
+	case "repair clock":
+		at().host.clockLead.Store(0)
 	case "fault kill-pool":
 		p.replacePool(at().host, (*pool).kill)
 	case "fault rewind-pool":
