@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"slices"
+	"time"
 
 	"github.com/tidwall/btree"
 )
@@ -125,6 +126,9 @@ type BackupTimes struct {
 	Data     Time `json:"data,omitempty"`     // that the data is from; Cinder's data_timestamp
 	Finished Time `json:"finished,omitempty"` // when it became available or failed
 	Verified Time `json:"verified,omitempty"` // when it was last verified, whatever the result
+
+	// Lead is how far the times of another cluster's backup were in the future when this one first saw it.
+	Lead time.Duration `json:"lead,omitempty" since:"19"`
 }
 
 // Bytes returns the size of all disks together. Until the backup is complete, it is an estimate.

@@ -172,9 +172,6 @@ func (t *tables) backupHistory(in *Instance) []*Backup {
 	return all
 }
 
-// DataTime returns the moment that the backup's data is from.
-func (b *Backup) DataTime() Time { return cmp.Or(b.Times.Data, b.Times.Created) }
-
 // BackupAbandoned reports whether a backup has data that its server or volume has gone back on. The backups
 // of a replaced server are judged by its successor.
 func (v *View) BackupAbandoned(b *Backup) bool { return tablesOf(v).isAbandoned(b) }
@@ -195,26 +192,13 @@ func (t *tables) isAbandoned(b *Backup) bool {
 	return ok && in.Mode.TakenOver == "" && t.backupStanding(in, b, false).descent == abandoned
 }
 
-// LatestBackup chooses among backups of one source that has no record here, which come newest first by
-// the clock. It returns the last one on a timeline from which no other has forked.
-func LatestBackup(backups []*Backup) *Backup {
-	of := func(b *Backup) Timeline { return b.Saved.volumeTimeline(VolumeID(b.Source.ID), b.DataTime()) }
-	latest := backups[0]
-	for _, b := range backups[1:] {
-		if len(of(latest)) > 0 && of(b).index(of(latest)[0].ID) > 0 {
-			latest = b
-		}
-	}
-	return latest
-}
-
 // AsLastSeen returns a stand-in for the deleted server of some backups, which BackupsOfServer can judge them by.
 func (v *View) AsLastSeen(id InstanceID, project ProjectID) *Instance {
 	t, in := tablesOf(v), &Instance{ID: id, Project: project}
 	if deleted, ok := named(&t.deletedID, &t.deleted, id); ok {
 		in.Timeline = deleted.Timeline
-	} else if all := t.restorableHistory(in); len(all) > 0 && all[0].Saved.Server != nil {
-		in.Timeline = LatestBackup(all).Saved.Server.Timeline
+	} else if b := LatestOf(t.restorableHistory(in)).Server(string(id)); b != nil {
+		in.Timeline = b.Saved.Server.Timeline
 	}
 	return in
 }
@@ -232,9 +216,10 @@ func (s backupState) pinLastBackups(in *Instance) {
 }
 
 // mayPrune reports whether a retention may delete a backup. Its schedule must have a newer one, which
-// has abandoned data only if this one has too. The last backup before a fork stays for forkRetention.
+// has abandoned data only if this one has too. The latest backup of each disk stays while that disk exists, and
+// the last one before a fork for forkRetention.
 func (t *tables) mayPrune(b *Backup) bool {
-	if b.Protection.Pinned {
+	if b.Protection.Pinned || t.allKnow(CommandSet19) && t.hasLatestData(b) {
 		return false
 	}
 	var next *Backup

@@ -179,7 +179,7 @@ func TestDescent_TheFirstSitesLaterBackupsAreAbandoned(t *testing.T) {
 	own := w.takeBackup(&CreateBackup{ID: "own", Server: "far"})
 	late := arrives("late", 1)
 	w.wantNewest("far", "own far-1")
-	if got := LatestBackup([]*Backup{late, own, w.backup("far-1")}); got != own {
+	if got := LatestOf([]*Backup{late, own, w.backup("far-1")}).Server("far"); got != own {
 		t.Errorf("a third cluster would restore %s", got.ID)
 	}
 }
@@ -283,7 +283,7 @@ func TestDescent_AReclaimAbandonsTheOtherSitesData(t *testing.T) {
 		t.Fatalf("the reclaim has begun the backups %+v", ours)
 	}
 	w.do(w.startBackup(ours[0].ID))
-	if got := LatestBackup([]*Backup{w.backup(ours[0].ID), w.backup("theirs"), w.backup("b")}); got.ID != ours[0].ID || !w.s.View().BackupAbandoned(w.backup("theirs")) {
+	if got := LatestOf([]*Backup{w.backup(ours[0].ID), w.backup("theirs"), w.backup("b")}).Server("a"); got.ID != ours[0].ID || !w.s.View().BackupAbandoned(w.backup("theirs")) {
 		t.Errorf("the latest backup is %s, or the other site's is not abandoned", got.ID)
 	}
 }

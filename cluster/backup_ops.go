@@ -217,21 +217,6 @@ func (t *tables) resolveBackupVolume(b *Backup, o *CreateBackup) *Error {
 	return nil
 }
 
-// chooseIncrementalParent names the available backup with the newest data that is not newer than b's.
-func (t *tables) chooseIncrementalParent(b *Backup) *Error {
-	var parent *Backup
-	for other := range t.findBackups(BackupQuery{Source: b.Source.ID, Project: b.Project, Status: BackupAvailable}) {
-		if !other.IsCopy() && other.Times.Data <= b.Times.Data && (parent == nil || other.Times.Data > parent.Times.Data) {
-			parent = other
-		}
-	}
-	if parent == nil {
-		return invalidBackup("No backups available to do an incremental backup.")
-	}
-	b.Cinder.Parent = parent.ID
-	return nil
-}
-
 // checkBackupUnused refuses to delete or forget a backup that a restore reads.
 func (t *tables) checkBackupUnused(b *Backup) *Error {
 	if t.isRestored(b.ID) {

@@ -30,6 +30,10 @@ type SavedProject struct {
 	// Outliving are the other volumes, which will outlive their servers in the recycle bin. A standby ignores them.
 	Outliving []SavedReference `json:"outliving,omitempty" since:"18"`
 
+	// Replaced are the servers whose place a restored one has taken. Nothing starts them unless it names them,
+	// and their volumes count as those of a server in the recycle bin.
+	Replaced []SavedReference `json:"replaced,omitempty" since:"19"`
+
 	// Networks are the project's own, and those that its ports, routers and floating IPs use.
 	Networks      []*Network           `json:"networks,omitempty"`
 	Subnets       []*Subnet            `json:"subnets,omitempty"`
@@ -62,7 +66,11 @@ func (v *View) DescribeProject(id ProjectID) *SavedProject {
 		p.Limits[name] = v.Limit(id, name)
 	}
 	for in := range v.InstancesOf(id, nil) {
-		if in.Wanted != WantDeleted && in.Mode.Reclaim == 0 && !in.IsStandby() {
+		switch {
+		case in.Wanted == WantDeleted || in.Mode.Reclaim != 0 || in.IsStandby():
+		case t.hasSuccessor(in):
+			p.Replaced = append(p.Replaced, SavedReference{string(in.ID), in.Spec.Name})
+		default:
 			p.Servers = append(p.Servers, SavedReference{string(in.ID), in.Spec.Name})
 			t.describeCatalog(&p.Catalog, in)
 		}
@@ -70,7 +78,7 @@ func (v *View) DescribeProject(id ProjectID) *SavedProject {
 	for vol := range v.VolumesIn(id) {
 		switch _, held := t.standbyMember(BackupOfVolume, string(vol.ID)); {
 		case held:
-		case !t.waitsInRecycleBin(vol):
+		case !t.isRetired(vol):
 			p.Volumes = append(p.Volumes, SavedReference{string(vol.ID), vol.Name})
 		case slices.ContainsFunc(vol.Attachments, func(a Attachment) bool { return !a.DeleteOnTermination }):
 			p.Outliving = append(p.Outliving, SavedReference{string(vol.ID), vol.Name})
@@ -87,12 +95,12 @@ func (v *View) DescribeProject(id ProjectID) *SavedProject {
 	return p
 }
 
-// waitsInRecycleBin reports whether only servers in the recycle bin have a volume. A standby then keeps it at
-// the backup of its server, with which it can be activated.
-func (t *tables) waitsInRecycleBin(v *Volume) bool {
+// isRetired reports whether only servers that were replaced or are in the recycle bin have a volume. A standby
+// then keeps it at the backup of its server, with which it can be activated.
+func (t *tables) isRetired(v *Volume) bool {
 	return len(v.Attachments) > 0 && !slices.ContainsFunc(v.Attachments, func(a Attachment) bool {
 		in, _ := lookup(&t.instances, a.Instance)
-		return in.Mode.Reclaim == 0
+		return in.Mode.Reclaim == 0 && !t.hasSuccessor(in)
 	})
 }
 
@@ -126,7 +134,7 @@ func (p *SavedProject) describeNetworks(v *View) {
 func EncodeProjectBackup(b *Backup, p *SavedProject) ([]byte, error) {
 	c := *b
 	c.Revision, c.Target, c.Status, c.Fault, c.Run = 0, "", "", "", BackupRun{}
-	c.Times.Updated, c.Times.Verified, c.Protection = 0, 0, BackupProtection{Until: c.Protection.Until}
+	c.Times.Updated, c.Times.Verified, c.Times.Lead, c.Protection = 0, 0, 0, BackupProtection{Until: c.Protection.Until}
 	data, err := json.Marshal(struct {
 		backupDescription
 		Project *SavedProject `json:"project,omitempty"`

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"fmt"
 	"iter"
 	"maps"
 	"slices"
@@ -37,8 +38,8 @@ const (
 	DefaultStandbyMaxAge = 15 * time.Minute
 	MaxStandbyAge        = 366 * Day
 
-	// maxClockLead is how far in the future a backup's moment may be. A later one would hide all that follow it.
-	maxClockLead = 10 * time.Minute
+	// maxClockLead is how far the first site's clock may be ahead before that is a fault of the standby.
+	maxClockLead = time.Minute
 
 	maxStandbyProblems = 256
 	maxNetworkMappings = 256
@@ -61,10 +62,11 @@ type Standby struct {
 
 	Mapping NetworkMapping `json:"mapping,omitzero"`
 
-	// Saved is the project as the backup with the moment Described has it. Only an activation creates
-	// its networking.
-	Saved     *SavedProject `json:"saved,omitempty"`
-	Described Time          `json:"described,omitempty"`
+	// Saved is the project as the backup of the cluster DescribedBy with the moment Described has it. Only an
+	// activation creates its networking.
+	Saved       *SavedProject `json:"saved,omitempty"`
+	Described   Time          `json:"described,omitempty"`
+	DescribedBy string        `json:"described_by,omitempty" since:"19"`
 
 	Fault    string           `json:"fault,omitempty"` // why the target cannot be read
 	Problems []StandbyProblem `json:"problems,omitempty"`
@@ -112,6 +114,8 @@ type DescribeStandby struct {
 	Saved *SavedProject `json:"saved,omitempty"` // nil: it has not changed
 	Data  Time          `json:"data,omitempty"`  // the moment of the backup that has Saved
 	Fault string        `json:"fault,omitempty"`
+
+	Cluster string `json:"cluster,omitempty" since:"19"` // that took that backup
 
 	// Activation is the number of the activation for which the scan was made, or 0.
 	Activation uint64 `json:"activation,omitempty"`
@@ -201,17 +205,22 @@ func (t *tables) standby(id string) (*Standby, bool) {
 	return nil, false
 }
 
-// StandbyBackups returns the backups that other clusters have made of a standby's project, newest first. With a
+// StandbyBackups returns the backups that other clusters have made of a standby's project, for LatestOf. With a
 // time other than 0, it leaves out later ones.
-func (v *View) StandbyBackups(sb *Standby, before, now Time) (all []*Backup) {
+func (v *View) StandbyBackups(sb *Standby, before Time) (all []*Backup) {
 	for b := range v.Backups(BackupQuery{Target: sb.Target, Project: sb.Project}) {
 		usable := (b.Status == BackupAvailable || b.Status == BackupRestoring) && b.Source.Snapshot == ""
-		if usable && b.checkConsistent() == nil && b.Saved.Cluster != v.Authority().ClusterID && b.Times.Data <= cmp.Or(before, now.Add(maxClockLead)) {
+		if usable && b.checkConsistent() == nil && b.Saved.Cluster != v.Authority().ClusterID && (before == 0 || b.DataTime() <= before) {
 			all = append(all, b)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b *Backup) int { return cmp.Compare(b.Times.Data, a.Times.Data) })
 	return all
+}
+
+// IsDescribedAfter reports whether the standby has a description of its project that is not older than that of a
+// cluster's backup. The times of two clusters are not compared.
+func (sb *Standby) IsDescribedAfter(cluster string, data Time) bool {
+	return data <= sb.Described && (cluster == "" || cluster == sb.DescribedBy)
 }
 
 // Activating reports whether an activation is in progress.
@@ -315,8 +324,8 @@ func (s backupState) describeStandby(o *DescribeStandby) ([]string, *Error) {
 			a.Saved, saved = cmp.Or(saved, a.Saved), nil
 		}
 	}
-	if saved != nil && o.Data > sb.Described {
-		sb.Saved, sb.Described = saved, o.Data
+	if saved != nil && !sb.IsDescribedAfter(o.Cluster, o.Data) {
+		sb.Saved, sb.Described, sb.DescribedBy = saved, o.Data, clip(o.Cluster, maxName)
 		s.markMissing(sb)
 	}
 	s.putStandby(sb)
@@ -412,6 +421,7 @@ func (v *View) StandbyHealth(sb *Standby, now Time) StandbyHealth {
 			h.Fault = cmp.Or(h.Fault, p.String())
 		}
 	}
+	var lead time.Duration
 	for _, m := range v.StandbyMembers(sb.ID) {
 		if m.Missing != 0 {
 			continue
@@ -426,8 +436,12 @@ func (v *View) StandbyHealth(sb *Standby, now Time) StandbyHealth {
 		if m.Backup == "" || host == "" {
 			filling = true
 		} else {
-			h.Data = min(cmp.Or(h.Data, m.Data), m.Data)
+			h.Data, lead = min(cmp.Or(h.Data, m.DataTime()), m.DataTime()), max(lead, m.Lead, m.Data.Sub(now))
 		}
+	}
+	if lead > maxClockLead {
+		h.Fault = cmp.Or(h.Fault, fmt.Sprintf("Its backups are dated %v ahead, so the clock of one site is wrong or has been. "+
+			"Their age counts from when they arrived.", lead.Round(time.Minute)))
 	}
 	h.Age = max(0, now.Sub(cmp.Or(h.Data, sb.Created)))
 	switch {

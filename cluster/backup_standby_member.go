@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"slices"
+	"time"
 )
 
 // This file adds servers and volumes to a standby, holds them, and removes them.
@@ -24,6 +25,7 @@ type StandbyMember struct {
 	Backup BackupID        `json:"backup,omitempty"`
 	Data   Time            `json:"data,omitempty"`
 	Saved  *BackupContents `json:"saved,omitempty"`
+	Lead   time.Duration   `json:"lead,omitempty" since:"19"` // see BackupTimes
 
 	// Original means that it still has the data that this cluster's own guest wrote.
 	Original bool `json:"original,omitempty"`
@@ -371,14 +373,15 @@ func (s backupState) endFill(r *BackupRestore, failure string) {
 		}
 		b, _ := s.t.backups.Get(r.Backup)
 		s.changeMember(id, func(m *StandbyMember) { m.Node, m.Since = r.Node, s.t.meta.Index })
-		s.equate(id, b.ID, b.Times.Data, b.Saved, true)
+		s.equate(id, b.ID, b.Times, b.Saved, true)
 	}
 }
 
 // equate records which backup a member's disks equal from now on.
-func (s backupState) equate(id string, backup BackupID, data Time, saved *BackupContents, filled bool) {
+func (s backupState) equate(id string, backup BackupID, times BackupTimes, saved *BackupContents, filled bool) {
 	s.changeMember(id, func(m *StandbyMember) {
-		m.Backup, m.Data, m.Saved, m.Filled, m.Original, m.Fault = backup, data, saved, filled, false, ""
+		m.Backup, m.Data, m.Lead, m.Saved = backup, times.Data, times.Lead, saved
+		m.Filled, m.Original, m.Fault = filled, false, ""
 		if filled && s.t.allKnow(TimelineCommands) { // A restore checks each chunk.
 			m.Scrub.Ended, m.Scrub.Unreadable = s.t.meta.Time, false
 		}

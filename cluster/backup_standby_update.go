@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"slices"
+	"time"
 )
 
 // This file follows the update of a standby's member to another backup.
@@ -15,6 +16,7 @@ type StandbyUpdate struct {
 	Number  uint64          `json:"number"` // the log index at which it began
 	Backup  BackupID        `json:"backup"`
 	Data    Time            `json:"data"`
+	Lead    time.Duration   `json:"lead,omitempty" since:"19"`
 	Saved   *BackupContents `json:"saved"`
 	Stored  StoredBackup    `json:"stored"`
 	Volumes []VolumeID      `json:"volumes,omitempty"`
@@ -95,7 +97,7 @@ func (s backupState) updateStandbyMember(o *UpdateStandbyMember) ([]string, *Err
 		return nil, err
 	}
 	m, node := *old, s.t.standbyHost(old)
-	u := &StandbyUpdate{Number: s.t.meta.Index, Backup: b.ID, Data: b.Times.Data, Saved: b.Saved, Stored: b.Stored, Volumes: o.Volumes}
+	u := &StandbyUpdate{Number: s.t.meta.Index, Backup: b.ID, Data: b.Times.Data, Lead: b.Times.Lead, Saved: b.Saved, Stored: b.Stored, Volumes: o.Volumes}
 	if m.Update = u; m.Kind == BackupOfVolume {
 		u.Volumes = []VolumeID{VolumeID(m.ID)}
 	}
@@ -248,7 +250,7 @@ func (s backupState) commitUpdate(m *StandbyMember, o *ReportStandbyUpdate) *Err
 		return err
 	}
 	for _, id := range m.Parts() {
-		s.equate(id, u.Backup, u.Data, u.Saved, false)
+		s.equate(id, u.Backup, BackupTimes{Data: u.Data, Lead: u.Lead}, u.Saved, false)
 	}
 	if in, ok := s.t.instances.Get(InstanceID(m.ID)); ok && m.Kind == BackupOfServer {
 		if s.instance().dropFirmware(in.ID); in.HasFirmwareState() {

@@ -21,7 +21,7 @@ func (s *state) Apply(index uint64, commands []Command) ([]Result, error) {
 }
 
 func (s *state) applyCommand(c *Command) (Result, error) {
-	s.t.meta.Time = max(s.t.meta.Time, c.Time) // a proposer's clock that is behind does not turn time back
+	s.advanceTime(c.Time)
 	s.t.chooseWording()
 	s.forget()
 	if err := checkRequestID(c.ID); err != nil {
@@ -57,6 +57,15 @@ func (s *state) applyCommand(c *Command) (Result, error) {
 		s.putRequest(&outcome{ID: c.ID, Digest: c.Digest, Time: s.t.meta.Time, Owner: c.Owner, Result: r})
 	}
 	return r, nil
+}
+
+// advanceTime sets the state's time for a command. A proposer's clock that is behind neither turns it back nor
+// stops it, so the times in the records keep the order of the log after a clock was corrected.
+func (s *state) advanceTime(proposed Time) {
+	if proposed != 0 && proposed < s.t.meta.Time && s.t.allKnow(CommandSet19) {
+		s.t.meta.Time++
+	}
+	s.t.meta.Time = max(s.t.meta.Time, proposed)
 }
 
 // applyOp calls the apply function that is declared for the op's kind.

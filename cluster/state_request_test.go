@@ -154,14 +154,15 @@ func TestApply_AProjectThatAsksMuchForgetsItsOwnRequestsOnly(t *testing.T) {
 	}
 }
 
-// A proposer whose clock is behind, and one whose clock is before the epoch, do not turn time back.
+// A proposer whose clock is behind, and one whose clock is before the epoch, neither turn time back nor stop it.
 func TestApply_TimeNeverRunsBackwards(t *testing.T) {
 	w := newTestCluster(t)
 	now := w.s.View().Time()
 	for _, at := range []Time{now - 1, -5} {
 		w.apply(Command{Time: at, Op: &PutPort{Port: *somePort("p", "p")}})
+		now++
 		if got := w.s.View().Time(); got != now {
-			t.Fatalf("time went from %d to %d", now, got)
+			t.Fatalf("the time is %d, want %d", got, now)
 		}
 	}
 }

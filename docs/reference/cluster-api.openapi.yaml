@@ -747,7 +747,7 @@ paths:
   /backups/{backup}/download:
     get:
       externalDocs:
-        url: ../operations/restore-files.md#api
+        url: ../operations/restore.md#api
       operationId: getBackupsByBackupDownload
       parameters:
         - $ref: '#/components/parameters/Consistency'
@@ -781,7 +781,7 @@ paths:
   /backups/{backup}/download-link:
     post:
       externalDocs:
-        url: ../operations/restore-files.md#api
+        url: ../operations/restore.md#api
       operationId: postBackupsByBackupDownloadLink
       parameters:
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -820,7 +820,7 @@ paths:
   /backups/{backup}/files:
     get:
       externalDocs:
-        url: ../operations/restore-files.md#api
+        url: ../operations/restore.md#api
       operationId: getBackupsByBackupFiles
       parameters:
         - $ref: '#/components/parameters/Consistency'
@@ -6207,10 +6207,10 @@ components:
         id:
           type: string
         ignore_takeovers:
-          description: The cluster that writes to the target [cannot stop servers here](../operations/second-site-disaster.md#after-an-attack).
+          description: The cluster that writes to the target [cannot stop servers here](../operations/second-site.md#after-an-attack).
           type: boolean
         keep_deleted_seconds:
-          description: How long a deleted backup can be [recovered](../operations/backups-protection.md). The default is 7 days, and 0 keeps none.
+          description: How long a deleted backup can be [recovered](../operations/backups.md#protect-backups). The default is 7 days, and 0 keeps none.
           format: int64
           type: integer
         last_collected:
@@ -6246,7 +6246,7 @@ components:
         s3:
           allOf:
             - $ref: '#/components/schemas/BackupS3'
-          description: '[`url`](../operations/backups-s3.md#addresses), `region`, `access_key`, `virtual_hosted` and `proxy`, whose password is hidden. Requests also have `secret_key` and `ca_cert` (PEM, at most 384 KiB), which are never shown. A new `url` needs `virtual_hosted` again.'
+          description: '[`url`](../operations/backups.md#targets-in-s3), `region`, `access_key`, `virtual_hosted` and `proxy`, whose password is hidden. Requests also have `secret_key` and `ca_cert` (PEM, at most 384 KiB), which are never shown. A new `url` needs `virtual_hosted` again.'
         status:
           description: '`degraded` if `collect_fault`, `lock_fault` or `verify_fault` is set.'
           enum:
@@ -6848,8 +6848,23 @@ components:
         time_zone:
           type: string
       type: object
+    DiskBackup:
+      properties:
+        backup_id:
+          type: string
+        data_time:
+          format: date-time
+          type: string
+        volume:
+          $ref: '#/components/schemas/Ref'
+      required:
+        - backup_id
+        - data_time
+      type: object
     DiskCopies:
       properties:
+        backup:
+          $ref: '#/components/schemas/DiskBackup'
         copies:
           items:
             $ref: '#/components/schemas/DiskCopy'
@@ -9107,7 +9122,7 @@ components:
         instance:
           type: string
         kept_copies:
-          description: The number of outdated copies from which it can be [recovered](../operations/recover-server.md).
+          description: The number of outdated copies from which it can be [recovered](../operations/host-failure.md#recover-a-server-from-a-copy).
           format: int64
           type: integer
         needs_replica:
@@ -9595,6 +9610,10 @@ components:
           type: array
         name:
           type: string
+        newer_backups:
+          items:
+            $ref: '#/components/schemas/DiskBackup'
+          type: array
         project:
           $ref: '#/components/schemas/Ref'
         state:

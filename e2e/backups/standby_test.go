@@ -13,6 +13,7 @@ import (
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
 	"github.com/kilonova/kilonova/e2e/internal/guest"
 	"github.com/kilonova/kilonova/e2e/internal/harness"
+	"github.com/kilonova/kilonova/e2e/internal/lab"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -171,6 +172,30 @@ func TestStandby_SwitchLosesNoWrite(t *testing.T) {
 	}
 	second.continueWriting(move(first, second))
 	move(second, first, "--server", "writer")
+}
+
+// The first site's clock runs eight minutes ahead and is corrected, so its later backups are all dated alike. A switch
+// still loses no record.
+func TestStandby_SwitchAfterACorrectedClock(t *testing.T) {
+	t.Parallel()
+	first, second := newStandby(t)
+	first.read(second)
+	if err := first.Via.Daemon.ShiftClock(8 * time.Minute); errors.Is(err, lab.ErrNoClock) {
+		t.Skip(err)
+	} else {
+		first.Must(err)
+	}
+	first.save()
+	first.Must(first.Via.Daemon.ShiftClock(0))
+	for range 3 {
+		second.awaitCopy(first.save())
+	}
+	second.awaitStandby("it reports the clock", func(sb clusterapi.Standby) bool { return strings.Contains(sb.Fault, "clock") })
+	first.awaitWrites()
+	second.command("switch", second.project, "--from", first.name)
+	if step, last := second.checkRuns(), first.step(); step != last && step != last+1 { // The guest reports a step after its write.
+		t.Fatalf("the guest completed step %d at the first site, and has step %d at the second", last, step)
+	}
 }
 
 // A guest counts its boots in its UEFI variables and its TPM, and has an encrypted volume that grows. It moves to the

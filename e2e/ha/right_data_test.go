@@ -88,6 +88,53 @@ func TestRightData_AnOutdatedDiskIsNeitherStartedNorSaved(t *testing.T) {
 	wantMarker(p.AwaitBooted(p.ID), "vda", "newer")
 }
 
+// A data volume's file is lost. The server runs on without it, and its schedule runs twice more. The backup that
+// has the volume stays, the volume's commands name it, and it brings the data back.
+func TestRightData_TheLastBackupOfALostVolumeStays(t *testing.T) {
+	testenv.OnlyLong(t)
+	t.Parallel()
+	small := harness.BuildSmall(t)
+	s := harness.NewCluster(t, cloud.Options{Nodes: 1, Flags: []string{"--disk-ratio", "100"}})
+	s.CreateGuestResources(small)
+	shareCredentials(s)
+	d := &damaged{Guest: s.BootGuest("db", s.Nodes[0]), home: s.Nodes[0]}
+	s.Kilonova(d.Via, "backup", "target", "add", "disk", "--dir", t.TempDir())
+	s.Kilonova(d.Via, "backup", "schedule", "create", "often", "--server", d.ID, "--keep-last", "2")
+	d.volume = s.MakeVolume("data", nil)
+	d.Attach(d.volume)
+	writeMarker(d.Guest, d.devices()[1], "saved")
+	s.Kilonova(d.Via, "backup", "schedule", "run", "often")
+	last := availableBackups(d.Guest)[0].ID
+
+	stopGuest(d.Guest)
+	s.Must(os.Remove(d.volumeFile(d.home)))
+	_, _ = d.Via.Kilonova(s.Ctx, "server", "start", d.ID, "--wait") // It fails, and finds the loss.
+	s.Eventually("the volume names its backup", harness.ActLimit, func() error {
+		if out, err := d.Via.Kilonova(s.Ctx, "volume", "show", "data"); err != nil || !strings.Contains(out, last) {
+			return fmt.Errorf("it shows %s (%v)", out, err)
+		}
+		return nil
+	})
+	s.Kilonova(d.Via, "volume", "detach", "data", d.ID, "--wait")
+	s.Kilonova(d.Via, "server", "reboot", d.ID, "--hard", "--wait")
+	for range 4 {
+		s.Kilonova(d.Via, "backup", "schedule", "run", "often")
+	}
+	s.Eventually("the retention keeps two backups and that of the volume", harness.ActLimit, func() error {
+		if left := availableBackups(d.Guest); len(left) != 3 || left[2].ID != last {
+			return fmt.Errorf("the backups are %+v", left)
+		}
+		return nil
+	})
+	if out := s.Kilonova(d.Via, "volume", "recover", "data"); !strings.Contains(out, last) {
+		t.Errorf("volume recover says %s", out)
+	}
+	s.Kilonova(d.Via, "backup", "restore", last, "--name", "restored")
+	var server struct{ ID string }
+	s.Must(json.Unmarshal([]byte(s.Kilonova(d.Via, "server", "show", "restored", "-o", "json")), &server))
+	wantMarker(s.AwaitBooted(server.ID), "vdb", "saved")
+}
+
 // The disks of a stopped server are damaged, and its backup reads the replica. Later a restored server takes
 // its place, both are backed up, and the new one's host dies. It returns with what it wrote itself.
 func TestRightData_BackupsComeFromTheGoodCopyAndAreChosenByDescent(t *testing.T) {

@@ -44,7 +44,7 @@ func (c *backupCall) showRestorePoint() (any, error) {
 	backups, abandoned := c.view.BackupsOfServer(in), c.view.AbandonedBackup(in)
 	for _, b := range backups {
 		if point.BackupID, point.Time = string(b.ID), b.DataTime().Std(); before == "" || point.Time.Before(limit) {
-			if point.ByClock = c.view.ChosenByClock(in, b); abandoned != nil && abandoned.DataTime() > b.DataTime() {
+			if point.ByClock = c.view.ChosenByClock(in, b); abandoned != nil && cluster.CompareTaken(abandoned, b) > 0 {
 				point.AbandonedID = string(abandoned.ID)
 			}
 			return map[string]RestorePoint{"restore_point": point}, nil

@@ -129,7 +129,7 @@ func (c *backupCall) planProjectRestore(target *cluster.BackupTarget, asked *New
 		return nil, cluster.Errorf(cluster.Unsupported, "This node does not support backup targets.")
 	}
 	err = c.reachTarget(target, false, func(ctx context.Context) (err error) {
-		req.Saved, err = reader.SavedProject(ctx, c.view, req.Backups[0])
+		req.Saved, err = reader.SavedProject(ctx, c.view, cmp.Or(cluster.LatestOf(req.Backups).Last(), req.Backups[0]))
 		return err
 	})
 	if err == nil && req.Saved == nil {
@@ -177,7 +177,7 @@ func (c *backupCall) findExternalNetwork(asked *NewProjectRestore) (*cluster.Net
 
 func (c *backupCall) describeRestored(item restore.Item) RestoredItem {
 	b := item.Backup
-	out := RestoredItem{Kind: string(b.Kind), Name: b.Source.Name, ID: item.ID, BackupID: string(b.ID), Saved: b.Times.Data.Std(), Status: "restored"}
+	out := RestoredItem{Kind: string(b.Kind), Name: b.Source.Name, ID: item.ID, BackupID: string(b.ID), Saved: b.DataTime().Std(), Status: "restored"}
 	in, isServer := c.view.Instance(cluster.InstanceID(item.ID))
 	v, isVolume := c.view.Volume(cluster.VolumeID(item.ID))
 	const remedy = " Delete it, and run the restore again."

@@ -59,6 +59,9 @@ type DiskCopies struct {
 
 	// Problem says why the copy in use cannot stay so. It is absent if that copy is good.
 	Problem string `json:"problem,omitempty"`
+
+	// Backup has the latest saved data of a volume with a problem. It may be a backup of a server.
+	Backup *DiskBackup `json:"backup,omitempty"`
 }
 
 // describeProblem sets Problem, once all copies are listed. failed means that the server or the volume is in error.

@@ -43,9 +43,27 @@ type ReturningServer struct {
 	KeptVolumes     []Ref `json:"kept_volumes,omitempty"`     // they have survived, and are newer than the other disks
 	DetachedVolumes []Ref `json:"detached_volumes,omitempty"` // the copy or the backup lacks them
 
+	// NewerBackups have later data of single disks, which the server does not return with.
+	NewerBackups []DiskBackup `json:"newer_backups,omitempty"`
+
 	State string `json:"state"` // waiting, returning, copying, back, failed, left
 	Host  string `json:"host,omitempty"`
 	Why   string `json:"why,omitempty"`
+}
+
+// DiskBackup is the backup with the latest data of a disk.
+type DiskBackup struct {
+	Volume   *Ref      `json:"volume,omitempty"` // absent for a server's own disks
+	BackupID string    `json:"backup_id"`
+	DataTime time.Time `json:"data_time"`
+}
+
+func diskBackup(v *cluster.Volume, b *cluster.Backup) DiskBackup {
+	out := DiskBackup{BackupID: string(b.ID), DataTime: b.DataTime().Std()}
+	if v != nil {
+		out.Volume = &Ref{string(v.ID), v.Name}
+	}
+	return out
 }
 
 // SoleCopy is an object that has data on a node which exists nowhere else.
@@ -179,6 +197,11 @@ func renderReturningServer(view *cluster.View, r *cluster.NodeReplacement, one *
 		out.ByClock = view.ChosenByClock(in, b)
 	} else if c, ok := in.KeptCopy(one.Copy); ok {
 		out.ByClock = view.CopyChosenByClock(in, c)
+	}
+	if one.State == cluster.ReturnWaiting && one.Data != 0 {
+		for _, later := range view.LaterBackups(in, one) {
+			out.NewerBackups = append(out.NewerBackups, diskBackup(later.Volume, later.Backup))
+		}
 	}
 	if p, ok := view.Project(in.Project); ok {
 		out.Project.Name = p.Name

@@ -92,7 +92,7 @@ func (c *backupCall) activateStandby() (any, error) {
 		return nil, err
 	}
 	if asked.Before != nil {
-		if a.Before = cluster.At(*asked.Before); a.Before <= 0 || len(c.view.StandbyBackups(sb, a.Before, 0)) == 0 {
+		if a.Before = cluster.At(*asked.Before); a.Before <= 0 || len(c.view.StandbyBackups(sb, a.Before)) == 0 {
 			return nil, cluster.Errorf(cluster.Conflict, "The target has no backup of the project from before that time.")
 		}
 	}
@@ -104,7 +104,7 @@ func (c *backupCall) activateStandby() (any, error) {
 		out := describeStandby(c.view, sb)
 		out.setTrial(restore.CheckActivation(c.view, sb, a))
 		if a.Before != 0 {
-			out.setStepBack(c.view.StandbyBackups(sb, a.Before, 0), a.Servers)
+			out.setStepBack(c.view.StandbyBackups(sb, a.Before), a.Servers)
 		}
 		return map[string]Standby{"standby": out}, nil
 	case !asked.Confirm:
@@ -113,12 +113,13 @@ func (c *backupCall) activateStandby() (any, error) {
 	return c.changeStandby(&cluster.ActivateStandby{ID: sb.ID, Activation: a})
 }
 
-// setStepBack notes the first of the backups of each server, or only of some.
+// setStepBack notes the latest of the backups of each server, or only of some.
 func (s *Standby) setStepBack(backups []*cluster.Backup, only []cluster.InstanceID) {
+	latest := cluster.LatestOf(backups)
 	for i, m := range s.Members {
-		at := slices.IndexFunc(backups, func(b *cluster.Backup) bool { return b.Source.ID == m.ID })
-		if at >= 0 && (len(only) == 0 || slices.Contains(only, cluster.InstanceID(m.ID))) && m.Kind == string(cluster.BackupOfServer) {
-			s.Members[i].StepsBackTo = optionalTime(backups[at].Times.Data)
+		b := latest.Server(m.ID)
+		if b != nil && (len(only) == 0 || slices.Contains(only, cluster.InstanceID(m.ID))) && m.Kind == string(cluster.BackupOfServer) {
+			s.Members[i].StepsBackTo = optionalTime(b.DataTime())
 		}
 	}
 }

@@ -290,7 +290,7 @@ func describeStandby(view *cluster.View, sb *cluster.Standby) Standby {
 
 func describeStandbyMember(view *cluster.View, m *cluster.StandbyMember) StandbyMember {
 	out := StandbyMember{
-		ID: m.ID, Kind: string(m.Kind), Name: m.Name, Status: "ready", BackupID: string(m.Backup), DataAt: optionalTime(m.Data),
+		ID: m.ID, Kind: string(m.Kind), Name: m.Name, Status: "ready", BackupID: string(m.Backup), DataAt: optionalTime(m.DataTime()),
 		FetchedBytes: m.FetchedBytes, Fault: view.ReplaceHosts(m.Fault, ""),
 	}
 	if n, ok := view.Node(view.StandbyHost(m)); ok {

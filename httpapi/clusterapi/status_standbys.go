@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"slices"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -59,7 +60,10 @@ func (r *statusReport) checkForks() {
 func (r *statusReport) checkStandbys() {
 	for sb := range r.view.Standbys() {
 		project, ok := r.view.Project(sb.Project)
-		if !ok || r.project != "" && sb.Project != r.project || !sb.Follows() {
+		if !ok || r.project != "" && sb.Project != r.project {
+			continue
+		}
+		if r.checkActivation(sb, project); !sb.Follows() {
 			continue
 		}
 		name, h := argument(project.Name, sb.ID), r.view.StandbyHealth(sb, cluster.At(r.now))
@@ -89,6 +93,21 @@ func (r *statusReport) checkStandbys() {
 		if n := len(trial.Withheld); n > 0 {
 			r.add(checkStandby, levelGap, show, "An activation of %s would leave out %s. %s", project.Name, counted(n, "saved setting"), trial.Withheld[0])
 		}
+	}
+}
+
+// checkActivation reports what the last activation has left out, for as long as that is not in use here.
+func (r *statusReport) checkActivation(sb *cluster.Standby, project *cluster.Project) {
+	if sb.Activation == nil || len(sb.Activation.Released) == 0 {
+		return
+	}
+	left := slices.DeleteFunc(slices.Clone(sb.Activation.Problems), func(p cluster.StandbyProblem) bool {
+		_, held := r.view.StandbyMember(p.ID)
+		return !held && r.view.IDIsTaken(p.ID)
+	})
+	if len(left) > 0 {
+		r.add(checkStandby, levelProblem, "kilonova standby show "+argument(project.Name, sb.ID),
+			"The activation of %s is incomplete. %s", project.Name, r.view.ReplaceHosts(left[0].String(), ""))
 	}
 }
 

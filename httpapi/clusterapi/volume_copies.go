@@ -46,7 +46,11 @@ func (s *server) listVolumeCopies(r *http.Request) (any, error) {
 			out.Fault = view.ReplaceHosts(r.Fault, "")
 		}
 	}
-	out.describeProblem(view, all[0], v.Status == cluster.VolumeError)
+	if out.describeProblem(view, all[0], v.Status == cluster.VolumeError); out.Problem != "" {
+		if b := view.LatestBackupOf(v); b != nil {
+			out.Backup = new(diskBackup(v, b))
+		}
+	}
 	return out, nil
 }
 

@@ -28,7 +28,9 @@ func withRecovery(problem, kind, id string) string {
 
 // volumeProblem says why a volume's file is not good, and names the command that helps. It may return "".
 func (c *cloud) volumeProblem(ctx context.Context, id string) string {
-	if got, _ := c.listCopies(ctx, "volumes", id); got.Problem != "" {
+	if got, _ := c.listCopies(ctx, "volumes", id); got.Backup != nil {
+		return withRecovery(got.Problem, "volume", id) + ", and backup " + got.Backup.BackupID + " has its latest saved data"
+	} else if got.Problem != "" {
 		return withRecovery(got.Problem, "volume", id)
 	}
 	return ""

@@ -104,6 +104,14 @@ func (r *replaceFlags) showPlan(l *clusterClient, plan clusterapi.Replacement) e
 		if s.ByClock {
 			printLine(l.text, "The %s of %s %s.", s.From, s.Name, chosenByClock)
 		}
+		for _, b := range s.NewerBackups {
+			disk := "root disk"
+			if b.Volume != nil {
+				disk = "volume " + cmp.Or(b.Volume.Name, b.Volume.ID)
+			}
+			printLine(l.text, "Backup %s has newer data of the %s of %s, from %s. `kilonova backup restore %[1]s` restores it beside the server.",
+				b.BackupID, disk, s.Name, b.DataTime.Local().Format(time.DateTime))
+		}
 		if len(s.KeptVolumes) > 0 {
 			printLine(l.text, "%s keeps the newer data of these volumes, which have survived: %s.", s.Name, joinRefs(s.KeptVolumes))
 		}

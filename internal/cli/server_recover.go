@@ -153,6 +153,9 @@ func (r *copyRecovery) print(out printer, all clusterapi.DiskCopies) error {
 	case len(all.Copies) > 1:
 		out.say("To %s the %s from one of them, add --from COPY.", r.verb, r.noun)
 	}
+	if b := all.Backup; b != nil {
+		out.say("Its latest backup is from %s. `kilonova backup restore %s` restores that.", b.DataTime.Local().Format(time.DateTime), b.BackupID)
+	}
 	return err
 }
 

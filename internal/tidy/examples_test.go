@@ -29,6 +29,8 @@ var examples = []struct {
 		"node/internal/volumes/rbd.go":  "func (*zfs) KeepSnapshot() {}",
 		"node/internal/volumes/read.go": "var a, b, c, d = x.(*zfs), cluster.PoolZFS, cluster.BackendNew, x.Pool()",
 	}, []string{"read.go:2: *zfs", "read.go:2: PoolZFS", "read.go:2: BackendNew", "read.go:2: Pool()"}},
+	{"TestBackups_AreOrderedInOnePlace", tree{"node/a.go": "var x, y = m.Data > b.Times.Data, cmp.Compare(a.DataTime(), b.DataTime())"},
+		[]string{"m.Data > b.Times.Data", "cmp.Compare(a.DataTime()"}},
 	{"TestBannedCalls_PureStaysPure", tree{"cluster/a.go": "func f() { go time.Now() }"},
 		[]string{"starts no goroutines", "may not call time.Now"}},
 	{"TestBorders_OfTheDomainsOfCluster", tree{

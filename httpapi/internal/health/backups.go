@@ -13,8 +13,9 @@ const RecentDays = 8
 // IsOld reports whether data from some time is no longer recent.
 func (j *Judge) IsOld(data cluster.Time) bool { return j.Now.Sub(data.Std()) > RecentDays*cluster.Day }
 
-// addBackups counts backups that have the disk, of which the latest ancestor comes first.
-func (j *Judge) addBackups(d *Disk, backups []*cluster.Backup, timeline cluster.Timeline) {
+// addBackups counts backups that have the disk, of which the latest ancestor comes first. Without this cluster,
+// only those of the source itself bring it back, and none that it has inherited from another server.
+func (j *Judge) addBackups(d *Disk, source string, backups []*cluster.Backup, timeline cluster.Timeline) {
 	if len(backups) == 0 {
 		return
 	}
@@ -22,7 +23,7 @@ func (j *Judge) addBackups(d *Disk, backups []*cluster.Backup, timeline cluster.
 	if newest.DataTime() >= d.LastBackup {
 		d.LastBackup, d.backupHost = newest.DataTime(), j.hostOfTarget(newest.Target)
 	}
-	backups = slices.DeleteFunc(slices.Clone(backups), func(b *cluster.Backup) bool { return j.hostOfTarget(b.Target) != "" })
+	backups = slices.DeleteFunc(slices.Clone(backups), func(b *cluster.Backup) bool { return b.Source.ID != source || j.hostOfTarget(b.Target) != "" })
 	if len(backups) > 0 {
 		d.onTarget = max(d.onTarget, j.restorableUntil(backups[0], timeline))
 	}

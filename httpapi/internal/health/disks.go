@@ -73,11 +73,8 @@ func (j *Judge) restorableUntil(newest *cluster.Backup, disk cluster.Timeline) c
 		return newest.DataTime()
 	}
 	all := slices.Collect(j.View.Backups(cluster.BackupQuery{Source: newest.Source.ID, Target: newest.Target, Status: cluster.BackupAvailable}))
-	if all = slices.DeleteFunc(all, func(b *cluster.Backup) bool { return b.Source.Snapshot != "" }); len(all) == 0 {
-		return newest.DataTime()
-	}
-	chosen := cluster.LatestBackup(all)
-	if !j.View.BackupAbandoned(chosen) {
+	chosen := cluster.LatestOf(all).Last()
+	if chosen == nil || !j.View.BackupAbandoned(chosen) {
 		return newest.DataTime()
 	}
 	for _, p := range timelineOf(chosen) {
@@ -104,7 +101,7 @@ func (j *Judge) disksOf(in *cluster.Instance, way *serverReturn, backups []*clus
 		if empty || a.Replaces == cluster.SwapDiskID {
 			continue
 		}
-		d := j.volumeDisk(v, slices.DeleteFunc(slices.Clone(backups), func(b *cluster.Backup) bool { return !j.hasVolume(b, in, v) }))
+		d := j.volumeDisk(v, in.ID, slices.DeleteFunc(slices.Clone(backups), func(b *cluster.Backup) bool { return !j.hasVolume(b, in, v) }))
 		d.Disposable = d.Disposable && !a.Boot
 		d.NextBackup = earlier(d.NextBackup, nextRun(slices.DeleteFunc(slices.Clone(schedules), func(s *cluster.BackupSchedule) bool {
 			return !a.Boot && slices.Contains(s.Settings().Exclude, string(v.ID))
@@ -113,7 +110,7 @@ func (j *Judge) disksOf(in *cluster.Instance, way *serverReturn, backups []*clus
 	}
 	if !in.Spec.Boot.Volume || in.Spec.HasOwnEphemeral() || !slices.ContainsFunc(all, func(d Disk) bool { return !d.Disposable }) {
 		own := Disk{Copy: j.ownCopy(in), NextBackup: nextRun(schedules)}
-		j.addBackups(&own, backups, in.Timeline)
+		j.addBackups(&own, string(in.ID), backups, in.Timeline)
 		all = slices.Insert(all, 0, own)
 	}
 	for i := range all {
@@ -134,11 +131,11 @@ func (j *Judge) ownCopy(in *cluster.Instance) cluster.DiskCopy {
 }
 
 // volumeDisk describes a volume by its own backups, and by those of its server that have it.
-func (j *Judge) volumeDisk(v *cluster.Volume, ofServer []*cluster.Backup) Disk {
+func (j *Judge) volumeDisk(v *cluster.Volume, server cluster.InstanceID, ofServer []*cluster.Backup) Disk {
 	d := Disk{Volume: v, Copy: j.View.Primary(v), NextBackup: nextRun(j.schedulesOf(v.Project, cluster.BackupOfVolume, string(v.ID)))}
 	d.Disposable, _ = cluster.ParseBool(v.Metadata[cluster.KeyDisposable])
-	j.addBackups(&d, ofServer, v.Timeline)
-	j.addBackups(&d, j.View.BackupsOfVolume(v), v.Timeline)
+	j.addBackups(&d, string(server), ofServer, v.Timeline)
+	j.addBackups(&d, string(v.ID), j.View.BackupsOfVolume(v), v.Timeline)
 	return d
 }
 

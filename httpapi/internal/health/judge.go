@@ -125,7 +125,7 @@ func (j *Judge) Server(in *cluster.Instance) *Report {
 
 // Volume judges a volume without regard to any server.
 func (j *Judge) Volume(v *cluster.Volume) *Report {
-	d := j.volumeDisk(v, nil)
+	d := j.volumeDisk(v, "", nil)
 	d.HostLoss = j.lossOf(&d, nil)
 	r := &Report{Disposable: d.Disposable, NextBackup: d.NextBackup}
 	d.Disposable = false // The row of a disposable volume still says what would be lost.

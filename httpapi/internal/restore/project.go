@@ -18,7 +18,7 @@ const keyRestoredFrom = "restored_from"
 // ProjectRequest asks for the restore of a whole project.
 type ProjectRequest struct {
 	Backups  []*cluster.Backup            // of the project on one target, newest first; all can be restored
-	Saved    *cluster.SavedProject        // from the newest of them
+	Saved    *cluster.SavedProject        // from the last of them
 	As       string                       // the name of a new project; empty keeps the saved name and ID
 	Drill    bool                         // connects nothing to the outside
 	External *cluster.Network             // for gateways and floating IPs; may be nil
@@ -108,52 +108,45 @@ func (r *projectRestore) ensureNetworking() error {
 	return nil
 }
 
-// chooseBackups takes the newest backup of each server and volume that the project had at the time of
-// the newest of all. A volume that is in the backup of a server is restored with that.
+// chooseBackups takes the latest backup of each server and volume that the project had at the time of
+// the last of all. A volume that is in the backup of a server is restored with that.
 func (r *projectRestore) chooseBackups() {
-	// newest is by source. holding is the newest backup with a volume's data, and withServer the chosen one.
-	newest, holding, withServer := map[string]*cluster.Backup{}, map[string]*cluster.Backup{}, map[string]*cluster.Backup{}
 	bySource := map[string][]*cluster.Backup{}
 	for _, b := range r.request.Backups {
-		if b.Source.Snapshot != "" {
-			continue
-		}
 		bySource[b.Source.ID] = append(bySource[b.Source.ID], b)
-		for _, v := range b.Saved.Volumes {
-			holding[string(v.ID)] = cmp.Or(holding[string(v.ID)], b)
-		}
 	}
-	for source, all := range bySource {
+	own := func(source string) cluster.SavedData {
+		all := bySource[source]
 		if present := slices.DeleteFunc(slices.Clone(all), r.view.BackupAbandoned); len(present) > 0 {
 			all = present
 		}
-		newest[source] = cluster.LatestBackup(all)
+		return cluster.LatestOf(all)
 	}
 	for _, s := range r.saved.Servers {
-		b := newest[s.ID]
-		if b == nil || b.Kind != cluster.BackupOfServer {
+		if b := own(s.ID).Server(s.ID); b != nil {
+			r.servers = append(r.servers, b)
+		} else {
 			r.note("The server %s has no backup on this target.", cmp.Or(s.Name, s.ID))
-			continue
 		}
-		r.servers = append(r.servers, b)
-		for _, v := range b.Saved.Volumes {
-			if other := withServer[string(v.ID)]; other == nil || b.Times.Data > other.Times.Data {
-				withServer[string(v.ID)] = b
-			}
+	}
+	all, withServer := cluster.LatestOf(r.request.Backups), cluster.LatestOf(r.servers)
+	for _, s := range r.saved.Replaced {
+		if b := all.Server(s.ID); b != nil {
+			r.note("The server %s is not restored, because another has taken its place. Its last backup is %s.", cmp.Or(s.Name, s.ID), b.ID)
 		}
 	}
 	for _, v := range slices.Concat(r.saved.Volumes, r.saved.Outliving) {
-		name, latest, used := cmp.Or(v.Name, v.ID), holding[v.ID], withServer[v.ID]
-		if own := newest[v.ID]; used == nil && own != nil && own.Kind == cluster.BackupOfVolume {
-			used, r.volumes = own, append(r.volumes, own)
+		name, latest, used := cmp.Or(v.Name, v.ID), all.Volume(v.ID), withServer.Volume(v.ID)
+		if alone := own(v.ID).Volume(v.ID); used == nil && alone != nil {
+			used, r.volumes = alone, append(r.volumes, alone)
 		}
 		switch {
 		case latest == nil:
 			r.note("The volume %s has no backup on this target.", name)
 		case used == nil:
 			r.note("The volume %s is not restored, because it is only in an older backup of a server: %s.", name, latest.ID)
-		case latest.Times.Data > used.Times.Data:
-			r.note("The volume %s has its data of %s. Backup %s has newer data of it.", name, used.Times.Data.Std().UTC().Format(time.RFC3339), latest.ID)
+		case latest.HasLaterVolume(v.ID, used):
+			r.note("The volume %s has its data of %s. Backup %s has newer data of it.", name, used.DataTime().Std().UTC().Format(time.RFC3339), latest.ID)
 		}
 	}
 }

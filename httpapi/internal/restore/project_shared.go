@@ -16,7 +16,7 @@ var errAwaitsVolume = errors.New("a shared volume is being restored")
 // ensureServers restores the servers, those with newer backups first. The items are in the saved order.
 func (r *projectRestore) ensureServers() []Item {
 	newestFirst := slices.Clone(r.servers)
-	slices.SortStableFunc(newestFirst, func(a, b *cluster.Backup) int { return cmp.Compare(b.Times.Data, a.Times.Data) })
+	slices.SortStableFunc(newestFirst, func(a, b *cluster.Backup) int { return cluster.CompareTaken(b, a) })
 	items, refused := make([]Item, len(r.servers)), map[cluster.VolumeID]string{}
 	for _, b := range newestFirst {
 		item := r.ensureServer(b, refused)

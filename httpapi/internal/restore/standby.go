@@ -37,6 +37,7 @@ type standbyPass struct {
 	now     cluster.Time
 	saved   *cluster.SavedProject
 
+	latest   cluster.SavedData
 	chosen   map[memberKey]*cluster.Backup
 	owner    map[string]string // the server in whose backup a volume is
 	excluded map[string]bool   // the volumes that those backups leave out
@@ -94,26 +95,29 @@ func (p *standbyPass) before() cluster.Time {
 	return 0
 }
 
-// choose finds the newest backup of each server. A volume goes with the newest of those that has it, and any
-// other volume has the newest backup of any kind.
+// choose finds the latest backup of each server. A volume goes with the latest of those that has it, and any
+// other volume has its latest backup of any kind.
 func (p *standbyPass) choose() {
 	p.chosen, p.owner, p.excluded = map[memberKey]*cluster.Backup{}, map[string]string{}, map[string]bool{}
-	listed := map[string]bool{}
+	all := p.view.StandbyBackups(p.standby, p.before())
+	p.latest = cluster.LatestOf(all)
+	var ofServers []*cluster.Backup
 	for _, s := range p.saved.Servers {
-		listed[s.ID] = true
-	}
-	for _, b := range p.view.StandbyBackups(p.standby, p.before(), p.now) {
-		var server string
-		if s := b.Saved.Server; s != nil && listed[string(s.ID)] && p.chosen[serverKey(string(s.ID))] == nil {
-			server = string(s.ID)
-			p.chosen[serverKey(server)] = b
+		if b := p.latest.Server(s.ID); b != nil {
+			p.chosen[serverKey(s.ID)], ofServers = b, append(ofServers, b)
 			for _, id := range b.Excluded {
 				p.excluded[id] = true
 			}
 		}
+	}
+	for _, v := range p.saved.Volumes {
+		p.chosen[volumeKey(v.ID)] = p.latest.Volume(v.ID)
+	}
+	withServer := cluster.LatestOf(ofServers)
+	for _, b := range ofServers {
 		for _, v := range b.Saved.Volumes {
-			if id := string(v.ID); p.chosen[volumeKey(id)] == nil || server != "" && p.owner[id] == "" {
-				p.chosen[volumeKey(id)], p.owner[id] = b, server
+			if id := string(v.ID); withServer.Volume(id) == b {
+				p.chosen[volumeKey(id)], p.owner[id] = b, b.Source.ID
 			}
 		}
 	}
@@ -178,7 +182,7 @@ func (p *standbyPass) rests(m *cluster.StandbyMember, b *cluster.Backup) bool {
 
 // isAhead reports whether a member has newer data than a backup. Only an operator takes a standby back.
 func (p *standbyPass) isAhead(m *cluster.StandbyMember, b *cluster.Backup) bool {
-	return m.Data > b.Times.Data && p.before() == 0 && p.view.StandbyHost(m) != ""
+	return m.IsAhead(b) && p.before() == 0 && p.view.StandbyHost(m) != ""
 }
 
 // busy returns errPending while a member is being written, unless its host is down.

@@ -170,6 +170,15 @@ func (p *standbyPass) checkReleasable(m *cluster.StandbyMember) error {
 	return nil
 }
 
+// noteLaterVolumes names the backups with later data of a server's volumes, which return with the server's moment.
+func (p *standbyPass) noteLaterVolumes(m *cluster.StandbyMember) {
+	for _, v := range m.Saved.Volumes {
+		if b, used := p.latest.Volume(string(v.ID)), p.chosen[volumeKey(string(v.ID))]; used != nil && b.HasLaterVolume(string(v.ID), used) {
+			p.note("The volume %s has the data of its server's backup. Backup %s has newer data of it.", cmp.Or(v.Name, string(v.ID)), b.ID)
+		}
+	}
+}
+
 // release activates servers of the lowest start order that starts. With last, and once no server is left, it also
 // activates what none of them has. A check releases all at once.
 func (p *standbyPass) release(servers []*cluster.StandbyMember, last bool) {
@@ -187,6 +196,7 @@ func (p *standbyPass) release(servers []*cluster.StandbyMember, last bool) {
 		}
 		err := p.checkReleasable(m)
 		if err == nil {
+			p.noteLaterVolumes(m)
 			err = p.releaseServer(r, m)
 		}
 		p.record(m.Kind, cluster.SavedReference{ID: m.ID, Name: m.Name}, err)

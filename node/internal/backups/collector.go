@@ -24,9 +24,10 @@ type collector struct {
 
 	// Each of these belongs to one duty, whose due and run are never called at the same time.
 	probed      time.Time
-	removed     map[string]bool // abandoned manifests that were deleted once
-	recollectAt time.Time       // zero unless the last collection had to leave garbage
-	collected   cluster.Time    // when the last collection ended
+	listedAfter cluster.BackupID // the last backup when findMissing listed the target
+	removed     map[string]bool  // abandoned manifests that were deleted once
+	recollectAt time.Time        // zero unless the last collection had to leave garbage
+	collected   cluster.Time     // when the last collection ended
 
 	lockPasses map[string]*repository.LockPass // that have failed, by bucket and manifest
 }
@@ -113,6 +114,11 @@ func (c *collector) probe(ctx context.Context, view *cluster.View, t *cluster.Ba
 			return nil
 		}
 		err := r.CheckOwner(ctx)
+		if err == nil {
+			if err := c.findMissing(ctx, view, t, r); err != nil && ctx.Err() == nil {
+				c.cfg.Log.Warn("failed to look for backups that are gone from their target, will retry", "target", t.Name, "err", err)
+			}
+		}
 		if restored := view.Restored(); restored != nil && errors.Is(err, repository.ErrNotOwner) {
 			// The operator has confirmed that the cluster is gone from which this one was restored.
 			if owner, _ := r.Owner(ctx); owner == (repository.Owner{Cluster: restored.From, Token: t.OwnerToken}) {

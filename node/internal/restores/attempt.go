@@ -100,8 +100,13 @@ func (a *attempt) tryOrFail(ctx context.Context, r *cluster.BackupRestore, step 
 func (a *attempt) failure(err error) cluster.ReportBackupRestore {
 	return cluster.ReportBackupRestore{
 		Attempt: a.number, Error: explain(err), Detail: printable.Text(err.Error(), maxErrorBytes),
-		Damaged: errors.Is(err, repository.ErrDamaged),
+		Damaged: isDamage(err),
 	}
+}
+
+// isDamage reports whether an error shows that a backup is damaged or gone, so that it must be verified.
+func isDamage(err error) bool {
+	return errors.Is(err, repository.ErrDamaged) || errors.Is(err, repository.ErrNotFound)
 }
 
 // explain says why a restore failed, without the paths and addresses that only administrators may see.

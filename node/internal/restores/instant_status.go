@@ -91,7 +91,7 @@ func (i *instantRestore) reportStatus(ctx context.Context) (stop func()) {
 			o := cluster.ReportBackupRestore{ID: i.id, Node: i.cfg.Node, Attempt: number}
 			percent, failure := i.status.read()
 			if o.Percent, failure = percent, cmp.Or(i.source.failure(), failure); failure != nil {
-				o.Error, o.Damaged = explain(failure), errors.Is(failure, repository.ErrDamaged)
+				o.Error, o.Damaged = explain(failure), isDamage(failure)
 			}
 			if strings.HasPrefix(o.Error, notWritten) { // A restore that waits has no event with the details.
 				o.Error = notWritten + "; an administrator finds the reason in the node's log"

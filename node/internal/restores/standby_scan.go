@@ -44,14 +44,17 @@ func (s *scanner) describeStandbys(ctx context.Context, began *cluster.View, tar
 			op.Activation, before = sb.Activation.Number, sb.Activation.Before
 		}
 		var newest cluster.BackupID
-		if all := view.StandbyBackups(now, before, cluster.At(time.Now())); err == nil && len(all) > 0 {
-			if newest, op.Data = all[0].ID, all[0].Times.Data; newest != read[sb.ID] || before != 0 {
-				op.Saved, err = savedProject(ctx, view, all[0])
+		if b := cluster.LatestOf(view.StandbyBackups(now, before)).Last(); err == nil && b != nil {
+			if newest, op.Data = b.ID, b.Times.Data; newest != read[sb.ID] || before != 0 {
+				op.Saved, err = savedProject(ctx, view, b)
+			}
+			if view.AllKnow(cluster.CommandSet19) {
+				op.Cluster = b.Saved.Cluster
 			}
 		} else if err == nil && now.Saved != nil && before == 0 {
 			err = errors.New("it has no backup of the project")
 		}
-		if before == 0 && op.Saved != nil && (op.Data <= now.Described || sameJSON(op.Saved, now.Saved)) {
+		if before == 0 && op.Saved != nil && (now.IsDescribedAfter(op.Cluster, op.Data) || sameJSON(op.Saved, now.Saved)) {
 			op.Saved = nil
 		}
 		if err == nil && (op.Saved != nil || op.Activation != 0 || now.Fault != "") {
@@ -77,8 +80,8 @@ func savedProject(ctx context.Context, view *cluster.View, b *cluster.Backup) (*
 	if err == nil && saved == nil {
 		err = errors.New("the project's newest backup does not describe its networks, as those of version 0.2.0 do not")
 	}
-	if saved != nil && !view.AllKnow(cluster.TimelineCommands) {
-		saved.Catalog, saved.Outliving = cluster.SavedCatalog{}, nil
+	if saved != nil {
+		saved.Replaced = nil // A standby only leaves them out.
 	}
 	return saved, err
 }

@@ -146,7 +146,7 @@ func deletions(s *cluster.BackupSchedule, backups []cluster.BackupID) []cluster.
 // takes the place of a good one. If it has data, it expires when it would have as a good one.
 //
 // Backups that are dated in the future are left out. After a leader's clock was ahead, the cluster's
-// time stands still until that time has come, so their order is not known.
+// time hardly advances until that time has come, so their days and hours are not known.
 func expired(view *cluster.View, s *cluster.BackupSchedule, zone *time.Location, now time.Time) []cluster.BackupID {
 	bySeries := map[series][]*cluster.Backup{}
 	for b := range view.Backups(cluster.BackupQuery{Schedule: s.ID}) {

@@ -147,10 +147,10 @@ func TestPass_RetriesOnlyTheSourcesThatFailed(t *testing.T) {
 	for _, delay := range []time.Duration{10 * time.Minute, time.Hour} {
 		c.finish("the target is down")
 		c.now = c.now.Add(delay - time.Second)
-		if wait := c.settle(t); wait != time.Second || c.schedule().Run.Summary() == "" {
+		if wait := c.settle(t); wait.Round(time.Millisecond) != time.Second || c.schedule().Run.Summary() == "" {
 			t.Fatalf("the loop waits for %v, and the run is %+v", wait, c.schedule().Run)
 		}
-		c.now = c.now.Add(time.Second)
+		c.now = c.schedule().Run.RetryAt.Std()
 		stale := c.Local()
 		c.settle(t)
 		c.pass(stale)

@@ -66,6 +66,11 @@ function loss(server: Returning, downSince?: string): string {
     server.by_clock &&
       "It was chosen by the clock, because no record shows that the server descends from it.",
     detached && `These volumes stay on the host: ${names(detached)}.`,
+    ...(server.newer_backups ?? []).map(
+      ({ volume, data_time: at }) =>
+        `The backup of ${parseTime(at).toLocaleString()} has newer data of ` +
+        `${volume ? `the volume ${nameOf(volume)}` : "its root disk"}, which you can restore separately.`,
+    ),
     kept && `These volumes keep their newer data: ${names(kept)}.`,
   ]
     .filter(Boolean)
