@@ -18,8 +18,13 @@ func (s networkState) dropSecurityGroup(g *SecurityGroup) {
 	s.t.securityFeed.note(s.t.meta.Index, g.ID)
 }
 
-// putSecurityRule stores a new rule. Rules are never changed.
+// putSecurityRule stores a new rule. Rules are never changed. One that another cluster has described may have the
+// ID of a group's first rule, and gives way to that.
 func (s networkState) putSecurityRule(r *SecurityGroupRule) {
+	if old, taken := s.t.securityRules.Get(r.ID); taken && old.Group != r.Group {
+		s.dropSecurityRule(old)
+		s.t.securityFeed.note(s.t.meta.Index, old.Group)
+	}
 	s.t.securityRules.Set(r.ID, r)
 	s.t.rulesOf.Set(key(string(r.Group), string(r.ID)), r.ID)
 	if r.RemoteGroup != "" {
