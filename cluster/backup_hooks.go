@@ -46,6 +46,7 @@ func (s backupState) checkProjectEmpty(p ProjectID) *Error {
 func (s backupState) dropProjects(gone deletedProjects) {
 	for _, p := range gone.all {
 		s.dropBackupSchedules(collect(s.t.backupSchedulesOf(p.ID)))
+		s.t.handovers.Delete(p.ID)
 	}
 }
 

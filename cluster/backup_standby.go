@@ -73,6 +73,10 @@ type Standby struct {
 
 	Activation *StandbyActivation `json:"activation,omitempty"` // the last one
 	Activated  Time               `json:"activated,omitempty"`  // when one of the whole project first ended
+
+	// Handover is what the target says of the other site's last one. For Received, see HasReceived.
+	Handover HandoverNotice `json:"handover,omitzero" since:"19"`
+	Received []string       `json:"received,omitempty" since:"19"`
 }
 
 // NetworkMapping names this cluster's networks that stand for those which a project does not own.
@@ -142,6 +146,7 @@ type standbyTables struct {
 	standbyMembers btree.Map[string, *StandbyMember]
 	standbyIndex   btree.Map[string, string] // by standby
 	standbyUpdates btree.Map[string, string] // the members with an update, by its node
+	handovers      btree.Map[ProjectID, *Handover]
 }
 
 func (standbyTables) commands() []commandDef {
@@ -175,6 +180,12 @@ func (standbyTables) commands() []commandDef {
 			guards(TimelineCommands, keepsCopies, noServer),
 		op(KindReportStandbyScrub, "ReportStandbyScrub", backupState.reportStandbyScrub).
 			guards(TimelineCommands, keepsCopies, noServer),
+		op(KindBeginHandover, "BeginHandover", backupState.beginHandover).
+			guards(CommandSet19, keepsCopies, ignoresLock),
+		op(KindAdvanceHandover, "AdvanceHandover", backupState.advanceHandover).
+			guards(CommandSet19, keepsCopies, ignoresLock),
+		op(KindNoticeHandover, "NoticeHandover", backupState.noticeHandover).
+			guards(CommandSet19, keepsCopies, noServer),
 	}
 }
 
@@ -182,6 +193,7 @@ func (standbyTables) tables() []tableDef {
 	return []tableDef{
 		stored(164, func(t *tables) *btree.Map[string, *Standby] { return &t.standbys }, backupState.putStandby),
 		stored(165, func(t *tables) *btree.Map[string, *StandbyMember] { return &t.standbyMembers }, backupState.putMember),
+		stored(168, func(t *tables) *btree.Map[ProjectID, *Handover] { return &t.handovers }, backupState.putHandover),
 		derived("members by standby", func(t *tables) *btree.Map[string, string] { return &t.standbyIndex }),
 		derived("updates of standbys by node", func(t *tables) *btree.Map[string, string] { return &t.standbyUpdates }),
 	}
@@ -276,7 +288,7 @@ func (s backupState) saveStandby(o *PutStandby) ([]string, *Error) {
 		return nil, Errorf(Conflict, "The project has a standby from another target. Delete that first.")
 	default:
 		if sb = *old; sb.Activated != 0 {
-			sb.Activated, sb.Activation, sb.Problems = 0, nil, nil
+			sb.Activated, sb.Activation, sb.Problems, sb.Handover, sb.Received = 0, nil, nil, HandoverNotice{}, nil
 		}
 	}
 	sb.Target, sb.MaxAge, sb.Overwrite, sb.Mapping = o.Target, o.MaxAge, o.Overwrite, o.Mapping
@@ -490,6 +502,11 @@ func (c *verifier) standbyRecords() {
 		}
 		if _, ok := t.backupTargets.Get(sb.Target); !ok {
 			c.fail("standby %s reads target %s, which does not exist", sb.ID, sb.Target)
+		}
+	}
+	for h := range values(&t.handovers) {
+		if _, ok := t.projects.Get(h.Asked.Project); !ok {
+			c.fail("handover %s has the project %s, which does not exist", h.Asked.Code, h.Asked.Project)
 		}
 	}
 	for m := range values(&t.standbyMembers) {

@@ -24,12 +24,16 @@ type StandbyActivation struct {
 	Before    Time `json:"before,omitempty"`
 	NotBefore Time `json:"not_before,omitempty"`
 
+	// Handover is the code of the other site's handover. Only those are activated that have exactly its last
+	// backups, and have been compared with them.
+	Handover string `json:"handover,omitempty" since:"19"`
+
 	// Apply sets the rest.
 	Number   uint64        `json:"number,omitempty"` // the log index at which it began
 	Began    Time          `json:"began,omitempty"`
 	Ended    Time          `json:"ended,omitempty"`
 	Scanned  bool          `json:"scanned,omitempty"` // the target was read since, or has failed
-	Saved    *SavedProject `json:"saved,omitempty"`   // as it was at Before
+	Saved    *SavedProject `json:"saved,omitempty"`   // as it was at Before, or at the handover
 	Released []InstanceID  `json:"released,omitempty"`
 	Notes    []string      `json:"notes,omitempty"` // what differs from the first site
 
@@ -77,6 +81,8 @@ func (s backupState) activateStandby(o *ActivateStandby) ([]string, *Error) {
 		return nil, Errorf(Conflict, "The standby has not read a backup yet.")
 	case asked.Before != 0 && (asked.Now || asked.NotBefore != 0):
 		return nil, Errorf(Invalid, "An activation cannot both step back and take the present copies.")
+	case asked.Handover != "" && (asked.Now || asked.Before != 0 || checkID("Handover", asked.Handover) != nil):
+		return nil, Errorf(Invalid, "An activation from a handover needs its whole code, and takes no other backups.")
 	case s.t.meta.Shutdown != nil:
 		return nil, Errorf(Conflict, "No server can start while the cluster is shut down.")
 	}
@@ -98,7 +104,12 @@ func (s backupState) activateStandby(o *ActivateStandby) ([]string, *Error) {
 	}
 	sb.Problems, sb.Activation = nil, &StandbyActivation{
 		Servers: asked.Servers, Mapping: asked.Mapping, By: asked.By, Now: asked.Now, Before: asked.Before, NotBefore: asked.NotBefore,
-		Number: s.t.meta.Index, Began: s.t.meta.Time,
+		Handover: asked.Handover, Number: s.t.meta.Index, Began: s.t.meta.Time,
+	}
+	for _, m := range s.t.standbyMembersOf(sb.ID) {
+		if asked.Handover != "" { // The other site's disks will be overwritten with whatever starts here.
+			s.changeMember(m.ID, func(m *StandbyMember) { m.Scrub.Requested = true })
+		}
 	}
 	s.putStandby(sb)
 	return []string{sb.ID}, nil
@@ -137,7 +148,11 @@ func (s backupState) releaseStandbyMember(o *ReleaseStandbyMember) ([]string, *E
 		return nil, err
 	case !sb.Activating() || sb.Activation.Number != o.Activation || m.Backup != o.Backup:
 		return nil, Errorf(Stale, "The standby was changed in the meantime.")
-	case m.Kind == BackupOfVolume:
+	}
+	s.t.noteReceived(sb, m)
+	s.withdrawHandover(sb.Project, func(h *Handover) bool { return h.State == HandoverTaken })
+	if m.Kind == BackupOfVolume {
+		s.putStandby(sb)
 		return []string{m.ID}, s.releaseVolume(m)
 	}
 	a := *sb.Activation
@@ -328,6 +343,7 @@ func (s backupState) reclaim(old *Instance, by By) *Error {
 	if err := s.t.checkOwnsVolumes(old); err != nil {
 		return err
 	}
+	s.withdrawHandover(old.Project, func(h *Handover) bool { return slices.Contains(h.Servers, old.ID) })
 	in, lead := old.Clone(), uint64(0)
 	if s.t.allKnow(TimelineCommands) { // The other cluster then keeps its server off in turn.
 		lead = 1

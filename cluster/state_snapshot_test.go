@@ -84,6 +84,7 @@ func busyTown(t testing.TB) *testCluster {
 	w.fillReplacementTables()
 	w.do(&PutStandby{ID: "sb", Project: home, Target: "t", MaxAge: Day})
 	w.s.backup().putMember(&StandbyMember{ID: "far", Standby: "sb", Kind: BackupOfVolume})
+	w.s.backup().putHandover(&Handover{Asked: HandoverRequest{Code: "code", Project: home, Target: "t"}, State: HandoverWithdrawn})
 	w.active("snapped")
 	w.takeBackup(&CreateBackup{ID: "tested", Server: "snapped", Protect: Day})
 	w.do(&TestBackup{ID: "tested"})

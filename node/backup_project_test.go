@@ -57,6 +57,11 @@ func (r *restorer) restoreProject(fields string) (result clusterapi.ProjectResto
 	if len(result.Items) != 2 || result.Items[0].Status != "restored" || result.Items[1].Status != "restored" {
 		r.t.Fatalf("the result is %+v", result)
 	}
+	for _, item := range result.Items {
+		if !item.Existed || item.BackupID == "" || item.Saved == nil {
+			r.t.Fatalf("a repeated request does not say where the disks come from: %+v", item)
+		}
+	}
 	return result
 }
 

@@ -29,6 +29,7 @@ func (n *node) leadBackups(ctx context.Context) {
 	wg.Go(func() { schedules.Run(ctx, n.state, n.cfg.Log) })
 	wg.Go(func() { restorecheck.Lead(ctx, n.state, httpapi.RestoreForTest, n.cfg.Log) })
 	wg.Go(func() { restores.LeadStandbys(ctx, n.state, httpapi.AdvanceStandby, n.cfg.Log) })
+	wg.Go(func() { restores.LeadHandovers(ctx, n.state) })
 	backups.Lead(ctx, n.state, n.members.alive, n.cfg.Log)
 }
 

@@ -3469,6 +3469,24 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Download this node's executable, which is also the client
       x-access: reader
+  /project-sites:
+    get:
+      externalDocs:
+        url: cluster-api.md#standbys
+      operationId: getProjectSites
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ProjectSites'
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List where the projects with a second site run
+      x-access: administrator
   /projects/{project}/end-drill:
     post:
       externalDocs:
@@ -3534,7 +3552,7 @@ paths:
           description: Accepted
         default:
           $ref: '#/components/responses/Error'
-      summary: Stop servers for another cluster to take over
+      summary: Stop and save servers for another cluster to take over
       x-access: administrator
   /projects/{project}/protection:
     put:
@@ -7430,13 +7448,32 @@ components:
       type: object
     HandOver:
       properties:
+        force:
+          type: boolean
+        max_age_seconds:
+          format: int64
+          type: integer
+        no_reverse:
+          type: boolean
         servers:
           items:
             type: string
           type: array
+        standby_target:
+          type: string
+        target:
+          type: string
       type: object
     HandedOver:
       properties:
+        backups:
+          items:
+            type: string
+          type: array
+        code:
+          type: string
+        fault:
+          type: string
         recorded:
           type: boolean
         running:
@@ -7446,6 +7483,8 @@ components:
           items:
             type: string
           type: array
+        status:
+          type: string
       required:
         - servers
         - running
@@ -8526,6 +8565,8 @@ components:
           type: boolean
         external_network:
           type: string
+        handover:
+          type: string
         networks:
           additionalProperties:
             type: string
@@ -9052,6 +9093,57 @@ components:
         - items
         - notes
       type: object
+    ProjectSite:
+      properties:
+        forked:
+          type: boolean
+        handover:
+          anyOf:
+            - $ref: '#/components/schemas/HandedOver'
+            - enum:
+                - null
+              nullable: true
+              type: object
+        kept_off:
+          items:
+            type: string
+          type: array
+        offer:
+          type: string
+        project_id:
+          type: string
+        project_name:
+          type: string
+        state:
+          enum:
+            - here
+            - handing_over
+            - handed_over
+            - activating
+            - elsewhere
+            - split
+          type: string
+        summary:
+          type: string
+      required:
+        - project_id
+        - project_name
+        - state
+        - summary
+        - kept_off
+        - forked
+        - handover
+        - offer
+      type: object
+    ProjectSites:
+      properties:
+        project_sites:
+          items:
+            $ref: '#/components/schemas/ProjectSite'
+          type: array
+      required:
+        - project_sites
+      type: object
     ProtectPlan:
       properties:
         mail_id:
@@ -9552,6 +9644,8 @@ components:
       properties:
         backup_id:
           type: string
+        existed:
+          type: boolean
         fault:
           type: string
         id:
@@ -9562,22 +9656,25 @@ components:
           type: string
         saved:
           format: date-time
+          nullable: true
           type: string
         status:
           enum:
             - waiting
             - restoring
             - restored
+            - unchanged
             - error
           type: string
       required:
         - kind
         - name
         - id
-        - backup_id
-        - saved
         - status
         - fault
+        - existed
+        - backup_id
+        - saved
       type: object
     ReturningServer:
       properties:
@@ -10407,6 +10504,8 @@ components:
           type: string
         project_name:
           type: string
+        site:
+          $ref: '#/components/schemas/ProjectSite'
         status:
           type: string
         target_id:
@@ -10423,6 +10522,7 @@ components:
         - target_name
         - status
         - fault
+        - site
         - data_at
         - age_seconds
         - max_age_seconds

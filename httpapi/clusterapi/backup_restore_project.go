@@ -36,13 +36,19 @@ type ProjectRestore struct {
 
 // RestoredItem is a server or a volume of a ProjectRestore.
 type RestoredItem struct {
-	Kind     string    `json:"kind"` // "server" or "volume"
-	Name     string    `json:"name"`
-	ID       string    `json:"id"` // empty if it waits or was refused
-	BackupID string    `json:"backup_id"`
-	Saved    time.Time `json:"saved"`
-	Status   string    `json:"status"` // "waiting", "restoring", "restored" or "error"
-	Fault    string    `json:"fault"`
+	Kind   string `json:"kind"` // "server" or "volume"
+	Name   string `json:"name"`
+	ID     string `json:"id"`     // empty if it waits or was refused
+	Status string `json:"status"` // "waiting", "restoring", "restored", "unchanged" or "error"
+	Fault  string `json:"fault"`
+
+	// Existed says that this request did nothing to it. It is then "unchanged" unless an earlier restore created it.
+	Existed bool `json:"existed"`
+
+	// These describe the backup that its disks come from. They are empty for one that is "unchanged", and the ID
+	// may be for a backup that is gone.
+	BackupID string     `json:"backup_id"`
+	Saved    *time.Time `json:"saved"`
 }
 
 // savedProjects is a BackupRepositories that reads the description of a project from a backup.
@@ -56,6 +62,9 @@ const commitTimeout = 15 * time.Second
 // commitStep is the restore.Commit of a request with many commands. They take no part in its idempotency
 // key, because a repetition plans others.
 func (c *backupCall) commitStep(op cluster.Op) (*cluster.View, error) {
+	if err := c.Backend.Local().CheckSite(op); err != nil {
+		return c.Backend.Local(), err
+	}
 	if server, ok := op.(*cluster.RestoreServerBackup); ok {
 		if err := c.checkFit(c.Backend.Local(), op, server.Server.ID); err != nil {
 			return c.Backend.Local(), err
@@ -97,7 +106,7 @@ func (c *backupCall) restoreProjectFrom() (any, error) {
 		out.ProjectName = p.Name
 	}
 	for _, item := range result.Items {
-		out.Items = append(out.Items, c.describeRestored(item))
+		out.Items = append(out.Items, c.describeRestored(item, req.Backups))
 	}
 	return map[string]any{"project_restore": out}, nil
 }
@@ -175,11 +184,21 @@ func (c *backupCall) findExternalNetwork(asked *NewProjectRestore) (*cluster.Net
 	return only("External network", asked.ExternalNetwork, found, func(n *cluster.Network) string { return string(n.ID) })
 }
 
-func (c *backupCall) describeRestored(item restore.Item) RestoredItem {
+func (c *backupCall) describeRestored(item restore.Item, all []*cluster.Backup) RestoredItem {
 	b := item.Backup
-	out := RestoredItem{Kind: string(b.Kind), Name: b.Source.Name, ID: item.ID, BackupID: string(b.ID), Saved: b.DataTime().Std(), Status: "restored"}
+	out := RestoredItem{Kind: string(b.Kind), Name: b.Source.Name, ID: item.ID, BackupID: string(b.ID), Status: "restored", Existed: item.Existed}
+	out.Saved = optionalTime(b.DataTime())
 	in, isServer := c.view.Instance(cluster.InstanceID(item.ID))
 	v, isVolume := c.view.Volume(cluster.VolumeID(item.ID))
+	switch {
+	case item.Existed && item.ID == b.Source.ID:
+		out.Status, out.BackupID, out.Saved = "unchanged", "", nil
+	case item.Existed && isServer:
+		c.setOrigin(&out, in, in.RestoredFrom, all)
+	case item.Existed && isVolume:
+		r, _ := c.view.BackupRestore(v.Restore)
+		c.setOrigin(&out, v, cmp.Or(r, &cluster.BackupRestore{}).Backup, all)
+	}
 	const remedy = " Delete it, and run the restore again."
 	switch {
 	case item.Err != nil:
@@ -188,6 +207,7 @@ func (c *backupCall) describeRestored(item restore.Item) RestoredItem {
 		out.Status = "waiting"
 	case isServer && in.Status.Fault != nil:
 		out.Status, out.Fault = "error", in.Status.Fault.Message+remedy
+	case out.Status == "unchanged":
 	case isServer && in.Status.VM == cluster.VMBuilding, isVolume && v.Status == cluster.VolumeRestoring:
 		out.Status = "restoring"
 	case isVolume && v.Unrestored():
@@ -195,4 +215,13 @@ func (c *backupCall) describeRestored(item restore.Item) RestoredItem {
 	}
 	out.Fault = rest.MessageFor(c.view, c.admin, out.Fault)
 	return out
+}
+
+// setOrigin names the backup that an existing disk really comes from. first is the one that has created it.
+func (c *backupCall) setOrigin(out *RestoredItem, d cluster.Disk, first cluster.BackupID, all []*cluster.Backup) {
+	origin, saved := c.view.OriginOf(d, all)
+	if b, ok := c.view.Backup(first); ok && origin == nil && (saved == 0 || saved == b.DataTime()) {
+		origin, saved = b, b.DataTime()
+	}
+	out.BackupID, out.Saved = string(cmp.Or(origin, &cluster.Backup{}).ID), optionalTime(saved)
 }

@@ -362,13 +362,13 @@ func (e *exchanges) exchangeBackups() {
 	e.do("POST /standbys/demo/activate", `{"activation":{"dry_run":true}}`)
 	e.do("DELETE /standbys/demo", "")
 	e.do("POST /projects/demo/reclaim", `{"hand_over":{}}`)
-	e.do("POST /projects/admin/hand-over", `{"hand_over":{}}`)
 	e.do("GET /backup-coverage?days=3", "")
 	e.do("DELETE "+backup, "")
 	e.do("GET /backups?status=deleted", "")
 	e.do("POST "+backup+"/recover", "")
 	e.do("POST "+backup+"/protect", `{"protection":{"seconds":60}}`)
 	e.reportRunning(webID)
+	e.exchangeHandover()
 	saved := "/backups/" + string(e.saveServer(webID))
 	e.do("POST "+saved+"/test", "")
 	e.do("POST "+saved+"/restore", `{"restore":{"replace":true,"instant":true}}`)
@@ -391,4 +391,22 @@ func (e *exchanges) exchangeReplacement(lost cluster.NodeID) {
 	e.do("POST /nodes/node-0/replace", `{"replacement":{"plan":"`+plan.Digest()+`"}}`)
 	e.do("GET /replacements", "")
 	e.do("POST /nodes/node-0/end-replacement", "")
+}
+
+// exchangeHandover repeats the request of a handover whose target has been written, and withdraws it.
+func (e *exchanges) exchangeHandover() {
+	web, _ := e.Local().Instance(webID)
+	target, _ := e.Local().BackupTarget("offsite")
+	asked := cluster.HandoverRequest{Code: "code", Project: web.Project, Servers: []cluster.InstanceID{webID}, Target: target.ID}
+	asked.By = cluster.By{User: web.User, Request: "req-1"}
+	e.Must(&cluster.BeginHandover{Request: asked})
+	e.Must(&cluster.AdvanceHandover{Project: web.Project, Code: "code", Announced: cluster.HandoverChecking})
+	e.Must(&cluster.AdvanceHandover{Project: web.Project, Code: "code"})
+	e.do("POST /projects/demo/hand-over", `{"hand_over":{"servers":["`+webID+`"]}}`)
+	e.do("GET /project-sites", "")
+	web, _ = e.Local().Instance(webID)
+	off := cluster.InstanceReport{ID: webID, Generation: web.Generation, Epoch: web.Epoch, Power: cluster.PowerShutdown, Boot: web.Boot}
+	e.Must(&cluster.ReportInstances{Node: web.Node, Reports: []cluster.InstanceReport{off}})
+	e.do("POST /projects/demo/reclaim", `{"hand_over":{}}`)
+	e.reportRunning(webID)
 }

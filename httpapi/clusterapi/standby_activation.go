@@ -20,6 +20,10 @@ type NewStandbyActivation struct {
 	Before    *time.Time `json:"before,omitempty"`     // first steps back to the last backups before this time
 	NotBefore *time.Time `json:"not_before,omitempty"` // leaves out what has no backup from this time on
 
+	// Handover is the code of the other site's handover. The activation waits for its last backups, and leaves out
+	// what does not get exactly those.
+	Handover string `json:"handover,omitempty"`
+
 	Networks        map[string]string `json:"networks,omitempty"` // these take precedence over the standby's
 	ExternalNetwork string            `json:"external_network,omitempty"`
 }
@@ -35,20 +39,6 @@ type StandbyActivation struct {
 
 	// Problems say what it has left out, once it has ended. They are null until all nodes have 0.6.0.
 	Problems []StandbyProblem `json:"problems"`
-}
-
-// HandOver is the body of a request to hand servers over to another cluster or to reclaim them, below the key
-// "hand_over".
-type HandOver struct {
-	Servers []string `json:"servers,omitempty"` // names or IDs; empty: all of the project
-}
-
-// HandedOver is the response to a HandOver, which can be repeated until the servers are off.
-type HandedOver struct {
-	Servers []string `json:"servers"` // IDs
-	Running int      `json:"running"` // how many of the servers are not off yet
-
-	Recorded bool `json:"recorded,omitempty"` // the cluster remembers the handover, and takes NewStandby.HandedOver
 }
 
 func describeActivation(view *cluster.View, a *cluster.StandbyActivation) *StandbyActivation {
@@ -84,7 +74,7 @@ func (c *backupCall) activateStandby() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	asked, a := &body.Activation, cluster.StandbyActivation{By: c.operator(), Now: body.Activation.Now}
+	asked, a := &body.Activation, cluster.StandbyActivation{By: c.operator(), Now: body.Activation.Now, Handover: body.Activation.Handover}
 	if a.Mapping, err = c.findMapping(asked.Networks, asked.ExternalNetwork); err != nil {
 		return nil, err
 	}
@@ -107,6 +97,8 @@ func (c *backupCall) activateStandby() (any, error) {
 			out.setStepBack(c.view.StandbyBackups(sb, a.Before), a.Servers)
 		}
 		return map[string]Standby{"standby": out}, nil
+	case a.Handover != "" && a.Handover == sb.Handover.Code && sb.Handover.State == cluster.HandoverWithdrawn:
+		return nil, cluster.Errorf(cluster.Conflict, "The other site has withdrawn that handover. Hand the project over again.")
 	case !asked.Confirm:
 		return nil, cluster.Errorf(cluster.Conflict, "Servers that still run at the first site would run twice. Make sure that they do not, and confirm that.")
 	}
@@ -138,52 +130,4 @@ func (c *backupCall) findServersIn(project cluster.ProjectID, names []string) (i
 		}
 	}
 	return ids, nil
-}
-
-func (c *backupCall) handOver(reclaim bool) (any, error) {
-	if err := c.requireAdmin(); err != nil {
-		return nil, err
-	}
-	project, err := c.findProject(rest.Param(c.r, "project"))
-	if err != nil {
-		return nil, err
-	}
-	body, err := rest.DecodeStrict[struct {
-		HandOver HandOver `json:"hand_over"`
-	}](c.r)
-	if err != nil {
-		return nil, err
-	}
-	op := &cluster.HandOverServers{Reclaim: reclaim, By: c.operator()}
-	if op.Servers, err = c.findServersIn(project, body.HandOver.Servers); err != nil {
-		return nil, err
-	}
-	if len(op.Servers) == 0 {
-		op.Servers = c.ownServers(project, reclaim)
-	}
-	if slices.ContainsFunc(op.Servers, func(id cluster.InstanceID) bool {
-		in, _ := c.view.Instance(id)
-		return (in.Mode.TakenOver == "") != reclaim
-	}) {
-		if _, err := c.change(op); err != nil {
-			return nil, err
-		}
-	}
-	out := HandedOver{Servers: serverIDs(op.Servers), Recorded: c.view.AllKnow(cluster.TimelineCommands)}
-	for _, id := range op.Servers {
-		if in, ok := c.view.Instance(id); ok && !in.DisksAtRest() && in.Status.VM != cluster.VMOffloaded {
-			out.Running++
-		}
-	}
-	return map[string]HandedOver{"hand_over": out}, nil
-}
-
-// ownServers returns a project's servers without those of a standby, or only those that were taken over.
-func (c *backupCall) ownServers(project cluster.ProjectID, takenOver bool) (servers []cluster.InstanceID) {
-	for in := range c.view.InstancesOf(project, nil) {
-		if !in.IsStandby() && in.Wanted != cluster.WantDeleted && in.Mode.Reclaim == 0 && (!takenOver || in.Mode.TakenOver != "") {
-			servers = append(servers, in.ID)
-		}
-	}
-	return servers
 }

@@ -37,8 +37,10 @@ type Standby struct {
 	ProjectName string `json:"project_name"`
 	TargetID    string `json:"target_id"`
 	TargetName  string `json:"target_name"`
-	Status      string `json:"status"` // "filling", "ready", "degraded", "activating" or "active"
+	Status      string `json:"status"` // "filling", "ready", "degraded", "activating", "active" or "inactive"
 	Fault       string `json:"fault"`
+
+	Site ProjectSite `json:"site"` // where its project runs
 
 	DataAt        *time.Time `json:"data_at"`     // the oldest moment of its copies
 	AgeSeconds    int64      `json:"age_seconds"` // since then, or else since it was created
@@ -96,8 +98,9 @@ func (s *server) standbyRoutes(r chi.Router) {
 	r.Get("/standbys/{standby}", s.forBackups(http.StatusOK, (*backupCall).showStandby))
 	r.Delete("/standbys/{standby}", s.forBackups(http.StatusOK, (*backupCall).deleteStandby))
 	r.Post("/standbys/{standby}/activate", s.forBackups(http.StatusAccepted, (*backupCall).activateStandby))
-	r.Post("/projects/{project}/hand-over", s.forBackups(http.StatusAccepted, func(c *backupCall) (any, error) { return c.handOver(false) }))
-	r.Post("/projects/{project}/reclaim", s.forBackups(http.StatusAccepted, func(c *backupCall) (any, error) { return c.handOver(true) }))
+	r.Post("/projects/{project}/hand-over", s.forBackups(http.StatusAccepted, (*backupCall).handOver))
+	r.Post("/projects/{project}/reclaim", s.forBackups(http.StatusAccepted, (*backupCall).reclaim))
+	r.Get("/project-sites", s.forBackups(http.StatusOK, (*backupCall).listSites))
 }
 
 func (c *backupCall) listStandbys() (any, error) {
@@ -183,8 +186,9 @@ func (c *backupCall) createStandby() (any, error) {
 		return nil, cluster.Errorf(cluster.Invalid, "A standby needs a project and a target.")
 	case !ok:
 		return nil, notFound("Backup target", asked.Target)
-	case asked.MaxAgeSeconds != 0 && (asked.MaxAgeSeconds < 60 || asked.MaxAgeSeconds > int64(cluster.MaxStandbyAge/time.Second)):
-		return nil, cluster.Errorf(cluster.Invalid, "A standby's maximum age must be from a minute to a year.")
+	}
+	if err := checkMaxAge(asked.MaxAgeSeconds); err != nil {
+		return nil, err
 	}
 	op := &cluster.PutStandby{ID: rest.NewUUID(), Target: target.ID, Overwrite: asked.Overwrite, HandedOver: asked.HandedOver}
 	op.MaxAge = cmp.Or(time.Duration(asked.MaxAgeSeconds)*time.Second, cluster.DefaultStandbyMaxAge)
@@ -195,6 +199,13 @@ func (c *backupCall) createStandby() (any, error) {
 		return nil, err
 	}
 	return c.changeStandby(op)
+}
+
+func checkMaxAge(seconds int64) error {
+	if seconds != 0 && (seconds < 60 || seconds > int64(cluster.MaxStandbyAge/time.Second)) {
+		return cluster.Errorf(cluster.Invalid, "A standby's maximum age must be from a minute to a year.")
+	}
+	return nil
 }
 
 // ensureStandbyProject returns the project that another cluster has saved to a target, and creates it here.
@@ -278,6 +289,10 @@ func describeStandby(view *cluster.View, sb *cluster.Standby) Standby {
 		MaxAgeSeconds: int64(sb.MaxAge / time.Second), TooOld: health.TooOld, Overwrite: sb.Overwrite, Networks: map[string]string{},
 		ExternalNetwork: string(sb.Mapping.External), Members: []StandbyMember{}, Problems: describeProblems(sb.Problems),
 		Obstacles: []StandbyProblem{}, Activation: describeActivation(view, sb.Activation),
+	}
+	out.Site = describeSite(view, project)
+	if state := cluster.SiteState(out.Site.State); health.State == cluster.StandbyActive && (state == cluster.HandedOver || state == cluster.RunsElsewhere) {
+		out.Status = "inactive" // The project has left again, and this site has no copies of it yet.
 	}
 	for saved, id := range sb.Mapping.Networks {
 		out.Networks[saved] = string(id)

@@ -104,6 +104,7 @@ func (s *server) status(read *scopedRead, project cluster.ProjectID, limit int) 
 	zones := r.checkZones(servers, volumes)
 	r.checkSchedules()
 	if r.admin {
+		r.checkSites()
 		r.checkForks()
 		r.checkStandbys()
 	}

@@ -16,6 +16,9 @@ func checkGuards(view *cluster.View, caller *Caller, c *cluster.Command) error {
 	if err := view.CheckVersion(c.Op); err != nil {
 		return err
 	}
+	if err := view.CheckSite(c.Op); err != nil {
+		return err
+	}
 	return view.CheckLocks(c.Op, caller == nil || caller.Admin())
 }
 

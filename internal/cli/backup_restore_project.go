@@ -17,8 +17,15 @@ var restoredItemColumns = []column[clusterapi.RestoredItem]{
 	{"Kind", "kind", func(i clusterapi.RestoredItem) any { return i.Kind }},
 	{"Name", "name", func(i clusterapi.RestoredItem) any { return i.Name }},
 	{"ID", "id", func(i clusterapi.RestoredItem) any { return i.ID }},
-	{"Saved", "saved", func(i clusterapi.RestoredItem) any { return i.Saved }},
-	{"Status", "status", func(i clusterapi.RestoredItem) any { return i.Status }},
+	{"Saved", "saved", func(i clusterapi.RestoredItem) any { return timeOrZero(i.Saved) }},
+	{"Status", "status", restoredStatus},
+}
+
+func restoredStatus(i clusterapi.RestoredItem) any {
+	if i.Existed && i.Status == "restored" {
+		return "unchanged since an earlier restore"
+	}
+	return i.Status
 }
 
 // projectRestoreFlags are the flags of "kilonova backup restore-project".
@@ -98,6 +105,7 @@ func (r *projectRestoreFlags) run(cmd *cobra.Command, l *clusterClient, args []s
 			if item.Status == "restoring" || item.Status == "waiting" {
 				restoring, started[item.ID] = append(restoring, item), true
 			}
+			started[item.ID] = started[item.ID] || !item.Existed
 		}
 		return restoring, nil
 	}
@@ -112,11 +120,13 @@ func (r *projectRestoreFlags) run(cmd *cobra.Command, l *clusterClient, args []s
 		printChosenBackups(cmd, l, pending)
 	}
 	err = r.wait.until(cmd, "project "+result.ProjectName, func(ctx context.Context) (_ workState, err error) {
-		for len(pending) > 0 {
+		for ; len(pending) > 0; pending = pending[1:] {
+			if pending[0].BackupID == "" {
+				continue
+			}
 			if b, err := backupResource.send(ctx, l, http.MethodGet, "/"+pending[0].BackupID, nil); err != nil || awaitsDisks(b, pending[0]) {
 				return workState{text: fmt.Sprint("servers and volumes to restore: ", len(pending)), percent: -1}, err
 			}
-			pending = pending[1:]
 		}
 		pending, err = request(ctx) // It creates nothing twice, and has the results.
 		return workState{text: "starting the servers", percent: -1, done: len(pending) == 0}, err
@@ -124,17 +134,27 @@ func (r *projectRestoreFlags) run(cmd *cobra.Command, l *clusterClient, args []s
 	if err != nil {
 		return err
 	}
+	return r.report(cmd, l, result, started)
+}
+
+// report waits for the servers that this command has started, and prints what it has done to each item.
+func (r *projectRestoreFlags) report(cmd *cobra.Command, l *clusterClient, result clusterapi.ProjectRestore, started map[string]bool) error {
 	var failures []error
-	for _, item := range result.Items {
+	for i, item := range result.Items {
+		result.Items[i].Existed = item.Existed && !started[item.ID] // The repeated requests have found what the first created.
 		if item.Status == "error" {
 			failures = append(failures, fmt.Errorf("restore %s %s: %s", item.Kind, item.Name, item.Fault))
 		} else if item.Kind == "server" && started[item.ID] {
 			failures = append(failures, r.wait.untilIdle(cmd, l, item.ID))
 		}
 	}
+	if slices.ContainsFunc(result.Items, func(i clusterapi.RestoredItem) bool { return i.Existed && i.Status != "error" }) {
+		printLine(cmd.ErrOrStderr(), "Note: what existed already was left as it is. To replace its disks, use \"kilonova backup restore\", "+
+			"or restore the project under another name with --as. A drill must be ended first.")
+	}
 	if l.out.json {
 		return errors.Join(append(failures, l.out.result(result))...)
 	}
-	err = clusterResource[clusterapi.RestoredItem]{noun: "server", columns: restoredItemColumns}.printList(l, result.Items)
+	err := clusterResource[clusterapi.RestoredItem]{noun: "server", columns: restoredItemColumns}.printList(l, result.Items)
 	return errors.Join(append(failures, err)...)
 }

@@ -29,7 +29,7 @@ func eachLeaf(root *cobra.Command, do func(*cobra.Command)) {
 
 // readingVerbs name the commands that change nothing in a cluster.
 var readingVerbs = strings.Fields(`assignments capacity catalog cells check console console-log cpu-model disks events files history list log
-	missing plan recovery-key save show stats status support-bundle system top trace tree usage version why`)
+	missing plan recovery-key save show stats status support-bundle system top trace tree usage version where why`)
 
 func changesSomething(cmd *cobra.Command) bool {
 	return !slices.Contains(readingVerbs, cmd.Name()) && !slices.Contains([]string{"ldap test", "node devices"}, pathOf(cmd))

@@ -18,6 +18,7 @@ var standbyResource = clusterResource[standby]{
 		{"Project", "project_name", func(s standby) any { return s.ProjectName }},
 		{"Target", "target_name", func(s standby) any { return s.TargetName }},
 		{"Status", "status", func(s standby) any { return s.Status }},
+		{"Runs", "site", func(s standby) any { return s.Site.State }},
 		{"Age", "age_seconds", standbyAge},
 		{"Fault", "fault", func(s standby) any { return s.Fault }},
 	},
@@ -45,7 +46,7 @@ func standbyAge(s standby) any {
 	switch {
 	case s.TooOld:
 		return age + " (too old)"
-	case s.DataAt == nil || s.Status == "active":
+	case s.DataAt == nil || s.Status == "active" || s.Status == "inactive":
 		return ""
 	}
 	return age
@@ -58,7 +59,7 @@ and updates them from that cluster's backups. They cannot be used until the stan
 are for administrators. A standby has the name of its project.`
 	cmd.AddCommand(newStandbyCreateCommand(), standbyResource.listCommand(), newStandbyDeleteCommand(), newStandbyActivateCommand(),
 		clusterCommand("show STANDBY", "Show a standby with its servers and volumes", cobra.ExactArgs(1), showStandby),
-		newStandbyDrillCommand(), newStandbySwitchCommand(), newStandbyReclaimCommand())
+		newStandbyDrillCommand(), newStandbySwitchCommand(), newStandbyReclaimCommand(), newStandbyWhereCommand())
 	return cmd
 }
 

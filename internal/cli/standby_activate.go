@@ -78,7 +78,8 @@ project a backup schedule here.`
 	f.BoolVar(&req.Now, "now", false, "start from the present copies, without waiting for newer backups")
 	f.StringArrayVar(&req.Servers, "server", nil, "activate only this server, by name or ID (repeatable)")
 	f.BoolVar(&req.DryRun, "dry-run", false, "only say what an activation would fail at")
-	cmd.MarkFlagsMutuallyExclusive("before", "now")
+	f.StringVar(&req.Handover, "handover", "", "start from exactly the last backups of the other site's handover with this `CODE`")
+	cmd.MarkFlagsMutuallyExclusive("before", "now", "handover")
 	mapping.addFlags(cmd)
 	return wait.addFlags(cmd)
 }
@@ -171,7 +172,10 @@ func newStandbyReclaimCommand() *cobra.Command {
 			left = slices.DeleteFunc(slices.Clone(done.Servers), isOff)
 			done.Servers = slices.DeleteFunc(done.Servers, func(id string) bool { return !isOff(id) })
 		}
-		if len(done.Servers) == 0 {
+		if len(done.Servers) == 0 && done.Status != "" {
+			l.out.say("The handover is withdrawn.")
+			return l.out.result(done)
+		} else if len(done.Servers) == 0 {
 			return fmt.Errorf("nothing was reclaimed, because this cluster keeps none of those servers off. %s", takeoverAdvice)
 		}
 		if len(left) > 0 {
@@ -183,9 +187,11 @@ func newStandbyReclaimCommand() *cobra.Command {
 	cmd.Long = `Let the servers of a project run in this cluster again, after a switch that did not complete or an activation by
 mistake. Run it at the site that keeps them off; it fails if there are none. They start from their disks here,
 without what they have written at the other site, which keeps that and stops them in turn.
+The code of their handover ends first, so that the other site can no longer use it.
 For a failback, use "kilonova standby create --overwrite" instead.`
 	cmd.Example = "  kilonova standby reclaim shop"
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "confirm that the servers do not run at the other site")
+	cmd.Flags().BoolVar(&req.Force, "force", false, "reclaim although the handover cannot be withdrawn on its target")
 	cmd.Flags().StringArrayVar(&req.Servers, "server", nil, "reclaim only this server, by name or ID (repeatable)")
 	return cmd
 }

@@ -134,7 +134,7 @@ func (c *standbyCreation) keeps(old standby) bool {
 	req := c.over(old)
 	names := c.here.nameLookup(c.cmd.Context())(append(slices.Collect(maps.Values(old.Networks)), old.ExternalNetwork))
 	same := func(id, given string) bool { return id == given || given != "" && names[id].Name == given }
-	return old.ID != "" && old.Status != "active" && !req.Overwrite && req.MaxAgeSeconds == old.MaxAgeSeconds &&
+	return old.ID != "" && old.Status != "active" && old.Status != "inactive" && !req.Overwrite && req.MaxAgeSeconds == old.MaxAgeSeconds &&
 		(req.Target == old.TargetID || req.Target == old.TargetName) &&
 		maps.EqualFunc(old.Networks, req.Networks, same) && same(old.ExternalNetwork, req.ExternalNetwork)
 }

@@ -100,10 +100,20 @@ func TestStandbyCreate_PairsTwoSites(t *testing.T) {
 	}
 	c.must("standby switch shop --from first")
 	c.fails("blocked", "%s", pair)
+	c.fails("belongs to another site", "server create more --project shop --image debian --flavor small --network lan --os-cloud first")
+	if out := c.must("standby where shop --os-cloud first"); !strings.Contains(out, "elsewhere") {
+		t.Errorf("the first site says:\n%s", out)
+	}
 	waitUntil(t, "the first site has a standby", func() bool { return c.one("standby show shop --os-cloud first")["status"] == "ready" })
 	c.must("standby switch shop --from second --os-cloud first")
 	if s := c.one("server show web --project shop --os-cloud first"); s["status"] != "ACTIVE" {
 		t.Errorf("the server is %v", s)
+	}
+	for cloud, want := range map[string]string{"first": "here", "second": "elsewhere"} {
+		s := c.one("standby show shop --os-cloud %s", cloud)
+		if s["site"].(map[string]any)["state"] != want || (s["status"] == "active") != (want == "here") {
+			t.Errorf("the %s site shows %v", cloud, s)
+		}
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
@@ -26,7 +25,7 @@ type siteSwitch struct {
 	cmd         *cobra.Command
 	here, there *clusterClient
 	standby     standby
-	recorded    bool // the other cluster remembers which servers it has handed over
+	feed        *standbySchedule // for the other direction
 }
 
 // sharedTarget is a repository as the cluster that writes to it and the one that reads it know it.
@@ -35,12 +34,13 @@ type sharedTarget struct{ writer, reader backupTarget }
 func newStandbySwitchCommand() *cobra.Command {
 	s := &siteSwitch{}
 	cmd := clusterCommand("switch STANDBY", "Move a project here from the cluster that runs it, with no lost write", cobra.ExactArgs(1), s.run)
-	cmd.Long = `Move a project, or some of its servers, from the cluster that runs them to this one. The command shuts the servers
-down there and keeps them off, takes a last backup, and activates the standby here. It then reverses the direction:
-this cluster backs the project up often enough for the standby's maximum age, and the old servers become its standby.
+	cmd.Long = `Move a project, or some of its servers, from the cluster that runs them to this one. That cluster tries its target,
+shuts the servers down, and takes a last backup of each. If that fails, it starts them again. This cluster compares
+its copies with exactly those backups, and starts them. The direction is then reversed: this cluster backs the project
+up often enough for the standby's maximum age, and the old servers become its standby.
 
 For that, the other cluster must read a backup target of this one, which "kilonova standby create --from" sets up.
-If the command stops early, run it again, or run "kilonova standby reclaim" at the other cluster.`
+The clusters carry the switch through if the command is interrupted. "kilonova standby where" shows how far it is.`
 	cmd.Example = "  kilonova standby switch shop --from production\n  kilonova standby switch shop --from production --server web-1"
 	f := cmd.Flags()
 	f.StringVar(&s.from, "from", "", "cloud of clouds.yaml with an administrator of the cluster that runs the project")
@@ -72,17 +72,16 @@ func (s *siteSwitch) run(cmd *cobra.Command, l *clusterClient, args []string) (e
 	if err := s.confirm.ask(l.out, "Shut the servers of %s down at %s, and start them here?", s.standby.ProjectName, s.from); err != nil {
 		return err
 	}
-	if err := s.stopAndSave(forward.writer); err != nil {
-		return fmt.Errorf("%w; run the command again, or start the servers at %s with \"kilonova standby reclaim\"", err, s.from)
+	if err := s.handOver(forward, backward); err != nil {
+		return err
 	}
 	if s.standby, err = l.activate(cmd, s.standby.ID, s.req, &s.wait); err != nil {
-		return fmt.Errorf("%w; the servers stay off at %s", err, s.from)
+		return errors.Join(err, s.describeOtherSite())
 	}
 	if !s.noReverse {
-		if err := s.reverse(cmd.Context(), backward); err != nil {
+		if err := s.awaitReverse(); err != nil {
 			return fmt.Errorf("the servers have moved, but have no standby at %s: %w", s.from, err)
 		}
-		printLine(l.text, "The old servers at %s become their standby.", s.from)
 	}
 	if a := s.standby.Activation; a != nil {
 		err = s.wait.untilIdle(cmd, l, a.Started...)
@@ -136,89 +135,72 @@ func (s *siteSwitch) findTargets(ctx context.Context) (forward, backward sharedT
 	return forward, backward, err
 }
 
-// stopAndSave hands the servers over, backs them up once they are off, and has the activation insist on those backups.
-func (s *siteSwitch) stopAndSave(target backupTarget) error {
-	var moved clusterapi.HandedOver
-	err := s.wait.until(s.cmd, "project "+s.standby.ProjectName, func(ctx context.Context) (_ workState, err error) {
-		moved, err = s.there.handOver(ctx, s.standby.ProjectID, "hand-over", clusterapi.HandOver{Servers: s.req.Servers})
-		return workState{text: fmt.Sprint("servers shutting down: ", moved.Running), percent: -1, done: moved.Running == 0}, err
-	})
-	if err != nil {
-		return err
+// handOver begins the handover, which the other cluster carries through. It first makes sure that this one will back
+// the project up often enough for the old servers to follow.
+func (s *siteSwitch) handOver(forward, backward sharedTarget) error {
+	ctx, project := s.cmd.Context(), s.standby.ProjectID
+	if _, err := siteResource.list(ctx, s.there.get, nil); hasStatus(err, http.StatusNotFound) {
+		return fmt.Errorf("the cluster of cloud %s must be upgraded first, because its release cannot name its last backups", s.from)
 	}
-	if s.recorded = moved.Recorded; len(s.req.Servers) > 0 {
-		s.req.Servers = moved.Servers // A name may mean another server here.
-	}
-	run, err := s.runBackups(target)
-	if err != nil {
-		return err
-	}
-	all, err := backupResource.list(s.cmd.Context(), s.there.get, url.Values{"schedule": {run.ID}})
-	if err != nil {
-		return err
-	}
-	for _, b := range all {
-		if b.Created.Before(*run.LastRun) || len(s.req.Servers) > 0 && !slices.Contains(moved.Servers, b.Source.ID) {
-			continue
+	req := clusterapi.HandOver{Servers: s.req.Servers, Target: forward.writer.ID, NoReverse: s.noReverse}
+	if !s.noReverse {
+		req.StandbyTarget, req.MaxAgeSeconds = backward.reader.ID, s.standby.MaxAgeSeconds
+		if old, err := standbyResource.find(ctx, s.there.get, project); err == nil {
+			req.MaxAgeSeconds = old.MaxAgeSeconds
 		}
-		if b, err = s.wait.whileStatus(s.cmd, s.there, b, "creating"); err != nil {
+		maxAge := time.Duration(req.MaxAgeSeconds) * time.Second
+		s.feed = &standbySchedule{at: s.here, project: project, target: &backward.writer, maxAge: maxAge, every: min(backupIntervalFor(maxAge), 5*time.Minute)}
+		if err := s.feed.find(ctx); err != nil {
 			return err
-		} else if b.Status == "error" {
-			return fmt.Errorf("the last backup of %s failed: %s", b.Source.Name, b.Fault)
+		}
+		if err := s.feed.ensure(ctx); err != nil {
+			return err
 		}
 	}
-	s.req.NotBefore = run.LastRun
-	return nil
-}
-
-// runBackups requests a backup of all that the project has at the other cluster. It uses a schedule of its own, whose
-// backups leave no volume out, do not count against the quota, and replace those of earlier switches.
-func (s *siteSwitch) runBackups(target backupTarget) (backupSchedule, error) {
-	ctx, name := s.cmd.Context(), "switch-"+s.standby.ProjectID
-	b, err := scheduleResource.find(ctx, s.there.get, name)
-	req := clusterapi.BackupScheduleRequest{TargetID: target.ID}
-	if hasStatus(err, http.StatusNotFound) {
-		req.Name, req.ProjectID, req.Project, req.Schedule, req.Enabled = name, s.standby.ProjectID, true, "0 0 * * *", new(false)
-		req.Keep = map[string]int{"last": 1}
-		b, err = scheduleResource.send(ctx, s.there, http.MethodPost, "", req)
-	} else if err == nil && b.TargetID != target.ID {
-		b, err = scheduleResource.send(ctx, s.there, http.MethodPatch, "/"+b.ID, req)
+	begun, err := s.there.handOver(ctx, project, "hand-over", req)
+	if s.req.Handover = begun.Code; len(s.req.Servers) > 0 {
+		s.req.Servers = begun.Servers // A name may mean another server here.
 	}
-	if err == nil {
-		b, err = scheduleResource.send(ctx, s.there, http.MethodPost, "/"+b.ID+"/run", nil)
-	}
-	if err != nil {
-		return b, err
-	}
-	id := b.ID
-	err = s.wait.until(s.cmd, "project "+s.standby.ProjectName, func(ctx context.Context) (_ workState, err error) {
-		b, err = scheduleResource.find(ctx, s.there.get, id)
-		return workState{text: "requesting the last backups", percent: -1, done: !b.Running && b.LastRun != nil}, err
-	})
-	if err == nil && b.LastFault != "" && len(s.req.Servers) == 0 {
-		err = fmt.Errorf("the last backups failed: %s", b.LastFault)
-	}
-	return b, err
-}
-
-// reverse has this cluster back the project up, and the other one keep its standby.
-func (s *siteSwitch) reverse(ctx context.Context, target sharedTarget) error {
-	project := s.standby.ProjectID
-	req := clusterapi.NewStandby{Project: project, Target: target.reader.ID, MaxAgeSeconds: s.standby.MaxAgeSeconds, Overwrite: true, HandedOver: s.recorded}
-	if old, err := standbyResource.find(ctx, s.there.get, project); err == nil {
-		req.MaxAgeSeconds, req.Networks, req.ExternalNetwork = old.MaxAgeSeconds, old.Networks, old.ExternalNetwork
-	}
-	maxAge := time.Duration(req.MaxAgeSeconds) * time.Second
-	feed := &standbySchedule{at: s.here, project: project, target: &target.writer, maxAge: maxAge, every: min(backupIntervalFor(maxAge), 5*time.Minute)}
-	if err := feed.find(ctx); err != nil {
-		return err
-	}
-	if err := feed.ensure(ctx); err != nil {
-		return err
-	}
-	if err := feed.runNow(ctx); err != nil {
-		return err
-	}
-	_, err := standbyResource.send(ctx, s.there, http.MethodPost, "", req)
 	return err
+}
+
+// describeOtherSite returns an error that says what has become of the servers at the other cluster.
+func (s *siteSwitch) describeOtherSite() error {
+	site, err := s.there.siteOf(s.cmd.Context(), s.standby.ProjectID)
+	switch {
+	case err != nil || site.Handover == nil:
+		return fmt.Errorf("\"kilonova standby where\" at %s says where the project runs", s.from)
+	case site.Handover.Status == "failed":
+		return fmt.Errorf("the handover has failed, so the servers start again at %s: %s", s.from, site.Handover.Fault)
+	case len(site.KeptOff) == 0:
+		return nil
+	}
+	return fmt.Errorf("the servers stay off at %s; run the command again, or start them there with \"kilonova standby reclaim\"", s.from)
+}
+
+// reverseWait is how long a switch waits for the other cluster to notice the activation, which it tries every 10 seconds.
+const reverseWait = 25 * time.Second
+
+// awaitReverse waits for the other cluster to make the old servers a standby, which it does by itself.
+func (s *siteSwitch) awaitReverse() error {
+	if err := s.feed.runNow(s.cmd.Context()); err != nil {
+		return err
+	}
+	began := time.Now()
+	return s.wait.until(s.cmd, "project "+s.standby.ProjectName, func(ctx context.Context) (workState, error) {
+		site, err := s.there.siteOf(ctx, s.standby.ProjectID)
+		switch h := site.Handover; {
+		case err != nil:
+			return workState{}, err
+		case h != nil && h.Fault != "":
+			return workState{}, &apiError{status: http.StatusConflict, message: h.Fault}
+		case h != nil && h.Status == "taken":
+			printLine(s.here.text, "The old servers at %s become their standby.", s.from)
+		case time.Since(began) > reverseWait:
+			printLine(s.cmd.ErrOrStderr(), "Note: the old servers at %s become their standby once that cluster has read this one's target.", s.from)
+		default:
+			return workState{text: "reversing the direction", percent: -1}, nil
+		}
+		return workState{done: true}, nil
+	})
 }

@@ -26,7 +26,7 @@ var (
 
 	// tableReaders are the methods of tables, and the functions that take one, which only read it.
 	tableReaders = []string{
-		"Get", "Len", "Scan", "Ascend", "Descend", "Min", "Max", "all", "most",
+		"Get", "Len", "Scan", "Ascend", "Descend", "Min", "Max", "all", "from", "most",
 		"values", "chosen", "prefixed", "resolved", "named", "lookup",
 	}
 )

@@ -273,6 +273,11 @@ suite("backups", { size: 1 }, async (it, { cluster, browser, data }) => {
       await row(result, "ledger").getByText("restored").waitFor();
       await result.getByText("The server unsaved has no backup on this target.").waitFor();
       await checkScreen(page, "restore-project-result");
+      await click(page, "Close");
+      await choose(page, "Actions for vault", "Restore a project");
+      await page.getByLabel("Saved project").fill("shop");
+      await click(page, "Start drill");
+      await row(result, "web-2").getByText("unchanged").waitFor();
       const drill = await findByName(cluster.api, "/identity/v3/projects", "shop-drill");
       const { routers } = await cluster.api("GET", `/network/v2.0/routers?project_id=${drill.id}`);
       assert.deepEqual(

@@ -4,7 +4,6 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import {
   checkScreen,
-  choose,
   eventually,
   login,
   navigate,
@@ -12,7 +11,7 @@ import {
   submitDialog,
   suite,
 } from "./support/index.js";
-import { click, refused, row } from "./support/resources.js";
+import { click, refused } from "./support/resources.js";
 import { awaitStatus } from "./support/servers.js";
 
 const targets = "/cluster/v1/backup-targets";
@@ -31,7 +30,8 @@ suite("switch", { size: 1 }, async (it, { cluster, browser, data }) => {
   const awaitAll = async (site, status) => {
     for (const { id } of data.servers) await awaitStatus(site.api, id, status);
   };
-  const keptOff = (page) => page.getByRole("table", { name: "Projects that are kept off" });
+  const keptOff = (page) => page.getByRole("table", { name: "Where projects run" });
+  const standbyList = (page) => page.getByRole("table", { name: "Standbys" });
   const chooseKeptOff = async (page, action) => {
     await keptOff(page).getByRole("button", { name: "Actions for shop" }).click();
     await page.getByRole("menuitem", { name: action }).click();
@@ -44,14 +44,16 @@ suite("switch", { size: 1 }, async (it, { cluster, browser, data }) => {
     await dialog.getByLabel("The other site's standby is ready").check();
     await checkScreen(page, "hand over");
     await click(page, "Shut down and hand over");
-    const code = await dialog.getByText(/@\d{4}-/).textContent();
+    await dialog.getByText("their last backups are complete").waitFor();
+    const code = await dialog.getByText(/^[\da-f-]{36}\s*$/).textContent();
     await checkScreen(page, "handover code");
     await click(page, "Close");
     return code.trim();
   };
   const beginActivation = async (t, code) => {
     const page = await open(t, second);
-    await choose(page, "Actions for shop", "Activate");
+    await standbyList(page).getByRole("button", { name: "Actions for shop" }).click();
+    await page.getByRole("menuitem", { name: "Activate" }).click();
     await page.getByLabel("A handover").check();
     await page.getByLabel("Handover code").fill(code);
     await page.getByLabel("These servers are off at the first site").check();
@@ -92,47 +94,47 @@ suite("switch", { size: 1 }, async (it, { cluster, browser, data }) => {
       eventually("the standby", async () => test((await site.api("GET", `${standbys}/shop`)).standby));
     await awaitStandby(second, ({ status }) => status === "ready");
 
+    let withdrawn;
     await it("a handover keeps the servers off and says why, until they are reclaimed", async (t) => {
       const page = await open(t, cluster);
-      await handOver(page);
+      withdrawn = await handOver(page);
       await awaitAll(cluster, "SHUTOFF");
-      await row(page, "shop").getByText("Handed over").waitFor();
+      await keptOff(page).getByText("Handed over", { exact: true }).waitFor();
       await checkScreen(page, "kept off");
       await reasonOf(t, "was handed over to another site");
       await chooseKeptOff(page, "Reclaim");
       await checkScreen(page, "reclaim");
       await submitDialog(page, { "These servers are off at the other site": true });
       await awaitAll(cluster, "ACTIVE");
-      await page.getByText("No server is kept off").waitFor();
+      await keptOff(page).getByText("It runs at this site.").waitFor();
     });
 
-    let code;
-    await it("an activation starts nothing without the last backups of its handover", async (t) => {
-      code = await handOver(await open(t, cluster));
-      const page = await beginActivation(t, code.slice(0, -9));
-      await refused(page, /not a whole handover code/);
-      await page.getByLabel("Handover code").fill(`other${code}`);
-      await refused(page, /another project/);
-      await submitDialog(page, {
-        "Handover code": code.replace(/@.*/, `@${new Date(Date.now() + 60_000).toISOString()}`),
-      });
+    await it("an activation starts nothing with the code of a handover that was withdrawn", async (t) => {
+      await awaitStandby(second, ({ site }) => !site.offer);
+      await second.api("POST", standbys, {
+        standby: { project: "shop", target: "other", external_network: "uplink", max_age_seconds: 600 },
+      }); // It scans at once.
+      const page = await beginActivation(t, "another");
+      await submitDialog(page);
       await awaitStandby(second, ({ activation }) => activation?.ended_at);
       assert.deepEqual((await second.api("GET", `${standbys}/shop`)).standby.activation.started, []);
-      await row(page, "shop").getByText("The last activation failed").waitFor();
-      await page.getByRole("link", { name: "shop" }).click();
-      await page.getByText("did not get a backup").first().waitFor();
+      await standbyList(page).getByText("The last activation failed").waitFor();
+      await standbyList(page).getByRole("link", { name: "shop" }).click();
+      await page.getByText("no handover of the project with that code").first().waitFor();
+      await refused(await beginActivation(t, withdrawn), /has withdrawn that handover/);
     });
 
     await it("the code finishes the switch, and the old servers become the standby", async (t) => {
-      await submitDialog(await beginActivation(t, code));
-      await awaitAll(second, "ACTIVE");
       await add(cluster, { name: "other", dir: dirs[1], read_only: true, recovery_key: secondKey });
       const page = await open(t, cluster);
-      await chooseKeptOff(page, "Make it the standby");
-      await checkScreen(page, "make it the standby");
-      await submitDialog(page);
+      await submitDialog(await beginActivation(t, await handOver(page)));
+      await awaitAll(second, "ACTIVE");
+      await eventually(
+        "the reverse standby",
+        async () => (await cluster.api("GET", standbys)).standbys.length,
+      );
       await awaitStandby(cluster, ({ status }) => status === "ready");
-      await page.getByText("No server is kept off").waitFor();
+      await keptOff(page).getByText("It runs at the other site.").waitFor();
       await reasonOf(t, "a standby's copy");
     });
 
@@ -143,6 +145,7 @@ suite("switch", { size: 1 }, async (it, { cluster, browser, data }) => {
       await awaitAll(second, "SHUTOFF");
       const page = await open(t, second);
       await keptOff(page).getByText("Taken over").waitFor();
+      await standbyList(page).getByText("The other site").waitFor();
       await chooseKeptOff(page, "Make it the standby");
       const consent = page.getByLabel("Give up what these servers have written here");
       assert.ok(await consent.evaluate((box) => box.validity.valueMissing));

@@ -148,7 +148,7 @@ func copyOperations() []*action {
 		{line: "kilonova backup restore {volume_backup} --yes --replace", causes: "RestoreVolumeBackup", replaces: savedDisks,
 			after: after("volume detach", "backup create --volume")},
 		{line: "standby create with backup {new} of {server}", causes: "PutStandby", when: lacksStandby, weight: 2, do: createStandby},
-		{line: "standby hand over and reclaim {server}", causes: "HandOverServers", states: running, do: handOverAndReclaim},
+		{line: "standby hand over and reclaim {server}", causes: "BeginHandover AdvanceHandover HandOverServers", states: running, do: handOverAndReclaim},
 		{line: "kilonova backup test {backup}", causes: "TestBackup",
 			after: after("backup create --server")},
 		{line: "kilonova server scrub {server} --wait", causes: "RequestScrub", states: atRest, when: hasReplica},

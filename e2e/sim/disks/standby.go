@@ -115,7 +115,7 @@ func handOverAndReclaim(s *step) bool {
 	if in == nil {
 		return false
 	}
-	path, body := "/cluster/v1/projects/"+string(in.Project), `{"hand_over":{"servers":["`+string(in.ID)+`"]}}`
+	path, body := "/cluster/v1/projects/"+string(in.Project), `{"hand_over":{"force":true,"servers":["`+string(in.ID)+`"]}}`
 	_, err := s.w.client.request("POST", path+"/hand-over", body, nil)
 	time.Sleep(5 * time.Second)
 	go func() { // The cluster may have no quorum for a long time.

@@ -37,6 +37,7 @@ type standbyPass struct {
 	now     cluster.Time
 	saved   *cluster.SavedProject
 
+	last     []*cluster.Backup // of the handover that an activation names, once they are known
 	latest   cluster.SavedData
 	chosen   map[memberKey]*cluster.Backup
 	owner    map[string]string // the server in whose backup a volume is
@@ -99,7 +100,10 @@ func (p *standbyPass) before() cluster.Time {
 // other volume has its latest backup of any kind.
 func (p *standbyPass) choose() {
 	p.chosen, p.owner, p.excluded = map[memberKey]*cluster.Backup{}, map[string]string{}, map[string]bool{}
-	all := p.view.StandbyBackups(p.standby, p.before())
+	all := p.last
+	if all == nil {
+		all = p.view.StandbyBackups(p.standby, p.before())
+	}
 	p.latest = cluster.LatestOf(all)
 	var ofServers []*cluster.Backup
 	for _, s := range p.saved.Servers {
@@ -173,7 +177,7 @@ func (p *standbyPass) rests(m *cluster.StandbyMember, b *cluster.Backup) bool {
 	case m.Fault == "":
 		return false
 	case p.standby.Activating():
-		return m.FailedAt >= p.standby.Activation.Began
+		return m.FailedAt >= p.standby.Activation.Began && m.FailedBackup != "" // A scrub names none.
 	case p.view.StandbyHost(m) == "":
 		return p.now < m.FailedAt.Add(copyRetry)
 	}
@@ -182,7 +186,7 @@ func (p *standbyPass) rests(m *cluster.StandbyMember, b *cluster.Backup) bool {
 
 // isAhead reports whether a member has newer data than a backup. Only an operator takes a standby back.
 func (p *standbyPass) isAhead(m *cluster.StandbyMember, b *cluster.Backup) bool {
-	return m.IsAhead(b) && p.before() == 0 && p.view.StandbyHost(m) != ""
+	return m.IsAhead(b) && p.before() == 0 && p.last == nil && p.view.StandbyHost(m) != ""
 }
 
 // busy returns errPending while a member is being written, unless its host is down.

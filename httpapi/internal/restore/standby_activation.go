@@ -33,7 +33,7 @@ type Trial struct {
 func CheckActivation(view *cluster.View, sb *cluster.Standby, asked cluster.StandbyActivation) (trial Trial) {
 	defer trial.catchPanic()
 	fork := view.Fork()
-	asked.Now, asked.Before, asked.NotBefore = true, 0, 0
+	asked.Now, asked.Before, asked.NotBefore, asked.Handover = true, 0, 0, ""
 	if err := fork.Try(&cluster.ActivateStandby{ID: sb.ID, Activation: asked}); err != nil {
 		return Trial{Problems: []cluster.StandbyProblem{{Reason: err.Error()}}}
 	}
@@ -61,7 +61,7 @@ func CheckActivation(view *cluster.View, sb *cluster.Standby, asked cluster.Stan
 // activate takes the steps of an activation that are due, and reports whether it has ended.
 func (p *standbyPass) activate() bool {
 	a := p.standby.Activation
-	strict := a.Before != 0 || a.NotBefore != 0
+	strict := a.Before != 0 || a.NotBefore != 0 || a.Handover != ""
 	if !a.Now && !a.Scanned && (strict || p.now < a.Began.Add(scanPatience)) {
 		return false
 	}
@@ -69,6 +69,11 @@ func (p *standbyPass) activate() bool {
 		if p.saved = a.Saved; p.saved == nil {
 			p.problems = append(p.problems, cluster.StandbyProblem{Reason: cmp.Or(p.standby.Fault, "The target has no backup from before that time.")})
 			return true
+		}
+	}
+	if a.Handover != "" {
+		if err := p.takeLastBackups(); err != nil {
+			return cluster.CodeOf(err) != cluster.Stale
 		}
 	}
 	if strict || !a.Now && p.standby.Fault == "" {
@@ -95,6 +100,44 @@ func (p *standbyPass) activate() bool {
 		p.release(due, last)
 	}
 	return last && len(p.pending) == 0 && p.outage == nil
+}
+
+// takeLastBackups limits a pass to the last backups of its handover. Until those exist, the standby follows the others.
+func (p *standbyPass) takeLastBackups() (err error) {
+	switch p.last, err = p.view.LastBackups(p.standby); {
+	case cluster.CodeOf(err) == cluster.Stale:
+		p.follow()
+	case err != nil:
+		p.problems = append(p.problems, cluster.StandbyProblem{Reason: err.Error()})
+	default:
+		p.saved = p.standby.Activation.Saved
+	}
+	for _, b := range p.last {
+		_, isMember := p.member(memberKey{b.Kind, b.Source.ID})
+		in, isServer := p.view.Instance(cluster.InstanceID(b.Source.ID))
+		v, isVolume := p.view.Volume(cluster.VolumeID(b.Source.ID))
+		saved, _ := b.Saved.Volume(cluster.VolumeID(b.Source.ID))
+		inUse := isServer && in.RunsHere() || isVolume && saved != nil && v.Takeovers > saved.Takeovers
+		if inUse && !isMember && p.selected(b.Source.ID) && !p.standby.HasReceived(b) {
+			p.record(b.Kind, cluster.SavedReference{ID: b.Source.ID, Name: b.Source.Name},
+				cluster.Errorf(cluster.Conflict, "It is already in use here, without the writes of that handover."))
+		}
+	}
+	return err
+}
+
+// awaitComparison returns errPending until the disks of a member and its volumes have been compared with their backup.
+func (p *standbyPass) awaitComparison(m *cluster.StandbyMember) error {
+	for _, part := range append(p.view.StandbyParts(cluster.InstanceID(m.ID)), m) {
+		switch {
+		case !part.Scrub.Requested || !slices.Contains(p.standby.Handover.Backups, part.Backup):
+		case p.view.DeclaredDead(part.Node) || !p.view.StandbyAtRest(part):
+			return cluster.Errorf(cluster.Conflict, "Its disks cannot be compared with their backup. %s", part.Fault)
+		default:
+			return errPending
+		}
+	}
+	return nil
 }
 
 func (p *standbyPass) orderOf(m *cluster.StandbyMember) int {
@@ -163,6 +206,12 @@ func (p *standbyPass) checkReleasable(m *cluster.StandbyMember) error {
 		return cluster.Errorf(cluster.Conflict, "It has no complete copy. %s", m.Fault)
 	case a.Before != 0 && (chosen == nil || chosen.ID != m.Backup), m.Data < a.NotBefore:
 		return cluster.Errorf(cluster.Conflict, "It did not get a backup of the time that was asked for. %s", m.Fault)
+	case a.Handover != "" && (chosen == nil || chosen.ID != m.Backup):
+		return cluster.Errorf(cluster.Conflict, "It did not get a last backup of that handover. %s", m.Fault)
+	case a.Handover != "":
+		if err := p.awaitComparison(m); err != nil {
+			return err
+		}
 	case m.Fault != "":
 		p.note("%s It is activated with its present copy.", m.Problem(m.Fault))
 	}

@@ -7,21 +7,44 @@ import (
 	"github.com/kilonova/kilonova/internal/backup/store"
 )
 
-// takeoversName is the object in which the owner lists the servers that it has taken over from other clusters.
-const takeoversName = "takeovers"
+// These are the objects in which the owner lists the servers that it has taken over from other clusters, and the
+// projects that it hands over to them.
+const (
+	takeoversName = "takeovers"
+	handoversName = "handovers"
+)
 
 // WriteTakeovers replaces the owner's list of takeovers.
 func (r *Repository) WriteTakeovers(ctx context.Context, list []byte) error {
-	if err := r.CheckOwner(ctx); err != nil {
-		return err
-	}
-	return r.store.Put(ctx, takeoversName, r.records.seal(nil, takeoversName, list))
+	return r.writeList(ctx, takeoversName, list)
 }
 
 // Takeovers returns what WriteTakeovers has stored. A list that is missing or damaged is empty, because
 // the owner's next backups say the same.
 func (r *Repository) Takeovers(ctx context.Context) ([]byte, error) {
-	list, err := r.getRecord(ctx, takeoversName)
+	return r.readList(ctx, takeoversName)
+}
+
+// WriteHandovers replaces the owner's list of handovers.
+func (r *Repository) WriteHandovers(ctx context.Context, list []byte) error {
+	return r.writeList(ctx, handoversName, list)
+}
+
+// Handovers returns what WriteHandovers has stored. A list that is missing or damaged is empty, so that no
+// handover can be activated.
+func (r *Repository) Handovers(ctx context.Context) ([]byte, error) {
+	return r.readList(ctx, handoversName)
+}
+
+func (r *Repository) writeList(ctx context.Context, name string, list []byte) error {
+	if err := r.CheckOwner(ctx); err != nil {
+		return err
+	}
+	return r.store.Put(ctx, name, r.records.seal(nil, name, list))
+}
+
+func (r *Repository) readList(ctx context.Context, name string) ([]byte, error) {
+	list, err := r.getRecord(ctx, name)
 	if errors.Is(err, store.ErrNotFound) || errors.Is(err, ErrDamaged) {
 		return nil, nil
 	}

@@ -68,7 +68,8 @@ var predicates = map[string][2]string{
 	"backup_target.locked":        {"has locked its protected backups", "could not lock a protected backup"},
 
 	"standby.failed": {"has a fault"}, "standby.activated": {"was activated", "could not be activated in full"},
-	"standby.too_old": {"is too old"}, "standby.caught_up": {"is recent again"},
+	"project.handed_over": {"was handed over", "could not be handed over"},
+	"standby.too_old":     {"is too old"}, "standby.caught_up": {"is recent again"},
 	"standby.blocked": {"cannot be activated in full"}, "standby.unblocked": {"can be activated again"},
 	"server.taken_over": {"was taken over by another cluster"},
 

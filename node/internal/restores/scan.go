@@ -76,6 +76,9 @@ func (s *scanner) pass(ctx context.Context, view *cluster.View, wg *sync.WaitGro
 		cache := cmp.Or(locks[t.ID], new(repository.LockCache))
 		s.scans[t.ID] = scan{settings, cancel, cache}
 		wg.Go(func() { s.run(own, t, settings, newScanMemory(settings, cache)) })
+		if !settings.readOnly {
+			wg.Go(func() { s.announceHandovers(own, t) })
+		}
 		if settings.readOnly || settings.adopted {
 			wg.Go(func() { s.watchTakeovers(own, t) })
 		} else {
@@ -105,8 +108,13 @@ func (s *scanner) run(ctx context.Context, t *cluster.BackupTarget, settings tar
 			}
 		}
 		if settings.standbys != "" {
+			if err == nil {
+				err = s.readHandovers(ctx, began, t)
+			}
 			s.describeStandbys(ctx, began, t.ID, err, described)
-			pause = min(pause, standbyScanEvery)
+			if pause = min(pause, standbyScanEvery); awaitsHandover(began, t.ID) {
+				pause = handoverEvery
+			}
 		}
 		backoff.Sleep(ctx, pause)
 	}

@@ -22,7 +22,7 @@ const standbyScanEvery = 10 * time.Second
 func standbysOn(view *cluster.View, target string) (text string) {
 	for sb := range view.Standbys() {
 		if sb.Target == target && sb.Follows() {
-			if text += fmt.Sprint(sb.ID, sb.MaxAge); sb.Activating() {
+			if text += fmt.Sprint(sb.ID, sb.MaxAge, sb.Handover.Code, sb.Handover.State); sb.Activating() {
 				text += fmt.Sprint(sb.Activation.Number)
 			}
 		}

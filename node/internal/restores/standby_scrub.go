@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -52,22 +53,36 @@ func (u *updater) scrub(ctx context.Context) {
 	scrubs := map[string]*memberScrub{}
 	for pause := scrubEvery; u.cfg.StandbyDir != "" && backoff.Sleep(ctx, pause); {
 		view, _ := u.cfg.Cluster.Latest()
-		before, stepped := scrubs, false
+		before, stepped, hurry := scrubs, false, false
 		scrubs, pause = map[string]*memberScrub{}, scrubEvery
 		for sb := range view.Standbys() {
 			for _, m := range view.StandbyMembers(sb.ID) {
 				if m.Node != u.cfg.Node || !view.AllKnow(cluster.TimelineCommands) || !view.StandbyScrubDue(m, time.Now()) && !u.lacksFile(view, m) {
 					continue
 				}
+				// The servers are off until an activation from a handover has had its last backups compared.
+				urgent := sb.Activating() && sb.Activation.Handover != ""
+				if hurry = hurry || urgent; urgent && !slices.Contains(sb.Handover.Backups, m.Backup) {
+					continue
+				}
 				s := before[m.ID]
 				if s == nil {
 					s = &memberScrub{}
 				}
-				if scrubs[m.ID] = s; !stepped && view.StandbyAtRest(m) && !time.Now().Before(s.retryAt) {
+				if scrubs[m.ID] = s; (urgent || !stepped) && view.StandbyAtRest(m) && !time.Now().Before(s.retryAt) {
 					read := u.scrubStep(ctx, view, m, s)
+					if urgent && s.failures > 0 {
+						s.retryAt = time.Now().Add(scrubEvery)
+					}
+					if urgent {
+						read = 0
+					}
 					stepped, pause = true, time.Duration(read)*time.Second/time.Duration(view.Settings().Scrubs.BytesPerSecond())
 				}
 			}
+		}
+		if hurry {
+			pause = min(pause, activateEvery)
 		}
 	}
 }

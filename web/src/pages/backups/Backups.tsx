@@ -5,8 +5,8 @@ import { useServerOptions } from "../volumes/volume";
 import { BackupList } from "./BackupList";
 import { Drills } from "./Drills";
 import { Files } from "./Files";
-import { KeptOff } from "./KeptOff";
 import { Schedules } from "./Schedules";
+import { Sites } from "./Sites";
 import { StandbyPage } from "./StandbyPage";
 import { Standbys } from "./Standbys";
 import { Targets } from "./Targets";
@@ -51,7 +51,7 @@ function Lists() {
             element={
               <>
                 <Standbys />
-                <KeptOff />
+                <Sites />
               </>
             }
           />

@@ -123,15 +123,29 @@ function updated(item: Item, objects: Restored[]): Item {
   };
 }
 
-const tones = { waiting: "warn", restoring: "busy", restored: "good", error: "bad" } as const;
+const tones = {
+  waiting: "warn",
+  restoring: "busy",
+  restored: "good",
+  unchanged: "warn",
+  error: "bad",
+} as const;
+
+const shownStatus = ({ existed, status }: Item) => (existed && status === "restored" ? "unchanged" : status);
 
 function Items({ items }: { items: Item[] }) {
-  const rows = items.map((item) => ({ id: item.backup_id, item }));
+  const rows = items.map((item) => ({ id: item.id || item.backup_id, item }));
   return (
     <>
       {items.some(({ status }) => status === "error") && (
         <Notice tone="warn">
           Remove the causes of the errors, and restore the project again. That creates only what is missing.
+        </Notice>
+      )}
+      {items.some(({ existed }) => existed) && (
+        <Notice tone="warn">
+          What existed already was left as it is. To replace its disks, restore its own backup, or restore the
+          project under a new name. A drill must be ended first.
         </Notice>
       )}
       <Table
@@ -148,12 +162,15 @@ function Items({ items }: { items: Item[] }) {
               </>
             ),
           },
-          { title: "Saved", optional: true, cell: ({ item }) => <Time value={item.saved} /> },
+          {
+            title: "Disks from",
+            cell: ({ item }) => (item.saved ? <Time value={item.saved} /> : "No backup"),
+          },
           {
             title: "Status",
             cell: ({ item }) => (
               <>
-                <Badge tone={tones[item.status]}>{item.status}</Badge>
+                <Badge tone={tones[shownStatus(item)]}>{shownStatus(item)}</Badge>
                 <div className="muted">
                   <Message text={printable(item.fault)} />
                 </div>

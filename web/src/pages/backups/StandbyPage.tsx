@@ -4,6 +4,7 @@ import type { Schemas } from "../../api/schemas";
 import { Menu, Message, Notice, Properties, Section, Table, Time } from "../../components";
 import { DetailPage, ObjectLink, usePathId } from "../../components/objects";
 import { bytes, duration, nameOf, printable } from "../../format";
+import { SiteState } from "./SiteState";
 import { projectOf, standbysPath, standbysUrl, type Standby } from "./standby";
 import { actionsOf, Age, StandbyStatus } from "./Standbys";
 
@@ -77,6 +78,7 @@ function Details({ standby }: { standby: Standby }) {
       <Properties
         items={[
           ["Project", <ObjectLink area="projects" object={projectOf(standby)} />],
+          ["Runs at", <SiteState site={standby.site} />],
           ["Target", printable(standby.target_name)],
           ["Age", <Age standby={standby} />],
           ["Maximum age", duration(standby.max_age_seconds)],

@@ -16,6 +16,7 @@ import {
 import { DialogButton } from "../../components/objects";
 import { duration, nameOf, printable } from "../../format";
 import { RestoreProjectDialog } from "./RestoreProject";
+import { SiteState } from "./SiteState";
 import { projectOf, standbysPath, standbysUrl, type Standby } from "./standby";
 import { ActivateDialog, StandbyDialog } from "./standbyDialogs";
 
@@ -35,8 +36,11 @@ export function StandbyStatus({ status }: { status: string }) {
   return <Badge tone={tones[status]}>{status}</Badge>;
 }
 
+/** A standby that was activated no longer follows its target. */
+const hasEnded = ({ status }: Standby) => status === "active" || status === "inactive";
+
 export function Age({ standby }: { standby: Standby }) {
-  if (standby.status === "active") return <span className="muted">–</span>;
+  if (hasEnded(standby)) return <span className="muted">–</span>;
   return (
     <>
       {standby.data_at ? duration(standby.age_seconds) : "No copy yet"}{" "}
@@ -48,7 +52,7 @@ export function Age({ standby }: { standby: Standby }) {
 export function actionsOf(standby: Standby, afterDelete?: () => unknown): Actions {
   const project = projectOf(standby);
   const target = { id: standby.target_id, name: standby.target_name };
-  const active = standby.status === "active";
+  const active = hasEnded(standby);
   const remove = async () => {
     await api.delete(`${standbysUrl}/${standby.id}`);
     afterDelete?.();
@@ -104,6 +108,7 @@ export function Standbys() {
                   </>
                 ),
               },
+              { title: "Runs at", cell: (s) => <SiteState site={s.site} /> },
               { title: "Age", cell: (s) => <Age standby={s} />, sort: (s) => s.age_seconds },
               {
                 title: "Maximum age",

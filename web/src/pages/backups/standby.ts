@@ -7,4 +7,7 @@ export const standbysPath = "/backups/standbys";
 export type Standby = Schemas["Standby"];
 
 /** A standby is known by the name of its project. */
-export const projectOf = (standby: Standby) => ({ id: standby.project_id, name: standby.project_name });
+export const projectOf = (of: Pick<Standby, "project_id" | "project_name">) => ({
+  id: of.project_id,
+  name: of.project_name,
+});

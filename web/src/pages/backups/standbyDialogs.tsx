@@ -13,7 +13,6 @@ import {
 import { optionsOf } from "../../components/objects";
 import { nameOf } from "../../format";
 import { useTargets } from "./backup";
-import { timeOfHandover } from "./handOver";
 import { NetworkFields, networksOf } from "./NetworkFields";
 import { fromUnits, inUnits } from "./period";
 import { projectOf, standbysUrl, type Standby } from "./standby";
@@ -93,13 +92,13 @@ const moments = [
 ];
 
 export function ActivateDialog({ standby }: { standby: Standby }) {
-  const [moment, setMoment] = useState("newest");
+  const [moment, setMoment] = useState(standby.site.offer ? "handover" : "newest");
   const activate = (v: FormValues) => {
     const activation: Schemas["NewStandbyActivation"] = {
       confirm: v.checked("confirm"),
       now: moment === "now",
       before: moment === "before" ? new Date(v.text("before")).toISOString() : undefined,
-      not_before: moment === "handover" ? timeOfHandover(v.text("code"), standby.project_id) : undefined,
+      handover: moment === "handover" ? v.text("code") : undefined,
       ...networksOf(v),
     };
     return api.post(`${standbysUrl}/${standby.id}/activate`, { activation });
@@ -140,7 +139,8 @@ export function ActivateDialog({ standby }: { standby: Standby }) {
           name="code"
           required
           autoComplete="off"
-          hint="The first site has shown it. A server starts only if it gets the last backup of that handover."
+          defaultValue={standby.site.offer}
+          hint="The first site shows it. A server starts only if that handover still stands, and it gets the last backup."
         />
       )}
       <NetworkFields standby={standby} />

@@ -15,30 +15,41 @@ import {
   type FormValues,
 } from "../../components";
 import { optionsOf, together, type ApiObject } from "../../components/objects";
-import { count, nameOf } from "../../format";
-import type { Listed } from "../servers/listed";
+import { count, nameOf, printable } from "../../format";
 import { schedulesUrl, useTargets, type Schedule } from "./backup";
-import { handOver, send } from "./handOver";
-import { standbysUrl, type Standby } from "./standby";
-
-export interface KeptProject extends ApiObject {
-  servers: Listed[];
-  /** All of them were stopped for a switch, so none has written anything that the other site lacks. */
-  handedOver: boolean;
-}
+import { send, useSites, type Site } from "./site";
+import { projectOf, standbysUrl, type Standby } from "./standby";
 
 const choose = { value: "", label: "Choose one" };
 
-function CodeDialog({ code }: { code: string }) {
+const progress: Record<string, string | undefined> = {
+  checking: "The target is being tried.",
+  stopping: "The servers are shutting down.",
+  saving: "The servers are off, and are getting their last backups.",
+  complete: "The servers are off here, and their last backups are complete.",
+  taken: "The other site has activated the servers.",
+  failed: "The handover has failed, so the servers run here.",
+  withdrawn: "The handover was withdrawn.",
+};
+
+export function CodeDialog({ project }: { project: string }) {
+  const handover = useSites(poll.fast).data?.find(({ project_id }) => project_id === project)?.handover;
+  const ended = handover?.status === "failed" || handover?.status === "withdrawn";
   return (
     <InfoDialog title="Finish the switch at the other site">
-      <p>The servers are off here, and their last backups are complete.</p>
-      <CopyBlock label="Handover code" text={code} />
-      <ol>
-        <li>At the other site, activate the standby. Choose “A handover”, and enter this code.</li>
-        <li>Once the servers run there, choose “Make it the standby” here.</li>
-      </ol>
-      <p>To start the servers here instead, choose “Reclaim”. Do not use the code after that.</p>
+      <p role="status">
+        {progress[handover?.status ?? "checking"]} {printable(handover?.fault ?? "")}
+      </p>
+      {handover?.code && !ended && (
+        <>
+          <CopyBlock label="Handover code" text={handover.code} />
+          <p>
+            At the other site, activate the standby, and choose “A handover” with this code. It waits for the
+            last backups, so you can close this dialog.
+          </p>
+          <p>To start the servers here instead, choose “Reclaim”, which ends the code.</p>
+        </>
+      )}
     </InfoDialog>
   );
 }
@@ -66,20 +77,16 @@ function TargetField({ project }: { project: string }) {
 
 export function HandOverDialog({ project: given }: { project?: ApiObject }) {
   const [project, setProject] = useState(given?.id ?? "");
-  const [step, setStep] = useState("");
   const projects = useList<ApiObject>(`${identity}/projects`, "projects", { every: poll.never });
-  const begin = async (v: FormValues, isOpen: () => boolean) => {
-    const code = await handOver(project, v.text("target"), (text) => {
-      if (!isOpen()) throw new Error("The servers stay off. Repeat the handover, or reclaim them.");
-      setStep(text);
-    });
-    openDialog(<CodeDialog code={code} />);
+  const begin = async (v: FormValues) => {
+    await send("hand-over", project, { target: v.text("target"), no_reverse: !v.checked("reverse") });
+    openDialog(<CodeDialog project={project} />);
   };
   return (
     <FormDialog title="Hand a project over" submitLabel="Shut down and hand over" danger onSubmit={begin}>
       <p>
-        All servers of the project shut down here, stay off, and get a last backup. You then get a code, with
-        which the other site starts them without losing a write. Keep this dialog open until then.
+        All servers of the project shut down here, stay off, and get a last backup. If that fails, they start
+        again. You get a code, with which the other site starts them without losing a write.
       </p>
       <Loaded query={projects}>
         {(all) => (
@@ -95,18 +102,24 @@ export function HandOverDialog({ project: given }: { project?: ApiObject }) {
       </Loaded>
       <TargetField project={project} />
       <CheckField
+        label="Make the servers here the standby afterwards"
+        name="reverse"
+        defaultChecked
+        hint="This cluster must read the other site's target, and that site needs a schedule for the project."
+      />
+      <CheckField
         label="The other site's standby is ready"
         name="ready"
         required
         hint="This cluster cannot check that. The standby's page there lists what an activation would lack."
       />
-      <p role="status">{step}</p>
     </FormDialog>
   );
 }
 
 /** Makes the servers that are kept off the standby of those at the other site. */
-export function FollowDialog({ project }: { project: KeptProject }) {
+export function FollowDialog({ site }: { site: Site }) {
+  const project = projectOf(site);
   const standbys = useList<Standby>(standbysUrl, "standbys");
   const old = standbys.data?.find(({ project_id }) => project_id === project.id);
   const follow = (v: FormValues) => {
@@ -114,7 +127,7 @@ export function FollowDialog({ project }: { project: KeptProject }) {
       project: project.id,
       target: v.text("target"),
       overwrite: true,
-      handed_over: project.handedOver,
+      handed_over: !site.forked,
       max_age_seconds: old?.max_age_seconds,
       networks: old?.networks,
       external_network: old?.external_network,
@@ -131,7 +144,7 @@ export function FollowDialog({ project }: { project: KeptProject }) {
       onSubmit={follow}
     >
       <p>
-        The disks of {count(project.servers.length, "server")} here are overwritten with the other site's
+        The disks of {count(site.kept_off.length, "server")} here are overwritten with the other site's
         backups, and follow them from then on. The other site needs a schedule that saves the project.
       </p>
       <Loaded query={together(useTargets(), standbys)}>
@@ -146,7 +159,7 @@ export function FollowDialog({ project }: { project: KeptProject }) {
           />
         )}
       </Loaded>
-      {!project.handedOver && (
+      {site.forked && (
         <CheckField
           label="Give up what these servers have written here"
           name="confirm"
@@ -158,15 +171,14 @@ export function FollowDialog({ project }: { project: KeptProject }) {
   );
 }
 
-export function ReclaimDialog({ project }: { project: KeptProject }) {
-  const ids = project.servers.map(({ id }) => id);
+export function ReclaimDialog({ site }: { site: Site }) {
   return (
     <FormDialog
-      title={`Reclaim ${nameOf(project)}`}
+      title={`Reclaim ${nameOf(projectOf(site))}`}
       submitLabel="Reclaim"
       danger
-      success={`Reclaimed ${count(ids.length, "server")}.`}
-      onSubmit={() => send("reclaim", project.id, ids)}
+      success="The project runs here again."
+      onSubmit={(v) => send("reclaim", site.project_id, { force: v.checked("force") })}
     >
       <p>
         The servers that are kept off start from their disks here, unless they were stopped before. They lack
@@ -178,6 +190,13 @@ export function ReclaimDialog({ project }: { project: KeptProject }) {
         required
         hint="This cluster cannot check that. Otherwise they run at both sites until the other one notices."
       />
+      {site.state === "handed_over" && (
+        <CheckField
+          label="Reclaim even if the target cannot be written"
+          name="force"
+          hint="The other site could then still use the handover's code, and would start older data."
+        />
+      )}
     </FormDialog>
   );
 }

@@ -98,6 +98,7 @@ const predicates: Record<string, [string, string?] | undefined> = {
   "backup_target.collected": ["was cleaned up", "could not be cleaned up"],
   "standby.failed": ["has a fault"],
   "standby.activated": ["was activated", "could not be activated in full"],
+  "project.handed_over": ["was handed over", "could not be handed over"],
   "standby.too_old": ["is too old"],
   "standby.caught_up": ["is recent again"],
   "standby.blocked": ["cannot be activated in full"],

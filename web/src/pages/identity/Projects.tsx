@@ -17,6 +17,7 @@ import {
   type Actions,
 } from "../../components";
 import { nameOf, printable } from "../../format";
+import { SiteNotice } from "../backups/SiteState";
 import {
   DomainField,
   EnabledBadge,
@@ -176,6 +177,7 @@ function ProjectPage() {
   const query = useGet<{ project: Entry }>(routeOf("project", id));
   const project = query.data?.project;
   const actions = useProjectActions();
+  const { isAdmin } = useSession();
   return (
     <Page
       title={project ? nameOf(project) : "Project"}
@@ -204,6 +206,7 @@ function ProjectPage() {
       <Loaded query={query}>
         {() => (
           <>
+            {isAdmin && <SiteNotice project={id} />}
             <Members projectId={id} />
             <Quotas projectId={id} />
           </>
