@@ -58,7 +58,8 @@
 // The model of a run with two sites (sites.go) knows only what the guests have flushed and what the operator has typed.
 // The run fails if a flushed write is at neither site, if a switch loses a write, if a step back keeps a later one, or
 // if a server runs at both sites after each has read the other's backups. A backup is enough for the writes of a copy
-// that the operator has abandoned by name.
+// that the operator has abandoned by name. An activation with a handover's code promises as much as a switch, even if
+// the handover was withdrawn (sites_handover.go).
 //
 // # Scripts
 //

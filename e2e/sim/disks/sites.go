@@ -41,6 +41,7 @@ type sitePair struct {
 	linkIsCut bool
 	injected  atomic.Int64 // counts faults and repairs
 	marks     map[string]mark
+	handover  *handover     // the last one that has completed
 	command   chan struct{} // closed once the last command has ended
 }
 

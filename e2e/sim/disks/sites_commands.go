@@ -71,6 +71,10 @@ func (c siteCommand) run() (string, error) {
 		return c.replace()
 	case c.is("server create"), c.is("volume create"), c.is("volume attach"):
 		return c.addDisk()
+	case c.is("hand over"):
+		return c.handOver()
+	case c.is("activate the handover"):
+		return c.activateHandover()
 	case c.is("standby activate"):
 		return c.activate()
 	case c.is("standby switch"):

@@ -20,7 +20,7 @@ func generateSiteSteps(p *sitePair) {
 	g := &siteGenerator{sitePair: p, random: rand.New(rand.NewPCG(p.a.job.Seed, 2))}
 	g.createProject()
 	kinds := []func(){g.switchSites, g.switchSites, g.backUp, g.backUp, g.repair}
-	for _, kind := range []func(){g.activate, g.stepBack, g.disaster, g.reclaim, g.giveUp, g.changePower, g.fault, g.setClock} {
+	for _, kind := range []func(){g.activate, g.stepBack, g.disaster, g.reclaim, g.giveUp, g.changePower, g.fault, g.setClock, g.handOver} {
 		if g.oneIn(3) {
 			continue // A run with few kinds of step goes deeper.
 		}

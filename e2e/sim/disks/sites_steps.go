@@ -11,6 +11,7 @@ import (
 // This file takes the steps of a run with two sites, and checks how it ends. A step is one of these:
 //
 //	a: COMMAND          any command line at a site, "back up" or "replace SERVER"; it may end with & or !
+//	a: hand over, a: activate the handover
 //	fault cut-link      each site reaches only its own target
 //	fault cut-target a  no site reaches that target
 //	fault power-cut a
