@@ -121,3 +121,29 @@ func (v *View) lastAction(id InstanceID) (last *Action) {
 	}
 	return last
 }
+
+// DrainOptions says which drain is planned.
+type DrainOptions struct {
+	Cold         bool // see ServiceState.DrainCold
+	Reboot       bool // it is a roll's, which moves only running servers and their replicas
+	KeepReplicas bool // the replicas stay on the node
+}
+
+// DrainStep is what a drain would do with one object.
+type DrainStep struct {
+	Kind    string // server, replica, third_copy, failover, volume, volume_replica or volume_snapshot
+	ID      string // for a replica or a third copy, that of its server
+	Name    string
+	To      NodeID // empty if it does not move
+	Note    string
+	Problem DrainProblem
+}
+
+// DrainProblem is a reason to refuse a drain.
+type DrainProblem string
+
+// The problems of a drain.
+const (
+	DrainNoCapacity  DrainProblem = "no_capacity" // no other node can take a server or a volume
+	DrainUnprotected DrainProblem = "unprotected" // a replica, a failover host or a zone would be lost
+)

@@ -50,6 +50,9 @@ type RollOptions struct {
 	// Restores makes a node's turn last until its pools, links and servers are back. It is set in all
 	// rolls that begin with PatchCommands.
 	Restores bool `json:"restores,omitempty" since:"16"`
+
+	// MovesReplicas takes the replicas of running servers off a node before its reboot.
+	MovesReplicas bool `json:"moves_replicas,omitempty" since:"19"`
 }
 
 // Includes reports whether a node has a turn in the roll.
@@ -82,8 +85,13 @@ func (r *NodeRoll) rebooting() bool {
 }
 
 // Emptied reports whether the node is drained of everything. A roll's drain moves only what runs, and
-// leaves stopped servers, volumes and replicas where they are.
+// leaves stopped servers and volumes where they are.
 func (n *Node) Emptied() bool { return n.Service.Draining && (n.Roll == nil || !n.Roll.Drains) }
+
+// ShedsReplica reports whether an instance's replica or third copy has to leave the node for its drain.
+func (n *Node) ShedsReplica(in *Instance) bool {
+	return n.Emptied() || n.Service.Draining && n.Roll.MovesReplicas && in.KeepsHostUp()
+}
 
 // KeepsHostUp reports whether a reboot of the instance's host would interrupt it.
 func (i *Instance) KeepsHostUp() bool {

@@ -63,14 +63,15 @@ func (t *tables) poolDrained(b VolumeBackend, node NodeID) bool {
 // drainedOnlyOn reports whether a pool has a drain for one node. Copies then go to other nodes.
 func (t *tables) drainedOnlyOn(b VolumeBackend, node NodeID) bool {
 	_, ok := t.drainedPools.Get(key(b.name, string(node)))
-	return ok && b.named()
+	return ok && (b.named() || t.allKnow(CommandSet19))
 }
 
 // ReplicaInDrainedPool reports whether a replica must leave its node for the drain of a pool there.
 func (v *View) ReplicaInDrainedPool(r *Replica) bool { return tablesOf(v).replicaInDrainedPool(r) }
 
 func (t *tables) replicaInDrainedPool(r *Replica) bool {
-	return slices.ContainsFunc(r.Volumes, func(c ReplicaVolume) bool { return t.drainedOnlyOn(c.Backend(), r.Node) })
+	return r.DiskGiB > 0 && t.drainedOnlyOn(DefaultBackend(), r.Node) ||
+		slices.ContainsFunc(r.Volumes, func(c ReplicaVolume) bool { return t.drainedOnlyOn(c.Backend(), r.Node) })
 }
 
 func (d *PoolDrain) key() string { return key(d.Pool, string(d.Node)) }
@@ -123,6 +124,10 @@ func (s volumeState) markDraining(d *PoolDrain, draining bool) {
 	if d.Node != "" {
 		s.t.nodeFeed.note(s.t.meta.Index, d.Node)
 		s.touchCopies(d.Node)
+	} else if d.Pool == DefaultBackend().name {
+		for n := range values(&s.t.nodes) {
+			s.t.nodeFeed.note(s.t.meta.Index, n.ID)
+		}
 	}
 	if old, ok := s.t.storagePools.Get(d.Pool); ok && d.Node == "" {
 		p := old.Clone()

@@ -10,14 +10,15 @@ func (s volumeState) volumesAccept(in *Instance, id NodeID, r *Replica) *Error {
 	}
 	needs := s.t.volumeNeeds(in.ID, r)
 	more := Space{needs.DiskGiB + in.Resources().DiskGiB, needs.NewInPools}.Add(s.comingTo(in, id, r))
+	check := s.t.checkSpace
 	if in.Op != nil && in.Op.Move != nil && in.Op.Move.Swap && in.Replica != nil {
-		more.Pools = more.Pools.Beyond(in.Replica.Space().Pools)
+		more.Pools, check = more.Pools.Beyond(in.Replica.Space().Pools), s.t.checkFreeSpace
 	}
 	if r != nil && s.t.allKnow(VolumeReplicaCommands) {
 		more.DiskGiB -= r.DiskGiB // earlier builds wanted that room twice
 	}
 	n, _ := s.t.nodes.Get(id)
-	return s.t.checkSpace(n, more)
+	return check(n, more)
 }
 
 // volumesReach is volumesAccept for a node that has the room.
@@ -95,4 +96,23 @@ func (s volumeState) bringVolumes(in *Instance) {
 		c.Generation++
 		s.saveVolume(c)
 	}
+}
+
+// VolumeStays returns why a volume's file cannot be read for a move or a copy now, or "".
+func (v *View) VolumeStays(vol *Volume) string {
+	if c := v.Primary(vol); c.Wrong() {
+		return "its file is " + string(c.Condition) + ": see `kilonova volume recover`"
+	}
+	return v.PoolIsAway(vol.File.Node, vol.Backend())
+}
+
+// PoolIsAway returns why a node cannot read its files in a pool now, or "".
+func (v *View) PoolIsAway(node NodeID, b VolumeBackend) string {
+	switch t := tablesOf(v); {
+	case t.isDead(node):
+		return "its host is down"
+	case t.poolFailed(node, b):
+		return "its host cannot use the pool " + b.name
+	}
+	return ""
 }

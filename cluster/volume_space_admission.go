@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -12,6 +13,8 @@ import (
 type NodePools struct {
 	pools     []nodePool
 	forCopies bool
+
+	defaultDraining, defaultDrainingHere bool // as in nodePool
 }
 
 type nodePool struct {
@@ -30,6 +33,10 @@ type nodePool struct {
 func (v *View) NodePools(node NodeID) NodePools { return tablesOf(v).nodePools(node) }
 
 func (t *tables) nodePools(node NodeID) (all NodePools) {
+	if t.drainedPools.Len() > 0 && t.allKnow(CommandSet19) {
+		all.defaultDraining = t.poolDrained(DefaultBackend(), "")
+		all.defaultDrainingHere = t.drainedOnlyOn(DefaultBackend(), node)
+	}
 	if t.storagePools.Len() == 0 {
 		return all
 	}
@@ -60,10 +67,21 @@ func (t *tables) nodePools(node NodeID) (all NodePools) {
 
 // ForCopies returns the pools as a replica finds them. A pool that is drained on all nodes still takes
 // copies of what it holds, so that its disks stay protected until they have left.
-func (ps NodePools) ForCopies() NodePools { return NodePools{ps.pools, true} }
+func (ps NodePools) ForCopies() NodePools {
+	ps.forCopies = true
+	return ps
+}
 
-// Empty reports whether the node has no named pools.
-func (ps NodePools) Empty() bool { return len(ps.pools) == 0 }
+// Empty reports whether the node has no named pools, and its default pool is not drained.
+func (ps NodePools) Empty() bool { return len(ps.pools) == 0 && ps.DefaultDrained(1) == "" }
+
+// DefaultDrained says, like Shortage, that a drain keeps gib more out of the default pool, or returns "".
+func (ps NodePools) DefaultDrained(gib int64) string {
+	if gib > 0 && (ps.defaultDrainingHere || ps.defaultDraining && !ps.forCopies) {
+		return "takes nothing new in the draining pool " + DefaultBackend().name
+	}
+	return ""
+}
 
 func (ps NodePools) find(name string) nodePool {
 	if i := slices.IndexFunc(ps.pools, func(p nodePool) bool { return p.name == name }); i >= 0 {
@@ -170,7 +188,7 @@ func (t *tables) poolFreeGiB(b VolumeBackend, node NodeID) int64 {
 
 func (t *tables) poolDrains(b VolumeBackend) bool {
 	p, ok := t.storagePools.Get(b.name)
-	return ok && p.Draining
+	return ok && p.Draining || t.poolDrained(b, "") && t.allKnow(CommandSet19)
 }
 
 // CheckPoolSpace returns the error with which Apply would refuse gib more in a pool on a node. It
@@ -202,6 +220,16 @@ func (t *tables) checkPoolTakes(b VolumeBackend, gib int64) *Error {
 
 // checkSpace refuses more than a node's pools can take.
 func (t *tables) checkSpace(n *Node, need Space) *Error {
+	if t.drainedPools.Len() > 0 {
+		if why := t.nodePools(n.ID).DefaultDrained(need.DiskGiB); why != "" {
+			return Errorf(NoRoom, "The node %s %s", t.hostInText(n.ID), why).Because(CausePoolSpace)
+		}
+	}
+	return t.checkFreeSpace(n, need)
+}
+
+// checkFreeSpace is checkSpace for files that the default pool has already, so that its drain does not count.
+func (t *tables) checkFreeSpace(n *Node, need Space) *Error {
 	if (need.Pools == "" || need.DiskGiB > 0) && need.DiskGiB > t.freeDiskGiB(n.ID) {
 		return t.wording.errorf(NoRoom, "The node %s does not have %d GiB of free disk space", t.hostInText(n.ID), need.DiskGiB).Because(CauseHostCapacity)
 	}
@@ -224,7 +252,8 @@ func (s volumeState) acceptsSpace(node NodeID, need Space) *Error {
 	if err := s.instance().accepts(node, Resources{DiskGiB: need.DiskGiB}); err != nil {
 		return err
 	}
-	if why := s.t.nodePools(node).ForCopies().Shortage(need, "", s.t.freeDiskGiB(node)); why != "" {
+	pools := s.t.nodePools(node).ForCopies()
+	if why := cmp.Or(pools.DefaultDrained(need.DiskGiB), pools.Shortage(need, "", s.t.freeDiskGiB(node))); why != "" {
 		return Errorf(NoRoom, "The node %s %s", s.t.hostInText(node), why).Because(CausePoolSpace)
 	}
 	return nil

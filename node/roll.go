@@ -44,7 +44,7 @@ func (n *node) hostSystem() *hostsystem.Host {
 
 func (n *node) newRollDirector() *roll.Director {
 	return &roll.Director{
-		Self: n.id.Node, Cluster: n.state.raft,
+		Self: n.id.Node, Cluster: n.state.raft, NoPlaceForCopy: n.state.chooser.NoPlaceForCopy,
 		Silent: func(id cluster.NodeID) bool { return n.members.hints()[id].Silent },
 		Spare:  func(id cluster.NodeID) bool { return clusterapi.KeepsQuorumWithout(n.members.Members(), id) },
 	}

@@ -170,7 +170,7 @@ func (n *node) clusterConfig(tokens *identity.Tokens) clusterapi.Config {
 		Backend: n.state, Verifier: tokens, Self: n.id.Node, Version: n.cfg.Version, Pools: n.host.inventory.pools, SAN: n.host.inventory.san,
 		Members: n.members, Minter: tokenIssuer{n.state}, Placer: n.state.chooser, Keysmith: keyGenerator{}, Stopper: n.host.power,
 		Addresses: n.cfg.bindInterface(), Ceph: ceph, Space: spaceReader{n, ceph}, Repositories: backups.Targets{},
-		DeferredDelete: n.cfg.Lifecycle.DeferredDelete, Certificates: certificateLister{n}, DryRun: n.state.chooser,
+		DeferredDelete: n.cfg.Lifecycle.DeferredDelete, Certificates: certificateLister{n}, DryRun: n.state.chooser, Drains: n.state.chooser,
 
 		BMCs: n.bmcConfig().Client, Disks: n.transport.client, Systems: n.transport.client,
 	}

@@ -150,7 +150,7 @@ func (s *search) reach(from corner, first int32) uint64 {
 	if !from.exists() {
 		return 0
 	}
-	if (s.r.hardware != nil || s.r.pools != "") && first > mixedClass {
+	if (s.r.hardware != nil || s.x.asksPools(s.r)) && first > mixedClass {
 		return 0 // No cell says for sure that a node has the hardware, or space in a pool.
 	}
 	cell, union := from.cell(), uint64(0)
@@ -224,7 +224,7 @@ func (s *search) admits(slot int32) bool {
 	if s.r.hardware != nil && !(*h)[slot].hardware.freeFor(s.r).Fits(s.r.hardware) {
 		return false
 	}
-	if s.r.pools != "" && whyPools(s.r, s.x.subject(slot)) != "" {
+	if s.x.asksPools(s.r) && whyPools(s.r, s.x.subject(slot)) != "" {
 		return false
 	}
 	return len(s.x.classes) < maxClasses || (*h)[slot].class != mixedClass ||

@@ -32,7 +32,7 @@ func (x *Index) Explained(r *Request, c Choice) cluster.Explanation {
 	switch {
 	case r.Host != "":
 		counts[filterNumber(FilterHost)] = x.Len() - 1
-	case (r.wishes != nil || r.hardware != nil || r.pools != "") && x.Len() <= maxWalked:
+	case (r.wishes != nil || r.hardware != nil || x.asksPools(r)) && x.Len() <= maxWalked:
 		x.countByNode(r, counts)
 	default:
 		x.countByClass(r, counts)

@@ -40,6 +40,8 @@ type Options struct {
 
 // Index is what is known of the nodes, arranged for choosing one. It has one user at a time.
 type Index struct {
+	drained map[cluster.NodeID]bool // the nodes whose default pool is drained
+
 	options Options
 	scale   scale
 	grid    grid

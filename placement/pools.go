@@ -1,6 +1,10 @@
 package placement
 
-import "github.com/kilonova/kilonova/cluster"
+import (
+	"cmp"
+
+	"github.com/kilonova/kilonova/cluster"
+)
 
 // hostPools is the space in a node's named pools. It is not in the cell set, so a request for such
 // space asks each candidate, and other requests pay nothing for it.
@@ -37,6 +41,12 @@ func (x *Index) SetPools(id cluster.NodeID, pools cluster.NodePools) {
 	if !ok || pools.Empty() && x.hosts[slot].pools == nil {
 		return
 	}
+	if delete(x.drained, id); pools.DefaultDrained(1) != "" {
+		if x.drained == nil {
+			x.drained = map[cluster.NodeID]bool{}
+		}
+		x.drained[id] = true
+	}
 	h := &x.hosts[slot]
 	if h.pools == nil {
 		h.pools = &hostPools{}
@@ -48,8 +58,13 @@ func (x *Index) SetPools(id cluster.NodeID, pools cluster.NodePools) {
 	}
 }
 
+// asksPools reports whether the pools of each candidate have to be asked for a request.
+func (x *Index) asksPools(r *Request) bool {
+	return r.pools != "" || len(x.drained) > 0 && r.Resources.DiskGiB > 0
+}
+
 func whyPools(r *Request, s subject) string {
-	if r.pools == "" {
+	if r.pools == "" && s.pools == nil {
 		return ""
 	}
 	var p hostPools
@@ -59,7 +74,7 @@ func whyPools(r *Request, s subject) string {
 	if r.copies {
 		p.committed = p.committed.ForCopies()
 	}
-	return p.committed.Shortage(r.space(), p.claimed, s.free.DiskGiB)
+	return cmp.Or(p.committed.DefaultDrained(r.Resources.DiskGiB), p.committed.Shortage(r.space(), p.claimed, s.free.DiskGiB))
 }
 
 func (r *Request) space() cluster.Space {

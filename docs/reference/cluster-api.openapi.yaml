@@ -3113,6 +3113,34 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Start a drain
       x-access: administrator
+  /nodes/{node}/drain-plan:
+    get:
+      externalDocs:
+        url: cluster-api.md#nodes
+      operationId: getNodesByNodeDrainPlan
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: node
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  drain_plan:
+                    $ref: '#/components/schemas/DrainPlan'
+                required:
+                  - drain_plan
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show where a drain would move everything
+      x-access: administrator
   /nodes/{node}/end-replacement:
     post:
       operationId: postNodesByNodeEndReplacement
@@ -7122,6 +7150,12 @@ components:
           description: How many servers are moving.
           format: int64
           type: integer
+        recovering:
+          format: int64
+          type: integer
+        recovering_stuck:
+          format: int64
+          type: integer
         replica_instances:
           description: Up to 1,000 servers whose replicas still have to leave.
           items:
@@ -7158,16 +7192,54 @@ components:
         - copied
         - volumes
         - volumes_stuck
+        - recovering
+        - recovering_stuck
         - cold
         - blockers
         - replicas
         - replicas_stuck
         - replica_instances
       type: object
+    DrainPlan:
+      properties:
+        refusal:
+          type: string
+        steps:
+          items:
+            $ref: '#/components/schemas/DrainStep'
+          type: array
+      required:
+        - steps
+        - refusal
+      type: object
     DrainRequest:
       properties:
         cold:
           type: boolean
+        force:
+          type: boolean
+      type: object
+    DrainStep:
+      properties:
+        id:
+          type: string
+        kind:
+          type: string
+        name:
+          type: string
+        note:
+          type: string
+        problem:
+          type: string
+        to:
+          type: string
+      required:
+        - kind
+        - id
+        - name
+        - to
+        - note
+        - problem
       type: object
     DrillEnd:
       properties:
@@ -8496,6 +8568,8 @@ components:
       type: object
     NewRoll:
       properties:
+        allow_no_ha:
+          type: boolean
         cold:
           type: boolean
         kind:
@@ -9025,6 +9099,8 @@ components:
           type: string
         to:
           type: string
+        warning:
+          type: string
       required:
         - pool
         - node
@@ -9227,6 +9303,8 @@ components:
         reason:
           description: Why it is unprotected. Only administrators see the names of hosts.
           type: string
+        recovering:
+          type: boolean
         replica:
           description: '`off`, `missing`, `building`, `current` or `stale`.'
           enum:

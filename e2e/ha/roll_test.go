@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -28,7 +27,7 @@ func TestRoll_RebootsAllHostsUnderAGuest(t *testing.T) {
 	s.SetReplicaLease()
 	l := s.BootGuest("kept", s.Nodes[0], "--property", "kilonova:ha=true", "--property", "kilonova:replicas=2")
 	l.Command("yes | dd of=/dev/vda bs=1M seek=600 count=20 iflag=fullblock oflag=direct conv=notrunc 2>/dev/null; (nc -l -p 7777 -e cat >/dev/null 2>&1 &)")
-	pair := l.AwaitReplica("").Name() + l.Host
+	l.AwaitReplica("")
 	var conn net.Conn
 	s.Eventually("the guest accepts a connection", harness.ActLimit, func() (err error) {
 		conn, err = net.DialTimeout("tcp", net.JoinHostPort(l.IP(), "7777"), time.Second)
@@ -42,7 +41,7 @@ func TestRoll_RebootsAllHostsUnderAGuest(t *testing.T) {
 		s.Must(os.WriteFile(filepath.Join(hooks, kind), []byte(script), 0o700))
 		before, home := l.Report(), l.Host
 		s.Kilonova(s.Nodes[0], "cluster", "roll", "--"+kind)
-		if served := serveRoll(s, hooks, kind == "reboot"); len(served) != len(s.Nodes) {
+		if served := serveRoll(s, l, hooks, kind == "reboot"); len(served) != len(s.Nodes) {
 			t.Errorf("the %s hook ran on %v", kind, served)
 		}
 		l.KeepsRunning(before)
@@ -54,15 +53,15 @@ func TestRoll_RebootsAllHostsUnderAGuest(t *testing.T) {
 		if line, err := echoes.ReadString('\n'); line != kind+"\n" {
 			t.Fatalf("after the %s the connection gives %q: %v", kind, line, err)
 		}
-		if r, err := l.ShowReplica(); err != nil || r.State != "current" || !strings.Contains(pair, r.Node) || !strings.Contains(pair, l.Refresh().Host) {
-			t.Errorf("after the %s the server is on %s and its replica is %+v (%v); they were on %s", kind, l.Host, r, err, pair)
+		if r, err := l.ShowReplica(); err != nil || r.State != "current" {
+			t.Errorf("after the %s the server is on %s and its replica is %+v (%v)", kind, l.Host, r, err)
 		}
 		equalsReplica(l, 1)
 	}
 }
 
 // serveRoll reboots the hosts or restarts the daemons whose hooks ask for it, until the roll is complete.
-func serveRoll(s *harness.Cluster, hooks string, reboot bool) (served []string) {
+func serveRoll(s *harness.Cluster, l *harness.Guest, hooks string, reboot bool) (served []string) {
 	s.Eventually("the roll is complete", 20*time.Minute, func() error {
 		for _, n := range s.Nodes {
 			asked := filepath.Join(hooks, n.Name()+".asked")
@@ -70,6 +69,9 @@ func serveRoll(s *harness.Cluster, hooks string, reboot bool) (served []string) 
 				continue
 			}
 			served = append(served, n.Name())
+			if r, err := l.ShowReplica(); reboot && (err != nil || r.State != "current" || r.Node == n.Name()) {
+				s.T.Errorf("%s reboots while the replica is %+v (%v)", n.Name(), r, err)
+			}
 			if s.Must(n.Daemon.Stop(time.Minute)); reboot {
 				s.Must(n.Host.PowerCut())
 				time.Sleep(harness.ReplicaDeadAfter + 5*time.Second)

@@ -184,7 +184,7 @@ func replicaWarning(view *cluster.View, m *cluster.DiskMove) string {
 	case m.Run.Live:
 		return "Server " + in.Spec.Name + " cannot fail over until its disks have moved and any replica that it needs has been rebuilt."
 	}
-	return "After the move, server " + in.Spec.Name + " has no current replica until it runs again."
+	return "After the move, server " + in.Spec.Name + " has no current replica until that has been rebuilt."
 }
 
 func nodeReaches(view *cluster.View, id cluster.NodeID, b cluster.VolumeBackend) bool {

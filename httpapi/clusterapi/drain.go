@@ -1,7 +1,10 @@
 package clusterapi
 
 import (
+	"cmp"
+	"maps"
 	"net/http"
+	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -22,6 +25,9 @@ type Drain struct {
 	Volumes      int `json:"volumes"`       // volumes that no instance has, second copies of such, and snapshots of volumes
 	VolumesStuck int `json:"volumes_stuck"` // of them: not able to leave now; they are among Held
 
+	Recovering      int `json:"recovering"`       // servers that the drain has touched, and whose protection is not back yet
+	RecoveringStuck int `json:"recovering_stuck"` // of them: not able to get it back now; they are among Held
+
 	BlockerTypes map[string]string `json:"blocker_types,omitempty"` // by ID, of those in Held; as in events
 
 	Cold bool `json:"cold"` // running instances that cannot migrate live are stopped, moved and started
@@ -31,11 +37,18 @@ type Drain struct {
 	Replicas         int                  `json:"replicas"`          // same as Copies
 	ReplicasStuck    int                  `json:"replicas_stuck"`    // same as CopiesStuck
 	ReplicaInstances []cluster.InstanceID `json:"replica_instances"` // same as Copied
+
+	held map[string]bool // the IDs of all that is stuck
 }
+
+// Done reports whether the node is empty, and the servers that it had are protected again.
+func (d *Drain) Done() bool { return d.Left+d.Copies+d.Volumes+d.Recovering == 0 }
 
 // DrainRequest is the optional body of a request to drain a node.
 type DrainRequest struct {
 	Cold bool `json:"cold"` // see Drain.Cold
+
+	Force bool `json:"force,omitempty"` // begin even if the plan has problems
 }
 
 func (s *server) drain(on bool) func(*http.Request) (any, error) {
@@ -54,6 +67,11 @@ func (s *server) drain(on bool) func(*http.Request) (any, error) {
 			if req.Cold && !view.AllKnow(cluster.GuestCPUCommands) {
 				return nil, cluster.Errorf(cluster.Conflict, "A drain cannot fall back to cold migration until all nodes are upgraded.")
 			}
+			if on && !req.Force && !n.Emptied() {
+				if err := s.checkDrain(view, n, cluster.DrainOptions{Cold: req.Cold}, "`kilonova node drain --force` begins anyway."); err != nil {
+					return nil, err
+				}
+			}
 			service := n.Service
 			service.Draining, service.DrainCold = on, req.Cold
 			return &cluster.SetNodeService{ID: n.ID, Service: service, Revision: n.Revision}, nil
@@ -61,6 +79,8 @@ func (s *server) drain(on bool) func(*http.Request) (any, error) {
 		return nil, err
 	}
 }
+
+const hostIsDown = "its host is down"
 
 // How many instances are named that cannot leave a node, and whose copies are to.
 const (
@@ -70,7 +90,8 @@ const (
 
 // drainOf looks how far a node is drained.
 func (s *server) drainOf(view *cluster.View, node cluster.NodeID) *Drain {
-	d := &Drain{Held: []string{}, Copied: []cluster.InstanceID{}, BlockerTypes: map[string]string{}}
+	d := &Drain{Held: []string{}, Copied: []cluster.InstanceID{}, BlockerTypes: map[string]string{}, held: map[string]bool{}}
+	down := !s.Members.Members()[node].Up
 	name := func(in *cluster.Instance, why string) { d.name("server", string(in.ID), why) }
 	held := func(in *cluster.Instance, why string) {
 		d.Stuck++
@@ -82,6 +103,8 @@ func (s *server) drainOf(view *cluster.View, node cluster.NodeID) *Drain {
 		switch {
 		case in.OnItsWay():
 			d.Moving++
+		case down:
+			held(in, hostIsDown)
 		case kind == "":
 			held(in, why)
 			if in.Busy() {
@@ -90,6 +113,8 @@ func (s *server) drainOf(view *cluster.View, node cluster.NodeID) *Drain {
 		default:
 			if why := view.CameBack(in.ID); why != "" && !view.MayDrainCold(in) {
 				held(in, why+" (will retry)")
+			} else if err := view.Fork().Try(&cluster.BeginMove{ID: in.ID, Operation: "check", What: kind, Drain: true}); err != nil {
+				held(in, err.Error())
 			}
 		}
 	}
@@ -104,7 +129,8 @@ func (s *server) drainOf(view *cluster.View, node cluster.NodeID) *Drain {
 			held(in, "its migration or resize to another node is waiting for the user's confirmation")
 		}
 	}
-	s.drainVolumes(d, view, node)
+	s.drainVolumes(d, view, node, down)
+	s.drainProtection(d, view, node)
 	drainServerSnapshots(d, view, node)
 	for in := range view.InstancesWithReplica() {
 		if !view.CopyLeaves(in, node) {
@@ -132,14 +158,66 @@ func (s *server) drainOf(view *cluster.View, node cluster.NodeID) *Drain {
 
 // name names something that cannot leave.
 func (d *Drain) name(objectType, id, why string) {
-	if len(d.Held) < maxHeld {
+	if d.held[id] = true; len(d.Held) < maxHeld {
 		d.BlockerTypes[id] = objectType
 		d.Held = append(d.Held, id+": "+why)
 	}
 }
 
+// drainProtection counts the servers that have nothing left on a node, and lack protection that its drain may have cost them.
+func (s *server) drainProtection(d *Drain, view *cluster.View, node cluster.NodeID) {
+	touched := map[cluster.InstanceID]bool{} // true if that is certain
+	for m := range view.Migrations() {
+		if m.From == node && m.Kind != cluster.OpEvacuate {
+			touched[m.Instance] = true
+		}
+	}
+	for in := range view.InstancesLackingReplica() {
+		if slices.ContainsFunc(in.Copies.Kept, func(c cluster.KeptCopy) bool { return c.Node == node }) {
+			touched[in.ID] = true
+		}
+	}
+	for in := range view.InstancesWithThird() { // Nothing records where a former third copy was.
+		if _, known := touched[in.ID]; !known {
+			touched[in.ID] = false
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(touched)) {
+		in, ok := view.Instance(id)
+		if !ok || in.Node == node || in.Leftover(node) || view.CopyLeaves(in, node) {
+			continue
+		}
+		if pending, why := s.recovers(in); pending {
+			d.Recovering++
+		} else if why != "" && touched[id] {
+			d.Recovering++
+			d.RecoveringStuck++
+			d.name("server", string(id), "it has no current replica: "+why)
+		}
+	}
+}
+
+// volumeStays says why a detached volume cannot leave its node; "": it is leaving, or will by itself.
+func (s *server) volumeStays(view *cluster.View, v *cluster.Volume) string {
+	switch why := view.VolumeStays(v); {
+	case !v.Leaves() && v.Status != cluster.VolumeReverting: // That ends by itself.
+		return "this volume is " + string(v.Status)
+	case !view.AllKnow(cluster.VolumeMoveCommands):
+		return "this volume cannot be moved until all nodes are upgraded"
+	case why != "":
+		return why
+	case v.Fault != "" && v.File.Progress == 0:
+		return v.Fault + " (will retry)"
+	case v.File.Next.Node != "":
+		return view.PoolIsAway(v.File.Next.Node, v.Backend())
+	case v.File.Copy.Serves():
+		return ""
+	}
+	return s.Placer.NoPlaceForVolume(v)
+}
+
 // drainVolumes counts what is left of volumes that go with no instance.
-func (s *server) drainVolumes(d *Drain, view *cluster.View, node cluster.NodeID) {
+func (s *server) drainVolumes(d *Drain, view *cluster.View, node cluster.NodeID, down bool) {
 	held := func(objectType, id, why string) {
 		d.VolumesStuck++
 		d.name(objectType, id, why)
@@ -148,11 +226,10 @@ func (s *server) drainVolumes(d *Drain, view *cluster.View, node cluster.NodeID)
 		if v.Backend().ClusterWide() || len(v.Attachments) > 0 || v.File.Remove {
 			continue
 		}
-		d.Volumes++
-		if !v.Leaves() && v.Status != cluster.VolumeReverting { // That ends by itself.
-			held("volume", string(v.ID), "this volume is "+string(v.Status))
-		} else if !view.AllKnow(cluster.VolumeMoveCommands) {
-			held("volume", string(v.ID), "this volume cannot be moved until all nodes are upgraded")
+		if d.Volumes++; down {
+			held("volume", string(v.ID), hostIsDown)
+		} else if why := s.volumeStays(view, v); why != "" {
+			held("volume", string(v.ID), why)
 		}
 	}
 	for v := range view.VolumesCopiedTo(node) {
@@ -162,7 +239,7 @@ func (s *server) drainVolumes(d *Drain, view *cluster.View, node cluster.NodeID)
 		if d.Volumes++; view.VolumeCopyComes(v) { // elsewhere
 			continue
 		}
-		if why := s.Placer.NoPlaceForVolume(v); why != "" {
+		if why := cmp.Or(view.VolumeStays(v), s.Placer.NoPlaceForVolume(v)); why != "" {
 			held("volume", string(v.ID), "the replica of this volume cannot be moved: "+why)
 		}
 	}
@@ -170,11 +247,20 @@ func (s *server) drainVolumes(d *Drain, view *cluster.View, node cluster.NodeID)
 		if n.Backend().ClusterWide() || n.File.Remove {
 			continue
 		}
-		d.Volumes++
-		if why := s.snapshotStays(view, n); why != "" {
+		if d.Volumes++; down {
+			held("volume_snapshot", string(n.ID), hostIsDown)
+		} else if view.SnapshotAwaitsVolume(n) && d.holds(view, n.Volume) {
+			held("volume_snapshot", string(n.ID), "this snapshot waits for its volume, which cannot move")
+		} else if why := cmp.Or(view.PoolIsAway(node, n.Backend()), s.snapshotStays(view, n)); why != "" {
 			held("volume_snapshot", string(n.ID), why)
 		}
 	}
+}
+
+// holds reports whether a volume is stuck, or a server that has it.
+func (d *Drain) holds(view *cluster.View, id cluster.VolumeID) bool {
+	v, ok := view.Volume(id)
+	return d.held[string(id)] || ok && slices.ContainsFunc(v.Attachments, func(a cluster.Attachment) bool { return d.held[string(a.Instance)] })
 }
 
 // snapshotStays says why a local snapshot cannot leave its node; "": it is leaving, or will by itself.

@@ -78,6 +78,7 @@ var operations = []operation{
 	{"GET /nodes", admin, 200, nil, object{"nodes": []clusterapi.Node{}}, "List the nodes", "#nodes"},
 	{"GET /nodes/{node}", admin, 200, nil, object{"node": clusterapi.Node{}}, "Show a node", "#nodes"},
 	{"POST /nodes/{node}/drain", admin, 204, clusterapi.DrainRequest{}, nil, "Start a drain", "#nodes"},
+	{"GET /nodes/{node}/drain-plan", admin, 200, nil, object{"drain_plan": clusterapi.DrainPlan{}}, "Show where a drain would move everything", "#nodes"},
 	{"POST /nodes/{node}/undrain", admin, 204, nil, nil, "End a drain", ""},
 	{"POST /nodes/{node}/confirm-dead", admin, 204, nil, nil, "Confirm that a node is off. Returns 409 if it is reachable.", ""},
 	{"GET /nodes/{node}/replacement", admin, 200, nil, object{"replacement": clusterapi.Replacement{}},

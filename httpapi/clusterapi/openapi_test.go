@@ -277,6 +277,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	e.do("GET /network-grants", "")
 	e.do("POST /network-grants/revoke-kept", `{"kinds":["reach-hosts"]}`)
 	e.do("POST /keys/gossip/rotate", `{"keep":"1h"}`)
+	e.do("GET /nodes/node-1/drain-plan", "")
 	e.do("POST /nodes/node-1/drain", `{"cold":true}`)
 	for path := range strings.FieldsSeq(strings.ReplaceAll(`/ /ca /addresses /state /check /cpu-models /settings /nodes /nodes/node-1
 		/nodes/node-1/removal /nodes/node-1/loss /nodes/node-1/usage?range=day /usage /tokens /keys /instances/ID/placement /instances/ID/protection

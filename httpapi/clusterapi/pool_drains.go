@@ -21,6 +21,8 @@ type PoolDrain struct {
 	Left      []PoolDrainItem `json:"left"`
 	Remaining []string        `json:"remaining"` // what else keeps a drained pool from being removed
 	Snapshots []string        `json:"snapshots"` // those that stay in the pool, and that delete-snapshots deletes
+
+	Warning string `json:"warning,omitempty"` // what the moves that are left mean for replicas
 }
 
 // PoolDrainItem is a server or a volume that a drain has yet to move.
@@ -70,6 +72,9 @@ func renderPoolDrain(view *cluster.View, d *cluster.PoolDrain) PoolDrain {
 		if item.Obstacle != "" {
 			left.Obstacle = view.ReplaceHosts(item.Obstacle, "") +
 				noteForAdmin(view, recyclebin.Refusal{Cause: item.Cause, Message: item.Obstacle, Subject: string(item.Instance)})
+		}
+		if in, ok := view.Instance(item.Instance); ok && view.AsksReplica(in) {
+			out.Warning = "A server with a replica cannot fail over from the start of its move until the replica is rebuilt. The drain waits for that."
 		}
 		if item.Moving != nil {
 			left.Moving, left.Progress = true, renderDiskMove(view, item.Moving, true).Progress

@@ -22,6 +22,9 @@ type Protection struct {
 	// Pending is true if the server is unprotected only until its replica is built and its host has confirmed that.
 	Pending bool `json:"pending,omitempty"`
 
+	// Recovering is true while a replica, a third copy or a copy in another zone that the server lacks is about to be ready.
+	Recovering bool `json:"recovering,omitempty"`
+
 	// Disposable is true if the server is marked as needing no protection.
 	Disposable bool `json:"disposable,omitempty"`
 
@@ -59,7 +62,9 @@ func (s *server) protection(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.protectionOf(s.judge(view), in, admin), nil
+	p := s.protectionOf(s.judge(view), in, admin)
+	p.Recovering, _ = s.recovers(in)
+	return p, nil
 }
 
 func (s *server) protectionOf(j *health.Judge, in *cluster.Instance, admin bool) Protection {

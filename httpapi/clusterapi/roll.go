@@ -43,6 +43,9 @@ type NewRoll struct {
 
 	Node     string `json:"node,omitempty"`      // the only node to take, by name or ID
 	NoReboot bool   `json:"no_reboot,omitempty"` // for an update
+
+	// AllowNoHA leaves the replicas on a host that reboots, and accepts servers without a failover host meanwhile.
+	AllowNoHA bool `json:"allow_no_ha,omitempty"`
 }
 
 // KeepsQuorumWithout reports whether a majority of the voters is up without a node.
@@ -159,5 +162,9 @@ func (s *server) rollOptions(req NewRoll, view *cluster.View) (o cluster.RollOpt
 			}
 		}
 	}
-	return o, nil
+	if !o.Reboot && (!o.Update || o.NoReboot) {
+		return o, nil
+	}
+	o.MovesReplicas = !req.AllowNoHA && view.AllKnow(cluster.CommandSet19)
+	return o, s.checkRoll(view, o, req.AllowNoHA)
 }

@@ -64,6 +64,8 @@ type Config struct {
 
 	DryRun DryRunPlacer // nil: clones and restores are accepted even if no node can take them
 
+	Drains DrainPlanner // nil: drains and rolls begin without a check, and wait for no protection
+
 	Certificates CertificateLister // nil: the status does not look at certificates
 
 	Diagnostics Diagnostics // nil: there are no verifications and no support bundles
@@ -323,6 +325,7 @@ func (s *server) nodeRoutes(r chi.Router) {
 	r.Get("/nodes", handle(s.listNodes))
 	r.Get("/nodes/{node}", handle(s.showNode))
 	r.Post("/nodes/{node}/drain", handle(s.drain(true)))
+	r.Get("/nodes/{node}/drain-plan", handle(s.showDrainPlan))
 	r.Post("/nodes/{node}/undrain", handle(s.drain(false)))
 	r.Post("/nodes/{node}/confirm-dead", handle(s.confirmDead))
 	r.Delete("/nodes/{node}", handle(s.removeNode))

@@ -213,6 +213,8 @@ func drainServerSnapshots(d *Drain, view *cluster.View, node cluster.NodeID) {
 		why := n.Files.MoveFault
 		if in, ok := view.Instance(n.Server); ok && in.Node == "" {
 			why = "its server has no host, so unshelve the server or delete the snapshot"
+		} else if d.held[string(n.Server)] {
+			why = "it follows its server, which cannot move"
 		}
 		if why != "" {
 			d.VolumesStuck++

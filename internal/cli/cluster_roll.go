@@ -35,6 +35,7 @@ type rollFlags struct {
 func (f *rollFlags) add(cmd *cobra.Command) {
 	fl := cmd.Flags()
 	fl.BoolVar(&f.req.Cold, "cold", false, "stop, move and start the servers that cannot migrate live")
+	fl.BoolVar(&f.req.AllowNoHA, "allow-no-ha", false, "leave replicas on a host that reboots; their servers cannot fail over until it is back")
 	fl.DurationVar(&f.timeout, "host-timeout", 30*time.Minute, "how long a host may take for its hook and its return")
 	fl.BoolVar(&f.wait, "wait", false, "follow the roll until it ends, fails or is paused")
 	f.confirm.add(cmd)
@@ -56,6 +57,9 @@ func (f *rollFlags) start(ctx context.Context, l *clusterClient) error {
 			return err
 		}
 		path, body = fmt.Sprintf("/package?timeout_seconds=%d&node=%s", f.req.TimeoutSeconds, url.QueryEscape(f.req.Node)), rawBody(data)
+	}
+	if f.req.Kind != "reboot" {
+		printLine(f.confirm.cmd.ErrOrStderr(), "Note: while a host's daemon restarts, the replicas on it fall behind. The roll waits until they are current again.")
 	}
 	if err := f.confirm.ask(l.out, "Start the %s of %s?", f.req.Kind, cmp.Or(f.req.Node, "all hosts")); err != nil {
 		return err
@@ -82,8 +86,9 @@ func newRollCommand() *cobra.Command {
 	cmd.Long = `Updates, upgrades or reboots all hosts, one at a time, and stops at the first failure. The cluster does
 the work, so it continues after this command has ended.
 
-Running servers move to other hosts before a reboot, and return after it. They stay where they are
-while packages are installed. A host's own hook in /etc/kilonova/hooks replaces the default action.`
+Running servers and their replicas move to other hosts before a reboot, and the servers return after
+it. The roll is refused if they would not fit, or would lose their protection. They stay where they
+are while packages are installed. A host's own hook in /etc/kilonova/hooks replaces the default action.`
 	fl := cmd.Flags()
 	fl.BoolVar(&update, "install-updates", false, "install all updates with apt, and reboot the hosts that need it")
 	fl.BoolVar(&f.req.NoReboot, "no-reboot", false, "with --install-updates, reboot no host")

@@ -123,5 +123,13 @@ func (m *diskMoveCommand) start(cmd *cobra.Command, l *clusterClient) error {
 			return fmt.Errorf("disk %s stays in pool %s: %s", move.Disk, move.From, move.Fault)
 		}
 	}
+	if started.Warning != "" {
+		if err := m.wait.until(cmd, "the replica", func(ctx context.Context) (workState, error) {
+			state, done, err := l.replicaIsBack(ctx, started.Moves[0].ServerID)
+			return workState{text: state, percent: -1, done: done}, err
+		}); err != nil {
+			return err
+		}
+	}
 	return printList(l.out, diskMoveColumns, started.Moves)
 }

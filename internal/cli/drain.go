@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -26,9 +27,20 @@ func newDrainCommand(on bool) *cobra.Command {
 			return l.nodeResult(cmd.Context(), args[0])
 		})
 	}
-	var noWait bool
+	var noWait, dryRun bool
 	var req clusterapi.DrainRequest
 	cmd := clusterCommand("drain NODE", "Move all servers off a node and stop scheduling new ones on it", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
+		var res struct {
+			Plan clusterapi.DrainPlan `json:"drain_plan"`
+		}
+		if err := l.get(cmd.Context(), fmt.Sprintf("/nodes/%s/drain-plan?cold=%t", url.PathEscape(args[0]), req.Cold), &res); dryRun {
+			return showDrainPlan(l, res.Plan, err)
+		}
+		for _, step := range res.Plan.Steps { // The drain makes its own check, so it needs no plan.
+			if step.Note != "" && (step.Problem == "" && step.To != "" && res.Plan.Refusal == "" || req.Force) {
+				printLine(cmd.ErrOrStderr(), "Warning: %s: %s.", step.Name, step.Note)
+			}
+		}
 		if err := l.call(cmd.Context(), http.MethodPost, "/nodes/"+url.PathEscape(args[0])+"/drain", req, nil); err != nil {
 			return err
 		}
@@ -48,12 +60,37 @@ time, and stay current until then.
 With --cold, a running server whose live migration is refused or fails is shut down, moved and
 started again. That is the way to a host with another CPU or an older QEMU.
 
-Anything that cannot move is listed with the reason, for example a suspended server or a lack of
-capacity. The command waits until nothing more can move. The drain continues until
+The drain is refused if the other nodes cannot take everything, or if a server would lose its
+replica, its failover host or its copy in another zone. --dry-run shows the plan.
+
+Anything else that cannot move is listed with the reason, for example a suspended server. The command
+waits until nothing more can move and the servers are protected again. The drain continues until
 "kilonova node undrain", even if you interrupt the command.`
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show where everything would go, and fail if the drain would be refused")
+	cmd.Flags().BoolVar(&req.Force, "force", false, "move what fits, even if servers stay or lose their protection")
 	cmd.Flags().BoolVar(&noWait, "no-wait", false, "do not wait for the servers to move")
 	cmd.Flags().BoolVar(&req.Cold, "cold", false, "shut down, move and restart the servers that cannot migrate live")
 	return cmd
+}
+
+var drainStepColumns = []column[clusterapi.DrainStep]{
+	{"Kind", "kind", func(s clusterapi.DrainStep) any { return s.Kind }},
+	{"Name", "name", func(s clusterapi.DrainStep) any { return s.Name }},
+	{"ID", "id", func(s clusterapi.DrainStep) any { return s.ID }},
+	{"To", "to", func(s clusterapi.DrainStep) any { return s.To }},
+	{"Problem", "problem", func(s clusterapi.DrainStep) any { return s.Problem }},
+	{"Note", "note", func(s clusterapi.DrainStep) any { return s.Note }},
+}
+
+// showDrainPlan prints a plan that was read with the error err, and fails if the drain would be refused.
+func showDrainPlan(l *clusterClient, plan clusterapi.DrainPlan, err error) error {
+	if err == nil {
+		err = printList(l.out, drainStepColumns, plan.Steps)
+	}
+	if err == nil && plan.Refusal != "" {
+		err = errors.New(plan.Refusal)
+	}
+	return err
 }
 
 // watchDrain tells how a drain goes on, until the node is empty or nothing moves any more.
@@ -68,7 +105,7 @@ func watchDrain(ctx context.Context, l *clusterClient, node string, to io.Writer
 		switch {
 		case d == nil:
 			return fmt.Errorf("%s is no longer draining", node)
-		case d.Left == 0 && d.Copies == 0 && d.Volumes == 0:
+		case d.Done():
 			printLine(to, "%s is empty.", node)
 			return nil
 		}
@@ -82,6 +119,9 @@ func watchDrain(ctx context.Context, l *clusterClient, node string, to io.Writer
 		if quiet > 2 {
 			err := fmt.Errorf("%d servers, %d replicas and %d volumes or snapshots cannot move off %s:%s",
 				d.Stuck, d.CopiesStuck, d.VolumesStuck, node, indented(d.Held))
+			if d.Stuck+d.CopiesStuck+d.VolumesStuck == 0 {
+				err = fmt.Errorf("%s is empty, but %d servers are not protected again:%s", node, d.RecoveringStuck, indented(d.Held))
+			}
 			return namedError{err, l.out.withNames(err.Error())}
 		}
 		select {
@@ -96,7 +136,8 @@ func watchDrain(ctx context.Context, l *clusterClient, node string, to io.Writer
 // operator's help. Busy servers count only while the node is up.
 func drainProgressing(n *clusterapi.Node) bool {
 	d := n.Drain
-	return d.Moving > 0 || d.Left > d.Stuck || d.Copies > d.CopiesStuck || d.Volumes > d.VolumesStuck || d.Busy > 0 && n.State == "up"
+	return d.Moving > 0 || d.Left > d.Stuck || d.Copies > d.CopiesStuck || d.Volumes > d.VolumesStuck ||
+		d.Recovering > d.RecoveringStuck || d.Busy > 0 && n.State == "up"
 }
 
 func drainLine(d *clusterapi.Drain) string {
@@ -118,6 +159,9 @@ func drainLine(d *clusterapi.Drain) string {
 	}
 	if d.VolumesStuck > 0 {
 		line += fmt.Sprintf(", %d cannot move", d.VolumesStuck)
+	}
+	if d.Recovering > 0 {
+		line += fmt.Sprintf("; %d servers are not protected again yet", d.Recovering)
 	}
 	return line
 }

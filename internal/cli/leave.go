@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -129,7 +128,9 @@ drained. With --force, the command lists what will be lost and leaves immediatel
 func (l *clusterClient) empty(ctx context.Context, to io.Writer, node string, within time.Duration) error {
 	var res struct{ Node clusterapi.Node }
 	path := "/nodes/" + url.PathEscape(node)
-	if err := l.call(ctx, http.MethodPost, path+"/drain", nil, nil); err != nil {
+	if err := l.call(ctx, http.MethodPost, path+"/drain", nil, nil); hasStatus(err, http.StatusConflict) {
+		return fmt.Errorf("%w\nThe node stays in the cluster, and is not drained", err)
+	} else if err != nil {
 		return err
 	}
 	if err := l.call(ctx, http.MethodGet, path, nil, &res); err != nil {
@@ -138,9 +139,6 @@ func (l *clusterClient) empty(ctx context.Context, to io.Writer, node string, wi
 	bounded, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	err := watchDrain(bounded, l, res.Node.Name, to)
-	if d := res.Node.Drain; err == nil && d != nil {
-		err = l.copiedElsewhere(bounded, to, d.Copied)
-	}
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 		err = fmt.Errorf("%s is not empty after %v", res.Node.Name, within)
 	}
@@ -148,36 +146,4 @@ func (l *clusterClient) empty(ctx context.Context, to io.Writer, node string, wi
 		return fmt.Errorf("%w\nThe node stays in the cluster, drained. Run `kilonova node undrain %s` to undo the drain, or pass --force to leave anyway", err, res.Node.Name)
 	}
 	return nil
-}
-
-// copiedElsewhere waits until the instances have current copies again, those that still ask for one and run.
-func (l *clusterClient) copiedElsewhere(ctx context.Context, to io.Writer, ids []cluster.InstanceID) error {
-	said := -1
-	for {
-		var left []cluster.InstanceID
-		for _, id := range ids {
-			var c clusterapi.Copies
-			err := l.call(ctx, http.MethodGet, "/instances/"+string(id)+"/replica", nil, &c)
-			var no *apiError
-			switch {
-			case errors.As(err, &no) && no.status == http.StatusNotFound: // it was deleted
-			case err != nil:
-				return err
-			case c.Asked && c.Copyable && (c.Replica == nil || c.Replica.State != cluster.ReplicaCurrent):
-				left = append(left, id)
-			}
-		}
-		if len(left) == 0 {
-			return nil
-		}
-		if ids = left; len(left) != said {
-			said = len(left)
-			fmt.Fprintf(to, "%d replicas are syncing on other nodes\n", said)
-		}
-		select {
-		case <-time.After(drainPoll):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
 }

@@ -38,6 +38,9 @@ func newPoolDrainCommand() *cobra.Command {
 		if req.BytesPerSecond = f.bytesPerSecond(); f.status {
 			_, err = poll(cmd.Context())
 		} else if err = l.call(cmd.Context(), http.MethodPost, pool+"/drain", req, &d); err == nil {
+			if d.Warning != "" {
+				printLine(cmd.ErrOrStderr(), "Warning: %s", d.Warning)
+			}
 			err = f.wait.until(cmd, "the drain of pool "+d.Pool, poll)
 		}
 		if err == nil && deleteSnapshots && d.Status != "blocked" {
@@ -61,7 +64,7 @@ func newPoolDrainCommand() *cobra.Command {
 	})
 	cmd.Long = `Move all disks out of a storage pool, while their servers keep running. The cluster continues if this
 command is interrupted. A server with a replica cannot fail over from the start of its move until the
-replica has been rebuilt.
+replica has been rebuilt, and the drain waits for that.
 
 Snapshots do not move. They stay usable, and keep the pool from being removed. --delete-snapshots
 deletes them once all disks have left; a server's snapshot goes with its disks in other pools.`
@@ -73,6 +76,9 @@ deletes them once all disks have left; a server's snapshot goes with its disks i
 
 func poolDrainProgress(d clusterapi.PoolDrain) workState {
 	state := workState{text: fmt.Sprintf("%d left", len(d.Left)), percent: -1, done: d.Status != "draining"}
+	if len(d.Left) == 0 {
+		state.text = "waiting for replicas and old files"
+	}
 	for _, item := range d.Left {
 		if item.Moving {
 			state.text += fmt.Sprintf(", %s at %d %%", oneLine(item.Name), item.Progress/10*10)

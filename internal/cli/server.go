@@ -289,7 +289,7 @@ func newServerPowerCommand(f *cloudFlags, verb, short, becomes string, act func(
 		if err := c.started(verb, found, act(ctx, s, found.ID)); err != nil || !w.wait {
 			return err
 		}
-		return c.finish(ctx, s, found, becomes, w.limit)
+		return c.awaitReplica(ctx, found, verb, w.limit, c.finish(ctx, s, found, becomes, w.limit))
 	})
 	w.add(cmd)
 	if verb == "reboot" {

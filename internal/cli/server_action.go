@@ -97,6 +97,9 @@ func (c *cloud) serverActionOn(ctx context.Context, arg, what, becomes string, w
 			return err
 		}
 	}
+	if becomes == statusMoved || what == "live-migrate" && found.Status == "PAUSED" {
+		c.warnOfReplica(ctx, found, becomes == statusMoved)
+	}
 	if err := c.started(what, found, act(ctx, s, found.ID)); err != nil || !w.wait {
 		if err == nil && becomes == statusMoved {
 			c.out.say(`It will then wait for "kilonova server confirm" or "kilonova server revert".`)
@@ -104,7 +107,7 @@ func (c *cloud) serverActionOn(ctx context.Context, arg, what, becomes string, w
 		return err
 	}
 	if err := c.finish(ctx, s, found, becomes, w.limit); err != nil || what != "rebuild" {
-		return err
+		return c.awaitReplica(ctx, found, what, w.limit, err)
 	}
 	return actionFailure(ctx, s, found, what) // The status does not show whether a recovery has taken its place.
 }

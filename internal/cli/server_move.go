@@ -2,10 +2,14 @@ package cli
 
 import (
 	"context"
+	"slices"
+	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
 // statusMoved is the status of a server that was resized or migrated and waits for its user's word.
@@ -81,7 +85,8 @@ func newMigrateCommand(f *cloudFlags) *cobra.Command {
 	})
 	cmd.Long = `Moves a server to another node. Without --live, the server is shut down during the move and then
 waits for "kilonova server confirm" or "kilonova server revert". With --live, it keeps running, its
-local disks move with it, and no confirmation is needed.`
+local disks move with it, and no confirmation is needed. A replica goes to the destination first, so
+that the server keeps one.`
 	cmd.Example = `  kilonova server migrate web-1 --live --wait
   kilonova server migrate web-1 --host node-3`
 	cmd.Flags().BoolVar(&live, "live", false, "migrate without shutting the server down")
@@ -117,3 +122,39 @@ func newUnshelveCommand(f *cloudFlags) *cobra.Command {
 
 // unshelveVersion is the microversion in which a node can be named.
 const unshelveVersion = "2.91"
+
+// warnOfReplica says before a move that a server will be without its replica, if it has one.
+func (c *cloud) warnOfReplica(ctx context.Context, s servers.Server, cold bool) {
+	var p clusterapi.Protection
+	if l, err := c.cluster(); err != nil || l.get(ctx, "/instances/"+s.ID+"/protection", &p) != nil || p.Replica == "off" {
+		return
+	}
+	until := "unpause it"
+	if cold {
+		until = "confirm or revert"
+	}
+	c.note("Warning: server %s has no current replica until you %s, and the replica has been rebuilt.", s.Name, until)
+}
+
+// awaitReplica waits, after an action that has ended a move without the error err, until the server is protected again.
+func (c *cloud) awaitReplica(ctx context.Context, s servers.Server, action string, limit time.Duration, err error) error {
+	if err != nil || !slices.Contains([]string{"live-migrate", "confirm", "revert"}, action) {
+		return err
+	}
+	l, err := c.cluster()
+	if err != nil {
+		return err
+	}
+	return c.wait(ctx, "the protection of server "+s.Name, limit, func(ctx context.Context) (string, bool, error) {
+		return l.replicaIsBack(ctx, s.ID)
+	})
+}
+
+// replicaIsBack reports whether a server has all the protection that it will get by itself.
+func (l *clusterClient) replicaIsBack(ctx context.Context, id string) (state string, done bool, err error) {
+	var p clusterapi.Protection
+	if err = l.get(ctx, "/instances/"+id+"/protection", &p); isHidden(err) || err == nil && !p.Recovering {
+		return "", true, nil
+	}
+	return "being restored", false, err
+}

@@ -70,6 +70,7 @@ type Leader struct {
 	drains          map[cluster.InstanceID]drainTry
 	useless         map[cluster.InstanceID]uselessReplica
 	thirds          thirdHistory
+	sentAhead       map[cluster.InstanceID]replicaAhead
 	successors      map[cluster.InstanceID]uselessReplica // see followSuccessors
 	retired         map[cluster.InstanceID]time.Time      // whose copy left a drained node, and is not current elsewhere yet, and since when
 	orphans         map[cluster.OperationID]time.Time     // when this leader saw first that the node of what is started elsewhere was removed
@@ -89,7 +90,9 @@ type settledViews struct {
 }
 
 // New makes the leader of one term.
-func New(c Config) *Leader { return &Leader{Config: c} }
+func New(c Config) *Leader {
+	return &Leader{Config: c, sentAhead: map[cluster.InstanceID]replicaAhead{}}
+}
 
 // Run is one term. It returns when ctx ends, and all that it began has ended.
 func (l *Leader) Run(ctx context.Context) {

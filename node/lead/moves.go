@@ -2,6 +2,7 @@ package lead
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -27,6 +28,10 @@ type Lifecycle struct {
 
 // moves brings on what waits for the leader in the operations under way.
 func (l *Leader) moves(ctx context.Context, view *cluster.View) {
+	maps.DeleteFunc(l.sentAhead, func(id cluster.InstanceID, s replicaAhead) bool {
+		in, ok := view.Instance(id)
+		return !ok || in.Op == nil || in.Op.ID != s.operation
+	})
 	for in := range view.UnderWay() {
 		if ctx.Err() != nil {
 			return
@@ -34,7 +39,7 @@ func (l *Leader) moves(ctx context.Context, view *cluster.View) {
 		switch in.Op.Step {
 		case cluster.StepPlacing:
 			if !in.Op.Move.Auto && !l.awaitsDescription(view, in) && (in.Op.Kind != cluster.OpEvacuate || in.Mode.Await == "" && l.knows(in.Op.Move.From)) {
-				l.placeMove(ctx, in)
+				l.placeMove(ctx, view, in)
 			}
 		case cluster.StepCopying:
 			l.abortMove(ctx, view, in)
@@ -63,10 +68,16 @@ func (l *Leader) knows(node cluster.NodeID) bool {
 	return h.Silent || h.SilentFor == 0
 }
 
-func (l *Leader) placeMove(ctx context.Context, in *cluster.Instance) {
+func (l *Leader) placeMove(ctx context.Context, view *cluster.View, in *cluster.Instance) {
+	if l.awaitsReplica(ctx, view, in) {
+		return
+	}
 	l.attempt(ctx, newTask("find a migration destination", "instance", in.ID), func() error {
-		op, release := l.Chooser.placeMove(in)
+		op, release := l.Chooser.placeMove(l.followingReplica(view, in))
 		defer release()
+		if op.Node != "" && l.maySwap(view, in) && op.Node != in.Replica.Node {
+			return l.sendReplicaAhead(ctx, in, op.Node)
+		}
 		op.Answers = in.Op.Kind == cluster.OpEvacuate && !l.Hints()[in.Op.Move.From].Silent
 		err := l.propose(ctx, op)
 		if op.Node == "" || !hopeless(err, in.Op.Move.Forced) {
@@ -177,7 +188,15 @@ func (c *Chooser) placeMove(in *cluster.Instance) (op *cluster.PlaceMove, releas
 	if r := in.CurrentReplica(); r != nil { // Beside its replica, the server would need a new one.
 		requests[0] = requests[0].PreferringOutside(view.ZoneToAvoid(r.Node))
 	}
+	c.reserve.follow(view)
+	kept := c.reserve.nodes > 0 && c.reserve.kept()
 	decisions := c.decide(requests)
+	if kept && !m.Forced && (in.Op.Kind == cluster.OpLive || in.Op.Kind == cluster.OpMigrate) && in.ReplicaOn(decisions[0].Node) == nil {
+		// The capacity that a node keeps for its replicas' servers goes only to a drain that finds no other.
+		if c.besideReplicas(requests[0], &decisions[0]); decisions[0].Node == "" && m.Drain {
+			decisions = c.decide(requests)
+		}
+	}
 	if decisions[0].Node == "" && in.Op.Kind == cluster.OpResize && m.Host == "" {
 		requests[0] = placement.ForMove(view, in, &m.Flavor, nil, "", false)
 		if stay := c.decide(requests); stay[0].Node != "" {

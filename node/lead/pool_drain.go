@@ -23,13 +23,32 @@ func (l *Leader) drainPools(ctx context.Context, view *cluster.View) {
 			continue
 		}
 		items := view.PlanPoolDrain(d)
-		if len(items) == 0 && !deletesOldFiles(view, d.Pool) {
+		if len(items) == 0 && !deletesOldFiles(view, d.Pool) && !l.awaitsProtection(view, d) {
 			l.attempt(ctx, newTask("finish draining pool", "pool", d.Pool), func() error {
 				return l.propose(ctx, &cluster.EndPoolDrain{ID: d.ID, Emptied: true})
 			})
 		}
 		l.startPoolMoves(ctx, items)
 	}
+}
+
+// awaitsProtection reports whether a server that a pool's drain has moved is about to get its replica back, or a
+// replica is about to leave the pool.
+func (l *Leader) awaitsProtection(view *cluster.View, d *cluster.PoolDrain) bool {
+	for m := range view.DiskMoves() {
+		if in, ok := view.Instance(m.Instance); ok && m.Drain == d.ID {
+			if pending, _ := l.Chooser.Recovers(in); pending {
+				return true
+			}
+		}
+	}
+	for in := range view.InstancesWithReplica() {
+		if r := in.CurrentReplica(); r != nil && r.Node == d.Node && view.ReplicaInDrainedPool(r) && view.MayPlaceThird(in) &&
+			l.Chooser.NoPlaceForCopy(in) == "" {
+			return true
+		}
+	}
+	return false
 }
 
 // deletesOldFiles reports whether a node is about to delete a file in a pool. A drain waits up to a

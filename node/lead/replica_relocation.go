@@ -2,6 +2,7 @@ package lead
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"strings"
@@ -29,12 +30,6 @@ func (l *Leader) relocateReplicas(ctx context.Context, view *cluster.View) {
 	if view == l.allStay && len(l.retired) == 0 {
 		return
 	}
-	drained := map[cluster.NodeID]bool{}
-	for n := range view.Nodes() {
-		if n.Emptied() {
-			drained[n.ID] = true
-		}
-	}
 	for id, since := range l.retired {
 		in, ok := view.Instance(id)
 		if !ok || in.CurrentReplica() != nil || !view.MayMoveReplica(in) && (!view.MayPlaceReplica(in) || time.Since(since) >= retiredFor) {
@@ -55,12 +50,14 @@ func (l *Leader) relocateReplicas(ctx context.Context, view *cluster.View) {
 		if !view.MayMoveReplica(in) {
 			continue
 		}
-		anyhow := drained[in.Replica.Node] || view.ReplicaInDrainedPool(in.Replica) || view.ReplicaMisses(in) != ""
+		anyhow := mustLeave(view, in, in.Replica) || view.ReplicaMisses(in) != ""
 		leaves := !awaitsThird(view, in) && (anyhow || view.ReplicaStrays(in, in.Replica.Node) != "")
 		if !leaves && !(zones && inOneZone(view, in)) {
 			continue
 		}
-		stay = nil
+		if stay = nil; l.catchesUp(view, in) {
+			continue
+		}
 		if _, failed := l.successors[in.ID]; failed || l.Hints()[in.Node].Silent { // of what may be down the copy may be all that is left
 			continue
 		}
@@ -75,6 +72,14 @@ func (l *Leader) relocateReplicas(ctx context.Context, view *cluster.View) {
 		}
 	}
 	l.allStay = stay
+}
+
+// catchesUp reports whether an instance's replica has its data, and is about to be fit for a third copy or a swap.
+// That is the case for some seconds after a swap or a restart. Giving it up would cost a full copy without a replica.
+func (l *Leader) catchesUp(view *cluster.View, in *cluster.Instance) bool {
+	r := in.Replica
+	return view.AllKnow(cluster.ThirdCopyCommands) && view.Mirrors(in) && r.State == cluster.ReplicaBuilding && r.Whole &&
+		!r.Build.Full && !l.away(view, r.Node)
 }
 
 func fillsThird(in *cluster.Instance) bool {
@@ -129,6 +134,10 @@ func (l *Leader) relocateReplica(ctx context.Context, view *cluster.View, in *cl
 				l.successors[in.ID] = uselessReplica{epoch: in.Replica.Epoch, seen: l.relocationTurns.scanned}
 			}
 			return err
+		}
+		if r := in.CurrentReplica(); r != nil && r.Whole && r.Round > 0 && view.AllKnow(cluster.ThirdCopyCommands) &&
+			view.ReplicaMisses(in) == "" && !view.DeclaredDead(r.Node) {
+			return errors.New("the replica is current, and its successor cannot be built yet")
 		}
 		err := l.propose(ctx, &cluster.RetireReplica{ID: in.ID, Epoch: in.Epoch, Replica: in.Replica.Epoch})
 		if err == nil {

@@ -53,19 +53,19 @@ func (l *Leader) whyPromote(view *cluster.View, in *cluster.Instance) string {
 	case in.Op != nil:
 	case in.Third.Third.Replaces:
 		return "the replica has moved to another node"
-	case mustLeave(view, r) && !mustLeave(view, in.Third) && l.Chooser.NoPlaceForCopy(in) == "":
+	case mustLeave(view, in, r) && !mustLeave(view, in, in.Third) && l.Chooser.NoPlaceForCopy(in) == "":
 		return "its node is being drained"
 	case view.ReplicaStrays(in, r.Node) != "" && view.ReplicaStrays(in, in.Third.Node) == "":
 		return "the server's group forbids a failover to its node"
-	case view.SharesZone(in, r.Node) && !view.SharesZone(in, in.Third.Node) && view.ReplicaStrays(in, in.Third.Node) == "" && !mustLeave(view, in.Third):
+	case view.SharesZone(in, r.Node) && !view.SharesZone(in, in.Third.Node) && view.ReplicaStrays(in, in.Third.Node) == "" && !mustLeave(view, in, in.Third):
 		return "its node is in the server's zone"
 	}
 	return ""
 }
 
-func mustLeave(view *cluster.View, r *cluster.Replica) bool {
+func mustLeave(view *cluster.View, in *cluster.Instance, r *cluster.Replica) bool {
 	n, ok := view.Node(r.Node)
-	return ok && n.Emptied() || view.ReplicaInDrainedPool(r)
+	return ok && n.ShedsReplica(in) || view.ReplicaInDrainedPool(r)
 }
 
 // thirdIsDue reports whether an instance needs a new third copy, and whether that should be built from
@@ -92,10 +92,10 @@ func (l *Leader) thirdIsDue(view *cluster.View, in *cluster.Instance, last third
 		return now.Sub(since) >= min(max(time.Duration(c.RoomGiB())*returnPerGiB, returnLeast), returnLongest), false
 	}
 	if in.UsableThird() != nil {
-		return mustLeave(view, c), false
+		return mustLeave(view, in, c), false
 	}
 	damaged := slices.ContainsFunc(in.Copies.Kept, func(k cluster.KeptCopy) bool { return k.Damaged && k.Node == c.Node })
-	return now.Sub(u.seen) >= u.pause, u.pause <= replicaPause && !damaged && !mustLeave(view, c)
+	return now.Sub(u.seen) >= u.pause, u.pause <= replicaPause && !damaged && !mustLeave(view, in, c)
 }
 
 // placeThird replaces an instance's third copy if a node can take the new one.

@@ -35,6 +35,7 @@ const (
 	countStandby       = "disks of a standby compared with its age"
 	countMirrored      = "servers whose loss had to keep a mirrored disk"
 	countLostShown     = "lost disks that the status showed"
+	countProtected     = "moves that had to keep a replica"
 	countUnsynced      = "files that lost unsynced writes"
 )
 

@@ -42,6 +42,7 @@ const (
 	checkBackupGone  check = "a backup that nobody deleted cannot be restored"
 	checkMixed       check = "a guest read a disk that never existed"
 	checkReplica     check = "a current replica lacks a flushed write"
+	checkProtection  check = "a command has left a server with less protection"
 	checkBackup      check = "an available backup lacks a flushed write"
 	checkStatus      check = "the status has promised too much"
 	checkHidden      check = "the status hides a problem"

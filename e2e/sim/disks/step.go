@@ -196,11 +196,13 @@ func (s *step) run() (ok bool) {
 	go s.followOverlays()
 	subjects, kinds := s.subjects(), strings.Fields(s.causes)
 	before := w.client.countUnrefused(kinds)
+	compareProtection := s.watchProtection()
 	if s.do != nil {
 		ok = s.do(s)
 	} else {
 		ok = s.command()
 	}
+	compareProtection(ok)
 	tookEffect := ok || w.client.countUnrefused(kinds) > before
 	if !tookEffect || ok && len(deleted) > 0 && s.isInBin() {
 		m.giveUp(slices.Concat(deleted, s.replacing.take(replaced)), -1)

@@ -68,6 +68,7 @@ type world struct {
 	changed               chan struct{} // filled when a domain has changed
 	newest                atomic.Pointer[cluster.View]
 	repositories          sync.Map // by their directories, the targets that have been read
+	steps                 stepCounts
 	surroundings
 
 	mu      sync.Mutex // guards what follows

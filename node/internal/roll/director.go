@@ -1,6 +1,7 @@
 package roll
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -28,6 +29,9 @@ type Director struct {
 	Cluster loop.Replica
 	Silent  func(cluster.NodeID) bool
 	Spare   func(cluster.NodeID) bool // reports whether the cluster keeps its quorum without a node
+
+	// NoPlaceForCopy says why no other node can take an instance's replica, or returns "".
+	NoPlaceForCopy func(*cluster.Instance) string
 
 	decided  time.Time
 	obstacle string
@@ -125,6 +129,9 @@ func (d *Director) check(view *cluster.View, n *cluster.Node) (ready bool, obsta
 		return obstacle == "" && replicasRest(view, n.Roll), obstacle
 	case cluster.RollDraining:
 		empty, obstacle := drained(view, n)
+		if empty {
+			empty, obstacle = d.replicasLeft(view, n)
+		}
 		if obstacle == "" {
 			obstacle = d.othersAway(view, n)
 		}
@@ -171,6 +178,24 @@ func replicasRest(view *cluster.View, r *cluster.NodeRoll) bool {
 		}
 	}
 	return true
+}
+
+// replicasLeft reports whether a reboot of a node would take no running server's replica. If the roll leaves the
+// replicas where they are, they must have caught up, so that the node has every write until it goes down.
+func (d *Director) replicasLeft(view *cluster.View, n *cluster.Node) (left bool, obstacle string) {
+	left = replicasRest(view, n.Roll)
+	for in := range view.InstancesWithReplica() {
+		if !n.Roll.MovesReplicas || !in.KeepsHostUp() || !view.CopyLeaves(in, n.ID) {
+			continue
+		}
+		if left = false; in.OnItsWay() || in.Busy() {
+			continue
+		}
+		if why := cmp.Or(view.CopyStays(in), d.NoPlaceForCopy(in)); why != "" {
+			return false, fmt.Sprintf("The replica of the server %s cannot leave: %s.", in.Spec.Name, why)
+		}
+	}
+	return left, ""
 }
 
 // drained reports whether a reboot of a node would interrupt no server.

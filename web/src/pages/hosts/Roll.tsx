@@ -27,12 +27,19 @@ const titles: Record<string, string> = {
   done: "is complete",
 };
 
-const coldMoves = (
-  <CheckField
-    name="cold"
-    label="Allow cold moves"
-    hint="Before a reboot, a server that cannot be live-migrated is shut down, moved and started again."
-  />
+const rebootOptions = (
+  <>
+    <CheckField
+      name="cold"
+      label="Allow cold moves"
+      hint="Before a reboot, a server that cannot be live-migrated is shut down, moved and started again."
+    />
+    <CheckField
+      name="allow_no_ha"
+      label="Leave replicas in place"
+      hint="That saves copying them, but their servers cannot fail over until the host is back."
+    />
+  </>
 );
 
 export function UpdateDialog({ host }: { host?: Host }) {
@@ -42,7 +49,13 @@ export function UpdateDialog({ host }: { host?: Host }) {
       submitLabel="Install"
       onSubmit={(v) =>
         api.post(rollUrl, {
-          roll: { kind: "update", node: host?.id, no_reboot: !v.checked("reboot"), cold: v.checked("cold") },
+          roll: {
+            kind: "update",
+            node: host?.id,
+            no_reboot: !v.checked("reboot"),
+            cold: v.checked("cold"),
+            allow_no_ha: v.checked("allow_no_ha"),
+          },
         })
       }
     >
@@ -56,7 +69,7 @@ export function UpdateDialog({ host }: { host?: Host }) {
         defaultChecked
         hint="Running servers move to other hosts first, and return afterwards. A cluster that would lose its quorum is not rebooted."
       />
-      {coldMoves}
+      {rebootOptions}
     </FormDialog>
   );
 }
@@ -67,11 +80,18 @@ export function RebootDialog({ host }: { host: Host }) {
       title={`Reboot ${printable(host.name)}`}
       submitLabel="Reboot"
       onSubmit={(v) =>
-        api.post(rollUrl, { roll: { kind: "reboot", node: host.id, cold: v.checked("cold") } })
+        api.post(rollUrl, {
+          roll: {
+            kind: "reboot",
+            node: host.id,
+            cold: v.checked("cold"),
+            allow_no_ha: v.checked("allow_no_ha"),
+          },
+        })
       }
     >
       <p>Its running servers move to other hosts first, and return afterwards.</p>
-      {coldMoves}
+      {rebootOptions}
     </FormDialog>
   );
 }
@@ -91,7 +111,9 @@ export function RollDialog() {
               stream: true,
               headers: { "Content-Type": "application/octet-stream" },
             })
-          : api.post(rollUrl, { roll: { kind, cold: values.checked("cold") } });
+          : api.post(rollUrl, {
+              roll: { kind, cold: values.checked("cold"), allow_no_ha: values.checked("allow_no_ha") },
+            });
       }}
     >
       <p>The hosts take turns, and the first failure stops the rest.</p>
@@ -101,7 +123,7 @@ export function RollDialog() {
         value="upgrade"
         label="Upgrade Kilonova"
         defaultChecked
-        hint="Servers stay where they are."
+        hint="Servers stay where they are. Replicas fall behind while a host’s daemon restarts, and the roll waits for them."
       />
       <CheckField
         type="radio"
@@ -111,7 +133,7 @@ export function RollDialog() {
         hint="Running servers move to other hosts first, and return afterwards."
       />
       {kind === "reboot" ? (
-        coldMoves
+        rebootOptions
       ) : (
         <TextField
           label="Package file"

@@ -23,12 +23,21 @@ import { RebootDialog } from "./Roll";
 
 export function DrainDialog({ host }: { host: Host }) {
   const navigate = useNavigate();
+  const [cold, setCold] = useState(host.drain?.cold ?? false);
+  const query = useGet<{ drain_plan: Schemas["DrainPlan"] }>(
+    withQuery(`${nodeRoute(host.id)}/drain-plan`, { cold: cold || undefined }),
+  );
+  const plan = query.data?.drain_plan;
   return (
     <FormDialog
       title={`Drain ${nameOf(host)}`}
       submitLabel="Drain"
+      onChange={(values) => setCold(values.checked("cold"))}
       onSubmit={async (values) => {
-        await api.post(`${nodeRoute(host.id)}/drain`, { cold: values.checked("cold") });
+        await api.post(`${nodeRoute(host.id)}/drain`, {
+          cold: values.checked("cold"),
+          force: values.checked("force"),
+        });
         await navigate(hostPath(host.name));
       }}
     >
@@ -43,7 +52,35 @@ export function DrainDialog({ host }: { host: Host }) {
         defaultChecked={host.drain?.cold}
         hint="A running server that cannot be live-migrated is shut down, moved and started again."
       />
+      {plan && <PlannedMoves steps={plan.steps} />}
+      {plan?.refusal && !host.drain && (
+        <>
+          <Notice tone="warn">{printable(plan.refusal)}</Notice>
+          <CheckField
+            name="force"
+            label="Drain anyway"
+            hint="What fits is moved, even if servers stay or lose their protection."
+          />
+        </>
+      )}
     </FormDialog>
+  );
+}
+
+/** Lists where a drain would move things, those with a note first. */
+function PlannedMoves({ steps }: { steps: Schemas["DrainPlan"]["steps"] }) {
+  const sorted = [...steps.filter((s) => s.note), ...steps.filter((s) => !s.note)];
+  if (steps.length === 0) return null;
+  return (
+    <ul className="plain-list" aria-label="Plan">
+      {sorted.slice(0, mostListed).map((step) => (
+        <li key={step.kind + step.id}>
+          {printable(step.name)} ({step.kind.replace("_", " ")}){step.to && ` moves to ${printable(step.to)}`}
+          {step.note && `: ${printable(step.note)}`}
+        </li>
+      ))}
+      {steps.length > mostListed && <li>{steps.length - mostListed} more</li>}
+    </ul>
   );
 }
 

@@ -49,11 +49,11 @@ export function useHostUsage(hosts: number) {
   });
 }
 
-export const drainLeft = (drain: Drain) => drain.left + drain.replicas + drain.volumes;
+export const drainLeft = (drain: Drain) => drain.left + drain.replicas + drain.volumes + drain.recovering;
 
 /** Counts what will not leave unless somebody acts. */
 export const drainStuck = (drain: Drain) =>
-  drain.stuck - drain.busy + drain.replicas_stuck + drain.volumes_stuck;
+  drain.stuck - drain.busy + drain.replicas_stuck + drain.volumes_stuck + drain.recovering_stuck;
 
 /** Returns what is wrong with the setup of a host. */
 export function warningsOf(host: Host): string[] {

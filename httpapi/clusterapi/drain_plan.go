@@ -1,0 +1,121 @@
+package clusterapi
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+// DrainPlanner forecasts drains.
+type DrainPlanner interface {
+	// PlanDrain says what a drain of a node would do with each object.
+	PlanDrain(view *cluster.View, n *cluster.Node, o cluster.DrainOptions) ([]cluster.DrainStep, error)
+
+	// Recovers reports whether an instance is about to get back protection that it lacks. If it has lost
+	// its replica and cannot get another, why has the reason.
+	Recovers(in *cluster.Instance) (pending bool, why string)
+}
+
+// DrainPlan is what a drain would do, below the key "drain_plan".
+type DrainPlan struct {
+	Steps   []DrainStep `json:"steps"`
+	Refusal string      `json:"refusal"` // why the drain needs force; empty if it does not
+}
+
+// DrainStep is what a drain would do with one object.
+type DrainStep struct {
+	Kind    string `json:"kind"` // server, replica, third_copy, failover, volume, volume_replica or volume_snapshot
+	ID      string `json:"id"`   // for a replica, a third copy or a failover, that of the server
+	Name    string `json:"name"`
+	To      string `json:"to"`      // a node's name; empty if it does not move
+	Note    string `json:"note"`    // why it does not, or what the move costs
+	Problem string `json:"problem"` // no_capacity, unprotected or empty
+}
+
+const (
+	maxProblemsNamed = 3  // in a refusal
+	maxHostsPlanned  = 16 // for a roll, because each plan looks at every HA server
+)
+
+func (s *server) recovers(in *cluster.Instance) (pending bool, why string) {
+	if s.Drains == nil {
+		return false, ""
+	}
+	return s.Drains.Recovers(in)
+}
+
+func (s *server) showDrainPlan(r *http.Request) (any, error) {
+	view, n, err := s.find(r)
+	if err != nil {
+		return nil, err
+	}
+	cold := cmp.Or(r.URL.Query().Get("cold"), "false")
+	if cold != "true" && cold != "false" {
+		return nil, cluster.Errorf(cluster.Invalid, "The parameter cold must be true or false.")
+	}
+	plan, err := s.planDrain(view, n, cluster.DrainOptions{Cold: cold == "true"})
+	return map[string]DrainPlan{"drain_plan": plan}, err
+}
+
+func (s *server) planDrain(view *cluster.View, n *cluster.Node, o cluster.DrainOptions) (DrainPlan, error) {
+	plan := DrainPlan{Steps: []DrainStep{}}
+	if s.Drains == nil {
+		return plan, nil
+	}
+	steps, err := s.Drains.PlanDrain(view, n, o)
+	var problems []string
+	for _, step := range steps {
+		out := DrainStep{Kind: step.Kind, ID: step.ID, Name: step.Name, Note: strings.TrimSuffix(view.ReplaceHosts(step.Note, ""), "."), Problem: string(step.Problem)}
+		if to, ok := view.Node(step.To); ok {
+			out.To = to.Name
+		}
+		if plan.Steps = append(plan.Steps, out); step.Problem != "" {
+			problems = append(problems, fmt.Sprintf("The %s %s: %s.", subjectOfStep(step.Kind), step.Name, out.Note))
+		}
+	}
+	if more := len(problems) - maxProblemsNamed; more > 0 {
+		problems = append(problems[:maxProblemsNamed], fmt.Sprintf("There are %d more problems.", more))
+	}
+	if len(problems) > 0 {
+		plan.Refusal = fmt.Sprintf("The cluster cannot do without the node %s. %s", n.Name, strings.Join(problems, " "))
+	}
+	return plan, err
+}
+
+func subjectOfStep(kind string) string {
+	return cmp.Or(map[string]string{
+		"replica": "replica of the server", "third_copy": "third copy of the server", "failover": "HA server",
+		"volume_replica": "replica of the volume", "volume_snapshot": "volume snapshot",
+	}[kind], kind)
+}
+
+// checkDrain refuses a drain whose plan has a problem. The advice ends the refusal.
+func (s *server) checkDrain(view *cluster.View, n *cluster.Node, o cluster.DrainOptions, advice string) error {
+	plan, err := s.planDrain(view, n, o)
+	if err == nil && plan.Refusal != "" {
+		return cluster.Errorf(cluster.Conflict, "%s %s", plan.Refusal, advice)
+	}
+	return err
+}
+
+// checkRoll is checkDrain for the hosts that a roll may reboot, the fullest first.
+func (s *server) checkRoll(view *cluster.View, o cluster.RollOptions, allowNoHA bool) error {
+	hosts := slices.DeleteFunc(slices.Collect(view.Hypervisors()), func(n *cluster.Node) bool { return !o.Includes(n.ID) })
+	slices.SortStableFunc(hosts, func(a, b *cluster.Node) int {
+		return cmp.Compare(view.Allocated(b.ID).MemoryMiB, view.Allocated(a.ID).MemoryMiB)
+	})
+	advice := "Add capacity, or stop some servers."
+	if !allowNoHA {
+		advice += " With --allow-no-ha, servers may be without their replica or their failover host meanwhile."
+	}
+	for _, n := range hosts[:min(len(hosts), maxHostsPlanned)] {
+		if err := s.checkDrain(view, n, cluster.DrainOptions{Cold: o.Cold, Reboot: true, KeepReplicas: allowNoHA}, advice); err != nil {
+			return err
+		}
+	}
+	return nil
+}
