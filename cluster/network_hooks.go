@@ -31,7 +31,8 @@ func (s networkState) noteDroppedPort(id PortID) {
 		named = true
 		break
 	}
-	if named || s.t.networkLogs.Len() > 0 || s.t.networkGrants.Len() > 0 || s.t.observedAddresses(id) != nil {
+	if named || s.t.networkLogs.Len() > 0 || s.t.networkGrants.Len() > 0 || s.t.observedAddresses(id) != nil ||
+		len(s.t.balancersWithMemberOn(id)) > 0 {
 		s.droppedTargets = append(s.droppedTargets, id)
 	}
 }
@@ -40,6 +41,7 @@ func (s networkState) noteDroppedPort(id PortID) {
 func (s networkState) settleDroppedPorts() {
 	for _, id := range s.droppedTargets {
 		s.settleFloatingIPs(id)
+		s.settleMembers(id)
 		p, exists := s.t.ports.Get(id)
 		if !exists || p.Device == "" {
 			s.t.observedPorts.Delete(id)

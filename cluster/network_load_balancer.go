@@ -131,6 +131,8 @@ type BalancerMember struct {
 	MonitorAddress string   `json:"monitor_address,omitempty"` // empty: Address
 	MonitorPort    int      `json:"monitor_port,omitempty"`    // 0: Port
 
+	Server MemberServer `json:"server,omitzero" since:"19"` // if it was given as a server
+
 	// These are the two addresses as the user wrote them, if that differs. They are only shown, and
 	// need NetworkCheckCommands.
 	WrittenAddress        string `json:"written_address,omitempty"`
@@ -255,9 +257,9 @@ type loadBalancerTables struct {
 func (loadBalancerTables) commands() []commandDef {
 	return []commandDef{
 		op(KindCreateLoadBalancer, "CreateLoadBalancer", transactional(networkState.createLoadBalancer)).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(NetworkingCommands, keepsCopies, ignoresLock),
 		op(KindChangeLoadBalancer, "ChangeLoadBalancer", networkState.changeLoadBalancer).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(NetworkingCommands, keepsCopies, ignoresLock),
 		op(KindDeleteLoadBalancer, "DeleteLoadBalancer", transactional(networkState.deleteLoadBalancer)).
 			guards(NetworkingCommands, keepsCopies, noServer),
 		op(KindReportMemberHealth, "ReportMemberHealth", networkState.reportMemberHealth).

@@ -242,6 +242,7 @@ func (s networkState) putBalancerParts(b *LoadBalancer, put *BalancerParts) *Err
 		seen[p.ID] = true
 	}
 	return firstOf(
+		s.t.checkMemberServers(put.Members),
 		putParts(&s.t.meta, "Listener", &b.Listeners, put.Listeners),
 		putParts(&s.t.meta, "Pool", &b.Pools, put.Pools),
 		putParts(&s.t.meta, "Member", &b.Members, s.t.withValidSpellings(put.Members)),

@@ -86,6 +86,7 @@ type balancerMember struct {
 	Address string `json:"address"`
 	Port    int    `json:"protocol_port"`
 	Status  string `json:"operating_status"`
+	Server  string `json:"kilonova:server_id,omitempty"`
 }
 
 func (l balancerListener) String() string { return fmt.Sprintf("%s %d", l.Protocol, l.Port) }

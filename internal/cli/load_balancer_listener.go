@@ -54,7 +54,7 @@ func (q *listenerFlags) listener(ctx context.Context, c *cloud, b loadBalancer) 
 		if err != nil {
 			return nil, err
 		}
-		members = append(members, attributes{"name": m.Name, "address": m.Address, "protocol_port": cmp.Or(q.memberPort, q.port)})
+		members = append(members, m.request(cmp.Or(q.memberPort, q.port)))
 	}
 	pool := attributes{"name": name, "protocol": protocol, "members": members, "lb_algorithm": octaviaWord(q.algorithm)}
 	check := map[bool]string{true: "UDP-CONNECT", false: "TCP"}[protocol == "UDP"]

@@ -45,12 +45,21 @@ func (c *cloud) memberFor(ctx context.Context, b loadBalancer, arg string) (bala
 	}
 	for _, addresses := range [][]string{onSubnet, onNetwork, elsewhere} {
 		if len(addresses) == 1 {
-			return balancerMember{Name: server.Name, Address: addresses[0]}, nil
+			return balancerMember{Name: server.Name, Address: addresses[0], Server: server.ID}, nil
 		} else if len(addresses) > 1 {
 			return balancerMember{}, fmt.Errorf("server %s has the addresses %s: give one of them instead", server.Name, strings.Join(addresses, ", "))
 		}
 	}
 	return balancerMember{}, fmt.Errorf("server %s has no address of the load balancer's IP version", server.Name)
+}
+
+// request returns the attributes that create the member.
+func (m balancerMember) request(port int) attributes {
+	a := attributes{"name": m.Name, "address": m.Address, "protocol_port": port}
+	if m.Server != "" {
+		a["kilonova:server_id"] = m.Server
+	}
+	return a
 }
 
 // eachPool makes a command that acts on members in the pools of the chosen listeners. A pool that
@@ -106,7 +115,9 @@ func newAddMemberCommand(f *cloudFlags) *cobra.Command {
 			port = pool.Members[0].Port
 		}
 		port = cmp.Or(memberPort, port)
-		body := attributes{"member": attributes{"name": m.Name, "address": m.Address, "protocol_port": port, "weight": weight}}
+		member := m.request(port)
+		member["weight"] = weight
+		body := attributes{"member": member}
 		err = c.lbaas(ctx, http.MethodPost, "pools/"+pool.ID+"/members", body, "", nil)
 		return true, c.out.done(err, "Listener %s of load balancer %s now sends traffic to port %d of %s.", l, b.Name, port, arg)
 	})

@@ -29,7 +29,10 @@ func TestCLI_LoadBalancerThroughItsLife(t *testing.T) {
 	c.contains(members(), "TCP 80 web-1 10.10.0.", " 8080 ", "HTTP", "UDP 80 no members")
 	c.contains(c.notes("load-balancer add-member shop web-2 10.10.0.99"), "TCP 80 of load balancer shop now sends traffic to port 8080 of web-2", "UDP 80 of load balancer shop now sends traffic to port 80 of 10.10.0.99")
 	c.must("server delete web-1 --wait")
-	c.must("load-balancer remove-member shop web-1 10.10.0.99")
+	if got := members(); strings.Contains(got, "web-1") {
+		t.Errorf("a deleted server is still a member: %s", got)
+	}
+	c.must("load-balancer remove-member shop 10.10.0.99")
 	c.fails("is not a member", "load-balancer remove-member shop web-1")
 	c.must("load-balancer set-member shop web-2 --weight 0 --protocol tcp")
 	c.fails("choose one of", "load-balancer remove-listener shop --port 80")

@@ -8,6 +8,9 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 )
 
+// memberServer is the attribute of a member that is removed with its server.
+const memberServer = "kilonova:server_id"
+
 var members = &kind{
 	title: "Member", name: "member", parent: pools,
 	has: func(c *call, b *cluster.LoadBalancer, id string) bool {
@@ -22,10 +25,14 @@ var members = &kind{
 }
 
 func (t tree) member(m cluster.BalancerMember) object {
-	return t.common(m.ID, m.BalancerAttributes, t.memberStatus(m), object{
+	member := t.common(m.ID, m.BalancerAttributes, t.memberStatus(m), object{
 		"address": cmp.Or(m.WrittenAddress, m.Address), "protocol_port": m.Port, "subnet_id": orNull(m.Subnet), "weight": m.Weight, "backup": m.Backup,
 		"monitor_address": orNull(cmp.Or(m.WrittenMonitorAddress, m.MonitorAddress)), "monitor_port": orNull(m.MonitorPort),
 	})
+	if m.Server.ID != "" {
+		member[memberServer] = m.Server.ID
+	}
+	return member
 }
 
 // readMember reads the attributes that an update can change.
@@ -48,6 +55,16 @@ func (c *call) newMember(in *input, b *cluster.LoadBalancer, pool string) cluste
 	readMember(in, &m)
 	if read(in, "subnet_id", &m.Subnet); m.Subnet != "" {
 		in.fail(c.checkMemberSubnet(b, m.Subnet))
+	}
+	var id cluster.InstanceID
+	if read(in, memberServer, &id); id != "" {
+		server, ok := c.view.Instance(id)
+		if ok = ok && c.caller.Sees(server.Project); ok {
+			m.Server, ok = c.view.MemberServer(id, m.Address)
+		}
+		if !ok {
+			in.fail(invalid("There is no server %.64s with the address %.64s.", id, m.Address))
+		}
 	}
 	return m
 }
@@ -131,6 +148,7 @@ func replaceMembers(c *call) (object, error) {
 				old = unlisted[i]
 				unlisted = slices.Delete(unlisted, i, i+1)
 				m.ID, m.Revision, m.Created, m.Updated = old.ID, old.Revision, old.Created, old.Updated
+				m.Server = cmp.Or(m.Server, old.Server)
 			}
 			if !reflect.DeepEqual(m, old) {
 				op.Put.Members = append(op.Put.Members, m)

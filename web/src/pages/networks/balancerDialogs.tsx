@@ -69,15 +69,24 @@ function MemberFields({
   const candidates = n.ports.flatMap((port) => {
     const device = deviceOf(port, n);
     const addresses = port.fixed_ips.filter((ip) => device?.area === "servers" && ip.subnet_id === subnetId);
-    return addresses.map((ip) => ({ id: ip.ip_address, name: nameOf(device?.object ?? port) }));
+    return addresses.map((ip) => ({
+      id: ip.ip_address,
+      server: port.device_id,
+      name: nameOf(device?.object ?? port),
+    }));
   });
   return (
     <>
       <FieldGroup label="Members">
         <div className="member-choices">
           {candidates.length === 0 && <p className="muted">No server is on this subnet.</p>}
-          {byName(candidates).map(({ id, name }) => (
-            <CheckField key={`${subnetId} ${id}`} name="member" value={id} label={`${name} (${id})`} />
+          {byName(candidates).map(({ id, server, name }) => (
+            <CheckField
+              key={`${subnetId} ${id}`}
+              name="member"
+              value={`${id} ${server}`}
+              label={`${name} (${id})`}
+            />
           ))}
         </div>
       </FieldGroup>
@@ -96,8 +105,9 @@ function MemberFields({
 }
 
 function membersFrom(v: FormValues) {
+  const servers = new Map(v.all("member").map((choice) => choice.split(" ") as [string, string]));
   const addresses = new Set([
-    ...v.all("member"),
+    ...servers.keys(),
     ...v
       .text("addresses")
       .split(/[\s,;]+/)
@@ -106,6 +116,7 @@ function membersFrom(v: FormValues) {
   return [...addresses].map((address) => ({
     address,
     protocol_port: v.number("memberPort") ?? v.number("port"),
+    "kilonova:server_id": servers.get(address),
   }));
 }
 
