@@ -78,7 +78,7 @@ type Config struct {
 	MovedFrom string // the operator's word that this machine had this address when it was enrolled, and has Bind now; "": it did not move
 	DataDir   string
 	Name      string // host name in the cluster; "": the machine's own
-	Zone      string
+	Zone      string // empty: that of the join token, or else DefaultZone
 	Voter     cluster.VoterPreference
 	Witness   bool // votes and serves the API, and has no hypervisor
 
@@ -163,7 +163,6 @@ type Ratios struct {
 func DefaultConfig() Config {
 	return Config{
 		DataDir: DefaultDataDir,
-		Zone:    DefaultZone,
 		Voter:   cluster.VoterAuto,
 		Hypervisor: Hypervisor{
 			Driver:        "libvirt",

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/base64"
 	"errors"
@@ -135,7 +136,9 @@ func found(dir *dataDir, cfg *Config, establish founding, now time.Time) error {
 		return err
 	}
 	raft := raftfsm.Config{ID: nodeID, Addr: cfg.at(PeerPort), Dir: dir.file(raftDir), Log: cfg.Log}
-	keys, err := establish(raft, founder{authority, nodeRecord(cfg, nodeID), password, now, !cfg.FlatDefaults, cfg.API.firstAddress()})
+	record := nodeRecord(cfg, nodeID)
+	record.Zone = cmp.Or(record.Zone, DefaultZone)
+	keys, err := establish(raft, founder{authority, record, password, now, !cfg.FlatDefaults, cfg.API.firstAddress()})
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -46,6 +47,9 @@ func (a *joinServer) Enrol(ctx context.Context, r peer.JoinRequest) (peer.JoinRe
 		return none, cluster.Errorf(cluster.Invalid, "%v", err)
 	}
 	r.Node = applicant(r, key)
+	if token, ok := view.JoinToken(r.Token); ok {
+		r.Node.Zone = cmp.Or(r.Node.Zone, token.Zone, DefaultZone)
+	}
 	if err := checkApplicant(view, r); err != nil {
 		return none, err
 	}

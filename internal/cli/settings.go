@@ -50,7 +50,7 @@ func (s *settings) addFlags(cmd *cobra.Command) {
 	f.StringVar(&s.data, "data-address", "", "IP address of this host on a second link, which carries replicas, migrations and images; each link stands in for the other")
 	addDataDir(f, &s.cfg.DataDir)
 	f.StringVar(&s.cfg.Name, "name", "", "name of this node (default: the host name)")
-	f.StringVar(&s.cfg.Zone, "zone", s.cfg.Zone, "availability zone")
+	f.StringVar(&s.cfg.Zone, "zone", "", "availability zone (default: that of the join token, or else "+node.DefaultZone+")")
 	f.StringVar(&s.voter, "voter", "auto", "whether this node should be a Raft voter: auto, never or prefer")
 	f.BoolVar(&s.cfg.Witness, "witness", false, "run as a witness, which votes but runs no guests; gives a two-host cluster its third voter")
 	f.StringVar(&s.apiTLS, "api-tls", "on", "serve the API over HTTPS: on or off; off requires a loopback address")
