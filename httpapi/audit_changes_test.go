@@ -50,7 +50,7 @@ func TestAudit_HasOldAndNewValues(t *testing.T) {
 		{"admin", "PUT /compute/v2.1/os-quota-class-sets/default", `{"quota_class_set":{"instances":7}}`, "quota.instances: 10 -> 7"},
 		{"admin", "PUT /cluster/v1/settings", `{"settings":{"restarts":9}}`, "-> 9"},
 		{"demo", "POST " + server + "/metadata", `{"metadata":{"kilonova:ha":"true"}}`, "metadata.kilonova:ha: (none) -> true"},
-		{"demo", "DELETE " + server + "/metadata/kilonova:ha", "", "metadata.kilonova:ha: true -> (none)"},
+		{"demo", "DELETE " + server + "/metadata/kilonova:ha?kilonova:explicit=true", "", "metadata.kilonova:ha: true -> (none)"},
 		{"demo", "POST " + server + "/action", `{"lock":null}`, "locked_by: (none) -> owner"},
 		{"admin", "POST /cluster/v1/instances/" + a.things["/compute/servers/{server}"][0] + "/operators", `{"operator":{"user":"other"}}`, "operators: (none) -> other"},
 		{"admin", "PUT /compute/v2.1/os-services/disable", `{"host":"node-1","binary":"nova-compute"}`, "disabled.node-1: false -> true"},

@@ -34,18 +34,17 @@ type playbookRunner struct {
 	image string
 }
 
-// Whoever keeps a cloud in playbooks has it made, and found as it was asked for, changed and removed as with any other OpenStack.
-func TestAnsible_PlayingAgainChangesNothing(t *testing.T) {
+func newPlaybookRunner(t *testing.T) *playbookRunner {
 	binary := testenv.Binary(t)
 	testenv.NeedRoot(t)
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
+	t.Cleanup(cancel)
 	p := &playbookRunner{t: t, ctx: ctx, tree: unpacked(ctx, t), image: filepath.Join(t.TempDir(), "release.raw")}
 	if err := os.WriteFile(p.image, bytes.Repeat([]byte("kilonova"), 64<<10), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var err error
-	p.cloud, err = cloud.Up(ctx, cloud.Options{Binary: binary, Nodes: nodes, Driver: "sim", DiskMiB: 1024, Flags: []string{"--sim-boot-delay", "50ms"}})
+	p.cloud, err = cloud.Up(ctx, cloud.Options{Binary: binary, Nodes: nodes, Driver: "sim", DiskMiB: 1024, Flags: []string{"--sim-boot-delay", "50ms", "--disk-ratio", "100"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,6 +53,32 @@ func TestAnsible_PlayingAgainChangesNothing(t *testing.T) {
 			t.Error(err)
 		}
 	})
+	return p
+}
+
+// A server has HA, a schedule and a start order that its task does not name. The module removes all other
+// metadata and tags at each run, and the protections stay.
+func TestAnsible_LeavesProtectionsAlone(t *testing.T) {
+	p := newPlaybookRunner(t)
+	if _, err := p.cloud.Nodes[0].Kilonova(p.ctx, "project", "set", "admin", "--ha"); err != nil {
+		t.Fatal(err)
+	}
+	p.runPlaybook("protected.yaml", `{"role":"db"}`)
+	check, err := p.cloud.ProtectByHand(p.ctx, "db", t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		p.runPlaybook("protected.yaml", `{"role":"db"}`)
+		if err := check(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// Whoever keeps a cloud in playbooks has it made, and found as it was asked for, changed and removed as with any other OpenStack.
+func TestAnsible_PlayingAgainChangesNothing(t *testing.T) {
+	p := newPlaybookRunner(t)
 	for _, run := range []struct {
 		name, book, told string
 		changes          int // how many tasks change something

@@ -98,13 +98,11 @@ func (c *call) rebuild(in *cluster.Instance, body *rebuildBody) (*cluster.Rebuil
 		return nil, bad("The current driver does not support preserving ephemeral partitions.")
 	}
 	if body.Metadata != nil {
-		c.keepReservedKeys(in.Spec.Metadata, *body.Metadata)
-		if err := c.checkOwnKeys(in.Spec.Metadata, *body.Metadata); err != nil {
+		metadata, err := c.completeMetadata(in, *body.Metadata)
+		if err != nil {
 			return nil, err
 		}
-		if limit := c.metadataLimit(); limit >= 0 && int64(len(*body.Metadata)) > limit {
-			return nil, tooMuchMetadata(limit)
-		}
+		body.Metadata = &metadata
 	}
 	image, boot, err := c.rebuildImage(in, body.Image)
 	if err == errNoImage {

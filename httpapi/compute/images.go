@@ -180,6 +180,9 @@ func (c *call) deleteImage() error {
 	if err != nil {
 		return err
 	}
+	if err := i.CheckNoTemplate(); err != nil {
+		return err
+	}
 	if _, err := c.Change(&cluster.DeleteImage{ID: i.ID}); err != nil {
 		return err
 	}

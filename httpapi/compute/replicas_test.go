@@ -72,7 +72,7 @@ func TestReplicas_VolumesThatCouldNotBeCopiedAreRefused(t *testing.T) {
 	many := l.volume("demo", "local-multiattach", nil)
 	l.do("demo", "2.89", "POST", path, object{"volumeAttachment": object{"volumeId": many}}).fails(400, "multiattach")
 	l.do("demo", "", "POST", "/servers/"+id+"/metadata", object{"metadata": object{"kilonova:ha": "ture"}}).fails(400, "true or false")
-	l.do("demo", "", "DELETE", "/servers/"+id+"/metadata/kilonova:replicas", nil).want(204)
+	l.do("demo", "", "DELETE", "/servers/"+id+"/metadata/kilonova:replicas?kilonova:explicit=true", nil).want(204)
 	l.do("demo", "2.89", "POST", path, object{"volumeAttachment": object{"volumeId": many}}).want(200)
 	l.do("demo", "", "POST", "/servers/"+id+"/metadata", object{"metadata": two}).fails(400, "multiattach")
 	old := l.Node

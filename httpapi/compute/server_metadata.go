@@ -1,6 +1,7 @@
 package compute
 
 import (
+	"maps"
 	"net/http"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -57,7 +58,6 @@ func (c *call) setMetadata(replace bool) error {
 	}
 	err = c.changeMetadata("update metadata", func(m map[string]string) error {
 		if replace {
-			c.keepReservedKeys(m, body.Metadata)
 			clear(m)
 		}
 		for k, v := range body.Metadata {
@@ -140,17 +140,9 @@ func (c *call) changeMetadata(action string, change func(map[string]string) erro
 		if err := change(m); err != nil {
 			return nil, err
 		}
-		if limit := c.metadataLimit(); limit >= 0 && int64(len(m)) > limit && len(m) > len(in.Spec.Metadata) {
-			return nil, tooMuchMetadata(limit)
-		}
-		if err := c.checkOwnKeys(in.Spec.Metadata, m); err != nil {
+		m, err := c.completeMetadata(in, m)
+		if err != nil || maps.Equal(m, in.Spec.Metadata) && in.Spec.Locked == "" {
 			return nil, err
-		}
-		spec := in.Spec
-		if spec.Metadata = m; m[cluster.KeyReplicas] != in.Spec.Metadata[cluster.KeyReplicas] {
-			if err := c.replicable(&spec, c.volumesOf(in)...); err != nil {
-				return nil, err
-			}
 		}
 		return &cluster.UpdateInstance{Metadata: &m}, nil
 	})

@@ -26,12 +26,3 @@ func (c *call) checkPowerSettings(old, next map[string]string) error {
 func (c *call) reservedKey(key string) bool {
 	return (key == cluster.KeyStartOrder || key == cluster.KeyStartDelay) && !c.Caller.Admin()
 }
-
-// keepReservedKeys adds the reserved keys of old that are missing from the metadata that replaces it.
-func (c *call) keepReservedKeys(old, next map[string]string) {
-	for key, value := range old {
-		if _, given := next[key]; !given && c.reservedKey(key) {
-			next[key] = value
-		}
-	}
-}

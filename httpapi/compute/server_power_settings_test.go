@@ -26,7 +26,7 @@ func TestPowerSettings_AreChecked(t *testing.T) {
 	set("admin", cluster.KeyStartOrder, "1").want(200)
 	set("demo", cluster.KeyOnShutdownTimeout, "wait").fails(400, "power-off or fail")
 	set("demo", cluster.KeyOnShutdownTimeout, "fail").want(200)
-	l.do("demo", "", "DELETE", "/servers/"+id+"/metadata/"+cluster.KeyStartOrder, nil).fails(403, "Only administrators")
+	l.do("demo", "", "DELETE", "/servers/"+id+"/metadata/"+cluster.KeyStartOrder+"?kilonova:explicit=true", nil).fails(403, "Only administrators")
 	if l.do("demo", "", "PUT", "/servers/"+id+"/metadata", object{"metadata": object{}}).want(200).text("metadata", cluster.KeyStartOrder) != "1" {
 		t.Error("replacing the metadata has removed the start order")
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/osapi"
+	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/schema"
 )
 
@@ -67,9 +68,6 @@ func (c *call) addTag() error {
 		if !slices.Contains(tags, tag) {
 			tags = append(tags, tag)
 		}
-		if len(tags) > maxTags {
-			return nil, bad("The number of tags exceeded the per-server limit %d", maxTags)
-		}
 		return tags, nil
 	})
 	if err != nil {
@@ -101,7 +99,7 @@ func (c *call) deleteTag() error {
 }
 
 // changeTags changes a copy of the tags of the server that the path names, and returns those that it had. action is what
-// refusals call it. A lock does not matter.
+// refusals call it. A lock does not matter. The tag of a schedule stays unless the request is explicit.
 func (c *call) changeTags(action string, change func([]string) ([]string, error)) (had []string, err error) {
 	err = c.changeServer(func(in *cluster.Instance) (*cluster.UpdateInstance, error) {
 		if err := c.inState(in, action, describable); err != nil {
@@ -111,6 +109,19 @@ func (c *call) changeTags(action string, change func([]string) ([]string, error)
 		tags, err := change(slices.Clone(in.Spec.Tags))
 		if err != nil {
 			return nil, err
+		}
+		for _, tag := range had {
+			b, protects := c.View.ScheduleOfTag(in.Project, tag)
+			switch {
+			case !protects || slices.Contains(tags, tag) || rest.Explicit(c.R):
+			case c.Param("tag") != "":
+				return nil, conflict("Schedule %q covers the server because of its tag %q. To end that, use `kilonova server set --remove-tag`.", b.Name, tag)
+			default:
+				tags = append(slices.Clip(tags), tag)
+			}
+		}
+		if len(tags) > maxTags {
+			return nil, bad("The number of tags exceeded the per-server limit %d", maxTags)
 		}
 		if tags = sortedTags(tags); slices.Equal(tags, had) {
 			return nil, nil

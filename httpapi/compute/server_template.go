@@ -88,6 +88,7 @@ func (o *order) readTemplate() error {
 	}
 	metadata := map[string]string{}
 	maps.Copy(metadata, t.Metadata)
+	maps.DeleteFunc(metadata, func(key, _ string) bool { return cluster.ServerKeys.Mistyped(key) })
 	if !o.Caller.Admin() { // Only administrators may set these.
 		delete(metadata, cluster.KeyStartOrder)
 		delete(metadata, cluster.KeyStartDelay)

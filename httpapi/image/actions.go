@@ -22,6 +22,9 @@ func (s *server) remove(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if err := i.CheckNoTemplate(); err != nil && !rest.Explicit(r) {
+		return err
+	}
 	if _, err := rest.Change(r, s.Backend, &cluster.DeleteImage{ID: i.ID}); err != nil {
 		return err
 	}

@@ -1,14 +1,15 @@
 package rest
 
 import (
+	"cmp"
 	"net/http"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/guards"
 )
 
-// checkGuards refuses a command that a server's lock forbids the caller, who may be nil. It also
-// checks the version gate ahead of the leader, which may be too old to read the command.
+// checkGuards refuses a command that a server's lock forbids the caller, who may be nil, or that deletes
+// what something else needs. It also checks the version gate ahead of the leader, which may be too old to read the command.
 func checkGuards(view *cluster.View, caller *Caller, c *cluster.Command) error {
 	if _, repeated := view.Answered(c); repeated {
 		return nil
@@ -19,7 +20,7 @@ func checkGuards(view *cluster.View, caller *Caller, c *cluster.Command) error {
 	if err := view.CheckSite(c.Op); err != nil {
 		return err
 	}
-	return view.CheckLocks(c.Op, caller == nil || caller.Admin())
+	return cmp.Or(view.CheckLocks(c.Op, caller == nil || caller.Admin()), view.CheckDependents(c.Op))
 }
 
 // checkRouteLock refuses a member's request for a locked server, if its route declares that. The

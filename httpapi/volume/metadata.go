@@ -6,6 +6,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/osapi"
+	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/schema"
 )
 
@@ -24,6 +25,9 @@ var ofVolume = holder{hasETag: true, find: func(c *call, view *cluster.View) (ma
 		return nil, nil, err
 	}
 	return v.Metadata, func(m map[string]string) (cluster.Op, error) {
+		if !rest.Explicit(c.R) {
+			cluster.VolumeKeys.Keep(v.Metadata, m)
+		}
 		return &cluster.UpdateVolume{ID: v.ID, Revision: v.Revision, Metadata: &m}, replicable(view, v, m)
 	}, nil
 }}
@@ -77,7 +81,7 @@ func (h holder) put(c *call, by map[string]string, replace bool) (map[string]str
 		if err := h.checkETag(c, view, meta); err != nil {
 			return nil, err
 		}
-		now = changeMetadata(meta, by, replace)
+		now = changeMetadata(meta, maps.Clone(by), replace)
 		return change(now)
 	})
 	return now, err

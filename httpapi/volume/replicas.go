@@ -5,6 +5,9 @@ import "github.com/kilonova/kilonova/cluster"
 // replicable refuses metadata that promise a second copy of a volume (cluster.KeyReplicas), for as long as a server has it, which it would not have. What
 // the volume says already stays.
 func replicable(view *cluster.View, v *cluster.Volume, meta map[string]string) error {
+	if err := cluster.VolumeKeys.Check(v.Metadata, meta); err != nil {
+		return err
+	}
 	switch meta[cluster.KeyReplicas] {
 	case "", "1", v.Metadata[cluster.KeyReplicas]:
 		return nil

@@ -20,7 +20,7 @@ func TestReplicas_AVolumeThatCouldHaveNoneIsRefused(t *testing.T) {
 	s.says(http.StatusBadRequest, "demo", "POST /volumes", made(`, "volume_type": "local-multiattach"`), "multiattach")
 	s.get(http.StatusAccepted, "demo", "POST /volumes", made(`, "volume_type": "shared-encrypted"`))
 	s.get(http.StatusAccepted, "demo", "POST /volumes", made(""))
-	s.get(http.StatusOK, "demo", "DELETE /volumes/ID/metadata/kilonova:replicas", "")
+	s.get(http.StatusOK, "demo", "DELETE /volumes/ID/metadata/kilonova:replicas?kilonova:explicit=true", "")
 	all := s.Node
 	old := all
 	old.Commands = cluster.VolumeReplicaCommands - 1
@@ -45,4 +45,22 @@ func TestReplicas_AVolumeOfAXenServerIsRefused(t *testing.T) {
 	two := `{"metadata": {"kilonova:replicas": "2"}}`
 	s.says(http.StatusConflict, "demo", "POST /volumes/"+id+"/metadata", two, "do not support replicas")
 	s.says(http.StatusConflict, "demo", "PUT /volumes/"+id, `{"volume": `+two+`}`, "do not support replicas")
+}
+
+func TestReplicas_AMissingKeyKeepsTheCopy(t *testing.T) {
+	s := newSite(t)
+	id := s.made(http.StatusAccepted, "demo", "POST /volumes", `{"volume": {"size": 1, "metadata": {"kilonova:replicas": "2"}}}`, "volume")
+	asks := func(want bool) {
+		t.Helper()
+		if v, _ := s.Local().Volume(cluster.VolumeID(id)); v.AsksCopy() != want {
+			t.Fatalf("the metadata is %v", v.Metadata)
+		}
+	}
+	s.get(http.StatusOK, "demo", "PUT /volumes/ID", `{"volume": {"metadata": {"role": "db"}}}`)
+	s.get(http.StatusOK, "demo", "PUT /volumes/ID/metadata", `{"metadata": {}}`)
+	s.get(http.StatusOK, "demo", "DELETE /volumes/ID/metadata/kilonova:replicas", "")
+	asks(true)
+	s.says(http.StatusBadRequest, "demo", "POST /volumes/ID/metadata", `{"metadata": {"kilonova:ha": "true"}}`, "The known keys are kilonova:replicas")
+	s.get(http.StatusOK, "demo", "DELETE /volumes/ID/metadata/kilonova:replicas?kilonova:explicit=true", "")
+	asks(false)
 }

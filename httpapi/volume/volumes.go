@@ -251,30 +251,29 @@ func (c *call) updateVolume() error {
 	if w.name() == nil && w.about() == nil && w.Metadata == nil {
 		return bad("Invalid input for field/attribute volume. Value: {}. {} does not have enough properties")
 	}
-	if w.Metadata != nil {
-		if err := replicable(c.View, v, *w.Metadata); err != nil {
-			return err
+	err = c.Update(func(view *cluster.View) (cluster.Op, error) {
+		op := &cluster.UpdateVolume{ID: v.ID}
+		if w.Metadata != nil {
+			_, change, err := ofVolume.find(c, view)
+			if err != nil {
+				return nil, err
+			}
+			changed, err := change(maps.Clone(orObject(*w.Metadata)))
+			if err != nil {
+				return nil, err
+			}
+			op = changed.(*cluster.UpdateVolume)
 		}
-	}
-	return c.changeVolume(&cluster.UpdateVolume{Name: w.name(), Description: w.about(), Metadata: w.Metadata}, func(v *cluster.Volume) error {
-		return c.reply(http.StatusOK, map[string]any{"volume": c.render(v, false)})
+		op.Name, op.Description = w.name(), w.about()
+		return op, nil
 	})
-}
-
-// changeVolume changes the volume that the path names, and shows what became of it.
-func (c *call) changeVolume(op *cluster.UpdateVolume, show func(*cluster.Volume) error) error {
-	v, err := c.find()
+	if err == nil {
+		v, err = c.find()
+	}
 	if err != nil {
 		return err
 	}
-	op.ID = v.ID
-	if _, err := c.Change(op); err != nil {
-		return err
-	}
-	if v, err = c.find(); err != nil {
-		return err
-	}
-	return show(v)
+	return c.reply(http.StatusOK, map[string]any{"volume": c.render(v, false)})
 }
 
 func (c *call) deleteVolume() error {

@@ -119,7 +119,7 @@ func TestPropertyWarning_NamesTheKeyThatWasMeant(t *testing.T) {
 		{"server", "Kilonova:HA", "true", "Did you mean kilonova:ha?"},
 		{"server", "kilanova:ha", "true", "Did you mean kilonova:ha?"},
 		{"server", "kilonova:ha", "ture", "takes true or false"},
-		{"volume", "kilonova:ha", "true", "Kilonova's properties are kilonova:replicas."},
+		{"volume", "kilonova:ha", "true", "Kilonova's properties are kilonova:replicas, kilonova:disposable."},
 		{"image", "kilonova:ha", "true", "has no effect on this image."},
 		{"server", "kilonova:ha", "Yes", ""},
 		{"flavor", "kilonova:root_volume_type", "ceph", ""},

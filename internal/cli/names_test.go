@@ -23,8 +23,9 @@ func TestCLI_NamesAndShortIDsAcrossProjects(t *testing.T) {
 	c.must("subnet create private --network private --range 10.10.0.0/24")
 	c.must("network create only-theirs")
 	c.must("volume create data --size 1")
-	c.contains(c.notes("server create till --image debian --flavor small --network private --property kilonova:replica=2 --property kilonova:ha=true --wait"),
-		"Did you mean kilonova:replicas?", "Creating server till.", "server till: running")
+	c.fails("The known keys are", "server create till --image debian --flavor small --network private --property kilonova:replica=2")
+	c.contains(c.notes("server create till --image debian --flavor small --network private --property kilonova:ha=true --wait"),
+		"Creating server till.", "server till: running")
 	till := c.one("server show till")
 	id := till["id"].(string)
 	c.contains(fmt.Sprint(till["high_availability"]), "not protected: its root disk is only on its node")

@@ -12,18 +12,20 @@ import (
 
 const ownPrefix = "kilonova:"
 
+// explicit is the query of a request that may remove a protection or a template; see rest.Explicit.
+const explicit = "?kilonova:explicit=true"
+
 // ownProperties are the keys that Kilonova acts on, by the kind of object.
 var ownProperties = map[string][]string{
-	"server": {cluster.KeyHA, cluster.KeyDisposable, cluster.KeyHAPriority, cluster.KeyReplicas, cluster.KeyHotAdd,
-		cluster.KeyStartOrder, cluster.KeyStartDelay, cluster.KeyShutdownTimeout, cluster.KeyOnShutdownTimeout},
+	"server": cluster.ServerKeys,
 	"flavor": {cluster.KeyHA, cluster.KeyDisposable, cluster.KeyHAPriority, cluster.KeyReplicas, cluster.KeyHotAdd, cluster.KeyPool, ownPrefix + "root_volume_type",
-		cluster.KeyCPUFlags, cluster.KeyNested,
+		cluster.KeyCPUFlags, cluster.KeyNested, cluster.KeyRebalance,
 		cluster.KeyStartOrder, cluster.KeyStartDelay, cluster.KeyShutdownTimeout, cluster.KeyOnShutdownTimeout},
-	"volume": {cluster.KeyReplicas},
+	"volume": cluster.VolumeKeys,
 }
 
 // properties reads the values of --property, and warns of those that look like Kilonova's own but
-// would have no effect. They are set all the same, because a newer cluster may know them.
+// would have no effect. They are sent all the same, because a newer cluster may know them.
 func (c *cloud) properties(kind string, args []string) (map[string]string, error) {
 	all, err := pairs("property", args)
 	for _, key := range slices.Sorted(maps.Keys(all)) {

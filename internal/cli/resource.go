@@ -273,7 +273,11 @@ func (r resource[T]) setCommand(f *cloudFlags, change func(cmd *cobra.Command, c
 		if maps.Copy(a, givenTexts(cmd, "name", "description")); len(a) == 0 {
 			return nothingToChange(cmd)
 		}
-		return r.update(ctx, c, http.MethodPut, x, "", a)
+		query := ""
+		if cmd.Flags().Changed("remove-property") {
+			query = explicit
+		}
+		return r.update(ctx, c, http.MethodPut, x, query, a)
 	})
 	cmd.Flags().String("name", "", "new name")
 	cmd.Flags().String("description", "", "description of the "+r.singular())

@@ -45,13 +45,13 @@ func (q *serverChange) steps(c *cloud, fields attributes) ([]serverRequestStep, 
 		steps = append(steps, serverRequestStep{"set the properties", http.MethodPost, "/metadata", attributes{"metadata": properties}})
 	}
 	for _, key := range q.properties.remove {
-		steps = append(steps, serverRequestStep{"remove the property " + key, http.MethodDelete, "/metadata/" + url.PathEscape(key), nil})
+		steps = append(steps, serverRequestStep{"remove the property " + key, http.MethodDelete, "/metadata/" + url.PathEscape(key) + explicit, nil})
 	}
 	for _, tag := range q.tags.set {
 		steps = append(steps, serverRequestStep{"add the tag " + tag, http.MethodPut, "/tags/" + url.PathEscape(tag), nil})
 	}
 	for _, tag := range q.tags.remove {
-		steps = append(steps, serverRequestStep{"remove the tag " + tag, http.MethodDelete, "/tags/" + url.PathEscape(tag), nil})
+		steps = append(steps, serverRequestStep{"remove the tag " + tag, http.MethodDelete, "/tags/" + url.PathEscape(tag) + explicit, nil})
 	}
 	for _, name := range q.addGroups {
 		steps = append(steps, serverRequestStep{"add the security group " + name, http.MethodPost, "/action", attributes{"addSecurityGroup": attributes{"name": name}}})

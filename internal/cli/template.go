@@ -66,7 +66,8 @@ func newTemplateCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.out.done(doing("delete template "+t.Name, imageResource.delete(cmd.Context(), c, t.ID)), "Deleted template %s.", t.Name)
+			err = imageResource.in(c).call(cmd.Context(), http.MethodDelete, imageResource.pathOf(t.ID)+explicit, nil, "", nil)
+			return c.out.done(doing("delete template "+t.Name, err), "Deleted template %s.", t.Name)
 		}),
 	)
 	return cmd

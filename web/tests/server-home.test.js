@@ -66,7 +66,14 @@ suite("the jobs on a server's page", {}, async (it, { cluster, browser, data }) 
   });
 
   await it("a misspelled key of Kilonova's is named, and cannot be added", async (t) => {
-    const { page } = await open(t, "typo", { metadata: { "kilonova:replica": "2" } });
+    const { id, page } = await open(t, "typo");
+    // The API refuses such a key, so only an earlier release can have stored it.
+    await page.route(`**/servers/${id}`, async (route) => {
+      const json = await (await route.fetch()).json();
+      json.server.metadata["kilonova:replica"] = "2";
+      await route.fulfill({ json });
+    });
+    await page.reload();
     await page.getByText("Did you mean kilonova:replicas?").waitFor();
     await click(page, "Add metadata");
     await page.getByLabel("Key").fill("Kilonova:HA");

@@ -119,7 +119,8 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
   });
 
   await it("a server that could not fail over says why, and gets a replica", async (t) => {
-    const { page } = await open(t, data.member, "exposed", { metadata: { "kilonova:ha": "true" } });
+    const metadata = { "kilonova:ha": "true", "kilonova:replicas": "1" };
+    const { page } = await open(t, data.member, "exposed", { metadata });
     await page.getByText("its root disk is only on its node").waitFor();
     await checkScreen(page, "server-unprotected");
     await page.getByRole("button", { name: "Add replica" }).click();

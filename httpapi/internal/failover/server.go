@@ -21,6 +21,17 @@ func Enable(view *cluster.View, spec *cluster.Spec, volumes []*cluster.Volume) e
 	return nil
 }
 
+// AddReplica gives a spec that asks for HA the replica that its local disks need, unless the spec says how
+// many copies it wants. A server that cannot have one stays as it is, because HA also restarts a crashed guest.
+func AddReplica(view *cluster.View, spec *cluster.Spec, volumes []*cluster.Volume) {
+	local := !spec.Boot.Volume || spec.HasOwnEphemeral() ||
+		slices.ContainsFunc(volumes, func(v *cluster.Volume) bool { return !v.Backend().ClusterWide() })
+	chosen := spec.Metadata[cluster.KeyReplicas]+spec.Flavor.ExtraSpecs[cluster.KeyReplicas] != ""
+	if asksHA(spec) && local && !chosen && obstacle(view, volumes) == "" {
+		Set(spec, cluster.KeyReplicas, "2")
+	}
+}
+
 func obstacle(view *cluster.View, volumes []*cluster.Volume) string {
 	if !view.AllKnow(cluster.CapabilityCommands) { // Since then, every kind of local disk can have a replica.
 		return "not all nodes are upgraded yet"
@@ -85,6 +96,7 @@ func ForNewServer(view *cluster.View, project cluster.ProjectID, asked *bool, sp
 	declines := spec.Metadata[cluster.KeyHA]+spec.Flavor.ExtraSpecs[cluster.KeyHA] != "" && !asksHA(spec)
 	p, ok := view.Project(project)
 	if !ok || !p.HA() || declines || spec.Disposable() {
+		AddReplica(view, spec, volumes)
 		return nil
 	}
 	if why := obstacle(view, volumes); why != "" {

@@ -23,6 +23,7 @@ import { useHosts } from "../hosts/nodes";
 import { describeCancelled, listNames, sendToAll } from "./bulk";
 import { DeleteDialog } from "./DeleteDialog";
 import type { Listed as Server } from "./listed";
+import { explicit } from "./metadataKeys";
 import { protectServer } from "./protect";
 import { serverPath } from "./server";
 
@@ -54,7 +55,7 @@ function tag(server: Server, values: FormValues) {
   // A browser would take these for a part of the path, and address the server itself.
   if (/^\.{0,2}$/.test(name)) return Promise.reject(new Error("A tag cannot be empty, “.” or “..”."));
   if (!values.checked("remove")) return api.put(path);
-  return server.tags.includes(name) ? api.delete(path) : Promise.resolve();
+  return server.tags.includes(name) ? api.delete(path + explicit) : Promise.resolve();
 }
 
 function Destination() {

@@ -4,13 +4,14 @@ import { useSession } from "../../auth/session";
 import { confirmDelete, LinkButton, Loaded, Message, Page, Status, Table, Time } from "../../components";
 import { Lines } from "../../components/objects";
 import { nameOf, printable } from "../../format";
+import { explicit } from "./metadataKeys";
 import { disksOfTemplate, nicsOfTemplate, sizeOfTemplate, templatesUrl, type Template } from "./templates";
 
 function remove(template: Template) {
   confirmDelete(
     "template",
     nameOf(template),
-    () => api.delete(`${image}/images/${template.id}`),
+    () => api.delete(`${image}/images/${template.id}${explicit}`),
     "Its image and its snapshots are erased. Servers that were created from it are not affected.",
   );
 }

@@ -1,4 +1,4 @@
-// The metadata keys that Kilonova acts on. The API stores any key, so it does not catch a misspelled one.
+// The metadata keys that Kilonova acts on. The API refuses a misspelled one, but a server may still have one.
 
 import { printable } from "../../format";
 import { haKey, hotAddKey, replicasKey } from "./server";
@@ -10,7 +10,15 @@ export const powerKeys = {
   onTimeout: "kilonova:on_shutdown_timeout",
 };
 
-const known = [haKey, "kilonova:ha_priority", hotAddKey, replicasKey, ...Object.values(powerKeys)];
+const known = [
+  haKey,
+  "kilonova:disposable",
+  "kilonova:ha_priority",
+  "kilonova:rebalance",
+  hotAddKey,
+  replicasKey,
+  ...Object.values(powerKeys),
+];
 
 /** Returns a message if a key looks like one of Kilonova's own, but has no effect. */
 export function misspelling(key: string): string | undefined {
@@ -20,3 +28,6 @@ export function misspelling(key: string): string | undefined {
   const advice = meant ? `Did you mean ${meant}?` : `The known keys are ${known.join(", ")}.`;
   return `The metadata key ${printable(key)} has no effect. ${advice}`;
 }
+
+/** The query of a request that may remove one of these keys, the tag of a schedule, or a template. */
+export const explicit = "?kilonova:explicit=true";

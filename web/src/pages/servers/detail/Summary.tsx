@@ -21,7 +21,7 @@ import { DialogButton } from "../../../components/objects";
 import { nameOf, printable } from "../../../format";
 import { ActionButton } from "../actions";
 import { LinkTo } from "../display";
-import { misspelling } from "../metadataKeys";
+import { explicit, misspelling } from "../metadataKeys";
 import { describeSize, serverPath, useHostIsDown, type Server } from "../server";
 import { Access } from "./Access";
 import { Connect } from "./Connect";
@@ -152,7 +152,7 @@ function Tags({ server }: Props) {
     // A tag can begin or end with a space, so one that is already there is kept as it is.
     const typed = v.text("tags").split(",");
     const tags = typed.map((text) => server.tags.find((tag) => tag.trim() === text.trim()) ?? text.trim());
-    return api.put(`${serverPath(server.id)}/tags`, { tags: [...new Set(tags.filter(Boolean))] });
+    return api.put(`${serverPath(server.id)}/tags${explicit}`, { tags: [...new Set(tags.filter(Boolean))] });
   };
   const edit = () =>
     openDialog(
@@ -211,7 +211,9 @@ function Metadata({ server }: Props) {
       </FormDialog>,
     );
   const remove = (key: string) =>
-    confirmDelete("metadata key", printable(key), () => api.delete(`${path}/${encodeURIComponent(key)}`));
+    confirmDelete("metadata key", printable(key), () =>
+      api.delete(`${path}/${encodeURIComponent(key)}${explicit}`),
+    );
   const rows = Object.entries(server.metadata).map(([key, value]) => ({ id: key, name: key, value }));
   return (
     <Section
