@@ -81,7 +81,7 @@ func (t *tables) replicaRestoreObstacle(r *BackupRestore) string {
 	n, _ := t.serverSnapshots.Get(string(r.Backup))
 	tombstone, _ := lookup(&t.tombstones, nodeKey(r.Node, in.ID))
 	switch {
-	case in.CurrentReplica() == nil || in.Replica.Node != r.Node || !t.mirrors(in) || in.Copies.Damage != nil:
+	case in.CurrentReplica() == nil || in.Replica.Node != r.Node || !t.mirrors(in) || in.judgeReports().Wrong():
 		return "the replica is not current"
 	case t.isDead(r.Node) || n.PlaceOn(r.Node) == 0 || tombstone.Epoch >= r.Server.Epoch:
 		return "the replica's host cannot write the disks"

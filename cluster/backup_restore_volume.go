@@ -203,12 +203,12 @@ func (s backupState) releaseRestoredVolume(r *BackupRestore, d RestoredVolume, w
 		v.File.Node = ""
 	}
 	v.Fault = clip("The restore failed: "+why, maxText)
-	if old.Lost() {
+	if s.t.isLost(old) {
 		v.Fault = lostFault("The volume's file is lost, and its restore failed: " + strings.TrimSuffix(why, "."))
 	}
 	switch {
 	case v.Status != VolumeRestoring: // Another command has set it.
-	case v.Lost():
+	case s.t.isLost(v):
 		v.Status = v.flow()
 	case v.Unrestored() && !d.Lost:
 		v.Status = VolumeErrorRestoring

@@ -170,7 +170,7 @@ func (s instanceState) deleteInstance(o *DeleteInstance) ([]string, *Error) {
 			"Cannot 'delete' instance %s, which has local volumes that must be kept: %s", o.ID, why)
 	}
 	_, poolFailed := s.t.failedPool(in)
-	if (in.givenUp() || poolFailed || in.Copies.Damage != nil && !in.Copies.Damage.Changed || s.t.isDead(in.Node) && s.t.allKnow(Version9Commands)) && s.t.doubted(in) == "" { // its volumes may outlive it, and what they were on its node may never be seen again
+	if (in.givenUp() || poolFailed || in.judgeReports().Condition == CopyDamaged || s.t.isDead(in.Node) && s.t.allKnow(Version9Commands)) && s.t.doubted(in) == "" { // its volumes may outlive it, and what they were on its node may never be seen again
 		s.keepCopied(in)
 	}
 	for _, v := range s.volume().volumesOf(in.ID) {

@@ -12,6 +12,15 @@ type DiskDispute struct {
 	Sides []ScrubCopy `json:"sides"` // the node and the epoch of each set of files, the primary first
 }
 
+// CopiesDiffer reports whether a scrub has left the choice of a copy to an operator, who has not made it.
+func (i *Instance) CopiesDiffer() bool {
+	s := i.Copies.Scrub
+	return i.Copies.Dispute != nil || i.Replica != nil && s != nil && s.Last.Result == ScrubDiffers && !s.Last.Chosen
+}
+
+// hasSides reports whether the sides of a dispute are recorded, so that it outlasts them.
+func (i *Instance) hasSides() bool { return i.Copies.Dispute != nil }
+
 // disputed reports whether the instance's copies differ and must all stay.
 func (t *tables) disputed(in *Instance) bool { return in.CopiesDiffer() && t.allKnow(ProofCommands) }
 

@@ -73,7 +73,7 @@ func (s instanceState) checkMove(o *BeginMove, in *Instance) *Error {
 	if why := s.t.doubted(in); why != "" && o.What == OpEvacuate {
 		return s.t.wording.errorf(Conflict, "Instance %s cannot be evacuated: %s", o.ID, why)
 	}
-	if in.AwaitsRecovery() && o.What != OpEvacuate {
+	if in.judgeReports().Wrong() && in.HasOtherCopy() && o.What != OpEvacuate {
 		return Errorf(Conflict, "Instance %s cannot be moved. %s", o.ID, damagedDisk)
 	}
 	if err := s.t.checkKeepsMark(in, false); err != nil && o.What != OpEvacuate {

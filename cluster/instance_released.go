@@ -227,10 +227,10 @@ func (s instanceState) setAsideOfVolume(old, v *Volume) {
 		return
 	}
 	note := "it was the volume's file"
-	if old.File.LostAt != 0 {
+	if s.t.isLost(old) && s.t.allKnow(TimelineCommands) {
 		note += ", and was reported as lost"
 	}
-	s.setAsideVolume(old.File.Node, old.copyAt(old.File.Place), cmp.Or(old.File.Old, old.File.LostAt, s.t.meta.Time), note)
+	s.setAsideVolume(old.File.Node, old.copyAt(old.File.Place), cmp.Or(old.wrongSince(), s.t.meta.Time), note)
 	if c := old.File.Copy; c.Node != "" {
 		file := old.copyAt(c.Place)
 		file.SizeGiB = c.SizeGiB

@@ -132,7 +132,7 @@ func (i *Instance) uncopied() string {
 	switch {
 	case i.Node == "", i.Op != nil, i.Mode.Await != "":
 		return "another operation is in progress on its server"
-	case i.Copies.Damage != nil:
+	case i.judgeReports().Wrong():
 		return "a disk of its server is damaged"
 	case i.Mode.Rescue != nil:
 		return "its server is rescued, and has to be unrescued first"

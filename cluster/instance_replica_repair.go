@@ -71,7 +71,7 @@ func (s instanceState) reportRepair(old *Instance, o *ReportReplica) ([]string, 
 func (s instanceState) formerDisks(in *Instance, promoted *Replica, answers bool) *Replica {
 	from, ok := s.t.nodes.Get(in.Node)
 	if promoted == nil || !promoted.Repair.Recorded || !promoted.Whole || promoted.Doubt || !ok || from.DeadForGood() || answers ||
-		in.Copies.Damage != nil || s.t.disputed(in) || in.Wanted != WantOn || in.Op.Move.Stopped || s.t.misses(in) != "" || s.t.parted(in) {
+		in.judgeReports().Wrong() || s.t.disputed(in) || in.Wanted != WantOn || in.Op.Move.Stopped || s.t.misses(in) != "" || s.t.parted(in) {
 		return nil
 	}
 	r := &Replica{Node: in.Node, Epoch: in.DiskEpoch(), DiskGiB: in.Resources().DiskGiB, State: ReplicaBuilding,

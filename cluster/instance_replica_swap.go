@@ -17,7 +17,7 @@ func (t *tables) swapNode(in *Instance) NodeID {
 	if r == nil || !r.Whole || !t.mirrors(in) || in.Op == nil || t.misses(in) != "" || t.parted(in) {
 		return ""
 	}
-	if _, pending := t.tombstones.Get(nodeKey(r.Node, in.ID)); pending || in.CopiesDiffer() {
+	if _, pending := t.tombstones.Get(nodeKey(r.Node, in.ID)); pending || in.CopiesDiffer() || t.replicaIsUnchecked(in) {
 		return ""
 	}
 	// A paused guest is not resumed by its migration, so its destination never takes over the files.

@@ -287,7 +287,7 @@ func (t *tables) promoted(v *Volume) *Error {
 		if !ok {
 			continue
 		}
-		if _, copied := in.CurrentReplica().Copy(v.ID); !copied && (!in.AwaitsRecovery() || v.Backend().ClusterWide()) {
+		if _, copied := in.CurrentReplica().Copy(v.ID); !copied && (!in.judgeReports().Wrong() || !in.HasOtherCopy() || v.Backend().ClusterWide()) {
 			continue
 		}
 		if in.givenUp() || t.doubted(in) != "" {
@@ -303,7 +303,7 @@ func (t *tables) promoted(v *Volume) *Error {
 // bereft refuses what would make the current replica of an instance stale by one of its volumes, or of those that it is to have, while that may be all that is left of them and of its own disks: its node is
 // dead, or was silent when the cluster was recovered.
 func (t *tables) bereft(in *Instance, v *Volume) *Error {
-	if in.AwaitsRecovery() {
+	if in.judgeReports().Wrong() && in.HasOtherCopy() {
 		return invalidVolume("Volume %s cannot be changed, attached or detached now: a disk of instance %s is damaged.", v.ID, in.ID)
 	}
 	if pool, failed := t.failedPool(in); failed && in.CurrentReplica() != nil {

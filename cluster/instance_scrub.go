@@ -57,6 +57,9 @@ type ScrubProgress struct {
 	Offset   int64          `json:"offset,omitempty"`
 	Percent  int            `json:"percent,omitempty"`
 	Findings []ScrubFinding `json:"findings,omitempty"` // the first of each kind for each copy
+
+	// Unbroken means that all of it was read from these same files. Otherwise a copy may have joined midway.
+	Unbroken bool `json:"unbroken,omitempty" since:"19"`
 }
 
 // ScrubFinding is a place at which a copy is wrong.
@@ -86,8 +89,9 @@ type ScrubOutcome struct {
 	Result   ScrubResult    `json:"result,omitempty"`
 	Copies   []ScrubCopy    `json:"copies,omitempty"`
 	Findings []ScrubFinding `json:"findings,omitempty"`
-	Note     string         `json:"note,omitempty"`   // the findings in words
-	Chosen   bool           `json:"chosen,omitempty"` // an operator has ended the DiskDispute
+	Note     string         `json:"note,omitempty"`     // the findings in words
+	Chosen   bool           `json:"chosen,omitempty"`   // an operator has ended the DiskDispute
+	Unbroken bool           `json:"unbroken,omitempty"` // see ScrubProgress
 }
 
 // ScrubResult says what became of a scrub's findings.
@@ -109,12 +113,6 @@ func (i *Instance) Scrub() Scrub {
 	return *i.Copies.Scrub
 }
 
-// CopiesDiffer reports whether a scrub has left the choice of a copy to an operator, who has not made it.
-func (i *Instance) CopiesDiffer() bool {
-	s := i.Copies.Scrub
-	return i.Copies.Dispute != nil || i.Replica != nil && s != nil && s.Last.Result == ScrubDiffers && !s.Last.Chosen
-}
-
 // unreadableOn reports whether the last scrub could not read the copy on a node. The next copy there is
 // not built from those files, because their comparison would fail at the same place.
 func (i *Instance) unreadableOn(node NodeID) bool {
@@ -130,8 +128,8 @@ func (v *View) ScrubCopies(in *Instance) []ScrubCopy { return tablesOf(v).scrubC
 func (t *tables) scrubCopies(in *Instance) []ScrubCopy {
 	r := in.CurrentReplica()
 	if r == nil || r.Restored || r.Repair.Pending || !t.mirrors(in) || !t.allKnow(ScrubCommands) ||
-		in.Op != nil || in.Status.Task != TaskNone || in.Wanted == WantDeleted ||
-		in.Copies.Damage != nil || in.Mode.Rescue != nil || in.Mode.Restore != "" {
+		(in.Op != nil || in.Status.Task != TaskNone) && !t.comparesDuringMove(in) || in.Wanted == WantDeleted ||
+		in.judgeReports().Wrong() || in.Mode.Rescue != nil || in.Mode.Restore != "" {
 		return nil
 	}
 	all := []ScrubCopy{{Node: in.Node, Epoch: in.Epoch, Round: in.Generation}}
@@ -150,9 +148,9 @@ func (i *Instance) ScrubbedReplicas() []*Replica {
 // followed by another as soon as a copy has been replaced.
 func (v *View) ScrubDue(in *Instance, now time.Time) bool {
 	copies, s := v.ScrubCopies(in), in.Scrub()
-	replaced := in.Copies.Dispute == nil && len(s.Last.Findings) > 0 && !SameFiles(copies, s.Last.Copies) &&
+	replaced := !in.hasSides() && len(s.Last.Findings) > 0 && !SameFiles(copies, s.Last.Copies) &&
 		(s.Last.Result == ScrubDiffers || len(copies) >= len(s.Last.Copies))
 	days := v.Settings().Scrubs.IntervalDays()
 	old := days > 0 && now.Sub(cmp.Or(s.Last.Ended, in.Times.Created).Std()) >= time.Duration(days)*24*time.Hour
-	return copies != nil && (s.Requested || replaced || old)
+	return copies != nil && (s.Requested || replaced || old || v.AwaitsComparison(in))
 }

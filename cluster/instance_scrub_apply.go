@@ -55,7 +55,7 @@ func (s instanceState) requestScrub(o *RequestScrub) ([]string, *Error) {
 		return []string{string(o.ID)}, nil
 	case in.CurrentReplica() == nil:
 		return nil, Errorf(Conflict, "Instance %s has no current replica to compare its disks with.", o.ID)
-	case in.Copies.Damage != nil:
+	case in.judgeReports().Wrong():
 		return nil, Errorf(Conflict, "A disk of instance %s is damaged. Run `kilonova server recover` first.", o.ID)
 	}
 	in.Copies.Scrub.Requested = true
@@ -108,7 +108,7 @@ func (s instanceState) endScrub(in *Instance, p ScrubProgress) {
 		p.Findings = in.Scrub().Last.Findings
 	}
 	in.Copies.Scrub = &Scrub{Last: ScrubOutcome{Ended: s.t.meta.Time, Result: ScrubClean, Copies: p.Copies,
-		Findings: p.Findings, Note: s.describeFindings(p.Findings)}}
+		Findings: p.Findings, Note: s.describeFindings(in, p.Findings), Unbroken: p.Unbroken}}
 	last := &in.Copies.Scrub.Last
 	wrong := func(c ScrubCopy) bool {
 		return slices.ContainsFunc(p.Findings, func(f ScrubFinding) bool { return f.Node == c.Node || f.Kind == FindingUndecided })
@@ -161,11 +161,13 @@ func (s instanceState) repairReplicas(in *Instance, copies []ScrubCopy, wrong fu
 	return true
 }
 
-func (s instanceState) describeFindings(all []ScrubFinding) string {
+func (s instanceState) describeFindings(in *Instance, all []ScrubFinding) string {
 	var parts []string
 	for _, f := range all {
 		what, where := "the copies differ", fmt.Sprintf("at offset %d", f.Offset)
-		if f.Kind != FindingUndecided {
+		if f.Kind == FindingOutvoted && f.Node == in.Node && s.t.allKnow(CommandSet19) {
+			what = "the server's own copy differs from the replica and from the third copy, which is made from the replica,"
+		} else if f.Kind != FindingUndecided {
 			what = fmt.Sprintf("the copy on %s is %s", s.t.hostInText(f.Node), f.Kind)
 		}
 		if f.Offset == OffsetOfSize {

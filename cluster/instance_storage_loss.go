@@ -27,7 +27,7 @@ func (*FailOverInstance) Kind() Kind { return KindFailOverInstance }
 func (v *View) LostStorage(in *Instance) (VolumeBackend, bool) { return tablesOf(v).lostStorage(in) }
 
 func (t *tables) lostStorage(in *Instance) (VolumeBackend, bool) {
-	if t.isDead(in.Node) || in.Op != nil || in.Mode.Restore != "" || in.Copies.Damage != nil || !t.restartable(in) {
+	if t.isDead(in.Node) || in.Op != nil || in.Mode.Restore != "" || in.judgeReports().Wrong() || !t.restartable(in) {
 		return VolumeBackend{}, false
 	}
 	if in.Wanted != WantOn || in.Status.VM != VMActive {

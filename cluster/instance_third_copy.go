@@ -103,11 +103,8 @@ func (t *tables) mayPlaceThird(in *Instance) bool {
 	}
 	r := in.CurrentReplica()
 	return t.allKnow(ThirdCopyCommands) && r != nil && r.Whole && r.Round > 0 && t.mirrors(in) && t.mayMoveReplica(in) &&
-		!t.isDead(r.Node) && t.misses(in) == "" && !t.parted(in)
+		!t.isDead(r.Node) && t.misses(in) == "" && !t.parted(in) && !t.sparesFormerReplica(in)
 }
-
-// MayPromoteThird reports whether the instance's third copy could take the place of its replica now.
-func (v *View) MayPromoteThird(in *Instance) bool { return tablesOf(v).mayPromoteThird(in) }
 
 func (t *tables) mayPromoteThird(in *Instance) bool {
 	c := in.CurrentThird()

@@ -78,6 +78,7 @@ func TestThird_PromotionShutsTheFormerReplicaOut(t *testing.T) {
 		t.Fatalf("the third copy is %+v", in.Third)
 	}
 	reserved := w.s.View().Allocated("n2")
+	w.compares()
 	w.do(w.placeThird("n2"))
 	if got := w.s.View().Allocated("n2"); got != reserved || !w.s.View().KeepsOldCopy("a", "n2") {
 		t.Errorf("a third copy that is built from the old one reserves %+v instead of %+v", got, reserved)

@@ -85,7 +85,7 @@ func (t *tables) frozenOn(node NodeID) []*Instance {
 // node yet. Its node can still keep it with KeepInstances.
 func (i *Instance) AwaitsFailover() bool {
 	return i.Op != nil && i.Op.Kind == OpEvacuate && i.Op.Step == StepPlacing && i.Op.Move.Auto &&
-		!i.Op.Move.SourceRuns && i.Copies.Damage == nil
+		!i.Op.Move.SourceRuns && !i.judgeReports().Wrong()
 }
 
 // FailOverFrozen is the leader's statement that a node's short lease has expired. It begins the

@@ -255,7 +255,7 @@ func (v *View) ProtectedOn(node NodeID) iter.Seq[*Instance] {
 }
 
 func (i *Instance) protected() bool {
-	return i.Replica != nil || i.Protected() || i.HA() || i.Copies.Dispute != nil
+	return i.Replica != nil || i.Protected() || i.HA() || i.hasSides()
 }
 
 // comesTo tells whether the instance's guest may be on its way to a node, or there already.

@@ -96,7 +96,7 @@ func (s nodeState) returnNode(o *ReturnNode) ([]string, *Error) {
 	}
 	ids := []string{string(n.ID)}
 	for _, in := range slices.Collect(s.t.instancesOn(o.Node)) {
-		if in.Op != nil && in.Op.Kind == OpEvacuate && in.Op.Step == StepPlacing && in.Op.Move.Auto && in.Copies.Damage == nil {
+		if in.Op != nil && in.Op.Kind == OpEvacuate && in.Op.Step == StepPlacing && in.Op.Move.Auto && !in.judgeReports().Wrong() {
 			s.stay(in, false)
 			ids = append(ids, string(in.ID))
 		}

@@ -113,16 +113,25 @@ func (t *tables) copiesOf(d Disk) []DiskCopy {
 	return all
 }
 
-// judgeOwnDisks judges the copy on an instance's node by what the instance's own record says.
-func (t *tables) judgeOwnDisks(in *Instance) DiskCopy {
-	c := DiskCopy{Role: CopyInUse, Node: in.Node, Condition: CopyGood}
-	switch d := in.Copies.Damage; {
-	case d != nil:
+// judgeReports judges the copy on an instance's node by the damage that was reported of it. It is for
+// the operations that a dispute or an unreachable node does not stop.
+func (i *Instance) judgeReports() DiskCopy {
+	c := DiskCopy{Role: CopyInUse, Node: i.Node, Condition: CopyGood}
+	if d := i.Copies.Damage; d != nil {
 		if c.Condition, c.Note, c.Until = CopyDamaged, d.Note, d.Since; d.Changed {
 			c.Condition = CopyChanged
 		}
+	}
+	return c
+}
+
+// judgeOwnDisks judges the copy on an instance's node by what the instance's own record says.
+func (t *tables) judgeOwnDisks(in *Instance) DiskCopy {
+	c := in.judgeReports()
+	switch {
+	case c.Wrong():
 	case in.CopiesDiffer():
-		if c.Condition, c.Note = CopyDisputed, "a scrub found that "+in.DisputeNote(); in.disputeVerdict(in.Node, in.DiskEpoch()) == CopyDamaged {
+		if c.Condition, c.Note = CopyDisputed, "a scrub found that "+in.DisputeNote(); t.disputeVerdict(in, in.Node, in.DiskEpoch()) == CopyDamaged {
 			c.Condition = CopyDamaged
 		}
 	default:
@@ -138,9 +147,15 @@ func (t *tables) judgeOwnDisks(in *Instance) DiskCopy {
 func cannotUse(pool VolumeBackend) string { return "the node cannot use the pool " + pool.Name() }
 
 // disputeVerdict judges one set of files of an instance whose copies differ. Only the files that the
-// scrub has compared can be right or wrong. Later ones repeat one side, and nothing says which.
-func (i *Instance) disputeVerdict(node NodeID, epoch uint64) CopyCondition {
-	sides, findings := cmp.Or(i.Copies.Dispute, i.dispute()).Sides, i.Scrub().Last.Findings
+// scrub has compared can be right or wrong. Later ones repeat one side, and nothing says which. The
+// third copy repeats the replica, so the two have one vote and cannot outvote the primary.
+func (t *tables) disputeVerdict(in *Instance, node NodeID, epoch uint64) CopyCondition {
+	sides, findings := cmp.Or(in.Copies.Dispute, in.dispute()).Sides, slices.Clone(in.Scrub().Last.Findings)
+	for i, f := range findings {
+		if f.Kind == FindingOutvoted && f.Node == sides[0].Node && t.allKnow(CommandSet19) {
+			findings[i] = ScrubFinding{Kind: FindingUndecided}
+		}
+	}
 	found := func(node NodeID) bool {
 		return slices.ContainsFunc(findings, func(f ScrubFinding) bool { return f.Node == node })
 	}
@@ -164,8 +179,8 @@ func (t *tables) judgeReplica(in *Instance, r *Replica) DiskCopy {
 		c.Condition, c.Note = CopyIncomplete, "it is not in sync, and no consistent state of it is kept"
 	case r.Doubt:
 		c.Condition, c.Until, c.Note = CopyOutdated, r.Since, "it may lack writes, because quorum was recovered without the server's host"
-	case in.CopiesDiffer() && in.disputeVerdict(r.Node, r.Epoch) != CopyGood:
-		c.Condition = in.disputeVerdict(r.Node, r.Epoch)
+	case in.CopiesDiffer() && t.disputeVerdict(in, r.Node, r.Epoch) != CopyGood:
+		c.Condition = t.disputeVerdict(in, r.Node, r.Epoch)
 	case failed >= 0:
 		c.Condition, c.Note = CopyUnreachable, cannotUse(r.Volumes[failed].Backend())
 	case t.isDead(r.Node):
@@ -202,6 +217,15 @@ func (t *tables) judgeFile(v *Volume) DiskCopy {
 	}
 	return c
 }
+
+// isLost reports whether judgeFile calls a volume's file lost. Before TimelineCommands, Apply did not count
+// a file that had gone with its node.
+func (t *tables) isLost(v *Volume) bool {
+	return t.judgeFile(v).Condition == CopyLost && (v.Lost() || t.allKnow(TimelineCommands))
+}
+
+// wrongSince returns when a volume's file began to lack writes, or 0 if it has them all.
+func (v *Volume) wrongSince() Time { return cmp.Or(v.File.Old, v.File.LostAt) }
 
 // hasNoData reports whether the volume's file could not be made, or is gone with its node.
 func (v *Volume) hasNoData() bool { return v.File.SizeGiB == 0 && v.Status == VolumeError }

@@ -117,7 +117,7 @@ var badCopies = map[string]struct {
 	"changed": {copies: 2, want: CopyChanged, good: "n2", spoil: func(w *testCluster) {
 		w.do(w.damage(ReportDiskDamage{Stopped: true, Changed: true}))
 	}},
-	"outvoted": {copies: 3, want: CopyDamaged, good: "n2", spoil: func(w *testCluster) {
+	"outvoted by a copy and its copy": {copies: 3, want: CopyDisputed, starts: true, spoil: func(w *testCluster) {
 		w.scrubFinds(ScrubFinding{Kind: FindingOutvoted, Node: first, Disk: "v"})
 	}},
 	"disputed": {copies: 2, want: CopyDisputed, starts: true, spoil: func(w *testCluster) {

@@ -89,7 +89,7 @@ func (v *View) MayCopyVolume(vol *Volume, now Time) bool {
 
 // mayCopyVolume asks last what takes a look at all volumes of a node.
 func (t *tables) mayCopyVolume(v *Volume, now Time) bool {
-	return t.wantsCopy(v) && !v.Lost() && t.unreplicable(v) == "" && t.lacksCopy(v, now) && !t.copyComes(v) && !t.outOfReach(v.File.Node, v) && !t.written(v) && t.unread(v)
+	return t.wantsCopy(v) && !t.isLost(v) && t.unreplicable(v) == "" && t.lacksCopy(v, now) && !t.copyComes(v) && !t.outOfReach(v.File.Node, v) && !t.written(v) && t.unread(v)
 }
 
 // lacksCopy tells whether the copy of a volume is of no use, or its node is away for good, or for long, or is being emptied, or is in the wrong zone.

@@ -162,7 +162,7 @@ func (v *Volume) markOutdated(since Time) { v.File.Old = since }
 // acceptFile records an operator's confirmation that a volume continues with the file that it has. If that is
 // lost or outdated, a new timeline begins. The caller stores the volume.
 func (s volumeState) acceptFile(v *Volume) {
-	if since := cmp.Or(v.File.Old, v.File.LostAt); since != 0 {
+	if since := v.wrongSince(); since != 0 {
 		var data Timeline
 		if v.File.SizeGiB > 0 {
 			data = s.t.dataAt(v, min(since, cmp.Or(v.File.LostAt, since)))

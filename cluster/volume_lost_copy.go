@@ -21,8 +21,8 @@ type ReportLostCopy struct {
 func (*ReportLostCopy) Kind() Kind { return KindReportLostCopy }
 
 // checkNotLost refuses to move a lost volume, as its destination would take an outdated file for a good one.
-func (v *Volume) checkNotLost() *Error {
-	if v.Lost() {
+func (t *tables) checkNotLost(v *Volume) *Error {
+	if t.isLost(v) {
 		return Errorf(Conflict, "Volume %s cannot move. %s", v.ID, v.Fault)
 	}
 	return nil

@@ -168,7 +168,7 @@ func (s volumeState) switchDisk(m DiskMove) {
 		v := old.Clone()
 		v.Move = ""
 		s.replaceFile(v, VolumePlace{m.Run.Node, m.Run.Place}, m.SizeGiB, fromSameData)
-		if old.Lost() { // It was lost while it was being copied.
+		if s.t.isLost(old) { // It was lost while it was being copied.
 			v.Fault = old.Fault
 			v.Status = v.flow()
 		}
@@ -289,7 +289,7 @@ func (t *tables) serverObstacleToMove(m *DiskMove) string {
 	case m.State == DiskMoveSwitching:
 	case in.Wanted == WantDeleted:
 		return "the server was deleted"
-	case in.Copies.Damage != nil || in.RecoversFrom() != 0:
+	case in.judgeReports().Wrong() || in.RecoversFrom() != 0:
 		return "the server has to be recovered"
 	case m.Run.Live && (!in.keepsRunning() || in.Boot != m.Run.Boot):
 		return "the server was stopped or rebooted"

@@ -157,7 +157,7 @@ func (t *tables) checkMovableServer(in *Instance) *Error {
 		return Errorf(Conflict, "Server %s is in another operation.", name)
 	case !in.keepsRunning() && !in.leavesVolumesAlone() || in.Mode.Rescue != nil:
 		return Errorf(Conflict, "Server %s is %s. Its disks can move while it is running, paused or stopped.", name, in.Status.VM)
-	case in.Copies.Damage != nil || in.RecoversFrom() != 0 || t.doubted(in) != "":
+	case in.judgeReports().Wrong() || in.RecoversFrom() != 0 || t.doubted(in) != "":
 		return Errorf(Conflict, "Server %s has to be recovered before its disks can move.", name)
 	}
 	for range t.creatingFrom(string(in.ID)) {
@@ -186,7 +186,7 @@ func (t *tables) checkMovableVolume(v *Volume, m *DiskMove) *Error {
 	case v.File.Next.Node != "" || !t.atRest(v) || !v.Backend().ClusterWide() && v.File.Node != m.Run.Node:
 		return Errorf(Conflict, "Volume %s is being created, moved or copied.", v.ID)
 	}
-	return firstOf(v.checkNotLost(), t.checkCopyable(v))
+	return firstOf(t.checkNotLost(v), t.checkCopyable(v))
 }
 
 // diskMover chooses the node that copies a volume whose server has no node. It falls back to the

@@ -93,7 +93,7 @@ func (s volumeState) mayMove(v *Volume, to NodeID) *Error {
 		return nil
 	case v.File.SizeGiB > 0 && s.t.poolFailed(v.File.Node, v.Backend()) && !s.t.replicatedTo(v, to):
 		return s.t.unreachable(from, v.Backend())
-	case v.Lost() && !s.t.replicatedTo(v, to): // Its destination would take an outdated file for a good one.
+	case s.t.isLost(v) && !s.t.replicatedTo(v, to): // Its destination would take an outdated file for a good one.
 		return Errorf(Conflict, "Volume %s cannot leave node %s. %s", v.ID, s.t.hostInText(from.ID), v.Fault)
 	case !n.ReachesBackend(v.Backend()):
 		return s.t.unreachable(n, v.Backend())
@@ -179,7 +179,7 @@ func (s volumeState) resumeFiles(in *Instance) { s.resumeFilesOf(in, s.volumesOf
 func (s volumeState) resumeStrandedFiles(in *Instance) {
 	n, _ := lookup(&s.t.nodes, in.Node)
 	for _, old := range collect(s.t.local(in.ID)) {
-		if !s.t.allKnow(TimelineCommands) || !old.Lost() && !n.Dead() && !s.t.poolFailed(old.File.Node, old.Backend()) {
+		if !s.t.allKnow(TimelineCommands) || !s.t.isLost(old) && !n.Dead() && !s.t.poolFailed(old.File.Node, old.Backend()) {
 			continue
 		}
 		s.resumeFilesOf(in, []*Volume{old})
@@ -309,7 +309,7 @@ func (s volumeState) volumeCame(old *Volume, node NodeID, r *VolumeReport) {
 // volumeArrives is landVolume, and tells the guests that wait for the volume.
 func (s volumeState) volumeArrives(old *Volume) {
 	v := old.Clone()
-	if s.landVolume(v); old.Lost() && !old.File.Whole { // It was lost while it was being copied.
+	if s.landVolume(v); s.t.isLost(old) && !old.File.Whole { // It was lost while it was being copied.
 		v.Fault = old.Fault
 	}
 	s.saveVolume(v)

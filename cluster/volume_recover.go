@@ -92,10 +92,10 @@ func (t *tables) checkVolumeRecovery(v *Volume, node NodeID) *Error {
 	}
 	for _, a := range v.Attachments {
 		switch in, ok := t.instances.Get(a.Instance); {
-		case ok && (in.AwaitsRecovery() || t.disputed(in)):
+		case ok && (in.judgeReports().Wrong() && in.HasOtherCopy() || t.disputed(in)):
 			return Errorf(Conflict, "Choose a copy of all disks of its server first, with `kilonova server recover %s`.", in.ID)
 		case ok && in.Op != nil && in.Op.Step == StepReverting && v.File.Node != in.Node && !t.isDead(in.Node) &&
-			(v.Lost() || t.isDead(v.File.Node) || t.poolFailed(v.File.Node, v.Backend())):
+			(t.isLost(v) || t.isDead(v.File.Node) || t.poolFailed(v.File.Node, v.Backend())):
 			// The server would wait for ever for the volume to come back.
 		case !ok || in.Node != "" && (!in.rests() || t.isDead(in.Node)):
 			return Errorf(Conflict, "Volume %s is attached to instance %s. Stop the server or detach the volume first.", v.ID, a.Instance)

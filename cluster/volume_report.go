@@ -61,7 +61,7 @@ func (s volumeState) volumeSaid(node NodeID, r *VolumeReport) {
 		}
 	}
 	if r.Generation == v.Generation {
-		v.hear(r)
+		s.hear(v, r)
 		if v.Status == VolumeErrorExtending {
 			s.extended(v, resultError, v.Fault)
 		}
@@ -91,7 +91,7 @@ func (v *Volume) proceed() {
 }
 
 // hear takes in what a node says about what it was asked last.
-func (v *Volume) hear(r *VolumeReport) {
+func (s volumeState) hear(v *Volume, r *VolumeReport) {
 	why := clip(r.Error, maxText)
 	switch {
 	case r.Uploaded:
@@ -104,7 +104,7 @@ func (v *Volume) hear(r *VolumeReport) {
 		v.Status, v.Fault = VolumeErrorDeleting, why
 	case v.File.SizeGiB == 0:
 		v.Status, v.Fault = VolumeError, why
-	case v.File.SizeGiB < v.SizeGiB && v.Lost() && len(v.Attachments) == 0: // It must stay recoverable.
+	case v.File.SizeGiB < v.SizeGiB && s.t.isLost(v) && len(v.Attachments) == 0: // It must stay recoverable.
 		v.Status, v.SizeGiB = VolumeError, v.File.SizeGiB
 	case v.File.SizeGiB < v.SizeGiB:
 		v.Status = VolumeErrorExtending

@@ -130,7 +130,7 @@ func (v *Volume) takeType(t *VolumeType, r *VolumeRetype) {
 // beginRetype asks a node for the copy. A volume that has no file yet just gets the type. Nothing is
 // changed if the retype is refused.
 func (s volumeState) beginRetype(v *Volume, t *VolumeType, r *VolumeRetype) *Error {
-	if err := firstOf(v.checkNotLost(), s.t.checkCopyable(v), s.checkIdle(v)); err != nil {
+	if err := firstOf(s.t.checkNotLost(v), s.t.checkCopyable(v), s.checkIdle(v)); err != nil {
 		return err
 	}
 	if v.File.SizeGiB == 0 {

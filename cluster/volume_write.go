@@ -118,7 +118,7 @@ func (s volumeState) saveVolume(v *Volume) {
 	if old, ok := s.t.volumes.Get(v.ID); ok && old.Upload != nil && v.Upload == nil && s.t.allKnow(Version9Commands) {
 		s.instance().discardCapture(old.Upload.Image) // which is active if all went well
 	}
-	if v.File.LostAt != 0 && v.Fault == "" && !v.File.Remove { // A loss is explained for as long as it lasts.
+	if v.Fault == "" && s.t.isLost(v) && !v.File.Remove { // A loss is explained for as long as it lasts.
 		old, _ := lookup(&s.t.volumes, v.ID)
 		v.Fault = old.Fault
 	}

@@ -173,7 +173,7 @@ func (d *damaged) outvotesReplica() {
 func (d *damaged) outvotesPrimary() {
 	before := d.Report()
 	d.flip(d.home)
-	d.scrubs(false, "the copy on "+d.home.Name()+" is outvoted")
+	d.scrubs(false, "own copy differs from the replica")
 	d.Action("os-stop", nil)
 	d.AwaitStatus("SHUTOFF")
 	d.Kilonova(d.Via, "server", "recover", d.ID, "--from", "replica", "--wait")

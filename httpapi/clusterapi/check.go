@@ -132,7 +132,7 @@ func (f *Forecast) add(j *health.Judge, in *cluster.Instance) {
 	}
 }
 
-// countCopies looks at the copies of a server's disks, and returns its current replicas.
+// countCopies looks at the copies of a server's disks, and returns its good replicas.
 func (c *Check) countCopies(view *cluster.View, in *cluster.Instance) (current []*cluster.Replica) {
 	if in.Wanted == cluster.WantDeleted {
 		return nil
@@ -143,11 +143,16 @@ func (c *Check) countCopies(view *cluster.View, in *cluster.Instance) (current [
 	if in.Node != "" && view.AsksReplica(in) {
 		c.Replicas.Asked++
 	}
-	if r := in.CurrentReplica(); r != nil {
-		c.Replicas.Current, current = c.Replicas.Current+1, append(current, r)
+	asksThird := in.Node != "" && view.AsksThird(in)
+	if asksThird {
+		c.ThirdCopies.Asked++
 	}
-	if in.Node != "" && view.AsksThird(in) {
-		if c.ThirdCopies.Asked++; in.CurrentThird() != nil {
+	for _, one := range view.Copies(in) {
+		switch {
+		case one.Condition != cluster.CopyGood:
+		case one.Role == cluster.CopyReplica:
+			c.Replicas.Current, current = c.Replicas.Current+1, append(current, in.Replica)
+		case one.Role == cluster.CopyThird && asksThird:
 			c.ThirdCopies.Current, current = c.ThirdCopies.Current+1, append(current, in.Third)
 		}
 	}

@@ -2,6 +2,7 @@ package lead
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -28,6 +29,9 @@ func (l *Leader) maySwap(view *cluster.View, in *cluster.Instance) bool {
 
 // awaitsReplica reports whether a live migration has to wait for its replica. It promotes the copy that has gone ahead.
 func (l *Leader) awaitsReplica(ctx context.Context, view *cluster.View, in *cluster.Instance) bool {
+	if in.Op.Kind == cluster.OpLive && isBeingCompared(view, in, func(id cluster.NodeID) bool { return l.away(view, id) }) {
+		return true
+	}
 	if !l.maySwap(view, in) {
 		return in.Op.Kind == cluster.OpLive && in.Wanted == cluster.WantOn && l.catchesUp(view, in)
 	}
@@ -42,6 +46,13 @@ func (l *Leader) awaitsReplica(ctx context.Context, view *cluster.View, in *clus
 		})
 	}
 	return true
+}
+
+// isBeingCompared reports whether a present or former third copy of an instance waits for a scrub that can run.
+func isBeingCompared(view *cluster.View, in *cluster.Instance, away func(cluster.NodeID) bool) bool {
+	copies := view.ScrubCopies(in)
+	return view.AwaitsComparison(in) && copies != nil && in.Scrub().Error == "" &&
+		!slices.ContainsFunc(copies, func(c cluster.ScrubCopy) bool { return away(c.Node) })
 }
 
 // followingReplica returns the instance with the destination to which its replica has gone ahead, if it has.
@@ -103,6 +114,8 @@ func (c *Chooser) Recovers(in *cluster.Instance) (pending bool, why string) {
 			why = ""
 		}
 		return pending, why
+	case isBeingCompared(view, in, away):
+		pending = true
 	case away(r.Node) || !view.MayPlaceThird(in):
 	case third != nil:
 		pending = !away(third.Node) && (in.CurrentThird() == nil || third.Third.Replaces)

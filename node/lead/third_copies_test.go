@@ -29,10 +29,18 @@ func (b *book) awaitSuccessor(id cluster.InstanceID) *cluster.Replica {
 	return in.Replica
 }
 
+// thirdIs reports the state of a third copy, and the clean scrub that follows a current one.
 func (b *book) thirdIs(in *cluster.Instance, s cluster.ReplicaState) {
 	report := &cluster.ReportThird{Node: in.Replica.Node, ID: in.ID, Replica: in.Replica.Epoch, Third: in.Third.Epoch, Round: in.Third.Round, State: s}
 	if res := b.apply(report); res.Err != nil {
 		b.t.Error(res.Err)
+	}
+	b.compareCopies(in.ID)
+}
+
+func (b *book) compareCopies(id cluster.InstanceID) {
+	if in := b.instance(id); b.View().AwaitsComparison(in) {
+		b.apply(&cluster.ReportScrub{ID: in.ID, Done: true, Progress: cluster.ScrubProgress{Copies: b.View().ScrubCopies(in), Unbroken: true}})
 	}
 }
 

@@ -59,7 +59,7 @@ func (b *book) settleCopies() (built int) {
 	for range 12 {
 		b.leadMoves(20*time.Second, Lifecycle{}, nil)
 		for in := range b.View().InstancesWithReplica() {
-			if in.Replica.State == cluster.ReplicaBuilding {
+			if b.compareCopies(in.ID); in.Replica.State == cluster.ReplicaBuilding {
 				b.replicaIs(in.ID, cluster.ReplicaCurrent)
 				built++
 			} else if c := in.UsableThird(); c != nil && c.State == cluster.ReplicaBuilding {

@@ -68,11 +68,14 @@ func (c *chain) replicaIs(s cluster.ReplicaState) {
 	c.must(&cluster.ReportReplica{Node: here, ID: vm, Epoch: in.Epoch, Replica: in.Replica.Epoch, Round: in.Replica.Round, State: s})
 }
 
-// placeThird is what the leader does, and what the third copy's node does with its tombstone.
+// placeThird is what the leader does after a clean scrub, and what the third copy's node does with its tombstone.
 func (c *chain) placeThird() {
 	in := c.instance()
 	if in.UsableThird() != nil {
 		return
+	}
+	if c.Local().AwaitsComparison(in) {
+		c.must(&cluster.ReportScrub{ID: vm, Done: true, Progress: cluster.ScrubProgress{Copies: c.Local().ScrubCopies(in), Unbroken: true}})
 	}
 	op := &cluster.PlaceThird{ID: vm, Replica: in.Replica.Epoch, Node: further}
 	if in.Third != nil {

@@ -90,7 +90,7 @@ func (l *Guest) AwaitReplica(not string) (on *cloud.Node) {
 	return l.Node(r.Node)
 }
 
-// AwaitThird waits until the guest has a current replica and a current third copy, and returns their nodes.
+// AwaitThird waits until the guest has a current replica and a compared third copy, and returns their nodes.
 func (l *Guest) AwaitThird() (replica, third *cloud.Node) {
 	l.T.Helper()
 	var out struct{ Replica, Third Replica }
@@ -99,6 +99,13 @@ func (l *Guest) AwaitThird() (replica, third *cloud.Node) {
 		err := l.Get(l.Ctx, l.Via, "/cluster/v1/instances/"+l.ID+"/replica", &out)
 		if err == nil && out.Third.State != "current" {
 			err = fmt.Errorf("its copies are %+v", out)
+		}
+		var scrub struct{ State string }
+		if err == nil {
+			err = l.Get(l.Ctx, l.Via, "/cluster/v1/instances/"+l.ID+"/scrub", &scrub)
+		}
+		if err == nil && scrub.State != "idle" {
+			err = fmt.Errorf("the comparison of its copies is %s", scrub.State)
 		}
 		return err
 	})

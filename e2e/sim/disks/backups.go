@@ -156,6 +156,8 @@ func (w *world) checkBackup(b *cluster.Backup, must map[string]owedDisk) (map[st
 			problem = fmt.Sprint("cannot be read: ", err)
 		case !read.whole():
 			problem = fmt.Sprintf("holds the records %v, which the disk never held together", serials(read))
+		case w.savesFlip(b, name, owed.disk):
+			problem = "has a flipped byte, although a scrub had found that the copies differ"
 		case !read.newest().follows(owed.flushed):
 			problem = fmt.Sprintf("ends with record %d, and lacks the flushed record %d", read.newest().number(), owed.flushed.serial)
 		}

@@ -146,6 +146,7 @@ func (w *world) lost() *violation {
 func (w *world) checkDevices() {
 	w.noteDisputes()
 	w.checkReplicas()
+	w.report(w.spreadFlip())
 	if w.lost() != nil {
 		time.Sleep(time.Microsecond)
 		w.report(w.lost())
@@ -162,7 +163,11 @@ func (w *world) noteDisputes() {
 		}
 		files := w.model.scan(w.devices())
 		for _, d := range w.model.disksOf(view, in) {
-			w.model.update(func() { d.disputed = d.disputed || !d.discarded && hasIntactCopy(files, d) })
+			w.model.update(func() {
+				if !d.disputed && !d.discarded && hasIntactCopy(files, d) {
+					d.disputed, d.disputedAt = true, time.Now()
+				}
+			})
 		}
 	}
 }
@@ -256,7 +261,7 @@ func (w *world) flipByte(h *host, name string) (flipped bool) {
 		if err != nil || !f.isCopyOf(d) {
 			continue
 		}
-		w.model.update(func() { f.has[0].flipped = true; w.model.excuse(d, excuseFlipped) })
+		w.model.update(func() { f.has[0].flipped, d.thirdFlip = true, nil; w.model.excuse(d, excuseFlipped) })
 		device, err := os.OpenFile(f.path, os.O_WRONLY, 0)
 		w.must(err)
 		_, err = device.WriteAt([]byte{byte(h.number)}, f.offsets[0]+recordBytes/2)

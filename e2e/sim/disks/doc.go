@@ -29,6 +29,8 @@
 //     was flushed before the snapshot or the backup, and nothing later (expectations.go).
 //   - A replica that is called current has every flushed write (replicas.go). An available backup has every
 //     write that was flushed before its request, and stays until somebody deletes it (backups.go).
+//   - A byte that has flipped in a third copy never reaches the former replica, and none reaches a backup once
+//     a scrub has reported it (flips.go).
 //   - After the loss of a host, a disk has at least its newest backup since it was last replaced, and no write
 //     that it had gone back on (lost_host.go).
 //   - A guest that runs from a backup reads from it (overlays.go), and what it flushes counts like any other write.

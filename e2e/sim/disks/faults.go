@@ -47,6 +47,8 @@ func faults() []*action {
 		{line: "fault damage-newest-chunk", when: hasBackups, do: damageChunk},
 		{line: "fault rewind-target", when: hasBackups, do: rewindTarget},
 		{line: "fault flip-byte {host} {disk}", do: func(s *step) bool { return !s.host().gone && s.w.flipByte(s.host(), s.args["disk"]) }},
+		{line: "fault flip-copy {role} of {server}", states: atRest, when: hasReplica, weight: 2, do: flipCopy},
+		{line: "fault restart-replica-host {server}", states: atRest, when: hasReplica, do: restartReplicaHost},
 		{line: "fault kill-second-site during backup {new} of {server}", when: hasStandby, do: interruptUpdate((*host).killDaemon, false)},
 		{line: "fault power-cut-second-site during backup {new} of {server}", when: hasStandby, do: interruptUpdate((*host).cutPower, false)},
 		{line: "fault lose-staged-update during backup {new} of {server}", when: hasStandby, do: interruptUpdate((*host).cutPower, true)},

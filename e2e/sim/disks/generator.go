@@ -228,6 +228,9 @@ func (g *generator) take(line string) {
 	if flipped, ok := strings.CutPrefix(line, "fault flip-byte "); ok && g.random.IntN(3) > 0 { // Only a scrub can notice it.
 		g.scrub(strings.Fields(flipped)[1])
 	}
+	if strings.HasPrefix(line, "fault flip-copy ") {
+		g.afterFlip(strings.Fields(line)[4])
+	}
 }
 
 // scrub scrubs the server that has a disk.

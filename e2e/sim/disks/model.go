@@ -27,6 +27,9 @@ type disk struct {
 	replaced  int  // counts the commands that have replaced its content
 	reads     int
 
+	disputedAt time.Time
+	thirdFlip  *thirdFlip
+
 	claim     *claim // what the status has promised before the loss of a host, until a guest has read that
 	claimedAt time.Time
 

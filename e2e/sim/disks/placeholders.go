@@ -72,6 +72,8 @@ func (c *choice) values(name string) []string {
 	switch name {
 	case "server":
 		return []string{c.server.Spec.Name}
+	case "role":
+		return copyRoles[:len(nodesOf(c.server))]
 	case "disk":
 		return []string{pick(c.random, c.w.model.disksOf(c.view, c.server)).name}
 	case "copy", "kept":

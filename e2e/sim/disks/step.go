@@ -172,6 +172,7 @@ func (w *world) afterStep() {
 			h.gone = true
 		}
 	}
+	w.noteDisputes()
 	w.checkBackups(false)
 	w.countCollected()
 	if time.Since(w.scanned) >= scanEvery {

@@ -40,8 +40,8 @@ func (s *Scrubber) HashCopy(ctx context.Context, r peer.HashRequest) (peer.Hashe
 	h, err := s.open(ctx, view, r)
 	if err == nil {
 		defer h.disk.Close()
-		if len(r.Blocks) == 0 {
-			err = h.hashFrom(ctx, r.Offset, view.Settings().Scrubs.BytesPerSecond(), s.pace)
+		if in, _ := view.Instance(r.Instance); len(r.Blocks) == 0 {
+			err = h.hashFrom(ctx, r.Offset, view.ScrubSpeed(in), s.pace)
 		}
 	}
 	for i := 0; i < len(r.Blocks) && err == nil; i++ {

@@ -78,8 +78,8 @@ func (s *Scrubber) Run(ctx context.Context) {
 	}
 }
 
-// next returns the most urgent instance that is due, or nil. Requests come first, then scrubs that are
-// under way, and then the instance that has waited longest.
+// next returns the most urgent instance that is due, or nil. Third copies come first, then requests,
+// then scrubs that are under way, and then the instance that has waited longest.
 func (s *Scrubber) next(view *cluster.View) *cluster.Instance {
 	maps.DeleteFunc(s.retries, func(id cluster.InstanceID, r retry) bool {
 		in, ok := view.Instance(id)
@@ -95,6 +95,9 @@ func (s *Scrubber) next(view *cluster.View) *cluster.Instance {
 		return nil
 	}
 	rank := func(in *cluster.Instance) (n int) {
+		if !view.AwaitsComparison(in) {
+			n += 4
+		}
 		if !in.Scrub().Requested {
 			n += 2
 		}
@@ -115,8 +118,10 @@ func (s *Scrubber) advance(ctx context.Context, view *cluster.View, in *cluster.
 	detached := slices.ContainsFunc(c.Findings, func(f cluster.ScrubFinding) bool {
 		return !slices.ContainsFunc(disksOf(in), func(d disk) bool { return d.id == f.Disk })
 	})
-	if detached || len(c.Findings) > 0 && !cluster.SameFiles(c.Copies, copies) { // They are about other files.
-		c.ScrubProgress = cluster.ScrubProgress{}
+	same := cluster.SameFiles(c.Copies, copies)
+	c.Unbroken = c.Unbroken && same
+	if c.Disk == "" || detached || len(c.Findings) > 0 && !same || !c.Unbroken && view.AwaitsComparison(in) {
+		c.ScrubProgress = cluster.ScrubProgress{Unbroken: view.AllKnow(cluster.CommandSet19)}
 	}
 	c.Copies = copies
 	report, steps := &cluster.ReportScrub{ID: in.ID}, 0

@@ -188,13 +188,16 @@ func TestScrub_RepairsOnlyWhatTheVoteDecides(t *testing.T) {
 		"both bad":         {2, faults{1: {0: bad}, 0: {far: bad}}, cluster.ScrubDiffers, "the copy on n1 is unreadable at offset 0 of disk root, and the copy on n0 is unreadable" + atFar, "n1"},
 		"outvoted replica": {3, faults{1: {far: 2}}, cluster.ScrubRepaired, "the copy on n1 is outvoted" + atFar, "n2"},
 		"outvoted third":   {3, faults{2: {far: 2}}, cluster.ScrubRepaired, "the copy on n2 is outvoted" + atFar, "n1"},
-		"outvoted primary": {3, faults{0: {far: 2}}, cluster.ScrubDiffers, "the copy on n0 is outvoted" + atFar, "n1"},
+		"outvoted primary": {3, faults{0: {far: 2}}, cluster.ScrubDiffers, "the server's own copy differs from the replica and from the third copy, which is made from the replica," + atFar, "n1"},
 		"three differ":     {3, faults{0: {far: 2}, 1: {far: 3}}, cluster.ScrubDiffers, "the copies differ" + atFar, "n1"},
 		"only the third":   {3, faults{1: {0: 2}, 0: {far: bad}}, cluster.ScrubDamaged, "the copy on n1 is outvoted at offset 0 of disk root, and the copy on n0 is unreadable" + atFar, "n2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newTestCluster(t, tc.copies)
+				if s := c.run(2 * time.Minute); tc.copies == 3 && (s.Last.Result != cluster.ScrubClean || !s.Last.Unbroken) {
+					t.Fatalf("the new third copy was not compared: %+v", s)
+				}
 				for i, blocks := range tc.faults {
 					maps.Copy(c.hosts[i].blocks, blocks)
 				}

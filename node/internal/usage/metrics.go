@@ -1,6 +1,8 @@
 package usage
 
 import (
+	"slices"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -105,7 +107,7 @@ func (r *Recorder) InstanceMetrics(visible func(*cluster.Instance) bool) prometh
 			e.gauge(vcpusDesc, int64(in.Spec.Flavor.VCPUs))
 			e.gauge(memSizeDesc, int64(in.Spec.Flavor.MemoryMiB)<<20)
 			missing := int64(0)
-			if view.AsksReplica(in) && in.CurrentReplica() == nil {
+			if view.AsksReplica(in) && !slices.ContainsFunc(view.Copies(in), isGoodReplica) {
 				missing = 1
 			}
 			e.gauge(replicaDesc, missing)
@@ -132,4 +134,8 @@ func (r *Recorder) guestTotals(id cluster.InstanceID) (t totals, current bool) {
 		t = m.totals()
 	}
 	return t, r.now().Sub(r.guestsAt) <= maxAge
+}
+
+func isGoodReplica(c cluster.DiskCopy) bool {
+	return c.Role == cluster.CopyReplica && c.Condition == cluster.CopyGood
 }
