@@ -163,7 +163,8 @@ func (c *backupCall) reclaim() (any, error) {
 		return c.view.AwaitsActivation(in) && (len(r.Servers) == 0 || slices.Contains(r.Servers, in.ID))
 	})
 	h, ok := c.view.Handover(r.Project)
-	if ok && (waiting || len(r.Servers) == 0 && (h.State.InProgress() || h.Offered && len(h.Servers) == 0)) {
+	named := len(r.Servers) == 0 || ok && slices.ContainsFunc(h.Servers, func(id cluster.InstanceID) bool { return slices.Contains(r.Servers, id) })
+	if ok && (waiting || named && (h.State.InProgress() || h.Offered && len(h.Servers) == 0)) {
 		if err := c.withdraw(h, asked.Force); err != nil {
 			return nil, err
 		}

@@ -401,6 +401,11 @@ func (e *exchanges) exchangeHandover() {
 	asked := cluster.HandoverRequest{Code: "code", Project: web.Project, Servers: []cluster.InstanceID{webID}, Target: target.ID}
 	asked.By = cluster.By{User: web.User, Request: "req-1"}
 	e.Must(&cluster.BeginHandover{Request: asked})
+	e.do("POST /projects/demo/reclaim", `{"hand_over":{"servers":["`+webID+`"]}}`)
+	if h, _ := e.Local().Handover(web.Project); h.State != cluster.HandoverWithdrawn {
+		e.t.Errorf("a reclaim before the server has stopped leaves the handover %s", h.State)
+	}
+	e.Must(&cluster.BeginHandover{Request: asked})
 	e.Must(&cluster.AdvanceHandover{Project: web.Project, Code: "code", Announced: cluster.HandoverChecking})
 	e.Must(&cluster.AdvanceHandover{Project: web.Project, Code: "code"})
 	e.do("POST /projects/demo/hand-over", `{"hand_over":{"servers":["`+webID+`"]}}`)
