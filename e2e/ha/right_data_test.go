@@ -100,23 +100,27 @@ func TestRightData_TheLastBackupOfALostVolumeStays(t *testing.T) {
 	d := &damaged{Guest: s.BootGuest("db", s.Nodes[0]), home: s.Nodes[0]}
 	s.Kilonova(d.Via, "backup", "target", "add", "disk", "--dir", t.TempDir())
 	s.Kilonova(d.Via, "backup", "schedule", "create", "often", "--server", d.ID, "--keep-last", "2")
-	d.volume = s.MakeVolume("data", nil)
+	p := &pooled{d.Guest, t.TempDir()}
+	p.run(d.home, "mkfs.xfs", "-q", "-d", "file,size=8g,name="+filepath.Join(p.images, d.home.Name()))
+	p.mount(d.home)
+	s.Kilonova(d.Via, "pool", "add", "fast", "--dir", poolPath(d.home), "--node", d.home.Name())
+	d.volume = s.MakeVolume("data", harness.Object{"volume_type": "fast"})
 	d.Attach(d.volume)
 	writeMarker(d.Guest, d.devices()[1], "saved")
 	s.Kilonova(d.Via, "backup", "schedule", "run", "often")
 	last := availableBackups(d.Guest)[0].ID
 
 	stopGuest(d.Guest)
-	s.Must(os.Remove(d.volumeFile(d.home)))
-	_, _ = d.Via.Kilonova(s.Ctx, "server", "start", d.ID, "--wait") // It fails, and finds the loss.
+	p.run(d.home, "find", poolPath(d.home), "-name", "disk", "-delete")
 	s.Eventually("the volume names its backup", harness.ActLimit, func() error {
 		if out, err := d.Via.Kilonova(s.Ctx, "volume", "show", "data"); err != nil || !strings.Contains(out, last) {
 			return fmt.Errorf("it shows %s (%v)", out, err)
 		}
 		return nil
 	})
-	s.Kilonova(d.Via, "volume", "detach", "data", d.ID, "--wait")
-	s.Kilonova(d.Via, "server", "reboot", d.ID, "--hard", "--wait")
+	s.Kilonova(d.Via, "volume", "detach", "data", d.ID)
+	s.AwaitVolume(d.volume, "error")
+	s.Kilonova(d.Via, "server", "start", d.ID, "--wait")
 	for range 4 {
 		s.Kilonova(d.Via, "backup", "schedule", "run", "often")
 	}
@@ -126,8 +130,8 @@ func TestRightData_TheLastBackupOfALostVolumeStays(t *testing.T) {
 		}
 		return nil
 	})
-	if out := s.Kilonova(d.Via, "volume", "recover", "data"); !strings.Contains(out, last) {
-		t.Errorf("volume recover says %s", out)
+	if out, err := d.Via.KilonovaOutside(s.Ctx, "volume", "recover", "data").CombinedOutput(); err != nil || !strings.Contains(string(out), last) {
+		t.Errorf("volume recover says %s (%v)", out, err)
 	}
 	s.Kilonova(d.Via, "backup", "restore", last, "--name", "restored")
 	var server struct{ ID string }
