@@ -17,6 +17,10 @@ const (
 	KindNoticeHandover  Kind = 996
 )
 
+// handoverPause is how long a handover that has stopped servers in vain is not repeated, so that a client which
+// repeats its request to see the progress learns of the failure.
+const handoverPause = 15 * time.Second
+
 // HandoverState says how far a handover has come.
 type HandoverState string
 
@@ -58,6 +62,7 @@ type Handover struct {
 	Asked   HandoverRequest `json:"asked"`
 	State   HandoverState   `json:"state"`
 	Fault   string          `json:"fault,omitempty"`
+	Failed  Time            `json:"failed,omitempty"` // when it failed with servers stopped
 	Servers []InstanceID    `json:"servers,omitempty"`
 	Stopped []InstanceID    `json:"stopped,omitempty"` // those that a failure starts again, or has yet to
 	Backups []BackupID      `json:"backups,omitempty"` // the last ones
@@ -131,7 +136,14 @@ func (s backupState) beginHandover(o *BeginHandover) ([]string, *Error) {
 	switch h.Offered = old.Offered && hasOldTarget; {
 	case !hasTarget:
 		return nil, missingBackupTarget(r.Target)
+	case old.State == HandoverFailed && (len(old.Stopped) > 0 || s.t.meta.Time < old.Failed.Add(handoverPause)):
+		return nil, Errorf(Conflict, "The last handover has just failed, and its servers are being started again. %s", old.Fault)
 	case s.t.covers(old, h):
+		if old.State != HandoverTaken {
+			kept := *old
+			kept.Asked.Reverse, kept.Asked.MaxAge = r.Reverse, r.MaxAge
+			s.putHandover(&kept)
+		}
 		return []string{string(r.Project)}, nil
 	case old.State.InProgress(), h.Offered && old.State != HandoverTaken && old.Asked.Target != r.Target:
 		return nil, Errorf(Conflict, "The project has another handover. Finish that, or end it with `kilonova standby reclaim`.")
@@ -147,7 +159,9 @@ func (s backupState) beginHandover(o *BeginHandover) ([]string, *Error) {
 	}
 	var refusal *Error
 	_ = s.atomically(func() *Error { // The refusal undoes the trial.
-		_, refusal = s.handOverServers(&HandOverServers{Servers: h.Servers, By: r.By})
+		if _, refusal = s.handOverServers(&HandOverServers{Servers: h.Servers, By: r.By}); refusal == nil {
+			_, refusal = s.runHandoverSchedule(&r)
+		}
 		return Errorf(Stale, "This was a trial.")
 	})
 	if refusal != nil {
@@ -171,6 +185,33 @@ func (t *tables) looseVolumes(p ProjectID) []*Volume {
 	return slices.DeleteFunc(collect(resolved(&t.volumesIn, &t.volumes, string(p)+sep)), func(v *Volume) bool {
 		return !t.schedules(all, ScheduledBackup{Kind: BackupOfVolume, Source: string(v.ID)}) || t.isRetired(v) || t.isTaken(string(v.ID))
 	})
+}
+
+// wasHandedOver reports whether the last backups of a project's handover include one of a volume alone.
+func (t *tables) wasHandedOver(v *Volume) bool {
+	h, _ := lookup(&t.handovers, v.Project)
+	for b := range t.findBackups(BackupQuery{Source: string(v.ID)}) {
+		if slices.Contains(h.Backups, b.ID) {
+			return h.State.Saved()
+		}
+	}
+	return false
+}
+
+// reclaimLooseVolumes outranks the other site's copies of the volumes that no server has, once the last server
+// of their project is back.
+func (s backupState) reclaimLooseVolumes(p ProjectID) {
+	if len(s.t.siteOf(p).KeptOff) > 0 {
+		return
+	}
+	for _, old := range collect(resolved(&s.t.volumesIn, &s.t.volumes, string(p)+sep)) {
+		if _, member := s.t.standbyMembers.Get(string(old.ID)); len(old.Attachments) == 0 && !member && !old.File.Remove {
+			v := old.Clone()
+			v.Takeovers = max(s.t.highestTakeovers(string(v.ID)), v.Takeovers+1) + 1 // Its backup may be still to come.
+			v.Timeline = s.t.continueFrom(v, s.t.presentData(v))
+			s.volume().saveVolume(v)
+		}
+	}
 }
 
 // HandoverDue reports whether an AdvanceHandover without a report would change something.
@@ -215,7 +256,11 @@ func (s backupState) advanceHandover(o *AdvanceHandover) ([]string, *Error) {
 	}
 	if err != nil {
 		h.State, h.Fault = HandoverFailed, eventText(err.Message, maxBackupFault)
-		s.announceHandover(&h, true, "The handover has failed, so the servers run here. "+h.Fault)
+		s.announceHandover(&h, true, "The handover has failed, so the servers that it has stopped start again. "+h.Fault)
+		if len(h.Stopped) > 0 { // An operator who has seen them off may have activated them at the other site.
+			h.Failed = s.t.meta.Time
+			s.beginTakeoverWait()
+		}
 	}
 	if h.State == old.State && h.Announced == old.Announced && len(h.Stopped) == len(old.Stopped) {
 		return nil, Errorf(Stale, "No step of the handover is due.")
@@ -243,8 +288,7 @@ func (s backupState) stopForHandover(h *Handover) *Error {
 	return err
 }
 
-// requestLastBackups backs the servers up once all are off. The backups belong to a disabled schedule, so that
-// they do not count against the quota, and replace those of earlier handovers.
+// requestLastBackups backs the servers up once all are off.
 func (s backupState) requestLastBackups(h *Handover) *Error {
 	var requests []*CreateBackup
 	off := true
@@ -269,27 +313,13 @@ func (s backupState) requestLastBackups(h *Handover) *Error {
 			requests = append(requests, &CreateBackup{ID: s.t.derivedBackupID(string(v.ID), "handover"), Volume: v.ID})
 		}
 	}
-	schedule := BackupSchedule{
-		ID: derivedUUID(r.Code, "schedule"), Name: "switch-" + string(r.Project), Project: r.Project, User: r.By.User,
-		Of: ScheduledSources{Project: true}, Calendar: "0 0 * * *", Keep: BackupRetention{Last: 1}, Disabled: true, Managed: true,
-	}
-	for old := range s.t.backupSchedulesOf(r.Project) {
-		if old.Name == schedule.Name {
-			schedule.ID, schedule.Revision = old.ID, old.Revision
-		}
-	}
-	schedule.Target = r.Target
-	_, err := s.saveBackupSchedule(&PutBackupSchedule{Schedule: schedule})
+	schedule, err := s.runHandoverSchedule(r)
 	if err != nil {
 		return err
 	}
-	saved, _ := s.t.backupSchedules.Get(schedule.ID)
-	schedule = *saved
-	schedule.Run = ScheduledRun{Number: saved.Run.Number + 1, Began: s.t.meta.Time}
-	s.putBackupSchedule(&schedule)
 	var ids []BackupID
 	for _, o := range requests {
-		o.Name, o.User, o.Target, o.Schedule, o.Force = "handover", r.By.User, r.Target, schedule.ID, true
+		o.Name, o.User, o.Target, o.Schedule, o.Force = "handover", r.By.User, r.Target, schedule, true
 		if _, err := s.beginBackup(o, false); err != nil {
 			return err
 		}
@@ -297,6 +327,28 @@ func (s backupState) requestLastBackups(h *Handover) *Error {
 	}
 	h.State, h.Backups = HandoverSaving, ids
 	return nil
+}
+
+// runHandoverSchedule returns the disabled schedule to which the last backups belong, so that they do not count
+// against the quota, and replace those of earlier handovers.
+func (s backupState) runHandoverSchedule(r *HandoverRequest) (id string, _ *Error) {
+	schedule := BackupSchedule{
+		ID: derivedUUID(r.Code, "schedule"), Name: "switch-" + string(r.Project), Project: r.Project, User: r.By.User, Target: r.Target,
+		Of: ScheduledSources{Project: true}, Calendar: "0 0 * * *", Keep: BackupRetention{Last: 1}, Disabled: true, Managed: true,
+	}
+	for old := range s.t.backupSchedulesOf(r.Project) {
+		if old.Name == schedule.Name {
+			schedule.ID, schedule.Revision = old.ID, old.Revision
+		}
+	}
+	if _, err := s.saveBackupSchedule(&PutBackupSchedule{Schedule: schedule}); err != nil {
+		return "", err
+	}
+	saved, _ := s.t.backupSchedules.Get(schedule.ID)
+	schedule = *saved
+	schedule.Run = ScheduledRun{Number: saved.Run.Number + 1, Began: s.t.meta.Time}
+	s.putBackupSchedule(&schedule)
+	return schedule.ID, nil
 }
 
 func (s backupState) awaitLastBackups(h *Handover) *Error {

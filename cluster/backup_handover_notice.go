@@ -13,11 +13,12 @@ type HandoverNotice struct {
 	Code    string        `json:"code,omitempty"`
 	State   HandoverState `json:"state,omitempty"`
 	Backups []BackupID    `json:"backups,omitempty"` // the last ones, if the state is a saved one
+	Servers []InstanceID  `json:"servers,omitempty"` // empty: the whole project
 }
 
 // Notice returns what the other site is told of a handover.
 func (h *Handover) Notice() HandoverNotice {
-	n := HandoverNotice{Project: h.Asked.Project, Code: h.Asked.Code, State: h.State}
+	n := HandoverNotice{Project: h.Asked.Project, Code: h.Asked.Code, State: h.State, Servers: h.Asked.Servers}
 	if h.State.Saved() {
 		n.Backups = h.Backups
 	}
@@ -40,7 +41,10 @@ func (s backupState) noticeHandover(o *NoticeHandover) ([]string, *Error) {
 	sb, err := s.t.standbyToChange(o.ID)
 	n := &o.Notice
 	err = firstOf(s.t.checkUpgraded(CommandSet19, "Handovers"), err, checkOptionalID("Handover", n.Code), checkOptionalID("State", n.State),
-		checkOptionalID("Project", n.Project), checkAmount("The number of last backups", int64(len(n.Backups)), 0, maxLastBackups))
+		checkOptionalID("Project", n.Project), checkAmount("The number of last backups", int64(max(len(n.Backups), len(n.Servers))), 0, maxLastBackups))
+	for _, id := range n.Servers {
+		err = firstOf(err, checkID("Instance", id))
+	}
 	for _, id := range n.Backups {
 		err = firstOf(err, checkID("Backup", id))
 	}
@@ -56,8 +60,18 @@ func (s backupState) noticeHandover(o *NoticeHandover) ([]string, *Error) {
 		a := *sb.Activation
 		a.Saved, sb.Activation = o.Saved, &a
 	}
+	sb.limitToHandover()
 	s.putStandby(sb)
 	return []string{sb.ID}, nil
+}
+
+// limitToHandover lets an activation that names only a handover take only that one's servers. The standby then
+// keeps following the others.
+func (sb *Standby) limitToHandover() {
+	if sb.Activating() && len(sb.Activation.Servers) == 0 && sb.Activation.Handover != "" && sb.Activation.Handover == sb.Handover.Code {
+		a := *sb.Activation
+		a.Servers, sb.Activation = sb.Handover.Servers, &a
+	}
 }
 
 // LastBackups returns the backups of the handover that a standby's activation names. The error is Stale while

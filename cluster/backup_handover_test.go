@@ -1,6 +1,9 @@
 package cluster
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 func (w *testCluster) handover() *Handover {
 	h, _ := w.s.View().Handover(home)
@@ -54,6 +57,7 @@ func TestHandover_ReversesOnlyOnceTheOtherSiteRunsTheProject(t *testing.T) {
 		t.Error("a repeated request has replaced the handover")
 	}
 	for _, op := range []Op{
+		&ReimageVolume{ID: "v"},
 		create("new", first), someVolume("new"), w.restoreAsNew(), &TransferInstance{Project: home}, &PutStandby{Project: home, Overwrite: true},
 	} {
 		if CodeOf(w.s.View().CheckSite(op)) != Conflict {
@@ -87,6 +91,60 @@ func TestHandover_ThatFailsStartsTheServersAgain(t *testing.T) {
 	w.wantSite(RunsHere)
 	if err := w.s.View().CheckSite(create("new", first)); err != nil || w.instance("a").Wanted != WantOn {
 		t.Errorf("the server is wanted %s, and a new one meets %v", w.instance("a").Wanted, err)
+	}
+}
+
+// An operator may have activated the servers that a cut-off site has stopped. A client that repeats its request
+// learns of the failure, and does not stop them again.
+func TestHandover_ThatFailsReadsTheOtherSiteFirstAndIsNotRepeated(t *testing.T) {
+	w := savingHandover(t)
+	theirs := someBackupTarget("theirs")
+	theirs.Target.ReadOnly = true
+	w.do(theirs)
+	last := w.handover().Backups[0]
+	w.do(&ReportBackup{ID: last, Manifest: w.startBackup(last).Manifest, Error: "the target is full"})
+	w.handOverUntil(HandoverFailed)
+	if !w.s.View().AwaitsTakeoverCheck(w.instance("a")) {
+		t.Error("the server starts before the other site's target is read")
+	}
+	w.says("a", PowerRunning)
+	w.refuse(beginHandover("again"), Conflict, "the target is full")
+	w.now = w.now.Add(handoverPause)
+	w.do(beginHandover("again"))
+}
+
+// The other site was activated by mistake, and has saved a volume that no server has. After a reclaim, the next
+// handover saves that volume too, and only then may the standby overwrite it.
+func TestHandover_AfterAReclaimSavesTheLooseVolumes(t *testing.T) {
+	w := backedUpServer(t)
+	w.free("loose")
+	theirs := *w.takeBackup(&CreateBackup{ID: "ours", Volume: "loose"})
+	theirs.ID, theirs.Stored.Manifest = "of-loose", "of-loose"
+	theirs.Saved = &BackupContents{Cluster: "other", Volumes: []SavedVolume{{ID: "loose", SizeGiB: 1, Takeovers: 1}}}
+	w.do(&ImportBackup{Target: "t", Backup: theirs})
+	w.activatedElsewhere("of-a", "b")
+	w.says("a", PowerShutdown)
+	w.do(&HandOverServers{Servers: []InstanceID{"a"}, Reclaim: true, By: By{User: "u", Request: "req-2"}})
+	w.says("a", PowerRunning)
+	w.do(beginHandover("code"))
+	w.handOverUntil(HandoverStopping)
+	w.says("a", PowerShutdown)
+	w.handOverUntil(HandoverSaving)
+	if !slices.ContainsFunc(w.handover().Backups, func(id BackupID) bool { return w.backup(id).Source.ID == "loose" }) {
+		t.Error("the handover leaves the volume out")
+	}
+	if ids, _ := w.s.t.consentOf(&PutStandby{Project: home, Overwrite: true, HandedOver: true}); len(ids) > 0 {
+		t.Errorf("%v may be overwritten before they are saved", ids)
+	}
+}
+
+// A code alone activates only the servers of its handover, so the standby keeps following the others.
+func TestHandover_OfSomeServersLimitsItsActivation(t *testing.T) {
+	w := standbyTown(t)
+	w.do(&ActivateStandby{ID: "sb", Activation: StandbyActivation{Handover: "code"}})
+	w.do(&NoticeHandover{ID: "sb", Notice: HandoverNotice{Project: home, Code: "code", State: HandoverSaving, Servers: []InstanceID{"far"}}})
+	if sb, _ := w.s.View().Standby("sb"); !slices.Equal(sb.Activation.Servers, []InstanceID{"far"}) {
+		t.Errorf("the activation takes %v", sb.Activation.Servers)
 	}
 }
 

@@ -15,19 +15,28 @@ import (
 
 // savedPoint is the place of some saved data in the history of its disk.
 type savedPoint struct {
-	takeovers uint64
-	cluster   string
-	point     TimelinePoint
-	local     Time // its moment by this cluster's clock
+	takeovers   uint64
+	cluster     string
+	timeline    Timeline
+	data, local Time // its moment by the clocks of that cluster and of this one
 }
 
-// compare is positive if p is the later one. Only two clusters of which neither has taken over from the
-// other are left to the clock.
+// compare is positive if p is the later one. The clock decides only between two clusters of which neither has
+// taken over from the other, or has continued from its data.
 func (p savedPoint) compare(q savedPoint) int {
-	if p.cluster == q.cluster {
-		return p.point.compare(q.point)
+	if len(p.timeline) == 0 || len(q.timeline) == 0 {
+		return cmp.Compare(len(p.timeline), len(q.timeline))
 	}
-	return cmp.Or(cmp.Compare(p.takeovers, q.takeovers), cmp.Compare(p.local, q.local))
+	if p.cluster == q.cluster {
+		return cmp.Or(cmp.Compare(p.data, q.data), cmp.Compare(p.timeline[0].Index, q.timeline[0].Index))
+	}
+	return cmp.Or(cmp.Compare(p.takeovers, q.takeovers), cmp.Compare(p.forksSince(q), q.forksSince(p)), cmp.Compare(p.local, q.local))
+}
+
+// forksSince returns 0 unless q is on an earlier timeline, and p descends from it.
+func (p savedPoint) forksSince(q savedPoint) int {
+	_, forks := p.timeline.descentOf(q.timeline)
+	return forks
 }
 
 // savedDisk names a server's own disks or a volume. Another cluster may use one ID for both.
@@ -71,10 +80,7 @@ func (c *BackupContents) disk(d savedDisk, data Time) (Timeline, uint64) {
 
 func (c *BackupContents) pointOf(d savedDisk, data, local Time) savedPoint {
 	timeline, takeovers := c.disk(d, data)
-	if timeline == nil {
-		return savedPoint{}
-	}
-	return savedPoint{takeovers, c.Cluster, timeline[0], local}
+	return savedPoint{takeovers, c.Cluster, timeline, data, local}
 }
 
 func (b *Backup) pointOf(d savedDisk) savedPoint {
@@ -156,6 +162,16 @@ func CompareTaken(a, b *Backup) int {
 		return savedPoint{}
 	}
 	return cmp.Or(taken(a).compare(taken(b)), cmp.Compare(a.ID, b.ID))
+}
+
+// ofLastWriter keeps the backups of the cluster whose backup has the latest date. An operator who steps back in time
+// trusts only that date, and no count of takeovers that a manifest claims.
+func ofLastWriter(backups []*Backup) []*Backup {
+	if len(backups) == 0 {
+		return nil
+	}
+	last := slices.MaxFunc(backups, func(a, b *Backup) int { return cmp.Compare(a.DataTime(), b.DataTime()) })
+	return slices.DeleteFunc(backups, func(b *Backup) bool { return b.Saved.Cluster != last.Saved.Cluster })
 }
 
 // HasLaterVolume reports whether the backup has later data of a volume than another one. Both have it.

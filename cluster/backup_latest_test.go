@@ -118,3 +118,32 @@ func TestStandby_ABackupFromTheFutureIsAFault(t *testing.T) {
 		t.Errorf("the standby's health is %+v", h)
 	}
 }
+
+// A manifest claims many takeovers and an early date, so that it would pass any cut-off and outrank all others.
+func TestLatest_AStepBackTrustsNoCountOfTakeovers(t *testing.T) {
+	w := standbyTown(t)
+	forged, saved, server := *w.backup("far-1"), *w.backup("far-1").Saved, *w.backup("far-1").Saved.Server
+	forged.Times.Data, forged.Saved, saved.Server = 1, &saved, &server
+	server.Timeline = Timeline{{ID: "forged", Time: w.now.Add(Day)}}
+	for _, from := range []string{saved.Cluster, "third"} {
+		saved := saved
+		forged.ID, forged.Stored.Manifest, forged.Saved, saved.Cluster, server.Takeovers = BackupID(from), from, &saved, from, 99
+		w.do(&ImportBackup{Target: "t", Backup: forged})
+		sb, _ := w.s.View().Standby("sb")
+		if got := LatestOf(w.s.View().StandbyBackups(sb, w.now)).Server("far"); got.ID != "far-1" {
+			t.Errorf("a step back takes the backup %s", got.ID)
+		}
+	}
+}
+
+// A cluster whose clock was ahead is restored, and so is its server. The new cluster's backup is the latest.
+func TestLatest_DescentBeatsTheClockOfAnotherCluster(t *testing.T) {
+	of := func(cluster string, timeline ...TimelinePoint) *Backup {
+		return &Backup{Times: BackupTimes{Data: timeline[0].Time}, Saved: &BackupContents{Cluster: cluster, Server: &SavedServer{ID: "s", Timeline: timeline}}}
+	}
+	ahead := TimelinePoint{ID: "first", Time: 900}
+	old, restored := of("old", ahead), of("new", TimelinePoint{ID: "second", Time: 100}, ahead)
+	if LatestOf([]*Backup{old, restored}).Server("s") != restored || LatestOf([]*Backup{restored, old}).Server("s") != restored {
+		t.Error("the clock has decided")
+	}
+}

@@ -143,6 +143,8 @@ func (t *tables) writtenProject(op Op) ProjectID {
 		return ofVolume(o.Volume)
 	case *RevertVolume:
 		return ofVolume(o.ID)
+	case *ReimageVolume:
+		return ofVolume(o.ID)
 	case *ExtendVolume:
 		return ofVolume(o.ID)
 	}

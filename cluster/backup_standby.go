@@ -226,6 +226,9 @@ func (v *View) StandbyBackups(sb *Standby, before Time) (all []*Backup) {
 			all = append(all, b)
 		}
 	}
+	if before != 0 {
+		return ofLastWriter(all)
+	}
 	return all
 }
 

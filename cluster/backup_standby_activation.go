@@ -106,6 +106,7 @@ func (s backupState) activateStandby(o *ActivateStandby) ([]string, *Error) {
 		Servers: asked.Servers, Mapping: asked.Mapping, By: asked.By, Now: asked.Now, Before: asked.Before, NotBefore: asked.NotBefore,
 		Handover: asked.Handover, Number: s.t.meta.Index, Began: s.t.meta.Time,
 	}
+	sb.limitToHandover()
 	for _, m := range s.t.standbyMembersOf(sb.ID) {
 		if asked.Handover != "" { // The other site's disks will be overwritten with whatever starts here.
 			s.changeMember(m.ID, func(m *StandbyMember) { m.Scrub.Requested = true })
@@ -379,6 +380,9 @@ func (s backupState) reclaim(old *Instance, by By) *Error {
 		_, err = s.instance().setPower(&SetPower{ID: in.ID, Request: by.Request, User: by.User, Project: by.Project, Wanted: WantOn})
 	}
 	if err == nil && in.Takeovers > old.Takeovers {
+		if s.t.allKnow(CommandSet19) {
+			s.reclaimLooseVolumes(in.Project)
+		}
 		_ = s.announceTakeover(in.ID) // Its next scheduled backup says the same.
 	}
 	return err

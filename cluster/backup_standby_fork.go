@@ -48,6 +48,9 @@ func (t *tables) consentOf(o *PutStandby) (ids []string, until Time) {
 	for v := range resolved(&t.volumesIn, &t.volumes, string(o.Project)+sep) {
 		_, member := t.standbyMembers.Get(string(v.ID))
 		named := early || whole || !o.HandedOver && t.highestTakeovers(string(v.ID)) > v.Takeovers
+		if _, recorded := t.handovers.Get(o.Project); recorded && o.HandedOver {
+			named = t.wasHandedOver(v)
+		}
 		if !member && len(v.Attachments) == 0 && named {
 			ids = append(ids, string(v.ID))
 		}

@@ -20,10 +20,10 @@ type HandOver struct {
 	// Target gets the last backups. The default is that of the project's last handover or newest backup.
 	Target string `json:"target,omitempty"`
 
-	// StandbyTarget is the other site's target, from which the servers become a standby once that site has
-	// activated them. The default is that of the project's standby, or else the only read-only one.
+	// With Reverse or StandbyTarget, the servers become a standby once the other site has activated them. That is the
+	// other site's target. Its default is that of the project's standby, or else the only read-only one.
+	Reverse       bool   `json:"reverse,omitempty"`
 	StandbyTarget string `json:"standby_target,omitempty"`
-	NoReverse     bool   `json:"no_reverse,omitempty"`      // they stay off instead
 	MaxAgeSeconds int64  `json:"max_age_seconds,omitempty"` // of that standby, if it is new
 
 	Force bool `json:"force,omitempty"` // reclaims although the handover cannot be withdrawn on its target
@@ -92,7 +92,7 @@ func (c *backupCall) handOver() (any, error) {
 	if err != nil {
 		return nil, err
 	} else if h.State == cluster.HandoverFailed {
-		return nil, cluster.Errorf(cluster.Conflict, "The handover has failed, so the servers run here. %s", h.Fault)
+		return nil, cluster.Errorf(cluster.Conflict, "The handover has failed. %s", h.Fault)
 	}
 	out := describeHandover(c.view, h)
 	if len(r.Servers) > 0 {
@@ -133,13 +133,13 @@ func (c *backupCall) chooseHandoverTargets(asked *HandOver, r *cluster.HandoverR
 	r.Target = target.ID
 	theirs := slices.DeleteFunc(slices.Collect(c.view.BackupTargets()), func(t *cluster.BackupTarget) bool { return !t.ReadOnly })
 	switch sb, hasStandby := c.view.Standby(string(r.Project)); {
-	case asked.NoReverse:
 	case asked.StandbyTarget != "":
 		t, ok := c.view.BackupTarget(asked.StandbyTarget)
 		if !ok {
 			return notFound("Backup target", asked.StandbyTarget)
 		}
 		r.Reverse = t.ID
+	case !asked.Reverse:
 	case hasStandby:
 		r.Reverse = sb.Target
 	case len(theirs) == 1:

@@ -58,6 +58,10 @@ func (s *siteSwitch) run(cmd *cobra.Command, l *clusterClient, args []string) (e
 	if s.req.Networks, err = s.mapping.networks(); err != nil {
 		return err
 	}
+	if _, err := siteResource.list(cmd.Context(), l.get, nil); hasStatus(err, http.StatusNotFound) {
+		return errors.New("this cluster must be upgraded first, because its release cannot take a handover")
+	}
+	s.req.Handover = "pending" // The check then fails if a node here is too old for a handover.
 	if s.standby, err = l.checkActivation(cmd.Context(), args[0], s.req); err != nil {
 		return err
 	}
@@ -142,7 +146,7 @@ func (s *siteSwitch) handOver(forward, backward sharedTarget) error {
 	if _, err := siteResource.list(ctx, s.there.get, nil); hasStatus(err, http.StatusNotFound) {
 		return fmt.Errorf("the cluster of cloud %s must be upgraded first, because its release cannot name its last backups", s.from)
 	}
-	req := clusterapi.HandOver{Servers: s.req.Servers, Target: forward.writer.ID, NoReverse: s.noReverse}
+	req := clusterapi.HandOver{Servers: s.req.Servers, Target: forward.writer.ID}
 	if !s.noReverse {
 		req.StandbyTarget, req.MaxAgeSeconds = backward.reader.ID, s.standby.MaxAgeSeconds
 		if old, err := standbyResource.find(ctx, s.there.get, project); err == nil {

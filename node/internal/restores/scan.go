@@ -273,7 +273,7 @@ func describe(ctx context.Context, view *cluster.View, repo *backups.Repository,
 		b.Saved.DropTimelines()
 	}
 	if b.Times.Lead = 0; view.AllKnow(cluster.CommandSet19) {
-		b.Times.Lead = max(0, max(b.Times.Data, b.Times.Finished).Sub(cluster.At(time.Now())))
+		b.Times.Lead = max(0, b.Times.Data.Sub(cluster.At(time.Now())))
 	}
 	b.Stored.Manifest, b.Stored.Project, b.Stored.Disks = m.ID, cluster.ProjectID(m.Project), nil
 	for _, d := range m.Disks {

@@ -28,7 +28,7 @@ const progress: Record<string, string | undefined> = {
   saving: "The servers are off, and are getting their last backups.",
   complete: "The servers are off here, and their last backups are complete.",
   taken: "The other site has activated the servers.",
-  failed: "The handover has failed, so the servers run here.",
+  failed: "The handover has failed, so the servers that it has stopped start again.",
   withdrawn: "The handover was withdrawn.",
 };
 
@@ -79,7 +79,7 @@ export function HandOverDialog({ project: given }: { project?: ApiObject }) {
   const [project, setProject] = useState(given?.id ?? "");
   const projects = useList<ApiObject>(`${identity}/projects`, "projects", { every: poll.never });
   const begin = async (v: FormValues) => {
-    await send("hand-over", project, { target: v.text("target"), no_reverse: !v.checked("reverse") });
+    await send("hand-over", project, { target: v.text("target"), reverse: v.checked("reverse") });
     openDialog(<CodeDialog project={project} />);
   };
   return (
