@@ -32,11 +32,13 @@ func (k OwnKeys) Check(old, next map[string]string) error {
 }
 
 // Keep adds to next those of the keys that only old has. Tools such as Ansible remove every key that they
-// did not write, and that must not end a protection.
+// did not write, and that must not end a protection. A key that declines a protection may go.
 func (k OwnKeys) Keep(old, next map[string]string) {
 	for _, key := range k {
 		value, stored := old[key]
-		if _, given := next[key]; stored && !given {
+		on, _ := ParseBool(value)
+		declines := key == KeyDisposable || key == KeyHA && !on || key == KeyReplicas && value == "1"
+		if _, given := next[key]; stored && !given && !declines {
 			next[key] = value
 		}
 	}

@@ -166,10 +166,10 @@ func (d *Drain) name(objectType, id, why string) {
 
 // drainProtection counts the servers that have nothing left on a node, and lack protection that its drain may have cost them.
 func (s *server) drainProtection(d *Drain, view *cluster.View, node cluster.NodeID) {
-	touched := map[cluster.InstanceID]bool{} // true if that is certain
+	touched := map[cluster.InstanceID]bool{} // true if the node has a copy that the server has lost the use of
 	for m := range view.Migrations() {
 		if m.From == node && m.Kind != cluster.OpEvacuate {
-			touched[m.Instance] = true
+			touched[m.Instance] = false
 		}
 	}
 	for in := range view.InstancesLackingReplica() {

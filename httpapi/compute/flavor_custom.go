@@ -48,14 +48,15 @@ func (c *call) resizeFlavor(in *cluster.Instance, ref string) (*cluster.Flavor, 
 	now := &in.Spec.Flavor
 	f, from, err := c.deriveFlavor(ref, now)
 	switch {
-	case err != nil || from == nil || !c.first():
-		return f, err
+	case err != nil:
+		return nil, err
+	case from == nil || !c.first():
 	case f.DiskGiB != from.DiskGiB && in.Spec.Boot.Volume && flavorRoot(c.View, in) == nil:
 		return nil, bad("The server boots from a volume, so its size has no root disk. Extend the volume instead.")
 	case from == now && f.Resources() == now.Resources():
 		return nil, bad("The server has this size already.")
 	}
-	return f, nil
+	return c.keepFlavorKeys(in, f), nil
 }
 
 // deriveFlavor is findFlavor for a flavor that a server is to get.

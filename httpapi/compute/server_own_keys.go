@@ -1,6 +1,8 @@
 package compute
 
 import (
+	"maps"
+
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/internal/failover"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -40,4 +42,28 @@ func (c *call) completeMetadata(in *cluster.Instance, asked map[string]string) (
 		return spec.Metadata, c.replicable(&spec, c.volumesOf(in)...)
 	}
 	return spec.Metadata, nil
+}
+
+// flavorProtections are the keys of a flavor that a resize does not end by leaving them out.
+var flavorProtections = cluster.OwnKeys{cluster.KeyHA, cluster.KeyReplicas, cluster.KeyHAPriority, cluster.KeyStartOrder, cluster.KeyStartDelay}
+
+// keepFlavorKeys returns a server's new flavor with the protections that only its present one has, and with the
+// replica that the new one's HA needs.
+func (c *call) keepFlavorKeys(in *cluster.Instance, f *cluster.Flavor) *cluster.Flavor {
+	spec, specs := in.Spec, map[string]string{}
+	maps.Copy(specs, f.ExtraSpecs)
+	if !rest.Explicit(c.R) {
+		flavorProtections.Keep(in.Spec.Flavor.ExtraSpecs, specs)
+	}
+	spec.Flavor, spec.Metadata = *f, maps.Clone(spec.Metadata)
+	if spec.Flavor.ExtraSpecs = specs; specs[cluster.KeyHA] != in.Spec.Flavor.ExtraSpecs[cluster.KeyHA] {
+		failover.AddReplica(c.View, &spec, c.volumesOf(in))
+	}
+	if added := spec.Metadata[cluster.KeyReplicas]; added != in.Spec.Metadata[cluster.KeyReplicas] {
+		specs[cluster.KeyReplicas] = added
+	}
+	if len(specs) == len(f.ExtraSpecs) {
+		return f
+	}
+	return &spec.Flavor
 }

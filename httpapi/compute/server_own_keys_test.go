@@ -34,6 +34,7 @@ func TestOwnKeys_StayUnlessTheRequestIsExplicit(t *testing.T) {
 	delete(own, cluster.KeyHAPriority)
 	own[cluster.KeyHA] = "false"
 	stays()
+	delete(own, cluster.KeyHA) // It declines a protection, so it goes like any other key.
 	l.act("admin", "", id, object{"rebuild": object{"imageRef": l.image, "metadata": object{}}}).want(202)
 	stays()
 }
@@ -50,5 +51,21 @@ func TestOwnKeys_AMistypedOneIsRefusedUnlessItIsStored(t *testing.T) {
 	l.do("demo", "", "DELETE", path+"/kilonova:replica", nil).want(204)
 	if got := l.instance(id).Spec.Metadata; len(got) != 0 {
 		t.Errorf("the metadata is %v", got)
+	}
+}
+
+// A server has HA and a replica from its flavor, and is resized to a flavor that does not mention them.
+func TestOwnKeys_OfAFlavorOutlastAResize(t *testing.T) {
+	l := newLab(t)
+	safe := cluster.Flavor{ID: "safe", Name: "safe", VCPUs: 1, MemoryMiB: 512, DiskGiB: 1, Public: true}
+	plain := safe
+	plain.ID, plain.Name, plain.VCPUs = "plain", "plain", 2
+	safe.ExtraSpecs = map[string]string{cluster.KeyHA: "true", cluster.KeyReplicas: "2"}
+	l.Must(&cluster.PutFlavor{Flavor: safe})
+	l.Must(&cluster.PutFlavor{Flavor: plain})
+	id := l.server("demo", "db", object{"flavorRef": "safe"})
+	l.act("demo", "", id, object{"resize": object{"flavorRef": "plain"}}).want(202)
+	if got := l.instance(id).Op.Move.Flavor; got.ID != "plain" || !maps.Equal(got.ExtraSpecs, safe.ExtraSpecs) {
+		t.Errorf("the new flavor is %+v", got)
 	}
 }

@@ -33,6 +33,14 @@ func (c *Chooser) PlanDrain(view *cluster.View, n *cluster.Node, o cluster.Drain
 		return nil, err
 	}
 	p.Chooser = NewChooser(1, p.fork.View, c.hints, nil)
+	for other := range view.Nodes() { // Earlier drains have the first claim on the free capacity.
+		if other.ID != n.ID && other.Emptied() {
+			for in := range view.InstancesOn(other.ID) {
+				p.moveServer(in)
+			}
+		}
+	}
+	p.steps = nil
 	down := view.DeclaredDead(n.ID) || c.hints()[n.ID].Silent
 	servers, _ := affinityOn(view, n.ID)
 	for in := range view.InstancesOn(n.ID) {
@@ -101,10 +109,16 @@ func (p *drainPlan) moveServer(in *cluster.Instance) {
 			_ = p.fork.Try(&cluster.AdvanceOperation{Node: now.Executor(), ID: in.ID, Operation: operation, Step: now.Op.Step, Done: true})
 		}
 	}
-	if kind == cluster.OpMigrate && in.CurrentReplica() != nil {
-		why = "it moves cold, and has no current replica until that has been rebuilt"
+	switch r := in.CurrentReplica(); {
+	case r == nil:
+		p.add("server", in, op.Node, "", "")
+	case kind == cluster.OpMigrate:
+		p.add("server", in, op.Node, "it moves cold, and has no current replica until that has been rebuilt", "")
+	case p.before.SharesZone(in, op.Node) && !p.before.SharesZone(in, r.Node) && !p.KeepReplicas:
+		p.add("server", in, op.Node, "it stays in its zone, and has no copy in another until its replica has moved back", cluster.DrainUnprotected)
+	default:
+		p.add("server", in, op.Node, "", "")
 	}
-	p.add("server", in, op.Node, why, "")
 }
 
 func noOtherNode(reasons ...string) string {

@@ -62,6 +62,21 @@ func TestPlanDrain_FindsWhatWouldNotFitOrLoseProtection(t *testing.T) {
 	}
 }
 
+// Two nodes are drained, and the third has capacity for the server of only one.
+func TestPlanDrain_CountsWhatAnEarlierDrainHasLeft(t *testing.T) {
+	b := twoNodes(t, false)
+	b.enrolIn("b", "two", 1)
+	b.enrolIn("c", "two", 1)
+	other := cluster.InstanceID("33333333-3333-4333-8333-333333333333")
+	b.must(&cluster.CreateInstances{Request: "req-2", Project: "p1", User: "u1", Spec: b.mover().Spec,
+		Items: []cluster.NewInstance{{ID: other, Name: "db", Hostname: "db", Node: "b", Explanation: &cluster.Explanation{Node: "b"}}}})
+	b.tell(b.instance(other), cluster.InstanceReport{Power: cluster.PowerRunning})
+	b.setDraining("b", true)
+	if got := b.planned(cluster.DrainOptions{}); !slices.Equal(got, []string{"server>!no_capacity"}) {
+		t.Errorf("the plan is %q", got)
+	}
+}
+
 // After a swap, the replica on the drained node catches up. It is not given up meanwhile, nor while its successor is built.
 func TestDrain_KeepsAReplicaThatCatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -45,7 +45,15 @@ func (l *Leader) awaitsReplica(ctx context.Context, view *cluster.View, in *clus
 			return l.propose(ctx, &cluster.PromoteThird{ID: in.ID, Replica: in.Replica.Epoch, Third: c.Epoch, Note: "the replica has moved to another node"})
 		})
 	}
-	return true
+	return failedComparison(view, in) == ""
+}
+
+// failedComparison says why the scrub that a new copy waits for has failed, or returns "".
+func failedComparison(view *cluster.View, in *cluster.Instance) string {
+	if why := in.Scrub().Error; why != "" && view.AwaitsComparison(in) {
+		return "its new copy could not be compared with its disks: " + why
+	}
+	return ""
 }
 
 // isBeingCompared reports whether a present or former third copy of an instance waits for a scrub that can run.
@@ -73,7 +81,7 @@ func (l *Leader) sendReplicaAhead(ctx context.Context, in *cluster.Instance, to 
 		}})
 	}
 	if _, sent := l.sentAhead[in.ID]; sent {
-		return fail("The server keeps its present replica.")
+		return fail("The server keeps its present replica. " + in.Scrub().Error)
 	}
 	if c := in.UsableThird(); c == nil || c.Node != to {
 		op := &cluster.PlaceThird{ID: in.ID, Replica: in.Replica.Epoch, Node: to, Replaces: true}
@@ -116,7 +124,7 @@ func (c *Chooser) Recovers(in *cluster.Instance) (pending bool, why string) {
 		return pending, why
 	case isBeingCompared(view, in, away):
 		pending = true
-	case away(r.Node) || !view.MayPlaceThird(in):
+	case away(r.Node) || !view.MayPlaceThird(in) || failedComparison(view, in) != "":
 	case third != nil:
 		pending = !away(third.Node) && (in.CurrentThird() == nil || third.Third.Replaces)
 	case view.AsksThird(in):

@@ -156,7 +156,7 @@ func (c *Chooser) NoPlaceForCopy(in *cluster.Instance) (why string) {
 	case third == nil:
 		return c.noPlace(func(v *cluster.View) placement.Request { return placement.ForReplica(v, in) })
 	case third.Third.Replaces: // It has found its place.
-		return ""
+		return failedComparison(c.view(), in)
 	}
 	return c.noPlace(func(v *cluster.View) placement.Request { return placement.ForThirdCopy(v, in) })
 }
