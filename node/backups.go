@@ -16,12 +16,6 @@ import (
 	"github.com/kilonova/kilonova/virt"
 )
 
-// BackupPoints lists the failpoints of backups and their maintenance. They are apart from Points,
-// because only a cluster with a backup target reaches them.
-//
-// Deprecated: nothing needs this list. The failpoints themselves still work.
-func BackupPoints() []string { return backups.Points() }
-
 // leadBackups supervises backups and runs their schedules and restore tests, for one term of leadership.
 func (n *node) leadBackups(ctx context.Context) {
 	var wg sync.WaitGroup

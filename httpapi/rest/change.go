@@ -148,11 +148,6 @@ func requestDigest(r *http.Request, x *exchange) cluster.Hash {
 	return cluster.Hash(h.Sum(nil))
 }
 
-// BindDigest tells Change what else a request consists of, for bodies that Decode does not read.
-//
-// Deprecated: Kilonova has no such request. The function stays for programs that call it.
-func BindDigest(r *http.Request, h cluster.Hash) { exchangeOf(r).digest = h }
-
 // View gives what the request may read: everything acknowledged before it began and what it changed itself. A GET or HEAD
 // with "X-Kilonova-Consistency: stale" is given this node's latest view, and the reply says how old; anything else is not,
 // lest a token that was revoked elsewhere could still change something. Unavailable without a quorum.

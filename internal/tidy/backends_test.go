@@ -11,7 +11,7 @@ import (
 // backendFiles begin the paths of the files that declare, register or implement a backend.
 var backendFiles = []string{
 	"cluster/volume_backend", "cluster/volume_pool", "cluster/volume_ceph", "cluster/volume_shared_dir", "cluster/volume_san",
-	"cluster/deprecated", "httpapi/clusterapi/storage_pool", "httpapi/clusterapi/san", "node/internal/shareddir/",
+	"httpapi/clusterapi/storage_pool", "httpapi/clusterapi/san", "node/internal/shareddir/",
 	"node/internal/sanpools/", "node/internal/volumes/directory", "node/internal/volumes/rbd", "node/internal/volumes/san",
 }
 

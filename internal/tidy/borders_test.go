@@ -22,7 +22,7 @@ const coreDomain = "state"
 
 var (
 	// coreFiles are the prefixes of the files of coreDomain.
-	coreFiles = []string{coreDomain, "deprecated", "doc", "errors", "legacy", "versions"}
+	coreFiles = []string{coreDomain, "doc", "errors", "legacy", "versions"}
 
 	// tableReaders are the methods of tables, and the functions that take one, which only read it.
 	tableReaders = []string{

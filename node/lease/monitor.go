@@ -76,15 +76,6 @@ func (w *Monitor) Renew(node cluster.NodeID, asked time.Time, latest func() *clu
 	return cluster.Grant{Index: view.Index(), Stop: l.Stop, Kill: l.Kill, Freeze: l.Short().Stop}, nil
 }
 
-// LastHeard tells when a node asked last in this term; the zero time when it did not.
-//
-// Deprecated: the Monitor decides by itself when a node is overdue, so nothing needs this time.
-func (w *Monitor) LastHeard(node cluster.NodeID) time.Time {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.heard[node].at
-}
-
 // overdue is since when a node may be declared dead.
 func (w *Monitor) overdue(node cluster.NodeID, s cluster.Settings) time.Time {
 	if last, ok := w.heard[node]; ok {

@@ -68,8 +68,8 @@ type SenderConfig struct {
 // Sender mirrors the disks of this node's guests to their replicas on other nodes. Create it with
 // NewSender, then call Run.
 type Sender struct {
-	KeeperConfig // an alias of SenderConfig: the field keeps its released name
-	can          optional
+	SenderConfig
+	can optional
 
 	// Owned by Run.
 	under    map[cluster.InstanceID]*work
@@ -97,7 +97,7 @@ type work struct {
 
 // NewSender returns a Sender.
 func NewSender(c SenderConfig) *Sender {
-	return &Sender{KeeperConfig: c, can: resolve(c.Driver, c.Peers), under: map[cluster.InstanceID]*work{}, released: map[cluster.InstanceID]uint64{},
+	return &Sender{SenderConfig: c, can: resolve(c.Driver, c.Peers), under: map[cluster.InstanceID]*work{}, released: map[cluster.InstanceID]uint64{},
 		links: map[cluster.InstanceID]*replicaLink{}, tracking: map[cluster.InstanceID]func(){}}
 }
 
