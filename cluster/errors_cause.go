@@ -37,27 +37,11 @@ func (e *Error) Because(cause Cause) *Error {
 	return e
 }
 
-// formerWording has a part of the message with which 0.5.0, which sends no causes, refuses.
-var formerWording = []struct {
-	text  string
-	cause Cause
-}{
-	{"The disk of the replica is still being prepared.", CausePreparing},
-	{"no quorum is reachable", CauseNoQuorum},
-	{"Invalid volume: An import needs a ", CauseImportType},
-	{" is not installed: install the Debian package ", CauseNotInstalled},
-}
-
 // CauseOf finds the cause of err, or returns "".
 func CauseOf(err error) Cause {
 	e, ok := errors.AsType[*Error](err)
 	if !ok {
 		return ""
-	}
-	for _, former := range formerWording {
-		if e.Cause == "" && strings.Contains(e.Message, former.text) {
-			return former.cause
-		}
 	}
 	return e.Cause
 }

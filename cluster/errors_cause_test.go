@@ -8,7 +8,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// A cause reaches a peer, but not a snapshot. A refusal of 0.5.0 has only its sentence.
+// A cause reaches a peer, but not a snapshot.
 func TestCause_IsSentButNotStored(t *testing.T) {
 	plain, caused := Errorf(Conflict, "No."), Errorf(Conflict, "No.").Because(CausePreparing)
 	sent, _ := json.Marshal(caused)
@@ -19,8 +19,5 @@ func TestCause_IsSentButNotStored(t *testing.T) {
 	with, _ := cbor.Marshal(caused)
 	if without, _ := cbor.Marshal(plain); string(with) != string(without) || len(with) == 0 {
 		t.Errorf("a cause is stored: %q", with)
-	}
-	if got := CauseOf(Errorf(Unavailable, "The disk of the replica is still being prepared.")); got != CausePreparing || CauseOf(plain) != "" {
-		t.Errorf("the former refusal has the cause %q", got)
 	}
 }

@@ -17,8 +17,6 @@ func (n *node) newAdmission() *rest.Admission {
 var (
 	concurrencyDesc = prometheus.NewDesc("kilonova_admission_concurrency_limit", "Requests that may be in progress at the same time.", []string{"class"}, nil)
 	inFlightDesc    = prometheus.NewDesc("kilonova_admission_in_flight_requests", "Requests in progress.", []string{"class"}, nil)
-	seatsDesc       = prometheus.NewDesc("kilonova_admission_seats", "Same as kilonova_admission_concurrency_limit.", []string{"class"}, nil)
-	takenDesc       = prometheus.NewDesc("kilonova_admission_taken", "Same as kilonova_admission_in_flight_requests.", []string{"class"}, nil)
 	waitingDesc     = prometheus.NewDesc("kilonova_admission_waiting", "Requests queued for a concurrency slot.", []string{"class"}, nil)
 	admittedDesc    = prometheus.NewDesc("kilonova_admission_admitted_total", "Requests admitted.", []string{"class"}, nil)
 	waitedDesc      = prometheus.NewDesc("kilonova_admission_waited_seconds_total", "Total time in seconds that admitted requests waited in the queue.", []string{"class"}, nil)
@@ -34,7 +32,7 @@ type admissionCollector struct{ crowd *rest.Admission }
 // Describe implements prometheus.Collector.
 func (q admissionCollector) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
-		concurrencyDesc, inFlightDesc, seatsDesc, takenDesc, waitingDesc, admittedDesc, waitedDesc, refusedDesc,
+		concurrencyDesc, inFlightDesc, waitingDesc, admittedDesc, waitedDesc, refusedDesc,
 	} {
 		out <- d
 	}
@@ -49,8 +47,6 @@ func (q admissionCollector) Collect(out chan<- prometheus.Metric) {
 		class := s.Class.String()
 		tell(concurrencyDesc, prometheus.GaugeValue, float64(s.Seats), class)
 		tell(inFlightDesc, prometheus.GaugeValue, float64(s.Taken), class)
-		tell(seatsDesc, prometheus.GaugeValue, float64(s.Seats), class)
-		tell(takenDesc, prometheus.GaugeValue, float64(s.Taken), class)
 		tell(waitingDesc, prometheus.GaugeValue, float64(s.Waiting), class)
 		tell(admittedDesc, prometheus.CounterValue, float64(s.Admitted), class)
 		tell(waitedDesc, prometheus.CounterValue, s.Waited.Seconds(), class)

@@ -245,7 +245,6 @@ func (c *backupCall) editSchedule(s *cluster.BackupSchedule, req *BackupSchedule
 		}
 		s.Target = target.ID
 	}
-	stored := s.Calendar
 	if req.Schedule != "" {
 		s.Calendar = schedule.Canonical(req.Schedule)
 	}
@@ -265,9 +264,6 @@ func (c *backupCall) editSchedule(s *cluster.BackupSchedule, req *BackupSchedule
 	calendar, err := schedule.Parse(s.Calendar, cmp.Or(usertext.Trim(req.TimeZone), s.TimeZone))
 	if err != nil {
 		return cluster.Errorf(cluster.Invalid, "Invalid backup schedule: %v.", err)
-	}
-	if calendar.Extended() && s.Calendar != stored && !c.view.AllKnow(cluster.ScheduleRetryCommands) {
-		return cluster.Errorf(cluster.Conflict, `The schedule %q cannot be used until all nodes are upgraded. Use plain cron fields such as "30 2 * * *".`, s.Calendar)
 	}
 	s.TimeZone, s.NextRun = calendar.Zone().String(), cluster.At(calendar.Next(time.Now()))
 	return c.editScheduleOptions(s, &req.BackupScheduleOptions)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
-	"github.com/kilonova/kilonova/internal/release"
 )
 
 // Overview is the cluster as the node that answers sees it.
@@ -221,7 +220,7 @@ func (s *server) renderWith(view *cluster.View, n *cluster.Node, m Member, witho
 		ID: n.ID, Name: n.Name, Address: n.Address, Zone: view.ZoneOf(n),
 		State: "up", Membership: Membership{role(n), part(m), n.ExpectedAway()}, Used: view.Reserved(n.ID), Limit: n.Capacity.Limit(),
 		Hardware: Hardware{KVM: n.Host.KVM, Traits: n.Host.Traits, Architecture: n.Host.Arch, Platform: platformOf(n)}, Networks: networksOf(n),
-		Exposed: exposed(&n.Host), Found: n.Host.Quarantine, Version: release.Display(n.Version), Enrolled: n.Enrolled.Std(),
+		Exposed: exposed(&n.Host), Found: n.Host.Quarantine, Version: n.Version, Enrolled: n.Enrolled.Std(),
 	}
 	out.Hypervisor, out.Unsupported, out.Encrypted = n.Host.Type, n.Host.Capabilities.Missing(), n.Host.Encrypted
 	out.Links, out.RoundTrip = linksOf(view, n.ID, m.Up), float64(m.RoundTrip.Microseconds())/1000
@@ -242,7 +241,6 @@ func (s *server) renderWith(view *cluster.View, n *cluster.Node, m Member, witho
 	counts, states := view.CountInstancesOn(n.ID)
 	out.Instances, out.Guarded, out.Mirrors = counts.All, counts.Protected, counts.Replicated
 	out.Servers = Servers{VMStates: states, WithoutReplica: withoutReplica[n.ID]}
-	out.Exposed = append(out.Exposed, protectionGaps(n)...)
 	out.Warnings, out.HAProtected, out.Replicated, out.AwaitingFencing = out.Exposed, out.Guarded, out.Mirrors, out.Awaited
 	l := view.Settings().Lease
 	out.Terms = Terms{Stop: l.Stop.String(), Kill: l.Kill.String(), Dead: l.Dead.String(), Formula: "dead >= (stop + kill) x 1.05 + stop / 10 = " + l.Least().String()}

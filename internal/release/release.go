@@ -8,7 +8,6 @@ package release
 import (
 	_ "embed"
 	"fmt"
-	"regexp"
 	"strings"
 )
 
@@ -33,28 +32,3 @@ var All = func() (all []Release) {
 	}
 	return all
 }()
-
-// byCommit matches the versions that 0.1.0 and 0.2.0 report: the one that make gave them, and Go's
-// pseudo-version.
-var byCommit = regexp.MustCompile(`^(?:0\.0\.0-\d+-g|v0\.0\.0-\d{14}-)([0-9a-f]{7,})$`)
-
-// Display returns the release number for a version that names the commit of a release, and any
-// other version unchanged.
-func Display(version string) string {
-	switch version { // These were released with the numbers of development builds.
-	case "0.3.0-dev.1596":
-		return "0.3.0"
-	case "0.4.0-dev.1944":
-		return "0.4.0"
-	case "0.5.0-dev.2132":
-		return "0.5.0"
-	}
-	if m := byCommit.FindStringSubmatch(version); m != nil {
-		for _, r := range All {
-			if strings.HasPrefix(r.Commit, m[1]) {
-				return r.Number
-			}
-		}
-	}
-	return version
-}

@@ -8,28 +8,6 @@ import (
 	"testing"
 )
 
-func TestDisplay_NamesOnlyTheCommitsOfReleases(t *testing.T) {
-	for version, want := range map[string]string{
-		"0.0.0-1266-g98a5d2d0":               "0.2.0",
-		"0.0.0-812-gf203639":                 "0.1.0",
-		"v0.0.0-20261227122526-98a5d2d0fd1c": "0.2.0",
-		"0.0.0-1266-g98a5d2d0-dirty":         "",
-		"0.0.0-1267-g98a5d2d1":               "",
-		"0.3.0-dev.1400":                     "",
-		"0.3.0-dev.1596":                     "0.3.0",
-		"0.4.0-dev.1944":                     "0.4.0",
-		"0.5.0-dev.2132":                     "0.5.0",
-		"devel":                              "",
-	} {
-		if want == "" {
-			want = version
-		}
-		if got := Display(version); got != want {
-			t.Errorf("Display(%q) = %q, want %q", version, got, want)
-		}
-	}
-}
-
 func read(t *testing.T, name string) string {
 	t.Helper()
 	b, err := os.ReadFile("../../" + name)

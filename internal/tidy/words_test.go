@@ -315,7 +315,7 @@ func TestWords_OnlyProseInStringsIsChecked(t *testing.T) {
 	got := checkStrings(parseExample(t, `package x
 // A comment may go on.
 type card struct{ room int "json:\"room\" cbor:\"card\"" }
-var keys = []string{"guarded", "kilonova_admission_seats", "capture.anew"}
+var keys = []string{"guarded", "capture.anew"}
 var message, title = "no room left", "CARDS"
 // tidy: Nova's wording.
 var nova = "not enough room"

@@ -52,9 +52,6 @@ func Canonical(expression string) string {
 // Zone returns the calendar's time zone.
 func (c *Calendar) Zone() *time.Location { return c.zone }
 
-// Extended reports whether Kilonova 0.2.0 may refuse the expression, or read other times from it.
-func (c *Calendar) Extended() bool { return c.times.extended }
-
 // Next returns the first time after t, or the zero time if there is none.
 //
 // Each time of the zone's clocks is due once: a time that they repeat is not due again, and a time

@@ -42,7 +42,6 @@ type cronTimes struct {
 	minutes, hours, days, months, weekdays uint64
 
 	eitherDay bool // a day matches if it is in days or in weekdays, rather than in both
-	extended  bool // see Calendar.Extended
 }
 
 // cronTimesOf reads an expression. Its errors are clauses about the expression.
@@ -53,9 +52,9 @@ func cronTimesOf(expression string) (c cronTimes, err error) {
 		if m[1] == "" {
 			m[1] = "*"
 		}
-		text, c.extended = m[3]+" "+m[2]+" * * "+m[1], true
+		text = m[3] + " " + m[2] + " * * " + m[1]
 	} else if shorthands[word] != "" {
-		text, c.extended = shorthands[word], slices.Contains([]string{"midnight", "yearly", "annually"}, word)
+		text = shorthands[word]
 	}
 	fields := strings.Fields(text)
 	if len(fields) != len(cronFields) || strings.Contains(text, "=") {
@@ -63,26 +62,22 @@ func cronTimesOf(expression string) (c cronTimes, err error) {
 	}
 	for i, set := range []*uint64{&c.minutes, &c.hours, &c.days, &c.months, &c.weekdays} {
 		for item := range strings.FieldsFuncSeq(fields[i], func(r rune) bool { return r == ',' }) {
-			values, extended, err := cronFields[i].values(item)
+			values, err := cronFields[i].values(item)
 			if err != nil {
 				return c, err
 			}
-			*set, c.extended = *set|values, c.extended || extended
+			*set |= values
 		}
 	}
 	c.weekdays |= c.weekdays >> 7
 	// Only the first character counts, so "*/2" restricts a field and still has both fields apply.
 	star := func(field string) bool { return field[0] == '*' || field[0] == '?' }
 	c.eitherDay = !star(fields[2]) && !star(fields[4])
-	// 0.2.0 had both apply if either field listed a star without a step.
-	items := strings.Split(fields[2]+","+fields[4], ",")
-	bothBefore := slices.ContainsFunc(items, func(item string) bool { return slices.Contains([]string{"*", "?", "*/1", "?/1"}, item) })
-	c.extended = c.extended || bothBefore == c.eitherDay
 	return c, nil
 }
 
 // values reads one item of a list: a value, a range or a star, with an optional step.
-func (f cronField) values(item string) (set uint64, extended bool, err error) {
+func (f cronField) values(item string) (set uint64, err error) {
 	span, stepText, stepped := strings.Cut(item, "/")
 	from, to, ranged := strings.Cut(span, "-")
 	first, last, step := f.low, f.high, 1
@@ -93,12 +88,12 @@ func (f cronField) values(item string) (set uint64, extended bool, err error) {
 			last = first
 		}
 		if err != nil {
-			return 0, false, err
+			return 0, err
 		}
 	}
 	if stepped {
 		if step, err = strconv.Atoi(stepText); err != nil || step < 1 {
-			return 0, false, fmt.Errorf("the step %q of the %s is not a number above 0", stepText, f.name)
+			return 0, fmt.Errorf("the step %q of the %s is not a number above 0", stepText, f.name)
 		}
 	}
 	size := f.high - f.low + 1
@@ -106,7 +101,7 @@ func (f cronField) values(item string) (set uint64, extended bool, err error) {
 	for i := 0; i < length; i += min(step, size) {
 		set |= 1 << (f.low + (first-f.low+i)%size)
 	}
-	return set, step > 1 && step >= length || len(from) > 3 || len(to) > 3, nil
+	return set, nil
 }
 
 // value reads a number, or a name of three or more letters.

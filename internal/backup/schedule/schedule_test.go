@@ -75,17 +75,6 @@ func TestParse_RefusesBadInput(t *testing.T) {
 	}
 }
 
-func TestCalendar_KnowsWhatOlderLeadersMisread(t *testing.T) {
-	for expression, want := range map[string]bool{
-		"daily": false, "*/15 2 1,15 * mon-fri": false, "0 0 */2 * *": false,
-		"02:30": true, "@midnight": true, "0 */24 * * *": true, "0 1 * * sunday": true, "0 3 8-14 * */7": true, "0 3 4 * 6,*": true,
-	} {
-		if c, err := Parse(expression, ""); err != nil || c.Extended() != want {
-			t.Errorf("%q: want Extended to be %v (%v)", expression, want, err)
-		}
-	}
-}
-
 func FuzzParse(f *testing.F) {
 	f.Add("*/5 1-3 * jan mon", "Europe/Berlin")
 	f.Add("daily", "")

@@ -27,14 +27,6 @@ const (
 	PointCollected  = "backups/collect/after"
 )
 
-// Points lists the failpoints of this package.
-func Points() []string {
-	return []string{
-		PointStarted, PointOpened, PointDisk, PointConfirmed, PointStored, PointReported, PointCopying, PointLocking, PointLocked,
-		PointDeleting, PointDeleted, PointVerified, PointCollecting, PointCollected,
-	}
-}
-
 func withinBackup(ctx context.Context, b *cluster.Backup) context.Context {
 	return failpoint.Within(ctx, string(b.ID), b.Name, b.Source.ID, b.Source.Name)
 }

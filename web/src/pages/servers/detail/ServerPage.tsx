@@ -32,14 +32,6 @@ const prominent = [
   "Confirm resize",
 ];
 
-/** Where the contents of earlier releases' tabs are now. */
-const formerTabs = {
-  "/volumes": "/hardware",
-  "/ports": "/hardware#nics",
-  "/access": "#operators",
-  "/placement": "/history#placement",
-};
-
 export function ServerPage({ id }: { id: string }) {
   const query = useGet<{ server: Server }>(serverPath(id), { every: poll.fast });
   const { operates, onlyServers } = useSession();
@@ -190,9 +182,6 @@ function ServerTabs({ server }: { server: Server }) {
         {tabs.flatMap(({ path, others = [], content }) =>
           [path, ...others].map((one) => <Route key={one} path={one || "/"} element={content} />),
         )}
-        {Object.entries(formerTabs).map(([path, to]) => (
-          <Route key={path} path={path} element={<Navigate to={base + to} replace />} />
-        ))}
         <Route path="*" element={<Navigate to={base} replace />} />
       </Routes>
     </>
