@@ -66,7 +66,7 @@ func TestSinceTime_ReadsTimesDatesAndDurations(t *testing.T) {
 }
 
 func TestReadSecret_TakesAFileAsPeopleSaveIt(t *testing.T) {
-	for text, want := range map[string]string{"\ufeffabc\r\n\r\n": "abc", "\n": "", "a\nb": "", "\xff\xfea\x00": ""} {
+	for text, want := range map[string]string{"\ufeffabc\r\n\r\n": "abc", "\n": "", "a\nb": "", "\xff\xfea\x00": "a", "a\x00": ""} {
 		if got, err := readSecret(strings.NewReader(text), "-"); got != want || (err != nil) != (want == "") {
 			t.Errorf("%q gives %q, %v", text, got, err)
 		}

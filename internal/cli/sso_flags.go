@@ -158,8 +158,8 @@ func readSSOFile(cmd *cobra.Command, path string) (string, error) {
 		defer f.Close()
 		in = f
 	}
-	b, err := io.ReadAll(io.LimitReader(in, maxSSOFile+1))
-	text := strings.TrimSpace(strings.TrimPrefix(string(b), "\ufeff"))
+	b, err := io.ReadAll(io.LimitReader(withoutBOM(in), maxSSOFile+1))
+	text := strings.TrimSpace(string(b))
 	switch {
 	case err != nil:
 		return "", err

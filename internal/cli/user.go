@@ -129,8 +129,8 @@ func readPassword(cmd *cobra.Command, file string, prompts ...string) (string, e
 		defer f.Close()
 		in = f
 	}
-	b, err := io.ReadAll(io.LimitReader(in, maxPasswordFile+1))
-	password := strings.TrimRight(strings.TrimPrefix(string(b), "\ufeff"), "\r\n")
+	b, err := io.ReadAll(io.LimitReader(withoutBOM(in), maxPasswordFile+1))
+	password := strings.TrimRight(string(b), "\r\n")
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("read the password: %w", err)

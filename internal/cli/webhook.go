@@ -143,11 +143,11 @@ func readSecret(stdin io.Reader, path string) (string, error) {
 		defer f.Close()
 		stdin = f
 	}
-	b, err := io.ReadAll(io.LimitReader(stdin, maxSecretFile+1))
+	b, err := io.ReadAll(io.LimitReader(withoutBOM(stdin), maxSecretFile+1))
 	if err != nil {
 		return "", err
 	}
-	secret := strings.TrimSpace(strings.TrimPrefix(string(b), "\ufeff"))
+	secret := strings.TrimSpace(string(b))
 	if secret == "" || len(b) > maxSecretFile || strings.ContainsAny(secret, "\r\n\x00") || strings.ToValidUTF8(secret, "") != secret {
 		return "", fmt.Errorf("%s must hold one line of UTF-8 text with at most 255 characters", path)
 	}

@@ -5,6 +5,9 @@ import (
 	"encoding/json"
 	"io"
 	"slices"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // Kind names a kind of file that is not a disk, in words that fit into a message for users.
@@ -134,11 +137,9 @@ func (in *inspection) holdsBootFile(kind Kind) bool {
 
 // documentKind recognizes what a web server sends in place of a file.
 func (in *inspection) documentKind() Kind {
-	text := in.read(0, int(min(in.info.Size, textProbe)))
-	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) {
-		text = bytes.ReplaceAll(text[2:], []byte{0}, nil) // The markup of UTF-16 text is ASCII.
-	}
-	text = bytes.ToLower(bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\xef\xbb\xbf"))))
+	// A character that the probe cuts in two makes no difference.
+	text, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), in.read(0, int(min(in.info.Size, textProbe))))
+	text = bytes.ToLower(bytes.TrimSpace(text))
 	mentions := func(words ...string) bool {
 		return slices.ContainsFunc(words, func(w string) bool { return bytes.Contains(text, []byte(w)) })
 	}
