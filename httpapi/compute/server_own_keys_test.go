@@ -57,7 +57,7 @@ func TestOwnKeys_AMistypedOneIsRefusedUnlessItIsStored(t *testing.T) {
 // A server has HA and a replica from its flavor, and is resized to a flavor that does not mention them.
 func TestOwnKeys_OfAFlavorOutlastAResize(t *testing.T) {
 	l := newLab(t)
-	safe := cluster.Flavor{ID: "safe", Name: "safe", VCPUs: 1, MemoryMiB: 512, DiskGiB: 1, Public: true}
+	safe := cluster.Flavor{ID: "safe", Name: "safe", VCPUs: 1, MemoryMiB: 512, DiskGiB: 1}
 	plain := safe
 	plain.ID, plain.Name, plain.VCPUs = "plain", "plain", 2
 	safe.ExtraSpecs = map[string]string{cluster.KeyHA: "true", cluster.KeyReplicas: "2"}
