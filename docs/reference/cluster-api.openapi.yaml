@@ -7525,7 +7525,7 @@ components:
         max_age_seconds:
           format: int64
           type: integer
-        no_reverse:
+        reverse:
           type: boolean
         servers:
           items:
