@@ -20,8 +20,8 @@ func TestThirdCopy_AWrongOneIsNeitherSpreadNorSaved(t *testing.T) {
 	small := harness.BuildSmall(t)
 	s := harness.NewLongCluster(t, cloud.Options{Nodes: 3, Flags: []string{"--disk-ratio", "100"}}, 20*time.Minute)
 	s.CreateGuestResources(small)
-	shareCredentials(s)
 	d := &damaged{Guest: s.BootGuest("db", s.Nodes[0], "--property", "kilonova:replicas=3")}
+	d.Via = s.Nodes[0] // It keeps its power.
 	s.Kilonova(d.Via, "backup", "target", "add", "disk", "--dir", t.TempDir())
 	d.Command(fmt.Sprintf("echo %s | dd of=/dev/vda bs=1M seek=%d conv=fsync,notrunc 2>/dev/null", scrubMarker, scrubMarkerAt>>20))
 	replica, third := d.AwaitThird()
