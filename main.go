@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/kilonova/kilonova/internal/cli"
+	"github.com/kilonova/kilonova/cli"
 )
 
 // version is set by the linker. Without it, the program reports the file VERSION.

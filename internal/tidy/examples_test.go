@@ -73,7 +73,7 @@ var examples = []struct {
 		[]string{"cluster may not import node", "other has no layer"}},
 	{"TestImports_EachLibraryHasOneOwner", tree{"node/a.go": `import _ "github.com/go-chi/chi/v5"`},
 		[]string{"only [httpapi] may use"}},
-	{"TestImports_InternalHasTwoLevels", tree{"node/a.go": importOf + `internal/cli"`, "internal/a/a.go": importOf + `cluster"`},
+	{"TestImports_InternalHasTwoLevels", tree{"node/a.go": importOf + `cli"`, "internal/a/a.go": importOf + `cluster"`},
 		[]string{"only main may import", "may not import cluster"}},
 	{"TestLinks_PointToFilesThatExist", tree{"a.md": "[b](b.md)"}, []string{"a.md:1: b.md"}},
 	{"TestLogs_WarningsAndErrorsAreStatements", tree{"a.go": `func f() { log.Warn("copy a blob") }`}, []string{`a.go:2: "copy a blob"`}},

@@ -9,7 +9,7 @@ import (
 // everything. No entry in layers can make an exception. The simulation of disks runs the command line in its
 // own process, and shares simhost with package node, which could not hide it from other programs otherwise.
 func TestImports_InternalHasTwoLevels(t *testing.T) {
-	const commandLine = "internal/cli"
+	const commandLine = "cli"
 	for _, s := range sources(t) {
 		if below(s.folder, commandLine) {
 			continue

@@ -19,7 +19,7 @@ var sentenceReaders = map[string]string{
 	"httpapi/clusterapi/disk_copies.go": "the prefix cluster.RecoveryFailed is part of the stored format",
 
 	// These only change how a message is shown, and show any other as it is.
-	"internal/cli/quota_words.go":             "it rewords Nova's sentence, which is part of OpenStack's API",
+	"cli/quota_words.go":                      "it rewords Nova's sentence, which is part of OpenStack's API",
 	"web/src/api/plainWords.ts":               "it rewords the sentences of OpenStack's API, and gives sizes their units",
 	"web/src/components/Message.tsx":          "it turns a command into a link",
 	"web/src/pages/aggregates/Aggregates.tsx": "it shortens Nova's sentence",

@@ -115,7 +115,7 @@ var layers = map[string][]string{
 	"node/reconcile":         {"cluster", "virt", "node/failpoint", "internal/hostnet/spec"},
 	"node":                   {"cluster", "internal/directory", "internal/simhost", "durable", "internal/bmc", "internal/supportbundle", "internal/verify", "raftfsm", "gossip", "placement", "virt", "httpapi", "internal/hostnet", "internal/rbd", "internal/san", "internal/backup", "internal/sparse", "internal/guestexec", "internal/unpack"},
 	"e2e":                    {"internal/hostnet", "cluster", "raftfsm", "gossip", "placement", "virt", "httpapi", "node", "internal/loopback", "internal/testenv", "internal/backup", "internal/cephtest", "internal/sparse"},
-	"e2e/sim/disks":          {"cluster", "gossip", "virt", "httpapi", "node", "internal/backup", "internal/cli", "internal/simhost", "internal/testenv"},
+	"e2e/sim/disks":          {"cluster", "gossip", "virt", "httpapi", "node", "internal/backup", "cli", "internal/simhost", "internal/testenv"},
 	"internal/simhost":       {"cluster", "gossip", "virt"},
 	"packaging":              {},
 	"packaging/internal":     {"node/pki"},
@@ -151,12 +151,12 @@ var layers = map[string][]string{
 	"internal/unpack":        {},
 	"internal/nvram":         {},
 	"internal/usertext":      {},
-	"internal/cloudconfig":   {"internal/usertext"},
+	"cli/cloudconfig":        {"internal/usertext"},
 	"internal/tidy":          {},
 	"internal/verify":        {},
 	"internal/supportbundle": {},
-	"internal/cli":           {"cluster", "durable", "internal/supportbundle", "internal/verify", "internal/unpack", "node", "virt/image", "httpapi/clusterapi", "internal/catalog", "internal/cloudconfig", "internal/usertext", "internal/backup", "internal/vmimport", "internal/sparse", "internal/guestexec"},
-	".":                      {"internal/cli"},
+	"cli":                    {"cluster", "durable", "internal/supportbundle", "internal/verify", "internal/unpack", "node", "virt/image", "httpapi/clusterapi", "internal/catalog", "cli/cloudconfig", "internal/usertext", "internal/backup", "internal/vmimport", "internal/sparse", "internal/guestexec"},
+	".":                      {"cli"},
 }
 
 // anyoneMay are leaf packages that every part may import.
@@ -212,8 +212,8 @@ var owners = map[string][]string{
 	"github.com/digitalocean/go-libvirt":  {"virt/libvirt", "virt/virttest"},
 	"libvirt.org/go/libvirtxml":           {"virt/libvirt"},
 	"github.com/go-chi/chi":               {"httpapi"},
-	"github.com/getkin/kin-openapi":       {"httpapi/clusterapi"},               // only its tests
-	"github.com/coreos/go-oidc":           {"httpapi/identity", "internal/cli"}, // the client, and the tests' provider
+	"github.com/getkin/kin-openapi":       {"httpapi/clusterapi"},      // only its tests
+	"github.com/coreos/go-oidc":           {"httpapi/identity", "cli"}, // the client, and the tests' provider
 	"golang.org/x/oauth2":                 {"httpapi/identity"},
 	"github.com/yuin/goldmark":            {"httpapi/internal/manual"},
 	"github.com/go-asn1-ber/asn1-ber":     {"internal/directory"},
@@ -221,9 +221,9 @@ var owners = map[string][]string{
 	"github.com/bougou/go-ipmi":           {"internal/bmc"},
 	"github.com/tidwall/btree":            {"cluster"},
 	"github.com/fxamacker/cbor":           {"cluster"},
-	"github.com/spf13/cobra":              {"internal/cli"},
-	"github.com/coder/websocket":          {"httpapi/consoleproxy", "node/internal/localguests", "internal/cli", "e2e"}, // the proxy, and our own clients of it
-	"github.com/gophercloud/gophercloud":  {"internal/cli", "internal/cloudconfig", "httpapi", "e2e"},                   // a client: ours, and the tests'
+	"github.com/spf13/cobra":              {"cli"},
+	"github.com/coder/websocket":          {"httpapi/consoleproxy", "node/internal/localguests", "cli", "e2e"}, // the proxy, and our own clients of it
+	"github.com/gophercloud/gophercloud":  {"cli", "cli/cloudconfig", "httpapi", "e2e"},                        // a client: ours, and the tests'
 	"github.com/vishvananda/netlink":      {"virt", "internal/hostnet", "e2e"},
 	"github.com/ti-mo/conntrack":          {"internal/hostnet"},
 	"github.com/insomniacslk/dhcp":        {"internal/hostnet"},

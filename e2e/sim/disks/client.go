@@ -17,8 +17,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kilonova/kilonova/cli"
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/cli"
 	"github.com/kilonova/kilonova/node"
 )
 

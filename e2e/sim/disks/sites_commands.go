@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kilonova/kilonova/internal/cli"
+	"github.com/kilonova/kilonova/cli"
 )
 
 // This file runs the operator's commands at a site, and says what each promises or gives up.

@@ -49,7 +49,7 @@ func checkMonitoringFiles(t *testing.T, exported map[string]metric) {
 	t.Helper()
 	selector, matcher := regexp.MustCompile(`(kilonova_\w+)(\{[^}]*\})?`), regexp.MustCompile(`(\w+)[=!]`)
 	for _, file := range []string{"alerts.yml", "alerts_test.yml", "dashboard.json"} {
-		text, err := os.ReadFile("../../packaging/monitoring/" + file)
+		text, err := os.ReadFile("../packaging/monitoring/" + file)
 		uses := selector.FindAllStringSubmatch(string(text), -1)
 		if err != nil || len(uses) == 0 {
 			t.Fatalf("found %d metrics in %s: %v", len(uses), file, err)

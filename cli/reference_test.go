@@ -15,7 +15,7 @@ import (
 	"github.com/kilonova/kilonova/node"
 )
 
-const regenerate = "go test ./internal/cli -run Reference -update"
+const regenerate = "go test ./cli -run Reference -update"
 
 // checkReference compares a generated page with the one in the repository, or writes it with -update.
 func checkReference(t *testing.T, name, title, body string) {
@@ -27,7 +27,7 @@ func checkReference(t *testing.T, name, title, body string) {
 // checkGenerated takes the file's name from the root of the repository.
 func checkGenerated(t *testing.T, name, page string) {
 	t.Helper()
-	path := filepath.Join("../..", name)
+	path := filepath.Join("..", name)
 	if *update {
 		if err := os.WriteFile(path, []byte(page), 0o644); err != nil {
 			t.Fatal(err)

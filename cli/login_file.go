@@ -15,8 +15,8 @@ import (
 
 	"github.com/gophercloud/gophercloud/v2"
 
+	"github.com/kilonova/kilonova/cli/cloudconfig"
 	"github.com/kilonova/kilonova/durable"
-	"github.com/kilonova/kilonova/internal/cloudconfig"
 	"github.com/kilonova/kilonova/internal/usertext"
 )
 

@@ -90,7 +90,7 @@ func (c *cli) scrape() map[string]metric {
 func declaredMetrics(t *testing.T) []string {
 	t.Helper()
 	var names []string
-	root := os.DirFS("../..")
+	root := os.DirFS("..")
 	err := fs.WalkDir(root, ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:

@@ -408,7 +408,7 @@ func TestHelp_IsWhatItWas(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(all.Bytes(), want) {
-		t.Error("the help texts changed: look at them (go test ./internal/cli -run Help -update; git diff internal/cli/testdata/help.txt)")
+		t.Error("the help texts changed: look at them (go test ./cli -run Help -update; git diff cli/testdata/help.txt)")
 	}
 }
 

@@ -28,7 +28,7 @@ func TestReference_ManPagesAreCurrent(t *testing.T) {
 	for _, status := range exitStatuses {
 		statuses += manItem(fmt.Sprint(status.code), status.meaning)
 	}
-	template, err := os.ReadFile("../../packaging/kilonova.8.in")
+	template, err := os.ReadFile("../packaging/kilonova.8.in")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func TestReference_ManPagesAreCurrent(t *testing.T) {
 		checkGenerated(t, "packaging/man/"+file, fmt.Sprintf(".\\\" Generated from the source. To update it, run: %s\n"+
 			".TH %s %s \"\" Kilonova \"System administration\"\n.nh\n.ad l\n%s", regenerate, strings.ToUpper(name), section, body))
 	}
-	files, _ := filepath.Glob("../../packaging/man/*")
+	files, _ := filepath.Glob("../packaging/man/*")
 	for _, file := range files {
 		if pages[filepath.Base(file)] == "" {
 			t.Errorf("%s belongs to no command: delete it", file)

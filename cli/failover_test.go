@@ -16,7 +16,7 @@ import (
 
 	"github.com/gophercloud/gophercloud/v2"
 
-	"github.com/kilonova/kilonova/internal/cloudconfig"
+	"github.com/kilonova/kilonova/cli/cloudconfig"
 )
 
 // fakeNode serves HTTPS with httptest's certificate, which names 127.0.0.1 and example.com.

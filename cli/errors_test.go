@@ -94,7 +94,7 @@ func TestExitCode_TellsUsageFromFailure(t *testing.T) {
 
 // A node was removed from its cluster. systemd starts what ends, and must not start this one again and again for ever: every time it would ask the others.
 func TestUnit_LeavesANodeThatWasRemovedStopped(t *testing.T) {
-	unit, err := os.ReadFile("../../packaging/kilonova.service")
+	unit, err := os.ReadFile("../packaging/kilonova.service")
 	if err != nil {
 		t.Fatal(err)
 	}
