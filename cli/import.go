@@ -15,8 +15,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kilonova/kilonova/internal/vmimport"
-	"github.com/kilonova/kilonova/internal/vmimport/vsphere"
+	"github.com/kilonova/kilonova/virt/vmimport"
+	"github.com/kilonova/kilonova/virt/vmimport/vsphere"
 )
 
 const importHelp = `SOURCE is one of:

@@ -12,7 +12,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/volumes"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/vmimport"
+	"github.com/kilonova/kilonova/virt/vmimport"
 )
 
 // importBuses has the controller for each value of --disk-bus.

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/internal/guestid"
-	"github.com/kilonova/kilonova/internal/vmimport"
-	"github.com/kilonova/kilonova/internal/vmimport/v2v"
+	"github.com/kilonova/kilonova/virt/vmimport"
+	"github.com/kilonova/kilonova/virt/vmimport/v2v"
 )
 
 // importConvertFlags are the flags of a conversion.

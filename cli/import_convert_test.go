@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/kilonova/kilonova/internal/testenv"
-	"github.com/kilonova/kilonova/internal/vmimport/v2v/v2vtest"
+	"github.com/kilonova/kilonova/virt/vmimport/v2v/v2vtest"
 )
 
 // changesBothDisks overwrites the start of the first disk's text, and zeroes that of the second.

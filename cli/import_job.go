@@ -18,8 +18,8 @@ import (
 
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/importjob"
-	"github.com/kilonova/kilonova/internal/vmimport"
-	"github.com/kilonova/kilonova/internal/vmimport/vsphere"
+	"github.com/kilonova/kilonova/virt/vmimport"
+	"github.com/kilonova/kilonova/virt/vmimport/vsphere"
 )
 
 // importJob runs `import list`, `plan` or `run` for a node. Package importjob has the protocol.

@@ -16,7 +16,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/sparse"
-	"github.com/kilonova/kilonova/internal/vmimport"
+	"github.com/kilonova/kilonova/virt/vmimport"
 )
 
 // A warm volume's importVersionKey is "warm-SIZE", which is also the source of its import in the

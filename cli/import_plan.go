@@ -17,7 +17,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/vmimport"
+	"github.com/kilonova/kilonova/virt/vmimport"
 )
 
 // importKey is the metadata key by which a second run finds the server and the volumes of the first.

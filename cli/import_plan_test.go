@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/kilonova/kilonova/internal/testenv"
-	"github.com/kilonova/kilonova/internal/vmimport"
+	"github.com/kilonova/kilonova/virt/vmimport"
 )
 
 // A clone of an imported server has volumes with names of their own, and does not count as the import.

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/kilonova/kilonova/internal/testenv"
-	"github.com/kilonova/kilonova/internal/vmimport"
+	"github.com/kilonova/kilonova/virt/vmimport"
 )
 
 // newOVA packs a machine with two disks and a blank one, and returns its path.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/kilonova/kilonova/internal/vmimport"
+	"github.com/kilonova/kilonova/virt/vmimport"
 )
 
 // warmImport is the state of a machine that is copied while it runs, or whose earlier run did that.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/hostnet/hostaddr"
+	"github.com/kilonova/kilonova/hostnet/hostaddr"
 	"github.com/kilonova/kilonova/node/internal/apiaddr"
 	"github.com/kilonova/kilonova/node/lease"
 )

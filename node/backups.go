@@ -6,9 +6,9 @@ import (
 	"sync"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/hostnet/netns"
+	"github.com/kilonova/kilonova/hostnet/provider"
 	"github.com/kilonova/kilonova/httpapi"
-	"github.com/kilonova/kilonova/internal/hostnet/netns"
-	"github.com/kilonova/kilonova/internal/hostnet/provider"
 	"github.com/kilonova/kilonova/node/internal/backups"
 	"github.com/kilonova/kilonova/node/internal/restorecheck"
 	"github.com/kilonova/kilonova/node/internal/restores"

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/simhost"
 	"github.com/kilonova/kilonova/internal/usertext"
 	"github.com/kilonova/kilonova/node/lead"
+	"github.com/kilonova/kilonova/node/simhost"
 	"github.com/kilonova/kilonova/raftfsm"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/kilonova/kilonova/internal/hostnet/ipsec"
+	"github.com/kilonova/kilonova/hostnet/ipsec"
 	"github.com/kilonova/kilonova/virt/libvirt"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/gossip"
+	"github.com/kilonova/kilonova/hostnet/ipsec"
 	"github.com/kilonova/kilonova/httpapi/identity"
-	"github.com/kilonova/kilonova/internal/hostnet/ipsec"
 	"github.com/kilonova/kilonova/node/pki"
 	"github.com/kilonova/kilonova/raftfsm"
 )

@@ -13,10 +13,10 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/hostnet/ipsec"
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/internal/backoff"
-	"github.com/kilonova/kilonova/internal/hostnet/ipsec"
 	"github.com/kilonova/kilonova/node/internal/loop"
 	"github.com/kilonova/kilonova/node/pki"
 )

@@ -3,8 +3,8 @@ package node
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kilonova/kilonova/internal/hostnet"
-	"github.com/kilonova/kilonova/internal/hostnet/limits"
+	"github.com/kilonova/kilonova/hostnet"
+	"github.com/kilonova/kilonova/hostnet/limits"
 )
 
 var (

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/hostnet"
+	"github.com/kilonova/kilonova/hostnet/netns"
 	"github.com/kilonova/kilonova/httpapi/peer"
-	"github.com/kilonova/kilonova/internal/hostnet"
-	"github.com/kilonova/kilonova/internal/hostnet/netns"
 	"github.com/kilonova/kilonova/node/internal/metadata"
 	"github.com/kilonova/kilonova/node/internal/network"
 	"github.com/kilonova/kilonova/node/internal/printable"

@@ -16,9 +16,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/durable"
 	"github.com/kilonova/kilonova/gossip"
-	"github.com/kilonova/kilonova/internal/simhost"
+	"github.com/kilonova/kilonova/internal/durable"
 	"github.com/kilonova/kilonova/node/internal/apicert"
 	"github.com/kilonova/kilonova/node/internal/backups"
 	"github.com/kilonova/kilonova/node/internal/cephpools"
@@ -35,6 +34,7 @@ import (
 	"github.com/kilonova/kilonova/node/lease"
 	"github.com/kilonova/kilonova/node/peernet"
 	"github.com/kilonova/kilonova/node/reconcile"
+	"github.com/kilonova/kilonova/node/simhost"
 	"github.com/kilonova/kilonova/raftfsm"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/image/chunk"

@@ -12,9 +12,9 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/durable"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/httpapi/peer"
+	"github.com/kilonova/kilonova/internal/durable"
 	"github.com/kilonova/kilonova/raftfsm"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kilonova/kilonova/durable"
+	"github.com/kilonova/kilonova/internal/durable"
 	"github.com/kilonova/kilonova/node/lease"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/kilonova/kilonova/internal/hostnet"
-	"github.com/kilonova/kilonova/internal/hostnet/ipsec"
+	"github.com/kilonova/kilonova/hostnet"
+	"github.com/kilonova/kilonova/hostnet/ipsec"
 )
 
 // The limits of --tunnel-mtu: the datagram that every IPv4 host must accept, and the largest one.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/kilonova/kilonova/internal/backup/repository"
 	"github.com/kilonova/kilonova/internal/backup/store"
-	"github.com/kilonova/kilonova/internal/nbd"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 // backupVerb makes this program take one backup, so that its time and memory can be measured alone.

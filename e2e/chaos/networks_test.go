@@ -13,7 +13,7 @@ import (
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 	"github.com/kilonova/kilonova/e2e/internal/lab"
 	"github.com/kilonova/kilonova/e2e/internal/simnet"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/hostnet/spec"
 )
 
 // A request that passes a handover may get two answers. The same two hosts twice in a row are a

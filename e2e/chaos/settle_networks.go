@@ -13,7 +13,7 @@ import (
 
 	"github.com/kilonova/kilonova/e2e/internal/audit"
 	"github.com/kilonova/kilonova/e2e/internal/simnet"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/hostnet/spec"
 )
 
 // probeNamespace is that of package hostnet/probe. Its links on the host begin with kna and knb.

@@ -17,7 +17,7 @@
 // software watchdog (softdog). If linux-image-amd64 is installed, the test also covers a hardware
 // watchdog that QEMU emulates (i6300esb).
 //
-// The third test boots Debian's cloud kernel with nft and the compiled tests of internal/hostnet, and
+// The third test boots Debian's cloud kernel with nft and the compiled tests of hostnet, and
 // runs those that depend on the kernel's version or change its global limits. It runs in
 // "make test-machine", takes a few minutes and needs no package.
 //

@@ -20,7 +20,7 @@ func TestKernel_PrintsTheCostOfTunnelEncryption(t *testing.T) {
 	testenv.NeedPrograms(t, "qemu-system-x86_64", "nft", "ldd")
 	dir, files := t.TempDir(), withLibraries(t, "nft")
 	files["etc/protocols"], files["bin/ipsec"] = "/etc/protocols", filepath.Join(dir, "ipsec")
-	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-trimpath", "-ldflags=-s", "-o", files["bin/ipsec"], "../../internal/hostnet/ipsec")
+	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-trimpath", "-ldflags=-s", "-o", files["bin/ipsec"], "../../hostnet/ipsec")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("compile the benchmark: %v: %s", err, out)

@@ -20,7 +20,7 @@ var networkModules = strings.Fields(`veth tun vxlan br_netfilter sch_ingress sch
 	nft_reject_ipv4 nft_reject_ipv6 nft_meta_bridge 8021q act_vlan cls_flower nft_log nfnetlink_log
 	esp4 esp6 jitterentropy_rng sha512_generic drbg seqiv ctr ghash-generic gcm`)
 
-// kernelTests are the tests below internal/hostnet whose result depends on the kernel's version.
+// kernelTests are the tests below hostnet whose result depends on the kernel's version.
 var kernelTests = []struct {
 	dir   string
 	names []string
@@ -48,7 +48,7 @@ func TestKernel_ProjectsAreIsolatedOnDebiansKernel(t *testing.T) {
 	for i, p := range kernelTests {
 		binary := fmt.Sprint("bin/test", i)
 		files[binary] = filepath.Join(dir, filepath.Base(binary))
-		build := exec.CommandContext(t.Context(), "go", "test", "-c", "-trimpath", "-ldflags=-s", "-o", files[binary], "../../internal/hostnet/"+p.dir)
+		build := exec.CommandContext(t.Context(), "go", "test", "-c", "-trimpath", "-ldflags=-s", "-o", files[binary], "../../hostnet/"+p.dir)
 		build.Env = append(os.Environ(), "CGO_ENABLED=0")
 		if out, err := build.CombinedOutput(); err != nil {
 			t.Fatalf("compile the tests of %s: %v: %s", p.dir, err, out)

@@ -10,7 +10,7 @@ import (
 // buildSwitchTests compiles the tests of package vswitch into the hosts' directory of files.
 func buildSwitchTests(t *testing.T, files string) {
 	t.Helper()
-	buildTests(t, files, "internal/hostnet/vswitch")
+	buildTests(t, files, "hostnet/vswitch")
 }
 
 // buildTests compiles the tests of a package, which its last part names, into the hosts' directory of files.

@@ -16,8 +16,8 @@ import (
 	"github.com/kilonova/kilonova/e2e/internal/guest"
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 	"github.com/kilonova/kilonova/e2e/internal/lab"
+	"github.com/kilonova/kilonova/hostnet/spec"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
 )
 
 // migrationLoss is how much traffic a live migration may lose beyond the guest's own pause.

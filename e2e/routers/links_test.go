@@ -12,7 +12,7 @@ import (
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 	"github.com/kilonova/kilonova/e2e/internal/lab"
 	"github.com/kilonova/kilonova/e2e/internal/simnet"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/hostnet/spec"
 )
 
 // repairLimit is far less than the 30 s between two rounds of the periodic comparison with the

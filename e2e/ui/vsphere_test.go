@@ -18,7 +18,7 @@ import (
 	"github.com/vmware/govmomi/vim25/types"
 
 	"github.com/kilonova/kilonova/internal/testenv"
-	"github.com/kilonova/kilonova/internal/vmimport/v2v/v2vtest"
+	"github.com/kilonova/kilonova/virt/vmimport/v2v/v2vtest"
 )
 
 // An administrator imports batches from a simulated vCenter, while tabs close, tokens expire and the

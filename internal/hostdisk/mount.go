@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/kilonova/kilonova/durable"
+	"github.com/kilonova/kilonova/internal/durable"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kilonova/kilonova/durable"
+	"github.com/kilonova/kilonova/internal/durable"
 )
 
 const (

@@ -23,8 +23,8 @@ func TestImports_InternalHasTwoLevels(t *testing.T) {
 				if s.folder != "." && s.folder != "e2e/sim/disks" {
 					t.Errorf("%s: only main may import the command line", s.at(imp.Pos()))
 				}
-			case (s.folder == "internal/nbd" || below(s.folder, "internal/vmimport")) && below(target, "virt"):
-			case s.folder == "internal/simhost":
+			case (s.folder == "virt/nbd" || below(s.folder, "virt/vmimport")) && below(target, "virt"):
+			case s.folder == "node/simhost":
 			case library && !below(target, "internal") && target != "durable":
 				t.Errorf("%s: a library in internal may not import %s: let the caller pass in what it needs", s.at(imp.Pos()), target)
 			}

@@ -10,7 +10,7 @@ import (
 func TestLoops_UseTheSharedSleepAndPropose(t *testing.T) {
 	var problems []string
 	for _, s := range sources(t) {
-		if s.test || s.folder == "node/internal/loop" || !below(s.folder, "node") && !below(s.folder, "internal/hostnet") {
+		if s.test || s.folder == "node/internal/loop" || !below(s.folder, "node") && !below(s.folder, "hostnet") {
 			continue
 		}
 		ast.Inspect(s.file, func(n ast.Node) bool {

@@ -101,7 +101,7 @@ var layers = map[string][]string{
 	"httpapi/schema":         {"cluster"},
 	"httpapi/compute":        {"cluster", "httpapi/internal/recyclebin", "httpapi/rest", "httpapi/internal/listing", "httpapi/schema", "httpapi/identity", "httpapi/internal/osapi", "httpapi/internal/restore", "httpapi/internal/failover"},
 	"httpapi/network":        {"cluster", "httpapi/rest", "httpapi/internal/listing", "internal/dhcpoption"},
-	"httpapi/clusterapi":     {"cluster", "httpapi/internal/recyclebin", "internal/bmc", "internal/verify", "internal/vmimport", "internal/sparse", "httpapi/rest", "httpapi/internal/listing", "httpapi/internal/osapi", "httpapi/internal/restore", "httpapi/internal/failover", "httpapi/internal/health", "internal/backup/schedule", "internal/backup/s3url", "internal/guestexec"},
+	"httpapi/clusterapi":     {"cluster", "httpapi/internal/recyclebin", "internal/bmc", "internal/verify", "virt/vmimport", "internal/sparse", "httpapi/rest", "httpapi/internal/listing", "httpapi/internal/osapi", "httpapi/internal/restore", "httpapi/internal/failover", "httpapi/internal/health", "internal/backup/schedule", "internal/backup/s3url", "internal/guestexec"},
 	"httpapi/peer":           {"cluster", "internal/sparse", "internal/guestexec"},
 	"httpapi/consoleproxy":   {"cluster", "httpapi/rest"},
 	"httpapi/volume":         {"cluster", "httpapi/rest", "httpapi/internal/listing", "httpapi/schema", "httpapi/internal/osapi", "httpapi/internal/restore", "httpapi/internal/failover"},
@@ -112,11 +112,11 @@ var layers = map[string][]string{
 	"node/lead":              {"cluster", "placement"},
 	"node/operate":           {"cluster", "virt", "httpapi/peer", "node/reconcile", "node/failpoint", "node/internal/blockdiff"},
 	"node/mirror":            {"cluster", "durable", "virt", "httpapi/peer", "node/reconcile"},
-	"node/reconcile":         {"cluster", "virt", "node/failpoint", "internal/hostnet/spec"},
-	"node":                   {"cluster", "internal/directory", "internal/simhost", "durable", "internal/bmc", "internal/supportbundle", "internal/verify", "raftfsm", "gossip", "placement", "virt", "httpapi", "internal/hostnet", "internal/rbd", "internal/san", "internal/backup", "internal/sparse", "internal/guestexec", "internal/unpack"},
-	"e2e":                    {"internal/hostnet", "cluster", "raftfsm", "gossip", "placement", "virt", "httpapi", "node", "internal/loopback", "internal/testenv", "internal/backup", "internal/cephtest", "internal/sparse"},
-	"e2e/sim/disks":          {"cluster", "gossip", "virt", "httpapi", "node", "internal/backup", "cli", "internal/simhost", "internal/testenv"},
-	"internal/simhost":       {"cluster", "gossip", "virt"},
+	"node/reconcile":         {"cluster", "virt", "node/failpoint", "hostnet/spec"},
+	"node":                   {"cluster", "internal/directory", "node/simhost", "durable", "internal/bmc", "internal/supportbundle", "internal/verify", "raftfsm", "gossip", "placement", "virt", "httpapi", "hostnet", "internal/rbd", "internal/san", "internal/backup", "internal/sparse", "internal/guestexec", "internal/unpack"},
+	"e2e":                    {"hostnet", "cluster", "raftfsm", "gossip", "placement", "virt", "httpapi", "node", "internal/loopback", "internal/testenv", "internal/backup", "internal/cephtest", "internal/sparse"},
+	"e2e/sim/disks":          {"cluster", "gossip", "virt", "httpapi", "node", "internal/backup", "cli", "node/simhost", "internal/testenv"},
+	"node/simhost":           {"cluster", "gossip", "virt"},
 	"packaging":              {},
 	"packaging/internal":     {"node/pki"},
 	"scripts":                {},
@@ -133,12 +133,12 @@ var layers = map[string][]string{
 	"internal/guestid":       {},
 	"internal/hostdisk":      {"durable"},
 	"internal/hostsystem":    {"durable", "internal/supportbundle", "internal/testenv"},
-	"internal/hostnet":       {},
+	"hostnet":                {},
 	"internal/importjob":     {},
 	"internal/loopback":      {},
-	"internal/nbd":           {"virt"},
+	"virt/nbd":               {"virt"},
 	"internal/sparse":        {},
-	"internal/vmimport":      {"internal/charset", "internal/nbd", "internal/ovf", "internal/sparse", "internal/xmltree", "virt"},
+	"virt/vmimport":          {"internal/charset", "virt/nbd", "internal/ovf", "internal/sparse", "internal/xmltree", "virt"},
 	"internal/ovf":           {"internal/xmltree"},
 	"internal/xmltree":       {"internal/charset"},
 	"internal/charset":       {},
@@ -155,15 +155,15 @@ var layers = map[string][]string{
 	"internal/tidy":          {},
 	"internal/verify":        {},
 	"internal/supportbundle": {},
-	"cli":                    {"cluster", "durable", "internal/supportbundle", "internal/verify", "internal/unpack", "node", "virt/image", "httpapi/clusterapi", "internal/catalog", "cli/cloudconfig", "internal/usertext", "internal/backup", "internal/vmimport", "internal/sparse", "internal/guestexec"},
+	"cli":                    {"cluster", "durable", "internal/supportbundle", "internal/verify", "internal/unpack", "node", "virt/image", "httpapi/clusterapi", "internal/catalog", "cli/cloudconfig", "internal/usertext", "internal/backup", "virt/vmimport", "internal/sparse", "internal/guestexec"},
 	".":                      {"cli"},
 }
 
 // anyoneMay are leaf packages that every part may import.
-var anyoneMay = []string{"internal/abandon", "internal/backoff", "internal/dhcpoption", "internal/freebind", "internal/guestid", "internal/hostdisk", "internal/hostsystem", "internal/importjob", "internal/nbd", "internal/nvram", "internal/reclaim", "internal/release", "internal/tlscipher", "node/internal/loop"}
+var anyoneMay = []string{"internal/abandon", "internal/backoff", "internal/dhcpoption", "internal/freebind", "internal/guestid", "internal/hostdisk", "internal/hostsystem", "internal/importjob", "virt/nbd", "internal/nvram", "internal/reclaim", "internal/release", "internal/tlscipher", "node/internal/loop"}
 
 // testsMayAlso are imports of tests alone: suites and in-memory twins.
-var testsMayAlso = []string{"internal/hostsystem/hostsystemtest", "internal/vmimport/v2v/v2vtest", "httpapi", "internal/bmc/bmctest", "httpapi/rest/resttest", "virt/virttest", "raftfsm/rafttest", "gossip/gossiptest", "e2e/smallguest", "httpapi/identity", "internal/testenv", "internal/loopback", "internal/cephtest"}
+var testsMayAlso = []string{"internal/hostsystem/hostsystemtest", "virt/vmimport/v2v/v2vtest", "httpapi", "internal/bmc/bmctest", "httpapi/rest/resttest", "virt/virttest", "raftfsm/rafttest", "gossip/gossiptest", "e2e/smallguest", "httpapi/identity", "internal/testenv", "internal/loopback", "internal/cephtest"}
 
 func TestImports_ArrowsPointDown(t *testing.T) {
 	for _, s := range sources(t) {
@@ -224,16 +224,16 @@ var owners = map[string][]string{
 	"github.com/spf13/cobra":              {"cli"},
 	"github.com/coder/websocket":          {"httpapi/consoleproxy", "node/internal/localguests", "cli", "e2e"}, // the proxy, and our own clients of it
 	"github.com/gophercloud/gophercloud":  {"cli", "cli/cloudconfig", "httpapi", "e2e"},                        // a client: ours, and the tests'
-	"github.com/vishvananda/netlink":      {"virt", "internal/hostnet", "e2e"},
-	"github.com/ti-mo/conntrack":          {"internal/hostnet"},
-	"github.com/insomniacslk/dhcp":        {"internal/hostnet"},
-	"github.com/mdlayher/netlink":         {"internal/hostnet"},
-	"github.com/mdlayher/ndp":             {"internal/hostnet"},
+	"github.com/vishvananda/netlink":      {"virt", "hostnet", "e2e"},
+	"github.com/ti-mo/conntrack":          {"hostnet"},
+	"github.com/insomniacslk/dhcp":        {"hostnet"},
+	"github.com/mdlayher/netlink":         {"hostnet"},
+	"github.com/mdlayher/ndp":             {"hostnet"},
 	"software.sslmate.com/src/go-pkcs12":  {"httpapi/internal"},
-	"github.com/miekg/dns":                {"internal/hostnet", "e2e/internal/lab"},
+	"github.com/miekg/dns":                {"hostnet", "e2e/internal/lab"},
 	"github.com/klauspost/compress":       {"virt/image", "internal/backup/repository"},
-	"github.com/cespare/xxhash/v2":        {"internal/vmimport"},
-	"github.com/vmware/govmomi":           {"internal/vmimport/vsphere", "e2e"},
+	"github.com/cespare/xxhash/v2":        {"virt/vmimport"},
+	"github.com/vmware/govmomi":           {"virt/vmimport/vsphere", "e2e"},
 	"github.com/minio/minio-go":           {"internal/backup/store"},
 	"github.com/mikelolasagasti/xz":       {"virt/image"},
 	"github.com/hanwen/go-fuse":           {"e2e/bench"},

@@ -6,9 +6,9 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
-	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/virt"
 	files "github.com/kilonova/kilonova/virt/disk"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 // This file fills a third copy, and lets it catch up.

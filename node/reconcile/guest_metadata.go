@@ -4,7 +4,7 @@ import (
 	"net/netip"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/hostnet/spec"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/configdrive"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/hostnet/spec"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/configdrive"
 )

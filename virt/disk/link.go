@@ -7,7 +7,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/kilonova/kilonova/durable"
+	"github.com/kilonova/kilonova/internal/durable"
 )
 
 // Link durably makes path another name of the file from, and replaces what is at path.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/kilonova/kilonova/internal/nbd"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 // LUKS is the format of an encrypted disk: LUKS version 1, which QEMU's block layer reads without

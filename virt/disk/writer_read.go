@@ -4,8 +4,8 @@ import (
 	"context"
 	"os"
 
-	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 // ReadAt reads what the disk holds so far.

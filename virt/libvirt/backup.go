@@ -12,8 +12,8 @@ import (
 	rpc "github.com/digitalocean/go-libvirt"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 var _ virt.Backups = (*Driver)(nil)

@@ -13,10 +13,10 @@ import (
 	"strconv"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/libvirt/internal/changes"
 	"github.com/kilonova/kilonova/virt/libvirt/internal/scratch"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 // During a backup, each disk of a running guest has these block nodes:

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
 	"github.com/kilonova/kilonova/virt/libvirt/internal/scratch"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 // snapshotReader reads the snapshot of a copy-before-write filter, and works around defects of that

@@ -12,9 +12,9 @@ import (
 
 	rpc "github.com/digitalocean/go-libvirt"
 
-	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/libvirt/internal/changes"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 // changesNode holds copies of a disk's bitmaps while they are read. It has no data, because an export

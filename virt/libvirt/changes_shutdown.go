@@ -11,9 +11,9 @@ import (
 	rpc "github.com/digitalocean/go-libvirt"
 
 	"github.com/kilonova/kilonova/internal/backoff"
-	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/libvirt/internal/changes"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 // A guest writes until it powers off, and libvirt then ends QEMU at once, so the last state of a

@@ -15,7 +15,7 @@ import (
 	rpc "github.com/digitalocean/go-libvirt"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/durable"
+	"github.com/kilonova/kilonova/internal/durable"
 	"github.com/kilonova/kilonova/virt"
 )
 

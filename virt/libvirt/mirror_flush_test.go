@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 // deferring marks the writes of a client as deferred, and hides that from it. It needs one message in each piece.

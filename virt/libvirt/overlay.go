@@ -15,10 +15,10 @@ import (
 	"libvirt.org/go/libvirtxml"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/durable"
-	"github.com/kilonova/kilonova/internal/nbd"
+	"github.com/kilonova/kilonova/internal/durable"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 // This file runs a guest on qcow2 overlays whose backing files this daemon serves over NBD.

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
 	"github.com/kilonova/kilonova/virt/internal/nbdstream"
 	"github.com/kilonova/kilonova/virt/internal/resync"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 // A mirror never sends what a qcow2 image has not allocated. An old copy may have data there, which

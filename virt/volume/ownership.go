@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/kilonova/kilonova/durable"
+	"github.com/kilonova/kilonova/internal/durable"
 )
 
 // workPrefix begins the name of the directory, beside the files of a volume, in which one owner makes a file.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/kilonova/kilonova/durable"
+	"github.com/kilonova/kilonova/internal/durable"
 )
 
 // offerPrefix begins the name of the file that Offer writes. The directory's ID follows.

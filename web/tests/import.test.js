@@ -6,7 +6,7 @@ import path from "node:path";
 import { checkScreen, login, navigate, suite } from "./support/index.js";
 import { click, findByName } from "./support/resources.js";
 
-const descriptor = path.join(import.meta.url.replace("file://", ""), "../../../internal/vmimport/testdata");
+const descriptor = path.join(import.meta.url.replace("file://", ""), "../../../virt/vmimport/testdata");
 const uuid = "42111142-2222-3333-8444-555555555555";
 const boot = (id) => `<vmw:BootOrderSection vmw:instanceId="${id}" vmw:type="disk"/>`;
 

@@ -128,7 +128,7 @@ async function newServers({ api, data, job, named, scratch }) {
     const script = `cp "$0" vmware.ovf; truncate -s 1M raw
       for disk in shop-disk1 "shop data"; do qemu-img convert -O vmdk -o subformat=streamOptimized raw "$disk.vmdk"; done
       tar cf shop.ova vmware.ovf *.vmdk`;
-    execFileSync("sh", ["-ec", script, inRepository("internal/vmimport/testdata/vmware.ovf")], { cwd: dir });
+    execFileSync("sh", ["-ec", script, inRepository("virt/vmimport/testdata/vmware.ovf")], { cwd: dir });
     await user.navigate("Servers");
     await user.click("Import OVA");
     await user.upload("File", path.join(dir, "shop.ova"));

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kilonova/kilonova/internal/hostnet/netns"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/hostnet/netns"
+	"github.com/kilonova/kilonova/hostnet/spec"
 )
 
 // Port is a port as the API shows it.

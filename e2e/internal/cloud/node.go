@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/e2e/internal/lab"
-	"github.com/kilonova/kilonova/internal/hostnet/ipsec"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/hostnet/ipsec"
+	"github.com/kilonova/kilonova/hostnet/spec"
 )
 
 // apiPort is the port of the API on a node's address.

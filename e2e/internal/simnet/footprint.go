@@ -12,8 +12,8 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/kilonova/kilonova/e2e/internal/lab"
-	"github.com/kilonova/kilonova/internal/hostnet/netns"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/hostnet/netns"
+	"github.com/kilonova/kilonova/hostnet/spec"
 )
 
 // Footprint is what a daemon has built in a host's kernel.

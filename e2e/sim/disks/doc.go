@@ -8,7 +8,7 @@
 // A run is one worker process with its own mounts, network and process IDs. It is built with the Go
 // runtime's tag faketime, which advances the clock whenever all goroutines wait. Unlike a
 // testing/synctest bubble, that needs no change to the product's sockets and locks. The few things that
-// a node asks of its machine come through internal/simhost. Each device is a tmpfs.
+// a node asks of its machine come through node/simhost. Each device is a tmpfs.
 //
 // The seed turns a subset of the operations (operations.go) and faults (faults.go) on, and the
 // generator takes up to 60 steps with them. Then the faults end, and an operator (operator.go) tries to get

@@ -15,9 +15,9 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/gossip"
-	"github.com/kilonova/kilonova/internal/simhost"
 	"github.com/kilonova/kilonova/node"
 	"github.com/kilonova/kilonova/node/lease"
+	"github.com/kilonova/kilonova/node/simhost"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/sim"
 )

@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kilonova/kilonova/durable"
 	"github.com/kilonova/kilonova/internal/abandon"
+	"github.com/kilonova/kilonova/internal/durable"
 )
 
 const (

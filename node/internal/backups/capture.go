@@ -12,9 +12,9 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backup/repository"
-	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/node/internal/volumes"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 // pruneTimeout limits the removal of a backup's checkpoints.

@@ -16,8 +16,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/kilonova/kilonova/durable"
 	"github.com/kilonova/kilonova/internal/backup/repository"
+	"github.com/kilonova/kilonova/internal/durable"
 )
 
 // An index or a staging file is the magic string, a random salt, and records. A record is its length

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/durable"
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/internal/durable"
 )
 
 // Directory has the IP addresses of the nodes with two links. It keeps them in a file, because a

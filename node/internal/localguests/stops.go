@@ -15,8 +15,8 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/durable"
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/internal/durable"
 	"github.com/kilonova/kilonova/node/internal/loop"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/kilonova/kilonova/hostnet/provider"
 	"github.com/kilonova/kilonova/internal/backoff"
-	"github.com/kilonova/kilonova/internal/hostnet/provider"
 )
 
 // announcePauses follow each round of announcements. A switch may drop the first frames on a new link.

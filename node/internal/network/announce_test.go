@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	ht "github.com/kilonova/kilonova/internal/hostnet/hostnettest"
+	ht "github.com/kilonova/kilonova/hostnet/hostnettest"
 )
 
 // quietCluster is a state that does not change, and that takes no commands.

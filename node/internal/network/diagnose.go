@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/hostnet/probe"
+	"github.com/kilonova/kilonova/hostnet/spec"
 	"github.com/kilonova/kilonova/internal/backoff"
-	"github.com/kilonova/kilonova/internal/hostnet/probe"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/kilonova/kilonova/internal/hostnet/probe"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/hostnet/probe"
+	"github.com/kilonova/kilonova/hostnet/spec"
 )
 
 // planBridgeChecks adds the bridges whose guests use IPv6. The caller holds l.mu.

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/hostnet/provider"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/hostnet/provider"
+	"github.com/kilonova/kilonova/hostnet/spec"
 )
 
 // providerFaults describes what is wrong with this host's provider bridges and the links behind

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kilonova/kilonova/internal/hostnet/probe"
+	"github.com/kilonova/kilonova/hostnet/probe"
 )
 
 func TestDescribeFaults_NamesTheCauseAndTheFix(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/hostnet/services"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/hostnet/services"
+	"github.com/kilonova/kilonova/hostnet/spec"
 )
 
 // resolvConf names the host's DNS servers.

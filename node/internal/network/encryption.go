@@ -6,9 +6,9 @@ import (
 	"sync"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/hostnet/ipsec"
-	"github.com/kilonova/kilonova/internal/hostnet/probe"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/hostnet/ipsec"
+	"github.com/kilonova/kilonova/hostnet/probe"
+	"github.com/kilonova/kilonova/hostnet/spec"
 )
 
 // encryption is how far this host has followed cluster.TunnelEncryption.

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/hostnet/spec"
 )
 
 // switchedPorts returns the ports of an instance that are attached to switches on this node.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/hostnet"
-	"github.com/kilonova/kilonova/internal/hostnet/limits"
+	"github.com/kilonova/kilonova/hostnet"
+	"github.com/kilonova/kilonova/hostnet/limits"
 )
 
 // A witness and a host that cannot build networks have no filter for their own processes.

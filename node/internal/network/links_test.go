@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/hostnet/provider"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/hostnet/provider"
+	"github.com/kilonova/kilonova/hostnet/spec"
 )
 
 func (c *testCluster) changeNode(i int, change func(*cluster.Node)) {

@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/hostnet"
+	"github.com/kilonova/kilonova/hostnet/haproxy"
+	"github.com/kilonova/kilonova/hostnet/netns"
+	"github.com/kilonova/kilonova/hostnet/provider"
+	"github.com/kilonova/kilonova/hostnet/spec"
 	"github.com/kilonova/kilonova/internal/backoff"
-	"github.com/kilonova/kilonova/internal/hostnet"
-	"github.com/kilonova/kilonova/internal/hostnet/haproxy"
-	"github.com/kilonova/kilonova/internal/hostnet/netns"
-	"github.com/kilonova/kilonova/internal/hostnet/provider"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
 	"github.com/kilonova/kilonova/node/internal/loop"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/hostnet/spec"
 )
 
 // addWebBalancer adds the load balancer "web". Its member b and its second listener are down.

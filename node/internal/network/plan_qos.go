@@ -2,7 +2,7 @@ package network
 
 import (
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/hostnet/spec"
 )
 
 const bytesPerKilobit = 1000 / 8

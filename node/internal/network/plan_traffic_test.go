@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/hostnet/spec"
 )
 
 func (c *testCluster) sparePortOp(id string, network cluster.NetworkID) cluster.Op {

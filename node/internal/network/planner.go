@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/hostnet/spec"
 )
 
 // Planner derives what one host should have from successive views. Create it with NewPlanner.

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/hostnet"
+	"github.com/kilonova/kilonova/hostnet"
 )
 
 // TunnelSettings are the operator's choices for this host's VXLAN packets.

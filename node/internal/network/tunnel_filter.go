@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/hostnet/vswitch"
+	"github.com/kilonova/kilonova/hostnet/vswitch"
 )
 
 // restorePause follows each check of the filter, in case other software keeps removing it.

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kilonova/kilonova/hostnet"
 	"github.com/kilonova/kilonova/internal/backoff"
-	"github.com/kilonova/kilonova/internal/hostnet"
 )
 
 const (

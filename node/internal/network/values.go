@@ -5,7 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/hostnet/spec"
+	"github.com/kilonova/kilonova/hostnet/spec"
 )
 
 // The state keeps addresses as text, which Apply has checked. These functions turn them into the

@@ -8,10 +8,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/node/internal/delta"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 // localDisk is a disk of a standby, as its guest would see it.

@@ -12,10 +12,10 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/internal/backup/repository"
-	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/node/internal/delta"
 	"github.com/kilonova/kilonova/node/internal/loop"
 	"github.com/kilonova/kilonova/node/internal/printable"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 // This file scrubs the members of standbys. It compares their disks with the index of their backup, in short

@@ -15,7 +15,6 @@ import (
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/internal/backup/repository"
 	"github.com/kilonova/kilonova/internal/backup/store"
-	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/node/failpoint"
 	"github.com/kilonova/kilonova/node/internal/delta"
 	"github.com/kilonova/kilonova/node/internal/loop"
@@ -23,6 +22,7 @@ import (
 	"github.com/kilonova/kilonova/node/internal/volumes"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 // The failpoints of a standby's update. Their scopes are the member's ID and name.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/durable"
+	"github.com/kilonova/kilonova/internal/durable"
 )
 
 // The hook "ready" is repeated at this interval, and each run may take this long.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/durable"
+	"github.com/kilonova/kilonova/internal/durable"
 )
 
 // A pool returns with an earlier state, and then empty. It is not used until that has been reported.

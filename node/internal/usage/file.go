@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"os"
 
-	"github.com/kilonova/kilonova/durable"
+	"github.com/kilonova/kilonova/internal/durable"
 )
 
 // loadHistories returns the histories of a file, or none if it is missing or damaged.

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/internal/testenv"
 	"github.com/kilonova/kilonova/virt/disk"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 func withSecret(from Source, secret []byte) Source {

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/internal/rbd"
 	"github.com/kilonova/kilonova/node/internal/cephpools"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 // Pools provides a Backend for each Ceph pool in the state.

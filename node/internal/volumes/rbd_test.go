@@ -18,11 +18,11 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/internal/cephtest"
-	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/internal/rbd"
 	"github.com/kilonova/kilonova/node/internal/cephpools"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 // cephRig is a real Ceph with one pool, and the state of a cluster that has registered it.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/internal/nbd"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 // InPlace returns where a volume that no guest has can be read and written.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/durable"
+	"github.com/kilonova/kilonova/internal/durable"
 )
 
 // TempDir returns a directory on the store's file system. Files there whose names end in ".tmp" are

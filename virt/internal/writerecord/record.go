@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/kilonova/kilonova/durable"
-	"github.com/kilonova/kilonova/internal/nbd"
+	"github.com/kilonova/kilonova/internal/durable"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 const (

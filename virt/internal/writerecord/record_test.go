@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kilonova/kilonova/internal/nbd"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 const diskBytes = 20<<30 + 512

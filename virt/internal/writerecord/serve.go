@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/internal/backoff"
-	"github.com/kilonova/kilonova/internal/nbd"
+	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 const (

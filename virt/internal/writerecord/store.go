@@ -14,7 +14,7 @@ import (
 	"sync"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/durable"
+	"github.com/kilonova/kilonova/internal/durable"
 	"github.com/kilonova/kilonova/virt"
 )
 
