@@ -261,7 +261,7 @@ trove: deps build ### let Debian's Trove start PostgreSQL in a real guest, then 
 .PHONY: crash
 crash: deps build ### kill daemons and leaders at every step of every operation, with simulated guests (a part of it: CUES=regex)
 	@$(LONG) ./e2e/crash -run 'TestCrash$$' -args -whole -clusters $(CLUSTERS) -only '$(CUES)'
-	@[ -n '$(CUES)' ] || { scripts/deps san && $(LONG) ./node/internal/sanpools -run TestCrash; }
+	@[ -n '$(CUES)' ] || { scripts/deps san && $(LONG) ./node/sanpools -run TestCrash; }
 
 .PHONY: chaos
 chaos: deps build ### inject faults into five hosts while clients use them, for DURATION=10m, from SEED (root; CHAOS='-long -driver libvirt ...')

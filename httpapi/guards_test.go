@@ -11,7 +11,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/httpapi"
-	"github.com/kilonova/kilonova/httpapi/internal/guards"
+	"github.com/kilonova/kilonova/httpapi/guards"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 

@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/keymanager"
-	"github.com/kilonova/kilonova/httpapi/internal/loadbalancer"
+	"github.com/kilonova/kilonova/httpapi/keymanager"
+	"github.com/kilonova/kilonova/httpapi/loadbalancer"
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )

@@ -2,7 +2,7 @@ package httpapi
 
 import (
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/restore"
+	"github.com/kilonova/kilonova/httpapi/restore"
 )
 
 // RestoreForTest begins to restore the backup of a server for a restore test, as the API would plan it.

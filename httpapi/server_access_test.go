@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/guards"
+	"github.com/kilonova/kilonova/httpapi/guards"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 

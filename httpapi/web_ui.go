@@ -7,7 +7,7 @@ import (
 
 	"github.com/go-chi/chi/v5"
 
-	"github.com/kilonova/kilonova/httpapi/internal/ui"
+	"github.com/kilonova/kilonova/httpapi/ui"
 )
 
 // mountUI serves the web UI and the manual.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kilonova/kilonova/httpapi"
 	"github.com/kilonova/kilonova/internal/usertext"
-	"github.com/kilonova/kilonova/node/internal/apicert"
+	"github.com/kilonova/kilonova/node/apicert"
 )
 
 // APIAccess says how clients reach a node's API. An entry of a list may hold several values,

@@ -9,7 +9,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/hostnet/hostaddr"
-	"github.com/kilonova/kilonova/node/internal/apiaddr"
+	"github.com/kilonova/kilonova/node/apiaddr"
 	"github.com/kilonova/kilonova/node/lease"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kilonova/kilonova/node/internal/apicert"
+	"github.com/kilonova/kilonova/node/apicert"
 )
 
 // certCheckEvery is how often the API's certificate is looked at on disk.

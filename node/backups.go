@@ -9,10 +9,10 @@ import (
 	"github.com/kilonova/kilonova/hostnet/netns"
 	"github.com/kilonova/kilonova/hostnet/provider"
 	"github.com/kilonova/kilonova/httpapi"
-	"github.com/kilonova/kilonova/node/internal/backups"
-	"github.com/kilonova/kilonova/node/internal/restorecheck"
-	"github.com/kilonova/kilonova/node/internal/restores"
-	"github.com/kilonova/kilonova/node/internal/schedules"
+	"github.com/kilonova/kilonova/node/backups"
+	"github.com/kilonova/kilonova/node/restorecheck"
+	"github.com/kilonova/kilonova/node/restores"
+	"github.com/kilonova/kilonova/node/schedules"
 	"github.com/kilonova/kilonova/virt"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/kilonova/kilonova/internal/bmc"
-	"github.com/kilonova/kilonova/node/internal/bmcfence"
+	"github.com/kilonova/kilonova/node/bmcfence"
 )
 
 func (n *node) bmcConfig() bmcfence.Config {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
-	"github.com/kilonova/kilonova/node/internal/cephfence"
+	"github.com/kilonova/kilonova/node/cephfence"
 )
 
 func (n *node) cephFenceConfig() cephfence.Config {

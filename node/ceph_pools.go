@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/node/internal/cephpools"
+	"github.com/kilonova/kilonova/node/cephpools"
 )
 
 // cephPoolsDir is the directory in the data directory with the clients' files for Ceph pools.

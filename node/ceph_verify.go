@@ -8,7 +8,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/rbd"
-	"github.com/kilonova/kilonova/node/internal/cephpools"
+	"github.com/kilonova/kilonova/node/cephpools"
 	"github.com/kilonova/kilonova/virt"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/kilonova/kilonova/gossip"
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/internal/freebind"
-	"github.com/kilonova/kilonova/node/internal/links"
+	"github.com/kilonova/kilonova/node/links"
 	"github.com/kilonova/kilonova/node/peernet"
 	"github.com/kilonova/kilonova/node/simhost"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/internal/reclaim"
-	"github.com/kilonova/kilonova/node/internal/images"
+	"github.com/kilonova/kilonova/node/images"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"github.com/kilonova/kilonova/gossip"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/httpapi/image/fetch"
-	"github.com/kilonova/kilonova/node/internal/events"
+	"github.com/kilonova/kilonova/node/events"
 )
 
 // unheardGrace is how long a node that gossip has never heard of does not count as down, after it

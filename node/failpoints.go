@@ -6,12 +6,12 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/node/failpoint"
-	"github.com/kilonova/kilonova/node/internal/imports"
-	"github.com/kilonova/kilonova/node/internal/restores"
-	"github.com/kilonova/kilonova/node/internal/roll"
-	"github.com/kilonova/kilonova/node/internal/setaside"
-	"github.com/kilonova/kilonova/node/internal/snapshots"
-	"github.com/kilonova/kilonova/node/internal/volumes"
+	"github.com/kilonova/kilonova/node/imports"
+	"github.com/kilonova/kilonova/node/restores"
+	"github.com/kilonova/kilonova/node/roll"
+	"github.com/kilonova/kilonova/node/setaside"
+	"github.com/kilonova/kilonova/node/snapshots"
+	"github.com/kilonova/kilonova/node/volumes"
 )
 
 // The failpoints (package node/failpoint) of this package, besides those before and after each piece of work on a volume.

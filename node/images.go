@@ -1,6 +1,6 @@
 package node
 
-import "github.com/kilonova/kilonova/node/internal/images"
+import "github.com/kilonova/kilonova/node/images"
 
 func (n *node) openImages(h *host) {
 	h.images = images.NewStore(images.Config{

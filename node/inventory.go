@@ -13,10 +13,10 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
-	"github.com/kilonova/kilonova/node/internal/apicert"
-	"github.com/kilonova/kilonova/node/internal/loop"
-	"github.com/kilonova/kilonova/node/internal/printable"
-	"github.com/kilonova/kilonova/node/internal/storagewatch"
+	"github.com/kilonova/kilonova/node/apicert"
+	"github.com/kilonova/kilonova/node/loop"
+	"github.com/kilonova/kilonova/node/printable"
+	"github.com/kilonova/kilonova/node/storagewatch"
 	"github.com/kilonova/kilonova/virt"
 )
 

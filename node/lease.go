@@ -16,10 +16,10 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/internal/backoff"
-	"github.com/kilonova/kilonova/node/internal/failoverhold"
-	"github.com/kilonova/kilonova/node/internal/loop"
-	"github.com/kilonova/kilonova/node/internal/people"
+	"github.com/kilonova/kilonova/node/failoverhold"
 	"github.com/kilonova/kilonova/node/lease"
+	"github.com/kilonova/kilonova/node/loop"
+	"github.com/kilonova/kilonova/node/people"
 )
 
 // runtimeDir is in memory and goes with the boot, as the Filesystem Hierarchy Standard has it.

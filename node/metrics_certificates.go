@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/kilonova/kilonova/node/internal/events"
+	"github.com/kilonova/kilonova/node/events"
 )
 
 // exportCertificateExpiry adds a certificate to the family of expiry times. current is called at

@@ -11,7 +11,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/httpapi/identity"
 	"github.com/kilonova/kilonova/httpapi/rest"
-	"github.com/kilonova/kilonova/node/internal/usage"
+	"github.com/kilonova/kilonova/node/usage"
 )
 
 // metricsHandler registers the metrics of usage, leases, fault tolerance and certificates, and

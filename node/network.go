@@ -11,10 +11,10 @@ import (
 	"github.com/kilonova/kilonova/hostnet"
 	"github.com/kilonova/kilonova/hostnet/netns"
 	"github.com/kilonova/kilonova/httpapi/peer"
-	"github.com/kilonova/kilonova/node/internal/metadata"
-	"github.com/kilonova/kilonova/node/internal/network"
-	"github.com/kilonova/kilonova/node/internal/printable"
+	"github.com/kilonova/kilonova/node/metadata"
+	"github.com/kilonova/kilonova/node/network"
 	"github.com/kilonova/kilonova/node/operate"
+	"github.com/kilonova/kilonova/node/printable"
 	"github.com/kilonova/kilonova/virt"
 )
 

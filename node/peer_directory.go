@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/node/internal/links"
+	"github.com/kilonova/kilonova/node/links"
 	"github.com/kilonova/kilonova/node/peernet"
 	"github.com/kilonova/kilonova/raftfsm"
 )

@@ -7,8 +7,8 @@ import (
 	"os/exec"
 	"time"
 
-	"github.com/kilonova/kilonova/node/internal/power"
-	"github.com/kilonova/kilonova/node/internal/roll"
+	"github.com/kilonova/kilonova/node/power"
+	"github.com/kilonova/kilonova/node/roll"
 )
 
 // powerFile records the guests that are to start again after a shutdown, in the data directory.

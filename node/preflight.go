@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"unicode/utf8"
 
-	"github.com/kilonova/kilonova/node/internal/printable"
+	"github.com/kilonova/kilonova/node/printable"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/libvirt"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/internal/backoff"
-	"github.com/kilonova/kilonova/node/internal/bmcfence"
+	"github.com/kilonova/kilonova/node/bmcfence"
 	"github.com/kilonova/kilonova/node/lead"
 	"github.com/kilonova/kilonova/node/lease"
 	"github.com/kilonova/kilonova/node/simhost"

@@ -4,9 +4,9 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/kilonova/kilonova/node/internal/events"
-	"github.com/kilonova/kilonova/node/internal/guestio"
-	"github.com/kilonova/kilonova/node/internal/localguests"
+	"github.com/kilonova/kilonova/node/events"
+	"github.com/kilonova/kilonova/node/guestio"
+	"github.com/kilonova/kilonova/node/localguests"
 )
 
 // These files of the data directory hold what the node tells the cluster when it has a quorum again.

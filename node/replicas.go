@@ -6,11 +6,11 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/peer"
-	"github.com/kilonova/kilonova/node/internal/diskcopies"
-	"github.com/kilonova/kilonova/node/internal/scrub"
+	"github.com/kilonova/kilonova/node/diskcopies"
 	"github.com/kilonova/kilonova/node/mirror"
 	"github.com/kilonova/kilonova/node/operate"
 	"github.com/kilonova/kilonova/node/reconcile"
+	"github.com/kilonova/kilonova/node/scrub"
 	"github.com/kilonova/kilonova/virt"
 )
 

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/node/internal/restores"
+	"github.com/kilonova/kilonova/node/restores"
 )
 
 func (n *node) openRestores(h *host) *restores.Loop {

@@ -8,7 +8,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/hostsystem"
-	"github.com/kilonova/kilonova/node/internal/roll"
+	"github.com/kilonova/kilonova/node/roll"
 )
 
 // DefaultHooksDir is the folder with the programs that "kilonova cluster roll" runs on a host.

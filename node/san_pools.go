@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/node/internal/cephfence"
-	"github.com/kilonova/kilonova/node/internal/sanpools"
+	"github.com/kilonova/kilonova/node/cephfence"
+	"github.com/kilonova/kilonova/node/sanpools"
 )
 
 // sanPoolsDir is the directory in the data directory with the lock files and exports of SAN pools.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/node/internal/setaside"
+	"github.com/kilonova/kilonova/node/setaside"
 )
 
 // openSetAside returns the store through which this node releases copies of disks. The caller sets its

@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"github.com/kilonova/kilonova/node/internal/snapshots"
+	"github.com/kilonova/kilonova/node/snapshots"
 	"github.com/kilonova/kilonova/virt"
 )
 

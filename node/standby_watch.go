@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/kilonova/kilonova/httpapi"
-	"github.com/kilonova/kilonova/node/internal/standbywatch"
+	"github.com/kilonova/kilonova/node/standbywatch"
 )
 
 // watchStandbys raises the alerts of standbys and exports their metrics, for one term of leadership.

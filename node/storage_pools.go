@@ -8,9 +8,9 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
-	"github.com/kilonova/kilonova/node/internal/cephpools"
-	"github.com/kilonova/kilonova/node/internal/sanpools"
-	"github.com/kilonova/kilonova/node/internal/shareddir"
+	"github.com/kilonova/kilonova/node/cephpools"
+	"github.com/kilonova/kilonova/node/sanpools"
+	"github.com/kilonova/kilonova/node/shareddir"
 	"github.com/kilonova/kilonova/virt/volume"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/hostdisk"
-	"github.com/kilonova/kilonova/node/internal/storagewatch"
+	"github.com/kilonova/kilonova/node/storagewatch"
 )
 
 var (

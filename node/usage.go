@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/node/internal/usage"
 	"github.com/kilonova/kilonova/node/lead"
+	"github.com/kilonova/kilonova/node/usage"
 	"github.com/kilonova/kilonova/virt"
 )
 

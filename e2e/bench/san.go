@@ -123,7 +123,7 @@ func measureSANMetadata(ctx context.Context, b *bench) error {
 		b.note("skipped: loop devices need root")
 		return nil
 	}
-	out, err := output(ctx, "go", "test", "./node/internal/sanpools", "-run", "^$", "-bench", "Create", "-benchtime", "3x", "-timeout", "0", "-count", strconv.Itoa(b.runs))
+	out, err := output(ctx, "go", "test", "./node/sanpools", "-run", "^$", "-bench", "Create", "-benchtime", "3x", "-timeout", "0", "-count", strconv.Itoa(b.runs))
 	if err != nil {
 		return err
 	}

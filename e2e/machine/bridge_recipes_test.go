@@ -38,7 +38,7 @@ func TestBridgeRecipes_WorkOnDebian(t *testing.T) {
 		t.Fatal(err)
 	}
 	buildSwitchTests(t, files)
-	buildTests(t, files, "node/internal/network")
+	buildTests(t, files, "node/network")
 	monitor := filepath.Join(t.TempDir(), "qmp")
 	h := bootCabledHost(t, image, files, monitor)
 	h.step(t, "it has booted, and its NICs lead to a switch", `systemctl is-system-running --wait || true; cable`)

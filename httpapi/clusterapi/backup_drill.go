@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/restore"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/httpapi/restore"
 )
 
 // DrillEnd is the response to a request to end a drill, which is repeated until nothing is left.

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/restore"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/httpapi/restore"
 )
 
 // NewRestore is the body of a request to restore a backup, below the key "restore". References are

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/health"
+	"github.com/kilonova/kilonova/httpapi/health"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 

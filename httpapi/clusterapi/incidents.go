@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/health"
-	"github.com/kilonova/kilonova/httpapi/internal/osapi"
+	"github.com/kilonova/kilonova/httpapi/health"
+	"github.com/kilonova/kilonova/httpapi/osapi"
 )
 
 // maxAffected limits each list of servers in an incident.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/health"
-	"github.com/kilonova/kilonova/httpapi/internal/osapi"
-	"github.com/kilonova/kilonova/httpapi/internal/recyclebin"
+	"github.com/kilonova/kilonova/httpapi/health"
+	"github.com/kilonova/kilonova/httpapi/osapi"
+	"github.com/kilonova/kilonova/httpapi/recyclebin"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/osapi"
+	"github.com/kilonova/kilonova/httpapi/osapi"
 )
 
 // sortKey is the value of an instance in one column. Unknown values come last in both directions.

@@ -2,7 +2,7 @@ package clusterapi
 
 import (
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/health"
+	"github.com/kilonova/kilonova/httpapi/health"
 )
 
 // Servers summarizes the instances of a node, so that a client need not list them all.

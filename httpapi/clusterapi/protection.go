@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/health"
+	"github.com/kilonova/kilonova/httpapi/health"
 )
 
 // Protection says whether a server would fail over if its host died now.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/failover"
+	"github.com/kilonova/kilonova/httpapi/failover"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/recyclebin"
+	"github.com/kilonova/kilonova/httpapi/recyclebin"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 

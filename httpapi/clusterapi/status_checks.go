@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/failover"
-	"github.com/kilonova/kilonova/httpapi/internal/health"
-	"github.com/kilonova/kilonova/httpapi/internal/recyclebin"
+	"github.com/kilonova/kilonova/httpapi/failover"
+	"github.com/kilonova/kilonova/httpapi/health"
+	"github.com/kilonova/kilonova/httpapi/recyclebin"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kilonova/kilonova/httpapi/internal/health"
+	"github.com/kilonova/kilonova/httpapi/health"
 )
 
 // HostLoss is what the loss of one host would do now. Unlike the status, it counts disposable servers too.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/failover"
+	"github.com/kilonova/kilonova/httpapi/failover"
 )
 
 // CertificateLister knows the certificates that a node uses.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/health"
+	"github.com/kilonova/kilonova/httpapi/health"
 )
 
 // statusTotals adds up the servers, or the detached volumes, that are not disposable.

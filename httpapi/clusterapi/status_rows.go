@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/health"
+	"github.com/kilonova/kilonova/httpapi/health"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/health"
+	"github.com/kilonova/kilonova/httpapi/health"
 )
 
 // ZoneStatus is what the loss of one availability zone would cost.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/kilonova/kilonova/httpapi/internal/osapi"
+	"github.com/kilonova/kilonova/httpapi/osapi"
 )
 
 // What is written is JSON, and reads back as what was meant; only bytes that are no UTF-8 are replaced.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/kilonova/kilonova/httpapi/internal/listing"
+	"github.com/kilonova/kilonova/httpapi/listing"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 

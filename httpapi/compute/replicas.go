@@ -2,7 +2,7 @@ package compute
 
 import (
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/failover"
+	"github.com/kilonova/kilonova/httpapi/failover"
 )
 
 // replicable refuses to promise a second copy of a server's disks (cluster.KeyReplicas) that the server would not have, with the volumes that it has or gets.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/osapi"
+	"github.com/kilonova/kilonova/httpapi/osapi"
 )
 
 // takeInstaller removes the entry that puts an ISO image into the first CD-ROM drive of a server that

@@ -4,7 +4,7 @@ import (
 	"maps"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/failover"
+	"github.com/kilonova/kilonova/httpapi/failover"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/listing"
-	"github.com/kilonova/kilonova/httpapi/internal/osapi"
+	"github.com/kilonova/kilonova/httpapi/listing"
+	"github.com/kilonova/kilonova/httpapi/osapi"
 )
 
 // maxCandidates is how many servers an index may propose for a page. If it has more, matches are so

@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/osapi"
-	"github.com/kilonova/kilonova/httpapi/internal/recyclebin"
+	"github.com/kilonova/kilonova/httpapi/osapi"
+	"github.com/kilonova/kilonova/httpapi/recyclebin"
 )
 
 // renderer writes servers. It remembers what many servers of a listing share, so each costs little. It belongs to one

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/osapi"
+	"github.com/kilonova/kilonova/httpapi/osapi"
 )
 
 // specRootVolumeType is the flavor extra spec that names the volume type of root disks. A server

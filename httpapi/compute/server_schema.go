@@ -5,7 +5,7 @@ import (
 	"math"
 	"regexp"
 
-	"github.com/kilonova/kilonova/httpapi/internal/osapi"
+	"github.com/kilonova/kilonova/httpapi/osapi"
 	"github.com/kilonova/kilonova/httpapi/schema"
 )
 

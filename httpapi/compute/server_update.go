@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/osapi"
-	"github.com/kilonova/kilonova/httpapi/internal/recyclebin"
+	"github.com/kilonova/kilonova/httpapi/osapi"
+	"github.com/kilonova/kilonova/httpapi/recyclebin"
 )
 
 // changeServer changes the server that the path names. decide is asked again with a newer server when another change came

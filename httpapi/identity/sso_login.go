@@ -13,7 +13,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/identity/internal/openid"
+	"github.com/kilonova/kilonova/httpapi/identity/openid"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 

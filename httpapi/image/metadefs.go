@@ -9,7 +9,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/listing"
+	"github.com/kilonova/kilonova/httpapi/listing"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 

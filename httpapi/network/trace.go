@@ -8,7 +8,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/network/internal/trace"
+	"github.com/kilonova/kilonova/httpapi/network/trace"
 	"github.com/kilonova/kilonova/internal/usertext"
 )
 

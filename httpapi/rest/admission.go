@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/guards"
+	"github.com/kilonova/kilonova/httpapi/guards"
 	"github.com/kilonova/kilonova/httpapi/rest/admission"
 	"github.com/kilonova/kilonova/httpapi/rest/recent"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/recyclebin"
+	"github.com/kilonova/kilonova/httpapi/recyclebin"
 )
 
 // Errors writes errors in the body shape of one OpenStack service.

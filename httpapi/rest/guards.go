@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/guards"
+	"github.com/kilonova/kilonova/httpapi/guards"
 )
 
 // checkGuards refuses a command that a server's lock forbids the caller, who may be nil, or that deletes

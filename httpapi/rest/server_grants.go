@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/guards"
+	"github.com/kilonova/kilonova/httpapi/guards"
 )
 
 // grantRoutes are all that a caller who has only granted servers may request outside the identity

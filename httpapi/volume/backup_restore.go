@@ -6,9 +6,9 @@ import (
 	"net/http"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/internal/osapi"
-	"github.com/kilonova/kilonova/httpapi/internal/restore"
+	"github.com/kilonova/kilonova/httpapi/osapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/httpapi/restore"
 	"github.com/kilonova/kilonova/httpapi/schema"
 )
 

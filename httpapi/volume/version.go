@@ -3,7 +3,7 @@ package volume
 import (
 	"net/http"
 
-	"github.com/kilonova/kilonova/httpapi/internal/osapi"
+	"github.com/kilonova/kilonova/httpapi/osapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 

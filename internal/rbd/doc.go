@@ -6,5 +6,5 @@
 // call also ends with its context. Errors wrap the sentinel that matches the program's errno.
 //
 // A Client is safe for concurrent use. The tests of this package replace the programs with scripts.
-// The tests of package node/internal/volumes use it with a real Ceph.
+// The tests of package node/volumes use it with a real Ceph.
 package rbd

@@ -11,11 +11,11 @@ import (
 // backendFiles begin the paths of the files that declare, register or implement a backend.
 var backendFiles = []string{
 	"cluster/volume_backend", "cluster/volume_pool", "cluster/volume_ceph", "cluster/volume_shared_dir", "cluster/volume_san",
-	"httpapi/clusterapi/storage_pool", "httpapi/clusterapi/san", "node/internal/shareddir/",
-	"node/internal/sanpools/", "node/internal/volumes/directory", "node/internal/volumes/rbd", "node/internal/volumes/san",
+	"httpapi/clusterapi/storage_pool", "httpapi/clusterapi/san", "node/shareddir/",
+	"node/sanpools/", "node/volumes/directory", "node/volumes/rbd", "node/volumes/san",
 }
 
-const backendsFolder = "node/internal/volumes"
+const backendsFolder = "node/volumes"
 
 // backendNames returns the identifiers that tell one backend from another: the constants of cluster
 // that are a PoolKind or a built-in backend's name, and the types that implement volumes.Backend.

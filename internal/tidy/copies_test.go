@@ -24,9 +24,9 @@ var (
 
 // markReaders are the files that may read a mark besides the judge, with the reason.
 var markReaders = map[string]string{
-	"node/internal/diskcopies/check.go": "it reports damage, and does so only once",
-	"node/internal/diskcopies/marks.go": "it reports damage, and does so only once",
-	"httpapi/clusterapi/protection.go":  "the released field copies_differ shows that mark itself",
+	"node/diskcopies/check.go":         "it reports damage, and does so only once",
+	"node/diskcopies/marks.go":         "it reports damage, and does so only once",
+	"httpapi/clusterapi/protection.go": "the released field copies_differ shows that mark itself",
 }
 
 // fileWriters are the files that may assign to a volume's file, with the reason.

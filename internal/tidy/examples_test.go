@@ -25,9 +25,9 @@ var examples = []struct {
 	want  []string
 }{
 	{"TestBackends_AreNamedOnlyInTheirOwnFiles", tree{
-		"cluster/volume_backend.go":     `const (BackendNew = "new"; PoolZFS PoolKind = "zfs")`,
-		"node/internal/volumes/rbd.go":  "func (*zfs) KeepSnapshot() {}",
-		"node/internal/volumes/read.go": "var a, b, c, d = x.(*zfs), cluster.PoolZFS, cluster.BackendNew, x.Pool()",
+		"cluster/volume_backend.go": `const (BackendNew = "new"; PoolZFS PoolKind = "zfs")`,
+		"node/volumes/rbd.go":       "func (*zfs) KeepSnapshot() {}",
+		"node/volumes/read.go":      "var a, b, c, d = x.(*zfs), cluster.PoolZFS, cluster.BackendNew, x.Pool()",
 	}, []string{"read.go:2: *zfs", "read.go:2: PoolZFS", "read.go:2: BackendNew", "read.go:2: Pool()"}},
 	{"TestBackups_AreOrderedInOnePlace", tree{"node/a.go": "var x, y = m.Data > b.Times.Data, cmp.Compare(a.DataTime(), b.DataTime())"},
 		[]string{"m.Data > b.Times.Data", "cmp.Compare(a.DataTime()"}},
@@ -54,8 +54,8 @@ var examples = []struct {
 	}, []string{"a.go:2: is full", "a.go:2: Its host is down", "a.go:2: the text of a value", "a.tsx:1: pool is full", "a.tsx:1: Its host"}},
 	{"TestDocs_EveryPackageAndExportedNameHasOne", tree{"a.go": "func F() {}; type T int"},
 		[]string{"F has no comment", "T has no comment", "the package has no comment"}},
-	{"TestDocs_NodeListsItsInternalPackages", tree{"node/doc.go": "//   - loop: retries", "node/internal/scrub/a.go": ""},
-		[]string{"does not list node/internal/scrub"}},
+	{"TestDocs_NodeListsItsInternalPackages", tree{"node/doc.go": "//   - loop: retries", "node/scrub/a.go": ""},
+		[]string{"does not list node/scrub"}},
 	{"TestDocs_StayWithinTheirWordBudget", tree{
 		"README.md":                  "one",
 		"docs/operations/README.md":  "\n## The manual\n[a](install.md)\n## Other pages\n[b](xen.md)",

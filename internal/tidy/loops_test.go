@@ -10,7 +10,7 @@ import (
 func TestLoops_UseTheSharedSleepAndPropose(t *testing.T) {
 	var problems []string
 	for _, s := range sources(t) {
-		if s.test || s.folder == "node/internal/loop" || !below(s.folder, "node") && !below(s.folder, "hostnet") {
+		if s.test || s.folder == "node/loop" || !below(s.folder, "node") && !below(s.folder, "hostnet") {
 			continue
 		}
 		ast.Inspect(s.file, func(n ast.Node) bool {
@@ -29,5 +29,5 @@ func TestLoops_UseTheSharedSleepAndPropose(t *testing.T) {
 			return true
 		})
 	}
-	reportAll(t, problems, "Use backoff.Sleep, or Propose, Submit or Commit of node/internal/loop.")
+	reportAll(t, problems, "Use backoff.Sleep, or Propose, Submit or Commit of node/loop.")
 }

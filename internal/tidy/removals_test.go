@@ -14,38 +14,38 @@ import (
 var diskRemovers = []string{"RemoveDisks", "RemoveMovedDisk", "DiscardDisks", "DropOldCopy", "ReuseOldCopy", "MakeReplica"}
 
 // diskFolders have the paths of disks, so that any removal there may be that of a disk.
-var diskFolders = []string{"node/mirror", "node/operate", "node/reconcile", "node/internal/diskcopies", "node/internal/restores",
-	"node/internal/scrub", "node/internal/snapshots", "node/internal/volumes"}
+var diskFolders = []string{"node/mirror", "node/operate", "node/reconcile", "node/diskcopies", "node/restores",
+	"node/scrub", "node/snapshots", "node/volumes"}
 
 // removalsWithoutRelease lists, by file and function, the removals that destroy no copy of a disk, and why.
 var removalsWithoutRelease = map[string]string{
-	"node/internal/diskcopies/marks.go forgetMarks":           "a record of modification times",
-	"node/internal/diskcopies/recover.go stageVolume":         "the empty file that it has just made",
-	"node/internal/restores/attempt.go clearEarlier":          "the unfinished target of a restore",
-	"node/internal/restores/loop.go discard":                  "the unfinished target of a restore",
-	"node/internal/volumes/directory.go Remove":               "it implements Backend.Remove",
-	"node/internal/volumes/directory.go discard":              "a temporary export",
-	"node/internal/volumes/disk_move_copy.go attempt":         "the unfinished target of a move",
-	"node/internal/volumes/rbd.go discard":                    "a temporary image",
-	"node/internal/volumes/rbd.go removeMatching":             "it implements Backend.Remove, and drops what a reimage has erased",
-	"node/internal/volumes/rbd_fill.go scratchFile":           "temporary files",
-	"node/internal/volumes/rbd_snapshot.go removeMarked":      "a marker",
-	"node/internal/volumes/rbd_sweep.go sweepNode":            "temporary files",
-	"node/internal/volumes/rbd_sweep.go sweepPool":            "temporary images and unused bases",
-	"node/internal/volumes/restore.go UndoRestore":            "the unfinished target of a restore, whose overlay has the guest's writes",
-	"node/internal/volumes/san.go Create":                     "a temporary logical volume",
-	"node/internal/volumes/san.go Export":                     "a temporary export",
-	"node/internal/volumes/san.go RemoveTemporary":            "a temporary export",
-	"node/internal/volumes/san.go removeMatching":             "it implements Backend.Remove, and drops what a reimage has erased",
-	"node/internal/volumes/snapshot.go removeSnapshots":       "the parts of a snapshot that was never complete",
-	"node/internal/volumes/transfer.go reset":                 "the unfinished target of a move or of a new replica",
-	"node/internal/volumes/snapshot_store.go publishSnapshot": "a temporary export",
-	"node/mirror/clean_stop.go forgetStop":                    "a record of a clean stop",
-	"node/mirror/old_copies.go prepare":                       "beforeWrite has asked for the proof",
-	"node/mirror/receiver.go make":                            "the unfinished files of a new replica",
-	"node/operate/capture.go store":                           "a temporary image file",
-	"node/operate/loop.go tidyScratch":                        "temporary image files",
-	"node/operate/sockets.go Listen":                          "a socket",
+	"node/diskcopies/marks.go forgetMarks":           "a record of modification times",
+	"node/diskcopies/recover.go stageVolume":         "the empty file that it has just made",
+	"node/restores/attempt.go clearEarlier":          "the unfinished target of a restore",
+	"node/restores/loop.go discard":                  "the unfinished target of a restore",
+	"node/volumes/directory.go Remove":               "it implements Backend.Remove",
+	"node/volumes/directory.go discard":              "a temporary export",
+	"node/volumes/disk_move_copy.go attempt":         "the unfinished target of a move",
+	"node/volumes/rbd.go discard":                    "a temporary image",
+	"node/volumes/rbd.go removeMatching":             "it implements Backend.Remove, and drops what a reimage has erased",
+	"node/volumes/rbd_fill.go scratchFile":           "temporary files",
+	"node/volumes/rbd_snapshot.go removeMarked":      "a marker",
+	"node/volumes/rbd_sweep.go sweepNode":            "temporary files",
+	"node/volumes/rbd_sweep.go sweepPool":            "temporary images and unused bases",
+	"node/volumes/restore.go UndoRestore":            "the unfinished target of a restore, whose overlay has the guest's writes",
+	"node/volumes/san.go Create":                     "a temporary logical volume",
+	"node/volumes/san.go Export":                     "a temporary export",
+	"node/volumes/san.go RemoveTemporary":            "a temporary export",
+	"node/volumes/san.go removeMatching":             "it implements Backend.Remove, and drops what a reimage has erased",
+	"node/volumes/snapshot.go removeSnapshots":       "the parts of a snapshot that was never complete",
+	"node/volumes/transfer.go reset":                 "the unfinished target of a move or of a new replica",
+	"node/volumes/snapshot_store.go publishSnapshot": "a temporary export",
+	"node/mirror/clean_stop.go forgetStop":           "a record of a clean stop",
+	"node/mirror/old_copies.go prepare":              "beforeWrite has asked for the proof",
+	"node/mirror/receiver.go make":                   "the unfinished files of a new replica",
+	"node/operate/capture.go store":                  "a temporary image file",
+	"node/operate/loop.go tidyScratch":               "temporary image files",
+	"node/operate/sockets.go Listen":                 "a socket",
 }
 
 // A copy of a disk is deleted only inside the function that is passed to setaside.Store.Release, which asks
@@ -54,7 +54,7 @@ func TestRemovals_OfDisksGoThroughRelease(t *testing.T) {
 	var problems []string
 	used := map[string]bool{}
 	for _, s := range sources(t) {
-		if s.test || !below(s.folder, "node") || s.folder == "node/internal/setaside" {
+		if s.test || !below(s.folder, "node") || s.folder == "node/setaside" {
 			continue
 		}
 		for _, r := range unreleasedRemovals(s) {
@@ -77,7 +77,7 @@ func good() { store.Release(ctx, func() error { return b.Remove(ctx, name, owner
 func file() { os.RemoveAll(path) }
 func volume() { b.Remove(ctx, name, owner) }
 func disks() { store.Release(ctx, nothing, file); driver.RemoveDisks(ctx, id, 1, 0) }`
-	s := &source{path: "x.go", folder: "node/internal/volumes", set: token.NewFileSet()}
+	s := &source{path: "x.go", folder: "node/volumes", set: token.NewFileSet()}
 	var err error
 	if s.file, err = parser.ParseFile(s.set, s.path, text, 0); err != nil {
 		t.Fatal(err)

@@ -95,22 +95,22 @@ var layers = map[string][]string{
 	"placement":              {"cluster"},
 	"virt":                   {"cluster", "durable", "internal/guestexec", "internal/ovf"},
 	"httpapi":                {"cluster", "httpapi"},
-	"httpapi/image":          {"cluster", "httpapi/rest", "httpapi/internal/listing", "virt/image"},
-	"httpapi/rest":           {"cluster", "httpapi/internal/guards", "httpapi/internal/recyclebin"},
-	"httpapi/identity":       {"cluster", "internal/directory", "httpapi/rest", "httpapi/internal/listing"},
+	"httpapi/image":          {"cluster", "httpapi/rest", "httpapi/listing", "virt/image"},
+	"httpapi/rest":           {"cluster", "httpapi/guards", "httpapi/recyclebin"},
+	"httpapi/identity":       {"cluster", "internal/directory", "httpapi/rest", "httpapi/listing"},
 	"httpapi/schema":         {"cluster"},
-	"httpapi/compute":        {"cluster", "httpapi/internal/recyclebin", "httpapi/rest", "httpapi/internal/listing", "httpapi/schema", "httpapi/identity", "httpapi/internal/osapi", "httpapi/internal/restore", "httpapi/internal/failover"},
-	"httpapi/network":        {"cluster", "httpapi/rest", "httpapi/internal/listing", "internal/dhcpoption"},
-	"httpapi/clusterapi":     {"cluster", "httpapi/internal/recyclebin", "internal/bmc", "internal/verify", "virt/vmimport", "internal/sparse", "httpapi/rest", "httpapi/internal/listing", "httpapi/internal/osapi", "httpapi/internal/restore", "httpapi/internal/failover", "httpapi/internal/health", "internal/backup/schedule", "internal/backup/s3url", "internal/guestexec"},
+	"httpapi/compute":        {"cluster", "httpapi/recyclebin", "httpapi/rest", "httpapi/listing", "httpapi/schema", "httpapi/identity", "httpapi/osapi", "httpapi/restore", "httpapi/failover"},
+	"httpapi/network":        {"cluster", "httpapi/rest", "httpapi/listing", "internal/dhcpoption"},
+	"httpapi/clusterapi":     {"cluster", "httpapi/recyclebin", "internal/bmc", "internal/verify", "virt/vmimport", "internal/sparse", "httpapi/rest", "httpapi/listing", "httpapi/osapi", "httpapi/restore", "httpapi/failover", "httpapi/health", "internal/backup/schedule", "internal/backup/s3url", "internal/guestexec"},
 	"httpapi/peer":           {"cluster", "internal/sparse", "internal/guestexec"},
 	"httpapi/consoleproxy":   {"cluster", "httpapi/rest"},
-	"httpapi/volume":         {"cluster", "httpapi/rest", "httpapi/internal/listing", "httpapi/schema", "httpapi/internal/osapi", "httpapi/internal/restore", "httpapi/internal/failover"},
-	"httpapi/internal/osapi": {"cluster", "httpapi/rest", "httpapi/schema"},
+	"httpapi/volume":         {"cluster", "httpapi/rest", "httpapi/listing", "httpapi/schema", "httpapi/osapi", "httpapi/restore", "httpapi/failover"},
+	"httpapi/osapi":          {"cluster", "httpapi/rest", "httpapi/schema"},
 	"node/pki":               {"cluster"},
-	"node/peernet":           {"cluster", "node/pki", "node/internal/links"},
+	"node/peernet":           {"cluster", "node/pki", "node/links"},
 	"node/failpoint":         {},
 	"node/lead":              {"cluster", "placement"},
-	"node/operate":           {"cluster", "virt", "httpapi/peer", "node/reconcile", "node/failpoint", "node/internal/blockdiff"},
+	"node/operate":           {"cluster", "virt", "httpapi/peer", "node/reconcile", "node/failpoint", "node/blockdiff"},
 	"node/mirror":            {"cluster", "durable", "virt", "httpapi/peer", "node/reconcile"},
 	"node/reconcile":         {"cluster", "virt", "node/failpoint", "hostnet/spec"},
 	"node":                   {"cluster", "internal/directory", "node/simhost", "durable", "internal/bmc", "internal/supportbundle", "internal/verify", "raftfsm", "gossip", "placement", "virt", "httpapi", "hostnet", "internal/rbd", "internal/san", "internal/backup", "internal/sparse", "internal/guestexec", "internal/unpack"},
@@ -160,7 +160,7 @@ var layers = map[string][]string{
 }
 
 // anyoneMay are leaf packages that every part may import.
-var anyoneMay = []string{"internal/abandon", "internal/backoff", "internal/dhcpoption", "internal/freebind", "internal/guestid", "internal/hostdisk", "internal/hostsystem", "internal/importjob", "virt/nbd", "internal/nvram", "internal/reclaim", "internal/release", "internal/tlscipher", "node/internal/loop"}
+var anyoneMay = []string{"internal/abandon", "internal/backoff", "internal/dhcpoption", "internal/freebind", "internal/guestid", "internal/hostdisk", "internal/hostsystem", "internal/importjob", "virt/nbd", "internal/nvram", "internal/reclaim", "internal/release", "internal/tlscipher", "node/loop"}
 
 // testsMayAlso are imports of tests alone: suites and in-memory twins.
 var testsMayAlso = []string{"internal/hostsystem/hostsystemtest", "virt/vmimport/v2v/v2vtest", "httpapi", "internal/bmc/bmctest", "httpapi/rest/resttest", "virt/virttest", "raftfsm/rafttest", "gossip/gossiptest", "e2e/smallguest", "httpapi/identity", "internal/testenv", "internal/loopback", "internal/cephtest"}
@@ -215,15 +215,15 @@ var owners = map[string][]string{
 	"github.com/getkin/kin-openapi":       {"httpapi/clusterapi"},      // only its tests
 	"github.com/coreos/go-oidc":           {"httpapi/identity", "cli"}, // the client, and the tests' provider
 	"golang.org/x/oauth2":                 {"httpapi/identity"},
-	"github.com/yuin/goldmark":            {"httpapi/internal/manual"},
+	"github.com/yuin/goldmark":            {"httpapi/manual"},
 	"github.com/go-asn1-ber/asn1-ber":     {"internal/directory"},
 	"github.com/go-ldap/ldap":             {"internal/directory"},
 	"github.com/bougou/go-ipmi":           {"internal/bmc"},
 	"github.com/tidwall/btree":            {"cluster"},
 	"github.com/fxamacker/cbor":           {"cluster"},
 	"github.com/spf13/cobra":              {"cli"},
-	"github.com/coder/websocket":          {"httpapi/consoleproxy", "node/internal/localguests", "cli", "e2e"}, // the proxy, and our own clients of it
-	"github.com/gophercloud/gophercloud":  {"cli", "cli/cloudconfig", "httpapi", "e2e"},                        // a client: ours, and the tests'
+	"github.com/coder/websocket":          {"httpapi/consoleproxy", "node/localguests", "cli", "e2e"}, // the proxy, and our own clients of it
+	"github.com/gophercloud/gophercloud":  {"cli", "cli/cloudconfig", "httpapi", "e2e"},               // a client: ours, and the tests'
 	"github.com/vishvananda/netlink":      {"virt", "hostnet", "e2e"},
 	"github.com/ti-mo/conntrack":          {"hostnet"},
 	"github.com/insomniacslk/dhcp":        {"hostnet"},

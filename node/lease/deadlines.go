@@ -12,7 +12,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
-	"github.com/kilonova/kilonova/node/internal/loop"
+	"github.com/kilonova/kilonova/node/loop"
 )
 
 // frozenObserver is a Hypervisor that must know which guests are frozen.

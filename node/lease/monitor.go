@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/node/internal/loop"
+	"github.com/kilonova/kilonova/node/loop"
 )
 
 // ErrDeclaringDead refuses a lease to a node that the leader is about to declare dead, or that must

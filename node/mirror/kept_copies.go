@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/node/internal/loop"
+	"github.com/kilonova/kilonova/node/loop"
 	"github.com/kilonova/kilonova/virt"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/peer"
-	"github.com/kilonova/kilonova/node/internal/blockdiff"
+	"github.com/kilonova/kilonova/node/blockdiff"
 	"github.com/kilonova/kilonova/virt"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/freebind"
-	"github.com/kilonova/kilonova/node/internal/links"
+	"github.com/kilonova/kilonova/node/links"
 )
 
 // ListenOnLinks is Listen for a node with a data address. It also succeeds if the host does not

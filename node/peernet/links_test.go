@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/node/internal/links"
+	"github.com/kilonova/kilonova/node/links"
 	"github.com/kilonova/kilonova/node/pki"
 )
 

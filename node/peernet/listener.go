@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kilonova/kilonova/node/internal/links"
+	"github.com/kilonova/kilonova/node/links"
 )
 
 // maxHandshakes bounds the connections that have not proved themselves yet. Further ones wait in the kernel.

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/node/internal/links"
+	"github.com/kilonova/kilonova/node/links"
 )
 
 // live is the set of proved connections that are open, in both directions, by the node at the other end. A handshake

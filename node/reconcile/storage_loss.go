@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/node/internal/loop"
+	"github.com/kilonova/kilonova/node/loop"
 )
 
 // killer is a Lease that can kill a guest without the hypervisor, as its watchdog does.

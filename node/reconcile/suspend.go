@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/node/internal/loop"
+	"github.com/kilonova/kilonova/node/loop"
 	"github.com/kilonova/kilonova/virt"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/changes"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/scratch"
+	"github.com/kilonova/kilonova/virt/libvirt/changes"
+	"github.com/kilonova/kilonova/virt/libvirt/scratch"
 	"github.com/kilonova/kilonova/virt/nbd"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/scratch"
+	"github.com/kilonova/kilonova/virt/libvirt/scratch"
 	"github.com/kilonova/kilonova/virt/nbd"
 )
 

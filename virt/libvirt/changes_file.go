@@ -12,7 +12,7 @@ import (
 	"github.com/kilonova/kilonova/internal/abandon"
 	"github.com/kilonova/kilonova/internal/durable"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/changes"
+	"github.com/kilonova/kilonova/virt/libvirt/changes"
 )
 
 // loadChanges returns an instance's records of changed blocks. The caller checks each before it

@@ -13,7 +13,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/abandon"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/changes"
+	"github.com/kilonova/kilonova/virt/libvirt/changes"
 )
 
 var _ virt.ChangeMover = (*Driver)(nil)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/changes"
+	"github.com/kilonova/kilonova/virt/libvirt/changes"
 )
 
 // A stopped guest's disks are copied. Only the records of files that nothing has touched since the

@@ -10,7 +10,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/changes"
+	"github.com/kilonova/kilonova/virt/libvirt/changes"
 )
 
 // timestampTick exceeds the step of a file's timestamps. Two writes within one step leave the same mark.

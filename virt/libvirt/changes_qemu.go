@@ -13,7 +13,7 @@ import (
 	rpc "github.com/digitalocean/go-libvirt"
 
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/changes"
+	"github.com/kilonova/kilonova/virt/libvirt/changes"
 	"github.com/kilonova/kilonova/virt/nbd"
 )
 

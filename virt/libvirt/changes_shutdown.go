@@ -12,7 +12,7 @@ import (
 
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/changes"
+	"github.com/kilonova/kilonova/virt/libvirt/changes"
 	"github.com/kilonova/kilonova/virt/nbd"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
-	"github.com/kilonova/kilonova/virt/internal/resync"
-	"github.com/kilonova/kilonova/virt/internal/writerecord"
+	"github.com/kilonova/kilonova/virt/resync"
+	"github.com/kilonova/kilonova/virt/writerecord"
 )
 
 // QEMU allows no second writer below a guest, so this daemon frees discarded blocks itself, while the record keeps the

@@ -11,8 +11,8 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/internal/writerecord"
 	"github.com/kilonova/kilonova/virt/nbd"
+	"github.com/kilonova/kilonova/virt/writerecord"
 )
 
 // A mirror's filter drops discards, and no node can turn them into writes or show them to this daemon. But a dirty

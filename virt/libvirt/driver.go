@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/internal/writerecord"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/sysfs"
+	"github.com/kilonova/kilonova/virt/libvirt/sysfs"
+	"github.com/kilonova/kilonova/virt/writerecord"
 )
 
 // ErrForeign says that a domain exists under the instance's ID but does not carry this cluster's stamp. The

@@ -15,7 +15,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/sysfs"
+	"github.com/kilonova/kilonova/virt/libvirt/sysfs"
 )
 
 // A PCI function is bound to vfio-pci before its first guest starts, and stays so until the host

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/internal/backoff"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/kvmprobe"
+	"github.com/kilonova/kilonova/virt/libvirt/kvmprobe"
 )
 
 // longModeTimeout bounds the proof. A sound host needs some 20 ms for it, even a busy one far less than this.

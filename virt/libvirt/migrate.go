@@ -15,7 +15,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/libvirt/internal/changes"
+	"github.com/kilonova/kilonova/virt/libvirt/changes"
 )
 
 // migrationFlags: the libvirt here speaks with the libvirt there (over the socket that the node proxies) and needs us

@@ -14,7 +14,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/internal/resync"
+	"github.com/kilonova/kilonova/virt/resync"
 )
 
 // The names of a mirror's parts within QEMU, for the root disk; those for another disk go on with a dash and its ID (partOf). libvirt leaves

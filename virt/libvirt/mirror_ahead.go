@@ -14,7 +14,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/internal/writerecord"
+	"github.com/kilonova/kilonova/virt/writerecord"
 )
 
 // A mirror writes to the local disk first. A quorum below it shows each write to this daemon meanwhile,

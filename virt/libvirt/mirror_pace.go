@@ -11,7 +11,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/internal/nbdstream"
+	"github.com/kilonova/kilonova/virt/nbdstream"
 )
 
 // mirrorBuffer is what a mirror copies at once, in requests of 1 MiB. With QEMU's default they take all

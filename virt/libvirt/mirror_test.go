@@ -17,7 +17,7 @@ import (
 
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
-	"github.com/kilonova/kilonova/virt/internal/nbdstream"
+	"github.com/kilonova/kilonova/virt/nbdstream"
 )
 
 // pair is a guest whose disk has a replica on another host, and the way between the two, as the nodes of a cluster are.

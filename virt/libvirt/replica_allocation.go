@@ -15,9 +15,9 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
-	"github.com/kilonova/kilonova/virt/internal/nbdstream"
-	"github.com/kilonova/kilonova/virt/internal/resync"
 	"github.com/kilonova/kilonova/virt/nbd"
+	"github.com/kilonova/kilonova/virt/nbdstream"
+	"github.com/kilonova/kilonova/virt/resync"
 )
 
 // A mirror never sends what a qcow2 image has not allocated. An old copy may have data there, which

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/internal/resync"
+	"github.com/kilonova/kilonova/virt/resync"
 )
 
 // Data of the image itself, its own zeros, data of its base, and a range that neither has.

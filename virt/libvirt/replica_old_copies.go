@@ -11,7 +11,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
-	"github.com/kilonova/kilonova/virt/internal/oldcopies"
+	"github.com/kilonova/kilonova/virt/oldcopies"
 )
 
 var _ virt.Resyncer = (*Driver)(nil)

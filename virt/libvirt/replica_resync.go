@@ -13,9 +13,9 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
-	"github.com/kilonova/kilonova/virt/internal/nbdstream"
-	"github.com/kilonova/kilonova/virt/internal/resync"
 	"github.com/kilonova/kilonova/virt/nbd"
+	"github.com/kilonova/kilonova/virt/nbdstream"
+	"github.com/kilonova/kilonova/virt/resync"
 )
 
 // This file opens disks and replicas for package resync.

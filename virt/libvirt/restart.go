@@ -10,7 +10,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/internal/nbdstream"
+	"github.com/kilonova/kilonova/virt/nbdstream"
 )
 
 // A guest whose QEMU ended in good order has the same on its disks as there is at the other ends of their mirrors: QEMU stops the guest, finishes every request, which is to

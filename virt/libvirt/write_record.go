@@ -15,9 +15,9 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
-	"github.com/kilonova/kilonova/virt/internal/resync"
-	"github.com/kilonova/kilonova/virt/internal/writerecord"
 	"github.com/kilonova/kilonova/virt/nbd"
+	"github.com/kilonova/kilonova/virt/resync"
+	"github.com/kilonova/kilonova/virt/writerecord"
 )
 
 // recordsDir is beside instancesDir.

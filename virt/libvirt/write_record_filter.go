@@ -11,7 +11,7 @@ import (
 	rpc "github.com/digitalocean/go-libvirt"
 
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/internal/writerecord"
+	"github.com/kilonova/kilonova/virt/writerecord"
 )
 
 // A mirror writes to the local disk first, so its stream cannot tell what a crash has interrupted. A

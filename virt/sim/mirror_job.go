@@ -11,8 +11,8 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/internal/resync"
 	"github.com/kilonova/kilonova/virt/nbd"
+	"github.com/kilonova/kilonova/virt/resync"
 )
 
 const (

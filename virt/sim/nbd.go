@@ -7,7 +7,7 @@ import (
 	"net"
 
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/internal/nbdstream"
+	"github.com/kilonova/kilonova/virt/nbdstream"
 )
 
 // The parts of the NBD protocol (doc/proto.md of the NetworkBlockDevice/nbd project) that the client of

@@ -11,9 +11,9 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/internal/nbdstream"
-	"github.com/kilonova/kilonova/virt/internal/oldcopies"
-	"github.com/kilonova/kilonova/virt/internal/resync"
+	"github.com/kilonova/kilonova/virt/nbdstream"
+	"github.com/kilonova/kilonova/virt/oldcopies"
+	"github.com/kilonova/kilonova/virt/resync"
 )
 
 var _ virt.Resyncer = (*Driver)(nil)

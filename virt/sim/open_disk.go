@@ -15,7 +15,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
-	"github.com/kilonova/kilonova/virt/internal/resync"
+	"github.com/kilonova/kilonova/virt/resync"
 )
 
 var errRange = errors.New("the range is not on the disk")

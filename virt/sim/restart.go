@@ -8,7 +8,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/internal/nbdstream"
+	"github.com/kilonova/kilonova/virt/nbdstream"
 )
 
 // farewellWithin is how long the mirror of a guest that has ended may take to send its last writes.

@@ -18,7 +18,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/internal/writerecord"
+	"github.com/kilonova/kilonova/virt/writerecord"
 )
 
 // What a host offers when Config leaves it open: room for many small guests.

@@ -5,7 +5,7 @@ import (
 	"net"
 
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/internal/resync"
+	"github.com/kilonova/kilonova/virt/resync"
 )
 
 var _ virt.ReplicaForwarder = (*Driver)(nil)

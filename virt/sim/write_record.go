@@ -14,8 +14,8 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
-	"github.com/kilonova/kilonova/virt/internal/resync"
-	"github.com/kilonova/kilonova/virt/internal/writerecord"
+	"github.com/kilonova/kilonova/virt/resync"
+	"github.com/kilonova/kilonova/virt/writerecord"
 )
 
 const (

@@ -27,7 +27,7 @@ var plants = []change{
 // leaves out the second half of each disk.
 var quietPlants = []change{
 	{"node/mirror/worker.go", "err := c.sender.say(ctx, c.now, s, note)", "var err error\nif s == cluster.ReplicaCurrent { err = c.sender.say(ctx, c.now, s, note) }"},
-	{"node/internal/backups/capture.go", "Data: ranges(d.Data, d.Size)", "Data: ranges(d.Data, d.Size/2)"},
+	{"node/backups/capture.go", "Data: ranges(d.Data, d.Size)", "Data: ranges(d.Data, d.Size/2)"},
 }
 
 // latentPlants show only after a power cut, a collection or a loss. Copies and chunks are not synced, a collection
@@ -39,8 +39,8 @@ var latentPlants = []change{
 	{"virt/volume/ownership.go", "durable.SyncDir(p.temp()), ", ""},
 	{"internal/backup/store/dir.go", "errors.Join(f.Sync(), f.Close())", "f.Close()"},
 	{"internal/backup/repository/collect.go", "c.used[e.chunk.fingerprint()] = true", "c.used[e.chunk.fingerprint()] = false"},
-	{"httpapi/internal/health/backups.go", "return saved || wasOwnDisk", "return true || saved || wasOwnDisk"},
-	{"httpapi/internal/health/disks.go", "case shared && !d.Copy.Wrong():", "case v != nil && !d.Copy.Wrong():"},
+	{"httpapi/health/backups.go", "return saved || wasOwnDisk", "return true || saved || wasOwnDisk"},
+	{"httpapi/health/disks.go", "case shared && !d.Copy.Wrong():", "case v != nil && !d.Copy.Wrong():"},
 }
 
 // A knownBug was in 0.4.0, and a review found it.

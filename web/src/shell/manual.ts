@@ -1,4 +1,4 @@
-// Which page of the manual explains each page of the UI. A test of httpapi/internal/ui checks every
+// Which page of the manual explains each page of the UI. A test of httpapi/ui checks every
 // quoted name of a Markdown file in these sources, as a path below docs.
 
 export const manualRoot = "/ui/manual/";

@@ -23,7 +23,7 @@ export function launchBrowser() {
 
 /** Serves the UI's files from a build directory, to try a change without building the Go program. */
 async function serveFrom(context, dir) {
-  const source = fs.readFileSync(new URL("../../../httpapi/internal/ui/policy.txt", import.meta.url), "utf8");
+  const source = fs.readFileSync(new URL("../../../httpapi/ui/policy.txt", import.meta.url), "utf8");
   const headers = { "Content-Security-Policy": source.trim().replaceAll("\n", " ") };
   // Chromium takes a page that came from no address for a public one, and would block its WebSockets.
   await context.grantPermissions(["local-network-access"]);

@@ -1,4 +1,4 @@
-// Writes histories in the format of node/internal/usage, for tests that need a past.
+// Writes histories in the format of node/usage, for tests that need a past.
 
 import fs from "node:fs";
 import zlib from "node:zlib";

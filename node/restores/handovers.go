@@ -1,0 +1,157 @@
+package restores
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/internal/backup/store"
+	"github.com/kilonova/kilonova/node/backups"
+	"github.com/kilonova/kilonova/node/loop"
+	"github.com/kilonova/kilonova/node/printable"
+)
+
+// This file writes this cluster's handovers to their targets, and reads those of other clusters.
+
+const (
+	// handoverEvery is the time between two looks at a handover that is in progress, at either site.
+	handoverEvery = time.Second
+
+	// announceOutage is how long an announcement waits for its target.
+	announceOutage = 10 * time.Second
+)
+
+// announceHandovers keeps the list on one of this cluster's targets up to date, until ctx ends.
+func (s *scanner) announceHandovers(ctx context.Context, target *cluster.BackupTarget) {
+	for failed := false; backoff.Sleep(ctx, activateEvery); {
+		view, changed := s.cfg.Cluster.Latest()
+		all := slices.DeleteFunc(slices.Collect(view.Handovers()), func(h *cluster.Handover) bool { return h.Asked.Target != target.ID })
+		if !slices.ContainsFunc(all, func(h *cluster.Handover) bool { return h.Announced != h.State }) {
+			backoff.SleepOrWake(ctx, time.Hour, changed)
+			continue
+		}
+		err := s.writeHandovers(store.WithRetryFor(ctx, announceOutage), target.ID)
+		if err != nil && ctx.Err() == nil && !failed {
+			s.cfg.Log.Warn("failed to list this cluster's handovers on backup target, will retry", "target", target, "err", err)
+		}
+		if failed = err != nil; failed {
+			backoff.Sleep(ctx, handoverEvery)
+		}
+	}
+}
+
+// writeHandovers writes the list, and reports that. It reads through the leader, because an outdated view could
+// list a handover that was withdrawn.
+func (s *scanner) writeHandovers(ctx context.Context, id string) error {
+	view, err := s.cfg.Cluster.Read(ctx)
+	if err != nil {
+		return err
+	}
+	target, ok := view.BackupTarget(id)
+	if !ok {
+		return nil
+	}
+	var list []cluster.HandoverNotice
+	var reports []*cluster.AdvanceHandover
+	for h := range view.Handovers() {
+		if h.Asked.Target != id {
+			continue
+		}
+		if list = append(list, h.Notice()); h.Announced != h.State {
+			reports = append(reports, &cluster.AdvanceHandover{Project: h.Asked.Project, Code: h.Asked.Code, Announced: h.State})
+		}
+	}
+	data, failure := json.Marshal(list)
+	if failure == nil {
+		var repo *backups.Repository
+		if repo, failure = backups.Open(ctx, view, target); failure == nil {
+			defer repo.Close()
+			failure = repo.WriteHandovers(ctx, data)
+		}
+	}
+	for _, op := range reports {
+		if failure != nil {
+			if op.Fault = printable.Text(failure.Error(), maxErrorBytes); op.Announced != cluster.HandoverChecking {
+				continue
+			}
+		}
+		if err := loop.Commit(ctx, s.cfg.Cluster, op); err != nil && !loop.Superseded(err) {
+			return err
+		}
+	}
+	return failure
+}
+
+// readHandovers tells the standbys of a target of their projects' handovers, after a scan. began is the view
+// before it. A new notice causes another scan, so that one has listed all the backups that the notice names.
+func (s *scanner) readHandovers(ctx context.Context, began *cluster.View, target *cluster.BackupTarget) error {
+	view, _ := s.cfg.Cluster.Latest()
+	if !view.AllKnow(cluster.CommandSet19) {
+		return nil
+	}
+	repo, err := backups.Open(ctx, view, target)
+	if err != nil {
+		return err
+	}
+	defer repo.Close()
+	var list []cluster.HandoverNotice
+	data, err := repo.Handovers(ctx)
+	if err != nil {
+		return err
+	} else if json.Unmarshal(data, &list) != nil {
+		list = nil
+	}
+	for sb := range began.Standbys() {
+		if sb.Target != target.ID || !sb.Follows() {
+			continue
+		}
+		op := &cluster.NoticeHandover{ID: sb.ID}
+		if i := slices.IndexFunc(list, func(n cluster.HandoverNotice) bool { return n.Project == sb.Project }); i >= 0 {
+			op.Notice = list[i]
+		}
+		if n, a := &op.Notice, sb.Activation; sameJSON(n, sb.Handover) {
+			if !sb.Activating() || a.Handover != n.Code || a.Saved != nil || len(n.Backups) == 0 {
+				continue
+			}
+			b, ok := view.Backup(n.Backups[0])
+			if !ok || b.Target != target.ID {
+				return fmt.Errorf("it lacks the last backup %s of the handover", n.Backups[0])
+			}
+			if op.Saved, err = savedProject(ctx, view, b); err != nil {
+				return err
+			}
+			op.Activation = a.Number
+		}
+		if err := loop.Commit(ctx, s.cfg.Cluster, op); err != nil && !loop.Superseded(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitsHandover reports whether a standby of a target is being activated from a handover.
+func awaitsHandover(view *cluster.View, target string) bool {
+	return slices.ContainsFunc(slices.Collect(view.Standbys()), func(sb *cluster.Standby) bool {
+		return sb.Target == target && sb.Activating() && sb.Activation.Handover != "" && sb.Activation.Saved == nil
+	})
+}
+
+// LeadHandovers takes the steps of this cluster's handovers during one term of leadership.
+func LeadHandovers(ctx context.Context, c loop.Replica) {
+	for backoff.Sleep(ctx, activateEvery) {
+		view, changed := c.Latest()
+		failed := false
+		for h := range view.Handovers() {
+			if !h.Ended() && !view.Restored().Held() && view.HandoverDue(h) {
+				failed = loop.Commit(ctx, c, &cluster.AdvanceHandover{Project: h.Asked.Project, Code: h.Asked.Code}) != nil || failed
+			}
+		}
+		if !failed { // Only a change of the state makes a step due.
+			backoff.SleepOrWake(ctx, time.Hour, changed)
+		}
+	}
+}

@@ -1,0 +1,129 @@
+package restores
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/node/backups"
+	"github.com/kilonova/kilonova/node/loop"
+)
+
+// This file writes this cluster's takeovers to its own targets, and reads those of other clusters.
+
+const (
+	announceEvery = time.Second
+	noticeEvery   = 10 * time.Second
+
+	noticesAtOnce = 256     // in one command
+	maxTakeovers  = 1 << 32 // A reclaim must be able to exceed the count.
+)
+
+// readTakeovers reports the takeovers that another cluster lists on a target.
+func (s *scanner) readTakeovers(ctx context.Context, target *cluster.BackupTarget) error {
+	view, _ := s.cfg.Cluster.Latest()
+	if !view.AllKnow(cluster.TimelineCommands) {
+		return nil
+	}
+	repo, err := backups.Open(ctx, view, target)
+	if err != nil {
+		return err
+	}
+	defer repo.Close()
+	all, err := listedTakeovers(ctx, repo)
+	if err != nil {
+		return err
+	}
+	view, _ = s.cfg.Cluster.Latest()
+	if now, ok := view.BackupTarget(target.ID); !ok || now.Policy.IgnoreTakeovers {
+		return nil
+	}
+	for some := range slices.Chunk(slices.DeleteFunc(all, func(n cluster.TakeoverNotice) bool { return n.Takeovers > maxTakeovers || !view.IsNews(n) }), noticesAtOnce) {
+		if err := loop.Propose(ctx, s.cfg.Cluster, &cluster.NoticeTakeovers{Notices: some}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func listedTakeovers(ctx context.Context, repo *backups.Repository) (all []cluster.TakeoverNotice, err error) {
+	data, err := repo.Takeovers(ctx)
+	if json.Unmarshal(data, &all) != nil {
+		return nil, err
+	}
+	return all, err
+}
+
+// watchTakeovers reads a target's takeovers until ctx ends. Its scans report the same failures.
+func (s *scanner) watchTakeovers(ctx context.Context, target *cluster.BackupTarget) {
+	for backoff.Sleep(ctx, noticeEvery) {
+		_ = s.readTakeovers(ctx, target)
+	}
+}
+
+// announceTakeovers keeps the list on one of this cluster's targets up to date, until ctx ends.
+func (s *scanner) announceTakeovers(ctx context.Context, target *cluster.BackupTarget) {
+	var written []cluster.TakeoverNotice
+	for known, failures := false, 0; backoff.Sleep(ctx, announceEvery); {
+		view, changed := s.cfg.Cluster.Latest()
+		if hasOtherSite(view) {
+			if list := view.TakeoverNotices(); !known || !slices.Equal(list, written) {
+				err := writeTakeovers(ctx, view, target, list)
+				if written, known = list, err == nil; err != nil {
+					if failures++; failures == 1 && ctx.Err() == nil {
+						s.cfg.Log.Warn("failed to list this cluster's takeovers on backup target, will retry", "target", target, "err", err)
+					}
+					backoff.Sleep(ctx, retryDelay.After(failures))
+					continue
+				}
+			}
+		}
+		failures = 0
+		backoff.SleepOrWake(ctx, time.Hour, changed)
+	}
+}
+
+// hasOtherSite reports whether a cluster can take servers over, or reclaim them.
+func hasOtherSite(view *cluster.View) bool {
+	for range view.Standbys() {
+		return true
+	}
+	return slices.ContainsFunc(slices.Collect(view.BackupTargets()), func(t *cluster.BackupTarget) bool { return t.ReadOnly })
+}
+
+func writeTakeovers(ctx context.Context, view *cluster.View, target *cluster.BackupTarget, list []cluster.TakeoverNotice) error {
+	repo, err := backups.Open(ctx, view, target)
+	if err != nil {
+		return err
+	}
+	defer repo.Close()
+	if present, err := listedTakeovers(ctx, repo); err != nil || slices.Equal(present, list) {
+		return err
+	}
+	data, err := json.Marshal(list)
+	if err != nil {
+		return err
+	}
+	return repo.WriteTakeovers(ctx, data)
+}
+
+// scanAfterOutage scans a target. If servers wait for that since the outage with an index, it lets them start.
+// The list of takeovers is not enough for that, because a cluster of 0.5.0 writes none.
+func (s *scanner) scanAfterOutage(ctx context.Context, target *cluster.BackupTarget, outage uint64, memory *scanMemory) error {
+	if outage == 0 {
+		return s.scan(ctx, target, memory)
+	}
+	if err := s.readTakeovers(ctx, target); err != nil {
+		return err
+	}
+	if err := s.scan(ctx, target, memory); err != nil {
+		return err
+	}
+	if err := loop.Propose(ctx, s.cfg.Cluster, &cluster.EndTakeoverWait{Target: target.ID, Index: outage}); !loop.Superseded(err) {
+		return err
+	}
+	return nil
+}
