@@ -47,7 +47,7 @@ SUITE     = GO='$(GO)' TIMEOUT='$(TIMEOUT)' STORIES='$(STORIES)' scripts/test
 LONG      = KILONOVA_BIN=$(CURDIR)/bin/kilonova $(WITH_GO) $(PLAIN) test -trimpath -vet=off -tags long -count=1 -timeout 0 -v
 
 # Packages with tests that start a Ceph on loopback. Such a test has Ceph, RBD or Radosgw in its name.
-WITH_CEPH = ./internal/cephtest $(sort $(dir $(shell grep -rl --include='*_test.go' 'cephtest\.Local' ./internal ./node ./virt)))
+WITH_CEPH = ./internal/cephtest $(sort $(dir $(shell grep -rl --include='*_test.go' 'cephtest\.Local' ./cli ./internal ./node ./virt)))
 
 # Packages with benchmarks; those of e2e make hosts and boot guests.
 PARTS = $(shell $(GO) list ./... | grep -v '/e2e\(/\|$$\)')
@@ -291,7 +291,7 @@ endif
 
 .PHONY: installer
 installer: deps deb ## build a bootable image in bin/ that installs Debian 13 with Kilonova on amd64 (root)
-	@$(BUILD) -ldflags '-s -w' -o bin/installer ./packaging/internal/installer
+	@$(BUILD) -ldflags '-s -w' -o bin/installer ./packaging/installer/program
 	@packaging/installer/build "$(DEB)" bin/installer "$(ISO)"
 
 .PHONY: release

@@ -185,7 +185,7 @@ func (standbyTables) commands() []commandDef {
 		op(KindAdvanceHandover, "AdvanceHandover", backupState.advanceHandover).
 			guards(CommandSet19, keepsCopies, ignoresLock),
 		op(KindNoticeHandover, "NoticeHandover", backupState.noticeHandover).
-			guards(CommandSet19, keepsCopies, noServer),
+			guards(CommandSet19, keepsCopies, ignoresLock),
 	}
 }
 

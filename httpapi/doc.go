@@ -1,7 +1,7 @@
 // Package httpapi serves all API services of a node on one address.
 //
 // Each service is a separate handler (packages identity, compute, image, network, volume,
-// clusterapi and internal/loadbalancer) that is mounted under its path. The web UI, the console
+// clusterapi and loadbalancer) that is mounted under its path. The web UI, the console
 // proxy and /metrics are served beside them. This package wraps each one with request IDs, an
 // access log, admission control, panic recovery and metrics, so a service supplies only its routes.
 // Server limits header sizes, timeouts, connections and streams. rest.Admission limits how many

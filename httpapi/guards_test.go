@@ -41,7 +41,7 @@ func TestGuards_EveryRouteDeclaresThem(t *testing.T) {
 					return nil
 				}
 			}
-			t.Errorf("%s %s declares no guards: add it to internal/guards/routes.txt", as, pattern)
+			t.Errorf("%s %s declares no guards: add it to guards/routes.txt", as, pattern)
 			return nil
 		})
 		if err != nil {

@@ -16,10 +16,7 @@
 //   - mirror: disk replicas
 //   - lease: leases and the watchdog for HA-protected instances
 //   - pki, peernet: certificates and the peer port
-//   - failpoint: fault injection for tests
-//
-// The subpackages under internal are:
-//
+//   - failpoint, simhost: fault injection for tests, and the machine that the simulation puts below a node
 //   - loop: how every loop proposes commands and retries them
 //   - volumes, images, firmware: volume and image data, UEFI variables and TPM state
 //   - shareddir, cephpools, sanpools, storagewatch: pools, their health and their alerts

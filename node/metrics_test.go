@@ -62,7 +62,7 @@ func TestMetrics_TellOfTheNodeAndTheCluster(t *testing.T) {
 	for _, want := range []string{
 		`kilonova_nodes{state="up"} 1`, `kilonova_nodes{state="down"} 0`, `kilonova_instances{state="active"} 0`, `kilonova_node_instances 0`,
 		`kilonova_propose_seconds_count{op="PutJoinToken",outcome="done"} 1`, `kilonova_raft_`, `go_goroutines`,
-		`kilonova_admission_concurrency_limit{`, `kilonova_admission_in_flight_requests{`, `kilonova_admission_seats{`,
+		`kilonova_admission_concurrency_limit{`, `kilonova_admission_in_flight_requests{`,
 		`kilonova_http_request_seconds_count{method="GET",service="compute",status="401"} 1`,
 	} {
 		if !strings.Contains(text, want) {

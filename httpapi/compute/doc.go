@@ -4,7 +4,7 @@
 // validates the request with Nova's error messages (package schema), and proposes one command.
 // Handlers keep no state between requests. routes.go lists every path with its policy rule and
 // microversions, and actions.go lists the server actions. Each resource has its own file. The
-// request handling shared with package volume is in internal/osapi.
+// request handling shared with package volume is in package osapi.
 //
 // Paths, status codes, bodies and error texts match Nova's, so Nova's clients work unchanged. A
 // change is answered with 200 or 202 only after it is committed. Another project's resource is a

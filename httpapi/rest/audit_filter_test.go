@@ -30,7 +30,7 @@ func TestActionPrefixes_ReadsWhatCanMatchAndRefusesTheRest(t *testing.T) {
 func TestActionPrefixes_KnowsTheClustersOwnActions(t *testing.T) {
 	literal := regexp.MustCompile(`(?:announce\w*\([^"\n]*|\b[aA]ction\w* ?(?::=|=|:) |VM\w+: )"([a-z_]+\.[a-z_]+)"`)
 	found := 0
-	for _, pattern := range []string{"../../cluster/*.go", "../../node/*.go", "../../node/internal/*/*.go"} {
+	for _, pattern := range []string{"../../cluster/*.go", "../../node/*.go", "../../node/*/*.go"} {
 		files, _ := filepath.Glob(pattern) // the pattern is valid
 		for _, name := range files {
 			if strings.HasSuffix(name, "_test.go") {

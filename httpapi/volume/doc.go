@@ -6,7 +6,7 @@
 // The package only decodes, validates and renders. The cluster's Apply makes the decisions, and the
 // nodes carry them out. A volume type selects among the storage features that nodes have. A volume
 // without a file is available at once, and its file is created on the node of the first instance
-// that it is attached to. The request handling shared with package compute is in internal/osapi.
+// that it is attached to. The request handling shared with package compute is in package osapi.
 //
 // Handlers are safe for concurrent use. The tests run against rest/resttest and compare with
 // recorded Cinder responses.

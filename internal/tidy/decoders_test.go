@@ -145,7 +145,6 @@ var decoders = map[string]string{
 	"node/failpoint.parse":                            "FuzzParse",
 	"node/failpoint.parseAction":                      "FuzzParse",
 	"node/usage.decodeHistories":                      "FuzzDecodeHistories",
-	"node/pki.ParseAuthority":                         "FuzzParseAuthority",
 	"node/pki.ParseCA":                                "FuzzParseAuthority",
 	"node/pki.ParseJoinToken":                         "FuzzParseJoinToken",
 	"node/pki.ParseTrusted":                           "FuzzParseAuthority",

@@ -28,19 +28,19 @@ func TestDocs_StayWithinTheirWordBudget(t *testing.T) {
 }
 
 // The comment of package node is the map of its subpackages, so a new one must be added to it.
-func TestDocs_NodeListsItsInternalPackages(t *testing.T) {
+func TestDocs_NodeListsItsPackages(t *testing.T) {
 	doc, err := os.ReadFile("node/doc.go")
 	if err != nil {
 		t.Fatal(err)
 	}
-	folders, err := os.ReadDir("node/internal")
+	folders, err := os.ReadDir("node")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, folder := range folders {
 		listed := regexp.MustCompile(`(?m)^//   - (\w+, )*` + folder.Name() + `[,:]`)
-		if folder.IsDir() && !listed.Match(doc) {
-			t.Errorf("node/doc.go does not list node/internal/%s: add it to the line of its subject", folder.Name())
+		if folder.IsDir() && folder.Name() != "testdata" && !listed.Match(doc) {
+			t.Errorf("node/doc.go does not list node/%s: add it to the line of its subject", folder.Name())
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -50,14 +51,15 @@ func TestResources_EventObjectTypesHaveActions(t *testing.T) {
 		"name that follows from its routes; collectionTypes in httpapi/rest/audit_action.go holds the exceptions.")
 }
 
-// The crash tests cannot import a package below node/internal, so they ask node.Points.
-func TestFailpoints_EveryInternalPackageIsInNodePoints(t *testing.T) {
+// The crash tests ask node.Points for the failpoints that they must reach.
+func TestFailpoints_EveryPackageIsInNodePoints(t *testing.T) {
 	points := readText(t, "node/failpoints.go")
 	var problems []string
-	for name, text := range productCode(t, "node/internal") {
-		// Only a cluster with a backup target reaches the failpoints of backups.
+	for name, text := range productCode(t, "node") {
+		// Only a cluster with a backup target reaches the failpoints of backups. The crash tests list
+		// those of operate and reconcile themselves.
 		pkg := path.Base(path.Dir(name))
-		if pkg != "backups" && strings.Contains(text, "failpoint.Hit(") && !strings.Contains(points, pkg+".Points()") {
+		if !slices.Contains([]string{"node", "backups", "operate", "reconcile"}, pkg) && strings.Contains(text, "failpoint.Hit(") && !strings.Contains(points, pkg+".Points()") {
 			problems = append(problems, name)
 		}
 	}

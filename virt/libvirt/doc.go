@@ -11,7 +11,7 @@
 // and disk.ephemeral are raw. A user alias (ua-disk-..., ua-vol-..., ua-nic-...) identifies each
 // disk and NIC in the definition, in the running domain and after a migration.
 //
-// The internal packages kvmprobe, nbd and scratch hold the KVM test guest, the NBD stream
+// The packages kvmprobe, nbd and scratch hold the KVM test guest, the NBD stream
 // parsers and the scratch files of backups.
 //
 // # Guarantees
@@ -77,7 +77,7 @@
 //
 // # Testing
 //
-// The domain XML and the internal packages have unit tests. The conformance suite in virt/virttest
+// The domain XML and the subpackages have unit tests. The conformance suite in virt/virttest
 // runs against a private libvirtd: with libvirt's test driver, which does not need root, and as
 // root with QEMU in separate namespaces. The -short flag skips every test that needs libvirtd.
 package libvirt
