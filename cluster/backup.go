@@ -167,23 +167,23 @@ type backupTables struct {
 
 func (backupTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateBackup, "CreateBackup", backupState.createBackup).
+		op(kindCreateBackup, "CreateBackup", backupState.createBackup).
 			guards(BackupCommands, keepsCopies, ignoresLock),
-		op(KindUpdateBackup, "UpdateBackup", backupState.updateBackup).
+		op(kindUpdateBackup, "UpdateBackup", backupState.updateBackup).
 			guards(BackupCommands, keepsCopies, noServer),
-		op(KindDeleteBackup, "DeleteBackup", backupState.deleteBackup).
+		op(kindDeleteBackup, "DeleteBackup", backupState.deleteBackup).
 			guards(BackupCommands, keepsCopies, noServer),
-		op(KindStartBackup, "StartBackup", backupState.startBackup).
+		op(kindStartBackup, "StartBackup", backupState.startBackup).
 			guards(BackupCommands, keepsCopies, noServer),
-		op(KindReportBackup, "ReportBackup", backupState.reportBackup).
+		op(kindReportBackup, "ReportBackup", backupState.reportBackup).
 			guards(BackupCommands, keepsCopies, noServer),
-		op(KindExpireBackup, "ExpireBackup", backupState.expireBackup).
+		op(kindExpireBackup, "ExpireBackup", backupState.expireBackup).
 			guards(BackupCommands, keepsCopies, noServer),
-		op(KindVerifyBackup, "VerifyBackup", backupState.verifyBackup).
+		op(kindVerifyBackup, "VerifyBackup", backupState.verifyBackup).
 			guards(BackupCommands, keepsCopies, noServer),
-		op(KindReportBackupVerified, "ReportBackupVerified", backupState.reportBackupVerified).
+		op(kindReportBackupVerified, "ReportBackupVerified", backupState.reportBackupVerified).
 			guards(BackupCommands, keepsCopies, noServer),
-		op(KindReportBackupDeleted, "ReportBackupDeleted", backupState.reportBackupDeleted).
+		op(kindReportBackupDeleted, "ReportBackupDeleted", backupState.reportBackupDeleted).
 			guards(BackupCommands, keepsCopies, noServer),
 	}
 }

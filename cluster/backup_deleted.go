@@ -40,7 +40,7 @@ type RecoverBackup struct {
 }
 
 // Kind implements Op.
-func (*RecoverBackup) Kind() Kind { return KindRecoverBackup }
+func (*RecoverBackup) Kind() Kind { return kindRecoverBackup }
 
 // DeletedBackup finds a deleted backup that can still be recovered.
 func (v *View) DeletedBackup(id BackupID) (*Backup, bool) { return tablesOf(v).deletedBackups.Get(id) }

@@ -6,9 +6,9 @@ import (
 	"fmt"
 )
 
-// BackupDescriptionVersion is the version of the JSON that EncodeBackupDescription writes. Adding a
+// backupDescriptionVersion is the version of the JSON that EncodeBackupDescription writes. Adding a
 // field does not raise it, because readers ignore the fields that they do not know.
-const BackupDescriptionVersion = 1
+const backupDescriptionVersion = 1
 
 // maxBackupDescription bounds the JSON that DecodeBackupDescription accepts.
 const maxBackupDescription = 16 << 20
@@ -232,7 +232,7 @@ func DecodeBackupDescription(data []byte) (*Backup, error) {
 	var head struct {
 		Version int `json:"version"`
 	}
-	if json.Unmarshal(data, &head) == nil && head.Version > BackupDescriptionVersion {
+	if json.Unmarshal(data, &head) == nil && head.Version > backupDescriptionVersion {
 		return nil, Errorf(Invalid, "The backup's description has version %d. Upgrade Kilonova to read it.", head.Version)
 	}
 	var d backupDescription

@@ -12,9 +12,9 @@ import (
 
 // The kinds of the commands for handovers. They need CommandSet19.
 const (
-	KindBeginHandover   Kind = 994
-	KindAdvanceHandover Kind = 995
-	KindNoticeHandover  Kind = 996
+	kindBeginHandover   Kind = 994
+	kindAdvanceHandover Kind = 995
+	kindNoticeHandover  Kind = 996
 )
 
 // handoverPause is how long a handover that has stopped servers in vain is not repeated, so that a client which
@@ -91,8 +91,8 @@ type AdvanceHandover struct {
 }
 
 // Kind implements Op.
-func (*BeginHandover) Kind() Kind   { return KindBeginHandover }
-func (*AdvanceHandover) Kind() Kind { return KindAdvanceHandover }
+func (*BeginHandover) Kind() Kind   { return kindBeginHandover }
+func (*AdvanceHandover) Kind() Kind { return kindAdvanceHandover }
 
 // Handovers yields the last handover of each project.
 func (v *View) Handovers() iter.Seq[*Handover] { return values(&tablesOf(v).handovers) }

@@ -35,7 +35,7 @@ type NoticeHandover struct {
 }
 
 // Kind implements Op.
-func (*NoticeHandover) Kind() Kind { return KindNoticeHandover }
+func (*NoticeHandover) Kind() Kind { return kindNoticeHandover }
 
 func (s backupState) noticeHandover(o *NoticeHandover) ([]string, *Error) {
 	sb, err := s.t.standbyToChange(o.ID)

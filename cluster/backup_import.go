@@ -22,8 +22,8 @@ type ForgetBackup struct {
 }
 
 // Kind implements Op.
-func (*ImportBackup) Kind() Kind { return KindImportBackup }
-func (*ForgetBackup) Kind() Kind { return KindForgetBackup }
+func (*ImportBackup) Kind() Kind { return kindImportBackup }
+func (*ForgetBackup) Kind() Kind { return kindForgetBackup }
 
 // Inherited reports whether the backup was in the state from which this cluster was restored.
 func (v *View) Inherited(b *Backup) bool { return tablesOf(v).inherited(b) }
@@ -45,7 +45,7 @@ func (t *tables) sharesManifest(b *Backup) bool {
 }
 
 func checkImportedBackup(b *Backup) *Error {
-	description := backupDescription{BackupDescriptionVersion, b}
+	description := backupDescription{backupDescriptionVersion, b}
 	if err := description.check(); err != nil {
 		return invalidBackup("%v", err)
 	}

@@ -83,9 +83,9 @@ type ReportBackupDeleted struct {
 	Error string   `json:"error,omitempty"`
 }
 
-func (*VerifyBackup) Kind() Kind         { return KindVerifyBackup }
-func (*ReportBackupVerified) Kind() Kind { return KindReportBackupVerified }
-func (*ReportBackupDeleted) Kind() Kind  { return KindReportBackupDeleted }
+func (*VerifyBackup) Kind() Kind         { return kindVerifyBackup }
+func (*ReportBackupVerified) Kind() Kind { return kindReportBackupVerified }
+func (*ReportBackupDeleted) Kind() Kind  { return kindReportBackupDeleted }
 
 // AbandonedManifests yields the abandoned manifests of a target.
 func (v *View) AbandonedManifests(target string) iter.Seq[*AbandonedManifest] {

@@ -7,15 +7,15 @@ import (
 
 // The kinds of the commands for backups. They all need BackupCommands.
 const (
-	KindCreateBackup         Kind = 386
-	KindUpdateBackup         Kind = 387
-	KindDeleteBackup         Kind = 388
-	KindStartBackup          Kind = 389
-	KindReportBackup         Kind = 390
-	KindExpireBackup         Kind = 391
-	KindVerifyBackup         Kind = 392
-	KindReportBackupVerified Kind = 393
-	KindReportBackupDeleted  Kind = 394
+	kindCreateBackup         Kind = 386
+	kindUpdateBackup         Kind = 387
+	kindDeleteBackup         Kind = 388
+	kindStartBackup          Kind = 389
+	kindReportBackup         Kind = 390
+	kindExpireBackup         Kind = 391
+	kindVerifyBackup         Kind = 392
+	kindReportBackupVerified Kind = 393
+	kindReportBackupDeleted  Kind = 394
 )
 
 // CreateBackup asks for a backup of a volume, of a server or of the cluster's state. Exactly one of
@@ -75,9 +75,9 @@ type DeleteBackup struct {
 	ByMember bool `json:"by_member,omitempty" since:"16"`
 }
 
-func (*CreateBackup) Kind() Kind { return KindCreateBackup }
-func (*UpdateBackup) Kind() Kind { return KindUpdateBackup }
-func (*DeleteBackup) Kind() Kind { return KindDeleteBackup }
+func (*CreateBackup) Kind() Kind { return kindCreateBackup }
+func (*UpdateBackup) Kind() Kind { return kindUpdateBackup }
+func (*DeleteBackup) Kind() Kind { return kindDeleteBackup }
 
 func missingBackup(id BackupID) *Error { return missing("Backup", clip(string(id), maxID)) }
 

@@ -9,7 +9,7 @@ import (
 
 // Limits of the settings.
 const (
-	MinBackupBandwidth = 128 << 10 // bytes per second
+	minBackupBandwidth = 128 << 10 // bytes per second
 	MaxExcludedDisks   = 256
 )
 
@@ -58,8 +58,8 @@ func (t *tables) checkTargetPolicy(target *BackupTarget) *Error {
 	switch {
 	case p.ObjectLock && target.S3 == nil:
 		return Errorf(Invalid, "Only a target in S3 can use Object Lock.")
-	case p.Bandwidth != 0 && p.Bandwidth < MinBackupBandwidth:
-		return Errorf(Invalid, "The bandwidth limit must be at least %d KiB per second, or 0 for none.", MinBackupBandwidth>>10)
+	case p.Bandwidth != 0 && p.Bandwidth < minBackupBandwidth:
+		return Errorf(Invalid, "The bandwidth limit must be at least %d KiB per second, or 0 for none.", minBackupBandwidth>>10)
 	}
 	return firstOf(t.checkProtectionGate(p != BackupTargetPolicy{}), checkProtection("The time to keep deleted backups", p.KeepDeleted))
 }
@@ -85,8 +85,8 @@ func (t *tables) checkScheduleOptions(b *BackupSchedule) *Error {
 		checkProtection("The protection", o.Protect),
 		checkProtection("The time between restore tests", o.TestEvery),
 		checkExcluded(o.Exclude),
-		checkAmount("The number of hourly backups to keep", int64(b.Keep.Hourly), 0, MaxBackupsKept),
-		checkAmount("The number of yearly backups to keep", int64(b.Keep.Yearly), 0, MaxBackupsKept),
+		checkAmount("The number of hourly backups to keep", int64(b.Keep.Hourly), 0, maxBackupsKept),
+		checkAmount("The number of yearly backups to keep", int64(b.Keep.Yearly), 0, maxBackupsKept),
 		t.checkCopySchedule(b),
 	)
 }

@@ -138,7 +138,7 @@ func EncodeProjectBackup(b *Backup, p *SavedProject) ([]byte, error) {
 	data, err := json.Marshal(struct {
 		backupDescription
 		Project *SavedProject `json:"project,omitempty"`
-	}{backupDescription{BackupDescriptionVersion, &c}, p})
+	}{backupDescription{backupDescriptionVersion, &c}, p})
 	if len(data) > maxBackupDescription && p != nil {
 		return EncodeProjectBackup(b, nil)
 	}

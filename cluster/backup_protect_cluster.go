@@ -1,7 +1,7 @@
 package cluster
 
-// KindProtectCluster is the kind of ProtectCluster.
-const KindProtectCluster Kind = 417
+// kindProtectCluster is the kind of ProtectCluster.
+const kindProtectCluster Kind = 417
 
 // KeyDisposable is the flavor extra spec or server metadata key that, with the value "true", says that
 // a server needs neither failover nor backups. It changes only what is reported about the server.
@@ -20,7 +20,7 @@ type ProtectCluster struct {
 }
 
 // Kind implements Op.
-func (*ProtectCluster) Kind() Kind { return KindProtectCluster }
+func (*ProtectCluster) Kind() Kind { return kindProtectCluster }
 
 func (s backupState) protectCluster(o *ProtectCluster) ([]string, *Error) {
 	if err := s.t.checkUpgraded(ProtectCommands, "This command"); err != nil {

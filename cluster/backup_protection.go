@@ -13,10 +13,10 @@ import (
 
 // The kinds of the commands for protected and deleted backups. They need BackupProtectionCommands.
 const (
-	KindProtectBackup      Kind = 395
-	KindRecoverBackup      Kind = 396
-	KindAdvanceBackupClock Kind = 397
-	KindReportBackupLocked Kind = 398
+	kindProtectBackup      Kind = 395
+	kindRecoverBackup      Kind = 396
+	kindAdvanceBackupClock Kind = 397
+	kindReportBackupLocked Kind = 398
 )
 
 // Limits of protection.
@@ -84,9 +84,9 @@ type ReportBackupLocked struct {
 	Error string        `json:"error,omitempty"`
 }
 
-func (*ProtectBackup) Kind() Kind      { return KindProtectBackup }
-func (*AdvanceBackupClock) Kind() Kind { return KindAdvanceBackupClock }
-func (*ReportBackupLocked) Kind() Kind { return KindReportBackupLocked }
+func (*ProtectBackup) Kind() Kind      { return kindProtectBackup }
+func (*AdvanceBackupClock) Kind() Kind { return kindAdvanceBackupClock }
+func (*ReportBackupLocked) Kind() Kind { return kindReportBackupLocked }
 
 type backupProtectionTables struct {
 	backupClock     btree.Map[string, *BackupClock] // has at most the empty key
@@ -96,13 +96,13 @@ type backupProtectionTables struct {
 
 func (backupProtectionTables) commands() []commandDef {
 	return []commandDef{
-		op(KindProtectBackup, "ProtectBackup", backupState.protectBackup).
+		op(kindProtectBackup, "ProtectBackup", backupState.protectBackup).
 			guards(BackupProtectionCommands, keepsCopies, noServer),
-		op(KindRecoverBackup, "RecoverBackup", backupState.recoverBackup).
+		op(kindRecoverBackup, "RecoverBackup", backupState.recoverBackup).
 			guards(BackupProtectionCommands, keepsCopies, noServer),
-		op(KindAdvanceBackupClock, "AdvanceBackupClock", backupState.advanceBackupClock).
+		op(kindAdvanceBackupClock, "AdvanceBackupClock", backupState.advanceBackupClock).
 			guards(BackupProtectionCommands, keepsCopies, noServer),
-		op(KindReportBackupLocked, "ReportBackupLocked", backupState.reportBackupLocked).
+		op(kindReportBackupLocked, "ReportBackupLocked", backupState.reportBackupLocked).
 			guards(BackupProtectionCommands, keepsCopies, noServer),
 	}
 }

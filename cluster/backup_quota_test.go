@@ -70,7 +70,7 @@ func TestBackupQuota_CoversGrowthWhileQueued(t *testing.T) {
 func TestBackupSchedule_OfAMemberNeedsABoundedRetention(t *testing.T) {
 	w := withBackups(t)
 	put := someBackupSchedule(ScheduledSources{Project: true})
-	for _, keep := range []BackupRetention{{}, {Last: MaxMemberBackupsKept, Monthly: 1}} {
+	for _, keep := range []BackupRetention{{}, {Last: maxMemberBackupsKept, Monthly: 1}} {
 		put.Schedule.Keep = keep
 		w.refuse(put, Invalid, "needs a retention")
 	}

@@ -17,12 +17,12 @@ import (
 
 // The kinds of the commands for restores. They all need BackupCommands.
 const (
-	KindRestoreVolumeBackup Kind = 400
-	KindRestoreServerBackup Kind = 401
-	KindReplaceServer       Kind = 402
-	KindReportBackupRestore Kind = 403
-	KindImportBackup        Kind = 404
-	KindForgetBackup        Kind = 405
+	kindRestoreVolumeBackup Kind = 400
+	kindRestoreServerBackup Kind = 401
+	kindReplaceServer       Kind = 402
+	kindReportBackupRestore Kind = 403
+	kindImportBackup        Kind = 404
+	kindForgetBackup        Kind = 405
 )
 
 // maxRestores limits the restores in progress, because every command checks them all.
@@ -139,7 +139,7 @@ type ReportBackupRestore struct {
 }
 
 // Kind implements Op.
-func (*ReportBackupRestore) Kind() Kind { return KindReportBackupRestore }
+func (*ReportBackupRestore) Kind() Kind { return kindReportBackupRestore }
 
 type backupRestoreTables struct {
 	backupRestores btree.Map[string, *BackupRestore]
@@ -148,21 +148,21 @@ type backupRestoreTables struct {
 
 func (backupRestoreTables) commands() []commandDef {
 	return []commandDef{
-		op(KindRestoreVolumeBackup, "RestoreVolumeBackup", backupState.restoreVolumeBackup).
+		op(kindRestoreVolumeBackup, "RestoreVolumeBackup", backupState.restoreVolumeBackup).
 			guards(BackupCommands, keepsCopies, ignoresLock),
-		op(KindRestoreServerBackup, "RestoreServerBackup", backupState.restoreServerBackup).
+		op(kindRestoreServerBackup, "RestoreServerBackup", backupState.restoreServerBackup).
 			guards(BackupCommands, keepsCopies, ignoresLock),
-		op(KindReplaceServer, "ReplaceServer", backupState.replaceServer).
+		op(kindReplaceServer, "ReplaceServer", backupState.replaceServer).
 			guards(BackupCommands, keepsCopies, obeysLock),
-		op(KindTakeServerPlace, "TakeServerPlace", transactional(backupState.takeServerPlace)).
+		op(kindTakeServerPlace, "TakeServerPlace", transactional(backupState.takeServerPlace)).
 			guards(TakePlaceCommands, keepsCopies, obeysLock),
-		op(KindReportBackupRestore, "ReportBackupRestore", backupState.reportBackupRestore).
+		op(kindReportBackupRestore, "ReportBackupRestore", backupState.reportBackupRestore).
 			guards(BackupCommands, reportedByHost, ignoresLock),
-		op(KindCancelRestore, "CancelRestore", backupState.cancelRestore).
+		op(kindCancelRestore, "CancelRestore", backupState.cancelRestore).
 			guards(InstantRestoreCommands, keepsCopies, obeysLock),
-		op(KindImportBackup, "ImportBackup", backupState.importBackup).
+		op(kindImportBackup, "ImportBackup", backupState.importBackup).
 			guards(BackupCommands, keepsCopies, ignoresLock),
-		op(KindForgetBackup, "ForgetBackup", backupState.forgetBackup).
+		op(kindForgetBackup, "ForgetBackup", backupState.forgetBackup).
 			guards(BackupCommands, keepsCopies, noServer),
 	}
 }

@@ -12,8 +12,8 @@ import (
 
 // The kinds of the commands for restore tests. They need BackupProtectionCommands.
 const (
-	KindTestBackup         Kind = 406
-	KindAdvanceRestoreTest Kind = 407
+	kindTestBackup         Kind = 406
+	kindAdvanceRestoreTest Kind = 407
 )
 
 // RestoreTestProject is the project of the servers of restore tests. It is created with the first one.
@@ -59,8 +59,8 @@ type AdvanceRestoreTest struct {
 	Message string          `json:"message,omitempty"` // of the result
 }
 
-func (*TestBackup) Kind() Kind         { return KindTestBackup }
-func (*AdvanceRestoreTest) Kind() Kind { return KindAdvanceRestoreTest }
+func (*TestBackup) Kind() Kind         { return kindTestBackup }
+func (*AdvanceRestoreTest) Kind() Kind { return kindAdvanceRestoreTest }
 
 type restoreTestTables struct {
 	restoreTests btree.Map[BackupID, *RestoreTest]
@@ -68,9 +68,9 @@ type restoreTestTables struct {
 
 func (restoreTestTables) commands() []commandDef {
 	return []commandDef{
-		op(KindTestBackup, "TestBackup", backupState.testBackup).
+		op(kindTestBackup, "TestBackup", backupState.testBackup).
 			guards(BackupProtectionCommands, keepsCopies, noServer),
-		op(KindAdvanceRestoreTest, "AdvanceRestoreTest", backupState.advanceRestoreTest).
+		op(kindAdvanceRestoreTest, "AdvanceRestoreTest", backupState.advanceRestoreTest).
 			guards(BackupProtectionCommands, keepsCopies, ignoresLock),
 	}
 }

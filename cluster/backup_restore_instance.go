@@ -57,8 +57,8 @@ func (s backupState) followPlacement(old *BackupRestore) {
 func checkRestoredFirmware(f *FirmwareState) *Error {
 	return firstOf(
 		checkText("The firmware's path", f.Loader),
-		checkAmount("The size of the UEFI variables", int64(len(f.Variables)), 0, MaxFirmwarePartBytes),
-		checkAmount("The size of the TPM state", int64(len(f.TPM)), 0, MaxFirmwarePartBytes),
+		checkAmount("The size of the UEFI variables", int64(len(f.Variables)), 0, maxFirmwarePartBytes),
+		checkAmount("The size of the TPM state", int64(len(f.TPM)), 0, maxFirmwarePartBytes),
 	)
 }
 

@@ -24,11 +24,11 @@ type SavedFloatingIP struct {
 	FixedAddress string       `json:"fixed_address"`
 }
 
-// KindTakeServerPlace is the kind of TakeServerPlace.
-const KindTakeServerPlace Kind = 651
+// kindTakeServerPlace is the kind of TakeServerPlace.
+const kindTakeServerPlace Kind = 651
 
 // Kind implements Op.
-func (*TakeServerPlace) Kind() Kind { return KindTakeServerPlace }
+func (*TakeServerPlace) Kind() Kind { return kindTakeServerPlace }
 
 func (o *TakeServerPlace) servers(*View) []InstanceID { return []InstanceID{o.Lost} }
 

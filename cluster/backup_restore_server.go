@@ -44,8 +44,8 @@ type ReplaceServer struct {
 }
 
 // Kind implements Op.
-func (*RestoreServerBackup) Kind() Kind { return KindRestoreServerBackup }
-func (*ReplaceServer) Kind() Kind       { return KindReplaceServer }
+func (*RestoreServerBackup) Kind() Kind { return kindRestoreServerBackup }
+func (*ReplaceServer) Kind() Kind       { return kindReplaceServer }
 
 var replaceTransition = transition{
 	action: "restoreBackup", words: "restore", event: "compute_restore_backup", task: TaskRebuilding, unplaced: true,

@@ -23,7 +23,7 @@ type RestoreVolumeBackup struct {
 }
 
 // Kind implements Op.
-func (*RestoreVolumeBackup) Kind() Kind { return KindRestoreVolumeBackup }
+func (*RestoreVolumeBackup) Kind() Kind { return kindRestoreVolumeBackup }
 
 // Unrestored reports whether the volume was created for a restore and has no data. It must never
 // become an empty volume.

@@ -79,9 +79,9 @@ type ExpireBackup struct {
 	Since Time     `json:"since"`
 }
 
-func (*StartBackup) Kind() Kind  { return KindStartBackup }
-func (*ReportBackup) Kind() Kind { return KindReportBackup }
-func (*ExpireBackup) Kind() Kind { return KindExpireBackup }
+func (*StartBackup) Kind() Kind  { return kindStartBackup }
+func (*ReportBackup) Kind() Kind { return kindReportBackup }
+func (*ExpireBackup) Kind() Kind { return kindExpireBackup }
 
 // creatingBackup returns a copy of a backup that is being created and satisfies is.
 func (t *tables) creatingBackup(id BackupID, is func(*BackupRun) bool) (*Backup, *Error) {

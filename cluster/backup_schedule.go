@@ -9,22 +9,22 @@ import (
 
 // The kinds of the commands for backup schedules. They all need BackupCommands.
 const (
-	KindPutBackupSchedule     Kind = 410
-	KindDeleteBackupSchedule  Kind = 411
-	KindBeginScheduledRun     Kind = 412
-	KindAdvanceScheduledRun   Kind = 413
-	KindPruneScheduledBackups Kind = 414
+	kindPutBackupSchedule     Kind = 410
+	kindDeleteBackupSchedule  Kind = 411
+	kindBeginScheduledRun     Kind = 412
+	kindAdvanceScheduledRun   Kind = 413
+	kindPruneScheduledBackups Kind = 414
 )
 
 // Limits of backup schedules.
 const (
-	MaxBackupSchedules = 100  // of one project, and of the cluster's state
-	MaxBackupsKept     = 1000 // by one rule of a retention
+	maxBackupSchedules = 100  // of one project, and of the cluster's state
+	maxBackupsKept     = 1000 // by one rule of a retention
 	MaxScheduledBatch  = 32   // backups that one command creates or deletes
 
-	// MaxMemberBackupsKept limits the sum of the rules of a member's schedule, because no quota
+	// maxMemberBackupsKept limits the sum of the rules of a member's schedule, because no quota
 	// limits the number of its backups.
-	MaxMemberBackupsKept = 100
+	maxMemberBackupsKept = 100
 )
 
 // BackupSchedule creates backups at set times and deletes old ones. Apply never reads Calendar and
@@ -98,8 +98,8 @@ type DeleteBackupSchedule struct {
 	ID string `json:"id"`
 }
 
-func (*PutBackupSchedule) Kind() Kind    { return KindPutBackupSchedule }
-func (*DeleteBackupSchedule) Kind() Kind { return KindDeleteBackupSchedule }
+func (*PutBackupSchedule) Kind() Kind    { return kindPutBackupSchedule }
+func (*DeleteBackupSchedule) Kind() Kind { return kindDeleteBackupSchedule }
 
 type backupScheduleTables struct {
 	backupSchedules btree.Map[string, *BackupSchedule]
@@ -109,21 +109,21 @@ type backupScheduleTables struct {
 
 func (backupScheduleTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutBackupSchedule, "PutBackupSchedule", backupState.saveBackupSchedule).
+		op(kindPutBackupSchedule, "PutBackupSchedule", backupState.saveBackupSchedule).
 			guards(BackupCommands, keepsCopies, ignoresLock),
-		op(KindDeleteBackupSchedule, "DeleteBackupSchedule", backupState.deleteBackupSchedule).
+		op(kindDeleteBackupSchedule, "DeleteBackupSchedule", backupState.deleteBackupSchedule).
 			guards(BackupCommands, keepsCopies, noServer),
-		op(KindBeginScheduledRun, "BeginScheduledRun", backupState.beginScheduledRun).
+		op(kindBeginScheduledRun, "BeginScheduledRun", backupState.beginScheduledRun).
 			guards(BackupCommands, keepsCopies, noServer),
-		op(KindAdvanceScheduledRun, "AdvanceScheduledRun", backupState.advanceScheduledRun).
+		op(kindAdvanceScheduledRun, "AdvanceScheduledRun", backupState.advanceScheduledRun).
 			guards(BackupCommands, keepsCopies, noServer),
-		op(KindRetryScheduledRun, "RetryScheduledRun", backupState.retryScheduledRun).
+		op(kindRetryScheduledRun, "RetryScheduledRun", backupState.retryScheduledRun).
 			guards(ScheduleRetryCommands, keepsCopies, noServer),
-		op(KindCorrectNextRun, "CorrectNextRun", backupState.correctNextRun).
+		op(kindCorrectNextRun, "CorrectNextRun", backupState.correctNextRun).
 			guards(ScheduleRetryCommands, keepsCopies, noServer),
-		op(KindPruneScheduledBackups, "PruneScheduledBackups", backupState.pruneScheduledBackups).
+		op(kindPruneScheduledBackups, "PruneScheduledBackups", backupState.pruneScheduledBackups).
 			guards(BackupCommands, keepsCopies, noServer),
-		op(KindProtectCluster, "ProtectCluster", transactional(backupState.protectCluster)).
+		op(kindProtectCluster, "ProtectCluster", transactional(backupState.protectCluster)).
 			guards(ProtectCommands, keepsCopies, ignoresLock),
 	}
 }
@@ -209,8 +209,8 @@ func checkBackupSchedule(b *BackupSchedule) *Error {
 		return Errorf(Invalid, "A backup schedule has a project unless it saves the cluster's state.")
 	case strings.Contains(b.Name, "/"):
 		return Errorf(Invalid, "The backup schedule's name must not contain a slash.")
-	case !b.Managed && !of.Cluster && (kept == 0 || kept > MaxMemberBackupsKept):
-		return Errorf(Invalid, "A member's backup schedule needs a retention whose rules keep 1 to %d backups in all.", MaxMemberBackupsKept)
+	case !b.Managed && !of.Cluster && (kept == 0 || kept > maxMemberBackupsKept):
+		return Errorf(Invalid, "A member's backup schedule needs a retention whose rules keep 1 to %d backups in all.", maxMemberBackupsKept)
 	}
 	return firstOf(
 		checkID("Backup schedule", b.ID),
@@ -219,10 +219,10 @@ func checkBackupSchedule(b *BackupSchedule) *Error {
 		checkText("The tag", of.Tag),
 		checkName("The schedule", b.Calendar),
 		checkText("The time zone", b.TimeZone),
-		checkAmount("The number of last backups to keep", int64(b.Keep.Last), 0, MaxBackupsKept),
-		checkAmount("The number of daily backups to keep", int64(b.Keep.Daily), 0, MaxBackupsKept),
-		checkAmount("The number of weekly backups to keep", int64(b.Keep.Weekly), 0, MaxBackupsKept),
-		checkAmount("The number of monthly backups to keep", int64(b.Keep.Monthly), 0, MaxBackupsKept),
+		checkAmount("The number of last backups to keep", int64(b.Keep.Last), 0, maxBackupsKept),
+		checkAmount("The number of daily backups to keep", int64(b.Keep.Daily), 0, maxBackupsKept),
+		checkAmount("The number of weekly backups to keep", int64(b.Keep.Weekly), 0, maxBackupsKept),
+		checkAmount("The number of monthly backups to keep", int64(b.Keep.Monthly), 0, maxBackupsKept),
 	)
 }
 
@@ -249,8 +249,8 @@ func (t *tables) checkScheduleReferences(b, old *BackupSchedule) *Error {
 		other, _ := t.backupSchedules.Get(id)
 		return Errorf(Conflict, "The %s schedule %s exists already.", other.noun(), b.Name)
 	}
-	if old.ID == "" && len(collect(t.backupSchedulesOf(b.Project))) >= MaxBackupSchedules {
-		return Errorf(OverQuota, "A project can have at most %d backup schedules.", MaxBackupSchedules)
+	if old.ID == "" && len(collect(t.backupSchedulesOf(b.Project))) >= maxBackupSchedules {
+		return Errorf(OverQuota, "A project can have at most %d backup schedules.", maxBackupSchedules)
 	}
 	return nil
 }

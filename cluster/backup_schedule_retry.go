@@ -7,8 +7,8 @@ import (
 
 // The kinds of the commands that make up for a failed or missed run. They need ScheduleRetryCommands.
 const (
-	KindRetryScheduledRun Kind = 415
-	KindCorrectNextRun    Kind = 416
+	kindRetryScheduledRun Kind = 415
+	kindCorrectNextRun    Kind = 416
 )
 
 // scheduleRetryDelays are the times from the first failure of each try of a run to the next try.
@@ -32,8 +32,8 @@ type CorrectNextRun struct {
 	Next     Time   `json:"next"`
 }
 
-func (*RetryScheduledRun) Kind() Kind { return KindRetryScheduledRun }
-func (*CorrectNextRun) Kind() Kind    { return KindCorrectNextRun }
+func (*RetryScheduledRun) Kind() Kind { return kindRetryScheduledRun }
+func (*CorrectNextRun) Kind() Kind    { return kindCorrectNextRun }
 
 // failScheduledBackup records the failure of one backup of a run, and plans the run's next try. The
 // caller stores b.

@@ -8,9 +8,9 @@ import (
 // This file has what differs for a schedule that takes snapshots of servers instead of backups. Its
 // runs, retries and retention are those of every BackupSchedule.
 
-// MaxSnapshotsKept limits the sum of the rules of a snapshot schedule. It leaves a server some of its
+// maxSnapshotsKept limits the sum of the rules of a snapshot schedule. It leaves a server some of its
 // maxServerSnapshots for manual snapshots.
-const MaxSnapshotsKept = 48
+const maxSnapshotsKept = 48
 
 // Total returns the most backups of one source that the retention keeps, or 0 if it keeps all.
 func (r BackupRetention) Total() int {
@@ -36,8 +36,8 @@ func (t *tables) checkSnapshotSchedule(b, old *BackupSchedule) *Error {
 		return Errorf(Invalid, "A snapshot schedule needs a server, a tag, a project or all projects.")
 	case b.Target != "" || b.Options != nil:
 		return Errorf(Invalid, "A snapshot schedule has no target, protection, restore tests or excluded disks.")
-	case kept < 1 || kept > MaxSnapshotsKept:
-		return Errorf(Invalid, "A snapshot schedule needs a retention whose rules keep 1 to %d snapshots in all.", MaxSnapshotsKept)
+	case kept < 1 || kept > maxSnapshotsKept:
+		return Errorf(Invalid, "A snapshot schedule needs a retention whose rules keep 1 to %d snapshots in all.", maxSnapshotsKept)
 	}
 	return t.checkUpgraded(ProtectCommands, "Snapshot schedules")
 }

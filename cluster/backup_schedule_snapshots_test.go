@@ -101,7 +101,7 @@ func TestSnapshotSchedule_RefusesWhatOnlyBackupsHave(t *testing.T) {
 	for words, change := range map[string]func(*BackupSchedule){
 		"has no target":     func(b *BackupSchedule) { b.Target = "t" },
 		"needs a server":    func(b *BackupSchedule) { b.Of = ScheduledSources{Cluster: true} },
-		"needs a retention": func(b *BackupSchedule) { b.Keep.Hourly = MaxSnapshotsKept },
+		"needs a retention": func(b *BackupSchedule) { b.Keep.Hourly = maxSnapshotsKept },
 	} {
 		o := someSnapshotSchedule(ScheduledSources{Project: true})
 		change(&o.Schedule)

@@ -162,11 +162,11 @@ func (n *ServerSnapshot) clone() *ServerSnapshot {
 
 // The kinds of the commands for server snapshots. They all need ServerSnapshotCommands.
 const (
-	KindCreateServerSnapshot Kind = 520
-	KindDeleteServerSnapshot Kind = 521
-	KindReportServerSnapshot Kind = 522
-	KindRollBackServer       Kind = 523
-	KindCloneServer          Kind = 524
+	kindCreateServerSnapshot Kind = 520
+	kindDeleteServerSnapshot Kind = 521
+	kindReportServerSnapshot Kind = 522
+	kindRollBackServer       Kind = 523
+	kindCloneServer          Kind = 524
 )
 
 type serverSnapshotTables struct {
@@ -178,19 +178,19 @@ type serverSnapshotTables struct {
 
 func (serverSnapshotTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateServerSnapshot, "CreateServerSnapshot", backupState.createServerSnapshot).
+		op(kindCreateServerSnapshot, "CreateServerSnapshot", backupState.createServerSnapshot).
 			guards(ServerSnapshotCommands, keepsCopies, ignoresLock),
-		op(KindDeleteServerSnapshot, "DeleteServerSnapshot", backupState.deleteServerSnapshot).
+		op(kindDeleteServerSnapshot, "DeleteServerSnapshot", backupState.deleteServerSnapshot).
 			guards(ServerSnapshotCommands, keepsCopies, obeysLock),
-		op(KindReportServerSnapshot, "ReportServerSnapshot", backupState.reportServerSnapshot).
+		op(kindReportServerSnapshot, "ReportServerSnapshot", backupState.reportServerSnapshot).
 			guards(ServerSnapshotCommands, keepsCopies, ignoresLock),
-		op(KindChargeServerSnapshot, "ChargeServerSnapshot", backupState.chargeServerSnapshot).
+		op(kindChargeServerSnapshot, "ChargeServerSnapshot", backupState.chargeServerSnapshot).
 			guards(SnapshotSpaceCommands, keepsCopies, ignoresLock),
-		op(KindCopyServerSnapshots, "CopyServerSnapshots", backupState.copyServerSnapshots).
+		op(kindCopyServerSnapshots, "CopyServerSnapshots", backupState.copyServerSnapshots).
 			guards(SnapshotCopyCommands, keepsCopies, ignoresLock),
-		op(KindRollBackServer, "RollBackServer", backupState.rollBackServer).
+		op(kindRollBackServer, "RollBackServer", backupState.rollBackServer).
 			guards(ServerSnapshotCommands, keepsCopies, obeysLock),
-		op(KindCloneServer, "CloneServer", transactional(backupState.cloneServer)).
+		op(kindCloneServer, "CloneServer", transactional(backupState.cloneServer)).
 			guards(ServerSnapshotCommands, keepsCopies, ignoresLock),
 	}
 }

@@ -47,9 +47,9 @@ type ReportServerSnapshot struct {
 }
 
 // Kind implements Op.
-func (*CreateServerSnapshot) Kind() Kind { return KindCreateServerSnapshot }
-func (*DeleteServerSnapshot) Kind() Kind { return KindDeleteServerSnapshot }
-func (*ReportServerSnapshot) Kind() Kind { return KindReportServerSnapshot }
+func (*CreateServerSnapshot) Kind() Kind { return kindCreateServerSnapshot }
+func (*DeleteServerSnapshot) Kind() Kind { return kindDeleteServerSnapshot }
+func (*ReportServerSnapshot) Kind() Kind { return kindReportServerSnapshot }
 
 var serverSnapshotTransition = transition{
 	action: "snapshot", from: []VMState{VMActive, VMStopped, VMPaused, VMSuspended}, during: []TaskState{TaskNone},

@@ -215,8 +215,8 @@ func (s backupState) withdrawSnapshotCopy(old *ServerSnapshot, gone NodeID) *Ser
 	return n
 }
 
-// KindCopyServerSnapshots is the kind of CopyServerSnapshots.
-const KindCopyServerSnapshots Kind = 765
+// kindCopyServerSnapshots is the kind of CopyServerSnapshots.
+const kindCopyServerSnapshots Kind = 765
 
 // CopyServerSnapshots begins the copies that a server's snapshots lack. Every change of the server
 // does the same, so only snapshots from before an upgrade need it.
@@ -225,7 +225,7 @@ type CopyServerSnapshots struct {
 }
 
 // Kind implements Op.
-func (*CopyServerSnapshots) Kind() Kind { return KindCopyServerSnapshots }
+func (*CopyServerSnapshots) Kind() Kind { return kindCopyServerSnapshots }
 
 func (s backupState) copyServerSnapshots(o *CopyServerSnapshots) ([]string, *Error) {
 	if !s.t.allKnow(SnapshotCopyCommands) {

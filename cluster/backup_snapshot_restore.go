@@ -21,8 +21,8 @@ type CloneServer struct {
 }
 
 // Kind implements Op.
-func (*RollBackServer) Kind() Kind { return KindRollBackServer }
-func (*CloneServer) Kind() Kind    { return KindCloneServer }
+func (*RollBackServer) Kind() Kind { return kindRollBackServer }
+func (*CloneServer) Kind() Kind    { return kindCloneServer }
 
 // backupOfSnapshot is the kind of what ServerSnapshot.AsBackup returns. It is never stored.
 const backupOfSnapshot BackupKind = "snapshot"

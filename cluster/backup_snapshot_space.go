@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// KindChargeServerSnapshot is the kind of ChargeServerSnapshot.
-const KindChargeServerSnapshot Kind = 691
+// kindChargeServerSnapshot is the kind of ChargeServerSnapshot.
+const kindChargeServerSnapshot Kind = 691
 
 // ChargeServerSnapshot is ChargeVolumeSnapshot for the disks of a ServerSnapshot.
 type ChargeServerSnapshot struct {
@@ -16,7 +16,7 @@ type ChargeServerSnapshot struct {
 }
 
 // Kind implements Op.
-func (*ChargeServerSnapshot) Kind() Kind { return KindChargeServerSnapshot }
+func (*ChargeServerSnapshot) Kind() Kind { return kindChargeServerSnapshot }
 
 // ChargedGiB returns the space that the disk's file reserves on a node.
 func (d ServerSnapshotDisk) ChargedGiB() int64 { return cmp.Or(d.UsedGiB, d.SizeGiB) }

@@ -17,17 +17,17 @@ import (
 
 // The kinds of the commands for standbys. They all need StandbyCommands.
 const (
-	KindPutStandby           Kind = 980
-	KindDeleteStandby        Kind = 981
-	KindDescribeStandby      Kind = 982
-	KindReportStandby        Kind = 983
-	KindAddStandbyMember     Kind = 984
-	KindDropStandbyMember    Kind = 985
-	KindUpdateStandbyMember  Kind = 986
-	KindReportStandbyUpdate  Kind = 987
-	KindActivateStandby      Kind = 988
-	KindReleaseStandbyMember Kind = 989
-	KindHandOverServers      Kind = 990
+	kindPutStandby           Kind = 980
+	kindDeleteStandby        Kind = 981
+	kindDescribeStandby      Kind = 982
+	kindReportStandby        Kind = 983
+	kindAddStandbyMember     Kind = 984
+	kindDropStandbyMember    Kind = 985
+	kindUpdateStandbyMember  Kind = 986
+	kindReportStandbyUpdate  Kind = 987
+	kindActivateStandby      Kind = 988
+	kindReleaseStandbyMember Kind = 989
+	kindHandOverServers      Kind = 990
 )
 
 const (
@@ -136,10 +136,10 @@ type ReportStandby struct {
 }
 
 // Kind implements Op.
-func (*PutStandby) Kind() Kind      { return KindPutStandby }
-func (*DeleteStandby) Kind() Kind   { return KindDeleteStandby }
-func (*DescribeStandby) Kind() Kind { return KindDescribeStandby }
-func (*ReportStandby) Kind() Kind   { return KindReportStandby }
+func (*PutStandby) Kind() Kind      { return kindPutStandby }
+func (*DeleteStandby) Kind() Kind   { return kindDeleteStandby }
+func (*DescribeStandby) Kind() Kind { return kindDescribeStandby }
+func (*ReportStandby) Kind() Kind   { return kindReportStandby }
 
 type standbyTables struct {
 	standbys       btree.Map[string, *Standby]
@@ -152,39 +152,39 @@ type standbyTables struct {
 func (standbyTables) commands() []commandDef {
 	replaced := skipsCopyCheck("the operator has accepted that a standby overwrites or deletes the server's disks")
 	return []commandDef{
-		op(KindPutStandby, "PutStandby", backupState.saveStandby).
+		op(kindPutStandby, "PutStandby", backupState.saveStandby).
 			guards(StandbyCommands, keepsCopies, noServer),
-		op(KindDeleteStandby, "DeleteStandby", transactional(backupState.deleteStandby)).
+		op(kindDeleteStandby, "DeleteStandby", transactional(backupState.deleteStandby)).
 			guards(StandbyCommands, keepsCopies, noServer),
-		op(KindDescribeStandby, "DescribeStandby", backupState.describeStandby).
+		op(kindDescribeStandby, "DescribeStandby", backupState.describeStandby).
 			guards(StandbyCommands, keepsCopies, noServer),
-		op(KindReportStandby, "ReportStandby", backupState.reportStandby).
+		op(kindReportStandby, "ReportStandby", backupState.reportStandby).
 			guards(StandbyCommands, keepsCopies, noServer),
-		op(KindAddStandbyMember, "AddStandbyMember", transactional(backupState.addStandbyMember)).
+		op(kindAddStandbyMember, "AddStandbyMember", transactional(backupState.addStandbyMember)).
 			guards(StandbyCommands, keepsCopies, ignoresLock),
-		op(KindDropStandbyMember, "DropStandbyMember", transactional(backupState.dropStandbyMember)).
+		op(kindDropStandbyMember, "DropStandbyMember", transactional(backupState.dropStandbyMember)).
 			guards(StandbyCommands, keepsCopies, ignoresLock),
-		op(KindUpdateStandbyMember, "UpdateStandbyMember", backupState.updateStandbyMember).
+		op(kindUpdateStandbyMember, "UpdateStandbyMember", backupState.updateStandbyMember).
 			guards(StandbyCommands, keepsCopies, ignoresLock),
-		op(KindReportStandbyUpdate, "ReportStandbyUpdate", backupState.reportStandbyUpdate).
+		op(kindReportStandbyUpdate, "ReportStandbyUpdate", backupState.reportStandbyUpdate).
 			guards(StandbyCommands, replaced, ignoresLock),
-		op(KindActivateStandby, "ActivateStandby", backupState.activateStandby).
+		op(kindActivateStandby, "ActivateStandby", backupState.activateStandby).
 			guards(StandbyCommands, keepsCopies, ignoresLock),
-		op(KindReleaseStandbyMember, "ReleaseStandbyMember", transactional(backupState.releaseStandbyMember)).
+		op(kindReleaseStandbyMember, "ReleaseStandbyMember", transactional(backupState.releaseStandbyMember)).
 			guards(StandbyCommands, keepsCopies, ignoresLock),
-		op(KindHandOverServers, "HandOverServers", transactional(backupState.handOverServers)).
+		op(kindHandOverServers, "HandOverServers", transactional(backupState.handOverServers)).
 			guards(StandbyCommands, keepsCopies, ignoresLock),
-		op(KindNoticeTakeovers, "NoticeTakeovers", backupState.noticeTakeovers).
+		op(kindNoticeTakeovers, "NoticeTakeovers", backupState.noticeTakeovers).
 			guards(TimelineCommands, keepsCopies, ignoresLock),
-		op(KindEndTakeoverWait, "EndTakeoverWait", backupState.endTakeoverWait).
+		op(kindEndTakeoverWait, "EndTakeoverWait", backupState.endTakeoverWait).
 			guards(TimelineCommands, keepsCopies, noServer),
-		op(KindReportStandbyScrub, "ReportStandbyScrub", backupState.reportStandbyScrub).
+		op(kindReportStandbyScrub, "ReportStandbyScrub", backupState.reportStandbyScrub).
 			guards(TimelineCommands, keepsCopies, noServer),
-		op(KindBeginHandover, "BeginHandover", backupState.beginHandover).
+		op(kindBeginHandover, "BeginHandover", backupState.beginHandover).
 			guards(CommandSet19, keepsCopies, ignoresLock),
-		op(KindAdvanceHandover, "AdvanceHandover", backupState.advanceHandover).
+		op(kindAdvanceHandover, "AdvanceHandover", backupState.advanceHandover).
 			guards(CommandSet19, keepsCopies, ignoresLock),
-		op(KindNoticeHandover, "NoticeHandover", backupState.noticeHandover).
+		op(kindNoticeHandover, "NoticeHandover", backupState.noticeHandover).
 			guards(CommandSet19, keepsCopies, ignoresLock),
 	}
 }

@@ -66,9 +66,9 @@ type HandOverServers struct {
 }
 
 // Kind implements Op.
-func (*ActivateStandby) Kind() Kind      { return KindActivateStandby }
-func (*ReleaseStandbyMember) Kind() Kind { return KindReleaseStandbyMember }
-func (*HandOverServers) Kind() Kind      { return KindHandOverServers }
+func (*ActivateStandby) Kind() Kind      { return kindActivateStandby }
+func (*ReleaseStandbyMember) Kind() Kind { return kindReleaseStandbyMember }
+func (*HandOverServers) Kind() Kind      { return kindHandOverServers }
 
 func (s backupState) activateStandby(o *ActivateStandby) ([]string, *Error) {
 	sb, err := s.t.standbyToChange(o.ID)

@@ -72,8 +72,8 @@ type DropStandbyMember struct {
 }
 
 // Kind implements Op.
-func (*AddStandbyMember) Kind() Kind  { return KindAddStandbyMember }
-func (*DropStandbyMember) Kind() Kind { return KindDropStandbyMember }
+func (*AddStandbyMember) Kind() Kind  { return kindAddStandbyMember }
+func (*DropStandbyMember) Kind() Kind { return kindDropStandbyMember }
 
 // StandbyMember finds a member by the ID of its server or volume.
 func (v *View) StandbyMember(id string) (*StandbyMember, bool) {

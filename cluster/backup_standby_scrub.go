@@ -9,8 +9,8 @@ import (
 // their backup. A member that differs equals no backup. It is not activated, and its next update hashes
 // it and fetches what differs. One that cannot be read is fetched in full.
 
-// KindReportStandbyScrub needs TimelineCommands.
-const KindReportStandbyScrub Kind = 993
+// kindReportStandbyScrub needs TimelineCommands.
+const kindReportStandbyScrub Kind = 993
 
 // StandbyScrub is the state of a member's scrubs.
 type StandbyScrub struct {
@@ -31,7 +31,7 @@ type ReportStandbyScrub struct {
 }
 
 // Kind implements Op.
-func (*ReportStandbyScrub) Kind() Kind { return KindReportStandbyScrub }
+func (*ReportStandbyScrub) Kind() Kind { return kindReportStandbyScrub }
 
 // StandbyAtRest reports whether a member's disks equal its backup, and nothing is about to write them.
 func (v *View) StandbyAtRest(m *StandbyMember) bool { return tablesOf(v).standbyAtRest(m) }

@@ -57,8 +57,8 @@ type ReportStandbyUpdate struct {
 }
 
 // Kind implements Op.
-func (*UpdateStandbyMember) Kind() Kind { return KindUpdateStandbyMember }
-func (*ReportStandbyUpdate) Kind() Kind { return KindReportStandbyUpdate }
+func (*UpdateStandbyMember) Kind() Kind { return kindUpdateStandbyMember }
+func (*ReportStandbyUpdate) Kind() Kind { return kindReportStandbyUpdate }
 
 // Parts returns the IDs of the members that the member's update writes, or nil if it has none.
 func (m *StandbyMember) Parts() (ids []string) {

@@ -13,8 +13,8 @@ import (
 
 // The kinds of these commands. They need TimelineCommands.
 const (
-	KindNoticeTakeovers Kind = 991
-	KindEndTakeoverWait Kind = 992
+	kindNoticeTakeovers Kind = 991
+	kindEndTakeoverWait Kind = 992
 )
 
 // TakeoverNotice says that a cluster runs a server, and with which count of takeovers.
@@ -45,8 +45,8 @@ type EndTakeoverWait struct {
 }
 
 // Kind implements Op.
-func (*NoticeTakeovers) Kind() Kind { return KindNoticeTakeovers }
-func (*EndTakeoverWait) Kind() Kind { return KindEndTakeoverWait }
+func (*NoticeTakeovers) Kind() Kind { return kindNoticeTakeovers }
+func (*EndTakeoverWait) Kind() Kind { return kindEndTakeoverWait }
 
 // TakeoverNotices returns what this cluster has to tell other sites, in the order of the servers' IDs.
 func (v *View) TakeoverNotices() (all []TakeoverNotice) {

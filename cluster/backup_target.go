@@ -14,17 +14,17 @@ import (
 
 // The kinds of the commands for backup targets. They all need BackupCommands.
 const (
-	KindCreateBackupTarget    Kind = 380
-	KindUpdateBackupTarget    Kind = 381
-	KindDeleteBackupTarget    Kind = 382
-	KindMaintainBackupTarget  Kind = 383
-	KindAssignBackupCollector Kind = 384
-	KindReportBackupTarget    Kind = 385
+	kindCreateBackupTarget    Kind = 380
+	kindUpdateBackupTarget    Kind = 381
+	kindDeleteBackupTarget    Kind = 382
+	kindMaintainBackupTarget  Kind = 383
+	kindAssignBackupCollector Kind = 384
+	kindReportBackupTarget    Kind = 385
 )
 
 // Limits of backup targets.
 const (
-	MaxBackupTargets  = 64
+	maxBackupTargets  = 64
 	maxBackupLocation = 2048
 	maxBackupFault    = 1024
 )
@@ -151,12 +151,12 @@ type DeleteBackupTarget struct {
 	ForgetProtected bool `json:"forget_protected,omitempty"`
 }
 
-func (*CreateBackupTarget) Kind() Kind    { return KindCreateBackupTarget }
-func (*UpdateBackupTarget) Kind() Kind    { return KindUpdateBackupTarget }
-func (*DeleteBackupTarget) Kind() Kind    { return KindDeleteBackupTarget }
-func (*MaintainBackupTarget) Kind() Kind  { return KindMaintainBackupTarget }
-func (*AssignBackupCollector) Kind() Kind { return KindAssignBackupCollector }
-func (*ReportBackupTarget) Kind() Kind    { return KindReportBackupTarget }
+func (*CreateBackupTarget) Kind() Kind    { return kindCreateBackupTarget }
+func (*UpdateBackupTarget) Kind() Kind    { return kindUpdateBackupTarget }
+func (*DeleteBackupTarget) Kind() Kind    { return kindDeleteBackupTarget }
+func (*MaintainBackupTarget) Kind() Kind  { return kindMaintainBackupTarget }
+func (*AssignBackupCollector) Kind() Kind { return kindAssignBackupCollector }
+func (*ReportBackupTarget) Kind() Kind    { return kindReportBackupTarget }
 
 type backupTargetTables struct {
 	backupTargets btree.Map[string, *BackupTarget]
@@ -164,17 +164,17 @@ type backupTargetTables struct {
 
 func (backupTargetTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateBackupTarget, "CreateBackupTarget", backupState.createBackupTarget).
+		op(kindCreateBackupTarget, "CreateBackupTarget", backupState.createBackupTarget).
 			guards(BackupCommands, keepsCopies, noServer),
-		op(KindUpdateBackupTarget, "UpdateBackupTarget", backupState.updateBackupTarget).
+		op(kindUpdateBackupTarget, "UpdateBackupTarget", backupState.updateBackupTarget).
 			guards(BackupCommands, keepsCopies, noServer),
-		op(KindDeleteBackupTarget, "DeleteBackupTarget", backupState.deleteBackupTarget).
+		op(kindDeleteBackupTarget, "DeleteBackupTarget", backupState.deleteBackupTarget).
 			guards(BackupCommands, keepsCopies, noServer),
-		op(KindMaintainBackupTarget, "MaintainBackupTarget", backupState.maintainBackupTarget).
+		op(kindMaintainBackupTarget, "MaintainBackupTarget", backupState.maintainBackupTarget).
 			guards(BackupCommands, keepsCopies, noServer),
-		op(KindAssignBackupCollector, "AssignBackupCollector", backupState.assignBackupCollector).
+		op(kindAssignBackupCollector, "AssignBackupCollector", backupState.assignBackupCollector).
 			guards(BackupCommands, keepsCopies, noServer),
-		op(KindReportBackupTarget, "ReportBackupTarget", backupState.reportBackupTarget).
+		op(kindReportBackupTarget, "ReportBackupTarget", backupState.reportBackupTarget).
 			guards(BackupCommands, keepsCopies, noServer),
 	}
 }
@@ -250,8 +250,8 @@ func (all *tables) checkBackupTarget(t *BackupTarget) *Error {
 	); err != nil {
 		return err
 	}
-	if _, exists := all.backupTargets.Get(t.ID); !exists && all.backupTargets.Len() >= MaxBackupTargets {
-		return Errorf(Conflict, "A cluster can have at most %d backup targets.", MaxBackupTargets)
+	if _, exists := all.backupTargets.Get(t.ID); !exists && all.backupTargets.Len() >= maxBackupTargets {
+		return Errorf(Conflict, "A cluster can have at most %d backup targets.", maxBackupTargets)
 	}
 	for other := range values(&all.backupTargets) {
 		switch {

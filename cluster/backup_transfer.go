@@ -62,8 +62,8 @@ func (s backupState) transferSchedules(x *transfer) *Error {
 		if _, taken := s.t.scheduleNames.Get(b.nameKey()); taken {
 			return x.refuse("the project has a backup schedule named %s too. Rename one of them first.", b.Name)
 		}
-		if len(collect(s.t.backupSchedulesOf(b.Project))) >= MaxBackupSchedules {
-			return x.refuse("the project has %d backup schedules, which is the limit.", MaxBackupSchedules)
+		if len(collect(s.t.backupSchedulesOf(b.Project))) >= maxBackupSchedules {
+			return x.refuse("the project has %d backup schedules, which is the limit.", maxBackupSchedules)
 		}
 		s.putBackupSchedule(&b)
 	}

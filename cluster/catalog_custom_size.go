@@ -70,17 +70,17 @@ func (f *Flavor) BaseID() FlavorID {
 	return f.ID
 }
 
-// DefaultCustomDiskGiB is the default of CustomSizeSettings.MaxDiskGiB.
-const DefaultCustomDiskGiB = 200
+// defaultCustomDiskGiB is the default of CustomSizeSettings.MaxDiskGiB.
+const defaultCustomDiskGiB = 200
 
 // CustomSizeSettings say which custom sizes project members may ask for. They need
 // CustomSizeCommands.
 type CustomSizeSettings struct {
 	Allowed bool `json:"allowed,omitempty"`
 
-	// MaxDiskGiB limits the root disk, which no quota counts. 0 means DefaultCustomDiskGiB.
+	// MaxDiskGiB limits the root disk, which no quota counts. 0 means defaultCustomDiskGiB.
 	MaxDiskGiB int64 `json:"max_disk_gib,omitempty"`
 }
 
 // DiskLimitGiB returns the largest root disk that a member may ask for.
-func (s CustomSizeSettings) DiskLimitGiB() int64 { return cmp.Or(s.MaxDiskGiB, DefaultCustomDiskGiB) }
+func (s CustomSizeSettings) DiskLimitGiB() int64 { return cmp.Or(s.MaxDiskGiB, defaultCustomDiskGiB) }

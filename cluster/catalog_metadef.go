@@ -42,8 +42,8 @@ type DeleteMetadefs struct {
 
 // The kinds of the commands for metadata definitions.
 const (
-	KindPutMetadefs    Kind = 230
-	KindDeleteMetadefs Kind = 231
+	kindPutMetadefs    Kind = 230
+	kindDeleteMetadefs Kind = 231
 )
 
 // metadefTables holds metadata definitions.
@@ -53,9 +53,9 @@ type metadefTables struct {
 
 func (metadefTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutMetadefs, "PutMetadefs", catalogState.saveMetadefs).
+		op(kindPutMetadefs, "PutMetadefs", catalogState.saveMetadefs).
 			guards(MetadefCommands, keepsCopies, noServer),
-		op(KindDeleteMetadefs, "DeleteMetadefs", catalogState.deleteMetadefs).
+		op(kindDeleteMetadefs, "DeleteMetadefs", catalogState.deleteMetadefs).
 			guards(MetadefCommands, keepsCopies, noServer),
 	}
 }
@@ -67,8 +67,8 @@ func (metadefTables) tables() []tableDef {
 }
 
 // Kind implements Op.
-func (*PutMetadefs) Kind() Kind    { return KindPutMetadefs }
-func (*DeleteMetadefs) Kind() Kind { return KindDeleteMetadefs }
+func (*PutMetadefs) Kind() Kind    { return kindPutMetadefs }
+func (*DeleteMetadefs) Kind() Kind { return kindDeleteMetadefs }
 
 // Clone returns a copy that may be changed.
 func (m *Metadefs) Clone() *Metadefs {

@@ -47,10 +47,10 @@ type DeleteKeyPair struct {
 }
 
 // Kind implements Op.
-func (*PutImage) Kind() Kind      { return KindPutImage }
-func (*DeleteImage) Kind() Kind   { return KindDeleteImage }
-func (*AddImageNode) Kind() Kind  { return KindAddImageNode }
-func (*PutFlavor) Kind() Kind     { return KindPutFlavor }
-func (*DeleteFlavor) Kind() Kind  { return KindDeleteFlavor }
-func (*CreateKeyPair) Kind() Kind { return KindCreateKeyPair }
-func (*DeleteKeyPair) Kind() Kind { return KindDeleteKeyPair }
+func (*PutImage) Kind() Kind      { return kindPutImage }
+func (*DeleteImage) Kind() Kind   { return kindDeleteImage }
+func (*AddImageNode) Kind() Kind  { return kindAddImageNode }
+func (*PutFlavor) Kind() Kind     { return kindPutFlavor }
+func (*DeleteFlavor) Kind() Kind  { return kindDeleteFlavor }
+func (*CreateKeyPair) Kind() Kind { return kindCreateKeyPair }
+func (*DeleteKeyPair) Kind() Kind { return kindDeleteKeyPair }

@@ -4,13 +4,13 @@ import "github.com/tidwall/btree"
 
 // The kinds of the commands for images, flavors and key pairs.
 const (
-	KindPutImage      Kind = 20
-	KindDeleteImage   Kind = 21
-	KindAddImageNode  Kind = 22
-	KindPutFlavor     Kind = 23
-	KindDeleteFlavor  Kind = 24
-	KindCreateKeyPair Kind = 25
-	KindDeleteKeyPair Kind = 26
+	kindPutImage      Kind = 20
+	kindDeleteImage   Kind = 21
+	kindAddImageNode  Kind = 22
+	kindPutFlavor     Kind = 23
+	kindDeleteFlavor  Kind = 24
+	kindCreateKeyPair Kind = 25
+	kindDeleteKeyPair Kind = 26
 )
 
 // catalogTables holds images, flavors and key pairs.
@@ -24,19 +24,19 @@ type catalogTables struct {
 
 func (catalogTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutImage, "PutImage", catalogState.saveImage).
+		op(kindPutImage, "PutImage", catalogState.saveImage).
 			guards(ungated, keepsCopies, noServer),
-		op(KindDeleteImage, "DeleteImage", catalogState.deleteImage).
+		op(kindDeleteImage, "DeleteImage", catalogState.deleteImage).
 			guards(ungated, keepsCopies, noServer),
-		op(KindAddImageNode, "AddImageNode", catalogState.addImageNode).
+		op(kindAddImageNode, "AddImageNode", catalogState.addImageNode).
 			guards(ungated, keepsCopies, noServer),
-		op(KindPutFlavor, "PutFlavor", catalogState.saveFlavor).
+		op(kindPutFlavor, "PutFlavor", catalogState.saveFlavor).
 			guards(ungated, keepsCopies, noServer),
-		op(KindDeleteFlavor, "DeleteFlavor", catalogState.deleteFlavor).
+		op(kindDeleteFlavor, "DeleteFlavor", catalogState.deleteFlavor).
 			guards(ungated, keepsCopies, noServer),
-		op(KindCreateKeyPair, "CreateKeyPair", catalogState.createKeyPair).
+		op(kindCreateKeyPair, "CreateKeyPair", catalogState.createKeyPair).
 			guards(ungated, keepsCopies, noServer),
-		op(KindDeleteKeyPair, "DeleteKeyPair", catalogState.deleteKeyPair).
+		op(kindDeleteKeyPair, "DeleteKeyPair", catalogState.deleteKeyPair).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

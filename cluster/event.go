@@ -13,9 +13,9 @@ const (
 	// MaxLogEvents is how many events the log keeps.
 	MaxLogEvents = 10_000
 
-	// EventShare is how many events of one project may push older events of others out of a full
+	// eventShare is how many events of one project may push older events of others out of a full
 	// log. A project that has more loses its own oldest events instead.
-	EventShare = 2_000
+	eventShare = 2_000
 
 	// EventRetention is the age at which an event is dropped, when the next one is added.
 	EventRetention = 90 * Day
@@ -99,7 +99,7 @@ type eventTables struct {
 
 func (eventTables) commands() []commandDef {
 	return []commandDef{
-		op(KindRecordEvents, "RecordEvents", eventState.recordEvents).
+		op(kindRecordEvents, "RecordEvents", eventState.recordEvents).
 			guards(EventCommands, keepsCopies, noServer),
 	}
 }
@@ -144,7 +144,7 @@ func (s eventState) addEvent(e *LogEvent) {
 			return
 		}
 		largest := s.t.eventGroups.most()
-		if n, _ := s.t.eventGroups.counts.Get(largest); !expired && n > EventShare {
+		if n, _ := s.t.eventGroups.counts.Get(largest); !expired && n > eventShare {
 			s.dropEvents(string(largest), eventsDroppedAtOnce)
 		} else {
 			s.dropEvents(oldest.group(), 1)

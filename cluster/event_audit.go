@@ -5,8 +5,8 @@ import (
 	"unicode"
 )
 
-// KindRecordEvents is the kind of RecordEvents.
-const KindRecordEvents Kind = 350
+// kindRecordEvents is the kind of RecordEvents.
+const kindRecordEvents Kind = 350
 
 // MaxReportedEvents is how many events one RecordEvents may hold.
 const MaxReportedEvents = 256
@@ -50,7 +50,7 @@ type ReportedEvent struct {
 	Unless RequestID `json:"unless,omitempty"`
 }
 
-func (*RecordEvents) Kind() Kind { return KindRecordEvents }
+func (*RecordEvents) Kind() Kind { return kindRecordEvents }
 
 func (s eventState) recordEvents(o *RecordEvents) ([]string, *Error) {
 	if !s.t.logsEvents() {

@@ -109,7 +109,7 @@ func TestEventChanges_WaitForAllNodes(t *testing.T) {
 // However many users log in, their events displace only a share of the log.
 func TestLogins_DisplaceOnlyTheirShare(t *testing.T) {
 	s := newState()
-	for range MaxLogEvents - 2*EventShare {
+	for range MaxLogEvents - 2*eventShare {
 		s.event().addEvent(&LogEvent{Action: "server.update", Project: ProjectID(fmt.Sprint(s.t.events.Len() % 10))})
 	}
 	for i := range MaxLogEvents {

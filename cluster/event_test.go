@@ -189,7 +189,7 @@ func TestEncoding_OfAnAuditIsFixed(t *testing.T) {
 	if err != nil || !bytes.Equal(golden, now) {
 		t.Errorf("got %x, want %x: %v", now, golden, err)
 	}
-	if again, err := DecodeCommand(golden); err != nil || !reflect.DeepEqual(again, c) {
+	if again, err := decodeCommand(golden); err != nil || !reflect.DeepEqual(again, c) {
 		t.Errorf("decoded as %+v: %v", again, err)
 	}
 }

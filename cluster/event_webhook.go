@@ -13,14 +13,14 @@ import (
 
 // The kinds of the commands for webhooks.
 const (
-	KindCreateWebhook  Kind = 351
-	KindDeleteWebhook  Kind = 352
-	KindAdvanceWebhook Kind = 353
+	kindCreateWebhook  Kind = 351
+	kindDeleteWebhook  Kind = 352
+	kindAdvanceWebhook Kind = 353
 )
 
 // Limits of webhooks.
 const (
-	MaxWebhooks       = 32
+	maxWebhooks       = 32
 	maxWebhookURL     = 2048
 	maxWebhookActions = 64
 	maxWebhookHeaders = 16
@@ -124,9 +124,9 @@ type AdvanceWebhook struct {
 	Skipped uint64 `json:"skipped,omitempty"`
 }
 
-func (*CreateWebhook) Kind() Kind  { return KindCreateWebhook }
-func (*DeleteWebhook) Kind() Kind  { return KindDeleteWebhook }
-func (*AdvanceWebhook) Kind() Kind { return KindAdvanceWebhook }
+func (*CreateWebhook) Kind() Kind  { return kindCreateWebhook }
+func (*DeleteWebhook) Kind() Kind  { return kindDeleteWebhook }
+func (*AdvanceWebhook) Kind() Kind { return kindAdvanceWebhook }
 
 type webhookTables struct {
 	webhooks btree.Map[string, *Webhook]
@@ -134,11 +134,11 @@ type webhookTables struct {
 
 func (webhookTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateWebhook, "CreateWebhook", eventState.createWebhook).
+		op(kindCreateWebhook, "CreateWebhook", eventState.createWebhook).
 			guards(EventCommands, keepsCopies, noServer),
-		op(KindDeleteWebhook, "DeleteWebhook", eventState.deleteWebhook).
+		op(kindDeleteWebhook, "DeleteWebhook", eventState.deleteWebhook).
 			guards(EventCommands, keepsCopies, noServer),
-		op(KindAdvanceWebhook, "AdvanceWebhook", eventState.advanceWebhook).
+		op(kindAdvanceWebhook, "AdvanceWebhook", eventState.advanceWebhook).
 			guards(EventCommands, keepsCopies, noServer),
 	}
 }
@@ -189,8 +189,8 @@ func (s eventState) createWebhook(o *CreateWebhook) ([]string, *Error) {
 			return nil, Errorf(Conflict, "The webhook %s exists already.", taken)
 		}
 	}
-	if s.t.webhooks.Len() >= MaxWebhooks {
-		return nil, Errorf(Conflict, "A cluster can have at most %d webhooks.", MaxWebhooks)
+	if s.t.webhooks.Len() >= maxWebhooks {
+		return nil, Errorf(Conflict, "A cluster can have at most %d webhooks.", maxWebhooks)
 	}
 	w.Created, w.Cursor, w.LastError = s.t.meta.Time, s.t.lastEventID(), ""
 	w.Skipped, w.Skipping = 0, false

@@ -35,11 +35,11 @@ type DeleteAccessRule struct {
 	ID   string `json:"id"`
 }
 
-// KindDeleteAccessRule is the kind of DeleteAccessRule.
-const KindDeleteAccessRule Kind = 307
+// kindDeleteAccessRule is the kind of DeleteAccessRule.
+const kindDeleteAccessRule Kind = 307
 
 // Kind implements Op.
-func (*DeleteAccessRule) Kind() Kind { return KindDeleteAccessRule }
+func (*DeleteAccessRule) Kind() Kind { return kindDeleteAccessRule }
 
 // accessRuleTables holds access rules.
 type accessRuleTables struct {
@@ -48,7 +48,7 @@ type accessRuleTables struct {
 
 func (accessRuleTables) commands() []commandDef {
 	return []commandDef{
-		op(KindDeleteAccessRule, "DeleteAccessRule", identityState.deleteAccessRule).
+		op(kindDeleteAccessRule, "DeleteAccessRule", identityState.deleteAccessRule).
 			guards(KeystoneCommands, keepsCopies, noServer),
 	}
 }

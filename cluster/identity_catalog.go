@@ -136,33 +136,33 @@ type DeletePolicy struct {
 
 // The kinds of the commands for the service catalog.
 const (
-	KindPutRegion            Kind = 290
-	KindDeleteRegion         Kind = 291
-	KindPutService           Kind = 292
-	KindDeleteService        Kind = 293
-	KindPutEndpoint          Kind = 294
-	KindDeleteEndpoint       Kind = 295
-	KindPutEndpointGroup     Kind = 296
-	KindDeleteEndpointGroup  Kind = 297
-	KindPutEndpointFilter    Kind = 298
-	KindDeleteEndpointFilter Kind = 299
-	KindPutPolicy            Kind = 300
-	KindDeletePolicy         Kind = 301
+	kindPutRegion            Kind = 290
+	kindDeleteRegion         Kind = 291
+	kindPutService           Kind = 292
+	kindDeleteService        Kind = 293
+	kindPutEndpoint          Kind = 294
+	kindDeleteEndpoint       Kind = 295
+	kindPutEndpointGroup     Kind = 296
+	kindDeleteEndpointGroup  Kind = 297
+	kindPutEndpointFilter    Kind = 298
+	kindDeleteEndpointFilter Kind = 299
+	kindPutPolicy            Kind = 300
+	kindDeletePolicy         Kind = 301
 )
 
 // Kind implements Op.
-func (*PutRegion) Kind() Kind            { return KindPutRegion }
-func (*DeleteRegion) Kind() Kind         { return KindDeleteRegion }
-func (*PutService) Kind() Kind           { return KindPutService }
-func (*DeleteService) Kind() Kind        { return KindDeleteService }
-func (*PutEndpoint) Kind() Kind          { return KindPutEndpoint }
-func (*DeleteEndpoint) Kind() Kind       { return KindDeleteEndpoint }
-func (*PutEndpointGroup) Kind() Kind     { return KindPutEndpointGroup }
-func (*DeleteEndpointGroup) Kind() Kind  { return KindDeleteEndpointGroup }
-func (*PutEndpointFilter) Kind() Kind    { return KindPutEndpointFilter }
-func (*DeleteEndpointFilter) Kind() Kind { return KindDeleteEndpointFilter }
-func (*PutPolicy) Kind() Kind            { return KindPutPolicy }
-func (*DeletePolicy) Kind() Kind         { return KindDeletePolicy }
+func (*PutRegion) Kind() Kind            { return kindPutRegion }
+func (*DeleteRegion) Kind() Kind         { return kindDeleteRegion }
+func (*PutService) Kind() Kind           { return kindPutService }
+func (*DeleteService) Kind() Kind        { return kindDeleteService }
+func (*PutEndpoint) Kind() Kind          { return kindPutEndpoint }
+func (*DeleteEndpoint) Kind() Kind       { return kindDeleteEndpoint }
+func (*PutEndpointGroup) Kind() Kind     { return kindPutEndpointGroup }
+func (*DeleteEndpointGroup) Kind() Kind  { return kindDeleteEndpointGroup }
+func (*PutEndpointFilter) Kind() Kind    { return kindPutEndpointFilter }
+func (*DeleteEndpointFilter) Kind() Kind { return kindDeleteEndpointFilter }
+func (*PutPolicy) Kind() Kind            { return kindPutPolicy }
+func (*DeletePolicy) Kind() Kind         { return kindDeletePolicy }
 
 // serviceCatalogTables holds what administrators registered in the service catalog.
 type serviceCatalogTables struct {
@@ -176,29 +176,29 @@ type serviceCatalogTables struct {
 
 func (serviceCatalogTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutRegion, "PutRegion", identityState.saveRegion).
+		op(kindPutRegion, "PutRegion", identityState.saveRegion).
 			guards(KeystoneCommands, keepsCopies, noServer),
-		op(KindDeleteRegion, "DeleteRegion", identityState.deleteRegion).
+		op(kindDeleteRegion, "DeleteRegion", identityState.deleteRegion).
 			guards(KeystoneCommands, keepsCopies, noServer),
-		op(KindPutService, "PutService", identityState.saveService).
+		op(kindPutService, "PutService", identityState.saveService).
 			guards(KeystoneCommands, keepsCopies, noServer),
-		op(KindDeleteService, "DeleteService", identityState.deleteService).
+		op(kindDeleteService, "DeleteService", identityState.deleteService).
 			guards(KeystoneCommands, keepsCopies, noServer),
-		op(KindPutEndpoint, "PutEndpoint", identityState.saveEndpoint).
+		op(kindPutEndpoint, "PutEndpoint", identityState.saveEndpoint).
 			guards(KeystoneCommands, keepsCopies, noServer),
-		op(KindDeleteEndpoint, "DeleteEndpoint", identityState.deleteEndpoint).
+		op(kindDeleteEndpoint, "DeleteEndpoint", identityState.deleteEndpoint).
 			guards(KeystoneCommands, keepsCopies, noServer),
-		op(KindPutEndpointGroup, "PutEndpointGroup", identityState.saveEndpointGroup).
+		op(kindPutEndpointGroup, "PutEndpointGroup", identityState.saveEndpointGroup).
 			guards(KeystoneCommands, keepsCopies, noServer),
-		op(KindDeleteEndpointGroup, "DeleteEndpointGroup", identityState.deleteEndpointGroup).
+		op(kindDeleteEndpointGroup, "DeleteEndpointGroup", identityState.deleteEndpointGroup).
 			guards(KeystoneCommands, keepsCopies, noServer),
-		op(KindPutEndpointFilter, "PutEndpointFilter", identityState.saveEndpointFilter).
+		op(kindPutEndpointFilter, "PutEndpointFilter", identityState.saveEndpointFilter).
 			guards(KeystoneCommands, keepsCopies, noServer),
-		op(KindDeleteEndpointFilter, "DeleteEndpointFilter", identityState.deleteEndpointFilter).
+		op(kindDeleteEndpointFilter, "DeleteEndpointFilter", identityState.deleteEndpointFilter).
 			guards(KeystoneCommands, keepsCopies, noServer),
-		op(KindPutPolicy, "PutPolicy", identityState.savePolicy).
+		op(kindPutPolicy, "PutPolicy", identityState.savePolicy).
 			guards(KeystoneCommands, keepsCopies, noServer),
-		op(KindDeletePolicy, "DeletePolicy", identityState.deletePolicy).
+		op(kindDeletePolicy, "DeletePolicy", identityState.deletePolicy).
 			guards(KeystoneCommands, keepsCopies, noServer),
 	}
 }

@@ -30,8 +30,8 @@ const (
 	MaxRecheckedUsers = 64
 )
 
-// KindRecheckDirectory is the kind of RecheckDirectory.
-const KindRecheckDirectory Kind = 830
+// kindRecheckDirectory is the kind of RecheckDirectory.
+const kindRecheckDirectory Kind = 830
 
 // RecheckDirectory stores what a directory says about users who have logged in, or why it could not
 // be asked. It is Stale unless Revision is the provider's. It skips a user who has logged in since Read.
@@ -54,7 +54,7 @@ type RecheckedUser struct {
 }
 
 // Kind implements Op.
-func (*RecheckDirectory) Kind() Kind { return KindRecheckDirectory }
+func (*RecheckDirectory) Kind() Kind { return kindRecheckDirectory }
 
 // DirectoryOf finds the directory whose users are in a domain.
 func (v *View) DirectoryOf(d DomainID) (*IdentityProvider, bool) {

@@ -85,12 +85,12 @@ type DeleteGroupUser struct {
 }
 
 // Kind implements Op.
-func (*PutDomain) Kind() Kind       { return KindPutDomain }
-func (*DeleteDomain) Kind() Kind    { return KindDeleteDomain }
-func (*PutUserGroup) Kind() Kind    { return KindPutUserGroup }
-func (*DeleteUserGroup) Kind() Kind { return KindDeleteUserGroup }
-func (*PutGroupUser) Kind() Kind    { return KindPutGroupUser }
-func (*DeleteGroupUser) Kind() Kind { return KindDeleteGroupUser }
+func (*PutDomain) Kind() Kind       { return kindPutDomain }
+func (*DeleteDomain) Kind() Kind    { return kindDeleteDomain }
+func (*PutUserGroup) Kind() Kind    { return kindPutUserGroup }
+func (*DeleteUserGroup) Kind() Kind { return kindDeleteUserGroup }
+func (*PutGroupUser) Kind() Kind    { return kindPutGroupUser }
+func (*DeleteGroupUser) Kind() Kind { return kindDeleteGroupUser }
 
 // Domain finds a domain by ID, but not the default one.
 func (v *View) Domain(id DomainID) (*Domain, bool) { return tablesOf(v).domains.Get(id) }

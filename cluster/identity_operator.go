@@ -42,15 +42,15 @@ type DeleteServerGrant struct {
 
 // The kinds of the commands for operators.
 const (
-	KindAddOperatorRole   Kind = 831
-	KindPutServerGrant    Kind = 832
-	KindDeleteServerGrant Kind = 833
+	kindAddOperatorRole   Kind = 831
+	kindPutServerGrant    Kind = 832
+	kindDeleteServerGrant Kind = 833
 )
 
 // Kind implements Op.
-func (*AddOperatorRole) Kind() Kind   { return KindAddOperatorRole }
-func (*PutServerGrant) Kind() Kind    { return KindPutServerGrant }
-func (*DeleteServerGrant) Kind() Kind { return KindDeleteServerGrant }
+func (*AddOperatorRole) Kind() Kind   { return kindAddOperatorRole }
+func (*PutServerGrant) Kind() Kind    { return kindPutServerGrant }
+func (*DeleteServerGrant) Kind() Kind { return kindDeleteServerGrant }
 
 type serverGrantTables struct {
 	serverGrants btree.Map[string, ServerGrant] // server, holder
@@ -59,11 +59,11 @@ type serverGrantTables struct {
 
 func (serverGrantTables) commands() []commandDef {
 	return []commandDef{
-		op(KindAddOperatorRole, "AddOperatorRole", identityState.addOperatorRole).
+		op(kindAddOperatorRole, "AddOperatorRole", identityState.addOperatorRole).
 			guards(OperatorCommands, keepsCopies, noServer),
-		op(KindPutServerGrant, "PutServerGrant", identityState.grantServer).
+		op(kindPutServerGrant, "PutServerGrant", identityState.grantServer).
 			guards(OperatorCommands, keepsCopies, ignoresLock),
-		op(KindDeleteServerGrant, "DeleteServerGrant", identityState.revokeServer).
+		op(kindDeleteServerGrant, "DeleteServerGrant", identityState.revokeServer).
 			guards(OperatorCommands, keepsCopies, ignoresLock),
 	}
 }

@@ -70,14 +70,14 @@ type RevokeToken struct {
 }
 
 // Kind implements Op.
-func (*PutProject) Kind() Kind       { return KindPutProject }
-func (*DeleteProject) Kind() Kind    { return KindDeleteProject }
-func (*PutUser) Kind() Kind          { return KindPutUser }
-func (*DeleteUser) Kind() Kind       { return KindDeleteUser }
-func (*PutRole) Kind() Kind          { return KindPutRole }
-func (*DeleteRole) Kind() Kind       { return KindDeleteRole }
-func (*PutAssignment) Kind() Kind    { return KindPutAssignment }
-func (*DeleteAssignment) Kind() Kind { return KindDeleteAssignment }
-func (*PutCredential) Kind() Kind    { return KindPutCredential }
-func (*DeleteCredential) Kind() Kind { return KindDeleteCredential }
-func (*RevokeToken) Kind() Kind      { return KindRevokeToken }
+func (*PutProject) Kind() Kind       { return kindPutProject }
+func (*DeleteProject) Kind() Kind    { return kindDeleteProject }
+func (*PutUser) Kind() Kind          { return kindPutUser }
+func (*DeleteUser) Kind() Kind       { return kindDeleteUser }
+func (*PutRole) Kind() Kind          { return kindPutRole }
+func (*DeleteRole) Kind() Kind       { return kindDeleteRole }
+func (*PutAssignment) Kind() Kind    { return kindPutAssignment }
+func (*DeleteAssignment) Kind() Kind { return kindDeleteAssignment }
+func (*PutCredential) Kind() Kind    { return kindPutCredential }
+func (*DeleteCredential) Kind() Kind { return kindDeleteCredential }
+func (*RevokeToken) Kind() Kind      { return kindRevokeToken }

@@ -73,15 +73,15 @@ type DeleteIdentityProvider struct {
 
 // The kinds of the commands for single sign-on.
 const (
-	KindPutIdentityProvider    Kind = 365
-	KindDeleteIdentityProvider Kind = 366
-	KindRecordFederatedLogin   Kind = 367
+	kindPutIdentityProvider    Kind = 365
+	kindDeleteIdentityProvider Kind = 366
+	kindRecordFederatedLogin   Kind = 367
 )
 
 // Kind implements Op.
-func (*PutIdentityProvider) Kind() Kind    { return KindPutIdentityProvider }
-func (*DeleteIdentityProvider) Kind() Kind { return KindDeleteIdentityProvider }
-func (*RecordFederatedLogin) Kind() Kind   { return KindRecordFederatedLogin }
+func (*PutIdentityProvider) Kind() Kind    { return kindPutIdentityProvider }
+func (*DeleteIdentityProvider) Kind() Kind { return kindDeleteIdentityProvider }
+func (*RecordFederatedLogin) Kind() Kind   { return kindRecordFederatedLogin }
 
 // federationTables holds identity providers and their users.
 type federationTables struct {
@@ -92,15 +92,15 @@ type federationTables struct {
 
 func (federationTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutIdentityProvider, "PutIdentityProvider", identityState.saveIdentityProvider).
+		op(kindPutIdentityProvider, "PutIdentityProvider", identityState.saveIdentityProvider).
 			guards(FederationCommands, keepsCopies, noServer),
-		op(KindDeleteIdentityProvider, "DeleteIdentityProvider", identityState.deleteIdentityProvider).
+		op(kindDeleteIdentityProvider, "DeleteIdentityProvider", identityState.deleteIdentityProvider).
 			guards(FederationCommands, keepsCopies, noServer),
-		op(KindRecordFederatedLogin, "RecordFederatedLogin", identityState.recordFederatedLogin).
+		op(kindRecordFederatedLogin, "RecordFederatedLogin", identityState.recordFederatedLogin).
 			guards(FederationCommands, keepsCopies, noServer),
-		op(KindRecheckDirectory, "RecheckDirectory", identityState.recheckDirectory).
+		op(kindRecheckDirectory, "RecheckDirectory", identityState.recheckDirectory).
 			guards(DirectoryCommands, keepsCopies, noServer),
-		op(KindSetRecoveryCodes, "SetRecoveryCodes", identityState.setRecoveryCodes).
+		op(kindSetRecoveryCodes, "SetRecoveryCodes", identityState.setRecoveryCodes).
 			guards(RecoveryCodeCommands, keepsCopies, noServer),
 	}
 }

@@ -23,8 +23,8 @@ func (c RecoveryCodes) check() *Error {
 	return checkTexts("the recovery codes", strings.Fields(string(c)), maxRecoveryCodes, 2*len(Hash{}))
 }
 
-// KindSetRecoveryCodes is the kind of SetRecoveryCodes.
-const KindSetRecoveryCodes Kind = 834
+// kindSetRecoveryCodes is the kind of SetRecoveryCodes.
+const kindSetRecoveryCodes Kind = 834
 
 // SetRecoveryCodes replaces the recovery codes of a user. It is Stale unless Revision is the user's.
 type SetRecoveryCodes struct {
@@ -34,7 +34,7 @@ type SetRecoveryCodes struct {
 }
 
 // Kind implements Op.
-func (*SetRecoveryCodes) Kind() Kind { return KindSetRecoveryCodes }
+func (*SetRecoveryCodes) Kind() Kind { return kindSetRecoveryCodes }
 
 func (s identityState) setRecoveryCodes(o *SetRecoveryCodes) ([]string, *Error) {
 	u, err := s.userForTOTP(o.User, o.Revision)

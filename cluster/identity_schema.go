@@ -4,23 +4,23 @@ import "github.com/tidwall/btree"
 
 // The kinds of the commands for domains, projects, users, roles and credentials.
 const (
-	KindPutProject       Kind = 9
-	KindDeleteProject    Kind = 10
-	KindPutUser          Kind = 11
-	KindDeleteUser       Kind = 12
-	KindPutRole          Kind = 13
-	KindDeleteRole       Kind = 14
-	KindPutAssignment    Kind = 15
-	KindDeleteAssignment Kind = 16
-	KindPutCredential    Kind = 17
-	KindDeleteCredential Kind = 18
-	KindRevokeToken      Kind = 19
-	KindPutDomain        Kind = 240
-	KindDeleteDomain     Kind = 241
-	KindPutUserGroup     Kind = 242
-	KindDeleteUserGroup  Kind = 243
-	KindPutGroupUser     Kind = 244
-	KindDeleteGroupUser  Kind = 245
+	kindPutProject       Kind = 9
+	kindDeleteProject    Kind = 10
+	kindPutUser          Kind = 11
+	kindDeleteUser       Kind = 12
+	kindPutRole          Kind = 13
+	kindDeleteRole       Kind = 14
+	kindPutAssignment    Kind = 15
+	kindDeleteAssignment Kind = 16
+	kindPutCredential    Kind = 17
+	kindDeleteCredential Kind = 18
+	kindRevokeToken      Kind = 19
+	kindPutDomain        Kind = 240
+	kindDeleteDomain     Kind = 241
+	kindPutUserGroup     Kind = 242
+	kindDeleteUserGroup  Kind = 243
+	kindPutGroupUser     Kind = 244
+	kindDeleteGroupUser  Kind = 245
 )
 
 // identityTables holds domains, projects, users, roles and credentials.
@@ -45,39 +45,39 @@ type identityTables struct {
 
 func (identityTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutProject, "PutProject", identityState.saveProject).
+		op(kindPutProject, "PutProject", identityState.saveProject).
 			guards(ungated, keepsCopies, noServer),
-		op(KindDeleteProject, "DeleteProject", identityState.deleteProject).
+		op(kindDeleteProject, "DeleteProject", identityState.deleteProject).
 			guards(ungated, keepsCopies, noServer),
-		op(KindPutUser, "PutUser", identityState.saveUser).
+		op(kindPutUser, "PutUser", identityState.saveUser).
 			guards(ungated, keepsCopies, noServer),
-		op(KindDeleteUser, "DeleteUser", identityState.deleteUser).
+		op(kindDeleteUser, "DeleteUser", identityState.deleteUser).
 			guards(ungated, keepsCopies, noServer),
-		op(KindPutRole, "PutRole", identityState.saveRole).
+		op(kindPutRole, "PutRole", identityState.saveRole).
 			guards(ungated, keepsCopies, noServer),
-		op(KindDeleteRole, "DeleteRole", identityState.deleteRole).
+		op(kindDeleteRole, "DeleteRole", identityState.deleteRole).
 			guards(ungated, keepsCopies, noServer),
-		op(KindPutAssignment, "PutAssignment", identityState.giveRole).
+		op(kindPutAssignment, "PutAssignment", identityState.giveRole).
 			guards(ungated, keepsCopies, noServer),
-		op(KindDeleteAssignment, "DeleteAssignment", identityState.takeRole).
+		op(kindDeleteAssignment, "DeleteAssignment", identityState.takeRole).
 			guards(ungated, keepsCopies, noServer),
-		op(KindPutCredential, "PutCredential", identityState.saveCredential).
+		op(kindPutCredential, "PutCredential", identityState.saveCredential).
 			guards(ungated, keepsCopies, noServer),
-		op(KindDeleteCredential, "DeleteCredential", identityState.deleteCredential).
+		op(kindDeleteCredential, "DeleteCredential", identityState.deleteCredential).
 			guards(ungated, keepsCopies, noServer),
-		op(KindRevokeToken, "RevokeToken", identityState.revokeToken).
+		op(kindRevokeToken, "RevokeToken", identityState.revokeToken).
 			guards(ungated, keepsCopies, noServer),
-		op(KindPutDomain, "PutDomain", identityState.saveDomain).
+		op(kindPutDomain, "PutDomain", identityState.saveDomain).
 			guards(DomainCommands, keepsCopies, noServer),
-		op(KindDeleteDomain, "DeleteDomain", identityState.deleteDomain).
+		op(kindDeleteDomain, "DeleteDomain", identityState.deleteDomain).
 			guards(DomainCommands, keepsCopies, noServer),
-		op(KindPutUserGroup, "PutUserGroup", identityState.saveUserGroup).
+		op(kindPutUserGroup, "PutUserGroup", identityState.saveUserGroup).
 			guards(DomainCommands, keepsCopies, noServer),
-		op(KindDeleteUserGroup, "DeleteUserGroup", identityState.deleteUserGroup).
+		op(kindDeleteUserGroup, "DeleteUserGroup", identityState.deleteUserGroup).
 			guards(DomainCommands, keepsCopies, noServer),
-		op(KindPutGroupUser, "PutGroupUser", identityState.joinUserGroup).
+		op(kindPutGroupUser, "PutGroupUser", identityState.joinUserGroup).
 			guards(DomainCommands, keepsCopies, noServer),
-		op(KindDeleteGroupUser, "DeleteGroupUser", identityState.leaveUserGroup).
+		op(kindDeleteGroupUser, "DeleteGroupUser", identityState.leaveUserGroup).
 			guards(DomainCommands, keepsCopies, noServer),
 	}
 }

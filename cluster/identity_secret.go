@@ -99,21 +99,21 @@ type DeleteSecretContainer struct {
 
 // The kinds of the commands for secrets. All need SecretCommands.
 const (
-	KindCreateSecret          Kind = 570
-	KindSetSecretPayload      Kind = 571
-	KindDeleteSecret          Kind = 572
-	KindCreateSecretContainer Kind = 573
-	KindDeleteSecretContainer Kind = 574
-	KindChangeSecretMetadata  Kind = 575
+	kindCreateSecret          Kind = 570
+	kindSetSecretPayload      Kind = 571
+	kindDeleteSecret          Kind = 572
+	kindCreateSecretContainer Kind = 573
+	kindDeleteSecretContainer Kind = 574
+	kindChangeSecretMetadata  Kind = 575
 )
 
 // Kind implements Op.
-func (*CreateSecret) Kind() Kind          { return KindCreateSecret }
-func (*SetSecretPayload) Kind() Kind      { return KindSetSecretPayload }
-func (*ChangeSecretMetadata) Kind() Kind  { return KindChangeSecretMetadata }
-func (*DeleteSecret) Kind() Kind          { return KindDeleteSecret }
-func (*CreateSecretContainer) Kind() Kind { return KindCreateSecretContainer }
-func (*DeleteSecretContainer) Kind() Kind { return KindDeleteSecretContainer }
+func (*CreateSecret) Kind() Kind          { return kindCreateSecret }
+func (*SetSecretPayload) Kind() Kind      { return kindSetSecretPayload }
+func (*ChangeSecretMetadata) Kind() Kind  { return kindChangeSecretMetadata }
+func (*DeleteSecret) Kind() Kind          { return kindDeleteSecret }
+func (*CreateSecretContainer) Kind() Kind { return kindCreateSecretContainer }
+func (*DeleteSecretContainer) Kind() Kind { return kindDeleteSecretContainer }
 
 // secretTables holds secrets and their containers.
 type secretTables struct {
@@ -125,17 +125,17 @@ type secretTables struct {
 
 func (secretTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateSecret, "CreateSecret", transactional(identityState.createSecret)).
+		op(kindCreateSecret, "CreateSecret", transactional(identityState.createSecret)).
 			guards(SecretCommands, keepsCopies, noServer),
-		op(KindSetSecretPayload, "SetSecretPayload", identityState.setSecretPayload).
+		op(kindSetSecretPayload, "SetSecretPayload", identityState.setSecretPayload).
 			guards(SecretCommands, keepsCopies, noServer),
-		op(KindDeleteSecret, "DeleteSecret", identityState.deleteSecret).
+		op(kindDeleteSecret, "DeleteSecret", identityState.deleteSecret).
 			guards(SecretCommands, keepsCopies, noServer),
-		op(KindCreateSecretContainer, "CreateSecretContainer", identityState.createSecretContainer).
+		op(kindCreateSecretContainer, "CreateSecretContainer", identityState.createSecretContainer).
 			guards(SecretCommands, keepsCopies, noServer),
-		op(KindDeleteSecretContainer, "DeleteSecretContainer", identityState.deleteSecretContainer).
+		op(kindDeleteSecretContainer, "DeleteSecretContainer", identityState.deleteSecretContainer).
 			guards(SecretCommands, keepsCopies, noServer),
-		op(KindChangeSecretMetadata, "ChangeSecretMetadata", identityState.changeSecretMetadata).
+		op(kindChangeSecretMetadata, "ChangeSecretMetadata", identityState.changeSecretMetadata).
 			guards(SecretMetadataCommands, keepsCopies, noServer),
 	}
 }

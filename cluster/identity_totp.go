@@ -69,15 +69,15 @@ type TryPasscode struct {
 
 // The kinds of the commands for the second factor. They need TOTPCommands.
 const (
-	KindEnableTOTP  Kind = 308
-	KindDisableTOTP Kind = 309
-	KindTryPasscode Kind = 310
+	kindEnableTOTP  Kind = 308
+	kindDisableTOTP Kind = 309
+	kindTryPasscode Kind = 310
 )
 
 // Kind implements Op.
-func (*EnableTOTP) Kind() Kind  { return KindEnableTOTP }
-func (*DisableTOTP) Kind() Kind { return KindDisableTOTP }
-func (*TryPasscode) Kind() Kind { return KindTryPasscode }
+func (*EnableTOTP) Kind() Kind  { return kindEnableTOTP }
+func (*DisableTOTP) Kind() Kind { return kindDisableTOTP }
+func (*TryPasscode) Kind() Kind { return kindTryPasscode }
 
 // AuthRules returns the rules for the user's logins, which must use all methods of one rule. Without
 // rules, any method is enough. As in Keystone, rules apply unless OptionMFAEnabled is false.

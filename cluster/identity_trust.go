@@ -66,15 +66,15 @@ type DeleteTrust struct {
 
 // The kinds of the commands for trusts.
 const (
-	KindCreateTrust Kind = 302
-	KindUseTrust    Kind = 303
-	KindDeleteTrust Kind = 304
+	kindCreateTrust Kind = 302
+	kindUseTrust    Kind = 303
+	kindDeleteTrust Kind = 304
 )
 
 // Kind implements Op.
-func (*CreateTrust) Kind() Kind { return KindCreateTrust }
-func (*UseTrust) Kind() Kind    { return KindUseTrust }
-func (*DeleteTrust) Kind() Kind { return KindDeleteTrust }
+func (*CreateTrust) Kind() Kind { return kindCreateTrust }
+func (*UseTrust) Kind() Kind    { return kindUseTrust }
+func (*DeleteTrust) Kind() Kind { return kindDeleteTrust }
 
 // trustTables holds trusts.
 type trustTables struct {
@@ -85,11 +85,11 @@ type trustTables struct {
 
 func (trustTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateTrust, "CreateTrust", identityState.createTrust).
+		op(kindCreateTrust, "CreateTrust", identityState.createTrust).
 			guards(KeystoneCommands, keepsCopies, noServer),
-		op(KindUseTrust, "UseTrust", identityState.useTrust).
+		op(kindUseTrust, "UseTrust", identityState.useTrust).
 			guards(KeystoneCommands, keepsCopies, noServer),
-		op(KindDeleteTrust, "DeleteTrust", identityState.deleteTrust).
+		op(kindDeleteTrust, "DeleteTrust", identityState.deleteTrust).
 			guards(KeystoneCommands, keepsCopies, noServer),
 	}
 }

@@ -44,13 +44,13 @@ type DeleteUserCredential struct {
 
 // The kinds of the commands for user credentials.
 const (
-	KindPutUserCredential    Kind = 305
-	KindDeleteUserCredential Kind = 306
+	kindPutUserCredential    Kind = 305
+	kindDeleteUserCredential Kind = 306
 )
 
 // Kind implements Op.
-func (*PutUserCredential) Kind() Kind    { return KindPutUserCredential }
-func (*DeleteUserCredential) Kind() Kind { return KindDeleteUserCredential }
+func (*PutUserCredential) Kind() Kind    { return kindPutUserCredential }
+func (*DeleteUserCredential) Kind() Kind { return kindDeleteUserCredential }
 
 // userCredentialTables holds user credentials.
 type userCredentialTables struct {
@@ -61,15 +61,15 @@ type userCredentialTables struct {
 
 func (userCredentialTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutUserCredential, "PutUserCredential", identityState.saveUserCredential).
+		op(kindPutUserCredential, "PutUserCredential", identityState.saveUserCredential).
 			guards(KeystoneCommands, keepsCopies, noServer),
-		op(KindDeleteUserCredential, "DeleteUserCredential", identityState.deleteUserCredential).
+		op(kindDeleteUserCredential, "DeleteUserCredential", identityState.deleteUserCredential).
 			guards(KeystoneCommands, keepsCopies, noServer),
-		op(KindEnableTOTP, "EnableTOTP", identityState.enableTOTP).
+		op(kindEnableTOTP, "EnableTOTP", identityState.enableTOTP).
 			guards(TOTPCommands, keepsCopies, noServer),
-		op(KindDisableTOTP, "DisableTOTP", identityState.disableTOTP).
+		op(kindDisableTOTP, "DisableTOTP", identityState.disableTOTP).
 			guards(TOTPCommands, keepsCopies, noServer),
-		op(KindTryPasscode, "TryPasscode", identityState.tryPasscode).
+		op(kindTryPasscode, "TryPasscode", identityState.tryPasscode).
 			guards(TOTPCommands, keepsCopies, noServer),
 	}
 }

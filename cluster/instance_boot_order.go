@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// KeyBootOrder is the image property that lists what a guest's firmware tries, such as "cdrom,disk".
+// keyBootOrder is the image property that lists what a guest's firmware tries, such as "cdrom,disk".
 // Its entries are "disk" for the root disk, "cdrom" and "network" for all such devices, "nic2" for one
 // NIC, and "volume1" for the volume with that boot index, which unlike its ID survives a restore.
-const KeyBootOrder = "kilonova:boot_order"
+const keyBootOrder = "kilonova:boot_order"
 
 const maxBootEntries = 16
 
@@ -29,13 +29,13 @@ func checkBootEntries(text string) *Error {
 	return nil
 }
 
-// BootDevices returns the IDs of the disks and ports that KeyBootOrder names, in its order. If there
+// BootDevices returns the IDs of the disks and ports that keyBootOrder names, in its order. If there
 // are none, GuestDisk.BootOrder holds.
 func (v *View) BootDevices(in *Instance) (ids []string) {
 	if in.Mode.Rescue != nil || in.Spec.Boot.Layout == nil {
 		return nil
 	}
-	for _, entry := range splitWords(in.Spec.Boot.Properties[KeyBootOrder]) {
+	for _, entry := range splitWords(in.Spec.Boot.Properties[keyBootOrder]) {
 		for _, id := range tablesOf(v).bootDevicesOf(in, entry) {
 			if !slices.Contains(ids, id) {
 				ids = append(ids, id)
@@ -72,10 +72,10 @@ func (a *attachedDisk) bootEntry() string {
 	return "volume" + strconv.Itoa(a.BootIndex)
 }
 
-// shownBootOrder returns KeyBootOrder with the IDs of its volumes, and without those that are gone.
+// shownBootOrder returns keyBootOrder with the IDs of its volumes, and without those that are gone.
 func (t *tables) shownBootOrder(in *Instance) string {
 	var shown []string
-	for _, entry := range splitWords(in.Spec.Boot.Properties[KeyBootOrder]) {
+	for _, entry := range splitWords(in.Spec.Boot.Properties[keyBootOrder]) {
 		if strings.HasPrefix(entry, "volume") && in.Spec.Boot.Layout != nil {
 			shown = append(shown, t.bootDevicesOf(in, entry)...)
 		} else {
@@ -110,7 +110,7 @@ func (t *tables) setBootOrder(in *Instance, order string) (indexed []attachedDis
 			return nil, Errorf(Invalid, "The server has no boot device %s.", entry)
 		}
 	}
-	in.Spec.setProperty(KeyBootOrder, strings.Join(entries, ","))
+	in.Spec.setProperty(keyBootOrder, strings.Join(entries, ","))
 	return indexed, nil
 }
 
@@ -119,7 +119,7 @@ func (t *tables) setBootOrder(in *Instance, order string) (indexed []attachedDis
 func (i *Instance) removePort(id PortID, renumber bool) {
 	gone := slices.Index(i.Ports, id) + 1
 	i.Ports = slices.DeleteFunc(i.Ports, func(p PortID) bool { return p == id })
-	order := i.Spec.Boot.Properties[KeyBootOrder]
+	order := i.Spec.Boot.Properties[keyBootOrder]
 	if !renumber || gone == 0 || order == "" {
 		return
 	}
@@ -131,5 +131,5 @@ func (i *Instance) removePort(id PortID, renumber bool) {
 			entries = append(entries, entry)
 		}
 	}
-	i.Spec.setProperty(KeyBootOrder, strings.Join(entries, ","))
+	i.Spec.setProperty(keyBootOrder, strings.Join(entries, ","))
 }

@@ -4,8 +4,8 @@ import "slices"
 
 // The kinds of the commands for CD-ROM drives. They need MediumCommands.
 const (
-	KindChangeMedium  Kind = 76
-	KindDeclineMedium Kind = 77
+	kindChangeMedium  Kind = 76
+	kindDeclineMedium Kind = 77
 )
 
 // TaskChangingMedium is the task of an instance whose node is inserting or ejecting a CD-ROM.
@@ -85,8 +85,8 @@ type DeclineMedium struct {
 }
 
 // Kind implements Op.
-func (*ChangeMedium) Kind() Kind  { return KindChangeMedium }
-func (*DeclineMedium) Kind() Kind { return KindDeclineMedium }
+func (*ChangeMedium) Kind() Kind  { return kindChangeMedium }
+func (*DeclineMedium) Kind() Kind { return kindDeclineMedium }
 
 // FormerMedia is what an instance had before a ChangeMedium that is in progress.
 type FormerMedia struct {

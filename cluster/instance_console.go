@@ -38,8 +38,8 @@ type ConsoleToken struct {
 
 // Limits of console tokens.
 const (
-	// MaxConsoleLife is the longest life that a console token may have.
-	MaxConsoleLife = 24 * time.Hour
+	// maxConsoleLife is the longest life that a console token may have.
+	maxConsoleLife = 24 * time.Hour
 
 	// maxConsoleTokens is how many of an instance's are kept. A new one takes the place of the oldest.
 	maxConsoleTokens = 128
@@ -71,6 +71,6 @@ type RecordAction struct {
 }
 
 // Kind implements Op.
-func (*RecordAction) Kind() Kind    { return KindRecordAction }
-func (*AddConsoleToken) Kind() Kind { return KindAddConsoleToken }
-func (*UseConsoleToken) Kind() Kind { return KindUseConsoleToken }
+func (*RecordAction) Kind() Kind    { return kindRecordAction }
+func (*AddConsoleToken) Kind() Kind { return kindAddConsoleToken }
+func (*UseConsoleToken) Kind() Kind { return kindUseConsoleToken }

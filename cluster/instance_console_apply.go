@@ -16,9 +16,9 @@ func (s instanceState) addConsoleToken(o *AddConsoleToken) ([]string, *Error) {
 	if t.Hash.IsZero() {
 		return nil, Errorf(Invalid, "A console token needs the hash of its secret")
 	}
-	if o.Life <= 0 || o.Life > MaxConsoleLife {
+	if o.Life <= 0 || o.Life > maxConsoleLife {
 		return nil, s.t.wording.errorf(Invalid,
-			"The lifetime of a console token must be above 0 and at most %s, not %s", MaxConsoleLife, o.Life)
+			"The lifetime of a console token must be above 0 and at most %s, not %s", maxConsoleLife, o.Life)
 	}
 	in, ok := s.t.instances.Get(t.Instance)
 	if !ok {

@@ -4,8 +4,8 @@ import "github.com/tidwall/btree"
 
 // The kinds of the commands for console tokens.
 const (
-	KindAddConsoleToken Kind = 130
-	KindUseConsoleToken Kind = 131
+	kindAddConsoleToken Kind = 130
+	kindUseConsoleToken Kind = 131
 )
 
 // consoleTables holds console tokens.
@@ -17,9 +17,9 @@ type consoleTables struct {
 
 func (consoleTables) commands() []commandDef {
 	return []commandDef{
-		op(KindAddConsoleToken, "AddConsoleToken", instanceState.addConsoleToken).
+		op(kindAddConsoleToken, "AddConsoleToken", instanceState.addConsoleToken).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(KindUseConsoleToken, "UseConsoleToken", instanceState.useConsoleToken).
+		op(kindUseConsoleToken, "UseConsoleToken", instanceState.useConsoleToken).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

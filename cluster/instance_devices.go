@@ -30,11 +30,11 @@ type ChangeDeviceModels struct {
 	Admin    bool             `json:"admin,omitempty" since:"16"` // an administrator asks for the settings
 }
 
-// KindChangeDeviceModels is the kind of ChangeDeviceModels.
-const KindChangeDeviceModels Kind = 70
+// kindChangeDeviceModels is the kind of ChangeDeviceModels.
+const kindChangeDeviceModels Kind = 70
 
 // Kind implements Op.
-func (*ChangeDeviceModels) Kind() Kind { return KindChangeDeviceModels }
+func (*ChangeDeviceModels) Kind() Kind { return kindChangeDeviceModels }
 
 var changeDevicesTransition = transition{action: "changeDevices", from: []VMState{VMStopped}, during: []TaskState{TaskNone}}
 

@@ -44,7 +44,7 @@ type ReportDiskDamage struct {
 }
 
 // Kind implements Op.
-func (*ReportDiskDamage) Kind() Kind { return KindReportDiskDamage }
+func (*ReportDiskDamage) Kind() Kind { return kindReportDiskDamage }
 
 func (s instanceState) reportDiskDamage(o *ReportDiskDamage) ([]string, *Error) {
 	old, err := s.withCopies(o.ID)

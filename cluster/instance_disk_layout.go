@@ -36,7 +36,7 @@ type LocalDevice struct {
 const (
 	RootDiskID    = "root"
 	SwapDiskID    = "swap"
-	RescueDiskID  = "rescue"
+	rescueDiskID  = "rescue"
 	ISODiskID     = "iso"
 	ConfigDriveID = "config"
 )
@@ -173,7 +173,7 @@ func listDisks(in *Instance, volumes []attachedDisk) []GuestDisk {
 		if bootIndex > 0 {
 			d.BootOrder = bootIndex + 2 // after the root disk and the ISO image
 		}
-		if in.Mode.Rescue != nil && d.ID != RescueDiskID {
+		if in.Mode.Rescue != nil && d.ID != rescueDiskID {
 			d.BootOrder = 0
 		}
 		disks = append(disks, d)
@@ -218,7 +218,7 @@ func listDisks(in *Instance, volumes []attachedDisk) []GuestDisk {
 		local(ConfigDriveID, GuestDisk{Bus: l.ConfigBus, CDROM: true})
 	}
 	if r := in.Mode.Rescue; r != nil {
-		local(RescueDiskID, GuestDisk{Bus: r.Bus, CDROM: r.Device == "cdrom" && r.Bus != BusVirtio, BootOrder: 1})
+		local(rescueDiskID, GuestDisk{Bus: r.Bus, CDROM: r.Device == "cdrom" && r.Bus != BusVirtio, BootOrder: 1})
 		if last := len(disks) - 1; r.Device == "" { // It comes first, and shifts the others.
 			disks[last].Device = ""
 			disks = slices.Concat(disks[last:], disks[:last])

@@ -26,7 +26,7 @@ var optionFeatures = map[string]Feature{
 	"hw_firmware_type": FeatureUEFI, "os_secure_boot": FeatureUEFI, "os:secure_boot": FeatureUEFI,
 	"hw_tpm_version": FeatureUEFI, "hw:tpm_version": FeatureUEFI,
 	PropertyRequireQuiesce: FeatureGuestAgent, KeyHotAdd: FeatureLiveResize, KeyCPUFlags: FeatureCPUModels, KeyNested: FeatureCPUModels,
-	KeyBootOrder: FeatureHardwareOptions, KeyTimeZone: FeatureHardwareOptions,
+	keyBootOrder: FeatureHardwareOptions, KeyTimeZone: FeatureHardwareOptions,
 	"os_shutdown_timeout": "", "hw_rng:allowed": "", "hw_cdrom_bus": "",
 }
 

@@ -11,9 +11,9 @@ type FirmwareState struct {
 	TPM       []byte `json:"tpm,omitempty"` // holds the guest's keys: never in a log or a response
 }
 
-// MaxFirmwarePartBytes limits each part of a FirmwareState. It is above what a guest can store in
+// maxFirmwarePartBytes limits each part of a FirmwareState. It is above what a guest can store in
 // OVMF's 528 KiB of flash memory or in libtpms. A few KiB are usual.
-const MaxFirmwarePartBytes = 640 << 10
+const maxFirmwarePartBytes = 640 << 10
 
 // Update returns f with the parts that newer has.
 func (f FirmwareState) Update(newer FirmwareState) FirmwareState {
@@ -58,11 +58,11 @@ type SaveFirmwareState struct {
 	State FirmwareState `json:"state"`
 }
 
-// KindSaveFirmwareState is the kind of SaveFirmwareState.
-const KindSaveFirmwareState Kind = 260
+// kindSaveFirmwareState is the kind of SaveFirmwareState.
+const kindSaveFirmwareState Kind = 260
 
 // Kind implements Op.
-func (*SaveFirmwareState) Kind() Kind { return KindSaveFirmwareState }
+func (*SaveFirmwareState) Kind() Kind { return kindSaveFirmwareState }
 
 // FirmwareState returns the committed state of an instance's firmware and TPM. ok is false if none
 // was ever committed. The caller must not change the slices.
@@ -105,8 +105,8 @@ func (s instanceState) saveFirmwareState(o *SaveFirmwareState) ([]string, *Error
 	}
 	if err := firstOf(
 		checkText("The firmware's path", o.State.Loader),
-		checkAmount("The size of the UEFI variables", int64(len(o.State.Variables)), 0, MaxFirmwarePartBytes),
-		checkAmount("The size of the TPM state", int64(len(o.State.TPM)), 0, MaxFirmwarePartBytes),
+		checkAmount("The size of the UEFI variables", int64(len(o.State.Variables)), 0, maxFirmwarePartBytes),
+		checkAmount("The size of the TPM state", int64(len(o.State.TPM)), 0, maxFirmwarePartBytes),
 	); err != nil {
 		return nil, err
 	}

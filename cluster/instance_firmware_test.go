@@ -46,7 +46,7 @@ func TestFirmwareState_RebuildAndDelete(t *testing.T) {
 	w := newTestCluster(t)
 	w.active("a")
 	w.do(w.saveFirmware("a", "entries", "keys"))
-	w.refuse(w.saveFirmware("a", string(make([]byte, MaxFirmwarePartBytes+1)), ""), Invalid, "UEFI variables")
+	w.refuse(w.saveFirmware("a", string(make([]byte, maxFirmwarePartBytes+1)), ""), Invalid, "UEFI variables")
 	w.do(&RebuildInstance{ID: "a", By: operator, Image: disk})
 	w.hasFirmware("a", "", "keys")
 	w.do(&DeleteInstance{ID: "a"})

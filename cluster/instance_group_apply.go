@@ -8,8 +8,8 @@ import (
 
 // The kinds of the commands for server groups.
 const (
-	KindCreateServerGroup Kind = 80
-	KindDeleteServerGroup Kind = 81
+	kindCreateServerGroup Kind = 80
+	kindDeleteServerGroup Kind = 81
 )
 
 // groupTables holds server groups.
@@ -22,9 +22,9 @@ type groupTables struct {
 
 func (groupTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateServerGroup, "CreateServerGroup", instanceState.createServerGroup).
+		op(kindCreateServerGroup, "CreateServerGroup", instanceState.createServerGroup).
 			guards(ungated, keepsCopies, noServer),
-		op(KindDeleteServerGroup, "DeleteServerGroup", instanceState.deleteServerGroup).
+		op(kindDeleteServerGroup, "DeleteServerGroup", instanceState.deleteServerGroup).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

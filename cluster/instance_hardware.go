@@ -228,7 +228,7 @@ func (s *Spec) CheckHardware() error {
 func (s *Spec) checkHardware() *Error {
 	h, refusal := s.hardware()
 	return firstOf(refusal, s.checkSecureBoot(), h.checkTopology(s.Flavor.VCPUs), s.checkHardwareNeeds(),
-		checkBootEntries(s.Boot.Properties[KeyBootOrder]))
+		checkBootEntries(s.Boot.Properties[keyBootOrder]))
 }
 
 func (s *Spec) checkSecureBoot() *Error {

@@ -38,7 +38,7 @@ func (f *FreeHardware) Fit(n *HardwareNeeds) *HardwareClaim {
 	if !f.plan(n, &p) {
 		return nil
 	}
-	c := &HardwareClaim{Node: f.node.ID, PageKiB: p.pageKiB, Siblings: n.ThreadPolicy == PolicyRequire}
+	c := &HardwareClaim{Node: f.node.ID, PageKiB: p.pageKiB, Siblings: n.ThreadPolicy == policyRequire}
 	for i, guest := range n.Cells {
 		host := &f.cells[p.hosts[i]]
 		cell := ClaimedCell{GuestCell: guest, Host: host.ID}
@@ -54,7 +54,7 @@ func (f *FreeHardware) Fit(n *HardwareNeeds) *HardwareClaim {
 		}
 		c.Cells = append(c.Cells, cell)
 	}
-	c.SharedEmulator = n.Dedicated && n.EmulatorPolicy == PolicyShare
+	c.SharedEmulator = n.Dedicated && n.EmulatorPolicy == policyShare
 	for i, need := range n.Devices {
 		c.Devices = append(c.Devices, f.devices[p.devices[i]].claimed(need.Port))
 	}
@@ -63,7 +63,7 @@ func (f *FreeHardware) Fit(n *HardwareNeeds) *HardwareClaim {
 
 // cpusFor returns how many dedicated CPUs a cell of the guest needs. The emulator runs in the first.
 func (n *HardwareNeeds) cpusFor(cell int) int {
-	return len(n.Cells[cell].VCPUs) + oneIf(cell == 0 && n.EmulatorPolicy == PolicyIsolate)
+	return len(n.Cells[cell].VCPUs) + oneIf(cell == 0 && n.EmulatorPolicy == policyIsolate)
 }
 
 func (f *FreeHardware) plan(n *HardwareNeeds, p *hardwarePlan) bool {
@@ -73,7 +73,7 @@ func (f *FreeHardware) plan(n *HardwareNeeds, p *hardwarePlan) bool {
 	if len(n.Cells) == 0 {
 		return true
 	}
-	if p.pageKiB = n.PageKiB; n.PageKiB != AnyHugePage {
+	if p.pageKiB = n.PageKiB; n.PageKiB != anyHugePage {
 		return f.planCells(n, p)
 	}
 	for p.pageKiB = f.pageSizeBelow(maxAmount + 1); p.pageKiB > 0; p.pageKiB = f.pageSizeBelow(p.pageKiB) {
@@ -125,7 +125,7 @@ func (f *FreeHardware) planCells(n *HardwareNeeds, p *hardwarePlan) bool {
 		}
 	}
 	found := f.pickDevices(n, f.near(n, chosen), &p.devices)
-	if found < len(n.Devices) && n.DevicePolicy == PolicyPreferred {
+	if found < len(n.Devices) && n.DevicePolicy == policyPreferred {
 		found = f.pickMoreDevices(n, allCells, &p.devices)
 	}
 	return found == len(n.Devices)
@@ -185,7 +185,7 @@ func (f *FreeHardware) bestCell(n *HardwareNeeds, candidates, chosen cellSet) (b
 // near returns the cells whose devices a guest on the given cells may use.
 func (f *FreeHardware) near(n *HardwareNeeds, cells cellSet) cellSet {
 	all := cells
-	for rest := cells; rest != 0 && n.DevicePolicy == PolicySocket; rest &= rest - 1 {
+	for rest := cells; rest != 0 && n.DevicePolicy == policySocket; rest &= rest - 1 {
 		for i := range f.cells {
 			if f.cells[i].Socket == f.cells[bits.TrailingZeros64(uint64(rest))].Socket {
 				all |= 1 << i
@@ -205,7 +205,7 @@ func (f *FreeHardware) pickDevices(n *HardwareNeeds, cells cellSet, picks *devic
 
 func (f *FreeHardware) pickMoreDevices(n *HardwareNeeds, cells cellSet, picks *devicePicks) (found int) {
 	// Linux gives the devices of a host with one cell no cell.
-	unknown := cells == allCells || len(f.cells) == 1 || n.DevicePolicy == PolicyLegacy
+	unknown := cells == allCells || len(f.cells) == 1 || n.DevicePolicy == policyLegacy
 	for i := range n.Devices {
 		for j := 0; j < len(f.devices) && picks[i] < 0; j++ {
 			d := &f.devices[j]
@@ -246,9 +246,9 @@ func (c *freeCell) hasCPUs(n *HardwareNeeds, guest int) bool {
 // cpusUnder returns how many vCPUs can be pinned to the cell under a thread policy.
 func (c *freeCell) cpusUnder(policy string) int {
 	switch policy {
-	case PolicyIsolate:
+	case policyIsolate:
 		return c.wholeCores
-	case PolicyRequire:
+	case policyRequire:
 		return c.siblings
 	}
 	return c.cpus
@@ -282,9 +282,9 @@ func (f *FreeHardware) pin(c *freeCell, policy string, count int) (pins []int, i
 		case len(free) < len(core.CPUs) || core.Partial:
 			leftovers = append(leftovers, free...)
 			continue
-		case policy == PolicyIsolate:
+		case policy == policyIsolate:
 			use = 1
-		case policy == PolicyRequire:
+		case policy == policyRequire:
 			use &^= 1
 		case use > missing:
 			spare = append(spare, free...)

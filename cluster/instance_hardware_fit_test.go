@@ -116,10 +116,10 @@ func TestFit_DeviceAffinity(t *testing.T) {
 		gpuCell int // Only cell 0 has CPUs. It shares a socket with cell 1.
 		fits    bool
 	}{
-		{PolicyRequired, 0, true}, {PolicyRequired, 1, false}, {PolicyRequired, -1, false},
-		{PolicyLegacy, 1, false}, {PolicyLegacy, -1, true},
-		{PolicySocket, 1, true}, {PolicySocket, 2, false},
-		{PolicyPreferred, 2, true},
+		{policyRequired, 0, true}, {policyRequired, 1, false}, {policyRequired, -1, false},
+		{policyLegacy, 1, false}, {policyLegacy, -1, true},
+		{policySocket, 1, true}, {policySocket, 2, false},
+		{policyPreferred, 2, true},
 	} {
 		h := someInventory(3)
 		h.Cells[1].Cores, h.Cells[2].Cores, h.Devices[0].Cell = nil, nil, c.gpuCell
@@ -167,7 +167,7 @@ func TestFit_AgreesWithExhaustiveSearch(t *testing.T) {
 		var claims []*HardwareClaim
 		var taken CPUSet
 		for range 8 {
-			needs := &HardwareNeeds{Dedicated: true, PageKiB: 2048, DevicePolicy: PolicyRequired}
+			needs := &HardwareNeeds{Dedicated: true, PageKiB: 2048, DevicePolicy: policyRequired}
 			needs.Devices = slices.Repeat([]DeviceNeed{{Alias: "gpu"}}, pick(t, "devices", 0, 0, 1, 2))
 			for i := range rapid.IntRange(1, 3).Draw(t, "cells") {
 				needs.Cells = append(needs.Cells, GuestCell{cpuRange(8*i, rapid.IntRange(1, 5).Draw(t, "vcpus")), pick[int64](t, "memory", 128, 512, 768)})

@@ -10,18 +10,18 @@ import (
 
 // The values of hw:cpu_thread_policy, hw:emulator_threads_policy and hw:pci_numa_affinity_policy.
 const (
-	PolicyPrefer    = "prefer"
-	PolicyIsolate   = "isolate"
-	PolicyRequire   = "require"
-	PolicyShare     = "share"
-	PolicyLegacy    = "legacy"
-	PolicyRequired  = "required"
-	PolicyPreferred = "preferred"
-	PolicySocket    = "socket"
+	policyPrefer    = "prefer"
+	policyIsolate   = "isolate"
+	policyRequire   = "require"
+	policyShare     = "share"
+	policyLegacy    = "legacy"
+	policyRequired  = "required"
+	policyPreferred = "preferred"
+	policySocket    = "socket"
 )
 
-// AnyHugePage is the HardwareNeeds.PageKiB of hw:mem_page_size=large.
-const AnyHugePage = -1
+// anyHugePage is the HardwareNeeds.PageKiB of hw:mem_page_size=large.
+const anyHugePage = -1
 
 const (
 	smallPageKiB    = 4
@@ -38,7 +38,7 @@ type HardwareNeeds struct {
 	Dedicated      bool        // each vCPU gets a CPU of its own
 	ThreadPolicy   string
 	EmulatorPolicy string // "": the emulator's threads run on the guest's CPUs
-	PageKiB        int64  // the size of its huge pages, or AnyHugePage; 0: ordinary pages
+	PageKiB        int64  // the size of its huge pages, or anyHugePage; 0: ordinary pages
 	Devices        []DeviceNeed
 	DevicePolicy   string
 	Project        ProjectID // gets no device with the data of another
@@ -99,7 +99,7 @@ func (s *Spec) checkHardwareNeeds() *Error {
 func (r *hardwareReader) needs(f *Flavor) *HardwareNeeds {
 	n := &HardwareNeeds{Dedicated: r.dedicated(), PageKiB: r.pageKiB(), Devices: r.devices()}
 	n.ThreadPolicy, n.EmulatorPolicy = r.word("hw_cpu_thread_policy", "hw:cpu_thread_policy"), ParseWord(r.specs["hw:emulator_threads_policy"])
-	if !n.Dedicated && (n.ThreadPolicy != "" || n.EmulatorPolicy == PolicyIsolate) {
+	if !n.Dedicated && (n.ThreadPolicy != "" || n.EmulatorPolicy == policyIsolate) {
 		r.refuse("hw:cpu_thread_policy and hw:emulator_threads_policy=isolate need hw:cpu_policy=dedicated")
 	}
 	if n.Cells = r.cells(f, n.Dedicated || n.PageKiB != 0); r.refusal != nil {
@@ -110,21 +110,21 @@ func (r *hardwareReader) needs(f *Flavor) *HardwareNeeds {
 		if n.PageKiB > 0 && c.MemoryMiB<<10%n.PageKiB != 0 {
 			r.refuse("A NUMA cell with %d MiB of memory cannot consist of pages of %d KiB (hw:mem_page_size)", c.MemoryMiB, n.PageKiB)
 		}
-		if n.ThreadPolicy == PolicyRequire && len(c.VCPUs)%2 != 0 {
+		if n.ThreadPolicy == policyRequire && len(c.VCPUs)%2 != 0 {
 			r.refuse("hw:cpu_thread_policy=require needs an even number of vCPUs in each NUMA cell, not %d", len(c.VCPUs))
 		}
 	}
 	if len(n.Cells) == 0 && len(n.Devices) == 0 {
 		return nil
 	}
-	n.DevicePolicy = cmp.Or(r.word("hw_pci_numa_affinity_policy", "hw:pci_numa_affinity_policy"), PolicyLegacy)
+	n.DevicePolicy = cmp.Or(r.word("hw_pci_numa_affinity_policy", "hw:pci_numa_affinity_policy"), policyLegacy)
 	if want, ok := devicePolicies(n.DevicePolicy); !ok {
 		r.refuse("The image property hw_pci_numa_affinity_policy=%.255s is not supported: want %s", n.DevicePolicy, want)
 	}
 	return n
 }
 
-var devicePolicies = wordIn(PolicyRequired, PolicyPreferred, PolicyLegacy, PolicySocket)
+var devicePolicies = wordIn(policyRequired, policyPreferred, policyLegacy, policySocket)
 
 // dedicated reads the CPU policy. As in Nova, an image cannot decline a flavor's dedicated CPUs.
 func (r *hardwareReader) dedicated() bool {
@@ -142,7 +142,7 @@ func (r *hardwareReader) pageKiB() int64 {
 	flavor, _ := parsePageSize(r.specs[spec])
 	switch {
 	case image == 0 || image == flavor:
-	case flavor == AnyHugePage || ParseWord(r.specs[spec]) == "any":
+	case flavor == anyHugePage || ParseWord(r.specs[spec]) == "any":
 		return image
 	default:
 		r.refuse("The image property %s=%s needs a flavor with %s=any or large", property, r.properties[property], spec)
@@ -157,7 +157,7 @@ func parsePageSize(text string) (kib int64, ok bool) {
 	case "small", "any":
 		return 0, true
 	case "large":
-		return AnyHugePage, true
+		return anyHugePage, true
 	}
 	digits := strings.TrimRight(word, "kmgib ")
 	shift, known := map[string]int{"": 0, "kb": 0, "kib": 0, "mb": 10, "mib": 10, "gb": 20, "gib": 20}[strings.TrimSpace(word[len(digits):])]

@@ -61,7 +61,7 @@ func (f *FreeHardware) cellShortage(n *HardwareNeeds, guest int) string {
 		cpus, shared = max(cpus, int64(c.cpusUnder(n.ThreadPolicy))), max(shared, min(c.vcpus, int64(len(c.Shared))))
 		memory = max(memory, c.memoryIn(n.PageKiB))
 		for _, p := range c.Pages {
-			if n.PageKiB == AnyHugePage {
+			if n.PageKiB == anyHugePage {
 				memory = max(memory, c.memoryIn(p.SizeKiB))
 			}
 		}
@@ -74,7 +74,7 @@ func (f *FreeHardware) cellShortage(n *HardwareNeeds, guest int) string {
 	case n.Dedicated && !slices.ContainsFunc(f.cells, func(c freeCell) bool { return len(c.Cores) > 0 }):
 		return "has no dedicated CPUs (--cpu-dedicated-set)"
 	case n.Dedicated && cpus < int64(n.cpusFor(guest)):
-		what := map[string]string{PolicyIsolate: "whole cores", PolicyRequire: "sibling threads"}[n.ThreadPolicy]
+		what := map[string]string{policyIsolate: "whole cores", policyRequire: "sibling threads"}[n.ThreadPolicy]
 		if what == "" {
 			what = "dedicated CPUs"
 		}
@@ -85,7 +85,7 @@ func (f *FreeHardware) cellShortage(n *HardwareNeeds, guest int) string {
 		return ""
 	case n.PageKiB == 0:
 		return short(memory, want.MemoryMiB, "MiB of memory")
-	case n.PageKiB == AnyHugePage:
+	case n.PageKiB == anyHugePage:
 		return short(memory, want.MemoryMiB, "MiB of huge pages")
 	}
 	return short(memory, want.MemoryMiB, fmt.Sprintf("MiB of huge pages of %d KiB", n.PageKiB))

@@ -7,9 +7,9 @@ import "cmp"
 const KeyHotAdd = "kilonova:hot_add"
 
 const (
-	// HotAddMemoryMiB is the memory from which KeyHotAdd is on by default. Linux reserves 64 MiB for
+	// hotAddMemoryMiB is the memory from which KeyHotAdd is on by default. Linux reserves 64 MiB for
 	// bounce buffers as soon as memory can appear above 4 GiB, which is much for a smaller guest.
-	HotAddMemoryMiB = 2048
+	hotAddMemoryMiB = 2048
 
 	// hotAddStepMiB is the smallest amount of memory that every version of Linux's virtio-mem driver takes.
 	hotAddStepMiB = 4
@@ -35,7 +35,7 @@ func (f *Flavor) OriginalSize() GuestSize {
 func (s *Spec) hotAddLimit() GuestSize {
 	size := s.Flavor.OriginalSize()
 	on, given := ParseBool(s.asks(KeyHotAdd))
-	if s.Boot.Hardware < HardwareV1 || given && !on || !given && size.MemoryMiB < HotAddMemoryMiB || s.HardwareNeeds() != nil {
+	if s.Boot.Hardware < HardwareV1 || given && !on || !given && size.MemoryMiB < hotAddMemoryMiB || s.HardwareNeeds() != nil {
 		return GuestSize{}
 	}
 	var limit GuestSize

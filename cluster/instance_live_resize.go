@@ -7,8 +7,8 @@ import (
 
 // The kinds of the commands for live resizes. They need LiveResizeCommands.
 const (
-	KindDeclineLiveResize Kind = 78
-	KindBeginLiveResize   Kind = 79
+	kindDeclineLiveResize Kind = 78
+	kindBeginLiveResize   Kind = 79
 )
 
 // TaskResizeLive is the task of an instance whose running guest is being grown.
@@ -34,8 +34,8 @@ type DeclineLiveResize struct {
 }
 
 // Kind implements Op.
-func (*BeginLiveResize) Kind() Kind   { return KindBeginLiveResize }
-func (*DeclineLiveResize) Kind() Kind { return KindDeclineLiveResize }
+func (*BeginLiveResize) Kind() Kind   { return kindBeginLiveResize }
+func (*DeclineLiveResize) Kind() Kind { return kindDeclineLiveResize }
 
 var liveResizeTransition = transition{
 	action: "live-resize", words: "liveResize", event: "compute_live_resize_instance", task: TaskResizeLive,
@@ -111,7 +111,7 @@ func (s *Spec) checkHotAdd(f *Flavor) *Error {
 		return Errorf(Invalid, "The server was created by an earlier release, and cannot get vCPUs or memory while it runs. %s", restart)
 	case limit == GuestSize{} && now.VCPUs < hotAddMostVCPUs && now.MemoryMiB < hotAddMostMemoryMiB:
 		return Errorf(Invalid, "The server cannot get vCPUs or memory while it runs: that needs %s=true, which is the default from %d MiB "+
-			"of memory. %s", KeyHotAdd, HotAddMemoryMiB, restart)
+			"of memory. %s", KeyHotAdd, hotAddMemoryMiB, restart)
 	case vcpus && s.hasTopology():
 		return Errorf(Invalid, "The server has a CPU topology, and cannot get vCPUs while it runs. %s", restart)
 	case vcpus && f.VCPUs > limit.VCPUs:

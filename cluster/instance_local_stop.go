@@ -11,11 +11,11 @@ type RecordLocalStop struct {
 	At    Time       `json:"at"` // by the host's clock
 }
 
-// KindRecordLocalStop is the kind of RecordLocalStop.
-const KindRecordLocalStop Kind = 650
+// kindRecordLocalStop is the kind of RecordLocalStop.
+const kindRecordLocalStop Kind = 650
 
 // Kind implements Op.
-func (*RecordLocalStop) Kind() Kind { return KindRecordLocalStop }
+func (*RecordLocalStop) Kind() Kind { return kindRecordLocalStop }
 
 func (s instanceState) recordLocalStop(o *RecordLocalStop) ([]string, *Error) {
 	if !s.t.allKnow(LocalStopCommands) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// KindChangeNIC is the kind of ChangeNIC.
-const KindChangeNIC Kind = 735
+// kindChangeNIC is the kind of ChangeNIC.
+const kindChangeNIC Kind = 735
 
 // ChangeNIC changes the model, the link or the network of an instance's NIC. Empty fields stay as they
 // are. The NIC keeps its number, MAC and PCI slot. The result names its port.
@@ -30,7 +30,7 @@ type NICMove struct {
 }
 
 // Kind implements Op.
-func (*ChangeNIC) Kind() Kind { return KindChangeNIC }
+func (*ChangeNIC) Kind() Kind { return kindChangeNIC }
 
 func (o *ChangeNIC) servers(*View) []InstanceID { return []InstanceID{o.ID} }
 

@@ -182,17 +182,17 @@ type DetachPort struct {
 }
 
 // Kind implements Op.
-func (*RebuildInstance) Kind() Kind  { return KindRebuildInstance }
-func (*RescueInstance) Kind() Kind   { return KindRescueInstance }
-func (*BeginMove) Kind() Kind        { return KindBeginMove }
-func (*PlaceMove) Kind() Kind        { return KindPlaceMove }
-func (*EndMove) Kind() Kind          { return KindEndMove }
-func (*SignalMove) Kind() Kind       { return KindSignalMove }
-func (*BeginCapture) Kind() Kind     { return KindBeginCapture }
-func (*AdvanceOperation) Kind() Kind { return KindAdvanceOperation }
-func (*UnshelveInstance) Kind() Kind { return KindUnshelveInstance }
-func (*RestoreInstance) Kind() Kind  { return KindRestoreInstance }
-func (*ResetInstance) Kind() Kind    { return KindResetInstance }
-func (*AttachPort) Kind() Kind       { return KindAttachPort }
-func (*DetachPort) Kind() Kind       { return KindDetachPort }
-func (*StopAwaiting) Kind() Kind     { return KindStopAwaiting }
+func (*RebuildInstance) Kind() Kind  { return kindRebuildInstance }
+func (*RescueInstance) Kind() Kind   { return kindRescueInstance }
+func (*BeginMove) Kind() Kind        { return kindBeginMove }
+func (*PlaceMove) Kind() Kind        { return kindPlaceMove }
+func (*EndMove) Kind() Kind          { return kindEndMove }
+func (*SignalMove) Kind() Kind       { return kindSignalMove }
+func (*BeginCapture) Kind() Kind     { return kindBeginCapture }
+func (*AdvanceOperation) Kind() Kind { return kindAdvanceOperation }
+func (*UnshelveInstance) Kind() Kind { return kindUnshelveInstance }
+func (*RestoreInstance) Kind() Kind  { return kindRestoreInstance }
+func (*ResetInstance) Kind() Kind    { return kindResetInstance }
+func (*AttachPort) Kind() Kind       { return kindAttachPort }
+func (*DetachPort) Kind() Kind       { return kindDetachPort }
+func (*StopAwaiting) Kind() Kind     { return kindStopAwaiting }

@@ -127,9 +127,9 @@ type ForgetInstance struct {
 
 // Kind implements Op.
 func (*CreateInstances) Kind() Kind { return KindCreateInstances }
-func (*PlaceInstance) Kind() Kind   { return KindPlaceInstance }
-func (*UpdateInstance) Kind() Kind  { return KindUpdateInstance }
-func (*SetPower) Kind() Kind        { return KindSetPower }
-func (*DeleteInstance) Kind() Kind  { return KindDeleteInstance }
-func (*ReportInstances) Kind() Kind { return KindReportInstances }
-func (*ForgetInstance) Kind() Kind  { return KindForgetInstance }
+func (*PlaceInstance) Kind() Kind   { return kindPlaceInstance }
+func (*UpdateInstance) Kind() Kind  { return kindUpdateInstance }
+func (*SetPower) Kind() Kind        { return kindSetPower }
+func (*DeleteInstance) Kind() Kind  { return kindDeleteInstance }
+func (*ReportInstances) Kind() Kind { return kindReportInstances }
+func (*ForgetInstance) Kind() Kind  { return kindForgetInstance }

@@ -5,9 +5,9 @@ import "strings"
 // The kinds of the commands by which nodes report on the platforms of their guests. They need
 // GuestCPUCommands.
 const (
-	KindDescribeGuest   Kind = 265
-	KindPinMachineTypes Kind = 266
-	KindDeclineSuspend  Kind = 267
+	kindDescribeGuest   Kind = 265
+	kindPinMachineTypes Kind = 266
+	kindDeclineSuspend  Kind = 267
 )
 
 const propertyMachineType = "hw_machine_type"
@@ -158,5 +158,5 @@ func (s instanceState) describeGuest(o *DescribeGuest) ([]string, *Error) {
 }
 
 // Kind implements Op.
-func (*DescribeGuest) Kind() Kind   { return KindDescribeGuest }
-func (*PinMachineTypes) Kind() Kind { return KindPinMachineTypes }
+func (*DescribeGuest) Kind() Kind   { return kindDescribeGuest }
+func (*PinMachineTypes) Kind() Kind { return kindPinMachineTypes }

@@ -26,10 +26,10 @@ type FinishRecovery struct {
 }
 
 // Kind implements Op.
-func (*RecoverInstance) Kind() Kind { return KindRecoverInstance }
+func (*RecoverInstance) Kind() Kind { return kindRecoverInstance }
 
 // Kind implements Op.
-func (*FinishRecovery) Kind() Kind { return KindFinishRecovery }
+func (*FinishRecovery) Kind() Kind { return kindFinishRecovery }
 
 // RecoversFrom returns the number of the kept copy that is being put in place, or 0.
 func (i *Instance) RecoversFrom() uint64 {

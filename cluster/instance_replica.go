@@ -217,7 +217,7 @@ type RetireReplica struct {
 }
 
 // Kind implements Op.
-func (*RetireReplica) Kind() Kind { return KindRetireReplica }
+func (*RetireReplica) Kind() Kind { return kindRetireReplica }
 
-func (*PlaceReplica) Kind() Kind  { return KindPlaceReplica }
-func (*ReportReplica) Kind() Kind { return KindReportReplica }
+func (*PlaceReplica) Kind() Kind  { return kindPlaceReplica }
+func (*ReportReplica) Kind() Kind { return kindReportReplica }

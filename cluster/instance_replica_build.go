@@ -2,12 +2,12 @@ package cluster
 
 import "cmp"
 
-// KindReportReplicaBuild needs ReplicaBuildCommands.
-const KindReportReplicaBuild Kind = 760
+// kindReportReplicaBuild needs ReplicaBuildCommands.
+const kindReportReplicaBuild Kind = 760
 
 // The defaults and limits of ReplicaBuildSettings.
 const (
-	DefaultReplicaBuilds = 2
+	defaultReplicaBuilds = 2
 	MaxReplicaBuilds     = 100
 
 	DefaultReplicaBuildMiBps = 200
@@ -23,7 +23,7 @@ type ReplicaBuildSettings struct {
 }
 
 // Slots returns how many builds a node runs at once.
-func (s ReplicaBuildSettings) Slots() int64 { return cmp.Or(s.PerNode, DefaultReplicaBuilds) }
+func (s ReplicaBuildSettings) Slots() int64 { return cmp.Or(s.PerNode, defaultReplicaBuilds) }
 
 // BytesPerSecond returns the speed limit of a node, or 0 if there is none.
 func (s ReplicaBuildSettings) BytesPerSecond() int64 {
@@ -58,7 +58,7 @@ type ReportReplicaBuild struct {
 }
 
 // Kind implements Op.
-func (*ReportReplicaBuild) Kind() Kind { return KindReportReplicaBuild }
+func (*ReportReplicaBuild) Kind() Kind { return kindReportReplicaBuild }
 
 func (s instanceState) reportReplicaBuild(o *ReportReplicaBuild) ([]string, *Error) {
 	if !s.t.allKnow(ReplicaBuildCommands) {

@@ -5,35 +5,35 @@ import "github.com/tidwall/btree"
 // The kinds of the commands for instances, their operations and their history.
 const (
 	KindCreateInstances  Kind = 35
-	KindPlaceInstance    Kind = 36
-	KindUpdateInstance   Kind = 37
-	KindSetPower         Kind = 38
-	KindDeleteInstance   Kind = 39
-	KindReportInstances  Kind = 40
-	KindForgetInstance   Kind = 41
-	KindRebuildInstance  Kind = 50
-	KindRescueInstance   Kind = 51
-	KindBeginMove        Kind = 52
-	KindPlaceMove        Kind = 53
-	KindEndMove          Kind = 54
-	KindSignalMove       Kind = 55
-	KindBeginCapture     Kind = 56
-	KindAdvanceOperation Kind = 57
-	KindUnshelveInstance Kind = 58
-	KindRestoreInstance  Kind = 59
-	KindResetInstance    Kind = 60
-	KindAttachPort       Kind = 61
-	KindDetachPort       Kind = 62
-	KindStopAwaiting     Kind = 63
-	KindSetGuestPassword Kind = 64
-	KindRecordAction     Kind = 132
-	KindPlaceReplica     Kind = 170
-	KindReportReplica    Kind = 171
-	KindReportDiskDamage Kind = 172
-	KindDiscardCopy      Kind = 173
-	KindRecoverInstance  Kind = 174
-	KindFinishRecovery   Kind = 175
-	KindRetireReplica    Kind = 210
+	kindPlaceInstance    Kind = 36
+	kindUpdateInstance   Kind = 37
+	kindSetPower         Kind = 38
+	kindDeleteInstance   Kind = 39
+	kindReportInstances  Kind = 40
+	kindForgetInstance   Kind = 41
+	kindRebuildInstance  Kind = 50
+	kindRescueInstance   Kind = 51
+	kindBeginMove        Kind = 52
+	kindPlaceMove        Kind = 53
+	kindEndMove          Kind = 54
+	kindSignalMove       Kind = 55
+	kindBeginCapture     Kind = 56
+	kindAdvanceOperation Kind = 57
+	kindUnshelveInstance Kind = 58
+	kindRestoreInstance  Kind = 59
+	kindResetInstance    Kind = 60
+	kindAttachPort       Kind = 61
+	kindDetachPort       Kind = 62
+	kindStopAwaiting     Kind = 63
+	kindSetGuestPassword Kind = 64
+	kindRecordAction     Kind = 132
+	kindPlaceReplica     Kind = 170
+	kindReportReplica    Kind = 171
+	kindReportDiskDamage Kind = 172
+	kindDiscardCopy      Kind = 173
+	kindRecoverInstance  Kind = 174
+	kindFinishRecovery   Kind = 175
+	kindRetireReplica    Kind = 210
 )
 
 // instanceTables holds instances, their operations and their history.
@@ -62,109 +62,109 @@ func (instanceTables) commands() []commandDef {
 	return []commandDef{
 		op(KindCreateInstances, "CreateInstances", instanceState.createInstances).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(KindPlaceInstance, "PlaceInstance", instanceState.placeInstance).
+		op(kindPlaceInstance, "PlaceInstance", instanceState.placeInstance).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(KindWithdrawInstances, "WithdrawInstances", instanceState.withdrawInstances).
+		op(kindWithdrawInstances, "WithdrawInstances", instanceState.withdrawInstances).
 			guards(UnclaimedBuildCommands, keepsCopies, ignoresLock),
-		op(KindDescribeGuest, "DescribeGuest", instanceState.describeGuest).
+		op(kindDescribeGuest, "DescribeGuest", instanceState.describeGuest).
 			guards(GuestCPUCommands, keepsCopies, ignoresLock),
-		op(KindRecordSlots, "RecordSlots", instanceState.recordSlots).
+		op(kindRecordSlots, "RecordSlots", instanceState.recordSlots).
 			guards(GuestIdentityCommands, keepsCopies, ignoresLock),
-		op(KindPinMachineTypes, "PinMachineTypes", instanceState.pinMachineTypes).
+		op(kindPinMachineTypes, "PinMachineTypes", instanceState.pinMachineTypes).
 			guards(GuestCPUCommands, keepsCopies, ignoresLock),
-		op(KindDeclineSuspend, "DeclineSuspend", instanceState.declineSuspend).
+		op(kindDeclineSuspend, "DeclineSuspend", instanceState.declineSuspend).
 			guards(GuestCPUCommands, keepsCopies, ignoresLock),
-		op(KindBeginLiveResize, "BeginLiveResize", instanceState.beginLiveResize).
+		op(kindBeginLiveResize, "BeginLiveResize", instanceState.beginLiveResize).
 			guards(LiveResizeCommands, outdatesReplicaIf((*BeginLiveResize).growsDisk), obeysLock),
-		op(KindDeclineLiveResize, "DeclineLiveResize", instanceState.declineLiveResize).
+		op(kindDeclineLiveResize, "DeclineLiveResize", instanceState.declineLiveResize).
 			guards(LiveResizeCommands, keepsCopies, ignoresLock),
-		op(KindChangeDeviceModels, "ChangeDeviceModels", instanceState.changeDeviceModels).
+		op(kindChangeDeviceModels, "ChangeDeviceModels", instanceState.changeDeviceModels).
 			guards(VolumeImportCommands, keepsCopies, obeysLock),
-		op(KindChangeNIC, "ChangeNIC", instanceState.changeNIC).
+		op(kindChangeNIC, "ChangeNIC", instanceState.changeNIC).
 			guards(HardwareSettingCommands, keepsCopies, obeysLock),
-		op(KindTransferInstance, "TransferInstance", transactional(instanceState.transferInstance)).
+		op(kindTransferInstance, "TransferInstance", transactional(instanceState.transferInstance)).
 			guards(ProjectMoveCommands, keepsCopies, obeysLock),
-		op(KindRecordLocalStop, "RecordLocalStop", instanceState.recordLocalStop).
+		op(kindRecordLocalStop, "RecordLocalStop", instanceState.recordLocalStop).
 			guards(LocalStopCommands, reportedByHost, ignoresLock),
-		op(KindChangeMedium, "ChangeMedium", instanceState.changeMedium).
+		op(kindChangeMedium, "ChangeMedium", instanceState.changeMedium).
 			guards(MediumCommands, keepsCopies, obeysLock),
-		op(KindDeclineMedium, "DeclineMedium", instanceState.declineMedium).
+		op(kindDeclineMedium, "DeclineMedium", instanceState.declineMedium).
 			guards(MediumCommands, keepsCopies, ignoresLock),
-		op(KindUpdateInstance, "UpdateInstance", instanceState.updateInstance).
+		op(kindUpdateInstance, "UpdateInstance", instanceState.updateInstance).
 			guards(ungated, keepsCopies, obeysLockIf((*UpdateInstance).setsMetadata)),
-		op(KindSetPower, "SetPower", instanceState.setPower).
+		op(kindSetPower, "SetPower", instanceState.setPower).
 			guards(ungated, outdatesReplicaIf((*SetPower).endsMirror), obeysLock),
-		op(KindDeleteInstance, "DeleteInstance", instanceState.deleteInstance).
+		op(kindDeleteInstance, "DeleteInstance", instanceState.deleteInstance).
 			guards(ungated, discardsCopy((*DeleteInstance).risks).except("both copies of its own disks are to be deleted"), needsUnlock),
-		op(KindReportInstances, "ReportInstances", instanceState.reportInstances).
+		op(kindReportInstances, "ReportInstances", instanceState.reportInstances).
 			guards(ungated, reportedByHost, ignoresLock),
-		op(KindForgetInstance, "ForgetInstance", instanceState.forgetInstance).
+		op(kindForgetInstance, "ForgetInstance", instanceState.forgetInstance).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(KindRebuildInstance, "RebuildInstance", instanceState.rebuildInstance).
+		op(kindRebuildInstance, "RebuildInstance", instanceState.rebuildInstance).
 			guards(ungated, outdatesReplica, needsUnlock),
-		op(KindRescueInstance, "RescueInstance", instanceState.rescueInstance).
+		op(kindRescueInstance, "RescueInstance", instanceState.rescueInstance).
 			guards(ungated, keepsCopies, obeysLock),
-		op(KindBeginMove, "BeginMove", instanceState.beginMove).
+		op(kindBeginMove, "BeginMove", instanceState.beginMove).
 			guards(ungated, outdatesReplicaIf((*BeginMove).needsSource), obeysLock),
-		op(KindPlaceMove, "PlaceMove", instanceState.placeMove).
+		op(kindPlaceMove, "PlaceMove", instanceState.placeMove).
 			guards(ungated, skipsCopyCheck("BeginMove was checked, or the host is dead"), ignoresLock),
-		op(KindEndMove, "EndMove", transactional(instanceState.endMove)).
+		op(kindEndMove, "EndMove", transactional(instanceState.endMove)).
 			guards(ungated, discardsCopy((*EndMove).risks), obeysLock),
-		op(KindSignalMove, "SignalMove", instanceState.signalMove).
+		op(kindSignalMove, "SignalMove", instanceState.signalMove).
 			guards(ungated, keepsCopies, obeysLock),
-		op(KindBeginCapture, "BeginCapture", instanceState.beginCapture).
+		op(kindBeginCapture, "BeginCapture", instanceState.beginCapture).
 			guards(ungated, outdatesReplica, obeysLockIf((*BeginCapture).shelves)),
-		op(KindAdvanceOperation, "AdvanceOperation", instanceState.advanceOperation).
+		op(kindAdvanceOperation, "AdvanceOperation", instanceState.advanceOperation).
 			guards(ungated, reportedByHost, ignoresLock),
-		op(KindUnshelveInstance, "UnshelveInstance", instanceState.unshelveInstance).
+		op(kindUnshelveInstance, "UnshelveInstance", instanceState.unshelveInstance).
 			guards(ungated, discardsCopy((*UnshelveInstance).risks), obeysLock),
-		op(KindRestoreInstance, "RestoreInstance", instanceState.restoreInstance).
+		op(kindRestoreInstance, "RestoreInstance", instanceState.restoreInstance).
 			guards(ungated, keepsCopies, obeysLock),
-		op(KindResetInstance, "ResetInstance", instanceState.resetInstance).
+		op(kindResetInstance, "ResetInstance", instanceState.resetInstance).
 			guards(ungated, keepsCopies, obeysLock),
-		op(KindAttachPort, "AttachPort", instanceState.attachPort).
+		op(kindAttachPort, "AttachPort", instanceState.attachPort).
 			guards(ungated, keepsCopies, obeysLock),
-		op(KindDetachPort, "DetachPort", instanceState.detachPort).
+		op(kindDetachPort, "DetachPort", instanceState.detachPort).
 			guards(ungated, keepsCopies, obeysLock),
-		op(KindStopAwaiting, "StopAwaiting", instanceState.stopAwaiting).
+		op(kindStopAwaiting, "StopAwaiting", instanceState.stopAwaiting).
 			guards(LeaseCommands, keepsCopies, noServer),
-		op(KindSetGuestPassword, "SetGuestPassword", instanceState.setGuestPassword).
+		op(kindSetGuestPassword, "SetGuestPassword", instanceState.setGuestPassword).
 			guards(NetworkingCommands, keepsCopies, ignoresLock),
-		op(KindEnrollCertificates, "EnrollCertificates", instanceState.enrollCertificates).
+		op(kindEnrollCertificates, "EnrollCertificates", instanceState.enrollCertificates).
 			guards(InitialStateCommands, keepsCopies, obeysLock),
-		op(KindSaveFirmwareState, "SaveFirmwareState", instanceState.saveFirmwareState).
+		op(kindSaveFirmwareState, "SaveFirmwareState", instanceState.saveFirmwareState).
 			guards(FirmwareCommands, keepsCopies, ignoresLock),
-		op(KindRecordAction, "RecordAction", instanceState.recordAction).
+		op(kindRecordAction, "RecordAction", instanceState.recordAction).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(KindPlaceReplica, "PlaceReplica", instanceState.placeReplica).
+		op(kindPlaceReplica, "PlaceReplica", instanceState.placeReplica).
 			guards(ReplicaCommands, keepsCopies, ignoresLock),
-		op(KindReportReplicaBuild, "ReportReplicaBuild", instanceState.reportReplicaBuild).
+		op(kindReportReplicaBuild, "ReportReplicaBuild", instanceState.reportReplicaBuild).
 			guards(ReplicaBuildCommands, keepsCopies, ignoresLock),
-		op(KindReportReplica, "ReportReplica", instanceState.reportReplica).
+		op(kindReportReplica, "ReportReplica", instanceState.reportReplica).
 			guards(ReplicaCommands, reportedByHost, ignoresLock),
-		op(KindPlaceThird, "PlaceThird", instanceState.placeThird).
+		op(kindPlaceThird, "PlaceThird", instanceState.placeThird).
 			guards(ThirdCopyCommands, outdatesReplica, ignoresLock),
-		op(KindReportThird, "ReportThird", instanceState.reportThird).
+		op(kindReportThird, "ReportThird", instanceState.reportThird).
 			guards(ThirdCopyCommands, keepsCopies, ignoresLock),
-		op(KindPromoteThird, "PromoteThird", instanceState.applyPromoteThird).
+		op(kindPromoteThird, "PromoteThird", instanceState.applyPromoteThird).
 			guards(ThirdCopyCommands, skipsCopyCheck("the instance keeps a current replica"), ignoresLock),
-		op(KindRetireReplica, "RetireReplica", nodeState.retireReplica).
+		op(kindRetireReplica, "RetireReplica", nodeState.retireReplica).
 			guards(ReplicaDrainCommands, outdatesReplica, ignoresLock),
-		op(KindReportDiskDamage, "ReportDiskDamage", instanceState.reportDiskDamage).
+		op(kindReportDiskDamage, "ReportDiskDamage", instanceState.reportDiskDamage).
 			guards(SurvivingCopyCommands, skipsCopyCheck("a replica that it outdates becomes a kept copy"), ignoresLock),
-		op(KindFailOverInstance, "FailOverInstance", transactional(instanceState.failOverInstance)).
+		op(kindFailOverInstance, "FailOverInstance", transactional(instanceState.failOverInstance)).
 			guards(StorageFailoverCommands, skipsCopyCheck("the disks that it leaves become a kept copy"), ignoresLock),
-		op(KindReportGuestKilled, "ReportGuestKilled", instanceState.reportGuestKilled).
+		op(kindReportGuestKilled, "ReportGuestKilled", instanceState.reportGuestKilled).
 			guards(StorageFailoverCommands, keepsCopies, ignoresLock),
-		op(KindRequestScrub, "RequestScrub", instanceState.requestScrub).
+		op(kindRequestScrub, "RequestScrub", instanceState.requestScrub).
 			guards(ScrubCommands, keepsCopies, ignoresLock),
-		op(KindReportScrub, "ReportScrub", instanceState.reportScrub).
+		op(kindReportScrub, "ReportScrub", instanceState.reportScrub).
 			guards(ScrubCommands, skipsCopyCheck("the server's host sends it, and has just read its disks"), ignoresLock),
-		op(KindDiscardCopy, "DiscardCopy", instanceState.discardCopy).
+		op(kindDiscardCopy, "DiscardCopy", instanceState.discardCopy).
 			guards(SurvivingCopyCommands, skipsCopyCheck("an operator names the copy, or the server's host sends it"), ignoresLock),
-		op(KindRecoverInstance, "RecoverInstance", instanceState.recoverInstance).
+		op(kindRecoverInstance, "RecoverInstance", instanceState.recoverInstance).
 			guards(SurvivingCopyCommands, skipsCopyCheck("the copies that are not chosen are kept"), ignoresLock),
-		op(KindFinishRecovery, "FinishRecovery", instanceState.finishRecovery).
+		op(kindFinishRecovery, "FinishRecovery", instanceState.finishRecovery).
 			guards(SurvivingCopyCommands, keepsCopies, ignoresLock),
 	}
 }

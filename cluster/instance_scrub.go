@@ -12,7 +12,7 @@ const (
 	MaxScrubDays     = 3650
 	NoPeriodicScrubs = -1
 
-	DefaultScrubMiBps = 20
+	defaultScrubMiBps = 20
 	MaxScrubMiBps     = 1 << 20
 )
 
@@ -26,7 +26,7 @@ type ScrubSettings struct {
 func (s ScrubSettings) IntervalDays() int64 { return max(0, cmp.Or(s.Days, DefaultScrubDays)) }
 
 // BytesPerSecond returns the speed limit of a node.
-func (s ScrubSettings) BytesPerSecond() int64 { return cmp.Or(s.MiBps, DefaultScrubMiBps) << 20 }
+func (s ScrubSettings) BytesPerSecond() int64 { return cmp.Or(s.MiBps, defaultScrubMiBps) << 20 }
 
 // Scrub is the state of the comparison of an instance's copies. See ScrubCommands.
 type Scrub struct {

@@ -8,8 +8,8 @@ import (
 
 // These commands need ScrubCommands.
 const (
-	KindRequestScrub Kind = 780
-	KindReportScrub  Kind = 781
+	kindRequestScrub Kind = 780
+	kindReportScrub  Kind = 781
 )
 
 // RequestScrub has an instance's node scrub it before all others. A scrub that is under way continues.
@@ -27,10 +27,10 @@ type ReportScrub struct {
 }
 
 // Kind implements Op.
-func (*RequestScrub) Kind() Kind { return KindRequestScrub }
+func (*RequestScrub) Kind() Kind { return kindRequestScrub }
 
 // Kind implements Op.
-func (*ReportScrub) Kind() Kind { return KindReportScrub }
+func (*ReportScrub) Kind() Kind { return kindReportScrub }
 
 // scrubbed returns a clone of an instance whose Copies.Scrub may be written to.
 func (s instanceState) scrubbed(id InstanceID) (*Instance, *Error) {

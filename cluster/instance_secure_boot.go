@@ -6,11 +6,11 @@ type EnrollCertificates struct {
 	ID InstanceID `json:"id"`
 }
 
-// KindEnrollCertificates is the kind of EnrollCertificates.
-const KindEnrollCertificates Kind = 740
+// kindEnrollCertificates is the kind of EnrollCertificates.
+const kindEnrollCertificates Kind = 740
 
 // Kind implements Op.
-func (*EnrollCertificates) Kind() Kind { return KindEnrollCertificates }
+func (*EnrollCertificates) Kind() Kind { return kindEnrollCertificates }
 
 func (o *EnrollCertificates) servers(*View) []InstanceID { return []InstanceID{o.ID} }
 

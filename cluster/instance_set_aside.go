@@ -10,10 +10,10 @@ import (
 
 // These commands need ProofCommands.
 const (
-	KindDropSetAsideCopy     Kind = 930
-	KindRecoverVolume        Kind = 931
-	KindFinishVolumeRecovery Kind = 932
-	KindReportLostCopy       Kind = 933
+	kindDropSetAsideCopy     Kind = 930
+	kindRecoverVolume        Kind = 931
+	kindFinishVolumeRecovery Kind = 932
+	kindReportLostCopy       Kind = 933
 )
 
 // SetAsideFor is how long a node keeps a SetAsideCopy while it has the space.
@@ -62,7 +62,7 @@ type DropSetAsideCopy struct {
 }
 
 // Kind implements Op.
-func (*DropSetAsideCopy) Kind() Kind { return KindDropSetAsideCopy }
+func (*DropSetAsideCopy) Kind() Kind { return kindDropSetAsideCopy }
 
 type setAsideTables struct {
 	setAside   btree.Map[string, *SetAsideCopy] // by node and ID
@@ -71,13 +71,13 @@ type setAsideTables struct {
 
 func (setAsideTables) commands() []commandDef {
 	return []commandDef{
-		op(KindDropSetAsideCopy, "DropSetAsideCopy", instanceState.applyDropSetAsideCopy).
+		op(kindDropSetAsideCopy, "DropSetAsideCopy", instanceState.applyDropSetAsideCopy).
 			guards(ProofCommands, keepsCopies, noServer),
-		op(KindRecoverVolume, "RecoverVolume", volumeState.recoverVolume).
+		op(kindRecoverVolume, "RecoverVolume", volumeState.recoverVolume).
 			guards(ProofCommands, skipsCopyCheck("the file that it replaces is set aside"), ignoresLock),
-		op(KindFinishVolumeRecovery, "FinishVolumeRecovery", volumeState.finishVolumeRecovery).
+		op(kindFinishVolumeRecovery, "FinishVolumeRecovery", volumeState.finishVolumeRecovery).
 			guards(ProofCommands, skipsCopyCheck("the file that it replaces is set aside"), ignoresLock),
-		op(KindReportLostCopy, "ReportLostCopy", volumeState.reportLostCopy).
+		op(kindReportLostCopy, "ReportLostCopy", volumeState.reportLostCopy).
 			guards(ProofCommands, reportedByHost, ignoresLock),
 	}
 }

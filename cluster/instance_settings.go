@@ -22,7 +22,7 @@ type HardwareSettings struct {
 	Firmware    string `json:"firmware,omitempty"`    // bios or uefi
 	SecureBoot  string `json:"secure_boot,omitempty"` // on or off
 	CDROMBus    string `json:"cdrom_bus,omitempty"`
-	BootOrder   string `json:"boot_order,omitempty"`   // as KeyBootOrder, but with the IDs of volumes
+	BootOrder   string `json:"boot_order,omitempty"`   // as keyBootOrder, but with the IDs of volumes
 	CPUTopology string `json:"cpu_topology,omitempty"` // sockets, cores and threads, such as 1x4x2
 	CPUFlags    string `json:"cpu_flags,omitempty"`    // as KeyCPUFlags
 	Nested      string `json:"nested,omitempty"`       // on or off
@@ -65,7 +65,7 @@ func (t *tables) hardwareSettings(in *Instance) HardwareSettings {
 
 // UsesHardwareSettings reports whether the spec has something that older nodes would ignore.
 func (s *Spec) UsesHardwareSettings() bool {
-	return s.Boot.Properties[KeyBootOrder]+s.Boot.Properties[KeyTimeZone] != "" || s.Hardware().CPU != CPUFlags{}
+	return s.Boot.Properties[keyBootOrder]+s.Boot.Properties[KeyTimeZone] != "" || s.Hardware().CPU != CPUFlags{}
 }
 
 // setProperty replaces the map, which instances share. An empty value or SettingDefault removes the property.

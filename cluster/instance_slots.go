@@ -14,11 +14,11 @@ type RecordSlots struct {
 	Slots string     `json:"slots"`
 }
 
-// KindRecordSlots is the kind of RecordSlots.
-const KindRecordSlots Kind = 730
+// kindRecordSlots is the kind of RecordSlots.
+const kindRecordSlots Kind = 730
 
 // Kind implements Op.
-func (*RecordSlots) Kind() Kind { return KindRecordSlots }
+func (*RecordSlots) Kind() Kind { return kindRecordSlots }
 
 // maxSlotRecord has room for a guest whose buses are all full.
 const maxSlotRecord = 32 << 10

@@ -2,8 +2,8 @@ package cluster
 
 // The kinds of the commands for a node's loss of its storage.
 const (
-	KindFailOverInstance  Kind = 610
-	KindReportGuestKilled Kind = 611
+	kindFailOverInstance  Kind = 610
+	kindReportGuestKilled Kind = 611
 )
 
 const noStorageFailover = "No instance fails over after a loss of storage until all nodes are upgraded."
@@ -20,7 +20,7 @@ type FailOverInstance struct {
 }
 
 // Kind implements Op.
-func (*FailOverInstance) Kind() Kind { return KindFailOverInstance }
+func (*FailOverInstance) Kind() Kind { return kindFailOverInstance }
 
 // LostStorage returns a backend that an instance's guest uses and its node does not reach, if the
 // instance may fail over for that reason.
@@ -88,7 +88,7 @@ type ReportGuestKilled struct {
 }
 
 // Kind implements Op.
-func (*ReportGuestKilled) Kind() Kind { return KindReportGuestKilled }
+func (*ReportGuestKilled) Kind() Kind { return kindReportGuestKilled }
 
 // AwaitsKill reports whether the instance's failover waits for a node's ReportGuestKilled.
 func (i *Instance) AwaitsKill(node NodeID) bool {

@@ -11,7 +11,7 @@ type DeclineSuspend struct {
 	Reason     string     `json:"reason"`
 }
 
-func (*DeclineSuspend) Kind() Kind { return KindDeclineSuspend }
+func (*DeclineSuspend) Kind() Kind { return kindDeclineSuspend }
 
 func (s instanceState) declineSuspend(o *DeclineSuspend) ([]string, *Error) {
 	old, ok := s.t.instances.Get(o.ID)

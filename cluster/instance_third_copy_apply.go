@@ -4,9 +4,9 @@ import "slices"
 
 // The kinds of the commands for third copies. They need ThirdCopyCommands.
 const (
-	KindPlaceThird   Kind = 797
-	KindReportThird  Kind = 798
-	KindPromoteThird Kind = 799
+	kindPlaceThird   Kind = 797
+	kindReportThird  Kind = 798
+	kindPromoteThird Kind = 799
 )
 
 // PlaceThird assigns a node to a new third copy of an instance whose replica is current, and drops the
@@ -50,13 +50,13 @@ type PromoteThird struct {
 }
 
 // Kind implements Op.
-func (*PlaceThird) Kind() Kind { return KindPlaceThird }
+func (*PlaceThird) Kind() Kind { return kindPlaceThird }
 
 // Kind implements Op.
-func (*ReportThird) Kind() Kind { return KindReportThird }
+func (*ReportThird) Kind() Kind { return kindReportThird }
 
 // Kind implements Op.
-func (*PromoteThird) Kind() Kind { return KindPromoteThird }
+func (*PromoteThird) Kind() Kind { return kindPromoteThird }
 
 // withReplica returns a clone of the instance of a command about its third copy.
 func (s instanceState) withReplica(id InstanceID, epoch uint64, note string) (*Instance, *Error) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// KindTransferInstance is the kind of TransferInstance.
-const KindTransferInstance Kind = 835
+// kindTransferInstance is the kind of TransferInstance.
+const kindTransferInstance Kind = 835
 
 // TransferInstance moves a server to another project, with its ports, floating IPs, volumes, snapshots,
 // backups and its own backup schedules. No data moves, and the guest keeps running. If anything
@@ -21,7 +21,7 @@ type TransferInstance struct {
 }
 
 // Kind implements Op.
-func (*TransferInstance) Kind() Kind { return KindTransferInstance }
+func (*TransferInstance) Kind() Kind { return kindTransferInstance }
 
 func (o *TransferInstance) servers(*View) []InstanceID { return []InstanceID{o.ID} }
 

@@ -229,7 +229,7 @@ func (s instanceState) forgetDeleted() {
 		case !ok:
 			return
 		case in.Times.Terminated.Add(DeletedMemory) < now:
-		case s.t.deleted.Len() <= MaxDeleted:
+		case s.t.deleted.Len() <= maxDeleted:
 			return
 		case s.t.allKnow(UsageArchiveCommands):
 			for id := range prefixed(&s.t.deletedOf, string(s.t.deletedBy.most())+sep) {

@@ -31,9 +31,9 @@ type addressGroupTables struct {
 
 func (addressGroupTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutAddressGroup, "PutAddressGroup", networkState.saveAddressGroup).
+		op(kindPutAddressGroup, "PutAddressGroup", networkState.saveAddressGroup).
 			guards(NetworkingCommands, keepsCopies, noServer),
-		op(KindDeleteAddressGroup, "DeleteAddressGroup", networkState.deleteAddressGroup).
+		op(kindDeleteAddressGroup, "DeleteAddressGroup", networkState.deleteAddressGroup).
 			guards(NetworkingCommands, keepsCopies, noServer),
 	}
 }

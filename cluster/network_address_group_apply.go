@@ -21,13 +21,13 @@ type DeleteAddressGroup struct {
 
 // The kinds of the commands for address groups.
 const (
-	KindPutAddressGroup    Kind = 144
-	KindDeleteAddressGroup Kind = 145
+	kindPutAddressGroup    Kind = 144
+	kindDeleteAddressGroup Kind = 145
 )
 
 // Kind implements Op.
-func (*PutAddressGroup) Kind() Kind    { return KindPutAddressGroup }
-func (*DeleteAddressGroup) Kind() Kind { return KindDeleteAddressGroup }
+func (*PutAddressGroup) Kind() Kind    { return kindPutAddressGroup }
+func (*DeleteAddressGroup) Kind() Kind { return kindDeleteAddressGroup }
 
 func (s networkState) saveAddressGroup(o *PutAddressGroup) ([]string, *Error) {
 	g := o.Group

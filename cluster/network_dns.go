@@ -5,12 +5,12 @@ import (
 	"strings"
 )
 
-// DefaultDNSDomain is the domain of the ports of a network that has none of its own.
-const DefaultDNSDomain = "openstack.internal"
+// defaultDNSDomain is the domain of the ports of a network that has none of its own.
+const defaultDNSDomain = "openstack.internal"
 
 // Domain returns the DNS domain of the network's ports, in lower case and without a final dot.
 func (n *Network) Domain() string {
-	return cmp.Or(strings.TrimSuffix(n.DNSDomain, "."), DefaultDNSDomain)
+	return cmp.Or(strings.TrimSuffix(n.DNSDomain, "."), defaultDNSDomain)
 }
 
 // PortName returns the name of a port within its network's domain, as one DNS label in lower case.

@@ -9,7 +9,7 @@ import (
 
 // The lifetime of a tunnel key, and the length of its secret in bytes.
 const (
-	DefaultTunnelKeyLifetime = 24 * time.Hour
+	defaultTunnelKeyLifetime = 24 * time.Hour
 	MinTunnelKeyLifetime     = time.Minute
 	TunnelSecretLength       = 32
 )
@@ -46,11 +46,11 @@ type AdvanceTunnelEncryption struct {
 	Secret []byte `json:"secret"` // random; it is stored if the step makes a key
 }
 
-// KindAdvanceTunnelEncryption is the kind of AdvanceTunnelEncryption.
-const KindAdvanceTunnelEncryption Kind = 586
+// kindAdvanceTunnelEncryption is the kind of AdvanceTunnelEncryption.
+const kindAdvanceTunnelEncryption Kind = 586
 
 // Kind implements Op.
-func (*AdvanceTunnelEncryption) Kind() Kind { return KindAdvanceTunnelEncryption }
+func (*AdvanceTunnelEncryption) Kind() Kind { return kindAdvanceTunnelEncryption }
 
 // tunnelEncryptionTables holds the tunnels' keys.
 type tunnelEncryptionTables struct {
@@ -59,7 +59,7 @@ type tunnelEncryptionTables struct {
 
 func (tunnelEncryptionTables) commands() []commandDef {
 	return []commandDef{
-		op(KindAdvanceTunnelEncryption, "AdvanceTunnelEncryption", networkState.advanceTunnelEncryption).
+		op(kindAdvanceTunnelEncryption, "AdvanceTunnelEncryption", networkState.advanceTunnelEncryption).
 			guards(TunnelEncryptionCommands, keepsCopies, noServer),
 	}
 }

@@ -58,7 +58,7 @@ func TestTunnelEncryption_ChangesInConfirmedSteps(t *testing.T) {
 		t.Errorf("new networks get the MTU %d, and got %d", mtu, plain)
 	}
 
-	w.now = w.now.Add(DefaultTunnelKeyLifetime)
+	w.now = w.now.Add(defaultTunnelKeyLifetime)
 	w.takeEncryptionSteps("accept [1 4], send 1, required true", "accept [1 4], send 4, required true", "accept [4], send 4, required true")
 	w.do(&RemoveNode{ID: "n3"})
 	w.takeEncryptionSteps("accept [4 7], send 4, required true", "accept [4 7], send 7, required true", "accept [7], send 7, required true")

@@ -27,7 +27,7 @@ func (s networkState) segmentChanged(id NetworkID) {
 func (s networkState) portChanged(p *Port) {
 	s.networkChanged(p.Network)
 	s.subportsChanged(p.ID)
-	if p.DeviceOwner == OwnerRouterGateway {
+	if p.DeviceOwner == ownerRouterGateway {
 		s.t.routerFeed.note(s.t.meta.Index, RouterID(p.Device))
 	}
 	if f, ok := s.t.floatingIPOfPort(p); ok {

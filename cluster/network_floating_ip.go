@@ -88,13 +88,13 @@ type floatingIPTables struct {
 
 func (floatingIPTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutFloatingIP, "PutFloatingIP", transactional(networkState.saveFloatingIP)).
+		op(kindPutFloatingIP, "PutFloatingIP", transactional(networkState.saveFloatingIP)).
 			guards(NetworkingCommands, keepsCopies, ignoresLock),
-		op(KindDeleteFloatingIP, "DeleteFloatingIP", networkState.deleteFloatingIP).
+		op(kindDeleteFloatingIP, "DeleteFloatingIP", networkState.deleteFloatingIP).
 			guards(NetworkingCommands, keepsCopies, ignoresLock),
-		op(KindPutPortForwarding, "PutPortForwarding", networkState.savePortForwarding).
+		op(kindPutPortForwarding, "PutPortForwarding", networkState.savePortForwarding).
 			guards(NetworkingCommands, keepsCopies, noServer),
-		op(KindDeletePortForwarding, "DeletePortForwarding", networkState.deletePortForwarding).
+		op(kindDeletePortForwarding, "DeletePortForwarding", networkState.deletePortForwarding).
 			guards(NetworkingCommands, keepsCopies, noServer),
 	}
 }

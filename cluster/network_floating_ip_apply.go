@@ -82,7 +82,7 @@ func (s networkState) allocateFloatingIP(f *FloatingIP, subnet SubnetID, mac str
 		}
 		ip.Subnet = pools[i].ID
 	}
-	p := &Port{ID: f.Port, MAC: mac, Network: n.ID, Device: string(f.ID), DeviceOwner: OwnerFloatingIP, FixedIPs: []FixedIP{ip}}
+	p := &Port{ID: f.Port, MAC: mac, Network: n.ID, Device: string(f.ID), DeviceOwner: ownerFloatingIP, FixedIPs: []FixedIP{ip}}
 	if err := s.makeServicePort(p); err != nil {
 		return err
 	}

@@ -63,11 +63,11 @@ type RevokeKeptGrants struct {
 	Kinds []GrantKind `json:"kinds"`
 }
 
-// KindRevokeKeptGrants is the Kind of RevokeKeptGrants.
-const KindRevokeKeptGrants Kind = 597
+// kindRevokeKeptGrants is the Kind of RevokeKeptGrants.
+const kindRevokeKeptGrants Kind = 597
 
 // Kind implements Op.
-func (*RevokeKeptGrants) Kind() Kind { return KindRevokeKeptGrants }
+func (*RevokeKeptGrants) Kind() Kind { return kindRevokeKeptGrants }
 
 // networkGrantTables holds network grants.
 type networkGrantTables struct {
@@ -76,7 +76,7 @@ type networkGrantTables struct {
 
 func (networkGrantTables) commands() []commandDef {
 	return []commandDef{
-		op(KindRevokeKeptGrants, "RevokeKeptGrants", networkState.revokeKeptGrants).
+		op(kindRevokeKeptGrants, "RevokeKeptGrants", networkState.revokeKeptGrants).
 			guards(CommandSet19, keepsCopies, noServer),
 	}
 }

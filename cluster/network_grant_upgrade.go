@@ -76,7 +76,7 @@ func (s networkState) keepNetworkAccess(n *Network) {
 			s.putPort(p)
 		}
 		// A router's external ports on a provider network follow the grants of the ports behind it.
-		derived := provider && (p.DeviceOwner == OwnerRouterGateway || p.DeviceOwner == OwnerFloatingIP)
+		derived := provider && (p.DeviceOwner == ownerRouterGateway || p.DeviceOwner == ownerFloatingIP)
 		if p.Device != "" && !p.Binding.Direct && !derived && (provider || routed) {
 			s.keep(GrantReachHosts, string(p.ID))
 		}

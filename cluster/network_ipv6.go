@@ -74,7 +74,7 @@ func usesEUI64(p *Port, n *Subnet) bool {
 // autoconfigures reports whether a port gets an address on every autoconfigured subnet of its
 // network without asking for it.
 func autoconfigures(p *Port) bool {
-	return p.DeviceOwner != OwnerRouterInterface && p.DeviceOwner != OwnerFloatingIP && p.DeviceOwner != OwnerLoadBalancer
+	return p.DeviceOwner != OwnerRouterInterface && p.DeviceOwner != ownerFloatingIP && p.DeviceOwner != ownerLoadBalancer
 }
 
 func (p *Port) onSubnet(id SubnetID) bool {
@@ -156,7 +156,7 @@ func (s networkState) removeEUI64(n *Subnet) {
 		if r, ok := s.t.routerOfPort(p); ok && slices.ContainsFunc(r.Routes, func(x Route) bool { return inSubnet(n, x.NextHop) }) {
 			return true
 		}
-		return !autoconfigures(p) || p.DeviceOwner == OwnerRouterGateway && len(p.FixedIPs) == 1
+		return !autoconfigures(p) || p.DeviceOwner == ownerRouterGateway && len(p.FixedIPs) == 1
 	}) {
 		return
 	}

@@ -232,17 +232,17 @@ func appendParts[T any, P balancerPartOf[T]](all []*BalancerPart, parts []T) []*
 
 // The kinds of the commands for load balancers. All need NetworkingCommands.
 const (
-	KindCreateLoadBalancer Kind = 340
-	KindChangeLoadBalancer Kind = 341
-	KindDeleteLoadBalancer Kind = 342
-	KindReportMemberHealth Kind = 343
-	KindPlaceLoadBalancers Kind = 344
+	kindCreateLoadBalancer Kind = 340
+	kindChangeLoadBalancer Kind = 341
+	kindDeleteLoadBalancer Kind = 342
+	kindReportMemberHealth Kind = 343
+	kindPlaceLoadBalancers Kind = 344
 )
 
 // The kinds that need Layer7Commands.
 const (
-	KindFailOverLoadBalancer Kind = 560
-	KindReportBalancerFault  Kind = 561
+	kindFailOverLoadBalancer Kind = 560
+	kindReportBalancerFault  Kind = 561
 )
 
 // loadBalancerTables holds load balancers.
@@ -256,19 +256,19 @@ type loadBalancerTables struct {
 
 func (loadBalancerTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateLoadBalancer, "CreateLoadBalancer", transactional(networkState.createLoadBalancer)).
+		op(kindCreateLoadBalancer, "CreateLoadBalancer", transactional(networkState.createLoadBalancer)).
 			guards(NetworkingCommands, keepsCopies, ignoresLock),
-		op(KindChangeLoadBalancer, "ChangeLoadBalancer", networkState.changeLoadBalancer).
+		op(kindChangeLoadBalancer, "ChangeLoadBalancer", networkState.changeLoadBalancer).
 			guards(NetworkingCommands, keepsCopies, ignoresLock),
-		op(KindDeleteLoadBalancer, "DeleteLoadBalancer", transactional(networkState.deleteLoadBalancer)).
+		op(kindDeleteLoadBalancer, "DeleteLoadBalancer", transactional(networkState.deleteLoadBalancer)).
 			guards(NetworkingCommands, keepsCopies, noServer),
-		op(KindReportMemberHealth, "ReportMemberHealth", networkState.reportMemberHealth).
+		op(kindReportMemberHealth, "ReportMemberHealth", networkState.reportMemberHealth).
 			guards(NetworkingCommands, keepsCopies, noServer),
-		op(KindPlaceLoadBalancers, "PlaceLoadBalancers", networkState.placeLoadBalancers).
+		op(kindPlaceLoadBalancers, "PlaceLoadBalancers", networkState.placeLoadBalancers).
 			guards(NetworkingCommands, keepsCopies, noServer),
-		op(KindFailOverLoadBalancer, "FailOverLoadBalancer", networkState.failOverLoadBalancer).
+		op(kindFailOverLoadBalancer, "FailOverLoadBalancer", networkState.failOverLoadBalancer).
 			guards(Layer7Commands, keepsCopies, noServer),
-		op(KindReportBalancerFault, "ReportBalancerFault", networkState.reportBalancerFault).
+		op(kindReportBalancerFault, "ReportBalancerFault", networkState.reportBalancerFault).
 			guards(Layer7Commands, keepsCopies, noServer),
 	}
 }

@@ -41,10 +41,10 @@ type ReportMemberHealth struct {
 }
 
 // Kind implements Op.
-func (*CreateLoadBalancer) Kind() Kind { return KindCreateLoadBalancer }
-func (*ChangeLoadBalancer) Kind() Kind { return KindChangeLoadBalancer }
-func (*DeleteLoadBalancer) Kind() Kind { return KindDeleteLoadBalancer }
-func (*ReportMemberHealth) Kind() Kind { return KindReportMemberHealth }
+func (*CreateLoadBalancer) Kind() Kind { return kindCreateLoadBalancer }
+func (*ChangeLoadBalancer) Kind() Kind { return kindChangeLoadBalancer }
+func (*DeleteLoadBalancer) Kind() Kind { return kindDeleteLoadBalancer }
+func (*ReportMemberHealth) Kind() Kind { return kindReportMemberHealth }
 
 // MayBalanceLoad refuses load balancers while a node does not know their commands.
 func (v *View) MayBalanceLoad() error {
@@ -116,7 +116,7 @@ func (s networkState) makeBalancerPort(b *LoadBalancer, mac string) *Error {
 	p := &Port{
 		ID: b.Port, Project: b.Project, Network: b.Network, Name: "octavia-lb-" + string(b.ID), MAC: mac,
 		FixedIPs: []FixedIP{{Subnet: b.Subnet, Address: b.Address}},
-		Device:   balancerDevicePrefix + string(b.ID), DeviceOwner: OwnerLoadBalancer,
+		Device:   balancerDevicePrefix + string(b.ID), DeviceOwner: ownerLoadBalancer,
 		PortSecurity: network.PortSecurity, NoGroups: network.PortSecurity,
 	}
 	_, exists := s.t.ports.Get(p.ID)
@@ -140,7 +140,7 @@ func (s networkState) adoptBalancerPort(b *LoadBalancer) *Error {
 	case !slices.Contains(old.FixedIPs, FixedIP{Subnet: b.Subnet, Address: b.Address}):
 		return invalidBalancer("Port %s does not have the address %.64s.", b.Port, b.Address)
 	}
-	s.setBalancerDevice(old, balancerDevicePrefix+string(b.ID), OwnerLoadBalancer)
+	s.setBalancerDevice(old, balancerDevicePrefix+string(b.ID), ownerLoadBalancer)
 	return nil
 }
 

@@ -10,9 +10,9 @@ import (
 
 // The limits of one load balancer.
 const (
-	MaxBalancerListeners = 100
-	MaxBalancerPools     = 100
-	MaxBalancerMembers   = 5000 // of all its pools together
+	maxBalancerListeners = 100
+	maxBalancerPools     = 100
+	maxBalancerMembers   = 5000 // of all its pools together
 	MaxPoolMembers       = 1000
 
 	maxAllowedPrefixes = 256 // of a listener
@@ -33,10 +33,10 @@ func invalidBalancer(format string, args ...any) *Error {
 func (t *tables) checkBalancer(b *LoadBalancer, subnet *Subnet) *Error {
 	if err := firstOf(
 		b.check(),
-		checkAmount("The number of listeners", int64(len(b.Listeners)), 0, MaxBalancerListeners),
-		checkAmount("The number of pools", int64(len(b.Pools)), 0, MaxBalancerPools),
-		checkAmount("The number of members of a load balancer", int64(len(b.Members)), 0, MaxBalancerMembers),
-		checkAmount("The number of health monitors", int64(len(b.Monitors)), 0, MaxBalancerPools),
+		checkAmount("The number of listeners", int64(len(b.Listeners)), 0, maxBalancerListeners),
+		checkAmount("The number of pools", int64(len(b.Pools)), 0, maxBalancerPools),
+		checkAmount("The number of members of a load balancer", int64(len(b.Members)), 0, maxBalancerMembers),
+		checkAmount("The number of health monitors", int64(len(b.Monitors)), 0, maxBalancerPools),
 	); err != nil {
 		return err
 	}

@@ -60,17 +60,17 @@ type DeleteBalancerFlavor struct {
 
 // The kinds of the commands for flavors and profiles. All need Layer7Commands.
 const (
-	KindPutBalancerProfile    Kind = 562
-	KindDeleteBalancerProfile Kind = 563
-	KindPutBalancerFlavor     Kind = 564
-	KindDeleteBalancerFlavor  Kind = 565
+	kindPutBalancerProfile    Kind = 562
+	kindDeleteBalancerProfile Kind = 563
+	kindPutBalancerFlavor     Kind = 564
+	kindDeleteBalancerFlavor  Kind = 565
 )
 
 // Kind implements Op.
-func (*PutBalancerProfile) Kind() Kind    { return KindPutBalancerProfile }
-func (*DeleteBalancerProfile) Kind() Kind { return KindDeleteBalancerProfile }
-func (*PutBalancerFlavor) Kind() Kind     { return KindPutBalancerFlavor }
-func (*DeleteBalancerFlavor) Kind() Kind  { return KindDeleteBalancerFlavor }
+func (*PutBalancerProfile) Kind() Kind    { return kindPutBalancerProfile }
+func (*DeleteBalancerProfile) Kind() Kind { return kindDeleteBalancerProfile }
+func (*PutBalancerFlavor) Kind() Kind     { return kindPutBalancerFlavor }
+func (*DeleteBalancerFlavor) Kind() Kind  { return kindDeleteBalancerFlavor }
 
 // balancerFlavorTables holds the flavors and profiles of load balancers.
 type balancerFlavorTables struct {
@@ -80,13 +80,13 @@ type balancerFlavorTables struct {
 
 func (balancerFlavorTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutBalancerProfile, "PutBalancerProfile", networkState.saveBalancerProfile).
+		op(kindPutBalancerProfile, "PutBalancerProfile", networkState.saveBalancerProfile).
 			guards(Layer7Commands, keepsCopies, noServer),
-		op(KindDeleteBalancerProfile, "DeleteBalancerProfile", networkState.deleteBalancerProfile).
+		op(kindDeleteBalancerProfile, "DeleteBalancerProfile", networkState.deleteBalancerProfile).
 			guards(Layer7Commands, keepsCopies, noServer),
-		op(KindPutBalancerFlavor, "PutBalancerFlavor", networkState.saveBalancerFlavor).
+		op(kindPutBalancerFlavor, "PutBalancerFlavor", networkState.saveBalancerFlavor).
 			guards(Layer7Commands, keepsCopies, noServer),
-		op(KindDeleteBalancerFlavor, "DeleteBalancerFlavor", networkState.deleteBalancerFlavor).
+		op(kindDeleteBalancerFlavor, "DeleteBalancerFlavor", networkState.deleteBalancerFlavor).
 			guards(Layer7Commands, keepsCopies, noServer),
 	}
 }

@@ -43,13 +43,13 @@ type DeleteNetworkLog struct {
 
 // The kinds of the commands for network logs.
 const (
-	KindPutNetworkLog    Kind = 584
-	KindDeleteNetworkLog Kind = 585
+	kindPutNetworkLog    Kind = 584
+	kindDeleteNetworkLog Kind = 585
 )
 
 // Kind implements Op.
-func (*PutNetworkLog) Kind() Kind    { return KindPutNetworkLog }
-func (*DeleteNetworkLog) Kind() Kind { return KindDeleteNetworkLog }
+func (*PutNetworkLog) Kind() Kind    { return kindPutNetworkLog }
+func (*DeleteNetworkLog) Kind() Kind { return kindDeleteNetworkLog }
 
 // networkLogTables holds network logs.
 type networkLogTables struct {
@@ -58,9 +58,9 @@ type networkLogTables struct {
 
 func (networkLogTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutNetworkLog, "PutNetworkLog", networkState.saveNetworkLog).
+		op(kindPutNetworkLog, "PutNetworkLog", networkState.saveNetworkLog).
 			guards(NetworkLogCommands, keepsCopies, noServer),
-		op(KindDeleteNetworkLog, "DeleteNetworkLog", networkState.deleteNetworkLog).
+		op(kindDeleteNetworkLog, "DeleteNetworkLog", networkState.deleteNetworkLog).
 			guards(NetworkLogCommands, keepsCopies, noServer),
 	}
 }

@@ -46,9 +46,9 @@ type DeletePort struct {
 }
 
 // Kind implements Op.
-func (*PutNetwork) Kind() Kind    { return KindPutNetwork }
-func (*DeleteNetwork) Kind() Kind { return KindDeleteNetwork }
-func (*PutSubnet) Kind() Kind     { return KindPutSubnet }
-func (*DeleteSubnet) Kind() Kind  { return KindDeleteSubnet }
-func (*PutPort) Kind() Kind       { return KindPutPort }
+func (*PutNetwork) Kind() Kind    { return kindPutNetwork }
+func (*DeleteNetwork) Kind() Kind { return kindDeleteNetwork }
+func (*PutSubnet) Kind() Kind     { return kindPutSubnet }
+func (*DeleteSubnet) Kind() Kind  { return kindDeleteSubnet }
+func (*PutPort) Kind() Kind       { return kindPutPort }
 func (*DeletePort) Kind() Kind    { return KindDeletePort }

@@ -71,8 +71,8 @@ func (s networkState) savePortForwarding(o *PutPortForwarding) ([]string, *Error
 // checkForwardingFree refuses a forwarding whose external or internal ports are in use. f does not
 // have the forwarding yet.
 func (s networkState) checkForwardingFree(f *FloatingIP, x *PortForwarding) *Error {
-	if len(f.Forwardings) >= MaxPortForwardings {
-		return badForwardingRequest("A floating IP can have at most %d port forwardings", MaxPortForwardings)
+	if len(f.Forwardings) >= maxPortForwardings {
+		return badForwardingRequest("A floating IP can have at most %d port forwardings", maxPortForwardings)
 	}
 	shifted := x.shiftedPorts()
 	for _, other := range f.Forwardings {

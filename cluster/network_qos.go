@@ -67,13 +67,13 @@ type DeleteQoSPolicy struct {
 
 // The kinds of the commands for QoS policies.
 const (
-	KindPutQoSPolicy    Kind = 580
-	KindDeleteQoSPolicy Kind = 581
+	kindPutQoSPolicy    Kind = 580
+	kindDeleteQoSPolicy Kind = 581
 )
 
 // Kind implements Op.
-func (*PutQoSPolicy) Kind() Kind    { return KindPutQoSPolicy }
-func (*DeleteQoSPolicy) Kind() Kind { return KindDeleteQoSPolicy }
+func (*PutQoSPolicy) Kind() Kind    { return kindPutQoSPolicy }
+func (*DeleteQoSPolicy) Kind() Kind { return kindDeleteQoSPolicy }
 
 // qosPolicyTables holds QoS policies.
 type qosPolicyTables struct {
@@ -82,9 +82,9 @@ type qosPolicyTables struct {
 
 func (qosPolicyTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutQoSPolicy, "PutQoSPolicy", networkState.saveQoSPolicy).
+		op(kindPutQoSPolicy, "PutQoSPolicy", networkState.saveQoSPolicy).
 			guards(NetworkQoSCommands, keepsCopies, noServer),
-		op(KindDeleteQoSPolicy, "DeleteQoSPolicy", networkState.deleteQoSPolicy).
+		op(kindDeleteQoSPolicy, "DeleteQoSPolicy", networkState.deleteQoSPolicy).
 			guards(NetworkQoSCommands, keepsCopies, noServer),
 	}
 }

@@ -58,13 +58,13 @@ type DeleteRBACPolicy struct {
 
 // The kinds of the commands for RBAC policies.
 const (
-	KindPutRBACPolicy    Kind = 146
-	KindDeleteRBACPolicy Kind = 147
+	kindPutRBACPolicy    Kind = 146
+	kindDeleteRBACPolicy Kind = 147
 )
 
 // Kind implements Op.
-func (*PutRBACPolicy) Kind() Kind    { return KindPutRBACPolicy }
-func (*DeleteRBACPolicy) Kind() Kind { return KindDeleteRBACPolicy }
+func (*PutRBACPolicy) Kind() Kind    { return kindPutRBACPolicy }
+func (*DeleteRBACPolicy) Kind() Kind { return kindDeleteRBACPolicy }
 
 // rbacTables holds RBAC policies.
 type rbacTables struct {
@@ -74,9 +74,9 @@ type rbacTables struct {
 
 func (rbacTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutRBACPolicy, "PutRBACPolicy", networkState.saveRBACPolicy).
+		op(kindPutRBACPolicy, "PutRBACPolicy", networkState.saveRBACPolicy).
 			guards(NetworkingCommands, keepsCopies, noServer),
-		op(KindDeleteRBACPolicy, "DeleteRBACPolicy", networkState.deleteRBACPolicy).
+		op(kindDeleteRBACPolicy, "DeleteRBACPolicy", networkState.deleteRBACPolicy).
 			guards(NetworkingCommands, keepsCopies, noServer),
 	}
 }

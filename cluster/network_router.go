@@ -13,9 +13,9 @@ type RouterID string
 // The device owners of the ports that the network service creates for its own resources.
 const (
 	OwnerRouterInterface = "network:router_interface"
-	OwnerRouterGateway   = "network:router_gateway"
-	OwnerFloatingIP      = "network:floatingip"
-	OwnerLoadBalancer    = "Octavia"
+	ownerRouterGateway   = "network:router_gateway"
+	ownerFloatingIP      = "network:floatingip"
+	ownerLoadBalancer    = "Octavia"
 )
 
 // Router connects subnets with each other and with an external network. Every node that has a guest
@@ -74,17 +74,17 @@ type routerTables struct {
 
 func (routerTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutRouter, "PutRouter", transactional(networkState.saveRouter)).
+		op(kindPutRouter, "PutRouter", transactional(networkState.saveRouter)).
 			guards(NetworkingCommands, keepsCopies, noServer),
-		op(KindDeleteRouter, "DeleteRouter", networkState.deleteRouter).
+		op(kindDeleteRouter, "DeleteRouter", networkState.deleteRouter).
 			guards(NetworkingCommands, keepsCopies, noServer),
-		op(KindAddRouterInterface, "AddRouterInterface", transactional(networkState.addRouterInterface)).
+		op(kindAddRouterInterface, "AddRouterInterface", transactional(networkState.addRouterInterface)).
 			guards(NetworkingCommands, keepsCopies, noServer),
-		op(KindRemoveRouterInterface, "RemoveRouterInterface", transactional(networkState.removeRouterInterface)).
+		op(kindRemoveRouterInterface, "RemoveRouterInterface", transactional(networkState.removeRouterInterface)).
 			guards(NetworkingCommands, keepsCopies, noServer),
-		op(KindChangeRoutes, "ChangeRoutes", networkState.changeRoutes).
+		op(kindChangeRoutes, "ChangeRoutes", networkState.changeRoutes).
 			guards(NetworkingCommands, keepsCopies, noServer),
-		op(KindMoveRouters, "MoveRouters", networkState.moveRouters).
+		op(kindMoveRouters, "MoveRouters", networkState.moveRouters).
 			guards(NetworkingCommands, keepsCopies, noServer),
 	}
 }

@@ -92,7 +92,7 @@ func (s networkState) changeGateway(r *Router, g *GatewayChange) *Error {
 	}
 	if r.Gateway.Port == "" {
 		r.Gateway = RouterGateway{Port: g.NewPort.ID, Network: n.ID}
-		p := &Port{ID: g.NewPort.ID, MAC: g.NewPort.MAC, Network: n.ID, Device: string(r.ID), DeviceOwner: OwnerRouterGateway, FixedIPs: g.FixedIPs}
+		p := &Port{ID: g.NewPort.ID, MAC: g.NewPort.MAC, Network: n.ID, Device: string(r.ID), DeviceOwner: ownerRouterGateway, FixedIPs: g.FixedIPs}
 		if err := s.makeServicePort(p); err != nil {
 			return err
 		}

@@ -49,8 +49,8 @@ func (s networkState) addRouterInterface(o *AddRouterInterface) (ids []string, e
 	if err != nil {
 		return nil, err
 	}
-	if len(r.Interfaces) > MaxRouterInterfaces {
-		return nil, badRouterRequest("A router can have at most %d interfaces", MaxRouterInterfaces)
+	if len(r.Interfaces) > maxRouterInterfaces {
+		return nil, badRouterRequest("A router can have at most %d interfaces", maxRouterInterfaces)
 	}
 	return ids, firstOf(s.checkRouterSubnets(r), s.storeRouter(r, old.Networks()))
 }

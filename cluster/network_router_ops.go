@@ -2,23 +2,23 @@ package cluster
 
 // The kinds of the commands for routers and floating IPs. All need NetworkingCommands.
 const (
-	KindPutRouter             Kind = 320
-	KindDeleteRouter          Kind = 321
-	KindAddRouterInterface    Kind = 322
-	KindRemoveRouterInterface Kind = 323
-	KindChangeRoutes          Kind = 324
-	KindMoveRouters           Kind = 325
-	KindPutFloatingIP         Kind = 326
-	KindDeleteFloatingIP      Kind = 327
-	KindPutPortForwarding     Kind = 328
-	KindDeletePortForwarding  Kind = 329
+	kindPutRouter             Kind = 320
+	kindDeleteRouter          Kind = 321
+	kindAddRouterInterface    Kind = 322
+	kindRemoveRouterInterface Kind = 323
+	kindChangeRoutes          Kind = 324
+	kindMoveRouters           Kind = 325
+	kindPutFloatingIP         Kind = 326
+	kindDeleteFloatingIP      Kind = 327
+	kindPutPortForwarding     Kind = 328
+	kindDeletePortForwarding  Kind = 329
 )
 
 // The limits of one router and of one floating IP.
 const (
-	MaxRouterInterfaces = 100
+	maxRouterInterfaces = 100
 	MaxRouterRoutes     = 256
-	MaxPortForwardings  = 256
+	maxPortForwardings  = 256
 )
 
 // PutRouter creates or updates a router. Apply ignores the interfaces, gateway, transit VNI, node
@@ -106,15 +106,15 @@ type DeletePortForwarding struct {
 }
 
 // Kind implements Op.
-func (*PutRouter) Kind() Kind             { return KindPutRouter }
-func (*DeleteRouter) Kind() Kind          { return KindDeleteRouter }
-func (*AddRouterInterface) Kind() Kind    { return KindAddRouterInterface }
-func (*RemoveRouterInterface) Kind() Kind { return KindRemoveRouterInterface }
-func (*ChangeRoutes) Kind() Kind          { return KindChangeRoutes }
-func (*PutFloatingIP) Kind() Kind         { return KindPutFloatingIP }
-func (*DeleteFloatingIP) Kind() Kind      { return KindDeleteFloatingIP }
-func (*PutPortForwarding) Kind() Kind     { return KindPutPortForwarding }
-func (*DeletePortForwarding) Kind() Kind  { return KindDeletePortForwarding }
+func (*PutRouter) Kind() Kind             { return kindPutRouter }
+func (*DeleteRouter) Kind() Kind          { return kindDeleteRouter }
+func (*AddRouterInterface) Kind() Kind    { return kindAddRouterInterface }
+func (*RemoveRouterInterface) Kind() Kind { return kindRemoveRouterInterface }
+func (*ChangeRoutes) Kind() Kind          { return kindChangeRoutes }
+func (*PutFloatingIP) Kind() Kind         { return kindPutFloatingIP }
+func (*DeleteFloatingIP) Kind() Kind      { return kindDeleteFloatingIP }
+func (*PutPortForwarding) Kind() Kind     { return kindPutPortForwarding }
+func (*DeletePortForwarding) Kind() Kind  { return kindDeletePortForwarding }
 
 // MayUseRouters refuses routers and floating IPs while some node does not know them.
 func (v *View) MayUseRouters() error {

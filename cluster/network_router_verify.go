@@ -15,7 +15,7 @@ func (c *verifier) routers() {
 				c.fail("router %s has the interface %s, which does not belong to it", r.ID, i.Port)
 			}
 		}
-		if r.Gateway.Port != "" && !owns(r.Gateway.Port, string(r.ID), OwnerRouterGateway) {
+		if r.Gateway.Port != "" && !owns(r.Gateway.Port, string(r.ID), ownerRouterGateway) {
 			c.fail("router %s has the gateway port %s, which does not belong to it", r.ID, r.Gateway.Port)
 		}
 		if _, ok := t.nodes.Get(r.Node); r.Node != "" && !ok {
@@ -23,7 +23,7 @@ func (c *verifier) routers() {
 		}
 	}
 	for f := range c.v.FloatingIPs() {
-		if !owns(f.Port, string(f.ID), OwnerFloatingIP) {
+		if !owns(f.Port, string(f.ID), ownerFloatingIP) {
 			c.fail("floating IP %s has the port %s, which does not belong to it", f.ID, f.Port)
 		}
 		if (f.Router == "") != (f.targets() == nil) {

@@ -4,14 +4,14 @@ import "github.com/tidwall/btree"
 
 // The kinds of the commands for networks, subnets and ports.
 const (
-	KindPutNetwork    Kind = 27
-	KindDeleteNetwork Kind = 28
-	KindPutSubnet     Kind = 29
-	KindDeleteSubnet  Kind = 30
-	KindPutPort       Kind = 31
+	kindPutNetwork    Kind = 27
+	kindDeleteNetwork Kind = 28
+	kindPutSubnet     Kind = 29
+	kindDeleteSubnet  Kind = 30
+	kindPutPort       Kind = 31
 	KindDeletePort    Kind = 32
 
-	KindDeleteAtRevision Kind = 275
+	kindDeleteAtRevision Kind = 275
 )
 
 // networkTables holds networks, subnets and ports.
@@ -30,19 +30,19 @@ type networkTables struct {
 
 func (networkTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutNetwork, "PutNetwork", networkState.saveNetwork).
+		op(kindPutNetwork, "PutNetwork", networkState.saveNetwork).
 			guards(ungated, keepsCopies, noServer),
-		op(KindDeleteNetwork, "DeleteNetwork", networkState.deleteNetwork).
+		op(kindDeleteNetwork, "DeleteNetwork", networkState.deleteNetwork).
 			guards(ungated, keepsCopies, noServer),
-		op(KindPutSubnet, "PutSubnet", networkState.saveSubnet).
+		op(kindPutSubnet, "PutSubnet", networkState.saveSubnet).
 			guards(ungated, keepsCopies, noServer),
-		op(KindDeleteSubnet, "DeleteSubnet", networkState.deleteSubnet).
+		op(kindDeleteSubnet, "DeleteSubnet", networkState.deleteSubnet).
 			guards(ungated, keepsCopies, noServer),
-		op(KindPutPort, "PutPort", networkState.savePort).
+		op(kindPutPort, "PutPort", networkState.savePort).
 			guards(ungated, keepsCopies, ignoresLock),
 		op(KindDeletePort, "DeletePort", networkState.deletePort).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(KindDeleteAtRevision, "DeleteAtRevision", networkState.deleteAtRevision).
+		op(kindDeleteAtRevision, "DeleteAtRevision", networkState.deleteAtRevision).
 			guards(RequestFieldCommands, keepsCopies, ignoresLock),
 	}
 }

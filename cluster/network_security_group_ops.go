@@ -29,6 +29,6 @@ type DeleteSecurityGroupRule struct {
 
 // Kind implements Op.
 func (*PutSecurityGroup) Kind() Kind        { return KindPutSecurityGroup }
-func (*DeleteSecurityGroup) Kind() Kind     { return KindDeleteSecurityGroup }
-func (*CreateSecurityGroupRule) Kind() Kind { return KindCreateSecurityGroupRule }
-func (*DeleteSecurityGroupRule) Kind() Kind { return KindDeleteSecurityGroupRule }
+func (*DeleteSecurityGroup) Kind() Kind     { return kindDeleteSecurityGroup }
+func (*CreateSecurityGroupRule) Kind() Kind { return kindCreateSecurityGroupRule }
+func (*DeleteSecurityGroupRule) Kind() Kind { return kindDeleteSecurityGroupRule }

@@ -5,9 +5,9 @@ import "github.com/tidwall/btree"
 // The kinds of the commands for security groups and their rules.
 const (
 	KindPutSecurityGroup        Kind = 140
-	KindDeleteSecurityGroup     Kind = 141
-	KindCreateSecurityGroupRule Kind = 142
-	KindDeleteSecurityGroupRule Kind = 143
+	kindDeleteSecurityGroup     Kind = 141
+	kindCreateSecurityGroupRule Kind = 142
+	kindDeleteSecurityGroupRule Kind = 143
 )
 
 // securityTables holds security groups and their rules.
@@ -25,11 +25,11 @@ func (securityTables) commands() []commandDef {
 	return []commandDef{
 		op(KindPutSecurityGroup, "PutSecurityGroup", networkState.saveSecurityGroup).
 			guards(SecurityGroupCommands, keepsCopies, noServer),
-		op(KindDeleteSecurityGroup, "DeleteSecurityGroup", networkState.deleteSecurityGroup).
+		op(kindDeleteSecurityGroup, "DeleteSecurityGroup", networkState.deleteSecurityGroup).
 			guards(SecurityGroupCommands, keepsCopies, noServer),
-		op(KindCreateSecurityGroupRule, "CreateSecurityGroupRule", networkState.createSecurityRule).
+		op(kindCreateSecurityGroupRule, "CreateSecurityGroupRule", networkState.createSecurityRule).
 			guards(SecurityGroupCommands, keepsCopies, noServer),
-		op(KindDeleteSecurityGroupRule, "DeleteSecurityGroupRule", networkState.deleteSecurityRule).
+		op(kindDeleteSecurityGroupRule, "DeleteSecurityGroupRule", networkState.deleteSecurityRule).
 			guards(SecurityGroupCommands, keepsCopies, noServer),
 	}
 }

@@ -81,17 +81,17 @@ type DeleteAddressScope struct {
 
 // The kinds of the commands for subnet pools and address scopes.
 const (
-	KindPutSubnetPool      Kind = 148
-	KindDeleteSubnetPool   Kind = 149
-	KindPutAddressScope    Kind = 150
-	KindDeleteAddressScope Kind = 151
+	kindPutSubnetPool      Kind = 148
+	kindDeleteSubnetPool   Kind = 149
+	kindPutAddressScope    Kind = 150
+	kindDeleteAddressScope Kind = 151
 )
 
 // Kind implements Op.
-func (*PutSubnetPool) Kind() Kind      { return KindPutSubnetPool }
-func (*DeleteSubnetPool) Kind() Kind   { return KindDeleteSubnetPool }
-func (*PutAddressScope) Kind() Kind    { return KindPutAddressScope }
-func (*DeleteAddressScope) Kind() Kind { return KindDeleteAddressScope }
+func (*PutSubnetPool) Kind() Kind      { return kindPutSubnetPool }
+func (*DeleteSubnetPool) Kind() Kind   { return kindDeleteSubnetPool }
+func (*PutAddressScope) Kind() Kind    { return kindPutAddressScope }
+func (*DeleteAddressScope) Kind() Kind { return kindDeleteAddressScope }
 
 // subnetPoolTables holds subnet pools and address scopes.
 type subnetPoolTables struct {
@@ -102,13 +102,13 @@ type subnetPoolTables struct {
 
 func (subnetPoolTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutSubnetPool, "PutSubnetPool", networkState.saveSubnetPool).
+		op(kindPutSubnetPool, "PutSubnetPool", networkState.saveSubnetPool).
 			guards(NetworkingCommands, keepsCopies, noServer),
-		op(KindDeleteSubnetPool, "DeleteSubnetPool", networkState.deleteSubnetPool).
+		op(kindDeleteSubnetPool, "DeleteSubnetPool", networkState.deleteSubnetPool).
 			guards(NetworkingCommands, keepsCopies, noServer),
-		op(KindPutAddressScope, "PutAddressScope", networkState.saveAddressScope).
+		op(kindPutAddressScope, "PutAddressScope", networkState.saveAddressScope).
 			guards(NetworkingCommands, keepsCopies, noServer),
-		op(KindDeleteAddressScope, "DeleteAddressScope", networkState.deleteAddressScope).
+		op(kindDeleteAddressScope, "DeleteAddressScope", networkState.deleteAddressScope).
 			guards(NetworkingCommands, keepsCopies, noServer),
 	}
 }

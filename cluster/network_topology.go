@@ -12,8 +12,8 @@ import (
 
 // The kinds of the commands for automatically allocated topologies. They need NetworkingCommands.
 const (
-	KindAllocateTopology Kind = 330
-	KindDeleteTopology   Kind = 331
+	kindAllocateTopology Kind = 330
+	kindDeleteTopology   Kind = 331
 )
 
 // Topology is the private network and the router that were created for a project on demand. Both
@@ -36,8 +36,8 @@ type DeleteTopology struct {
 }
 
 // Kind implements Op.
-func (*AllocateTopology) Kind() Kind { return KindAllocateTopology }
-func (*DeleteTopology) Kind() Kind   { return KindDeleteTopology }
+func (*AllocateTopology) Kind() Kind { return kindAllocateTopology }
+func (*DeleteTopology) Kind() Kind   { return kindDeleteTopology }
 
 // topologyTables holds automatically allocated topologies.
 type topologyTables struct {
@@ -46,9 +46,9 @@ type topologyTables struct {
 
 func (topologyTables) commands() []commandDef {
 	return []commandDef{
-		op(KindAllocateTopology, "AllocateTopology", transactional(networkState.allocateTopology)).
+		op(kindAllocateTopology, "AllocateTopology", transactional(networkState.allocateTopology)).
 			guards(NetworkingCommands, keepsCopies, noServer),
-		op(KindDeleteTopology, "DeleteTopology", transactional(networkState.deleteTopology)).
+		op(kindDeleteTopology, "DeleteTopology", transactional(networkState.deleteTopology)).
 			guards(NetworkingCommands, keepsCopies, noServer),
 	}
 }

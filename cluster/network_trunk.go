@@ -48,13 +48,13 @@ type DeleteTrunk struct {
 
 // The kinds of the commands for trunks.
 const (
-	KindPutTrunk    Kind = 582
-	KindDeleteTrunk Kind = 583
+	kindPutTrunk    Kind = 582
+	kindDeleteTrunk Kind = 583
 )
 
 // Kind implements Op.
-func (*PutTrunk) Kind() Kind    { return KindPutTrunk }
-func (*DeleteTrunk) Kind() Kind { return KindDeleteTrunk }
+func (*PutTrunk) Kind() Kind    { return kindPutTrunk }
+func (*DeleteTrunk) Kind() Kind { return kindDeleteTrunk }
 
 // trunkTables holds trunks.
 type trunkTables struct {
@@ -64,9 +64,9 @@ type trunkTables struct {
 
 func (trunkTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutTrunk, "PutTrunk", networkState.saveTrunk).
+		op(kindPutTrunk, "PutTrunk", networkState.saveTrunk).
 			guards(TrunkCommands, keepsCopies, ignoresLock),
-		op(KindDeleteTrunk, "DeleteTrunk", networkState.deleteTrunk).
+		op(kindDeleteTrunk, "DeleteTrunk", networkState.deleteTrunk).
 			guards(TrunkCommands, keepsCopies, ignoresLock),
 	}
 }

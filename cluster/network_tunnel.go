@@ -26,7 +26,7 @@ type TunnelSettings struct {
 // WithDefaults returns the values that are in effect.
 func (t TunnelSettings) WithDefaults() TunnelSettings {
 	t.Port, t.FirstVNI, t.LastVNI = cmp.Or(t.Port, DefaultTunnelPort), cmp.Or(t.FirstVNI, FirstVNI), cmp.Or(t.LastVNI, LastVNI)
-	t.KeyLifetime = cmp.Or(t.KeyLifetime, DefaultTunnelKeyLifetime)
+	t.KeyLifetime = cmp.Or(t.KeyLifetime, defaultTunnelKeyLifetime)
 	return t
 }
 

@@ -7,8 +7,8 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// KindReportAddresses is the kind of ReportAddresses.
-const KindReportAddresses Kind = 720
+// kindReportAddresses is the kind of ReportAddresses.
+const kindReportAddresses Kind = 720
 
 // The limits of the observed addresses of a port, and of the ports in one report.
 const (
@@ -32,7 +32,7 @@ type ReportAddresses struct {
 }
 
 // Kind implements Op.
-func (*ReportAddresses) Kind() Kind { return KindReportAddresses }
+func (*ReportAddresses) Kind() Kind { return kindReportAddresses }
 
 type observedPortTables struct {
 	observedPorts btree.Map[PortID, *ObservedPort]
@@ -40,7 +40,7 @@ type observedPortTables struct {
 
 func (observedPortTables) commands() []commandDef {
 	return []commandDef{
-		op(KindReportAddresses, "ReportAddresses", networkState.reportAddresses).
+		op(kindReportAddresses, "ReportAddresses", networkState.reportAddresses).
 			guards(UnmanagedNetworkCommands, keepsCopies, noServer),
 	}
 }

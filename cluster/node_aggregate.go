@@ -46,8 +46,8 @@ type DeleteAggregate struct {
 }
 
 // Kind implements Op.
-func (*PutAggregate) Kind() Kind    { return KindPutAggregate }
-func (*DeleteAggregate) Kind() Kind { return KindDeleteAggregate }
+func (*PutAggregate) Kind() Kind    { return kindPutAggregate }
+func (*DeleteAggregate) Kind() Kind { return kindDeleteAggregate }
 
 // Aggregate finds an aggregate by its number.
 func (v *View) Aggregate(number int64) (*Aggregate, bool) {

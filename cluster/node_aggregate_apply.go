@@ -12,8 +12,8 @@ const maxAggregates = 1024
 
 // The kinds of the commands for host aggregates.
 const (
-	KindPutAggregate    Kind = 82
-	KindDeleteAggregate Kind = 83
+	kindPutAggregate    Kind = 82
+	kindDeleteAggregate Kind = 83
 )
 
 // aggregateTables holds host aggregates.
@@ -25,9 +25,9 @@ type aggregateTables struct {
 
 func (aggregateTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutAggregate, "PutAggregate", nodeState.saveAggregate).
+		op(kindPutAggregate, "PutAggregate", nodeState.saveAggregate).
 			guards(ungated, keepsCopies, noServer),
-		op(KindDeleteAggregate, "DeleteAggregate", nodeState.deleteAggregate).
+		op(kindDeleteAggregate, "DeleteAggregate", nodeState.deleteAggregate).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -4,8 +4,8 @@ import "net/netip"
 
 // The kinds of the commands for the virtual API address.
 const (
-	KindTakeAPIAddress    Kind = 360
-	KindReleaseAPIAddress Kind = 361
+	kindTakeAPIAddress    Kind = 360
+	kindReleaseAPIAddress Kind = 361
 )
 
 // APIHolder records which node holds the virtual API address, Settings.APIAddress. The holder may
@@ -32,10 +32,10 @@ type ReleaseAPIAddress struct {
 }
 
 // Kind implements Op.
-func (*TakeAPIAddress) Kind() Kind { return KindTakeAPIAddress }
+func (*TakeAPIAddress) Kind() Kind { return kindTakeAPIAddress }
 
 // Kind implements Op.
-func (*ReleaseAPIAddress) Kind() Kind { return KindReleaseAPIAddress }
+func (*ReleaseAPIAddress) Kind() Kind { return kindReleaseAPIAddress }
 
 // apiAddressTables holds the holder of the virtual API address.
 type apiAddressTables struct {
@@ -44,9 +44,9 @@ type apiAddressTables struct {
 
 func (apiAddressTables) commands() []commandDef {
 	return []commandDef{
-		op(KindTakeAPIAddress, "TakeAPIAddress", nodeState.takeAPIAddress).
+		op(kindTakeAPIAddress, "TakeAPIAddress", nodeState.takeAPIAddress).
 			guards(APIAddressCommands, keepsCopies, noServer),
-		op(KindReleaseAPIAddress, "ReleaseAPIAddress", nodeState.releaseAPIAddress).
+		op(kindReleaseAPIAddress, "ReleaseAPIAddress", nodeState.releaseAPIAddress).
 			guards(APIAddressCommands, keepsCopies, noServer),
 	}
 }

@@ -4,8 +4,8 @@ import "github.com/tidwall/btree"
 
 // The kinds of the commands for the API's certificate. They need APICertificateCommands.
 const (
-	KindPutAPICertificate    Kind = 362
-	KindDeleteAPICertificate Kind = 363
+	kindPutAPICertificate    Kind = 362
+	kindDeleteAPICertificate Kind = 363
 )
 
 // maxAPICertificate limits the chain, and the key, in bytes.
@@ -33,8 +33,8 @@ type PutAPICertificate struct {
 type DeleteAPICertificate struct{}
 
 // Kind implements Op.
-func (*PutAPICertificate) Kind() Kind    { return KindPutAPICertificate }
-func (*DeleteAPICertificate) Kind() Kind { return KindDeleteAPICertificate }
+func (*PutAPICertificate) Kind() Kind    { return kindPutAPICertificate }
+func (*DeleteAPICertificate) Kind() Kind { return kindDeleteAPICertificate }
 
 type apiCertificateTables struct {
 	apiCertificates btree.Map[string, *APICertificate] // at most one, under the empty key
@@ -42,9 +42,9 @@ type apiCertificateTables struct {
 
 func (apiCertificateTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutAPICertificate, "PutAPICertificate", nodeState.saveAPICertificate).
+		op(kindPutAPICertificate, "PutAPICertificate", nodeState.saveAPICertificate).
 			guards(APICertificateCommands, keepsCopies, noServer),
-		op(KindDeleteAPICertificate, "DeleteAPICertificate", nodeState.deleteAPICertificate).
+		op(kindDeleteAPICertificate, "DeleteAPICertificate", nodeState.deleteAPICertificate).
 			guards(APICertificateCommands, keepsCopies, noServer),
 	}
 }

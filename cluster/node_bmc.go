@@ -9,11 +9,11 @@ import (
 
 // The kinds of the commands for BMCs.
 const (
-	KindPutBMC        Kind = 660
-	KindDeleteBMC     Kind = 661
-	KindReportBMC     Kind = 662
-	KindBeginBMCFence Kind = 663
-	KindEndBMCFence   Kind = 664
+	kindPutBMC        Kind = 660
+	kindDeleteBMC     Kind = 661
+	kindReportBMC     Kind = 662
+	kindBeginBMCFence Kind = 663
+	kindEndBMCFence   Kind = 664
 )
 
 // BMC is the baseboard management controller of a node's host, which reads and switches its power.
@@ -82,9 +82,9 @@ type ReportBMC struct {
 }
 
 // Kind implements Op.
-func (*PutBMC) Kind() Kind    { return KindPutBMC }
-func (*DeleteBMC) Kind() Kind { return KindDeleteBMC }
-func (*ReportBMC) Kind() Kind { return KindReportBMC }
+func (*PutBMC) Kind() Kind    { return kindPutBMC }
+func (*DeleteBMC) Kind() Kind { return kindDeleteBMC }
+func (*ReportBMC) Kind() Kind { return kindReportBMC }
 
 type bmcTables struct {
 	bmcs btree.Map[NodeID, *BMC]
@@ -92,15 +92,15 @@ type bmcTables struct {
 
 func (bmcTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutBMC, "PutBMC", nodeState.saveBMC).
+		op(kindPutBMC, "PutBMC", nodeState.saveBMC).
 			guards(BMCCommands, keepsCopies, noServer),
-		op(KindDeleteBMC, "DeleteBMC", nodeState.deleteBMC).
+		op(kindDeleteBMC, "DeleteBMC", nodeState.deleteBMC).
 			guards(BMCCommands, keepsCopies, noServer),
-		op(KindReportBMC, "ReportBMC", nodeState.reportBMC).
+		op(kindReportBMC, "ReportBMC", nodeState.reportBMC).
 			guards(BMCCommands, keepsCopies, noServer),
-		op(KindBeginBMCFence, "BeginBMCFence", nodeState.beginBMCFence).
+		op(kindBeginBMCFence, "BeginBMCFence", nodeState.beginBMCFence).
 			guards(BMCCommands, keepsCopies, noServer),
-		op(KindEndBMCFence, "EndBMCFence", nodeState.endBMCFence).
+		op(kindEndBMCFence, "EndBMCFence", nodeState.endBMCFence).
 			guards(BMCCommands, keepsCopies, noServer),
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// KindEndColdStartWait needs FailoverHoldCommands.
-const KindEndColdStartWait Kind = 633
+// kindEndColdStartWait needs FailoverHoldCommands.
+const kindEndColdStartWait Kind = 633
 
 // The values of Settings.ColdStartWait.
 const (
@@ -33,7 +33,7 @@ type EndColdStartWait struct {
 }
 
 // Kind implements Op.
-func (*EndColdStartWait) Kind() Kind { return KindEndColdStartWait }
+func (*EndColdStartWait) Kind() Kind { return kindEndColdStartWait }
 
 // ColdStartLimit returns how long the cluster waits for its nodes after a cold start. It may be 0.
 func (s Settings) ColdStartLimit() time.Duration {

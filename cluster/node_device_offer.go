@@ -9,8 +9,8 @@ import (
 
 // The kinds of the commands for host devices. They need DedicatedHardwareCommands.
 const (
-	KindOfferDevices    Kind = 540
-	KindWithdrawDevices Kind = 541
+	kindOfferDevices    Kind = 540
+	kindWithdrawDevices Kind = 541
 )
 
 // AliasVGPU is the alias that the extra spec resources:VGPU asks for.
@@ -53,8 +53,8 @@ type WithdrawDevices struct {
 }
 
 // Kind implements Op.
-func (*OfferDevices) Kind() Kind    { return KindOfferDevices }
-func (*WithdrawDevices) Kind() Kind { return KindWithdrawDevices }
+func (*OfferDevices) Kind() Kind    { return kindOfferDevices }
+func (*WithdrawDevices) Kind() Kind { return kindWithdrawDevices }
 
 var aliasSyntax = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,47}$`)
 

@@ -4,9 +4,9 @@ import "slices"
 
 // The kinds of the commands that pause failover. They need FailoverHoldCommands.
 const (
-	KindPauseFailover        Kind = 630
-	KindResumeFailover       Kind = 631
-	KindConfirmFailoverPause Kind = 632
+	kindPauseFailover        Kind = 630
+	kindResumeFailover       Kind = 631
+	kindConfirmFailoverPause Kind = 632
 )
 
 // FailoverPause records that automatic failover is off for planned work.
@@ -34,20 +34,20 @@ type ConfirmFailoverPause struct {
 }
 
 // Kind implements Op.
-func (*PauseFailover) Kind() Kind        { return KindPauseFailover }
-func (*ResumeFailover) Kind() Kind       { return KindResumeFailover }
-func (*ConfirmFailoverPause) Kind() Kind { return KindConfirmFailoverPause }
+func (*PauseFailover) Kind() Kind        { return kindPauseFailover }
+func (*ResumeFailover) Kind() Kind       { return kindResumeFailover }
+func (*ConfirmFailoverPause) Kind() Kind { return kindConfirmFailoverPause }
 
 // failoverHoldCommands declares the commands for pauses and cold starts, whose records are in meta.
 func failoverHoldCommands() []commandDef {
 	return []commandDef{
-		op(KindPauseFailover, "PauseFailover", nodeState.pauseFailover).
+		op(kindPauseFailover, "PauseFailover", nodeState.pauseFailover).
 			guards(FailoverHoldCommands, keepsCopies, noServer),
-		op(KindResumeFailover, "ResumeFailover", nodeState.resumeFailover).
+		op(kindResumeFailover, "ResumeFailover", nodeState.resumeFailover).
 			guards(FailoverHoldCommands, keepsCopies, noServer),
-		op(KindConfirmFailoverPause, "ConfirmFailoverPause", nodeState.confirmFailoverPause).
+		op(kindConfirmFailoverPause, "ConfirmFailoverPause", nodeState.confirmFailoverPause).
 			guards(FailoverHoldCommands, keepsCopies, noServer),
-		op(KindEndColdStartWait, "EndColdStartWait", nodeState.endColdStartWait).
+		op(kindEndColdStartWait, "EndColdStartWait", nodeState.endColdStartWait).
 			guards(FailoverHoldCommands, keepsCopies, noServer),
 	}
 }

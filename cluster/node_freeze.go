@@ -9,8 +9,8 @@ import (
 
 // The kinds of the commands about frozen guests.
 const (
-	KindFailOverFrozen Kind = 600
-	KindKeepInstances  Kind = 601
+	kindFailOverFrozen Kind = 600
+	kindKeepInstances  Kind = 601
 )
 
 const (
@@ -110,10 +110,10 @@ type KeepInstances struct {
 }
 
 // Kind implements Op.
-func (*FailOverFrozen) Kind() Kind { return KindFailOverFrozen }
+func (*FailOverFrozen) Kind() Kind { return kindFailOverFrozen }
 
 // Kind implements Op.
-func (*KeepInstances) Kind() Kind { return KindKeepInstances }
+func (*KeepInstances) Kind() Kind { return kindKeepInstances }
 
 func (t *tables) checkFreezing() *Error {
 	if !t.allKnow(FreezeCommands) {

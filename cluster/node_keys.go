@@ -45,8 +45,8 @@ type AuthorityPair struct {
 	Key  []byte `json:"key"`  // PKCS#8
 }
 
-// MaxKeep is the longest time that an old key can be kept for.
-const MaxKeep = 90 * 24 * time.Hour
+// maxKeep is the longest time that an old key can be kept for.
+const maxKeep = 90 * 24 * time.Hour
 
 // maxKeyBytes is far above any key or certificate that is made here.
 const maxKeyBytes = 16 << 10

@@ -12,8 +12,8 @@ func (s nodeState) beginRotation(o *BeginRotation) ([]string, *Error) {
 	if old, ok := s.t.rotations.Get(o.Keys); ok && old.UnderWay() {
 		return nil, Errorf(Conflict, "A rotation of the %s key is under way already", o.Keys)
 	}
-	if o.Keep < 0 || o.Keep > MaxKeep {
-		return nil, Errorf(Invalid, "An old key is kept for %v at most, not %v", MaxKeep, o.Keep)
+	if o.Keep < 0 || o.Keep > maxKeep {
+		return nil, Errorf(Invalid, "An old key is kept for %v at most, not %v", maxKeep, o.Keep)
 	}
 	a := *s.t.authority
 	switch o.Keys {

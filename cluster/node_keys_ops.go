@@ -31,6 +31,6 @@ type AdvanceRotation struct {
 }
 
 // Kind implements Op.
-func (*BeginRotation) Kind() Kind   { return KindBeginRotation }
-func (*ConfirmKeys) Kind() Kind     { return KindConfirmKeys }
-func (*AdvanceRotation) Kind() Kind { return KindAdvanceRotation }
+func (*BeginRotation) Kind() Kind   { return kindBeginRotation }
+func (*ConfirmKeys) Kind() Kind     { return kindConfirmKeys }
+func (*AdvanceRotation) Kind() Kind { return kindAdvanceRotation }

@@ -154,7 +154,7 @@ func TestRotation_RefusesNonsense(t *testing.T) {
 		"is the old one":                   {Keys: KeysGossip, GossipKey: []byte("old")},
 		"CA certificate or key is missing": {Keys: KeysAuthority},
 		"or too long":                      {Keys: KeysAuthority, Authority: &AuthorityPair{Cert: make([]byte, maxKeyBytes), Key: []byte("k")}},
-		"at most":                          {Keys: KeysAuthority, Authority: pair, Keep: MaxKeep + 1},
+		"at most":                          {Keys: KeysAuthority, Authority: pair, Keep: maxKeep + 1},
 		"not -1":                           {Keys: KeysAuthority, Authority: pair, Keep: -1},
 	} {
 		w.refuse(o, Invalid, words)

@@ -137,12 +137,12 @@ type Settings struct {
 	Former time.Duration `json:"former,omitempty"`
 }
 
-// DefaultRestarts is how many instances of dead nodes are started at the same time, and MaxRestarts the most that can be chosen.
+// DefaultRestarts is how many instances of dead nodes are started at the same time, and maxRestarts the most that can be chosen.
 const (
 	DefaultRestarts = 16
-	MaxRestarts     = 1000
+	maxRestarts     = 1000
 
-	MaxReserveNodes = 100 // the most that Settings.ReserveNodes can be
+	maxReserveNodes = 100 // the most that Settings.ReserveNodes can be
 )
 
 // Loss records that a node was declared dead.

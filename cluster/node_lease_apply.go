@@ -136,8 +136,8 @@ func (s nodeState) saveSettings(o *PutSettings) ([]string, *Error) {
 	if o.Settled {
 		next.Former = 0
 	} else {
-		err := firstOf(o.Settings.Lease.check(s.t.wording), checkAmount(s.t.wording.text("The number of concurrent restarts"), int64(o.Settings.Restarts), 0, MaxRestarts),
-			checkAmount(s.t.wording.text("The number of nodes to reserve failover capacity for"), int64(o.Settings.ReserveNodes), 0, MaxReserveNodes),
+		err := firstOf(o.Settings.Lease.check(s.t.wording), checkAmount(s.t.wording.text("The number of concurrent restarts"), int64(o.Settings.Restarts), 0, maxRestarts),
+			checkAmount(s.t.wording.text("The number of nodes to reserve failover capacity for"), int64(o.Settings.ReserveNodes), 0, maxReserveNodes),
 			checkOverhead(o.Settings.GuestOverheadMiB))
 		if err == nil && o.Settings.APIAddress != present.APIAddress {
 			err = s.t.checkAPIAddress(o.Settings.APIAddress)

@@ -66,10 +66,10 @@ type Protection struct {
 }
 
 // Kind implements Op.
-func (*BeginTerm) Kind() Kind   { return KindBeginTerm }
-func (*LoseNode) Kind() Kind    { return KindLoseNode }
-func (*ReturnNode) Kind() Kind  { return KindReturnNode }
-func (*PutSettings) Kind() Kind { return KindPutSettings }
+func (*BeginTerm) Kind() Kind   { return kindBeginTerm }
+func (*LoseNode) Kind() Kind    { return kindLoseNode }
+func (*ReturnNode) Kind() Kind  { return kindReturnNode }
+func (*PutSettings) Kind() Kind { return kindPutSettings }
 
 // Kind implements Op.
-func (*ProtectInstances) Kind() Kind { return KindProtectInstances }
+func (*ProtectInstances) Kind() Kind { return kindProtectInstances }

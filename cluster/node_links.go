@@ -8,8 +8,8 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// KindReportLinks is the kind of ReportLinks.
-const KindReportLinks Kind = 640
+// kindReportLinks is the kind of ReportLinks.
+const kindReportLinks Kind = 640
 
 // MaxUnreachedNodes is how many nodes a LinkStatus can name.
 const MaxUnreachedNodes = 8
@@ -35,7 +35,7 @@ type ReportLinks struct {
 }
 
 // Kind implements Op.
-func (*ReportLinks) Kind() Kind { return KindReportLinks }
+func (*ReportLinks) Kind() Kind { return kindReportLinks }
 
 type nodeLinkTables struct {
 	nodeLinks btree.Map[NodeID, *NodeLinks]
@@ -43,7 +43,7 @@ type nodeLinkTables struct {
 
 func (nodeLinkTables) commands() []commandDef {
 	return []commandDef{
-		op(KindReportLinks, "ReportLinks", nodeState.reportLinks).
+		op(kindReportLinks, "ReportLinks", nodeState.reportLinks).
 			guards(DataLinkCommands, keepsCopies, noServer),
 	}
 }

@@ -91,11 +91,11 @@ type RemoveNode struct {
 }
 
 // Kind implements Op.
-func (*InitCluster) Kind() Kind     { return KindInitCluster }
-func (*PutAuthority) Kind() Kind    { return KindPutAuthority }
-func (*PutJoinToken) Kind() Kind    { return KindPutJoinToken }
-func (*DeleteJoinToken) Kind() Kind { return KindDeleteJoinToken }
-func (*EnrolNode) Kind() Kind       { return KindEnrolNode }
-func (*UpdateNode) Kind() Kind      { return KindUpdateNode }
-func (*SetNodeService) Kind() Kind  { return KindSetNodeService }
-func (*RemoveNode) Kind() Kind      { return KindRemoveNode }
+func (*InitCluster) Kind() Kind     { return kindInitCluster }
+func (*PutAuthority) Kind() Kind    { return kindPutAuthority }
+func (*PutJoinToken) Kind() Kind    { return kindPutJoinToken }
+func (*DeleteJoinToken) Kind() Kind { return kindDeleteJoinToken }
+func (*EnrolNode) Kind() Kind       { return kindEnrolNode }
+func (*UpdateNode) Kind() Kind      { return kindUpdateNode }
+func (*SetNodeService) Kind() Kind  { return kindSetNodeService }
+func (*RemoveNode) Kind() Kind      { return kindRemoveNode }

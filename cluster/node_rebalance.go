@@ -4,8 +4,8 @@ import "time"
 
 // The kinds of the commands for rebalancing. They need RebalanceCommands.
 const (
-	KindControlRebalancing Kind = 545
-	KindRebalance          Kind = 546
+	kindControlRebalancing Kind = 545
+	kindRebalance          Kind = 546
 )
 
 // The values of Settings.Rebalance, besides "" for off.
@@ -55,8 +55,8 @@ type Rebalance struct {
 }
 
 // Kind implements Op.
-func (*ControlRebalancing) Kind() Kind { return KindControlRebalancing }
-func (*Rebalance) Kind() Kind          { return KindRebalance }
+func (*ControlRebalancing) Kind() Kind { return kindControlRebalancing }
+func (*Rebalance) Kind() Kind          { return kindRebalance }
 
 // Rebalancing reports whether a run that an operator has started is in progress.
 func (v *View) Rebalancing() bool { return tablesOf(v).meta.Rebalancing }

@@ -6,8 +6,8 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// KindPutRecoveryKey needs TimelineCommands.
-const KindPutRecoveryKey Kind = 1000
+// kindPutRecoveryKey needs TimelineCommands.
+const kindPutRecoveryKey Kind = 1000
 
 // RecoveryKey unlocks a host's encrypted disks without its TPM. It outlasts the node's removal, because those
 // disks may have the last copy of some data.
@@ -24,7 +24,7 @@ type PutRecoveryKey struct {
 }
 
 // Kind implements Op.
-func (*PutRecoveryKey) Kind() Kind { return KindPutRecoveryKey }
+func (*PutRecoveryKey) Kind() Kind { return kindPutRecoveryKey }
 
 type recoveryKeyTables struct {
 	recoveryKeys btree.Map[NodeID, *RecoveryKey]
@@ -32,7 +32,7 @@ type recoveryKeyTables struct {
 
 func (recoveryKeyTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutRecoveryKey, "PutRecoveryKey", nodeState.saveRecoveryKey).
+		op(kindPutRecoveryKey, "PutRecoveryKey", nodeState.saveRecoveryKey).
 			guards(TimelineCommands, keepsCopies, noServer),
 	}
 }

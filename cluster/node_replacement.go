@@ -15,9 +15,9 @@ import (
 
 // The kinds of the commands that replace a host. They need ReplaceHostCommands.
 const (
-	KindBeginReplacement   Kind = 970
-	KindAdvanceReplacement Kind = 971
-	KindEndReplacement     Kind = 972
+	kindBeginReplacement   Kind = 970
+	kindAdvanceReplacement Kind = 971
+	kindEndReplacement     Kind = 972
 )
 
 const (
@@ -84,9 +84,9 @@ type EndReplacement struct {
 }
 
 // Kind implements Op.
-func (*BeginReplacement) Kind() Kind   { return KindBeginReplacement }
-func (*AdvanceReplacement) Kind() Kind { return KindAdvanceReplacement }
-func (*EndReplacement) Kind() Kind     { return KindEndReplacement }
+func (*BeginReplacement) Kind() Kind   { return kindBeginReplacement }
+func (*AdvanceReplacement) Kind() Kind { return kindAdvanceReplacement }
+func (*EndReplacement) Kind() Kind     { return kindEndReplacement }
 
 type replacementTables struct {
 	replacements btree.Map[NodeID, *NodeReplacement]
@@ -95,9 +95,9 @@ type replacementTables struct {
 func (replacementTables) commands() []commandDef {
 	dead := skipsCopyCheck("the host is confirmed dead, and the copies that a server leaves are pinned")
 	return []commandDef{
-		op(KindBeginReplacement, "BeginReplacement", nodeState.beginReplacement).guards(ReplaceHostCommands, dead, noServer),
-		op(KindAdvanceReplacement, "AdvanceReplacement", nodeState.advanceReplacement).guards(ReplaceHostCommands, dead, noServer),
-		op(KindEndReplacement, "EndReplacement", nodeState.endReplacement).guards(ReplaceHostCommands, keepsCopies, noServer),
+		op(kindBeginReplacement, "BeginReplacement", nodeState.beginReplacement).guards(ReplaceHostCommands, dead, noServer),
+		op(kindAdvanceReplacement, "AdvanceReplacement", nodeState.advanceReplacement).guards(ReplaceHostCommands, dead, noServer),
+		op(kindEndReplacement, "EndReplacement", nodeState.endReplacement).guards(ReplaceHostCommands, keepsCopies, noServer),
 	}
 }
 

@@ -7,8 +7,8 @@ import (
 
 // The kinds of the commands of a roll.
 const (
-	KindControlRoll Kind = 200
-	KindAdvanceRoll Kind = 201
+	kindControlRoll Kind = 200
+	kindAdvanceRoll Kind = 201
 )
 
 // NodeRoll is a node's part in a roll, which upgrades or reboots all nodes one at a time. Each node
@@ -129,10 +129,10 @@ type AdvanceRoll struct {
 }
 
 // Kind implements Op.
-func (*ControlRoll) Kind() Kind { return KindControlRoll }
+func (*ControlRoll) Kind() Kind { return kindControlRoll }
 
 // Kind implements Op.
-func (*AdvanceRoll) Kind() Kind { return KindAdvanceRoll }
+func (*AdvanceRoll) Kind() Kind { return kindAdvanceRoll }
 
 const maxRollTimeout = 24 * time.Hour
 

@@ -8,26 +8,26 @@ import (
 
 // The kinds of the commands for nodes, join tokens, leases, keys and cluster settings.
 const (
-	KindInitCluster      Kind = 1
-	KindPutAuthority     Kind = 2
-	KindPutJoinToken     Kind = 3
-	KindDeleteJoinToken  Kind = 4
-	KindEnrolNode        Kind = 5
-	KindUpdateNode       Kind = 6
-	KindSetNodeService   Kind = 7
-	KindRemoveNode       Kind = 8
-	KindBeginTerm        Kind = 160
-	KindLoseNode         Kind = 161
-	KindReturnNode       Kind = 162
-	KindPutSettings      Kind = 163
-	KindProtectInstances Kind = 164
-	KindRestoreCluster   Kind = 180
-	KindConfirmRestore   Kind = 181
-	KindRecoverCluster   Kind = 182
-	KindBeginRotation    Kind = 190
-	KindConfirmKeys      Kind = 191
-	KindAdvanceRotation  Kind = 192
-	KindRelocateNode     Kind = 193
+	kindInitCluster      Kind = 1
+	kindPutAuthority     Kind = 2
+	kindPutJoinToken     Kind = 3
+	kindDeleteJoinToken  Kind = 4
+	kindEnrolNode        Kind = 5
+	kindUpdateNode       Kind = 6
+	kindSetNodeService   Kind = 7
+	kindRemoveNode       Kind = 8
+	kindBeginTerm        Kind = 160
+	kindLoseNode         Kind = 161
+	kindReturnNode       Kind = 162
+	kindPutSettings      Kind = 163
+	kindProtectInstances Kind = 164
+	kindRestoreCluster   Kind = 180
+	kindConfirmRestore   Kind = 181
+	kindRecoverCluster   Kind = 182
+	kindBeginRotation    Kind = 190
+	kindConfirmKeys      Kind = 191
+	kindAdvanceRotation  Kind = 192
+	kindRelocateNode     Kind = 193
 )
 
 // nodeTables holds nodes, join tokens, leases, keys and cluster settings.
@@ -47,63 +47,63 @@ type nodeTables struct {
 
 func (nodeTables) commands() []commandDef {
 	return slices.Concat(failoverHoldCommands(), shutdownCommands(), []commandDef{
-		op(KindInitCluster, "InitCluster", nodeState.initCluster).
+		op(kindInitCluster, "InitCluster", nodeState.initCluster).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(KindPutAuthority, "PutAuthority", nodeState.replaceAuthority).
+		op(kindPutAuthority, "PutAuthority", nodeState.replaceAuthority).
 			guards(ungated, keepsCopies, noServer),
-		op(KindPutJoinToken, "PutJoinToken", nodeState.addJoinToken).
+		op(kindPutJoinToken, "PutJoinToken", nodeState.addJoinToken).
 			guards(ungated, keepsCopies, noServer),
-		op(KindDeleteJoinToken, "DeleteJoinToken", nodeState.deleteJoinToken).
+		op(kindDeleteJoinToken, "DeleteJoinToken", nodeState.deleteJoinToken).
 			guards(ungated, keepsCopies, noServer),
-		op(KindEnrolNode, "EnrolNode", nodeState.enrolNode).
+		op(kindEnrolNode, "EnrolNode", nodeState.enrolNode).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(KindUpdateNode, "UpdateNode", nodeState.updateNode).
+		op(kindUpdateNode, "UpdateNode", nodeState.updateNode).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(KindControlRoll, "ControlRoll", nodeState.controlRoll).
+		op(kindControlRoll, "ControlRoll", nodeState.controlRoll).
 			guards(RollCommands, keepsCopies, noServer),
-		op(KindAdvanceRoll, "AdvanceRoll", nodeState.advanceRoll).
+		op(kindAdvanceRoll, "AdvanceRoll", nodeState.advanceRoll).
 			guards(RollCommands, keepsCopies, ignoresLock),
-		op(KindOfferDevices, "OfferDevices", nodeState.offerDevices).
+		op(kindOfferDevices, "OfferDevices", nodeState.offerDevices).
 			guards(DedicatedHardwareCommands, keepsCopies, noServer),
-		op(KindWithdrawDevices, "WithdrawDevices", nodeState.withdrawDevices).
+		op(kindWithdrawDevices, "WithdrawDevices", nodeState.withdrawDevices).
 			guards(DedicatedHardwareCommands, keepsCopies, noServer),
-		op(KindReleaseDevices, "ReleaseDevices", nodeState.releaseDevices).
+		op(kindReleaseDevices, "ReleaseDevices", nodeState.releaseDevices).
 			guards(CommandSet19, keepsCopies, noServer),
-		op(KindControlRebalancing, "ControlRebalancing", nodeState.controlRebalancing).
+		op(kindControlRebalancing, "ControlRebalancing", nodeState.controlRebalancing).
 			guards(RebalanceCommands, keepsCopies, noServer),
-		op(KindRebalance, "Rebalance", transactional(nodeState.rebalance)).
+		op(kindRebalance, "Rebalance", transactional(nodeState.rebalance)).
 			guards(RebalanceCommands, outdatesReplica, ignoresLock),
-		op(KindSetNodeService, "SetNodeService", nodeState.setNodeService).
+		op(kindSetNodeService, "SetNodeService", nodeState.setNodeService).
 			guards(ungated, keepsCopies, noServer),
-		op(KindRemoveNode, "RemoveNode", nodeState.removeNode).
+		op(kindRemoveNode, "RemoveNode", nodeState.removeNode).
 			guards(ungated, discardsCopy((*RemoveNode).risks).except("Apply refuses to lose a current copy unless it is forced"), noServer),
-		op(KindBeginTerm, "BeginTerm", nodeState.beginTerm).
+		op(kindBeginTerm, "BeginTerm", nodeState.beginTerm).
 			guards(LeaseCommands, keepsCopies, noServer),
-		op(KindLoseNode, "LoseNode", nodeState.loseNode).
+		op(kindLoseNode, "LoseNode", nodeState.loseNode).
 			guards(LeaseCommands, keepsCopies, noServer),
-		op(KindReturnNode, "ReturnNode", nodeState.returnNode).
+		op(kindReturnNode, "ReturnNode", nodeState.returnNode).
 			guards(LeaseCommands, keepsCopies, noServer),
-		op(KindFailOverFrozen, "FailOverFrozen", nodeState.failOverFrozen).
+		op(kindFailOverFrozen, "FailOverFrozen", nodeState.failOverFrozen).
 			guards(FreezeCommands, keepsCopies, ignoresLock),
-		op(KindKeepInstances, "KeepInstances", nodeState.keepInstances).
+		op(kindKeepInstances, "KeepInstances", nodeState.keepInstances).
 			guards(FreezeCommands, keepsCopies, ignoresLock),
-		op(KindPutSettings, "PutSettings", nodeState.saveSettings).
+		op(kindPutSettings, "PutSettings", nodeState.saveSettings).
 			guards(LeaseCommands, keepsCopies, noServer),
-		op(KindProtectInstances, "GuardInstances", nodeState.protectInstances).
+		op(kindProtectInstances, "GuardInstances", nodeState.protectInstances).
 			guards(LeaseCommands, keepsCopies, ignoresLock),
-		op(KindRestoreCluster, "RestoreCluster", nodeState.restoreCluster).
+		op(kindRestoreCluster, "RestoreCluster", nodeState.restoreCluster).
 			guards(RecoveryCommands, skipsCopyCheck("the new cluster has none of the hosts"), ignoresLock),
-		op(KindConfirmRestore, "ConfirmRestore", nodeState.confirmRestore).
+		op(kindConfirmRestore, "ConfirmRestore", nodeState.confirmRestore).
 			guards(RecoveryCommands, keepsCopies, noServer),
-		op(KindRecoverCluster, "RecoverCluster", nodeState.recoverCluster).
+		op(kindRecoverCluster, "RecoverCluster", nodeState.recoverCluster).
 			guards(RecoveryCommands, skipsCopyCheck("it abandons the hosts that do not answer"), noServer),
-		op(KindBeginRotation, "BeginRotation", nodeState.beginRotation).
+		op(kindBeginRotation, "BeginRotation", nodeState.beginRotation).
 			guards(KeyRotationCommands, keepsCopies, noServer),
-		op(KindConfirmKeys, "ConfirmKeys", nodeState.confirmKeys).
+		op(kindConfirmKeys, "ConfirmKeys", nodeState.confirmKeys).
 			guards(KeyRotationCommands, keepsCopies, noServer),
-		op(KindAdvanceRotation, "AdvanceRotation", nodeState.advanceRotation).
+		op(kindAdvanceRotation, "AdvanceRotation", nodeState.advanceRotation).
 			guards(KeyRotationCommands, keepsCopies, noServer),
-		op(KindRelocateNode, "RelocateNode", nodeState.relocateNode).
+		op(kindRelocateNode, "RelocateNode", nodeState.relocateNode).
 			guards(RelocateCommands, keepsCopies, noServer),
 	})
 }

@@ -4,10 +4,10 @@ import "slices"
 
 // The kinds of the commands for planned shutdowns. They need ShutdownCommands.
 const (
-	KindShutDownCluster Kind = 620
-	KindStartCluster    Kind = 621
-	KindReportShutdown  Kind = 622
-	KindDeclineStop     Kind = 623
+	kindShutDownCluster Kind = 620
+	kindStartCluster    Kind = 621
+	kindReportShutdown  Kind = 622
+	kindDeclineStop     Kind = 623
 )
 
 // Shutdown records that the whole cluster is shut down, or is shutting down. Each node stops its own
@@ -54,20 +54,20 @@ type ReportShutdown struct {
 }
 
 // Kind implements Op.
-func (*ShutDownCluster) Kind() Kind { return KindShutDownCluster }
-func (*StartCluster) Kind() Kind    { return KindStartCluster }
-func (*ReportShutdown) Kind() Kind  { return KindReportShutdown }
+func (*ShutDownCluster) Kind() Kind { return kindShutDownCluster }
+func (*StartCluster) Kind() Kind    { return kindStartCluster }
+func (*ReportShutdown) Kind() Kind  { return kindReportShutdown }
 
 // shutdownCommands declares the commands for planned shutdowns, whose record is in meta.
 func shutdownCommands() []commandDef {
 	return []commandDef{
-		op(KindShutDownCluster, "ShutDownCluster", nodeState.shutDownCluster).
+		op(kindShutDownCluster, "ShutDownCluster", nodeState.shutDownCluster).
 			guards(ShutdownCommands, keepsCopies, noServer),
-		op(KindStartCluster, "StartCluster", nodeState.startCluster).
+		op(kindStartCluster, "StartCluster", nodeState.startCluster).
 			guards(ShutdownCommands, keepsCopies, noServer),
-		op(KindReportShutdown, "ReportShutdown", nodeState.reportShutdown).
+		op(kindReportShutdown, "ReportShutdown", nodeState.reportShutdown).
 			guards(ShutdownCommands, keepsCopies, ignoresLock),
-		op(KindDeclineStop, "DeclineStop", instanceState.declineStop).
+		op(kindDeclineStop, "DeclineStop", instanceState.declineStop).
 			guards(ShutdownCommands, reportedByHost, ignoresLock),
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// KindReportStorageAlert is the kind of ReportStorageAlert.
-const KindReportStorageAlert Kind = 710
+// kindReportStorageAlert is the kind of ReportStorageAlert.
+const kindReportStorageAlert Kind = 710
 
 // StorageAlertKind says what is wrong.
 type StorageAlertKind string
@@ -52,7 +52,7 @@ type ReportStorageAlert struct {
 }
 
 // Kind implements Op.
-func (*ReportStorageAlert) Kind() Kind { return KindReportStorageAlert }
+func (*ReportStorageAlert) Kind() Kind { return kindReportStorageAlert }
 
 type storageAlertTables struct {
 	storageAlerts btree.Map[string, *StorageAlert]
@@ -60,7 +60,7 @@ type storageAlertTables struct {
 
 func (storageAlertTables) commands() []commandDef {
 	return []commandDef{
-		op(KindReportStorageAlert, "ReportStorageAlert", nodeState.reportStorageAlert).
+		op(kindReportStorageAlert, "ReportStorageAlert", nodeState.reportStorageAlert).
 			guards(StoragePoolCommands, keepsCopies, noServer),
 	}
 }

@@ -13,5 +13,5 @@ type DeleteQuota struct {
 }
 
 // Kind implements Op.
-func (*PutQuota) Kind() Kind    { return KindPutQuota }
-func (*DeleteQuota) Kind() Kind { return KindDeleteQuota }
+func (*PutQuota) Kind() Kind    { return kindPutQuota }
+func (*DeleteQuota) Kind() Kind { return kindDeleteQuota }

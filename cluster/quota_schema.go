@@ -4,9 +4,9 @@ import "github.com/tidwall/btree"
 
 // The kinds of the commands for quotas and usage.
 const (
-	KindPutQuota      Kind = 33
-	KindDeleteQuota   Kind = 34
-	KindPutQuotaClass Kind = 84
+	kindPutQuota      Kind = 33
+	kindDeleteQuota   Kind = 34
+	kindPutQuotaClass Kind = 84
 )
 
 // quotaTables holds quotas and usage.
@@ -23,11 +23,11 @@ type quotaTables struct {
 
 func (quotaTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutQuota, "PutQuota", quotaState.saveQuota).
+		op(kindPutQuota, "PutQuota", quotaState.saveQuota).
 			guards(ungated, keepsCopies, noServer),
-		op(KindDeleteQuota, "DeleteQuota", quotaState.deleteQuota).
+		op(kindDeleteQuota, "DeleteQuota", quotaState.deleteQuota).
 			guards(ungated, keepsCopies, noServer),
-		op(KindPutQuotaClass, "PutQuotaClass", quotaState.saveQuotaClass).
+		op(kindPutQuotaClass, "PutQuotaClass", quotaState.saveQuotaClass).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

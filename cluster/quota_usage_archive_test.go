@@ -31,12 +31,12 @@ func TestSpent_HasWhatForgottenInstancesUsed(t *testing.T) {
 	}
 	born := w.now
 	live("first", "p2")
-	for i := range MaxDeleted + 9 {
+	for i := range maxDeleted + 9 {
 		live(fmt.Sprint("i", i), home)
 	}
 	w.do(&PutPort{Port: *somePort("p", "p")}) // the next command forgets
 	v := w.s.View()
-	if _, ok := v.DeletedInstance("first"); !ok || tablesOf(v).deleted.Len() != MaxDeleted {
+	if _, ok := v.DeletedInstance("first"); !ok || tablesOf(v).deleted.Len() != maxDeleted {
 		t.Errorf("the other project's server is remembered: %t, and %d in all", ok, tablesOf(v).deleted.Len())
 	}
 	var sum ArchivedUsage
@@ -72,7 +72,7 @@ func TestSpent_IsTheDaysThatItWasSpentOn(t *testing.T) {
 	if got := pass(DeletedMemory + time.Hour); got != "2026-03-01 6h0m0s, 2026-03-02 24h0m0s, 2026-03-03 6h0m0s, " {
 		t.Errorf("got %s", got)
 	}
-	if got := pass(ArchivedUsageRetention); got != "" {
+	if got := pass(archivedUsageRetention); got != "" {
 		t.Errorf("after a year there is %s", got)
 	}
 }

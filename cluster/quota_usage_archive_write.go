@@ -8,12 +8,12 @@ func archivedUsageKey(x *ArchivedUsage) string {
 
 func (s quotaState) putArchivedUsage(x *ArchivedUsage) { s.t.archivedUsage.Set(archivedUsageKey(x), x) }
 
-// archiveUsage adds what an instance used to the sums of the days that it ran on, before its record goes. What is older than ArchivedUsageRetention is not kept.
+// archiveUsage adds what an instance used to the sums of the days that it ran on, before its record goes. What is older than archivedUsageRetention is not kept.
 func (s quotaState) archiveUsage(in *Instance) {
 	if in.Times.Launched == 0 || !s.t.allKnow(UsageArchiveCommands) {
 		return
 	}
-	oldest := s.t.meta.Time.Add(-ArchivedUsageRetention).day()
+	oldest := s.t.meta.Time.Add(-archivedUsageRetention).day()
 	f := &in.Spec.Flavor
 	for from := max(in.Times.Launched, oldest); from < in.Times.Terminated; from = from.day().Add(Day) {
 		ran := min(in.Times.Terminated, from.day().Add(Day)).Sub(from).Milliseconds()
@@ -33,7 +33,7 @@ func (s quotaState) archiveUsage(in *Instance) {
 func (s quotaState) forgetArchivedUsage() {
 	for {
 		_, x, ok := s.t.archivedUsage.Min()
-		if !ok || s.t.archivedUsage.Len() <= MaxArchivedUsage && x.Day.Add(ArchivedUsageRetention) >= s.t.meta.Time.day() {
+		if !ok || s.t.archivedUsage.Len() <= maxArchivedUsage && x.Day.Add(archivedUsageRetention) >= s.t.meta.Time.day() {
 			return
 		}
 		s.t.archivedUsage.Delete(archivedUsageKey(x))

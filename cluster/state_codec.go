@@ -124,8 +124,8 @@ func EncodeCommand(c Command) ([]byte, error) {
 	return b, nil
 }
 
-// DecodeCommand is the reverse of EncodeCommand. Its errors wrap ErrUnknownCommand or ErrCorrupt.
-func DecodeCommand(b []byte) (Command, error) {
+// decodeCommand is the reverse of EncodeCommand. Its errors wrap ErrUnknownCommand or ErrCorrupt.
+func decodeCommand(b []byte) (Command, error) {
 	if len(b) > MaxCommandBytes {
 		return Command{}, fmt.Errorf("decode command: %w: %d bytes", ErrCorrupt, len(b))
 	}
@@ -197,7 +197,7 @@ func DecodeEntry(b []byte) ([]Command, error) {
 	}
 	commands := make([]Command, len(w.Commands))
 	for i, raw := range w.Commands {
-		c, err := DecodeCommand(raw)
+		c, err := decodeCommand(raw)
 		if err != nil {
 			return nil, fmt.Errorf("decode entry: command %d of %d: %w", i+1, len(w.Commands), err)
 		}
@@ -206,8 +206,8 @@ func DecodeEntry(b []byte) ([]Command, error) {
 	return commands, nil
 }
 
-// EncodeResult encodes a result for the peer that forwarded the command.
-func EncodeResult(r Result) ([]byte, error) {
+// encodeResult encodes a result for the peer that forwarded the command.
+func encodeResult(r Result) ([]byte, error) {
 	b, err := encoding.Marshal(r)
 	if err != nil {
 		return nil, fmt.Errorf("encode result: %w", err)
@@ -215,8 +215,8 @@ func EncodeResult(r Result) ([]byte, error) {
 	return b, nil
 }
 
-// DecodeResult is the reverse of EncodeResult.
-func DecodeResult(b []byte) (Result, error) {
+// decodeResult is the reverse of encodeResult.
+func decodeResult(b []byte) (Result, error) {
 	var r Result
 	if err := decode(b, &r); err != nil {
 		return Result{}, fmt.Errorf("decode result: %w", err)

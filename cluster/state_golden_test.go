@@ -101,7 +101,7 @@ func TestEncoding_OfEveryKindIsFixed(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				c, err := DecodeCommand(golden)
+				c, err := decodeCommand(golden)
 				if err != nil {
 					t.Fatalf("%s: %v", name, err)
 				}
@@ -149,7 +149,7 @@ func TestEncoding_OfAnOwnerIsFixed(t *testing.T) {
 	if err != nil || !bytes.Equal(golden, now) {
 		t.Errorf("it is %x instead of %x, %v", now, golden, err)
 	}
-	if again, err := DecodeCommand(golden); err != nil || !reflect.DeepEqual(again, c) {
+	if again, err := decodeCommand(golden); err != nil || !reflect.DeepEqual(again, c) {
 		t.Errorf("decoded it is %+v, %v", again, err)
 	}
 }
@@ -283,15 +283,15 @@ func TestJoinEntry_BoundsWhatGoesTogether(t *testing.T) {
 
 func TestDecodeResult_GivesWhatWasEncoded(t *testing.T) {
 	in := Result{Index: 7, Err: Errorf(OverQuota, "no"), IDs: []string{"a", "b"}}
-	b, err := EncodeResult(in)
+	b, err := encodeResult(in)
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, err := DecodeResult(b)
+	out, err := decodeResult(b)
 	if err != nil || !reflect.DeepEqual(in, out) {
 		t.Fatalf("got %+v, %v", out, err)
 	}
-	if _, err := DecodeResult(b[1:]); !errors.Is(err, ErrCorrupt) {
+	if _, err := decodeResult(b[1:]); !errors.Is(err, ErrCorrupt) {
 		t.Fatalf("garbage: %v", err)
 	}
 }

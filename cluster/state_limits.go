@@ -43,26 +43,26 @@ const (
 
 // How long things are remembered.
 const (
-	// RequestMemory is how long the result of a request is remembered under its ID, unless
-	// MaxRequests or MaxOwned evicts it earlier.
-	RequestMemory = 15 * time.Minute
+	// requestMemory is how long the result of a request is remembered under its ID, unless
+	// maxRequests or maxOwned evicts it earlier.
+	requestMemory = 15 * time.Minute
 
-	// MaxRequests is how many requests without an owner are remembered; the oldest go first.
-	MaxRequests = 65_536
+	// maxRequests is how many requests without an owner are remembered; the oldest go first.
+	maxRequests = 65_536
 
-	// MaxOwned is how many requests with an owner are remembered: as many as the fastest cluster
+	// maxOwned is how many requests with an owner are remembered: as many as the fastest cluster
 	// answers in 90 seconds. The oldest requests of the owner that has the most are evicted first.
-	MaxOwned = 262_144
+	maxOwned = 262_144
 
-	// DeletedMemory and MaxDeleted limit the age and the number of the records of deleted
+	// DeletedMemory and maxDeleted limit the age and the number of the records of deleted
 	// instances.
 	DeletedMemory = 30 * 24 * time.Hour
-	MaxDeleted    = 5000
+	maxDeleted    = 5000
 
-	// ArchivedUsageRetention and MaxArchivedUsage limit the ArchivedUsage records, of which there
+	// archivedUsageRetention and maxArchivedUsage limit the ArchivedUsage records, of which there
 	// is one for each project and day. The oldest days are dropped first.
-	ArchivedUsageRetention = 400 * Day
-	MaxArchivedUsage       = 131_072
+	archivedUsageRetention = 400 * Day
+	maxArchivedUsage       = 131_072
 
 	// tokenMemory is how long an expired join token is kept, so that a node that repeats its enrolment is
 	// told what is wrong.

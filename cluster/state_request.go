@@ -61,7 +61,7 @@ func (s *state) dropRequest(o *outcome) {
 func (s *state) forgetRequests(now Time) {
 	old := func(id RequestID) (*outcome, bool) {
 		o, _ := s.t.requests.Get(id)
-		return o, o.Time.Add(RequestMemory) < now
+		return o, o.Time.Add(requestMemory) < now
 	}
 	for {
 		_, id, ok := s.t.requestByTime.Min()
@@ -69,7 +69,7 @@ func (s *state) forgetRequests(now Time) {
 			break
 		}
 		o, over := old(id)
-		if !over && s.t.requestByTime.Len() < MaxRequests {
+		if !over && s.t.requestByTime.Len() < maxRequests {
 			break
 		}
 		s.dropRequest(o)
@@ -85,7 +85,7 @@ func (s *state) forgetRequests(now Time) {
 		}
 		s.dropRequest(o)
 	}
-	for s.t.ownedByTime.Len() >= MaxOwned {
+	for s.t.ownedByTime.Len() >= maxOwned {
 		for id := range prefixed(&s.t.ownedOf, string(s.t.owners.most())+sep) {
 			o, _ := s.t.requests.Get(id)
 			s.dropRequest(o)

@@ -67,7 +67,7 @@ func TestApply_RefusalIsRememberedUnlessStale(t *testing.T) {
 func TestApply_ForgetsOldRequests(t *testing.T) {
 	w := newTestCluster(t)
 	w.apply(Command{ID: "old", Op: &DeletePort{ID: "p"}})
-	w.now = w.now.Add(RequestMemory - time.Minute)
+	w.now = w.now.Add(requestMemory - time.Minute)
 	w.apply(Command{ID: "young", Op: &DeletePort{ID: "p"}})
 	w.now = w.now.Add(time.Minute)
 	w.do(&PutPort{Port: *somePort("q", "q")})
@@ -78,7 +78,7 @@ func TestApply_ForgetsOldRequests(t *testing.T) {
 		t.Error("a request was forgotten too soon")
 	}
 	commands := make([]Command, 1000)
-	for i := 0; i < MaxRequests+2000; i += len(commands) {
+	for i := 0; i < maxRequests+2000; i += len(commands) {
 		for j := range commands {
 			commands[j] = Command{ID: RequestID(fmt.Sprint("n", i+j)), Time: w.now + Time(i+j), Op: &DeletePort{ID: "p"}}
 		}
@@ -87,7 +87,7 @@ func TestApply_ForgetsOldRequests(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n := w.s.t.requests.Len(); n != MaxRequests || w.s.t.requestByTime.Len() != n {
+	if n := w.s.t.requests.Len(); n != maxRequests || w.s.t.requestByTime.Len() != n {
 		t.Errorf("%d requests are remembered", n)
 	}
 	if _, ok := w.s.t.requests.Get("n0"); ok {
@@ -126,7 +126,7 @@ func TestApply_AProjectThatAsksMuchForgetsItsOwnRequestsOnly(t *testing.T) {
 	ask("quiet", "quiet")
 	ask("internal", "")
 	ask("first", "busy")
-	for i := range MaxOwned - 2 {
+	for i := range maxOwned - 2 {
 		w.s.putRequest(&outcome{ID: RequestID(fmt.Sprint("n", i)), Time: w.now + 1, Owner: "busy"})
 	}
 	w.now += 2
@@ -144,7 +144,7 @@ func TestApply_AProjectThatAsksMuchForgetsItsOwnRequestsOnly(t *testing.T) {
 	if err := w.s.View().Verify(); err != nil {
 		t.Error(err)
 	}
-	w.now = w.now.Add(RequestMemory + 1)
+	w.now = w.now.Add(requestMemory + 1)
 	ask("later", "busy")
 	if n := w.s.t.requests.Len(); n != 1 {
 		t.Errorf("after a while %d requests are remembered", n)
@@ -190,7 +190,7 @@ func TestApply_ForgetsInstancesThatAreLongGone(t *testing.T) {
 	if _, ok := w.s.View().DeletedInstance("a"); ok || w.actions("a") != "" {
 		t.Fatal("it is still remembered")
 	}
-	for i := range MaxDeleted + 10 {
+	for i := range maxDeleted + 10 {
 		w.index += 2
 		id := fmt.Sprint("i", i)
 		in := create(id, "")
@@ -204,10 +204,10 @@ func TestApply_ForgetsInstancesThatAreLongGone(t *testing.T) {
 	}
 	w.do(&DeletePort{ID: "p"})
 	v := w.s.View()
-	if n := tablesOf(v).deleted.Len(); n != MaxDeleted {
+	if n := tablesOf(v).deleted.Len(); n != maxDeleted {
 		t.Fatalf("%d are remembered", n)
 	}
-	if n := tablesOf(v).actions.Len(); n != 2*MaxDeleted {
-		t.Fatalf("%d actions are kept of %d instances", n, MaxDeleted)
+	if n := tablesOf(v).actions.Len(); n != 2*maxDeleted {
+		t.Fatalf("%d actions are kept of %d instances", n, maxDeleted)
 	}
 }

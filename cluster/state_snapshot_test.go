@@ -30,7 +30,7 @@ func busyTown(t testing.TB) *testCluster {
 	w.do(&PutCredential{Credential: Credential{
 		ID: "cred", Name: "cred", User: "u2", Project: "p2", Roles: []RoleID{"r-member"}, SecretHash: Hash{3},
 	}})
-	w.do(&RevokeToken{Revocation: Revocation{Token: "tok", Expires: w.now.Add(RequestMemory)}})
+	w.do(&RevokeToken{Revocation: Revocation{Token: "tok", Expires: w.now.Add(requestMemory)}})
 	w.do(&CreateKeyPair{KeyPair: KeyPair{User: "u2", Name: "k", Type: "ssh", PublicKey: "ssh-ed25519 AAAA"}, Project: "p2"})
 	w.do(&PutQuota{Quota: Quota{Project: "p2", Limits: map[QuotaName]int64{QuotaCores: 3}}})
 	w.active("formerly")

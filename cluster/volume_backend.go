@@ -33,7 +33,7 @@ var poolKinds = map[PoolKind]struct {
 }{
 	PoolDir:       {files: true},
 	PoolSharedDir: {files: true, clusterWide: true},
-	PoolCeph:      {clusterWide: true, fences: true, blockStorage: true, noun: "Ceph pool", protocol: CephProtocol},
+	PoolCeph:      {clusterWide: true, fences: true, blockStorage: true, noun: "Ceph pool", protocol: cephProtocol},
 	PoolSAN:       {clusterWide: true, fences: true, blockStorage: true, layers: true},
 }
 
@@ -110,8 +110,8 @@ func (b VolumeBackend) Trait() string {
 	return ""
 }
 
-// Protocol returns the backend's value of the SpecProtocol capability.
-func (b VolumeBackend) Protocol() string { return cmp.Or(poolKinds[b.kind].protocol, StorageProtocol) }
+// Protocol returns the backend's value of the specProtocol capability.
+func (b VolumeBackend) Protocol() string { return cmp.Or(poolKinds[b.kind].protocol, storageProtocol) }
 
 // These begin the trait of the nodes that can use a CephPool or a StoragePool.
 const (
@@ -296,7 +296,7 @@ func builtIn(number, name, about string, shared, encrypted, many bool) VolumeTyp
 		t.Specs[SpecBackend] = BackendShared
 	}
 	if many {
-		t.Specs[SpecMultiattach] = SpecTrue
+		t.Specs[SpecMultiattach] = specTrue
 	}
 	if encrypted {
 		t.Encryption = &TypeEncryption{ID: t.ID, Provider: LUKSProvider, Cipher: LUKSCipher, KeyBits: LUKSKeyBits, Location: FrontEnd}

@@ -11,13 +11,13 @@ import (
 
 // The kinds of the commands for the clients of Ceph clusters, and for their fences.
 const (
-	KindRecordCephAddresses Kind = 450
-	KindAdvanceCephFence    Kind = 451
-	KindRestartFencedGuests Kind = 452
-	KindReleaseCephFence    Kind = 453
-	KindLiftCephFence       Kind = 454
-	KindAddCephPool         Kind = 455
-	KindRemoveCephPool      Kind = 456
+	kindRecordCephAddresses Kind = 450
+	kindAdvanceCephFence    Kind = 451
+	kindRestartFencedGuests Kind = 452
+	kindReleaseCephFence    Kind = 453
+	kindLiftCephFence       Kind = 454
+	kindAddCephPool         Kind = 455
+	kindRemoveCephPool      Kind = 456
 )
 
 // maxCephAddresses is how many addresses a node can have towards one Ceph cluster.
@@ -55,7 +55,7 @@ type RecordCephAddresses struct {
 }
 
 // Kind implements Op.
-func (*RecordCephAddresses) Kind() Kind { return KindRecordCephAddresses }
+func (*RecordCephAddresses) Kind() Kind { return kindRecordCephAddresses }
 
 type cephClientTables struct {
 	cephClients btree.Map[string, *CephClient] // by Ceph and Node
@@ -64,19 +64,19 @@ type cephClientTables struct {
 
 func (cephClientTables) commands() []commandDef {
 	return []commandDef{
-		op(KindRecordCephAddresses, "RecordCephAddresses", volumeState.recordCephAddresses).
+		op(kindRecordCephAddresses, "RecordCephAddresses", volumeState.recordCephAddresses).
 			guards(CephCommands, keepsCopies, noServer),
-		op(KindAdvanceCephFence, "AdvanceCephFence", volumeState.advanceCephFence).
+		op(kindAdvanceCephFence, "AdvanceCephFence", volumeState.advanceCephFence).
 			guards(CephCommands, keepsCopies, noServer),
-		op(KindRestartFencedGuests, "RestartFencedGuests", volumeState.restartFencedGuests).
+		op(kindRestartFencedGuests, "RestartFencedGuests", volumeState.restartFencedGuests).
 			guards(CephCommands, keepsCopies, ignoresLock),
-		op(KindReleaseCephFence, "ReleaseCephFence", volumeState.releaseCephFence).
+		op(kindReleaseCephFence, "ReleaseCephFence", volumeState.releaseCephFence).
 			guards(CephCommands, keepsCopies, noServer),
-		op(KindLiftCephFence, "LiftCephFence", volumeState.liftCephFence).
+		op(kindLiftCephFence, "LiftCephFence", volumeState.liftCephFence).
 			guards(CephCommands, keepsCopies, noServer),
-		op(KindAddCephPool, "AddCephPool", transactional(volumeState.addCephPool)).
+		op(kindAddCephPool, "AddCephPool", transactional(volumeState.addCephPool)).
 			guards(CephCommands, keepsCopies, noServer),
-		op(KindRemoveCephPool, "RemoveCephPool", volumeState.removeCephPool).
+		op(kindRemoveCephPool, "RemoveCephPool", volumeState.removeCephPool).
 			guards(CephCommands, keepsCopies, noServer),
 	}
 }

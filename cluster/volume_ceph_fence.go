@@ -87,10 +87,10 @@ type LiftCephFence struct {
 }
 
 // Kind implements Op.
-func (*AdvanceCephFence) Kind() Kind    { return KindAdvanceCephFence }
-func (*RestartFencedGuests) Kind() Kind { return KindRestartFencedGuests }
-func (*ReleaseCephFence) Kind() Kind    { return KindReleaseCephFence }
-func (*LiftCephFence) Kind() Kind       { return KindLiftCephFence }
+func (*AdvanceCephFence) Kind() Kind    { return kindAdvanceCephFence }
+func (*RestartFencedGuests) Kind() Kind { return kindRestartFencedGuests }
+func (*ReleaseCephFence) Kind() Kind    { return kindReleaseCephFence }
+func (*LiftCephFence) Kind() Kind       { return kindLiftCephFence }
 
 // CephWait returns an error with the code Unavailable that says why a node may not give an instance's
 // guest its Ceph volumes yet. It returns nil if the node may.

@@ -15,13 +15,13 @@ import (
 
 // The kinds of the commands for Ceph pools.
 const (
-	KindPutCephPool    Kind = 440
-	KindDeleteCephPool Kind = 441
+	kindPutCephPool    Kind = 440
+	kindDeleteCephPool Kind = 441
 )
 
 // Limits of Ceph pools.
 const (
-	MaxCephPools    = 16
+	maxCephPools    = 16
 	maxCephMonitors = 16
 )
 
@@ -70,8 +70,8 @@ type DeleteCephPool struct {
 }
 
 // Kind implements Op.
-func (*PutCephPool) Kind() Kind    { return KindPutCephPool }
-func (*DeleteCephPool) Kind() Kind { return KindDeleteCephPool }
+func (*PutCephPool) Kind() Kind    { return kindPutCephPool }
+func (*DeleteCephPool) Kind() Kind { return kindDeleteCephPool }
 
 type cephPoolTables struct {
 	cephPools btree.Map[string, *CephPool]
@@ -79,9 +79,9 @@ type cephPoolTables struct {
 
 func (cephPoolTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutCephPool, "PutCephPool", volumeState.saveCephPool).
+		op(kindPutCephPool, "PutCephPool", volumeState.saveCephPool).
 			guards(CephCommands, keepsCopies, noServer),
-		op(KindDeleteCephPool, "DeleteCephPool", volumeState.deleteCephPool).
+		op(kindDeleteCephPool, "DeleteCephPool", volumeState.deleteCephPool).
 			guards(CephCommands, keepsCopies, noServer),
 	}
 }
@@ -213,8 +213,8 @@ func (s volumeState) saveCephPool(o *PutCephPool) ([]string, *Error) {
 		return nil, Errorf(Invalid, "Only the monitors, the user and the key of Ceph pool %s can be changed.", old.Name)
 	case !exists && taken:
 		return nil, Errorf(Conflict, "The Ceph pool %s exists already.", p.Name)
-	case !exists && s.t.cephPools.Len() >= MaxCephPools:
-		return nil, Errorf(Conflict, "A cluster can have at most %d Ceph pools.", MaxCephPools)
+	case !exists && s.t.cephPools.Len() >= maxCephPools:
+		return nil, Errorf(Conflict, "A cluster can have at most %d Ceph pools.", maxCephPools)
 	}
 	if err := s.t.checkCephCluster(p, old); err != nil {
 		return nil, err

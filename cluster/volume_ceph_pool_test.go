@@ -78,7 +78,7 @@ func TestPutCephPool_RefusesBadFields(t *testing.T) {
 // A type may name a pool before it is registered. The pool cannot be removed while it holds data.
 func TestCephPool_TypesFollowAndDataKeepsIt(t *testing.T) {
 	w := newTestCluster(t)
-	w.do(volumeType("t", "fast", map[string]string{SpecBackend: "fast", SpecProtocol: CephProtocol}))
+	w.do(volumeType("t", "fast", map[string]string{SpecBackend: "fast", specProtocol: cephProtocol}))
 	w.refuse(poolVolume("v", "fast"), Invalid, "No valid backend")
 	w.do(someCephPool("fast"))
 	w.refuse(poolVolume("v", "fast"), NoRoom, "no node can reach")

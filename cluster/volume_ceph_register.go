@@ -14,8 +14,8 @@ type RemoveCephPool struct {
 }
 
 // Kind implements Op.
-func (*AddCephPool) Kind() Kind    { return KindAddCephPool }
-func (*RemoveCephPool) Kind() Kind { return KindRemoveCephPool }
+func (*AddCephPool) Kind() Kind    { return kindAddCephPool }
+func (*RemoveCephPool) Kind() Kind { return kindRemoveCephPool }
 
 func (s volumeState) addCephPool(o *AddCephPool) ([]string, *Error) {
 	ids, err := s.saveCephPool(&PutCephPool{Pool: o.Pool})

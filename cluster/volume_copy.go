@@ -44,7 +44,7 @@ type CopyVolume struct {
 }
 
 // Kind implements Op.
-func (*CopyVolume) Kind() Kind { return KindCopyVolume }
+func (*CopyVolume) Kind() Kind { return kindCopyVolume }
 
 // How long a node that was lost may take to come back before the copies that it has are made anew elsewhere, and how long a copy that could not be made is left alone.
 const (

@@ -18,11 +18,11 @@ type SetProjectVolumeType struct {
 	Default ProjectVolumeType `json:"default"`
 }
 
-// KindSetProjectVolumeType is the kind of SetProjectVolumeType.
-const KindSetProjectVolumeType Kind = 281
+// kindSetProjectVolumeType is the kind of SetProjectVolumeType.
+const kindSetProjectVolumeType Kind = 281
 
 // Kind implements Op.
-func (*SetProjectVolumeType) Kind() Kind { return KindSetProjectVolumeType }
+func (*SetProjectVolumeType) Kind() Kind { return kindSetProjectVolumeType }
 
 // defaultTypeTables holds the default volume types of projects.
 type defaultTypeTables struct {
@@ -31,7 +31,7 @@ type defaultTypeTables struct {
 
 func (defaultTypeTables) commands() []commandDef {
 	return []commandDef{
-		op(KindSetProjectVolumeType, "SetProjectVolumeType", volumeState.setProjectVolumeType).
+		op(kindSetProjectVolumeType, "SetProjectVolumeType", volumeState.setProjectVolumeType).
 			guards(VolumeRetypeCommands, keepsCopies, noServer),
 	}
 }

@@ -29,8 +29,8 @@ const (
 // MaxGroupVolumes is how many volumes a group has at most.
 const MaxGroupVolumes = 256
 
-// SpecConsistentSnapshots is the spec of a group type whose snapshots must show one point in time.
-const SpecConsistentSnapshots = "consistent_group_snapshot_enabled"
+// specConsistentSnapshots is the spec of a group type whose snapshots must show one point in time.
+const specConsistentSnapshots = "consistent_group_snapshot_enabled"
 
 // VolumeGroup is Cinder's generic volume group. Its volumes name it in Volume.Group. See
 // VolumeGroupCommands.
@@ -80,18 +80,18 @@ type DeleteVolumeGroup struct {
 
 // The kinds of the commands for volume groups and group snapshots.
 const (
-	KindCreateVolumeGroup   Kind = 422
-	KindUpdateVolumeGroup   Kind = 423
-	KindDeleteVolumeGroup   Kind = 424
-	KindCreateGroupSnapshot Kind = 425
-	KindResetGroupSnapshot  Kind = 426
-	KindDeleteGroupSnapshot Kind = 427
+	kindCreateVolumeGroup   Kind = 422
+	kindUpdateVolumeGroup   Kind = 423
+	kindDeleteVolumeGroup   Kind = 424
+	kindCreateGroupSnapshot Kind = 425
+	kindResetGroupSnapshot  Kind = 426
+	kindDeleteGroupSnapshot Kind = 427
 )
 
 // Kind implements Op.
-func (*CreateVolumeGroup) Kind() Kind { return KindCreateVolumeGroup }
-func (*UpdateVolumeGroup) Kind() Kind { return KindUpdateVolumeGroup }
-func (*DeleteVolumeGroup) Kind() Kind { return KindDeleteVolumeGroup }
+func (*CreateVolumeGroup) Kind() Kind { return kindCreateVolumeGroup }
+func (*UpdateVolumeGroup) Kind() Kind { return kindUpdateVolumeGroup }
+func (*DeleteVolumeGroup) Kind() Kind { return kindDeleteVolumeGroup }
 
 // volumeGroupTables holds volume groups and group snapshots.
 type volumeGroupTables struct {
@@ -105,17 +105,17 @@ type volumeGroupTables struct {
 
 func (volumeGroupTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateVolumeGroup, "CreateVolumeGroup", volumeState.createVolumeGroup).
+		op(kindCreateVolumeGroup, "CreateVolumeGroup", volumeState.createVolumeGroup).
 			guards(VolumeGroupCommands, outdatesReplica, ignoresLock),
-		op(KindUpdateVolumeGroup, "UpdateVolumeGroup", volumeState.updateVolumeGroup).
+		op(kindUpdateVolumeGroup, "UpdateVolumeGroup", volumeState.updateVolumeGroup).
 			guards(VolumeGroupCommands, keepsCopies, noServer),
-		op(KindDeleteVolumeGroup, "DeleteVolumeGroup", volumeState.deleteVolumeGroup).
+		op(kindDeleteVolumeGroup, "DeleteVolumeGroup", volumeState.deleteVolumeGroup).
 			guards(VolumeGroupCommands, keepsCopies, noServer),
-		op(KindCreateGroupSnapshot, "CreateGroupSnapshot", volumeState.createGroupSnapshot).
+		op(kindCreateGroupSnapshot, "CreateGroupSnapshot", volumeState.createGroupSnapshot).
 			guards(VolumeGroupCommands, outdatesReplica, ignoresLock),
-		op(KindResetGroupSnapshot, "ResetGroupSnapshot", volumeState.resetGroupSnapshot).
+		op(kindResetGroupSnapshot, "ResetGroupSnapshot", volumeState.resetGroupSnapshot).
 			guards(VolumeGroupCommands, keepsCopies, noServer),
-		op(KindDeleteGroupSnapshot, "DeleteGroupSnapshot", volumeState.deleteGroupSnapshot).
+		op(kindDeleteGroupSnapshot, "DeleteGroupSnapshot", volumeState.deleteGroupSnapshot).
 			guards(VolumeGroupCommands, keepsCopies, noServer),
 	}
 }
@@ -134,7 +134,7 @@ func (volumeGroupTables) tables() []tableDef {
 // Consistent reports whether the type demands that group snapshots show one point in time. Cinder
 // writes the spec as "<is> True".
 func (t *VolumeGroupType) Consistent() bool {
-	value := strings.TrimPrefix(strings.TrimSpace(t.Specs[SpecConsistentSnapshots]), "<is>")
+	value := strings.TrimPrefix(strings.TrimSpace(t.Specs[specConsistentSnapshots]), "<is>")
 	return strings.EqualFold(strings.TrimSpace(value), "true")
 }
 

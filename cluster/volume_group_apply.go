@@ -119,7 +119,7 @@ func (t *tables) clonesOfGroup(p ProjectID, id VolumeGroupID) (clones []*Volume,
 	}
 	if kind, _ := lookup(&t.volumeGroupTypes, g.Type); attached > 1 && kind.Consistent() {
 		return nil, invalidGroup("The type of group %s has %s, but clones of several attached volumes do not show "+
-			"one point in time. Create a group snapshot, and the new group from that.", id, SpecConsistentSnapshots)
+			"one point in time. Create a group snapshot, and the new group from that.", id, specConsistentSnapshots)
 	}
 	return clones, nil
 }

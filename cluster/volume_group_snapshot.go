@@ -48,9 +48,9 @@ type DeleteGroupSnapshot struct {
 }
 
 // Kind implements Op.
-func (*CreateGroupSnapshot) Kind() Kind { return KindCreateGroupSnapshot }
-func (*ResetGroupSnapshot) Kind() Kind  { return KindResetGroupSnapshot }
-func (*DeleteGroupSnapshot) Kind() Kind { return KindDeleteGroupSnapshot }
+func (*CreateGroupSnapshot) Kind() Kind { return kindCreateGroupSnapshot }
+func (*ResetGroupSnapshot) Kind() Kind  { return kindResetGroupSnapshot }
+func (*DeleteGroupSnapshot) Kind() Kind { return kindDeleteGroupSnapshot }
 
 // GroupSnapshot returns the group snapshot that the snapshot is a part of, or "".
 func (n *VolumeSnapshot) GroupSnapshot() GroupSnapshotID {
@@ -145,7 +145,7 @@ func (s volumeState) createGroupSnapshot(o *CreateGroupSnapshot) ([]string, *Err
 	if kind, _ := lookup(&s.t.volumeGroupTypes, group.Type); !consistent && kind.Consistent() {
 		return nil, invalidGroup("The type of group %s has %s, but its volumes cannot be copied at one point in time. "+
 			"They may be attached to one server only, which is not shelved, and those in a Ceph pool cannot be combined with attached volumes elsewhere.",
-			group.ID, SpecConsistentSnapshots)
+			group.ID, specConsistentSnapshots)
 	}
 	g.Project, g.Snapshots, g.Remove = group.Project, len(members), false
 	g.Status, g.Times = VolumeGroupCreating, VolumeTimes{Created: s.t.meta.Time}

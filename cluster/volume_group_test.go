@@ -48,7 +48,7 @@ func drawVolumeGroupOp(t *rapid.T, volume VolumeID) Op {
 func groupable(t *testing.T) *testCluster {
 	w := places(t)
 	w.do(&PutVolumeGroupType{Type: VolumeGroupType{ID: "any", Name: "any"}})
-	w.do(&PutVolumeGroupType{Type: VolumeGroupType{ID: "consistent", Name: "consistent", Specs: map[string]string{SpecConsistentSnapshots: "<is> True"}}})
+	w.do(&PutVolumeGroupType{Type: VolumeGroupType{ID: "consistent", Name: "consistent", Specs: map[string]string{specConsistentSnapshots: "<is> True"}}})
 	for _, id := range []string{"a1", "a2", "b1"} {
 		w.do(someVolume(id))
 		w.do(attach(id, id[:1]))
@@ -125,9 +125,9 @@ func TestVolumeGroup_FollowsItsMembers(t *testing.T) {
 func TestCreateGroupSnapshot_OfTwoServersIsNotOneMoment(t *testing.T) {
 	w := groupable(t)
 	w.group("strict", "consistent", "a1", "b1")
-	w.refuse(groupSnapshot("gs", "strict", 2), Invalid, SpecConsistentSnapshots)
+	w.refuse(groupSnapshot("gs", "strict", 2), Invalid, specConsistentSnapshots)
 	w.refuse(&CreateVolumeGroup{Group: VolumeGroup{ID: "copy", Project: home, User: root, SourceGroup: "strict"}, Volumes: []VolumeID{"c0", "c1"}},
-		Invalid, SpecConsistentSnapshots)
+		Invalid, specConsistentSnapshots)
 	w.do(&UpdateVolumeGroup{ID: "strict", Remove: []VolumeID{"a1", "b1"}})
 	w.group("g", "any", "a1", "b1")
 	w.do(groupSnapshot("gs", "g", 2))

@@ -31,15 +31,15 @@ type DeleteVolumeGroupType struct {
 
 // The kinds of the commands for group types.
 const (
-	KindPutVolumeGroupType    Kind = 279
-	KindDeleteVolumeGroupType Kind = 280
+	kindPutVolumeGroupType    Kind = 279
+	kindDeleteVolumeGroupType Kind = 280
 )
 
 // Kind implements Op.
-func (*PutVolumeGroupType) Kind() Kind { return KindPutVolumeGroupType }
+func (*PutVolumeGroupType) Kind() Kind { return kindPutVolumeGroupType }
 
 // Kind implements Op.
-func (*DeleteVolumeGroupType) Kind() Kind { return KindDeleteVolumeGroupType }
+func (*DeleteVolumeGroupType) Kind() Kind { return kindDeleteVolumeGroupType }
 
 // volumeGroupTypeTables holds group types.
 type volumeGroupTypeTables struct {
@@ -48,9 +48,9 @@ type volumeGroupTypeTables struct {
 
 func (volumeGroupTypeTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutVolumeGroupType, "PutVolumeGroupType", volumeState.saveVolumeGroupType).
+		op(kindPutVolumeGroupType, "PutVolumeGroupType", volumeState.saveVolumeGroupType).
 			guards(VolumeRetypeCommands, keepsCopies, noServer),
-		op(KindDeleteVolumeGroupType, "DeleteVolumeGroupType", volumeState.deleteVolumeGroupType).
+		op(kindDeleteVolumeGroupType, "DeleteVolumeGroupType", volumeState.deleteVolumeGroupType).
 			guards(VolumeRetypeCommands, keepsCopies, noServer),
 	}
 }

@@ -29,7 +29,7 @@ type VolumeHints struct {
 const MaxHintedVolumes = 256
 
 // Kind implements Op.
-func (*ScheduleVolume) Kind() Kind { return KindScheduleVolume }
+func (*ScheduleVolume) Kind() Kind { return kindScheduleVolume }
 
 // Empty reports whether there are no hints.
 func (h *VolumeHints) Empty() bool {

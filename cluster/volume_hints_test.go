@@ -7,7 +7,7 @@ func (w *testCluster) volumeExtras() {
 	w.t.Helper()
 	w.do(&PutVolumeGroupType{Type: VolumeGroupType{ID: "gt", Name: "consistent"}})
 	w.do(&SetProjectVolumeType{Default: ProjectVolumeType{Project: home, Type: "shared"}})
-	w.do(volumeType("nowhere", "nowhere", map[string]string{SpecVendor: "other"}))
+	w.do(volumeType("nowhere", "nowhere", map[string]string{specVendor: "other"}))
 	failed := hinted("failed", VolumeHints{})
 	failed.Volume.Type = "nowhere"
 	w.do(failed)

@@ -38,7 +38,7 @@ type ImportJobMachine struct {
 const (
 	ImportWaiting    = "waiting"
 	ImportRunning    = "running"
-	ImportCancelling = "cancelling"
+	importCancelling = "cancelling"
 	ImportSucceeded  = "succeeded"
 	ImportFailed     = "failed"
 	ImportCancelled  = "cancelled"
@@ -53,7 +53,7 @@ const (
 )
 
 // Pending reports whether the job has not ended.
-func (j *ImportJob) Pending() bool { return j.Status == ImportRunning || j.Status == ImportCancelling }
+func (j *ImportJob) Pending() bool { return j.Status == ImportRunning || j.Status == importCancelling }
 
 // BeginImportJob stores a job, and its credential with these roles.
 type BeginImportJob struct {
@@ -77,15 +77,15 @@ type CancelImportJob struct {
 
 // The kinds of the commands of import jobs.
 const (
-	KindBeginImportJob  Kind = 750
-	KindReportImportJob Kind = 751
-	KindCancelImportJob Kind = 752
+	kindBeginImportJob  Kind = 750
+	kindReportImportJob Kind = 751
+	kindCancelImportJob Kind = 752
 )
 
 // Kind implements Op.
-func (*BeginImportJob) Kind() Kind  { return KindBeginImportJob }
-func (*ReportImportJob) Kind() Kind { return KindReportImportJob }
-func (*CancelImportJob) Kind() Kind { return KindCancelImportJob }
+func (*BeginImportJob) Kind() Kind  { return kindBeginImportJob }
+func (*ReportImportJob) Kind() Kind { return kindReportImportJob }
+func (*CancelImportJob) Kind() Kind { return kindCancelImportJob }
 
 type importJobTables struct {
 	importJobs btree.Map[string, *ImportJob]
@@ -93,9 +93,9 @@ type importJobTables struct {
 
 func (importJobTables) commands() []commandDef {
 	return []commandDef{
-		op(KindBeginImportJob, "BeginImportJob", volumeState.beginImportJob).guards(ImportJobCommands, keepsCopies, ignoresLock),
-		op(KindReportImportJob, "ReportImportJob", volumeState.reportImportJob).guards(ImportJobCommands, keepsCopies, ignoresLock),
-		op(KindCancelImportJob, "CancelImportJob", volumeState.cancelImportJob).guards(ImportJobCommands, keepsCopies, noServer),
+		op(kindBeginImportJob, "BeginImportJob", volumeState.beginImportJob).guards(ImportJobCommands, keepsCopies, ignoresLock),
+		op(kindReportImportJob, "ReportImportJob", volumeState.reportImportJob).guards(ImportJobCommands, keepsCopies, ignoresLock),
+		op(kindCancelImportJob, "CancelImportJob", volumeState.cancelImportJob).guards(ImportJobCommands, keepsCopies, noServer),
 	}
 }
 
@@ -204,10 +204,10 @@ func (s volumeState) cancelImportJob(o *CancelImportJob) ([]string, *Error) {
 	switch j, err := s.t.pendingImportJob(o.ID, Conflict); {
 	case err != nil:
 		return nil, err
-	case j.Status == ImportCancelling:
+	case j.Status == importCancelling:
 		s.endImportJob(j, "Its node had not stopped yet, so a snapshot may be left at the source.")
 	default:
-		j.Status = ImportCancelling
+		j.Status = importCancelling
 		s.putImportJob(&j)
 	}
 	return []string{o.ID}, nil
@@ -218,7 +218,7 @@ func (s volumeState) endImportJob(j ImportJob, fault string) {
 	switch {
 	case fault == "" && !slices.ContainsFunc(j.Machines, func(m ImportJobMachine) bool { return m.Status != ImportSucceeded }):
 		j.Status = ImportSucceeded
-	case j.Status == ImportCancelling:
+	case j.Status == importCancelling:
 		j.Status = ImportCancelled
 	default:
 		j.Status, fault = ImportFailed, cmp.Or(fault, "Not all machines were imported.")

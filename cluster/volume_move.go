@@ -97,11 +97,11 @@ func (m *DiskMove) running() bool { return m.State == DiskMoveCopying || m.State
 
 // The kinds of the commands that move disks between pools.
 const (
-	KindMoveDisks      Kind = 700
-	KindCancelDiskMove Kind = 701
-	KindReportDiskMove Kind = 702
-	KindDrainPool      Kind = 703
-	KindEndPoolDrain   Kind = 704
+	kindMoveDisks      Kind = 700
+	kindCancelDiskMove Kind = 701
+	kindReportDiskMove Kind = 702
+	kindDrainPool      Kind = 703
+	kindEndPoolDrain   Kind = 704
 )
 
 // MoveDisks moves disks of a server, or a volume, to a pool. It reserves the space for all of them,
@@ -145,9 +145,9 @@ type ReportDiskMove struct {
 }
 
 // Kind implements Op.
-func (*MoveDisks) Kind() Kind      { return KindMoveDisks }
-func (*CancelDiskMove) Kind() Kind { return KindCancelDiskMove }
-func (*ReportDiskMove) Kind() Kind { return KindReportDiskMove }
+func (*MoveDisks) Kind() Kind      { return kindMoveDisks }
+func (*CancelDiskMove) Kind() Kind { return kindCancelDiskMove }
+func (*ReportDiskMove) Kind() Kind { return kindReportDiskMove }
 
 func (o *MoveDisks) servers(v *View) []InstanceID { return []InstanceID{tablesOf(v).movedServer(o)} }
 
@@ -165,15 +165,15 @@ type diskMoveTables struct {
 
 func (diskMoveTables) commands() []commandDef {
 	return []commandDef{
-		op(KindMoveDisks, "MoveDisks", transactional(volumeState.moveDisks)).
+		op(kindMoveDisks, "MoveDisks", transactional(volumeState.moveDisks)).
 			guards(DiskMoveCommands, outdatesReplica, obeysLock),
-		op(KindCancelDiskMove, "CancelDiskMove", volumeState.cancelDiskMove).
+		op(kindCancelDiskMove, "CancelDiskMove", volumeState.cancelDiskMove).
 			guards(DiskMoveCommands, keepsCopies, obeysLock),
-		op(KindReportDiskMove, "ReportDiskMove", volumeState.reportDiskMove).
+		op(kindReportDiskMove, "ReportDiskMove", volumeState.reportDiskMove).
 			guards(DiskMoveCommands, reportedByHost, ignoresLock),
-		op(KindDrainPool, "DrainPool", volumeState.drainPool).
+		op(kindDrainPool, "DrainPool", volumeState.drainPool).
 			guards(DiskMoveCommands, keepsCopies, noServer),
-		op(KindEndPoolDrain, "EndPoolDrain", volumeState.endPoolDrain).
+		op(kindEndPoolDrain, "EndPoolDrain", volumeState.endPoolDrain).
 			guards(DiskMoveCommands, keepsCopies, noServer),
 	}
 }

@@ -87,7 +87,7 @@ func (s volumeState) startDiskMove(m DiskMove) {
 			return
 		}
 		m.Run.Source, m.Run.Place, m.Run.Edition = v.File.Place, v.newPlace(), v.File.Edition
-		v.File.Node, v.Move, v.MigrationStatus, v.Fault = m.Run.Node, m.ID, MigrationRunning, ""
+		v.File.Node, v.Move, v.MigrationStatus, v.Fault = m.Run.Node, m.ID, migrationRunning, ""
 		v.Status = v.flow()
 		s.saveVolume(v)
 	}
@@ -212,7 +212,7 @@ func (s volumeState) abandonDiskMove(m DiskMove, as DiskMoveState, why string) {
 	}
 	if old, ok := s.t.volumes.Get(m.Volume); ok && old.Move == m.ID {
 		v := old.Clone()
-		v.Move, v.MigrationStatus = "", MigrationFailed
+		v.Move, v.MigrationStatus = "", migrationFailed
 		if as == DiskMoveFailed {
 			v.Fault = cmp.Or(v.Fault, eventText("The move failed, and the volume keeps its type and its data: "+why, maxText))
 		}

@@ -75,7 +75,7 @@ func (t *tables) deriveType(plain, like *VolumeType) *VolumeType {
 		vt.Name += "-" + id[:8]
 	}
 	if like.Multiattach() {
-		vt.Specs[SpecMultiattach] = SpecTrue
+		vt.Specs[SpecMultiattach] = specTrue
 	}
 	if like.Encrypted() {
 		vt.Encryption = new(*like.Encryption)
@@ -108,7 +108,7 @@ func (s volumeState) checkMoveQuota(moves ...*DiskMove) *Error {
 
 // takeMovedType gives a volume the pool and the type of its move. Its group, if any, accepts that type.
 func (s volumeState) takeMovedType(v *Volume, m *DiskMove) {
-	v.Type, v.MigrationStatus = m.To.Type, MigrationSucceeded
+	v.Type, v.MigrationStatus = m.To.Type, migrationSucceeded
 	v.SetBackend(m.Backend())
 	if old, ok := s.t.volumeGroups.Get(v.Group); ok && !slices.Contains(old.VolumeTypes, v.Type) {
 		g := *old

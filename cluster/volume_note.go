@@ -32,16 +32,16 @@ type ReportSnapshotProgress struct {
 
 // The kinds of the commands for scheduler hints, messages and reported progress.
 const (
-	KindScheduleVolume         Kind = 276
-	KindDismissVolumeMessage   Kind = 277
-	KindReportSnapshotProgress Kind = 278
+	kindScheduleVolume         Kind = 276
+	kindDismissVolumeMessage   Kind = 277
+	kindReportSnapshotProgress Kind = 278
 )
 
 // Kind implements Op.
-func (*DismissVolumeMessage) Kind() Kind { return KindDismissVolumeMessage }
+func (*DismissVolumeMessage) Kind() Kind { return kindDismissVolumeMessage }
 
 // Kind implements Op.
-func (*ReportSnapshotProgress) Kind() Kind { return KindReportSnapshotProgress }
+func (*ReportSnapshotProgress) Kind() Kind { return kindReportSnapshotProgress }
 
 // volumeNoteTables holds the notes on volumes and snapshots.
 type volumeNoteTables struct {
@@ -50,11 +50,11 @@ type volumeNoteTables struct {
 
 func (volumeNoteTables) commands() []commandDef {
 	return []commandDef{
-		op(KindScheduleVolume, "ScheduleVolume", volumeState.scheduleVolume).
+		op(kindScheduleVolume, "ScheduleVolume", volumeState.scheduleVolume).
 			guards(VolumeRetypeCommands, outdatesReplica, ignoresLock),
-		op(KindDismissVolumeMessage, "DismissVolumeMessage", volumeState.dismissVolumeMessage).
+		op(kindDismissVolumeMessage, "DismissVolumeMessage", volumeState.dismissVolumeMessage).
 			guards(VolumeRetypeCommands, keepsCopies, noServer),
-		op(KindReportSnapshotProgress, "ReportSnapshotProgress", volumeState.reportSnapshotProgress).
+		op(kindReportSnapshotProgress, "ReportSnapshotProgress", volumeState.reportSnapshotProgress).
 			guards(VolumeRetypeCommands, keepsCopies, noServer),
 	}
 }

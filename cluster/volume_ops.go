@@ -198,16 +198,16 @@ type NewVolume struct {
 }
 
 // Kind implements Op.
-func (*CreateVolume) Kind() Kind         { return KindCreateVolume }
-func (*UpdateVolume) Kind() Kind         { return KindUpdateVolume }
-func (*DeleteVolume) Kind() Kind         { return KindDeleteVolume }
-func (*ExtendVolume) Kind() Kind         { return KindExtendVolume }
-func (*AttachVolume) Kind() Kind         { return KindAttachVolume }
-func (*DetachVolume) Kind() Kind         { return KindDetachVolume }
-func (*UpdateAttachment) Kind() Kind     { return KindUpdateAttachment }
-func (*UploadVolume) Kind() Kind         { return KindUploadVolume }
-func (*CreateVolumeSnapshot) Kind() Kind { return KindCreateVolumeSnapshot }
-func (*UpdateVolumeSnapshot) Kind() Kind { return KindUpdateVolumeSnapshot }
-func (*DeleteVolumeSnapshot) Kind() Kind { return KindDeleteVolumeSnapshot }
-func (*ReportVolumes) Kind() Kind        { return KindReportVolumes }
-func (*CaptureVolumes) Kind() Kind       { return KindCaptureVolumes }
+func (*CreateVolume) Kind() Kind         { return kindCreateVolume }
+func (*UpdateVolume) Kind() Kind         { return kindUpdateVolume }
+func (*DeleteVolume) Kind() Kind         { return kindDeleteVolume }
+func (*ExtendVolume) Kind() Kind         { return kindExtendVolume }
+func (*AttachVolume) Kind() Kind         { return kindAttachVolume }
+func (*DetachVolume) Kind() Kind         { return kindDetachVolume }
+func (*UpdateAttachment) Kind() Kind     { return kindUpdateAttachment }
+func (*UploadVolume) Kind() Kind         { return kindUploadVolume }
+func (*CreateVolumeSnapshot) Kind() Kind { return kindCreateVolumeSnapshot }
+func (*UpdateVolumeSnapshot) Kind() Kind { return kindUpdateVolumeSnapshot }
+func (*DeleteVolumeSnapshot) Kind() Kind { return kindDeleteVolumeSnapshot }
+func (*ReportVolumes) Kind() Kind        { return kindReportVolumes }
+func (*CaptureVolumes) Kind() Kind       { return kindCaptureVolumes }

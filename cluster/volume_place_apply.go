@@ -12,7 +12,7 @@ type MoveVolume struct {
 }
 
 // Kind implements Op.
-func (*MoveVolume) Kind() Kind { return KindMoveVolume }
+func (*MoveVolume) Kind() Kind { return kindMoveVolume }
 
 func (s volumeState) moveVolume(o *MoveVolume) ([]string, *Error) {
 	old, ok := s.t.volumes.Get(o.ID)

@@ -80,11 +80,11 @@ type storagePoolTables struct {
 
 func (storagePoolTables) commands() []commandDef {
 	return []commandDef{
-		op(KindAddStoragePool, "AddStoragePool", volumeState.addStoragePool).
+		op(kindAddStoragePool, "AddStoragePool", volumeState.addStoragePool).
 			guards(StoragePoolCommands, keepsCopies, noServer),
-		op(KindRemoveStoragePool, "RemoveStoragePool", volumeState.removeStoragePool).
+		op(kindRemoveStoragePool, "RemoveStoragePool", volumeState.removeStoragePool).
 			guards(StoragePoolCommands, keepsCopies, noServer),
-		op(KindReportPool, "ReportPool", volumeState.reportPool).
+		op(kindReportPool, "ReportPool", volumeState.reportPool).
 			guards(StoragePoolCommands, keepsCopies, noServer),
 	}
 }

@@ -10,9 +10,9 @@ import (
 
 // The kinds of the commands for storage pools.
 const (
-	KindAddStoragePool    Kind = 680
-	KindReportPool        Kind = 681
-	KindRemoveStoragePool Kind = 682
+	kindAddStoragePool    Kind = 680
+	kindReportPool        Kind = 681
+	kindRemoveStoragePool Kind = 682
 )
 
 const (
@@ -44,8 +44,8 @@ type ReportPool struct {
 }
 
 // Kind implements Op.
-func (*AddStoragePool) Kind() Kind { return KindAddStoragePool }
-func (*ReportPool) Kind() Kind     { return KindReportPool }
+func (*AddStoragePool) Kind() Kind { return kindAddStoragePool }
+func (*ReportPool) Kind() Kind     { return kindReportPool }
 
 func (t *tables) checkPoolGate() *Error {
 	if !t.allKnow(StoragePoolCommands) {

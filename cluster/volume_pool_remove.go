@@ -14,7 +14,7 @@ type RemoveStoragePool struct {
 }
 
 // Kind implements Op.
-func (*RemoveStoragePool) Kind() Kind { return KindRemoveStoragePool }
+func (*RemoveStoragePool) Kind() Kind { return kindRemoveStoragePool }
 
 func (s volumeState) removeStoragePool(o *RemoveStoragePool) ([]string, *Error) {
 	if err := s.t.checkPoolGate(); err != nil {

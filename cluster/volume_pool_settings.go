@@ -2,8 +2,8 @@ package cluster
 
 import "github.com/tidwall/btree"
 
-// KindSetPool is the kind of SetPool.
-const KindSetPool Kind = 683
+// kindSetPool is the kind of SetPool.
+const kindSetPool Kind = 683
 
 // ReplicaSync says when the replicas of a pool's disks are synced.
 type ReplicaSync string
@@ -26,14 +26,14 @@ type SetPool struct {
 }
 
 // Kind implements Op.
-func (*SetPool) Kind() Kind { return KindSetPool }
+func (*SetPool) Kind() Kind { return kindSetPool }
 
 type poolSettingTables struct {
 	poolSettings btree.Map[string, *PoolSettings] // by pool
 }
 
 func (poolSettingTables) commands() []commandDef {
-	return []commandDef{op(KindSetPool, "SetPool", volumeState.setPool).guards(PoolSettingCommands, keepsCopies, noServer)}
+	return []commandDef{op(kindSetPool, "SetPool", volumeState.setPool).guards(PoolSettingCommands, keepsCopies, noServer)}
 }
 
 func (poolSettingTables) tables() []tableDef {

@@ -16,7 +16,7 @@ type Qos struct {
 	ID       string            `json:"id"` // a UUID
 	Revision uint64            `json:"revision"`
 	Name     string            `json:"name"`     // unique in the cluster
-	Consumer string            `json:"consumer"` // FrontEnd (the hypervisor), BackEnd or BothEnds
+	Consumer string            `json:"consumer"` // FrontEnd (the hypervisor), BackEnd or bothEnds
 	Specs    map[string]string `json:"specs,omitempty"`
 	Created  Time              `json:"created"`
 }
@@ -42,8 +42,8 @@ type DeleteQos struct {
 
 // The kinds of the commands for QoS specs. They need QosCommands.
 const (
-	KindPutQos    Kind = 121
-	KindDeleteQos Kind = 122
+	kindPutQos    Kind = 121
+	kindDeleteQos Kind = 122
 )
 
 // qosTables holds QoS specs.
@@ -53,9 +53,9 @@ type qosTables struct {
 
 func (qosTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutQos, "PutQos", volumeState.saveQos).
+		op(kindPutQos, "PutQos", volumeState.saveQos).
 			guards(QosCommands, keepsCopies, noServer),
-		op(KindDeleteQos, "DeleteQos", volumeState.deleteQos).
+		op(kindDeleteQos, "DeleteQos", volumeState.deleteQos).
 			guards(QosCommands, keepsCopies, noServer),
 	}
 }
@@ -67,8 +67,8 @@ func (qosTables) tables() []tableDef {
 }
 
 // Kind implements Op.
-func (*PutQos) Kind() Kind    { return KindPutQos }
-func (*DeleteQos) Kind() Kind { return KindDeleteQos }
+func (*PutQos) Kind() Kind    { return kindPutQos }
+func (*DeleteQos) Kind() Kind { return kindDeleteQos }
 
 // Clone returns a deep copy that the caller may change.
 func (q *Qos) Clone() *Qos {
@@ -137,7 +137,7 @@ func (s volumeState) saveQos(o *PutQos) ([]string, *Error) {
 	if err := firstOf(
 		checkID("QoS specs", q.ID),
 		checkName("The name of QoS specs", q.Name),
-		oneOf("The consumer of QoS specs", q.Consumer, FrontEnd, BackEnd, BothEnds),
+		oneOf("The consumer of QoS specs", q.Consumer, FrontEnd, BackEnd, bothEnds),
 		checkMap("The QoS specs", q.Specs, maxProperties, maxText),
 		revised("QoS specs", q.ID, q.Revision, old.Revision, exists),
 	); err != nil {

@@ -38,10 +38,10 @@ type FinishVolumeRecovery struct {
 }
 
 // Kind implements Op.
-func (*RecoverVolume) Kind() Kind { return KindRecoverVolume }
+func (*RecoverVolume) Kind() Kind { return kindRecoverVolume }
 
 // Kind implements Op.
-func (*FinishVolumeRecovery) Kind() Kind { return KindFinishVolumeRecovery }
+func (*FinishVolumeRecovery) Kind() Kind { return kindFinishVolumeRecovery }
 
 func (s volumeState) recoverVolume(o *RecoverVolume) ([]string, *Error) {
 	if err := s.t.checkUpgraded(ProofCommands, "Recovering a volume"); err != nil {

@@ -5,17 +5,17 @@ import (
 	"slices"
 )
 
-// KindRetypeVolume is the kind of RetypeVolume.
-const KindRetypeVolume Kind = 270
+// kindRetypeVolume is the kind of RetypeVolume.
+const kindRetypeVolume Kind = 270
 
 // VolumeRetyping is the status of a volume whose data is being copied for another type.
 const VolumeRetyping VolumeStatus = "retyping"
 
 // The values of Volume.MigrationStatus, which are Cinder's.
 const (
-	MigrationRunning   = "migrating"
-	MigrationSucceeded = "success"
-	MigrationFailed    = "error"
+	migrationRunning   = "migrating"
+	migrationSucceeded = "success"
+	migrationFailed    = "error"
 )
 
 // RetypeVolume gives a volume another type, and has its data copied if the type has another backend
@@ -30,7 +30,7 @@ type RetypeVolume struct {
 }
 
 // Kind implements Op.
-func (*RetypeVolume) Kind() Kind { return KindRetypeVolume }
+func (*RetypeVolume) Kind() Kind { return kindRetypeVolume }
 
 // VolumeRetype is a retype under way. The node of the volume's file copies it to a new place, and
 // nothing writes to either meanwhile. One command then makes the copy the volume's file. Until then
@@ -135,7 +135,7 @@ func (s volumeState) beginRetype(v *Volume, t *VolumeType, r *VolumeRetype) *Err
 	}
 	if v.File.SizeGiB == 0 {
 		v.takeType(t, r)
-		v.MigrationStatus = MigrationSucceeded
+		v.MigrationStatus = migrationSucceeded
 		return nil
 	}
 	node, err := s.retypeNode(v, r)
@@ -143,7 +143,7 @@ func (s volumeState) beginRetype(v *Volume, t *VolumeType, r *VolumeRetype) *Err
 		return err
 	}
 	r.Place = v.newPlace()
-	v.File.Node, v.Retype, v.MigrationStatus, v.Fault = node, r, MigrationRunning, ""
+	v.File.Node, v.Retype, v.MigrationStatus, v.Fault = node, r, migrationRunning, ""
 	v.Generation++
 	v.Status = v.flow()
 	return nil
@@ -249,7 +249,7 @@ func (s volumeState) retypeSaid(old *Volume, node NodeID, r *VolumeReport) {
 		s.finishRetype(v)
 	}
 	s.saveVolume(v)
-	if v.MigrationStatus == MigrationSucceeded {
+	if v.MigrationStatus == migrationSucceeded {
 		s.giveOld(v) // The domain of a stopped server names the old file.
 	}
 }
@@ -270,7 +270,7 @@ func (s volumeState) finishRetype(v *Volume) {
 	s.orphanFile(v, v.File.At(), v.Backend())
 	v.takeType(t, r)
 	s.setFile(v, VolumePlace{v.File.Node, r.Place}, v.File.SizeGiB, fromSameData)
-	v.Retype, v.MigrationStatus = nil, MigrationSucceeded
+	v.Retype, v.MigrationStatus = nil, migrationSucceeded
 	v.Generation++
 	v.proceed()
 }
@@ -278,7 +278,7 @@ func (s volumeState) finishRetype(v *Volume) {
 // cancelRetype leaves a volume as it was, and permits the node to remove what it has copied.
 func (s volumeState) cancelRetype(v *Volume, node NodeID, why string) {
 	s.orphanFile(v, VolumePlace{node, v.Retype.Place}, v.Retype.Backend())
-	v.Retype, v.MigrationStatus = nil, MigrationFailed
+	v.Retype, v.MigrationStatus = nil, migrationFailed
 	v.Fault = cmp.Or(v.Fault, clip("The retype failed, and the volume keeps its type and its data: "+why, maxText))
 	v.Generation++
 	if v.Status == VolumeRetyping {
@@ -315,7 +315,7 @@ func (s volumeState) handOverOrphan(r *OrphanedFile) {
 // passes through it, so the other commands need not know of retypes.
 func (s volumeState) settleRetype(v *Volume) {
 	old, ok := s.t.volumes.Get(v.ID)
-	if !ok || old.Retype == nil || v.MigrationStatus != MigrationRunning {
+	if !ok || old.Retype == nil || v.MigrationStatus != migrationRunning {
 		return
 	}
 	sameAttachment := func(a, b Attachment) bool { return a.ID == b.ID && a.State == b.State }

@@ -59,7 +59,7 @@ func TestRetypeVolume_SwitchesWhenTheCopyIsComplete(t *testing.T) {
 		w.clear(first)
 		v := w.status("v", VolumeAvailable)
 		if v.Type != step.kind || string(v.Secret) != step.secret || v.Traits.Encrypted != (step.secret != "") ||
-			v.Backend().ClusterWide() != strings.HasPrefix(step.kind, "shared") || v.MigrationStatus != MigrationSucceeded || taken() != withVolume+step.after {
+			v.Backend().ClusterWide() != strings.HasPrefix(step.kind, "shared") || v.MigrationStatus != migrationSucceeded || taken() != withVolume+step.after {
 			t.Fatalf("after the retype to %s, %d GiB are taken and the volume is %+v", step.kind, taken(), v)
 		}
 	}
@@ -90,7 +90,7 @@ func TestRetypeVolume_InterruptedKeepsTheOriginal(t *testing.T) {
 			w.do(c.interrupt(w.volume("v")))
 			w.apply(Command{Op: late})
 			v := w.status("v", VolumeAvailable)
-			if v.Type != "shared" || v.Secret != nil || v.File.Place != 0 || v.Retype != nil || v.MigrationStatus != MigrationFailed || v.Fault == "" {
+			if v.Type != "shared" || v.Secret != nil || v.File.Place != 0 || v.Retype != nil || v.MigrationStatus != migrationFailed || v.Fault == "" {
 				t.Errorf("the volume is %+v", v)
 			}
 			w.wantOrphans(c.cleaner, "shared:v-1")
@@ -115,7 +115,7 @@ func TestRetypeVolume_OfAServer(t *testing.T) {
 	late := w.retypeReport()
 	w.do(&SetPower{ID: "a", Request: "req", Wanted: WantOn})
 	w.do(late)
-	if v := w.status("v", VolumeInUse); v.Type != "local" || v.MigrationStatus != MigrationFailed {
+	if v := w.status("v", VolumeInUse); v.Type != "local" || v.MigrationStatus != migrationFailed {
 		t.Fatalf("after a start the volume is %+v", v)
 	}
 	w.says("a", PowerRunning)

@@ -5,8 +5,8 @@ import (
 	"cmp"
 )
 
-// KindRevertVolume is the kind of RevertVolume.
-const KindRevertVolume Kind = 420
+// kindRevertVolume is the kind of RevertVolume.
+const kindRevertVolume Kind = 420
 
 // The statuses of a volume and of its snapshot during a revert.
 const (
@@ -24,7 +24,7 @@ type RevertVolume struct {
 }
 
 // Kind implements Op.
-func (*RevertVolume) Kind() Kind { return KindRevertVolume }
+func (*RevertVolume) Kind() Kind { return kindRevertVolume }
 
 func (s volumeState) revertVolume(o *RevertVolume) ([]string, *Error) {
 	old, ok := s.t.volumes.Get(o.ID)

@@ -11,12 +11,12 @@ import (
 
 // The kinds of the commands for SAN pools.
 const (
-	KindHoldSAN           Kind = 900
-	KindReleaseSAN        Kind = 901
-	KindRegisterSANKey    Kind = 902
-	KindPutISCSIPortals   Kind = 903
-	KindRemoveISCSIPortal Kind = 904
-	KindRecordSANProof    Kind = 905
+	kindHoldSAN           Kind = 900
+	kindReleaseSAN        Kind = 901
+	kindRegisterSANKey    Kind = 902
+	kindPutISCSIPortals   Kind = 903
+	kindRemoveISCSIPortal Kind = 904
+	kindRecordSANProof    Kind = 905
 )
 
 // sanFencePrefix begins CephClient.Ceph for the clients of a SAN pool, which share Ceph's fences.
@@ -72,7 +72,7 @@ type RegisterSANKey struct {
 }
 
 // Kind implements Op.
-func (*RegisterSANKey) Kind() Kind { return KindRegisterSANKey }
+func (*RegisterSANKey) Kind() Kind { return kindRegisterSANKey }
 
 // RecordSANProof replaces PoolLUN.NoFence after the proof was repeated. A pool gets no fence while a
 // node's fence is pending, because whoever adds that one may have left the array out.
@@ -83,7 +83,7 @@ type RecordSANProof struct {
 }
 
 // Kind implements Op.
-func (*RecordSANProof) Kind() Kind { return KindRecordSANProof }
+func (*RecordSANProof) Kind() Kind { return kindRecordSANProof }
 
 type sanTables struct {
 	sanHolds     btree.Map[string, *SANHold] // by pool, name and node
@@ -92,12 +92,12 @@ type sanTables struct {
 
 func (sanTables) commands() []commandDef {
 	return []commandDef{
-		op(KindHoldSAN, "HoldSAN", volumeState.holdSAN).guards(SANCommands, keepsCopies, noServer),
-		op(KindReleaseSAN, "ReleaseSAN", volumeState.releaseSAN).guards(SANCommands, keepsCopies, noServer),
-		op(KindRegisterSANKey, "RegisterSANKey", volumeState.registerSANKey).guards(SANCommands, keepsCopies, noServer),
-		op(KindPutISCSIPortals, "PutISCSIPortals", volumeState.saveISCSIPortals).guards(SANCommands, keepsCopies, noServer),
-		op(KindRemoveISCSIPortal, "RemoveISCSIPortal", volumeState.removeISCSIPortal).guards(SANCommands, keepsCopies, noServer),
-		op(KindRecordSANProof, "RecordSANProof", volumeState.recordSANProof).guards(ArrayCommands, keepsCopies, noServer),
+		op(kindHoldSAN, "HoldSAN", volumeState.holdSAN).guards(SANCommands, keepsCopies, noServer),
+		op(kindReleaseSAN, "ReleaseSAN", volumeState.releaseSAN).guards(SANCommands, keepsCopies, noServer),
+		op(kindRegisterSANKey, "RegisterSANKey", volumeState.registerSANKey).guards(SANCommands, keepsCopies, noServer),
+		op(kindPutISCSIPortals, "PutISCSIPortals", volumeState.saveISCSIPortals).guards(SANCommands, keepsCopies, noServer),
+		op(kindRemoveISCSIPortal, "RemoveISCSIPortal", volumeState.removeISCSIPortal).guards(SANCommands, keepsCopies, noServer),
+		op(kindRecordSANProof, "RecordSANProof", volumeState.recordSANProof).guards(ArrayCommands, keepsCopies, noServer),
 	}
 }
 

@@ -49,8 +49,8 @@ type ReleaseSAN struct {
 }
 
 // Kind implements Op.
-func (*HoldSAN) Kind() Kind    { return KindHoldSAN }
-func (*ReleaseSAN) Kind() Kind { return KindReleaseSAN }
+func (*HoldSAN) Kind() Kind    { return kindHoldSAN }
+func (*ReleaseSAN) Kind() Kind { return kindReleaseSAN }
 
 func (h *SANHold) key() string { return key(h.Pool, h.Name, string(h.Node)) }
 

@@ -32,8 +32,8 @@ type RemoveISCSIPortal struct {
 }
 
 // Kind implements Op.
-func (*PutISCSIPortals) Kind() Kind   { return KindPutISCSIPortals }
-func (*RemoveISCSIPortal) Kind() Kind { return KindRemoveISCSIPortal }
+func (*PutISCSIPortals) Kind() Kind   { return kindPutISCSIPortals }
+func (*RemoveISCSIPortal) Kind() Kind { return kindRemoveISCSIPortal }
 
 // ISCSIPortals yields the portals by address.
 func (v *View) ISCSIPortals() iter.Seq[*ISCSIPortal] { return values(&tablesOf(v).iscsiPortals) }

@@ -4,29 +4,29 @@ import "github.com/tidwall/btree"
 
 // The kinds of the commands for volumes, snapshots and volume types.
 const (
-	KindCreateVolume         Kind = 100
-	KindUpdateVolume         Kind = 101
-	KindDeleteVolume         Kind = 102
-	KindExtendVolume         Kind = 103
-	KindAttachVolume         Kind = 104
-	KindDetachVolume         Kind = 105
-	KindUpdateAttachment     Kind = 106
-	KindImportVolume         Kind = 124
-	KindUploadVolume         Kind = 107
-	KindCreateVolumeSnapshot Kind = 108
-	KindUpdateVolumeSnapshot Kind = 109
-	KindDeleteVolumeSnapshot Kind = 110
-	KindReportVolumes        Kind = 111
-	KindCaptureVolumes       Kind = 112
-	KindReassignVolumes      Kind = 113
-	KindPutVolumeType        Kind = 114
-	KindDeleteVolumeType     Kind = 115
-	KindMoveVolume           Kind = 116
-	KindReimageVolume        Kind = 117
-	KindOfferVolume          Kind = 118
-	KindWithdrawVolume       Kind = 119
-	KindAcceptVolume         Kind = 120
-	KindCopyVolume           Kind = 123
+	kindCreateVolume         Kind = 100
+	kindUpdateVolume         Kind = 101
+	kindDeleteVolume         Kind = 102
+	kindExtendVolume         Kind = 103
+	kindAttachVolume         Kind = 104
+	kindDetachVolume         Kind = 105
+	kindUpdateAttachment     Kind = 106
+	kindImportVolume         Kind = 124
+	kindUploadVolume         Kind = 107
+	kindCreateVolumeSnapshot Kind = 108
+	kindUpdateVolumeSnapshot Kind = 109
+	kindDeleteVolumeSnapshot Kind = 110
+	kindReportVolumes        Kind = 111
+	kindCaptureVolumes       Kind = 112
+	kindReassignVolumes      Kind = 113
+	kindPutVolumeType        Kind = 114
+	kindDeleteVolumeType     Kind = 115
+	kindMoveVolume           Kind = 116
+	kindReimageVolume        Kind = 117
+	kindOfferVolume          Kind = 118
+	kindWithdrawVolume       Kind = 119
+	kindAcceptVolume         Kind = 120
+	kindCopyVolume           Kind = 123
 )
 
 // volumeTables holds volumes, snapshots and volume types.
@@ -60,63 +60,63 @@ type volumeTables struct {
 
 func (volumeTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateVolume, "CreateVolume", volumeState.createVolume).
+		op(kindCreateVolume, "CreateVolume", volumeState.createVolume).
 			guards(ungated, outdatesReplica, ignoresLock),
-		op(KindUpdateVolume, "UpdateVolume", volumeState.updateVolume).
+		op(kindUpdateVolume, "UpdateVolume", volumeState.updateVolume).
 			guards(ungated, outdatesReplicaIf((*UpdateVolume).setsStatus), lockGuard{locked: retypedServers}),
-		op(KindDeleteVolume, "DeleteVolume", volumeState.deleteVolume).
+		op(kindDeleteVolume, "DeleteVolume", volumeState.deleteVolume).
 			guards(ungated, keepsCopies, noServer),
-		op(KindExtendVolume, "ExtendVolume", volumeState.extendVolume).
+		op(kindExtendVolume, "ExtendVolume", volumeState.extendVolume).
 			guards(ungated, outdatesReplica, ignoresLock),
-		op(KindAttachVolume, "AttachVolume", volumeState.attachVolume).
+		op(kindAttachVolume, "AttachVolume", volumeState.attachVolume).
 			guards(ungated, outdatesReplicaIf((*AttachVolume).isLocal), obeysLock),
-		op(KindDetachVolume, "DetachVolume", volumeState.detachVolume).
+		op(kindDetachVolume, "DetachVolume", volumeState.detachVolume).
 			guards(ungated, outdatesReplicaIf((*DetachVolume).isLocal), obeysLock),
-		op(KindUpdateAttachment, "UpdateAttachment", volumeState.updateAttachment).
+		op(kindUpdateAttachment, "UpdateAttachment", volumeState.updateAttachment).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(KindImportVolume, "ImportVolume", volumeState.importVolume).
+		op(kindImportVolume, "ImportVolume", volumeState.importVolume).
 			guards(VolumeImportCommands, keepsCopies, noServer),
-		op(KindUploadVolume, "UploadVolume", volumeState.uploadVolume).
+		op(kindUploadVolume, "UploadVolume", volumeState.uploadVolume).
 			guards(ungated, outdatesReplica, ignoresLock),
-		op(KindCreateVolumeSnapshot, "CreateVolumeSnapshot", volumeState.createSnapshot).
+		op(kindCreateVolumeSnapshot, "CreateVolumeSnapshot", volumeState.createSnapshot).
 			guards(ungated, outdatesReplica, ignoresLock),
-		op(KindUpdateVolumeSnapshot, "UpdateVolumeSnapshot", volumeState.updateSnapshot).
+		op(kindUpdateVolumeSnapshot, "UpdateVolumeSnapshot", volumeState.updateSnapshot).
 			guards(ungated, outdatesReplicaIf((*UpdateVolumeSnapshot).setsStatus), ignoresLock),
-		op(KindDeleteVolumeSnapshot, "DeleteVolumeSnapshot", volumeState.deleteSnapshot).
+		op(kindDeleteVolumeSnapshot, "DeleteVolumeSnapshot", volumeState.deleteSnapshot).
 			guards(ungated, keepsCopies, noServer),
-		op(KindReportVolumes, "ReportVolumes", volumeState.reportVolumes).
+		op(kindReportVolumes, "ReportVolumes", volumeState.reportVolumes).
 			guards(ungated, reportedByHost, ignoresLock),
-		op(KindCaptureVolumes, "CaptureVolumes", volumeState.captureVolumes).
+		op(kindCaptureVolumes, "CaptureVolumes", volumeState.captureVolumes).
 			guards(ungated, outdatesReplica, ignoresLock),
-		op(KindCreateTemplate, "CreateTemplate", transactional(volumeState.createTemplate)).
+		op(kindCreateTemplate, "CreateTemplate", transactional(volumeState.createTemplate)).
 			guards(TemplateCommands, outdatesReplica, ignoresLock),
-		op(KindStoreSnapshot, "StoreSnapshot", volumeState.storeSnapshot).
+		op(kindStoreSnapshot, "StoreSnapshot", volumeState.storeSnapshot).
 			guards(ExitCommands, keepsCopies, noServer),
-		op(KindReassignVolumes, "TendVolumes", volumeState.reassignVolumes).
+		op(kindReassignVolumes, "TendVolumes", volumeState.reassignVolumes).
 			guards(LeaseCommands, keepsCopies, noServer),
-		op(KindPutVolumeType, "PutVolumeType", volumeState.saveVolumeType).
+		op(kindPutVolumeType, "PutVolumeType", volumeState.saveVolumeType).
 			guards(LeaseCommands, keepsCopies, noServer),
-		op(KindDeleteVolumeType, "DeleteVolumeType", volumeState.deleteVolumeType).
+		op(kindDeleteVolumeType, "DeleteVolumeType", volumeState.deleteVolumeType).
 			guards(LeaseCommands, keepsCopies, noServer),
-		op(KindMoveVolume, "MoveVolume", volumeState.moveVolume).
+		op(kindMoveVolume, "MoveVolume", volumeState.moveVolume).
 			guards(VolumeMoveCommands, keepsCopies, noServer),
-		op(KindReimageVolume, "ReimageVolume", volumeState.reimageVolume).
+		op(kindReimageVolume, "ReimageVolume", volumeState.reimageVolume).
 			guards(VolumeMoveCommands, keepsCopies, obeysLock),
-		op(KindOfferVolume, "OfferVolume", volumeState.offerVolume).
+		op(kindOfferVolume, "OfferVolume", volumeState.offerVolume).
 			guards(VolumeTransferCommands, keepsCopies, noServer),
-		op(KindWithdrawVolume, "WithdrawVolume", volumeState.withdrawVolume).
+		op(kindWithdrawVolume, "WithdrawVolume", volumeState.withdrawVolume).
 			guards(VolumeTransferCommands, keepsCopies, noServer),
-		op(KindAcceptVolume, "AcceptVolume", volumeState.acceptVolume).
+		op(kindAcceptVolume, "AcceptVolume", volumeState.acceptVolume).
 			guards(VolumeTransferCommands, keepsCopies, noServer),
-		op(KindCopyVolume, "CopyVolume", volumeState.copyVolume).
+		op(kindCopyVolume, "CopyVolume", volumeState.copyVolume).
 			guards(Version9Commands, keepsCopies, noServer),
-		op(KindMoveSnapshot, "MoveSnapshot", volumeState.moveSnapshot).
+		op(kindMoveSnapshot, "MoveSnapshot", volumeState.moveSnapshot).
 			guards(SnapshotCommands, keepsCopies, noServer),
-		op(KindRevertVolume, "RevertVolume", volumeState.revertVolume).
+		op(kindRevertVolume, "RevertVolume", volumeState.revertVolume).
 			guards(SnapshotCommands, keepsCopies, noServer),
-		op(KindRetypeVolume, "RetypeVolume", volumeState.retypeVolume).
+		op(kindRetypeVolume, "RetypeVolume", volumeState.retypeVolume).
 			guards(VolumeRetypeCommands, keepsCopies, obeysLock),
-		op(KindRecordSharedDir, "RecordSharedDir", volumeState.recordSharedDir).
+		op(kindRecordSharedDir, "RecordSharedDir", volumeState.recordSharedDir).
 			guards(SharedDirCommands, keepsCopies, noServer),
 	}
 }

@@ -2,8 +2,8 @@ package cluster
 
 import "iter"
 
-// KindMoveSnapshot is the kind of MoveSnapshot.
-const KindMoveSnapshot Kind = 421
+// kindMoveSnapshot is the kind of MoveSnapshot.
+const kindMoveSnapshot Kind = 421
 
 // MoveSnapshot has a local snapshot copied to another node. One command then makes the copy the
 // snapshot's file, and the original an orphaned file. Conflict if the snapshot cannot move now, and
@@ -17,7 +17,7 @@ type MoveSnapshot struct {
 }
 
 // Kind implements Op.
-func (*MoveSnapshot) Kind() Kind { return KindMoveSnapshot }
+func (*MoveSnapshot) Kind() Kind { return kindMoveSnapshot }
 
 // Movable reports whether the snapshot has a complete file on one node, and is not being deleted or
 // restored.

@@ -1,7 +1,7 @@
 package cluster
 
-// KindStoreSnapshot needs ExitCommands.
-const KindStoreSnapshot Kind = 940
+// kindStoreSnapshot needs ExitCommands.
+const kindStoreSnapshot Kind = 940
 
 // StoreSnapshot is the report of a node that it has stored the data of a template's local snapshot as
 // image data, which several nodes have. The snapshot then has that data as its Source, like the
@@ -18,7 +18,7 @@ type StoreSnapshot struct {
 }
 
 // Kind implements Op.
-func (*StoreSnapshot) Kind() Kind { return KindStoreSnapshot }
+func (*StoreSnapshot) Kind() Kind { return kindStoreSnapshot }
 
 // OnOneNode reports whether the snapshot is lost if its node is.
 func (n *VolumeSnapshot) OnOneNode() bool {

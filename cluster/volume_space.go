@@ -92,7 +92,7 @@ type spaceTables struct {
 
 func (spaceTables) commands() []commandDef {
 	return []commandDef{
-		op(KindChargeVolumeSnapshot, "ChargeVolumeSnapshot", volumeState.chargeSnapshot).
+		op(kindChargeVolumeSnapshot, "ChargeVolumeSnapshot", volumeState.chargeSnapshot).
 			guards(SnapshotSpaceCommands, keepsCopies, noServer),
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// KindCreateTemplate needs TemplateCommands.
-const KindCreateTemplate Kind = 860
+// kindCreateTemplate needs TemplateCommands.
+const kindCreateTemplate Kind = 860
 
 // ServerTemplate makes an image stand for a whole server. The image has the root disk or, if that is
 // a volume, the mapping of all volumes. A ServerTemplate never changes, so copies of an image share it.
@@ -32,7 +32,7 @@ type CreateTemplate struct {
 }
 
 // Kind implements Op.
-func (*CreateTemplate) Kind() Kind { return KindCreateTemplate }
+func (*CreateTemplate) Kind() Kind { return kindCreateTemplate }
 
 func (o *CreateTemplate) servers(*View) []InstanceID { return []InstanceID{o.ID} }
 

@@ -35,9 +35,9 @@ type AcceptVolume struct {
 }
 
 // Kind implements Op.
-func (*OfferVolume) Kind() Kind    { return KindOfferVolume }
-func (*WithdrawVolume) Kind() Kind { return KindWithdrawVolume }
-func (*AcceptVolume) Kind() Kind   { return KindAcceptVolume }
+func (*OfferVolume) Kind() Kind    { return kindOfferVolume }
+func (*WithdrawVolume) Kind() Kind { return kindWithdrawVolume }
+func (*AcceptVolume) Kind() Kind   { return kindAcceptVolume }
 
 func missingTransfer(id TransferID) *Error { return missing("Transfer", string(id)) }
 

@@ -44,14 +44,14 @@ type TypeEncryption struct {
 // capabilities filter, a spec that asks for storage that does not exist matches no backend.
 const (
 	SpecBackend     = "volume_backend_name" // BackendLocal, BackendShared or the name of another pool
-	SpecMultiattach = "multiattach"         // SpecTrue: several instances may have such a volume at once
-	SpecProtocol    = "storage_protocol"    // StorageProtocol or CephProtocol
-	SpecVendor      = "vendor_name"         // StorageVendor
+	SpecMultiattach = "multiattach"         // specTrue: several instances may have such a volume at once
+	specProtocol    = "storage_protocol"    // storageProtocol or cephProtocol
+	specVendor      = "vendor_name"         // storageVendor
 
-	SpecTrue        = "<is> True"
-	StorageProtocol = "file"
-	CephProtocol    = "ceph"
-	StorageVendor   = "Kilonova"
+	specTrue        = "<is> True"
+	storageProtocol = "file"
+	cephProtocol    = "ceph"
+	storageVendor   = "Kilonova"
 )
 
 // DefaultVolumeType is the type of a volume that names none.
@@ -64,7 +64,7 @@ const TraitSharedVolumes = "CUSTOM_KILONOVA_SHARED_VOLUMES"
 func (t *VolumeType) Encrypted() bool { return t.Encryption != nil }
 
 // Multiattach tells whether several instances may have a volume of the type at once.
-func (t *VolumeType) Multiattach() bool { return t.Specs[SpecMultiattach] == SpecTrue }
+func (t *VolumeType) Multiattach() bool { return t.Specs[SpecMultiattach] == specTrue }
 
 // BuiltIn reports whether the type is built in, and so cannot be changed.
 func (t *VolumeType) BuiltIn() bool {
@@ -95,8 +95,8 @@ func (t *VolumeType) MissingCapability() string {
 		switch {
 		case (t.Pool != "" || t.Storage != "") && s.key == SpecBackend:
 			continue
-		case t.Pool != "" && s.key == SpecProtocol:
-			s.fits = []string{CephProtocol}
+		case t.Pool != "" && s.key == specProtocol:
+			s.fits = []string{cephProtocol}
 		}
 		if value, asked := t.capability(s.key); asked && !slices.Contains(s.fits, value) {
 			return "No valid backend was found: no storage has the " + s.key + " that the volume type asks for."
@@ -123,7 +123,7 @@ func (t *VolumeType) Trouble() string {
 var capabilities = []struct {
 	key  string
 	fits []string
-}{{SpecBackend, backendNames()}, {SpecProtocol, []string{StorageProtocol}}, {SpecVendor, []string{StorageVendor}}}
+}{{SpecBackend, backendNames()}, {specProtocol, []string{storageProtocol}}, {specVendor, []string{storageVendor}}}
 
 // The encryption settings of volumes, as clients name them.
 const (
@@ -132,7 +132,7 @@ const (
 	LUKSKeyBits  = 256
 	FrontEnd     = "front-end"
 	BackEnd      = "back-end"
-	BothEnds     = "both"
+	bothEnds     = "both"
 )
 
 var luksProviders = []string{LUKSProvider, "LuksEncryptor", "nova.volume.encryptors.luks.LuksEncryptor", "os_brick.encryptors.luks.LuksEncryptor"}

@@ -21,7 +21,7 @@ func (w *testCluster) again(id string, change func(*VolumeType)) *PutVolumeType 
 // An administrator makes a type, a volume gets it and keeps it when the type is renamed, and the type goes when nothing is of it any more.
 func TestPutVolumeType_FromMadeToDeleted(t *testing.T) {
 	w := newTestCluster(t)
-	w.do(volumeType("t1", "gold", map[string]string{SpecBackend: BackendShared, SpecMultiattach: SpecTrue}))
+	w.do(volumeType("t1", "gold", map[string]string{SpecBackend: BackendShared, SpecMultiattach: specTrue}))
 	o := someVolume("v")
 	o.Volume.Type = "gold"
 	w.do(o)
@@ -72,7 +72,7 @@ func TestPutVolumeType_BadInputIsRefused(t *testing.T) {
 	w.refuse(&PutVolumeType{Type: *shared}, Invalid, "built in")
 	w.refuse(&DeleteVolumeType{ID: "shared"}, Invalid, "built in")
 	for _, bad := range []*PutVolumeType{
-		volumeType("t3", "fast", map[string]string{SpecProtocol: "iSCSI"}), volumeType("t4", "far", map[string]string{SpecBackend: "moon"}),
+		volumeType("t3", "fast", map[string]string{specProtocol: "iSCSI"}), volumeType("t4", "far", map[string]string{SpecBackend: "moon"}),
 		{Type: VolumeType{ID: "t5", Name: "odd", Encryption: &TypeEncryption{ID: "e", Provider: "plain", Location: FrontEnd}}},
 	} {
 		w.do(bad)

@@ -11,8 +11,8 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 )
 
-// MaxAdvert is the most bytes that an encoded advert has.
-const MaxAdvert = 128
+// maxAdvert is the most bytes that an encoded advert has.
+const maxAdvert = 128
 
 const (
 	advertFormat  = 1  // of the encoding; another one cannot be read
@@ -102,7 +102,7 @@ func decodeAdvert(b []byte) (Advert, error) {
 	const fixed = 7
 	var a Advert
 	switch {
-	case len(b) > MaxAdvert:
+	case len(b) > maxAdvert:
 		return a, fmt.Errorf("%d bytes: %w", len(b), errAdvert)
 	case len(b) < fixed:
 		return a, fmt.Errorf("truncated: %w", errAdvert)

@@ -51,7 +51,7 @@ func TestAdvert_BytesAreFixed(t *testing.T) {
 		if err != nil || got != a {
 			t.Errorf("%s was read as %+v, %v", name, got, err)
 		}
-		if len(b) > MaxAdvert {
+		if len(b) > maxAdvert {
 			t.Errorf("%s has %d bytes", name, len(b))
 		}
 	}
@@ -68,7 +68,7 @@ func FuzzDecodeAdvert(f *testing.F) {
 		f.Add(b[:len(b)-1])
 	}
 	f.Add([]byte{advertFormat, 0, 2, 0, 0, 0, 0})
-	f.Add(bytes.Repeat([]byte{0xff}, MaxAdvert+1))
+	f.Add(bytes.Repeat([]byte{0xff}, maxAdvert+1))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		a, err := decodeAdvert(b)
 		if err != nil {

@@ -51,7 +51,7 @@ func idOf(i int) cluster.NodeID {
 }
 
 func addrOfNode(i int) netip.AddrPort {
-	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), DefaultPort)
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), defaultPort)
 }
 
 func advertOf(i int) Advert {
@@ -65,7 +65,7 @@ func advertOf(i int) Advert {
 func (w *testCluster) open(i int, change ...func(*Config)) *Gossip {
 	w.t.Helper()
 	c := Config{
-		Cluster: "c1", ID: idOf(i), Addr: addrOfNode(i).Addr(), Port: DefaultPort, Keys: [][]byte{w.key}, Advert: advertOf(i),
+		Cluster: "c1", ID: idOf(i), Addr: addrOfNode(i).Addr(), Port: defaultPort, Keys: [][]byte{w.key}, Advert: advertOf(i),
 		Transport: w.net.Transport(addrOfNode(i)), Log: slog.New(slog.DiscardHandler),
 		Peers: w.expected,
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 )
 
-// DefaultPort is the TCP and UDP port of gossip.
-const DefaultPort = 7946
+// defaultPort is the TCP and UDP port of gossip.
+const defaultPort = 7946
 
 // KeySize is the length of a gossip key, for AES-256.
 const KeySize = 32

@@ -9,7 +9,7 @@
 //
 //   - Only nodes with a gossip key of the same cluster are heard. Gossip does not start without a
 //     key.
-//   - A member's advert is at most MaxAdvert bytes. It is sent again only when a level in it
+//   - A member's advert is at most maxAdvert bytes. It is sent again only when a level in it
 //     changes, and at most a few times a minute, because a cluster of any size can spread only
 //     about ten updates a second.
 //   - Peers that were partitioned for longer than memberlist remembers them are found again through

@@ -261,7 +261,7 @@ func TestGossip_BadAdvertsAreCountedAndIgnored(t *testing.T) {
 // stranger joins node 1 under a name that Open would refuse.
 func (w *testCluster) stranger(i int, name string) {
 	w.t.Helper()
-	c := Config{Cluster: "c1", ID: idOf(i), Addr: addrOfNode(i).Addr(), Port: DefaultPort}
+	c := Config{Cluster: "c1", ID: idOf(i), Addr: addrOfNode(i).Addr(), Port: defaultPort}
 	m := c.memberlist()
 	m.Name, m.SecretKey, m.Transport, m.LogOutput = name, w.key, w.net.Transport(addrOfNode(i)), io.Discard
 	list, err := memberlist.Create(m)

@@ -36,8 +36,8 @@ type cloudAuth struct {
 	ProjectDomain string `yaml:"project_domain_name"`
 }
 
-// Region is the only region that the catalog names.
-const Region = "RegionOne"
+// region is the only region that the catalog names.
+const region = "RegionOne"
 
 // writeClouds writes the clouds.yaml that a stock client needs and nothing else.
 func (d *dataDir) writeClouds(cfg *Config, user, project, password string) error {
@@ -57,7 +57,7 @@ func (d *dataDir) writeClouds(cfg *Config, user, project, password string) error
 			UserDomain:    "Default",
 			ProjectDomain: "Default",
 		},
-		Region:    Region,
+		Region:    region,
 		Interface: "public",
 		IdentityV: 3,
 		CACert:    ca,

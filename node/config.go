@@ -32,7 +32,7 @@ const (
 const (
 	DefaultDataDir       = "/var/lib/kilonova"
 	DefaultConfigFile    = "/etc/kilonova/config.yaml"
-	DefaultLibvirtSocket = "/var/run/libvirt/libvirt-sock"
+	defaultLibvirtSocket = "/var/run/libvirt/libvirt-sock"
 	DefaultZone          = "nova" // Nova's default_availability_zone
 )
 
@@ -117,7 +117,7 @@ type Hypervisor struct {
 	VirtType      string // "auto", "kvm", "qemu" or "xen"
 	LibvirtSocket string
 	Shutdown      time.Duration // that a guest has to shut down before its power is cut, unless its image says how long; Nova's shutdown_timeout
-	HooksDir      string        // see DefaultHooksDir
+	HooksDir      string        // see defaultHooksDir
 	KeepReplicas  bool          // the second copy of a guest's disks goes on when the guest is started anew
 	RecordWrites  bool          // replicated guests' recent writes are recorded, which bounds the work after a crash
 	Sim           SimHost
@@ -168,10 +168,10 @@ func DefaultConfig() Config {
 			Driver:        "libvirt",
 			KeepReplicas:  true,
 			RecordWrites:  true,
-			HooksDir:      DefaultHooksDir,
+			HooksDir:      defaultHooksDir,
 			VirtType:      "auto",
 			CPUMode:       autoCPUMode,
-			LibvirtSocket: DefaultLibvirtSocket,
+			LibvirtSocket: defaultLibvirtSocket,
 			Shutdown:      time.Minute,
 			Sim:           SimHost{VCPUs: 64, MemoryMiB: 256 * 1024, DiskGiB: 4096, BootDelay: 500 * time.Millisecond},
 		},

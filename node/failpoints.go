@@ -16,14 +16,14 @@ import (
 
 // The failpoints (package node/failpoint) of this package, besides those before and after each piece of work on a volume.
 const (
-	PointCommitted       = "propose/committed"          // at the leader: a command is committed, and whoever proposed it was not told
+	pointCommitted       = "propose/committed"          // at the leader: a command is committed, and whoever proposed it was not told
 	PointAttachments     = volumes.PointAttachments     // what guests have got or let go of is to be told
 	PointAttachmentsTold = volumes.PointAttachmentsTold // the state has it
 )
 
 // Points lists all failpoints of this package.
 func Points() []string {
-	return slices.Concat([]string{PointCommitted}, volumes.Points(), snapshots.Points(), restores.Points(), imports.Points(), roll.Points(),
+	return slices.Concat([]string{pointCommitted}, volumes.Points(), snapshots.Points(), restores.Points(), imports.Points(), roll.Points(),
 		setaside.Points())
 }
 
@@ -32,7 +32,7 @@ func committed(ctx context.Context, view *cluster.View, r cluster.Result) error 
 	if !failpoint.Armed() {
 		return nil
 	}
-	if err := failpoint.Hit(withinResult(ctx, view, r), PointCommitted); err != nil {
+	if err := failpoint.Hit(withinResult(ctx, view, r), pointCommitted); err != nil {
 		return cluster.Errorf(cluster.Unavailable, "the response was lost: %v", err)
 	}
 	return nil

@@ -27,7 +27,7 @@ func (n *node) newPowerAgent(driver power.Hypervisor, boot string) *power.Agent 
 
 // powerOffHost runs the host's poweroff hook.
 func (n *node) powerOffHost(ctx context.Context) error {
-	hooks := roll.Agent{Hooks: absolute(cmp.Or(n.cfg.Hypervisor.HooksDir, DefaultHooksDir)), Simulated: n.cfg.Hypervisor.Simulated()}
+	hooks := roll.Agent{Hooks: absolute(cmp.Or(n.cfg.Hypervisor.HooksDir, defaultHooksDir)), Simulated: n.cfg.Hypervisor.Simulated()}
 	command, err := hooks.Command("poweroff")
 	if err != nil {
 		return err

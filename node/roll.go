@@ -11,8 +11,8 @@ import (
 	"github.com/kilonova/kilonova/node/roll"
 )
 
-// DefaultHooksDir is the folder with the programs that "kilonova cluster roll" runs on a host.
-const DefaultHooksDir = "/etc/kilonova/hooks"
+// defaultHooksDir is the folder with the programs that "kilonova cluster roll" runs on a host.
+const defaultHooksDir = "/etc/kilonova/hooks"
 
 // runRollHooks runs this node's hook in its turn of a roll, until ctx ends.
 func (n *node) runRollHooks(ctx context.Context) {
@@ -26,7 +26,7 @@ func (n *node) runRollHooks(ctx context.Context) {
 	}).Run(ctx)
 }
 
-func (n *node) hooksDir() string { return absolute(cmp.Or(n.cfg.Hypervisor.HooksDir, DefaultHooksDir)) }
+func (n *node) hooksDir() string { return absolute(cmp.Or(n.cfg.Hypervisor.HooksDir, defaultHooksDir)) }
 
 // hostSystem returns the host's operating system. A simulated node has one only if a test has made a
 // root in its data directory.

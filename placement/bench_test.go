@@ -146,7 +146,7 @@ func BenchmarkChooseMany_AntiAffinity(b *testing.B) {
 			w := &wishes{group: &grouping{of: &cluster.ServerGroup{ID: "g", Policy: cluster.AntiAffinity}}}
 			rs := make([]Request, 1000)
 			for i := range rs {
-				rs[i] = NewRequest(&cluster.Spec{Flavor: f.flavors[0]}, nil, nil)
+				rs[i] = newRequest(&cluster.Spec{Flavor: f.flavors[0]}, nil, nil)
 				rs[i].Instance, rs[i].wishes = cluster.InstanceID(fmt.Sprint(i)), w
 			}
 			for b.Loop() {

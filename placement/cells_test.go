@@ -70,9 +70,9 @@ func TestChoose_AClassMayGoAndComeBack(t *testing.T) {
 	rare := plainNode("rare")
 	rare.Host.Traits = []string{"CUSTOM_RARE"}
 	spec := specOf(small)
-	whatever := NewRequest(&spec, nil, nil)
+	whatever := newRequest(&spec, nil, nil)
 	spec.Flavor.ExtraSpecs = map[string]string{"trait:CUSTOM_RARE": "required"}
-	only := NewRequest(&spec, nil, nil)
+	only := newRequest(&spec, nil, nil)
 	for range 3 {
 		if _, ok := x.Choose(&only); ok {
 			t.Fatal("found a node that is not there")

@@ -38,7 +38,7 @@ func numaIndex(nodes, withGPU int) *Index {
 
 // gpuRequest asks for a GPU, and for dedicated CPUs and huge pages in a number of cells.
 func gpuRequest(id, cells int) Request {
-	r := NewRequest(&cluster.Spec{Flavor: cluster.Flavor{VCPUs: 8, MemoryMiB: 8192, DiskGiB: 10, ExtraSpecs: map[string]string{
+	r := newRequest(&cluster.Spec{Flavor: cluster.Flavor{VCPUs: 8, MemoryMiB: 8192, DiskGiB: 10, ExtraSpecs: map[string]string{
 		"hw:cpu_policy": "dedicated", "hw:mem_page_size": "2MB", "hw:numa_nodes": fmt.Sprint(cells), "pci_passthrough:alias": "gpu:1",
 	}}}, nil, nil)
 	r.Instance = cluster.InstanceID(fmt.Sprint("i", id))

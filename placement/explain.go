@@ -31,7 +31,7 @@ func (x *Index) Explained(r *Request, c Choice) cluster.Explanation {
 	counts := make([]int, len(filters))
 	switch {
 	case r.Host != "":
-		counts[filterNumber(FilterHost)] = x.Len() - 1
+		counts[filterNumber(filterHost)] = x.Len() - 1
 	case (r.wishes != nil || r.hardware != nil || x.asksPools(r)) && x.Len() <= maxWalked:
 		x.countByNode(r, counts)
 	default:
@@ -44,7 +44,7 @@ func (x *Index) Explained(r *Request, c Choice) cluster.Explanation {
 // countByClass adds up how many nodes each filter removes, without a look at the nodes.
 func (x *Index) countByClass(r *Request, counts []int) {
 	m, from := x.match(r), x.grid.border(r.room())
-	avoid, state, capacity := filterNumber(FilterAvoid), filterNumber(FilterState), filterNumber(FilterCapacity)
+	avoid, state, capacity := filterNumber(filterAvoid), filterNumber(filterState), filterNumber(filterCapacity)
 	for n, c := range x.classes {
 		if c == nil {
 			continue
@@ -102,22 +102,22 @@ func (x *Index) scores(r *Request, slot int32) []cluster.Score {
 	h := &x.hosts[slot]
 	s := x.scale.score(&x.options.Weights, h.free(), h.pressure())
 	out := []cluster.Score{
-		{Weigher: WeigherCPU, Score: decimal(s.cpu)},
-		{Weigher: WeigherMemory, Score: decimal(s.memory)},
-		{Weigher: WeigherDisk, Score: decimal(s.disk)},
+		{Weigher: weigherCPU, Score: decimal(s.cpu)},
+		{Weigher: weigherMemory, Score: decimal(s.memory)},
+		{Weigher: weigherDisk, Score: decimal(s.disk)},
 	}
 	if s.pressure != 0 {
-		out = append(out, cluster.Score{Weigher: WeigherPressure, Score: decimal(s.pressure)})
+		out = append(out, cluster.Score{Weigher: weigherPressure, Score: decimal(s.pressure)})
 	}
 	if slices.Contains(r.Holders, h.node.ID) {
-		out = append(out, cluster.Score{Weigher: WeigherImage, Score: decimal(x.options.Weights.Image * (scoreUnit / 1000))})
+		out = append(out, cluster.Score{Weigher: weigherImage, Score: decimal(x.options.Weights.Image * (scoreUnit / 1000))})
 	}
 	if w := r.wishes; w != nil && w.group != nil {
 		switch n := float64(w.group.count(&x.groups, h.node.ID)); w.group.of.Policy {
 		case cluster.SoftAffinity:
-			out = append(out, cluster.Score{Weigher: WeigherGroup, Score: n})
+			out = append(out, cluster.Score{Weigher: weigherGroup, Score: n})
 		case cluster.SoftAntiAffinity:
-			out = append(out, cluster.Score{Weigher: WeigherGroup, Score: -n})
+			out = append(out, cluster.Score{Weigher: weigherGroup, Score: -n})
 		}
 	}
 	return out
@@ -144,7 +144,7 @@ func (x *Index) Explain(r *Request) cluster.Explanation {
 			}
 			if why := known.why(f, r, s); why != "" {
 				counts[n]++
-				if f.name != FilterHost && len(refused[n]) < maxReasons {
+				if f.name != filterHost && len(refused[n]) < maxReasons {
 					refused[n] = append(refused[n], refusal{s.node.Name, why})
 				}
 				break
@@ -188,7 +188,7 @@ func reasons(refused [][]refusal, counts []int) []string {
 	var out []string
 	total := 0
 	for n := len(refused) - 1; n >= 0; n-- {
-		if filters[n].name == FilterHost {
+		if filters[n].name == filterHost {
 			continue
 		}
 		total += counts[n]
@@ -220,9 +220,9 @@ func filterNumber(name string) int {
 	return slices.IndexFunc(filters, func(f filter) bool { return f.name == name })
 }
 
-// Sentence says in words for the user why a request found no node: "no node fits 4 vCPU, 8192 MiB, 20 GiB disk: n1 short
+// sentence says in words for the user why a request found no node: "no node fits 4 vCPU, 8192 MiB, 20 GiB disk: n1 short
 // of 2 vCPU, n2 draining".
-func Sentence(r cluster.Resources, e *cluster.Explanation) string {
+func sentence(r cluster.Resources, e *cluster.Explanation) string {
 	s := fmt.Sprintf("no node fits %d vCPU, %d MiB, %d GiB disk", r.VCPUs, r.MemoryMiB, r.DiskGiB)
 	switch {
 	case e.Considered == 0:

@@ -48,7 +48,7 @@ func FuzzNewRequest(f *testing.F) {
 		spec := specOf(small)
 		spec.Flavor.ExtraSpecs = map[string]string{k: v, "capabilities:cpu_info:model": v}
 		spec.Boot.Properties = map[string]string{"img_hv_requested_version": version, k: v}
-		a, b := NewRequest(&spec, []string{v, k}, nil), NewRequest(&spec, []string{k, v}, nil)
+		a, b := newRequest(&spec, []string{v, k}, nil), newRequest(&spec, []string{k, v}, nil)
 		if a.key != b.key {
 			t.Errorf("keys %q and %q", a.key, b.key)
 		}

@@ -12,26 +12,26 @@ import (
 
 // The names of the filters, as explanations show them.
 const (
-	FilterHost         = "requested_host"
-	FilterAvoid        = "avoided"
-	FilterState        = "compute_state"
-	FilterGroup        = "server_group"
-	FilterSame         = "same_host"
-	FilterDifferent    = "different_host"
-	FilterNear         = "near_host"
-	FilterZone         = "availability_zone"
-	FilterAggregates   = "aggregate_instance_extra_specs"
-	FilterTraits       = "traits"
-	FilterCapabilities = "compute_capabilities"
-	FilterImage        = "image_properties"
-	FilterHypervisor   = "hypervisor"
-	FilterNetworks     = "networks"
-	FilterMachineType  = "machine_type"
-	FilterCPUFlags     = "cpu_flags"
-	FilterLive         = "live_migration"
-	FilterCapacity     = "capacity"
-	FilterHardware     = "dedicated_hardware"
-	FilterPools        = "pool_space"
+	filterHost         = "requested_host"
+	filterAvoid        = "avoided"
+	filterState        = "compute_state"
+	filterGroup        = "server_group"
+	filterSame         = "same_host"
+	filterDifferent    = "different_host"
+	filterNear         = "near_host"
+	filterZone         = "availability_zone"
+	filterAggregates   = "aggregate_instance_extra_specs"
+	filterTraits       = "traits"
+	filterCapabilities = "compute_capabilities"
+	filterImage        = "image_properties"
+	filterHypervisor   = "hypervisor"
+	filterNetworks     = "networks"
+	filterMachineType  = "machine_type"
+	filterCPUFlags     = "cpu_flags"
+	filterLive         = "live_migration"
+	filterCapacity     = "capacity"
+	filterHardware     = "dedicated_hardware"
+	filterPools        = "pool_space"
 )
 
 // scope is what a filter looks at, and so when it has to run.
@@ -66,34 +66,34 @@ type filter struct {
 
 // filters is every filter, in the order in which they are counted.
 var filters = []filter{
-	{FilterHost, onNode, whyHost},
-	{FilterAvoid, onNode, whyAvoid},
-	{FilterState, onState, whyState},
-	{FilterZone, onFacts, whyZone},
-	{FilterHypervisor, onFacts, whyHypervisor},
-	{FilterAggregates, onFacts, whyAggregates},
-	{FilterTraits, onFacts, whyTraits},
-	{FilterCapabilities, onFacts, whyCapabilities},
-	{FilterImage, onFacts, whyImage},
-	{FilterNetworks, onFacts, whyNetworks},
-	{FilterLive, onFacts, whyLive},
-	{FilterMachineType, onFacts, whyMachineType},
-	{FilterCPUFlags, onFacts, whyCPUFlags},
-	{FilterSame, onNode, whySameHost},
-	{FilterDifferent, onNode, whyDifferentHost},
-	{FilterNear, onNode, whyNear},
-	{FilterGroup, onNode, whyGroup},
-	{FilterHardware, onNode, whyHardware}, // It comes first, because its reasons say more.
-	{FilterHardware, onFacts, whyNoneFree},
-	{FilterCapacity, onRoom, whyCapacity},
-	{FilterPools, onRoom, whyPools},
+	{filterHost, onNode, whyHost},
+	{filterAvoid, onNode, whyAvoid},
+	{filterState, onState, whyState},
+	{filterZone, onFacts, whyZone},
+	{filterHypervisor, onFacts, whyHypervisor},
+	{filterAggregates, onFacts, whyAggregates},
+	{filterTraits, onFacts, whyTraits},
+	{filterCapabilities, onFacts, whyCapabilities},
+	{filterImage, onFacts, whyImage},
+	{filterNetworks, onFacts, whyNetworks},
+	{filterLive, onFacts, whyLive},
+	{filterMachineType, onFacts, whyMachineType},
+	{filterCPUFlags, onFacts, whyCPUFlags},
+	{filterSame, onNode, whySameHost},
+	{filterDifferent, onNode, whyDifferentHost},
+	{filterNear, onNode, whyNear},
+	{filterGroup, onNode, whyGroup},
+	{filterHardware, onNode, whyHardware}, // It comes first, because its reasons say more.
+	{filterHardware, onFacts, whyNoneFree},
+	{filterCapacity, onRoom, whyCapacity},
+	{filterPools, onRoom, whyPools},
 }
 
 // applies tells whether a filter is asked for a request at all: a forced host only needs the room, and to keep the policy
 // of a server group, because applying the command looks at nothing else. It must also be able to run the guest at all.
 func (f *filter) applies(r *Request) bool {
-	return !r.Forced || f.scope == onRoom || f.name == FilterHost || f.name == FilterGroup || f.name == FilterLive || f.name == FilterMachineType ||
-		f.name == FilterHardware || f.name == FilterHypervisor
+	return !r.Forced || f.scope == onRoom || f.name == filterHost || f.name == filterGroup || f.name == filterLive || f.name == filterMachineType ||
+		f.name == filterHardware || f.name == filterHypervisor
 }
 
 func whyHost(r *Request, s subject) string {

@@ -104,5 +104,5 @@ func (f *fleet) request() Request {
 	case 2:
 		labels = append(labels, "dmz")
 	}
-	return NewRequest(&spec, labels, nil)
+	return newRequest(&spec, labels, nil)
 }

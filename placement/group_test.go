@@ -46,7 +46,7 @@ func (l *ledger) burst(x *Index, g cluster.GroupID, first, count int) map[cluste
 func TestChooseMany_AntiAffinityTakesDistinctNodes(t *testing.T) {
 	l := newLedger(t, 4)
 	g := l.group(cluster.AntiAffinity, 0)
-	x := NewIndex(l.state.View(), Options{Seed: 1})
+	x := newIndex(l.state.View(), Options{Seed: 1})
 	at := l.burst(x, g, 0, 3)
 	if len(at) != 3 || at[""] != 0 {
 		t.Fatalf("three members are at %v", at)
@@ -68,7 +68,7 @@ func TestChooseMany_AntiAffinityTakesDistinctNodes(t *testing.T) {
 func TestChooseMany_MaxServerPerHost(t *testing.T) {
 	l := newLedger(t, 2)
 	g := l.group(cluster.AntiAffinity, 2)
-	x := NewIndex(l.state.View(), Options{Seed: 1})
+	x := newIndex(l.state.View(), Options{Seed: 1})
 	if at := l.burst(x, g, 0, 5); at[cluster.NodeID(uid(1))] != 2 || at[cluster.NodeID(uid(2))] != 2 || at[""] != 1 {
 		t.Errorf("members are at %v", at)
 	}
@@ -79,7 +79,7 @@ func TestChooseMany_CountsWhatIsNotCommittedYet(t *testing.T) {
 	l := newLedger(t, 2)
 	g := l.group(cluster.AntiAffinity, 0)
 	v := l.state.View()
-	x := NewIndex(v, Options{})
+	x := newIndex(v, Options{})
 	decide := func(first int) (cluster.NodeID, *Request) {
 		c := l.create(first, 1)
 		c.Spec.Scheduling.Group = g
@@ -104,7 +104,7 @@ func TestChooseMany_CountsWhatIsNotCommittedYet(t *testing.T) {
 func TestChooseMany_AffinityFindsRoomForAll(t *testing.T) {
 	l := newLedger(t, 3)
 	g := l.group(cluster.Affinity, 0)
-	x := NewIndex(l.state.View(), Options{Seed: 1, Weights: Pack})
+	x := newIndex(l.state.View(), Options{Seed: 1, Weights: Pack})
 	limit, _ := l.state.View().Node(cluster.NodeID(uid(1)))
 	n := int(limit.Capacity.Limit().MemoryMiB/small.MemoryMiB) - 1
 	n = min(n, int(limit.Capacity.Limit().VCPUs/small.VCPUs)-1, int(limit.Capacity.Limit().DiskGiB/small.DiskGiB)-1, 5)
@@ -126,7 +126,7 @@ func nearlyAll(r cluster.Resources) cluster.Resources { return r.Sub(small) }
 // Soft policies are kept as long as they can be.
 func TestChooseMany_SoftPoliciesGiveWay(t *testing.T) {
 	l := newLedger(t, 3)
-	x := NewIndex(l.state.View(), Options{Seed: 1})
+	x := newIndex(l.state.View(), Options{Seed: 1})
 	at := l.burst(x, l.group(cluster.SoftAntiAffinity, 0), 0, 5)
 	if len(at) != 3 || at[""] != 0 {
 		t.Errorf("against each other they are at %v", at)
@@ -158,7 +158,7 @@ func (l *ledger) revision(id cluster.NodeID) uint64 {
 // Hints about other instances, and about addresses, rule nodes out and say so.
 func TestChoose_HintsOfPlace(t *testing.T) {
 	l := newLedger(t, 3)
-	x := NewIndex(l.state.View(), Options{})
+	x := newIndex(l.state.View(), Options{})
 	c := l.create(0, 1)
 	c.Items[0].Node = cluster.NodeID(uid(2))
 	l.do(c)
@@ -167,7 +167,7 @@ func TestChoose_HintsOfPlace(t *testing.T) {
 	at := func(hints map[string]string) string {
 		c := l.create(10, 1)
 		c.Spec.Scheduling.Hints = hints
-		r := ForCreate(v, c, 0)
+		r := forCreate(v, c, 0)
 		got, _ := x.Choose(&r)
 		e := x.Explain(&r)
 		if e.Node != got.Node {
@@ -198,13 +198,13 @@ func TestChoose_HintsOfPlace(t *testing.T) {
 // A flavor asks for an aggregate's metadata. The index follows the aggregates of the state.
 func TestFollow_AggregatesOfTheState(t *testing.T) {
 	l := newLedger(t, 3)
-	x := NewIndex(l.state.View(), Options{})
+	x := newIndex(l.state.View(), Options{})
 	spec := specOf(small)
 	spec.Flavor.ExtraSpecs = map[string]string{"aggregate_instance_extra_specs:ssd": "<or> fast <or> faster"}
-	ssd := NewRequest(&spec, nil, nil)
+	ssd := newRequest(&spec, nil, nil)
 	zoned := specOf(small)
 	zoned.Scheduling.Zone = "az2"
-	zone := NewRequest(&zoned, nil, nil)
+	zone := newRequest(&zoned, nil, nil)
 	if chooses(x, &ssd) || chooses(x, &zone) {
 		t.Fatal("chose a node though no aggregate says so")
 	}

@@ -42,7 +42,7 @@ func TestOversized_FollowsTheAcceleratorAndTheMachineType(t *testing.T) {
 	olderQEMU(&old)
 	v, in := onHosts(t, old)
 	in.Spec.Flavor.VCPUs = 300
-	if got := verdictOf(v, NewRequest(&in.Spec, nil, nil)); !strings.Contains(got, "at most 288 vCPUs") {
+	if got := verdictOf(v, newRequest(&in.Spec, nil, nil)); !strings.Contains(got, "at most 288 vCPUs") {
 		t.Errorf("placement says %q", got)
 	}
 }

@@ -11,7 +11,7 @@ func TestRequest_NeedsTheTraitsOfItsHardware(t *testing.T) {
 	spec := specOf(small)
 	spec.Boot = cluster.BootSource{Firmware: cluster.FirmwareSecureBoot, Properties: pairs([]string{"hw_firmware_type", "uefi", "hw_tpm_version", "2.0"})}
 	spec.Flavor.ExtraSpecs = pairs([]string{"hide_hypervisor_id", "true", "group_policy", "none"})
-	r := NewRequest(&spec, nil, nil)
+	r := newRequest(&spec, nil, nil)
 	if len(r.needs.capable) > 0 {
 		t.Errorf("it asks for the capabilities %v", r.needs.capable)
 	}

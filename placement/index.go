@@ -126,8 +126,8 @@ func New(o Options) *Index {
 	return x
 }
 
-// NewIndex makes an index of a view's nodes.
-func NewIndex(v *cluster.View, o Options) *Index {
+// newIndex makes an index of a view's nodes.
+func newIndex(v *cluster.View, o Options) *Index {
 	x := New(o)
 	x.Update(v)
 	return x

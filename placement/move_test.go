@@ -15,7 +15,7 @@ func TestForMove_GoesWhereItIsNotRuledOut(t *testing.T) {
 	l.do(c)
 	v := l.state.View()
 	in, _ := v.Instance(c.Items[0].ID)
-	x := NewIndex(v, Options{})
+	x := newIndex(v, Options{})
 	r := ForMove(v, in, nil, []cluster.NodeID{cluster.NodeID(uid(3)), cluster.NodeID(uid(1))}, "", false)
 	if got, ok := x.Choose(&r); !ok || got.Node != cluster.NodeID(uid(2)) {
 		t.Errorf("chose %q, %v", got.Node, ok)
@@ -34,7 +34,7 @@ func TestForMove_KeepsTheRoomThatTheInstanceHas(t *testing.T) {
 	v := l.state.View()
 	in, _ := v.Instance(c.Items[0].ID)
 	node, _ := v.Node(in.Node)
-	x := NewIndex(v, Options{})
+	x := newIndex(v, Options{})
 	larger := in.Spec.Flavor
 	larger.VCPUs = node.Capacity.Limit().VCPUs - in.Spec.Flavor.VCPUs
 	if r := ForMove(v, in, &larger, nil, "n1", false); !chooses(x, &r) {
@@ -55,7 +55,7 @@ func TestForMove_ForcedLeavesOutEveryFilterButCapacity(t *testing.T) {
 	l.do(&cluster.SetNodeService{ID: cluster.NodeID(uid(2)), Service: cluster.ServiceState{Disabled: true}})
 	v := l.state.View()
 	in, _ := v.Instance(c.Items[0].ID)
-	x := NewIndex(v, Options{})
+	x := newIndex(v, Options{})
 	if r := ForMove(v, in, nil, []cluster.NodeID{in.Node}, "n2", false); chooses(x, &r) {
 		t.Error("went to a disabled node")
 	}
@@ -87,7 +87,7 @@ func TestForReplica_VolumesDoNotHoldItBack(t *testing.T) {
 	l.do(c)
 	v := l.state.View()
 	in, _ := v.Instance(c.Items[0].ID)
-	x := NewIndex(v, Options{})
+	x := newIndex(v, Options{})
 	if r := ForMove(v, in, nil, []cluster.NodeID{in.Node}, "", false); chooses(x, &r) {
 		t.Error("the instance went where its volume is not")
 	}
@@ -113,7 +113,7 @@ func TestForReplica_IsWhereTheInstanceCouldRun(t *testing.T) {
 		narrow(full)
 		v := l.state.View()
 		in, _ := v.Instance(c.Items[0].ID)
-		x := NewIndex(v, Options{})
+		x := newIndex(v, Options{})
 		r := ForReplica(v, in)
 		got, ok := x.Choose(&r)
 		if full == 2 && (!ok || got.Node != cluster.NodeID(uid(3))) {
@@ -144,7 +144,7 @@ func TestForMove_WhatTheReplicaHasNeedsNoRoom(t *testing.T) {
 	l.do(&cluster.UpdateNode{Node: *full})
 	v := l.state.View()
 	in, _ = v.Instance(in.ID)
-	x := NewIndex(v, Options{})
+	x := newIndex(v, Options{})
 	if r := ForMove(v, in, nil, []cluster.NodeID{in.Node}, "", false); !chooses(x, &r) {
 		t.Errorf("it does not go where its replica is: %v", x.Explain(&r).Reasons)
 	}
@@ -178,7 +178,7 @@ func TestForMove_VolumesInTheReplicaNeedNoRoom(t *testing.T) {
 	l.do(&cluster.UpdateNode{Node: *full})
 	goes := func(when string) {
 		t.Helper()
-		x := NewIndex(l.state.View(), Options{})
+		x := newIndex(l.state.View(), Options{})
 		r := ForMove(l.state.View(), in(), nil, []cluster.NodeID{in().Node}, "", false)
 		if got, ok := x.Choose(&r); !ok || got.Node != full.ID {
 			t.Errorf("%s it goes to %q: %v", when, got.Node, x.Explain(&r).Reasons)

@@ -227,7 +227,7 @@ func (g *game) decide() {
 	case 8:
 		spec := cluster.Spec{Flavor: g.f.flavors[0]}
 		spec.Flavor.ExtraSpecs = map[string]string{"aggregate_instance_extra_specs:" + cluster.ZoneKey: g.f.zones[0]}
-		r = NewRequest(&spec, nil, nil)
+		r = newRequest(&spec, nil, nil)
 	case 0:
 		r.Host = fmt.Sprintf("n%d", i)
 		r.Forced = g.f.rng.IntN(2) == 0

@@ -54,17 +54,17 @@ func TestExplain_SaysNodeByNodeWhyNothingFits(t *testing.T) {
 	x.SetNode(broken, cluster.Resources{})
 
 	spec := specOf(cluster.Resources{VCPUs: 4, MemoryMiB: 8192, DiskGiB: 20})
-	r := NewRequest(&spec, []string{"lan"}, nil)
+	r := newRequest(&spec, []string{"lan"}, nil)
 	if c, ok := x.Choose(&r); ok {
 		t.Fatalf("chose %v", c)
 	}
 	e := x.Explain(&r)
 	want := "no node fits 4 vCPU, 8192 MiB, 20 GiB disk: n1 short of 2 vCPU, n4 no bridge lan, n2 draining, " +
 		"n3 silent for 12 s, n5 has no hypervisor: libvirt does not answer"
-	if got := Sentence(r.Resources, &e); got != want {
+	if got := sentence(r.Resources, &e); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	removed := []cluster.FilterCount{{Filter: FilterState, Nodes: 3}, {Filter: FilterNetworks, Nodes: 1}, {Filter: FilterCapacity, Nodes: 1}}
+	removed := []cluster.FilterCount{{Filter: filterState, Nodes: 3}, {Filter: filterNetworks, Nodes: 1}, {Filter: filterCapacity, Nodes: 1}}
 	if !slices.Equal(e.Removed, removed) || e.Considered != 5 {
 		t.Errorf("considered %d, removed %v", e.Considered, e.Removed)
 	}
@@ -78,7 +78,7 @@ func TestExplain_ReasonsAreBounded(t *testing.T) {
 	if len(e.Reasons) != maxReasons+1 || e.Reasons[maxReasons] != "and 980 more" {
 		t.Errorf("%d reasons: %v", len(e.Reasons), e.Reasons)
 	}
-	if got := Sentence(r.Resources, &cluster.Explanation{}); !strings.HasSuffix(got, "there are no nodes") {
+	if got := sentence(r.Resources, &cluster.Explanation{}); !strings.HasSuffix(got, "there are no nodes") {
 		t.Errorf("without nodes: %s", got)
 	}
 }
@@ -87,7 +87,7 @@ func TestExplain_ReasonsAreBounded(t *testing.T) {
 func TestExplain_AReasonIsOneShortLine(t *testing.T) {
 	spec := specOf(cluster.Resources{VCPUs: 1})
 	spec.Boot.Properties = map[string]string{"hypervisor_type": "one\nand" + strings.Repeat(" more", 1000)}
-	r := NewRequest(&spec, nil, nil)
+	r := newRequest(&spec, nil, nil)
 	e := plainIndex(1, Options{}).Explain(&r)
 	if len(e.Reasons) != 1 || !strings.Contains(e.Reasons[0], "does not offer one and more") || len(e.Reasons[0]) > 255 {
 		t.Errorf("the reasons are %.300q", e.Reasons)
@@ -151,7 +151,7 @@ func TestChoose_FiltersAsNovaDoes(t *testing.T) {
 			x.SetNode(node, cluster.Resources{})
 			spec := specOf(small)
 			c.ask(&spec)
-			r := NewRequest(&spec, []string{"lan"}, nil)
+			r := newRequest(&spec, []string{"lan"}, nil)
 			_, ok := x.Choose(&r)
 			if e := x.Explain(&r); ok != c.ok || (e.Node != "") != c.ok {
 				t.Errorf("chosen: %v, explained: %+v", ok, e)
@@ -188,7 +188,7 @@ func TestChoose_ForcedHostNeedsOnlyRoom(t *testing.T) {
 		if !c.forced {
 			spec.Scheduling.Zone = ""
 		}
-		r := NewRequest(&spec, nil, nil)
+		r := newRequest(&spec, nil, nil)
 		r.Resources = c.size
 		got, ok := x.Choose(&r)
 		if ok != c.ok || ok && got.Node != cluster.NodeID("id-"+c.host) {
@@ -255,13 +255,13 @@ func TestChooseMany_PackFillsOneNodeFirst(t *testing.T) {
 func TestChoose_PrefersANodeThatHasTheImage(t *testing.T) {
 	x := plainIndex(200, Options{})
 	spec := specOf(small)
-	r := NewRequest(&spec, nil, []cluster.NodeID{"id-gone", "id-n150"})
+	r := newRequest(&spec, nil, []cluster.NodeID{"id-gone", "id-n150"})
 	c, ok := x.Choose(&r)
 	if !ok || c.Node != "id-n150" {
 		t.Fatalf("chose %v, %v", c.Node, ok)
 	}
 	scores := x.Explained(&r, c).Scores
-	if last := scores[len(scores)-1]; last.Weigher != WeigherImage || last.Score != 0.2 {
+	if last := scores[len(scores)-1]; last.Weigher != weigherImage || last.Score != 0.2 {
 		t.Errorf("scores %v", scores)
 	}
 	x.SetHint("id-n150", Hint{DiskFull: true})
@@ -296,7 +296,7 @@ func TestChoose_FindsNodesOfTheMixedClass(t *testing.T) {
 	for i := range nodes {
 		spec := specOf(small)
 		spec.Flavor.ExtraSpecs = map[string]string{fmt.Sprintf("trait:CUSTOM_%d", i): "required"}
-		r := NewRequest(&spec, nil, nil)
+		r := newRequest(&spec, nil, nil)
 		if c, ok := x.Choose(&r); !ok || c.Node != cluster.NodeID(fmt.Sprintf("id-n%d", i)) {
 			t.Fatalf("for node %d: %v, %v", i, c.Node, ok)
 		}
@@ -376,7 +376,7 @@ func TestChoose_AnArm64NodeNeedsAnImageForIt(t *testing.T) {
 	for arch, want := range map[string]bool{"arm64": true, "aarch64": true, "x86_64": false, "": false} {
 		spec := specOf(small)
 		spec.Boot.Properties = map[string]string{"architecture": arch}
-		r := NewRequest(&spec, nil, nil)
+		r := newRequest(&spec, nil, nil)
 		if _, ok := x.Choose(&r); ok != want {
 			t.Errorf("an image for %q is placed: %t", arch, ok)
 		}

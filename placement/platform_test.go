@@ -58,7 +58,7 @@ func onHosts(t *testing.T, hosts ...cluster.HostFacts) (*cluster.View, *cluster.
 
 // verdictOf returns the name of the node that a request or one of its alternatives finds, or else the reasons.
 func verdictOf(v *cluster.View, r Request) string {
-	for x := NewIndex(v, Options{}); ; r = *r.Otherwise {
+	for x := newIndex(v, Options{}); ; r = *r.Otherwise {
 		if e := x.Explain(&r); e.Node != "" {
 			return e.NodeName
 		} else if r.Otherwise == nil {
@@ -153,7 +153,7 @@ func TestMachineType_OfAnImageSelectsNodes(t *testing.T) {
 	v, in := onHosts(t, old, haswell())
 	asking := func(machine string) map[string]string { return map[string]string{"hw_machine_type": machine} }
 	in.Spec.Boot.Properties = asking("pc-q35-8.2")
-	if got := verdictOf(v, NewRequest(&in.Spec, nil, nil)); got != "n2" {
+	if got := verdictOf(v, newRequest(&in.Spec, nil, nil)); got != "n2" {
 		t.Errorf("got %q", got)
 	}
 	if n, _ := v.Node(in.Node); Unsuited(n, asking("pc-q35-8.2")) == "" || Unsuited(n, asking("q35")) != "" {

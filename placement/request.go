@@ -16,7 +16,7 @@ const (
 	maxAvoid   = 32 // nodes left out because they were tried
 )
 
-// Request is one instance that looks for a node. Make it with NewRequest, ForInstance or ForCreate.
+// Request is one instance that looks for a node. Make it with newRequest, ForInstance or forCreate.
 type Request struct {
 	Resources cluster.Resources
 	Host      string           // only the node of this name; "": any
@@ -83,9 +83,9 @@ const unnamedArch = "unnamed"
 // capability is one requirement of ComputeCapabilitiesFilter or AggregateInstanceExtraSpecsFilter.
 type capability struct{ path, want string }
 
-// NewRequest reads what a specification asks of a node: its flavor's size and extra specs, its image's properties, its
+// newRequest reads what a specification asks of a node: its flavor's size and extra specs, its image's properties, its
 // scheduling wishes. Labels are the provider networks that its ports are on; holders are the nodes that have its image.
-func NewRequest(spec *cluster.Spec, labels []string, holders []cluster.NodeID) Request {
+func newRequest(spec *cluster.Spec, labels []string, holders []cluster.NodeID) Request {
 	r := Request{
 		Resources: spec.Resources(),
 		Host:      spec.Scheduling.Host,
@@ -125,7 +125,7 @@ func withoutVolumes(v *cluster.View, in *cluster.Instance) Request {
 			networks = appendNetworks(networks, v, p)
 		}
 	}
-	r := NewRequest(&in.Spec, labelsOf(v, networks), holdersOf(v, in.Spec.Image))
+	r := newRequest(&in.Spec, labelsOf(v, networks), holdersOf(v, in.Spec.Image))
 	if n, ok := v.Node(in.Node); ok && r.needs.arch == unnamedArch && n.Host.Arch == cluster.ArchArm64 {
 		// Earlier releases recorded no architecture for such an instance.
 		r = r.demanding(nil, func(n *needs) { n.arch = cluster.ArchArm64 })
@@ -151,14 +151,14 @@ func ForCommand(v *cluster.View, c *cluster.CreateInstances) []Request {
 	return rs
 }
 
-// ForCreate makes the request of one item of a command that creates instances.
-func ForCreate(v *cluster.View, c *cluster.CreateInstances, item int) Request {
+// forCreate makes the request of one item of a command that creates instances.
+func forCreate(v *cluster.View, c *cluster.CreateInstances, item int) Request {
 	r := forItem(v, c, item)
 	r.wishes = wishesOf(v, &cluster.Instance{Project: c.Project, Spec: c.Spec})
 	return r
 }
 
-// forItem is ForCreate without the wishes.
+// forItem is forCreate without the wishes.
 func forItem(v *cluster.View, c *cluster.CreateInstances, item int) Request {
 	var networks []cluster.NetworkID
 	var direct []cluster.PortID
@@ -174,7 +174,7 @@ func forItem(v *cluster.View, c *cluster.CreateInstances, item int) Request {
 			}
 		}
 	}
-	r := NewRequest(&c.Spec, labelsOf(v, networks), holdersOf(v, c.Spec.Image))
+	r := newRequest(&c.Spec, labelsOf(v, networks), holdersOf(v, c.Spec.Image))
 	r.Instance = c.Items[item].ID
 	if r.hardware != nil || len(direct) > 0 {
 		r.needHardware(v.HardwareNeeds(c.Project, &c.Spec, direct), false)

@@ -89,11 +89,11 @@ func (l *ledger) create(first, count int) *cluster.CreateInstances {
 // claims give way to what the state says. At no point is room counted twice or lost.
 func TestIndex_ClaimsGiveWayToTheCommittedState(t *testing.T) {
 	l := newLedger(t, 3)
-	x := NewIndex(l.state.View(), Options{Seed: 1})
+	x := newIndex(l.state.View(), Options{Seed: 1})
 	c := l.create(0, 6)
 	var rs []Request
 	for i := range c.Items {
-		rs = append(rs, ForCreate(l.state.View(), c, i))
+		rs = append(rs, forCreate(l.state.View(), c, i))
 	}
 	for i, d := range x.ChooseMany(rs) {
 		c.Items[i].Node, c.Items[i].Explanation = d.Node, &d.Explanation
@@ -114,7 +114,7 @@ func TestIndex_ClaimsGiveWayToTheCommittedState(t *testing.T) {
 			t.Errorf("%s: claimed %+v, allocated %+v, state %+v", id, h.claimed, h.allocated, v.Allocated(id))
 		}
 	}
-	if rest := NewIndex(v, Options{Seed: 1}); rest.Len() != 3 {
+	if rest := newIndex(v, Options{Seed: 1}); rest.Len() != 3 {
 		t.Errorf("%d nodes", rest.Len())
 	}
 }
@@ -123,11 +123,11 @@ func TestIndex_ClaimsGiveWayToTheCommittedState(t *testing.T) {
 func TestForCreate_ReadsNetworksAndImageFromTheView(t *testing.T) {
 	l := newLedger(t, 3)
 	v := l.state.View()
-	r := ForCreate(v, l.create(0, 1), 0)
+	r := forCreate(v, l.create(0, 1), 0)
 	if len(r.needs.labels) != 1 || r.needs.labels[0] != "lan" || len(r.Holders) != 1 || r.Holders[0] != cluster.NodeID(uid(3)) {
 		t.Errorf("request %+v", r)
 	}
-	x := NewIndex(v, Options{})
+	x := newIndex(v, Options{})
 	if c, ok := x.Choose(&r); !ok || c.Node != cluster.NodeID(uid(3)) {
 		t.Errorf("chose %v, %v", c.Node, ok)
 	}
@@ -141,14 +141,14 @@ func TestForCreate_ReadsNetworksAndImageFromTheView(t *testing.T) {
 // Nodes change in the state. An index that follows it sees what a new one would.
 func TestUpdate_FollowsTheState(t *testing.T) {
 	l := newLedger(t, 3)
-	x := NewIndex(l.state.View(), Options{})
+	x := newIndex(l.state.View(), Options{})
 	r := Request{Resources: small}
 	l.do(&cluster.SetNodeService{ID: cluster.NodeID(uid(1)), Service: cluster.ServiceState{Draining: true}})
 	l.do(&cluster.RemoveNode{ID: cluster.NodeID(uid(2))})
 	l.do(&cluster.EnrolNode{Token: cluster.TokenID(short(4)), Secret: cluster.Hash{1}, Node: ledgerNode(4)})
 	v := l.state.View()
 	x.Update(v)
-	fresh := NewIndex(v, Options{})
+	fresh := newIndex(v, Options{})
 	got, want := x.Explain(&r), fresh.Explain(&r)
 	if fmt.Sprint(got.Considered, got.Removed, got.Reasons) != fmt.Sprint(want.Considered, want.Removed, want.Reasons) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
@@ -214,7 +214,7 @@ func TestForCreate_PrivateAndVLANNetworksNeedAReadyNode(t *testing.T) {
 		c.Items[0].Ports[0].New.Network = network.ID
 		choose := func() cluster.NodeID {
 			v := l.state.View()
-			return NewIndex(v, Options{Seed: 1}).ChooseMany([]Request{ForCreate(v, c, 0)})[0].Node
+			return newIndex(v, Options{Seed: 1}).ChooseMany([]Request{forCreate(v, c, 0)})[0].Node
 		}
 		if got := choose(); got != "" {
 			t.Errorf("%s: placed on %s, which is not ready", network.Type, got)

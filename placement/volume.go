@@ -53,7 +53,7 @@ func (r *Request) require(trait string) {
 // will not do as long as that is of use.
 func ForVolume(vol *cluster.Volume) Request {
 	spec := cluster.Spec{Scheduling: cluster.Scheduling{Zone: vol.Traits.Zone}}
-	r := NewRequest(&spec, nil, nil).demanding(nil, func(n *needs) { n.arch = "" })
+	r := newRequest(&spec, nil, nil).demanding(nil, func(n *needs) { n.arch = "" })
 	r.setSpace(cluster.SpaceIn(vol.Backend(), vol.SizeGiB))
 	r.copies = true
 	r.Avoid = []cluster.NodeID{vol.File.Node, vol.File.Next.Node, vol.File.Copy.Next.Node}

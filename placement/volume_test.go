@@ -21,7 +21,7 @@ func TestWithVolumes_AsksForWhatTheyNeed(t *testing.T) {
 		t.Fatal(err)
 	}
 	v := s.View()
-	plain := NewRequest(&cluster.Spec{}, nil, nil)
+	plain := newRequest(&cluster.Spec{}, nil, nil)
 	if got := plain.withVolumes(v, cluster.VolumeNeeds{}); got.key != plain.key || got.Host != "" {
 		t.Errorf("no volumes ask for something: %+v", got)
 	}
@@ -33,7 +33,7 @@ func TestWithVolumes_AsksForWhatTheyNeed(t *testing.T) {
 	if want := []string{"CUSTOM_KILONOVA_CEPH_DISK", "CUSTOM_KILONOVA_CEPH_SSD_1"}; !slices.Equal(pools.needs.traits, want) {
 		t.Errorf("volumes in two Ceph pools ask for %v", pools.needs.traits)
 	}
-	elsewhere := NewRequest(&cluster.Spec{Scheduling: cluster.Scheduling{Host: "two"}}, nil, nil)
+	elsewhere := newRequest(&cluster.Spec{Scheduling: cluster.Scheduling{Host: "two"}}, nil, nil)
 	if got := elsewhere.withVolumes(v, cluster.VolumeNeeds{Node: "n1", Bound: true}); got.Host != "two" || len(got.needs.traits) != 1 || got.Otherwise != nil {
 		t.Errorf("got %+v", got)
 	}

@@ -8,12 +8,12 @@ import (
 
 // The names of the weighers, as explanations show them.
 const (
-	WeigherCPU      = "cpu"
-	WeigherMemory   = "ram"
-	WeigherDisk     = "disk"
-	WeigherPressure = "pressure"
-	WeigherImage    = "image_locality"
-	WeigherGroup    = "server_group" // members of a soft group: they count before all else
+	weigherCPU      = "cpu"
+	weigherMemory   = "ram"
+	weigherDisk     = "disk"
+	weigherPressure = "pressure"
+	weigherImage    = "image_locality"
+	weigherGroup    = "server_group" // members of a soft group: they count before all else
 )
 
 // scoreUnit is a score of 1.0: scores are whole millionths, so that every machine computes the same ones.

@@ -134,7 +134,7 @@ func TestPropose_WhatFindsNoRoomIsNeverDone(t *testing.T) {
 			if err != nil {
 				refused++
 			}
-			if err != nil && !errors.Is(err, ErrNotApplied) {
+			if err != nil && !errors.Is(err, errNotApplied) {
 				t.Errorf("project %d: %v", 1+i, err)
 			}
 			if there := hasProject(leader.View(), 1+i); there != (err == nil) {

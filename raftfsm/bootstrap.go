@@ -20,7 +20,7 @@ const (
 )
 
 // Bootstrap makes a cluster of one voter, cfg.ID, whose state begins with the command first. Only the node that
-// creates a cluster calls it, before Open. It gives ErrExists when the directory holds anything, and the refusal
+// creates a cluster calls it, before Open. It gives errExists when the directory holds anything, and the refusal
 // when the state refuses first. After a crash in the middle the directory is as if it had not been called.
 func Bootstrap(cfg Config, first cluster.Command) error {
 	cfg, err := cfg.withDefaults()
@@ -37,11 +37,11 @@ func Bootstrap(cfg Config, first cluster.Command) error {
 	return establish(cfg, func(whole Config) error { return writeFirst(whole, entry) })
 }
 
-// establish makes the directory of a first node as a whole: after a crash in the middle it is as if nothing had been done. ErrExists when it
+// establish makes the directory of a first node as a whole: after a crash in the middle it is as if nothing had been done. errExists when it
 // holds anything.
 func establish(cfg Config, write func(whole Config) error) error {
 	if entries, err := os.ReadDir(cfg.Dir); err == nil && len(entries) > 0 {
-		return fmt.Errorf("bootstrap %s: %w", cfg.Dir, ErrExists)
+		return fmt.Errorf("bootstrap %s: %w", cfg.Dir, errExists)
 	}
 	whole := cfg
 	whole.Dir = cfg.Dir + ".new" // left by a crash: incomplete, and nobody's

@@ -262,4 +262,4 @@ func voters(r *Raft) int {
 	return n
 }
 
-func isNotApplied(err error) bool { return errors.Is(err, ErrNotApplied) }
+func isNotApplied(err error) bool { return errors.Is(err, errNotApplied) }

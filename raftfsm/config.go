@@ -16,9 +16,9 @@ import (
 
 // Limits.
 const (
-	// ProposeTimeout bounds Propose and Barrier when their context has no earlier deadline. It is longer than
+	// proposeTimeout bounds Propose and Barrier when their context has no earlier deadline. It is longer than
 	// a leader needs to notice that it lost its majority and short enough to answer a client within 5 s.
-	ProposeTimeout = 4 * time.Second
+	proposeTimeout = 4 * time.Second
 
 	// maxQueued is how many proposals may wait for the next entry. At 1 KiB each it is 4 MiB.
 	maxQueued = 4096
@@ -64,7 +64,7 @@ type StreamLayer interface {
 // The defaults are half as long again as raft's own: on two cores that also run emulated guests a daemon may
 // well not run for some hundred milliseconds, and an election that was not needed costs more than half a second
 // of delay in one that was. A cut-off leader stops within Lease. Its followers look at once when Heartbeat is over (listen),
-// one after the other, so that an outage ends after about 2 s and well within ProposeTimeout.
+// one after the other, so that an outage ends after about 2 s and well within proposeTimeout.
 type Timing struct {
 	Heartbeat time.Duration // a follower that heard nothing for this long stands for election; 1.5 s
 	Election  time.Duration // a candidate without a majority starts again after this long (to twice that); 1.5 s

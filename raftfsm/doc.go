@@ -7,8 +7,8 @@
 // # Guarantees
 //
 //   - Propose returns a Result only after a majority has written the entry to disk and this node
-//     has applied it. ErrNotApplied means that nothing happened and the command may be proposed
-//     again on any node. ErrUnknownOutcome means that it may still be applied, so it may be retried
+//     has applied it. errNotApplied means that nothing happened and the command may be proposed
+//     again on any node. errUnknownOutcome means that it may still be applied, so it may be retried
 //     only with the same request ID.
 //   - A View is published after every applied batch and before its proposers are answered, so a
 //     proposer reads its own writes on this node at once.
@@ -20,7 +20,7 @@
 //   - Open checks the whole directory before it changes anything. It either starts with exactly
 //     what was written last, or names the damaged file and says what to do. It never starts with
 //     less data and never deletes what it refuses.
-//   - Without a majority, every call returns an error within ProposeTimeout.
+//   - Without a majority, every call returns an error within proposeTimeout.
 //
 // The package relies on a StreamLayer that admits only peers of this cluster, on a disk that honors
 // fsync, and on clocks that run at about the same rate.

@@ -51,7 +51,7 @@ func TestEarlyAppend_NothingIsCommittedBeforeTheLeaderHasIt(t *testing.T) {
 		before := leader.raft.LastIndex()
 		ctx, cancel := context.WithTimeout(context.Background(), write/2)
 		defer cancel()
-		if _, err := leader.Propose(ctx, project(2)); !errors.Is(err, ErrUnknownOutcome) {
+		if _, err := leader.Propose(ctx, project(2)); !errors.Is(err, errUnknownOutcome) {
 			t.Errorf("the answer while the leader is writing: %v", err)
 		}
 		for _, r := range l.all() {

@@ -11,18 +11,18 @@ import (
 
 // Errors of Propose, Barrier and the membership calls. All have the code cluster.Unavailable.
 var (
-	// ErrNotApplied: nothing happened and nothing will. The call may be repeated anywhere.
-	ErrNotApplied = cluster.Errorf(cluster.Unavailable, "not applied")
+	// errNotApplied: nothing happened and nothing will. The call may be repeated anywhere.
+	errNotApplied = cluster.Errorf(cluster.Unavailable, "not applied")
 
-	// ErrUnknownOutcome: the command may have been applied, or may yet be. It may be repeated only under the
+	// errUnknownOutcome: the command may have been applied, or may yet be. It may be repeated only under the
 	// same request ID.
-	ErrUnknownOutcome = cluster.Errorf(cluster.Unavailable, "the outcome is unknown")
+	errUnknownOutcome = cluster.Errorf(cluster.Unavailable, "the outcome is unknown")
 
-	// ErrExists: Bootstrap found a cluster in the directory.
-	ErrExists = cluster.Errorf(cluster.Conflict, "the directory already holds a cluster")
+	// errExists: Bootstrap found a cluster in the directory.
+	errExists = cluster.Errorf(cluster.Conflict, "the directory already holds a cluster")
 )
 
-// NotLeaderError says that another node leads. It is an ErrNotApplied.
+// NotLeaderError says that another node leads. It is an errNotApplied.
 type NotLeaderError struct {
 	Leader Peer // the zero Peer: nobody is known to lead
 }
@@ -35,8 +35,8 @@ func (e *NotLeaderError) Error() string {
 	return fmt.Sprintf("node %s at %s is the leader", e.Leader.ID, e.Leader.Addr)
 }
 
-// Unwrap gives ErrNotApplied.
-func (e *NotLeaderError) Unwrap() error { return ErrNotApplied }
+// Unwrap gives errNotApplied.
+func (e *NotLeaderError) Unwrap() error { return errNotApplied }
 
 // Peer is where a member is.
 type Peer struct {
@@ -45,10 +45,10 @@ type Peer struct {
 }
 
 // notApplied wraps the reason why nothing happened.
-func notApplied(reason error) error { return fmt.Errorf("%w: %w", ErrNotApplied, reason) }
+func notApplied(reason error) error { return fmt.Errorf("%w: %w", errNotApplied, reason) }
 
 // unknown wraps the reason why it cannot be said what happened.
-func unknown(reason error) error { return fmt.Errorf("%w: %w", ErrUnknownOutcome, reason) }
+func unknown(reason error) error { return fmt.Errorf("%w: %w", errUnknownOutcome, reason) }
 
 // translate says what an error of a raft future means for the entry or the change of members that it carried.
 func (r *Raft) translate(err error) error {

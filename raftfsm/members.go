@@ -86,7 +86,7 @@ func (r *Raft) AddMember(ctx context.Context, id cluster.NodeID, addr string) er
 }
 
 // RemoveMember takes the log and the vote from a node. Removing one that is no member is not an error. A leader does
-// not remove itself: it hands over and answers ErrNotApplied. It is cluster.Conflict when too few healthy voters
+// not remove itself: it hands over and answers errNotApplied. It is cluster.Conflict when too few healthy voters
 // would be left.
 func (r *Raft) RemoveMember(ctx context.Context, id cluster.NodeID) error {
 	if err := r.mayServe(); err != nil {
@@ -143,7 +143,7 @@ func (r *Raft) Unseat(ctx context.Context, id cluster.NodeID) error {
 
 // change has raft do something that only a leader can, and waits for it.
 func (r *Raft) change(ctx context.Context, do func() raft.Future) error {
-	ctx, cancel := context.WithTimeout(ctx, ProposeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 	if err := r.mayServe(); err != nil {
 		return err

@@ -42,10 +42,10 @@ func (ps *pipelines) remove(p *pipeline) {
 }
 
 // bar ends the pipelines to a member and lets none begin until release is called. It returns when raft has let go of them, with ctx, or
-// after ProposeTimeout. Raft reads a member's address without its lock when a pipeline breaks, so that must not happen while the address
+// after proposeTimeout. Raft reads a member's address without its lock when a pipeline breaks, so that must not happen while the address
 // is changed.
 func (ps *pipelines) bar(ctx context.Context, id raft.ServerID) (release func()) {
-	ctx, cancel := context.WithTimeout(ctx, ProposeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 	ps.mu.Lock()
 	if ps.barred == nil {

@@ -41,11 +41,11 @@ type outcome struct {
 }
 
 // Propose has a command agreed upon and applied. Result.Err is set when it was refused, which is an outcome like
-// any other. Only the leader can; elsewhere a NotLeaderError says who leads. Its other errors are ErrNotApplied,
-// ErrUnknownOutcome, and for a command that cannot be encoded, or is too large, what the codec says. A command
+// any other. Only the leader can; elsewhere a NotLeaderError says who leads. Its other errors are errNotApplied,
+// errUnknownOutcome, and for a command that cannot be encoded, or is too large, what the codec says. A command
 // that some node could not read is refused with the error of cluster.View.CheckFloor or CheckVersion.
 func (r *Raft) Propose(ctx context.Context, c cluster.Command) (cluster.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, ProposeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 	if err := r.mayServe(); err != nil {
 		return cluster.Result{}, err

@@ -182,7 +182,7 @@ func (r *Raft) Latest() (*cluster.View, <-chan struct{}) {
 	return p.view, p.changed
 }
 
-// WaitApplied returns when this node's view is at index or later, or with ctx's error, or with ErrNotApplied
+// WaitApplied returns when this node's view is at index or later, or with ctx's error, or with errNotApplied
 // when that cannot come any more.
 func (r *Raft) WaitApplied(ctx context.Context, index uint64) error {
 	return r.waitFor(ctx, func(p *published) bool { return p.view.Index() >= index })

@@ -124,7 +124,7 @@ func proposePartitionedLeaderRefusesWithin5s(t *testing.T) {
 	if took := time.Since(start); took > 5*time.Second {
 		t.Errorf("the answer took %v", took)
 	}
-	if cluster.CodeOf(err) != cluster.Unavailable || !errors.Is(err, ErrUnknownOutcome) && !isNotApplied(err) {
+	if cluster.CodeOf(err) != cluster.Unavailable || !errors.Is(err, errUnknownOutcome) && !isNotApplied(err) {
 		t.Errorf("a leader without a majority answered %v", err)
 	}
 	if _, err := old.Barrier(context.Background()); !isNotApplied(err) {
@@ -297,7 +297,7 @@ func TestBootstrap_TwiceIsRefused(t *testing.T) {
 	l.must(r, project(1))
 	l.stop(r)
 	cfg, _ := l.config(1)
-	if err := Bootstrap(cfg, firstOf(1)); !errors.Is(err, ErrExists) {
+	if err := Bootstrap(cfg, firstOf(1)); !errors.Is(err, errExists) {
 		t.Errorf("bootstrap over a cluster: %v", err)
 	}
 	r = l.open(1)

@@ -33,9 +33,9 @@ func newReadIndex(r *Raft) *readIndex { return &readIndex{r: r, wake: make(chan 
 
 // Barrier gives an index such that every view at it or later holds all that was acknowledged, by any leader, before
 // the call. A node that wants to read waits with WaitApplied until its own view is there. Only the leader can give
-// one, after a majority confirmed that it still leads; errors are ErrNotApplied, of which NotLeaderError is one.
+// one, after a majority confirmed that it still leads; errors are errNotApplied, of which NotLeaderError is one.
 func (r *Raft) Barrier(ctx context.Context) (uint64, error) {
-	ctx, cancel := context.WithTimeout(ctx, ProposeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 	if err := r.mayServe(); err != nil {
 		return 0, err
@@ -68,7 +68,7 @@ func (r *Raft) BarrierFor(ctx context.Context, asker cluster.NodeID, term uint64
 	if t == nil || t.number != term || !majority || r.raft.CurrentTerm() != term {
 		return r.Barrier(ctx)
 	}
-	ctx, cancel := context.WithTimeout(ctx, ProposeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 	return r.appliedIndex(ctx, t, commit)
 }
@@ -113,7 +113,7 @@ func (r *Raft) confirm() (uint64, error) {
 	commit := r.raft.CommitIndex()
 	asked := r.peers.asked.Load()
 	r.raft.VerifyLeader() // has a request sent to every member at once. Its own answer never comes if the member that it waits for is removed meanwhile
-	ctx, cancel := context.WithTimeout(context.Background(), ProposeTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), proposeTimeout)
 	defer cancel()
 	if err := r.followed(ctx, t, asked, r.configuration); err != nil {
 		return 0, err

@@ -15,7 +15,7 @@ import (
 var currentTerm = []byte("CurrentTerm")
 
 // Restore makes a cluster of one voter, cfg.ID, out of the state of another one. first is applied to that state, which is the caller's no
-// longer, and what comes of it is the beginning of the new log: no replica ever sees the state without the command. It gives ErrExists when
+// longer, and what comes of it is the beginning of the new log: no replica ever sees the state without the command. It gives errExists when
 // the directory holds anything, and the refusal when the state refuses first. After a crash in the middle the directory is as if it had not
 // been called.
 func Restore(cfg Config, state *cluster.State, first cluster.Command) error {

@@ -77,7 +77,7 @@ func TestRestore_RefusedLeavesNothing(t *testing.T) {
 		t.Errorf("from another cluster: %v", err)
 	}
 	cfg.Dir = r.dir
-	if err := Restore(cfg, copyOf(t, r.View()), restoration(r.View().Authority().ClusterID, 5)); !errors.Is(err, ErrExists) {
+	if err := Restore(cfg, copyOf(t, r.View()), restoration(r.View().Authority().ClusterID, 5)); !errors.Is(err, errExists) {
 		t.Errorf("over a cluster: %v", err)
 	}
 	l.must(r, project(1))

@@ -20,7 +20,7 @@ const (
 const faultKinds, replicaFaults = 16, 2
 
 // mostSkew bounds how far a clock is turned. The state takes the time of the fastest leader, and remembers requests for
-// cluster.RequestMemory of it.
+// cluster.requestMemory of it.
 const mostSkew = 2 * time.Minute
 
 // nemesis injects faults. It is one goroutine, so its faults come in an order that only the seed decides.

@@ -20,8 +20,8 @@ import (
 // connections, and any reader of the project can ask for one.
 const trafficLife = time.Second
 
-// ErrNotRunning says that this host does not run a load balancer.
-var ErrNotRunning = errors.New("the load balancer does not run on this host")
+// errNotRunning says that this host does not run a load balancer.
+var errNotRunning = errors.New("the load balancer does not run on this host")
 
 // What the counters of a listener count.
 const (
@@ -45,12 +45,12 @@ type trafficReading struct {
 func (h *Balancers) Traffic(ctx context.Context, id string) (map[string]spec.Traffic, error) {
 	b := h.find(id)
 	if b == nil {
-		return nil, ErrNotRunning
+		return nil, errNotRunning
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.serving == nil {
-		return nil, ErrNotRunning
+		return nil, errNotRunning
 	}
 	if time.Since(b.traffic.at) > trafficLife {
 		listeners, err := b.readTraffic(ctx)

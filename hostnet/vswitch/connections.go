@@ -15,8 +15,8 @@ import (
 	"github.com/kilonova/kilonova/hostnet/spec"
 )
 
-// MaxConnections is how many connections Connections exports. They take less than 1 MiB.
-const MaxConnections = 16384
+// maxConnections is how many connections Connections exports. They take less than 1 MiB.
+const maxConnections = 16384
 
 // connectionsVersion is the first byte of exported connections. The records follow in big-endian order.
 const connectionsVersion = 1
@@ -36,7 +36,7 @@ type connection struct {
 const keptStatus = conntrack.StatusSeenReply | conntrack.StatusAssured
 
 // Connections exports the tracked connections of some addresses on a network, for AddConnections on
-// the destination of a live migration. Beyond MaxConnections it leaves out those that expire first.
+// the destination of a live migration. Beyond maxConnections it leaves out those that expire first.
 // It also leaves out ICMP, whose next request creates the entry again.
 func (s *Switches) Connections(network string, addresses []netip.Addr) ([]byte, error) {
 	var flows []conntrack.Flow
@@ -170,7 +170,7 @@ func encodeConnections(flows []conntrack.Flow) ([]byte, error) {
 		}
 	}
 	slices.SortFunc(connections, func(a, b connection) int { return cmp.Compare(b.TimeoutSeconds, a.TimeoutSeconds) })
-	return binary.Append([]byte{connectionsVersion}, binary.BigEndian, connections[:min(len(connections), MaxConnections)])
+	return binary.Append([]byte{connectionsVersion}, binary.BigEndian, connections[:min(len(connections), maxConnections)])
 }
 
 // decodeConnections takes empty data for no connections.
@@ -182,8 +182,8 @@ func decodeConnections(data []byte) ([]connection, error) {
 	switch {
 	case data[0] != connectionsVersion:
 		return nil, fmt.Errorf("the data has the unknown version %d", data[0])
-	case len(records) > MaxConnections*size:
-		return nil, fmt.Errorf("the data has more than %d connections", MaxConnections)
+	case len(records) > maxConnections*size:
+		return nil, fmt.Errorf("the data has more than %d connections", maxConnections)
 	case len(records)%size != 0:
 		return nil, errors.New("the data is truncated")
 	}

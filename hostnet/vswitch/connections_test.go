@@ -14,7 +14,7 @@ func udpFlow(port uint16, timeout uint32) conntrack.Flow {
 // A guest has more connections than the limit. The export keeps those that live longest.
 func TestEncodeConnections_KeepsTheLongestLived(t *testing.T) {
 	var flows []conntrack.Flow
-	for i := range MaxConnections + 10 {
+	for i := range maxConnections + 10 {
 		flows = append(flows, udpFlow(uint16(i), uint32(i+1)))
 	}
 	data, err := encodeConnections(flows)
@@ -22,10 +22,10 @@ func TestEncodeConnections_KeepsTheLongestLived(t *testing.T) {
 		t.Fatalf("the export has %d bytes: %v", len(data), err)
 	}
 	connections, err := decodeConnections(data)
-	if err != nil || len(connections) != MaxConnections {
+	if err != nil || len(connections) != maxConnections {
 		t.Fatalf("the export has %d connections: %v", len(connections), err)
 	}
-	if last := connections[MaxConnections-1].flow(); last.TupleOrig != flows[10].TupleOrig || last.Timeout != 11 {
+	if last := connections[maxConnections-1].flow(); last.TupleOrig != flows[10].TupleOrig || last.Timeout != 11 {
 		t.Errorf("the last connection is %+v", last)
 	}
 	for name, bad := range map[string][]byte{"too long": append(data, data[1:]...), "truncated": data[:20], "of another version": {2}} {

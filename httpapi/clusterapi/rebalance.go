@@ -10,8 +10,8 @@ import (
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
-// RebalanceOff is the value of Settings.Rebalance besides cluster.RebalanceSuggest and cluster.RebalanceAuto.
-const RebalanceOff = "off"
+// rebalanceOff is the value of Settings.Rebalance besides cluster.RebalanceSuggest and cluster.RebalanceAuto.
+const rebalanceOff = "off"
 
 // MovePlanner plans rebalancing.
 type MovePlanner interface {
@@ -45,7 +45,7 @@ func (s *server) rebalanceRoutes(r chi.Router) {
 
 func rebalanceMode(s cluster.Settings) string {
 	if s.Rebalance == "" {
-		return RebalanceOff
+		return rebalanceOff
 	}
 	return s.Rebalance
 }
@@ -102,7 +102,7 @@ func (s *Settings) changeRebalance(v *cluster.View) (string, error) {
 	switch s.Rebalance {
 	case "":
 		return v.Settings().Rebalance, nil
-	case RebalanceOff:
+	case rebalanceOff:
 		return "", nil
 	case cluster.RebalanceSuggest, cluster.RebalanceAuto:
 		return s.Rebalance, mayRebalance(v)

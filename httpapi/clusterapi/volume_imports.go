@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// MaxImportBytes is the largest body of a request that sends data to a volume.
-	MaxImportBytes = 32 << 20
+	// maxImportBytes is the largest body of a request that sends data to a volume.
+	maxImportBytes = 32 << 20
 
 	maxDescriptorBytes = 512 << 10
 	maxRangesBytes     = 256 << 10
@@ -186,8 +186,8 @@ func (c *backupCall) writeImport() (any, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case c.r.ContentLength < 0 || c.r.ContentLength > MaxImportBytes:
-		return nil, cluster.Errorf(cluster.TooLarge, "The request needs a Content-Length of at most %d bytes.", MaxImportBytes)
+	case c.r.ContentLength < 0 || c.r.ContentLength > maxImportBytes:
+		return nil, cluster.Errorf(cluster.TooLarge, "The request needs a Content-Length of at most %d bytes.", maxImportBytes)
 	}
 	rest.SkipAudit(c.r)
 	ctx, cancel := context.WithTimeout(c.r.Context(), importTimeout)

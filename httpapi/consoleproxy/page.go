@@ -13,11 +13,11 @@ import (
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
-// Page is the name, below Path, of the page that connects by itself. Nova's URLs name it.
-const Page = "vnc_auto.html"
+// page is the name, below Path, of the page that connects by itself. Nova's URLs name it.
+const page = "vnc_auto.html"
 
 // pages are the files that may stand for Page: releases of noVNC differ in which they have.
-var pages = []string{Page, "vnc.html", "vnc_lite.html"}
+var pages = []string{page, "vnc.html", "vnc_lite.html"}
 
 // served are the kinds of files that noVNC consists of.
 var served = []string{".html", ".js", ".css", ".svg", ".png", ".ico", ".json", ".oga", ".mp3", ".ttf", ".woff", ".woff2"}
@@ -49,7 +49,7 @@ func (p *Proxy) page(w http.ResponseWriter, r *http.Request) {
 // file finds the file that a path stands for.
 func (p *Proxy) file(name string) (string, bool) {
 	candidates := []string{name}
-	if name == Page || name == "" {
+	if name == page || name == "" {
 		candidates = pages
 	}
 	for _, c := range candidates {

@@ -582,7 +582,7 @@ func TestServe_BoundsSessions(t *testing.T) {
 func TestPage_ServesNoVNCAndNothingElse(t *testing.T) {
 	w := newTestCloud(t, 1)
 	for path, want := range map[string]int{
-		"/" + Page + "?path=console%2Fvnc%3Ftoken%3Dx": 200, "/": 200, "/core/rfb.js": 200, "/vnc.html": 200,
+		"/" + page + "?path=console%2Fvnc%3Ftoken%3Dx": 200, "/": 200, "/core/rfb.js": 200, "/vnc.html": 200,
 		"/core": 404, "/core/": 404, "/.git/config.js": 404, "/secret.key": 404, "/../proxy.go": 404, "/nothing.js": 404,
 	} {
 		res, err := http.Get(w.nodes[0].URL + Path + path)
@@ -595,7 +595,7 @@ func TestPage_ServesNoVNCAndNothingElse(t *testing.T) {
 			t.Errorf("%s: %d %s", path, res.StatusCode, b)
 		}
 	}
-	res, err := http.Post(w.nodes[0].URL+Path+"/"+Page, "text/plain", strings.NewReader("x"))
+	res, err := http.Post(w.nodes[0].URL+Path+"/"+page, "text/plain", strings.NewReader("x"))
 	if err != nil || res.StatusCode != http.StatusMethodNotAllowed {
 		t.Errorf("POST: %v %v", res, err)
 	}
@@ -605,7 +605,7 @@ func TestPage_SaysThatNoVNCIsMissing(t *testing.T) {
 	p := New(Config{})
 	defer p.Close()
 	rec := httptest.NewRecorder()
-	p.ServeHTTP(rec, httptest.NewRequest("GET", Path+"/"+Page, nil))
+	p.ServeHTTP(rec, httptest.NewRequest("GET", Path+"/"+page, nil))
 	if rec.Code != http.StatusNotImplemented || !strings.Contains(rec.Body.String(), "apt install novnc") {
 		t.Errorf("%d %s", rec.Code, rec.Body)
 	}

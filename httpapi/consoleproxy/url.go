@@ -16,5 +16,5 @@ func URL(base string, kind cluster.ConsoleKind, token string) string {
 	}
 	// noVNC connects to the path that it is told, below the host or below its own page, as its release has it: any path below Path
 	// opens a session.
-	return base + Path + "/" + Page + "?path=" + url.QueryEscape(strings.TrimPrefix(Path, "/")+"/vnc"+query) + "&autoconnect=true"
+	return base + Path + "/" + page + "?path=" + url.QueryEscape(strings.TrimPrefix(Path, "/")+"/vnc"+query) + "&autoconnect=true"
 }

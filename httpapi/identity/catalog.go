@@ -10,8 +10,8 @@ import (
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
-// Region is the region of the built-in services.
-const Region = cluster.BuiltInRegion
+// region is the region of the built-in services.
+const region = cluster.BuiltInRegion
 
 // Service is a built-in entry of the catalog. Its ID and those of its endpoints follow from its type, so that all nodes agree.
 type Service struct {
@@ -23,8 +23,8 @@ type Service struct {
 	PerProject bool
 }
 
-// DefaultCatalog is what every node serves. Image and network name no version, as their clients expect.
-func DefaultCatalog() []Service {
+// defaultCatalog is what every node serves. Image and network name no version, as their clients expect.
+func defaultCatalog() []Service {
 	return []Service{
 		{Type: "identity", Name: "keystone", Path: "/identity/v3/"},
 		{Type: "compute", Name: "nova", Path: "/compute/v2.1"},
@@ -97,7 +97,7 @@ func (s *server) allEndpoints(r *http.Request, view *cluster.View) []*cluster.En
 			url += "/%(project_id)s"
 		}
 		for _, i := range interfaces {
-			all = append(all, &cluster.Endpoint{ID: stableID("endpoint", svc.Type, i), Service: id, Region: Region, Interface: i, URL: url})
+			all = append(all, &cluster.Endpoint{ID: stableID("endpoint", svc.Type, i), Service: id, Region: region, Interface: i, URL: url})
 		}
 	}
 	return slices.AppendSeq(all, view.Endpoints())

@@ -52,8 +52,8 @@ type regionInput struct {
 func (in *regionInput) op(_ *cluster.View, old *cluster.Region) (cluster.Op, error) {
 	x := *cmp.Or(old, &cluster.Region{ID: rest.NewHexID()})
 	if old == nil && in.ID != nil && *in.ID != "" { // Keystone generates an ID for an empty one, too
-		if x.ID = *in.ID; x.ID == Region {
-			return nil, cluster.Errorf(cluster.Conflict, "Region %s exists already", Region)
+		if x.ID = *in.ID; x.ID == region {
+			return nil, cluster.Errorf(cluster.Conflict, "Region %s exists already", region)
 		}
 	}
 	in.putNullable("description", &x.Description, in.Description)

@@ -18,7 +18,7 @@ import (
 type Config struct {
 	Backend rest.Backend
 	Tokens  *Tokens
-	Catalog []Service // nil: DefaultCatalog
+	Catalog []Service // nil: defaultCatalog
 
 	// NoRescope refuses to exchange a scoped token for another scope.
 	NoRescope bool
@@ -48,7 +48,7 @@ func Router(c Config) http.Handler {
 	s := &server{backend: c.Backend, tokens: c.Tokens, catalog: c.Catalog, gate: newGate(limiter.knows), limiter: limiter}
 	s.providers, s.noRescope, s.outage = openid.NewClients(), c.NoRescope, c.Outage
 	if s.catalog == nil {
-		s.catalog = DefaultCatalog()
+		s.catalog = defaultCatalog()
 	}
 	r := chi.NewRouter()
 	r.Use(vary, normalize)

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// Path is where the service is mounted.
-	Path = "/load-balancer"
+	// path is where the service is mounted.
+	path = "/load-balancer"
 
 	// newestMinor is the newest version, 2.22, which added PROXYV2. Kubernetes uses tags, timeouts,
 	// allowed_cidrs, flavors and HTTP monitors for UDP pools only if the list has their versions.
@@ -212,7 +212,7 @@ func versions(w http.ResponseWriter, r *http.Request) {
 	for minor := range newestMinor + 1 {
 		list = append(list, object{
 			"id": "v2." + strconv.Itoa(minor), "status": "SUPPORTED", "updated": "2020-03-15T00:00:00Z",
-			"links": []rest.Link{{Rel: "self", Href: rest.BaseURL(r) + Path + "/v2"}},
+			"links": []rest.Link{{Rel: "self", Href: rest.BaseURL(r) + path + "/v2"}},
 		})
 	}
 	list[newestMinor]["status"] = "CURRENT"

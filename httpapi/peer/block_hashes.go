@@ -48,5 +48,5 @@ func (c *Client) DescribeBlock(ctx context.Context, source cluster.NodeID, m Mov
 		return nil, err
 	}
 	defer drain(res.Body)
-	return io.ReadAll(io.LimitReader(res.Body, 2*MaxBlock))
+	return io.ReadAll(io.LimitReader(res.Body, 2*maxBlock))
 }

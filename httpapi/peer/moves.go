@@ -41,9 +41,9 @@ type Disk struct {
 	Extents []Extent `json:"extents"` // ascending
 }
 
-// MaxBlock is the most that one request for a part of a disk may ask for, in bytes, and maxParts in how many extents.
+// maxBlock is the most that one request for a part of a disk may ask for, in bytes, and maxParts in how many extents.
 const (
-	MaxBlock = 16 << 20
+	maxBlock = 16 << 20
 	maxParts = 1 << 13
 )
 
@@ -169,14 +169,14 @@ func decodeParts(r io.Reader) (parts []Extent, total int64, err error) {
 	}
 	at := int64(0)
 	for _, p := range parts {
-		if p.Offset < at || p.Length <= 0 || p.Length > MaxBlock || p.Offset > 1<<62 {
+		if p.Offset < at || p.Length <= 0 || p.Length > maxBlock || p.Offset > 1<<62 {
 			return nil, 0, cluster.Errorf(cluster.Invalid, "disk range of %d bytes at offset %d is invalid or out of order", p.Length, p.Offset)
 		}
 		at = p.Offset + p.Length
 		total += p.Length
 	}
-	if total == 0 || total > MaxBlock || len(parts) > maxParts {
-		return nil, 0, cluster.Errorf(cluster.Invalid, "disk request has %d bytes in %d ranges: want 1 to %d bytes", total, len(parts), MaxBlock)
+	if total == 0 || total > maxBlock || len(parts) > maxParts {
+		return nil, 0, cluster.Errorf(cluster.Invalid, "disk request has %d bytes in %d ranges: want 1 to %d bytes", total, len(parts), maxBlock)
 	}
 	return parts, total, nil
 }

@@ -157,7 +157,7 @@ func TestBlock_NoticesDamage(t *testing.T) {
 	}
 	c := serveMover(t, &mover{disk: []byte("abc")})
 	for name, parts := range map[string][]Extent{
-		"beyond the end": {{0, 10}}, "nothing": {}, "negative": {{-1, 2}}, "backwards": {{5, 2}, {1, 2}}, "too much": {{0, MaxBlock + 1}},
+		"beyond the end": {{0, 10}}, "nothing": {}, "negative": {{-1, 2}}, "backwards": {{5, 2}, {1, 2}}, "too much": {{0, maxBlock + 1}},
 		"overflowing": {{1 << 62, 10}, {1<<62 + 20, 10}},
 	} {
 		if err := c.Block(t.Context(), "n1", theMove, "root", parts, into); cluster.CodeOf(err) != cluster.Invalid {
@@ -241,7 +241,7 @@ func FuzzDecodeParts(f *testing.F) {
 			}
 			at, sum = p.Offset+p.Length, sum+p.Length
 		}
-		if sum != total || total > MaxBlock {
+		if sum != total || total > maxBlock {
 			t.Fatalf("%v has %d bytes, said to be %d", parts, sum, total)
 		}
 	})

@@ -10,7 +10,7 @@ import (
 )
 
 func renderClass(name string) object {
-	return object{"name": name, "links": []object{{"rel": "self", "href": Path + "/resource_classes/" + name}}}
+	return object{"name": name, "links": []object{{"rel": "self", "href": path + "/resource_classes/" + name}}}
 }
 
 func listClasses(c *call) (object, error) {

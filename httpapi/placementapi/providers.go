@@ -23,7 +23,7 @@ func onProvider(serve func(*call, *provider) (object, error)) func(*call) (objec
 }
 
 func (c *call) render(p *provider) object {
-	self := Path + "/resource_providers/" + string(p.ID)
+	self := path + "/resource_providers/" + string(p.ID)
 	links := []object{{"rel": "self", "href": self}}
 	for _, l := range []struct {
 		rel   string

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// Path is where the service is mounted.
-	Path = "/placement"
+	// path is where the service is mounted.
+	path = "/placement"
 
 	newestMinor   = 39
 	versionHeader = "OpenStack-API-Version"

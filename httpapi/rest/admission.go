@@ -53,7 +53,7 @@ func NewAdmissionWith(c *admission.Control) *Admission {
 // Stats tells about each class.
 func (c *Admission) Stats() []admission.Stats { return c.control.Stats() }
 
-// Admit lets requests through as there are slots, and answers the others with 429 or 503. It stands below RequestID and AccessLog. A nil Admission
+// Admit lets requests through as there are slots, and answers the others with 429 or 503. It stands below RequestID and accessLog. A nil Admission
 // lets everybody in.
 func (c *Admission) Admit(errs Errors) func(http.Handler) http.Handler {
 	return func(next http.Handler) http.Handler {

@@ -29,7 +29,7 @@ func Authenticate(b Backend, v Verifier, errs Errors) func(http.Handler) http.Ha
 				errs.Fail(w, r, err)
 				return
 			}
-			serveWhileLoggedIn(w, r.WithContext(WithCaller(r.Context(), caller)), b, caller, next)
+			serveWhileLoggedIn(w, r.WithContext(withCaller(r.Context(), caller)), b, caller, next)
 		})
 	}
 }

@@ -67,8 +67,8 @@ func (c *Caller) Sees(p cluster.ProjectID) bool {
 
 type callerKey struct{}
 
-// WithCaller returns a context that knows its caller.
-func WithCaller(ctx context.Context, c *Caller) context.Context {
+// withCaller returns a context that knows its caller.
+func withCaller(ctx context.Context, c *Caller) context.Context {
 	return context.WithValue(ctx, callerKey{}, c)
 }
 

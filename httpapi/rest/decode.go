@@ -31,8 +31,8 @@ const (
 	// heardOut is how much more than it may send is taken from a client, as net/http does: 256 KiB.
 	heardOut = 256 << 10
 
-	// MaxDepth is how deep arrays and objects of a body may nest.
-	MaxDepth = 64
+	// maxDepth is how deep arrays and objects of a body may nest.
+	maxDepth = 64
 )
 
 // errMalformed is a body that is not one JSON value. Each service has its own words for it, so shapes look for it.
@@ -51,7 +51,7 @@ func WithBodyLimit(n int64) func(http.Handler) http.Handler {
 	}
 }
 
-// Decode reads a JSON body. It is refused (Invalid) when it is not one JSON value in UTF-8, nests deeper than MaxDepth, is
+// Decode reads a JSON body. It is refused (Invalid) when it is not one JSON value in UTF-8, nests deeper than maxDepth, is
 // null, or holds a value of the wrong type; TooLarge when it is longer than the limit; 415 when its Content-Type is
 // something else. Fields that T does not have are ignored.
 func Decode[T any](r *http.Request) (T, error) {
@@ -95,8 +95,8 @@ func readBody(r *http.Request) ([]byte, error) {
 		return nil, cluster.Errorf(cluster.Invalid, "None is not of type 'object'")
 	case !utf8.Valid(body):
 		return nil, errMalformed
-	case depth(body) > MaxDepth:
-		return nil, cluster.Errorf(cluster.Invalid, "Request body nests deeper than %d levels.", MaxDepth)
+	case depth(body) > maxDepth:
+		return nil, cluster.Errorf(cluster.Invalid, "Request body nests deeper than %d levels.", maxDepth)
 	case !json.Valid(body):
 		return nil, errMalformed
 	}

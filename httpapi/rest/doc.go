@@ -13,7 +13,7 @@
 // status. An error without a code is an internal error: it is logged with the request ID, and the
 // client sees only that ID.
 //
-// Service wraps a service in RequestID, AccessLog and Recover, from the outside in. Authenticate
+// Service wraps a service in RequestID, accessLog and Recover, from the outside in. Authenticate
 // wraps the routes that need a token.
 //
 // A request sees one linearizable view. Authenticate takes it, View returns the same one, and after

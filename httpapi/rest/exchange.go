@@ -44,7 +44,7 @@ type exchange struct {
 	class     admission.Class // of slot
 	shed      bool            // it was sent away
 
-	request *http.Request // as AccessLog saw it; nil outside AccessLog
+	request *http.Request // as accessLog saw it; nil outside accessLog
 	audit   auditTrail
 }
 

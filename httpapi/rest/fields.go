@@ -11,7 +11,7 @@ import (
 )
 
 // checkFields refuses an object that holds a field twice or one that its type does not have. encoding/json alone takes
-// the last of two and matches names whatever their case. The body must be valid JSON that nests no deeper than MaxDepth.
+// the last of two and matches names whatever their case. The body must be valid JSON that nests no deeper than maxDepth.
 func checkFields(body []byte, t reflect.Type) error {
 	dec := json.NewDecoder(bytes.NewReader(body))
 	dec.UseNumber()

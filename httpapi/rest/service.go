@@ -34,18 +34,18 @@ func Probes(c *Admission, next http.Handler) http.Handler {
 	return RequestID(probeService)(c.Admit(KeystoneErrors)(next))
 }
 
-// Wrap puts RequestID, AccessLog, the Admission and Recover around a router.
+// Wrap puts RequestID, accessLog, the Admission and Recover around a router.
 func (s Service) Wrap(next http.Handler) http.Handler {
-	logged := AccessLog(s.Log, s.Observer)(s.Crowd.Admit(s.Errors)(Recover(s.Errors)(next)))
+	logged := accessLog(s.Log, s.Observer)(s.Crowd.Admit(s.Errors)(Recover(s.Errors)(next)))
 	return RequestID(s.Name)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		exchangeOf(r).audit = auditTrail{auditor: s.Auditor, local: s.Local}
 		logged.ServeHTTP(w, r)
 	}))
 }
 
-// AccessLog writes a line for each request: changes and errors at level info, reads at debug. It never holds a header, a
+// accessLog writes a line for each request: changes and errors at level info, reads at debug. It never holds a header, a
 // query or a body, where secrets could be. It stands below RequestID.
-func AccessLog(log *slog.Logger, observer Observer) func(http.Handler) http.Handler {
+func accessLog(log *slog.Logger, observer Observer) func(http.Handler) http.Handler {
 	if log == nil {
 		log = slog.Default()
 	}

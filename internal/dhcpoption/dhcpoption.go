@@ -16,8 +16,8 @@ import (
 // also send an IPv6 address here, which is valid input but does not fit the field.
 const NextServer = 255
 
-// MaxLength is the limit on the encoded value of one option, in bytes.
-const MaxLength = 255
+// maxLength is the limit on the encoded value of one option, in bytes.
+const maxLength = 255
 
 // Encode returns the code and the data of a DHCPv4 or DHCPv6 option. The name is one of dnsmasq's
 // names or a number. A blank value gives no data, which means that the option is not sent even if
@@ -32,8 +32,8 @@ func Encode(name, value string, ipv6 bool) (code uint16, data []byte, err error)
 	}
 	if strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r == 0x7f }) {
 		err = errors.New("it contains a control character")
-	} else if data, err = o.encode(value); err == nil && len(data) > MaxLength {
-		err = fmt.Errorf("it is longer than %d bytes", MaxLength)
+	} else if data, err = o.encode(value); err == nil && len(data) > maxLength {
+		err = fmt.Errorf("it is longer than %d bytes", maxLength)
 	}
 	if err != nil {
 		return 0, nil, fmt.Errorf("the value of DHCP option %.64q is not valid: %w", name, err)

@@ -61,7 +61,7 @@ func FuzzEncode(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, name, value string, ipv6 bool) {
 		code, data, err := Encode(name, value, ipv6)
-		if err == nil && (code == 0 || len(data) > MaxLength || !ipv6 && code > 255) {
+		if err == nil && (code == 0 || len(data) > maxLength || !ipv6 && code > 255) {
 			t.Errorf("%q=%q gives code %d and %d bytes", name, value, code, len(data))
 		}
 	})

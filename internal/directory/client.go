@@ -20,7 +20,7 @@ import (
 
 // The values of Settings.Schema.
 const (
-	ActiveDirectory = "ad"
+	activeDirectory = "ad"
 	LDAP            = "ldap"
 )
 
@@ -202,13 +202,13 @@ func (c *Conn) Complete() (Settings, error) {
 	}
 	if s.Schema == "" {
 		if s.Schema = LDAP; slices.Contains(root.GetEqualFoldAttributeValues("supportedCapabilities"), activeDirectoryOID) {
-			s.Schema = ActiveDirectory
+			s.Schema = activeDirectory
 		}
 	}
 	if s.BaseDN == "" {
 		s.BaseDN = cmp.Or(root.GetEqualFoldAttributeValue("defaultNamingContext"), root.GetEqualFoldAttributeValue("namingContexts"))
 	}
-	s.UserAttribute = cmp.Or(s.UserAttribute, map[string]string{ActiveDirectory: "sAMAccountName", LDAP: "uid"}[s.Schema])
+	s.UserAttribute = cmp.Or(s.UserAttribute, map[string]string{activeDirectory: "sAMAccountName", LDAP: "uid"}[s.Schema])
 	for _, dn := range []string{s.BaseDN, cmp.Or(s.GroupBaseDN, s.BaseDN)} {
 		if _, err := c.entry(dn, "objectClass"); err != nil {
 			return s, fmt.Errorf("read the base DN %s: %w", dn, err)

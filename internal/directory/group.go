@@ -31,7 +31,7 @@ const (
 
 // groupSchema returns the filter that all groups match, and the attribute with their names.
 func (c *Conn) groupSchema() (filter, nameAttribute string) {
-	if c.settings.Schema == ActiveDirectory {
+	if c.settings.Schema == activeDirectory {
 		return securityGroup, "sAMAccountName"
 	}
 	return ldapGroup, "cn"
@@ -43,7 +43,7 @@ func (c *Conn) groupsOf(entries []*ldap.Entry) (groups []Group) {
 	_, nameAttribute := c.groupSchema()
 	for _, e := range entries {
 		g := Group{Name: cmp.Or(e.GetEqualFoldAttributeValue(nameAttribute), e.DN), DN: e.DN, id: e.DN, names: e.GetEqualFoldAttributeValues(nameAttribute)}
-		if c.settings.Schema == ActiveDirectory {
+		if c.settings.Schema == activeDirectory {
 			g.id = cmp.Or(string(e.GetEqualFoldRawAttributeValue("objectSid")), g.id)
 		}
 		groups = append(groups, g)
@@ -54,7 +54,7 @@ func (c *Conn) groupsOf(entries []*ldap.Entry) (groups []Group) {
 // Groups returns the groups that a user is in at any depth, sorted by name. The primary group counts.
 func (c *Conn) Groups(u *User) ([]Group, error) {
 	find := c.groupsInLDAP
-	if c.settings.Schema == ActiveDirectory {
+	if c.settings.Schema == activeDirectory {
 		find = c.groupsInAD
 	}
 	entries, err := find(u.entry)

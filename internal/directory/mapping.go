@@ -40,7 +40,7 @@ func (c *Conn) Matching(mapped []string, groups []Group) (matching []string, _ e
 // Unmatched returns a sentence for each of the mapped names and DNs that means no group.
 func (c *Conn) Unmatched(mapped []string) (notes []string, _ error) {
 	kind := "group"
-	if c.settings.Schema == ActiveDirectory {
+	if c.settings.Schema == activeDirectory {
 		kind = "security group"
 	}
 	for _, text := range mapped {

@@ -30,7 +30,7 @@ type User struct {
 // and by the account name with its domain, as in CORP\alice or alice@corp.example.
 func (c *Conn) UserNamed(name string) (*User, error) {
 	filter := equals(c.settings.UserAttribute, name)
-	if c.settings.Schema != ActiveDirectory {
+	if c.settings.Schema != activeDirectory {
 		return c.user(filter)
 	}
 	if domain, account, ok := strings.Cut(name, `\`); ok {
@@ -68,7 +68,7 @@ func (c *Conn) userInDomain(domain, account string) (*User, error) {
 
 // UserWithID finds a user by User.ID.
 func (c *Conn) UserWithID(id string) (*User, error) {
-	if c.settings.Schema != ActiveDirectory {
+	if c.settings.Schema != activeDirectory {
 		return c.user(equals("entryUUID", id))
 	}
 	guid, err := hex.DecodeString(id)
@@ -101,7 +101,7 @@ func (c *Conn) userSearch(filter string) *ldap.SearchRequest {
 	for _, lock := range ldapLocks {
 		attributes = append(attributes, lock.attribute)
 	}
-	if s.Schema == ActiveDirectory {
+	if s.Schema == activeDirectory {
 		filter += "(objectCategory=person)(objectClass=user)"
 		attributes = []string{"objectGUID", "objectSid", "primaryGroupID", "userAccountControl", "accountExpires", "adminCount"}
 	}
@@ -127,7 +127,7 @@ func (c *Conn) user(filter string) (*User, error) {
 func (c *Conn) userOf(e *ldap.Entry) (_ *User, err error) {
 	u := &User{DN: e.DN, Name: e.GetEqualFoldAttributeValue(c.settings.UserAttribute), Email: e.GetEqualFoldAttributeValue("mail"), entry: e}
 	id := "entryUUID"
-	if c.settings.Schema == ActiveDirectory {
+	if c.settings.Schema == activeDirectory {
 		id = "objectGUID"
 		u.ID = hex.EncodeToString(e.GetEqualFoldRawAttributeValue(id))
 		u.readStateInAD()

@@ -16,11 +16,11 @@ import (
 
 // The uses of a disk. The first that applies is reported.
 const (
-	UseSystem     = "system"
-	UsePool       = "pool"
-	UseHolder     = "holder" // another block device is built on it
-	UsePartitions = "partitions"
-	UseSignature  = "signature"
+	useSystem     = "system"
+	usePool       = "pool"
+	useHolder     = "holder" // another block device is built on it
+	usePartitions = "partitions"
+	useSignature  = "signature"
 	UseEmpty      = "empty"
 )
 
@@ -142,17 +142,17 @@ func (h *Host) use(b block, pools []string) (use, detail string) {
 	}
 	switch {
 	case slices.ContainsFunc(mounts, isSystem):
-		return UseSystem, ""
+		return useSystem, ""
 	case len(pools) > 0:
-		return UsePool, strings.Join(holders, ", ")
+		return usePool, strings.Join(holders, ", ")
 	case len(holders) > 0:
-		return UseHolder, strings.Join(holders, ", ")
+		return useHolder, strings.Join(holders, ", ")
 	case b.PTType != "" || len(b.Children) > 0:
-		return UsePartitions, b.PTType
+		return usePartitions, b.PTType
 	case len(mounts) > 0:
-		return UseSignature, cmp.Or(b.FSType, "a file system") + " on " + mounts[0]
+		return useSignature, cmp.Or(b.FSType, "a file system") + " on " + mounts[0]
 	case b.FSType != "":
-		return UseSignature, b.FSType
+		return useSignature, b.FSType
 	}
 	return UseEmpty, ""
 }

@@ -70,7 +70,7 @@ func TestHealth_IsUnknownForARAIDVolume(t *testing.T) {
 	for names, want := range map[[2]string]string{
 		{"HPE     ", "LOGICAL VOLUME"}: HealthUnknown, {"DELL", "PERC H730P Mini"}: HealthUnknown, {"AVAGO", "MR9361-8i"}: HealthUnknown,
 		{"Lenovo", "RAID 930-8i-2GB"}: HealthUnknown, {"ATA", "DELLBOSS VD"}: HealthUnknown, {"", "HPE NS204i-p Gen10+ Boot Controller"}: HealthUnknown,
-		{"HPE", "EG001200JWJNQ"}: HealthOK, {"ATA", "Samsung SSD 870"}: HealthOK, {"SEAGATE", "ST4000NM0025"}: HealthOK,
+		{"HPE", "EG001200JWJNQ"}: healthOK, {"ATA", "Samsung SSD 870"}: healthOK, {"SEAGATE", "ST4000NM0025"}: healthOK,
 	} {
 		if got, _ := h.health(t.Context(), block{Name: "/dev/sda", Vendor: names[0], Model: names[1]}); got != want {
 			t.Errorf("%q is %s", names, got)
@@ -83,7 +83,7 @@ func FuzzParseSMART(f *testing.F) {
 		f.Add([]byte(c[0]))
 	}
 	f.Fuzz(func(t *testing.T, out []byte) {
-		if health, detail := parseSMART(out); (health == HealthOK) != (detail == "") {
+		if health, detail := parseSMART(out); (health == healthOK) != (detail == "") {
 			t.Errorf("the health %s has the reason %q", health, detail)
 		}
 	})

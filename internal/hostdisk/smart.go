@@ -12,7 +12,7 @@ import (
 
 // The health of a disk.
 const (
-	HealthOK      = "ok"
+	healthOK      = "ok"
 	HealthWarning = "warning" // it has had errors or is nearly worn out, but passes its own check
 	HealthFailing = "failing"
 	HealthUnknown = "unknown"
@@ -150,5 +150,5 @@ func parseSMART(out []byte) (health, detail string) {
 	case detail != "":
 		return HealthWarning, detail
 	}
-	return HealthOK, ""
+	return healthOK, ""
 }

@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// DefaultTimeout is the Timeout of a Config that has none.
-const DefaultTimeout = 30 * time.Second
+// defaultTimeout is the Timeout of a Config that has none.
+const defaultTimeout = 30 * time.Second
 
 // killDelay is how long the pipes of a killed program may stay open.
 const killDelay = 2 * time.Second
@@ -73,7 +73,7 @@ func Open(dir string, c Config) (*Client, error) {
 	if strings.ContainsAny(dir, "\"$\\\n,;") { // Ceph gives these a meaning in a path.
 		return nil, fmt.Errorf("the directory %q cannot be named in Ceph's configuration", dir)
 	}
-	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
+	c.Timeout = cmp.Or(c.Timeout, defaultTimeout)
 	monitors := slices.Clone(c.Monitors)
 	for i, m := range monitors {
 		if a, err := netip.ParseAddr(m); err == nil && a.Is6() {
@@ -147,7 +147,7 @@ func (c *Client) Ceph(ctx context.Context, args ...string) ([]byte, error) {
 func (c *Client) run(ctx context.Context, program string, args []string) ([]byte, error) {
 	found, err := exec.LookPath(program)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", program, ErrNotInstalled)
+		return nil, fmt.Errorf("%s: %w", program, errNotInstalled)
 	}
 	return c.execute(ctx, describe(program, args), append([]string{found, "--conf", c.conf, "--id", c.cfg.User}, args...))
 }
@@ -187,7 +187,7 @@ func (c *Client) Check(ctx context.Context) error {
 	}
 	_, err := c.rados(ctx, "stat", "rbd_directory") // It is created with the namespace.
 	if errors.Is(err, ErrNotFound) {
-		return fmt.Errorf("%w: create it with `rbd namespace create %s/%s`", ErrNoNamespace, c.cfg.Pool, c.cfg.Namespace)
+		return fmt.Errorf("%w: create it with `rbd namespace create %s/%s`", errNoNamespace, c.cfg.Pool, c.cfg.Namespace)
 	}
 	return err
 }

@@ -48,12 +48,12 @@ func TestClient_MapsErrors(t *testing.T) {
 		want            error
 	}{
 		{"2", "rbd: error opening image x: (2) No such file or directory", ErrNotFound},
-		{"2", "rbd: error opening pool 'p': (2) No such file or directory", ErrNoPool},
+		{"2", "rbd: error opening pool 'p': (2) No such file or directory", errNoPool},
 		{"2", "rbd: couldn't connect to the cluster!", ErrUnavailable},
 		{"110", "rbd: couldn't connect to the cluster!", ErrUnavailable},
 		{"1", "[errno 110] RADOS timed out (error connecting to the cluster)", ErrUnavailable},
 		{"13", "failed to decode key '" + testKey + "'", ErrDenied},
-		{"39", "", ErrHasChildren},
+		{"39", "", errHasChildren},
 	} {
 		if _, err := c.RBD(t.Context(), test.status, "image", test.message); !errors.Is(err, test.want) || strings.Contains(err.Error(), testKey) {
 			t.Errorf("%s %q: got %v, want %v", test.status, test.message, err, test.want)

@@ -12,24 +12,24 @@ import (
 
 // The errors that a failed command wraps.
 var (
-	ErrNotInstalled = errors.New("the program is not installed: install the Debian package ceph-common")
+	errNotInstalled = errors.New("the program is not installed: install the Debian package ceph-common")
 	ErrUnavailable  = errors.New("the Ceph cluster does not answer")
 	ErrDenied       = errors.New("the Ceph cluster denies access: check the user's key and capabilities")
 	ErrBlocklisted  = errors.New("this host is on Ceph's blocklist")
-	ErrNoPool       = errors.New("the pool does not exist")
-	ErrNoNamespace  = errors.New("the namespace does not exist")
+	errNoPool       = errors.New("the pool does not exist")
+	errNoNamespace  = errors.New("the namespace does not exist")
 	ErrNotFound     = errors.New("it does not exist")
 	ErrExists       = errors.New("it exists already")
 	ErrBusy         = errors.New("it is in use")
-	ErrHasChildren  = errors.New("it has snapshots or clones")
-	ErrFull         = errors.New("the pool is full or over its quota")
+	errHasChildren  = errors.New("it has snapshots or clones")
+	errFull         = errors.New("the pool is full or over its quota")
 )
 
 var byErrno = map[syscall.Errno]error{
 	syscall.ETIMEDOUT: ErrUnavailable, syscall.ECONNREFUSED: ErrUnavailable, syscall.ENOTCONN: ErrUnavailable,
 	syscall.EPERM: ErrDenied, syscall.EACCES: ErrDenied, syscall.ESHUTDOWN: ErrBlocklisted,
 	syscall.ENOENT: ErrNotFound, syscall.EEXIST: ErrExists, syscall.EBUSY: ErrBusy,
-	syscall.ENOTEMPTY: ErrHasChildren, syscall.ENOSPC: ErrFull, syscall.EDQUOT: ErrFull,
+	syscall.ENOTEMPTY: errHasChildren, syscall.ENOSPC: errFull, syscall.EDQUOT: errFull,
 }
 
 // maxDetail is how many bytes of a program's message an error keeps.
@@ -69,9 +69,9 @@ func (c *Client) explain(status int, stderr string) error {
 		return fmt.Errorf("exit status %d: %s", status, detail)
 	case !errors.Is(kind, ErrNotFound):
 	case strings.Contains(stderr, "error opening pool"), strings.Contains(stderr, "error opening default pool"):
-		kind = ErrNoPool
+		kind = errNoPool
 	case strings.Contains(stderr, "rbd: namespace '"):
-		kind = ErrNoNamespace
+		kind = errNoNamespace
 	case strings.Contains(stderr, "couldn't connect"), strings.Contains(stderr, "error connecting"), strings.Contains(stderr, "global_init"):
 		kind = ErrUnavailable // A caller must not conclude that an image is gone.
 	}

@@ -56,7 +56,7 @@ func (c *Client) runOnFullPool(ctx context.Context, args []string) ([]byte, erro
 func cephPython() ([]string, error) {
 	path, err := exec.LookPath("ceph")
 	if err != nil {
-		return nil, fmt.Errorf("ceph: %w", ErrNotInstalled)
+		return nil, fmt.Errorf("ceph: %w", errNotInstalled)
 	}
 	f, err := os.Open(path)
 	if err != nil {

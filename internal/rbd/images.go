@@ -209,7 +209,7 @@ func (c *Client) purge(ctx context.Context, image Image) error {
 	if err == nil && image.Parent.Trash && !c.Keeps(image.Parent.Name) {
 		return c.Purge(ctx, image.Parent.ID)
 	}
-	return ignore(err, ErrNotFound, ErrHasChildren, ErrBusy)
+	return ignore(err, ErrNotFound, errHasChildren, ErrBusy)
 }
 
 func ignore(err error, harmless ...error) error {

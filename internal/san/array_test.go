@@ -66,11 +66,11 @@ func TestSignatures_NeedASuccessfulRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"missing", "sizeless", "failing", "."} {
-		if _, err := Signatures(t.Context(), filepath.Join(dir, name)); !errors.Is(err, ErrUnreadable) {
+		if _, err := signatures(t.Context(), filepath.Join(dir, name)); !errors.Is(err, ErrUnreadable) {
 			t.Errorf("%s gives %v", name, err)
 		}
 	}
-	if found, err := Signatures(t.Context(), dir+"/blank"); err != nil || len(found) > 0 {
+	if found, err := signatures(t.Context(), dir+"/blank"); err != nil || len(found) > 0 {
 		t.Errorf("a blank device has %v, %v", found, err)
 	}
 }

@@ -69,10 +69,10 @@ func Label(device string) (id string, err error) {
 // ErrUnreadable means that nothing is known about a device's content.
 var ErrUnreadable = errors.New("the LUN cannot be read")
 
-// Signatures names the file systems, partition tables and volume managers that a device has marks of. wipefs
+// signatures names the file systems, partition tables and volume managers that a device has marks of. wipefs
 // takes what it cannot read for blank. So both ends of the device are read first, into the page cache, which
 // keeps them for wipefs while the device is open.
-func Signatures(ctx context.Context, device string) ([]string, error) {
+func signatures(ctx context.Context, device string) ([]string, error) {
 	f, err := os.Open(device)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnreadable, err)

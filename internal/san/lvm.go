@@ -115,7 +115,7 @@ func (g Group) Format(ctx context.Context, pool, wwid string) error {
 
 // CheckBlank says what the LUN holds, if it has a signature. It needs no ID.
 func (g Group) CheckBlank(ctx context.Context, wwid string) error {
-	found, err := Signatures(ctx, g.Device)
+	found, err := signatures(ctx, g.Device)
 	if err != nil || len(found) == 0 {
 		return err
 	}

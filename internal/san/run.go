@@ -22,17 +22,17 @@ var packageOf = map[string]string{
 // a restarted daemon can tell whether a command of its predecessor may still reach the LUN.
 type Guard struct{ file *os.File }
 
-// ErrGuarded means that an earlier command is still running.
-var ErrGuarded = errors.New("an earlier command on the LUN has not ended")
+// errGuarded means that an earlier command is still running.
+var errGuarded = errors.New("an earlier command on the LUN has not ended")
 
-// OpenGuard fails with ErrGuarded instead of waiting.
+// OpenGuard fails with errGuarded instead of waiting.
 func OpenGuard(path string) (Guard, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDONLY, 0o600)
 	if err != nil {
 		return Guard{}, err
 	}
 	if unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil {
-		return Guard{}, errors.Join(ErrGuarded, f.Close())
+		return Guard{}, errors.Join(errGuarded, f.Close())
 	}
 	return Guard{f}, nil
 }

@@ -15,8 +15,8 @@ const (
 	// HashBytes is how much of a block's SHA-256 is compared.
 	HashBytes = 16
 
-	// MaxHashed is how many bytes one call of Hash reads at most.
-	MaxHashed = 32 << 20
+	// maxHashed is how many bytes one call of Hash reads at most.
+	maxHashed = 32 << 20
 )
 
 // ByteRange is a part of a disk.
@@ -44,14 +44,14 @@ func hash(block []byte) [HashBytes]byte {
 // Hash returns the hashes of the blocks in ranges of a disk of size bytes. The last block of a range
 // may be short.
 func Hash(disk io.ReaderAt, size int64, ranges []ByteRange) (hashes []byte, err error) {
-	buffer, left := make([]byte, MaxFrame), int64(MaxHashed)
+	buffer, left := make([]byte, maxFrame), int64(maxHashed)
 	for _, r := range ranges {
 		if r.Offset < 0 || r.Length <= 0 || r.Length > left || r.Offset > size-r.Length {
-			return nil, fmt.Errorf("%w: the ranges must lie in a disk of %d bytes, and have at most %d bytes in all", ErrInvalid, size, MaxHashed)
+			return nil, fmt.Errorf("%w: the ranges must lie in a disk of %d bytes, and have at most %d bytes in all", ErrInvalid, size, maxHashed)
 		}
 		left -= r.Length
-		for at, end := r.Offset, r.Offset+r.Length; at < end; at += MaxFrame {
-			data := buffer[:min(end-at, MaxFrame)]
+		for at, end := r.Offset, r.Offset+r.Length; at < end; at += maxFrame {
+			data := buffer[:min(end-at, maxFrame)]
 			if n, err := disk.ReadAt(data, at); n < len(data) {
 				return nil, fmt.Errorf("read at offset %d: %w", at, err)
 			}
@@ -85,7 +85,7 @@ func AppendChanges(stream, data []byte, offset int64, hashes []byte) (_, rest []
 			kind = zeroed
 		}
 		hashes = hashes[min(HashBytes, len(hashes)):]
-		if kind != run || at-start == MaxFrame {
+		if kind != run || at-start == maxFrame {
 			endRun(at)
 			start, run = at, kind
 		}

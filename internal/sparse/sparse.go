@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// MaxFrame is the largest length of a frame.
-	MaxFrame = 1 << 20
+	// maxFrame is the largest length of a frame.
+	maxFrame = 1 << 20
 
 	headerBytes = 12
 	zeroFlag    = 1 << 31
@@ -35,7 +35,7 @@ func Append(stream, data []byte, offset int64) []byte {
 	}
 	for start := 0; start < len(data); {
 		end := start
-		for end < len(data) && end-start < MaxFrame && !isZero(end) {
+		for end < len(data) && end-start < maxFrame && !isZero(end) {
 			end = min(end+blockBytes, len(data))
 		}
 		if end == start {
@@ -55,7 +55,7 @@ func appendHeader(stream []byte, offset int64, length uint32) []byte {
 // Read calls write for each complete frame of a stream for a disk of size bytes. The data is valid
 // only during the call.
 func Read(stream io.Reader, size int64, write func(data []byte, offset int64) error) error {
-	buffer := make([]byte, MaxFrame)
+	buffer := make([]byte, maxFrame)
 	for {
 		var header [headerBytes]byte
 		if _, err := io.ReadFull(stream, header[:]); err == io.EOF {
@@ -66,7 +66,7 @@ func Read(stream io.Reader, size int64, write func(data []byte, offset int64) er
 		offset, length := int64(binary.BigEndian.Uint64(header[:])), int64(binary.BigEndian.Uint32(header[8:]))
 		zeroed := length&zeroFlag != 0
 		length &^= zeroFlag
-		if offset < 0 || length > MaxFrame || offset > size-length {
+		if offset < 0 || length > maxFrame || offset > size-length {
 			return fmt.Errorf("%w: %d bytes at offset %d do not fit a frame, or a disk of %d bytes", ErrInvalid, length, offset, size)
 		}
 		if zeroed {

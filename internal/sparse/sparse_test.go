@@ -8,14 +8,14 @@ import (
 
 // A disk with data at both ends and a long run in between arrives whole, without its zeros.
 func TestAppend_LeavesOutZeros(t *testing.T) {
-	disk := make([]byte, 5*MaxFrame+100)
+	disk := make([]byte, 5*maxFrame+100)
 	disk[0], disk[len(disk)-1] = 1, 2
-	copy(disk[MaxFrame:], bytes.Repeat([]byte{3}, MaxFrame+blockBytes))
+	copy(disk[maxFrame:], bytes.Repeat([]byte{3}, maxFrame+blockBytes))
 	stream := Append(nil, disk[:2*blockBytes], 0)
 	stream = Append(stream, disk[2*blockBytes:], 2*blockBytes)
 	got := make([]byte, len(disk))
 	write := func(data []byte, offset int64) error { copy(got[offset:], data); return nil }
-	if err := Read(bytes.NewReader(stream), int64(len(disk)), write); err != nil || !bytes.Equal(got, disk) || len(stream) > MaxFrame+3*blockBytes {
+	if err := Read(bytes.NewReader(stream), int64(len(disk)), write); err != nil || !bytes.Equal(got, disk) || len(stream) > maxFrame+3*blockBytes {
 		t.Errorf("a stream of %d bytes gives %v, or other data", len(stream), err)
 	}
 	if err := Read(bytes.NewReader(stream[:len(stream)-1]), int64(len(disk)), write); !errors.Is(err, ErrInvalid) {

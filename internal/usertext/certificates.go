@@ -15,9 +15,9 @@ import (
 	"time"
 )
 
-// MaxCABundle is the size in bytes of the largest result of CABundle. A distribution's bundle has about
+// maxCABundle is the size in bytes of the largest result of CABundle. A distribution's bundle has about
 // 220 KiB, and a record with the largest one fits into a Raft entry.
-const MaxCABundle = 384 << 10
+const maxCABundle = 384 << 10
 
 // ErrNoCertificate is the error of Certificates for a file without one.
 var ErrNoCertificate = errors.New("it holds no certificate in PEM or DER format")
@@ -84,8 +84,8 @@ func CABundle(data []byte) (string, error) {
 	for _, c := range certificates {
 		bundle = append(bundle, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})...)
 	}
-	if len(bundle) > MaxCABundle {
-		return "", fmt.Errorf("its %d certificates are larger than %d KiB: give only the CAs that are needed", len(certificates), MaxCABundle>>10)
+	if len(bundle) > maxCABundle {
+		return "", fmt.Errorf("its %d certificates are larger than %d KiB: give only the CAs that are needed", len(certificates), maxCABundle>>10)
 	}
 	return string(bundle), nil
 }

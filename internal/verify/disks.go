@@ -38,8 +38,8 @@ func diskFinding(g *guest, p pool) Finding {
 	}
 	if took >= slowWrite {
 		f.Cure = "Look at kilonova node disks " + g.host + ", and at the controller's write cache. Use SSDs with power-loss protection."
-		if f.Result = Warning; took >= tooSlowWrite {
-			f.Result = Failed
+		if f.Result = warning; took >= tooSlowWrite {
+			f.Result = failed
 		}
 	}
 	return f
@@ -90,7 +90,7 @@ func (r *Run) checkPools(ctx context.Context) error {
 			if i >= 0 && n.Usable {
 				b.hosts = append(b.hosts, r.hosts[i])
 			} else if i >= 0 {
-				r.add(Finding{"disk", p.Name + " on " + n.Name, Failed, "The host cannot use the pool: " + n.Problem, "See kilonova pool show " + p.Name + "."})
+				r.add(Finding{"disk", p.Name + " on " + n.Name, failed, "The host cannot use the pool: " + n.Problem, "See kilonova pool show " + p.Name + "."})
 			}
 		}
 		for _, g := range r.boot(ctx, b) {

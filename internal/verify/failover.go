@@ -82,7 +82,7 @@ func (r *Run) checkFailover(ctx context.Context) error {
 		defer r.checkReturn(ctx)
 	}
 	if err != nil {
-		f.Result, f.Detail, f.Cure = Failed, err.Error(), "See kilonova cluster check, and the events of the server."
+		f.Result, f.Detail, f.Cure = failed, err.Error(), "See kilonova cluster check, and the events of the server."
 	}
 	r.add(f)
 	return nil
@@ -153,7 +153,7 @@ func (r *Run) checkReturn(ctx context.Context) {
 	r.ask("Power %s on again.", r.Failover)
 	began := time.Now()
 	if err := await(ctx, returnLimit, up); err != nil {
-		r.add(Finding{"boot", r.Failover, Failed, err.Error() + ".", "Look at its console, and run kilonova node check there."})
+		r.add(Finding{"boot", r.Failover, failed, err.Error() + ".", "Look at its console, and run kilonova node check there."})
 		return
 	}
 	r.add(Finding{"boot", r.Failover, OK, fmt.Sprintf("It was ready for servers %.0f s after the request.", time.Since(began).Seconds()), ""})

@@ -66,8 +66,8 @@ func firmwareFinding(host, what string, took time.Duration, err error) Finding {
 	case err == nil:
 		return Finding{"firmware", host, OK, fmt.Sprintf("%s started in %.1f s.", what, took.Seconds()), ""}
 	case refused != nil && refused.status == http.StatusBadRequest:
-		return Finding{"firmware", host, Warning, "The host takes no guest that needs " + what + ": " + err.Error(),
+		return Finding{"firmware", host, warning, "The host takes no guest that needs " + what + ": " + err.Error(),
 			"Install ovmf, swtpm and swtpm-tools, or qemu-efi-aarch64 on arm64, and restart the node."}
 	}
-	return Finding{"firmware", host, Failed, what + " did not start: " + err.Error(), "Read the guest's log in /var/log/libvirt/qemu on " + host + "."}
+	return Finding{"firmware", host, failed, what + " did not start: " + err.Error(), "Read the guest's log in /var/log/libvirt/qemu on " + host + "."}
 }

@@ -105,7 +105,7 @@ func (r *Run) boot(ctx context.Context, b batch) []*guest {
 			running = append(running, g)
 			continue
 		}
-		r.add(Finding{b.check, strings.TrimPrefix(b.subject+" on "+g.host, " on "), Failed, "The test guest did not start: " + errs[i].Error(),
+		r.add(Finding{b.check, strings.TrimPrefix(b.subject+" on "+g.host, " on "), failed, "The test guest did not start: " + errs[i].Error(),
 			"Run kilonova node check on " + g.host + ", and read its log with journalctl -u kilonova."})
 	}
 	return running

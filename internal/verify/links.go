@@ -66,7 +66,7 @@ func judgeTunnelMTUs(all []host) (findings []Finding) {
 	slices.SortStableFunc(all, func(a, b host) int { return a.TunnelMTU - b.TunnelMTU })
 	for _, h := range all {
 		if usual := all[len(all)/2]; h.TunnelMTU < usual.TunnelMTU {
-			findings = append(findings, Finding{"link", "private networks on " + h.Name, Failed,
+			findings = append(findings, Finding{"link", "private networks on " + h.Name, failed,
 				fmt.Sprintf("Its tunnel interface has the MTU %d, and that of %s has %d. Older networks lose large frames there.",
 					h.TunnelMTU, usual.Name, usual.TunnelMTU), tunnelCures.narrow})
 		}
@@ -85,7 +85,7 @@ func (r *Run) checkProviderNetwork(ctx context.Context, n providerNetwork) {
 		if h.Bridges[n.Physical] != "" {
 			b.hosts = append(b.hosts, h)
 		} else {
-			r.add(Finding{"link", subject + " on " + h.Name, Warning, "The host has no bridge for it.", "Give that node --bridge " + n.Physical + "=BRIDGE."})
+			r.add(Finding{"link", subject + " on " + h.Name, warning, "The host has no bridge for it.", "Give that node --bridge " + n.Physical + "=BRIDGE."})
 		}
 	}
 	r.checkLinks(ctx, subject, r.boot(ctx, b), cures{
@@ -98,7 +98,7 @@ func (r *Run) checkProviderNetwork(ctx context.Context, n providerNetwork) {
 // checkLinks waits until each guest has received both sizes of frame from each other one.
 func (r *Run) checkLinks(ctx context.Context, subject string, guests []*guest, cure cures) {
 	if len(guests) < 2 {
-		r.add(Finding{"link", subject, Skipped, "That needs guests on two hosts.", ""})
+		r.add(Finding{"link", subject, skipped, "That needs guests on two hosts.", ""})
 		return
 	}
 	r.step("Exchanging frames on %s", subject)
@@ -123,7 +123,7 @@ func (r *Run) checkLinks(ctx context.Context, subject string, guests []*guest, c
 		return pending("the guests are still sending")
 	})
 	if err != nil {
-		findings = []Finding{{"link", subject, Failed, err.Error(), "Read the host's log with journalctl -u kilonova."}}
+		findings = []Finding{{"link", subject, failed, err.Error(), "Read the host's log with journalctl -u kilonova."}}
 	}
 	r.add(findings...)
 }
@@ -133,11 +133,11 @@ func judgeLinks(subject string, guests []*guest, cure cures) (all []Finding) {
 	dead := func(a, b *guest) bool { return !a.small[b.number] || !b.small[a.number] }
 	narrow := func(a, b *guest) bool { return !dead(a, b) && (!a.large[b.number] || !b.large[a.number]) }
 	for _, c := range culprits(guests, dead) {
-		all = append(all, Finding{"link", subject + " on " + c.host, Failed,
+		all = append(all, Finding{"link", subject + " on " + c.host, failed,
 			fmt.Sprintf("Its guests cannot exchange frames with those on %s.", c.peers), cure.dead})
 	}
 	for _, c := range culprits(guests, narrow) {
-		all = append(all, Finding{"link", subject + " on " + c.host, Failed,
+		all = append(all, Finding{"link", subject + " on " + c.host, failed,
 			fmt.Sprintf("Small frames pass between it and %s, but not those of the MTU %d.", c.peers, guests[0].mtu), cure.narrow})
 	}
 	if len(all) == 0 {

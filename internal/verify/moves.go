@@ -12,7 +12,7 @@ import (
 // checkMigrations moves each guest live to the next host, so that every host sends and receives one.
 func (r *Run) checkMigrations(ctx context.Context, guests []*guest) {
 	if len(guests) < 2 {
-		r.add(Finding{"migration", "cluster", Skipped, "That needs guests on two hosts.", ""})
+		r.add(Finding{"migration", "cluster", skipped, "That needs guests on two hosts.", ""})
 		return
 	}
 	r.step("Migrating each guest to the next host")
@@ -23,7 +23,7 @@ func (r *Run) checkMigrations(ctx context.Context, guests []*guest) {
 	each(len(guests), func(i int) {
 		f := Finding{Check: "migration", Subject: guests[i].host + " to " + targets[i], Result: OK}
 		if took, err := r.migrate(ctx, guests[i], targets[i]); err != nil {
-			f.Result, f.Detail = Failed, "The live migration failed: "+err.Error()
+			f.Result, f.Detail = failed, "The live migration failed: "+err.Error()
 			f.Cure = "Compare the hosts with kilonova cluster cpu-model, check the link between them, and read both logs."
 		} else {
 			f.Detail = fmt.Sprintf("It took %.1f s, and the guest kept its memory and its writes.", took.Seconds())
@@ -83,16 +83,16 @@ func (r *Run) checkBackup(ctx context.Context, guests []*guest) {
 	i := slices.IndexFunc(got.Targets, func(t backupTarget) bool {
 		return r.BackupTarget == "" && t.Default || t.ID == r.BackupTarget || t.Name == r.BackupTarget
 	})
-	f := Finding{Check: "backup", Subject: cmp.Or(r.BackupTarget, "cluster"), Result: Failed, Cure: "See kilonova backup target list."}
+	f := Finding{Check: "backup", Subject: cmp.Or(r.BackupTarget, "cluster"), Result: failed, Cure: "See kilonova backup target list."}
 	switch {
 	case err != nil:
 		f.Detail = "The targets cannot be listed: " + err.Error()
 	case i < 0 && r.BackupTarget != "":
 		f.Detail = "There is no such backup target."
 	case i < 0:
-		f.Result, f.Detail, f.Cure = Warning, "The cluster has no backup target.", "Add one with kilonova backup target add."
+		f.Result, f.Detail, f.Cure = warning, "The cluster has no backup target.", "Add one with kilonova backup target add."
 	case len(guests) == 0:
-		f.Result, f.Detail, f.Cure = Skipped, "No guest runs.", ""
+		f.Result, f.Detail, f.Cure = skipped, "No guest runs.", ""
 	default:
 		f.Subject = got.Targets[i].Name
 		r.step("Backing a guest up to %s, and restoring it", f.Subject)

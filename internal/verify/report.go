@@ -10,9 +10,9 @@ import (
 // The results of a Finding.
 const (
 	OK      = "ok"
-	Warning = "warning"
-	Failed  = "failed"
-	Skipped = "skipped"
+	warning = "warning"
+	failed  = "failed"
+	skipped = "skipped"
 )
 
 // The states of a Report besides Failed.
@@ -79,8 +79,8 @@ func (r *Run) finish(cleanup *Finding) {
 		p.Findings = append(p.Findings, *cleanup)
 	}
 	p.State, p.Step, p.Finished = Passed, "", new(time.Now().UTC())
-	if slices.ContainsFunc(p.Findings, func(f Finding) bool { return f.Result == Failed }) {
-		p.State = Failed
+	if slices.ContainsFunc(p.Findings, func(f Finding) bool { return f.Result == failed }) {
+		p.State = failed
 	} else if r.life.Err() != nil {
 		p.State = Cancelled
 	}

@@ -56,7 +56,7 @@ func Start(ctx context.Context, c Config) *Run {
 		report: Report{State: Running, Step: "Preparing", Started: time.Now().UTC(), Findings: []Finding{}}}
 	go func() {
 		if err := r.check(ctx); err != nil {
-			r.add(Finding{"setup", "cluster", Failed, err.Error(), "Correct that, and verify again."})
+			r.add(Finding{"setup", "cluster", failed, err.Error(), "Correct that, and verify again."})
 		}
 		r.finish(r.leave(context.WithoutCancel(ctx)))
 	}()
@@ -153,24 +153,24 @@ func judgeHost(h, first host) (all []Finding, usable bool) {
 	add := func(result, detail, cure string) { all = append(all, Finding{"host", "", result, detail, cure}) }
 	switch {
 	case h.State != "up":
-		add(Failed, "It is down.", "Start its node, and read its log with journalctl -u kilonova.")
+		add(failed, "It is down.", "Start its node, and read its log with journalctl -u kilonova.")
 		return all, false
 	case h.Role == "witness":
 	case h.Status == "not ready":
-		add(Failed, "It is not ready: "+h.Why, "Run kilonova node check on that host.")
+		add(failed, "It is not ready: "+h.Why, "Run kilonova node check on that host.")
 	case h.Status != "enabled":
-		add(Skipped, "It is "+h.Status+", and gets no test guest.", "")
+		add(skipped, "It is "+h.Status+", and gets no test guest.", "")
 	case h.Architecture != "" && h.Architecture != x86:
-		add(Skipped, "Only its firmware is started, because the test guest needs x86.", "")
+		add(skipped, "Only its firmware is started, because the test guest needs x86.", "")
 		usable = true
 	default:
 		usable = true
 	}
 	if h.Version != first.Version {
-		add(Warning, fmt.Sprintf("It runs version %s, and %s runs %s.", h.Version, first.Name, first.Version), "Finish the upgrade.")
+		add(warning, fmt.Sprintf("It runs version %s, and %s runs %s.", h.Version, first.Name, first.Version), "Finish the upgrade.")
 	}
 	for _, problem := range slices.Concat(h.LinkProblems, h.Problems, h.Warnings) {
-		add(Warning, problem, "")
+		add(warning, problem, "")
 	}
 	if len(all) == 0 {
 		add(OK, "No problem is reported.", "")

@@ -228,7 +228,7 @@ func (r *Run) leave(ctx context.Context) *Finding {
 		err = r.admin.delete(ctx, identity+"/projects/"+r.project)
 	}
 	if err != nil {
-		return &Finding{"cleanup", scratchName, Failed, err.Error(), "Run kilonova cluster verify --clean when all hosts are up."}
+		return &Finding{"cleanup", scratchName, failed, err.Error(), "Run kilonova cluster verify --clean when all hosts are up."}
 	}
 	return &Finding{"cleanup", scratchName, OK, "The scratch project is gone.", ""}
 }

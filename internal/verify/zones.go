@@ -24,7 +24,7 @@ func judgeZones(all []host, from string) (findings []Finding) {
 		f := Finding{"link", fmt.Sprintf("zones %s and %s", own, zone), OK,
 			fmt.Sprintf("A round trip takes %.2f ms. Each write to a replica in the other zone waits for one.", least[zone]), ""}
 		if least[zone] > slowZoneMillis {
-			f.Result, f.Cure = Warning, "Use a standby at a distant site, and not replicas."
+			f.Result, f.Cure = warning, "Use a standby at a distant site, and not replicas."
 		}
 		findings = append(findings, f)
 	}

@@ -9,7 +9,7 @@
 // At most one host answers for the address. The holder confirms its role with a linearizable read
 // every second, and gives the address a kernel lifetime that ends at most Lifetime after that read
 // began. A read that confirms the old holder began before its successor was committed. The
-// successor therefore waits for TakeoverWait, unless the old holder reports earlier that it has
+// successor therefore waits for takeoverWait, unless the old holder reports earlier that it has
 // removed the address. Gossip decides only when a node tries to take over.
 //
 // docs/design/external-addresses.md has the assumptions and the limits.

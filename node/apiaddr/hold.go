@@ -25,7 +25,7 @@ type holding struct {
 // renew confirms that this node holds the address, and then adds or extends it. It returns the time
 // until the next renewal.
 func (l *Loop) renew(ctx context.Context, ip netip.Addr) time.Duration {
-	until := l.cfg.Clock() + Lifetime
+	until := l.cfg.Clock() + lifetime
 	bounded, cancel := context.WithTimeout(ctx, callTimeout)
 	view, err := l.cfg.Cluster.Read(bounded)
 	cancel()
@@ -99,7 +99,7 @@ func (l *Loop) drop() {
 	}
 	if err != nil {
 		l.cfg.Log.Warn("failed to remove the API address, will retry until it expires", "address", h.ip, "err", err)
-		if l.cfg.Clock() < h.until+TakeoverWait-Lifetime {
+		if l.cfg.Clock() < h.until+takeoverWait-lifetime {
 			return
 		}
 	}

@@ -14,12 +14,12 @@ import (
 
 // All nodes of a cluster must agree on these two times, also during an upgrade.
 const (
-	// Lifetime is how long a holder answers without a confirmation. It outlasts a leader election.
-	Lifetime = 10 * time.Second
+	// lifetime is how long a holder answers without a confirmation. It outlasts a leader election.
+	lifetime = 10 * time.Second
 
-	// TakeoverWait covers Lifetime, the lateness of the kernel's timer (a second and an eighth of
+	// takeoverWait covers Lifetime, the lateness of the kernel's timer (a second and an eighth of
 	// Lifetime) and clock rates that differ by 5%.
-	TakeoverWait = 13 * time.Second
+	takeoverWait = 13 * time.Second
 )
 
 const (
@@ -128,7 +128,7 @@ func (l *Loop) pass(ctx context.Context, view *cluster.View) time.Duration {
 	case !l.took:
 		l.take(ctx, h.Epoch)
 	case h.Previous != "":
-		if left := l.epochSince + TakeoverWait - l.cfg.Clock(); left > 0 {
+		if left := l.epochSince + takeoverWait - l.cfg.Clock(); left > 0 {
 			return min(left, renewEvery)
 		}
 		l.release(ctx, h.Previous, h.Epoch)
@@ -152,7 +152,7 @@ func (l *Loop) mayAnswer(view *cluster.View, ip netip.Addr) bool {
 // isClear reports whether this host certainly does not have the address. A daemon that was killed
 // leaves it behind until it expires.
 func (l *Loop) isClear() bool {
-	return l.held == nil && (l.hasHeld || l.cfg.Clock() >= l.started+TakeoverWait)
+	return l.held == nil && (l.hasHeld || l.cfg.Clock() >= l.started+takeoverWait)
 }
 
 func (l *Loop) take(ctx context.Context, epoch uint64) {

@@ -185,7 +185,7 @@ func TestLoop_MovesTheAddressAfterItExpiredOnALostHolder(t *testing.T) {
 			c := newTestCluster(t)
 			old := c.answering()
 			fail(old)
-			c.wantMoved(old, TakeoverWait+2*time.Second)
+			c.wantMoved(old, takeoverWait+2*time.Second)
 			old.frozen, old.stale = false, nil
 			c.wantMoved(old, time.Minute)
 		})
@@ -253,7 +253,7 @@ func TestLoop_NeverHasTwoHoldersUnderRandomFaults(t *testing.T) {
 		for _, h := range c.hosts {
 			h.frozen, h.stale = false, nil
 		}
-		c.wantMoved(nil, 3*TakeoverWait)
+		c.wantMoved(nil, 3*takeoverWait)
 	}
 }
 

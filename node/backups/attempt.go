@@ -102,7 +102,7 @@ func (a *attempt) run(ctx context.Context) error {
 	a.cfg.Metrics.attempts.WithLabelValues(resultCompleted).Inc()
 	a.cfg.Log.Info("completed backup", "backup", id, "kind", b.Kind, "source", b.Source.ID,
 		"read", report.Progress.ReadBytes, "uploaded", report.Progress.UploadedBytes)
-	return failpoint.Hit(ctx, PointReported)
+	return failpoint.Hit(ctx, pointReported)
 }
 
 // failure logs an error and returns its report.
@@ -208,7 +208,7 @@ func (a *attempt) confirm(ctx context.Context) error {
 	if err != nil {
 		return retryable{err}
 	}
-	return hit(ctx, PointConfirmed)
+	return hit(ctx, pointConfirmed)
 }
 
 // hit passes a failpoint, whose error ends only the attempt.

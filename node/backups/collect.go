@@ -59,7 +59,7 @@ func (c *collector) collectOptions(t *cluster.BackupTarget) repository.CollectOp
 			if _, err := current(ctx); err != nil {
 				return err
 			}
-			return failpoint.Hit(ctx, PointCollecting)
+			return failpoint.Hit(ctx, pointCollecting)
 		},
 		Catalog: func(ctx context.Context) (repository.Catalog, error) {
 			view, err := current(ctx)
@@ -90,7 +90,7 @@ func (c *collector) collect(ctx context.Context, view *cluster.View, t *cluster.
 		}
 		return err
 	})
-	if err = cmp.Or(err, failpoint.Hit(ctx, PointCollected)); err != nil {
+	if err = cmp.Or(err, failpoint.Hit(ctx, pointCollected)); err != nil {
 		c.recollectAt = time.Now() // The duty's delay comes first.
 		return errors.Join(err, c.report(ctx, t, cluster.ReportBackupTarget{Collected: report.Collected, CollectError: c.describe(view, err)}))
 	}

@@ -161,9 +161,9 @@ func (c *collector) delete(ctx context.Context, view *cluster.View, t *cluster.B
 	var failed error
 	for b := range view.BackupsToDelete(t.ID) {
 		ctx := withinBackup(ctx, b)
-		err := cmp.Or(openErr, failpoint.Hit(ctx, PointDeleting))
+		err := cmp.Or(openErr, failpoint.Hit(ctx, pointDeleting))
 		if err == nil {
-			err = cmp.Or(r.Delete(ctx, b.Stored.Manifest), failpoint.Hit(ctx, PointDeleted))
+			err = cmp.Or(r.Delete(ctx, b.Stored.Manifest), failpoint.Hit(ctx, pointDeleted))
 		}
 		report := &cluster.ReportBackupDeleted{ID: b.ID}
 		if err != nil && time.Since(b.Times.Updated.Std()) < c.timing.deleteWithin {

@@ -57,7 +57,7 @@ func TestCollector_FreesOnlyWhatWasDeleted(t *testing.T) {
 	n.write("root", 0, mib)
 	kept := n.take(cluster.CreateBackup{ID: "kept", Server: server})
 
-	n.inject(PointDeleting + "=1*error;" + PointDeleted + "=1*error")
+	n.inject(pointDeleting + "=1*error;" + pointDeleted + "=1*error")
 	n.delete("deleted")
 	if h := n.maintain(cluster.MaintainBackupTarget{Collect: true}); h.StoredBytes/mib != 7 || h.WaitingBytes/mib != 1 {
 		t.Errorf("before the day of waiting the target has %+v", h)
@@ -115,7 +115,7 @@ func TestCollector_IsSafeBesideABackup(t *testing.T) {
 	n.run()
 	n.take(cluster.CreateBackup{ID: "old", Server: server})
 	n.write("root", 0, mib)
-	reached, resume := n.pauseAt(PointConfirmed)
+	reached, resume := n.pauseAt(pointConfirmed)
 	n.do(&cluster.CreateBackup{ID: "new", Server: server})
 	reached()
 	n.delete("old")

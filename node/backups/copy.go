@@ -41,7 +41,7 @@ func (c *backupCopy) write(ctx context.Context, w *repository.Writer, stored *cl
 		})
 		if !passed && p.Uploaded > 0 {
 			passed = true
-			if err := hit(ctx, PointCopying); err != nil {
+			if err := hit(ctx, pointCopying); err != nil {
 				cancel(err)
 			}
 		}

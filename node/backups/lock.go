@@ -25,7 +25,7 @@ func lock(ctx context.Context, view *cluster.View, r *Repository, b *cluster.Bac
 	o.Progress = func() {
 		progress()
 		once.Do(func() {
-			if err := hit(ctx, PointLocking); err != nil {
+			if err := hit(ctx, pointLocking); err != nil {
 				cancel(err)
 			}
 		})
@@ -37,7 +37,7 @@ func lock(ctx context.Context, view *cluster.View, r *Repository, b *cluster.Bac
 	if err != nil || until.IsZero() {
 		return 0, err
 	}
-	return cluster.At(until), hit(ctx, PointLocked)
+	return cluster.At(until), hit(ctx, pointLocked)
 }
 
 func (c *collector) lockDue(view *cluster.View, t *cluster.BackupTarget) (bool, cluster.Time) {

@@ -90,7 +90,7 @@ func TestLoop_BacksUpWhatNoGuestHas(t *testing.T) {
 // The daemon stops at each step and starts again. The backup has the data of its last attempt, and no
 // other manifest stays.
 func TestLoop_FinishesABackupAfterARestartAtAnyStep(t *testing.T) {
-	for _, point := range []string{PointStarted, PointOpened, PointDisk, PointConfirmed, PointStored} {
+	for _, point := range []string{pointStarted, pointOpened, pointDisk, pointConfirmed, pointStored} {
 		t.Run(point, func(t *testing.T) {
 			n := newTestNode(t)
 			n.timing.abandonedFor = 0
@@ -119,7 +119,7 @@ func TestLoop_StartsAgainWhenTheSourceIsUsed(t *testing.T) {
 	n := newTestNode(t)
 	n.addVolume("data")
 	n.detach("data")
-	reached, resume := n.pauseAt(PointDisk)
+	reached, resume := n.pauseAt(pointDisk)
 	n.run()
 	n.do(&cluster.CreateBackup{ID: "b", Volume: "data"})
 	reached()

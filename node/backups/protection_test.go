@@ -49,7 +49,7 @@ func TestCopy_ContinuesAfterARestartWithoutReadingTheGuest(t *testing.T) {
 	n.do(&cluster.PutBackupSchedule{Schedule: cluster.BackupSchedule{
 		ID: "s", Name: "s", Target: "u", Of: cluster.ScheduledSources{Target: "t"}, Calendar: "daily", Managed: true,
 	}})
-	reached, resume := n.pauseAt(PointCopying)
+	reached, resume := n.pauseAt(pointCopying)
 	n.do(&cluster.BeginScheduledRun{ID: "s"})
 	s, _ := n.Local().BackupSchedule("s")
 	n.do(&cluster.AdvanceScheduledRun{ID: "s", Revision: s.Revision, Number: 1, Done: true,

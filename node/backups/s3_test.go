@@ -52,7 +52,7 @@ func TestLoop_OutlastsAnOutageOfItsTarget(t *testing.T) {
 	n.do(&cluster.CreateBackup{ID: "b", Server: server})
 	outage()
 	n.take(cluster.CreateBackup{ID: "elsewhere", Server: server, Target: "other"})
-	reached, resume := n.pauseAt(PointOpened)
+	reached, resume := n.pauseAt(pointOpened)
 	down.Store(false)
 	reached()
 	down.Store(true)

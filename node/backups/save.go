@@ -19,7 +19,7 @@ type content interface {
 
 // save writes the backup, and returns the report that makes it available.
 func (a *attempt) save(ctx context.Context, view *cluster.View, b cluster.Backup, c content) (*cluster.ReportBackup, error) {
-	if err := hit(ctx, PointStarted); err != nil {
+	if err := hit(ctx, pointStarted); err != nil {
 		return nil, err
 	}
 	target, _ := view.BackupTarget(b.Target)
@@ -63,7 +63,7 @@ func (a *attempt) save(ctx context.Context, view *cluster.View, b cluster.Backup
 		}
 	}
 	report.Progress = a.advance(func(*cluster.BackupProgress) {})
-	return report, hit(ctx, PointStored)
+	return report, hit(ctx, pointStored)
 }
 
 // manifestProject returns the project whose keys a backup's chunks get. A copy keeps those of its
@@ -101,7 +101,7 @@ func (a *attempt) writeDisks(ctx context.Context, w *repository.Writer, c *captu
 		return err
 	}
 	defer context.AfterFunc(ctx, c.close)() // This ends the reads that are under way.
-	if err := hit(ctx, PointOpened); err != nil {
+	if err := hit(ctx, pointOpened); err != nil {
 		return err
 	}
 	var total, done int64
@@ -120,7 +120,7 @@ func (a *attempt) writeDisks(ctx context.Context, w *repository.Writer, c *captu
 		if _, err := w.WriteDisk(ctx, d); err != nil {
 			return err
 		}
-		if err := hit(ctx, PointDisk); err != nil {
+		if err := hit(ctx, pointDisk); err != nil {
 			return err
 		}
 		done += weight

@@ -81,7 +81,7 @@ func (c *collector) verify(ctx context.Context, view *cluster.View, t *cluster.B
 	// A target that cannot be opened is reported by the probe, and its requests stay pending.
 	return c.with(ctx, view, t, func(r *Repository) error {
 		result, failure := r.Verify(ctx, options)
-		if err := cmp.Or(ctx.Err(), failpoint.Hit(ctx, PointVerified)); err != nil {
+		if err := cmp.Or(ctx.Err(), failpoint.Hit(ctx, pointVerified)); err != nil {
 			return err
 		}
 		latest, _ := c.cfg.Cluster.Latest()

@@ -126,7 +126,7 @@ func (r *receivers) Send(ctx context.Context, m fetch.Message) error {
 	}
 	mac := hmac.New(sha256.New, []byte("secret"))
 	mac.Write(body)
-	if got := header.Get(SignatureHeader); got != fmt.Sprintf("sha256=%x", mac.Sum(nil)) {
+	if got := header.Get(signatureHeader); got != fmt.Sprintf("sha256=%x", mac.Sum(nil)) {
 		r.t.Errorf("the signature is %q", got)
 	}
 	var delivery struct{ Events []cluster.EventJSON }

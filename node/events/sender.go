@@ -184,7 +184,7 @@ func (s *sender) post(ctx context.Context, events []*cluster.LogEvent) ([]*clust
 	if s.hook.Secret != "" {
 		mac := hmac.New(sha256.New, []byte(s.hook.Secret))
 		mac.Write(body)
-		header.Set(SignatureHeader, "sha256="+hex.EncodeToString(mac.Sum(nil)))
+		header.Set(signatureHeader, "sha256="+hex.EncodeToString(mac.Sum(nil)))
 	}
 	ctx, cancel := context.WithTimeout(ctx, deliveryTimeout)
 	defer cancel()

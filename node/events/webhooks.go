@@ -12,8 +12,8 @@ import (
 	"github.com/kilonova/kilonova/node/loop"
 )
 
-// SignatureHeader holds "sha256=" and the HMAC-SHA256 of the body in hexadecimal.
-const SignatureHeader = "X-Kilonova-Signature"
+// signatureHeader holds "sha256=" and the HMAC-SHA256 of the body in hexadecimal.
+const signatureHeader = "X-Kilonova-Signature"
 
 // pollPause is the least time between two looks at a state that changes often.
 const pollPause = 100 * time.Millisecond

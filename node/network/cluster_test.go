@@ -21,7 +21,7 @@ type testCluster struct {
 	state    *cluster.State
 	index    uint64
 	macs     int
-	planners map[cluster.NodeID]*Planner
+	planners map[cluster.NodeID]*planner
 	plans    map[cluster.NodeID]*spec.Changes // all that each node should have
 }
 
@@ -40,9 +40,9 @@ func testNode(i int) cluster.Node {
 
 // newTestCluster has four nodes and the external network "public".
 func newTestCluster(t *testing.T) *testCluster {
-	c := &testCluster{t: t, state: cluster.NewState(), planners: map[cluster.NodeID]*Planner{}, plans: map[cluster.NodeID]*spec.Changes{}}
+	c := &testCluster{t: t, state: cluster.NewState(), planners: map[cluster.NodeID]*planner{}, plans: map[cluster.NodeID]*spec.Changes{}}
 	for _, id := range nodes {
-		c.planners[id], c.plans[id] = NewPlanner(id), &spec.Changes{}
+		c.planners[id], c.plans[id] = newPlanner(id), &spec.Changes{}
 	}
 	c.do(&cluster.InitCluster{
 		Authority: cluster.Authority{ClusterID: "c"}, Node: testNode(0), Roles: []cluster.Role{{ID: "r", Name: cluster.RoleAdmin}},
@@ -66,7 +66,7 @@ func (c *testCluster) try(op cluster.Op) *cluster.Error {
 	}
 	c.update()
 	for _, id := range nodes {
-		fresh := NewPlanner(id)
+		fresh := newPlanner(id)
 		maps.Copy(fresh.handovers, c.planners[id].handovers)
 		want := &spec.Changes{}
 		merge(want, fresh.Update(c.state.View()))

@@ -11,7 +11,7 @@ type handover struct {
 
 // GuestAt tells the planner where a guest runs during its live migration. It holds until that
 // migration ends in the state.
-func (p *Planner) GuestAt(view *cluster.View, id cluster.InstanceID, node cluster.NodeID) {
+func (p *planner) GuestAt(view *cluster.View, id cluster.InstanceID, node cluster.NodeID) {
 	in, ok := view.Instance(id)
 	if !ok {
 		return
@@ -26,7 +26,7 @@ func (p *Planner) GuestAt(view *cluster.View, id cluster.InstanceID, node cluste
 }
 
 // forgetHandovers drops those whose migration has ended.
-func (p *Planner) forgetHandovers(view *cluster.View) {
+func (p *planner) forgetHandovers(view *cluster.View) {
 	for id, h := range p.handovers {
 		if in, ok := view.Instance(id); !ok || in.LiveDestination() != h.to || in.Op.ID != h.operation {
 			delete(p.handovers, id)

@@ -59,7 +59,7 @@ type Loop struct {
 	current chan struct{} // closed when the first current view was applied
 
 	mu      sync.Mutex
-	planner *Planner
+	planner *planner
 
 	filter     tunnelFilter
 	encryption encryption
@@ -83,7 +83,7 @@ type linkState struct {
 
 // New returns a Loop. It raises the limits of the kernel's shared tables.
 func New(c Config) *Loop {
-	l := &Loop{Config: c, current: make(chan struct{}), planner: NewPlanner(c.Node), health: newMemberHealth(c)}
+	l := &Loop{Config: c, current: make(chan struct{}), planner: newPlanner(c.Node), health: newMemberHealth(c)}
 	l.planner.bridges = c.Bridges
 	l.host = hostnet.New(hostnet.Config{
 		Dir: c.Dir, Tunnel: c.Tunnel.Bind, GuestVeths: c.GuestVeths, Log: c.Log, Metadata: c.Metadata, Names: names{c.Cluster},

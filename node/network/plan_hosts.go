@@ -15,7 +15,7 @@ import (
 // others, so the router's private networks then filter too.
 
 // hostsChanged updates what guests may reach of the hosts, and reports whether that has changed.
-func (p *Planner) hostsChanged(view *cluster.View, nodesChanged bool) bool {
+func (p *planner) hostsChanged(view *cluster.View, nodesChanged bool) bool {
 	var inputs strings.Builder
 	fmt.Fprint(&inputs, view.AllKnow(cluster.CommandSet19), view.Settings().APIAddress)
 	for e := range view.Endpoints() {

@@ -37,7 +37,7 @@ func routesUnchanged(r *cluster.Router, p netip.Prefix) bool {
 }
 
 // poolsChanged reports whether a claim's pool was shared or unshared, which no feed of a view tells.
-func (p *Planner) poolsChanged(view *cluster.View) bool {
+func (p *planner) poolsChanged(view *cluster.View) bool {
 	for id, was := range p.pools {
 		if view.IsOperatorsPool(id) != was {
 			clear(p.pools)
@@ -49,7 +49,7 @@ func (p *Planner) poolsChanged(view *cluster.View) bool {
 
 // claimsOf returns the subnets that a router has an interface on, and those of its own project that
 // it reaches through an extra route, such as a network behind a firewall guest.
-func (p *Planner) claimsOf(view *cluster.View, r *cluster.Router) []prefixClaim {
+func (p *planner) claimsOf(view *cluster.View, r *cluster.Router) []prefixClaim {
 	var claims []prefixClaim
 	claim := func(s *cluster.Subnet) {
 		if s.Pool != "" {
@@ -93,7 +93,7 @@ func unchangedRoutes(r *cluster.Router) (routed []netip.Prefix) {
 
 // updateClaims records the claims of the changed routers, and of those whose routes may lead to a
 // changed network. If any differ, it adds the routers whose gateway port is on this host.
-func (p *Planner) updateClaims(view *cluster.View, networks set[cluster.NetworkID], routers set[cluster.RouterID]) {
+func (p *planner) updateClaims(view *cluster.View, networks set[cluster.NetworkID], routers set[cluster.RouterID]) {
 	for router, project := range p.routing {
 		for id := range networks {
 			if n, ok := view.Network(id); !ok || n.Project == project {
@@ -122,7 +122,7 @@ func (p *Planner) updateClaims(view *cluster.View, networks set[cluster.NetworkI
 }
 
 // routablePrefixes returns the IPv6 prefixes that a router lets out.
-func (p *Planner) routablePrefixes(view *cluster.View, r *cluster.Router) (prefixes []netip.Prefix) {
+func (p *planner) routablePrefixes(view *cluster.View, r *cluster.Router) (prefixes []netip.Prefix) {
 	if !view.AllKnow(cluster.CommandSet19) { // The grants do not exist yet.
 		return []netip.Prefix{netip.PrefixFrom(netip.IPv6Unspecified(), 0)}
 	}
@@ -141,7 +141,7 @@ func (p *Planner) routablePrefixes(view *cluster.View, r *cluster.Router) (prefi
 
 // foreignPrefixes returns the parts of a router's subnets and routes that belong to other projects
 // on its external network. A route has no claim of its own, because its project can add any.
-func (p *Planner) foreignPrefixes(r *cluster.Router) []netip.Prefix {
+func (p *planner) foreignPrefixes(r *cluster.Router) []netip.Prefix {
 	own := p.claims[r.ID]
 	var foreign []netip.Prefix
 	routed := unchangedRoutes(r)

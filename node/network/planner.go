@@ -12,8 +12,8 @@ import (
 	"github.com/kilonova/kilonova/hostnet/spec"
 )
 
-// Planner derives what one host should have from successive views. Create it with NewPlanner.
-type Planner struct {
+// planner derives what one host should have from successive views. Create it with newPlanner.
+type planner struct {
 	self cluster.NodeID
 
 	// bridges are the configured provider bridges. The node's record lacks one while it is down, and
@@ -46,9 +46,9 @@ type Planner struct {
 
 type set[K comparable] map[K]bool
 
-// NewPlanner returns a Planner for a node.
-func NewPlanner(self cluster.NodeID) *Planner {
-	return &Planner{
+// newPlanner returns a Planner for a node.
+func newPlanner(self cluster.NodeID) *planner {
+	return &planner{
 		self: self, nodes: map[cluster.NodeID]string{}, handovers: map[cluster.InstanceID]handover{},
 		touched: set[cluster.NetworkID]{}, networks: map[cluster.NetworkID]*spec.Network{},
 		groups: map[cluster.NetworkID]set[cluster.SecurityGroupID]{}, routers: map[cluster.RouterID]*routerPlan{},
@@ -58,7 +58,7 @@ func NewPlanner(self cluster.NodeID) *Planner {
 }
 
 // setSpanningTree tells the planner on which physical networks a new link is slow to forward.
-func (p *Planner) setSpanningTree(physical set[string]) {
+func (p *planner) setSpanningTree(physical set[string]) {
 	if !maps.Equal(p.slow, physical) {
 		p.slow, p.planned = physical, false
 	}
@@ -66,7 +66,7 @@ func (p *Planner) setSpanningTree(physical set[string]) {
 
 // Update plans for a view that is not older than the last one, and returns what differs from the
 // last plan. The first call returns everything.
-func (p *Planner) Update(view *cluster.View) spec.Changes {
+func (p *planner) Update(view *cluster.View) spec.Changes {
 	networks, routers := p.changed(view)
 	p.planned, p.index = true, view.Index()
 	changes := spec.Changes{}
@@ -97,7 +97,7 @@ func (p *Planner) Update(view *cluster.View) spec.Changes {
 }
 
 // changed returns the networks and routers that may differ from the last view.
-func (p *Planner) changed(view *cluster.View) (set[cluster.NetworkID], set[cluster.RouterID]) {
+func (p *planner) changed(view *cluster.View) (set[cluster.NetworkID], set[cluster.RouterID]) {
 	networks, routers := p.touched, set[cluster.RouterID]{}
 	p.touched = set[cluster.NetworkID]{}
 	networkIDs, networksKnown := view.NetworksChanged(p.index)
@@ -134,7 +134,7 @@ func (p *Planner) changed(view *cluster.View) (set[cluster.NetworkID], set[clust
 }
 
 // nodesChanged reports whether a node came, went, or changed in a way that plans depend on.
-func (p *Planner) nodesChanged(view *cluster.View) bool {
+func (p *planner) nodesChanged(view *cluster.View) bool {
 	var ids []cluster.NodeID
 	if recent, known := view.NodesChanged(p.index); known && p.planned {
 		ids = slices.AppendSeq(slices.Clone(p.failed), recent)
@@ -175,7 +175,7 @@ func describeNode(view *cluster.View, n *cluster.Node) string {
 }
 
 // updateRouter plans one router, and adds the networks that follow from it to networks.
-func (p *Planner) updateRouter(t *topology, id cluster.RouterID, networks set[cluster.NetworkID], changes *spec.Changes) {
+func (p *planner) updateRouter(t *topology, id cluster.RouterID, networks set[cluster.NetworkID], changes *spec.Changes) {
 	var plan *routerPlan
 	if r, ok := t.view.Router(id); ok {
 		p.tunnels = true
@@ -208,7 +208,7 @@ func (p *Planner) updateRouter(t *topology, id cluster.RouterID, networks set[cl
 	changes.SetRouter(string(id), plan.router)
 }
 
-func (p *Planner) updateNetwork(t *topology, id cluster.NetworkID, changes *spec.Changes) {
+func (p *planner) updateNetwork(t *topology, id cluster.NetworkID, changes *spec.Changes) {
 	var plan *spec.Network
 	groups := set[cluster.SecurityGroupID]{}
 	if n, ok := t.view.Network(id); ok {
@@ -232,7 +232,7 @@ func (p *Planner) updateNetwork(t *topology, id cluster.NetworkID, changes *spec
 	}
 }
 
-func (p *Planner) updateBalancers(t *topology, network cluster.NetworkID, changes *spec.Changes) {
+func (p *planner) updateBalancers(t *topology, network cluster.NetworkID, changes *spec.Changes) {
 	plans := map[string]*spec.Balancer{}
 	for b := range t.view.LoadBalancersOn(network) {
 		if b.Node != p.self || p.networks[network] == nil {

@@ -139,7 +139,7 @@ func TestPlan_APortOutlastsAGapInTheNodesRecord(t *testing.T) {
 	n := testNode(0)
 	n.Bridges, n.Host.Network = nil, cluster.HostNetwork{}
 	c.do(&cluster.UpdateNode{Node: n})
-	p := NewPlanner("n1")
+	p := newPlanner("n1")
 	p.bridges = map[string]string{"wan": "br0"}
 	plan := p.Update(c.state.View()).Networks["public"]
 	if plan == nil || len(plan.Ports) != 1 || plan.Uplink.Bridge != "br0" {
@@ -156,7 +156,7 @@ func TestUpdate_ANewPortChangesNoOtherNetwork(t *testing.T) {
 		c.addRouter(cluster.RouterID(id), cluster.SubnetID(id))
 		c.addGuest("guest-"+id, cluster.NetworkID(id), "n1")
 	}
-	p := NewPlanner("n1")
+	p := newPlanner("n1")
 	p.Update(c.state.View())
 	c.addGuest("one-more", "net3", "n1")
 	changes := p.Update(c.state.View())

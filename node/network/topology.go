@@ -47,7 +47,7 @@ type members struct {
 	movable set[netip.Addr] // the single addresses in address pairs
 }
 
-func (p *Planner) newTopology(view *cluster.View) *topology {
+func (p *planner) newTopology(view *cluster.View) *topology {
 	self := p.self
 	t := &topology{
 		view: view, self: &cluster.Node{ID: self}, handovers: p.handovers, bridges: p.bridges, slow: p.slow, port: p.port,

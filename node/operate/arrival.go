@@ -106,7 +106,7 @@ var errNotArrived = errors.New("The guest had not arrived when its node died.")
 
 // tellArrival says whether the guest of an instance is here whose source an operator gave up in the middle of its migration. nil: it is.
 func (w *work) tellArrival(ctx context.Context, in *cluster.Instance) error {
-	if err := failpoint.Hit(ctx, PointAskBegun); err != nil {
+	if err := failpoint.Hit(ctx, pointAskBegun); err != nil {
 		return err
 	}
 	a, err := w.Arrivals.Settled(ctx, in)

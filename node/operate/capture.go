@@ -23,7 +23,7 @@ var errImageGone = permanentError{cluster.Errorf(cluster.NotFound, "The image wa
 // capture saves an instance's root disk to the image that its operation names. What an earlier attempt did is used only when the
 // image is complete already.
 func (w *work) capture(ctx context.Context, view *cluster.View, in *cluster.Instance) error {
-	if err := failpoint.Hit(ctx, PointCaptureBegun); err != nil {
+	if err := failpoint.Hit(ctx, pointCaptureBegun); err != nil {
 		return err
 	}
 	switch img, ok := view.Image(in.Op.Capture.Image); {
@@ -45,13 +45,13 @@ func (w *work) capture(ctx context.Context, view *cluster.View, in *cluster.Inst
 	}
 	w.progressed()
 	w.stored.Nodes = nodes
-	if err := failpoint.Hit(ctx, PointCaptureStored); err != nil {
+	if err := failpoint.Hit(ctx, pointCaptureStored); err != nil {
 		return err
 	}
 	if err := w.complete(ctx, w.stored); err != nil {
 		return err
 	}
-	return failpoint.Hit(ctx, PointCaptureActive)
+	return failpoint.Hit(ctx, pointCaptureActive)
 }
 
 // store puts the disk into the image store of this node.
@@ -61,7 +61,7 @@ func (w *work) store(ctx context.Context, in *cluster.Instance) (*cluster.ImageD
 	if err := w.save(ctx, in, path); err != nil {
 		return nil, err
 	}
-	if err := failpoint.Hit(ctx, PointCaptureCopied); err != nil {
+	if err := failpoint.Hit(ctx, pointCaptureCopied); err != nil {
 		return nil, err
 	}
 	w.progressed()

@@ -124,7 +124,7 @@ func TestCapture_TroubleThatPasses(t *testing.T) {
 
 // The process fails at each of the named moments. The image is complete in the end, and was stored once if that was done.
 func TestCapture_EveryFailpoint(t *testing.T) {
-	for _, point := range []string{PointCaptureBegun, PointCaptureCopied, PointCaptureStored, PointCaptureActive} {
+	for _, point := range []string{pointCaptureBegun, pointCaptureCopied, pointCaptureStored, pointCaptureActive} {
 		t.Run(point, func(t *testing.T) {
 			if err := failpoint.Set(point + "=1*error"); err != nil {
 				t.Fatal(err)

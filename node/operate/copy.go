@@ -27,7 +27,7 @@ func (w *work) copy(ctx context.Context, view *cluster.View, in *cluster.Instanc
 }
 
 func (w *work) copyDisks(ctx context.Context, view *cluster.View, in *cluster.Instance) error {
-	if err := failpoint.Hit(ctx, PointCopyConfirmed); err != nil {
+	if err := failpoint.Hit(ctx, pointCopyConfirmed); err != nil {
 		return err
 	}
 	base, err := w.base(ctx, in)
@@ -40,20 +40,20 @@ func (w *work) copyDisks(ctx context.Context, view *cluster.View, in *cluster.In
 	if linked, err := linkReplica(ctx, w.Driver, w.Files, view, in); err != nil {
 		return err
 	} else if linked {
-		return failpoint.Hit(ctx, PointCopyDone)
+		return failpoint.Hit(ctx, pointCopyDone)
 	}
 	if err := w.takeVolumes(ctx, view, in); err != nil {
 		return err
 	}
 	if !ownDisks(in) {
-		return failpoint.Hit(ctx, PointCopyDone)
+		return failpoint.Hit(ctx, pointCopyDone)
 	}
 	disks, closeAll, err := w.disksOf(ctx, in)
 	if err != nil {
 		return err
 	}
 	defer closeAll()
-	if err := failpoint.Hit(ctx, PointCopyListed); err != nil {
+	if err := failpoint.Hit(ctx, pointCopyListed); err != nil {
 		return err
 	}
 	for _, d := range disks {
@@ -62,11 +62,11 @@ func (w *work) copyDisks(ctx context.Context, view *cluster.View, in *cluster.In
 		}
 		w.progressed()
 		w.log.Info("copied a disk", "disk", d.ID, "bytes", disk.Length(d.Extents))
-		if err := failpoint.Hit(ctx, PointCopyImported); err != nil {
+		if err := failpoint.Hit(ctx, pointCopyImported); err != nil {
 			return err
 		}
 	}
-	return failpoint.Hit(ctx, PointCopyDone)
+	return failpoint.Hit(ctx, pointCopyDone)
 }
 
 // takeVolumes copies the files of the volumes here that the instance takes with it. They become the volumes' in the entry that ends the step.
@@ -80,7 +80,7 @@ func (w *work) takeVolumes(ctx context.Context, view *cluster.View, in *cluster.
 			return fmt.Errorf("copy volume %s to this node: %w", v.ID, err)
 		}
 		w.progressed()
-		if err := failpoint.Hit(ctx, PointCopyVolume); err != nil {
+		if err := failpoint.Hit(ctx, pointCopyVolume); err != nil {
 			return err
 		}
 	}

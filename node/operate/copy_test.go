@@ -148,7 +148,7 @@ func TestCopy_DeletedInTheMiddle(t *testing.T) {
 
 // A daemon dies at each of the named moments. Whatever the next one finds, the move comes to its end.
 func TestCopy_EveryFailpoint(t *testing.T) {
-	for _, point := range []string{PointCopyConfirmed, PointCopyListed, PointCopyImported, PointCopyDone, PointCopyBlock} {
+	for _, point := range []string{pointCopyConfirmed, pointCopyListed, pointCopyImported, pointCopyDone, pointCopyBlock} {
 		t.Run(point, func(t *testing.T) {
 			if err := failpoint.Set(point + "=1*error"); err != nil {
 				t.Fatal(err)

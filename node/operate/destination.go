@@ -266,7 +266,7 @@ func (d *Destination) receive(ctx context.Context, m peer.Move, source cluster.N
 	if l.OnReplica, err = linkReplica(ctx, d.driver, d.files, view, in); err != nil {
 		return nil, err
 	}
-	if err := failpoint.Hit(within(ctx, m.Instance), PointLandReceived); err != nil {
+	if err := failpoint.Hit(within(ctx, m.Instance), pointLandReceived); err != nil {
 		return nil, err
 	}
 	l.Holds = true // until Resume
@@ -302,7 +302,7 @@ func arriving(in *cluster.Instance) *cluster.Instance {
 
 // Stream implements peer.MigrationReceiver.
 func (d *Destination) Stream(ctx context.Context, m peer.Move, which peer.Stream) (net.Conn, error) {
-	if err := failpoint.Hit(within(ctx, m.Instance), PointLandStream); err != nil {
+	if err := failpoint.Hit(within(ctx, m.Instance), pointLandStream); err != nil {
 		return nil, err
 	}
 	if _, _, err := d.allowed(ctx, m); err != nil {

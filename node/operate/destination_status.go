@@ -15,7 +15,7 @@ import (
 
 // Arrival implements peer.MigrationReceiver.
 func (d *Destination) Arrival(ctx context.Context, m peer.Move) (peer.Arrival, error) {
-	if err := failpoint.Hit(within(ctx, m.Instance), PointLandArrival); err != nil {
+	if err := failpoint.Hit(within(ctx, m.Instance), pointLandArrival); err != nil {
 		return peer.Arrival{}, refusal(fmt.Errorf("%w: %w", virt.ErrUnavailable, err))
 	}
 	_, in, err := d.allowed(ctx, m)

@@ -43,7 +43,7 @@ var errDestinationRemoved = errors.New("The destination was removed from the clu
 // migrate sends the running guest of an instance to its destination. Whatever happens on the way, it ends with a verdict by what
 // both hosts have.
 func (w *work) migrate(ctx context.Context, in *cluster.Instance) error {
-	if err := failpoint.Hit(ctx, PointMigrateBegun); err != nil {
+	if err := failpoint.Hit(ctx, pointMigrateBegun); err != nil {
 		return err
 	}
 	here, err := w.sight(ctx)
@@ -67,7 +67,7 @@ func (w *work) migrate(ctx context.Context, in *cluster.Instance) error {
 	if err != nil {
 		return err
 	}
-	if err := failpoint.Hit(ctx, PointMigrateLanding); err != nil {
+	if err := failpoint.Hit(ctx, pointMigrateLanding); err != nil {
 		return err
 	}
 	options, handedOver := w.Options, false

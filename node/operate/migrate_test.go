@@ -144,7 +144,7 @@ func TestMigrate_TroubleLeavesOneGuest(t *testing.T) {
 
 // The daemons stop and start at each of the named moments.
 func TestMigrate_EveryFailpoint(t *testing.T) {
-	for _, point := range []string{PointMigrateBegun, PointMigrateLanding, PointMigrateSending, PointMigrateSent, PointMigrateResumed, PointLandReceived, PointLandStream, PointLandArrival, PointLandResume} {
+	for _, point := range []string{pointMigrateBegun, pointMigrateLanding, PointMigrateSending, PointMigrateSent, PointMigrateResumed, pointLandReceived, pointLandStream, pointLandArrival, pointLandResume} {
 		t.Run(point, func(t *testing.T) {
 			if err := failpoint.Set(point + "=1*error"); err != nil {
 				t.Fatal(err)
@@ -154,7 +154,7 @@ func TestMigrate_EveryFailpoint(t *testing.T) {
 				w.begin(cluster.OpLive, n2)
 				w.settle(3 * time.Minute)
 				on := n2
-				if point == PointLandStream {
+				if point == pointLandStream {
 					on = n1
 				}
 				w.alive(on, virt.PowerRunning)

@@ -48,7 +48,7 @@ func (w *work) resume(ctx context.Context, in *cluster.Instance) error {
 
 // Resume implements peer.MigrationReceiver. The word of the source is enough: it needs no quorum, and the guest does not wait for one.
 func (d *Destination) Resume(ctx context.Context, m peer.Move) error {
-	if err := failpoint.Hit(within(ctx, m.Instance), PointLandResume); err != nil {
+	if err := failpoint.Hit(within(ctx, m.Instance), pointLandResume); err != nil {
 		return refusal(fmt.Errorf("%w: %w", virt.ErrUnavailable, err))
 	}
 	view, in, err := d.expected(m)

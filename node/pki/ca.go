@@ -22,7 +22,7 @@ import (
 // How long certificates last. A node renews its own when a third of the time is left; the CA outlives
 // any machine and is replaced by rotation.
 const (
-	AuthorityLifetime = 20 * 365 * 24 * time.Hour
+	authorityLifetime = 20 * 365 * 24 * time.Hour
 	NodeLifetime      = 90 * 24 * time.Hour
 
 	// backdate allows for clocks that differ between the signer and whoever verifies.
@@ -54,7 +54,7 @@ func NewCA(clusterID string, now time.Time) (*CA, error) {
 		SerialNumber:          serial(),
 		Subject:               pkix.Name{CommonName: "Kilonova cluster " + clusterID},
 		NotBefore:             now.Add(-backdate),
-		NotAfter:              now.Add(AuthorityLifetime),
+		NotAfter:              now.Add(authorityLifetime),
 		IsCA:                  true,
 		BasicConstraintsValid: true,
 		MaxPathLenZero:        true,

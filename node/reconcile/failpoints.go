@@ -10,13 +10,13 @@ import (
 
 // The failpoints (package node/failpoint) of this package, besides those before and after each action.
 const (
-	PointReport   = "reconcile/report/before" // something is to be told
-	PointReported = "reconcile/report/after"  // the state has it
+	pointReport   = "reconcile/report/before" // something is to be told
+	pointReported = "reconcile/report/after"  // the state has it
 )
 
 // Points lists all failpoints of this package.
 func Points() []string {
-	all := []string{PointReport, PointReported}
+	all := []string{pointReport, pointReported}
 	for _, k := range []virt.ActionKind{
 		virt.ActionBuild, virt.ActionStart, virt.ActionStop, virt.ActionPause, virt.ActionUnpause, virt.ActionSave, virt.ActionRemove,
 		virt.ActionRemoveDisks, virt.ActionRefresh,

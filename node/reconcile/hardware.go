@@ -26,8 +26,8 @@ func shapeNIC(nic *virt.NIC, spec *cluster.Spec, port *cluster.Port) {
 	nic.PackedRing, nic.ReceiveRing = h.PackedRing, h.Defaults.ReceiveRing
 }
 
-// NICQueues is PortQueues for a port without a model of its own.
-func NICQueues(spec *cluster.Spec) int { return PortQueues(spec, &cluster.Port{}) }
+// nicQueues is PortQueues for a port without a model of its own.
+func nicQueues(spec *cluster.Spec) int { return PortQueues(spec, &cluster.Port{}) }
 
 // PortQueues returns how many pairs of queues a NIC of an instance has, which is at least one. The
 // hypervisor can open a NIC's tap device only if the device is multi-queue exactly when this is

@@ -182,12 +182,12 @@ func (o *outbox) run(ctx context.Context) {
 		}
 		cmd := cluster.Command{Time: cluster.At(time.Now()), Op: &cluster.ReportInstances{Node: o.node, Reports: reports}}
 		start := time.Now()
-		err := o.comesBy(ctx, PointReport, reports)
+		err := o.comesBy(ctx, pointReport, reports)
 		if err == nil {
 			_, err = loop.Submit(ctx, o.cluster, cmd)
 		}
 		if err == nil {
-			err = o.comesBy(ctx, PointReported, reports)
+			err = o.comesBy(ctx, pointReported, reports)
 		}
 		pause := max(min(reportShare*time.Since(start), maxReportPause), limit.Reserve().Delay())
 		if err != nil && ctx.Err() == nil {

@@ -10,12 +10,12 @@ import (
 	"github.com/kilonova/kilonova/virt/disk"
 )
 
-// PointWritten is the failpoint at which the disks of a rollback or a clone are complete, and not reported.
-const PointWritten = "restores/snapshot/written"
+// pointWritten is the failpoint at which the disks of a rollback or a clone are complete, and not reported.
+const pointWritten = "restores/snapshot/written"
 
 // Points lists the failpoints of this package.
 func Points() []string {
-	return []string{PointWritten, pointCreated, pointStarted, pointCopied, pointMerged}
+	return []string{pointWritten, pointCreated, pointStarted, pointCopied, pointMerged}
 }
 
 // runFromSnapshot is run for a rollback or a clone. The snapshot's files are on this node.
@@ -43,7 +43,7 @@ func (a *attempt) runFromSnapshot(ctx context.Context, view *cluster.View, r *cl
 		}
 	}
 	a.awaitReplicas(ctx)
-	return n.Firmware, failpoint.Hit(failpoint.Within(ctx, string(in.ID)), PointWritten)
+	return n.Firmware, failpoint.Hit(failpoint.Within(ctx, string(in.ID)), pointWritten)
 }
 
 // snapshotSource returns a disk of a snapshot. A root disk is a qcow2 file, perhaps on a base image.

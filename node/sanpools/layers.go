@@ -14,10 +14,10 @@ import (
 	"github.com/kilonova/kilonova/virt/disk"
 )
 
-// MaxLayers is the most that a volume has.
-const MaxLayers = 32
+// maxLayers is the most that a volume has.
+const maxLayers = 32
 
-// ErrNoLayer means that only a copy can keep the content, because it has MaxLayers or is being read.
+// ErrNoLayer means that only a copy can keep the content, because it has maxLayers or is being read.
 var ErrNoLayer = errors.New("the volume cannot get another layer")
 
 // Frozen is a volume that has got a new, empty top layer. That shows whatever its parent has, so the
@@ -51,7 +51,7 @@ func (p *Pool) Freeze(ctx context.Context, name string, confirm Confirm) (*Froze
 }
 
 func (f *Frozen) freeze(ctx context.Context, s *seized, name string, chain []*san.Volume, confirm Confirm) (err error) {
-	if chain == nil || len(chain) >= MaxLayers {
+	if chain == nil || len(chain) >= maxLayers {
 		return ErrNoLayer
 	}
 	p, top := f.pool, chain[0]
@@ -159,7 +159,7 @@ func (p *Pool) Clone(ctx context.Context, name, frozen string, bytes int64, conf
 		return err
 	}
 	parent := all[filepath.Base(frozen)]
-	if parent == nil || all.Chain(parent) == nil || len(all.Chain(parent)) >= MaxLayers-1 { // It has room for a snapshot.
+	if parent == nil || all.Chain(parent) == nil || len(all.Chain(parent)) >= maxLayers-1 { // It has room for a snapshot.
 		return ErrNoLayer
 	}
 	_, leave, err := p.addLayer(ctx, name, p.paths(all.Chain(parent)), max(san.RoundUp(bytes), parent.Size()), confirm)

@@ -92,7 +92,7 @@ func (p *Pool) mayMerge(children map[string][]*san.Volume, layer *san.Volume, gu
 	user, ok := p.userOf(children, layer)
 	return ok && !isGarbage(children, layer) && !slices.ContainsFunc(tops(children, layer), func(top *san.Volume) bool {
 		hold, held := view.SANHold(p.name, top.Name, p.Node)
-		return held && hold.Mode == cluster.SANRead || user == "" && len(top.Names) > 0 && guests.Elsewhere(VolumeOf(top.Names[0]))
+		return held && hold.Mode == cluster.SANRead || user == "" && len(top.Names) > 0 && guests.Elsewhere(volumeOf(top.Names[0]))
 	})
 }
 
@@ -108,7 +108,7 @@ func (p *Pool) userOf(children map[string][]*san.Volume, layer *san.Volume) (use
 	if len(users) != 1 || len(users[0].Names) != 1 {
 		return "", false
 	}
-	return VolumeOf(users[0].Names[0]), true
+	return volumeOf(users[0].Names[0]), true
 }
 
 // merge writes a layer into its parent, and then has the parent take its place. Until that last step, every

@@ -16,8 +16,8 @@ import (
 
 var errChainChanged = errors.New("the layers have changed")
 
-// VolumeOf returns the ID with which the names of all copies of a volume begin.
-func VolumeOf(name string) cluster.VolumeID {
+// volumeOf returns the ID with which the names of all copies of a volume begin.
+func volumeOf(name string) cluster.VolumeID {
 	const uuidLength = 36
 	return cluster.VolumeID(name[:min(len(name), uuidLength)])
 }
@@ -33,7 +33,7 @@ func (p *Pool) topOf(all san.Layers, name string) (*san.Volume, error) {
 // reading, nothing writes to it on any node, unless it is a multiattach volume. A missing one is
 // fs.ErrNotExist.
 func (p *Pool) Open(ctx context.Context, name string, how virt.BlockUse) (layers virt.BlockLayers, release func(), err error) {
-	return p.open(ctx, VolumeOf(name), how, func(all san.Layers) (*san.Volume, error) {
+	return p.open(ctx, volumeOf(name), how, func(all san.Layers) (*san.Volume, error) {
 		top, err := p.topOf(all, name)
 		if err == nil && how.Write && len(all.Children()[top.Name]) > 0 {
 			err = fmt.Errorf("the logical volume %s has layers on it, and must not be written", top.Name)

@@ -28,8 +28,8 @@ type File struct {
 // InPlace describes a copy that cannot be set aside. id is that of its server, volume or snapshot.
 func InPlace(id string) File { return File{name: name{id: id}} }
 
-// OfServer is InPlace for a disk of a server, which is one of its own or the ID of a volume.
-func OfServer(server cluster.InstanceID, which virt.DiskID) File {
+// ofServer is InPlace for a disk of a server, which is one of its own or the ID of a volume.
+func ofServer(server cluster.InstanceID, which virt.DiskID) File {
 	if uuid.Validate(string(which)) == nil {
 		return InPlace(string(which))
 	}
@@ -43,7 +43,7 @@ func OfVolume(id cluster.VolumeID, place uint64, root, path string) File {
 
 // OfKeptCopy describes a file below KeptDir.
 func OfKeptCopy(server cluster.InstanceID, number uint64, root, path string) File {
-	f := OfServer(server, virt.DiskID(filepath.Base(path)))
+	f := ofServer(server, virt.DiskID(filepath.Base(path)))
 	f.version, f.root, f.path = keptVersion(server, number), root, path
 	return f
 }
@@ -51,7 +51,7 @@ func OfKeptCopy(server cluster.InstanceID, number uint64, root, path string) Fil
 // OwnDisk describes one of a server's own disks.
 func (s *Store) OwnDisk(id cluster.InstanceID, epoch uint64, which virt.DiskID) File {
 	if s == nil || s.Driver == nil {
-		return OfServer(id, which)
+		return ofServer(id, which)
 	}
 	return File{name: name{string(id), which, decimal(epoch)}, root: s.Dir,
 		save: func(to string) error { return s.Driver.SaveDisk(id, epoch, which, to) }}
@@ -80,7 +80,7 @@ func (s *Store) ReleaseDisks(ctx context.Context, t virt.Tombstone, remove func(
 
 // ReleaseInPlace is Release for a copy of a server's disk that cannot be set aside.
 func (s *Store) ReleaseInPlace(ctx context.Context, server cluster.InstanceID, which virt.DiskID, remove func() error) error {
-	return s.Release(ctx, remove, OfServer(server, which))
+	return s.Release(ctx, remove, ofServer(server, which))
 }
 
 // Release calls remove, which deletes the files, once that destroys no data without a proof: each file is
@@ -147,7 +147,7 @@ func (s *Store) BeforeOverwrite(ctx context.Context, server cluster.InstanceID, 
 	if !view.AllKnow(cluster.ProofCommands) {
 		return nil
 	}
-	subject := OfServer(server, which).name
+	subject := ofServer(server, which).name
 	if err := s.prove(ctx, subject, false); err != nil {
 		return err
 	}

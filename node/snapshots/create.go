@@ -91,7 +91,7 @@ func (t *capture) run(ctx context.Context) error {
 	if err := m.Take(ctx); err != nil {
 		return err
 	}
-	if err := failpoint.Hit(ctx, PointOpened); err != nil {
+	if err := failpoint.Hit(ctx, pointOpened); err != nil {
 		return err
 	}
 	t.report.Quiesced = m.Opened.Quiesced

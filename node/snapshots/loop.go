@@ -29,12 +29,12 @@ const (
 
 // The failpoints of this package. Their scopes are the IDs of the snapshot and of its server.
 const (
-	PointOpened  = "snapshots/opened"  // the point in time is fixed, and no disk is stored yet
-	PointWritten = "snapshots/written" // a copy is created, fetched or removed, and not reported
+	pointOpened  = "snapshots/opened"  // the point in time is fixed, and no disk is stored yet
+	pointWritten = "snapshots/written" // a copy is created, fetched or removed, and not reported
 )
 
 // Points lists the failpoints of this package.
-func Points() []string { return []string{PointOpened, PointWritten} }
+func Points() []string { return []string{pointOpened, pointWritten} }
 
 var retryDelay = backoff.Policy{Min: 500 * time.Millisecond, Max: time.Minute}
 
@@ -166,7 +166,7 @@ func (c *Config) attempt(ctx context.Context, id string, t task) error {
 		return nil
 	}
 	if err == nil {
-		err = failpoint.Hit(ctx, PointWritten)
+		err = failpoint.Hit(ctx, pointWritten)
 	}
 	if err != nil {
 		return err

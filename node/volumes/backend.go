@@ -74,16 +74,16 @@ type noDevices struct{}
 func (noDevices) GrowDevice(context.Context, Ref, int64) error { return nil }
 func (noDevices) MapForImport(Ref) error                       { return nil }
 
-// ImageCloner is a Backend that stores each Glance image once, and creates volumes as clones of it.
-type ImageCloner interface {
+// imageCloner is a Backend that stores each Glance image once, and creates volumes as clones of it.
+type imageCloner interface {
 	// CreateFromImage is Create for a volume that is not encrypted. It calls fetch, which brings the
 	// image to this node, only if the backend does not have the image yet.
 	CreateFromImage(ctx context.Context, v Ref, img cluster.BootImage, fetch func() (Source, error), bytes int64) error
 }
 
-// Movable is a Backend whose volumes can be copied between nodes, to follow an instance or as a
+// movable is a Backend whose volumes can be copied between nodes, to follow an instance or as a
 // replica. A backend that is not cluster-wide must implement it.
-type Movable interface {
+type movable interface {
 	Backend
 
 	// Open opens a volume for another node to copy. It fails while a guest may write to the volume,
@@ -155,7 +155,7 @@ func Copy(ctx context.Context, to Backend, v Ref, from Source, bytes int64) erro
 // Backends has the implementation of each cluster.VolumeBackend on this node.
 type Backends struct {
 	builtIn  map[string]Backend                  // by name
-	pools    *Pools                              // may be nil
+	pools    *pools                              // may be nil
 	finders  []func(name string) (Backend, bool) // one for each kind of StoragePool
 	sanPools *sanpools.Pools                     // may be nil
 }
@@ -189,12 +189,12 @@ func (all Backends) ofSnapshot(n *cluster.VolumeSnapshot) (Backend, error) {
 }
 
 // movable returns the backend of a volume that is to be copied between nodes.
-func (all Backends) movable(v *cluster.Volume) (Movable, error) {
+func (all Backends) movable(v *cluster.Volume) (movable, error) {
 	b, err := all.of(v)
 	if err != nil {
 		return nil, err
 	}
-	m, ok := b.(Movable)
+	m, ok := b.(movable)
 	if !ok {
 		return nil, fmt.Errorf("volume %s is on backend %q, which cannot copy it between nodes", v.ID, v.Backend().Name())
 	}

@@ -320,11 +320,11 @@ func testExport(s subject) {
 }
 
 func testMove(s, to subject) {
-	source, ok := s.b.(Movable)
+	source, ok := s.b.(movable)
 	if !ok {
 		return // Only a backend that is not cluster-wide has to move volumes.
 	}
-	target, v := to.b.(Movable), s.create("v", "data")
+	target, v := to.b.(movable), s.create("v", "data")
 	if _, err := target.Open(v); !errors.Is(err, fs.ErrNotExist) || target.Has(v) {
 		s.Errorf("the other node has the volume before the move: %v", err)
 	}

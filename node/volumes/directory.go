@@ -32,7 +32,7 @@ type directory struct {
 	log    *slog.Logger
 }
 
-var _ Movable = (*directory)(nil)
+var _ movable = (*directory)(nil)
 
 // Directories returns the backends for the local and the shared directory of a store.
 func Directories(store *volume.Store, node cluster.NodeID, log *slog.Logger) Backends {

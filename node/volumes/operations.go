@@ -13,7 +13,7 @@ import (
 
 // create creates a volume from its source.
 func (l *Loop) create(ctx context.Context, view *cluster.View, b Backend, vol *cluster.Volume) error {
-	if cloner, ok := b.(ImageCloner); ok && vol.Source != nil && !vol.Source.Root.IsZero() && vol.Secret == nil {
+	if cloner, ok := b.(imageCloner); ok && vol.Source != nil && !vol.Source.Root.IsZero() && vol.Secret == nil {
 		fetch := func() (Source, error) { return l.baseImage(ctx, view, vol) }
 		return cloner.CreateFromImage(ctx, l.ownedRef(vol), sourceImage(view, vol.Source), fetch, vol.SizeGiB*bytesPerGiB)
 	}

@@ -37,7 +37,7 @@ const cleanupWithin = 20 * time.Second
 // volume's image, which a reimage, a restore, a revert and a retype all replace.
 type rbdBackend struct {
 	noDevices
-	pools  *Pools
+	pools  *pools
 	pool   *cephpools.Pool
 	client *rbd.Client
 }

@@ -44,7 +44,7 @@ func (b *rbdBackend) baseOf(img cluster.BootImage) string {
 	return fmt.Sprintf("%s%x", b.blobPrefix(img.Root), sum[:4])
 }
 
-// CreateFromImage implements ImageCloner.
+// CreateFromImage implements imageCloner.
 func (b *rbdBackend) CreateFromImage(ctx context.Context, v Ref, img cluster.BootImage, fetch func() (Source, error), bytes int64) error {
 	base := b.baseOf(img)
 	return b.ensure(ctx, v, bytes, func(temp string) error {

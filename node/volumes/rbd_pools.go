@@ -14,8 +14,8 @@ import (
 	"github.com/kilonova/kilonova/virt/nbd"
 )
 
-// Pools provides a Backend for each Ceph pool in the state.
-type Pools struct {
+// pools provides a Backend for each Ceph pool in the state.
+type pools struct {
 	monitor *cephpools.Monitor
 	log     *slog.Logger
 
@@ -28,12 +28,12 @@ type Pools struct {
 
 // WithPools returns the backends with the monitor's Ceph pools added.
 func (all Backends) WithPools(monitor *cephpools.Monitor, log *slog.Logger) Backends {
-	all.pools = &Pools{monitor: monitor, log: log}
+	all.pools = &pools{monitor: monitor, log: log}
 	return all
 }
 
 // backend returns the backend for a pool that is usable.
-func (ps *Pools) backend(name string) (*rbdBackend, error) {
+func (ps *pools) backend(name string) (*rbdBackend, error) {
 	p, err := ps.monitor.Pool(name)
 	if err == nil {
 		err = p.Usable()

@@ -15,13 +15,13 @@ import (
 var _ operate.SnapshotFiles = (*Loop)(nil)
 
 // movableSnapshot returns the backend of a snapshot that is to be copied between nodes.
-func (l *Loop) movableSnapshot(n *cluster.VolumeSnapshot) (Movable, SnapshotRef, error) {
+func (l *Loop) movableSnapshot(n *cluster.VolumeSnapshot) (movable, SnapshotRef, error) {
 	ref := SnapshotRef{Name: string(n.ID), Format: n.File.Format}
 	b, err := l.cfg.Backends.ofSnapshot(n)
 	if err != nil {
 		return nil, ref, err
 	}
-	m, ok := b.(Movable)
+	m, ok := b.(movable)
 	if !ok {
 		return nil, ref, fmt.Errorf("snapshot %s is on backend %q, which cannot copy it between nodes", n.ID, n.Backend().Name())
 	}

@@ -10,11 +10,11 @@ import (
 	"github.com/diskfs/go-diskfs/filesystem/iso9660"
 )
 
-// Label is the volume label by which guests find the drive.
-const Label = "config-2"
+// label is the volume label by which guests find the drive.
+const label = "config-2"
 
-// MaxSize limits the content of one drive, in bytes. Nova's vfat config drive has the same size.
-const MaxSize = 64 << 20
+// maxSize limits the content of one drive, in bytes. Nova's vfat config drive has the same size.
+const maxSize = 64 << 20
 
 const (
 	dirMode  fs.FileMode = 0o755 // inside the image, where the guest's root owns everything
@@ -29,7 +29,7 @@ var epoch = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 // crash leaves at most a file named path.* or a directory named disk.config.stage-* next to the
 // drive, which is removed together with the drive.
 func WriteISO(path string, files map[string][]byte) error {
-	image, err := Image(filepath.Dir(path), files)
+	image, err := image(filepath.Dir(path), files)
 	if err != nil {
 		return fmt.Errorf("pack config drive %s: %w", path, err)
 	}
@@ -39,9 +39,9 @@ func WriteISO(path string, files map[string][]byte) error {
 	return nil
 }
 
-// Image packs files into an ISO image in memory. It stages them in a private directory below dir, which it
+// image packs files into an ISO image in memory. It stages them in a private directory below dir, which it
 // removes again.
-func Image(dir string, files map[string][]byte) ([]byte, error) {
+func image(dir string, files map[string][]byte) ([]byte, error) {
 	total := 0
 	for p, content := range files {
 		if !fs.ValidPath(p) || p == "." {
@@ -49,8 +49,8 @@ func Image(dir string, files map[string][]byte) ([]byte, error) {
 		}
 		total += len(content)
 	}
-	if total > MaxSize {
-		return nil, fmt.Errorf("size of %d bytes exceeds the limit of %d", total, MaxSize)
+	if total > maxSize {
+		return nil, fmt.Errorf("size of %d bytes exceeds the limit of %d", total, maxSize)
 	}
 	stage, err := os.MkdirTemp(dir, "disk.config.stage-")
 	if err != nil {
@@ -65,7 +65,7 @@ func Image(dir string, files map[string][]byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = iso.Finalize(iso9660.FinalizeOptions{RockRidge: true, Joliet: true, VolumeIdentifier: Label})
+	err = iso.Finalize(iso9660.FinalizeOptions{RockRidge: true, Joliet: true, VolumeIdentifier: label})
 	if err != nil {
 		return nil, err
 	}

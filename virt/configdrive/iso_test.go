@@ -37,7 +37,7 @@ func TestWriteISO_ReadsBackTheSame(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := strings.TrimRight(iso.Label(), " \x00"); got != Label {
+	if got := strings.TrimRight(iso.Label(), " \x00"); got != label {
 		t.Errorf("label is %q", got)
 	}
 	for p, want := range files {
@@ -125,7 +125,7 @@ func TestWriteISO_AFailureKeepsTheOldDrive(t *testing.T) {
 			t.Errorf("path %q was accepted", bad)
 		}
 	}
-	if err := WriteISO(path, map[string][]byte{"a": make([]byte, MaxSize+1)}); err == nil {
+	if err := WriteISO(path, map[string][]byte{"a": make([]byte, maxSize+1)}); err == nil {
 		t.Error("a drive over the limit was written")
 	}
 	after, err := os.ReadFile(path)
@@ -145,7 +145,7 @@ func TestWriteISO_JolietHoldsTheSameFiles(t *testing.T) {
 	for i := range 60 { // a directory that needs more than one sector
 		files[fmt.Sprintf("openstack/content/1%03d", i)] = []byte{byte(i)}
 	}
-	image, err := Image(t.TempDir(), files)
+	image, err := image(t.TempDir(), files)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -199,7 +199,7 @@ func walkJoliet(t *testing.T, image, record []byte, path string, got map[string]
 
 // The repair reads an image that another library wrote: nonsense must give an error, never a panic.
 func FuzzRepairJoliet(f *testing.F) {
-	image, err := Image(f.TempDir(), map[string][]byte{"a/b": []byte("c")})
+	image, err := image(f.TempDir(), map[string][]byte{"a/b": []byte("c")})
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -212,7 +212,7 @@ func FuzzRepairJoliet(f *testing.F) {
 // A guest reads whole sectors only, and looks for the label in what it reads at once.
 func TestImage_EndsWithAWholeSector(t *testing.T) {
 	for _, size := range []int{0, 10, 5000, 300_000} {
-		image, err := Image(t.TempDir(), map[string][]byte{"openstack/latest/meta_data.json": []byte("{}"), "z": make([]byte, size)})
+		image, err := image(t.TempDir(), map[string][]byte{"openstack/latest/meta_data.json": []byte("{}"), "z": make([]byte, size)})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -45,14 +45,14 @@ type (
 // 15 characters).
 const deviceIDLength = 11
 
-// DeviceName names a port's link, and the tap device that a hypervisor makes for it.
-func DeviceName(port string) string { return "tap" + port[:min(len(port), deviceIDLength)] }
+// deviceName names a port's link, and the tap device that a hypervisor makes for it.
+func deviceName(port string) string { return "tap" + port[:min(len(port), deviceIDLength)] }
 
 func networkData(nics []NIC) (network, error) {
 	n := network{Links: []link{}, Networks: []subnet{}, Services: []service{}}
 	told, routed := map[string]bool{}, map[string]bool{}
 	for _, nic := range nics {
-		l := link{ID: DeviceName(nic.PortID), VIF: nic.PortID, Type: "bridge", MAC: nic.MAC}
+		l := link{ID: deviceName(nic.PortID), VIF: nic.PortID, Type: "bridge", MAC: nic.MAC}
 		if nic.MTU > 0 {
 			l.MTU = &nic.MTU
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 )
 
-// MaxVirtualBytes is the largest virtual size that an image may have: 16 TiB.
-const MaxVirtualBytes = 16 << 40
+// maxVirtualBytes is the largest virtual size that an image may have: 16 TiB.
+const maxVirtualBytes = 16 << 40
 
 // Policy configures which images Check accepts.
 type Policy struct {
@@ -49,7 +49,7 @@ func (p Policy) Check(claimed Format, info Info) error {
 // problem returns why an image may not be used, or "".
 func (p Policy) problem(claimed Format, info Info) string {
 	if p.MaxVirtualBytes == 0 {
-		p.MaxVirtualBytes = MaxVirtualBytes
+		p.MaxVirtualBytes = maxVirtualBytes
 	}
 	rule, known := accepted[claimed]
 	if !known {

@@ -75,7 +75,7 @@ func (in *inspection) checkVHDXBlocks(at, length, blockSize uint64) {
 	perBitmap := (4 << 30) / blockSize // After so many blocks, the table has an entry for a bitmap.
 	count := blocks + (max(blocks, 1)-1)/perBitmap
 	if count > length/8 {
-		if in.info.VirtualSize <= MaxVirtualBytes { // Otherwise the size is the problem.
+		if in.info.VirtualSize <= maxVirtualBytes { // Otherwise the size is the problem.
 			in.problem("its block table of %d entries does not cover its size", length/8)
 		}
 		return

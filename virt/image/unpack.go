@@ -12,12 +12,12 @@ import (
 	"github.com/kilonova/kilonova/internal/ovf"
 )
 
-// The default limit of unpacking. An archive may unpack to UnpackedFloor bytes. Beyond that, it may
-// unpack to UnpackedRatio times as many bytes as were read from it, up to MaxUnpackedBytes. The ratio
+// The default limit of unpacking. An archive may unpack to unpackedFloor bytes. Beyond that, it may
+// unpack to unpackedRatio times as many bytes as were read from it, up to MaxUnpackedBytes. The ratio
 // stops a decompression bomb early, and the floor admits a small system on a mostly empty disk.
 const (
-	UnpackedFloor    = 4 << 30
-	UnpackedRatio    = 200
+	unpackedFloor    = 4 << 30
+	unpackedRatio    = 200
 	MaxUnpackedBytes = 1 << 40
 )
 
@@ -164,7 +164,7 @@ func (u Unpacker) limit(packed int64) int64 {
 	if u.MaxBytes > 0 {
 		return u.MaxBytes
 	}
-	return min(max(UnpackedFloor, min(packed, MaxUnpackedBytes)*UnpackedRatio), MaxUnpackedBytes)
+	return min(max(unpackedFloor, min(packed, MaxUnpackedBytes)*unpackedRatio), MaxUnpackedBytes)
 }
 
 func (u Unpacker) tooLarge(kind Kind, packed int64) error {

@@ -84,7 +84,7 @@ func (in *inspection) checkVMDK() {
 		in.problem("its footer is missing or contradicts its header")
 	case u64(b[56:]) > uint64(in.info.Size)/vmdkSector:
 		in.beyondEnd("its grain directory lies beyond its end")
-	case len(in.info.Problems) > 0 || in.info.VirtualSize > MaxVirtualBytes:
+	case len(in.info.Problems) > 0 || in.info.VirtualSize > maxVirtualBytes:
 	case in.checkVMDKLayout(b) && directory != vmdkGDAtEnd:
 		in.checkVMDKGrains(b)
 	}

@@ -55,7 +55,7 @@ func (r *rig) whole(d *daemon) *virttest.Backend {
 	r.Epochs, r.Mark, r.Marked = r.epochs, r.mark, marked
 	r.Counts = virttest.Counts{Last: counted, Write: func(id cluster.InstanceID, disk virt.DiskID, n int) error { return r.count(d.socket, id, disk, n) }}
 	r.Peer = func(t *testing.T) virt.Driver {
-		*far = *newRig(t, second.get(t), DefaultURI)
+		*far = *newRig(t, second.get(t), defaultURI)
 		return far.Driver
 	}
 	r.Connect = func(t *testing.T, peer virt.Driver, l *virt.Landing) {

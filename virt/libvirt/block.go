@@ -178,8 +178,8 @@ type closerFunc func()
 
 func (f closerFunc) Close() error { f(); return nil }
 
-// BlockObserver is an optional interface of Config.Blocks.
-type BlockObserver interface {
+// blockObserver is an optional interface of Config.Blocks.
+type blockObserver interface {
 	// BlockFailed says that a guest was paused because of an error of the disk with that path, which may
 	// be no block device. It must not block.
 	BlockFailed(path string)

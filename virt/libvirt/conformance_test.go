@@ -45,7 +45,7 @@ func newRig(t *testing.T, d *daemon, uri string) *rig {
 	if os.Getuid() == 0 {
 		r.chroot = filepath.Dir(filepath.Dir(filepath.Dir(d.socket))) // above run/libvirt
 	}
-	if uri != DefaultURI {
+	if uri != defaultURI {
 		r.config.Disks = plainDisks{}
 	}
 	first := r.list(t)
@@ -253,5 +253,5 @@ func TestConformance_LibvirtTestDriver(t *testing.T) {
 // And the real thing.
 func TestConformance_QEMU(t *testing.T) {
 	d := needQEMU(t)
-	virttest.Run(t, func(t *testing.T) *virttest.Backend { return newRig(t, d, DefaultURI).whole(d) })
+	virttest.Run(t, func(t *testing.T) *virttest.Backend { return newRig(t, d, defaultURI).whole(d) })
 }

@@ -130,7 +130,7 @@ func libVersion(l *rpc.Libvirt) (uint64, error) { return l.ConnectGetLibVersion(
 // connection must get their answers; the next call gets a connection of its own.
 func TestLink_AHangingCallEndsNoOther(t *testing.T) {
 	f := newFake(t, map[uint32]time.Duration{procGetVersion: -1, procLibVersion: 300 * time.Millisecond})
-	k := newLink(f.socket, DefaultURI, time.Minute, slog.New(slog.DiscardHandler))
+	k := newLink(f.socket, defaultURI, time.Minute, slog.New(slog.DiscardHandler))
 	defer k.close()
 	slow := make(chan error, 1)
 	if _, err := ask(t.Context(), k, "warm up", libVersion); err != nil {
@@ -164,7 +164,7 @@ func TestLink_AHangingCallEndsNoOther(t *testing.T) {
 // libvirtd accepts and then says nothing, as one does that is stopped. Neither calls nor Close may wait for it.
 func TestLink_AServerThatNeverAnswersHoldsNobodyUp(t *testing.T) {
 	f := newFake(t, map[uint32]time.Duration{procAuthList: -1})
-	k := newLink(f.socket, DefaultURI, 100*time.Millisecond, slog.New(slog.DiscardHandler))
+	k := newLink(f.socket, defaultURI, 100*time.Millisecond, slog.New(slog.DiscardHandler))
 	for range 3 {
 		if _, err := ask(t.Context(), k, "call", version); !errors.Is(err, virt.ErrUnavailable) {
 			t.Errorf("call: %v", err)
@@ -179,7 +179,7 @@ func TestLink_AServerThatNeverAnswersHoldsNobodyUp(t *testing.T) {
 // Close comes while calls are under way: they fail at once, and close waits for them.
 func TestLink_CloseEndsCalls(t *testing.T) {
 	f := newFake(t, map[uint32]time.Duration{procGetVersion: -1})
-	k := newLink(f.socket, DefaultURI, time.Minute, slog.New(slog.DiscardHandler))
+	k := newLink(f.socket, defaultURI, time.Minute, slog.New(slog.DiscardHandler))
 	failed := make(chan error, 5)
 	for range cap(failed) {
 		go func() {
@@ -264,7 +264,7 @@ func relay(t *testing.T, from, to string, pass func(to io.Writer, from io.Reader
 // libvirt was lost and is back, and acts on as before.
 func TestDriver_SurvivesARestartOfLibvirtd(t *testing.T) {
 	d := needQEMU(t)
-	r := newRig(t, d, DefaultURI)
+	r := newRig(t, d, defaultURI)
 	g := r.guest(t)
 	g.Stamp = virt.Stamp{Cluster: testCluster, Instance: "0b7d1f5c-6a3c-4f0e-9a55-4b1e0a6f1a0b", Generation: 4, Epoch: 2}
 	if err := r.Driver.Build(t.Context(), g); err != nil {
@@ -306,7 +306,7 @@ func TestDriver_SurvivesARestartOfLibvirtd(t *testing.T) {
 // Slow calls take a connection's share of libvirtd's workers. The next call gets another connection.
 func TestLink_OpensAnotherConnectionWhenOneIsBusy(t *testing.T) {
 	f := newFake(t, nil)
-	k := newLink(f.socket, DefaultURI, time.Minute, slog.New(slog.DiscardHandler))
+	k := newLink(f.socket, defaultURI, time.Minute, slog.New(slog.DiscardHandler))
 	defer k.close()
 	for i := range callsPerSession*maxSessions + 1 {
 		if _, err := k.acquire(t.Context()); err != nil {

@@ -119,7 +119,7 @@ func startDaemon(dir, qemuConf string) (*daemon, error) {
 
 // meetQEMU has the daemon find out what QEMU can do. That takes seconds of a processor, once, and on a busy machine longer than a driver waits for a call.
 func (d *daemon) meetQEMU() error {
-	k := newLink(d.socket, DefaultURI, patience, slog.New(slog.DiscardHandler))
+	k := newLink(d.socket, defaultURI, patience, slog.New(slog.DiscardHandler))
 	defer k.close()
 	return tell(context.Background(), k, "get capabilities", func(l *rpc.Libvirt) error {
 		_, err := l.ConnectGetCapabilities()

@@ -1,5 +1,5 @@
 // Package libvirt is the hypervisor driver for real guests. It runs QEMU through the local
-// libvirtd. XenDriver runs Xen guests with the same connection, files and metadata; the rest of
+// libvirtd. xenDriver runs Xen guests with the same connection, files and metadata; the rest of
 // this text is about Driver.
 //
 // The driver speaks libvirt's RPC protocol over the local UNIX socket, so a host needs no network
@@ -19,7 +19,7 @@
 //   - Every call returns by its deadline, even if libvirtd hangs. The outcome is then unknown, and
 //     the error wraps virt.ErrUnavailable. The driver reconnects to a restarted libvirtd by itself.
 //   - The driver changes only domains that carry this cluster's stamp. It lists other domains, and
-//     refuses to change them with ErrForeign.
+//     refuses to change them with errForeign.
 //   - An existing disk is never overwritten, with two exceptions: each Build recreates the rescue
 //     disk, and unused files from an interrupted Import or Receive are replaced. Only RemoveDisks and
 //     RemoveMovedDisk delete disks, and never one that is in use.

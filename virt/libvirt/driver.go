@@ -18,14 +18,14 @@ import (
 	"github.com/kilonova/kilonova/virt/writerecord"
 )
 
-// ErrForeign says that a domain exists under the instance's ID but does not carry this cluster's stamp. The
+// errForeign says that a domain exists under the instance's ID but does not carry this cluster's stamp. The
 // driver does not touch it.
-var ErrForeign = errors.New("domain does not belong to this cluster")
+var errForeign = errors.New("domain does not belong to this cluster")
 
 // Defaults and limits of Config.
 const (
-	DefaultSocket      = "/var/run/libvirt/libvirt-sock"
-	DefaultURI         = "qemu:///system"
+	defaultSocket      = "/var/run/libvirt/libvirt-sock"
+	defaultURI         = "qemu:///system"
 	defaultCallTimeout = 60 * time.Second   // a call whose context has no nearer deadline
 	slowTimeout        = 7 * 24 * time.Hour // and a call that copies a disk or a memory
 	eventBuffer        = 256                // hints beyond it are dropped; the reconciler's timer finds them
@@ -53,8 +53,8 @@ type Disks interface {
 
 // Config says how a Driver finds libvirt and where it keeps its files.
 type Config struct {
-	Socket      string        // libvirtd's UNIX socket; "": DefaultSocket
-	URI         string        // "": DefaultURI; test:///default for libvirt's own mock
+	Socket      string        // libvirtd's UNIX socket; "": defaultSocket
+	URI         string        // "": defaultURI; test:///default for libvirt's own mock
 	DataDir     string        // absolute; guests live below DataDir/instances
 	ClusterID   string        // domains with another cluster's stamp are foreign
 	VirtType    VirtType      // "": Auto
@@ -166,10 +166,10 @@ func New(cfg Config) (*Driver, error) {
 
 func (c Config) withDefaults() (Config, error) {
 	if c.Socket == "" {
-		c.Socket = DefaultSocket
+		c.Socket = defaultSocket
 	}
 	if c.URI == "" {
-		c.URI = DefaultURI
+		c.URI = defaultURI
 	}
 	if c.VirtType == "" {
 		c.VirtType = Auto
@@ -181,7 +181,7 @@ func (c Config) withDefaults() (Config, error) {
 		c.Log = slog.Default()
 	}
 	if u, err := url.Parse(c.URI); err != nil || u.Scheme == "" || u.Host != "" {
-		return c, fmt.Errorf("libvirt URI %q: want a local one such as %s", c.URI, DefaultURI)
+		return c, fmt.Errorf("libvirt URI %q: want a local one such as %s", c.URI, defaultURI)
 	}
 	if !filepath.IsAbs(c.DataDir) {
 		return c, fmt.Errorf("data directory %q: want an absolute path", c.DataDir)

@@ -179,7 +179,7 @@ func TestDomainXML_HasTheHardwareThatWasAskedFor(t *testing.T) {
 // libvirt and QEMU start a guest with every device, change and add NICs with several queues, and keep
 // the TPM's state when the domain is undefined. It goes with the disks.
 func TestQEMU_BootsWithEveryOptionAndKeepsItsTPM(t *testing.T) {
-	r := newRig(t, needQEMU(t), DefaultURI)
+	r := newRig(t, needQEMU(t), defaultURI)
 	d, ctx, id := r.Driver.(*Driver), t.Context(), cluster.InstanceID(uuid.NewString())
 	g := equippedGuest(r.guest(t))
 	g.Stamp = virt.Stamp{Cluster: testCluster, Instance: id, Generation: 1, Epoch: 1}
@@ -213,7 +213,7 @@ func TestQEMU_BootsWithEveryOptionAndKeepsItsTPM(t *testing.T) {
 // A UEFI guest of the release has libvirt's choice of firmware and no label. Its variables must be
 // saved, and its next definition must have the same firmware and keep them.
 func TestQEMU_AnEarlierUEFIGuestKeepsItsFirmware(t *testing.T) {
-	r := newRig(t, needQEMU(t), DefaultURI)
+	r := newRig(t, needQEMU(t), defaultURI)
 	d, ctx, id := r.Driver.(*Driver), t.Context(), cluster.InstanceID(uuid.NewString())
 	must := func(err error) {
 		t.Helper()

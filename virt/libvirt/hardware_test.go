@@ -20,7 +20,7 @@ import (
 
 // libvirt's own schema must accept what is rendered, for every value of every property.
 func TestDomainXML_IsValidByLibvirtsSchema(t *testing.T) {
-	r := newRig(t, needQEMU(t), DefaultURI)
+	r := newRig(t, needQEMU(t), defaultURI)
 	p, err := r.Driver.(*Driver).platform(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -61,7 +61,7 @@ func haveUEFI() bool {
 
 // A guest must come up with every kind of hardware that an image may ask for, not only be defined.
 func TestQEMU_BootsOnEveryHardware(t *testing.T) {
-	r := newRig(t, needQEMU(t), DefaultURI)
+	r := newRig(t, needQEMU(t), defaultURI)
 	for _, properties := range []map[string]string{
 		{propMachineType: "pc"},
 		{propDiskBus: "ide", propVIFModel: "e1000", propVideoModel: "vga"},
@@ -114,7 +114,7 @@ func awaitConsole(t *testing.T, r *rig, id cluster.InstanceID, want string) {
 // Nothing of a running guest listens on a network, its screen included.
 func TestQEMU_NothingListens(t *testing.T) {
 	d := needQEMU(t)
-	r := newRig(t, d, DefaultURI)
+	r := newRig(t, d, defaultURI)
 	g := r.guest(t)
 	g.Stamp = virt.Stamp{Cluster: testCluster, Instance: cluster.InstanceID(uuid.NewString()), Generation: 1, Epoch: 1}
 	port := cluster.PortID(uuid.NewString())
@@ -134,7 +134,7 @@ func TestQEMU_NothingListens(t *testing.T) {
 // An image with a kernel of its own boots by it: Debian's, which sees the processor that guests get, and says
 // what it was told on its command line.
 func TestQEMU_BootsAKernelDirectly(t *testing.T) {
-	r := newRig(t, needQEMU(t), DefaultURI)
+	r := newRig(t, needQEMU(t), defaultURI)
 	small, err := smallguest.Build(t)
 	if err != nil {
 		t.Fatal(err)
@@ -156,7 +156,7 @@ func TestQEMU_BootsAKernelDirectly(t *testing.T) {
 
 // A guest does not start without its tap device.
 func TestQEMU_AMissingTapIsNotCreated(t *testing.T) {
-	r := newRig(t, needQEMU(t), DefaultURI)
+	r := newRig(t, needQEMU(t), defaultURI)
 	g := r.guest(t)
 	g.Stamp = virt.Stamp{Cluster: testCluster, Instance: cluster.InstanceID(uuid.NewString()), Generation: 1, Epoch: 1}
 	g.NICs = []virt.NIC{{Port: cluster.PortID(uuid.NewString()), MAC: ownMAC, Tap: "knt-nowhere"}}

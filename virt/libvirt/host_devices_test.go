@@ -24,7 +24,7 @@ func TestDomainXML_PassesAVGPUFunctionThrough(t *testing.T) {
 // libvirt accepts two GPUs whose audio is a function of the same device, also in a second definition.
 // An older server keeps separate devices.
 func TestQEMU_DefinesAGPUAndItsAudioAsOneDevice(t *testing.T) {
-	r := newRig(t, needQEMU(t), DefaultURI)
+	r := newRig(t, needQEMU(t), defaultURI)
 	d, ctx := r.Driver.(*Driver), t.Context()
 	for _, c := range []struct {
 		machine string

@@ -100,7 +100,7 @@ func (d *Driver) stamp(ctx context.Context, dom rpc.Domain) (virt.Stamp, error) 
 }
 
 // find gives the domain of an instance, which must be ours. A missing one is virt.ErrNotFound, another's is
-// ErrForeign.
+// errForeign.
 func (d *Driver) find(ctx context.Context, id cluster.InstanceID) (rpc.Domain, error) {
 	if err := d.checkNotFrozen(id); err != nil {
 		return rpc.Domain{}, err
@@ -136,10 +136,10 @@ func (d *Driver) lookUp(ctx context.Context, id cluster.InstanceID) (rpc.Domain,
 	})
 }
 
-// ours is ErrForeign for a domain that does not carry the stamp of this cluster and the instance.
+// ours is errForeign for a domain that does not carry the stamp of this cluster and the instance.
 func (d *Driver) ours(dom rpc.Domain, s virt.Stamp, id cluster.InstanceID) error {
 	if s.Instance != id || s.Cluster != d.cfg.ClusterID {
-		return fmt.Errorf("%w: %s belongs to cluster %q", ErrForeign, dom.Name, s.Cluster)
+		return fmt.Errorf("%w: %s belongs to cluster %q", errForeign, dom.Name, s.Cluster)
 	}
 	return nil
 }

@@ -38,7 +38,7 @@ func packedJourney(t *testing.T, change func(*virt.Guest)) *journey {
 
 func journeyTo(t *testing.T, other *host, change func(*virt.Guest)) *journey {
 	here := newBench(t, change)
-	there := &bench{T: t, rig: newRig(t, other.get(t), DefaultURI), ctx: here.ctx, id: here.id}
+	there := &bench{T: t, rig: newRig(t, other.get(t), defaultURI), ctx: here.ctx, id: here.id}
 	there.driver = there.rig.Driver.(*Driver)
 	j := &journey{bench: here, there: there}
 	run(t, "cp", "--sparse=always", here.guest.Root.Base, j.there.config.DataDir)

@@ -54,7 +54,7 @@ func newStoppedPair(t *testing.T, rootGiB int64) *pair {
 		g.Root.Subclusters = strings.HasSuffix(t.Name(), "/subclusters")
 		g.Root.SizeGiB, g.Disks = rootGiB, []virt.Disk{{ID: virt.DiskEphemeral, Make: paired[1].Make}}
 	})
-	there := &bench{T: t, rig: newRig(t, second.get(t), DefaultURI), ctx: here.ctx, id: here.id}
+	there := &bench{T: t, rig: newRig(t, second.get(t), defaultURI), ctx: here.ctx, id: here.id}
 	there.driver = there.rig.Driver.(*Driver)
 	p := &pair{bench: here, there: there, open: true, sockets: map[virt.DiskID]string{}, far: map[virt.DiskID]net.Conn{}, last: map[virt.DiskID][]byte{}}
 	run(t, "cp", "--sparse=always", here.guest.Root.Base, there.config.DataDir)

@@ -103,7 +103,7 @@ func TestDetachDisk_WhileItsMirrorIsFilled(t *testing.T) {
 			`", "status": "running", "current-progress": 1, "total-progress": 9}]}`),
 	}
 	log := slog.New(slog.DiscardHandler)
-	d := &Driver{cfg: Config{ClusterID: "c"}, log: log, rpc: newLink(f.socket, DefaultURI, 10*time.Second, log)}
+	d := &Driver{cfg: Config{ClusterID: "c"}, log: log, rpc: newLink(f.socket, defaultURI, 10*time.Second, log)}
 	defer d.rpc.close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

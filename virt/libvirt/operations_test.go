@@ -39,7 +39,7 @@ func newBench(t *testing.T, change func(*virt.Guest)) *bench {
 func newBenchOn(t *testing.T, d *daemon, change func(*virt.Guest)) *bench {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	t.Cleanup(cancel)
-	b := &bench{T: t, rig: newRig(t, d, DefaultURI), ctx: ctx, id: cluster.InstanceID(uuid.NewString())}
+	b := &bench{T: t, rig: newRig(t, d, defaultURI), ctx: ctx, id: cluster.InstanceID(uuid.NewString())}
 	b.driver = b.rig.Driver.(*Driver)
 	b.guest = b.rig.guest(t)
 	b.guest.Stamp = virt.Stamp{Cluster: testCluster, Instance: b.id, Generation: 1, Epoch: 4}

@@ -28,7 +28,7 @@ func CheckHost(ctx context.Context, cfg Config, report func(check string, requir
 		report("Xen", true, checkXen(ctx, cfg))
 		return
 	}
-	ready, err := CheckReadiness(ctx, cfg)
+	ready, err := checkReadiness(ctx, cfg)
 	if report("libvirt", true, err); err == nil {
 		report("KVM", cfg.VirtType == KVM, ready.KVM)
 		report("live migration", false, ready.Mirrors)
@@ -42,25 +42,25 @@ func CheckHost(ctx context.Context, cfg Config, report func(check string, requir
 	report("UEFI", false, noFirmware)
 }
 
-// Readiness says what a host's hypervisor lacks. Each field is empty if nothing is wrong.
-type Readiness struct {
+// readiness says what a host's hypervisor lacks. Each field is empty if nothing is wrong.
+type readiness struct {
 	KVM     error // why guests would be emulated
 	Mirrors error // why a live migration cannot copy disks
 }
 
-// CheckReadiness examines a host without changing it. It fails if libvirt cannot run QEMU guests.
+// checkReadiness examines a host without changing it. It fails if libvirt cannot run QEMU guests.
 // It waits up to ten minutes for a libvirt that accepts the connection but does not answer yet.
-func CheckReadiness(ctx context.Context, cfg Config) (Readiness, error) {
+func checkReadiness(ctx context.Context, cfg Config) (readiness, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
-		return Readiness{}, err
+		return readiness{}, err
 	}
 	k := newLink(cfg.Socket, cfg.URI, max(cfg.CallTimeout, qemuProbeTimeout), cfg.Log)
 	defer k.close()
 	n, err := ask(ctx, k, "get QEMU's version", func(l *rpc.Libvirt) (uint64, error) { return l.ConnectGetVersion() })
 	if err != nil {
-		return Readiness{}, err
+		return readiness{}, err
 	}
 	version := qemuVersion{int(n / 1_000_000), int(n / 1_000 % 1_000), int(n % 1_000)}
-	return Readiness{KVM: NewProber().Usable(ctx), Mirrors: version.checkCopy(cfg.AssumeMirrorFix)}, nil
+	return readiness{KVM: NewProber().Usable(ctx), Mirrors: version.checkCopy(cfg.AssumeMirrorFix)}, nil
 }

@@ -18,7 +18,7 @@ func TestQEMU_HasTheRightsThatItsHostTells(t *testing.T) {
 	needQEMU(t)
 	for name, h := range map[string]*host{"the distribution's user": &strict, "root": &shared} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, h.get(t), DefaultURI)
+			r := newRig(t, h.get(t), defaultURI)
 			g := r.guest(t)
 			g.Stamp = virt.Stamp{Cluster: testCluster, Instance: cluster.InstanceID(uuid.NewString()), Generation: 1, Epoch: 1}
 			boot(t, r, g)

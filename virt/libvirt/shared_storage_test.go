@@ -19,7 +19,7 @@ import (
 // NFS that would cut off a guest that uses them on another host.
 func TestSharedStorage_FilesStayWithQEMUsUser(t *testing.T) {
 	needQEMU(t)
-	r := newRig(t, strict.get(t), DefaultURI)
+	r := newRig(t, strict.get(t), defaultURI)
 	dir, err := os.MkdirTemp("", "shared-")
 	if err != nil {
 		t.Fatal(err)

@@ -73,8 +73,8 @@ func TestGuestUsage_LimitsUnansweredCalls(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	d := &Driver{cfg: Config{Socket: silent.Addr().String(), URI: DefaultURI}, log: slog.New(slog.DiscardHandler)}
-	d.rpc = newLink(d.cfg.Socket, DefaultURI, time.Minute, d.log)
+	d := &Driver{cfg: Config{Socket: silent.Addr().String(), URI: defaultURI}, log: slog.New(slog.DiscardHandler)}
+	d.rpc = newLink(d.cfg.Socket, defaultURI, time.Minute, d.log)
 	d.lifetime, d.cancel = context.WithCancel(t.Context())
 	defer d.wg.Wait()
 	defer d.cancel()

@@ -149,7 +149,7 @@ func (d *Driver) watchOnce(ctx context.Context) (connected bool, err error) {
 			}
 			if m, ok := e.(*rpc.DomainEventCallbackIOErrorMsg); ok {
 				d.crash.failed.Store(instanceID(m.Msg.Dom.UUID), true)
-				if blocks, ok := d.cfg.Blocks.(BlockObserver); ok {
+				if blocks, ok := d.cfg.Blocks.(blockObserver); ok {
 					blocks.BlockFailed(m.Msg.SrcPath)
 				}
 			}

@@ -28,7 +28,7 @@ const (
 	xenGRUB = "/usr/lib/grub-xen/grub-i386-xen_pvh.bin"
 )
 
-// XenDriver runs guests through libvirt's libxl driver. It shares a Driver's connection, files and
+// xenDriver runs guests through libvirt's libxl driver. It shares a Driver's connection, files and
 // metadata, and offers only those of its methods that need no QEMU monitor.
 //
 // It relies on this behavior of libvirt 11.3 and Xen 4.20:
@@ -38,26 +38,26 @@ const (
 //   - Disks are not locked, and a pause does not wait for writes in flight.
 //   - A guest that was suspended for a save or a migration that then failed is never resumed, and
 //     libvirt still shows it as running.
-type XenDriver struct {
+type xenDriver struct {
 	base     *Driver
 	script   string // see vifScript
 	consoles pvConsoles
 }
 
 var (
-	_ virt.Driver         = (*XenDriver)(nil)
-	_ virt.VethUser       = (*XenDriver)(nil)
-	_ virt.Backups        = (*XenDriver)(nil)
-	_ virt.MomentCapturer = (*XenDriver)(nil)
-	_ virt.DiskFiles      = (*XenDriver)(nil)
-	_ virt.DiskDiscarder  = (*XenDriver)(nil)
-	_ virt.DiskMover      = (*XenDriver)(nil)
+	_ virt.Driver         = (*xenDriver)(nil)
+	_ virt.VethUser       = (*xenDriver)(nil)
+	_ virt.Backups        = (*xenDriver)(nil)
+	_ virt.MomentCapturer = (*xenDriver)(nil)
+	_ virt.DiskFiles      = (*xenDriver)(nil)
+	_ virt.DiskDiscarder  = (*xenDriver)(nil)
+	_ virt.DiskMover      = (*xenDriver)(nil)
 )
 
 // Open returns the driver of cfg.VirtType.
 func Open(cfg Config) (driver virt.Driver, err error) {
 	if cfg.VirtType == Xen {
-		driver, err = NewXen(cfg)
+		driver, err = newXen(cfg)
 	} else {
 		driver, err = New(cfg)
 	}
@@ -67,8 +67,8 @@ func Open(cfg Config) (driver virt.Driver, err error) {
 	return driver, nil
 }
 
-// NewXen is New for Xen. It ignores the URI, the VirtType, the CPU settings and Blocks.
-func NewXen(cfg Config) (*XenDriver, error) {
+// newXen is New for Xen. It ignores the URI, the VirtType, the CPU settings and Blocks.
+func newXen(cfg Config) (*xenDriver, error) {
 	if strings.Contains(cfg.DataDir, ",") {
 		return nil, fmt.Errorf("data directory %q: Xen cannot use a path with a comma", cfg.DataDir)
 	}
@@ -76,7 +76,7 @@ func NewXen(cfg Config) (*XenDriver, error) {
 	if err != nil {
 		return nil, err
 	}
-	x := &XenDriver{base: base, script: filepath.Join(cfg.DataDir, vifScriptFile)}
+	x := &xenDriver{base: base, script: filepath.Join(cfg.DataDir, vifScriptFile)}
 	if err := x.writeVifScript(); err != nil {
 		return nil, errors.Join(err, base.Close())
 	}
@@ -113,7 +113,7 @@ func checkXen(ctx context.Context, cfg Config) error {
 }
 
 // Host returns this host's resources and capabilities.
-func (x *XenDriver) Host(ctx context.Context) (virt.Host, error) {
+func (x *xenDriver) Host(ctx context.Context) (virt.Host, error) {
 	if err := checkXenBoot(); err != nil {
 		return virt.Host{}, err
 	}
@@ -124,7 +124,7 @@ func (x *XenDriver) Host(ctx context.Context) (virt.Host, error) {
 	return h, nil
 }
 
-func (x *XenDriver) host(ctx context.Context) (virt.Host, error) {
+func (x *xenDriver) host(ctx context.Context) (virt.Host, error) {
 	d := x.base
 	caps, err := d.capabilities(ctx)
 	if err != nil {
@@ -185,33 +185,33 @@ func xenLacks(f cluster.Feature) error {
 }
 
 // Stamp implements virt.Driver.
-func (x *XenDriver) Stamp(ctx context.Context, s virt.Stamp) error { return x.base.Stamp(ctx, s) }
+func (x *xenDriver) Stamp(ctx context.Context, s virt.Stamp) error { return x.base.Stamp(ctx, s) }
 
 // Console implements virt.Driver.
-func (x *XenDriver) Console(ctx context.Context, id cluster.InstanceID) (io.ReadCloser, error) {
+func (x *xenDriver) Console(ctx context.Context, id cluster.InstanceID) (io.ReadCloser, error) {
 	return x.base.Console(ctx, id)
 }
 
 // Events implements virt.Driver.
-func (x *XenDriver) Events() <-chan virt.Event { return x.base.Events() }
+func (x *xenDriver) Events() <-chan virt.Event { return x.base.Events() }
 
 // Close implements virt.Driver.
-func (x *XenDriver) Close() error {
+func (x *xenDriver) Close() error {
 	x.consoles.close()
 	return x.base.Close()
 }
 
 // Diagnostics is not supported.
-func (*XenDriver) Diagnostics(context.Context, cluster.InstanceID) (cluster.Diagnostics, error) {
+func (*xenDriver) Diagnostics(context.Context, cluster.InstanceID) (cluster.Diagnostics, error) {
 	return cluster.Diagnostics{}, xenLacks(cluster.FeatureDiagnostics)
 }
 
 // Crash is not supported.
-func (*XenDriver) Crash(context.Context, cluster.InstanceID) error {
+func (*xenDriver) Crash(context.Context, cluster.InstanceID) error {
 	return xenLacks(cluster.FeatureDiagnostics)
 }
 
 // SetPassword is not supported.
-func (*XenDriver) SetPassword(context.Context, cluster.InstanceID, string, string) error {
+func (*xenDriver) SetPassword(context.Context, cluster.InstanceID, string, string) error {
 	return xenLacks(cluster.FeatureGuestAgent)
 }

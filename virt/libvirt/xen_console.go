@@ -53,7 +53,7 @@ func (c *pvConsoles) close() {
 
 // followConsole relays the console of a running domain, unless that is being done. After a failure,
 // the next listing of the domains tries again.
-func (x *XenDriver) followConsole(dom rpc.Domain) {
+func (x *xenDriver) followConsole(dom rpc.Domain) {
 	c, id := &x.consoles, instanceID(dom.UUID)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -176,7 +176,7 @@ func (c *pvConsole) send(output []byte) {
 }
 
 // Dial implements virt.Inside.
-func (x *XenDriver) Dial(ctx context.Context, id cluster.InstanceID, kind virt.ConsoleKind) (net.Conn, error) {
+func (x *xenDriver) Dial(ctx context.Context, id cluster.InstanceID, kind virt.ConsoleKind) (net.Conn, error) {
 	f, err := x.base.fit(ctx, id)
 	at, _ := x.base.store.at(id)
 	path := at.serial()

@@ -24,7 +24,7 @@ const quietTime = 100 * time.Millisecond
 
 // fitSettled is fitForGood for a domain that libvirt is not replacing. A change would otherwise reach
 // only the definition, and not the guest that is about to run.
-func (x *XenDriver) fitSettled(ctx context.Context, id cluster.InstanceID) (deviceChange, error) {
+func (x *xenDriver) fitSettled(ctx context.Context, id cluster.InstanceID) (deviceChange, error) {
 	f, err := x.base.fitForGood(ctx, id)
 	if err == nil && !f.on {
 		err = x.base.awaitXenOff(ctx, f.dom)
@@ -33,7 +33,7 @@ func (x *XenDriver) fitSettled(ctx context.Context, id cluster.InstanceID) (devi
 }
 
 // changeDevice attaches or detaches a device in the places that flags names, if any.
-func (x *XenDriver) changeDevice(ctx context.Context, dom rpc.Domain, device interface{ Marshal() (string, error) },
+func (x *xenDriver) changeDevice(ctx context.Context, dom rpc.Domain, device interface{ Marshal() (string, error) },
 	flags rpc.DomainDeviceModifyFlags, call func(*rpc.Libvirt, rpc.Domain, string, uint32) error) error {
 	text, err := device.Marshal()
 	if err != nil || flags == 0 {
@@ -44,14 +44,14 @@ func (x *XenDriver) changeDevice(ctx context.Context, dom rpc.Domain, device int
 }
 
 // AttachDisk implements virt.Devices.
-func (x *XenDriver) AttachDisk(ctx context.Context, id cluster.InstanceID, d virt.Disk) error {
+func (x *xenDriver) AttachDisk(ctx context.Context, id cluster.InstanceID, d virt.Disk) error {
 	if err := x.attachDisk(ctx, id, d); err != nil {
 		return fmt.Errorf("attach disk %s to %s: %w", d.ID, id, err)
 	}
 	return nil
 }
 
-func (x *XenDriver) attachDisk(ctx context.Context, id cluster.InstanceID, d virt.Disk) error {
+func (x *xenDriver) attachDisk(ctx context.Context, id cluster.InstanceID, d virt.Disk) error {
 	f, err := x.fitSettled(ctx, id)
 	if err != nil {
 		return err
@@ -73,14 +73,14 @@ func (x *XenDriver) attachDisk(ctx context.Context, id cluster.InstanceID, d vir
 }
 
 // DetachDisk implements virt.Devices. Xen takes the disk away if the guest keeps it for ten seconds.
-func (x *XenDriver) DetachDisk(ctx context.Context, id cluster.InstanceID, which virt.DiskID) error {
+func (x *xenDriver) DetachDisk(ctx context.Context, id cluster.InstanceID, which virt.DiskID) error {
 	if err := x.detachDisk(ctx, id, which); err != nil {
 		return fmt.Errorf("detach disk %s from %s: %w", which, id, err)
 	}
 	return nil
 }
 
-func (x *XenDriver) detachDisk(ctx context.Context, id cluster.InstanceID, which virt.DiskID) error {
+func (x *xenDriver) detachDisk(ctx context.Context, id cluster.InstanceID, which virt.DiskID) error {
 	f, err := x.fitSettled(ctx, id)
 	if err != nil {
 		return err
@@ -100,7 +100,7 @@ func (x *XenDriver) detachDisk(ctx context.Context, id cluster.InstanceID, which
 }
 
 // ResizeDisk implements virt.Devices for a domain that is off.
-func (x *XenDriver) ResizeDisk(ctx context.Context, id cluster.InstanceID, which virt.DiskID, bytes int64) error {
+func (x *xenDriver) ResizeDisk(ctx context.Context, id cluster.InstanceID, which virt.DiskID, bytes int64) error {
 	if s, err := x.stateOf(ctx, id); err != nil || s.up() {
 		return cmp.Or(err, xenLacks(cluster.FeatureLiveDiskChanges))
 	}
@@ -182,22 +182,22 @@ func (s *backupSession) whileQuiet(ctx context.Context, do func() error) error {
 }
 
 // OpenBackup implements virt.Backups. It tracks no changes.
-func (x *XenDriver) OpenBackup(ctx context.Context, id cluster.InstanceID, r virt.BackupRequest) (*virt.Backup, error) {
+func (x *xenDriver) OpenBackup(ctx context.Context, id cluster.InstanceID, r virt.BackupRequest) (*virt.Backup, error) {
 	return x.base.OpenBackup(ctx, id, r)
 }
 
 // Capture implements virt.Disks.
-func (x *XenDriver) Capture(ctx context.Context, id cluster.InstanceID, copies []virt.Copy, quiesce bool, progress func(int)) error {
+func (x *xenDriver) Capture(ctx context.Context, id cluster.InstanceID, copies []virt.Copy, quiesce bool, progress func(int)) error {
 	return x.base.Capture(ctx, id, copies, quiesce, progress)
 }
 
 // CaptureAt implements virt.MomentCapturer.
-func (x *XenDriver) CaptureAt(ctx context.Context, id cluster.InstanceID, copies []virt.Copy, m virt.Moment) error {
+func (x *xenDriver) CaptureAt(ctx context.Context, id cluster.InstanceID, copies []virt.Copy, m virt.Moment) error {
 	return x.base.CaptureAt(ctx, id, copies, m)
 }
 
 // Export implements virt.Disks.
-func (x *XenDriver) Export(ctx context.Context, id cluster.InstanceID, epoch uint64) ([]virt.ExportedDisk, error) {
+func (x *xenDriver) Export(ctx context.Context, id cluster.InstanceID, epoch uint64) ([]virt.ExportedDisk, error) {
 	if s, err := x.stateOf(ctx, id); errors.Is(err, virt.ErrNotFound) || err == nil && !s.up() {
 		if err := awaitBackend(ctx, id); err != nil {
 			return nil, err
@@ -207,61 +207,61 @@ func (x *XenDriver) Export(ctx context.Context, id cluster.InstanceID, epoch uin
 }
 
 // Import implements virt.Disks.
-func (x *XenDriver) Import(ctx context.Context, id cluster.InstanceID, epoch uint64, d virt.ExportedDisk, base virt.RootDisk, minBytes int64) error {
+func (x *xenDriver) Import(ctx context.Context, id cluster.InstanceID, epoch uint64, d virt.ExportedDisk, base virt.RootDisk, minBytes int64) error {
 	return x.base.Import(ctx, id, epoch, d, base, minBytes)
 }
 
 // RemoveDisks implements virt.Driver.
-func (x *XenDriver) RemoveDisks(ctx context.Context, id cluster.InstanceID, through, keep uint64) error {
+func (x *xenDriver) RemoveDisks(ctx context.Context, id cluster.InstanceID, through, keep uint64) error {
 	return x.base.RemoveDisks(ctx, id, through, keep)
 }
 
 // DiscardDisks implements virt.DiskDiscarder.
-func (x *XenDriver) DiscardDisks(ctx context.Context, id cluster.InstanceID, epoch uint64) error {
+func (x *xenDriver) DiscardDisks(ctx context.Context, id cluster.InstanceID, epoch uint64) error {
 	return x.base.DiscardDisks(ctx, id, epoch)
 }
 
 // DiskFile implements virt.DiskFiles.
-func (x *XenDriver) DiskFile(ctx context.Context, id cluster.InstanceID, which virt.DiskID) (string, error) {
+func (x *xenDriver) DiskFile(ctx context.Context, id cluster.InstanceID, which virt.DiskID) (string, error) {
 	return x.base.DiskFile(ctx, id, which)
 }
 
 // CopyDisk is not supported. The node moves the disks of stopped guests without it.
-func (*XenDriver) CopyDisk(context.Context, cluster.InstanceID, virt.DiskMove) error {
+func (*xenDriver) CopyDisk(context.Context, cluster.InstanceID, virt.DiskMove) error {
 	return xenLacks(cluster.FeatureLiveDiskChanges)
 }
 
 // PivotDisk is not supported.
-func (*XenDriver) PivotDisk(context.Context, cluster.InstanceID) error {
+func (*xenDriver) PivotDisk(context.Context, cluster.InstanceID) error {
 	return xenLacks(cluster.FeatureLiveDiskChanges)
 }
 
 // EndDiskMove implements virt.DiskMover.
-func (x *XenDriver) EndDiskMove(ctx context.Context, id cluster.InstanceID, switched bool) error {
+func (x *xenDriver) EndDiskMove(ctx context.Context, id cluster.InstanceID, switched bool) error {
 	return x.base.EndDiskMove(ctx, id, switched)
 }
 
 // DiskMoves implements virt.DiskMover.
-func (x *XenDriver) DiskMoves(ctx context.Context) (map[cluster.InstanceID]string, error) {
+func (x *xenDriver) DiskMoves(ctx context.Context) (map[cluster.InstanceID]string, error) {
 	return x.base.DiskMoves(ctx)
 }
 
 // RemoveMovedDisk implements virt.DiskMover.
-func (x *XenDriver) RemoveMovedDisk(ctx context.Context, id cluster.InstanceID, epoch uint64, which virt.DiskID) error {
+func (x *xenDriver) RemoveMovedDisk(ctx context.Context, id cluster.InstanceID, epoch uint64, which virt.DiskID) error {
 	return x.base.RemoveMovedDisk(ctx, id, epoch, which)
 }
 
 // OwnDisks is Driver.OwnDisks.
-func (x *XenDriver) OwnDisks(id cluster.InstanceID) (map[uint64][]virt.DiskID, error) {
+func (x *xenDriver) OwnDisks(id cluster.InstanceID) (map[uint64][]virt.DiskID, error) {
 	return x.base.OwnDisks(id)
 }
 
 // OwnDiskFile is that of virt.DiskKeeper.
-func (x *XenDriver) OwnDiskFile(id cluster.InstanceID, epoch uint64, which virt.DiskID) (path, format string, err error) {
+func (x *xenDriver) OwnDiskFile(id cluster.InstanceID, epoch uint64, which virt.DiskID) (path, format string, err error) {
 	return x.base.OwnDiskFile(id, epoch, which)
 }
 
 // SaveDisk is that of virt.DiskKeeper.
-func (x *XenDriver) SaveDisk(id cluster.InstanceID, epoch uint64, which virt.DiskID, path string) error {
+func (x *xenDriver) SaveDisk(id cluster.InstanceID, epoch uint64, which virt.DiskID, path string) error {
 	return x.base.SaveDisk(id, epoch, which, path)
 }

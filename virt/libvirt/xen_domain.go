@@ -23,14 +23,14 @@ const (
 )
 
 // Build implements virt.Driver.
-func (x *XenDriver) Build(ctx context.Context, g virt.Guest) error {
+func (x *xenDriver) Build(ctx context.Context, g virt.Guest) error {
 	if err := x.build(ctx, g); err != nil {
 		return fmt.Errorf("build %s: %w", g.Stamp.Instance, err)
 	}
 	return nil
 }
 
-func (x *XenDriver) build(ctx context.Context, g virt.Guest) error {
+func (x *xenDriver) build(ctx context.Context, g virt.Guest) error {
 	d := x.base
 	dom, at, err := x.describe(g)
 	if err != nil {
@@ -72,7 +72,7 @@ func flattenRoot(ctx context.Context, g virt.Guest, at place) error {
 }
 
 // describe checks a guest, and returns its definition and the place of its files.
-func (x *XenDriver) describe(g virt.Guest) (*libvirtxml.Domain, place, error) {
+func (x *xenDriver) describe(g virt.Guest) (*libvirtxml.Domain, place, error) {
 	plain := g
 	plain.Disks = nil
 	for _, d := range g.Disks {
@@ -215,7 +215,7 @@ func xenFile(path, format, device, alias string) libvirtxml.DomainDisk {
 	}
 }
 
-// withXenAliases restores the aliases of a Xen domain's disks; see XenDriver.
+// withXenAliases restores the aliases of a Xen domain's disks; see xenDriver.
 func (v domainView) withXenAliases() domainView {
 	for i := 0; v.Type == xenType && i < len(v.Disks); i++ {
 		v.Disks[i].Alias.Name = v.Disks[i].Serial

@@ -26,7 +26,7 @@ import (
 const xenMigrationDir = "/run/kilonova-xen"
 
 // Sockets implements virt.Mover.
-func (x *XenDriver) Sockets() virt.Sockets {
+func (x *xenDriver) Sockets() virt.Sockets {
 	if err := os.MkdirAll(xenMigrationDir, 0o700); err != nil {
 		x.base.log.Warn("failed to prepare migration socket directory, live migration will not work", "err", err)
 	}
@@ -34,7 +34,7 @@ func (x *XenDriver) Sockets() virt.Sockets {
 }
 
 // Receive implements virt.Mover for a guest whose disks are all on shared storage.
-func (x *XenDriver) Receive(ctx context.Context, g virt.Guest) (virt.Landing, error) {
+func (x *xenDriver) Receive(ctx context.Context, g virt.Guest) (virt.Landing, error) {
 	l, err := x.receive(ctx, g)
 	if err != nil {
 		return l, fmt.Errorf("prepare to receive %s: %w", g.Stamp.Instance, err)
@@ -42,7 +42,7 @@ func (x *XenDriver) Receive(ctx context.Context, g virt.Guest) (virt.Landing, er
 	return l, nil
 }
 
-func (x *XenDriver) receive(ctx context.Context, g virt.Guest) (virt.Landing, error) {
+func (x *xenDriver) receive(ctx context.Context, g virt.Guest) (virt.Landing, error) {
 	l := virt.Landing{Stamp: g.Stamp, Holds: true}
 	dom, at, err := x.describe(g)
 	if err != nil {
@@ -64,7 +64,7 @@ func (x *XenDriver) receive(ctx context.Context, g virt.Guest) (virt.Landing, er
 }
 
 // Migrate implements virt.Mover. Its progress has only the bytes that were sent.
-func (x *XenDriver) Migrate(ctx context.Context, id cluster.InstanceID, l virt.Landing, o virt.MigrateOptions, progress func(cluster.MoveProgress)) error {
+func (x *xenDriver) Migrate(ctx context.Context, id cluster.InstanceID, l virt.Landing, o virt.MigrateOptions, progress func(cluster.MoveProgress)) error {
 	if len(o.CopyDisks) > 0 {
 		return xenLacks(cluster.FeatureBlockMigration)
 	}
@@ -74,7 +74,7 @@ func (x *XenDriver) Migrate(ctx context.Context, id cluster.InstanceID, l virt.L
 	return nil
 }
 
-func (x *XenDriver) migrate(ctx context.Context, id cluster.InstanceID, l virt.Landing, progress func(cluster.MoveProgress)) error {
+func (x *xenDriver) migrate(ctx context.Context, id cluster.InstanceID, l virt.Landing, progress func(cluster.MoveProgress)) error {
 	d := x.base
 	dom, err := d.needRunning(ctx, id)
 	if err != nil {
@@ -163,7 +163,7 @@ func xenLanded(live *libvirtxml.Domain, definition string) (string, error) {
 
 // dropCaches makes this host read the volumes of a guest that has arrived from the shared storage.
 // Xen's disk backend uses the page cache, and has opened them before the source's last write.
-func (x *XenDriver) dropCaches(ctx context.Context, id cluster.InstanceID) error {
+func (x *xenDriver) dropCaches(ctx context.Context, id cluster.InstanceID) error {
 	f, err := x.base.fit(ctx, id)
 	if err != nil {
 		return err
@@ -182,7 +182,7 @@ func (x *XenDriver) dropCaches(ctx context.Context, id cluster.InstanceID) error
 
 // AbortMigrate ends a migration whose stream has broken, which libvirt would wait for forever. It
 // powers off a guest that Xen has left suspended, so it is not offered to users.
-func (x *XenDriver) AbortMigrate(ctx context.Context, id cluster.InstanceID) error {
+func (x *xenDriver) AbortMigrate(ctx context.Context, id cluster.InstanceID) error {
 	dom, err := x.base.find(ctx, id)
 	var j job
 	if err == nil {
@@ -204,6 +204,6 @@ func (x *XenDriver) AbortMigrate(ctx context.Context, id cluster.InstanceID) err
 }
 
 // ForceMigrate is not supported. Xen suspends the guest by itself after a few rounds.
-func (*XenDriver) ForceMigrate(context.Context, cluster.InstanceID) error {
+func (*xenDriver) ForceMigrate(context.Context, cluster.InstanceID) error {
 	return xenLacks(cluster.FeatureMigrationControl)
 }

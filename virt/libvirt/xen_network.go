@@ -45,7 +45,7 @@ END
 xenstore-write "$XENBUS_PATH/hotplug-status" connected
 `
 
-func (x *XenDriver) writeVifScript() error {
+func (x *xenDriver) writeVifScript() error {
 	next := x.script + ".next" // libxl may run the script at any time, so it must never lack its mode.
 	if err := errors.Join(durable.Replace(next, []byte(vifScript)), os.Chmod(next, 0o700), durable.Rename(next, x.script)); err != nil {
 		return fmt.Errorf("write Xen's network script: %w", err)
@@ -54,7 +54,7 @@ func (x *XenDriver) writeVifScript() error {
 }
 
 // UsesVeths implements virt.VethUser.
-func (*XenDriver) UsesVeths() {}
+func (*xenDriver) UsesVeths() {}
 
 // guestVeth names the far end of the veth that stands for a tap, as vswitch.GuestVethName does.
 func guestVeth(tap string) string { return "kng" + strings.TrimPrefix(tap, "knt") }
@@ -72,14 +72,14 @@ func xenNIC(n virt.NIC, script string) (none libvirtxml.DomainInterface, err err
 }
 
 // AttachNIC implements virt.Devices. It replaces a NIC that has the MAC and another port.
-func (x *XenDriver) AttachNIC(ctx context.Context, id cluster.InstanceID, n virt.NIC) error {
+func (x *xenDriver) AttachNIC(ctx context.Context, id cluster.InstanceID, n virt.NIC) error {
 	if err := x.attachNIC(ctx, id, n); err != nil {
 		return fmt.Errorf("attach NIC %s to %s: %w", n.MAC, id, err)
 	}
 	return nil
 }
 
-func (x *XenDriver) attachNIC(ctx context.Context, id cluster.InstanceID, n virt.NIC) error {
+func (x *xenDriver) attachNIC(ctx context.Context, id cluster.InstanceID, n virt.NIC) error {
 	nic, err := xenNIC(n, x.script)
 	if err = errors.Join(checkNIC(n), err); err != nil {
 		return err
@@ -99,7 +99,7 @@ func (x *XenDriver) attachNIC(ctx context.Context, id cluster.InstanceID, n virt
 }
 
 // DetachNIC implements virt.Devices.
-func (x *XenDriver) DetachNIC(ctx context.Context, id cluster.InstanceID, mac string) error {
+func (x *xenDriver) DetachNIC(ctx context.Context, id cluster.InstanceID, mac string) error {
 	f, err := x.fitSettled(ctx, id)
 	if err == nil {
 		_, live := f.live.nic(mac)

@@ -32,7 +32,7 @@ type xenState struct {
 
 func (s xenState) up() bool { return s.state != rpc.DomainShutoff || s.rebooting || s.arriving }
 
-func (x *XenDriver) stateOf(ctx context.Context, id cluster.InstanceID) (xenState, error) {
+func (x *xenDriver) stateOf(ctx context.Context, id cluster.InstanceID) (xenState, error) {
 	dom, err := x.base.find(ctx, id)
 	if err != nil {
 		return xenState{}, err
@@ -71,7 +71,7 @@ func (d *Driver) awaitXenOff(ctx context.Context, dom rpc.Domain) error {
 }
 
 // create returns a call that starts a domain. The call may outlast its caller.
-func (x *XenDriver) create(dom rpc.Domain, flags rpc.DomainCreateFlags) func(*rpc.Libvirt) error {
+func (x *xenDriver) create(dom rpc.Domain, flags rpc.DomainCreateFlags) func(*rpc.Libvirt) error {
 	return func(l *rpc.Libvirt) error {
 		x.base.xenStarts.Store(dom.UUID, true)
 		defer x.base.xenStarts.Delete(dom.UUID)
@@ -81,7 +81,7 @@ func (x *XenDriver) create(dom rpc.Domain, flags rpc.DomainCreateFlags) func(*rp
 }
 
 // Domains lists every domain except dom0.
-func (x *XenDriver) Domains(ctx context.Context) ([]virt.Domain, error) {
+func (x *xenDriver) Domains(ctx context.Context) ([]virt.Domain, error) {
 	d := x.base
 	began := time.Now()
 	all, err := ask(ctx, d.rpc, "list domains", func(l *rpc.Libvirt) ([]rpc.Domain, error) {
@@ -134,14 +134,14 @@ func (x *XenDriver) Domains(ctx context.Context) ([]virt.Domain, error) {
 }
 
 // Start implements virt.PowerControl.
-func (x *XenDriver) Start(ctx context.Context, id cluster.InstanceID) error {
+func (x *xenDriver) Start(ctx context.Context, id cluster.InstanceID) error {
 	if err := x.start(ctx, id); err != nil {
 		return fmt.Errorf("start %s: %w", id, err)
 	}
 	return nil
 }
 
-func (x *XenDriver) start(ctx context.Context, id cluster.InstanceID) error {
+func (x *xenDriver) start(ctx context.Context, id cluster.InstanceID) error {
 	d := x.base
 	f, err := d.fit(ctx, id)
 	if err != nil || f.on {
@@ -180,7 +180,7 @@ func (x *XenDriver) start(ctx context.Context, id cluster.InstanceID) error {
 
 // restore lets the guest run only when its saved memory is gone for good. After a power failure, that
 // memory would be restored over newer disks.
-func (x *XenDriver) restore(ctx context.Context, dom rpc.Domain) error {
+func (x *xenDriver) restore(ctx context.Context, dom rpc.Domain) error {
 	err := x.base.slowly(ctx, "restore domain", x.create(dom, rpc.DomainStartPaused))
 	if err = cmp.Or(x.base.unless(ctx, err, dom, true), durable.SyncDir(xenSavedDir)); err != nil {
 		return err
@@ -206,7 +206,7 @@ func checkUnlocked(path string) error {
 }
 
 // Stop implements virt.PowerControl.
-func (x *XenDriver) Stop(ctx context.Context, id cluster.InstanceID, how virt.StopMode) error {
+func (x *xenDriver) Stop(ctx context.Context, id cluster.InstanceID, how virt.StopMode) error {
 	f, err := x.base.fit(ctx, id)
 	switch {
 	case err != nil:
@@ -228,7 +228,7 @@ func (x *XenDriver) Stop(ctx context.Context, id cluster.InstanceID, how virt.St
 }
 
 // destroy powers a domain off, and deletes its saved memory.
-func (x *XenDriver) destroy(ctx context.Context, dom rpc.Domain) error {
+func (x *xenDriver) destroy(ctx context.Context, dom rpc.Domain) error {
 	d, id := x.base, instanceID(dom.UUID)
 	d.backups.interrupt(id, serverStopped)
 	err := tell(ctx, d.rpc, "destroy domain", func(l *rpc.Libvirt) error { return l.DomainDestroy(dom) })
@@ -243,7 +243,7 @@ func (x *XenDriver) destroy(ctx context.Context, dom rpc.Domain) error {
 }
 
 // Remove implements virt.Driver.
-func (x *XenDriver) Remove(ctx context.Context, id cluster.InstanceID) error {
+func (x *xenDriver) Remove(ctx context.Context, id cluster.InstanceID) error {
 	d := x.base
 	dom, err := d.find(ctx, id)
 	if err == nil {
@@ -262,12 +262,12 @@ func (x *XenDriver) Remove(ctx context.Context, id cluster.InstanceID) error {
 }
 
 // Pause implements virt.PowerControl.
-func (x *XenDriver) Pause(ctx context.Context, id cluster.InstanceID) error {
+func (x *xenDriver) Pause(ctx context.Context, id cluster.InstanceID) error {
 	return x.base.Pause(ctx, id)
 }
 
 // Unpause implements virt.PowerControl.
-func (x *XenDriver) Unpause(ctx context.Context, id cluster.InstanceID) error {
+func (x *xenDriver) Unpause(ctx context.Context, id cluster.InstanceID) error {
 	if _, arrived := x.base.pauses.arriving.Load(id); arrived {
 		if err := x.dropCaches(ctx, id); err != nil {
 			return fmt.Errorf("unpause %s: %w", id, err)
@@ -277,14 +277,14 @@ func (x *XenDriver) Unpause(ctx context.Context, id cluster.InstanceID) error {
 }
 
 // Save implements virt.PowerControl.
-func (x *XenDriver) Save(ctx context.Context, id cluster.InstanceID) error {
+func (x *xenDriver) Save(ctx context.Context, id cluster.InstanceID) error {
 	if err := x.save(ctx, id); err != nil {
 		return fmt.Errorf("save %s: %w", id, err)
 	}
 	return nil
 }
 
-func (x *XenDriver) save(ctx context.Context, id cluster.InstanceID) error {
+func (x *xenDriver) save(ctx context.Context, id cluster.InstanceID) error {
 	d := x.base
 	f, err := d.fitForGood(ctx, id)
 	if err == nil && f.on {
@@ -308,7 +308,7 @@ func (x *XenDriver) save(ctx context.Context, id cluster.InstanceID) error {
 	return errors.Join(file.Sync(), file.Close(), durable.SyncDir(xenSavedDir))
 }
 
-func (x *XenDriver) writeMemory(ctx context.Context, f deviceChange) error {
+func (x *xenDriver) writeMemory(ctx context.Context, f deviceChange) error {
 	d, id := x.base, instanceID(f.dom.UUID)
 	if err := checkNICNumbers(ctx, f.live.Number); err != nil {
 		return err
@@ -337,7 +337,7 @@ func (x *XenDriver) writeMemory(ctx context.Context, f deviceChange) error {
 }
 
 // destroyIfSuspended powers off a guest that can never run again after a failed save or migration.
-func (x *XenDriver) destroyIfSuspended(ctx context.Context, dom rpc.Domain) error {
+func (x *xenDriver) destroyIfSuspended(ctx context.Context, dom rpc.Domain) error {
 	if on, err := x.base.active(ctx, dom); err != nil || !on {
 		return err
 	}

@@ -22,7 +22,7 @@ const (
 
 // Comparing implements virt.Resyncer.SendDifferences. With nudge, the client must be a QEMU that a nudger suits.
 func Comparing(replica, differences net.Conn, wanted func() bool, nudge bool) net.Conn {
-	c := &comparingConn{Conn: replica, differences: differences, diverter: Diverter{
+	c := &comparingConn{Conn: replica, differences: differences, diverter: diverter{
 		To: replica, Least: LeastCompared, Most: MostCompared,
 		Divert: func(data []byte, offset int64) error { return resync.WriteDifferences(differences, data, offset) },
 		Wanted: wanted, Done: func() { differences.Close() },
@@ -36,7 +36,7 @@ func Comparing(replica, differences net.Conn, wanted func() bool, nudge bool) ne
 type comparingConn struct {
 	net.Conn
 	differences net.Conn
-	diverter    Diverter
+	diverter    diverter
 }
 
 func (c *comparingConn) Write(p []byte) (int, error) { return c.diverter.Write(p) }
@@ -65,11 +65,11 @@ const (
 	busyFor = 50 * time.Millisecond
 )
 
-// Diverter forwards the stream from a client, except that it gives a mirror's large writes to a function,
+// diverter forwards the stream from a client, except that it gives a mirror's large writes to a function,
 // one at a time. Other requests overtake them. The server gets a flush when such a write is done, and
 // its reply to that answers the write. Unless the guest is writing, the flushes wait for the writes in line,
 // so that the server syncs once for all of them.
-type Diverter struct {
+type diverter struct {
 	To          io.WriteCloser                        // closed if Divert fails
 	Least, Most uint64                                // writes of multiples of Least are diverted, up to Most bytes
 	Divert      func(data []byte, offset int64) error // returns when a flush would make the data durable
@@ -101,7 +101,7 @@ type Diverter struct {
 }
 
 // Write takes the next piece of the client's stream.
-func (d *Diverter) Write(piece []byte) (int, error) {
+func (d *diverter) Write(piece []byte) (int, error) {
 	if !d.begun {
 		d.begun, d.requests.skip, d.turn = true, clientFlagsBytes, make(chan struct{}, 1)
 		none := make(chan struct{})
@@ -119,7 +119,7 @@ func (d *Diverter) Write(piece []byte) (int, error) {
 }
 
 // step handles the start of p, and returns how many bytes it took.
-func (d *Diverter) step(p []byte) (int, error) {
+func (d *diverter) step(p []byte) (int, error) {
 	r := &d.requests
 	if d.done {
 		return d.To.Write(p)
@@ -155,7 +155,7 @@ func (d *Diverter) step(p []byte) (int, error) {
 // maxCollected is the largest write that QEMU sends.
 const maxCollected = 32 << 20
 
-func (d *Diverter) send(request []byte) error {
+func (d *diverter) send(request []byte) error {
 	d.sending.Lock()
 	defer d.sending.Unlock()
 	_, err := d.To.Write(request)
@@ -164,7 +164,7 @@ func (d *Diverter) send(request []byte) error {
 
 // enqueue diverts a write after the earlier ones. QEMU has at most sixteen in flight. They end when the
 // caller closes To and the stream of Divert.
-func (d *Diverter) enqueue(request []byte, head int) {
+func (d *diverter) enqueue(request []byte, head int) {
 	line := min(1, (len(request)-head)/fullBytes)
 	before, over := d.last[line], make(chan struct{})
 	d.last[line], d.request = over, nil
@@ -186,7 +186,7 @@ func (d *Diverter) enqueue(request []byte, head int) {
 	}()
 }
 
-func (d *Diverter) divert(head, data []byte) error {
+func (d *diverter) divert(head, data []byte) error {
 	offset, size := int64(binary.BigEndian.Uint64(head[cookieEnds:])), len(data)
 	if d.wroteWithin(activeFor) {
 		size = gentleBytes
@@ -211,7 +211,7 @@ func (d *Diverter) divert(head, data []byte) error {
 }
 
 // flush sends the flush for a write that is done, or leaves that to a later one.
-func (d *Diverter) flush(request []byte) error {
+func (d *diverter) flush(request []byte) error {
 	d.mu.Lock()
 	requests := append(d.flushes, request...)
 	if d.inLine--; d.inLine > 0 && !d.wroteWithin(activeFor) {
@@ -226,7 +226,7 @@ func (d *Diverter) flush(request []byte) error {
 	return d.send(requests)
 }
 
-func (d *Diverter) wroteWithin(span time.Duration) bool {
+func (d *diverter) wroteWithin(span time.Duration) bool {
 	at := d.wrote.Load()
 	return at != nil && time.Since(*at) < span
 }

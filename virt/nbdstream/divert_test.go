@@ -31,7 +31,7 @@ func TestDiverter_ReplacesLargeWritesWithFlushes(t *testing.T) {
 			var forwarded forwardedStream
 			var calls []string
 			slow, wanted := make(chan struct{}), true
-			d := Diverter{To: &forwarded, Least: 5, Most: 8, Wanted: func() bool { return wanted }, Done: func() { calls = append(calls, "done") }}
+			d := diverter{To: &forwarded, Least: 5, Most: 8, Wanted: func() bool { return wanted }, Done: func() { calls = append(calls, "done") }}
 			d.Divert = func(data []byte, _ int64) error {
 				<-slow
 				calls = append(calls, string(data))
@@ -63,7 +63,7 @@ func TestDiverter_AnswersNothingAfterAFailedPiece(t *testing.T) {
 		small, large := encodeRequest(requestMagic, commandWrite, "ab"), encodeRequest(requestMagic, commandWrite, strings.Repeat("x", 3*gentleBytes))
 		var forwarded forwardedStream
 		var offsets []int64
-		d := Diverter{To: &forwarded, Least: gentleBytes, Most: 4 << 20, Wanted: func() bool { return true }}
+		d := diverter{To: &forwarded, Least: gentleBytes, Most: 4 << 20, Wanted: func() bool { return true }}
 		d.Divert = func(_ []byte, offset int64) error {
 			if offsets = append(offsets, offset); len(offsets) == 2 {
 				return io.ErrClosedPipe
@@ -88,7 +88,7 @@ func TestDiverter_FlushesWaitingWritesTogether(t *testing.T) {
 		clear(flush[cookieEnds:])
 		var forwarded forwardedStream
 		next := make(chan error)
-		d := Diverter{To: &forwarded, Least: 5, Most: 5, Wanted: func() bool { return true }, Divert: func([]byte, int64) error { return <-next }}
+		d := diverter{To: &forwarded, Least: 5, Most: 5, Wanted: func() bool { return true }, Divert: func([]byte, int64) error { return <-next }}
 		if _, err := d.Write(asked(large, large, large)); err != nil {
 			t.Fatal(err)
 		}

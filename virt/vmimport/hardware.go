@@ -21,17 +21,17 @@ type Hardware struct {
 
 // Translate chooses the hardware that is closest to a machine's own, so that its guest has the
 // drivers. It adds what differs to the machine's warnings, and what cannot work to its refusals.
-func Translate(m *Machine) Hardware { return TranslateOnto(m, "") }
+func Translate(m *Machine) Hardware { return translateOnto(m, "") }
 
 // minMemoryMiB is the least memory of a server with a custom size.
 const minMemoryMiB = 64
 
-// TranslateOnto is like Translate, but puts all disks on a controller unless that is empty.
-func TranslateOnto(m *Machine, controller Controller) Hardware {
+// translateOnto is like Translate, but puts all disks on a controller unless that is empty.
+func translateOnto(m *Machine, controller Controller) Hardware {
 	return TranslateFor(m, controller, true)
 }
 
-// TranslateFor is like TranslateOnto. identity says whether the cluster has guestid.Extension.
+// TranslateFor is like translateOnto. identity says whether the cluster has guestid.Extension.
 func TranslateFor(m *Machine, controller Controller, identity bool) Hardware {
 	h := Hardware{Properties: map[string]string{"architecture": "x86_64"}}
 	if m.Running {

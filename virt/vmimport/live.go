@@ -80,13 +80,13 @@ type Snapshot struct {
 // ErrLocked is wrapped by the errors of Snapshot.Probe.
 var ErrLocked = errors.New("its source locks it while the machine runs")
 
-// ErrNoRoom is wrapped by the errors of CheckRoom.
-var ErrNoRoom = errors.New("too little space for the snapshot")
+// errNoRoom is wrapped by the errors of CheckRoom.
+var errNoRoom = errors.New("too little space for the snapshot")
 
 // CheckRoom fails if a place has too few free bytes for a snapshot to grow there.
 func CheckRoom(place string, free int64) error {
 	if free < snapshotReserve {
-		return fmt.Errorf("%w: %s has less than %d GiB free", ErrNoRoom, place, snapshotReserve>>30)
+		return fmt.Errorf("%w: %s has less than %d GiB free", errNoRoom, place, snapshotReserve>>30)
 	}
 	return nil
 }
@@ -99,7 +99,7 @@ func (s *Snapshot) Use(ctx context.Context, read func(context.Context) error) er
 	defer cancel(nil)
 	watcher.Go(func() {
 		for s.Room != nil && backoff.Sleep(ctx, pollEvery) {
-			if err := s.Room(ctx); errors.Is(err, ErrNoRoom) {
+			if err := s.Room(ctx); errors.Is(err, errNoRoom) {
 				cancel(err)
 			}
 		}

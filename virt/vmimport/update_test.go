@@ -55,7 +55,7 @@ func TestSnapshot_EndsBeforeItsStorageIsFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		free := int64(5 << 30)
 		s := Snapshot{Room: func(context.Context) error { free -= 1 << 30; return CheckRoom("the disk", free) }}
-		if err := s.Use(t.Context(), func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }); !errors.Is(err, ErrNoRoom) || free != 1<<30 {
+		if err := s.Use(t.Context(), func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }); !errors.Is(err, errNoRoom) || free != 1<<30 {
 			t.Errorf("it ends with %v at %d free bytes", err, free)
 		}
 	})

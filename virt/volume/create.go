@@ -144,7 +144,7 @@ func (s *Store) WriteSnapshot(ctx context.Context, n Snapshot, from disk.Source,
 
 // Capture creates snapshots of volumes that are in use, unless they exist. It calls capture, which
 // must write a file to each of the given paths. The snapshots show one point in time, so all or
-// none of them must exist. ErrTorn means that a crash interrupted their renaming and left only
+// none of them must exist. errTorn means that a crash interrupted their renaming and left only
 // some, and the caller must then remove them all.
 func (s *Store) Capture(ctx context.Context, all []Snapshot, capture func(paths []string) error) error {
 	var products []product

@@ -35,9 +35,9 @@ func (o Ownership) holds(ctx context.Context) error {
 	return nil
 }
 
-// ErrTorn means that only some files of a set that must show one point in time exist. The missing
+// errTorn means that only some files of a set that must show one point in time exist. The missing
 // ones can no longer be created.
-var ErrTorn = errors.New("some snapshots of the group are missing")
+var errTorn = errors.New("some snapshots of the group are missing")
 
 // produce has make make a file apart from others, and then gives it its name. fs.ErrExist when a file has that name: it is left alone.
 func (o Ownership) produce(ctx context.Context, path string, mode fs.FileMode, make func(temp string) error) error {
@@ -53,7 +53,7 @@ type product struct {
 func (p product) work() string { return filepath.Join(filepath.Dir(p.path), workPrefix+p.by.Name) }
 func (p product) temp() string { return filepath.Join(p.work(), filepath.Base(p.path)) }
 
-// produceAll is produce for files that belong together. fs.ErrExist when all of them are there, and ErrTorn when some are. An earlier owner that is still at it
+// produceAll is produce for files that belong together. fs.ErrExist when all of them are there, and errTorn when some are. An earlier owner that is still at it
 // cannot add any to those of this one: what it made is cleared away before this one looks what is there.
 func produceAll(ctx context.Context, all []product, mode fs.FileMode, make func(temps []string) error) error {
 	if err := missing(all); errors.Is(err, fs.ErrExist) {
@@ -105,7 +105,7 @@ func missing(all []product) error {
 	case len(all):
 		return fs.ErrExist
 	}
-	return ErrTorn
+	return errTorn
 }
 
 // name gives files that are complete their names.
@@ -113,7 +113,7 @@ func name(all []product) error {
 	for _, p := range all {
 		err := durable.RenameNoReplace(p.temp(), p.path)
 		if err != nil && len(all) > 1 {
-			return fmt.Errorf("%w: %s", ErrTorn, err.Error())
+			return fmt.Errorf("%w: %s", errTorn, err.Error())
 		}
 		if err := errors.Join(err, os.RemoveAll(p.work()), durable.SyncDir(filepath.Dir(p.path))); err != nil {
 			return err

@@ -229,7 +229,7 @@ func TestCapture_OfSeveralIsOfOneMoment(t *testing.T) {
 		begins(t, paths[1], "moment 1")
 	}
 	must(t, os.Remove(paths[1]))
-	if err := capture(); !errors.Is(err, ErrTorn) {
+	if err := capture(); !errors.Is(err, errTorn) {
 		t.Errorf("a part was there, and the rest was captured: %v", err)
 	}
 	must(t, os.Remove(paths[0]))

@@ -92,8 +92,8 @@ func (c *Clients) with(ctx context.Context, p *cluster.IdentityProvider, do func
 	return do(ctx, &call{discovery: d, config: p, http: cl.http})
 }
 
-// Check fetches the provider's discovery document, to find a wrong issuer or CA before a user does.
-func Check(ctx context.Context, p *cluster.IdentityProvider) error {
+// check fetches the provider's discovery document, to find a wrong issuer or CA before a user does.
+func check(ctx context.Context, p *cluster.IdentityProvider) error {
 	return NewClients().with(ctx, p, func(context.Context, *call) error { return nil })
 }
 
@@ -107,10 +107,10 @@ func (e otherIssuer) Unwrap() error { return e.error }
 
 // FindIssuer is Check, and returns the issuer as the provider spells it, which its tokens must match.
 func FindIssuer(ctx context.Context, p cluster.IdentityProvider) (string, error) {
-	err := Check(ctx, &p)
+	err := check(ctx, &p)
 	if other, ok := errors.AsType[otherIssuer](err); ok && SameIssuer(p.Issuer, other.named) {
 		p.Issuer = other.named
-		err = Check(ctx, &p)
+		err = check(ctx, &p)
 	}
 	return p.Issuer, err
 }

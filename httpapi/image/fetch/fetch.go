@@ -36,10 +36,10 @@ const (
 	maxRedirects  = 5
 )
 
-// Refusal is why an address is not asked. Its text is for the user.
-type Refusal string
+// refusal is why an address is not asked. Its text is for the user.
+type refusal string
 
-func (r Refusal) Error() string { return string(r) }
+func (r refusal) Error() string { return string(r) }
 
 // special are blocks that are not for everybody, beside those that netip knows by name.
 // 168.63.129.16 is where Azure serves its hosts.
@@ -74,10 +74,10 @@ func New(inside []netip.Prefix, ours func(netip.Addr) bool) *Client {
 		},
 		CheckRedirect: func(r *http.Request, via []*http.Request) error {
 			if len(via) > maxRedirects {
-				return Refusal("it redirects too often")
+				return refusal("it redirects too often")
 			}
 			if via[0].URL.Scheme == "https" && r.URL.Scheme != "https" {
-				return Refusal("it redirects from HTTPS to an address that nothing authenticates")
+				return refusal("it redirects from HTTPS to an address that nothing authenticates")
 			}
 			return check(r.URL)
 		},
@@ -98,7 +98,7 @@ func checked(address string) (*url.URL, error) {
 		if other, notURL := url.Parse(address); notURL == nil && check(other) != nil {
 			return nil, check(other)
 		}
-		return nil, Refusal(err.Error())
+		return nil, refusal(err.Error())
 	}
 	return u, check(u)
 }
@@ -106,11 +106,11 @@ func checked(address string) (*url.URL, error) {
 func check(u *url.URL) error {
 	switch {
 	case u.Scheme != "http" && u.Scheme != "https":
-		return Refusal("its scheme is neither http nor https")
+		return refusal("its scheme is neither http nor https")
 	case u.Hostname() == "":
-		return Refusal("it names no host")
+		return refusal("it names no host")
 	case u.User != nil:
-		return Refusal("it contains a user name or password")
+		return refusal("it contains a user name or password")
 	}
 	return nil
 }
@@ -126,10 +126,10 @@ func (c *Client) mayDial(address string) error {
 		return nil
 	}
 	if !public(ip) || c.ours(ip) {
-		return Refusal("it resolves to an address that is not public")
+		return refusal("it resolves to an address that is not public")
 	}
 	if to.Port() != 80 && to.Port() != 443 {
-		return Refusal("its port is neither 80 nor 443")
+		return refusal("its port is neither 80 nor 443")
 	}
 	return nil
 }
@@ -158,11 +158,11 @@ func (c *Client) Open(ctx context.Context, address string) (io.ReadCloser, int64
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
-		return nil, 0, Refusal("it is not a URL")
+		return nil, 0, refusal("it is not a URL")
 	}
 	res, err := c.http.Do(req)
 	if err != nil {
-		var refusal Refusal
+		var refusal refusal
 		if errors.As(err, &refusal) {
 			return nil, 0, refusal
 		}

@@ -26,7 +26,7 @@ func TestMayDial_OnlyThePublicInternet(t *testing.T) {
 		"10.9.0.1:80": true, "10.9.0.1:8080": true, "[::ffff:10.9.0.1]:80": true, "10.10.0.1:80": false,
 	} {
 		err := c.mayDial(address)
-		var refusal Refusal
+		var refusal refusal
 		if (err == nil) != want || err != nil && !errors.As(err, &refusal) {
 			t.Errorf("%s: %v", address, err)
 		}
@@ -75,7 +75,7 @@ func TestOpen_AsksNobodyInside(t *testing.T) {
 		}
 	}
 	for _, address := range []string{inner.URL, "http://localhost" + innerPort, "http://rebinds.example" + innerPort, "http://[::ffff:127.0.0.1]" + innerPort} {
-		var refusal Refusal
+		var refusal refusal
 		if _, _, err := c.Open(t.Context(), address); !errors.As(err, &refusal) {
 			t.Errorf("%s: %v", address, err)
 		}
@@ -114,7 +114,7 @@ func TestOpen_GivesTheFile(t *testing.T) {
 		t.Errorf("got %q of %d bytes, %v", got, size, err)
 	}
 	for path, refused := range map[string]bool{"/round": true, "/elsewhere": true, "/scheme": true, "/none": false} {
-		var refusal Refusal
+		var refusal refusal
 		if _, _, err := c.Open(t.Context(), s.URL+path); err == nil || errors.As(err, &refusal) != refused {
 			t.Errorf("%s: %v", path, err)
 		}
@@ -134,7 +134,7 @@ func TestOpen_FollowsNoRedirectFromHTTPSToHTTP(t *testing.T) {
 	defer secure.Close()
 	c := New(prefixes("127.0.0.0/8"), nobody)
 	c.http.Transport.(*http.Transport).TLSClientConfig = secure.Client().Transport.(*http.Transport).TLSClientConfig
-	var refusal Refusal
+	var refusal refusal
 	if _, _, err := c.Open(t.Context(), secure.URL); !errors.As(err, &refusal) || plain.asked > 0 {
 		t.Errorf("the plain server was asked %d times: %v", plain.asked, err)
 	}

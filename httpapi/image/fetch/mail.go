@@ -27,7 +27,7 @@ func (c *Client) WithServicePorts(ports ...uint16) *Client {
 func (c *Client) DialMail(ctx context.Context, address string) (net.Conn, error) {
 	dialer := &net.Dialer{Timeout: dialTimeout, Control: func(_, to string, _ syscall.RawConn) error { return c.mayDialMail(to) }}
 	conn, err := dialer.DialContext(ctx, "tcp", address)
-	if refusal, ok := errors.AsType[Refusal](err); ok {
+	if refusal, ok := errors.AsType[refusal](err); ok {
 		return nil, refusal
 	}
 	return conn, bare(err)
@@ -40,9 +40,9 @@ func (c *Client) mayDialMail(address string) error {
 	}
 	switch ip := to.Addr().Unmap().WithZone(""); {
 	case !ip.IsGlobalUnicast() && !ip.IsLoopback(), slices.ContainsFunc(metadataServices, func(p netip.Prefix) bool { return p.Contains(ip) }):
-		return Refusal("its address is link-local, is not unicast, or belongs to a metadata service")
+		return refusal("its address is link-local, is not unicast, or belongs to a metadata service")
 	case slices.Contains(c.servicePorts, to.Port()) && (ip.IsLoopback() || c.ours(ip)):
-		return Refusal("its port belongs to a service of a node")
+		return refusal("its port belongs to a service of a node")
 	}
 	return nil
 }

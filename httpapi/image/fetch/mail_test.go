@@ -35,7 +35,7 @@ func TestDialMail_ChecksTheAddressThatItDials(t *testing.T) {
 	}
 	conn.Close()
 	_, err = c.WithServicePorts(uint16(l.Addr().(*net.TCPAddr).Port)).DialMail(t.Context(), l.Addr().String())
-	if _, refused := errors.AsType[Refusal](err); !refused {
+	if _, refused := errors.AsType[refusal](err); !refused {
 		t.Errorf("a service's port gives %v", err)
 	}
 }

@@ -76,7 +76,7 @@ func (c *Client) Send(ctx context.Context, m Message) error {
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, u.String(), bytes.NewReader(m.Body))
 	if err != nil {
-		return Refusal("it is not a URL")
+		return refusal("it is not a URL")
 	}
 	req.Header = m.Header
 	transport := c.http.Transport.(*http.Transport)
@@ -102,7 +102,7 @@ func (c *Client) Send(ctx context.Context, m Message) error {
 
 func postError(err error) error {
 	var (
-		refusal     Refusal
+		refusal     refusal
 		name        *net.DNSError
 		timeout     net.Error
 		certificate *tls.CertificateVerificationError

@@ -60,7 +60,7 @@ func (s *simulation) advance() {
 	case 5:
 		s.complete, s.writing, s.stage = append(s.complete, s.writing), "", 0
 	}
-	if errors.Is(err, ErrLeaseLost) {
+	if errors.Is(err, errLeaseLost) {
 		s.writer.Close()
 		s.writing, s.stage, err = "", 0, nil
 	}

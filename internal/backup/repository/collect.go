@@ -333,7 +333,7 @@ func (c *collector) checkLeases(ctx context.Context, dir, justWritten string) (r
 	alive := map[lease]bool{}
 	for _, o := range objects {
 		if l, ok := leaseOf(o.Name); ok && l.dir == dir {
-			alive[l] = alive[l] || now.Modified.Sub(o.Modified) < LeaseTimeout
+			alive[l] = alive[l] || now.Modified.Sub(o.Modified) < leaseTimeout
 		}
 	}
 	for l, recent := range alive {

@@ -76,17 +76,17 @@ func TestCollect_WaitsForARunningBackupUntilItsLeaseTimesOut(t *testing.T) {
 	check(t, err)
 	defer w.Close()
 
-	s.now = s.now.Add(2 * LeaseTimeout)
+	s.now = s.now.Add(2 * leaseTimeout)
 	check(t, s.Put(ctx, w.lease.name()+heartbeatSuffix, nil))
 	if report := collect(t, r); report.DeletedChunks != 0 || report.DeferredBytes == 0 {
 		t.Errorf("beside a running backup: %+v", report)
 	}
-	s.now = s.now.Add(LeaseTimeout)
+	s.now = s.now.Add(leaseTimeout)
 	if report := collect(t, r); report.DeletedChunks != 2 || report.DeferredBytes != 0 {
 		t.Errorf("after the timeout: %+v", report)
 	}
 	_, err = w.Commit(ctx)
-	wantError(t, err, ErrLeaseLost)
+	wantError(t, err, errLeaseLost)
 	_, err = other.Commit(ctx)
 	check(t, err)
 }

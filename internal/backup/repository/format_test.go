@@ -47,7 +47,7 @@ func TestFormat1_FixtureRestores(t *testing.T) {
 	ctx, dir := t.Context(), t.TempDir()
 	if *newFixture {
 		path, _ := os.Getwd()
-		writeFixture(t, fmt.Sprintf("%s/testdata/format%d", path, Format))
+		writeFixture(t, fmt.Sprintf("%s/testdata/format%d", path, format))
 	}
 	check(t, os.CopyFS(dir, os.DirFS("testdata/format1")))
 	text, err := os.ReadFile("testdata/format1.key")

@@ -58,7 +58,7 @@ func (c race) run(t *testing.T, s *memStore, r *Repository, data []byte) {
 		return func(r *Repository) error {
 			_, err := tryBackup(t, r, id, source(data))
 			complete[id] = err == nil
-			if c.revoke && errors.Is(err, ErrLeaseLost) {
+			if c.revoke && errors.Is(err, errLeaseLost) {
 				return nil
 			}
 			return err

@@ -18,8 +18,8 @@ const (
 	leasePrefix       = "leases/"
 	heartbeatSuffix   = ".alive"
 	heartbeatInterval = 5 * time.Minute
-	// LeaseTimeout is how long a backup that shows no sign of life delays garbage collection.
-	LeaseTimeout = time.Hour
+	// leaseTimeout is how long a backup that shows no sign of life delays garbage collection.
+	leaseTimeout = time.Hour
 )
 
 var leaseContent = []byte("A backup is being written.\n")
@@ -69,7 +69,7 @@ func (r *Repository) acquireLease(ctx context.Context, id, dir string) (l lease,
 func (r *Repository) checkLease(ctx context.Context, l lease) error {
 	_, err := r.store.Get(ctx, l.name(), nil, maxRecordBytes)
 	if errors.Is(err, store.ErrNotFound) {
-		return ErrLeaseLost
+		return errLeaseLost
 	}
 	return err
 }

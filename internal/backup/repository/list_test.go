@@ -16,7 +16,7 @@ import (
 // forge stores a manifest, as anybody with the recovery key can.
 func forge(t *testing.T, r *Repository, id, fields string) string {
 	name := manifestPrefix + id + "." + strings.Repeat("0", 32)
-	text := fmt.Sprintf(`{"format":%d,"id":%q,%s}`, Format, id, fields)
+	text := fmt.Sprintf(`{"format":%d,"id":%q,%s}`, format, id, fields)
 	check(t, r.store.Put(t.Context(), name, r.records.seal(nil, name, []byte(text))))
 	return name
 }

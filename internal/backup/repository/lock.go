@@ -22,8 +22,8 @@ const (
 	maxLockStep = 7 * 24 * time.Hour
 )
 
-// ErrNoObjectLock is returned for a target that cannot lock objects.
-var ErrNoObjectLock = errors.New("the bucket has no Object Lock")
+// errNoObjectLock is returned for a target that cannot lock objects.
+var errNoObjectLock = errors.New("the bucket has no Object Lock")
 
 // LockOptions say how long a backup is locked.
 type LockOptions struct {
@@ -88,7 +88,7 @@ func (r *Repository) CheckLock(ctx context.Context) error {
 func (r *Repository) beginLocking(ctx context.Context) (store.Locker, time.Time, error) {
 	locker, err := lockerOf(ctx, r.store)
 	if err == nil && locker == nil {
-		err = fmt.Errorf("lock objects in %s: %w", r.store, ErrNoObjectLock)
+		err = fmt.Errorf("lock objects in %s: %w", r.store, errNoObjectLock)
 	}
 	if err == nil {
 		err = r.CheckOwner(ctx)

@@ -217,5 +217,5 @@ func TestHistory_RefusesForgedChunksWithoutTheRightToAsk(t *testing.T) {
 }
 
 func TestLock_NeedsObjectLock(t *testing.T) {
-	wantError(t, newRepo(t, newMemStore()).CheckLock(t.Context()), ErrNoObjectLock)
+	wantError(t, newRepo(t, newMemStore()).CheckLock(t.Context()), errNoObjectLock)
 }

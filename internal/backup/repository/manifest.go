@@ -97,7 +97,7 @@ func checkDisk(name string, size int64) error {
 }
 
 func encodeManifest(m *Manifest) ([]byte, error) {
-	stored := storedManifest{Format, m.Info, m.ReadBytes, m.UploadedBytes, nil, m.checked}
+	stored := storedManifest{format, m.Info, m.ReadBytes, m.UploadedBytes, nil, m.checked}
 	for _, d := range m.Disks {
 		stored.Disks = append(stored.Disks, storedDisk{d.Name, d.Size, d.DataBytes, d.index})
 	}

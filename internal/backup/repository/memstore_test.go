@@ -82,7 +82,7 @@ func (s *memStore) Put(_ context.Context, name string, data []byte) error {
 	return s.do("put", name, func() error {
 		modified := s.now
 		if s.oldLeases && strings.HasPrefix(name, leasePrefix) {
-			modified = modified.Add(-LeaseTimeout)
+			modified = modified.Add(-leaseTimeout)
 		}
 		s.objects[name] = memoryObject{bytes.Clone(data), modified}
 		return nil

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// Format is the newest format that this package reads, and the one that it writes.
-	Format = 1
+	// format is the newest format that this package reads, and the one that it writes.
+	format = 1
 	// ChunkSize is the unit of deduplication, in bytes.
 	ChunkSize = 1 << 20
 	// MaxDiskSize is the size of the largest disk, in bytes.
@@ -31,7 +31,7 @@ const (
 // Errors of this package wrap one of these, or one of package store, such as store.ErrFull.
 var (
 	ErrNoRepository = errors.New("there is no backup repository")
-	ErrNotEmpty     = errors.New("the target is not empty and is not a backup repository")
+	errNotEmpty     = errors.New("the target is not empty and is not a backup repository")
 	ErrExists       = errors.New("already exists")
 	ErrWrongKey     = errors.New("the recovery key does not belong to this repository")
 	ErrNewerFormat  = errors.New("a newer version of Kilonova is needed")
@@ -39,7 +39,7 @@ var (
 	ErrNotFound     = errors.New("not found")
 	ErrUnlisted     = errors.New("backups that the catalog knows have no manifest")
 	ErrDamaged      = errors.New("damaged")
-	ErrLeaseLost    = errors.New("the backup was deleted, restarted or taken for abandoned while it was written")
+	errLeaseLost    = errors.New("the backup was deleted, restarted or taken for abandoned while it was written")
 )
 
 // Owner identifies the cluster that writes to a repository. Cluster and Token must both match.
@@ -82,7 +82,7 @@ func newRepository(st store.Store, key Key, owner Owner) *Repository {
 func (k Key) check() string { return hex.EncodeToString(k.derive("check")[:16]) }
 
 // Init creates a repository in an empty store. It returns ErrExists if the store holds a
-// repository, and ErrNotEmpty if it holds anything else.
+// repository, and errNotEmpty if it holds anything else.
 func Init(ctx context.Context, st store.Store, key Key, owner Owner) (*Repository, error) {
 	if owner.Token == "" {
 		return nil, errors.New("a new repository needs an owner token")
@@ -104,7 +104,7 @@ func (r *Repository) createConfig(ctx context.Context, id string) (*Repository, 
 	r.id = id
 	return r.saveConfig(ctx, config{
 		About:  "Encrypted backups of Kilonova. Read them with 'kilonova backup list' and the recovery key.",
-		Format: Format, ID: r.id, Created: time.Now().UTC().Truncate(time.Second), KeyCheck: r.key.check(), Owner: r.owner,
+		Format: format, ID: r.id, Created: time.Now().UTC().Truncate(time.Second), KeyCheck: r.key.check(), Owner: r.owner,
 	})
 }
 
@@ -123,13 +123,13 @@ func (r *Repository) saveConfig(ctx context.Context, c config) (*Repository, err
 	return r, nil
 }
 
-// checkEmpty returns ErrNotEmpty if the store has any object but the marker.
+// checkEmpty returns errNotEmpty if the store has any object but the marker.
 func (r *Repository) checkEmpty(ctx context.Context) error {
 	return r.store.List(ctx, "", func(o store.Object) error {
 		if o.Name == store.Marker {
 			return nil
 		}
-		return fmt.Errorf("%w: %s holds %q", ErrNotEmpty, r.store, o.Name)
+		return fmt.Errorf("%w: %s holds %q", errNotEmpty, r.store, o.Name)
 	})
 }
 
@@ -197,8 +197,8 @@ func checkFormat(data []byte) error {
 	switch {
 	case json.Unmarshal(data, &head) != nil || head.Format < 1:
 		return fmt.Errorf("it is %w: it has no format number", ErrDamaged)
-	case head.Format > Format:
-		return fmt.Errorf("%w: it has format %d, and this version reads format %d", ErrNewerFormat, head.Format, Format)
+	case head.Format > format:
+		return fmt.Errorf("%w: it has format %d, and this version reads format %d", ErrNewerFormat, head.Format, format)
 	}
 	return nil
 }
@@ -236,7 +236,7 @@ func (r *Repository) Adopt(ctx context.Context) error {
 	return err
 }
 
-// RemoveIfEmpty undoes Init, for a caller that could not record the key. It returns ErrNotEmpty if
+// RemoveIfEmpty undoes Init, for a caller that could not record the key. It returns errNotEmpty if
 // anything was stored.
 func (r *Repository) RemoveIfEmpty(ctx context.Context) error {
 	if err := r.CheckOwner(ctx); err != nil {

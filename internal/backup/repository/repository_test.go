@@ -159,7 +159,7 @@ func TestOpen_SaysWhatIsWrongWithTheTarget(t *testing.T) {
 
 	check(t, os.WriteFile(dir+"/notes.txt", nil, 0o600))
 	_, err = Init(ctx, st, NewKey(), testOwner)
-	wantError(t, err, ErrNotEmpty)
+	wantError(t, err, errNotEmpty)
 	check(t, os.Remove(dir+"/notes.txt"))
 	check(t, os.Mkdir(dir+"/lost+found", 0o700))
 	check(t, newRepo(t, st).RemoveIfEmpty(ctx))

@@ -33,8 +33,8 @@ const (
 	maxReserveBytes = 8 << 30
 )
 
-// ErrFull says that the file system has no more free space than the reserve.
-var ErrFull = errors.New("the host's disk is almost full")
+// errFull says that the file system has no more free space than the reserve.
+var errFull = errors.New("the host's disk is almost full")
 
 var zeroSector [sectorBytes]byte
 
@@ -186,7 +186,7 @@ func (f *File) checkSpace(length int) error {
 	block := uint64(fs.Bsize)
 	free, reserve := fs.Bavail*block, min(fs.Blocks*block/reserveShare, maxReserveBytes)
 	if free < reserve+uint64(length) {
-		return fmt.Errorf("%w: %d MiB are free, and %d MiB are reserved for guests", ErrFull, free>>20, reserve>>20)
+		return fmt.Errorf("%w: %d MiB are free, and %d MiB are reserved for guests", errFull, free>>20, reserve>>20)
 	}
 	return nil
 }
