@@ -55,7 +55,7 @@ or differs from its replica.`
 // survives reports whether the loss of any one node would cause no outage.
 func survives(c *clusterapi.Check) bool {
 	for _, f := range c.Nodes {
-		if !f.Quorum || f.Homeless.Count+f.Tied.Count > 0 {
+		if !f.Quorum || f.NoCapacity.Count+f.CannotFailOver.Count > 0 {
 			return false
 		}
 	}
@@ -90,12 +90,12 @@ func printCheck(to io.Writer, res *clusterapi.Check) error {
 			if !f.Quorum {
 				quorum = "LOST"
 			}
-			printRow(w, f.Node, f.Restarted, f.Homeless.Count, f.Tied.Count, f.Waiting, f.Replicas, quorum)
+			printRow(w, f.Node, f.Restarted, f.NoCapacity.Count, f.CannotFailOver.Count, f.Waiting, f.Replicas, quorum)
 		}
 	})
 	for _, f := range res.Nodes {
-		printNamed(to, f.Node+": no other node has capacity for ", f.Homeless)
-		printNamed(to, f.Node+": requests HA but cannot fail over: ", f.Tied)
+		printNamed(to, f.Node+": no other node has capacity for ", f.NoCapacity)
+		printNamed(to, f.Node+": requests HA but cannot fail over: ", f.CannotFailOver)
 	}
 	printZoneLosses(to, res.Zones)
 	printFailoverHolds(to, res.Failover)
@@ -149,8 +149,8 @@ func (l *clusterClient) printNodeProblems(ctx context.Context, to io.Writer) err
 		if n.Why != "" {
 			printLine(to, "%s is %s: %s", n.Name, n.Status, n.Why)
 		}
-		if len(n.Awaited) > 0 {
-			printLine(to, "%s is down; these servers may still run there and cannot fail over yet: %s", n.Name, strings.Join(n.Awaited, ", "))
+		if len(n.AwaitingFencing) > 0 {
+			printLine(to, "%s is down; these servers may still run there and cannot fail over yet: %s", n.Name, strings.Join(n.AwaitingFencing, ", "))
 			if n.Lost == nil || !n.Lost.Confirmed {
 				printLine(to, "%s: if it is powered off, start the failover with: kilonova node confirm-dead %s --yes", n.Name, n.Name)
 			}
@@ -161,7 +161,7 @@ func (l *clusterClient) printNodeProblems(ctx context.Context, to io.Writer) err
 		if n.BMC != nil && n.BMC.Problem != "" {
 			printLine(to, "%s: %s", n.Name, n.BMC.Problem)
 		}
-		for _, lack := range n.Exposed {
+		for _, lack := range n.Warnings {
 			printLine(to, "%s: %s", n.Name, lack)
 		}
 	}

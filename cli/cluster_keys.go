@@ -165,7 +165,7 @@ func rotationLine(r clusterapi.Rotation) string {
 	if r.Step == cluster.KeysUsed {
 		line = "step 2/2, switching to the new key"
 	}
-	line += fmt.Sprintf(": %d of %d nodes", r.Confirmed, r.Nodes-r.Without)
+	line += fmt.Sprintf(": %d of %d nodes", r.Confirmed, r.Nodes-r.Skipped)
 	var names []string
 	for _, w := range r.Waiting {
 		names = append(names, w.Node+" ("+w.State+")")

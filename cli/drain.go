@@ -118,9 +118,9 @@ func watchDrain(ctx context.Context, l *clusterClient, node string, to io.Writer
 		}
 		if quiet > 2 {
 			err := fmt.Errorf("%d servers, %d replicas and %d volumes or snapshots cannot move off %s:%s",
-				d.Stuck, d.CopiesStuck, d.VolumesStuck, node, indented(d.Held))
-			if d.Stuck+d.CopiesStuck+d.VolumesStuck == 0 {
-				err = fmt.Errorf("%s is empty, but %d servers are not protected again:%s", node, d.RecoveringStuck, indented(d.Held))
+				d.Stuck, d.ReplicasStuck, d.VolumesStuck, node, indented(d.Blockers))
+			if d.Stuck+d.ReplicasStuck+d.VolumesStuck == 0 {
+				err = fmt.Errorf("%s is empty, but %d servers are not protected again:%s", node, d.RecoveringStuck, indented(d.Blockers))
 			}
 			return namedError{err, l.out.withNames(err.Error())}
 		}
@@ -136,7 +136,7 @@ func watchDrain(ctx context.Context, l *clusterClient, node string, to io.Writer
 // operator's help. Busy servers count only while the node is up.
 func drainProgressing(n *clusterapi.Node) bool {
 	d := n.Drain
-	return d.Moving > 0 || d.Left > d.Stuck || d.Copies > d.CopiesStuck || d.Volumes > d.VolumesStuck ||
+	return d.Moving > 0 || d.Left > d.Stuck || d.Replicas > d.ReplicasStuck || d.Volumes > d.VolumesStuck ||
 		d.Recovering > d.RecoveringStuck || d.Busy > 0 && n.State == "up"
 }
 
@@ -148,11 +148,11 @@ func drainLine(d *clusterapi.Drain) string {
 	if stuck := d.Stuck - d.Busy; stuck > 0 {
 		line += fmt.Sprintf(", %d cannot move", stuck)
 	}
-	if d.Copies > 0 {
-		line += fmt.Sprintf("; %d replicas left", d.Copies)
+	if d.Replicas > 0 {
+		line += fmt.Sprintf("; %d replicas left", d.Replicas)
 	}
-	if d.CopiesStuck > 0 {
-		line += fmt.Sprintf(", %d cannot move", d.CopiesStuck)
+	if d.ReplicasStuck > 0 {
+		line += fmt.Sprintf(", %d cannot move", d.ReplicasStuck)
 	}
 	if d.Volumes > 0 {
 		line += fmt.Sprintf("; %d volumes and snapshots left", d.Volumes)

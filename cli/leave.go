@@ -71,9 +71,9 @@ func removalText(node string, r *clusterapi.Removal) string {
 			fmt.Fprintln(&b)
 		}
 	}
-	list("Servers that will fail over from "+node+":", r.GoOn)
+	list("Servers that will fail over from "+node+":", r.Failover)
 	list("Servers that will be lost with "+node+" and enter the ERROR state:", r.Lost)
-	list("Servers on other nodes that will lose their current replica:", r.Copies)
+	list("Servers on other nodes that will lose their current replica:", r.ReplicasLost)
 	if len(r.Volumes) > 0 {
 		fmt.Fprintf(&b, "Volumes that will be lost with %s, including their snapshots:%s\n", node, indented(r.Volumes))
 	}

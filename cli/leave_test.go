@@ -12,10 +12,10 @@ func TestRemovalText_NamesWhatIsLost(t *testing.T) {
 		t.Errorf("of an empty node: %q", got)
 	}
 	got := removalText("n1", &clusterapi.Removal{
-		GoOn:    []clusterapi.AffectedInstance{{ID: "i1", Name: "web"}},
-		Lost:    []clusterapi.AffectedInstance{{ID: "i2", Name: "db", Why: "its root disk is on its node alone"}},
-		Copies:  []clusterapi.AffectedInstance{{ID: "i3", Name: "mail"}},
-		Volumes: []string{"v1", "v2"},
+		Failover:     []clusterapi.AffectedInstance{{ID: "i1", Name: "web"}},
+		Lost:         []clusterapi.AffectedInstance{{ID: "i2", Name: "db", Why: "its root disk is on its node alone"}},
+		ReplicasLost: []clusterapi.AffectedInstance{{ID: "i3", Name: "mail"}},
+		Volumes:      []string{"v1", "v2"},
 	})
 	const want = `Servers that will fail over from n1:
   web (i1)
@@ -36,8 +36,8 @@ Volumes that will be lost with n1, including their snapshots:
 func TestDrainLine_TellsOfCopies(t *testing.T) {
 	for want, d := range map[string]clusterapi.Drain{
 		"1 servers left, 1 moving":                                                {Left: 1, Moving: 1},
-		"0 servers left, 0 moving; 3 replicas left":                               {Copies: 3},
-		"2 servers left, 1 moving, 1 cannot move; 3 replicas left, 1 cannot move": {Left: 2, Moving: 1, Stuck: 1, Copies: 3, CopiesStuck: 1},
+		"0 servers left, 0 moving; 3 replicas left":                               {Replicas: 3},
+		"2 servers left, 1 moving, 1 cannot move; 3 replicas left, 1 cannot move": {Left: 2, Moving: 1, Stuck: 1, Replicas: 3, ReplicasStuck: 1},
 	} {
 		if got := drainLine(&d); got != want {
 			t.Errorf("%q instead of %q", got, want)

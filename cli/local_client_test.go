@@ -58,7 +58,7 @@ func TestCheck_SaysWhatToDoAboutServersThatWait(t *testing.T) {
 		t.Fatal(err)
 	}
 	srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, `{"nodes":[{"name":"n1","awaited":["i1","i2"]},{"name":"n2","awaited":["i3"],"lost":{"confirmed":true}}]}`)
+		fmt.Fprint(w, `{"nodes":[{"name":"n1","awaiting_fencing":["i1","i2"]},{"name":"n2","awaiting_fencing":["i3"],"lost":{"confirmed":true}}]}`)
 	})}
 	go func() { _ = srv.Serve(l) }()
 	defer srv.Close()

@@ -80,7 +80,7 @@ func TestStream_NodesOutsideRaftAreWholeNodes(t *testing.T) {
 		seen := map[uint64]map[string]bool{}
 		for _, r := range all {
 			var res struct{ State clusterapi.State }
-			if err := r.ask(http.MethodGet, "/state", nil, &res); err != nil || len(res.State.Broken) > 0 {
+			if err := r.ask(http.MethodGet, "/state", nil, &res); err != nil || len(res.State.Violations) > 0 {
 				return false
 			}
 			if seen[res.State.Index] == nil {

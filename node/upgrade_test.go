@@ -372,8 +372,8 @@ func (f *fixture) holdsLogTail() {
 		f.t.Errorf("the log leaves the ports %v, want only its last", names)
 	}
 	var res struct{ State clusterapi.State }
-	if f.get("/cluster/v1/state", &res); len(res.State.Broken) > 0 {
-		f.t.Errorf("the state is inconsistent: %v", res.State.Broken)
+	if f.get("/cluster/v1/state", &res); len(res.State.Violations) > 0 {
+		f.t.Errorf("the state is inconsistent: %v", res.State.Violations)
 	}
 }
 

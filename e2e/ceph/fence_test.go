@@ -72,7 +72,7 @@ func (f *frozenHost) start(s *harness.Cluster) {
 	}
 	f.writer.Command("(while :; do " + writeCommand(disk, "old") + "; sleep 0.2; done) </dev/null >/dev/null 2>&1 &")
 	s.Eventually("the guests are protected, and the writer writes", harness.ActLimit, func() error {
-		if shown := s.Kilonova(f.via, "node", "show", f.host.Name()); !strings.Contains(shown, `"guarded": 2`) {
+		if shown := s.Kilonova(f.via, "node", "show", f.host.Name()); !strings.Contains(shown, `"ha_protected": 2`) {
 			return fmt.Errorf("node show says %s", shown)
 		}
 		if got := f.stored(s); got != "old" {

@@ -77,7 +77,7 @@ func (t *testCluster) compare(digests map[uint64]digest, name string, s *cluster
 	} else if was.hash != s.Hash {
 		t.violation("%s and %s have different states at index %d", was.by, name, s.Index)
 	}
-	for _, b := range s.Broken {
+	for _, b := range s.Violations {
 		t.violation("the state of %s contradicts itself: %s", name, b)
 	}
 }

@@ -20,7 +20,7 @@ func TestCompare_FindsReplicasThatDiverge(t *testing.T) {
 		t.Fatal(found)
 	}
 	for range 2 {
-		cluster.compare(digests, "node3", &clusterapi.State{Index: 8, Hash: "c", Broken: []string{"allocations: 3 entries"}})
+		cluster.compare(digests, "node3", &clusterapi.State{Index: 8, Hash: "c", Violations: []string{"allocations: 3 entries"}})
 	}
 	found := strings.Join(cluster.found(), "\n")
 	if len(cluster.found()) != 2 || !strings.Contains(found, "node2 and node3 have different states at index 8") || !strings.Contains(found, "contradicts itself") {

@@ -88,7 +88,7 @@ func TestSpace_IsCountedForEachPool(t *testing.T) {
 	s.shows("server why second", s.via.Name()+" has no usable pool fast")
 	s.do("server delete --wait second")
 
-	s.shows("node show "+home.Name(), `"guarded": 1`)
+	s.shows("node show "+home.Name(), `"ha_protected": 1`)
 	s.Must(home.Host.PowerCut())
 	s.Eventually("the server runs on its replica", time.Minute, func() error {
 		v, err := s.Show(s.via, id)

@@ -60,7 +60,7 @@ func (p *guestPair) guardedOn(s *harness.Cluster, home *cloud.Node) {
 	here := slices.DeleteFunc([]*harness.Guest{p.own, p.volumed}, func(l *harness.Guest) bool { return l.On(s).Refresh().Host != home.Name() })
 	s.Eventually("their node guards them", harness.ActiveLimit, func() error {
 		said, err := home.Kilonova(s.Ctx, "node", "show", home.Name())
-		if err == nil && !strings.Contains(said, fmt.Sprintf(`"guarded": %d`, len(here))) {
+		if err == nil && !strings.Contains(said, fmt.Sprintf(`"ha_protected": %d`, len(here))) {
 			err = fmt.Errorf("node show says %s", said)
 		}
 		return err

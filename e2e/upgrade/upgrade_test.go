@@ -73,7 +73,7 @@ func agrees(s *harness.Cluster) {
 		return nil
 	})
 	for i, n := range s.Nodes {
-		if states[i].Hash != states[0].Hash || len(states[i].Broken) > 0 {
+		if states[i].Hash != states[0].Hash || len(states[i].Violations) > 0 {
 			s.T.Errorf("at index %d the state of %s is %+v, and that of %s %+v", states[i].Index, n.Name(), states[i], s.Nodes[0].Name(), states[0])
 		}
 	}

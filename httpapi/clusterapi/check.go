@@ -12,17 +12,13 @@ import (
 
 // Forecast is what becomes of the instances of a node if that dies.
 type Forecast struct {
-	Node      string `json:"node"`
-	Restarted int    `json:"restarted"` // started elsewhere
-	Homeless  Named  `json:"homeless"`  // should be, and no node has room for them
-	Tied      Named  `json:"tied"`      // ask for it and cannot, each with the reason
-	Waiting   int    `json:"waiting"`   // do not ask for it, or are deleted, and wait for their node
-	Replicas  int    `json:"replicas"`  // current ones of other nodes' instances, which it keeps: others are made elsewhere
-	Quorum    bool   `json:"quorum"`    // the others can still agree
-
-	// These repeat fields above under clearer names.
-	NoCapacity     Named `json:"no_capacity"`      // same as Homeless
-	CannotFailOver Named `json:"cannot_fail_over"` // same as Tied
+	Node           string `json:"node"`
+	Restarted      int    `json:"restarted"`        // started elsewhere
+	NoCapacity     Named  `json:"no_capacity"`      // should be, but no node has the capacity
+	CannotFailOver Named  `json:"cannot_fail_over"` // ask for it and cannot, each with the reason
+	Waiting        int    `json:"waiting"`          // do not ask for it, or are deleted, and wait for their node
+	Replicas       int    `json:"replicas"`         // current ones of other nodes' instances, which it keeps: others are made elsewhere
+	Quorum         bool   `json:"quorum"`           // the others can still agree
 }
 
 // Named are instances that are all counted, and of which the first are named.
@@ -87,7 +83,9 @@ func CheckCluster(c Config, view *cluster.View) Check {
 	res.Damaged.First, res.LostVolumes.First, res.Volumes.Failed.First = []string{}, []string{}, []string{}
 	forecasts := map[cluster.NodeID]*Forecast{}
 	for n := range view.Nodes() {
-		forecasts[n.ID] = &Forecast{Node: n.Name, Homeless: Named{First: []string{}}, Tied: Named{First: []string{}}, Quorum: j.KeepsQuorum(n.ID)}
+		forecasts[n.ID] = &Forecast{
+			Node: n.Name, NoCapacity: Named{First: []string{}}, CannotFailOver: Named{First: []string{}}, Quorum: j.KeepsQuorum(n.ID),
+		}
 	}
 	for in := range view.Instances() {
 		if !health.IsOwn(view, in) {
@@ -104,7 +102,6 @@ func CheckCluster(c Config, view *cluster.View) Check {
 	}
 	res.countVolumes(view)
 	for _, f := range forecasts {
-		f.NoCapacity, f.CannotFailOver = f.Homeless, f.Tied
 		res.Nodes = append(res.Nodes, *f)
 	}
 	slices.SortFunc(res.Nodes, func(a, b Forecast) int { return strings.Compare(a.Node, b.Node) })
@@ -124,11 +121,11 @@ func (f *Forecast) add(j *health.Judge, in *cluster.Instance) {
 	case forecast.Obstacle == health.NoObstacle || forecast.Obstacle == health.Unconfirmed:
 		f.Restarted++
 	case forecast.Obstacle == health.NoCapacity:
-		f.Homeless.add(string(in.ID))
+		f.NoCapacity.add(string(in.ID))
 	case forecast.Obstacle == health.Pinned:
-		f.Tied.add(string(in.ID) + ": " + j.View.ReplaceHosts(j.View.Stays(in), ""))
+		f.CannotFailOver.add(string(in.ID) + ": " + j.View.ReplaceHosts(j.View.Stays(in), ""))
 	default:
-		f.Tied.add(string(in.ID) + ": " + forecast.Why(j.View, in, true))
+		f.CannotFailOver.add(string(in.ID) + ": " + forecast.Why(j.View, in, true))
 	}
 }
 

@@ -12,37 +12,31 @@ import (
 
 // Drain is how far the draining of a node is.
 type Drain struct {
-	Left   int      `json:"left"`   // instances that the node still has something of
-	Moving int      `json:"moving"` // of them: on their way
-	Stuck  int      `json:"stuck"`  // of them: not able to leave now
-	Busy   int      `json:"busy"`   // of those that are stuck: only until what is done to them has ended, by itself
-	Held   []string `json:"held"`   // those that are stuck, each with its ID and the reason; bounded
+	Left     int      `json:"left"`     // instances that the node still has something of
+	Moving   int      `json:"moving"`   // of them: on their way
+	Stuck    int      `json:"stuck"`    // of them: not able to leave now
+	Busy     int      `json:"busy"`     // of those that are stuck: only until what is done to them has ended, by itself
+	Blockers []string `json:"blockers"` // those that are stuck, each with its ID and the reason; bounded
 
-	Copies      int                  `json:"copies"`       // copies of disks of instances on other nodes that are to leave, too
-	CopiesStuck int                  `json:"copies_stuck"` // of them: not able to leave now; they are among Held
-	Copied      []cluster.InstanceID `json:"copied"`       // whose copies they are; bounded
+	Replicas         int                  `json:"replicas"`          // copies of disks of instances on other nodes that are to leave, too
+	ReplicasStuck    int                  `json:"replicas_stuck"`    // of them: not able to leave now; they are among Blockers
+	ReplicaInstances []cluster.InstanceID `json:"replica_instances"` // whose copies they are; bounded
 
 	Volumes      int `json:"volumes"`       // volumes that no instance has, second copies of such, and snapshots of volumes
-	VolumesStuck int `json:"volumes_stuck"` // of them: not able to leave now; they are among Held
+	VolumesStuck int `json:"volumes_stuck"` // of them: not able to leave now; they are among Blockers
 
 	Recovering      int `json:"recovering"`       // servers that the drain has touched, and whose protection is not back yet
-	RecoveringStuck int `json:"recovering_stuck"` // of them: not able to get it back now; they are among Held
+	RecoveringStuck int `json:"recovering_stuck"` // of them: not able to get it back now; they are among Blockers
 
-	BlockerTypes map[string]string `json:"blocker_types,omitempty"` // by ID, of those in Held; as in events
+	BlockerTypes map[string]string `json:"blocker_types,omitempty"` // by ID, of those in Blockers; as in events
 
 	Cold bool `json:"cold"` // running instances that cannot migrate live are stopped, moved and started
-
-	// These repeat fields above under clearer names.
-	Blockers         []string             `json:"blockers"`          // same as Held
-	Replicas         int                  `json:"replicas"`          // same as Copies
-	ReplicasStuck    int                  `json:"replicas_stuck"`    // same as CopiesStuck
-	ReplicaInstances []cluster.InstanceID `json:"replica_instances"` // same as Copied
 
 	held map[string]bool // the IDs of all that is stuck
 }
 
 // Done reports whether the node is empty, and the servers that it had are protected again.
-func (d *Drain) Done() bool { return d.Left+d.Copies+d.Volumes+d.Recovering == 0 }
+func (d *Drain) Done() bool { return d.Left+d.Replicas+d.Volumes+d.Recovering == 0 }
 
 // DrainRequest is the optional body of a request to drain a node.
 type DrainRequest struct {
@@ -90,7 +84,7 @@ const (
 
 // drainOf looks how far a node is drained.
 func (s *server) drainOf(view *cluster.View, node cluster.NodeID) *Drain {
-	d := &Drain{Held: []string{}, Copied: []cluster.InstanceID{}, BlockerTypes: map[string]string{}, held: map[string]bool{}}
+	d := &Drain{Blockers: []string{}, ReplicaInstances: []cluster.InstanceID{}, BlockerTypes: map[string]string{}, held: map[string]bool{}}
 	down := !s.Members.Members()[node].Up
 	name := func(in *cluster.Instance, why string) { d.name("server", string(in.ID), why) }
 	held := func(in *cluster.Instance, why string) {
@@ -136,31 +130,30 @@ func (s *server) drainOf(view *cluster.View, node cluster.NodeID) *Drain {
 		if !view.CopyLeaves(in, node) {
 			continue
 		}
-		d.Copies++
-		if len(d.Copied) < maxCopied {
-			d.Copied = append(d.Copied, in.ID)
+		d.Replicas++
+		if len(d.ReplicaInstances) < maxCopied {
+			d.ReplicaInstances = append(d.ReplicaInstances, in.ID)
 		}
 		why := view.CopyStays(in)
 		if why == "" && view.MayMoveReplica(in) {
 			why = s.Placer.NoPlaceForCopy(in)
 		}
 		if why != "" {
-			d.CopiesStuck++
+			d.ReplicasStuck++
 			name(in, "its replica cannot be moved: "+why)
 		}
 	}
-	for i, line := range d.Held {
-		d.Held[i] = view.ReplaceHosts(line, "")
+	for i, line := range d.Blockers {
+		d.Blockers[i] = view.ReplaceHosts(line, "")
 	}
-	d.Blockers, d.Replicas, d.ReplicasStuck, d.ReplicaInstances = d.Held, d.Copies, d.CopiesStuck, d.Copied
 	return d
 }
 
 // name names something that cannot leave.
 func (d *Drain) name(objectType, id, why string) {
-	if d.held[id] = true; len(d.Held) < maxHeld {
+	if d.held[id] = true; len(d.Blockers) < maxHeld {
 		d.BlockerTypes[id] = objectType
-		d.Held = append(d.Held, id+": "+why)
+		d.Blockers = append(d.Blockers, id+": "+why)
 	}
 }
 

@@ -26,8 +26,7 @@ type Rotation struct {
 	Nodes     int             `json:"nodes"`
 	Confirmed int             `json:"confirmed"` // nodes that have done the present step
 	Waiting   []Awaited       `json:"waiting"`   // for whom the present step waits
-	Without   int             `json:"without"`   // nodes that are not waited for
-	Skipped   int             `json:"skipped"`   // same as Without, under a clearer name
+	Skipped   int             `json:"skipped"`   // nodes that are not waited for
 }
 
 // Awaited is a node that has not confirmed a step.
@@ -64,8 +63,7 @@ func (s *server) rotation(view *cluster.View, which cluster.Keyset) Rotation {
 		return out
 	}
 	begun := r.Begun.Std()
-	out.Step, out.Begun, out.Confirmed, out.Without = r.Step, &begun, len(r.Confirmed), len(r.Without)
-	out.Skipped = out.Without
+	out.Step, out.Begun, out.Confirmed, out.Skipped = r.Step, &begun, len(r.Confirmed), len(r.Without)
 	if !r.UnderWay() {
 		ended := r.Ended.Std()
 		out.Ended, out.Confirmed = &ended, out.Nodes

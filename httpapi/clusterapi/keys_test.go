@@ -45,7 +45,7 @@ func TestRotateKeys_SaysWhomItWaitsForAndGoesOnWithout(t *testing.T) {
 		t.Errorf("it says %s", text)
 	}
 	a.want(http.StatusOK, "POST", "/keys/gossip/rotate", `{"force":true}`, &r)
-	if r.Step != cluster.KeysUsed || r.Without != 1 || r.Skipped != 1 || len(r.Waiting) != 1 || r.Waiting[0] != (clusterapi.Awaited{Node: "node-1", State: "up"}) {
+	if r.Step != cluster.KeysUsed || r.Skipped != 1 || len(r.Waiting) != 1 || r.Waiting[0] != (clusterapi.Awaited{Node: "node-1", State: "up"}) {
 		t.Errorf("forced: %+v", r)
 	}
 	now, _ = a.Local().Rotation(cluster.KeysGossip)

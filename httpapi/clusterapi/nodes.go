@@ -45,8 +45,8 @@ type Node struct {
 	Used      cluster.Resources `json:"used"`
 	Limit     cluster.Resources `json:"limit"`
 	Found     []string          `json:"quarantine,omitempty"`
-	Exposed   []string          `json:"unprotected,omitempty"` // protections that this host lacks
-	Encrypted bool              `json:"encrypted,omitempty"`   // its data directory is
+	Warnings  []string          `json:"warnings,omitempty"`  // protections that this host lacks
+	Encrypted bool              `json:"encrypted,omitempty"` // its data directory is
 	Version   string            `json:"version"`
 	Enrolled  time.Time         `json:"enrolled"`
 	Drain     *Drain            `json:"drain,omitempty"` // while it is draining
@@ -71,8 +71,6 @@ type Hardware struct {
 	BMC *BMC `json:"bmc,omitempty"`
 
 	MissingPools []string `json:"missing_pools,omitempty"` // pools of local disks that it has no directory of
-
-	Warnings []string `json:"warnings,omitempty"` // same as Node.Exposed, under a clearer name
 }
 
 // Membership is a node's part in the cluster.
@@ -108,19 +106,14 @@ func networksOf(n *cluster.Node) Networks {
 
 // Lease is what hangs on a node's lease.
 type Lease struct {
-	Lost    *Loss `json:"lost,omitempty"` // while it is taken for dead
-	Terms   Terms `json:"lease"`
-	Guarded int   `json:"guarded"` // instances that are started elsewhere when it dies
-	Mirrors int   `json:"mirrors"` // instances of which another node has a current replica
+	Lost        *Loss `json:"lost,omitempty"` // while it is taken for dead
+	Terms       Terms `json:"lease"`
+	HAProtected int   `json:"ha_protected"` // instances that are started elsewhere when it dies
+	Replicated  int   `json:"replicated"`   // instances of which another node has a current replica
 
-	// Awaited are instances, by ID, that may run there and so are started nowhere else before the node is back, or an operator has said that it is
+	// AwaitingFencing are instances, by ID, that may run there and so are started nowhere else before the node is back, or an operator has said that it is
 	// off. Only while it is down, and the first few.
-	Awaited []string `json:"awaited,omitempty"`
-
-	// These repeat fields above under clearer names.
-	HAProtected     int      `json:"ha_protected"`               // same as Guarded
-	Replicated      int      `json:"replicated"`                 // same as Mirrors
-	AwaitingFencing []string `json:"awaiting_fencing,omitempty"` // same as Awaited
+	AwaitingFencing []string `json:"awaiting_fencing,omitempty"`
 
 	Servers
 }
@@ -220,7 +213,7 @@ func (s *server) renderWith(view *cluster.View, n *cluster.Node, m Member, witho
 		ID: n.ID, Name: n.Name, Address: n.Address, Zone: view.ZoneOf(n),
 		State: "up", Membership: Membership{role(n), part(m), n.ExpectedAway()}, Used: view.Reserved(n.ID), Limit: n.Capacity.Limit(),
 		Hardware: Hardware{KVM: n.Host.KVM, Traits: n.Host.Traits, Architecture: n.Host.Arch, Platform: platformOf(n)}, Networks: networksOf(n),
-		Exposed: exposed(&n.Host), Found: n.Host.Quarantine, Version: n.Version, Enrolled: n.Enrolled.Std(),
+		Warnings: exposed(&n.Host), Found: n.Host.Quarantine, Version: n.Version, Enrolled: n.Enrolled.Std(),
 	}
 	out.Hypervisor, out.Unsupported, out.Encrypted = n.Host.Type, n.Host.Capabilities.Missing(), n.Host.Encrypted
 	out.Links, out.RoundTrip = linksOf(view, n.ID, m.Up), float64(m.RoundTrip.Microseconds())/1000
@@ -228,8 +221,8 @@ func (s *server) renderWith(view *cluster.View, n *cluster.Node, m Member, witho
 		out.State = "down"
 		out.SilentFor = m.SilentFor.Round(time.Second).String()
 		for in := range view.Awaiting(n.ID) {
-			if len(out.Awaited) < maxNamed {
-				out.Awaited = append(out.Awaited, string(in.ID))
+			if len(out.AwaitingFencing) < maxNamed {
+				out.AwaitingFencing = append(out.AwaitingFencing, string(in.ID))
 			}
 		}
 	}
@@ -239,9 +232,8 @@ func (s *server) renderWith(view *cluster.View, n *cluster.Node, m Member, witho
 	}
 	out.BMC, out.MissingPools = bmcOf(view, n.ID), missingPools(view, n)
 	counts, states := view.CountInstancesOn(n.ID)
-	out.Instances, out.Guarded, out.Mirrors = counts.All, counts.Protected, counts.Replicated
+	out.Instances, out.HAProtected, out.Replicated = counts.All, counts.Protected, counts.Replicated
 	out.Servers = Servers{VMStates: states, WithoutReplica: withoutReplica[n.ID]}
-	out.Warnings, out.HAProtected, out.Replicated, out.AwaitingFencing = out.Exposed, out.Guarded, out.Mirrors, out.Awaited
 	l := view.Settings().Lease
 	out.Terms = Terms{Stop: l.Stop.String(), Kill: l.Kill.String(), Dead: l.Dead.String(), Formula: "dead >= (stop + kill) x 1.05 + stop / 10 = " + l.Least().String()}
 	if !l.PowerOff && view.AllKnow(cluster.FreezeCommands) {

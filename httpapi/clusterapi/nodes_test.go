@@ -46,7 +46,7 @@ func TestNodes_SayWhatTheirGuestsMayDo(t *testing.T) {
 		var one struct{ Node clusterapi.Node }
 		a.want(http.StatusOK, "GET", "/nodes/node-1", "", &one)
 		var said string
-		for _, e := range one.Node.Exposed {
+		for _, e := range one.Node.Warnings {
 			if what, _, _ := strings.Cut(e, ":"); strings.HasPrefix(e, "QEMU") || strings.HasPrefix(e, "libvirt") {
 				said += what + ": "
 			}
@@ -75,8 +75,8 @@ func TestNodes_SayWhoWaitsForThem(t *testing.T) {
 		a.members[other] = clusterapi.Member{Up: up}
 		var one struct{ Node clusterapi.Node }
 		a.want(http.StatusOK, "GET", "/nodes/node-0", "", &one)
-		if len(one.Node.Awaited) != want || want > 0 && one.Node.Awaited[0] != "i1" {
-			t.Errorf("up %t: %q wait for it", up, one.Node.Awaited)
+		if len(one.Node.AwaitingFencing) != want || want > 0 && one.Node.AwaitingFencing[0] != "i1" {
+			t.Errorf("up %t: %q wait for it", up, one.Node.AwaitingFencing)
 		}
 	}
 }
@@ -97,7 +97,7 @@ func TestNodes_AreShownWithWhatIsKnown(t *testing.T) {
 		t.Errorf("the silent node is %+v", silent)
 	}
 	if here.State != "up" || here.Part != "leader" || here.Status != "enabled" || here.Instances != 1 || here.Used.VCPUs != 2 || here.Bridges["lan"] != "br0" ||
-		len(here.Open) != 1 || len(here.Exposed) == 0 {
+		len(here.Open) != 1 || len(here.Warnings) == 0 {
 		t.Errorf("the node here is %+v", here)
 	}
 	for _, by := range []string{"node-1", string(a.Node.ID)} {

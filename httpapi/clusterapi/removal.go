@@ -11,10 +11,10 @@ import (
 
 // Removal is what would become of what a node has, if it were removed by force now.
 type Removal struct {
-	GoOn    []AffectedInstance `json:"go_on"`   // instances that are started elsewhere; with a reason: not before somebody has said that the node is down
-	Lost    []AffectedInstance `json:"lost"`    // instances that end in error, and why
-	Copies  []AffectedInstance `json:"copies"`  // instances on other nodes whose only current copy is here
-	Volumes []string           `json:"volumes"` // volumes that are here alone, by ID
+	Failover     []AffectedInstance `json:"failover"`      // instances that are started elsewhere; with a reason: not before somebody has said that the node is down
+	Lost         []AffectedInstance `json:"lost"`          // instances that end in error, and why
+	ReplicasLost []AffectedInstance `json:"replicas_lost"` // instances on other nodes whose only current copy is here
+	Volumes      []string           `json:"volumes"`       // volumes that are here alone, by ID
 
 	Snapshots []string `json:"snapshots"` // volume snapshots that are here, by ID; they have no second copy
 
@@ -23,10 +23,6 @@ type Removal struct {
 	Images []Ref `json:"images"` // templates, and images of servers on volumes, that need one of Snapshots
 
 	LostVolumes []Ref `json:"lost_volumes"` // Volumes, with their names
-
-	// These repeat fields above under clearer names.
-	Failover     []AffectedInstance `json:"failover"`      // same as GoOn
-	ReplicasLost []AffectedInstance `json:"replicas_lost"` // same as Copies
 }
 
 // AffectedInstance is an instance that the removal of a node affects.
@@ -41,7 +37,7 @@ func (s *server) removal(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := Removal{GoOn: []AffectedInstance{}, Lost: []AffectedInstance{}, Copies: []AffectedInstance{}, Volumes: []string{}, Snapshots: []string{}}
+	out := Removal{Failover: []AffectedInstance{}, Lost: []AffectedInstance{}, ReplicasLost: []AffectedInstance{}, Volumes: []string{}, Snapshots: []string{}}
 	out.LostVolumes = []Ref{}
 	knows := view.AllKnow(cluster.ReplicaDrainCommands)
 	for in := range view.InstancesOn(n.ID) {
@@ -50,13 +46,13 @@ func (s *server) removal(r *http.Request) (any, error) {
 		}
 		goesOn, why := view.Outlives(in)
 		if why = view.ReplaceHosts(why, ""); goesOn && knows {
-			out.GoOn = append(out.GoOn, AffectedInstance{in.ID, in.Spec.Name, why})
+			out.Failover = append(out.Failover, AffectedInstance{in.ID, in.Spec.Name, why})
 		} else {
 			out.Lost = append(out.Lost, AffectedInstance{in.ID, in.Spec.Name, why})
 		}
 	}
 	for in := range view.CopiesOn(n.ID) {
-		out.Copies = append(out.Copies, AffectedInstance{in.ID, in.Spec.Name, ""})
+		out.ReplicasLost = append(out.ReplicasLost, AffectedInstance{in.ID, in.Spec.Name, ""})
 	}
 	for v := range view.VolumesOn(n.ID) {
 		if !v.Backend().ClusterWide() && !v.File.Remove && !view.VolumeOutlives(v) {
@@ -82,7 +78,6 @@ func (s *server) removal(r *http.Request) (any, error) {
 			out.ServerSnapshots = append(out.ServerSnapshots, snapshot.ID)
 		}
 	}
-	out.Failover, out.ReplicasLost = out.GoOn, out.Copies
 	return map[string]any{"removal": out}, nil
 }
 

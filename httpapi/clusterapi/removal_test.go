@@ -2,7 +2,6 @@ package clusterapi_test
 
 import (
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 
@@ -34,17 +33,13 @@ func TestDrain_CountsTheCopies(t *testing.T) {
 	var n struct{ Node clusterapi.Node }
 	a.want(http.StatusNoContent, "POST", "/nodes/node-0/drain", "", nil)
 	a.want(http.StatusOK, "GET", "/nodes/node-0", "", &n)
-	if d := n.Node.Drain; d == nil || d.Left != 0 || d.Copies != 1 || d.CopiesStuck != 0 || len(d.Copied) != 1 || d.Copied[0] != "i1" {
+	if d := n.Node.Drain; d == nil || d.Left != 0 || d.Replicas != 1 || d.ReplicasStuck != 0 || len(d.ReplicaInstances) != 1 || d.ReplicaInstances[0] != "i1" {
 		t.Fatalf("the drain is %+v", d)
 	}
 	a.crowded = "no other node can take it: n9 is full"
 	a.want(http.StatusOK, "GET", "/nodes/node-0", "", &n)
-	if d := n.Node.Drain; d.Copies != 1 || d.CopiesStuck != 1 || d.Stuck != 0 || len(d.Held) != 1 || !strings.Contains(d.Held[0], "n9 is full") {
+	if d := n.Node.Drain; d.Replicas != 1 || d.ReplicasStuck != 1 || d.Stuck != 0 || len(d.Blockers) != 1 || !strings.Contains(d.Blockers[0], "n9 is full") {
 		t.Fatalf("no node takes the copy, and the drain is %+v", d)
-	}
-	d := n.Node.Drain
-	if d.Replicas != 1 || d.ReplicasStuck != 1 || !slices.Equal(d.Blockers, d.Held) || !slices.Equal(d.ReplicaInstances, d.Copied) {
-		t.Errorf("the clearer keys do not repeat the original ones: %+v", d)
 	}
 }
 
@@ -72,21 +67,15 @@ func TestRemoval_SaysWhatIsLost(t *testing.T) {
 	var res struct{ Removal clusterapi.Removal }
 	a.want(http.StatusOK, "GET", "/nodes/node-1/removal", "", &res)
 	r := res.Removal
-	if len(r.GoOn) != 1 || r.GoOn[0].ID != "i1" || !strings.Contains(r.GoOn[0].Why, "down first") || len(r.Copies) != 0 {
+	if len(r.Failover) != 1 || r.Failover[0].ID != "i1" || !strings.Contains(r.Failover[0].Why, "down first") || len(r.ReplicasLost) != 0 {
 		t.Errorf("of the instance with a copy: %+v", r)
-	}
-	if !slices.Equal(r.Failover, r.GoOn) {
-		t.Errorf("failover does not repeat go_on: %+v", r)
 	}
 	if len(r.Lost) != 1 || r.Lost[0].ID != "i2" || !strings.Contains(r.Lost[0].Why, "only on its node") {
 		t.Errorf("of the instance without: %+v", r.Lost)
 	}
 	a.want(http.StatusOK, "GET", "/nodes/node-0/removal", "", &res)
-	if r = res.Removal; len(r.GoOn)+len(r.Lost) != 0 || len(r.Copies) != 1 || r.Copies[0].ID != "i1" {
+	if r = res.Removal; len(r.Failover)+len(r.Lost) != 0 || len(r.ReplicasLost) != 1 || r.ReplicasLost[0].ID != "i1" {
 		t.Errorf("of the node with the copy: %+v", r)
-	}
-	if !slices.Equal(r.ReplicasLost, r.Copies) {
-		t.Errorf("replicas_lost does not repeat copies: %+v", r)
 	}
 	a.refused(http.StatusNotFound, "itemNotFound", "Node nope", "GET", "/nodes/nope/removal", "")
 	a.refused(http.StatusConflict, "conflictingRequest", "current replicas of 1", "DELETE", "/nodes/node-0", "")

@@ -39,7 +39,7 @@ func TestReplica_IsShownWithItsState(t *testing.T) {
 	a.Must(&cluster.ReportReplica{Node: a.Node.ID, ID: "i1", Epoch: in.Epoch, Replica: in.Replica.Epoch, Round: in.Replica.Round, State: cluster.ReplicaCurrent})
 	var n struct{ Node clusterapi.Node }
 	a.want(http.StatusOK, "GET", "/nodes/node-1", "", &n)
-	if n.Node.Mirrors != 1 {
+	if n.Node.Replicated != 1 {
 		t.Errorf("its node says %+v", n)
 	}
 	a.Must(&cluster.CreateVolume{Volume: cluster.Volume{ID: "v1", Project: a.Projs["demo"], User: a.Users["demo"], SizeGiB: 1, Type: "local",

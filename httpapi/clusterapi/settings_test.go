@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -161,12 +160,12 @@ func TestCheck_SaysWhatALossWouldMean(t *testing.T) {
 		t.Fatalf("got %+v", got.Nodes)
 	}
 	f := got.Nodes[1]
-	if f.Quorum || f.Waiting != 2 || f.Restarted != 0 || !slices.Equal(f.Tied.First, []string{"i2: its root disk is only on its node"}) {
+	if f.Quorum || f.Waiting != 2 || f.Restarted != 0 || !slices.Equal(f.CannotFailOver.First, []string{"i2: its root disk is only on its node"}) {
 		t.Errorf("without node-1: %+v", f)
 	}
 	a.Must(&cluster.ResetInstance{ID: "i2", State: cluster.VMError})
 	a.want(http.StatusOK, "GET", "/check", "", &got)
-	if f := got.Nodes[1]; !slices.Equal(f.Tied.First, []string{"i2: it is in error"}) {
+	if f := got.Nodes[1]; !slices.Equal(f.CannotFailOver.First, []string{"i2: it is in error"}) {
 		t.Errorf("with an instance in error: %+v", f)
 	}
 	a.instance("i4", a.Node.ID, nil)
@@ -174,7 +173,7 @@ func TestCheck_SaysWhatALossWouldMean(t *testing.T) {
 	a.replicate("i4", other)
 	a.fates = map[cluster.InstanceID]cluster.NodeID{"i4": other, "i3": ""}
 	a.want(http.StatusOK, "GET", "/check", "", &got)
-	if f := got.Nodes[1]; f.Restarted != 1 || !slices.Equal(f.Homeless.First, []string{"i3"}) || f.Waiting != 1 {
+	if f := got.Nodes[1]; f.Restarted != 1 || !slices.Equal(f.NoCapacity.First, []string{"i3"}) || f.Waiting != 1 {
 		t.Errorf("with fates: %+v", f)
 	}
 }
@@ -215,11 +214,8 @@ func TestCheck_CountsWhatItDoesNotName(t *testing.T) {
 	var got struct{ Nodes []clusterapi.Forecast }
 	a.want(http.StatusOK, "GET", "/check", "", &got)
 	f := got.Nodes[1]
-	if !reflect.DeepEqual(f.NoCapacity, f.Homeless) || !reflect.DeepEqual(f.CannotFailOver, f.Tied) {
-		t.Errorf("no_capacity and cannot_fail_over do not repeat homeless and tied: %+v", f)
-	}
-	if f.Homeless.Count != many || f.Tied.Count != many || f.Waiting != 0 || len(f.Homeless.First) >= many || len(f.Tied.First) >= many {
-		t.Errorf("without %s: %d without room, %d tied, %d waiting; %d and %d are named", f.Node, f.Homeless.Count, f.Tied.Count, f.Waiting, len(f.Homeless.First), len(f.Tied.First))
+	if f.NoCapacity.Count != many || f.CannotFailOver.Count != many || f.Waiting != 0 || len(f.NoCapacity.First) >= many || len(f.CannotFailOver.First) >= many {
+		t.Errorf("without %s: %d without room, %d tied, %d waiting; %d and %d are named", f.Node, f.NoCapacity.Count, f.CannotFailOver.Count, f.Waiting, len(f.NoCapacity.First), len(f.CannotFailOver.First))
 	}
 }
 

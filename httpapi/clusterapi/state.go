@@ -10,11 +10,9 @@ import (
 
 // State is a digest of all that a node holds at one index, and what is wrong with it.
 type State struct {
-	Index  uint64   `json:"index"`
-	Hash   string   `json:"hash"`   // SHA-256 of a snapshot: nodes that show different ones at one index have diverged
-	Broken []string `json:"broken"` // promises of the state that do not hold, as cluster.View.Verify names them
-
-	Violations []string `json:"violations"` // same as Broken, under a clearer name
+	Index      uint64   `json:"index"`
+	Hash       string   `json:"hash"`       // SHA-256 of a snapshot: nodes that show different ones at one index have diverged
+	Violations []string `json:"violations"` // promises of the state that do not hold, as cluster.View.Verify names them
 }
 
 // showState costs as much as writing and reading a snapshot. Asked for stale, each node tells of its own.
@@ -24,10 +22,9 @@ func (s *server) showState(r *http.Request) (any, error) {
 		return nil, err
 	}
 	hash := view.Hash()
-	out := State{Index: view.Index(), Hash: hex.EncodeToString(hash[:]), Broken: []string{}}
+	out := State{Index: view.Index(), Hash: hex.EncodeToString(hash[:]), Violations: []string{}}
 	if err := view.Verify(); err != nil {
-		out.Broken = strings.Split(err.Error(), "\n")
+		out.Violations = strings.Split(err.Error(), "\n")
 	}
-	out.Violations = out.Broken
 	return map[string]any{"state": out}, nil
 }

@@ -14,7 +14,7 @@ func TestState_TellsItsDigest(t *testing.T) {
 	var before, after struct{ State clusterapi.State }
 	a.want(http.StatusOK, "GET", "/state", "", &before)
 	hash := a.Local().Hash()
-	if before.State.Hash != hex.EncodeToString(hash[:]) || before.State.Index != a.Local().Index() || len(before.State.Broken) > 0 {
+	if before.State.Hash != hex.EncodeToString(hash[:]) || before.State.Index != a.Local().Index() || len(before.State.Violations) > 0 {
 		t.Errorf("the state is %+v", before.State)
 	}
 	a.want(http.StatusOK, "PUT", "/settings", `{"settings":{"restarts":3}}`, nil)

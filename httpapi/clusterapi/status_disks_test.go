@@ -213,7 +213,7 @@ func TestCheck_LeavesOutDrills(t *testing.T) {
 	a.Must(&cluster.UpdateInstance{ID: webID, Metadata: &map[string]string{cluster.KeyHA: "true", cluster.KeyReplicas: "2"}})
 	alarms := func() int {
 		c := clusterapi.CheckCluster(a.config(), a.Local())
-		return c.Replicas.Asked + c.Nodes[0].Tied.Count + c.Nodes[0].Waiting + strings.Count(a.as("admin", 200, "GET /nodes", ""), "without_replica")
+		return c.Replicas.Asked + c.Nodes[0].CannotFailOver.Count + c.Nodes[0].Waiting + strings.Count(a.as("admin", 200, "GET /nodes", ""), "without_replica")
 	}
 	if n := alarms(); n != 3 {
 		t.Fatalf("an ordinary server raises %d alarms", n)

@@ -47,7 +47,7 @@ func findingsOf(n *Node, host *cluster.HostFacts) (all []hostFinding) {
 	case n.Status == "enabled" && n.Why != "":
 		quote(levelProblem, "host_fault", cureCheck, n.Why)
 	}
-	if len(n.Awaited) > 0 {
+	if len(n.AwaitingFencing) > 0 {
 		add(levelProblem, "awaits_fencing", "Servers cannot start elsewhere, because they may still run on", "kilonova node confirm-dead NODE")
 	}
 	if d := n.Drain; d != nil && d.Stuck-d.Busy+d.ReplicasStuck+d.VolumesStuck > 0 {

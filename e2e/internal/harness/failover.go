@@ -19,7 +19,7 @@ func (l *Guest) AwaitProtected() {
 	l.Eventually("its node guards it", ActiveLimit, func() error {
 		on := l.Node(l.Refresh().Host)
 		said, err := on.Kilonova(l.Ctx, "node", "show", on.Name())
-		if err == nil && !strings.Contains(said, `"guarded": 1`) {
+		if err == nil && !strings.Contains(said, `"ha_protected": 1`) {
 			err = fmt.Errorf("node show says %s", said)
 		}
 		return err

@@ -69,7 +69,6 @@ State:
   index: The Raft log index.
   hash: The SHA-256 of the state. Nodes with different hashes at the same index have diverged.
   violations: Invariants that do not hold. It should be empty.
-  broken: An older name for `violations`.
 Check:
   nodes: What would happen if each node died now.
   reserve: '`nodes`: how many node failures capacity is reserved for. `kept`: whether that capacity is free.'
@@ -90,9 +89,7 @@ Forecast:
   node: The node's name.
   restarted: The number of servers that would fail over.
   no_capacity: Servers that should fail over, but that no node has capacity for.
-  homeless: An older name for `no_capacity`.
   cannot_fail_over: Servers that ask for high availability but cannot fail over, with the reasons.
-  tied: An older name for `cannot_fail_over`.
   waiting: The number of servers that would wait for the node.
   replicas: The number of current replicas that the node holds for other nodes.
   quorum: Whether the other nodes would keep the quorum.
@@ -183,9 +180,7 @@ Node:
   instances: The number of servers.
   vm_states: How many of its servers are in each of Nova's `vm_state`s, such as `active`.
   ha_protected: How many of its servers are HA-protected.
-  guarded: An older name for `ha_protected`.
   replicated: How many of its servers have a current replica.
-  mirrors: An older name for `replicated`.
   without_replica: The IDs of up to 50 of its servers that ask for a replica and have no current one.
   used: Allocated capacity.
   limit: Total capacity.
@@ -206,9 +201,7 @@ Node:
   lease: '`stop`, `kill`, `dead`, and the `formula` for the minimum of `dead`.'
   lost: When it was declared dead (`at`), and whether an operator `confirmed` that.
   awaiting_fencing: Up to 50 servers that cannot start elsewhere until this node returns or is confirmed dead.
-  awaited: An older name for `awaiting_fencing`.
   warnings: Protections that the host lacks.
-  unprotected: An older name for `warnings`.
   quarantine: libvirt domains that the cluster does not recognize.
   drain: The progress of a drain.
 Drain:
@@ -218,21 +211,15 @@ Drain:
   stuck: How many servers cannot move now.
   busy: How many stuck servers only wait for another operation to finish.
   replicas: Replicas that still have to leave.
-  copies: An older name for `replicas`.
   replicas_stuck: How many replicas cannot leave now.
-  copies_stuck: An older name for `replicas_stuck`.
   replica_instances: Up to 1,000 servers whose replicas still have to leave.
-  copied: An older name for `replica_instances`.
   volumes: Detached volumes, second copies and snapshots on the node.
   volumes_stuck: How many of `volumes` cannot leave now.
   blockers: Up to 50 stuck items, each with its ID and the reason.
-  held: An older name for `blockers`.
 Removal:
   failover: Servers that would restart elsewhere. One with a `why` needs `confirm-dead` first.
-  go_on: An older name for `failover`.
   lost: Servers that would enter `ERROR`.
   replicas_lost: Servers on other nodes that would lose their replica.
-  copies: An older name for `replicas_lost`.
   volumes: The IDs of volumes that would be lost.
   snapshots: The IDs of volume snapshots that would be lost.
   server_snapshots: The IDs of server snapshots that would be lost.
@@ -245,7 +232,6 @@ Rotation:
   confirmed: How many nodes have completed the current step.
   waiting: Up to 50 nodes that have not completed the current step.
   skipped: The number of nodes that the rotation does not wait for.
-  without: An older name for `skipped`.
 ExecRequest:
   command: The program and its arguments.
   stdin: Standard input, in Base64.
