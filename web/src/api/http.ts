@@ -24,6 +24,8 @@ export class ApiError extends Error {
     readonly status: number,
     message: string,
     readonly headers?: Headers,
+    /** Neutron's type of the error, such as "NetworkInUse", or else the cluster's cause, such as "pool_space". */
+    readonly reason?: string,
   ) {
     super(message);
   }
@@ -57,6 +59,26 @@ export function errorMessage(status: number, body: string): string {
   return `The request failed with status ${status}.`;
 }
 
+function neutronType(body: string): string | undefined {
+  try {
+    return (JSON.parse(body) as { NeutronError?: { type: string } }).NeutronError?.type;
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Returns a handler for catch that gives refusals a form's own words. A key is an ApiError's reason or
+ * status, as in `.catch(reword({ 409: "That name is taken." }))`. Other errors pass unchanged.
+ */
+export function reword(words: Record<string, string | undefined>): (error: unknown) => never {
+  return (error) => {
+    if (!(error instanceof ApiError)) throw error;
+    const text = words[error.reason ?? ""] ?? words[error.status];
+    throw text ? new ApiError(error.status, text, error.headers, error.reason) : error;
+  };
+}
+
 function unreachable(): ApiError {
   return new ApiError(0, `The node at ${location.host} is unreachable.`);
 }
@@ -85,8 +107,9 @@ export async function send(method: string, path: string, options: RequestOptions
     throw options.signal?.aborted ? error : unreachable();
   }
   if (!response.ok) {
-    const message = errorMessage(response.status, await response.text().catch(() => ""));
-    throw new ApiError(response.status, message, response.headers);
+    const text = await response.text().catch(() => "");
+    const reason = neutronType(text) ?? response.headers.get("X-Kilonova-Cause") ?? undefined;
+    throw new ApiError(response.status, errorMessage(response.status, text), response.headers, reason);
   }
   return response;
 }

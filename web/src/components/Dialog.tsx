@@ -2,6 +2,7 @@ import { createContext, useContext, useEffect, useId, useLayoutEffect, useRef, t
 import { useLocation } from "react-router";
 import { messageOf } from "../format";
 import { Button } from "./Button";
+import { Notice } from "./display";
 import { Form, type FormProps, type FormValues } from "./Form";
 import { createStore } from "./store";
 import { toast } from "./Toast";
@@ -121,13 +122,29 @@ export function InfoDialog({ children, ...props }: Omit<DialogProps, "onClose">)
   );
 }
 
-/** Asks before deleting something, by its kind and name. */
+/** Lists what a change takes along or breaks, after a sentence that says which. Without items, it shows nothing. */
+export function Affected({ items, children }: { items: ReactNode[]; children: ReactNode }) {
+  if (items.length === 0) return null;
+  return (
+    <Notice tone="warn">
+      {children}
+      <ul className="affected">
+        {items.map((item, i) => (
+          <li key={i}>{item}</li>
+        ))}
+      </ul>
+    </Notice>
+  );
+}
+
+/** Asks before deleting something, by its kind and name. The consequence is a sentence, or an element with Affected. */
 export function confirmDelete(
   kind: string,
   name: string,
   remove: () => Promise<unknown>,
-  consequence?: string,
+  consequence?: ReactNode,
 ): void {
+  const isSentence = typeof consequence === "string";
   openDialog(
     <FormDialog
       title={`Delete ${kind}`}
@@ -137,8 +154,9 @@ export function confirmDelete(
       onSubmit={remove}
     >
       <p>
-        Delete the {kind} <strong>{name}</strong>? {consequence ?? "This cannot be undone."}
+        Delete the {kind} <strong>{name}</strong>? {isSentence ? consequence : "This cannot be undone."}
       </p>
+      {!isSentence && consequence}
     </FormDialog>,
   );
 }

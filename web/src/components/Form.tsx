@@ -66,10 +66,27 @@ export interface FormProps {
   onSubmit: (values: FormValues) => Promise<unknown>;
   onChange?: (values: FormValues) => void;
   danger?: boolean;
-  disabled?: boolean;
+  /** A text says why the form cannot be submitted, and is shown above the buttons. */
+  disabled?: boolean | string;
   /** Further buttons, such as Cancel. */
   secondary?: ReactNode;
   children?: ReactNode;
+}
+
+/** The browser takes white space for a value, but the API does not. */
+function requireText(form: HTMLFormElement): void {
+  for (const field of form.querySelectorAll<HTMLInputElement>(
+    "input[required]:enabled, textarea[required]:enabled",
+  )) {
+    if (field.type === "password" || field.value.trim()) continue;
+    field.focus();
+    throw new Error(`Fill in the field “${field.labels?.[0]?.textContent ?? field.ariaLabel}”.`);
+  }
+}
+
+/** Brings a new error into view, with the buttons below it. */
+function reveal(error: HTMLElement | null): void {
+  error?.parentElement?.scrollIntoView({ block: "nearest" });
 }
 
 export function Form({ submitLabel, onSubmit, onChange, danger, disabled, secondary, children }: FormProps) {
@@ -83,6 +100,7 @@ export function Form({ submitLabel, onSubmit, onChange, danger, disabled, second
     setBusy(true);
     setError(undefined);
     try {
+      requireText(event.currentTarget);
       await onSubmit(new FormValues(event.currentTarget));
     } catch (failure) {
       setError(messageOf(failure));
@@ -100,16 +118,26 @@ export function Form({ submitLabel, onSubmit, onChange, danger, disabled, second
       onChange={(e) => onChange?.(new FormValues(e.currentTarget))}
     >
       {children}
-      {error && (
-        <Notice tone="bad">
-          <Message text={error} />
-        </Notice>
-      )}
-      <div className="form-buttons">
-        {secondary}
-        <Button type="submit" variant={danger ? "danger" : "primary"} disabled={disabled} aria-busy={busy}>
-          {submitLabel}
-        </Button>
+      <div className="form-end">
+        {disabled && disabled !== true && <Notice tone="warn">{disabled}</Notice>}
+        {error && (
+          <div ref={reveal}>
+            <Notice tone="bad">
+              <Message text={error} />
+            </Notice>
+          </div>
+        )}
+        <div className="form-buttons">
+          {secondary}
+          <Button
+            type="submit"
+            variant={danger ? "danger" : "primary"}
+            disabled={!!disabled}
+            aria-busy={busy}
+          >
+            {submitLabel}
+          </Button>
+        </div>
       </div>
     </form>
   );

@@ -34,7 +34,7 @@ function place(menu: HTMLElement, button: HTMLElement) {
   menu.style.left = `${Math.max(margin, anchor.right - menu.offsetWidth)}px`;
 }
 
-function MenuItem({ action }: { action: Action }) {
+function MenuItem({ action, explains }: { action: Action; explains: boolean }) {
   return (
     <button
       type="button"
@@ -50,6 +50,7 @@ function MenuItem({ action }: { action: Action }) {
       }}
     >
       {action.label}
+      {explains && action.disabled && <small aria-hidden="true">{action.disabled}</small>}
     </button>
   );
 }
@@ -70,7 +71,14 @@ export function Menu({
   const items = actions.filter((action) => !!action);
   if (items.length === 0) return null;
   const groups = [...new Set(items.map((action) => action.group))];
-  const item = (action: Action) => <MenuItem key={action.label} action={action} />;
+  // A reason that several actions share is spelled out at the first of them.
+  const item = (action: Action) => (
+    <MenuItem
+      key={action.label}
+      action={action}
+      explains={action === items.find((a) => a.disabled === action.disabled)}
+    />
+  );
   return (
     <>
       <Button

@@ -1,23 +1,17 @@
-import { useEffect } from "react";
-import { useLocation } from "react-router";
 import { refresh } from "../api/query";
 import { currentSession, onSessionChange } from "../auth/session";
 import { messageOf } from "../format";
-import { Button } from "./Button";
 import { Message } from "./Message";
 import { createStore } from "./store";
 
 interface Toast {
   id: number;
   text: string;
-  tone: "good" | "bad";
-  at: number;
+  tone: "good" | "neutral" | "bad";
 }
 
 const toasts = createStore<Toast[]>([]);
 const shownForMs = 5000;
-/** An error that is this new when the page changes is about what led to the next page. */
-const carriedOverMs = 1000;
 const mostShown = 4;
 let lastId = 0;
 
@@ -28,13 +22,14 @@ function dismiss(id: number) {
   toasts.set(toasts.get().filter((t) => t.id !== id));
 }
 
-/** Shows a short message. An error stays until it is dismissed or the user leaves the page. */
+/** Shows a short message. An error stays until it is dismissed. */
 export function toast(text: string, tone: Toast["tone"] = "good"): void {
   if (!currentSession()) return;
   const id = ++lastId;
   const others = toasts.get().filter((t) => t.text !== text);
-  toasts.set([...others, { id, text, tone, at: Date.now() }].slice(-mostShown));
-  if (tone === "good") setTimeout(() => dismiss(id), shownForMs);
+  const all = [...others, { id, text, tone }];
+  toasts.set(all.filter((t, i) => t.tone === "bad" || i >= all.length - mostShown));
+  if (tone !== "bad") setTimeout(() => dismiss(id), shownForMs);
 }
 
 /** Makes a change that needs no form or confirmation, and reports how it went. */
@@ -46,10 +41,6 @@ export function perform(change: () => Promise<unknown>, success?: string): void 
 }
 
 export function Toasts() {
-  const { pathname } = useLocation();
-  useEffect(() => {
-    toasts.set(toasts.get().filter((t) => t.tone === "good" || Date.now() - t.at < carriedOverMs));
-  }, [pathname]);
   return (
     <div className="toasts" role="status">
       {toasts.useValue().map((t) => (
@@ -57,9 +48,14 @@ export function Toasts() {
           <span>
             <Message text={t.text} />
           </span>
-          <Button variant="quiet" small aria-label="Dismiss" onClick={() => dismiss(t.id)}>
+          <button
+            type="button"
+            className="button quiet small"
+            aria-label="Dismiss"
+            onClick={() => dismiss(t.id)}
+          >
             ×
-          </Button>
+          </button>
         </div>
       ))}
     </div>

@@ -122,7 +122,7 @@ export function editAction(kind: string, key: string, url: string, object: ApiOb
 export function useDeleteAction(kind: string, area: string) {
   const navigate = useNavigate();
   const { pathname } = useLocation();
-  return (url: string, object: ApiObject, consequence?: string): Action => {
+  return (url: string, object: ApiObject, consequence?: ReactNode): Action => {
     const remove = async () => {
       await api.delete(url);
       if (pathname === `/${area}/${object.id}`) await navigate(`/${area}`, { replace: true });

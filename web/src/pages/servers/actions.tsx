@@ -234,8 +234,7 @@ export function ActionButton({
       <Button
         variant={action.danger ? "destructive" : "secondary"}
         {...look}
-        disabled={!!action.disabled}
-        title={action.disabled || undefined}
+        disabled={action.disabled}
         onClick={action.run}
       >
         {label}
