@@ -18,12 +18,8 @@ SEEDS    ?= 100
 FIRST    ?= 1
 JOBS     ?= $(shell nproc)
 CALM     ?= 24h
-# FUZZTIME is how long "make fuzz" gives each test.
-FUZZTIME ?= 20s
 # STORIES is how many end-to-end tests of a package run at once.
 STORIES  ?= 2
-# CLUSTERS is how many clusters share the work of "make crash". They mostly wait.
-CLUSTERS ?= 3
 # HOSTS is the release of Debian in which the targets run, such as debian13. The default is this machine's own system.
 HOSTS    ?=
 # TIMEOUT bounds the tests of one package, in the notation of go test.
@@ -43,17 +39,9 @@ BUILD     = CGO_ENABLED=0 scripts/compile $(GO) build -trimpath -buildvcs=false
 WITH_GO   = PATH="$$($(GO) env GOROOT)/bin:$$PATH"
 
 SUITE     = GO='$(GO)' TIMEOUT='$(TIMEOUT)' STORIES='$(STORIES)' scripts/test
-# Runs a long suite against bin/kilonova, without a timeout.
-LONG      = KILONOVA_BIN=$(CURDIR)/bin/kilonova $(WITH_GO) $(PLAIN) test -trimpath -vet=off -tags long -count=1 -timeout 0 -v
 
-# Packages with tests that start a Ceph on loopback. Such a test has Ceph, RBD or Radosgw in its name.
-WITH_CEPH = ./internal/cephtest $(sort $(dir $(shell grep -rl --include='*_test.go' 'cephtest\.Local' ./cli ./internal ./node ./virt)))
-
-# Packages with benchmarks; those of e2e make hosts and boot guests.
-PARTS = $(shell $(GO) list ./... | grep -v '/e2e\(/\|$$\)')
-
-# An everyday target has two number signs before its description, and any other has three.
-LIST_TARGETS = sed -n 's/^\([a-z0-9-]*\):.* $(1) \(.*\)/  make \1\t\2/p' Makefile | expand -t 28
+# An everyday target has two number signs before its description, and one of e2e/targets.mk has three.
+LIST_TARGETS = sed -n 's/^\([a-z0-9-]*\):.* $(1) \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 28
 
 .PHONY: help
 help: ## list the everyday targets
@@ -64,10 +52,14 @@ help-all: ## also list the targets for single subjects, such as test-backups and
 	@$(call LIST_TARGETS,###*)
 
 .PHONY: run
-run: deps build ## make a cluster of NODES=3 hosts on this machine, boot two guests behind a router, and stay until Ctrl-C (root; CEPH=1 adds Ceph and Swift)
-	@$(if $(WANTS_CEPH),GO='$(GO)' scripts/deps ceph)
+run: run-deps build ## make a cluster of NODES=3 hosts on this machine, boot two guests behind a router, and stay until Ctrl-C (root; CEPH=1 adds Ceph and Swift)
 	@mkdir -p bin && $(BUILD) -o bin/run ./e2e/run
 	@$(WITH_GO) exec bin/run --nodes $(NODES) --kilonova bin/kilonova $(if $(WANTS_CEPH),--ceph)
+
+# This is a target of its own because make looks for Go before it runs the first line of a recipe.
+.PHONY: run-deps
+run-deps:
+	@GO='$(GO)' scripts/deps --run $(if $(WANTS_CEPH),ceph)
 
 .PHONY: build
 build: ## build bin/kilonova, one static binary
@@ -88,22 +80,6 @@ test: ## run the gate: lint, unit tests, simulated nodes, a real guest (root)
 	@$(MAKE) --no-print-directory $(if $(shell scripts/find-go),-j2) deps build
 	@$(SUITE) gate
 
-.PHONY: test-race
-test-race: deps ### run the unit tests with the race detector, and look for known vulnerabilities (root)
-	@$(SUITE) race
-
-.PHONY: test-e2e
-test-e2e: deps build ### run the end-to-end tests: libvirt driver, operations, membership, clients, upgrades (root)
-	@$(SUITE) e2e
-
-.PHONY: test-timing
-test-timing: deps build ### run the tests that judge by the clock, such as failover; leave the machine to them (root)
-	@$(SUITE) timing
-
-.PHONY: test-all
-test-all: deps build ### run test, test-race, test-e2e and test-timing, one after the other (root)
-	@$(SUITE) gate race e2e timing
-
 # These targets enter a release of Debian themselves, so they stay outside HOSTS.
 test-release test-changed soak test-readme: SHELL := /bin/bash
 test-release test-changed soak test-readme: .SHELLFLAGS := -euo pipefail -c
@@ -122,85 +98,6 @@ test-changed: deps ## run the slow tests of what changed since the commit SINCE,
 soak: deps ## run a sample of the tests that the release check leaves out, with a new seed, for MINUTES=60 (root)
 	@$(RUNNER) -seed $(or $(SEED),0) -minutes $(or $(MINUTES),60) soak
 
-.PHONY: test-readme
-test-readme: deps ### run the README's "make run" and "make test" in a new minimal Debian (root; HOSTS=debian13 or debian12)
-	@$(LONG) ./e2e/install -run TestReadme_Works -args -debian $(or $(HOSTS),debian13)
-
-.PHONY: test-operations
-test-operations: deps build ### run every operation on real guests, with the slowest scenarios: hours (root; STORY=regex, PLACES=regex)
-	@$(if $(STORY),scripts/deps bmc)
-	@$(LONG) -parallel 1 ./e2e/ops -run '$(STORY)' -args -places '$(PLACES)'
-	@$(LONG) -parallel 1 -p 1 ./e2e/upgrade ./e2e/membership ./virt/libvirt $(if $(STORY),./e2e/guests ./e2e/ha ./e2e/clients ./e2e/smoke/...) -run '$(STORY)'
-
-# The three targets below are the parts of test-operations. They can run at the same time.
-.PHONY: test-failpoints
-test-failpoints: deps build ### kill daemons, libvirtd and leaders at every failpoint, with real guests (root; PLACES=regex)
-	@$(LONG) ./e2e/ops -run AtEveryPlace -args -places '$(PLACES)'
-
-.PHONY: test-server-actions
-test-server-actions: deps build ### run every operation on real guests, with the slowest scenarios (root; STORY=regex)
-	@$(LONG) -parallel 1 ./e2e/ops -run '$(STORY)' -skip AtEveryPlace
-
-.PHONY: test-hosts
-test-hosts: deps build ### run the slowest scenarios of upgrades, membership and the libvirt driver (root; STORY=regex)
-	@$(LONG) -parallel 1 -p 1 ./e2e/upgrade ./e2e/membership ./virt/libvirt -run '$(STORY)'
-
-.PHONY: test-networks
-test-networks: deps build ### run real guests on private networks, behind routers and floating IPs (root; STORY=regex)
-	@GO='$(GO)' scripts/deps convert
-	@$(LONG) -parallel 1 -p 1 ./e2e/networks ./e2e/routers -run '$(STORY)'
-
-.PHONY: test-ui
-test-ui: deps build ### open every screen of the web UI in Chromium, and a real guest's consoles (root; STORY=regex)
-	@scripts/ui install
-	@GO='$(GO)' scripts/deps files
-	@GO='$(GO)' scripts/deps ldap
-	@$(LONG) -parallel 1 ./e2e/ui -run '$(STORY)'
-
-.PHONY: test-backups
-test-backups: deps build ### back up and restore a real guest that writes throughout, with faults at each step (root; STORY=regex)
-	@GO='$(GO)' scripts/deps files
-	@$(LONG) -parallel 1 ./e2e/backups -run '$(STORY)'
-
-.PHONY: test-storage
-test-storage: build ### install Ceph, and run real guests on shared volumes in CephFS (root)
-	@GO='$(GO)' scripts/deps ceph
-	@$(LONG) ./e2e/storage
-
-.PHONY: test-ceph
-test-ceph: build ### install Ceph, and test RBD volumes, fencing, S3 backups and Swift with it (root; STORY=regex)
-	@GO='$(GO)' scripts/deps ceph
-	@$(LONG) -p 1 -exec 'unshare --net' $(WITH_CEPH) -run '$(or $(STORY),Ceph|RBD|Radosgw)'
-	@$(LONG) -parallel 1 ./e2e/ceph -run '$(STORY)'
-
-.PHONY: test-machine
-test-machine: deps deb ### install the package on an emulated Debian 12 and 13, and run KVM guests and NFS there: about two hours (root)
-	@KILONOVA_DEB=$(CURDIR)/$(DEB) $(LONG) -p 1 ./e2e/internal/guest ./e2e/machine -run '$(STORY)' -skip 'TestInstaller|TestArm64|TestSAN|TestXen'
-
-.PHONY: test-san
-test-san: deps deb ### share an iSCSI target between two emulated Debian 13 hosts, and break its paths and a host (root)
-	@scripts/deps san
-	@KILONOVA_DEB=$(CURDIR)/$(DEB) $(LONG) ./e2e/machine -run 'TestSAN_.*/$(STORY)'
-
-.PHONY: test-lio
-test-lio: deps deb ### give those hosts Linux's LIO target with standby paths and queueing, and check a pool in use (root)
-	@scripts/deps san
-	@KILONOVA_DEB=$(CURDIR)/$(DEB) $(LONG) ./e2e/machine -run TestSANWithLIO
-
-.PHONY: test-xen
-test-xen: deps build ### take guests through their life cycle on emulated Xen hosts, beside a QEMU host (root)
-	@$(LONG) ./e2e/machine -run 'TestXen.*/$(STORY)'
-
-.PHONY: test-installer
-test-installer: installer ### install two emulated hosts from the installer's image, and boot a guest on their cluster (root)
-	@KILONOVA_ISO=$(CURDIR)/$(ISO) $(LONG) ./e2e/machine -run 'TestInstaller.*$(STORY)'
-
-.PHONY: test-arm64
-test-arm64: ### install the package on an emulated arm64 host, and boot Debian with cloud-init under its KVM (root)
-	@GO='$(GO)' scripts/deps arm64
-	@$(MAKE) --no-print-directory deb ARCH=arm64 VERSION=$(VERSION)
-	@KILONOVA_DEB=$(CURDIR)/$(DEB:_$(ARCH).deb=_arm64.deb) $(LONG) ./e2e/machine -run TestArm64
-
 .PHONY: test-unit
 test-unit: ## run the tests that need neither root nor libvirt
 	@KILONOVA_TEST_UNIT=1 $(PLAIN) test -trimpath -short -timeout $(TIMEOUT) ./...
@@ -211,62 +108,6 @@ sim: ## simulate SEEDS=100 clusters in virtual time, from FIRST=1 on; a failure 
 	@$(PLAIN) test -trimpath ./cluster -run TestSANLock -count=1 -timeout 0 -args -san-seeds $(SEEDS)
 	@$(MAKE) --no-print-directory sim-disks
 
-.PHONY: sim-disks
-sim-disks: deps ### look for lost data with random operations and faults, for SEEDS=100 runs or FOR=30m (root)
-	@$(WITH_GO) $(PLAIN) test -trimpath ./e2e/sim/disks -run TestSeeds -count=1 -timeout 0 -v -args $(if $(FOR),-for $(FOR),-seeds $(SEEDS)) -first-seed $(FIRST) -jobs $(JOBS)
-
-.PHONY: fuzz
-fuzz: ### let every fuzz test search for inputs that break it, FUZZTIME=20s each, an hour or less (a part of them: FUZZ=regex)
-	@CGO_ENABLED=0 GO='$(GO)' scripts/fuzz '$(FUZZTIME)' '$(FUZZ)'
-
-.PHONY: tempest
-tempest: deps build ### run OpenStack's own tests against three nodes with simulated guests (root; a part of them: TESTS=regex)
-	@$(BUILD) -o bin/tempest ./e2e/tempest
-	@exec unshare --net sh -c 'ip link set lo up && exec "$$@"' - bin/tempest --kilonova bin/kilonova $(if $(TESTS),'$(TESTS)')
-
-.PHONY: tempest-scenarios
-tempest-scenarios: deps build ### run Tempest's scenario tests, which log in to real guests through floating IPs (root; a part of them: TESTS=regex)
-	@$(LONG) ./e2e/tempest -run TestScenarios -args -scenarios '$(TESTS)'
-
-.PHONY: terraform
-terraform: deps build ### apply, change and destroy typical .tf files with OpenTofu, which is built first (root)
-	@KILONOVA_BUILD_TERRAFORM=1 $(LONG) ./e2e/terraform
-
-.PHONY: kubernetes
-kubernetes: deps build ### run Kubernetes' API server with OpenStack's drivers and Cluster API, which are built first (root; with real guests: STORY=Pod)
-	@$(LONG) ./e2e/kubernetes $(if $(STORY),-run '$(STORY)',-skip TestPod)
-
-.PHONY: packer
-packer: deps build ### build images of a real Debian with Packer, whose OpenStack plugin is built first (root)
-	@$(LONG) ./e2e/packer
-
-.PHONY: ansible
-ansible: deps build ### run OpenStack playbooks with Debian 13's Ansible, which is unpacked first (root)
-	@KILONOVA_UNPACK_ANSIBLE=1 $(LONG) ./e2e/ansible
-
-.PHONY: horizon
-horizon: build ### open every panel of Debian's Horizon in Chromium, and create a user, a volume, a server and a router (root)
-	@GO='$(GO)' scripts/deps horizon
-	@e2e/horizon/unpack
-	@$(LONG) -exec 'unshare --net' ./e2e/horizon
-
-.PHONY: heat
-heat: deps build ### create, scale, update and delete a stack of real guests with Debian's Heat (root)
-	@$(LONG) ./e2e/services -run TestHeat
-
-.PHONY: trove
-trove: deps build ### let Debian's Trove start PostgreSQL in a real guest, then grow its volume and move it live (root)
-	@$(LONG) ./e2e/services -run TestTrove
-
-.PHONY: crash
-crash: deps build ### kill daemons and leaders at every step of every operation, with simulated guests (a part of it: CUES=regex)
-	@$(LONG) ./e2e/crash -run 'TestCrash$$' -args -whole -clusters $(CLUSTERS) -only '$(CUES)'
-	@[ -n '$(CUES)' ] || { scripts/deps san && $(LONG) ./node/sanpools -run TestCrash; }
-
-.PHONY: chaos
-chaos: deps build ### inject faults into five hosts while clients use them, for DURATION=10m, from SEED (root; CHAOS='-long -driver libvirt ...')
-	@$(LONG) ./e2e/chaos -run 'TestChaos$$' -args -duration $(or $(DURATION),10m) -seed $(or $(SEED),0) $(CHAOS)
-
 .PHONY: bench
 bench: deps build ## print the promised figures of speed and size, beside this machine's fsync latency (root; flags in BENCH=)
 	@scripts/deps etcd
@@ -275,10 +116,6 @@ bench: deps build ## print the promised figures of speed and size, beside this m
 	@scripts/deps san
 	@$(BUILD) -o bin/bench ./e2e/bench
 	@CGO_ENABLED=0 GOFLAGS="$${GOFLAGS:-} -trimpath" $(WITH_GO) exec bin/bench --kilonova bin/kilonova $(BENCH)
-
-.PHONY: bench-parts
-bench-parts: ### run the benchmarks of the packages
-	@$(PLAIN) test -trimpath -run '^$$' -bench . -benchmem -timeout $(TIMEOUT) $(PARTS) | grep -v -e '^ok' -e 'no test files'
 
 .PHONY: deb
 deb: build ## build the Debian package in bin/ (for other hosts than this one: ARCH=arm64 or ARCH=amd64)
@@ -294,10 +131,6 @@ installer: deps deb ## build a bootable image in bin/ that installs Debian 13 wi
 	@$(BUILD) -ldflags '-s -w' -o bin/installer ./packaging/installer/program
 	@packaging/installer/build "$(DEB)" bin/installer "$(ISO)"
 
-.PHONY: release
-release: ### build the reproducible binary and package, their checksums and dependencies, in dist/
-	@GO='$(GO)' scripts/release dist
-
 .PHONY: lint
 lint: ## check format, vet, staticcheck, the web UI and known vulnerabilities
 	@status=0; for check in lint vulncheck; do GO='$(GO)' scripts/$$check || status=1; done; exit $$status
@@ -306,6 +139,8 @@ lint: ## check format, vet, staticcheck, the web UI and known vulnerabilities
 clean: ## remove what was built, and what a killed lab left (guest images in /var/cache/kilonova-lab, too, as root)
 	@rm -rf bin dist web/node_modules web/.cache
 	@if [ "$$(id -u)" = 0 ]; then $(PLAIN) run -trimpath ./e2e/run --sweep && rm -rf /var/cache/kilonova-lab /var/cache/kilonova; fi
+
+include e2e/targets.mk
 
 ifneq ($(HOSTS),)
 SHELL := scripts/hosts

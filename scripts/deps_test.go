@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -47,5 +48,45 @@ func TestFindGo_TakesTheFirstThatWillDo(t *testing.T) {
 	out, err := exec.Command("bash", "-c", string(script), "find-go", "--install").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "https://go.dev/dl/") {
 		t.Errorf("where somebody's own Go is in the way: %v, %s", err, out)
+	}
+}
+
+// A user who is not root runs the script on a machine that has nothing, so it names all that it would
+// install. The first cluster needs no test tools, with or without Ceph, and the tests need everything.
+func TestDeps_RunNeedsNoTestTools(t *testing.T) {
+	dir := t.TempDir()
+	script, err := os.ReadFile("deps")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range map[string]string{"deps": string(script), "id": "#!/bin/sh\necho 1000\n", "dirname": "#!/bin/sh\necho .\n"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	names := func(args ...string) []string {
+		cmd := exec.CommandContext(t.Context(), "bash", append([]string{"deps"}, args...)...)
+		cmd.Dir, cmd.Env = dir, []string{"PATH=" + dir, "KILONOVA_CACHE_DIR=" + dir}
+		out, _ := cmd.CombinedOutput() // It fails, except for --list.
+		return strings.Fields(strings.ReplaceAll(string(out), ",", " "))
+	}
+	cluster := []string{"qemu-system-x86", "libvirt-daemon-system", "python3-openstackclient", "dropbear-bin"}
+	// Debian's novnc depends on Node.js.
+	tools := []string{"chromium-headless-shell", "novnc", "python3-tempest", "gcc", "mmdebstrap"}
+	unlisted := []string{"nodejs", "promtool"}
+	ceph := []string{"ceph-osd", "radosgw"}
+	for _, c := range []struct{ args, with, without []string }{
+		{[]string{"--run"}, cluster, slices.Concat(tools, unlisted, ceph)},
+		{[]string{"--run", "ceph"}, slices.Concat(cluster, ceph, []string{"qemu-block-extra"}), slices.Concat(tools, unlisted)},
+		{nil, slices.Concat(cluster, tools, unlisted), ceph},
+		{[]string{"ceph"}, slices.Concat(cluster, tools, unlisted, ceph), nil},
+		{[]string{"--list"}, slices.Concat(cluster, tools), slices.Concat(unlisted, ceph)},
+	} {
+		got := names(c.args...)
+		for _, name := range slices.Concat(c.with, c.without) {
+			if want := slices.Contains(c.with, name); slices.Contains(got, name) != want {
+				t.Errorf("scripts/deps %v: names %s is %t, want %t: %v", c.args, name, !want, want, got)
+			}
+		}
 	}
 }

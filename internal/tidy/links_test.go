@@ -47,7 +47,7 @@ func TestLinks_PointToFilesThatExist(t *testing.T) {
 		if name == "internal/tidy/links_test.go" {
 			return false // its examples are broken on purpose
 		}
-		return isMarkdown(name) || strings.HasSuffix(name, ".go") || name == "Makefile" ||
+		return isMarkdown(name) || strings.HasSuffix(name, ".go") || name == "Makefile" || name == "e2e/targets.mk" ||
 			below(name, "scripts") || below(name, "packaging") || below(name, ".ci")
 	}) {
 		problems = append(problems, checkLinks(os.DirFS("."), name, text)...)

@@ -27,8 +27,12 @@ func TestTable_FitsTheTreeAndTheBudget(t *testing.T) {
 	must(t, err)
 	tree, err := readTree(p)
 	must(t, err)
-	makefile, err := os.ReadFile("Makefile")
-	must(t, err)
+	var rules []byte
+	for _, name := range makefiles {
+		text, err := os.ReadFile(name)
+		must(t, err)
+		rules = append(rules, text...)
+	}
 	targets := slices.Clone(p.Suites)
 	for _, row := range p.Rows {
 		tests := tree.testsOf(row)
@@ -47,8 +51,8 @@ func TestTable_FitsTheTreeAndTheBudget(t *testing.T) {
 		}
 	}
 	for _, target := range targets {
-		if !strings.Contains(string(makefile), "\n"+target+":") {
-			t.Errorf("the Makefile has no target %s", target)
+		if !strings.Contains(string(rules), "\n"+target+":") {
+			t.Errorf("make has no target %s", target)
 		}
 	}
 	var release []*job

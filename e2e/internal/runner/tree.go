@@ -145,9 +145,12 @@ func (t *tree) runs(r *plan.Row, p part) bool {
 	return p.test != "" && path.Dir(p.path) == r.Folder && r.Matches(p.test) && (r.Has("again") || t.plan.RowOf(r.Folder, p.test) == r)
 }
 
+// makefiles are the files that define the targets of make.
+var makefiles = []string{"Makefile", "e2e/targets.mk"}
+
 // uses reports whether the part is one of the row's tests, supports them, or is read by them.
 func (t *tree) uses(r *plan.Row, p part) bool {
-	if startsWithAny(p.path, strings.Split(r.Options["reads"], ",")...) || r.Has("make") && p.path == "Makefile" {
+	if startsWithAny(p.path, strings.Split(r.Options["reads"], ",")...) || r.Has("make") && slices.Contains(makefiles, p.path) {
 		return true
 	}
 	if r.Folder == "." {
