@@ -5,6 +5,9 @@
 // The drivers are subpackages: virt/libvirt runs real guests, and virt/sim is an in-process
 // hypervisor with fault injection. Both pass the test suite in virt/virttest.
 //
+// The other subpackages handle guests' data. For example, disk, volume and image handle its files,
+// nbd reads and serves disks over a connection, and vmimport reads other hypervisors' machines.
+//
 // # Guarantees
 //
 // Diff never starts a domain that the committed state does not assign to this node, never destroys
