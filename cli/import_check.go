@@ -130,7 +130,7 @@ func (b *importBatch) askCluster(ctx context.Context) error {
 	err := explain(service(b.compute).call(ctx, http.MethodPost, "server-checks", attributes{"server_checks": checks}, "server_checks", &answers))
 	if no := new(apiError); errors.As(err, &no) && (no.status == http.StatusNotFound || no.status == http.StatusMethodNotAllowed || no.status == http.StatusForbidden) {
 		for _, p := range asked {
-			p.Warn("The cluster has not checked its server. That needs upgraded nodes and the role member.")
+			p.Warn("The cluster has not checked its server. That needs the role member.")
 		}
 		return nil
 	} else if err == nil && len(answers) != len(asked) {

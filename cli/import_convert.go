@@ -50,7 +50,7 @@ func (b *importBatch) translate(m *vmimport.Machine, controller vmimport.Control
 	if b.flags.convert.on {
 		return vmimport.TranslateConverted(m)
 	}
-	return vmimport.TranslateFor(m, controller, b.identity)
+	return vmimport.TranslateOnto(m, controller)
 }
 
 func (b *importBatch) planConversions(context.Context) error {
@@ -71,9 +71,7 @@ func (b *importBatch) planConversions(context.Context) error {
 			continue
 		}
 		p.conversion.wanted, p.conversion.mark = true, unconverted
-		if v2v.Check(p.Machine, b.flags.tempDir); !b.identity {
-			p.Refuse("Guests cannot be converted until all nodes are upgraded.")
-		}
+		v2v.Check(p.Machine, b.flags.tempDir)
 		p.Kept = append(p.Kept, "After the copy, virt-v2v converts the guest. If it finds no virtio drivers, the server gets emulated devices.")
 		p.Warn("The conversion removes the former hypervisor's guest tools. It fails on an encrypted system disk, and with several systems.")
 		if p.Windows {

@@ -18,14 +18,6 @@ type importNICFlags struct {
 	newMACs bool
 }
 
-// appliesIdentity reports whether the cluster gives guests the identifiers that an import asks for.
-func (c *cloud) appliesIdentity(ctx context.Context) (bool, error) {
-	type extension struct{ Alias string }
-	var all []extension
-	err := service(c.volume).call(ctx, http.MethodGet, "extensions", nil, "extensions", &all)
-	return slices.Contains(all, extension{guestid.Extension}), doing("list the extensions of the volume service", err)
-}
-
 // nameNICs applies --nic-name.
 func nameNICs(machines []*vmimport.Machine, values []string) error {
 	given, err := flagPairs("nic-name", values)

@@ -31,7 +31,6 @@ type importBatch struct {
 	groups   []string
 	metadata map[string]string
 	planOnly bool
-	identity bool // see appliesIdentity
 	reports  *importReporter
 }
 
@@ -85,13 +84,9 @@ func (c *cloud) planImport(ctx context.Context, q *importFlags, machines []*vmim
 	if err := nameNICs(machines, q.nics.names); err != nil {
 		return nil, err
 	}
-	identity, err := c.appliesIdentity(ctx)
-	if err != nil {
-		return nil, err
-	}
-	b := &importBatch{cloud: c, flags: q, planOnly: planOnly, identity: identity}
+	b := &importBatch{cloud: c, flags: q, planOnly: planOnly}
 	for _, m := range machines {
-		m.LimitFirmware(identity, c.isAdmin())
+		m.LimitFirmware(c.isAdmin())
 		name := cmp.Or(q.name, m.Name)
 		b.plans = append(b.plans, &importPlan{Machine: m, Hardware: b.translate(m, controller), name: name, key: shortHash(m.ID, name)})
 	}

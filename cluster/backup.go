@@ -71,7 +71,6 @@ type Backup struct {
 	// Saved describes the source when the last attempt began. It is set if Stored.Manifest is.
 	Saved *BackupContents `json:"saved,omitempty"`
 
-	// These need BackupProtectionCommands.
 	Protection BackupProtection `json:"protection,omitzero"`
 	Excluded   []string         `json:"excluded,omitempty"` // the IDs of the server's volumes that it leaves out, and SwapDiskID
 }
@@ -83,7 +82,7 @@ type BackupSource struct {
 	Snapshot SnapshotID `json:"snapshot,omitempty"` // of the volume, if that is what is read
 
 	// Original is the backup on another target of which this is a copy, and Series the ID of the schedule
-	// that read the source, if any. They need BackupProtectionCommands.
+	// that read the source, if any.
 	Original BackupID `json:"original,omitempty"`
 	Series   string   `json:"series,omitempty"`
 }
@@ -168,23 +167,23 @@ type backupTables struct {
 func (backupTables) commands() []commandDef {
 	return []commandDef{
 		op(kindCreateBackup, "CreateBackup", backupState.createBackup).
-			guards(BackupCommands, keepsCopies, ignoresLock),
+			guards(commandSet14, keepsCopies, ignoresLock),
 		op(kindUpdateBackup, "UpdateBackup", backupState.updateBackup).
-			guards(BackupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteBackup, "DeleteBackup", backupState.deleteBackup).
-			guards(BackupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindStartBackup, "StartBackup", backupState.startBackup).
-			guards(BackupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindReportBackup, "ReportBackup", backupState.reportBackup).
-			guards(BackupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindExpireBackup, "ExpireBackup", backupState.expireBackup).
-			guards(BackupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindVerifyBackup, "VerifyBackup", backupState.verifyBackup).
-			guards(BackupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindReportBackupVerified, "ReportBackupVerified", backupState.reportBackupVerified).
-			guards(BackupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindReportBackupDeleted, "ReportBackupDeleted", backupState.reportBackupDeleted).
-			guards(BackupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

@@ -25,7 +25,7 @@ func (h *BackupTargetHealth) RecentDays() []BackupDay {
 
 // countBackupDay adds to today's figures, after StoredBytes has changed.
 func (t *tables) countBackupDay(h *BackupTargetHealth, sentBytes int64) {
-	if !t.allKnow(FrequentBackupCommands) {
+	if !t.allKnow(commandSet17) {
 		return
 	}
 	days, today := slices.Clone(h.RecentDays()), t.meta.Time-t.meta.Time%Time(24*time.Hour)

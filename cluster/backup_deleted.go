@@ -69,7 +69,7 @@ func (s backupState) dropDeletedBackup(b *Backup) {
 func (s backupState) keepDeleted(old *Backup, o *DeleteBackup) bool {
 	target, _ := lookup(&s.t.backupTargets, old.Target)
 	keep := cmp.Or(target.Policy.KeepDeleted, o.Keep)
-	byDefault := keep == 0 && o.ByMember && !old.charged() && s.t.allKnow(BackupSafeguardCommands)
+	byDefault := keep == 0 && o.ByMember && !old.charged() && s.t.allKnow(commandSet16)
 	if byDefault {
 		keep = 7 * Day
 	}
@@ -95,9 +95,6 @@ func (s backupState) purgeBackup(deleted *Backup) {
 }
 
 func (s backupState) recoverBackup(o *RecoverBackup) ([]string, *Error) {
-	if err := s.t.checkProtectionGate(true); err != nil {
-		return nil, err
-	}
 	deleted, ok := s.t.deletedBackups.Get(o.ID)
 	if !ok {
 		return nil, missingBackup(o.ID)

@@ -33,7 +33,7 @@ func (a standing) compare(b standing) int {
 func (t *tables) standingOf(d Disk, saved Timeline, recorded bool, clock Time) standing {
 	s := standing{point: saved[0], clock: clock}
 	switch s.descent, s.forks = t.timelineOf(d).descentOf(saved); {
-	case !t.allKnow(TimelineCommands):
+	case !t.allKnow(commandSet18):
 		s.descent = undecided
 	case !recorded:
 		s.descent = max(s.descent, undecided)

@@ -206,10 +206,10 @@ func TestBackupSchedule_PassesOverAServerThatWasTakenOver(t *testing.T) {
 func TestDescent_BackupsWithoutATimelineGoByTheClock(t *testing.T) {
 	w := backedUpServer(t)
 	w.do(&DeleteBackup{ID: "b"})
-	w.setCommands(TimelineCommands - 1)
+	w.setCommands(commandSet18 - 1)
 	w.backUpA("old1")
 	w.backUpA("old2")
-	w.setCommands(TimelineCommands)
+	w.setCommands(commandSet18)
 	w.backUpA("new")
 	w.wantNewest("a", "new old2 old1")
 	if view, in := w.s.View(), w.instance("a"); !view.ChosenByClock(in, w.backup("old2")) || view.ChosenByClock(in, w.backup("new")) {

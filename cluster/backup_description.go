@@ -34,9 +34,9 @@ type SavedServer struct {
 	Platform  InstancePlatform `json:"platform,omitzero"`
 	Power     Power            `json:"power"`
 	Ports     []SavedPort      `json:"ports,omitempty"` // in the order in which the guest sees them
-	Takeovers uint64           `json:"takeovers,omitempty" since:"17"`
-	Timeline  Timeline         `json:"timeline,omitempty" since:"18"` // of its own disks
-	KeptOff   bool             `json:"kept_off,omitempty" since:"18"` // for another cluster; see Mode.TakenOver
+	Takeovers uint64           `json:"takeovers,omitempty"`
+	Timeline  Timeline         `json:"timeline,omitempty"` // of its own disks
+	KeptOff   bool             `json:"kept_off,omitempty"` // for another cluster; see Mode.TakenOver
 }
 
 // SavedReference names another resource.
@@ -60,17 +60,17 @@ type SavedPort struct {
 	DeviceTag      string           `json:"device_tag,omitempty"`
 	Down           bool             `json:"down,omitempty"`
 	AutoDelete     bool             `json:"auto_delete,omitempty"`
-	QoSPolicy      QoSPolicyID      `json:"qos_policy,omitempty" since:"16"` // needs BackupSafeguardCommands
+	QoSPolicy      QoSPolicyID      `json:"qos_policy,omitempty"`
 
-	Model string `json:"model,omitempty" since:"16"`
+	Model string `json:"model,omitempty"`
 
-	FloatingIPs []SavedFloatingIP `json:"floating_ips,omitempty" since:"16"` // needs TakePlaceCommands
+	FloatingIPs []SavedFloatingIP `json:"floating_ips,omitempty"`
 
-	Unmanaged bool     `json:"unmanaged,omitempty" since:"16"` // as its network
-	Observed  []string `json:"observed,omitempty" since:"16"`  // see ObservedPort
+	Unmanaged bool     `json:"unmanaged,omitempty"` // as its network
+	Observed  []string `json:"observed,omitempty"`  // see ObservedPort
 
-	Description string   `json:"description,omitempty" since:"17"`
-	Tags        []string `json:"tags,omitempty" since:"17"`
+	Description string   `json:"description,omitempty"`
+	Tags        []string `json:"tags,omitempty"`
 }
 
 // SavedAddress is a fixed address of a port.
@@ -92,9 +92,9 @@ type SavedVolume struct {
 	Metadata      map[string]string `json:"metadata,omitempty"`
 	ImageMetadata map[string]string `json:"image_metadata,omitempty"`
 	Attachment    *Attachment       `json:"attachment,omitempty"` // to the saved server
-	Takeovers     uint64            `json:"takeovers,omitempty" since:"17"`
-	Origin        VolumeOrigin      `json:"origin,omitzero" since:"17"`
-	Timeline      Timeline          `json:"timeline,omitempty" since:"18"`
+	Takeovers     uint64            `json:"takeovers,omitempty"`
+	Origin        VolumeOrigin      `json:"origin,omitzero"`
+	Timeline      Timeline          `json:"timeline,omitempty"`
 }
 
 // Volume finds a saved volume by its ID.
@@ -105,16 +105,6 @@ func (c *BackupContents) Volume(id VolumeID) (*SavedVolume, bool) {
 		}
 	}
 	return nil, false
-}
-
-// DropStandbyFields removes what nodes without StandbyCommands cannot store.
-func (c *BackupContents) DropStandbyFields() {
-	for i := range c.Volumes {
-		c.Volumes[i].Takeovers, c.Volumes[i].Origin = 0, VolumeOrigin{}
-	}
-	if c.Server != nil {
-		c.Server.Takeovers = 0
-	}
 }
 
 // describeBackupSource describes the source of a backup whose plan has no failure.
@@ -156,7 +146,7 @@ func (t *tables) describeSavedVolume(v *Volume) SavedVolume {
 		Backend: v.Backend().Name(), Traits: v.Traits, Metadata: v.Metadata, ImageMetadata: v.ImageMetadata,
 		Takeovers: v.Takeovers, Timeline: t.presentData(v),
 	}
-	if t.allKnow(StandbyCommands) {
+	if t.allKnow(commandSet17) {
 		saved.Origin = v.MadeFrom()
 	}
 	if kind, ok := t.volumeType(v.Type); ok {
@@ -171,7 +161,7 @@ func (t *tables) describeSavedServer(in *Instance) *SavedServer {
 		ID: in.ID, User: in.User, Spec: in.Spec, ImageName: image.Name, Images: in.Images, Platform: in.Platform,
 		Power: cmp.Or(in.Mode.TakenOver, in.Wanted), Takeovers: in.Takeovers, Timeline: t.presentData(in),
 	}
-	saved.KeptOff = in.Mode.TakenOver != "" && t.allKnow(TimelineCommands)
+	saved.KeptOff = in.Mode.TakenOver != "" && t.allKnow(commandSet18)
 	saved.Spec.AdminPass, saved.Spec.Flavor.Access = "", nil
 	for _, id := range in.Ports {
 		if p, ok := t.ports.Get(id); ok {
@@ -189,13 +179,13 @@ func (t *tables) describeSavedPort(p *Port) SavedPort {
 		DeviceTag: p.DeviceTag, Down: p.Down, AutoDelete: p.AutoDelete, Model: p.Model,
 		Unmanaged: network.Unmanaged, Observed: t.observedAddresses(p.ID),
 	}
-	if t.allKnow(BackupSafeguardCommands) {
+	if t.allKnow(commandSet16) {
 		saved.QoSPolicy = p.QoSPolicy
 	}
-	if t.allKnow(TakePlaceCommands) {
+	if t.allKnow(commandSet16) {
 		saved.FloatingIPs = t.describeFloatingIPs(p.ID)
 	}
-	if t.allKnow(StandbyCommands) {
+	if t.allKnow(commandSet17) {
 		saved.Description, saved.Tags = p.Description, p.Tags
 	}
 	for _, ip := range p.FixedIPs {

@@ -26,7 +26,7 @@ func (t *tables) isForeign(b *Backup) bool {
 // withoutForeign removes from a server's backups those of other clusters, unless the server came from there.
 // Its timeline then has an ancestor to which this cluster has not written.
 func (t *tables) withoutForeign(in *Instance, all []*Backup) []*Backup {
-	if !t.allKnow(TimelineCommands) || in.IsStandby() || !slices.ContainsFunc(all, t.isForeign) {
+	if !t.allKnow(commandSet18) || in.IsStandby() || !slices.ContainsFunc(all, t.isForeign) {
 		return all
 	}
 	own := map[string]bool{} // the timelines of this cluster's backups
@@ -54,7 +54,7 @@ func (t *tables) withoutForeign(in *Instance, all []*Backup) []*Backup {
 // dropOwnReferences removes what ties a foreign backup to this cluster's schedules and backups. It would otherwise
 // count in their retention, or pass for a copy.
 func (t *tables) dropOwnReferences(b *Backup) {
-	if !t.allKnow(TimelineCommands) || !t.isForeign(b) {
+	if !t.allKnow(commandSet18) || !t.isForeign(b) {
 		return
 	}
 	isOwn := func(id BackupID) bool {

@@ -90,9 +90,9 @@ func TestReplaceServer_GivesAMemberNoWithdrawnGrant(t *testing.T) {
 		admin    bool
 		want     CPUFlags
 	}{
-		{TimelineCommands, false, CPUFlags{Required: NewNameList("avx", "sse2"), Granted: "avx", Hidden: "hle"}},
-		{TimelineCommands - 1, false, saved}, // as 0.5.0 applies it
-		{TimelineCommands, true, saved},
+		{commandSet18, false, CPUFlags{Required: NewNameList("avx", "sse2"), Granted: "avx", Hidden: "hle"}},
+		{commandSet18 - 1, false, saved}, // as 0.5.0 applies it
+		{commandSet18, true, saved},
 	} {
 		w.setCommands(c.commands)
 		host.Commands = c.commands

@@ -14,7 +14,7 @@ var grantingSpecs = []string{specDevices, specVGPU, "hw:mem_page_size", KeyCPUFl
 // withLocalGrants returns another cluster's backup of a server, with only the grants that the server has in
 // this cluster, or that a flavor of its project has. present is empty for a new copy.
 func (t *tables) withLocalGrants(b *Backup, present *Instance) *Backup {
-	if !t.allKnow(TimelineCommands) {
+	if !t.allKnow(commandSet18) {
 		return b
 	}
 	backup, contents, server := *b, *b.Saved, *b.Saved.Server
@@ -82,7 +82,7 @@ func (t *tables) needGrant(features NameList, node NodeID) NameList {
 
 // imageUser returns the project whose access limits the images of a standby's server, as planRestoredServer takes it.
 func (t *tables) imageUser(b *Backup) ProjectID {
-	if !t.allKnow(TimelineCommands) {
+	if !t.allKnow(commandSet18) {
 		return ""
 	}
 	return b.Project

@@ -119,7 +119,7 @@ func (t *tables) isTaken(id string) bool {
 
 func (s backupState) beginHandover(o *BeginHandover) ([]string, *Error) {
 	r := o.Request
-	if err := firstOf(s.t.checkUpgraded(CommandSet19, "Handovers"), checkID("Handover", r.Code), checkText("The request", r.By.Request),
+	if err := firstOf(checkID("Handover", r.Code), checkText("The request", r.By.Request),
 		s.identity().checkProjectIs(r.Project), checkOptionalID("Target", r.Reverse), s.t.checkWritable(r.Target)); err != nil {
 		return nil, err
 	}
@@ -225,9 +225,6 @@ func (h *Handover) Ended() bool {
 }
 
 func (s backupState) advanceHandover(o *AdvanceHandover) ([]string, *Error) {
-	if err := s.t.checkUpgraded(CommandSet19, "Handovers"); err != nil {
-		return nil, err
-	}
 	old, ok := s.t.handovers.Get(o.Project)
 	if !ok || old.Asked.Code != o.Code || o.Announced != "" && o.Announced != old.State {
 		return nil, Errorf(Stale, "The handover was changed in the meantime.")

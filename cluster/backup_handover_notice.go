@@ -40,7 +40,7 @@ func (*NoticeHandover) Kind() Kind { return kindNoticeHandover }
 func (s backupState) noticeHandover(o *NoticeHandover) ([]string, *Error) {
 	sb, err := s.t.standbyToChange(o.ID)
 	n := &o.Notice
-	err = firstOf(s.t.checkUpgraded(CommandSet19, "Handovers"), err, checkOptionalID("Handover", n.Code), checkOptionalID("State", n.State),
+	err = firstOf(err, checkOptionalID("Handover", n.Code), checkOptionalID("State", n.State),
 		checkOptionalID("Project", n.Project), checkAmount("The number of last backups", int64(max(len(n.Backups), len(n.Servers))), 0, maxLastBackups))
 	for _, id := range n.Servers {
 		err = firstOf(err, checkID("Instance", id))

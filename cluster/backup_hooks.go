@@ -53,13 +53,13 @@ func (s backupState) dropProjects(gone deletedProjects) {
 func (backupState) eventObjects() map[string]eventObjectType {
 	return map[string]eventObjectType{
 		"backup": objectType(true, func(t *tables, id BackupID) (*Backup, bool) { return t.backups.Get(id) },
-			func(x *Backup) (BackupID, string, ProjectID) { return x.ID, x.Name, x.Project }).since(BackupCommands),
+			func(x *Backup) (BackupID, string, ProjectID) { return x.ID, x.Name, x.Project }).since(commandSet14),
 		"backup_schedule": objectType(true, func(t *tables, id string) (*BackupSchedule, bool) { return t.backupSchedules.Get(id) },
-			func(x *BackupSchedule) (string, string, ProjectID) { return x.ID, x.Name, x.Project }).since(BackupCommands),
+			func(x *BackupSchedule) (string, string, ProjectID) { return x.ID, x.Name, x.Project }).since(commandSet14),
 		"server_snapshot": objectType(true, func(t *tables, id string) (*ServerSnapshot, bool) { return t.serverSnapshots.Get(id) },
-			func(x *ServerSnapshot) (string, string, ProjectID) { return x.ID, x.Name, x.Project }).since(ServerSnapshotCommands),
+			func(x *ServerSnapshot) (string, string, ProjectID) { return x.ID, x.Name, x.Project }).since(commandSet15),
 		"standby": objectType(false, (*tables).standby,
-			func(x *Standby) (string, string, ProjectID) { return x.ID, "", x.Project }).since(StandbyCommands),
+			func(x *Standby) (string, string, ProjectID) { return x.ID, "", x.Project }).since(commandSet17),
 		"backup_target": objectType(false, (*tables).backupTarget,
 			func(x *BackupTarget) (string, string, ProjectID) { return x.ID, x.Name, "" }),
 	}

@@ -72,10 +72,10 @@ func checkImportedBackup(b *Backup) *Error {
 
 func (s backupState) importBackup(o *ImportBackup) ([]string, *Error) {
 	b := o.Backup
-	if err := firstOf(s.t.checkBackupGate(), checkImportedBackup(&b)); err != nil {
+	if err := checkImportedBackup(&b); err != nil {
 		return nil, err
 	}
-	if err := b.checkConsistent(); err != nil && s.t.allKnow(TimelineCommands) {
+	if err := b.checkConsistent(); err != nil && s.t.allKnow(commandSet18) {
 		return nil, err
 	}
 	target, ok := s.t.backupTargets.Get(o.Target)

@@ -22,8 +22,7 @@ type MaintainBackupTarget struct {
 	Verify  bool   `json:"verify,omitempty"`
 	Collect bool   `json:"collect,omitempty"`
 
-	// Now makes the collection delete unused chunks without their day of waiting. It needs
-	// BackupTargetOptionCommands.
+	// Now makes the collection delete unused chunks without their day of waiting.
 	Now bool `json:"now,omitempty"`
 }
 
@@ -42,8 +41,8 @@ type ReportBackupTarget struct {
 	// Checked says that the collector has tried the target. Fault is then empty if it works.
 	Checked  bool   `json:"checked,omitempty"`
 	Fault    string `json:"fault,omitempty"`
-	Adopted  bool   `json:"adopted,omitempty" since:"18"`
-	Disk     string `json:"disk,omitempty" since:"18"`
+	Adopted  bool   `json:"adopted,omitempty"`
+	Disk     string `json:"disk,omitempty"`
 	DataDisk bool   `json:"data_disk,omitempty" since:"19"`
 
 	// Verified and Collected are the times at which a run began, or 0.
@@ -54,8 +53,8 @@ type ReportBackupTarget struct {
 	StoredBytes  int64  `json:"stored_bytes,omitempty"`
 	FreedBytes   int64  `json:"freed_bytes,omitempty"`
 	CollectError string `json:"collect_error,omitempty"` // why it failed
-	WaitingBytes int64  `json:"waiting_bytes,omitempty"` // needs BackupTargetOptionCommands
-	Versioned    bool   `json:"versioned,omitempty"`     // needs BackupTargetOptionCommands
+	WaitingBytes int64  `json:"waiting_bytes,omitempty"`
+	Versioned    bool   `json:"versioned,omitempty"`
 
 	Removed []string `json:"removed,omitempty"` // abandoned manifests that are gone for good
 }
@@ -72,7 +71,7 @@ type ReportBackupVerified struct {
 	Node   NodeID   `json:"node"`
 	Damage string   `json:"damage,omitempty"`
 
-	// Unreadable says why the verification has no result. It needs BackupTargetOptionCommands.
+	// Unreadable says why the verification has no result.
 	Unreadable string `json:"unreadable,omitempty"`
 }
 
@@ -252,7 +251,7 @@ func (s backupState) reportBackupVerified(o *ReportBackupVerified) ([]string, *E
 	}
 	b.Stored.VerifyRequested, b.Stored.Damaged, b.Times.Verified = false, o.Damage != "", s.t.meta.Time
 	b.Stored.Unreadable = 0
-	if old.Stored.Damaged && !b.Stored.Damaged && s.t.allKnow(BackupSafeguardCommands) {
+	if old.Stored.Damaged && !b.Stored.Damaged && s.t.allKnow(commandSet16) {
 		b.Protection.Locked, b.Protection.LockedUntil = false, 0 // The chunks that were stored again have no lock.
 	}
 	switch {
@@ -276,7 +275,7 @@ func (s backupState) reportBackupVerified(o *ReportBackupVerified) ([]string, *E
 // verifyRelated requests the verification of what may share a backup's damage: its copies, and its target
 // unless that is never verified. A request that is pending stays as it is, so that its round can end.
 func (s backupState) verifyRelated(damaged *Backup) {
-	if !s.t.allKnow(TimelineCommands) {
+	if !s.t.allKnow(commandSet18) {
 		return
 	}
 	if t, ok := s.t.backupTargets.Get(damaged.Target); ok && t.VerifyInterval() > 0 && t.Health.VerifyRequested == 0 {
@@ -290,7 +289,7 @@ func (s backupState) verifyRelated(damaged *Backup) {
 // recordUnreadable records a verification that could not read a backup. The backup keeps its status,
 // because its data may well be intact.
 func (s backupState) recordUnreadable(b *Backup, why string) ([]string, *Error) {
-	if err := s.t.checkTargetOptionGate(true); err != nil {
+	if err := s.t.checkUpgraded(commandSet15, "This option of a backup target"); err != nil {
 		return nil, err
 	}
 	if b.Stored.VerifyRequested {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// The kinds of the commands for backups. They all need BackupCommands.
+// The kinds of the commands for backups.
 const (
 	kindCreateBackup         Kind = 386
 	kindUpdateBackup         Kind = 387
@@ -41,7 +41,6 @@ type CreateBackup struct {
 	Container   string `json:"container,omitempty"`
 	Zone        string `json:"zone,omitempty"`
 
-	// These need BackupProtectionCommands.
 	Protect time.Duration `json:"protect,omitempty"`
 	Exclude []string      `json:"exclude,omitempty"` // see Backup.Excluded; other disks are ignored
 }
@@ -65,14 +64,14 @@ type DeleteBackup struct {
 	ID    BackupID `json:"id"`
 	Force bool     `json:"force,omitempty"`
 
-	// Purge leaves no time to recover the backup, which may be deleted already. It needs BackupProtectionCommands.
+	// Purge leaves no time to recover the backup, which may be deleted already.
 	Purge bool `json:"purge,omitempty"`
 
 	// Keep is how long the backup can be recovered if its target's policy names no time. A retention sets none.
 	Keep time.Duration `json:"keep,omitempty" since:"19"`
 
 	// ByMember keeps the backup of an administrator's schedule for a week. CommandSet19 has Keep instead.
-	ByMember bool `json:"by_member,omitempty" since:"16"`
+	ByMember bool `json:"by_member,omitempty"`
 }
 
 func (*CreateBackup) Kind() Kind { return kindCreateBackup }
@@ -125,7 +124,7 @@ func (s backupState) beginBackup(o *CreateBackup, withinQuota bool) ([]string, *
 		Run: BackupRun{Since: now}, Times: BackupTimes{Created: now, Data: now}, Protection: BackupProtection{For: o.Protect},
 	}
 	if err := firstOf(
-		s.t.checkBackupGate(), s.t.checkProtectionGate(o.Protect != 0 || len(o.Exclude) > 0),
+		s.t.checkProtectionGate(o.Protect != 0 || len(o.Exclude) > 0),
 		checkBackup(b), s.t.resolveBackupSource(b, o), s.t.checkNewBackupID(b.ID),
 	); err != nil {
 		return nil, err

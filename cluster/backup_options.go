@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// This file has the settings of targets, schedules and backups that need BackupProtectionCommands.
+// This file has the settings of targets, schedules and backups that need command set 15.
 
 // Limits of the settings.
 const (
@@ -37,7 +37,7 @@ type ScheduleOptions struct {
 	TestEvery time.Duration `json:"test_every,omitempty"` // between the runs whose backups get a restore test
 
 	// SkipFreeze leaves the file systems of guests unfrozen, unless an image requires the freeze.
-	SkipFreeze bool `json:"skip_freeze,omitempty" since:"17"`
+	SkipFreeze bool `json:"skip_freeze,omitempty"`
 }
 
 // Settings returns the schedule's options, which are zero if it has none.
@@ -48,7 +48,7 @@ func (b *BackupSchedule) Settings() ScheduleOptions {
 	return *b.Options
 }
 
-// NeedsProtectionCommands reports whether a schedule has a setting that needs BackupProtectionCommands.
+// NeedsProtectionCommands reports whether a schedule has a setting that needs command set 15.
 func (b *BackupSchedule) NeedsProtectionCommands() bool {
 	return b.Options != nil || b.Of.Target != "" || b.Keep.Hourly != 0 || b.Keep.Yearly != 0
 }
@@ -75,7 +75,7 @@ func (t *tables) checkScheduleOptions(b *BackupSchedule) *Error {
 		return Errorf(Invalid, "Only a schedule that reads servers and volumes can exclude disks.")
 	case o.SkipFreeze && (b.Of.Cluster || b.Of.Target != ""):
 		return Errorf(Invalid, "Only a schedule that reads servers and volumes can skip the freeze.")
-	case o.SkipFreeze && !t.allKnow(FrequentBackupCommands):
+	case o.SkipFreeze && !t.allKnow(commandSet17):
 		return Errorf(Conflict, "A backup schedule cannot skip the freeze until all nodes are upgraded.")
 	case o.TestEvery != 0 && b.Of.Cluster:
 		return Errorf(Invalid, "Only backups of servers can have restore tests.")

@@ -13,7 +13,7 @@ func (v *View) IsTrialProject(id ProjectID) bool { return tablesOf(v).isTrialPro
 
 func (t *tables) isTrialProject(id ProjectID) bool {
 	p, ok := t.projects.Get(id)
-	return id == RestoreTestProject || ok && slices.Contains(p.Tags, DrillTag) && t.allKnow(BackupSafeguardCommands)
+	return id == RestoreTestProject || ok && slices.Contains(p.Tags, DrillTag) && t.allKnow(commandSet16)
 }
 
 // SavedProject describes a project's networking when one of its backups was taken, well enough to create
@@ -28,7 +28,7 @@ type SavedProject struct {
 	Volumes []SavedReference `json:"volumes,omitempty"`
 
 	// Outliving are the other volumes, which will outlive their servers in the recycle bin. A standby ignores them.
-	Outliving []SavedReference `json:"outliving,omitempty" since:"18"`
+	Outliving []SavedReference `json:"outliving,omitempty"`
 
 	// Replaced are the servers whose place a restored one has taken. Nothing starts them unless it names them,
 	// and their volumes count as those of a server in the recycle bin.
@@ -45,7 +45,7 @@ type SavedProject struct {
 	AddressGroups []*AddressGroup      `json:"address_groups,omitempty"`
 	LoadBalancers []SavedReference     `json:"load_balancers,omitempty"` // only named, not saved
 
-	Catalog SavedCatalog `json:"catalog,omitzero" since:"18"`
+	Catalog SavedCatalog `json:"catalog,omitzero"`
 }
 
 // SavedRouter is a router with the addresses of its interfaces.

@@ -23,9 +23,6 @@ type ProtectCluster struct {
 func (*ProtectCluster) Kind() Kind { return kindProtectCluster }
 
 func (s backupState) protectCluster(o *ProtectCluster) ([]string, *Error) {
-	if err := s.t.checkUpgraded(ProtectCommands, "This command"); err != nil {
-		return nil, err
-	}
 	if o.Mail != nil { // It comes first, so that it gets the events of the rest.
 		if _, err := s.event().createWebhook(o.Mail); err != nil {
 			return nil, err

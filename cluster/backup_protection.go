@@ -11,7 +11,7 @@ import (
 // This file keeps protected backups from being deleted. Their deadlines are on the BackupClock, which
 // counts the time for which the cluster has run, so no change of a wall clock ends a protection.
 
-// The kinds of the commands for protected and deleted backups. They need BackupProtectionCommands.
+// The kinds of the commands for protected and deleted backups.
 const (
 	kindProtectBackup      Kind = 395
 	kindRecoverBackup      Kind = 396
@@ -50,7 +50,7 @@ type BackupProtection struct {
 
 	// KeptByDefault says that a deleted backup is kept only for DeleteBackup.ByMember, and
 	// does not prevent the removal of its target.
-	KeptByDefault bool `json:"kept_by_default,omitempty" since:"16"`
+	KeptByDefault bool `json:"kept_by_default,omitempty"`
 }
 
 // BackupClock adds up the time that leaders have measured with their monotonic clocks. It is paused
@@ -97,13 +97,13 @@ type backupProtectionTables struct {
 func (backupProtectionTables) commands() []commandDef {
 	return []commandDef{
 		op(kindProtectBackup, "ProtectBackup", backupState.protectBackup).
-			guards(BackupProtectionCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindRecoverBackup, "RecoverBackup", backupState.recoverBackup).
-			guards(BackupProtectionCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindAdvanceBackupClock, "AdvanceBackupClock", backupState.advanceBackupClock).
-			guards(BackupProtectionCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindReportBackupLocked, "ReportBackupLocked", backupState.reportBackupLocked).
-			guards(BackupProtectionCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 	}
 }
 
@@ -200,7 +200,7 @@ func (b *Backup) Protected() bool {
 func (b *Backup) deadlineKey() string { return key(sortable(uint64(b.Protection.Ends)), string(b.ID)) }
 
 func (t *tables) checkProtectionGate(used bool) *Error {
-	if used && !t.allKnow(BackupProtectionCommands) {
+	if used && !t.allKnow(commandSet15) {
 		return Errorf(Conflict, "This option of backups cannot be used until all nodes are upgraded.")
 	}
 	return nil
@@ -236,7 +236,7 @@ func (s backupState) setDeadline(b *Backup, d time.Duration) {
 }
 
 func (s backupState) protectBackup(o *ProtectBackup) ([]string, *Error) {
-	if err := firstOf(s.t.checkProtectionGate(true), checkProtection("The protection", o.For)); err != nil {
+	if err := checkProtection("The protection", o.For); err != nil {
 		return nil, err
 	}
 	old, ok := s.t.backups.Get(o.ID)
@@ -263,9 +263,6 @@ func (s backupState) protectBackup(o *ProtectBackup) ([]string, *Error) {
 }
 
 func (s backupState) advanceBackupClock(o *AdvanceBackupClock) ([]string, *Error) {
-	if err := s.t.checkProtectionGate(true); err != nil {
-		return nil, err
-	}
 	old, ok := s.t.backupClock.Get("")
 	if !ok || old.Number != o.Number {
 		return nil, Errorf(Stale, "The clock of the backups was changed in the meantime.")
@@ -306,9 +303,6 @@ func (s backupState) renewOutlastedLocks() {
 }
 
 func (s backupState) reportBackupLocked(o *ReportBackupLocked) ([]string, *Error) {
-	if err := s.t.checkProtectionGate(true); err != nil {
-		return nil, err
-	}
 	old, ok := s.t.backups.Get(o.ID)
 	if !ok {
 		return nil, missingBackup(o.ID)

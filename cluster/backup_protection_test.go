@@ -35,7 +35,7 @@ func TestProtectedBackup_StaysUntilItsTime(t *testing.T) {
 	w.do(&ReportBackupVerified{ID: "damaged", Node: first, Damage: "Its manifest is gone."})
 	w.refuse(&ProtectBackup{ID: "damaged", For: time.Hour}, Conflict, "is damaged")
 
-	w.knows("n2", BackupProtectionCommands-1)
+	w.knows("n2", commandSet15-1)
 	w.refuse(&CreateBackup{ID: "c", Volume: "v", Protect: time.Hour}, Conflict, "upgraded")
 }
 
@@ -246,7 +246,7 @@ func TestDeletedBackup_OfAManagedScheduleIsKeptByDefault(t *testing.T) {
 		byMember, kept bool
 	}{
 		{"managed", CommandVersion, true, true}, {"managed", CommandVersion, false, false},
-		{"", CommandVersion, true, false}, {"managed", BackupSafeguardCommands - 1, true, false},
+		{"", CommandVersion, true, false}, {"managed", commandSet16 - 1, true, false},
 	} {
 		w := withBackups(t)
 		w.takeBackup(&CreateBackup{ID: "b", Volume: "v", Schedule: tc.schedule})

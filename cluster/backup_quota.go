@@ -40,7 +40,7 @@ func (s backupState) checkBackupQuota(b *Backup) *Error {
 		return Errorf(OverQuota, "BackupLimitExceeded: Maximum number of backups allowed (%d) exceeded", s.quota().limit(b.Project, QuotaBackups))
 	}
 	// Protection keeps more backups than a member's retention may.
-	if b.Charged && s.t.allKnow(BackupProtectionCommands) && len(collect(prefixed(&s.t.backupLists, b.chargeGroup()))) >= maxBackupsKept {
+	if b.Charged && s.t.allKnow(commandSet15) && len(collect(prefixed(&s.t.backupLists, b.chargeGroup()))) >= maxBackupsKept {
 		return Errorf(OverQuota, "A member's schedule can have at most %d backups of one server or volume.", maxBackupsKept)
 	}
 	return s.checkBackupGigabytes(b.Project, more.GiB)

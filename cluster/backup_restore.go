@@ -15,7 +15,7 @@ import (
 // data is untouched, so a restore can be abandoned at any time, and any command that changes its
 // server or its volumes abandons it.
 
-// The kinds of the commands for restores. They all need BackupCommands.
+// The kinds of the commands for restores.
 const (
 	kindRestoreVolumeBackup Kind = 400
 	kindRestoreServerBackup Kind = 401
@@ -40,12 +40,12 @@ type BackupRestore struct {
 
 	PoolRoom PoolSpace `json:"pool_room,omitempty"` // as RoomGiB, in named pools
 
-	// FromSnapshot says that Backup is the ID of a ServerSnapshot. It needs ServerSnapshotCommands.
+	// FromSnapshot says that Backup is the ID of a ServerSnapshot.
 	FromSnapshot bool `json:"from_snapshot,omitempty"`
 
-	Replica ReplicaRestore `json:"replica,omitzero"` // see SnapshotCopyCommands
+	Replica ReplicaRestore `json:"replica,omitzero"`
 
-	// These need InstantRestoreCommands. Instant lets the server start before its disks are written, and
+	// Instant lets the server start before its disks are written, and
 	// Overlay is set once it may have. InFull says why it cannot although that was asked for.
 	Instant bool            `json:"instant,omitempty"`
 	Overlay *OverlayRestore `json:"overlay,omitempty"`
@@ -73,7 +73,7 @@ type RestoredVolume struct {
 	SizeGiB int64   `json:"size_gib"`
 	Shared  bool    `json:"shared,omitempty"`
 	Pool    string  `json:"pool,omitempty"`
-	Storage PoolRef `json:"storage,omitempty" since:"16"` // as VolumeTraits.Storage
+	Storage PoolRef `json:"storage,omitempty"` // as VolumeTraits.Storage
 }
 
 // RestoredServer is the server that a restore writes. It is zero in the restore of a volume.
@@ -104,7 +104,7 @@ type RestoreRequest struct {
 	AnyProject bool `json:"any_project,omitempty"`
 
 	// Instant starts a server from its backup at once, if its disks and its hypervisor allow that.
-	Instant bool `json:"instant,omitempty" since:"17"`
+	Instant bool `json:"instant,omitempty"`
 }
 
 // ReportBackupRestore is the report of a restore's node. It is Stale if the restore has ended, and if
@@ -131,8 +131,8 @@ type ReportBackupRestore struct {
 
 	// Started says that the overlays of an instant restore exist. Firmware goes with it, and from then on
 	// Error only says what the restore is waiting for. InFull says why the node cannot start a server so.
-	Started bool   `json:"started,omitempty" since:"17"`
-	InFull  string `json:"in_full,omitempty" since:"17"`
+	Started bool   `json:"started,omitempty"`
+	InFull  string `json:"in_full,omitempty"`
 
 	// Discarded says that the node has stopped writing and has deleted the server's new disks.
 	Discarded bool `json:"discarded,omitempty"`
@@ -149,21 +149,21 @@ type backupRestoreTables struct {
 func (backupRestoreTables) commands() []commandDef {
 	return []commandDef{
 		op(kindRestoreVolumeBackup, "RestoreVolumeBackup", backupState.restoreVolumeBackup).
-			guards(BackupCommands, keepsCopies, ignoresLock),
+			guards(commandSet14, keepsCopies, ignoresLock),
 		op(kindRestoreServerBackup, "RestoreServerBackup", backupState.restoreServerBackup).
-			guards(BackupCommands, keepsCopies, ignoresLock),
+			guards(commandSet14, keepsCopies, ignoresLock),
 		op(kindReplaceServer, "ReplaceServer", backupState.replaceServer).
-			guards(BackupCommands, keepsCopies, obeysLock),
+			guards(commandSet14, keepsCopies, obeysLock),
 		op(kindTakeServerPlace, "TakeServerPlace", transactional(backupState.takeServerPlace)).
-			guards(TakePlaceCommands, keepsCopies, obeysLock),
+			guards(commandSet16, keepsCopies, obeysLock),
 		op(kindReportBackupRestore, "ReportBackupRestore", backupState.reportBackupRestore).
-			guards(BackupCommands, reportedByHost, ignoresLock),
+			guards(ungated, reportedByHost, ignoresLock),
 		op(kindCancelRestore, "CancelRestore", backupState.cancelRestore).
-			guards(InstantRestoreCommands, keepsCopies, obeysLock),
+			guards(commandSet17, keepsCopies, obeysLock),
 		op(kindImportBackup, "ImportBackup", backupState.importBackup).
-			guards(BackupCommands, keepsCopies, ignoresLock),
+			guards(commandSet14, keepsCopies, ignoresLock),
 		op(kindForgetBackup, "ForgetBackup", backupState.forgetBackup).
-			guards(BackupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 
@@ -225,7 +225,7 @@ func (t *tables) restoreWrites(f *OrphanedFile) bool {
 
 // restorableBackup returns the backup of a request if it can be restored into the project.
 func (t *tables) restorableBackup(o *RestoreRequest, kind BackupKind, into ProjectID) (*Backup, *Error) {
-	if err := firstOf(t.checkBackupGate(), checkID("Restore", o.ID), checkText("The request", o.By.Request)); err != nil {
+	if err := firstOf(checkID("Restore", o.ID), checkText("The request", o.By.Request)); err != nil {
 		return nil, err
 	}
 	b, ok := t.backups.Get(o.Backup)

@@ -10,7 +10,7 @@ import (
 // This file follows restore tests. The leader restores a backup as a server on isolated networks, the
 // server's node reports that the guest has come up, and the leader removes the server again.
 
-// The kinds of the commands for restore tests. They need BackupProtectionCommands.
+// The kinds of the commands for restore tests.
 const (
 	kindTestBackup         Kind = 406
 	kindAdvanceRestoreTest Kind = 407
@@ -69,9 +69,9 @@ type restoreTestTables struct {
 func (restoreTestTables) commands() []commandDef {
 	return []commandDef{
 		op(kindTestBackup, "TestBackup", backupState.testBackup).
-			guards(BackupProtectionCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindAdvanceRestoreTest, "AdvanceRestoreTest", backupState.advanceRestoreTest).
-			guards(BackupProtectionCommands, keepsCopies, ignoresLock),
+			guards(commandSet15, keepsCopies, ignoresLock),
 	}
 }
 
@@ -90,9 +90,6 @@ func (v *View) RestoreTest(id BackupID) (*RestoreTest, bool) { return tablesOf(v
 func (v *View) RestoreTests() iter.Seq[*RestoreTest] { return values(&tablesOf(v).restoreTests) }
 
 func (s backupState) testBackup(o *TestBackup) ([]string, *Error) {
-	if err := s.t.checkProtectionGate(true); err != nil {
-		return nil, err
-	}
 	b, ok := s.t.backups.Get(o.ID)
 	switch running, has := s.t.restoreTests.Get(o.ID); {
 	case !ok:
@@ -133,7 +130,7 @@ func (s backupState) testNewest(b *Backup) {
 }
 
 func (s backupState) advanceRestoreTest(o *AdvanceRestoreTest) ([]string, *Error) {
-	if err := firstOf(s.t.checkProtectionGate(true), checkID("Instance", o.Server)); err != nil {
+	if err := checkID("Instance", o.Server); err != nil {
 		return nil, err
 	}
 	old, ok := s.t.restoreTests.Get(o.Backup)

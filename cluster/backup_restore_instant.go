@@ -20,7 +20,7 @@ import (
 const kindCancelRestore Kind = 408
 
 // CancelRestore abandons the restore of a server, which gets back the disks that it had before, if any.
-// What it has written since an instant restore started it is lost. It needs InstantRestoreCommands.
+// What it has written since an instant restore started it is lost.
 type CancelRestore struct {
 	Server InstanceID `json:"server"`
 
@@ -46,7 +46,7 @@ type FormerDisks struct {
 	Restored uint64         `json:"restored,omitempty"` // as Mode.Restored
 	DiskGiB  int64          `json:"disk_gib,omitempty"`
 	Firmware *FirmwareState `json:"firmware,omitempty"`
-	Timeline Timeline       `json:"timeline,omitempty" since:"18"`
+	Timeline Timeline       `json:"timeline,omitempty"`
 }
 
 // RunsFromBackup reports whether the instance's disks are still overlays on a backup.
@@ -86,7 +86,7 @@ func (v *View) CopiesNothing(r *BackupRestore) bool {
 
 // planInstantRestore decides whether a restore that is about to begin can be instant, and whether it is a trial.
 func (s backupState) planInstantRestore(r *BackupRestore) {
-	if !s.t.allKnow(InstantRestoreCommands) || r.FromSnapshot {
+	if !s.t.allKnow(commandSet17) || r.FromSnapshot {
 		r.Instant = false
 		return
 	}
@@ -213,7 +213,7 @@ func (s backupState) loseOverlays(r *BackupRestore, why string) {
 	s.abandonRestore(r, why, "")
 	for _, d := range r.Volumes {
 		old, ok := s.t.volumes.Get(d.Volume)
-		if !ok || old.File.SizeGiB == 0 || old.File.Remove || !s.t.allKnow(TimelineCommands) {
+		if !ok || old.File.SizeGiB == 0 || old.File.Remove || !s.t.allKnow(commandSet18) {
 			continue
 		}
 		v := old.Clone()
@@ -230,7 +230,7 @@ func (s backupState) loseOverlays(r *BackupRestore, why string) {
 // checkOverlaysMayGo refuses to delete a server whose overlays have the writes of a volume that stays.
 // Nobody keeps what the server of a restore test or a drill has written.
 func (s backupState) checkOverlaysMayGo(in *Instance) *Error {
-	if !in.RunsFromBackup() || s.t.isTrialProject(in.Project) || !s.t.allKnow(TimelineCommands) {
+	if !in.RunsFromBackup() || s.t.isTrialProject(in.Project) || !s.t.allKnow(commandSet18) {
 		return nil
 	}
 	for _, v := range s.volume().volumesOf(in.ID) {
@@ -281,9 +281,6 @@ func (s backupState) leaveOverlays(r *BackupRestore, why string) {
 }
 
 func (s backupState) cancelRestore(o *CancelRestore) ([]string, *Error) {
-	if err := s.t.checkUpgraded(InstantRestoreCommands, "Cancelling a restore"); err != nil {
-		return nil, err
-	}
 	in, ok := s.t.instances.Get(o.Server)
 	if !ok {
 		return nil, missingInstance(o.Server)
@@ -296,7 +293,7 @@ func (s backupState) cancelRestore(o *CancelRestore) ([]string, *Error) {
 		return nil, cancelDiscardsWrites(in)
 	}
 	why := "it was cancelled"
-	if r.Overlay != nil && s.t.allKnow(TimelineCommands) {
+	if r.Overlay != nil && s.t.allKnow(commandSet18) {
 		why += ", which has discarded what the server had written since it started from the backup"
 	}
 	s.abandonRestore(r, why, "")

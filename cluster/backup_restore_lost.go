@@ -15,13 +15,13 @@ func (v *View) HostIsLost(in *Instance) bool { return tablesOf(v).hostIsLost(in)
 
 func (t *tables) hostIsLost(in *Instance) bool {
 	n, placed := t.nodes.Get(in.Node)
-	return t.allKnow(ReplaceHostCommands) && (placed && n.Dead() || !placed && !in.Mode.away())
+	return t.allKnow(commandSet17) && (placed && n.Dead() || !placed && !in.Mode.away())
 }
 
 // hasSurvived reports whether a volume's present data is within reach.
 func (t *tables) hasSurvived(v *Volume) bool {
 	wrong := t.judgeFile(v).Wrong()
-	if !t.allKnow(TimelineCommands) {
+	if !t.allKnow(commandSet18) {
 		wrong = v.File.Old != 0
 	}
 	return v.File.SizeGiB > 0 && !wrong && (v.Backend().ClusterWide() || !t.isDead(v.File.Node))

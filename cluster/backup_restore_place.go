@@ -36,9 +36,6 @@ func (o *TakeServerPlace) servers(*View) []InstanceID { return []InstanceID{o.Lo
 const replacedSuffix = "-replaced"
 
 func (s backupState) takeServerPlace(o *TakeServerPlace) ([]string, *Error) {
-	if !s.t.allKnow(TakePlaceCommands) {
-		return nil, Errorf(Conflict, "A restore cannot take a server's place until all nodes are upgraded.")
-	}
 	if lost, ok := s.t.instances.Get(o.Lost); ok {
 		if err := s.t.checkPlaceIsFree(lost, &o.New); err != nil {
 			return nil, err
@@ -62,7 +59,7 @@ func (s backupState) takeServerPlace(o *TakeServerPlace) ([]string, *Error) {
 	in = in.Clone()
 	lost, _ := lookup(&s.t.instances, o.Lost)
 	in.Succeeds = cmp.Or(lost.Succeeds, o.Lost) // The lost server may itself be a failed attempt.
-	if s.t.allKnow(ReplaceHostCommands) {
+	if s.t.allKnow(commandSet17) {
 		s.inheritSettings(in, o.Lost)
 	}
 	s.instance().saveInstance(in)

@@ -6,7 +6,7 @@ func (t *tables) planRootVolume(b *Backup, o *RestoreServerBackup, plan *Restore
 	switch {
 	case o.Root == nil:
 		return nil, nil
-	case !t.allKnow(StoragePoolCommands):
+	case !t.allKnow(commandSet16):
 		return nil, Errorf(Conflict, "A root disk cannot be restored to another pool until all nodes are upgraded.")
 	case o.Root.New == nil || plan.Boot.Volume:
 		return nil, Errorf(Invalid, "Only a server's own root disk can be restored to a new root volume.")

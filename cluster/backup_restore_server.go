@@ -20,11 +20,11 @@ type RestoreServerBackup struct {
 
 	// Root, if set, is a new volume that takes the place of the server's own root disk. Apply chooses
 	// its size, and of its attachment only the ID counts.
-	Root *NewVolume `json:"root,omitempty" since:"16"`
+	Root *NewVolume `json:"root,omitempty"`
 
 	// Unprivileged leaves out the saved images that the project cannot use, and the granted CPU
 	// features that Spec does not have too.
-	Unprivileged bool `json:"unprivileged,omitempty" since:"17"`
+	Unprivileged bool `json:"unprivileged,omitempty"`
 }
 
 // ReplaceServer gives the server that a backup saved the disks of that backup. Its flavor, ports and
@@ -38,9 +38,9 @@ type ReplaceServer struct {
 	Volumes map[VolumeID]NewVolume `json:"volumes,omitempty"`
 
 	// Server is empty for the saved server. Another one must have the backup in View.BackupsOfServer.
-	Server InstanceID `json:"server,omitempty" since:"17"`
+	Server InstanceID `json:"server,omitempty"`
 
-	Lost *LostHost `json:"lost,omitempty" since:"17"` // see View.HostIsLost
+	Lost *LostHost `json:"lost,omitempty"` // see View.HostIsLost
 }
 
 // Kind implements Op.
@@ -228,7 +228,7 @@ func (s backupState) restoreAsNewServer(b *Backup, o *RestoreServerBackup) ([]st
 	r.Server.Boot.Layout = in.Spec.Boot.Layout // It has the names of the disks by now.
 	r.Server.applyTo(in)
 	in.Platform.Slots = s.t.restoredSlots(b.Saved, in, append(shared, r.Volumes...))
-	if b.Kind == BackupOfServer && s.t.allKnow(TakePlaceCommands) {
+	if b.Kind == BackupOfServer && s.t.allKnow(commandSet16) {
 		in.RestoredFrom = b.ID
 	}
 	in.Mode.Restore = r.ID
@@ -264,13 +264,13 @@ func (s backupState) replaceWith(b *Backup, old *Instance, o *ReplaceServer, as 
 	}
 	r := &BackupRestore{ID: o.Restore.ID, Backup: b.ID, Node: in.Node, Instant: o.Restore.Instant}
 	var user ProjectID
-	if !o.Restore.AnyProject && s.t.allKnow(NewOwnerCommands) || s.t.limitsRestore(b) {
+	if !o.Restore.AnyProject && s.t.allKnow(commandSet17) || s.t.limitsRestore(b) {
 		user = in.Project
 	}
 	if r.Server, err = s.t.planRestoredServer(b, in.ID, &in.Spec, present, user); err != nil {
 		return nil, err
 	}
-	if user != "" && s.t.allKnow(TimelineCommands) {
+	if user != "" && s.t.allKnow(commandSet18) {
 		s.t.keepCPUGrants(r.Server.Boot, in)
 	}
 	volumes, disks, err := s.replacedVolumes(o, b, in)
@@ -362,7 +362,7 @@ func (s backupState) replaceable(o *ReplaceServer) (*Backup, *Instance, *Error) 
 		err = Errorf(Conflict, "Instance %s is locked", in.ID)
 	case in.Op != nil || in.Mode.Await != "" || in.Mode.Reclaim != 0:
 		err = Errorf(Conflict, "Instance %s is in another operation", in.ID)
-	case in.Node != "" && s.instance().serves(in.Node) != nil && s.t.allKnow(ReplaceHostCommands):
+	case in.Node != "" && s.instance().serves(in.Node) != nil && s.t.allKnow(commandSet17):
 		err = Errorf(Conflict, "The host of server %s is down. An administrator must first confirm that it is off, with "+
 			"`kilonova node confirm-dead`.", in.ID)
 	case in.Node != "" && s.instance().serves(in.Node) != nil:

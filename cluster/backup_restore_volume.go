@@ -129,7 +129,7 @@ func (s backupState) markRestored(r *BackupRestore, v *Volume, d RestoredVolume)
 	r.Volumes = append(r.Volumes, d)
 	if d.New {
 		v.Source = &VolumeSource{Backup: r.Backup}
-		if r.Server.ID != "" && s.t.allKnow(ReplaceHostCommands) {
+		if r.Server.ID != "" && s.t.allKnow(commandSet17) {
 			v.Source.Saved = VolumeID(d.Disk)
 		}
 	}

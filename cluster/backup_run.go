@@ -62,7 +62,7 @@ type ReportBackup struct {
 	Disks    []BackupDisk `json:"disks,omitempty"`
 	Quiesced bool         `json:"quiesced,omitempty"`
 
-	// LockedUntil goes with Done if the objects are locked for the whole protection. It needs BackupProtectionCommands.
+	// LockedUntil goes with Done if the objects are locked for the whole protection.
 	LockedUntil Time `json:"locked_until,omitempty"`
 
 	// Error fails the backup, or with Retry only the attempt.

@@ -7,7 +7,7 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// The kinds of the commands for backup schedules. They all need BackupCommands.
+// The kinds of the commands for backup schedules.
 const (
 	kindPutBackupSchedule     Kind = 410
 	kindDeleteBackupSchedule  Kind = 411
@@ -53,12 +53,11 @@ type BackupSchedule struct {
 	// Unpruned counts the events since the retention was last applied that may have expired a backup.
 	Unpruned uint64 `json:"unpruned,omitempty"`
 
-	// These need BackupProtectionCommands.
 	Options  *ScheduleOptions `json:"options,omitempty"`   // see Settings
 	LastTest Time             `json:"last_test,omitempty"` // when the last run with restore tests began
 
 	// Snapshots says that it takes snapshots of servers instead of backups, and so has no Target.
-	Snapshots bool `json:"snapshots,omitempty" since:"17"`
+	Snapshots bool `json:"snapshots,omitempty"`
 }
 
 // ScheduledSources says what a schedule saves. Exactly one field is set.
@@ -71,7 +70,7 @@ type ScheduledSources struct {
 	// AllProjects is like Project for every project, including those that are created later.
 	AllProjects bool `json:"all_projects,omitempty"`
 
-	// Target is the ID of a target whose backups are copied. It needs BackupProtectionCommands.
+	// Target is the ID of a target whose backups are copied.
 	Target string `json:"target,omitempty"`
 }
 
@@ -82,7 +81,6 @@ type BackupRetention struct {
 	Weekly  int `json:"weekly,omitempty"`
 	Monthly int `json:"monthly,omitempty"`
 
-	// These need BackupProtectionCommands.
 	Hourly int `json:"hourly,omitempty"`
 	Yearly int `json:"yearly,omitempty"`
 }
@@ -110,21 +108,21 @@ type backupScheduleTables struct {
 func (backupScheduleTables) commands() []commandDef {
 	return []commandDef{
 		op(kindPutBackupSchedule, "PutBackupSchedule", backupState.saveBackupSchedule).
-			guards(BackupCommands, keepsCopies, ignoresLock),
+			guards(commandSet14, keepsCopies, ignoresLock),
 		op(kindDeleteBackupSchedule, "DeleteBackupSchedule", backupState.deleteBackupSchedule).
-			guards(BackupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindBeginScheduledRun, "BeginScheduledRun", backupState.beginScheduledRun).
-			guards(BackupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindAdvanceScheduledRun, "AdvanceScheduledRun", backupState.advanceScheduledRun).
-			guards(BackupCommands, keepsCopies, noServer),
+			guards(commandSet14, keepsCopies, noServer),
 		op(kindRetryScheduledRun, "RetryScheduledRun", backupState.retryScheduledRun).
-			guards(ScheduleRetryCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindCorrectNextRun, "CorrectNextRun", backupState.correctNextRun).
-			guards(ScheduleRetryCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindPruneScheduledBackups, "PruneScheduledBackups", backupState.pruneScheduledBackups).
-			guards(BackupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindProtectCluster, "ProtectCluster", transactional(backupState.protectCluster)).
-			guards(ProtectCommands, keepsCopies, ignoresLock),
+			guards(commandSet17, keepsCopies, ignoresLock),
 	}
 }
 
@@ -228,7 +226,7 @@ func checkBackupSchedule(b *BackupSchedule) *Error {
 
 // checkScheduleReferences checks what a schedule names. old is empty for a new schedule.
 func (t *tables) checkScheduleReferences(b, old *BackupSchedule) *Error {
-	if b.Of.AllProjects && !t.allKnow(AllProjectsScheduleCommands) {
+	if b.Of.AllProjects && !t.allKnow(commandSet15) {
 		return Errorf(Conflict, "A backup schedule cannot save all projects until all nodes are upgraded.")
 	}
 	if old.ID != "" && b.Project != old.Project {
@@ -259,7 +257,6 @@ func (s backupState) saveBackupSchedule(o *PutBackupSchedule) ([]string, *Error)
 	b := o.Schedule
 	old, exists := lookup(&s.t.backupSchedules, b.ID)
 	if err := firstOf(
-		s.t.checkBackupGate(),
 		s.t.checkSnapshotSchedule(&b, old),
 		checkBackupSchedule(&b),
 		revised("Backup schedule", b.ID, b.Revision, old.Revision, exists),

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// The kinds of the commands that make up for a failed or missed run. They need ScheduleRetryCommands.
+// The kinds of the commands that make up for a failed or missed run.
 const (
 	kindRetryScheduledRun Kind = 415
 	kindCorrectNextRun    Kind = 416
@@ -38,7 +38,7 @@ func (*CorrectNextRun) Kind() Kind    { return kindCorrectNextRun }
 // failScheduledBackup records the failure of one backup of a run, and plans the run's next try. The
 // caller stores b.
 func (s backupState) failScheduledBackup(b *BackupSchedule, fault string) {
-	if b.Run.RetryAt == 0 && b.Run.Retries < len(scheduleRetryDelays) && !b.Disabled && s.t.allKnow(ScheduleRetryCommands) {
+	if b.Run.RetryAt == 0 && b.Run.Retries < len(scheduleRetryDelays) && !b.Disabled && s.t.allKnow(commandSet15) {
 		b.Run.RetryAt = s.t.meta.Time.Add(scheduleRetryDelays[b.Run.Retries])
 	}
 	s.failScheduledRun(b, fault)
@@ -72,8 +72,8 @@ func (s backupState) correctNextRun(o *CorrectNextRun) ([]string, *Error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case !s.t.allKnow(ScheduleRetryCommands):
-		return nil, Errorf(Conflict, "The next run of a backup schedule cannot be corrected until all nodes are upgraded.")
+	case !s.t.allKnow(commandSet15): // Its release looked the schedule up first, so this is not its guard.
+		return nil, errNeedsUpgrade(o.Kind())
 	case o.Next <= 0 || o.Next >= o.Wrong:
 		return nil, Errorf(Invalid, "The next run of a backup schedule can only be brought forward.")
 	}

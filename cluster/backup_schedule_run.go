@@ -151,7 +151,7 @@ func (t *tables) schedules(b *BackupSchedule, source ScheduledBackup) bool {
 // passesOver reports whether a schedule leaves out a server whose data lives on in another server or
 // cluster. A disabled schedule runs only on request, as for the last backups of a switch of sites.
 func (t *tables) passesOver(b *BackupSchedule, in *Instance) bool {
-	return (in.Mode.TakenOver != "" && !b.Disabled || t.hasSuccessor(in)) && t.allKnow(TimelineCommands)
+	return (in.Mode.TakenOver != "" && !b.Disabled || t.hasSuccessor(in)) && t.allKnow(commandSet18)
 }
 
 // passesOverAny reports whether passesOver explains why a schedule of a server or a tag has nothing to save.

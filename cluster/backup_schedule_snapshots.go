@@ -39,7 +39,7 @@ func (t *tables) checkSnapshotSchedule(b, old *BackupSchedule) *Error {
 	case kept < 1 || kept > maxSnapshotsKept:
 		return Errorf(Invalid, "A snapshot schedule needs a retention whose rules keep 1 to %d snapshots in all.", maxSnapshotsKept)
 	}
-	return t.checkUpgraded(ProtectCommands, "Snapshot schedules")
+	return t.checkUpgraded(commandSet17, "Snapshot schedules")
 }
 
 // requestScheduledSnapshot takes one snapshot of a run, in place of the schedule's failed ones. It

@@ -165,7 +165,7 @@ func TestBackupSchedule_OfAllProjects(t *testing.T) {
 	put := someBackupSchedule(ScheduledSources{AllProjects: true})
 	w.refuse(put, Invalid, "to no project")
 	put.Schedule.Project, put.Schedule.Managed = "", true
-	w.knows(first, AllProjectsScheduleCommands-1)
+	w.knows(first, commandSet15-1)
 	w.refuse(put, Conflict, "upgraded")
 	w.knows(first, CommandVersion)
 	w.do(put)

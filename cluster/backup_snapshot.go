@@ -27,7 +27,7 @@ type ServerSnapshot struct {
 	Quiesced bool                 `json:"quiesced,omitempty"`
 	Files    ServerSnapshotFiles  `json:"files"`
 
-	Schedule string `json:"schedule,omitempty"` // the ID of the schedule that took it; see ProtectCommands
+	Schedule string `json:"schedule,omitempty"` // the ID of the schedule that took it
 }
 
 // ServerSnapshotStatus is the status of a ServerSnapshot.
@@ -52,7 +52,7 @@ type ServerSnapshotDisk struct {
 	Pool    string `json:"pool,omitempty"`     // the Ceph pool that holds it; empty for a file
 	Secret  []byte `json:"secret,omitempty"`   // as Volume.Secret
 
-	Storage PoolRef `json:"storage,omitempty" since:"16"` // as VolumeTraits.Storage
+	Storage PoolRef `json:"storage,omitempty"` // as VolumeTraits.Storage
 }
 
 // ServerSnapshotFiles says where the data of a ServerSnapshot is. Each copy has a location number
@@ -63,7 +63,7 @@ type ServerSnapshotFiles struct {
 	Given     uint64      `json:"given,omitempty"`
 	MoveFault string      `json:"move_fault,omitempty"` // why the move has failed so far
 
-	// Copies are on other nodes than At and Next. See SnapshotCopyCommands.
+	// Copies are on other nodes than At and Next.
 	Copies []SnapshotCopy `json:"copies,omitempty"`
 
 	// Obsolete lists the copies that their nodes must remove.
@@ -160,7 +160,7 @@ func (n *ServerSnapshot) clone() *ServerSnapshot {
 	return &c
 }
 
-// The kinds of the commands for server snapshots. They all need ServerSnapshotCommands.
+// The kinds of the commands for server snapshots.
 const (
 	kindCreateServerSnapshot Kind = 520
 	kindDeleteServerSnapshot Kind = 521
@@ -179,19 +179,19 @@ type serverSnapshotTables struct {
 func (serverSnapshotTables) commands() []commandDef {
 	return []commandDef{
 		op(kindCreateServerSnapshot, "CreateServerSnapshot", backupState.createServerSnapshot).
-			guards(ServerSnapshotCommands, keepsCopies, ignoresLock),
+			guards(commandSet15, keepsCopies, ignoresLock),
 		op(kindDeleteServerSnapshot, "DeleteServerSnapshot", backupState.deleteServerSnapshot).
-			guards(ServerSnapshotCommands, keepsCopies, obeysLock),
+			guards(commandSet15, keepsCopies, obeysLock),
 		op(kindReportServerSnapshot, "ReportServerSnapshot", backupState.reportServerSnapshot).
-			guards(ServerSnapshotCommands, keepsCopies, ignoresLock),
+			guards(commandSet15, keepsCopies, ignoresLock),
 		op(kindChargeServerSnapshot, "ChargeServerSnapshot", backupState.chargeServerSnapshot).
-			guards(SnapshotSpaceCommands, keepsCopies, ignoresLock),
+			guards(commandSet16, keepsCopies, ignoresLock),
 		op(kindCopyServerSnapshots, "CopyServerSnapshots", backupState.copyServerSnapshots).
-			guards(SnapshotCopyCommands, keepsCopies, ignoresLock),
+			guards(commandSet16, keepsCopies, ignoresLock),
 		op(kindRollBackServer, "RollBackServer", backupState.rollBackServer).
-			guards(ServerSnapshotCommands, keepsCopies, obeysLock),
+			guards(commandSet15, keepsCopies, obeysLock),
 		op(kindCloneServer, "CloneServer", transactional(backupState.cloneServer)).
-			guards(ServerSnapshotCommands, keepsCopies, ignoresLock),
+			guards(commandSet15, keepsCopies, ignoresLock),
 	}
 }
 

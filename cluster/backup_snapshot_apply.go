@@ -55,16 +55,9 @@ var serverSnapshotTransition = transition{
 	action: "snapshot", from: []VMState{VMActive, VMStopped, VMPaused, VMSuspended}, during: []TaskState{TaskNone},
 }
 
-func (t *tables) checkServerSnapshotGate() *Error {
-	if !t.allKnow(ServerSnapshotCommands) {
-		return Errorf(Conflict, "Snapshots of servers cannot be used until all nodes are upgraded.")
-	}
-	return nil
-}
-
 // findServerSnapshot returns a snapshot that is not deleted.
 func (t *tables) findServerSnapshot(id string) (*ServerSnapshot, *Error) {
-	if err := t.checkServerSnapshotGate(); err != nil {
+	if err := t.checkUpgraded(commandSet15, "Snapshots of servers"); err != nil {
 		return nil, err
 	}
 	n, ok := t.serverSnapshots.Get(id)
@@ -80,7 +73,7 @@ func asBackupOf(server InstanceID, project ProjectID) *Backup {
 }
 
 func (s backupState) createServerSnapshot(o *CreateServerSnapshot) ([]string, *Error) {
-	if err := firstOf(s.t.checkServerSnapshotGate(), checkID("Snapshot", o.ID), checkName("The snapshot's name", o.Name),
+	if err := firstOf(s.t.checkUpgraded(commandSet15, "Snapshots of servers"), checkID("Snapshot", o.ID), checkName("The snapshot's name", o.Name),
 		checkLines("The snapshot's description", o.Description, maxText)); err != nil {
 		return nil, err
 	}
@@ -157,7 +150,7 @@ func (s backupState) checkNewServerSnapshot(o *CreateServerSnapshot, in *Instanc
 // that copies a disk costs the backup an attempt, so frequent ones could otherwise make it fail.
 func (t *tables) backupComesFirst(source string) bool {
 	for b := range t.creatingFrom(source) {
-		if b.Run.Attempts >= MaxBackupAttempts-1 || !t.allKnow(SnapshotCopyCommands) {
+		if b.Run.Attempts >= MaxBackupAttempts-1 || !t.allKnow(commandSet16) {
 			return true
 		}
 	}
@@ -233,9 +226,6 @@ func (s backupState) announceServerSnapshot(n *ServerSnapshot, action string, fa
 }
 
 func (s backupState) reportServerSnapshot(o *ReportServerSnapshot) ([]string, *Error) {
-	if err := s.t.checkServerSnapshotGate(); err != nil {
-		return nil, err
-	}
 	old, ok := lookup(&s.t.serverSnapshots, o.ID)
 	incoming, copying := old.Incoming(o.At.Node)
 	var err *Error

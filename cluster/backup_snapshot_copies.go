@@ -117,7 +117,7 @@ func (n *ServerSnapshot) copyAwaitsSpace() bool {
 // settleSnapshotCopies adjusts the copies of a snapshot to its server, and returns the stored record.
 func (s backupState) settleSnapshotCopies(old *ServerSnapshot, in *Instance) *ServerSnapshot {
 	if in.Replica == nil && old.Files.Copies == nil || old.Complete() == nil || in.Wanted == WantDeleted ||
-		!s.t.allKnow(SnapshotCopyCommands) {
+		!s.t.allKnow(commandSet16) {
 		return old
 	}
 	n := old.clone()
@@ -186,7 +186,7 @@ func (s backupState) serverSnapshotCopied(n *ServerSnapshot, o *ReportServerSnap
 
 // resettleServerSnapshots is touchServerSnapshots after a change that matters only to copies.
 func (s backupState) resettleServerSnapshots(id InstanceID) {
-	if s.t.allKnow(SnapshotCopyCommands) {
+	if s.t.allKnow(commandSet16) {
 		s.touchServerSnapshots(id)
 	}
 }
@@ -228,9 +228,6 @@ type CopyServerSnapshots struct {
 func (*CopyServerSnapshots) Kind() Kind { return kindCopyServerSnapshots }
 
 func (s backupState) copyServerSnapshots(o *CopyServerSnapshots) ([]string, *Error) {
-	if !s.t.allKnow(SnapshotCopyCommands) {
-		return nil, Errorf(Conflict, "Snapshots cannot be replicated until all nodes are upgraded.")
-	}
 	s.touchServerSnapshots(o.Server)
 	return nil, nil
 }

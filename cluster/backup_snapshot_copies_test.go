@@ -105,13 +105,13 @@ func TestSnapshotCopy_OutlivesEitherNode(t *testing.T) {
 func TestSnapshotCopy_WaitsForTheUpgrade(t *testing.T) {
 	w := shelves(t)
 	w.mirrored("n2")
-	w.knows("n3", SnapshotCopyCommands-1)
+	w.knows("n3", commandSet16-1)
 	w.takeServerSnapshot("a", "s")
 	w.snapshotIsOn(first)
 	w.do(someBackupTarget("t"))
 	w.do(&CreateBackup{ID: "b", Server: "a"})
 	w.refuse(&CreateServerSnapshot{ID: "t", Server: "a", Name: "t"}, Conflict, "being backed up")
-	w.knows("n3", SnapshotCopyCommands)
+	w.knows("n3", commandSet16)
 	w.do(&CopyServerSnapshots{Server: "a"})
 	w.copySnapshotTo("n2")
 	if n := w.takeServerSnapshot("a", "t"); n.Status != ServerSnapshotAvailable || w.backup("b").Status != BackupCreating {

@@ -99,7 +99,7 @@ func (s backupState) serverSnapshotMoved(n *ServerSnapshot, o *ReportServerSnaps
 	case s.t.isRestored(BackupID(n.ID)):
 		return Errorf(Conflict, "Snapshot %s is being read by a clone.", n.ID)
 	default:
-		if s.t.allKnow(SnapshotCopyCommands) { // settleSnapshotCopies drops it unless the server has a use for it.
+		if s.t.allKnow(commandSet16) { // settleSnapshotCopies drops it unless the server has a use for it.
 			f.Copies = append(f.Copies, SnapshotCopy{At: f.At, Complete: true})
 			s.touchServerSnapshots(n.Server)
 		} else {

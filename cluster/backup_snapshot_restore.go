@@ -156,7 +156,7 @@ func (t *tables) checkRollbackVolumes(n *ServerSnapshot, in *Instance) *Error {
 // cannot copy it into or out of Ceph.
 func (t *tables) fitsSnapshot(n *ServerSnapshot, saved VolumeID, v *Volume) bool {
 	d := n.Disks[n.DiskIndex(string(saved))]
-	return (t.allKnow(StoragePoolCommands) || d.Pool == v.Traits.Pool) && bytes.Equal(d.Secret, v.Secret)
+	return (t.allKnow(commandSet16) || d.Pool == v.Traits.Pool) && bytes.Equal(d.Secret, v.Secret)
 }
 
 func (s backupState) cloneServer(o *CloneServer) ([]string, *Error) {

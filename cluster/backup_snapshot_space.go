@@ -52,9 +52,6 @@ func (t *tables) admitServerSnapshot(n *ServerSnapshot) *Error {
 }
 
 func (s backupState) chargeServerSnapshot(o *ChargeServerSnapshot) ([]string, *Error) {
-	if err := s.t.checkChargeGate(); err != nil {
-		return nil, err
-	}
 	old, ok := s.t.serverSnapshots.Get(o.ID)
 	if !ok || !old.hasData() || old.Files.At != o.At || len(o.UsedBytes) != len(old.Disks) {
 		return nil, Errorf(Stale, "Snapshot %.64s was moved or deleted in the meantime.", o.ID)
@@ -74,7 +71,7 @@ func (s backupState) chargeServerSnapshot(o *ChargeServerSnapshot) ([]string, *E
 
 // snapshotMoveShortage says why a snapshot cannot follow its server to a node yet, or returns "".
 func (t *tables) snapshotMoveShortage(n *ServerSnapshot, to NodeID) string {
-	if to == n.Files.At.Node || !t.allKnow(SnapshotSpaceCommands) {
+	if to == n.Files.At.Node || !t.allKnow(commandSet16) {
 		return ""
 	}
 	if n.Space().DiskGiB > max(0, t.freeDiskGiB(to)) {

@@ -221,9 +221,9 @@ func TestLoseNode_FailsOverToAnOvercommittedDisk(t *testing.T) {
 	w.do(&BeginMove{ID: "b", By: operator, Operation: "o-b", What: OpEvacuate})
 	w.refuse(&PlaceMove{ID: "b", Operation: "o-b", Node: "n2"}, NoRoom, "no capacity")
 	failover := &PlaceMove{ID: "a", Operation: w.instance("a").Op.ID, Node: "n2"}
-	w.knows("n3", SnapshotSpaceCommands-1)
+	w.knows("n3", commandSet16-1)
 	w.refuse(failover, NoRoom, "no capacity")
-	w.knows("n3", SnapshotSpaceCommands)
+	w.knows("n3", commandSet16)
 	w.do(failover)
 	w.is("placed", "a", "n2", VMActive, TaskRebuilding, StepFinishing)
 }

@@ -15,7 +15,7 @@ import (
 // start, from the backups on a target. backup_standby_member.go follows its servers and volumes, and
 // backup_standby_activation.go their start.
 
-// The kinds of the commands for standbys. They all need StandbyCommands.
+// The kinds of the commands for standbys.
 const (
 	kindPutStandby           Kind = 980
 	kindDeleteStandby        Kind = 981
@@ -57,8 +57,8 @@ type Standby struct {
 	// Overwrite lets it take this cluster's own servers and volumes once another cluster has taken them over:
 	// those that were handed over, and once each those with the IDs in Consent.
 	Overwrite    bool     `json:"overwrite,omitempty"`
-	Consent      []string `json:"consent,omitempty" since:"18"`
-	ConsentUntil Time     `json:"consent_until,omitempty" since:"18"` // see consentOf
+	Consent      []string `json:"consent,omitempty"`
+	ConsentUntil Time     `json:"consent_until,omitempty"` // see consentOf
 
 	Mapping NetworkMapping `json:"mapping,omitzero"`
 
@@ -104,7 +104,7 @@ type PutStandby struct {
 	Overwrite bool           `json:"overwrite,omitempty"`
 	Mapping   NetworkMapping `json:"mapping,omitzero"`
 
-	HandedOver bool `json:"handed_over,omitempty" since:"18"` // limits Overwrite to what a switch has handed over
+	HandedOver bool `json:"handed_over,omitempty"` // limits Overwrite to what a switch has handed over
 }
 
 // DeleteStandby deletes a standby with its copies. What it has activated, or has not yet overwritten, stays.
@@ -153,33 +153,33 @@ func (standbyTables) commands() []commandDef {
 	replaced := skipsCopyCheck("the operator has accepted that a standby overwrites or deletes the server's disks")
 	return []commandDef{
 		op(kindPutStandby, "PutStandby", backupState.saveStandby).
-			guards(StandbyCommands, keepsCopies, noServer),
+			guards(commandSet17, keepsCopies, noServer),
 		op(kindDeleteStandby, "DeleteStandby", transactional(backupState.deleteStandby)).
-			guards(StandbyCommands, keepsCopies, noServer),
+			guards(commandSet17, keepsCopies, noServer),
 		op(kindDescribeStandby, "DescribeStandby", backupState.describeStandby).
-			guards(StandbyCommands, keepsCopies, noServer),
+			guards(commandSet17, keepsCopies, noServer),
 		op(kindReportStandby, "ReportStandby", backupState.reportStandby).
-			guards(StandbyCommands, keepsCopies, noServer),
+			guards(commandSet17, keepsCopies, noServer),
 		op(kindAddStandbyMember, "AddStandbyMember", transactional(backupState.addStandbyMember)).
-			guards(StandbyCommands, keepsCopies, ignoresLock),
+			guards(commandSet17, keepsCopies, ignoresLock),
 		op(kindDropStandbyMember, "DropStandbyMember", transactional(backupState.dropStandbyMember)).
-			guards(StandbyCommands, keepsCopies, ignoresLock),
+			guards(commandSet17, keepsCopies, ignoresLock),
 		op(kindUpdateStandbyMember, "UpdateStandbyMember", backupState.updateStandbyMember).
-			guards(StandbyCommands, keepsCopies, ignoresLock),
+			guards(commandSet17, keepsCopies, ignoresLock),
 		op(kindReportStandbyUpdate, "ReportStandbyUpdate", backupState.reportStandbyUpdate).
-			guards(StandbyCommands, replaced, ignoresLock),
+			guards(commandSet17, replaced, ignoresLock),
 		op(kindActivateStandby, "ActivateStandby", backupState.activateStandby).
-			guards(StandbyCommands, keepsCopies, ignoresLock),
+			guards(commandSet17, keepsCopies, ignoresLock),
 		op(kindReleaseStandbyMember, "ReleaseStandbyMember", transactional(backupState.releaseStandbyMember)).
-			guards(StandbyCommands, keepsCopies, ignoresLock),
+			guards(commandSet17, keepsCopies, ignoresLock),
 		op(kindHandOverServers, "HandOverServers", transactional(backupState.handOverServers)).
-			guards(StandbyCommands, keepsCopies, ignoresLock),
+			guards(commandSet17, keepsCopies, ignoresLock),
 		op(kindNoticeTakeovers, "NoticeTakeovers", backupState.noticeTakeovers).
-			guards(TimelineCommands, keepsCopies, ignoresLock),
+			guards(commandSet18, keepsCopies, ignoresLock),
 		op(kindEndTakeoverWait, "EndTakeoverWait", backupState.endTakeoverWait).
-			guards(TimelineCommands, keepsCopies, noServer),
+			guards(commandSet18, keepsCopies, noServer),
 		op(kindReportStandbyScrub, "ReportStandbyScrub", backupState.reportStandbyScrub).
-			guards(TimelineCommands, keepsCopies, noServer),
+			guards(commandSet18, keepsCopies, noServer),
 		op(kindBeginHandover, "BeginHandover", backupState.beginHandover).
 			guards(CommandSet19, keepsCopies, ignoresLock),
 		op(kindAdvanceHandover, "AdvanceHandover", backupState.advanceHandover).
@@ -248,9 +248,6 @@ func (s backupState) putStandby(sb *Standby) { s.t.standbys.Set(sb.ID, sb) }
 
 // standbyToChange returns a copy of a standby.
 func (t *tables) standbyToChange(id string) (*Standby, *Error) {
-	if err := t.checkUpgraded(StandbyCommands, "Standbys"); err != nil {
-		return nil, err
-	}
 	sb, ok := t.standbys.Get(id)
 	if !ok {
 		return nil, missing("Standby", clip(id, maxName))
@@ -270,7 +267,7 @@ func (t *tables) checkMapping(m *NetworkMapping) *Error {
 }
 
 func (s backupState) saveStandby(o *PutStandby) ([]string, *Error) {
-	if err := firstOf(s.t.checkUpgraded(StandbyCommands, "Standbys"), checkID("Standby", o.ID),
+	if err := firstOf(checkID("Standby", o.ID),
 		s.identity().checkProjectIs(o.Project), s.t.checkMapping(&o.Mapping)); err != nil {
 		return nil, err
 	}
@@ -321,7 +318,7 @@ func (s backupState) describeStandby(o *DescribeStandby) ([]string, *Error) {
 		return nil, err
 	case o.Saved != nil && (o.Saved.ID != sb.Project || o.Saved.hasEmptyEntry()):
 		return nil, Errorf(Invalid, "The backup does not describe the project %s.", sb.Project)
-	case o.Saved != nil && s.t.allKnow(TimelineCommands):
+	case o.Saved != nil && s.t.allKnow(commandSet18):
 		if err := o.Saved.checkConsistent(); err != nil {
 			return nil, err
 		}

@@ -37,7 +37,7 @@ type StandbyActivation struct {
 	Released []InstanceID  `json:"released,omitempty"`
 	Notes    []string      `json:"notes,omitempty"` // what differs from the first site
 
-	Problems []StandbyProblem `json:"problems,omitempty" since:"18"` // what it has left out, once it has ended
+	Problems []StandbyProblem `json:"problems,omitempty"` // what it has left out, once it has ended
 }
 
 // ActivateStandby begins an activation, in place of any that is in progress.
@@ -94,7 +94,7 @@ func (s backupState) activateStandby(o *ActivateStandby) ([]string, *Error) {
 	if err := firstOf(s.t.checkMapping(&asked.Mapping), checkText("The request", asked.By.Request)); err != nil {
 		return nil, err
 	}
-	if err := checkMoveTogether(asked.Servers, s.t.memberSharers); err != nil && s.t.allKnow(TimelineCommands) {
+	if err := checkMoveTogether(asked.Servers, s.t.memberSharers); err != nil && s.t.allKnow(commandSet18) {
 		return nil, err
 	}
 	for _, m := range s.t.standbyMembersOf(sb.ID) {
@@ -131,7 +131,7 @@ func (s backupState) advanceActivation(sb *Standby, o *ReportStandby) {
 	if a.Ended, a.Saved = s.t.meta.Time, nil; len(a.Servers) == 0 && (len(a.Released) > 0 || len(sb.Problems) == 0) {
 		sb.Activated = cmp.Or(sb.Activated, a.Ended)
 	}
-	if s.t.allKnow(TimelineCommands) { // The next pass replaces those of the standby.
+	if s.t.allKnow(commandSet18) { // The next pass replaces those of the standby.
 		a.Problems = sb.Problems
 	}
 	message := "The activation is complete."
@@ -250,7 +250,7 @@ func (s backupState) reattachVolumes(in *Instance, server *StandbyMember, o *Rel
 		saved := &server.Saved.Volumes[i]
 		v, _ := lookup(&s.t.volumes, saved.ID)
 		m, held := s.t.standbyMember(BackupOfVolume, string(saved.ID))
-		shared := held && v.Traits.Multiattach && m.Data == server.Data && s.t.allKnow(TimelineCommands) // It is in another server's backup.
+		shared := held && v.Traits.Multiattach && m.Data == server.Data && s.t.allKnow(commandSet18) // It is in another server's backup.
 		left := held && m.Backup != "" && (m.Data > server.Data || shared) || !held && v.Takeovers > saved.Takeovers
 		switch a := saved.NewAttachment(""); {
 		case held && (m.Backup == server.Backup || left && v.Traits.Multiattach):
@@ -291,7 +291,7 @@ func (i *Instance) checkNotTakenOver(action *transition) *Error {
 // keepOff marks a server as taken over, and stops it.
 func (s backupState) keepOff(old *Instance, by By, cutPower bool) {
 	in := old.Clone()
-	if s.t.allKnow(TimelineCommands) {
+	if s.t.allKnow(commandSet18) {
 		in.Mode.Takeover = Takeover{Since: s.t.meta.Time, HandedOver: !cutPower}
 	}
 	in.Mode.TakenOver = cmp.Or(in.Mode.TakenOver, in.Wanted)
@@ -309,10 +309,10 @@ func (s backupState) keepOff(old *Instance, by By, cutPower bool) {
 }
 
 func (s backupState) handOverServers(o *HandOverServers) (ids []string, err *Error) {
-	if err := firstOf(s.t.checkUpgraded(StandbyCommands, "Standbys"), checkText("The request", o.By.Request)); err != nil {
+	if err := checkText("The request", o.By.Request); err != nil {
 		return nil, err
 	}
-	if err := checkMoveTogether(o.Servers, s.t.ownSharers); err != nil && !o.Reclaim && s.t.allKnow(TimelineCommands) {
+	if err := checkMoveTogether(o.Servers, s.t.ownSharers); err != nil && !o.Reclaim && s.t.allKnow(commandSet18) {
 		return nil, err
 	}
 	for _, id := range o.Servers {
@@ -346,7 +346,7 @@ func (s backupState) reclaim(old *Instance, by By) *Error {
 	}
 	s.withdrawHandover(old.Project, func(h *Handover) bool { return slices.Contains(h.Servers, old.ID) })
 	in, lead := old.Clone(), uint64(0)
-	if s.t.allKnow(TimelineCommands) { // The other cluster then keeps its server off in turn.
+	if s.t.allKnow(commandSet18) { // The other cluster then keeps its server off in turn.
 		lead = 1
 	}
 	for b := range s.t.findBackups(BackupQuery{Source: string(in.ID)}) {

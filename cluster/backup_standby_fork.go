@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// This file decides when a standby may overwrite a server or a volume that has run in this cluster. See
-// TimelineCommands.
+// This file decides when a standby may overwrite a server or a volume that has run in this cluster.
 //
 // It needs two things. The data must have been handed over, or an operator must have accepted its loss
 // on this occasion. And a backup of this cluster must have all of it.
@@ -30,7 +29,7 @@ type Takeover struct {
 // consentOf returns the servers and volumes of this cluster that a request to overwrite covers. If no
 // takeover is known yet, until is the time by which it must be.
 func (t *tables) consentOf(o *PutStandby) (ids []string, until Time) {
-	if !o.Overwrite || !t.allKnow(TimelineCommands) {
+	if !o.Overwrite || !t.allKnow(commandSet18) {
 		return nil, 0
 	}
 	own := slices.DeleteFunc(collect(values(&t.instances)), func(in *Instance) bool { return in.Project != o.Project || in.IsStandby() })
@@ -117,7 +116,7 @@ func (c *BackupContents) takeoversOf(id string) uint64 {
 // nextTakeover returns the count that a member gets at its activation. One that steps back in time must
 // still outrank the site that it takes over from.
 func (t *tables) nextTakeover(m *StandbyMember) uint64 {
-	if !t.allKnow(TimelineCommands) {
+	if !t.allKnow(commandSet18) {
 		return m.Saved.takeoversOf(m.ID) + 1
 	}
 	return max(m.Saved.takeoversOf(m.ID), t.highestTakeovers(m.ID)) + 1
@@ -133,7 +132,7 @@ func (t *tables) hasAllOf(in *Instance, theirs Timeline) bool {
 // checkConsent refuses to overwrite a server or a volume whose loss nobody has accepted. An attached
 // volume goes with its servers.
 func (t *tables) checkConsent(sb *Standby, b *Backup, id string) *Error {
-	if !t.allKnow(TimelineCommands) || slices.Contains(sb.Consent, id) {
+	if !t.allKnow(commandSet18) || slices.Contains(sb.Consent, id) {
 		return nil
 	}
 	if in, ok := t.instances.Get(InstanceID(id)); ok && t.hasAllOf(in, b.Saved.serverTimeline(b.DataTime())) {
@@ -152,7 +151,7 @@ func (t *tables) checkConsent(sb *Standby, b *Backup, id string) *Error {
 // saveOriginal reports whether a backup of this cluster has all that a server or a volume has written. If
 // none has, it requests one. A disk that is known to be wrong cannot be saved.
 func (s backupState) saveOriginal(d Disk) (saved bool, err *Error) {
-	if !s.t.allKnow(TimelineCommands) || s.t.primary(d).Wrong() && s.t.suspicion(d) != "" {
+	if !s.t.allKnow(commandSet18) || s.t.primary(d).Wrong() && s.t.suspicion(d) != "" {
 		return true, nil
 	}
 	id, _ := d.timeline()
@@ -229,7 +228,7 @@ func (t *tables) derivedBackupID(source, purpose string) BackupID {
 // announceTakeover backs up a server that has just been activated, so that the first site learns of that
 // without waiting for a schedule. It uses the schedules that save the server, if there are any.
 func (s backupState) announceTakeover(id InstanceID) *Error {
-	if !s.t.allKnow(TimelineCommands) {
+	if !s.t.allKnow(commandSet18) {
 		return nil
 	}
 	const name = "after-activation"
@@ -310,7 +309,7 @@ func (v *View) RunsElsewhereToo(in *Instance) (*Backup, bool) {
 // checkOwnsVolumes refuses to reclaim a server if a standby has taken a volume of its last own backup.
 func (t *tables) checkOwnsVolumes(in *Instance) *Error {
 	for b := range t.findBackups(BackupQuery{Source: string(in.ID), Status: BackupAvailable}) {
-		if b.Saved == nil || t.isForeign(b) || !t.allKnow(TimelineCommands) {
+		if b.Saved == nil || t.isForeign(b) || !t.allKnow(commandSet18) {
 			continue
 		}
 		for _, v := range b.Saved.Volumes {

@@ -48,7 +48,7 @@ type StandbyMember struct {
 
 	Missing Time `json:"missing,omitempty"` // since when the first site has not had it; see StandbyRetention
 
-	Scrub StandbyScrub `json:"scrub,omitzero" since:"18"`
+	Scrub StandbyScrub `json:"scrub,omitzero"`
 }
 
 // AddStandbyMember adds what a backup has of a server or a volume to a standby. With Server or Volume, a restore
@@ -191,7 +191,7 @@ func (t *tables) standbyHost(m *StandbyMember) NodeID {
 // hasMemberFile reports whether a member's volume has a file that an update can build on. If not, it is fetched again.
 func (t *tables) hasMemberFile(v *Volume) bool {
 	m, _ := lookup(&t.standbyMembers, string(v.ID))
-	return v.File.SizeGiB > 0 && !m.Scrub.Unreadable && !(t.allKnow(TimelineCommands) && t.judgeFile(v).Wrong())
+	return v.File.SizeGiB > 0 && !m.Scrub.Unreadable && !(t.allKnow(commandSet18) && t.judgeFile(v).Wrong())
 }
 
 // standbyBackup returns a backup that a standby may copy.
@@ -238,7 +238,7 @@ func idInUse() *Error {
 
 // newMember stores a member whose server or volume the caller then stores.
 func (s backupState) newMember(sb *Standby, kind BackupKind, id, name string, original bool) *Error {
-	if _, exists := s.t.standbyMembers.Get(id); exists || s.t.allKnow(TimelineCommands) && s.t.idIsTaken(id, kind) {
+	if _, exists := s.t.standbyMembers.Get(id); exists || s.t.allKnow(commandSet18) && s.t.idIsTaken(id, kind) {
 		return idInUse()
 	}
 	s.putMember(&StandbyMember{ID: id, Standby: sb.ID, Kind: kind, Name: clip(name, maxName), Original: original})
@@ -272,7 +272,7 @@ func (s backupState) fillServer(sb *Standby, b *Backup, o *AddStandbyMember) *Er
 		return err
 	}
 	granted := s.t.withLocalGrants(b, &Instance{})
-	if s.t.allKnow(TimelineCommands) {
+	if s.t.allKnow(commandSet18) {
 		create.Spec.Flavor.ExtraSpecs, create.Unprivileged = granted.Saved.Server.Spec.Flavor.ExtraSpecs, true
 	}
 	part, contents := *b, *granted.Saved
@@ -382,7 +382,7 @@ func (s backupState) equate(id string, backup BackupID, times BackupTimes, saved
 	s.changeMember(id, func(m *StandbyMember) {
 		m.Backup, m.Data, m.Lead, m.Saved = backup, times.Data, times.Lead, saved
 		m.Filled, m.Original, m.Fault = filled, false, ""
-		if filled && s.t.allKnow(TimelineCommands) { // A restore checks each chunk.
+		if filled && s.t.allKnow(commandSet18) { // A restore checks each chunk.
 			m.Scrub.Ended, m.Scrub.Unreadable = s.t.meta.Time, false
 		}
 		if v, ok := saved.Volume(VolumeID(id)); ok {
@@ -392,7 +392,7 @@ func (s backupState) equate(id string, backup BackupID, times BackupTimes, saved
 		}
 	})
 	var seen uint64 // The count outlasts a step back, and the loss of the backups that had it.
-	if s.t.allKnow(TimelineCommands) {
+	if s.t.allKnow(commandSet18) {
 		seen = saved.takeoversOf(id)
 	}
 	if _, ok := s.t.standbyMember(BackupOfVolume, id); ok {
@@ -426,7 +426,7 @@ func (s backupState) failMember(id string, backup BackupID, why string) {
 func (s backupState) dropStandbyMember(o *DropStandbyMember) ([]string, *Error) {
 	m, ok := s.t.standbyMembers.Get(o.ID)
 	if !ok {
-		return nil, firstOf(s.t.checkUpgraded(StandbyCommands, "Standbys"), missing("Standby member", clip(o.ID, maxName)))
+		return nil, missing("Standby member", clip(o.ID, maxName))
 	}
 	if m.With != "" || slices.ContainsFunc(m.Parts(), func(id string) bool { return id != m.ID }) && m.Update.Committed {
 		return nil, Errorf(Stale, "It is being updated.")

@@ -45,7 +45,7 @@ func (s backupState) holdOwnVolume(sb *Standby, b *Backup, saved *SavedVolume) *
 	if err := firstOf(sb.checkOverwrite(old.Project, old.Takeovers, saved.Takeovers), s.t.checkConsent(sb, b, string(old.ID))); err != nil {
 		return err
 	}
-	if s.t.backingUp(old.ID, "") && s.t.allKnow(TimelineCommands) {
+	if s.t.backingUp(old.ID, "") && s.t.allKnow(commandSet18) {
 		return Errorf(Stale, "It is being backed up.")
 	}
 	if err := s.t.checkOverwritable(old); err != nil {

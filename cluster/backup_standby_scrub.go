@@ -9,7 +9,6 @@ import (
 // their backup. A member that differs equals no backup. It is not activated, and its next update hashes
 // it and fetches what differs. One that cannot be read is fetched in full.
 
-// kindReportStandbyScrub needs TimelineCommands.
 const kindReportStandbyScrub Kind = 993
 
 // StandbyScrub is the state of a member's scrubs.
@@ -66,7 +65,7 @@ func (t *tables) standbyParts(id InstanceID) (all []*StandbyMember) {
 
 // requestStandbyScrub reports whether a server belongs to a standby, and if so has its disks scrubbed.
 func (s backupState) requestStandbyScrub(id InstanceID) bool {
-	if !s.t.allKnow(TimelineCommands) {
+	if !s.t.allKnow(commandSet18) {
 		return false
 	}
 	parts := s.t.standbyParts(id)
@@ -77,9 +76,6 @@ func (s backupState) requestStandbyScrub(id InstanceID) bool {
 }
 
 func (s backupState) reportStandbyScrub(o *ReportStandbyScrub) ([]string, *Error) {
-	if err := s.t.checkUpgraded(TimelineCommands, "Scrubs of standbys"); err != nil {
-		return nil, err
-	}
 	m, ok := s.t.standbyMembers.Get(o.ID)
 	if !ok || m.Node != o.Node || !s.t.standbyAtRest(m) || o.Damage != "" && m.Backup != o.Backup {
 		return nil, Errorf(Stale, "The standby was changed in the meantime.")

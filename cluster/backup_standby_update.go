@@ -215,9 +215,6 @@ func (s backupState) growMember(v *Volume, b *Backup) *Error {
 }
 
 func (s backupState) reportStandbyUpdate(o *ReportStandbyUpdate) ([]string, *Error) {
-	if err := s.t.checkUpgraded(StandbyCommands, "Standbys"); err != nil {
-		return nil, err
-	}
 	m, ok := s.t.standbyMembers.Get(o.ID)
 	if !ok || m.Update == nil || m.Update.Number != o.Number || m.Node != o.Node {
 		return nil, Errorf(Stale, "The update of %.64s has ended.", o.ID)

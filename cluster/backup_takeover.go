@@ -11,7 +11,7 @@ import (
 // takeovers on its own targets. After an outage, a cluster reads the other sites' targets before it
 // starts a server of which they may have a standby.
 
-// The kinds of these commands. They need TimelineCommands.
+// The kinds of these commands.
 const (
 	kindNoticeTakeovers Kind = 991
 	kindEndTakeoverWait Kind = 992
@@ -104,9 +104,6 @@ func (s backupState) ignoreTakeoversFrom(target string) {
 }
 
 func (s backupState) noticeTakeovers(o *NoticeTakeovers) (ids []string, _ *Error) {
-	if err := s.t.checkUpgraded(TimelineCommands, "Notices of takeovers"); err != nil {
-		return nil, err
-	}
 	for _, n := range o.Notices {
 		s.stopIfTakenOver(n, "req-"+string(s.t.derivedBackupID(string(n.Server), "notice")))
 		if old, ok := s.t.outranked(n); ok && n.Takeovers > old.Mode.Takeover.Theirs {
@@ -158,7 +155,7 @@ func (s backupState) outrankNotice(in *Instance) {
 
 // beginTakeoverWait is called when the whole cluster has been down.
 func (s backupState) beginTakeoverWait() {
-	if !s.t.allKnow(TimelineCommands) {
+	if !s.t.allKnow(commandSet18) {
 		return
 	}
 	for _, old := range chosen(&s.t.backupTargets, func(t *BackupTarget) bool { return t.ReadOnly && !t.Policy.IgnoreTakeovers }) {
@@ -169,9 +166,6 @@ func (s backupState) beginTakeoverWait() {
 }
 
 func (s backupState) endTakeoverWait(o *EndTakeoverWait) ([]string, *Error) {
-	if err := s.t.checkUpgraded(TimelineCommands, "Notices of takeovers"); err != nil {
-		return nil, err
-	}
 	t, _ := lookup(&s.t.backupTargets, o.Target)
 	if t.Unread.Index == 0 || t.Unread.Index != o.Index || o.Overdue && t.Unread.Overdue {
 		return nil, Errorf(Stale, "That wait has ended.")

@@ -12,7 +12,7 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// The kinds of the commands for backup targets. They all need BackupCommands.
+// The kinds of the commands for backup targets.
 const (
 	kindCreateBackupTarget    Kind = 380
 	kindUpdateBackupTarget    Kind = 381
@@ -63,7 +63,7 @@ type BackupTarget struct {
 
 	Policy BackupTargetPolicy `json:"policy,omitzero"`
 
-	Unread UnreadTarget `json:"unread,omitzero" since:"18"`
+	Unread UnreadTarget `json:"unread,omitzero"`
 }
 
 // BackupS3 locates a bucket, or a prefix in one.
@@ -86,11 +86,11 @@ type BackupTargetHealth struct {
 	LastFailure Time   `json:"last_failure,omitempty"` // when a backup last failed
 	LastDamage  Time   `json:"last_damage,omitempty"`  // when a verification last found damage
 
-	Adopted bool `json:"adopted,omitempty" since:"18"` // the fault is that another cluster owns it; see IsAdopted
+	Adopted bool `json:"adopted,omitempty"` // the fault is that another cluster owns it; see IsAdopted
 
 	// Disk identifies the disk or the file server of a directory, as the collector has last seen it.
 	// DataDisk says that the collector's data directory is on that disk too.
-	Disk     string `json:"disk,omitempty" since:"18"`
+	Disk     string `json:"disk,omitempty"`
 	DataDisk bool   `json:"data_disk,omitempty" since:"19"`
 
 	CollectFault string `json:"collect_fault,omitempty"` // why the last garbage collection failed
@@ -109,7 +109,7 @@ type BackupTargetHealth struct {
 	VerifyFault  string `json:"verify_fault,omitempty"`  // the newest one; see View.VerifyFault
 	LockFault    string `json:"lock_fault,omitempty"`    // the newest one; see View.LockFault
 
-	Days *[]BackupDay `json:"days,omitempty" since:"17"` // see RecentDays
+	Days *[]BackupDay `json:"days,omitempty"` // see RecentDays
 }
 
 // String returns the name, which keeps the secrets out of formatted text.
@@ -147,7 +147,7 @@ type DeleteBackupTarget struct {
 	Force bool   `json:"force,omitempty"`
 
 	// ForgetProtected lets Force forget protected backups too. It is for root on a node, and needs
-	// BackupProtectionCommands.
+	// command set 15.
 	ForgetProtected bool `json:"forget_protected,omitempty"`
 }
 
@@ -165,17 +165,17 @@ type backupTargetTables struct {
 func (backupTargetTables) commands() []commandDef {
 	return []commandDef{
 		op(kindCreateBackupTarget, "CreateBackupTarget", backupState.createBackupTarget).
-			guards(BackupCommands, keepsCopies, noServer),
+			guards(commandSet14, keepsCopies, noServer),
 		op(kindUpdateBackupTarget, "UpdateBackupTarget", backupState.updateBackupTarget).
-			guards(BackupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteBackupTarget, "DeleteBackupTarget", backupState.deleteBackupTarget).
-			guards(BackupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindMaintainBackupTarget, "MaintainBackupTarget", backupState.maintainBackupTarget).
-			guards(BackupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindAssignBackupCollector, "AssignBackupCollector", backupState.assignBackupCollector).
-			guards(BackupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindReportBackupTarget, "ReportBackupTarget", backupState.reportBackupTarget).
-			guards(BackupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 
@@ -217,13 +217,6 @@ func missingBackupTarget(id string) *Error {
 		return Errorf(Conflict, "There is no backup target. An administrator can add one with `kilonova backup target add`.")
 	}
 	return missing("Backup target", clip(id, maxName))
-}
-
-func (t *tables) checkBackupGate() *Error {
-	if !t.allKnow(BackupCommands) {
-		return Errorf(Conflict, "Backups cannot be used until all nodes are upgraded.")
-	}
-	return nil
 }
 
 // CheckBackupTarget makes the checks of Apply on a new or changed target whose repository may not
@@ -285,7 +278,7 @@ func (all *tables) checkBackupTarget(t *BackupTarget) *Error {
 
 func (s backupState) createBackupTarget(o *CreateBackupTarget) ([]string, *Error) {
 	t := o.Target
-	if err := firstOf(s.t.checkBackupGate(), s.t.checkBackupTarget(&t)); err != nil {
+	if err := s.t.checkBackupTarget(&t); err != nil {
 		return nil, err
 	}
 	if _, exists := s.t.backupTarget(t.ID); exists {

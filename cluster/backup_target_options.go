@@ -5,7 +5,7 @@ import (
 	"unicode"
 )
 
-// This file has the settings of a backup target that need BackupTargetOptionCommands.
+// This file has the settings of a backup target that need command set 15.
 
 // Values of BackupTarget.VerifyDays.
 const (
@@ -35,7 +35,7 @@ func (t *tables) verifyFault(target *BackupTarget) string {
 }
 
 func (t *tables) checkTargetOptionGate(used bool) *Error {
-	if used && !t.allKnow(BackupTargetOptionCommands) {
+	if used && !t.allKnow(commandSet15) {
 		return Errorf(Conflict, "This option of a backup target cannot be used until all nodes are upgraded.")
 	}
 	return nil

@@ -63,7 +63,7 @@ func TestBackupTarget_HasAFaultWhileABackupIsUnreadable(t *testing.T) {
 func TestBackupTarget_OptionsWaitForTheUpgradeOfEveryNode(t *testing.T) {
 	w := newTestCluster(t)
 	old := someNode(first, "192.0.2.1")
-	old.Commands = BackupTargetOptionCommands - 1
+	old.Commands = commandSet15 - 1
 	w.do(&UpdateNode{Node: old})
 	w.do(someBackupTarget("t"))
 	w.refuse(&UpdateBackupTarget{ID: "t", VerifyDays: VerifyNever}, Conflict, "upgraded")

@@ -134,7 +134,7 @@ func TestBackupTarget_LivesFromCreateToDelete(t *testing.T) {
 	if next, ok := view.BackupTarget(""); !ok || next.ID != "t" || view.BackupUsage(home) != (BackupTotal{}) {
 		t.Errorf("the default is %v, and the usage %+v", next, view.BackupUsage(home))
 	}
-	w.knows("n2", BackupCommands-1)
+	w.knows("n2", commandSet14-1)
 	w.refuse(someBackupTarget("x"), Conflict, "upgraded")
 	w.refuse(&CreateBackup{ID: "c", Cluster: true}, Conflict, "upgraded")
 }

@@ -5,7 +5,7 @@ import "slices"
 func (s catalogState) saveImage(o *PutImage) ([]string, *Error) {
 	i := o.Image
 	old, exists := lookup(&s.t.images, i.ID)
-	if err := firstOf(s.t.wording.checkImage(&i), revised("Image", string(i.ID), i.Revision, old.Revision, exists)); err != nil {
+	if err := firstOf(s.t.checkImage(&i), revised("Image", string(i.ID), i.Revision, old.Revision, exists)); err != nil {
 		return nil, err
 	}
 	if !exists && i.Owner != "" && !o.AnyOwner {
@@ -49,7 +49,7 @@ func (s catalogState) addImageNode(o *AddImageNode) ([]string, *Error) {
 		return nil, missing("Node", string(o.Node))
 	}
 	if old.Data == nil || old.Data.Root != o.Root {
-		return nil, s.t.wording.errorf(Stale, "The data of image %s has changed", o.ID)
+		return nil, Errorf(Stale, "The data of image %s has changed", o.ID)
 	}
 	s.setImageNode(old, o.Node, !o.Gone)
 	return []string{string(o.ID)}, nil
@@ -84,7 +84,7 @@ func (s catalogState) withdrawImages(id NodeID) {
 	}
 }
 
-func (w wording) checkImage(i *Image) *Error {
+func (t *tables) checkImage(i *Image) *Error {
 	if err := firstOf(
 		checkID("Image", i.ID),
 		checkOptionalID("Project", i.Owner),
@@ -104,12 +104,12 @@ func (w wording) checkImage(i *Image) *Error {
 	}
 	if d := i.Data; d != nil {
 		if d.Size < 0 || d.VirtualSize < 0 || d.Root.IsZero() {
-			return w.errorf(Invalid, "The image data must have a root hash and must not have a negative size")
+			return Errorf(Invalid, "The image data must have a root hash and must not have a negative size")
 		}
 		if !slices.IsSorted(d.Nodes) || len(slices.Compact(slices.Clone(d.Nodes))) != len(d.Nodes) {
-			return w.errorf(Invalid, "The nodes that hold an image must be sorted and unique")
+			return Errorf(Invalid, "The nodes that hold an image must be sorted and unique")
 		}
-	} else if _, mapped := w.mappedDisks(i); !mapped && (i.Status == ImageActive || i.Status == ImageDeactivated) {
+	} else if _, mapped := t.mappedDisks(i); !mapped && (i.Status == ImageActive || i.Status == ImageDeactivated) {
 		return Errorf(Invalid, "An image without data cannot be %s", i.Status)
 	}
 	return nil

@@ -73,8 +73,7 @@ func (f *Flavor) BaseID() FlavorID {
 // defaultCustomDiskGiB is the default of CustomSizeSettings.MaxDiskGiB.
 const defaultCustomDiskGiB = 200
 
-// CustomSizeSettings say which custom sizes project members may ask for. They need
-// CustomSizeCommands.
+// CustomSizeSettings say which custom sizes project members may ask for.
 type CustomSizeSettings struct {
 	Allowed bool `json:"allowed,omitempty"`
 

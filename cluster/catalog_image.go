@@ -24,11 +24,11 @@ type Image struct {
 	Updated    Time              `json:"updated"`
 
 	// Staged is data that waits for an import. It has not been inspected, so no disk may be made
-	// from it. Both fields are gated by ImageFormatCommands.
+	// from it.
 	Staged *ImageData  `json:"staged,omitempty"`
 	Tasks  []ImageTask `json:"tasks,omitempty"` // the latest imports, oldest first
 
-	Template *ServerTemplate `json:"template,omitempty" since:"16"`
+	Template *ServerTemplate `json:"template,omitempty"`
 }
 
 // ImageFormat is an image's declared format and minimum requirements.

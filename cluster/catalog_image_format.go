@@ -24,31 +24,23 @@ func (i *Image) DiskBytes() int64 {
 	return i.Data.Size
 }
 
-// CheckImageFormat returns an error unless nodes can make a disk from the image. The code is Invalid
-// if its formats hold no disk, and Conflict while a node runs a version that cannot convert it.
+// CheckImageFormat returns Invalid unless nodes can make a disk from the image.
 func (v *View) CheckImageFormat(i *Image) error {
 	f := i.Format
-	// The inspection proves that an image with a header is a plain disk, whatever its container is
-	// called. Every version can use such an image.
+	// The inspection proves that an image with a header is a plain disk, whatever its container is called.
 	plain := f.Disk == "qcow2" || f.Disk == "iso"
 	switch {
 	case !plain && !f.Converted() && !slices.Contains([]string{"raw", "ami", "aki", "ari"}, f.Disk):
 		return Errorf(Invalid, "Image %s is unacceptable: disk format %s is not supported.", i.ID, f.Disk)
 	case f.Container == "docker" && !plain:
 		return Errorf(Invalid, "Image %s is unacceptable: container format docker does not hold a disk.", i.ID)
-	case v.AllKnow(ImageFormatCommands):
-		return nil
-	case f.Converted():
-		return Errorf(Conflict, "A node runs a version that cannot use images in disk format %s: upgrade it first.", f.Disk)
-	case f.Wrapped() && !plain && i.Data != nil && i.DiskBytes() != i.Data.Size: // an archive, not only the label of one
-		return Errorf(Conflict, "A node runs a version that cannot use images in container format %s: upgrade it first.", f.Container)
 	}
 	return nil
 }
 
 // containerOf returns the container format that nodes need to know to read the image, or "".
 func (t *tables) containerOf(i *Image) string {
-	if i.Format.Wrapped() && t.allKnow(ImageFormatCommands) {
+	if i.Format.Wrapped() && t.allKnow(commandSet11) {
 		return i.Format.Container
 	}
 	return ""
@@ -66,7 +58,7 @@ func (t *tables) bootImageOf(part BootPart, i *Image) BootImage {
 
 // volumeBytesFor returns the smallest size of a volume that is made from the image.
 func (t *tables) volumeBytesFor(i *Image) int64 {
-	if t.allKnow(ImageFormatCommands) {
+	if t.allKnow(commandSet11) {
 		return i.DiskBytes()
 	}
 	return max(i.Data.VirtualSize, i.Data.Size)
@@ -74,7 +66,7 @@ func (t *tables) volumeBytesFor(i *Image) int64 {
 
 // checkUploadFormat refuses a disk format in which nodes cannot write an image of a volume.
 func (t *tables) checkUploadFormat(f ImageFormat) *Error {
-	if f.Converted() && t.allKnow(ImageFormatCommands) {
+	if f.Converted() && t.allKnow(commandSet11) {
 		return nil
 	}
 	return oneOf("Disk format", f.Disk, "raw", "qcow2")

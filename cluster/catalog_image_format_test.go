@@ -16,14 +16,14 @@ func TestImageFormats_FollowTheVersionGate(t *testing.T) {
 	volume := someVolume("v")
 	volume.Volume.Source = &VolumeSource{Image: disk}
 
-	w.knows(first, ImageFormatCommands-1)
+	w.knows(first, commandSet11-1)
 	w.refuse(volume, Invalid, "smaller than the image")
 	w.do(create("before", first))
-	if err := w.s.View().CheckImageFormat(img); CodeOf(err) != Conflict || w.instance("before").Images[0].Container != "" {
-		t.Errorf("before the upgrade: %v, %+v", err, w.instance("before").Images)
+	if w.instance("before").Images[0].Container != "" {
+		t.Errorf("before the upgrade: %+v", w.instance("before").Images)
 	}
 
-	w.knows(first, ImageFormatCommands)
+	w.knows(first, commandSet11)
 	w.do(volume)
 	w.do(create("after", first))
 	clone := someVolume("clone")

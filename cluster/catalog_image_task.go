@@ -1,6 +1,6 @@
 package cluster
 
-// ImageTask records one import of an image's data. It is gated by ImageFormatCommands.
+// ImageTask records one import of an image's data.
 type ImageTask struct {
 	ID      string          `json:"id"`   // a UUID
 	Type    string          `json:"type"` // Glance's task type: api_image_import or import

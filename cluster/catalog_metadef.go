@@ -54,9 +54,9 @@ type metadefTables struct {
 func (metadefTables) commands() []commandDef {
 	return []commandDef{
 		op(kindPutMetadefs, "PutMetadefs", catalogState.saveMetadefs).
-			guards(MetadefCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteMetadefs, "DeleteMetadefs", catalogState.deleteMetadefs).
-			guards(MetadefCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

@@ -5,7 +5,7 @@ type PutImage struct {
 	Image Image `json:"image"`
 
 	// AnyOwner lets a new image belong to a project that does not exist, as an administrator may
-	// ask for in Glance. It is gated by ImageFormatCommands.
+	// ask for in Glance.
 	AnyOwner bool `json:"any_owner,omitempty"`
 }
 

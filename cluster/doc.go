@@ -40,8 +40,9 @@
 // knows its version of the command set; see [CommandVersion]. New fields have omitempty, so that
 // older records still encode to the same bytes.
 //
-// Text that Apply produces is stored with request results and in records. Changing such a message
-// therefore needs a version gate, like any other change to what Apply stores; see state_wording.go.
+// Records and results replay exactly as their release computed them, except for their sentences. While
+// a node of the last release can run beside this build, sentences must match too, or the two would
+// show different hashes. So rewording a message that Apply stores needs the current gate.
 //
 // # Domains and files
 //
@@ -51,7 +52,8 @@
 // learns of changes elsewhere through the hooks of the domain interface (state_domain.go).
 //
 // The state_*.go files hold what all domains share, such as the codec, snapshots, limits and
-// validation. versions.go holds all version gates. A large domain is divided further:
+// validation. versions.go holds the gates, and state_migrate.go reads older data.
+// A large domain is divided further:
 //
 //	*_hooks.go   its part in Verify, settling, node changes, project deletion and events
 //	*_schema.go  its command kinds, commands and tables, each declared once
@@ -80,7 +82,7 @@
 //
 // Tests apply commands to a new State and inspect its View. Golden files in testdata/commands fix
 // the encoding of every command (go test -update adds missing ones), and testdata/replay holds logs
-// with the state hashes that each release computed. A property test applies random commands to
+// with digests of what each release computed. A property test applies random commands to
 // three replicas and compares them with a naive recount. The decoders are fuzzed, and
 // state_checklist_test.go names the steps that a new resource lacks.
 package cluster

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"strings"
 )
 
 // Cause tells programs why something was refused, so that none has to read the message. Causes are
@@ -44,11 +43,6 @@ func CauseOf(err error) Cause {
 		return ""
 	}
 	return e.Cause
-}
-
-// IsAdopted reports whether another cluster has taken the target over. Set 17 has that only in the fault.
-func (h *BackupTargetHealth) IsAdopted() bool {
-	return h.Adopted && h.Fault != "" || strings.Contains(h.Fault, "the repository belongs to another cluster")
 }
 
 func (n QuotaName) cause() Cause {

@@ -31,7 +31,7 @@ const (
 // ActionEventsDropped is the action of the notice that View.Events yields for dropped events.
 const ActionEventsDropped = "events.dropped"
 
-// ActionLogin is the action of a login. A successful one needs EventChangeCommands.
+// ActionLogin is the action of a login.
 const ActionLogin = "user.login"
 
 // LogEvent is one entry of the event log: a request, or something that the cluster did by itself.
@@ -44,7 +44,7 @@ type LogEvent struct {
 	Message string `json:"message,omitempty"`
 	Private bool   `json:"private,omitempty"` // only administrators may read Message and Changes
 
-	Changes *EventChanges `json:"changes,omitempty" since:"17"` // what a request changed; nil: nothing is known
+	Changes *EventChanges `json:"changes,omitempty"` // what a request changed; nil: nothing is known
 
 	User        UserID    `json:"user,omitempty"`
 	UserName    string    `json:"user_name,omitempty"`
@@ -100,7 +100,7 @@ type eventTables struct {
 func (eventTables) commands() []commandDef {
 	return []commandDef{
 		op(kindRecordEvents, "RecordEvents", eventState.recordEvents).
-			guards(EventCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 
@@ -123,7 +123,7 @@ func (s eventState) putEvent(e *LogEvent) {
 func (s eventState) putDroppedEvents(d *droppedEvents) { s.t.droppedEvents.Set(d.Group, d) }
 
 // logsEvents reports whether Apply writes the event log.
-func (t *tables) logsEvents() bool { return t.nodes.Len() > 0 && t.allKnow(EventCommands) }
+func (t *tables) logsEvents() bool { return t.nodes.Len() > 0 && t.allKnow(commandSet13) }
 
 func (t *tables) lastEventID() uint64 {
 	if _, e, ok := t.events.Max(); ok {

@@ -13,7 +13,7 @@ const MaxReportedEvents = 256
 
 // Audit says who asked for what. A command carries it to Apply, which adds the names and the
 // command's result and stores a LogEvent. Apply shortens text that is too long and never refuses a
-// command because of its Audit. It needs EventCommands.
+// command because of its Audit.
 type Audit struct {
 	Action     string `json:"action"`
 	ObjectType string `json:"type,omitempty"`

@@ -7,7 +7,7 @@ import "cmp"
 
 // announce notes an event of the present command. Its message may name hosts, so it is private.
 func (s eventState) announce(e *LogEvent) {
-	if s.t.allKnow(TimelineCommands) { // The event outlasts the removal of a node.
+	if s.t.allKnow(commandSet18) { // The event outlasts the removal of a node.
 		e.Message = s.t.replaceHosts(e.Message, "")
 	}
 	e.Private, e.Message = true, eventText(e.Message, maxText)

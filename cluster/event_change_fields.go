@@ -61,7 +61,7 @@ func (t *tables) auditedObject(a *Audit, id string) eventObject {
 	if !ok {
 		kind, ok = auditedTypes[a.ObjectType]
 	}
-	if !ok || !t.allKnow(EventChangeCommands) {
+	if !ok || !t.allKnow(commandSet17) {
 		return o
 	}
 	if kind.find != nil {

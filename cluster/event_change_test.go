@@ -92,7 +92,7 @@ func TestChangesBetween_StayShort(t *testing.T) {
 
 // Until all nodes are upgraded, an event is stored as earlier releases store it.
 func TestEventChanges_WaitForAllNodes(t *testing.T) {
-	for version, want := range map[uint32]string{EventChangeCommands - 1: "", EventChangeCommands: "name: a -> b"} {
+	for version, want := range map[uint32]string{commandSet17 - 1: "", commandSet17: "name: a -> b"} {
 		w := newTestCluster(t)
 		n := existing(w.s.View().Node(first)).Clone()
 		n.Commands = version

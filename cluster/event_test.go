@@ -98,7 +98,7 @@ func TestEvents_TellOfAFailover(t *testing.T) {
 func TestEvents_WaitForTheUpgradeOfEveryNode(t *testing.T) {
 	w := newTestCluster(t)
 	old := someNode(first, "192.0.2.1")
-	old.Commands = EventCommands - 1
+	old.Commands = commandSet13 - 1
 	w.do(&UpdateNode{Node: old})
 	w.active("a")
 	w.enrol("n2", "192.0.2.2")

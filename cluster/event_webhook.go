@@ -51,7 +51,6 @@ type Webhook struct {
 	Cursor    uint64 `json:"cursor,omitempty"` // all events up to this ID were delivered or skipped
 	LastError string `json:"last_error,omitempty"`
 
-	// The other fields need WebhookOptionCommands.
 	Format     WebhookFormat     `json:"format,omitempty"`
 	FailedOnly bool              `json:"failed_only,omitempty"`
 	Headers    map[string]string `json:"headers,omitempty"`  // the values are secret
@@ -86,7 +85,7 @@ func checkMail(w *Webhook) *Error {
 	}
 }
 
-// HasOptions reports whether a webhook has a setting that needs WebhookOptionCommands.
+// HasOptions reports whether a webhook has a setting that needs command set 15.
 func (w *Webhook) HasOptions() bool {
 	return w.Format != WebhookJSON || w.FailedOnly || len(w.Headers) > 0 || w.CA != "" || w.Mail != nil
 }
@@ -120,7 +119,7 @@ type AdvanceWebhook struct {
 	Cursor uint64 `json:"cursor,omitempty"`
 	Error  string `json:"error,omitempty"` // why the last delivery failed
 
-	// Skipped is the webhook's new total. It needs WebhookOptionCommands.
+	// Skipped is the webhook's new total.
 	Skipped uint64 `json:"skipped,omitempty"`
 }
 
@@ -135,11 +134,11 @@ type webhookTables struct {
 func (webhookTables) commands() []commandDef {
 	return []commandDef{
 		op(kindCreateWebhook, "CreateWebhook", eventState.createWebhook).
-			guards(EventCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteWebhook, "DeleteWebhook", eventState.deleteWebhook).
-			guards(EventCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindAdvanceWebhook, "AdvanceWebhook", eventState.advanceWebhook).
-			guards(EventCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 
@@ -178,7 +177,7 @@ func (s eventState) createWebhook(o *CreateWebhook) ([]string, *Error) {
 	if !s.t.logsEvents() {
 		return nil, Errorf(Conflict, "Webhooks cannot be used until all nodes are upgraded.")
 	}
-	if w.HasOptions() && !s.t.allKnow(WebhookOptionCommands) {
+	if w.HasOptions() && !s.t.allKnow(commandSet15) {
 		return nil, Errorf(Conflict, "The options of webhooks cannot be used until all nodes are upgraded.")
 	}
 	if err := checkWebhook(&w); err != nil {

@@ -36,7 +36,7 @@ type User struct {
 	PasswordSet    Time              `json:"password_set,omitempty"`  // tokens issued before are void
 	Extra          map[string]string `json:"extra,omitempty"`
 	TokensSince    Time              `json:"tokens_since,omitempty"` // tokens issued before are void, also when a user is enabled again
-	TokensFrom     uint64            `json:"tokens_from,omitempty"`  // Apply sets it: tokens issued at earlier indexes are void. See Version9Commands
+	TokensFrom     uint64            `json:"tokens_from,omitempty"`  // Apply sets it: tokens issued at earlier indexes are void.
 	Attributes     Attributes        `json:"attributes,omitempty"`   // extra attributes that are not strings
 	Options        Attributes        `json:"options,omitempty"`
 	TOTP           TOTPState         `json:"totp,omitzero"`

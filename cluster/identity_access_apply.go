@@ -25,7 +25,7 @@ func (s identityState) checkAssignment(a *Assignment) *Error {
 	place := a.Domain
 	switch {
 	case a.Project != "" && a.Domain != "", a.Inherited && a.Project == "" && a.Domain == "":
-		return s.t.wording.errorf(Invalid,
+		return Errorf(Invalid,
 			"A role must be assigned on exactly one project, domain or the system, and can be "+
 				"inherited only from a project or a domain")
 	case a.Project != "":
@@ -40,7 +40,7 @@ func (s identityState) checkAssignment(a *Assignment) *Error {
 		}
 	}
 	if role.Domain != "" && role.Domain != place {
-		return s.t.wording.errorf(Forbidden,
+		return Errorf(Forbidden,
 			"Role %s belongs to domain %s and cannot be assigned outside it.", role.ID, role.Domain)
 	}
 	return nil
@@ -87,7 +87,7 @@ func (s identityState) reviewCredentials(u UserID) {
 // importsAsAdmin reports whether a credential is that of an administrator's import, which needs no role
 // in its project. No user gets its secret, and it ends with the import or when the user stops being one.
 func (t *tables) importsAsAdmin(c *Credential) bool {
-	if _, imports := t.importJobs.Get(string(c.ID)); !imports || !t.allKnow(NewOwnerCommands) {
+	if _, imports := t.importJobs.Get(string(c.ID)); !imports || !t.allKnow(commandSet17) {
 		return false
 	}
 	admin, _ := t.roleByName.Get(RoleAdmin)
@@ -99,11 +99,10 @@ func (t *tables) importsAsAdmin(c *Credential) bool {
 func (s identityState) checkAdminStays(taken func(Assignment) bool) *Error {
 	admin, _ := s.t.roleByName.Get(RoleAdmin)
 	had, has := false, false
-	strict := s.t.allKnow(DomainCommands)
 	s.t.assignments.Scan(func(_ string, a Assignment) bool {
 		u, ok := s.t.users.Get(a.User)
 		p, _ := lookup(&s.t.projects, a.Project)
-		if a.Role != admin || !ok || u.Disabled || a.Inherited || s.t.domainOff(u.Domain) || s.t.domainOff(p.Domain) || s.t.domainOff(a.Domain) || strict && p.Disabled {
+		if a.Role != admin || !ok || u.Disabled || a.Inherited || s.t.domainOff(u.Domain) || s.t.domainOff(p.Domain) || s.t.domainOff(a.Domain) || p.Disabled {
 			return true
 		}
 		if s.t.isFederated(a.User) { // the provider can take the role away, or be unreachable
@@ -158,7 +157,7 @@ func (s identityState) saveCredential(o *PutCredential) ([]string, *Error) {
 		return nil, Errorf(Conflict, "Conflict occurred attempting to store application_credential - Duplicate entry found with name %s.", c.Name)
 	}
 	if exists && (old.User != c.User || old.Project != c.Project) {
-		return nil, s.t.wording.errorf(Invalid, "The user and project of an application credential cannot be changed")
+		return nil, Errorf(Invalid, "The user and project of an application credential cannot be changed")
 	}
 	if err := s.checkAccessRules(&c, o.NewRules); err != nil {
 		return nil, err

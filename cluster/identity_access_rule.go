@@ -49,7 +49,7 @@ type accessRuleTables struct {
 func (accessRuleTables) commands() []commandDef {
 	return []commandDef{
 		op(kindDeleteAccessRule, "DeleteAccessRule", identityState.deleteAccessRule).
-			guards(KeystoneCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

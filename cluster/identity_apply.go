@@ -15,7 +15,7 @@ func (s identityState) saveProject(o *PutProject) ([]string, *Error) {
 		return nil, Errorf(Conflict, "Conflict occurred attempting to store project - it is not permitted to have two projects "+
 			"with either the same name or same id in the same domain: name is %s, project id %s.", p.Name, id)
 	}
-	if exists && p.Disabled && !old.Disabled && s.t.allKnow(DomainCommands) {
+	if exists && p.Disabled && !old.Disabled {
 		if err := s.checkAdminStays(func(a Assignment) bool { return a.Project == p.ID }); err != nil {
 			return nil, err
 		}
@@ -76,7 +76,7 @@ func (s identityState) saveUser(o *PutUser) ([]string, *Error) {
 		return nil, err
 	}
 	if exists && old.Domain != u.Domain {
-		return nil, s.t.wording.errorf(Forbidden, "The domain of a user cannot be changed")
+		return nil, Errorf(Forbidden, "The domain of a user cannot be changed")
 	}
 	if id, ok := s.t.userByName.Get(within(u.Domain, u.Name)); ok && id != u.ID {
 		return nil, Errorf(Conflict, "Conflict occurred attempting to store user - Duplicate entry found with name %s at domain ID %s.",
@@ -97,9 +97,6 @@ func (s identityState) saveUser(o *PutUser) ([]string, *Error) {
 // voidTokens says from where on in the log tokens of a user are good who has got another password or was disabled. The times say the same to earlier builds. They
 // come from the clock of the node that was asked, which may be ahead: then the others would refuse the user until they get there.
 func (s identityState) voidTokens(old, u *User) {
-	if !s.t.allKnow(Version9Commands) {
-		return
-	}
 	u.TokensFrom = old.TokensFrom
 	if u.PasswordHash != old.PasswordHash {
 		u.PasswordSet, u.TokensFrom = min(u.PasswordSet, s.t.meta.Time), s.t.meta.Index
@@ -150,13 +147,13 @@ func (s identityState) saveRole(o *PutRole) ([]string, *Error) {
 		return nil, err
 	}
 	if exists && old.Domain != r.Domain {
-		return nil, s.t.wording.errorf(Forbidden, "The domain of a role cannot be changed")
+		return nil, Errorf(Forbidden, "The domain of a role cannot be changed")
 	}
 	if id, ok := s.t.roleByName.Get(within(r.Domain, r.Name)); ok && id != r.ID {
 		return nil, Errorf(Conflict, "Conflict occurred attempting to store role - Duplicate entry found with name %s.", r.Name)
 	}
 	if old.BuiltIn && r.Name != old.Name {
-		return nil, s.t.wording.errorf(Forbidden, "The role %s is built in and cannot be renamed", old.Name)
+		return nil, Errorf(Forbidden, "The role %s is built in and cannot be renamed", old.Name)
 	}
 	r.BuiltIn, r.Revision = old.BuiltIn, s.t.meta.Index
 	s.putRole(&r)
@@ -193,7 +190,7 @@ func (s identityState) removeRoles(all ...*Role) {
 
 // checkRoleDomain checks the domain of a domain-specific role.
 func (s identityState) checkRoleDomain(d DomainID) *Error {
-	if d == DefaultDomainID && s.t.allKnow(KeystoneCommands) {
+	if d == DefaultDomainID && s.t.allKnow(commandSet11) {
 		return nil
 	}
 	return s.checkDomainIs(d)
@@ -212,7 +209,7 @@ func (s identityState) checkImplied(r *Role) *Error {
 		case other.Name == RoleAdmin && other.Domain == "":
 			return Errorf(Forbidden, "%s cannot be an implied roles", id)
 		case r.Domain == "" && other.Domain != "":
-			return s.t.wording.errorf(Forbidden, "A global role cannot imply a domain-specific role: %s", id)
+			return Errorf(Forbidden, "A global role cannot imply a domain-specific role: %s", id)
 		}
 	}
 	return nil
@@ -220,12 +217,12 @@ func (s identityState) checkImplied(r *Role) *Error {
 
 func missingRole(id RoleID) *Error { return Errorf(NotFound, "Could not find role: %s.", id) }
 
-// maxProjectTags is Keystone's limit. Before KeystoneCommands the limit was maxTags.
+// maxProjectTags is Keystone's limit. Before command set 11 the limit was maxTags.
 const maxProjectTags = 80
 
 // checkTaggedProject is checkProject with the limit on tags that all nodes know.
 func (s identityState) checkTaggedProject(p Project) *Error {
-	if !s.t.allKnow(KeystoneCommands) {
+	if !s.t.allKnow(commandSet11) {
 		return checkProject(&p)
 	}
 	tags := p.Tags

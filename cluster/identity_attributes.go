@@ -4,7 +4,7 @@ import "encoding/json"
 
 // Attributes is the text of a JSON object, or empty for an object without members. It holds values
 // that clients store with an identity record and that Apply does not interpret. It is text so that
-// the records stay comparable. Proposers set it only when all nodes have KeystoneCommands.
+// the records stay comparable.
 type Attributes string
 
 // Limits of Attributes, in bytes. The smaller one is for records that any user can create.

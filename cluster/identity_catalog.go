@@ -177,29 +177,29 @@ type serviceCatalogTables struct {
 func (serviceCatalogTables) commands() []commandDef {
 	return []commandDef{
 		op(kindPutRegion, "PutRegion", identityState.saveRegion).
-			guards(KeystoneCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteRegion, "DeleteRegion", identityState.deleteRegion).
-			guards(KeystoneCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindPutService, "PutService", identityState.saveService).
-			guards(KeystoneCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteService, "DeleteService", identityState.deleteService).
-			guards(KeystoneCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindPutEndpoint, "PutEndpoint", identityState.saveEndpoint).
-			guards(KeystoneCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteEndpoint, "DeleteEndpoint", identityState.deleteEndpoint).
-			guards(KeystoneCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindPutEndpointGroup, "PutEndpointGroup", identityState.saveEndpointGroup).
-			guards(KeystoneCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteEndpointGroup, "DeleteEndpointGroup", identityState.deleteEndpointGroup).
-			guards(KeystoneCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindPutEndpointFilter, "PutEndpointFilter", identityState.saveEndpointFilter).
-			guards(KeystoneCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteEndpointFilter, "DeleteEndpointFilter", identityState.deleteEndpointFilter).
-			guards(KeystoneCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindPutPolicy, "PutPolicy", identityState.savePolicy).
-			guards(KeystoneCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeletePolicy, "DeletePolicy", identityState.deletePolicy).
-			guards(KeystoneCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

@@ -49,8 +49,8 @@ type RecheckedUser struct {
 	Groups []string `json:"groups,omitempty"`
 	// Revoked says why the user may no longer log in. It ends the login and takes all roles away.
 	Revoked string `json:"revoked,omitempty"`
-	// Fault says why the user could not be checked. It needs UserFaultCommands.
-	Fault string `json:"fault,omitempty" since:"17"`
+	// Fault says why the user could not be checked.
+	Fault string `json:"fault,omitempty"`
 }
 
 // Kind implements Op.
@@ -133,9 +133,7 @@ func (p *IdentityProvider) checkDirectory(caLimit int) *Error {
 
 func (s identityState) recheckDirectory(o *RecheckDirectory) ([]string, *Error) {
 	old, ok := s.t.identityProviders.Get(o.Provider)
-	switch err := s.t.checkUpgraded(DirectoryCommands, "Directories"); {
-	case err != nil:
-		return nil, err
+	switch {
 	case !ok || old.Directory == nil:
 		return nil, notFound("directory", o.Provider)
 	case old.Revision != o.Revision:

@@ -7,7 +7,7 @@ func (s identityState) putDomain(d *Domain) { s.t.domains.Set(d.ID, d) }
 func (s identityState) saveDomain(o *PutDomain) ([]string, *Error) {
 	d := o.Domain
 	old, exists := lookup(&s.t.domains, d.ID)
-	isDefault := d.ID == DefaultDomainID && s.t.allKnow(KeystoneCommands)
+	isDefault := d.ID == DefaultDomainID && s.t.allKnow(commandSet11)
 	if isDefault && s.t.defaultDomain != nil {
 		old, exists = s.t.defaultDomain, true
 	}

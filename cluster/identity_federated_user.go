@@ -17,7 +17,7 @@ type FederatedUser struct {
 	Asserted Time     `json:"asserted,omitempty"`  // when the provider stated Groups
 	LoggedIn Time     `json:"logged_in,omitempty"` // 0: the latest login was ended
 
-	Fault string `json:"fault,omitempty" since:"17"` // why the user's entry in a directory could not be rechecked
+	Fault string `json:"fault,omitempty"` // why the user's entry in a directory could not be rechecked
 }
 
 // maxFederatedUsers limits the users of all providers together.

@@ -60,11 +60,11 @@ type serverGrantTables struct {
 func (serverGrantTables) commands() []commandDef {
 	return []commandDef{
 		op(kindAddOperatorRole, "AddOperatorRole", identityState.addOperatorRole).
-			guards(OperatorCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 		op(kindPutServerGrant, "PutServerGrant", identityState.grantServer).
-			guards(OperatorCommands, keepsCopies, ignoresLock),
+			guards(commandSet16, keepsCopies, ignoresLock),
 		op(kindDeleteServerGrant, "DeleteServerGrant", identityState.revokeServer).
-			guards(OperatorCommands, keepsCopies, ignoresLock),
+			guards(commandSet16, keepsCopies, ignoresLock),
 	}
 }
 
@@ -139,7 +139,7 @@ func (t *tables) administers(u UserID) bool {
 // operatesWithoutRole reports whether the requester of a console needs no role in the token's project:
 // the server is granted to them, or they are an administrator. Neither can be delegated.
 func (t *tables) operatesWithoutRole(c *ConsoleToken, in *Instance) bool {
-	if c.Trust != "" || c.Credential != "" || !t.allKnow(OperatorCommands) {
+	if c.Trust != "" || c.Credential != "" || !t.allKnow(commandSet16) {
 		return false
 	}
 	return t.administers(c.User) || c.Project == in.Project && slices.ContainsFunc(t.holdersOf(c.User), func(holder string) bool {
@@ -149,9 +149,6 @@ func (t *tables) operatesWithoutRole(c *ConsoleToken, in *Instance) bool {
 }
 
 func (s identityState) addOperatorRole(o *AddOperatorRole) ([]string, *Error) {
-	if err := s.t.checkUpgraded(OperatorCommands, "The role operator"); err != nil {
-		return nil, err
-	}
 	ids, err := s.saveRole(&PutRole{Role: Role{ID: o.ID, Name: RoleOperator, Description: "Reads, switches the power of servers and uses their consoles."}})
 	if err == nil {
 		r, _ := s.t.roles.Get(o.ID)
@@ -213,7 +210,6 @@ func (s identityState) grantServer(o *PutServerGrant) ([]string, *Error) {
 	g := o.Grant
 	_, exists := s.t.serverGrants.Get(key(string(g.Server), g.Holder()))
 	if err := firstOf(
-		s.t.checkUpgraded(OperatorCommands, "Operators of single servers"),
 		s.t.checkServerGrant(g),
 		checkCount("operators of one server", exists, len(collect(prefixed(&s.t.serverGrants, string(g.Server)+sep))), maxListed),
 	); err != nil {
@@ -224,9 +220,6 @@ func (s identityState) grantServer(o *PutServerGrant) ([]string, *Error) {
 }
 
 func (s identityState) revokeServer(o *DeleteServerGrant) ([]string, *Error) {
-	if err := s.t.checkUpgraded(OperatorCommands, "Operators of single servers"); err != nil {
-		return nil, err
-	}
 	g, ok := s.t.serverGrants.Get(key(string(o.Grant.Server), o.Grant.Holder()))
 	if !ok {
 		return nil, Errorf(NotFound, "%.64s is not an operator of this server.", o.Grant.Holder())

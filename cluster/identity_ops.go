@@ -54,8 +54,7 @@ type DeleteAssignment struct {
 type PutCredential struct {
 	Credential Credential `json:"credential"`
 
-	// NewRules are those of the credential's access rules that do not exist yet. Only when all nodes
-	// have KeystoneCommands.
+	// NewRules are those of the credential's access rules that do not exist yet.
 	NewRules []AccessRule `json:"new_rules,omitempty"`
 }
 

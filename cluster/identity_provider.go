@@ -37,8 +37,8 @@ type IdentityProvider struct {
 	AuthorizationTTL time.Duration `json:"authorization_ttl"`
 
 	// Directory is set for an LDAP directory, which uses none of the settings of OpenID Connect but CA.
-	Directory *Directory `json:"directory,omitempty" since:"16"`
-	Fault     string     `json:"fault,omitempty" since:"16"` // why the last recheck of the directory failed; Apply sets it
+	Directory *Directory `json:"directory,omitempty"`
+	Fault     string     `json:"fault,omitempty"` // why the last recheck of the directory failed; Apply sets it
 }
 
 // RoleMapping gives the members of one of the provider's groups a role on a project.
@@ -93,15 +93,15 @@ type federationTables struct {
 func (federationTables) commands() []commandDef {
 	return []commandDef{
 		op(kindPutIdentityProvider, "PutIdentityProvider", identityState.saveIdentityProvider).
-			guards(FederationCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteIdentityProvider, "DeleteIdentityProvider", identityState.deleteIdentityProvider).
-			guards(FederationCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindRecordFederatedLogin, "RecordFederatedLogin", identityState.recordFederatedLogin).
-			guards(FederationCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindRecheckDirectory, "RecheckDirectory", identityState.recheckDirectory).
-			guards(DirectoryCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 		op(kindSetRecoveryCodes, "SetRecoveryCodes", identityState.setRecoveryCodes).
-			guards(RecoveryCodeCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 	}
 }
 
@@ -178,7 +178,7 @@ const maxCABundle = 384 << 10
 
 // caLimit returns the length of the longest list of CA certificates that every node accepts.
 func (t *tables) caLimit() int {
-	if t.allKnow(CABundleCommands) {
+	if t.allKnow(commandSet15) {
 		return maxCABundle
 	}
 	return maxLongText
@@ -250,7 +250,7 @@ func (s identityState) checkMappings(mappings []RoleMapping) *Error {
 			return missingRole(m.Role)
 		}
 		if project, _ := s.t.projects.Get(m.Project); role.Domain != "" && string(role.Domain) != project.Domain.String() {
-			return s.t.wording.errorf(Forbidden, "Role %s belongs to domain %s and cannot be assigned outside it.", role.ID, role.Domain)
+			return Errorf(Forbidden, "Role %s belongs to domain %s and cannot be assigned outside it.", role.ID, role.Domain)
 		}
 	}
 	return nil

@@ -38,7 +38,7 @@ func (*SetRecoveryCodes) Kind() Kind { return kindSetRecoveryCodes }
 
 func (s identityState) setRecoveryCodes(o *SetRecoveryCodes) ([]string, *Error) {
 	u, err := s.userForTOTP(o.User, o.Revision)
-	if err := firstOf(s.t.checkUpgraded(RecoveryCodeCommands, "Recovery codes"), err, o.Codes.check()); err != nil {
+	if err := firstOf(err, o.Codes.check()); err != nil {
 		return nil, err
 	}
 	u.TOTP.Recovery = o.Codes
@@ -63,7 +63,7 @@ func (s identityState) spendRecoveryCode(u *User, hash string) *Error {
 // dropRecoveryCodes deletes the codes of a user whose secret is deleted or replaced. The new revision
 // refuses codes that were requested with a passcode of the old secret.
 func (s identityState) dropRecoveryCodes(id UserID) {
-	if old, ok := s.t.users.Get(id); ok && s.t.allKnow(LoginCommands) {
+	if old, ok := s.t.users.Get(id); ok && s.t.allKnow(commandSet17) {
 		u := *old
 		u.TOTP.Recovery, u.Revision = "", s.t.meta.Index
 		s.putUser(&u)

@@ -68,17 +68,17 @@ func (identityTables) commands() []commandDef {
 		op(kindRevokeToken, "RevokeToken", identityState.revokeToken).
 			guards(ungated, keepsCopies, noServer),
 		op(kindPutDomain, "PutDomain", identityState.saveDomain).
-			guards(DomainCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteDomain, "DeleteDomain", identityState.deleteDomain).
-			guards(DomainCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindPutUserGroup, "PutUserGroup", identityState.saveUserGroup).
-			guards(DomainCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteUserGroup, "DeleteUserGroup", identityState.deleteUserGroup).
-			guards(DomainCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindPutGroupUser, "PutGroupUser", identityState.joinUserGroup).
-			guards(DomainCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteGroupUser, "DeleteGroupUser", identityState.leaveUserGroup).
-			guards(DomainCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

@@ -32,7 +32,7 @@ type Secret struct {
 	ContentType string `json:"content_type,omitempty"`
 	Payload     []byte `json:"payload,omitempty"` // never logged; it can be set once
 
-	Metadata map[string]string `json:"metadata,omitempty" since:"16"` // only ChangeSecretMetadata sets it
+	Metadata map[string]string `json:"metadata,omitempty"` // only ChangeSecretMetadata sets it
 }
 
 // SecretContainer names secrets that belong together.
@@ -73,8 +73,7 @@ type SetSecretPayload struct {
 	Payload     []byte `json:"payload"`
 }
 
-// ChangeSecretMetadata removes keys from a secret's metadata, and then sets others. It needs
-// SecretMetadataCommands.
+// ChangeSecretMetadata removes keys from a secret's metadata, and then sets others.
 type ChangeSecretMetadata struct {
 	ID     string            `json:"id"`
 	Clear  bool              `json:"clear,omitempty"` // removes all keys
@@ -97,7 +96,7 @@ type DeleteSecretContainer struct {
 	ID string `json:"id"`
 }
 
-// The kinds of the commands for secrets. All need SecretCommands.
+// The kinds of the commands for secrets.
 const (
 	kindCreateSecret          Kind = 570
 	kindSetSecretPayload      Kind = 571
@@ -126,17 +125,17 @@ type secretTables struct {
 func (secretTables) commands() []commandDef {
 	return []commandDef{
 		op(kindCreateSecret, "CreateSecret", transactional(identityState.createSecret)).
-			guards(SecretCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindSetSecretPayload, "SetSecretPayload", identityState.setSecretPayload).
-			guards(SecretCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindDeleteSecret, "DeleteSecret", identityState.deleteSecret).
-			guards(SecretCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindCreateSecretContainer, "CreateSecretContainer", identityState.createSecretContainer).
-			guards(SecretCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindDeleteSecretContainer, "DeleteSecretContainer", identityState.deleteSecretContainer).
-			guards(SecretCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindChangeSecretMetadata, "ChangeSecretMetadata", identityState.changeSecretMetadata).
-			guards(SecretMetadataCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 	}
 }
 
@@ -205,13 +204,6 @@ func (s identityState) dropSecretsOf(p ProjectID) {
 	}
 }
 
-func (t *tables) checkSecretsKnown() *Error {
-	if !t.allKnow(SecretCommands) {
-		return Errorf(Conflict, "Secrets are not available until all nodes are upgraded.")
-	}
-	return nil
-}
-
 func (s identityState) checkSecretQuota(p ProjectID, name QuotaName, used int) *Error {
 	if s.quota().exceeds(p, name, int64(used), 1) {
 		return Errorf(OverQuota, "Quota reached for project %s. Only %d %s are allowed.", p, s.t.limit(p, name), name)
@@ -235,7 +227,6 @@ func (s identityState) createSecret(o *CreateSecret) ([]string, *Error) {
 	}
 	_, exists := s.t.secrets.Get(x.ID)
 	if err := firstOf(
-		s.t.checkSecretsKnown(),
 		checkID("Secret", x.ID),
 		checkOptionalID("User", x.Creator),
 		checkText("name", x.Name),
@@ -257,7 +248,7 @@ func (s identityState) createSecret(o *CreateSecret) ([]string, *Error) {
 }
 
 func (s identityState) setSecretPayload(o *SetSecretPayload) ([]string, *Error) {
-	if err := firstOf(s.t.checkSecretsKnown(), checkPayload(o.ContentType, o.Payload)); err != nil {
+	if err := checkPayload(o.ContentType, o.Payload); err != nil {
 		return nil, err
 	}
 	old, ok := s.t.secrets.Get(o.ID)
@@ -274,9 +265,6 @@ func (s identityState) setSecretPayload(o *SetSecretPayload) ([]string, *Error) 
 }
 
 func (s identityState) changeSecretMetadata(o *ChangeSecretMetadata) ([]string, *Error) {
-	if !s.t.allKnow(SecretMetadataCommands) {
-		return nil, Errorf(Conflict, "The metadata of secrets is not available until all nodes are upgraded.")
-	}
 	old, ok := s.t.secrets.Get(o.ID)
 	if !ok {
 		return nil, notFound("secret", o.ID)
@@ -298,9 +286,6 @@ func (s identityState) changeSecretMetadata(o *ChangeSecretMetadata) ([]string, 
 }
 
 func (s identityState) deleteSecret(o *DeleteSecret) ([]string, *Error) {
-	if err := s.t.checkSecretsKnown(); err != nil {
-		return nil, err
-	}
 	x, ok := s.t.secrets.Get(o.ID)
 	if !ok {
 		return nil, notFound("secret", o.ID)
@@ -313,7 +298,6 @@ func (s identityState) createSecretContainer(o *CreateSecretContainer) ([]string
 	c := o.Container
 	_, exists := s.t.secretContainers.Get(c.ID)
 	if err := firstOf(
-		s.t.checkSecretsKnown(),
 		checkID("Container", c.ID),
 		checkOptionalID("User", c.Creator),
 		checkText("name", c.Name),
@@ -343,9 +327,6 @@ func (s identityState) createSecretContainer(o *CreateSecretContainer) ([]string
 }
 
 func (s identityState) deleteSecretContainer(o *DeleteSecretContainer) ([]string, *Error) {
-	if err := s.t.checkSecretsKnown(); err != nil {
-		return nil, err
-	}
 	c, ok := s.t.secretContainers.Get(o.ID)
 	if !ok {
 		return nil, notFound("container", o.ID)

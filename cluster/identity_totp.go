@@ -36,7 +36,7 @@ type TOTPState struct {
 	Failures    int   `json:"failures,omitempty"` // since the last right passcode or new password
 	LockedUntil Time  `json:"locked_until,omitempty"`
 
-	Recovery RecoveryCodes `json:"recovery,omitempty" since:"16"`
+	Recovery RecoveryCodes `json:"recovery,omitempty"`
 }
 
 // EnableTOTP replaces a user's TOTP secrets, requires a passcode with the password, and invalidates
@@ -47,7 +47,7 @@ type EnableTOTP struct {
 	Credential string `json:"credential"` // the ID for the new credential
 	Secret     string `json:"secret"`
 
-	Recovery RecoveryCodes `json:"recovery,omitempty" since:"16"`
+	Recovery RecoveryCodes `json:"recovery,omitempty"`
 }
 
 // DisableTOTP removes a user's TOTP secrets and rules for logins. It is Stale if Revision is neither
@@ -64,10 +64,10 @@ type TryPasscode struct {
 	User UserID `json:"user"`
 	Step int64  `json:"step,omitempty"` // the time step of a right passcode; 0 for a wrong one
 
-	Recovery string `json:"recovery,omitempty" since:"16"` // the hash of a recovery code that was sent instead
+	Recovery string `json:"recovery,omitempty"` // the hash of a recovery code that was sent instead
 }
 
-// The kinds of the commands for the second factor. They need TOTPCommands.
+// The kinds of the commands for the second factor.
 const (
 	kindEnableTOTP  Kind = 308
 	kindDisableTOTP Kind = 309
@@ -124,8 +124,6 @@ func keepTOTPState(old, u *User) {
 func (s identityState) userForTOTP(id UserID, revision uint64) (*User, *Error) {
 	u, ok := s.t.users.Get(id)
 	switch {
-	case !s.t.allKnow(TOTPCommands):
-		return nil, Errorf(Conflict, "A second factor cannot be used until all nodes are upgraded.")
 	case !ok:
 		return nil, missingUser(id)
 	case revision != 0 && revision != u.Revision:

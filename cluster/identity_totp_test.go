@@ -75,7 +75,7 @@ func TestSecondFactor_IsRemovedByAResetAndByARestore(t *testing.T) {
 
 func TestSecondFactor_WaitsForTheUpgrade(t *testing.T) {
 	w := newTestCluster(t)
-	w.knows(first, TOTPCommands-1)
+	w.knows(first, commandSet15-1)
 	for _, op := range []Op{&EnableTOTP{User: root, Credential: "c"}, &DisableTOTP{User: root}, &TryPasscode{User: root}} {
 		w.refuse(op, Conflict, "upgraded")
 	}

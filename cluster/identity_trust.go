@@ -86,11 +86,11 @@ type trustTables struct {
 func (trustTables) commands() []commandDef {
 	return []commandDef{
 		op(kindCreateTrust, "CreateTrust", identityState.createTrust).
-			guards(KeystoneCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindUseTrust, "UseTrust", identityState.useTrust).
-			guards(KeystoneCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteTrust, "DeleteTrust", identityState.deleteTrust).
-			guards(KeystoneCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

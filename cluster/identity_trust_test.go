@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// fillKeystoneTables adds one record to each table that KeystoneCommands introduced.
+// fillKeystoneTables adds one record to each table that command set 11 introduced.
 func (w *testCluster) fillKeystoneTables() {
 	w.do(&PutDomain{Domain: Domain{ID: DefaultDomainID, Name: DefaultDomainName}})
 	w.do(&PutService{Service: Service{ID: "s", Type: "dns"}})

@@ -62,15 +62,15 @@ type userCredentialTables struct {
 func (userCredentialTables) commands() []commandDef {
 	return []commandDef{
 		op(kindPutUserCredential, "PutUserCredential", identityState.saveUserCredential).
-			guards(KeystoneCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteUserCredential, "DeleteUserCredential", identityState.deleteUserCredential).
-			guards(KeystoneCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindEnableTOTP, "EnableTOTP", identityState.enableTOTP).
-			guards(TOTPCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindDisableTOTP, "DisableTOTP", identityState.disableTOTP).
-			guards(TOTPCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindTryPasscode, "TryPasscode", identityState.tryPasscode).
-			guards(TOTPCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 	}
 }
 

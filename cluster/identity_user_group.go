@@ -26,7 +26,7 @@ func (s identityState) saveUserGroup(o *PutUserGroup) ([]string, *Error) {
 		return nil, err
 	}
 	if exists && old.Domain != g.Domain {
-		return nil, s.t.wording.errorf(Forbidden, "The domain of a group cannot be changed")
+		return nil, Errorf(Forbidden, "The domain of a group cannot be changed")
 	}
 	for other := range values(&s.t.userGroups) {
 		if other.Name == g.Name && other.Domain == g.Domain && other.ID != g.ID {

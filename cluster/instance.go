@@ -31,17 +31,17 @@ type Instance struct {
 	Mode        Mode          `json:"mode,omitzero"`
 	Replica     *Replica      `json:"replica,omitempty"` // the copy of its disks on another node; nil: none
 
-	Third *Replica `json:"third,omitempty" since:"16"` // the copy of Replica on a third node; nil: none
+	Third *Replica `json:"third,omitempty"` // the copy of Replica on a third node; nil: none
 
-	Platform InstancePlatform `json:"platform,omitzero"` // see GuestCPUCommands
-	Held     HeldHardware     `json:"held,omitzero"`     // counts only while it has a node
+	Platform InstancePlatform `json:"platform,omitzero"`
+	Held     HeldHardware     `json:"held,omitzero"` // counts only while it has a node
 
-	RestoredFrom BackupID   `json:"restored_from,omitempty" since:"16"` // that it was created from; may be deleted
-	Succeeds     InstanceID `json:"succeeds,omitempty" since:"16"`      // whose place it takes, until its restore has succeeded
+	RestoredFrom BackupID   `json:"restored_from,omitempty"` // that it was created from; may be deleted
+	Succeeds     InstanceID `json:"succeeds,omitempty"`      // whose place it takes, until its restore has succeeded
 
 	// Predecessors are the servers whose place it has taken, newest first. Their backups count as its own.
 	// Clones share the slice.
-	Predecessors []InstanceID `json:"predecessors,omitempty" since:"17"`
+	Predecessors []InstanceID `json:"predecessors,omitempty"`
 
 	Copies  DiskCopies `json:"copies,omitzero"`
 	Crashes *Crashes   `json:"crashes,omitempty"`
@@ -49,11 +49,11 @@ type Instance struct {
 	GuestPassword string `json:"guest_password,omitempty"` // see SetGuestPassword
 	DiskResets    uint64 `json:"disk_resets,omitempty"`    // see GenerationID
 
-	Takeovers uint64 `json:"takeovers,omitempty" since:"17"` // how often a standby of it was activated, in any cluster
+	Takeovers uint64 `json:"takeovers,omitempty"` // how often a standby of it was activated, in any cluster
 
-	Timeline Timeline `json:"timeline,omitempty" since:"18"` // of its own disks
+	Timeline Timeline `json:"timeline,omitempty"` // of its own disks
 
-	Activated Time `json:"activated,omitempty" since:"18"` // when this cluster last took it over
+	Activated Time `json:"activated,omitempty"`            // when this cluster last took it over
 	BackedUp  bool `json:"backed_up,omitempty" since:"19"` // at any time, so another cluster may have a standby of it
 }
 
@@ -62,8 +62,8 @@ type Epochs struct {
 	Given uint64 `json:"given,omitempty"` // the highest ever given, also to a move that failed; 0: the present one is
 	Disk  uint64 `json:"disk,omitempty"`  // the one that its disks were made for; 0: the present one
 
-	RootMoved uint64 `json:"root_moved,omitempty" since:"16"` // the one in which its root disk became a volume
-	Firmware  uint64 `json:"firmware,omitempty" since:"17"`   // the one in which a standby replaced its firmware state
+	RootMoved uint64 `json:"root_moved,omitempty"` // the one in which its root disk became a volume
+	Firmware  uint64 `json:"firmware,omitempty"`   // the one in which a standby replaced its firmware state
 }
 
 // Mode holds the special conditions of an instance, such as being rescued, shelved or soft-deleted.
@@ -79,10 +79,10 @@ type Mode struct {
 	Freeze uint64 `json:"freeze,omitempty"` // the epoch for which its node freezes it; see Instance.Freezes
 
 	// Cards means that a NIC is being attached or detached, and that the node has not yet reported
-	// the result. See NICActionCommands.
+	// the result.
 	Cards bool `json:"cards,omitempty"`
 
-	Refusals []Refusal `json:"refusals,omitempty"` // the nodes that could not build it, oldest first. See Version9Commands
+	Refusals []Refusal `json:"refusals,omitempty"` // the nodes that could not build it, oldest first.
 
 	// GrowsFrom is the flavor before a live resize. While it is set, the domain may still have that size.
 	GrowsFrom *Flavor `json:"grows_from,omitempty"`
@@ -96,7 +96,7 @@ type Mode struct {
 	InVolumes bool `json:"in_volumes,omitempty"`
 
 	// CreatedStopped means that the instance's first build ends without a start.
-	CreatedStopped bool `json:"created_stopped,omitempty" since:"16"`
+	CreatedStopped bool `json:"created_stopped,omitempty"`
 
 	// Unclaimed is the epoch for which its node has yet to claim it; see WithdrawInstances.
 	Unclaimed uint64 `json:"unclaimed,omitempty"`
@@ -110,23 +110,23 @@ type Mode struct {
 	Overlay string `json:"overlay,omitempty"`
 
 	// Standby means that it is a StandbyMember. Restore is then never empty.
-	Standby bool `json:"standby,omitempty" since:"17"`
+	Standby bool `json:"standby,omitempty"`
 
 	// TakenOver keeps it off because another cluster runs it, or is about to. It is what was wanted before.
-	TakenOver Power    `json:"taken_over,omitempty" since:"17"`
-	Takeover  Takeover `json:"takeover,omitzero" since:"18"`
+	TakenOver Power    `json:"taken_over,omitempty"`
+	Takeover  Takeover `json:"takeover,omitzero"`
 
 	// SkipShutdown is an epoch that replaced all disks and volumes by a rollback. Nothing that the
 	// earlier guest writes is kept, so it is powered off without a shutdown.
 	SkipShutdown uint64 `json:"skip_shutdown,omitempty"`
 
 	// CutPower is the generation of a stop that does not wait for the guest.
-	CutPower uint64 `json:"cut_power,omitempty" since:"16"`
+	CutPower uint64 `json:"cut_power,omitempty"`
 
 	Rebalanced Time `json:"rebalanced,omitempty"` // see RebalanceCooldown
 
 	// HomeZone is the zone that a failover took the instance from, and to which it returns. See Settings.SurviveZone.
-	HomeZone string `json:"home_zone,omitempty" since:"18"`
+	HomeZone string `json:"home_zone,omitempty"`
 }
 
 // away tells whether an instance is put away, and can be brought back.
@@ -139,7 +139,6 @@ type Rescue struct {
 	AdminPass string      `json:"admin_pass,omitempty"`
 
 	// Device and Bus say how the rescue disk is attached if the other disks keep their positions.
-	// Nodes from before VolumeReplicaCommands do not know them.
 	Device string `json:"device,omitempty"` // disk or cdrom; "": it comes before the others
 	Bus    string `json:"bus,omitempty"`    // virtio, scsi, ...; "": the guest's
 }
@@ -164,8 +163,8 @@ type Spec struct {
 	LockReason  string            `json:"lock_reason,omitempty"`
 	Boot        BootSource        `json:"boot"`
 	Reservation string            `json:"reservation,omitempty"` // names what was made together: r-xxxxxxxx
-	Files       []InjectedFile    `json:"files,omitempty"`       // only when all nodes have InjectedFileCommands
-	NoDrive     bool              `json:"no_drive,omitempty"`    // see HasConfigDrive; needs NetworkingCommands
+	Files       []InjectedFile    `json:"files,omitempty"`
+	NoDrive     bool              `json:"no_drive,omitempty"` // see HasConfigDrive
 }
 
 // InjectedFile is a file that the guest is asked to write to its own disk.
@@ -182,29 +181,28 @@ type BootSource struct {
 	Properties map[string]string `json:"properties,omitempty"` // image properties
 	MinDiskGiB int64             `json:"min_disk_gib,omitempty"`
 	ConfigDrv  bool              `json:"config_drive,omitempty"` // asked for; see Spec.HasConfigDrive
-	Firmware   Firmware          `json:"firmware,omitempty"`     // see FirmwareCommands
-	Volume     bool              `json:"volume,omitempty"`       // it boots from a volume and has no root disk of its own
+	Firmware   Firmware          `json:"firmware,omitempty"`
+	Volume     bool              `json:"volume,omitempty"` // it boots from a volume and has no root disk of its own
 
-	// EphemeralGiB and SwapMiB are requested sizes that override the flavor's; see LocalDisks. They
-	// need Version9Commands.
+	// EphemeralGiB and SwapMiB are requested sizes that override the flavor's; see LocalDisks.
 	EphemeralGiB []int64 `json:"ephemeral_gib,omitempty"`
 	SwapMiB      int64   `json:"swap_mib,omitempty"`
 
 	// Certificates2023 is set by EnrollCertificates. New UEFI variables have them in any case.
-	Certificates2023 bool `json:"certificates_2023,omitempty" since:"16"`
+	Certificates2023 bool `json:"certificates_2023,omitempty"`
 
 	// Hardware is chosen when the instance is created. A rebuild keeps it.
 	Hardware HardwareVersion `json:"hardware,omitempty"`
 
 	// GrantedCPUFlags are the required CPU features that an administrator has added; see CPUFlags.
-	GrantedCPUFlags NameList `json:"granted_cpu_flags,omitempty" since:"16"`
+	GrantedCPUFlags NameList `json:"granted_cpu_flags,omitempty"`
 
-	// Layout is nil for instances that were created before DiskLayoutCommands.
+	// Layout is nil for instances that were created before command set 11.
 	Layout *DiskLayout `json:"layout,omitempty"`
 
 	// Moved has the IDs of the ephemeral and swap disks that have become volumes. Clones of an
 	// instance share it: replace it, never write into it.
-	Moved []string `json:"moved,omitempty" since:"16"`
+	Moved []string `json:"moved,omitempty"`
 }
 
 // BootPart is the role of an image in booting an instance.
@@ -225,7 +223,7 @@ type BootImage struct {
 	Format string   `json:"format"` // Glance's disk_format
 
 	// Container is Glance's container_format if the data may be an archive that holds the disk.
-	// If it is empty, the data is the disk. It is gated by ImageFormatCommands.
+	// If it is empty, the data is the disk.
 	Container string `json:"container,omitempty"`
 }
 
@@ -238,7 +236,7 @@ type Scheduling struct {
 	Group  GroupID           `json:"group,omitempty"` // the server group that it is a member of
 
 	// OverheadMiB is Settings.GuestOverheadMiB as it was when the instance was created.
-	OverheadMiB int64 `json:"overhead_mib,omitempty" since:"16"`
+	OverheadMiB int64 `json:"overhead_mib,omitempty"`
 }
 
 // Power is the desired power state of an instance.
@@ -277,33 +275,31 @@ type TaskState string
 
 // The task_states in use.
 const (
-	TaskNone          TaskState = ""
-	TaskScheduling    TaskState = "scheduling"
-	TaskSpawning      TaskState = "spawning"
-	TaskDeleting      TaskState = "deleting"
-	TaskPoweringOff   TaskState = "powering-off"
-	TaskPoweringOn    TaskState = "powering-on"
-	TaskRebooting     TaskState = "reboot_started"
-	TaskRebootHard    TaskState = "reboot_started_hard"
-	TaskPausing       TaskState = "pausing"
-	TaskUnpausing     TaskState = "unpausing"
-	TaskSuspending    TaskState = "suspending"
-	TaskResuming      TaskState = "resuming"
-	TaskRebuilding    TaskState = "rebuilding"
-	TaskRescuing      TaskState = "rescuing"
-	TaskUnrescuing    TaskState = "unrescuing"
-	TaskRestoring     TaskState = "restoring"
-	TaskSnapshot      TaskState = "image_snapshot"
-	TaskBackup        TaskState = "image_backup"
-	TaskUploading     TaskState = "image_uploading"
-	TaskResizePrep    TaskState = "resize_prep"
-	TaskResizeMoving  TaskState = "resize_migrating"
-	TaskResizeFinish  TaskState = "resize_finish"
-	TaskResizeRevert  TaskState = "resize_reverting"
-	TaskMigrating     TaskState = "migrating"
-	TaskShelving      TaskState = "shelving"
-	TaskShelvingSaved TaskState = "shelving_image_uploading"
-	TaskUnshelving    TaskState = "unshelving"
+	TaskNone         TaskState = ""
+	TaskScheduling   TaskState = "scheduling"
+	TaskSpawning     TaskState = "spawning"
+	TaskDeleting     TaskState = "deleting"
+	TaskPoweringOff  TaskState = "powering-off"
+	TaskPoweringOn   TaskState = "powering-on"
+	TaskRebooting    TaskState = "reboot_started"
+	TaskRebootHard   TaskState = "reboot_started_hard"
+	TaskPausing      TaskState = "pausing"
+	TaskUnpausing    TaskState = "unpausing"
+	TaskSuspending   TaskState = "suspending"
+	TaskResuming     TaskState = "resuming"
+	TaskRebuilding   TaskState = "rebuilding"
+	TaskRescuing     TaskState = "rescuing"
+	TaskUnrescuing   TaskState = "unrescuing"
+	TaskRestoring    TaskState = "restoring"
+	TaskSnapshot     TaskState = "image_snapshot"
+	TaskBackup       TaskState = "image_backup"
+	TaskResizePrep   TaskState = "resize_prep"
+	TaskResizeMoving TaskState = "resize_migrating"
+	TaskResizeFinish TaskState = "resize_finish"
+	TaskResizeRevert TaskState = "resize_reverting"
+	TaskMigrating    TaskState = "migrating"
+	TaskShelving     TaskState = "shelving"
+	TaskUnshelving   TaskState = "unshelving"
 )
 
 // PowerState is Nova's power_state number.

@@ -58,11 +58,9 @@ func (s instanceState) mention(in *Instance, kind string, by asked) {
 	s.keepAction(in, s.newAction(in, kind, by))
 }
 
-// note is mention for what builds before Version9Commands do not record.
+// note is mention for the author of a command.
 func (s instanceState) note(in *Instance, kind string, by By) {
-	if s.t.allKnow(Version9Commands) {
-		s.mention(in, kind, asked{request: by.Request, project: by.Project, user: by.User})
-	}
+	s.mention(in, kind, asked{request: by.Request, project: by.Project, user: by.User})
 }
 
 // aside tells whether an action stands beside all others, which neither end it nor are ended by it: one that mention records, or a volume's or card's.
@@ -79,12 +77,8 @@ func (a *Action) aside() bool {
 // open tells whether a step of an action is under way.
 func (a *Action) open() bool { return len(a.Events) > 0 && a.Events[len(a.Events)-1].Finished == 0 }
 
-// beginVolume records that an instance begins to get or to lose a volume. Earlier builds end by that whatever else is under way.
+// beginVolume records that an instance begins to get or to lose a volume.
 func (s instanceState) beginVolume(in *Instance, v VolumeID, kind string, by asked, event string) {
-	if !s.t.allKnow(Version9Commands) {
-		s.begin(in, kind, by, event)
-		return
-	}
 	for _, earlier := range s.actionsOf(in.ID) { // it is to go again before it has come
 		if earlier.Volume == v && earlier.open() {
 			s.finish(earlier, resultError, "superseded by "+kind)
@@ -104,7 +98,7 @@ func (s instanceState) endVolumeAction(in *Instance, v VolumeID, result, details
 			return
 		}
 	}
-	if a := s.lastAction(in.ID); a != nil && (a.Kind == actionAttachVolume || a.Kind == actionDetachVolume || !s.t.allKnow(Version9Commands)) {
+	if a := s.lastAction(in.ID); a != nil && (a.Kind == actionAttachVolume || a.Kind == actionDetachVolume) {
 		s.endActions(in, result, details) // it began when a former build took part
 	}
 }

@@ -2,13 +2,8 @@ package cluster
 
 import "slices"
 
-// beginNICAction records that an instance begins to get or to lose a card. Builds before NICActionCommands take that for done at once.
+// beginNICAction records that an instance begins to get or to lose a card.
 func (s instanceState) beginNICAction(in *Instance, mac string, t *transition, by By) {
-	if !s.t.allKnow(NICActionCommands) {
-		s.began(in, t, by)
-		s.endActions(in, resultSuccess, "")
-		return
-	}
 	s.endNICActions(in.ID, mac, resultError, "superseded by "+t.action) // it is to go again before it has come
 	a := s.newAction(in, t.action, asked{request: by.Request, project: by.Project, user: by.User})
 	a.Card = mac
@@ -49,11 +44,11 @@ func (s instanceState) refuseNIC(o *DetachPort) ([]string, *Error) {
 	if !ok {
 		return nil, missingInstance(o.ID)
 	}
-	if err := firstOf(checkText(s.t.wording.text("The NIC"), o.Card), checkLines(s.t.wording.text("The failure reason"), o.Refused, maxPropertyLen)); err != nil {
+	if err := firstOf(checkText("The NIC", o.Card), checkLines("The failure reason", o.Refused, maxPropertyLen)); err != nil {
 		return nil, err
 	}
 	if slices.Contains(old.Ports, o.Port) {
-		aside := old.Op == nil && old.Wanted != WantDeleted && s.t.allKnow(Version9Commands) // its guest may be on its way to be halted, or to go on
+		aside := old.Op == nil && old.Wanted != WantDeleted // its guest may be on its way to be halted, or to go on
 		if _, err := s.permitted(o.ID, &detachPortTransition); err != nil && !aside {
 			return nil, err
 		}
@@ -66,7 +61,7 @@ func (s instanceState) refuseNIC(o *DetachPort) ([]string, *Error) {
 // withoutPort is an instance that has a port no more, which is free or gone.
 func (s instanceState) withoutPort(old *Instance, id PortID) *Instance {
 	in := old.Clone()
-	in.removePort(id, s.t.allKnow(HardwareSettingCommands))
+	in.removePort(id, s.t.allKnow(commandSet16))
 	in.Generation++
 	gone := *in
 	gone.Ports = []PortID{id}

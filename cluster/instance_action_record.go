@@ -12,8 +12,8 @@ type Action struct {
 	Updated  Time       `json:"updated"`
 	Events   []Event    `json:"events,omitempty"`
 	Number   int64      `json:"number"`
-	Volume   VolumeID   `json:"volume,omitempty"` // that comes or goes: the action ends with that, and with nothing else. See Version9Commands
-	Card     string     `json:"card,omitempty"`   // the MAC of one that comes or goes, as Volume. See NICActionCommands
+	Volume   VolumeID   `json:"volume,omitempty"` // that comes or goes: the action ends with that, and with nothing else.
+	Card     string     `json:"card,omitempty"`   // the MAC of one that comes or goes, as Volume.
 }
 
 // Event is one step of an action.

@@ -199,27 +199,16 @@ func TestCardActions_EndWithAServerInError(t *testing.T) {
 // An administrator resets a server's state and hurries and aborts its migration, and its owner deletes it softly. All stand among its actions, under
 // Nova's names. While a node of an earlier build takes part, the records are as that makes them.
 func TestActions_OfAdministratorsAreRecorded(t *testing.T) {
-	for _, old := range []bool{false, true} {
-		w := newTestCluster(t)
-		w.enrol("n2", "192.0.2.2")
-		w.active("a")
-		if old {
-			n, _ := w.s.View().Node("n2")
-			former := n.Clone()
-			former.Commands = Version9Commands - 1
-			w.do(&UpdateNode{Node: *former})
-		}
-		w.do(&ResetInstance{ID: "a", By: operator, State: VMActive})
-		w.do(&BeginMove{ID: "a", By: operator, Operation: "o1", What: OpLive})
-		w.do(&SignalMove{ID: "a", By: operator, Operation: "o1", Signal: SignalForce})
-		w.do(&SignalMove{ID: "a", By: operator, Operation: "o1", Signal: SignalAbort})
-		w.do(&DeleteInstance{ID: "a", Reclaim: 1 << 60})
-		want := "resetState:\nlive-migration: conductor_live_migrate_instance=Error\nlive_migration_force_complete:\nlive_migration_cancel:\ndelete: compute_soft_delete_instance=\n"
-		if old {
-			want = "live-migration: conductor_live_migrate_instance=Error\nsoftDelete: compute_soft_delete_instance=\n"
-		}
-		if got := w.cards(); got != want {
-			t.Errorf("with an earlier build (%v):\n%swant\n%s", old, got, want)
-		}
+	w := newTestCluster(t)
+	w.enrol("n2", "192.0.2.2")
+	w.active("a")
+	w.do(&ResetInstance{ID: "a", By: operator, State: VMActive})
+	w.do(&BeginMove{ID: "a", By: operator, Operation: "o1", What: OpLive})
+	w.do(&SignalMove{ID: "a", By: operator, Operation: "o1", Signal: SignalForce})
+	w.do(&SignalMove{ID: "a", By: operator, Operation: "o1", Signal: SignalAbort})
+	w.do(&DeleteInstance{ID: "a", Reclaim: 1 << 60})
+	want := "resetState:\nlive-migration: conductor_live_migrate_instance=Error\nlive_migration_force_complete:\nlive_migration_cancel:\ndelete: compute_soft_delete_instance=\n"
+	if got := w.cards(); got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
 	}
 }

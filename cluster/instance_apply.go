@@ -42,7 +42,7 @@ func (s instanceState) placeInstance(o *PlaceInstance) ([]string, *Error) {
 		return []string{string(o.ID)}, nil
 	}
 	if !old.WaitsForNode() && !(o.Node == "" && old.HeldUp()) {
-		return nil, s.t.wording.errorf(Conflict, "Instance %s is not waiting to be scheduled", o.ID)
+		return nil, Errorf(Conflict, "Instance %s is not waiting to be scheduled", o.ID)
 	}
 	if err := checkExplanation(&o.Explanation); err != nil {
 		return nil, err
@@ -135,13 +135,13 @@ func (s instanceState) deleteInstance(o *DeleteInstance) ([]string, *Error) {
 		return nil, err
 	}
 	if o.Due && (old.Mode.Reclaim == 0 || old.Mode.Reclaim > s.t.meta.Time) {
-		return nil, s.t.wording.errorf(Stale, "Instance %s is not due to be reclaimed", o.ID)
+		return nil, Errorf(Stale, "Instance %s is not due to be reclaimed", o.ID)
 	}
-	if o.Reclaim != 0 && (old.Mode.Reclaim != 0 && old.Status.VM == VMSoftDeleted && s.t.allKnow(Version8Commands) || s.t.inRecycleBin(old)) {
-		return []string{string(o.ID)}, nil // earlier builds deleted it for good
+	if o.Reclaim != 0 && (old.Mode.Reclaim != 0 && old.Status.VM == VMSoftDeleted || s.t.inRecycleBin(old)) {
+		return []string{string(o.ID)}, nil
 	}
 	if s.carriesVolumes(old) {
-		return nil, s.t.wording.errorf(Conflict,
+		return nil, Errorf(Conflict,
 			"Cannot 'delete' instance %s while it is in task_state %s: volumes "+
 				"that must be kept are moving with it", o.ID, old.Status.Task)
 	}
@@ -166,11 +166,11 @@ func (s instanceState) deleteInstance(o *DeleteInstance) ([]string, *Error) {
 		return nil, err
 	}
 	if why := s.t.doubted(in); why != "" && s.t.leavesVolumes(in) {
-		return nil, s.t.wording.errorf(Conflict,
+		return nil, Errorf(Conflict,
 			"Cannot 'delete' instance %s, which has local volumes that must be kept: %s", o.ID, why)
 	}
 	_, poolFailed := s.t.failedPool(in)
-	if (in.givenUp() || poolFailed || in.judgeReports().Condition == CopyDamaged || s.t.isDead(in.Node) && s.t.allKnow(Version9Commands)) && s.t.doubted(in) == "" { // its volumes may outlive it, and what they were on its node may never be seen again
+	if (in.givenUp() || poolFailed || in.judgeReports().Condition == CopyDamaged || s.t.isDead(in.Node)) && s.t.doubted(in) == "" { // its volumes may outlive it, and what they were on its node may never be seen again
 		s.keepCopied(in)
 	}
 	for _, v := range s.volume().volumesOf(in.ID) {
@@ -197,9 +197,9 @@ func (s instanceState) deleteInstance(o *DeleteInstance) ([]string, *Error) {
 // Restorable reports whether deleting the instance would put it into the recycle bin, if there is one.
 func (v *View) Restorable(in *Instance) bool { return tablesOf(v).restorable(in) }
 
-// restorable tells whether an instance that is deleted now could come back: it has run, and its node has its disks. Earlier builds give up all that are in error.
+// restorable tells whether an instance that is deleted now could come back: it has run, and its node has its disks.
 func (t *tables) restorable(in *Instance) bool {
-	failed := in.Status.VM == VMError && (in.Times.Launched == 0 || !t.allKnow(Version8Commands))
+	failed := in.Status.VM == VMError && in.Times.Launched == 0
 	return in.Node != "" && in.Mode.Reclaim == 0 && in.Status.VM != VMBuilding && !failed && !in.stranded()
 }
 
@@ -229,7 +229,7 @@ func (s instanceState) carriesDisks(in *Instance) bool {
 		return false
 	}
 	own := !in.Spec.Boot.Volume || in.Spec.HasOwnEphemeral() || slices.ContainsFunc(s.volume().volumesOf(in.ID), in.takesAlong)
-	return in.Op.Move.Hurried || own && s.t.allKnow(Version9Commands)
+	return in.Op.Move.Hurried || own
 }
 
 func (s instanceState) forgetInstance(o *ForgetInstance) ([]string, *Error) {

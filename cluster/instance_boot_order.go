@@ -114,7 +114,7 @@ func (t *tables) setBootOrder(in *Instance, order string) (indexed []attachedDis
 	return indexed, nil
 }
 
-// removePort takes a port out of a clone's list. With renumber, which needs HardwareSettingCommands,
+// removePort takes a port out of a clone's list. With renumber, which needs command set 16,
 // the boot order loses that NIC and continues to name the same other ones.
 func (i *Instance) removePort(id PortID, renumber bool) {
 	gone := slices.Index(i.Ports, id) + 1

@@ -36,7 +36,7 @@ func (v *View) Abandoned(in *Instance) bool { return tablesOf(v).abandoned(in) }
 
 func (t *tables) abandoned(in *Instance) bool {
 	building := in.Status.VM == VMBuilding && in.wantsBuild() && in.Op == nil && !in.Refused() && !in.HeldUp()
-	return building && in.Node != "" && t.isDead(in.Node) && t.allKnow(BuildRetryCommands)
+	return building && in.Node != "" && t.isDead(in.Node)
 }
 
 // Unplaced yields the instances that have no node, and those that are Refused or HeldUp.
@@ -58,7 +58,7 @@ func (v *View) Unplaced() iter.Seq[*Instance] {
 // triesElsewhere tells whether an instance that its node could not build may be built on another one: a volume on the node's own disk, or a wish for that host, keeps it.
 func (s instanceState) triesElsewhere(in *Instance) bool {
 	switch {
-	case !s.t.allKnow(BuildRetryCommands), in.Status.VM != VMBuilding, in.Op != nil, in.Mode.Error, in.Mode.Restored != 0:
+	case in.Status.VM != VMBuilding, in.Op != nil, in.Mode.Error, in.Mode.Restored != 0:
 		return false
 	case in.Spec.Scheduling.Host != "", len(in.Mode.Refusals)+1 >= maxBuilds, s.t.nodes.Len() < 2:
 		return false

@@ -26,7 +26,7 @@ var captures = map[OperationKind]*transition{
 func (s instanceState) beginCapture(o *BeginCapture) ([]string, *Error) {
 	t, ok := captures[o.What]
 	if !ok {
-		return nil, s.t.wording.errorf(Invalid, "Unknown capture operation %.20q", string(o.What))
+		return nil, Errorf(Invalid, "Unknown capture operation %.20q", string(o.What))
 	}
 	old, err := s.permitted(o.ID, t)
 	if err != nil {
@@ -36,7 +36,7 @@ func (s instanceState) beginCapture(o *BeginCapture) ([]string, *Error) {
 		return nil, Errorf(Conflict, "Instance %s is in another operation", o.ID)
 	}
 	if why := s.t.doubted(old); why != "" {
-		return nil, s.t.wording.errorf(Conflict, "Instance %s cannot fail over yet: %s", o.ID, why)
+		return nil, Errorf(Conflict, "Instance %s cannot fail over yet: %s", o.ID, why)
 	}
 	if err := firstOf(
 		checkID("Operation", o.Operation),
@@ -53,7 +53,7 @@ func (s instanceState) beginCapture(o *BeginCapture) ([]string, *Error) {
 	}
 	img := o.Image
 	img.Owner, img.Status, img.Data, img.Revision = old.Project, ImageSaving, nil, 0
-	if err := s.t.wording.checkImage(&img); err != nil {
+	if err := s.t.checkImage(&img); err != nil {
 		return nil, err
 	}
 	if _, ok := s.t.images.Get(img.ID); ok {
@@ -218,7 +218,7 @@ func (s instanceState) bootFromShelf(in *Instance) *Error {
 	}
 	img, ok := s.t.images.Get(in.Mode.Shelved)
 	if !ok || img.Data == nil {
-		return s.t.wording.errorf(Conflict,
+		return Errorf(Conflict,
 			"Image %s, to which instance %s was shelved, no longer exists", in.Mode.Shelved, in.ID)
 	}
 	in.Images = slices.DeleteFunc(slices.Clone(in.Images), func(b BootImage) bool { return b.Part == BootDisk })

@@ -2,7 +2,7 @@ package cluster
 
 import "slices"
 
-// The kinds of the commands for CD-ROM drives. They need MediumCommands.
+// The kinds of the commands for CD-ROM drives.
 const (
 	kindChangeMedium  Kind = 76
 	kindDeclineMedium Kind = 77
@@ -60,7 +60,7 @@ func (l *DiskLayout) driveBus() string {
 // AddWindowsDrives gives a new layout for Windows a drive for the installer and one for drivers,
 // because none can be added to the SATA bus while the guest runs.
 func (v *View) AddWindowsDrives(l *DiskLayout, properties map[string]string) {
-	if v.AllKnow(MediumCommands) && ParseWord(properties["os_type"]) == "windows" && l.driveBus() == BusSATA {
+	if ParseWord(properties["os_type"]) == "windows" && l.driveBus() == BusSATA {
 		l.Drives = MaxDrives
 	}
 }
@@ -104,9 +104,6 @@ func mediumTransition(eject bool) *transition {
 }
 
 func (s instanceState) changeMedium(o *ChangeMedium) ([]string, *Error) {
-	if !s.t.allKnow(MediumCommands) {
-		return nil, Errorf(Conflict, "A CD-ROM cannot be changed until all nodes are upgraded.")
-	}
 	t := mediumTransition(o.Image == "")
 	old, err := s.permitted(o.ID, t)
 	if err != nil {
@@ -191,9 +188,6 @@ func (s instanceState) insertMedium(in *Instance, n int, id ImageID) *Error {
 }
 
 func (s instanceState) declineMedium(o *DeclineMedium) ([]string, *Error) {
-	if !s.t.allKnow(MediumCommands) {
-		return nil, Errorf(Conflict, "A CD-ROM cannot be changed until all nodes are upgraded.")
-	}
 	old, ok := s.t.instances.Get(o.ID)
 	if !ok || old.Node != o.Node || old.Generation != o.Generation || old.Mode.FormerMedia == nil {
 		return nil, nil

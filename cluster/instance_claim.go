@@ -14,7 +14,7 @@ const MaxWithdrawals = 256
 
 // WithdrawInstances takes instances away from a node that has not claimed them, so that the leader
 // places them again. It skips those that are no longer Withdrawable, and returns the IDs of the
-// others. It needs UnclaimedBuildCommands.
+// others.
 type WithdrawInstances struct {
 	Node      NodeID       `json:"node"`
 	Instances []InstanceID `json:"instances"`
@@ -57,7 +57,7 @@ func (t *tables) canStartOver(v *Volume) bool {
 // particular host has nowhere else to go, so it needs no claim.
 func (s instanceState) requireClaim(in *Instance) {
 	pinned := in.Mode.Host != "" || in.Status.VM == VMBuilding && in.Spec.Scheduling.Host != ""
-	if !pinned && s.t.allKnow(UnclaimedBuildCommands) {
+	if !pinned && s.t.allKnow(commandSet11) {
 		in.Mode.Unclaimed = in.Epoch
 	}
 }

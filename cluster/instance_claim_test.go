@@ -103,7 +103,7 @@ func TestClaim_AnUnshelveIsWithdrawn(t *testing.T) {
 func TestClaim_NoWithdrawalWithoutCertainty(t *testing.T) {
 	t.Run("placed while an old node was a member", func(t *testing.T) {
 		w := newTestCluster(t)
-		w.knows(first, UnclaimedBuildCommands-1)
+		w.knows(first, commandSet11-1)
 		w.do(create("a", first))
 		w.knows(first, CommandVersion)
 		if w.withdraws("a") {

@@ -27,13 +27,11 @@ type ConsoleToken struct {
 	Used     bool        `json:"used,omitempty"`  // a session is, or was, open with it
 	Trust    TrustID     `json:"trust,omitempty"` // that the API token was issued for
 
-	// Credential is the application credential that the API token was issued for, if any. It needs
-	// ConsoleCredentialCommands.
+	// Credential is the application credential that the API token was issued for, if any.
 	Credential CredentialID `json:"credential,omitempty"`
 
-	// Login is that of the API token. If it is set, it alone decides about the requester's access. It
-	// needs LoginCommands.
-	Login *Login `json:"login,omitempty" since:"17"`
+	// Login is that of the API token. If it is set, it alone decides about the requester's access.
+	Login *Login `json:"login,omitempty"`
 }
 
 // Limits of console tokens.

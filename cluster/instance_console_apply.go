@@ -8,7 +8,7 @@ func (s instanceState) addConsoleToken(o *AddConsoleToken) ([]string, *Error) {
 		checkID("Instance", t.Instance),
 		checkID("User", t.User),
 		checkOptionalID("Project", t.Project),
-		checkText(s.t.wording.text("The requester's token"), string(t.Asked)),
+		checkText("The requester's token", string(t.Asked)),
 		oneOf("Console type", t.Kind, ConsoleNoVNC, ConsoleSerial),
 	); err != nil {
 		return nil, err
@@ -17,7 +17,7 @@ func (s instanceState) addConsoleToken(o *AddConsoleToken) ([]string, *Error) {
 		return nil, Errorf(Invalid, "A console token needs the hash of its secret")
 	}
 	if o.Life <= 0 || o.Life > maxConsoleLife {
-		return nil, s.t.wording.errorf(Invalid,
+		return nil, Errorf(Invalid,
 			"The lifetime of a console token must be above 0 and at most %s, not %s", maxConsoleLife, o.Life)
 	}
 	in, ok := s.t.instances.Get(t.Instance)
@@ -84,7 +84,7 @@ func (s instanceState) useConsoleToken(o *UseConsoleToken) ([]string, *Error) {
 }
 
 func (t *tables) invalidConsoleToken() *Error {
-	return t.wording.errorf(Unauthorized, "The console token is not valid or has expired: ask for a new one.")
+	return Errorf(Unauthorized, "The console token is not valid or has expired: ask for a new one.")
 }
 
 func (t *ConsoleToken) expired(now Time) bool { return now >= t.Expires }
@@ -100,7 +100,7 @@ func (t *tables) consoleAllowed(c *ConsoleToken) *Error {
 	case in.Wanted == WantOff || in.Status.Power != PowerRunning && in.Status.Power != PowerPaused:
 		return Errorf(Conflict, "Instance %s is not running.", c.Instance)
 	case !t.mayLook(c, in):
-		return t.wording.errorf(Forbidden,
+		return Errorf(Forbidden,
 			"The user who requested the console of instance %s no longer has access to it.", c.Instance)
 	}
 	return nil
@@ -122,7 +122,7 @@ func rolesOpenConsole(roles []*Role, p ProjectID, in *Instance) bool {
 	})
 }
 
-// mayLookWithoutLogin judges a token from before LoginCommands. It must decide as older nodes do, so
+// mayLookWithoutLogin judges a token from before command set 17. It must decide as older nodes do, so
 // new cases belong in checkLogin.
 func (t *tables) mayLookWithoutLogin(c *ConsoleToken, in *Instance) bool {
 	u, ok := t.users.Get(c.User)

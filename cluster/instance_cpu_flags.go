@@ -8,8 +8,7 @@ import (
 	"strings"
 )
 
-// The image properties and extra specs that change single features of a guest's CPU. They need
-// HardwareSettingCommands.
+// The image properties and extra specs that change single features of a guest's CPU.
 const (
 	KeyCPUFlags = "kilonova:cpu_flags" // such as "+aes,-hle", with libvirt's names
 	KeyNested   = "kilonova:nested"    // whether the guest can run a hypervisor

@@ -13,7 +13,7 @@ const (
 	maxCrashRestarts = 5
 )
 
-// Crashes counts the crashes in a row of an HA instance's guest. See CrashRestartCommands.
+// Crashes counts the crashes in a row of an HA instance's guest.
 // Instance.Clone shares it: replace it, never write into it.
 type Crashes struct {
 	Count int    `json:"count"`
@@ -41,7 +41,7 @@ func (v *View) HandlesCrash(in *Instance) bool { return tablesOf(v).handlesCrash
 func (t *tables) handlesCrash(in *Instance) bool {
 	wanted, hold := in.Desired()
 	return wanted == WantOn && !hold && in.Op == nil && in.Status.VM == VMActive && in.Status.Task == TaskNone &&
-		in.HA() && t.allKnow(CrashRestartCommands)
+		in.HA() && t.allKnow(commandSet16)
 }
 
 // crashed begins a hard reboot of a crashed guest, so that the start passes the usual checks of its

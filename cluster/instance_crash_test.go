@@ -35,7 +35,7 @@ func TestCrash_OtherGuestsStayOff(t *testing.T) {
 	w.is("powered off", "a", first, VMStopped, TaskNone, "")
 
 	w = haven(t)
-	w.knows("n2", CrashRestartCommands-1)
+	w.knows("n2", commandSet16-1)
 	w.says("a", PowerCrashed)
 	w.is("with an older node", "a", first, VMStopped, TaskNone, "")
 }

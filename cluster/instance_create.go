@@ -56,7 +56,7 @@ func (s instanceState) newInstance(o *CreateInstances, item *NewInstance) *Insta
 		Status: Status{VM: VMBuilding, Task: TaskScheduling},
 		Times:  InstanceTimes{Created: now, Updated: now},
 
-		Platform: InstancePlatform{NodeCPU: s.t.allKnow(GuestCPUCommands)},
+		Platform: InstancePlatform{NodeCPU: s.t.allKnow(commandSet11)},
 	}
 }
 
@@ -107,7 +107,7 @@ func (s instanceState) admits(in *Instance, node NodeID) *Error {
 func (s instanceState) zoneAdmits(in *Instance, node NodeID) *Error {
 	where := in.Spec.Scheduling
 	n, ok := s.t.nodes.Get(node)
-	if !ok || where.Zone == "" || where.Forced || where.Zone == s.t.zoneOf(n) || !s.t.allKnow(Version8Commands) {
+	if !ok || where.Zone == "" || where.Forced || where.Zone == s.t.zoneOf(n) {
 		return nil
 	}
 	return Errorf(NoRoom, "The node %s is not in the zone %s any more", s.t.hostInText(n.ID), where.Zone)
@@ -159,9 +159,6 @@ func (s instanceState) accepts(id NodeID, r Resources) *Error {
 
 // keepsOn is accepts for a node that has the copy of the instance's disks that this goes on from: nothing comes there that was not there before.
 func (s instanceState) keepsOn(id NodeID, r Resources) *Error {
-	if !s.t.allKnow(Version9Commands) {
-		return s.accepts(id, r)
-	}
 	return firstOf(s.serves(id), s.fits(id, r))
 }
 
@@ -170,7 +167,7 @@ func (s instanceState) serves(id NodeID) *Error {
 	n, ok := s.t.nodes.Get(id)
 	switch {
 	case s.t.meta.Restored.Held():
-		return s.t.wording.errorf(NoRoom,
+		return Errorf(NoRoom,
 			"The cluster was restored from a backup, and an operator has not yet "+
 				"confirmed that the original cluster is shut down")
 	case !ok:
@@ -178,7 +175,7 @@ func (s instanceState) serves(id NodeID) *Error {
 	case n.Witness, !n.Host.Ready:
 		return Errorf(NoRoom, "The hypervisor of node %s is not ready", s.t.hostInText(n.ID))
 	case n.Lost != nil, s.node().expelled(id):
-		return s.t.wording.errorf(NoRoom, "The node %s is declared dead", s.t.hostInText(n.ID))
+		return Errorf(NoRoom, "The node %s is declared dead", s.t.hostInText(n.ID))
 	case n.Service.ForcedDown:
 		return s.t.takesNone(n)
 	}
@@ -186,14 +183,14 @@ func (s instanceState) serves(id NodeID) *Error {
 }
 
 func (t *tables) takesNone(n *Node) *Error {
-	return t.wording.errorf(NoRoom, "The node %s does not accept new instances", t.hostInText(n.ID))
+	return Errorf(NoRoom, "The node %s does not accept new instances", t.hostInText(n.ID))
 }
 
 // fits tells why a node has no room for so much; nil: it has.
 func (s instanceState) fits(id NodeID, r Resources) *Error {
 	n, ok := s.t.nodes.Get(id)
 	if ok && !s.t.reservedOn(id).Add(r).Fits(n.Capacity.Limit()) {
-		return s.t.wording.errorf(NoRoom, "The node %s has no capacity for %d vCPUs, %d MiB of memory and %d GiB of disk",
+		return Errorf(NoRoom, "The node %s has no capacity for %d vCPUs, %d MiB of memory and %d GiB of disk",
 			n.Name, r.VCPUs, r.MemoryMiB, r.DiskGiB)
 	}
 	return nil
@@ -232,7 +229,7 @@ func (s instanceState) attach(in *Instance, np *NewPort, undo *undoPorts) *Error
 	}
 	p := np.New.Clone()
 	p.Project, p.Device, p.DeviceOwner, p.DeviceTag, p.AutoDelete = in.Project, string(in.ID), owner, np.Tag, true
-	p.Switched = s.t.allKnow(NetworkingCommands)
+	p.Switched = s.t.allKnow(commandSet12)
 	s.shared.port(p)
 	u, _ := s.t.usage.Get(p.Project)
 	switch {
@@ -241,7 +238,7 @@ func (s instanceState) attach(in *Instance, np *NewPort, undo *undoPorts) *Error
 	case s.hasPort(p.ID):
 		return Errorf(Conflict, "Port %s exists already", p.ID)
 	}
-	if err := s.t.checkQoSPolicyExists(p.QoSPolicy); err != nil && s.t.allKnow(BackupSafeguardCommands) {
+	if err := s.t.checkQoSPolicyExists(p.QoSPolicy); err != nil && s.t.allKnow(commandSet16) {
 		return err
 	}
 	if err := s.network().makePort(p, false); err != nil {

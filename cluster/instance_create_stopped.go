@@ -7,7 +7,7 @@ const LoaderImported = "imported"
 // checkInitialState checks what a command says about its instances' power and firmware state.
 func (s instanceState) checkInitialState(o *CreateInstances) *Error {
 	switch f := o.Firmware; {
-	case (o.Stopped || f != nil) && !s.t.allKnow(InitialStateCommands):
+	case (o.Stopped || f != nil) && !s.t.allKnow(commandSet16):
 		return Errorf(Conflict, "A server cannot be created stopped or with a firmware state until all nodes are upgraded.")
 	case f == nil:
 		return nil

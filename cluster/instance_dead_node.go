@@ -52,5 +52,5 @@ func (s instanceState) leaveDeadNode(in *Instance, why string) {
 // isRestoredElsewhere reports whether an instance that has run before is being built from a backup.
 func (t *tables) isRestoredElsewhere(in *Instance) bool {
 	return in.Op == nil && in.Status.VM == VMBuilding && in.Times.Launched != 0 && (in.Mode.Restore != "" || in.Mode.Restored != 0) &&
-		t.allKnow(ReplaceHostCommands)
+		t.allKnow(commandSet17)
 }

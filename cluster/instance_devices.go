@@ -26,8 +26,8 @@ type ChangeDeviceModels struct {
 	ID     InstanceID   `json:"id"`
 	Models DeviceModels `json:"models"`
 
-	Settings HardwareSettings `json:"settings,omitzero" since:"16"`
-	Admin    bool             `json:"admin,omitempty" since:"16"` // an administrator asks for the settings
+	Settings HardwareSettings `json:"settings,omitzero"`
+	Admin    bool             `json:"admin,omitempty"` // an administrator asks for the settings
 }
 
 // kindChangeDeviceModels is the kind of ChangeDeviceModels.
@@ -39,9 +39,6 @@ func (*ChangeDeviceModels) Kind() Kind { return kindChangeDeviceModels }
 var changeDevicesTransition = transition{action: "changeDevices", from: []VMState{VMStopped}, during: []TaskState{TaskNone}}
 
 func (s instanceState) changeDeviceModels(o *ChangeDeviceModels) ([]string, *Error) {
-	if !s.t.allKnow(VolumeImportCommands) {
-		return nil, Errorf(Conflict, "The devices of a server cannot be changed until all nodes are upgraded.")
-	}
 	old, err := s.permitted(o.ID, &changeDevicesTransition)
 	switch {
 	case err != nil:

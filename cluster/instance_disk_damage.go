@@ -26,7 +26,7 @@ const damagedDisk = "A disk of the server is damaged, or was changed while the s
 
 // ReportDiskDamage is the report of an instance's node that one of its disks is damaged. An HA
 // instance then fails over to its current replica, unless the disk was only Changed. It is refused with
-// Stale if the instance has changed since the node looked. See SurvivingCopyCommands.
+// Stale if the instance has changed since the node looked.
 type ReportDiskDamage struct {
 	Node       NodeID     `json:"node"`
 	ID         InstanceID `json:"id"`
@@ -40,7 +40,7 @@ type ReportDiskDamage struct {
 	// Replica is the epoch of the current replica if that is the damaged copy, and Node is then its node.
 	Replica uint64 `json:"replica,omitempty"`
 
-	Volume VolumeID `json:"volume,omitempty" since:"18"` // the damaged disk, if it is a volume
+	Volume VolumeID `json:"volume,omitempty"` // the damaged disk, if it is a volume
 }
 
 // Kind implements Op.

@@ -8,7 +8,7 @@ import (
 )
 
 // DiskLayout records how an instance's disks are connected to its guest. An instance that was
-// created before DiskLayoutCommands has none: its driver places its disks, and its config drive is
+// created before command set 11 has none: its driver places its disks, and its config drive is
 // a disk on the bus of the root disk. A stored layout is never modified, only replaced.
 type DiskLayout struct {
 	DiskBus   string `json:"disk_bus"`             // of disks that name none

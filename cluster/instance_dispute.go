@@ -6,7 +6,7 @@ import (
 )
 
 // DiskDispute says that a scrub has found that the copies of an instance's disks differ, and that no
-// operator has chosen one yet. Meanwhile each side stays in use or is pinned. See ProofCommands.
+// operator has chosen one yet. Meanwhile each side stays in use or is pinned.
 type DiskDispute struct {
 	Note  string      `json:"note"`
 	Sides []ScrubCopy `json:"sides"` // the node and the epoch of each set of files, the primary first
@@ -22,7 +22,7 @@ func (i *Instance) CopiesDiffer() bool {
 func (i *Instance) hasSides() bool { return i.Copies.Dispute != nil }
 
 // disputed reports whether the instance's copies differ and must all stay.
-func (t *tables) disputed(in *Instance) bool { return in.CopiesDiffer() && t.allKnow(ProofCommands) }
+func (t *tables) disputed(in *Instance) bool { return in.CopiesDiffer() && t.allKnow(commandSet17) }
 
 // DisputeNote describes how the instance's copies differ, or returns "" unless they do.
 func (i *Instance) DisputeNote() string {

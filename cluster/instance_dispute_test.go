@@ -68,9 +68,9 @@ func TestDispute_KeepsEverySideUntilAnOperatorChooses(t *testing.T) {
 func TestDispute_FromBeforeTheUpgrade(t *testing.T) {
 	w := shelves(t)
 	w.mirrored("n2")
-	w.setCommands(ProofCommands - 1)
+	w.setCommands(commandSet17 - 1)
 	w.scrubFinds(ScrubFinding{Kind: FindingUndecided, Disk: "root"})
-	w.setCommands(ProofCommands)
+	w.setCommands(commandSet17)
 	w.refuse(&RemoveNode{ID: "n2"}, Conflict, "")
 	w.renewReplica("n3")
 	w.keeps("n2!")

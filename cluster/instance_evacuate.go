@@ -1,6 +1,9 @@
 package cluster
 
-import "iter"
+import (
+	"fmt"
+	"iter"
+)
 
 // evacuate begins to build an instance elsewhere whose node an operator has given up. Whatever was being done to it is over.
 func (s instanceState) evacuate(in *Instance, t *transition, o *BeginMove) {
@@ -24,7 +27,7 @@ func (s instanceState) evacuate(in *Instance, t *transition, o *BeginMove) {
 		s.revert(in)
 		return
 	default:
-		s.failOperation(in, s.t.wording.text("The instance's node was declared dead."))
+		s.failOperation(in, "The instance's node was declared dead.")
 	}
 	s.beginTo(in, t, o)
 }
@@ -43,7 +46,7 @@ func (s instanceState) notArrived(in *Instance, why string) {
 		s.entomb(in, in.Node, in.Epoch, 0, in.Resources())
 		s.volume().loseTaken(in, "The node that had the volume was removed from the cluster.")
 		s.endActions(in, resultError, why)
-		if s.t.allKnow(ExitCommands) && in.CurrentReplica() == nil && s.t.tied(in) == "" { // All its disks are shared.
+		if s.t.allKnow(commandSet17) && in.CurrentReplica() == nil && s.t.tied(in) == "" { // All its disks are shared.
 			s.await(in, in.Node)
 			in.Op = nil
 			s.node().beginOrphaned(in)
@@ -97,7 +100,7 @@ func (s instanceState) heardOf(node NodeID) {
 		}
 		if op := old.Op; t.GivenUp && old.Node != node || op != nil && op.Move.From == node && !op.Move.Auto && op.Step == StepFinishing {
 			in := old.Clone()
-			in.awaitLiving(node, s.t.wording)
+			in.awaitLiving(node)
 			s.saveInstance(in)
 		}
 	}
@@ -108,9 +111,9 @@ func (i *Instance) startsElsewhere() bool {
 	return i.Op != nil && i.Op.Kind == OpEvacuate && (i.Op.Step == StepPlacing || i.Op.Step == StepFinishing)
 }
 
-func (i *Instance) awaitLiving(node NodeID, w wording) {
+func (i *Instance) awaitLiving(node NodeID) {
 	i.Mode.Await = node
-	i.Status.Note = clip(w.sprintf(
+	i.Status.Note = clip(fmt.Sprintf(
 		"waiting for node %s, which is still up, to remove its copy of the instance", node), maxText)
 }
 
@@ -121,7 +124,7 @@ func (s instanceState) awaitHeard(in *Instance) {
 	}
 	for n := range values(&s.t.nodes) {
 		if t, pending := s.t.tombstones.Get(nodeKey(n.ID, in.ID)); pending && t.GivenUp && t.Heard && n.ID != in.Node {
-			in.awaitLiving(n.ID, s.t.wording)
+			in.awaitLiving(n.ID)
 			return
 		}
 	}
@@ -129,7 +132,7 @@ func (s instanceState) awaitHeard(in *Instance) {
 
 // noteWord notes of the tombstone of an instance on a node that an operator's word is all that says that the guest does not run there, and whether the node was heard of all the same.
 func (s instanceState) noteWord(in *Instance, node NodeID, word, heard bool) {
-	if t, pending := s.t.tombstones.Get(nodeKey(node, in.ID)); pending && s.t.allKnow(Version9Commands) {
+	if t, pending := s.t.tombstones.Get(nodeKey(node, in.ID)); pending {
 		c := *t
 		c.GivenUp, c.Heard = word, word && heard
 		s.putTombstone(&c)
@@ -148,7 +151,7 @@ func (s instanceState) stopAwaiting(o *StopAwaiting) ([]string, *Error) {
 		}
 	}
 	if len(waiting) == 0 {
-		return nil, s.t.wording.errorf(Conflict,
+		return nil, Errorf(Conflict,
 			"No operator has confirmed that node %s is down, or no instance is waiting for it", n.Name)
 	}
 	var ids []string
@@ -156,7 +159,7 @@ func (s instanceState) stopAwaiting(o *StopAwaiting) ([]string, *Error) {
 		in := old.Clone()
 		if in.Mode.Await != o.Node {
 			s.abandonSwap(in)
-			s.notArrived(in, s.t.wording.text("The source and destination nodes are both down."))
+			s.notArrived(in, "The source and destination nodes are both down.")
 		}
 		in.Mode.Await = ""
 		s.volume().fenceWriter(in.ID, o.Node)

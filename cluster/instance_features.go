@@ -122,7 +122,7 @@ func (t *tables) lacks(in *Instance, f Feature) string {
 // checkHypervisor refuses a command that asks for what the instance's hypervisor lacks. It runs
 // before the command's own checks, and leaves a missing record to them.
 func (t *tables) checkHypervisor(op Op) *Error {
-	if !t.allKnow(CapabilityCommands) {
+	if !t.allKnow(commandSet16) {
 		return nil
 	}
 	switch o := op.(type) {

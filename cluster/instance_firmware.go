@@ -50,7 +50,7 @@ type firmwareRecord struct {
 }
 
 // SaveFirmwareState replaces the parts of an instance's FirmwareState that State has. It is Stale
-// unless the instance is on the node in that epoch. It needs FirmwareCommands.
+// unless the instance is on the node in that epoch.
 type SaveFirmwareState struct {
 	ID    InstanceID    `json:"id"`
 	Node  NodeID        `json:"node"`

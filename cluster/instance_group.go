@@ -119,15 +119,13 @@ func (t *tables) membersOf(id GroupID, asks *Instance) Members {
 // On a node that is drained only a member that cannot leave holds the others.
 func (t *tables) holds(in, asks *Instance) (binds, follows bool) {
 	switch {
-	case !t.allKnow(Version9Commands): // earlier builds had a group wait for its dead node
-		return true, false
 	case in.displaced():
 		return !asks.displaced() && !t.isDead(in.Node), true
 	case in.Wanted == WantDeleted:
 		return !t.isDead(in.Node), false
 	case asks.displaced() && (in.Node == asks.Node || t.isDead(in.Node)):
 		return false, t.restartable(in)
-	case asks.Drained() && t.isDrained(in.Node) && t.allKnow(GroupDrainCommands):
+	case asks.Drained() && t.isDrained(in.Node):
 		way, _ := t.wayOut(in)
 		stays := way == "" || t.volumeNeeds(in.ID, nil).Bound
 		return stays, !stays
@@ -179,12 +177,12 @@ func (v *View) ReplicaStrays(in *Instance, node NodeID) string {
 func (t *tables) strays(in *Instance) string {
 	g, ok := t.groups.Get(in.Spec.Scheduling.Group)
 	switch {
-	case !ok || !in.copyCounts() || !t.allKnow(Version9Commands):
+	case !ok || !in.copyCounts():
 	case g.Policy == AntiAffinity && !t.admits(g, in, in.Replica.Node):
-		return t.wording.text("the replica's node has other members of the server group")
+		return "the replica's node has other members of the server group"
 	case g.Policy == Affinity:
 		if first := t.copiesBeside(g, in, in.ID); first != "" && first != in.Replica.Node {
-			return t.wording.text("other members of the server group have their replicas on another node")
+			return "other members of the server group have their replicas on another node"
 		}
 	}
 	return ""

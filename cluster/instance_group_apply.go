@@ -166,7 +166,7 @@ func (s instanceState) groupAdmits(in *Instance, node NodeID) *Error {
 		return nil
 	}
 	if !s.t.admits(g, in, node) {
-		return s.t.wording.errorf(NoRoom,
+		return Errorf(NoRoom,
 			"The %s policy of server group %s does not allow instance %s on this node", g.Policy, g.ID, in.ID)
 	}
 	return nil

@@ -124,9 +124,6 @@ func TestLoseNode_AnAffinityGroupGoesOnTogether(t *testing.T) {
 	for _, id := range []string{"a", "b"} {
 		w.do(&BeginMove{ID: InstanceID(id), By: operator, Operation: OperationID("o-" + id), What: OpEvacuate})
 	}
-	w.knows("n3", Version9Commands-1)
-	w.refuse(&PlaceMove{ID: "a", Operation: "o-a", Node: "n2"}, NoRoom, "affinity")
-	w.knows("n3", Version9Commands)
 	w.do(&PlaceMove{ID: "a", Operation: "o-a", Node: "n2"})
 	w.refuse(&PlaceMove{ID: "b", Operation: "o-b", Node: "n3"}, NoRoom, "affinity")
 	w.do(&PlaceMove{ID: "b", Operation: "o-b", Node: "n2"})
@@ -170,11 +167,8 @@ func TestRetireReplica_WhereItsInstanceCouldNotGoOn(t *testing.T) {
 	retire := &RetireReplica{ID: "a", Epoch: w.instance("a").Epoch, Replica: w.mirrored("n2").Epoch}
 	w.refuse(retire, Stale, "not drained")
 	w.do(member("b", "n2", "g"))
-	w.knows("n2", Version9Commands-1)
-	w.refuse(retire, Stale, "not drained")
-	w.knows("n2", Version9Commands)
 	w.do(retire)
-	if r := w.instance("a").Replica; r.State != ReplicaStale || r.Note != "its node has others of the server group" {
+	if r := w.instance("a").Replica; r.State != ReplicaStale || r.Note != "the replica's node has other members of the server group" {
 		t.Errorf("it is %+v", r)
 	}
 }

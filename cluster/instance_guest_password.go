@@ -7,7 +7,7 @@ const MaxGuestPassword = 1020
 
 // SetGuestPassword stores the administrator's password that a guest has encrypted with its key pair
 // and posted to the metadata service. A guest can post once: a further password is a Conflict until
-// an empty Password or a rebuild has cleared the first. It needs NetworkingCommands.
+// an empty Password or a rebuild has cleared the first.
 type SetGuestPassword struct {
 	ID       InstanceID `json:"id"`
 	Password string     `json:"password,omitempty"`
@@ -31,9 +31,6 @@ func (s instanceState) setGuestPassword(o *SetGuestPassword) ([]string, *Error) 
 	old, ok := s.t.instances.Get(o.ID)
 	if !ok {
 		return nil, missingInstance(o.ID)
-	}
-	if !s.t.allKnow(NetworkingCommands) {
-		return nil, Errorf(Conflict, "A guest can post a password only after all nodes are upgraded.")
 	}
 	if err := o.Check(old); err != nil {
 		return nil, err

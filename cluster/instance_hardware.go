@@ -8,7 +8,7 @@ import (
 )
 
 // Firmware is the firmware that was chosen for an instance when it was created or rebuilt. It is
-// empty for an instance from before FirmwareCommands, which keeps the firmware and the devices of
+// empty for an instance from before command set 11, which keeps the firmware and the devices of
 // that time: with hw_firmware_type=uefi, that is the host's first UEFI firmware.
 type Firmware string
 
@@ -26,7 +26,7 @@ const (
 )
 
 // Hardware is what an instance's image properties and extra specs ask for together. Its zero value
-// is the hardware of an instance from before FirmwareCommands.
+// is the hardware of an instance from before command set 11.
 type Hardware struct {
 	Firmware Firmware
 	TPM      string // the model of its TPM 2.0: "tpm-tis" or "tpm-crb"; "": none
@@ -192,13 +192,10 @@ func (s *Spec) onQ35() bool {
 	return p["hw_disk_bus"] != "ide" && p["hw_cdrom_bus"] != "ide" && ImageArchitecture(p) != ArchArm64
 }
 
-// ChooseFirmware returns the firmware for an instance with new disks, or "" until every node knows
-// FirmwareCommands. The spec has canonical properties. Optional Secure Boot is on if it rules out no
-// host that could run the instance otherwise.
+// ChooseFirmware returns the firmware for an instance with new disks. The spec has canonical
+// properties. Optional Secure Boot is on if it rules out no host that could run the instance otherwise.
 func (v *View) ChooseFirmware(s *Spec) Firmware {
 	switch policy, _ := s.secureBootPolicy(); {
-	case !v.AllKnow(FirmwareCommands):
-		return ""
 	case !s.UEFI():
 		return FirmwareBIOS
 	case policy == "required", policy == "optional" && s.onQ35() && v.secureBootEverywhere():
@@ -269,15 +266,6 @@ func (h *Hardware) checkTopology(vcpus int64) *Error {
 		vcpus, h.MaxSockets, h.MaxCores, h.MaxThreads)
 }
 
-// NeedsFirmwareCommands reports whether the spec asks for something that a node must not ignore, and
-// that nodes from before FirmwareCommands cannot provide.
-func (s *Spec) NeedsFirmwareCommands() bool {
-	policy, _ := s.secureBootPolicy()
-	flavor := hardwareReader{specs: s.Flavor.ExtraSpecs}
-	p := s.Boot.Properties
-	return policy == "required" || p["hw_tpm_version"] != "" || p["hw_tpm_model"] != "" || flavor.read() != Hardware{}
-}
-
 // The traits of hosts that decide which hardware their guests can have. Those that do not begin with
 // CUSTOM_ are standard traits of OpenStack.
 const (
@@ -342,7 +330,7 @@ func (s *Spec) HostNeeds() []HostNeed {
 }
 
 // option returns the canonical form of the value of one of Kilonova's own extra specs. Apply acts on
-// these, so an instance from before FirmwareCommands keeps its values as they were typed.
+// these, so an instance from before command set 11 keeps its values as they were typed.
 func (s *Spec) option(key, value string) string {
 	if s.Boot.Firmware == "" || value == "" {
 		return value

@@ -7,7 +7,7 @@ import (
 
 // HardwareClaim is the CPUs, memory and devices that a node dedicates to an instance. Apply makes one
 // when it gives the instance a node or a destination, and drops it only when no QEMU can use it: see
-// releaseHardware. It needs DedicatedHardwareCommands.
+// releaseHardware.
 type HardwareClaim struct {
 	Node     NodeID     `json:"node"`
 	Instance InstanceID `json:"instance"`

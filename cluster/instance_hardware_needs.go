@@ -66,7 +66,7 @@ func (d DeviceNeed) String() string {
 }
 
 // hardwareReader returns the reader of an instance's options if it had the flavor f. The image
-// properties of an instance from before FirmwareCommands were never checked, and do not count.
+// properties of an instance from before command set 11 were never checked, and do not count.
 func (s *Spec) hardwareReader(f *Flavor) hardwareReader {
 	if s.Boot.Firmware == "" {
 		return hardwareReader{specs: f.ExtraSpecs}
@@ -301,7 +301,7 @@ func (t *tables) hardwareNeeds(project ProjectID, spec *Spec, f *Flavor, ports [
 			n.Devices = append(n.Devices, DeviceNeed{Port: id, Physical: network.Physical})
 		}
 	}
-	if n == nil || !t.allKnow(DedicatedHardwareCommands) {
+	if n == nil || !t.allKnow(commandSet15) {
 		return nil
 	}
 	n.Project = project

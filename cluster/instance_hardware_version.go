@@ -9,14 +9,14 @@ import (
 // one when it is created and keeps it, so that an upgrade changes no guest's devices.
 type HardwareVersion uint32
 
-// HardwareV1 added the defaults in HardwareDefaults. It needs HardwareVersionCommands. Earlier
+// HardwareV1 added the defaults in HardwareDefaults. Earlier
 // instances have version 0.
 const HardwareV1 HardwareVersion = 1
 
-// HardwareV2 added HardwareDefaults.PanicDevice. It needs CrashRestartCommands.
+// HardwareV2 added HardwareDefaults.PanicDevice.
 const HardwareV2 HardwareVersion = 2
 
-// HardwareV3 added NoSleep, OneSocket and EnlightenedVMCS. It needs HardwareSettingCommands.
+// HardwareV3 added NoSleep, OneSocket and EnlightenedVMCS.
 const HardwareV3 HardwareVersion = 3
 
 // HardwareDefaults is the part of Hardware that follows from the HardwareVersion.
@@ -34,16 +34,8 @@ type HardwareDefaults struct {
 	MaxNICQueues    int  // without Multiqueue, a virtio NIC has a pair of queues for each vCPU up to this; 0: one
 }
 
-// NewHardwareVersion returns the version for a new instance.
-func (v *View) NewHardwareVersion() HardwareVersion {
-	if v.AllKnow(HardwareSettingCommands) {
-		return HardwareV3
-	}
-	if v.AllKnow(HardwareVersionCommands) {
-		return HardwareV1
-	}
-	return 0
-}
+// NewHardwareVersion returns the version for a new instance. A later one needs a version gate.
+func (v *View) NewHardwareVersion() HardwareVersion { return HardwareV3 }
 
 func (r *hardwareReader) defaults(version HardwareVersion) HardwareDefaults {
 	if version < HardwareV1 {

@@ -10,7 +10,7 @@ func TestHardwareDefaults_FollowTheVersion(t *testing.T) {
 			t.Errorf("%s: an earlier instance has %+v", options, got)
 		}
 		s.Boot.Hardware = HardwareV1
-		if got := s.Hardware().Defaults; got.MaxNICQueues != queues || !got.Subclusters || s.NeedsFirmwareCommands() {
+		if got := s.Hardware().Defaults; got.MaxNICQueues != queues || !got.Subclusters {
 			t.Errorf("%s: a new instance has %+v", options, got)
 		}
 	}

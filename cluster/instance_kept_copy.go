@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// DiskCopies is what the state knows about an instance's disks besides their replica. See
-// SurvivingCopyCommands. Instance.Clone shares its parts: replace them, never write into them.
+// DiskCopies is what the state knows about an instance's disks besides their replica.
+// Instance.Clone shares its parts: replace them, never write into them.
 type DiskCopies struct {
 	Count  uint64      `json:"count,omitempty"` // the number of the last KeptCopy
 	Kept   []KeptCopy  `json:"kept,omitempty"`  // oldest first
@@ -37,7 +37,7 @@ type KeptCopy struct {
 	Damaged bool `json:"damaged,omitempty"` // its node has reported it as damaged
 
 	// Timelines describe its data, by the ID of the instance or the volume.
-	Timelines map[string]Timeline `json:"timelines,omitempty" since:"18"`
+	Timelines map[string]Timeline `json:"timelines,omitempty"`
 }
 
 // RoomGiB returns the size of the copy's disks.
@@ -61,7 +61,7 @@ func (i *Instance) KeptCopy(number uint64) (KeptCopy, bool) {
 // HasOtherCopy reports whether the instance could start from other disks than those on its node.
 func (i *Instance) HasOtherCopy() bool { return len(i.Copies.Kept) > 0 || i.CurrentReplica() != nil }
 
-// DiscardCopy lets a node delete or overwrite a kept copy. See SurvivingCopyCommands.
+// DiscardCopy lets a node delete or overwrite a kept copy.
 type DiscardCopy struct {
 	ID   InstanceID `json:"id"`
 	Copy uint64     `json:"copy"` // KeptCopy.Number
@@ -111,10 +111,7 @@ func (s instanceState) discardCopy(o *DiscardCopy) ([]string, *Error) {
 // withCopies finds the instance of a command about its copies.
 func (s instanceState) withCopies(id InstanceID) (*Instance, *Error) {
 	in, ok := s.t.instances.Get(id)
-	switch {
-	case !s.t.allKnow(SurvivingCopyCommands):
-		return nil, Errorf(Conflict, "Servers cannot be recovered from a copy until all nodes are upgraded.")
-	case !ok || in.Wanted == WantDeleted:
+	if !ok || in.Wanted == WantDeleted {
 		return nil, missingInstance(id)
 	}
 	return in, nil
@@ -138,7 +135,7 @@ func (t *tables) primaryFailed(in *Instance) bool {
 // keepCopy records a copy of the disks that the instance had before the present command.
 func (s instanceState) keepCopy(in *Instance, c KeptCopy) {
 	stored, ok := s.t.instances.Get(in.ID)
-	if !ok || !s.node().hasNode(c.Node) || !s.t.allKnow(SurvivingCopyCommands) {
+	if !ok || !s.node().hasNode(c.Node) || !s.t.allKnow(commandSet16) {
 		return
 	}
 	if i := slices.IndexFunc(stored.Images, isBootDisk); i >= 0 {
@@ -199,7 +196,7 @@ func unpinned(c KeptCopy) bool { return !c.Pinned }
 
 // pinCopies keeps every copy, a current replica too, of an instance that continues from other disks.
 func (s instanceState) pinCopies(in *Instance, why string) {
-	if !s.t.allKnow(SurvivingCopyCommands) {
+	if !s.t.allKnow(commandSet16) {
 		return
 	}
 	if in.Replica != nil && in.Replica.State != ReplicaStale {

@@ -190,7 +190,7 @@ func TestEvacuate_PinsTheReplicaThatItDoesNotUse(t *testing.T) {
 func TestKeptCopies_WaitForTheLastNode(t *testing.T) {
 	w := twins(t)
 	w.mirrored("n2")
-	w.knows("n3", SurvivingCopyCommands-1)
+	w.knows("n3", commandSet16-1)
 	if w.replicaIs(ReplicaBuilding).Behind {
 		t.Error("the replica has a field that an older node does not store")
 	}

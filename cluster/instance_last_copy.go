@@ -26,7 +26,7 @@ func (v *View) LastCopyRisks(op Op) (risks []LastCopyRisk) {
 	if guard.risks != nil {
 		return guard.risks(v, op)
 	}
-	if o, ok := op.(attachingOp); ok && t.allKnow(ProofCommands) {
+	if o, ok := op.(attachingOp); ok {
 		for _, id := range o.attaches() {
 			if vol, ok := t.volumes.Get(id); ok && vol.File.Copy.Serves() && !t.outOfReach(vol.File.Node, vol) {
 				risks = append(risks, LastCopyRisk{Volume: id, Keeper: vol.File.Node})
@@ -71,7 +71,7 @@ func (o *EndMove) risks(v *View) []LastCopyRisk {
 // risks has one for each disk of which the node has a kept or a set-aside copy, as those go with it.
 func (o *RemoveNode) risks(v *View) (risks []LastCopyRisk) {
 	t := tablesOf(v)
-	if o.Force || !t.allKnow(ProofCommands) {
+	if o.Force {
 		return nil
 	}
 	var owners []string
@@ -115,7 +115,7 @@ func (o *CreateInstances) attaches() (all []VolumeID) {
 func (o *UnshelveInstance) risks(v *View) (risks []LastCopyRisk) {
 	t := tablesOf(v)
 	for vol := range t.local(o.ID) {
-		if vol.File.Copy.Serves() && !t.outOfReach(vol.File.Node, vol) && t.allKnow(ProofCommands) {
+		if vol.File.Copy.Serves() && !t.outOfReach(vol.File.Node, vol) {
 			risks = append(risks, LastCopyRisk{Volume: vol.ID, Keeper: vol.File.Node})
 		}
 	}
@@ -126,7 +126,7 @@ func (o *UnshelveInstance) risks(v *View) (risks []LastCopyRisk) {
 // node that is not known to have failed.
 func (o *DeleteInstance) risks(v *View) []LastCopyRisk {
 	t := tablesOf(v)
-	if in, ok := t.instances.Get(o.ID); ok && t.allKnow(ProofCommands) && !in.givenUp() && !t.primaryFailed(in) && t.leavesVolumes(in) {
+	if in, ok := t.instances.Get(o.ID); ok && !in.givenUp() && !t.primaryFailed(in) && t.leavesVolumes(in) {
 		return []LastCopyRisk{t.lastCopyRisk(in, in.Node)}
 	}
 	return nil

@@ -9,7 +9,7 @@ import (
 // unannounced returns an error if an op gave up a current replica against the declaration of its
 // guards. The fixtures call it after every op.
 func unannounced(before, after *View, op Op) error {
-	converts := !before.AllKnow(TimelineCommands) && tablesOf(before).formerLossMarks.Len() > 0 // It gives up copies of lost files.
+	converts := !before.AllKnow(commandSet18) && tablesOf(before).formerLossMarks.Len() > 0 // It gives up copies of lost files.
 	if guardsOf(op).copies.exempt != "" || converts {
 		return nil
 	}

@@ -5,7 +5,7 @@ import (
 	"maps"
 )
 
-// The kinds of the commands for live resizes. They need LiveResizeCommands.
+// The kinds of the commands for live resizes.
 const (
 	kindDeclineLiveResize Kind = 78
 	kindBeginLiveResize   Kind = 79
@@ -49,9 +49,6 @@ func (i *Instance) GrowsRootDisk() bool {
 }
 
 func (s instanceState) beginLiveResize(o *BeginLiveResize) ([]string, *Error) {
-	if !s.t.allKnow(LiveResizeCommands) {
-		return nil, Errorf(Conflict, "A server cannot be resized live until all nodes are upgraded.")
-	}
 	old, err := s.permitted(o.ID, &liveResizeTransition)
 	if err != nil {
 		return nil, err
@@ -125,9 +122,6 @@ func (s *Spec) checkHotAdd(f *Flavor) *Error {
 }
 
 func (s instanceState) declineLiveResize(o *DeclineLiveResize) ([]string, *Error) {
-	if !s.t.allKnow(LiveResizeCommands) {
-		return nil, Errorf(Conflict, "A server cannot be resized live until all nodes are upgraded.")
-	}
 	old, ok := s.t.instances.Get(o.ID)
 	if !ok || old.Node != o.Node || old.Generation != o.Generation || old.Mode.GrowsFrom == nil {
 		return nil, nil

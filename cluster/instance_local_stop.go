@@ -18,9 +18,6 @@ const kindRecordLocalStop Kind = 650
 func (*RecordLocalStop) Kind() Kind { return kindRecordLocalStop }
 
 func (s instanceState) recordLocalStop(o *RecordLocalStop) ([]string, *Error) {
-	if !s.t.allKnow(LocalStopCommands) {
-		return nil, Errorf(Conflict, "A stop on a host cannot be recorded until all nodes are upgraded.")
-	}
 	old, ok := s.t.instances.Get(o.ID)
 	if !ok || old.Node == "" || old.Node != o.Node || old.Epoch != o.Epoch || old.Wanted == WantDeleted {
 		return nil, Errorf(Stale, "Instance %.64s was moved, rebuilt or deleted in the meantime.", o.ID)

@@ -126,11 +126,7 @@ func (s instanceState) rescueInstance(o *RescueInstance) ([]string, *Error) {
 
 // softDelete takes an instance out of use for a while, after which it is deleted for good.
 func (s instanceState) softDelete(in *Instance, reclaim Time, by asked) {
-	kind := "softDelete"
-	if s.t.allKnow(Version9Commands) {
-		kind = actionDelete // as Nova has it
-	}
-	s.begin(in, kind, by, "compute_soft_delete_instance")
+	s.begin(in, actionDelete, by, "compute_soft_delete_instance")
 	in.Mode.Reclaim, in.Wanted = reclaim, WantOff
 	in.Generation++
 	in.Status.VM, in.Status.Task, in.Status.Note = VMSoftDeleted, TaskNone, ""
@@ -147,17 +143,17 @@ func (s instanceState) resetInstance(o *ResetInstance) ([]string, *Error) {
 	case old.Wanted == WantDeleted:
 		return nil, Errorf(Conflict, "Instance %s is being deleted", o.ID)
 	case old.Node == "" && o.State == VMActive && !old.Mode.away():
-		return nil, s.t.wording.errorf(Conflict, "Instance %s is not on any node", o.ID)
+		return nil, Errorf(Conflict, "Instance %s is not on any node", o.ID)
 	case old.Op != nil && old.Op.Step == StepMigrating:
 		return nil, Errorf(Conflict, "Instance %s is being migrated: abort that first", o.ID)
 	case old.Op != nil && old.Op.Step == StepAsking:
-		return nil, s.t.wording.errorf(Conflict,
+		return nil, Errorf(Conflict,
 			"Instance %s was being migrated, and the destination has not yet reported whether the guest arrived", o.ID)
-	case old.Op != nil && old.Op.Step == StepWaiting && s.t.isDead(old.Node) && s.t.allKnow(Version9Commands): // its disks at the source would go
-		return nil, s.t.wording.errorf(Conflict,
+	case old.Op != nil && old.Op.Step == StepWaiting && s.t.isDead(old.Node): // its disks at the source would go
+		return nil, Errorf(Conflict,
 			"Instance %s was moved to a node that is dead: revert the move or remove "+
 				"the node to return to its previous disks", o.ID)
-	case old.Orphaned() && s.t.allKnow(Version8Commands): // nothing else would bring it to what is left of it
+	case old.Orphaned(): // nothing else would bring it to what is left of it
 		return nil, Errorf(Conflict, "Instance %s is being started elsewhere, because its node was removed", o.ID)
 	}
 	if err := oneOf("The state", o.State, VMActive, VMError); err != nil {
@@ -171,7 +167,7 @@ func (s instanceState) resetInstance(o *ResetInstance) ([]string, *Error) {
 	s.endActions(in, resultError, resetByHand)
 	s.note(in, actionResetState, o.By)
 	in.Status.Task, in.Status.Note = TaskNone, ""
-	if in.Op != nil && s.t.allKnow(Version9Commands) {
+	if in.Op != nil {
 		in.Status.Task = TaskResizeRevert // it goes back to where it was, and its node does that for no instance that merely is in error
 	}
 	in.Status.VM, in.Status.Fault = o.State, nil
@@ -244,7 +240,7 @@ func (s instanceState) detachPort(o *DetachPort) ([]string, *Error) {
 	mac := s.macOf(o.Port)
 	port, _ := lookup(&s.t.ports, o.Port)
 	rest := old.Clone()
-	rest.removePort(o.Port, s.t.allKnow(HardwareSettingCommands))
+	rest.removePort(o.Port, s.t.allKnow(commandSet16))
 	if err := s.changeDirectPort(rest, port); err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ var moves = map[OperationKind]*transition{
 func (s instanceState) beginMove(o *BeginMove) ([]string, *Error) {
 	t, ok := moves[o.What]
 	if !ok {
-		return nil, s.t.wording.errorf(Invalid, "Unknown move operation %.20q", string(o.What))
+		return nil, Errorf(Invalid, "Unknown move operation %.20q", string(o.What))
 	}
 	old, err := s.permitted(o.ID, t)
 	if lost, ok := s.t.instances.Get(o.ID); ok && o.What == OpEvacuate {
@@ -71,7 +71,7 @@ func (s instanceState) checkMove(o *BeginMove, in *Instance) *Error {
 		return Errorf(Conflict, "Instance %s cannot migrate live: %s. Migrate it cold instead.", o.ID, why)
 	}
 	if why := s.t.doubted(in); why != "" && o.What == OpEvacuate {
-		return s.t.wording.errorf(Conflict, "Instance %s cannot be evacuated: %s", o.ID, why)
+		return Errorf(Conflict, "Instance %s cannot be evacuated: %s", o.ID, why)
 	}
 	if in.judgeReports().Wrong() && in.HasOtherCopy() && o.What != OpEvacuate {
 		return Errorf(Conflict, "Instance %s cannot be moved. %s", o.ID, damagedDisk)
@@ -86,21 +86,18 @@ func (s instanceState) checkMove(o *BeginMove, in *Instance) *Error {
 		checkID("Operation", o.Operation),
 		checkText("The host", o.Host),
 		checkText("The admin password", o.AdminPass),
-		oneOf(s.t.wording.text("The block migration setting"), o.CopyDisks, "", "yes", "no", "auto"),
+		oneOf("The block migration setting", o.CopyDisks, "", "yes", "no", "auto"),
 	); err != nil {
 		return err
 	}
 	if (o.What == OpResize) != (o.Flavor != nil) {
-		return s.t.wording.errorf(Invalid, "A flavor is required for a resize and not allowed for other moves")
+		return Errorf(Invalid, "A flavor is required for a resize and not allowed for other moves")
 	}
 	if o.Flavor == nil {
 		return nil
 	}
 	now, next := in.Spec.Size(), in.Spec.sizeAs(o.Flavor)
-	shrinks := next.DiskGiB < now.DiskGiB || o.Flavor.DiskGiB < in.Spec.Flavor.DiskGiB
-	if s.t.allKnow(Version8Commands) { // earlier builds counted swap space, and a root disk that is a volume
-		shrinks = !in.Spec.Boot.Volume && (o.Flavor.DiskGiB < in.Spec.Flavor.DiskGiB || in.Spec.rootGiB(o.Flavor) < in.Spec.rootGiB(&in.Spec.Flavor))
-	}
+	shrinks := !in.Spec.Boot.Volume && (o.Flavor.DiskGiB < in.Spec.Flavor.DiskGiB || in.Spec.rootGiB(o.Flavor) < in.Spec.rootGiB(&in.Spec.Flavor))
 	switch {
 	case in.Spec.Flavor.ID == o.Flavor.ID:
 		return Errorf(Invalid, "When resizing, instances must change flavor!")
@@ -142,7 +139,7 @@ func (s instanceState) placeMove(o *PlaceMove) ([]string, *Error) {
 		return nil, missingInstance(o.ID)
 	}
 	if old.Op == nil || old.Op.ID != o.Operation || old.Op.Step != StepPlacing {
-		return nil, s.t.wording.errorf(Stale, "The move of instance %s is not waiting to be scheduled", o.ID)
+		return nil, Errorf(Stale, "The move of instance %s is not waiting to be scheduled", o.ID)
 	}
 	if err := checkExplanation(&o.Explanation); err != nil {
 		return nil, err
@@ -159,7 +156,7 @@ func (s instanceState) placeMove(o *PlaceMove) ([]string, *Error) {
 	}
 	m := in.Op.Move
 	if in.Op.Kind == OpEvacuate && in.Mode.Await != "" {
-		return nil, s.t.wording.errorf(Stale,
+		return nil, Errorf(Stale,
 			"Instance %s is waiting for node %s to remove its copy of the instance", o.ID, in.Mode.Await)
 	}
 	if o.Node == m.From && in.Op.Kind != OpResize {
@@ -174,7 +171,7 @@ func (s instanceState) placeMove(o *PlaceMove) ([]string, *Error) {
 		s.saveInstance(in)
 		return []string{string(in.ID)}, nil
 	}
-	if own := !in.Spec.Boot.Volume || in.Spec.HasOwnEphemeral(); m.Auto && own && replica == nil && s.t.allKnow(ExitCommands) {
+	if own := !in.Spec.Boot.Volume || in.Spec.HasOwnEphemeral(); m.Auto && own && replica == nil && s.t.allKnow(commandSet17) {
 		s.failOperation(in, "The failover was stopped, because the replica is no longer current. `kilonova server recover` lists the copies.")
 		s.saveInstance(in)
 		return []string{string(in.ID)}, nil
@@ -230,7 +227,7 @@ func (s instanceState) takeIn(in *Instance, replica *Replica, answers bool) {
 	if third != nil {
 		defer s.leaveToThird(in, third, Resources{DiskGiB: room.DiskGiB})
 		in.Third, room.DiskGiB = nil, 0
-	} else if replica != nil && s.t.allKnow(ReplicaSwapCommands) {
+	} else if replica != nil && s.t.allKnow(commandSet15) {
 		defer s.leaveFailedNode(in, former, Resources{DiskGiB: room.DiskGiB})
 		room.DiskGiB = 0
 	}
@@ -281,7 +278,7 @@ func (s instanceState) entomb(in *Instance, node NodeID, through, keep uint64, r
 	if _, ok := s.t.nodes.Get(node); !ok {
 		return
 	}
-	if own := in.Replica; keep == 0 && in.copyCounts() && own.Node == node && own.Epoch <= through && s.t.allKnow(ReplicaSwapCommands) {
+	if own := in.Replica; keep == 0 && in.copyCounts() && own.Node == node && own.Epoch <= through && s.t.allKnow(commandSet15) {
 		keep = own.Epoch
 	}
 	givenUp, heard := false, false
@@ -316,7 +313,7 @@ func (s instanceState) advance(in *Instance) {
 			return
 		}
 		was := *in
-		if s.t.allKnow(TimelineCommands) {
+		if s.t.allKnow(commandSet18) {
 			in.Op.Move.Left = TimelinePoint{Time: s.t.meta.Time, Index: s.t.meta.Index}
 		}
 		s.arriveWithDisks(in)
@@ -362,7 +359,7 @@ func (s instanceState) settleMove(in *Instance, status string) {
 	s.recordMove(in, in.Op, status, "", "")
 	in.Op = nil
 	in.Status.Task, in.Status.Note, in.Status.Progress = TaskNone, "", 0
-	if in.Mode.Error && s.t.allKnow(Version9Commands) {
+	if in.Mode.Error {
 		return // as an administrator has said
 	}
 	in.Status.VM, in.Status.Fault = in.resting(), nil

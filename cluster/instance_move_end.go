@@ -36,7 +36,7 @@ func (s instanceState) endMove(o *EndMove) ([]string, *Error) {
 func (s instanceState) revert(in *Instance) {
 	m := in.Op.Move
 	if _, ok := s.t.nodes.Get(m.From); !ok {
-		why := s.t.wording.text("The source node was removed from the cluster.")
+		why := "The source node was removed from the cluster."
 		s.recordMove(in, in.Op, MigrationError, "", "")
 		s.endActions(in, resultError, why)
 		in.Op = nil

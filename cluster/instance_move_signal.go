@@ -18,7 +18,7 @@ func (s instanceState) signalMove(o *SignalMove) ([]string, *Error) {
 		s.cancelOperation(in, "It was aborted.", MigrationCancelled)
 	} else {
 		in.Op.Move.Signal = o.Signal
-		in.Op.Move.Hurried = in.Op.Move.Hurried || o.Signal == SignalForce && s.t.allKnow(PostCopyCommands)
+		in.Op.Move.Hurried = in.Op.Move.Hurried || o.Signal == SignalForce
 	}
 	s.saveInstance(in)
 	return []string{string(in.ID)}, nil

@@ -45,9 +45,6 @@ func checkNICModel(model string) *Error {
 }
 
 func (s instanceState) changeNIC(o *ChangeNIC) ([]string, *Error) {
-	if !s.t.allKnow(HardwareSettingCommands) {
-		return nil, Errorf(Conflict, "A NIC cannot be changed until all nodes are upgraded.")
-	}
 	old, err := s.permitted(o.ID, &changeNICTransition)
 	if err = firstOf(err, checkNICModel(o.Model)); err != nil {
 		return nil, err

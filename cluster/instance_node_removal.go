@@ -18,7 +18,7 @@ func (s instanceState) removeInstancesFrom(c nodeChange) {
 		}
 	}
 	for _, in := range c.placed {
-		if now, _ := s.t.instances.Get(in.ID); now.Node == n.ID && c.copies && s.t.allKnow(ExitCommands) {
+		if now, _ := s.t.instances.Get(in.ID); now.Node == n.ID && c.copies && s.t.allKnow(commandSet17) {
 			s.salvage(now, n)
 		}
 	}
@@ -76,9 +76,7 @@ func (s instanceState) lose(in *Instance, n *Node, copies bool) {
 	if copies {
 		s.keepCopied(c)
 	}
-	if s.t.allKnow(Version8Commands) {
-		s.dropOperation(c) // its disk was being saved: what moves was ended before
-	}
+	s.dropOperation(c) // its disk was being saved: what moves was ended before
 	c.Node = ""
 	c.Epoch, c.Epochs.Disk = c.newEpoch(), 0
 	c.Generation++
@@ -90,7 +88,7 @@ func (s instanceState) lose(in *Instance, n *Node, copies bool) {
 	s.endActions(c, resultError, why)
 	s.saveInstance(c)
 	for _, v := range s.volume().volumesOf(c.ID) {
-		if a, _ := v.AttachmentTo(c.ID); a.State == Detaching && s.t.allKnow(Version9Commands) { // no node will say that it is off
+		if a, _ := v.AttachmentTo(c.ID); a.State == Detaching { // no node will say that it is off
 			s.volume().unbindVolume(v, c.ID)
 		}
 	}
@@ -99,12 +97,12 @@ func (s instanceState) lose(in *Instance, n *Node, copies bool) {
 // rootWithoutHost returns the root volume of an instance that has been in error since it lost its node.
 func (t *tables) rootWithoutHost(in *Instance) (*Volume, bool) {
 	if in.Node != "" || in.Status.VM != VMError || in.Op != nil || in.Wanted == WantDeleted || in.Mode.Reclaim != 0 || in.Mode.away() ||
-		in.Mode.Restore != "" || in.Times.Launched == 0 || t.meta.Restored.Held() || !t.allKnow(ExitCommands) {
+		in.Mode.Restore != "" || in.Times.Launched == 0 || t.meta.Restored.Held() || !t.allKnow(commandSet17) {
 		return nil, false
 	}
 	for v := range resolved(&t.volumesOf, &t.volumes, string(in.ID)+sep) {
 		if a, _ := v.AttachmentTo(in.ID); a.Boot {
-			return v, v.Backend().ClusterWide() || t.allKnow(TimelineCommands)
+			return v, v.Backend().ClusterWide() || t.allKnow(commandSet18)
 		}
 	}
 	return nil, false
@@ -112,7 +110,7 @@ func (t *tables) rootWithoutHost(in *Instance) (*Volume, bool) {
 
 // checkStartsFrom refuses to evacuate an instance without a node unless its root volume has good data.
 func (t *tables) checkStartsFrom(in *Instance, root *Volume) *Error {
-	if root.File.SizeGiB > 0 && !t.judgeFile(root).Wrong() && root.Status != VolumeError || !t.allKnow(TimelineCommands) {
+	if root.File.SizeGiB > 0 && !t.judgeFile(root).Wrong() && root.Status != VolumeError || !t.allKnow(commandSet18) {
 		return nil
 	}
 	return Errorf(Conflict, "Instance %s cannot be evacuated, because its root volume has lost its data. Choose a copy with "+
@@ -122,7 +120,7 @@ func (t *tables) checkStartsFrom(in *Instance, root *Volume) *Error {
 // hasAllVolumes reports whether an instance without a node has only volumes, none of which an evacuation detaches.
 func (t *tables) hasAllVolumes(in *Instance) bool {
 	_, hasRoot := t.rootWithoutHost(in)
-	return hasRoot && !in.Spec.HasOwnEphemeral() && t.allKnow(TimelineCommands) &&
+	return hasRoot && !in.Spec.HasOwnEphemeral() && t.allKnow(commandSet18) &&
 		!slices.ContainsFunc(collect(t.local(in.ID)), func(v *Volume) bool { return v.Status == VolumeError })
 }
 
@@ -142,7 +140,7 @@ func (s instanceState) leaveBehind(in *Instance, n *Node) {
 		s.lose(in, n, false)
 		if c, ok := s.t.instances.Get(in.ID); ok {
 			c = c.Clone()
-			c.Status.Fault.Message = s.t.wording.sprintf(
+			c.Status.Fault.Message = fmt.Sprintf(
 				"The instance was on node %s of the original cluster when the backup was taken.", s.t.hostInText(n.ID))
 			c.Mode.Reclaim = 0
 			s.saveInstance(c)

@@ -63,25 +63,25 @@ type Move struct {
 	Stopped   bool         `json:"stopped,omitempty"`    // an evacuation that does not start it again
 	CopyDisks string       `json:"copy_disks,omitempty"` // live: "yes", "no" or "auto"
 	Signal    MoveSignal   `json:"signal,omitempty"`     // live: what the operator asked for meanwhile
-	Hurried   bool         `json:"hurried,omitempty"`    // live: an operator has asked for its end once, so the guest may run at its destination in post-copy; see PostCopyCommands
-	Guard     uint64       `json:"guard,omitempty"`      // live: Epoch when its destination guards what comes, so that it is guarded there when it has come; see Version9Commands
+	Hurried   bool         `json:"hurried,omitempty"`    // live: an operator has asked for its end once, so the guest may run at its destination in post-copy
+	Guard     uint64       `json:"guard,omitempty"`      // live: Epoch when its destination guards what comes, so that it is guarded there when it has come
 	Progress  MoveProgress `json:"progress,omitzero"`
 
 	// Swap means that the destination holds the instance's current replica, and uses its files as the
-	// disks. See ReplicaSwapCommands.
+	// disks.
 	Swap bool `json:"swap,omitempty"`
 
 	// SourceRuns means that an evacuation leaves a living node because of its disks. The guest may run there
-	// until that node has removed it, or is confirmed as dead. See SurvivingCopyCommands.
+	// until that node has removed it, or is confirmed as dead.
 	SourceRuns bool `json:"source_runs,omitempty"`
 
 	StorageLost bool `json:"storage_lost,omitempty"` // see FailOverInstance
 
 	// Confirmed means that an Auto evacuation rests on an operator's confirmation, and not on a lease.
-	Confirmed bool `json:"confirmed,omitempty" since:"17"`
+	Confirmed bool `json:"confirmed,omitempty"`
 
 	// Left is the position, without an ID, up to which the disks on From have the instance's data. It is set at the arrival.
-	Left TimelinePoint `json:"left,omitzero" since:"18"`
+	Left TimelinePoint `json:"left,omitzero"`
 
 	Guest *GuestPlatform `json:"guest,omitempty"` // live: what the running guest needs; nil: not described yet. See DescribeGuest
 }

@@ -153,11 +153,6 @@ func TestDelete_SoftlyWhileItsDisksMigrateIsRefused(t *testing.T) {
 			w.do(&BeginMove{ID: "a", By: operator, Operation: "o1", What: OpLive})
 			w.do(&PlaceMove{ID: "a", Operation: "o1", Node: "n2"})
 			w.refuse(softly, Conflict, "its newest disks may be at its destination")
-			older, _ := w.s.View().Node("n2")
-			n := older.Clone()
-			n.Commands = Version9Commands - 1
-			w.do(&UpdateNode{Node: *n})
-			w.do(softly)
 		})
 	}
 }
@@ -256,24 +251,6 @@ func TestDelete_ReclaimIsTooLateAfterARestore(t *testing.T) {
 	if at := w.instance("a").Mode.Reclaim; at != 0 {
 		t.Errorf("an instance that is active again is reclaimed at %d", at)
 	}
-}
-
-// A volume that lies on the destination is attached to a resized instance. With a node of a former build it could not follow the instance back.
-func TestMove_RevertNeedsItsVolumes(t *testing.T) {
-	w := resized(t)
-	old, _ := w.s.View().Node(first)
-	former := *old
-	former.Commands = VolumeMoveCommands - 1
-	w.do(&UpdateNode{Node: former})
-	w.do(someVolume("v"))
-	w.do(attach("v", "a"))
-	w.made("v")
-	w.refuse(&EndMove{ID: "a", By: operator, Revert: true}, Conflict, "local volume")
-	w.do(&DetachVolume{Volume: "v", Instance: "a"})
-	w.guestSays("v", "a", func(r *AttachmentReport) { r.Detached = true })
-	w.do(&EndMove{ID: "a", By: operator, Revert: true})
-	w.do(someVolume("v2"))
-	w.refuse(attach("v2", "a"), Conflict, "in another operation")
 }
 
 // An instance is deleted while it has disks of two epochs on its node, and while an earlier end is not removed yet. The room stays taken

@@ -17,7 +17,7 @@ type RebuildInstance struct {
 	Change SpecChange `json:"change"`
 
 	// Reimage is the image from which the boot volume is recreated. If it is empty, no volume
-	// changes. It needs ConsistentSnapshotCommands.
+	// changes.
 	Reimage ImageID `json:"reimage,omitempty"`
 }
 
@@ -70,7 +70,7 @@ type BeginMove struct {
 	Drain     bool          `json:"drain,omitempty"`  // the leader empties the node, and confirms the move itself
 	CopyDisks string        `json:"copy_disks,omitempty"`
 	AdminPass string        `json:"admin_pass,omitempty"` // of an evacuation
-	Stopped   bool          `json:"stopped,omitempty"`    // of an evacuation: it is off at its destination. Only when all nodes have EvacuateStoppedCommands
+	Stopped   bool          `json:"stopped,omitempty"`    // of an evacuation: it is off at its destination.
 }
 
 // PlaceMove sets the destination of a move. An empty Node fails the move because no node fits. It
@@ -91,7 +91,7 @@ type StopAwaiting struct {
 	Node NodeID `json:"node"`
 
 	// Asked also ends the wait for the node to report whether live migrations to it arrived. They
-	// count as not arrived. It needs LostDestinationCommands.
+	// count as not arrived.
 	Asked bool `json:"asked,omitempty"`
 }
 
@@ -133,7 +133,7 @@ type AdvanceOperation struct {
 	Step      OperationStep `json:"step"`
 	Done      bool          `json:"done,omitempty"`
 	Error     string        `json:"error,omitempty"` // it cannot be done; for the user. Of StepAsking: the guest has not arrived
-	Anew      bool          `json:"anew,omitempty"`  // what is left of the guest is not to go on, and is started anew; with Done: at its destination, see PostCopyCommands
+	Anew      bool          `json:"anew,omitempty"`  // what is left of the guest is not to go on, and is started anew; with Done: at its destination
 	Await     bool          `json:"await,omitempty"` // with Anew and Error: not before the destination has cleared what it has, since the guest may run there
 	Cancelled bool          `json:"cancelled,omitempty"`
 	Note      string        `json:"note,omitempty"`
@@ -176,7 +176,7 @@ type DetachPort struct {
 
 	// Refused is a node's report of why a hot-plug of the NIC with the MAC Card failed. If Port is
 	// set, the guest did not accept the NIC, and the port is detached again. Otherwise the guest
-	// did not release it. It needs Version9Commands.
+	// did not release it.
 	Refused string `json:"refused,omitempty"`
 	Card    string `json:"card,omitempty"`
 }

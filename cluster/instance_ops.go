@@ -11,14 +11,14 @@ type CreateInstances struct {
 	Items   []NewInstance `json:"items"`
 
 	// Least is Nova's min_count: the leader places none of the instances unless it finds nodes for
-	// this many. It needs Version9Commands.
+	// this many.
 	Least int `json:"least,omitempty"`
 
-	Stopped  bool           `json:"stopped,omitempty" since:"16"`  // they are built, but not started
-	Firmware *FirmwareState `json:"firmware,omitempty" since:"16"` // what the items begin with
+	Stopped  bool           `json:"stopped,omitempty"`  // they are built, but not started
+	Firmware *FirmwareState `json:"firmware,omitempty"` // what the items begin with
 
 	// Installer is the ISO image in the first drive of instances that boot from a volume.
-	Installer ImageID `json:"installer,omitempty" since:"16"`
+	Installer ImageID `json:"installer,omitempty"`
 }
 
 // NewInstance is one instance of CreateInstances.
@@ -39,7 +39,7 @@ type NewInstance struct {
 type NewPort struct {
 	Existing PortID `json:"existing,omitempty"`
 	New      *Port  `json:"new,omitempty"` // ID, Network and MAC set; addresses as in PutPort
-	Tag      string `json:"tag,omitempty"` // the card's, in the instance's metadata. Only when all nodes have NICTagCommands
+	Tag      string `json:"tag,omitempty"` // the card's, in the instance's metadata.
 }
 
 // PlaceInstance assigns an unplaced instance to a node. An empty Node means that none fits, and
@@ -83,7 +83,7 @@ type SetPower struct {
 	Reboot  string     `json:"reboot,omitempty"` // "", SOFT or HARD
 	Action  string     `json:"action,omitempty"` // "" as the others say, or pause, unpause, suspend, resume
 
-	Force bool `json:"force,omitempty" since:"16"` // with WantOff: the guest is not asked to shut down
+	Force bool `json:"force,omitempty"` // with WantOff: the guest is not asked to shut down
 }
 
 // DeleteInstance requests the deletion of an instance. One without a node is deleted at once.
@@ -114,7 +114,7 @@ type InstanceReport struct {
 	Boot       uint64     `json:"boot,omitempty"`   // the Boot that the running domain was started for
 	Step       string     `json:"step,omitempty"`   // what it does right now: "spawning", or a progress note
 	Error      string     `json:"error,omitempty"`  // why it cannot be as wanted; for the user
-	Detail     string     `json:"detail,omitempty"` // more about Error; without one, why what was asked for went wrong although the power is as wanted: see Version9Commands
+	Detail     string     `json:"detail,omitempty"` // more about Error; without one, why what was asked for went wrong although the power is as wanted
 	Gone       bool       `json:"gone,omitempty"`   // domain and disks of Epoch are removed: clears the tombstone
 	Claim      bool       `json:"claim,omitempty"`  // the node is about to start the guest of Epoch; see WithdrawInstances
 }

@@ -2,8 +2,7 @@ package cluster
 
 import "strings"
 
-// The kinds of the commands by which nodes report on the platforms of their guests. They need
-// GuestCPUCommands.
+// The kinds of the commands by which nodes report on the platforms of their guests.
 const (
 	kindDescribeGuest   Kind = 265
 	kindPinMachineTypes Kind = 266
@@ -15,7 +14,7 @@ const propertyMachineType = "hw_machine_type"
 // InstancePlatform is what an instance keeps of its virtual platform from one boot to the next.
 type InstancePlatform struct {
 	// NodeCPU says that the guest gets the CPU mode and model that its node is configured with.
-	// Instances from before GuestCPUCommands keep the host's whole CPU instead.
+	// Instances from before command set 11 keep the host's whole CPU instead.
 	NodeCPU bool `json:"node_cpu,omitempty"`
 
 	// Machine is the pinned machine type, e.g. pc-q35-7.2. It holds for as long as the instance's
@@ -25,7 +24,7 @@ type InstancePlatform struct {
 
 	// Slots has the addresses of the guest's devices, in the words of the hypervisor's driver. It names
 	// a NIC as "/MAC=" and a disk as "/ID=".
-	Slots string `json:"slots,omitempty" since:"16"`
+	Slots string `json:"slots,omitempty"`
 }
 
 // ExplicitMachineType returns the machine type or alias that image properties name, or "".
@@ -56,7 +55,7 @@ func (i *Instance) MachineType() string {
 // node has for its image. An instance that has run before keeps its type if the node has it.
 func (s instanceState) pinMachineType(in *Instance) {
 	n, ok := s.t.nodes.Get(in.Node)
-	if !ok || !n.Host.Platform.Known() || !s.t.allKnow(GuestCPUCommands) {
+	if !ok || !n.Host.Platform.Known() || !s.t.allKnow(commandSet11) {
 		return
 	}
 	if p := &n.Host.Platform; in.Times.Launched == 0 || !p.Machines.Has(in.MachineType()) {
@@ -130,7 +129,7 @@ func (v *View) AwaitsDescription(in *Instance) bool {
 		return false
 	}
 	n, ok := v.Node(in.Node)
-	return ok && n.Host.Platform.Known() && v.AllKnow(GuestCPUCommands)
+	return ok && n.Host.Platform.Known()
 }
 
 func (i *Instance) undescribed() bool {

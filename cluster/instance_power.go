@@ -65,12 +65,12 @@ var powerActions = map[string]*transition{
 }
 
 // transition finds what the op asks for.
-func (o *SetPower) transition(w wording) (*transition, *Error) {
+func (o *SetPower) transition() (*transition, *Error) {
 	if o.Action != "" {
 		if t, ok := powerActions[o.Action]; ok {
 			return t, nil
 		}
-		return nil, w.errorf(Invalid, "Unknown power action %.20q", o.Action)
+		return nil, Errorf(Invalid, "Unknown power action %.20q", o.Action)
 	}
 	switch {
 	case o.Wanted == WantOn && o.Reboot == "":
@@ -84,12 +84,12 @@ func (o *SetPower) transition(w wording) (*transition, *Error) {
 	case o.Wanted == WantOn && o.Reboot == RebootHard:
 		return &hardRebootTransition, nil
 	}
-	return nil, w.errorf(Invalid,
+	return nil, Errorf(Invalid,
 		"Invalid combination of power state %.20q and reboot type %.20q", string(o.Wanted), o.Reboot)
 }
 
 func (s instanceState) setPower(o *SetPower) ([]string, *Error) {
-	t, err := o.transition(s.t.wording)
+	t, err := o.transition()
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (s instanceState) setPower(o *SetPower) ([]string, *Error) {
 	if o.Reboot != "" {
 		in.Boot++
 	}
-	if (t == &hardRebootTransition || t == &stopTransition) && s.t.allKnow(Version9Commands) {
+	if t == &hardRebootTransition || t == &stopTransition {
 		// Neither is allowed of a rescued instance, so this is one whose rescue failed, or that was put in another state by hand. As in Nova, it has its own disk again.
 		in.Mode.Rescue = nil
 	}

@@ -3,7 +3,7 @@ package cluster
 import "slices"
 
 // RecoverInstance starts an instance from the copy of its disks that an operator has chosen. The
-// copies that may have other data are pinned. See SurvivingCopyCommands.
+// copies that may have other data are pinned.
 //
 // A kept copy takes two steps. This command gives the instance a stale replica on the copy's node.
 // That node puts the copy's files in the replica's place, checks them, and sends FinishRecovery.
@@ -22,7 +22,7 @@ type FinishRecovery struct {
 	Error   string     `json:"error,omitempty"`
 
 	// RootGiB is the size of the copy's root disk if the instance's is smaller, as after a reverted resize.
-	RootGiB int64 `json:"root_gib,omitempty" since:"17"`
+	RootGiB int64 `json:"root_gib,omitempty"`
 }
 
 // Kind implements Op.
@@ -92,7 +92,7 @@ func (s instanceState) checkRecovery(in *Instance, node NodeID) *Error {
 		return Errorf(Conflict, "Instance %s is deleted or shelved. Restore or unshelve it first.", in.ID)
 	case !s.t.primaryFailed(in) && !in.rests() && in.Status.VM != VMError:
 		return Errorf(Conflict, "Instance %s has no damaged disk, and its host is not declared dead. Stop the server first.", in.ID)
-	case node == in.Node && (in.Status.VM == VMError || in.AwaitsRecovery()) && s.t.allKnow(TimelineCommands): // It cannot migrate.
+	case node == in.Node && (in.Status.VM == VMError || in.AwaitsRecovery()) && s.t.allKnow(commandSet18): // It cannot migrate.
 		return Errorf(Conflict, "The copy is on %s, which the server has to leave first. Recover it from a copy on another host. If it "+
 			"has none, make it start with `--from primary` or a rebuild, and migrate it.", name)
 	case node == in.Node:
@@ -119,7 +119,7 @@ func (s instanceState) checkRecovery(in *Instance, node NodeID) *Error {
 
 // unshelvesDamaged reports whether an unshelve has ended at a damaged disk, so that only a recovery can finish it.
 func (t *tables) unshelvesDamaged(in *Instance) bool {
-	return in.Node != "" && in.Status.VM == VMError && in.Copies.Damage != nil && t.allKnow(ExitCommands)
+	return in.Node != "" && in.Status.VM == VMError && in.Copies.Damage != nil && t.allKnow(commandSet17)
 }
 
 // acceptPrimary starts an instance from its own disks, although they were reported as damaged or differ
@@ -160,7 +160,7 @@ func (s instanceState) acceptPrimary(in *Instance, by By) *Error {
 // acceptableVolumes returns the volumes of an instance whose files are lost or outdated, but still there.
 func (t *tables) acceptableVolumes(in *Instance) (all []*Volume) {
 	for v := range resolved(&t.volumesOf, &t.volumes, string(in.ID)+sep) {
-		if t.judgeFile(v).Wrong() && v.File.SizeGiB > 0 && v.Restore == "" && t.allKnow(TimelineCommands) {
+		if t.judgeFile(v).Wrong() && v.File.SizeGiB > 0 && v.Restore == "" && t.allKnow(commandSet18) {
 			all = append(all, v)
 		}
 	}
@@ -311,7 +311,7 @@ func (s instanceState) switchToCopy(in *Instance, r Replica, c KeptCopy) (*Insta
 	}
 	for _, copied := range r.Volumes { // They were lost if the instance's node was removed.
 		v, ok := s.t.volumes.Get(copied.ID)
-		if !ok || v.File.At() != (VolumePlace{r.Node, copied.Place}) || v.Status != VolumeError && !s.t.allKnow(TimelineCommands) {
+		if !ok || v.File.At() != (VolumePlace{r.Node, copied.Place}) || v.Status != VolumeError && !s.t.allKnow(commandSet18) {
 			continue
 		}
 		data := s.t.keptData(v, &c)

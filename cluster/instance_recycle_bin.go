@@ -4,7 +4,7 @@ package cluster
 // That holds whatever its status is: it can fail over or get a fault there.
 func (i *Instance) InRecycleBin() bool { return i.Mode.Reclaim != 0 && i.Wanted != WantDeleted }
 
-func (t *tables) inRecycleBin(in *Instance) bool { return in.InRecycleBin() && t.allKnow(ExitCommands) }
+func (t *tables) inRecycleBin(in *Instance) bool { return in.InRecycleBin() && t.allKnow(commandSet17) }
 
 var restoreTransition = transition{action: "restore", event: "compute_restore_instance", task: TaskRestoring,
 	from: []VMState{VMSoftDeleted}, during: []TaskState{TaskNone}, unplaced: true}

@@ -30,7 +30,7 @@ func (f *formerRecords) noteVolume(old, v *Volume) {
 // formerTimelines describes the data of a copy by the records from before the present command, which
 // may have begun new timelines. The server's ID is empty for a copy of one volume.
 func (s instanceState) formerTimelines(server InstanceID, c KeptCopy) map[string]Timeline {
-	if !s.t.allKnow(TimelineCommands) {
+	if !s.t.allKnow(commandSet18) {
 		return nil
 	}
 	all := map[string]Timeline{}
@@ -61,7 +61,7 @@ func rewritten(old, v *Volume) bool {
 // setAsideReleased records the copies that the present command has released.
 func (s instanceState) setAsideReleased() {
 	former := s.former
-	if len(former.instances)+len(former.volumes) == 0 || !s.t.allKnow(ProofCommands) {
+	if len(former.instances)+len(former.volumes) == 0 || !s.t.allKnow(commandSet17) {
 		return
 	}
 	seen := map[string]bool{}
@@ -227,7 +227,7 @@ func (s instanceState) setAsideOfVolume(old, v *Volume) {
 		return
 	}
 	note := "it was the volume's file"
-	if s.t.isLost(old) && s.t.allKnow(TimelineCommands) {
+	if s.t.isLost(old) && s.t.allKnow(commandSet18) {
 		note += ", and was reported as lost"
 	}
 	s.setAsideVolume(old.File.Node, old.copyAt(old.File.Place), cmp.Or(old.wrongSince(), s.t.meta.Time), note)
@@ -262,7 +262,7 @@ func (s instanceState) setAsideVolume(node NodeID, file ReplicaVolume, consisten
 
 // setAsideMovedDisk records an instance's own disk that a disk move is about to replace with a volume.
 func (s instanceState) setAsideMovedDisk(in *Instance, disk string, v *Volume) {
-	if !s.t.allKnow(ProofCommands) || v.Secret != nil {
+	if !s.t.allKnow(commandSet17) || v.Secret != nil {
 		return
 	}
 	c := KeptCopy{Node: in.Node, Time: s.t.meta.Time, Epoch: in.DiskEpoch(), Volumes: []ReplicaVolume{{ID: v.ID, SizeGiB: v.SizeGiB}},

@@ -20,11 +20,11 @@ type Replica struct {
 	State   ReplicaState `json:"state"`
 	Since   Time         `json:"since"`           // when State was reached
 	Note    string       `json:"note,omitempty"`  // why it is stale
-	Whole   bool         `json:"whole,omitempty"` // it has the ephemeral disk and the swap space, too; see AllDisksReplicaCommands
+	Whole   bool         `json:"whole,omitempty"` // it has the ephemeral disk and the swap space, too
 	Round   uint64       `json:"round,omitempty"` // counts how often its filling began: first with nothing, then with what it had; 0: that is not done
 	Doubt   bool         `json:"doubt,omitempty"` // current as far as a log says that may lack the last entries; see doubted
 
-	Volumes []ReplicaVolume `json:"volumes,omitempty"` // in the order in which they were attached; see VolumeReplicaCommands
+	Volumes []ReplicaVolume `json:"volumes,omitempty"` // in the order in which they were attached
 
 	Repair ReplicaRepair `json:"repair,omitzero"`
 
@@ -32,7 +32,7 @@ type Replica struct {
 	Changing bool   `json:"changing,omitempty"` // it has not been current since the last of them
 
 	// Behind means that it has missed writes, so that further ones make it inconsistent until it is
-	// current. See SurvivingCopyCommands.
+	// current.
 	Behind   bool   `json:"behind,omitempty"`
 	Recovers uint64 `json:"recovers,omitempty"` // see Instance.RecoversFrom
 
@@ -40,7 +40,7 @@ type Replica struct {
 	// been started on them yet. The guest from before the rollback may still be running.
 	Restored bool `json:"restored,omitempty"`
 
-	Build   ReplicaBuild `json:"build,omitzero"`    // see ReplicaBuildCommands
+	Build   ReplicaBuild `json:"build,omitzero"`
 	Growing bool         `json:"growing,omitempty"` // it has not been current since a disk began to grow on both sides
 
 	Third ThirdCopy `json:"third,omitzero"` // only in Instance.Third
@@ -64,14 +64,14 @@ func (s *Spec) AsksReplica() bool { return s.asks(KeyReplicas) == twoReplicas ||
 func (v *View) AsksReplica(in *Instance) bool { return tablesOf(v).asksReplica(in) }
 
 func (t *tables) asksReplica(in *Instance) bool {
-	asks := in.Spec.AsksReplica() && (!in.Spec.AsksThird() || t.allKnow(ThirdCopyCommands))
+	asks := in.Spec.AsksReplica() && (!in.Spec.AsksThird() || t.allKnow(commandSet16))
 	switch {
 	case asks && !in.Spec.Boot.Volume:
 		return true
 	case !asks && !t.volumeAsks(in.ID):
 		return false
 	}
-	return t.allKnow(VolumeReplicaCommands) && (!in.Spec.Boot.Volume || in.Spec.HasOwnEphemeral() || t.hasLocal(in.ID))
+	return !in.Spec.Boot.Volume || in.Spec.HasOwnEphemeral() || t.hasLocal(in.ID)
 }
 
 // CurrentReplica returns the replica that the instance can fail over to, or nil.
@@ -110,7 +110,7 @@ func (t *tables) mayPlaceReplica(in *Instance) bool {
 func (v *View) MayMoveReplica(in *Instance) bool { return tablesOf(v).mayMoveReplica(in) }
 
 func (t *tables) mayMoveReplica(in *Instance) bool {
-	if t.isDead(in.Node) && t.allKnow(Version9Commands) { // it may be all that is left
+	if t.isDead(in.Node) { // it may be all that is left
 		return false
 	}
 	return in.copyCounts() && t.uncopied(in) == "" && t.asksReplica(in)
@@ -176,7 +176,7 @@ type PlaceReplica struct {
 	Was   uint64     `json:"was,omitempty"`   // the epoch of the replica that it has; 0: none
 	Node  NodeID     `json:"node,omitempty"`  // never the instance's own
 	Note  string     `json:"note,omitempty"`  // why
-	Whole bool       `json:"whole,omitempty"` // of all its own disks; see AllDisksReplicaCommands
+	Whole bool       `json:"whole,omitempty"` // of all its own disks
 }
 
 // ReportReplica is the report of an instance's node that the replica has become current, or no
@@ -199,17 +199,17 @@ type ReportReplica struct {
 
 	// InOrder means that a replica which is building misses no write, because the guest is only being
 	// restarted. See Replica.Behind.
-	InOrder bool `json:"in_order,omitempty" since:"16"`
+	InOrder bool `json:"in_order,omitempty"`
 
 	// Repair, if set, is all that the report changes. State and Round are then those that the replica has.
-	Repair RepairStep `json:"repair,omitempty" since:"16"`
+	Repair RepairStep `json:"repair,omitempty"`
 }
 
 // RetireReplica marks a replica stale so that a new one is placed. It applies if the replica's node
 // is draining, the instance's server group forbids a failover to that node, or an earlier build
 // created the replica without the instance's volumes. It is idempotent. It is refused with Stale if
 // the instance or its replica has changed, none of those reasons holds, or no new replica could be
-// started. See ReplicaDrainCommands.
+// started.
 type RetireReplica struct {
 	ID      InstanceID `json:"id"`
 	Epoch   uint64     `json:"epoch"`   // the instance's

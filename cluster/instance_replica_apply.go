@@ -17,24 +17,24 @@ func (s instanceState) placeReplica(o *PlaceReplica) ([]string, *Error) {
 	in = in.Clone()
 	if o.Node == "" {
 		if !s.t.spareReplica(in) {
-			return nil, s.t.wording.errorf(Stale, "The replica of instance %s is still needed", o.ID)
+			return nil, Errorf(Stale, "The replica of instance %s is still needed", o.ID)
 		}
 		s.dropReplica(in)
 		s.saveInstance(in)
 		return []string{string(o.ID)}, nil
 	}
 	if !s.t.mayPlaceReplica(in) {
-		return nil, s.t.wording.errorf(Stale, "Instance %s is not waiting for a replica to be placed", o.ID)
+		return nil, Errorf(Stale, "Instance %s is not waiting for a replica to be placed", o.ID)
 	}
 	if o.Node == in.Node {
-		return nil, s.t.wording.errorf(Invalid,
+		return nil, Errorf(Invalid,
 			"The replica of instance %s cannot be on the same node as the instance", o.ID)
 	}
 	if in.Third != nil && in.Third.Node == o.Node { // Both are stale, and the new replica reuses the files there.
 		in.Replica, in.Third = in.Third, in.Replica
 	}
 	room, old := s.t.newReplica(in).Space(), s.t.oldCopiesOn(in.ID, o.Node)
-	replaces := in.Replica != nil && in.Replica.Node == o.Node && s.t.allKnow(ReplicaSwapCommands)
+	replaces := in.Replica != nil && in.Replica.Node == o.Node && s.t.allKnow(commandSet15)
 	if replaces {
 		room = room.Beyond(in.Replica.Space())
 	}
@@ -52,11 +52,8 @@ func (s instanceState) placeReplica(o *PlaceReplica) ([]string, *Error) {
 	s.dropReplica(in)
 	s.volume().replaceCopies(old, o.Node)
 	in.Replica = &Replica{Node: o.Node, Epoch: in.newEpoch(), Of: in.Epoch, DiskGiB: in.Resources().DiskGiB,
-		State: ReplicaBuilding, Since: s.t.meta.Time, Note: o.Note, Whole: o.Whole, Volumes: s.placeCopies(in)}
-	if s.t.allKnow(ReplicaCatchUpCommands) {
-		in.Replica.Round = 1
-	}
-	in.Replica.Build.Full = s.t.allKnow(ReplicaBuildCommands)
+		State: ReplicaBuilding, Since: s.t.meta.Time, Note: o.Note, Whole: o.Whole, Volumes: s.placeCopies(in), Round: 1}
+	in.Replica.Build.Full = s.t.allKnow(commandSet16)
 	s.saveInstance(in)
 	return []string{string(o.ID)}, nil
 }
@@ -80,7 +77,7 @@ func (s instanceState) dropReplica(in *Instance) {
 		}
 	}
 	s.entomb(in, r.Node, through, keep, Resources{DiskGiB: r.DiskGiB})
-	if pending && r.OnFormerNode() && s.t.allKnow(ReplicaSwapCommands) { // A Ceph fence waits for tombstones from before it.
+	if pending && r.OnFormerNode() && s.t.allKnow(commandSet15) { // A Ceph fence waits for tombstones from before it.
 		merged, _ := s.t.tombstones.Get(nodeKey(r.Node, in.ID))
 		older := *merged
 		older.Created = t.Created
@@ -96,11 +93,7 @@ func (s instanceState) reportReplica(o *ReportReplica) ([]string, *Error) {
 	if !ok {
 		return nil, missingInstance(o.ID)
 	}
-	words, rounds := []ReplicaState{ReplicaCurrent, ReplicaStale}, s.t.allKnow(ReplicaCatchUpCommands)
-	if rounds {
-		words = append(words, ReplicaBuilding)
-	}
-	if err := firstOf(oneOf("The state of a replica", o.State, words...), checkText("The note", o.Note)); err != nil {
+	if err := firstOf(oneOf("The state of a replica", o.State, ReplicaCurrent, ReplicaStale, ReplicaBuilding), checkText("The note", o.Note)); err != nil {
 		return nil, err
 	}
 	r := old.Replica
@@ -108,8 +101,8 @@ func (s instanceState) reportReplica(o *ReportReplica) ([]string, *Error) {
 	case old.Node != o.Node || old.Epoch != o.Epoch || r == nil || r.Epoch != o.Replica || r.Of != old.Epoch:
 		return nil, Errorf(Stale, "Instance %s, or its replica, was changed in the meantime", o.ID)
 	case old.givenUp(), old.Wanted == WantDeleted:
-		return nil, s.t.wording.errorf(Stale, "Instance %s no longer belongs to this node", o.ID)
-	case o.Repair != "" && s.t.allKnow(WriteRecordCommands):
+		return nil, Errorf(Stale, "Instance %s no longer belongs to this node", o.ID)
+	case o.Repair != "" && s.t.allKnow(commandSet16):
 		return s.reportRepair(old, o)
 	case o.State == ReplicaCurrent && r.Repair.Pending:
 		return nil, Errorf(Stale, "The replica of instance %s has not been repaired yet", o.ID)
@@ -119,8 +112,8 @@ func (s instanceState) reportReplica(o *ReportReplica) ([]string, *Error) {
 		return nil, Errorf(Stale, "The replica of instance %s is stale", o.ID)
 	case o.State == ReplicaCurrent && (o.Changes != r.Changes || s.t.awaitsVolume(old)):
 		return nil, Errorf(Stale, "The volumes of instance %s are being changed", o.ID)
-	case o.State == ReplicaBuilding && (r.State == ReplicaStale || r.Round == 0), rounds && o.State != ReplicaStale && o.Round != r.Round:
-		return nil, s.t.wording.errorf(Stale,
+	case o.State == ReplicaBuilding && (r.State == ReplicaStale || r.Round == 0), o.State != ReplicaStale && o.Round != r.Round:
+		return nil, Errorf(Stale,
 			"The replica of instance %s has been replaced or is being resynchronized", o.ID)
 	}
 	in := old.Clone()
@@ -128,7 +121,7 @@ func (s instanceState) reportReplica(o *ReportReplica) ([]string, *Error) {
 	if o.State == ReplicaBuilding {
 		in.Replica.Round++
 		in.Replica.Build.Progress.BytesPerSecond = 0
-		in.Replica.Behind = r.Behind || !o.InOrder && s.t.allKnow(SurvivingCopyCommands)
+		in.Replica.Behind = r.Behind || !o.InOrder && s.t.allKnow(commandSet16)
 	}
 	s.saveInstance(in)
 	return []string{string(o.ID)}, nil
@@ -161,17 +154,17 @@ func (s instanceState) ageReplica(in *Instance) {
 	case in.Op != nil && in.Op.Kind != OpEvacuate && !s.t.mirrorsDuringOp(in):
 		s.setReplica(in, ReplicaStale, "a "+string(in.Op.Kind)+" began")
 	case in.Op != nil && in.Op.Kind == OpEvacuate && r.State == ReplicaBuilding && len(r.Volumes) > 0 && !in.finishesFailover(): // nothing keeps its volumes as they are meanwhile; see promoted
-		s.setReplica(in, ReplicaStale, s.t.wording.text("the server's node was declared dead before the replica was in sync"))
-	case in.Wanted == WantSaved && (r.State != ReplicaCurrent || !s.t.allKnow(ReplicaChangeCommands)):
-		s.setReplica(in, ReplicaStale, s.t.wording.text("the guest's saved memory is only on its node"))
+		s.setReplica(in, ReplicaStale, "the server's node was declared dead before the replica was in sync")
+	case in.Wanted == WantSaved && (r.State != ReplicaCurrent || !s.t.allKnow(commandSet15)):
+		s.setReplica(in, ReplicaStale, "the guest's saved memory is only on its node")
 	case r.Repair.Unstarted && (in.Wanted != WantOn || !in.finishesFailover()):
 		s.setReplica(in, ReplicaStale, "the server was not started after its failover")
 	case r.State == ReplicaBuilding && in.Op == nil && s.t.lostVolumeOf(in) != nil:
 		s.setReplica(in, ReplicaStale, "a volume of the server is lost")
 	case r.Of != in.Epoch:
-		s.setReplica(in, ReplicaStale, s.t.wording.text("the server's disks were replaced"))
+		s.setReplica(in, ReplicaStale, "the server's disks were replaced")
 	case in.Op == nil && !in.rests() && !r.Changing && s.t.parted(in):
-		s.setReplica(in, ReplicaStale, s.t.wording.text("the guest was started before a volume was detached"))
+		s.setReplica(in, ReplicaStale, "the guest was started before a volume was detached")
 	}
 }
 
@@ -186,13 +179,13 @@ func (s instanceState) promotes(in *Instance, node NodeID) (*Replica, *Error) {
 		return nil, nil
 	}
 	if why := s.t.doubted(in); why != "" {
-		return nil, s.t.wording.errorf(Stale, "Instance %s cannot fail over yet: %s", in.ID, why)
+		return nil, Errorf(Stale, "Instance %s cannot fail over yet: %s", in.ID, why)
 	}
 	if r.Node == node {
 		return r, nil
 	}
 	if m.Host == "" {
-		return nil, s.t.wording.errorf(Invalid, "Instance %s must be evacuated to the node that holds its replica", in.ID)
+		return nil, Errorf(Invalid, "Instance %s must be evacuated to the node that holds its replica", in.ID)
 	}
 	return nil, nil
 }
@@ -205,8 +198,8 @@ func (s instanceState) withdrawReplicas(node NodeID) {
 		if old.Replica != nil && old.Replica.Node == node {
 			in := old.Clone()
 			in.Replica = nil
-			if in.givenUp() && in.Op.Move.Auto && s.t.tied(in) != "" && s.t.allKnow(Version8Commands) {
-				s.failOperation(in, s.t.wording.text("The node that held the instance's replica was removed from the cluster."))
+			if in.givenUp() && in.Op.Move.Auto && s.t.tied(in) != "" {
+				s.failOperation(in, "The node that held the instance's replica was removed from the cluster.")
 			}
 			s.saveInstance(in)
 		}

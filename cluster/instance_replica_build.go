@@ -2,7 +2,6 @@ package cluster
 
 import "cmp"
 
-// kindReportReplicaBuild needs ReplicaBuildCommands.
 const kindReportReplicaBuild Kind = 760
 
 // The defaults and limits of ReplicaBuildSettings.
@@ -61,9 +60,6 @@ type ReportReplicaBuild struct {
 func (*ReportReplicaBuild) Kind() Kind { return kindReportReplicaBuild }
 
 func (s instanceState) reportReplicaBuild(o *ReportReplicaBuild) ([]string, *Error) {
-	if !s.t.allKnow(ReplicaBuildCommands) {
-		return nil, Errorf(Conflict, "The progress of a replica cannot be reported until all nodes are upgraded.")
-	}
 	old, ok := s.t.instances.Get(o.ID)
 	if !ok {
 		return nil, missingInstance(o.ID)
@@ -104,7 +100,7 @@ func (t *tables) uncopied(in *Instance) string {
 		return why
 	}
 	switch why := in.uncopied(); {
-	case why != notRunningNote || !t.allKnow(ReplicaBuildCommands):
+	case why != notRunningNote || !t.allKnow(commandSet16):
 		return why
 	case in.DisksAtRest():
 		return ""

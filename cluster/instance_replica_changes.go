@@ -7,7 +7,7 @@ import "slices"
 // every volume again. ok is false if the replica has to become stale instead; nothing was changed then.
 func (s instanceState) followVolumes(old *Instance, why string) (ok bool) {
 	r := *old.Replica
-	if !s.t.allKnow(ReplicaChangeCommands) || !r.Whole || r.Round == 0 || r.State != ReplicaCurrent && !r.Changing ||
+	if !s.t.allKnow(commandSet15) || !r.Whole || r.Round == 0 || r.State != ReplicaCurrent && !r.Changing ||
 		r.Restored || old.uncopied() != "" || !s.t.mirrors(old) || s.t.barred(old) {
 		return false
 	}
@@ -100,7 +100,7 @@ func (t *tables) awaitsVolume(in *Instance) bool {
 // mirrorsDuringOp reports whether the instance's operation leaves its mirrors running.
 func (t *tables) mirrorsDuringOp(in *Instance) bool {
 	if in.Op != nil && (in.Op.Kind == OpSnapshot || in.Op.Kind == OpBackup) {
-		return t.allKnow(ReplicaChangeCommands)
+		return t.allKnow(commandSet15)
 	}
 	return t.mirrorsDuringMove(in) || in.finishesFailover()
 }

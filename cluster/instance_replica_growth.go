@@ -7,7 +7,7 @@ import "slices"
 // growReplica changes nothing and returns false if the replica cannot follow.
 func (s instanceState) growReplica(in *Instance) bool {
 	old := in.Replica
-	if !s.t.allKnow(ReplicaBuildCommands) || !old.Whole || old.Round == 0 || old.State != ReplicaCurrent && !old.Growing ||
+	if !s.t.allKnow(commandSet16) || !old.Whole || old.Round == 0 || old.State != ReplicaCurrent && !old.Growing ||
 		old.Restored || !s.t.mirrors(in) || s.t.uncopied(in) != "" {
 		return false
 	}

@@ -3,7 +3,7 @@ package cluster
 import "slices"
 
 // ReplicaRepair is what the state knows about the records of an instance's recent writes. After a
-// crash, the two copies differ only in the regions that those records mark. See WriteRecordCommands.
+// crash, the two copies differ only in the regions that those records mark.
 type ReplicaRepair struct {
 	// Recorded means that the instance's node keeps a record. It is a hint: the record may be gone.
 	Recorded bool `json:"recorded,omitempty"`

@@ -27,9 +27,7 @@ func (v *View) ReplicaGiB(in *Instance) int64 { return tablesOf(v).newReplica(in
 func (t *tables) newReplica(in *Instance) *Replica {
 	r := &Replica{DiskGiB: in.Resources().DiskGiB}
 	for v := range t.local(in.ID) {
-		if t.allKnow(VolumeReplicaCommands) {
-			r.Volumes = append(r.Volumes, v.copyAt(0))
-		}
+		r.Volumes = append(r.Volumes, v.copyAt(0))
 	}
 	return r
 }

@@ -36,7 +36,7 @@ func (i *Instance) usesNode(node NodeID) bool {
 // has no destination yet, or a swap until the guest has stopped on the source.
 func (t *tables) mirrorsDuringMove(in *Instance) bool {
 	op := in.Op
-	if op == nil || op.Move == nil || op.Kind == OpEvacuate || !t.allKnow(ReplicaSwapCommands) {
+	if op == nil || op.Move == nil || op.Kind == OpEvacuate || !t.allKnow(commandSet15) {
 		return false
 	}
 	return op.Step == StepPlacing || in.Swaps() && (op.Step == StepStopping || op.Step == StepMigrating)
@@ -54,7 +54,7 @@ func (s instanceState) acceptsMove(in *Instance, node NodeID, failover *Replica)
 		s.allocate(node, Resources{}.Sub(in.Replica.room()))
 		defer s.allocate(node, in.Replica.room())
 	}
-	if free := s.t.freeDiskGiB(node); free < 0 && in.Op.Kind == OpEvacuate && s.t.allKnow(SnapshotSpaceCommands) {
+	if free := s.t.freeDiskGiB(node); free < 0 && in.Op.Kind == OpEvacuate && s.t.allKnow(commandSet16) {
 		// The node counts as exactly full, so it refuses only an instance that needs new space.
 		s.allocate(node, Resources{DiskGiB: free})
 		defer s.allocate(node, Resources{DiskGiB: -free})
@@ -135,7 +135,7 @@ func (s instanceState) completeMigration(in *Instance) {
 	}
 	in.Replica = &Replica{Node: m.From, Epoch: m.WasDisk, Of: in.Epoch, DiskGiB: room.DiskGiB, State: ReplicaBuilding,
 		Since: s.t.meta.Time, Note: "the server swapped roles with its replica", Whole: true, Round: 2, Volumes: volumes,
-		Behind: s.t.allKnow(SurvivingCopyCommands)}
+		Behind: s.t.allKnow(commandSet16)}
 	room.DiskGiB = 0
 	s.entomb(in, m.From, m.WasEpoch, 0, room)
 }
@@ -144,7 +144,7 @@ func (s instanceState) completeMigration(in *Instance) {
 // none, the disks there are recorded as a stale one. The node then keeps their data, so that a new
 // replica on it needs only the blocks that differ.
 func (s instanceState) leaveSource(in *Instance, m *Move, room Resources) {
-	if in.Replica == nil && in.Node != m.From && s.node().hasNode(m.From) && s.t.allKnow(ReplicaSwapCommands) && s.t.asksReplica(in) {
+	if in.Replica == nil && in.Node != m.From && s.node().hasNode(m.From) && s.t.allKnow(commandSet15) && s.t.asksReplica(in) {
 		in.Replica = &Replica{Node: m.From, Epoch: in.newEpoch(), Of: in.Epoch, DiskGiB: room.DiskGiB, State: ReplicaStale,
 			Since: s.t.meta.Time, Note: "the server has left this node, whose disks are out of date"}
 		room.DiskGiB = 0

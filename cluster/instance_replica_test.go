@@ -92,9 +92,6 @@ func TestLoseNode_GoesOnFromTheReplicaOnADisabledNode(t *testing.T) {
 	w.do(&BeginMove{ID: "b", By: operator, Operation: "o-b", What: OpEvacuate})
 	w.refuse(&PlaceMove{ID: "b", Operation: "o-b", Node: "n2"}, NoRoom, "does not accept new instances")
 	goesOn := &PlaceMove{ID: "a", Operation: w.instance("a").Op.ID, Node: "n2"}
-	w.knows("n3", Version9Commands-1)
-	w.refuse(goesOn, NoRoom, "takes no new instances")
-	w.knows("n3", Version9Commands)
 	w.do(goesOn)
 }
 
@@ -347,21 +344,4 @@ func TestReportReplica_AWordOfAnEarlierRoundMakesNothingCurrent(t *testing.T) {
 	w.do(say(ReplicaStale, 1)) // whatever the round
 	w.refuse(say(ReplicaBuilding, 2), Stale, "has been replaced")
 	w.refuse(say(ReplicaCurrent, 2), Stale, "stale")
-}
-
-// In a cluster with an older node no replica falls behind, and one that was made there never does: its mirror was begun by a build that cannot.
-func TestReportReplica_NothingFallsBehindWithOlderNodes(t *testing.T) {
-	w := twins(t)
-	now, _ := w.s.View().Node("n3")
-	old := now.Clone()
-	old.Commands = ReplicaCatchUpCommands - 1
-	w.do(&UpdateNode{Node: *old})
-	r := w.mirrored("n2")
-	behind := &ReportReplica{Node: first, ID: "a", Epoch: 1, Replica: r.Epoch, State: ReplicaBuilding}
-	w.refuse(behind, Invalid, "not known")
-	w.do(&UpdateNode{Node: *now})
-	w.refuse(behind, Stale, "has been replaced")
-	if r := w.instance("a").CurrentReplica(); r == nil || r.Round != 0 {
-		t.Errorf("its replica is %+v", w.instance("a").Replica)
-	}
 }

@@ -46,7 +46,7 @@ func (v *Volume) Uncopied() string {
 func (v *View) Unreplicable(vol *Volume) string { return tablesOf(v).unreplicable(vol) }
 
 func (t *tables) unreplicable(v *Volume) string {
-	if (v.Traits.Encrypted || len(v.Secret) > 0) && !t.allKnow(EncryptedReplicaCommands) {
+	if (v.Traits.Encrypted || len(v.Secret) > 0) && !t.allKnow(commandSet15) {
 		return "is encrypted, and its replica would not be"
 	}
 	return v.Uncopied()
@@ -89,7 +89,7 @@ func (t *tables) copyable(v *Volume, in *Instance) bool {
 func (t *tables) barred(in *Instance) bool {
 	for v := range t.local(in.ID) {
 		if t.unreplicable(v) != "" {
-			return t.allKnow(VolumeReplicaCommands)
+			return true
 		}
 	}
 	return false
@@ -108,7 +108,7 @@ func (t *tables) uncopiedVolume(in *Instance) string {
 		if why == "" && (!t.copyable(v, in) || !in.copyCounts() && t.hypervisorReads(v)) {
 			why = "is being attached, detached, changed or copied"
 		}
-		if why != "" && t.allKnow(VolumeReplicaCommands) {
+		if why != "" {
 			return fmt.Sprintf("its volume %s %s", v.ID, why)
 		}
 	}
@@ -125,16 +125,14 @@ func (t *tables) misses(in *Instance) string {
 		c, ok := in.Replica.Copy(v.ID)
 		v = in.Replica.asMirrored(v)
 		switch n++; {
-		case !ok && len(in.Replica.Volumes) == 0 && !t.allKnow(VolumeReplicaCommands):
-			return "" // it was made without any
 		case !ok:
-			return t.wording.sprintf("the replica does not include volume %s", v.ID)
+			return fmt.Sprintf("the replica does not include volume %s", v.ID)
 		case c.SizeGiB != v.File.SizeGiB, c.Storage != v.Traits.Storage, t.unreplicable(v) != "", !t.copyable(v, in):
-			return t.wording.sprintf("volume %s is being detached, changed or copied", v.ID)
+			return fmt.Sprintf("volume %s is being detached, changed or copied", v.ID)
 		}
 	}
 	if n < len(in.Replica.Volumes) {
-		return t.wording.text("a volume was detached")
+		return "a volume was detached"
 	}
 	return ""
 }
@@ -166,7 +164,7 @@ func (v *View) OldCopies(in *Instance) (most NodeID, gib int64) {
 func (s instanceState) placeCopies(in *Instance) []ReplicaVolume {
 	var all []ReplicaVolume
 	for _, old := range s.volume().volumesOf(in.ID) {
-		if old.Backend().ClusterWide() || !s.t.allKnow(VolumeReplicaCommands) {
+		if old.Backend().ClusterWide() {
 			continue
 		}
 		v := old.Clone()
@@ -189,7 +187,7 @@ func (s instanceState) leaveCopy(node NodeID, c ReplicaVolume) {
 func (s instanceState) partWith(in *Instance, id VolumeID) {
 	s.volume().handOver(in, id)
 	c, copied := in.CurrentReplica().Copy(id)
-	if !copied || !s.t.allKnow(ReplicaCatchUpCommands) {
+	if !copied {
 		return
 	}
 	in.Replica = in.Replica.without(id)
@@ -200,7 +198,7 @@ func (s instanceState) partWith(in *Instance, id VolumeID) {
 func (t *tables) partedFrom(v *Volume, in *Instance) bool {
 	a, _ := v.AttachmentTo(in.ID)
 	_, copied := in.Replica.Copy(v.ID)
-	return a != nil && a.State == Detaching && !copied && t.allKnow(ReplicaCatchUpCommands)
+	return a != nil && a.State == Detaching && !copied
 }
 
 func (t *tables) parted(in *Instance) bool {
@@ -310,10 +308,10 @@ func (t *tables) bereft(in *Instance, v *Volume) *Error {
 		return invalidVolume("Volume %s cannot be changed, attached or detached now: the host of instance %s cannot use the pool %s, and "+
 			"its replica may be the last copy. Wait for the failover, or run `kilonova server recover %[2]s`.", v.ID, in.ID, pool.name)
 	}
-	if in.Node == "" || in.CurrentReplica() == nil || !t.isDead(in.Node) && t.doubted(in) == "" || !t.allKnow(ReplicaCatchUpCommands) {
+	if in.Node == "" || in.CurrentReplica() == nil || !t.isDead(in.Node) && t.doubted(in) == "" {
 		return nil
 	}
-	return t.wording.invalidVolume(
+	return invalidVolume(
 		"Volume %s cannot be changed, attached or detached now: the host of instance %s is "+
 			"down, and its replica may be the last copy.", v.ID, in.ID)
 }

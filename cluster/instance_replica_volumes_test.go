@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -202,14 +201,6 @@ func TestReplica_OfWhomAVolumeAsks(t *testing.T) {
 	if !asks() {
 		t.Error("its volume asks, and it does not")
 	}
-	n, _ := w.s.View().Node("n3")
-	old := n.Clone()
-	old.Commands = VolumeReplicaCommands - 1
-	w.do(&UpdateNode{Node: *old})
-	if asks() {
-		t.Error("a node does not know how, and it asks")
-	}
-	w.do(&UpdateNode{Node: *n})
 	w.mirrored("n2")
 	shared := someVolume("m")
 	shared.Volume.Type = "local-multiattach"
@@ -221,42 +212,6 @@ func TestReplica_OfWhomAVolumeAsks(t *testing.T) {
 	v, in := w.s.View(), w.instance("a")
 	if why := v.Uncopied(in); !strings.Contains(why, "multiattach") || v.MayPlaceReplica(in) || !v.SpareReplica(in) {
 		t.Errorf("its next replica waits for %q", why)
-	}
-}
-
-// Before all nodes knew better, an instance got a replica without its volumes. It is held back by them, as ever, until all do; then the replica is made anew.
-func TestReplica_OfFormerBuildsHasNoVolumes(t *testing.T) {
-	w := twins(t)
-	known := map[NodeID]*Node{}
-	for n := range w.s.View().Nodes() {
-		known[n.ID] = n
-	}
-	for _, id := range slices.Sorted(maps.Keys(known)) {
-		old := known[id].Clone()
-		old.Commands = VolumeReplicaCommands - 1
-		w.do(&UpdateNode{Node: *old})
-	}
-	w.has("v")
-	if r := w.mirrored("n2"); len(r.Volumes) > 0 || r.RoomGiB() != 5 {
-		t.Fatalf("its replica is %+v", r)
-	}
-	w.do(&ExtendVolume{ID: "v", SizeGiB: 9, InUse: true})
-	w.made("v")
-	in := w.instance("a")
-	if why := w.s.View().Stays(in); in.CurrentReplica() == nil || !strings.Contains(why, "volume v") {
-		t.Fatalf("its replica is %+v, and it is held back by %q", in.Replica, why)
-	}
-	w.refuse(w.retire(), Stale, "not drained")
-	for _, id := range slices.Sorted(maps.Keys(known)) {
-		w.do(&UpdateNode{Node: *known[id]})
-	}
-	if w.s.View().ReplicaMisses(w.instance("a")) == "" {
-		t.Error("its replica is said to lack nothing")
-	}
-	w.do(w.retire())
-	w.stale("all know better", "does not include volume v")
-	if r := w.mirrored("n2"); len(r.Volumes) != 1 {
-		t.Errorf("the next one is %+v", r)
 	}
 }
 

@@ -54,9 +54,7 @@ func (s instanceState) report(node NodeID, r *InstanceReport) bool {
 	if v.status.VM == VMActive && v.result == resultSuccess && c.Mode.away() {
 		s.unshelved(c)
 	}
-	if s.t.allKnow(Version9Commands) {
-		s.missed(in, r, &v)
-	}
+	s.missed(in, r, &v)
 	if c.Mode.GrowsFrom != nil && r.settled() && c.Wanted != WantDeleted {
 		s.finishLiveResize(c, &v)
 	}
@@ -68,7 +66,7 @@ func (s instanceState) report(node NodeID, r *InstanceReport) bool {
 	case v.result != "":
 		s.endActions(c, v.result, v.why)
 	}
-	if v.advance && c.Status.VM == VMActive && s.t.allKnow(Version9Commands) { // its first node was lost before it had started there
+	if v.advance && c.Status.VM == VMActive { // its first node was lost before it had started there
 		if c.Times.Launched == 0 {
 			c.Times.Launched = s.t.meta.Time
 		}
@@ -89,7 +87,7 @@ func (s instanceState) report(node NodeID, r *InstanceReport) bool {
 
 // memoryLost is the failure reason of a pause or suspend that did not preserve the guest's memory.
 func (s instanceState) memoryLost() string {
-	return s.t.wording.text("The guest's memory was lost because the guest or its host powered off.")
+	return "The guest's memory was lost because the guest or its host powered off."
 }
 
 // missed has the record of actions tell when an instance is not what its user asked for, although there is nothing left to be done: its memory is gone. Earlier builds

@@ -65,31 +65,31 @@ func (instanceTables) commands() []commandDef {
 		op(kindPlaceInstance, "PlaceInstance", instanceState.placeInstance).
 			guards(ungated, keepsCopies, ignoresLock),
 		op(kindWithdrawInstances, "WithdrawInstances", instanceState.withdrawInstances).
-			guards(UnclaimedBuildCommands, keepsCopies, ignoresLock),
+			guards(ungated, keepsCopies, ignoresLock),
 		op(kindDescribeGuest, "DescribeGuest", instanceState.describeGuest).
-			guards(GuestCPUCommands, keepsCopies, ignoresLock),
+			guards(ungated, keepsCopies, ignoresLock),
 		op(kindRecordSlots, "RecordSlots", instanceState.recordSlots).
-			guards(GuestIdentityCommands, keepsCopies, ignoresLock),
+			guards(commandSet16, keepsCopies, ignoresLock),
 		op(kindPinMachineTypes, "PinMachineTypes", instanceState.pinMachineTypes).
-			guards(GuestCPUCommands, keepsCopies, ignoresLock),
+			guards(ungated, keepsCopies, ignoresLock),
 		op(kindDeclineSuspend, "DeclineSuspend", instanceState.declineSuspend).
-			guards(GuestCPUCommands, keepsCopies, ignoresLock),
+			guards(ungated, keepsCopies, ignoresLock),
 		op(kindBeginLiveResize, "BeginLiveResize", instanceState.beginLiveResize).
-			guards(LiveResizeCommands, outdatesReplicaIf((*BeginLiveResize).growsDisk), obeysLock),
+			guards(commandSet15, outdatesReplicaIf((*BeginLiveResize).growsDisk), obeysLock),
 		op(kindDeclineLiveResize, "DeclineLiveResize", instanceState.declineLiveResize).
-			guards(LiveResizeCommands, keepsCopies, ignoresLock),
+			guards(commandSet15, keepsCopies, ignoresLock),
 		op(kindChangeDeviceModels, "ChangeDeviceModels", instanceState.changeDeviceModels).
-			guards(VolumeImportCommands, keepsCopies, obeysLock),
+			guards(commandSet15, keepsCopies, obeysLock),
 		op(kindChangeNIC, "ChangeNIC", instanceState.changeNIC).
-			guards(HardwareSettingCommands, keepsCopies, obeysLock),
+			guards(commandSet16, keepsCopies, obeysLock),
 		op(kindTransferInstance, "TransferInstance", transactional(instanceState.transferInstance)).
-			guards(ProjectMoveCommands, keepsCopies, obeysLock),
+			guards(commandSet16, keepsCopies, obeysLock),
 		op(kindRecordLocalStop, "RecordLocalStop", instanceState.recordLocalStop).
-			guards(LocalStopCommands, reportedByHost, ignoresLock),
+			guards(commandSet16, reportedByHost, ignoresLock),
 		op(kindChangeMedium, "ChangeMedium", instanceState.changeMedium).
-			guards(MediumCommands, keepsCopies, obeysLock),
+			guards(commandSet15, keepsCopies, obeysLock),
 		op(kindDeclineMedium, "DeclineMedium", instanceState.declineMedium).
-			guards(MediumCommands, keepsCopies, ignoresLock),
+			guards(commandSet15, keepsCopies, ignoresLock),
 		op(kindUpdateInstance, "UpdateInstance", instanceState.updateInstance).
 			guards(ungated, keepsCopies, obeysLockIf((*UpdateInstance).setsMetadata)),
 		op(kindSetPower, "SetPower", instanceState.setPower).
@@ -127,45 +127,45 @@ func (instanceTables) commands() []commandDef {
 		op(kindDetachPort, "DetachPort", instanceState.detachPort).
 			guards(ungated, keepsCopies, obeysLock),
 		op(kindStopAwaiting, "StopAwaiting", instanceState.stopAwaiting).
-			guards(LeaseCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindSetGuestPassword, "SetGuestPassword", instanceState.setGuestPassword).
-			guards(NetworkingCommands, keepsCopies, ignoresLock),
+			guards(commandSet12, keepsCopies, ignoresLock),
 		op(kindEnrollCertificates, "EnrollCertificates", instanceState.enrollCertificates).
-			guards(InitialStateCommands, keepsCopies, obeysLock),
+			guards(commandSet16, keepsCopies, obeysLock),
 		op(kindSaveFirmwareState, "SaveFirmwareState", instanceState.saveFirmwareState).
-			guards(FirmwareCommands, keepsCopies, ignoresLock),
+			guards(ungated, keepsCopies, ignoresLock),
 		op(kindRecordAction, "RecordAction", instanceState.recordAction).
 			guards(ungated, keepsCopies, ignoresLock),
 		op(kindPlaceReplica, "PlaceReplica", instanceState.placeReplica).
-			guards(ReplicaCommands, keepsCopies, ignoresLock),
+			guards(ungated, keepsCopies, ignoresLock),
 		op(kindReportReplicaBuild, "ReportReplicaBuild", instanceState.reportReplicaBuild).
-			guards(ReplicaBuildCommands, keepsCopies, ignoresLock),
+			guards(commandSet16, keepsCopies, ignoresLock),
 		op(kindReportReplica, "ReportReplica", instanceState.reportReplica).
-			guards(ReplicaCommands, reportedByHost, ignoresLock),
+			guards(ungated, reportedByHost, ignoresLock),
 		op(kindPlaceThird, "PlaceThird", instanceState.placeThird).
-			guards(ThirdCopyCommands, outdatesReplica, ignoresLock),
+			guards(commandSet16, outdatesReplica, ignoresLock),
 		op(kindReportThird, "ReportThird", instanceState.reportThird).
-			guards(ThirdCopyCommands, keepsCopies, ignoresLock),
+			guards(commandSet16, keepsCopies, ignoresLock),
 		op(kindPromoteThird, "PromoteThird", instanceState.applyPromoteThird).
-			guards(ThirdCopyCommands, skipsCopyCheck("the instance keeps a current replica"), ignoresLock),
+			guards(commandSet16, skipsCopyCheck("the instance keeps a current replica"), ignoresLock),
 		op(kindRetireReplica, "RetireReplica", nodeState.retireReplica).
-			guards(ReplicaDrainCommands, outdatesReplica, ignoresLock),
+			guards(ungated, outdatesReplica, ignoresLock),
 		op(kindReportDiskDamage, "ReportDiskDamage", instanceState.reportDiskDamage).
-			guards(SurvivingCopyCommands, skipsCopyCheck("a replica that it outdates becomes a kept copy"), ignoresLock),
+			guards(commandSet16, skipsCopyCheck("a replica that it outdates becomes a kept copy"), ignoresLock),
 		op(kindFailOverInstance, "FailOverInstance", transactional(instanceState.failOverInstance)).
-			guards(StorageFailoverCommands, skipsCopyCheck("the disks that it leaves become a kept copy"), ignoresLock),
+			guards(commandSet16, skipsCopyCheck("the disks that it leaves become a kept copy"), ignoresLock),
 		op(kindReportGuestKilled, "ReportGuestKilled", instanceState.reportGuestKilled).
-			guards(StorageFailoverCommands, keepsCopies, ignoresLock),
+			guards(commandSet16, keepsCopies, ignoresLock),
 		op(kindRequestScrub, "RequestScrub", instanceState.requestScrub).
-			guards(ScrubCommands, keepsCopies, ignoresLock),
+			guards(commandSet16, keepsCopies, ignoresLock),
 		op(kindReportScrub, "ReportScrub", instanceState.reportScrub).
-			guards(ScrubCommands, skipsCopyCheck("the server's host sends it, and has just read its disks"), ignoresLock),
+			guards(commandSet16, skipsCopyCheck("the server's host sends it, and has just read its disks"), ignoresLock),
 		op(kindDiscardCopy, "DiscardCopy", instanceState.discardCopy).
-			guards(SurvivingCopyCommands, skipsCopyCheck("an operator names the copy, or the server's host sends it"), ignoresLock),
+			guards(commandSet16, skipsCopyCheck("an operator names the copy, or the server's host sends it"), ignoresLock),
 		op(kindRecoverInstance, "RecoverInstance", instanceState.recoverInstance).
-			guards(SurvivingCopyCommands, skipsCopyCheck("the copies that are not chosen are kept"), ignoresLock),
+			guards(commandSet16, skipsCopyCheck("the copies that are not chosen are kept"), ignoresLock),
 		op(kindFinishRecovery, "FinishRecovery", instanceState.finishRecovery).
-			guards(SurvivingCopyCommands, keepsCopies, ignoresLock),
+			guards(commandSet16, keepsCopies, ignoresLock),
 	}
 }
 

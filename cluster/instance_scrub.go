@@ -28,7 +28,7 @@ func (s ScrubSettings) IntervalDays() int64 { return max(0, cmp.Or(s.Days, Defau
 // BytesPerSecond returns the speed limit of a node.
 func (s ScrubSettings) BytesPerSecond() int64 { return cmp.Or(s.MiBps, defaultScrubMiBps) << 20 }
 
-// Scrub is the state of the comparison of an instance's copies. See ScrubCommands.
+// Scrub is the state of the comparison of an instance's copies.
 type Scrub struct {
 	Requested bool          `json:"requested,omitempty"` // by an operator, until the scrub ends
 	Progress  ScrubProgress `json:"progress,omitzero"`
@@ -127,7 +127,7 @@ func (v *View) ScrubCopies(in *Instance) []ScrubCopy { return tablesOf(v).scrubC
 
 func (t *tables) scrubCopies(in *Instance) []ScrubCopy {
 	r := in.CurrentReplica()
-	if r == nil || r.Restored || r.Repair.Pending || !t.mirrors(in) || !t.allKnow(ScrubCommands) ||
+	if r == nil || r.Restored || r.Repair.Pending || !t.mirrors(in) ||
 		(in.Op != nil || in.Status.Task != TaskNone) && !t.comparesDuringMove(in) || in.Wanted == WantDeleted ||
 		in.judgeReports().Wrong() || in.Mode.Rescue != nil || in.Mode.Restore != "" {
 		return nil

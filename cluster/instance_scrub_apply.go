@@ -6,7 +6,6 @@ import (
 	"strings"
 )
 
-// These commands need ScrubCommands.
 const (
 	kindRequestScrub Kind = 780
 	kindReportScrub  Kind = 781
@@ -35,10 +34,7 @@ func (*ReportScrub) Kind() Kind { return kindReportScrub }
 // scrubbed returns a clone of an instance whose Copies.Scrub may be written to.
 func (s instanceState) scrubbed(id InstanceID) (*Instance, *Error) {
 	old, ok := s.t.instances.Get(id)
-	switch {
-	case !s.t.allKnow(ScrubCommands):
-		return nil, Errorf(Conflict, "Servers cannot be scrubbed until all nodes are upgraded.")
-	case !ok || old.Wanted == WantDeleted:
+	if !ok || old.Wanted == WantDeleted {
 		return nil, missingInstance(id)
 	}
 	in := old.Clone()
@@ -119,7 +115,7 @@ func (s instanceState) endScrub(in *Instance, p ScrubProgress) {
 	case len(p.Findings) == 0:
 		s.putInstance(in)
 	case again || outvoted || !s.repairReplicas(in, p.Copies, wrong, why):
-		if last.Result = ScrubDiffers; in.Copies.Dispute == nil && s.t.allKnow(ProofCommands) {
+		if last.Result = ScrubDiffers; in.Copies.Dispute == nil && s.t.allKnow(commandSet17) {
 			in.Copies.Dispute = in.dispute()
 		}
 		s.event().announceInstance(in, "server.copies_differ", true, why)

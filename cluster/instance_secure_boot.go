@@ -17,9 +17,6 @@ func (o *EnrollCertificates) servers(*View) []InstanceID { return []InstanceID{o
 var enrollTransition = transition{action: "enrollCertificates", from: []VMState{VMStopped}, during: []TaskState{TaskNone}}
 
 func (s instanceState) enrollCertificates(o *EnrollCertificates) ([]string, *Error) {
-	if !s.t.allKnow(InitialStateCommands) {
-		return nil, Errorf(Conflict, "Secure Boot certificates cannot be added until all nodes are upgraded.")
-	}
 	old, err := s.permitted(o.ID, &enrollTransition)
 	switch {
 	case err != nil:

@@ -8,7 +8,6 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// These commands need ProofCommands.
 const (
 	kindDropSetAsideCopy     Kind = 930
 	kindRecoverVolume        Kind = 931
@@ -21,7 +20,7 @@ const SetAsideFor = 24 * time.Hour
 
 // SetAsideCopy is a consistent copy that the state has released while its disks still exist. Its node
 // keeps the files for SetAsideFor, and for as long as the copy that stays fails its check. It reserves
-// no space. See ProofCommands.
+// no space.
 type SetAsideCopy struct {
 	ID       uint64 `json:"id"`
 	Released Time   `json:"released"`
@@ -72,13 +71,13 @@ type setAsideTables struct {
 func (setAsideTables) commands() []commandDef {
 	return []commandDef{
 		op(kindDropSetAsideCopy, "DropSetAsideCopy", instanceState.applyDropSetAsideCopy).
-			guards(ProofCommands, keepsCopies, noServer),
+			guards(commandSet17, keepsCopies, noServer),
 		op(kindRecoverVolume, "RecoverVolume", volumeState.recoverVolume).
-			guards(ProofCommands, skipsCopyCheck("the file that it replaces is set aside"), ignoresLock),
+			guards(commandSet17, skipsCopyCheck("the file that it replaces is set aside"), ignoresLock),
 		op(kindFinishVolumeRecovery, "FinishVolumeRecovery", volumeState.finishVolumeRecovery).
-			guards(ProofCommands, skipsCopyCheck("the file that it replaces is set aside"), ignoresLock),
+			guards(commandSet17, skipsCopyCheck("the file that it replaces is set aside"), ignoresLock),
 		op(kindReportLostCopy, "ReportLostCopy", volumeState.reportLostCopy).
-			guards(ProofCommands, reportedByHost, ignoresLock),
+			guards(commandSet17, reportedByHost, ignoresLock),
 	}
 }
 
@@ -135,7 +134,7 @@ func (t *tables) recovers(c *SetAsideCopy) bool {
 }
 
 func (s instanceState) applyDropSetAsideCopy(o *DropSetAsideCopy) ([]string, *Error) {
-	if err := s.t.checkUpgraded(ProofCommands, "Setting copies aside"); err != nil {
+	if err := s.t.checkUpgraded(commandSet17, "Setting copies aside"); err != nil {
 		return nil, err
 	}
 	c, ok := s.t.setAside.Get(key(string(o.Node), sortable(o.ID)))

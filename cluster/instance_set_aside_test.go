@@ -235,7 +235,7 @@ func TestRecoverVolume_FromACopyThatIsSetAside(t *testing.T) {
 // Until all nodes are upgraded, nothing is recorded.
 func TestSetAside_WaitsForTheUpgrade(t *testing.T) {
 	w := vault(t)
-	w.setCommands(ProofCommands - 1)
+	w.setCommands(commandSet17 - 1)
 	w.do(&MoveVolume{ID: "v", Node: "n2"})
 	w.came("v")
 	w.setsAside("v")

@@ -98,7 +98,7 @@ func (h HardwareSettings) changesOf(now HardwareSettings) HardwareSettings {
 
 // changeSettings applies a ChangeDeviceModels that has settings. It changes all or nothing.
 func (s instanceState) changeSettings(old *Instance, o *ChangeDeviceModels) ([]string, *Error) {
-	if !s.t.allKnow(HardwareSettingCommands) {
+	if !s.t.allKnow(commandSet16) {
 		return nil, Errorf(Conflict, "These hardware settings cannot be changed until all nodes are upgraded.")
 	}
 	in, h := old.Clone(), o.Settings.changesOf(s.t.hardwareSettings(old))

@@ -100,9 +100,6 @@ func (*DeclineStop) Kind() Kind { return kindDeclineStop }
 
 func (s instanceState) declineStop(o *DeclineStop) ([]string, *Error) {
 	const why = "The guest did not shut down in time, and was left running because " + KeyOnShutdownTimeout + " is fail."
-	if !s.t.allKnow(ShutdownCommands) {
-		return nil, Errorf(Conflict, "A stop cannot fail until all nodes are upgraded.")
-	}
 	old, ok := s.t.instances.Get(o.ID)
 	if !ok || old.Node != o.Node || old.Generation != o.Generation || !old.MayDeclineStop() {
 		return nil, nil
@@ -195,7 +192,7 @@ func (s instanceState) startDue() {
 // checkHostStays refuses the live migration of a guest whose power button may have been pressed. It
 // would go off at its destination, and stay off.
 func (s instanceState) checkHostStays(o *BeginMove, in *Instance) *Error {
-	if n, ok := s.t.nodes.Get(in.Node); ok && o.What == OpLive && n.Host.Trouble == TroubleGoingDown && s.t.allKnow(ShutdownCommands) {
+	if n, ok := s.t.nodes.Get(in.Node); ok && o.What == OpLive && n.Host.Trouble == TroubleGoingDown && s.t.allKnow(commandSet16) {
 		return Errorf(Conflict, "Instance %s cannot migrate live, because it is shutting down with its host.", in.ID)
 	}
 	return nil

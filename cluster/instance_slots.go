@@ -24,9 +24,6 @@ func (*RecordSlots) Kind() Kind { return kindRecordSlots }
 const maxSlotRecord = 32 << 10
 
 func (s instanceState) recordSlots(o *RecordSlots) ([]string, *Error) {
-	if !s.t.allKnow(GuestIdentityCommands) {
-		return nil, Errorf(Conflict, "The slots of devices cannot be recorded until all nodes are upgraded.")
-	}
 	if err := checkLines("The list of slots", o.Slots, maxSlotRecord); err != nil {
 		return nil, err
 	}
@@ -44,7 +41,7 @@ func (s instanceState) recordSlots(o *RecordSlots) ([]string, *Error) {
 // places of the saved ones.
 func (t *tables) restoredSlots(saved *BackupContents, in *Instance, volumes []RestoredVolume) string {
 	slots := saved.Server.Platform.Slots
-	if !t.allKnow(GuestIdentityCommands) || len(slots) > maxSlotRecord {
+	if !t.allKnow(commandSet16) || len(slots) > maxSlotRecord {
 		return ""
 	}
 	var names []string
@@ -62,7 +59,7 @@ func (t *tables) restoredSlots(saved *BackupContents, in *Instance, volumes []Re
 // clone is another machine than the saved one, so it does not get that one's SMBIOS identity.
 func (t *tables) restoredProperties(b *Backup, id InstanceID, saved map[string]string) map[string]string {
 	all := maps.Clone(saved)
-	if b.Kind == backupOfSnapshot && id != b.Saved.Server.ID && t.allKnow(GuestIdentityCommands) {
+	if b.Kind == backupOfSnapshot && id != b.Saved.Server.ID && t.allKnow(commandSet16) {
 		delete(all, "hw_smbios_uuid")
 		delete(all, "hw_smbios_serial")
 	}

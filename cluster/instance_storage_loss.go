@@ -6,12 +6,9 @@ const (
 	kindReportGuestKilled Kind = 611
 )
 
-const noStorageFailover = "No instance fails over after a loss of storage until all nodes are upgraded."
-
 // FailOverInstance moves an HA-protected instance from a living node that has lost its shared storage
 // to a node that reaches it. The guest starts there only after the old node has killed it. Unless
 // the new node takes the instance, nothing changes, so no guest is stopped without a place to go.
-// See StorageFailoverCommands.
 type FailOverInstance struct {
 	ID          InstanceID  `json:"id"`
 	Epoch       uint64      `json:"epoch"`
@@ -31,7 +28,7 @@ func (t *tables) lostStorage(in *Instance) (VolumeBackend, bool) {
 		return VolumeBackend{}, false
 	}
 	if in.Wanted != WantOn || in.Status.VM != VMActive {
-		if in.Status.VM == VMBuilding || !t.allKnow(ProofCommands) {
+		if in.Status.VM == VMBuilding || !t.allKnow(commandSet17) {
 			return VolumeBackend{}, false
 		}
 		if in.Wanted != WantOn { // It can wait for shared storage, but its own pool may be lost for good.
@@ -48,9 +45,6 @@ func (t *tables) lostStorage(in *Instance) (VolumeBackend, bool) {
 }
 
 func (s instanceState) failOverInstance(o *FailOverInstance) ([]string, *Error) {
-	if !s.t.allKnow(StorageFailoverCommands) {
-		return nil, Errorf(Conflict, noStorageFailover)
-	}
 	old, ok := s.t.instances.Get(o.ID)
 	if !ok {
 		return nil, missingInstance(o.ID)
@@ -64,7 +58,7 @@ func (s instanceState) failOverInstance(o *FailOverInstance) ([]string, *Error) 
 	s.event().announceInstance(in, "server.storage_lost", true, s.t.unreachable(from, backend).Message+".")
 	s.restartElsewhere(in, By{}, true)
 	ids, err := s.placeMove(&PlaceMove{ID: o.ID, Operation: in.Op.ID, Node: o.Node, Explanation: o.Explanation,
-		Answers: s.t.allKnow(ProofCommands)})
+		Answers: s.t.allKnow(commandSet17)})
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +67,7 @@ func (s instanceState) failOverInstance(o *FailOverInstance) ([]string, *Error) 
 	}
 	in = in.Clone()
 	in.Op.Move.StorageLost = true
-	in.awaitLiving(from.ID, s.t.wording)
+	in.awaitLiving(from.ID)
 	s.saveInstance(in)
 	return ids, nil
 }
@@ -96,9 +90,6 @@ func (i *Instance) AwaitsKill(node NodeID) bool {
 }
 
 func (s instanceState) reportGuestKilled(o *ReportGuestKilled) ([]string, *Error) {
-	if !s.t.allKnow(StorageFailoverCommands) {
-		return nil, Errorf(Conflict, noStorageFailover)
-	}
 	old, ok := s.t.instances.Get(o.ID)
 	if !ok || !old.AwaitsKill(o.Node) || old.Op.ID != o.Operation {
 		return nil, Errorf(Stale, "Instance %s was changed in the meantime", o.ID)

@@ -2,8 +2,7 @@ package cluster
 
 // DeclineSuspend ends a suspend that the instance's node cannot carry out, for example because its
 // disk has no space for the memory. The instance stays active, and its action fails with Reason. It
-// is ignored unless that generation of the instance is being suspended on the node. It needs
-// GuestCPUCommands.
+// is ignored unless that generation of the instance is being suspended on the node.
 type DeclineSuspend struct {
 	Node       NodeID     `json:"node"`
 	ID         InstanceID `json:"id"`

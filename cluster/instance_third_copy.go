@@ -8,7 +8,7 @@ import (
 
 // A third copy is a Replica that the node of the instance's replica writes to. That node acknowledges a
 // write only after a current third copy has it too. An instance never starts from its third copy,
-// which first takes the place of the replica. See ThirdCopyCommands.
+// which first takes the place of the replica.
 
 // threeReplicas is the value of KeyReplicas that requests a replica and a third copy.
 const threeReplicas = "3"
@@ -102,7 +102,7 @@ func (t *tables) mayPlaceThird(in *Instance) bool {
 		in = &idle
 	}
 	r := in.CurrentReplica()
-	return t.allKnow(ThirdCopyCommands) && r != nil && r.Whole && r.Round > 0 && t.mirrors(in) && t.mayMoveReplica(in) &&
+	return t.allKnow(commandSet16) && r != nil && r.Whole && r.Round > 0 && t.mirrors(in) && t.mayMoveReplica(in) &&
 		!t.isDead(r.Node) && t.misses(in) == "" && !t.parted(in) && !t.sparesFormerReplica(in)
 }
 

@@ -2,7 +2,7 @@ package cluster
 
 import "slices"
 
-// The kinds of the commands for third copies. They need ThirdCopyCommands.
+// The kinds of the commands for third copies.
 const (
 	kindPlaceThird   Kind = 797
 	kindReportThird  Kind = 798
@@ -62,7 +62,7 @@ func (*PromoteThird) Kind() Kind { return kindPromoteThird }
 func (s instanceState) withReplica(id InstanceID, epoch uint64, note string) (*Instance, *Error) {
 	in, ok := s.t.instances.Get(id)
 	switch {
-	case !s.t.allKnow(ThirdCopyCommands):
+	case !s.t.allKnow(commandSet16):
 		return nil, Errorf(Conflict, "Servers cannot have a third copy until all nodes are upgraded.")
 	case !ok:
 		return nil, missingInstance(id)

@@ -142,10 +142,10 @@ func TestThird_IsRemovedWithItsRequest(t *testing.T) {
 // A flavor of an earlier release may have the value 3, which asks for nothing there.
 func TestThird_WaitsForTheUpgrade(t *testing.T) {
 	w := twins(t)
-	w.knows("n3", ThirdCopyCommands-1)
+	w.knows("n3", commandSet16-1)
 	w.do(&UpdateInstance{ID: "a", Metadata: &map[string]string{KeyReplicas: "3"}})
 	w.refuse(&PlaceReplica{ID: "a", Epoch: w.instance("a").Epoch, Node: "n2"}, Stale, "")
-	w.knows("n3", ThirdCopyCommands)
+	w.knows("n3", commandSet16)
 	w.placed("n2")
 }
 

@@ -58,7 +58,7 @@ func (v *View) TransferNotes(in *Instance, to *Project) []string {
 
 func (s instanceState) transferInstance(o *TransferInstance) ([]string, *Error) {
 	old, err := s.permitted(o.ID, &transferTransition)
-	if err := firstOf(s.t.checkUpgraded(ProjectMoveCommands, "Moves to another project"), err, s.identity().checkProjectIs(o.Project)); err != nil {
+	if err := firstOf(err, s.identity().checkProjectIs(o.Project)); err != nil {
 		return nil, err
 	}
 	x := &transfer{server: old}
@@ -78,7 +78,7 @@ func (s instanceState) transferInstance(o *TransferInstance) ([]string, *Error) 
 	in := old.Clone()
 	in.Project, in.Spec.Scheduling.Group = o.Project, ""
 	in.Generation++ // Its ports have other security groups, and its domain names the project.
-	checked := s.t.allKnow(NewOwnerCommands)
+	checked := s.t.allKnow(commandSet17)
 	if checked {
 		if err := s.checkNewOwner(x); err != nil {
 			return nil, err

@@ -79,13 +79,11 @@ func (s instanceState) checkNewOwner(x *transfer) *Error {
 // ownerTransferNotes names what a server loses, and what it keeps although no member could ask for it.
 func (t *tables) ownerTransferNotes(x *transfer) (notes []string) {
 	spec := &x.server.Spec
-	if data := spec.OwnerData(); data != "" && t.allKnow(NewOwnerCommands) {
+	if data := spec.OwnerData(); data != "" {
 		notes = append(notes, fmt.Sprintf("It loses these for good, also in its snapshots and backups: %s. Keys and passwords that are "+
 			"already on its disks stay there, and a config drive keeps its contents until the server is stopped and started.", data))
-	} else if data != "" {
-		notes = append(notes, fmt.Sprintf("Until all nodes are upgraded, it keeps these, and a rebuild applies them again: %s.", data))
 	}
-	if spec.Scheduling.Hints["same_host"]+spec.Scheduling.Hints["different_host"] != "" && t.allKnow(NewOwnerCommands) {
+	if spec.Scheduling.Hints["same_host"]+spec.Scheduling.Hints["different_host"] != "" {
 		notes = append(notes, "Its scheduler hints no longer name other servers.")
 	}
 	var kept []string

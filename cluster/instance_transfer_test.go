@@ -47,7 +47,7 @@ func existing[T any](x T, ok bool) T {
 
 // Until all nodes are upgraded, a move keeps the key as earlier releases do.
 func TestTransferInstance_DropsTheKeyOnceAllNodesKnow(t *testing.T) {
-	for version, want := range map[uint32]string{NewOwnerCommands - 1: "ssh-ed25519 red", NewOwnerCommands: ""} {
+	for version, want := range map[uint32]string{commandSet17 - 1: "ssh-ed25519 red", commandSet17: ""} {
 		w := newTestCluster(t)
 		n := existing(w.s.View().Node(first)).Clone()
 		n.Commands = version

@@ -231,7 +231,7 @@ func (s instanceState) forgetDeleted() {
 		case in.Times.Terminated.Add(DeletedMemory) < now:
 		case s.t.deleted.Len() <= maxDeleted:
 			return
-		case s.t.allKnow(UsageArchiveCommands):
+		default:
 			for id := range prefixed(&s.t.deletedOf, string(s.t.deletedBy.most())+sep) {
 				in, _ = named(&s.t.deletedID, &s.t.deleted, id)
 				break

@@ -20,14 +20,13 @@ type Network struct {
 	Created      Time      `json:"created"`
 	Updated      Time      `json:"updated"`
 
-	// These need NetworkingCommands.
 	Type      NetworkType `json:"type,omitempty"`
 	Segment   uint32      `json:"segment,omitempty"` // the VNI or the VLAN ID
 	DNSDomain string      `json:"dns_domain,omitempty"`
 	Default   bool        `json:"default,omitempty"` // the external network of automatically allocated topologies
 	NoDHCP    []NodeID    `json:"no_dhcp,omitempty"` // the nodes on which an administrator has turned its DHCP off
 
-	// ZoneHints are only stored and shown. They need NetworkCheckCommands.
+	// ZoneHints are only stored and shown.
 	ZoneHints []string `json:"zone_hints,omitempty"`
 
 	QoSPolicy QoSPolicyID `json:"qos_policy,omitempty"` // of the ports that have none of their own
@@ -37,7 +36,7 @@ type Network struct {
 
 	// Unmanaged says that the network has no subnets. Its guests get their addresses elsewhere, and
 	// port security lets them use any. It cannot be changed.
-	Unmanaged bool `json:"unmanaged,omitempty" since:"16"`
+	Unmanaged bool `json:"unmanaged,omitempty"`
 }
 
 // Subnet is a range of addresses on a network.
@@ -58,12 +57,11 @@ type Subnet struct {
 	Created     Time          `json:"created"`
 	Updated     Time          `json:"updated"`
 
-	// These need NetworkingCommands.
 	AddressMode IPv6Mode     `json:"address_mode,omitempty"`
 	RAMode      IPv6Mode     `json:"ra_mode,omitempty"`
 	Pool        SubnetPoolID `json:"pool,omitempty"` // the subnet pool that CIDR is from
 
-	// WrittenDNS is DNS as the user wrote it, if that differs. It is only shown, and needs NetworkCheckCommands.
+	// WrittenDNS is DNS as the user wrote it, if that differs. It is only shown, and needs command set 15.
 	WrittenDNS []string `json:"written_dns,omitempty"`
 }
 
@@ -107,23 +105,21 @@ type Port struct {
 	Updated      Time      `json:"updated"`
 
 	// Groups are the port's security groups; see SecurityGroups. If it is empty, the port has its
-	// project's default group or, with NoGroups, no group, which blocks all traffic. It needs
-	// SecurityGroupCommands.
+	// project's default group or, with NoGroups, no group, which blocks all traffic.
 	Groups   []SecurityGroupID `json:"groups,omitempty"`
 	NoGroups bool              `json:"no_groups,omitempty"`
 
-	AddressPairs []AddressPair `json:"address_pairs,omitempty"` // only when all nodes have AddressPairCommands
+	AddressPairs []AddressPair `json:"address_pairs,omitempty"`
 
-	Binding PortBinding `json:"binding,omitzero"` // only when all nodes have RequestFieldCommands
+	Binding PortBinding `json:"binding,omitzero"`
 
-	// These need NetworkingCommands.
 	DHCPOptions []DHCPOption `json:"dhcp_options,omitempty"`
 	DNSName     string       `json:"dns_name,omitempty"`
 
 	QoSPolicy QoSPolicyID `json:"qos_policy,omitempty"`
 
 	// Model is that of the guest's NIC; see Spec.NICModel. PutPort sets it only for a new port.
-	Model string `json:"model,omitempty" since:"16"`
+	Model string `json:"model,omitempty"`
 
 	// Switched is set while an instance has the port. It is false only in the states and logs of
 	// releases that attached some guests directly to a provider bridge.
@@ -135,7 +131,7 @@ type PortBinding struct {
 	Host    string `json:"host,omitempty"`    // empty while an instance has the port, which is then bound to its node
 	Profile string `json:"profile,omitempty"` // a JSON object, which is only stored
 
-	// Direct makes the port a virtual function of a NIC (SR-IOV). It needs DedicatedHardwareCommands.
+	// Direct makes the port a virtual function of a NIC (SR-IOV).
 	Direct bool `json:"direct,omitempty"`
 }
 

@@ -32,9 +32,9 @@ type addressGroupTables struct {
 func (addressGroupTables) commands() []commandDef {
 	return []commandDef{
 		op(kindPutAddressGroup, "PutAddressGroup", networkState.saveAddressGroup).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteAddressGroup, "DeleteAddressGroup", networkState.deleteAddressGroup).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

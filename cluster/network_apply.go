@@ -9,14 +9,14 @@ import (
 func (s networkState) saveNetwork(o *PutNetwork) ([]string, *Error) {
 	n := o.Network
 	old, exists := lookup(&s.t.networks, n.ID)
-	if !s.t.allKnow(NetworkingCommands) { // earlier builds do not read these fields
+	if !s.t.allKnow(commandSet12) { // earlier builds do not read these fields
 		n.Type, n.Segment, n.DNSDomain, n.Default = old.Type, old.Segment, old.DNSDomain, old.Default
 		n.NoDHCP = old.NoDHCP
 	}
-	if !s.t.allKnow(NetworkCheckCommands) {
+	if !s.t.allKnow(commandSet15) {
 		n.ZoneHints = nil
 	}
-	if !s.t.allKnow(NetworkQoSCommands) {
+	if !s.t.allKnow(commandSet15) {
 		n.QoSPolicy = ""
 	} else if !exists && n.QoSPolicy == "" {
 		n.QoSPolicy = s.t.defaultQoSPolicy(n.Project)
@@ -30,13 +30,13 @@ func (s networkState) saveNetwork(o *PutNetwork) ([]string, *Error) {
 	}
 	if exists {
 		if n.Project != old.Project {
-			return nil, s.t.wording.errorf(Invalid, "The project of a network cannot be changed")
+			return nil, Errorf(Invalid, "The project of a network cannot be changed")
 		}
 		if n.Physical != old.Physical && (s.portsOn(n.ID) != nil || s.subnetsOf(n.ID) != nil) {
-			return nil, s.t.wording.errorf(Conflict,
+			return nil, Errorf(Conflict,
 				"The physical network of network %s cannot be changed while it has subnets or ports", n.ID)
 		}
-		if old.Shared && !n.Shared && s.othersOn(old) && s.t.allKnow(Version8Commands) {
+		if old.Shared && !n.Shared && s.othersOn(old) {
 			return nil, Errorf(Conflict, "Unable to reconfigure sharing settings for network %s. Multiple tenants are using it.", n.ID).
 				WithReason("InvalidSharedSetting")
 		}
@@ -124,11 +124,11 @@ func (t *tables) checkNetwork(n *Network) *Error {
 		checkDNSName("dns_domain", n.DNSDomain),
 		checkTexts("The nodes without DHCP", n.NoDHCP, maxListed, maxID),
 		checkAmount("mtu", int64(n.MTU), 0, maxMTU),
-		checkNetworkTags("The network's tags", n.Tags, t.allKnow(RequestFieldCommands)),
+		checkNetworkTags("The network's tags", n.Tags, t.allKnow(commandSet11)),
 	)
 }
 
-// checkNetworkTags applies Neutron's limits on tags. They may be long since RequestFieldCommands.
+// checkNetworkTags applies Neutron's limits on tags. They may be long since command set 11.
 func checkNetworkTags(what string, tags []string, long bool) *Error {
 	if long {
 		return checkTexts(what, tags, maxTags, maxText)
@@ -139,10 +139,10 @@ func checkNetworkTags(what string, tags []string, long bool) *Error {
 func (s networkState) saveSubnet(o *PutSubnet) ([]string, *Error) {
 	n := o.Subnet
 	old, exists := lookup(&s.t.subnets, n.ID)
-	if exists || !s.t.allKnow(NetworkingCommands) { // they cannot change, and earlier builds do not read them
+	if exists || !s.t.allKnow(commandSet12) { // they cannot change, and earlier builds do not read them
 		n.AddressMode, n.RAMode, n.Pool = old.AddressMode, old.RAMode, old.Pool
 	}
-	if !s.t.allKnow(NetworkCheckCommands) || !slices.EqualFunc(n.WrittenDNS, n.DNS, isSpellingOf) {
+	if !s.t.allKnow(commandSet15) || !slices.EqualFunc(n.WrittenDNS, n.DNS, isSpellingOf) {
 		n.WrittenDNS = nil
 	}
 	if !exists && n.Pool != "" && n.CIDR == "" {
@@ -158,7 +158,7 @@ func (s networkState) saveSubnet(o *PutSubnet) ([]string, *Error) {
 	}
 	if exists {
 		if n.Network != old.Network || n.CIDR != old.CIDR || n.Project != old.Project {
-			return nil, s.t.wording.errorf(Invalid, "The network, CIDR and project of a subnet cannot be changed")
+			return nil, Errorf(Invalid, "The network, CIDR and project of a subnet cannot be changed")
 		}
 	} else if err := s.checkNewSubnet(&n); err != nil {
 		return nil, err
@@ -245,7 +245,7 @@ func (t *tables) checkSubnet(n *Subnet) *Error {
 		checkID("Subnet", n.ID),
 		checkText("The subnet's name", n.Name),
 		checkLines("The subnet's description", n.Description, maxText),
-		checkNetworkTags("The subnet's tags", n.Tags, t.allKnow(RequestFieldCommands)),
+		checkNetworkTags("The subnet's tags", n.Tags, t.allKnow(commandSet11)),
 		checkAmount("The number of pools", int64(len(n.Pools)), 0, maxPools),
 		checkAmount("The number of name servers", int64(len(n.DNS)), 0, maxDNS),
 		checkAmount("The number of routes", int64(len(n.Routes)), 0, maxRoutes),
@@ -281,7 +281,7 @@ func (s networkState) checkGateway(n *Subnet) *Error {
 		return nil
 	}
 	cidr, g := netip.MustParsePrefix(n.CIDR), netip.MustParseAddr(n.Gateway)
-	if cidr.Contains(g) || g.BitLen() == cidr.Addr().BitLen() && s.t.allKnow(Version9Commands) {
+	if cidr.Contains(g) || g.BitLen() == cidr.Addr().BitLen() {
 		return nil
 	}
 	return Errorf(Invalid, "Invalid input for operation: Gateway is not valid on subnet.").WithReason("InvalidInput")

@@ -4,7 +4,7 @@ package cluster
 // defaults. The group lets everything out, and admits only its own members. A default group that is
 // not stored admits everything, so a change of the setting never changes an existing group.
 func (s networkState) closeDefaultGroup(p ProjectID) {
-	if !s.t.chosen().NeutronDefaults || !s.t.allKnow(NetworkingCommands) {
+	if !s.t.chosen().NeutronDefaults || !s.t.allKnow(commandSet12) {
 		return
 	}
 	g, rules := DefaultSecurityGroup(p)

@@ -20,8 +20,6 @@ const (
 //	turning it on:   accept a key, send with it, refuse plain text
 //	rotating a key:  accept the new key, send with it, forget the old one
 //	turning it off:  accept plain text, send plain text, forget the keys
-//
-// It needs TunnelEncryptionCommands.
 type TunnelEncryption struct {
 	Step     uint64      `json:"step"`
 	Keys     []TunnelKey `json:"keys,omitempty"`     // that nodes accept, oldest first; at most two
@@ -60,7 +58,7 @@ type tunnelEncryptionTables struct {
 func (tunnelEncryptionTables) commands() []commandDef {
 	return []commandDef{
 		op(kindAdvanceTunnelEncryption, "AdvanceTunnelEncryption", networkState.advanceTunnelEncryption).
-			guards(TunnelEncryptionCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 	}
 }
 
@@ -149,10 +147,7 @@ func (t *tables) nextEncryption(now Time, secret []byte) (e TunnelEncryption, du
 }
 
 func (s networkState) advanceTunnelEncryption(o *AdvanceTunnelEncryption) ([]string, *Error) {
-	if err := firstOf(
-		s.t.checkUpgraded(TunnelEncryptionCommands, "Tunnel encryption"),
-		checkAmount("The length of the secret", int64(len(o.Secret)), TunnelSecretLength, TunnelSecretLength),
-	); err != nil {
+	if err := checkAmount("The length of the secret", int64(len(o.Secret)), TunnelSecretLength, TunnelSecretLength); err != nil {
 		return nil, err
 	}
 	next, due := s.t.nextEncryption(s.t.meta.Time, o.Secret)

@@ -89,13 +89,13 @@ type floatingIPTables struct {
 func (floatingIPTables) commands() []commandDef {
 	return []commandDef{
 		op(kindPutFloatingIP, "PutFloatingIP", transactional(networkState.saveFloatingIP)).
-			guards(NetworkingCommands, keepsCopies, ignoresLock),
+			guards(commandSet12, keepsCopies, ignoresLock),
 		op(kindDeleteFloatingIP, "DeleteFloatingIP", networkState.deleteFloatingIP).
-			guards(NetworkingCommands, keepsCopies, ignoresLock),
+			guards(ungated, keepsCopies, ignoresLock),
 		op(kindPutPortForwarding, "PutPortForwarding", networkState.savePortForwarding).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeletePortForwarding, "DeletePortForwarding", networkState.deletePortForwarding).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

@@ -18,7 +18,6 @@ func (s networkState) saveFloatingIP(o *PutFloatingIP) ([]string, *Error) {
 	in := &o.FloatingIP
 	old, exists := lookup(&s.t.floatingIPs, in.ID)
 	if err := firstOf(
-		s.t.checkRoutersKnown(),
 		checkID("Floating IP", in.ID),
 		checkLines("The floating IP's description", in.Description, maxText),
 		checkNetworkTags("The floating IP's tags", in.Tags, true),
@@ -34,7 +33,7 @@ func (s networkState) saveFloatingIP(o *PutFloatingIP) ([]string, *Error) {
 		}
 	}
 	f.Description, f.Tags = in.Description, in.Tags
-	if s.t.allKnow(NetworkQoSCommands) {
+	if s.t.allKnow(commandSet15) {
 		f.QoSPolicy = in.QoSPolicy
 	}
 	if err := s.t.checkQoSPolicyExists(f.QoSPolicy); err != nil {
@@ -152,7 +151,7 @@ func (s networkState) floatingTarget(id PortID, address string) (FixedIP, *Error
 		return !isIPv4(ip) || address != "" && ip.Address != address
 	})
 	switch {
-	case s.t.isServicePort(p) && (p.DeviceOwner != OwnerRouterInterface || !s.t.allKnow(NetworkCheckCommands)):
+	case s.t.isServicePort(p) && (p.DeviceOwner != OwnerRouterInterface || !s.t.allKnow(commandSet15)):
 		return FixedIP{}, badFloatingIPRequest("Port %s is unable to be assigned a floating IP", id)
 	case strings.Contains(address, ":"):
 		return FixedIP{}, badFloatingIPRequest("Cannot process floating IP association with %.80s, since that is not an IPv4 address", address)

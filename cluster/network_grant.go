@@ -172,9 +172,6 @@ func (s networkState) changeGrants(object string, changes GrantChanges) {
 }
 
 func (s networkState) revokeKeptGrants(o *RevokeKeptGrants) ([]string, *Error) {
-	if err := s.t.checkUpgraded(CommandSet19, "Network grants"); err != nil {
-		return nil, err
-	}
 	for _, g := range collect(values(&s.t.networkGrants)) {
 		if g.Kept && slices.Contains(o.Kinds, g.Kind) {
 			s.dropGrant(g.Kind, g.Object)

@@ -19,7 +19,7 @@ type LoadBalancer struct {
 	Project  ProjectID      `json:"project"`
 	BalancerAttributes
 	Provider string `json:"provider,omitempty"` // as the user named it; it has no effect
-	Flavor   string `json:"flavor,omitempty"`   // needs Layer7Commands
+	Flavor   string `json:"flavor,omitempty"`
 
 	Network  NetworkID `json:"network"`
 	Subnet   SubnetID  `json:"subnet,omitempty"`
@@ -96,13 +96,13 @@ type BalancerListener struct {
 	MemberTimeoutMillis  int `json:"member_timeout"`
 	ConnectTimeoutMillis int `json:"connect_timeout"`
 
-	// These need Layer7Commands. Replace them, never write into them.
+	// Replace them, never write into them.
 	Headers map[string]string `json:"headers,omitempty"` // "true" or "false" as the user wrote it; see Inserts
 	TLS     *ListenerTLS      `json:"tls,omitempty"`
 
-	// These are only shown, and need BalancerOptionCommands.
-	UnusedTLS            *TLSOptions `json:"unused_tls,omitempty" since:"16"`
-	InspectTimeoutMillis int         `json:"inspect_timeout,omitempty" since:"16"`
+	// These are only shown, and need command set 16.
+	UnusedTLS            *TLSOptions `json:"unused_tls,omitempty"`
+	InspectTimeoutMillis int         `json:"inspect_timeout,omitempty"`
 }
 
 // BalancerPool is a group of members and the way to choose among them.
@@ -112,11 +112,10 @@ type BalancerPool struct {
 	Algorithm  string `json:"algorithm"`
 	Persistent bool   `json:"persistent,omitempty"` // a client's address always leads to the same member
 
-	// These need Layer7Commands.
 	Cookie     string `json:"cookie,omitempty"`      // PersistHTTPCookie, PersistAppCookie or empty
 	CookieName string `json:"cookie_name,omitempty"` // for PersistAppCookie
 
-	UnusedTLS *TLSOptions `json:"unused_tls,omitempty" since:"16"` // needs BalancerOptionCommands
+	UnusedTLS *TLSOptions `json:"unused_tls,omitempty"`
 }
 
 // BalancerMember is a destination of a pool's connections.
@@ -134,7 +133,7 @@ type BalancerMember struct {
 	Server MemberServer `json:"server,omitzero" since:"19"` // if it was given as a server
 
 	// These are the two addresses as the user wrote them, if that differs. They are only shown, and
-	// need NetworkCheckCommands.
+	// need command set 15.
 	WrittenAddress        string `json:"written_address,omitempty"`
 	WrittenMonitorAddress string `json:"written_monitor_address,omitempty"`
 }
@@ -149,7 +148,7 @@ type BalancerMonitor struct {
 	Rise           int    `json:"rise"` // successes in a row after which a failed member is used again
 	Fall           int    `json:"fall"` // failures in a row after which a member has failed
 
-	// These are for HTTP and HTTPS. With BalancerOptionCommands, other types may store the last two.
+	// These are for HTTP and HTTPS. With command set 16, other types may store the last two.
 	Method      string `json:"method,omitempty"`
 	Path        string `json:"path,omitempty"`
 	Codes       string `json:"codes,omitempty"`        // "200", "200,202" or "200-204"
@@ -230,7 +229,7 @@ func appendParts[T any, P balancerPartOf[T]](all []*BalancerPart, parts []T) []*
 	return all
 }
 
-// The kinds of the commands for load balancers. All need NetworkingCommands.
+// The kinds of the commands for load balancers.
 const (
 	kindCreateLoadBalancer Kind = 340
 	kindChangeLoadBalancer Kind = 341
@@ -239,7 +238,7 @@ const (
 	kindPlaceLoadBalancers Kind = 344
 )
 
-// The kinds that need Layer7Commands.
+// The kinds that need command set 15.
 const (
 	kindFailOverLoadBalancer Kind = 560
 	kindReportBalancerFault  Kind = 561
@@ -257,19 +256,19 @@ type loadBalancerTables struct {
 func (loadBalancerTables) commands() []commandDef {
 	return []commandDef{
 		op(kindCreateLoadBalancer, "CreateLoadBalancer", transactional(networkState.createLoadBalancer)).
-			guards(NetworkingCommands, keepsCopies, ignoresLock),
+			guards(commandSet12, keepsCopies, ignoresLock),
 		op(kindChangeLoadBalancer, "ChangeLoadBalancer", networkState.changeLoadBalancer).
-			guards(NetworkingCommands, keepsCopies, ignoresLock),
+			guards(ungated, keepsCopies, ignoresLock),
 		op(kindDeleteLoadBalancer, "DeleteLoadBalancer", transactional(networkState.deleteLoadBalancer)).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindReportMemberHealth, "ReportMemberHealth", networkState.reportMemberHealth).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindPlaceLoadBalancers, "PlaceLoadBalancers", networkState.placeLoadBalancers).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindFailOverLoadBalancer, "FailOverLoadBalancer", networkState.failOverLoadBalancer).
-			guards(Layer7Commands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindReportBalancerFault, "ReportBalancerFault", networkState.reportBalancerFault).
-			guards(Layer7Commands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 	}
 }
 

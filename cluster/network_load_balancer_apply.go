@@ -9,7 +9,7 @@ type CreateLoadBalancer struct {
 	Balancer LoadBalancer `json:"balancer"`
 	MAC      string       `json:"mac,omitempty"`
 
-	VIPPolicy *QoSPolicyID `json:"vip_policy,omitempty" since:"16"` // if set, its port gets this QoS policy, or none
+	VIPPolicy *QoSPolicyID `json:"vip_policy,omitempty"` // if set, its port gets this QoS policy, or none
 }
 
 // ChangeLoadBalancer changes a load balancer and its parts in one step. Each part has a revision of
@@ -22,7 +22,7 @@ type ChangeLoadBalancer struct {
 	Put        BalancerParts       `json:"put,omitzero"`     // parts with revision 0 are created
 	Remove     []string            `json:"remove,omitempty"` // a part takes its members, monitor, policies or rules with it
 
-	VIPPolicy *QoSPolicyID `json:"vip_policy,omitempty" since:"16"` // if set, its port gets this QoS policy, or none
+	VIPPolicy *QoSPolicyID `json:"vip_policy,omitempty"` // if set, its port gets this QoS policy, or none
 }
 
 // DeleteLoadBalancer removes a load balancer and the port that was created for it. Without Cascade
@@ -46,21 +46,6 @@ func (*ChangeLoadBalancer) Kind() Kind { return kindChangeLoadBalancer }
 func (*DeleteLoadBalancer) Kind() Kind { return kindDeleteLoadBalancer }
 func (*ReportMemberHealth) Kind() Kind { return kindReportMemberHealth }
 
-// MayBalanceLoad refuses load balancers while a node does not know their commands.
-func (v *View) MayBalanceLoad() error {
-	if err := tablesOf(v).mayBalanceLoad(); err != nil {
-		return err
-	}
-	return nil
-}
-
-func (t *tables) mayBalanceLoad() *Error {
-	if !t.allKnow(NetworkingCommands) {
-		return Errorf(Conflict, "Load balancers are available when the upgrade of the cluster is complete.")
-	}
-	return nil
-}
-
 func missingBalancer(id LoadBalancerID) *Error {
 	return Errorf(NotFound, "Load Balancer %.64s not found.", id)
 }
@@ -69,7 +54,6 @@ func (s networkState) createLoadBalancer(o *CreateLoadBalancer) ([]string, *Erro
 	b := o.Balancer.Clone()
 	_, exists := s.t.loadBalancers.Get(b.ID)
 	if err := firstOf(
-		s.t.mayBalanceLoad(),
 		checkID("Load balancer", b.ID),
 		checkText("The provider", b.Provider),
 		revised("Load balancer", string(b.ID), 0, 0, exists),

@@ -56,7 +56,7 @@ func (t *tables) checkBalancer(b *LoadBalancer, subnet *Subnet) *Error {
 		}
 	}
 	cidr, _ := netip.ParsePrefix(subnet.CIDR)
-	return firstOf(checkListeners(b, cidr.Addr().Is4()), checkBalancerMembers(b, cidr.Addr().Is4(), t.allKnow(Layer7Commands)),
+	return firstOf(checkListeners(b, cidr.Addr().Is4()), checkBalancerMembers(b, cidr.Addr().Is4(), t.allKnow(commandSet15)),
 		checkNoMemberLoops(b), t.checkMonitors(b), checkPolicies(b), checkCertificateBytes(b))
 }
 
@@ -183,7 +183,7 @@ func (t *tables) checkMonitors(b *LoadBalancer) *Error {
 			checkAmount("timeout", int64(m.TimeoutSeconds), 1, maxMonitorSeconds),
 			checkAmount("max_retries", int64(m.Rise), 1, maxMonitorRetries),
 			checkAmount("max_retries_down", int64(m.Fall), 1, maxMonitorRetries),
-			m.checkHTTP(t.allKnow(BalancerOptionCommands)),
+			m.checkHTTP(t.allKnow(commandSet16)),
 		); err != nil {
 			return err
 		}

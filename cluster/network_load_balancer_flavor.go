@@ -58,7 +58,7 @@ type DeleteBalancerFlavor struct {
 	ID string `json:"id"`
 }
 
-// The kinds of the commands for flavors and profiles. All need Layer7Commands.
+// The kinds of the commands for flavors and profiles.
 const (
 	kindPutBalancerProfile    Kind = 562
 	kindDeleteBalancerProfile Kind = 563
@@ -81,13 +81,13 @@ type balancerFlavorTables struct {
 func (balancerFlavorTables) commands() []commandDef {
 	return []commandDef{
 		op(kindPutBalancerProfile, "PutBalancerProfile", networkState.saveBalancerProfile).
-			guards(Layer7Commands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindDeleteBalancerProfile, "DeleteBalancerProfile", networkState.deleteBalancerProfile).
-			guards(Layer7Commands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindPutBalancerFlavor, "PutBalancerFlavor", networkState.saveBalancerFlavor).
-			guards(Layer7Commands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindDeleteBalancerFlavor, "DeleteBalancerFlavor", networkState.deleteBalancerFlavor).
-			guards(Layer7Commands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 	}
 }
 

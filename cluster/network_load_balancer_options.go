@@ -2,7 +2,7 @@ package cluster
 
 import "slices"
 
-// This file has the options of load balancers that need BalancerOptionCommands.
+// This file has the options of load balancers that need command set 16.
 
 // TLSOptions are the options of a listener or a pool that does not use TLS. As in Octavia, they are
 // stored and have no effect.
@@ -24,7 +24,7 @@ func (o *TLSOptions) check() *Error {
 	)
 }
 
-// needsOptionCommands reports whether a listener or a pool needs BalancerOptionCommands.
+// needsOptionCommands reports whether a listener or a pool needs command set 16.
 func (p *BalancerParts) needsOptionCommands() bool {
 	return slices.ContainsFunc(p.Pools, func(p BalancerPool) bool { return p.UnusedTLS != nil }) ||
 		slices.ContainsFunc(p.Listeners, func(l BalancerListener) bool {
@@ -37,7 +37,7 @@ func (t *ListenerTLS) onlySNI() bool {
 }
 
 func (t *tables) checkBalancerOptions(used bool) *Error {
-	if used && !t.allKnow(BalancerOptionCommands) {
+	if used && !t.allKnow(commandSet16) {
 		return Errorf(Conflict, "This feature of load balancers is not available until all nodes are upgraded.")
 	}
 	return nil

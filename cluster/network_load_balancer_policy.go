@@ -34,7 +34,6 @@ const (
 )
 
 // BalancerPolicy is what a listener does with the HTTP requests that match all of the policy's rules.
-// It needs Layer7Commands.
 type BalancerPolicy struct {
 	BalancerPart
 	Listener string `json:"listener"`

@@ -7,8 +7,7 @@ import (
 	"strings"
 )
 
-// This file has the attributes of listeners and pools that only a proxy can honor. They need
-// Layer7Commands.
+// This file has the attributes of listeners and pools that only a proxy can honor.
 
 // The further protocols, algorithms and kinds of session persistence, in Octavia's spelling.
 const (
@@ -89,7 +88,7 @@ func (l *BalancerListener) Inserts(header string) bool {
 	return strings.EqualFold(l.Headers[header], "true")
 }
 
-// UsesLayer7 reports whether a part has an attribute or a value that needs Layer7Commands.
+// UsesLayer7 reports whether a part has an attribute or a value that needs command set 15.
 func (p *BalancerParts) UsesLayer7() bool {
 	plain := func(protocol string) bool { return protocol == BalanceTCP || protocol == BalanceUDP }
 	return len(p.Policies)+len(p.Rules) > 0 ||
@@ -102,7 +101,7 @@ func (p *BalancerParts) UsesLayer7() bool {
 }
 
 func (t *tables) checkLayer7() *Error {
-	if !t.allKnow(Layer7Commands) {
+	if !t.allKnow(commandSet15) {
 		return Errorf(Conflict, "This feature of load balancers is not available until all nodes are upgraded.")
 	}
 	return nil

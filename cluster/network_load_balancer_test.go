@@ -118,7 +118,7 @@ func TestCreateLoadBalancer_IsRefusedAsAWhole(t *testing.T) {
 	}
 	w.do(&PutQuota{Quota: Quota{Project: home, Limits: map[QuotaName]int64{QuotaMembers: 3}}})
 	w.refuse(someBalancer("web"), OverQuota, "member")
-	w.editNode(first, func(n *Node) { n.Commands = NetworkingCommands - 1 })
+	w.editNode(first, func(n *Node) { n.Commands = commandSet12 - 1 })
 	w.refuse(someBalancer("web"), Conflict, "upgrade")
 }
 

@@ -15,7 +15,7 @@ type NetworkLogID string
 
 // NetworkLog has hosts log the packets that the security groups of some ports drop. Without Group
 // and Port, those are all ports of the project. It is deleted with its group or port, and needs
-// NetworkLogCommands.
+// command set 15.
 type NetworkLog struct {
 	ID          NetworkLogID    `json:"id"`
 	Revision    uint64          `json:"revision"`
@@ -59,9 +59,9 @@ type networkLogTables struct {
 func (networkLogTables) commands() []commandDef {
 	return []commandDef{
 		op(kindPutNetworkLog, "PutNetworkLog", networkState.saveNetworkLog).
-			guards(NetworkLogCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindDeleteNetworkLog, "DeleteNetworkLog", networkState.deleteNetworkLog).
-			guards(NetworkLogCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 	}
 }
 
@@ -102,7 +102,6 @@ func (s networkState) saveNetworkLog(o *PutNetworkLog) ([]string, *Error) {
 	l := o.Log
 	old, exists := lookup(&s.t.networkLogs, l.ID)
 	if err := firstOf(
-		s.t.checkUpgraded(NetworkLogCommands, "Network logs"),
 		checkID("Log", l.ID),
 		checkText("The log's name", l.Name),
 		checkLines("The log's description", l.Description, maxText),
@@ -163,10 +162,7 @@ func (s networkState) networkLogChanged(l *NetworkLog) {
 
 func (s networkState) deleteNetworkLog(o *DeleteNetworkLog) ([]string, *Error) {
 	l, ok := lookup(&s.t.networkLogs, o.ID)
-	if err := firstOf(
-		s.t.checkUpgraded(NetworkLogCommands, "Network logs"),
-		checkDeletable("Log", string(o.ID), o.Revision, l.Revision, ok),
-	); err != nil {
+	if err := checkDeletable("Log", string(o.ID), o.Revision, l.Revision, ok); err != nil {
 		return nil, err
 	}
 	s.dropNetworkLogs(func(other *NetworkLog) bool { return other == l })

@@ -15,7 +15,7 @@ type DeleteNetwork struct {
 type PutSubnet struct {
 	Subnet Subnet `json:"subnet"`
 
-	// Request applies to a new subnet that has a Pool and no CIDR. It needs NetworkingCommands.
+	// Request applies to a new subnet that has a Pool and no CIDR.
 	Request SubnetRequest `json:"request,omitzero"`
 
 	Grants GrantChanges `json:"grants,omitempty" since:"19"`

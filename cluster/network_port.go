@@ -30,14 +30,6 @@ func (a AddressPair) written() (netip.Prefix, error) {
 	return netip.ParsePrefix(a.Address)
 }
 
-// MayPairAddresses returns a Conflict error until every node has AddressPairCommands.
-func (v *View) MayPairAddresses() error {
-	if !v.AllKnow(AddressPairCommands) {
-		return Errorf(Conflict, "Ports can have address pairs when the upgrade of the cluster is complete.")
-	}
-	return nil
-}
-
 // checkAddressPairs judges the address pairs of a port. hostBits allows ranges such as 192.0.2.20/24.
 func checkAddressPairs(p *Port, hostBits bool) *Error {
 	if len(p.AddressPairs) > 0 && !p.PortSecurity {
@@ -79,7 +71,7 @@ func (t *tables) checkDirectPort(old, p *Port) *Error {
 		return Errorf(Conflict, "The binding:vnic_type of port %s cannot be changed while the port is in use.", p.ID).WithReason("PortInUse")
 	case !p.Binding.Direct:
 		return nil
-	case !t.allKnow(DedicatedHardwareCommands):
+	case !t.allKnow(commandSet15):
 		return Errorf(Conflict, "A port cannot have the vnic_type direct until all nodes are upgraded.")
 	case network.Type == NetworkVXLAN:
 		return Errorf(Invalid, "A port with the vnic_type direct needs a flat or VLAN network.")

@@ -4,13 +4,10 @@ import "slices"
 
 func (s networkState) savePort(o *PutPort) ([]string, *Error) {
 	p := *o.Port.Clone()
-	if !s.t.allKnow(AddressPairCommands) {
-		p.AddressPairs = nil // earlier builds do not read them
-	}
-	if !s.t.allKnow(NetworkingCommands) {
+	if !s.t.allKnow(commandSet12) {
 		p.DHCPOptions, p.DNSName = nil, ""
 	}
-	if !s.t.allKnow(NetworkQoSCommands) {
+	if !s.t.allKnow(commandSet15) {
 		p.QoSPolicy = ""
 	}
 	old, exists := lookup(&s.t.ports, p.ID)
@@ -18,11 +15,11 @@ func (s networkState) savePort(o *PutPort) ([]string, *Error) {
 	if exists {
 		p.Model = old.Model
 	}
-	if err := firstOf(checkPortWith(&p, s.t.allKnow(RequestFieldCommands)), revised("Port", string(p.ID), p.Revision, old.Revision, exists)); err != nil {
+	if err := firstOf(checkPortWith(&p, s.t.allKnow(commandSet11)), revised("Port", string(p.ID), p.Revision, old.Revision, exists)); err != nil {
 		return nil, err
 	}
 	if p.Device != old.Device && s.isInstance(p.Device) {
-		return nil, s.t.wording.errorf(Conflict,
+		return nil, Errorf(Conflict,
 			"Port %s can be attached to instance %s only through the compute service", p.ID, p.Device)
 	}
 	if err := firstOf(s.checkBalancerPort(old, &p), s.t.checkDirectPort(old, &p), s.t.checkTrunkKeeps(old, &p), s.t.checkPortQoS(old, &p)); err != nil {
@@ -93,7 +90,7 @@ func (s networkState) checkMACFree(p *Port) *Error {
 // replacePort stores a port in place of old. What ties it to its instance stays as it is.
 func (s networkState) replacePort(old, p *Port) *Error {
 	if p.Network != old.Network || p.Project != old.Project {
-		return s.t.wording.errorf(Invalid, "The network and project of a port cannot be changed")
+		return Errorf(Invalid, "The network and project of a port cannot be changed")
 	}
 	in, bound := s.t.instances.Get(InstanceID(old.Device))
 	if bound {
@@ -135,7 +132,7 @@ func (s networkState) deletePort(o *DeletePort) ([]string, *Error) {
 	in, bound := s.t.instances.Get(InstanceID(p.Device))
 	if bound {
 		in = in.Clone()
-		in.removePort(o.ID, s.t.allKnow(HardwareSettingCommands))
+		in.removePort(o.ID, s.t.allKnow(commandSet16))
 		if err := s.instance().changeDirectPort(in, p); err != nil {
 			return nil, err
 		}
@@ -151,7 +148,7 @@ func (s networkState) deletePort(o *DeletePort) ([]string, *Error) {
 // checkPort checks a port that is created for an instance.
 func checkPort(p *Port) *Error { return checkPortWith(p, false) }
 
-// checkPortWith checks a port. relaxed allows what RequestFieldCommands added.
+// checkPortWith checks a port. relaxed allows what command set 11 added.
 func checkPortWith(p *Port, relaxed bool) *Error {
 	return firstOf(
 		checkID("Port", p.ID),
@@ -182,7 +179,7 @@ func (s networkState) bindPort(np *NewPort, in *Instance, owner string) (*Port, 
 	}
 	p := old.Clone()
 	p.Device, p.DeviceOwner, p.DeviceTag = string(in.ID), owner, np.Tag
-	p.Binding.Host, p.Switched = "", s.t.allKnow(NetworkingCommands)
+	p.Binding.Host, p.Switched = "", s.t.allKnow(commandSet12)
 	p.Revision, p.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putPort(p)
 	return old, nil

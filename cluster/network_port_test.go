@@ -88,23 +88,7 @@ func TestAddressPairs_MayHaveHostBits(t *testing.T) {
 	}
 	n, _ := w.s.View().Node(first)
 	old := n.Clone()
-	old.Commands = RequestFieldCommands - 1
+	old.Commands = commandSet11 - 1
 	w.do(&UpdateNode{Node: *old})
 	w.refuse(paired("q", pair), Invalid, "is neither an IP address")
-}
-
-// A node runs an earlier build, which does not read pairs. The others do not have them either, whoever asked.
-func TestAddressPairs_WaitForAllNodes(t *testing.T) {
-	w := newTestCluster(t)
-	n, _ := w.s.View().Node(first)
-	old := n.Clone()
-	old.Commands = AddressPairCommands - 1
-	w.do(&UpdateNode{Node: *old})
-	if err := w.s.View().MayPairAddresses(); CodeOf(err) != Conflict {
-		t.Errorf("they are offered: %v", err)
-	}
-	w.do(paired("p", AddressPair{Address: "10.0.0.5"}, AddressPair{Address: "nonsense"}))
-	if p, _ := w.s.View().Port("p"); p.AddressPairs != nil {
-		t.Errorf("it has %v", p.AddressPairs)
-	}
 }

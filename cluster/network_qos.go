@@ -11,8 +11,7 @@ import (
 // QoSPolicyID identifies a QoS policy of the network service.
 type QoSPolicyID string
 
-// QoSPolicy limits and marks the traffic of the ports, networks and floating IPs that name it. It
-// needs NetworkQoSCommands.
+// QoSPolicy limits and marks the traffic of the ports, networks and floating IPs that name it.
 type QoSPolicy struct {
 	ID          QoSPolicyID `json:"id"`
 	Revision    uint64      `json:"revision"`
@@ -83,9 +82,9 @@ type qosPolicyTables struct {
 func (qosPolicyTables) commands() []commandDef {
 	return []commandDef{
 		op(kindPutQoSPolicy, "PutQoSPolicy", networkState.saveQoSPolicy).
-			guards(NetworkQoSCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindDeleteQoSPolicy, "DeleteQoSPolicy", networkState.deleteQoSPolicy).
-			guards(NetworkQoSCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 	}
 }
 
@@ -125,7 +124,6 @@ func (s networkState) saveQoSPolicy(o *PutQoSPolicy) ([]string, *Error) {
 	p := o.Policy
 	old, exists := lookup(&s.t.qosPolicies, p.ID)
 	if err := firstOf(
-		s.t.checkUpgraded(NetworkQoSCommands, "QoS policies"),
 		checkID("QoS policy", p.ID),
 		checkText("The QoS policy's name", p.Name),
 		checkLines("The QoS policy's description", p.Description, maxText),
@@ -180,10 +178,7 @@ func checkQoSRules(rules []QoSRule) *Error {
 
 func (s networkState) deleteQoSPolicy(o *DeleteQoSPolicy) ([]string, *Error) {
 	p, ok := lookup(&s.t.qosPolicies, o.ID)
-	if err := firstOf(
-		s.t.checkUpgraded(NetworkQoSCommands, "QoS policies"),
-		checkDeletable("QoS policy", string(o.ID), o.Revision, p.Revision, ok),
-	); err != nil {
+	if err := checkDeletable("QoS policy", string(o.ID), o.Revision, p.Revision, ok); err != nil {
 		return nil, err
 	}
 	if users := s.t.qosUsers(o.ID); len(users) > 0 {

@@ -75,9 +75,9 @@ type rbacTables struct {
 func (rbacTables) commands() []commandDef {
 	return []commandDef{
 		op(kindPutRBACPolicy, "PutRBACPolicy", networkState.saveRBACPolicy).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteRBACPolicy, "DeleteRBACPolicy", networkState.deleteRBACPolicy).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

@@ -16,7 +16,7 @@ const (
 
 // DeleteAtRevision removes a network, subnet, port or security group like the command for that
 // resource does, but only while the record has the given revision. Otherwise it is refused as
-// Stale. See RequestFieldCommands.
+// Stale.
 type DeleteAtRevision struct {
 	Resource NetworkResource `json:"resource"`
 	ID       string          `json:"id"`
@@ -57,7 +57,7 @@ func (s networkState) deleteAtRevision(o *DeleteAtRevision) ([]string, *Error) {
 // A conditional delete of the network then cannot remove a subnet that its client has not seen.
 func (s networkState) touchNetwork(id NetworkID) {
 	old, ok := s.t.networks.Get(id)
-	if !ok || !s.t.allKnow(RequestFieldCommands) {
+	if !ok || !s.t.allKnow(commandSet11) {
 		return
 	}
 	n := old.Clone()

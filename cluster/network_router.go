@@ -75,17 +75,17 @@ type routerTables struct {
 func (routerTables) commands() []commandDef {
 	return []commandDef{
 		op(kindPutRouter, "PutRouter", transactional(networkState.saveRouter)).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(commandSet12, keepsCopies, noServer),
 		op(kindDeleteRouter, "DeleteRouter", networkState.deleteRouter).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindAddRouterInterface, "AddRouterInterface", transactional(networkState.addRouterInterface)).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindRemoveRouterInterface, "RemoveRouterInterface", transactional(networkState.removeRouterInterface)).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindChangeRoutes, "ChangeRoutes", networkState.changeRoutes).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindMoveRouters, "MoveRouters", networkState.moveRouters).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

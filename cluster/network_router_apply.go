@@ -22,7 +22,6 @@ func (s networkState) saveRouter(o *PutRouter) ([]string, *Error) {
 	in := &o.Router
 	old, exists := lookup(&s.t.routers, in.ID)
 	if err := firstOf(
-		s.t.checkRoutersKnown(),
 		checkID("Router", in.ID),
 		checkText("The router's name", in.Name),
 		checkLines("The router's description", in.Description, maxText),
@@ -44,7 +43,7 @@ func (s networkState) saveRouter(o *PutRouter) ([]string, *Error) {
 		r.ID, r.Project, r.Created, r.TransitVNI = in.ID, in.Project, s.t.meta.Time, vni
 	}
 	r.Name, r.Description, r.Down, r.Tags, r.Routes = in.Name, in.Description, in.Down, in.Tags, in.Routes
-	if s.t.allKnow(NetworkCheckCommands) {
+	if s.t.allKnow(commandSet15) {
 		if err := checkZoneHints(in.Hints.Zones); err != nil {
 			return nil, err
 		}

@@ -1,6 +1,6 @@
 package cluster
 
-// The kinds of the commands for routers and floating IPs. All need NetworkingCommands.
+// The kinds of the commands for routers and floating IPs.
 const (
 	kindPutRouter             Kind = 320
 	kindDeleteRouter          Kind = 321
@@ -115,18 +115,3 @@ func (*PutFloatingIP) Kind() Kind         { return kindPutFloatingIP }
 func (*DeleteFloatingIP) Kind() Kind      { return kindDeleteFloatingIP }
 func (*PutPortForwarding) Kind() Kind     { return kindPutPortForwarding }
 func (*DeletePortForwarding) Kind() Kind  { return kindDeletePortForwarding }
-
-// MayUseRouters refuses routers and floating IPs while some node does not know them.
-func (v *View) MayUseRouters() error {
-	if err := tablesOf(v).checkRoutersKnown(); err != nil {
-		return err
-	}
-	return nil
-}
-
-func (t *tables) checkRoutersKnown() *Error {
-	if !t.allKnow(NetworkingCommands) {
-		return Errorf(Conflict, "Routers and floating IPs cannot be used until all nodes are upgraded.")
-	}
-	return nil
-}

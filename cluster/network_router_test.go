@@ -156,7 +156,7 @@ func TestRouters_WaitForTheUpgradeAndKeepTheirProject(t *testing.T) {
 	f.FloatingIP.Project = "p2"
 	w.do(f)
 	w.refuse(&DeleteProject{ID: "p2"}, Conflict, "(routers: 1, floating IPs: 1)")
-	w.reportNetwork("n3", func(n *Node) { n.Commands = NetworkingCommands - 1 })
+	w.reportNetwork("n3", func(n *Node) { n.Commands = commandSet12 - 1 })
 	w.refuse(gatewayRouter("b"), Conflict, "until all nodes are upgraded")
 	w.refuse(floatingTo("g", ""), Conflict, "until all nodes are upgraded")
 }

@@ -43,7 +43,7 @@ func (networkTables) commands() []commandDef {
 		op(KindDeletePort, "DeletePort", networkState.deletePort).
 			guards(ungated, keepsCopies, ignoresLock),
 		op(kindDeleteAtRevision, "DeleteAtRevision", networkState.deleteAtRevision).
-			guards(RequestFieldCommands, keepsCopies, ignoresLock),
+			guards(ungated, keepsCopies, ignoresLock),
 	}
 }
 

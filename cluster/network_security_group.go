@@ -38,7 +38,7 @@ type SecurityGroupRule struct {
 	RemoteGroup  SecurityGroupID     `json:"remote_group,omitempty"`
 	Created      Time                `json:"created"`
 
-	RemoteAddressGroup AddressGroupID `json:"remote_address_group,omitempty"` // needs NetworkingCommands
+	RemoteAddressGroup AddressGroupID `json:"remote_address_group,omitempty"`
 }
 
 // Direction is where traffic goes, as the guest sees it.

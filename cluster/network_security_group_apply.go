@@ -42,7 +42,7 @@ func (s networkState) saveSecurityGroup(o *PutSecurityGroup) ([]string, *Error) 
 		checkID("Security group", g.ID),
 		checkText("The security group's name", g.Name),
 		checkLines("The security group's description", g.Description, maxText),
-		checkNetworkTags("The security group's tags", g.Tags, s.t.allKnow(RequestFieldCommands)),
+		checkNetworkTags("The security group's tags", g.Tags, s.t.allKnow(commandSet11)),
 		revised("Security group", string(g.ID), g.Revision, old.Revision, exists),
 		s.identity().checkProjectIs(g.Project),
 	); err != nil {
@@ -50,7 +50,7 @@ func (s networkState) saveSecurityGroup(o *PutSecurityGroup) ([]string, *Error) 
 	}
 	switch {
 	case exists && old.Project != g.Project:
-		return nil, s.t.wording.errorf(Invalid, "The project of a security group cannot be changed")
+		return nil, Errorf(Invalid, "The project of a security group cannot be changed")
 	case isDefault && g.Name != DefaultGroup:
 		return nil, Errorf(Conflict, "Updating default security group not allowed.").WithReason("SecurityGroupCannotUpdateDefault")
 	case !isDefault && g.Name == DefaultGroup:
@@ -142,7 +142,7 @@ func (s networkState) dropSecurityGroups(p ProjectID) {
 
 func (s networkState) createSecurityRule(o *CreateSecurityGroupRule) ([]string, *Error) {
 	r := o.Rule
-	if !s.t.allKnow(NetworkingCommands) {
+	if !s.t.allKnow(commandSet12) {
 		r.RemoteAddressGroup = "" // earlier builds do not read it
 	}
 	if err := firstOf(

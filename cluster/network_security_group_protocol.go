@@ -8,7 +8,7 @@ import (
 const maxProtocol = 255
 
 // switchProtocols are Neutron's names for the protocols that only a network's switch can match.
-// Rules with them, or with other numbers than protocolNumbers, need NetworkingCommands.
+// Rules with them, or with other numbers than protocolNumbers, need command set 12.
 var switchProtocols = map[string]int{
 	"ipip": 4, "egp": 8, "dccp": protocolDCCP, "ipv6-encap": 41, "ipv6-route": 43, "ipv6-frag": 44, "rsvp": 46, "gre": 47,
 	"ipv6-nonxt": 59, "ipv6-opts": 60, "ospf": 89, "vrrp": 112, "pgm": 113,
@@ -19,7 +19,7 @@ const protocolDCCP = 33
 // ipv6Headers are the protocol numbers that mean nothing in IPv4.
 var ipv6Headers = []int{43, 44, protocolICMPv6, 59, 60}
 
-// needsNetworking reports whether the rule's protocol is one that NetworkingCommands added.
+// needsNetworking reports whether the rule's protocol is one that command set 12 added.
 func (r *SecurityGroupRule) needsNetworking() bool {
 	n, ok := r.Number()
 	return ok && r.Protocol != "" && !slices.Contains(protocolNumbers, n)
@@ -29,7 +29,7 @@ func (r *SecurityGroupRule) needsNetworking() bool {
 func (t *tables) checkProtocol(r *SecurityGroupRule) (int, *Error) {
 	n, ok := r.Number()
 	switch {
-	case (!ok || r.needsNetworking()) && !t.allKnow(NetworkingCommands):
+	case (!ok || r.needsNetworking()) && !t.allKnow(commandSet12):
 		return 0, Errorf(Invalid, "Security group rule protocol %.40s not supported. Only protocol values [%s] and their integer representation are supported.",
 			r.Protocol, strings.Join(protocolNames, ", ")).WithReason("SecurityGroupRuleInvalidProtocol")
 	case !ok:

@@ -24,13 +24,13 @@ type securityTables struct {
 func (securityTables) commands() []commandDef {
 	return []commandDef{
 		op(KindPutSecurityGroup, "PutSecurityGroup", networkState.saveSecurityGroup).
-			guards(SecurityGroupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteSecurityGroup, "DeleteSecurityGroup", networkState.deleteSecurityGroup).
-			guards(SecurityGroupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindCreateSecurityGroupRule, "CreateSecurityGroupRule", networkState.createSecurityRule).
-			guards(SecurityGroupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteSecurityGroupRule, "DeleteSecurityGroupRule", networkState.deleteSecurityRule).
-			guards(SecurityGroupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

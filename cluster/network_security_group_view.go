@@ -47,15 +47,6 @@ func (v *View) SecurityGroupRule(id SecurityGroupRuleID) (*SecurityGroupRule, bo
 	return tablesOf(v).securityRules.Get(id)
 }
 
-// MayChangeSecurityGroups refuses changes of security groups and rules until every node has
-// SecurityGroupCommands.
-func (v *View) MayChangeSecurityGroups() error {
-	if !v.AllKnow(SecurityGroupCommands) {
-		return Errorf(Conflict, "Security groups can be changed when the upgrade of the cluster is complete.")
-	}
-	return nil
-}
-
 // SecurityGroupCount tells how many security groups a project has, and how many rules they have together.
 func (v *View) SecurityGroupCount(p ProjectID) (groups, rules int64) {
 	return tablesOf(v).countSecurityGroups(p)

@@ -28,8 +28,7 @@ type DHCPOption struct {
 	IPVersion int    `json:"ip_version"`
 }
 
-// HostNetwork is what a node reports about its part in the cluster's networks. See
-// NetworkingCommands.
+// HostNetwork is what a node reports about its part in the cluster's networks.
 type HostNetwork struct {
 	Ready bool `json:"ready,omitempty"` // it can run private networks, routers and load balancers
 	MTU   int  `json:"mtu,omitempty"`   // of the interface that carries its tunnels
@@ -39,17 +38,17 @@ type HostNetwork struct {
 
 	Problems []string `json:"problems,omitempty"` // sentences for operators
 
-	// The next three fields need HostNetworkCommands.
+	// The next three fields need command set 15.
 
 	Tunnel      string         `json:"tunnel,omitempty"`      // its address for VXLAN; "": Node.Address
 	BridgeMTUs  map[string]int `json:"bridge_mtus,omitempty"` // by physical network
 	Unreachable []NetworkID    `json:"unreachable,omitempty"` // provider networks whose gateway does not answer it
 
-	HAProxy bool `json:"haproxy,omitempty"` // it has that program; needs Layer7Commands
+	HAProxy bool `json:"haproxy,omitempty"` // it has that program
 
 	// EncryptionStep is the last step of TunnelEncryption that it has carried out. EncryptionEpoch
 	// rises whenever its kernel has lost its keys or its address changes, so that no key is used with
-	// the same sequence numbers twice. They need TunnelEncryptionCommands.
+	// the same sequence numbers twice.
 	EncryptionStep  uint64 `json:"encryption_step,omitempty"`
 	EncryptionEpoch uint64 `json:"encryption_epoch,omitempty"`
 

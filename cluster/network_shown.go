@@ -6,7 +6,7 @@ import (
 )
 
 // This file has the attributes of network resources that are stored only to be shown again.
-// Declarative clients compare them with what they sent. They need NetworkCheckCommands.
+// Declarative clients compare them with what they sent.
 
 // RouterHints are wishes of a router's owner that have no effect: every router is distributed, and
 // its gateway fails over to a node in any zone.
@@ -42,7 +42,7 @@ func isSpellingOf(written, canonical string) bool {
 
 // withValidSpellings returns the members without the spellings that cannot be stored.
 func (t *tables) withValidSpellings(members []BalancerMember) []BalancerMember {
-	members, known := slices.Clone(members), t.allKnow(NetworkCheckCommands)
+	members, known := slices.Clone(members), t.allKnow(commandSet15)
 	for i := range members {
 		m := &members[i]
 		if !known || !isSpellingOf(m.WrittenAddress, m.Address) {

@@ -10,7 +10,7 @@ func TestShownAttributes_WaitForTheUpgrade(t *testing.T) {
 	for _, upgraded := range []bool{false, true} {
 		w := routingCluster(t)
 		if !upgraded {
-			w.reportNetwork("n3", func(n *Node) { n.Commands = NetworkCheckCommands - 1 })
+			w.reportNetwork("n3", func(n *Node) { n.Commands = commandSet15 - 1 })
 		}
 		router := gatewayRouter("a")
 		router.Router.Hints.NotHA = true

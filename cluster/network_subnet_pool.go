@@ -103,13 +103,13 @@ type subnetPoolTables struct {
 func (subnetPoolTables) commands() []commandDef {
 	return []commandDef{
 		op(kindPutSubnetPool, "PutSubnetPool", networkState.saveSubnetPool).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteSubnetPool, "DeleteSubnetPool", networkState.deleteSubnetPool).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindPutAddressScope, "PutAddressScope", networkState.saveAddressScope).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteAddressScope, "DeleteAddressScope", networkState.deleteAddressScope).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// The kinds of the commands for automatically allocated topologies. They need NetworkingCommands.
+// The kinds of the commands for automatically allocated topologies.
 const (
 	kindAllocateTopology Kind = 330
 	kindDeleteTopology   Kind = 331
@@ -47,9 +47,9 @@ type topologyTables struct {
 func (topologyTables) commands() []commandDef {
 	return []commandDef{
 		op(kindAllocateTopology, "AllocateTopology", transactional(networkState.allocateTopology)).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(commandSet12, keepsCopies, noServer),
 		op(kindDeleteTopology, "DeleteTopology", transactional(networkState.deleteTopology)).
-			guards(NetworkingCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 
@@ -103,7 +103,7 @@ func (t *tables) topologyUplink(project ProjectID) (*Network, *Error) {
 	if !ok {
 		return nil, Errorf(Conflict, "Deployment error: No default router:external network.").WithReason("AutoAllocationFailure")
 	}
-	return n, t.checkRoutersKnown()
+	return n, nil
 }
 
 // identity returns the UUID and the MAC for one part of the topology.

@@ -13,8 +13,7 @@ type TrunkID string
 // OwnerSubport is the device owner of a trunk's subports. Their device is the trunk.
 const OwnerSubport = "trunk:subport"
 
-// Trunk connects further ports to the NIC of a parent port, each with a VLAN tag. It needs
-// TrunkCommands.
+// Trunk connects further ports to the NIC of a parent port, each with a VLAN tag.
 type Trunk struct {
 	ID          TrunkID   `json:"id"`
 	Revision    uint64    `json:"revision"`
@@ -65,9 +64,9 @@ type trunkTables struct {
 func (trunkTables) commands() []commandDef {
 	return []commandDef{
 		op(kindPutTrunk, "PutTrunk", networkState.saveTrunk).
-			guards(TrunkCommands, keepsCopies, ignoresLock),
+			guards(commandSet15, keepsCopies, ignoresLock),
 		op(kindDeleteTrunk, "DeleteTrunk", networkState.deleteTrunk).
-			guards(TrunkCommands, keepsCopies, ignoresLock),
+			guards(commandSet15, keepsCopies, ignoresLock),
 	}
 }
 
@@ -143,7 +142,6 @@ func (s networkState) saveTrunk(o *PutTrunk) ([]string, *Error) {
 	x := o.Trunk
 	old, exists := lookup(&s.t.trunks, x.ID)
 	if err := firstOf(
-		s.t.checkUpgraded(TrunkCommands, "Trunks"),
 		checkID("Trunk", x.ID),
 		checkText("The trunk's name", x.Name),
 		checkLines("The trunk's description", x.Description, maxText),
@@ -264,7 +262,7 @@ func (s networkState) editPort(id PortID, edit func(*Port)) {
 
 func (s networkState) deleteTrunk(o *DeleteTrunk) ([]string, *Error) {
 	x, ok := lookup(&s.t.trunks, o.ID)
-	if err := firstOf(s.t.checkUpgraded(TrunkCommands, "Trunks"), checkDeletable("Trunk", string(o.ID), o.Revision, x.Revision, ok)); err != nil {
+	if err := checkDeletable("Trunk", string(o.ID), o.Revision, x.Revision, ok); err != nil {
 		return nil, err
 	}
 	if x.Locked {

@@ -9,13 +9,13 @@ import (
 const DefaultTunnelPort = 4789
 
 // TunnelSettings are the VXLAN port of all nodes and the range from which Apply assigns VNIs. A zero
-// field stands for its default. Other values need HostNetworkCommands.
+// field stands for its default. Other values need command set 15.
 type TunnelSettings struct {
 	Port     uint16 `json:"port,omitempty"`
 	FirstVNI uint32 `json:"first_vni,omitempty"`
 	LastVNI  uint32 `json:"last_vni,omitempty"`
 
-	// These need TunnelEncryptionCommands. See TunnelEncryption.
+	// See TunnelEncryption.
 	Encrypt     bool          `json:"encrypt,omitempty"`
 	KeyLifetime time.Duration `json:"key_lifetime,omitempty"`
 
@@ -42,7 +42,7 @@ func (t *tables) checkTunnelSettings(present, next TunnelSettings) *Error {
 	case next.KeyLifetime < MinTunnelKeyLifetime:
 		return Errorf(Invalid, "The lifetime of a tunnel key must be at least %v.", MinTunnelKeyLifetime)
 	case next.Encrypt != present.Encrypt || next.KeyLifetime != present.KeyLifetime:
-		return t.checkUpgraded(TunnelEncryptionCommands, "Tunnel encryption")
+		return t.checkUpgraded(commandSet15, "Tunnel encryption")
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func TestTunnelSettings_BoundNewVNIs(t *testing.T) {
 
 func TestTunnelSettings_WaitForTheUpgrade(t *testing.T) {
 	w := newTestCluster(t)
-	w.reportNetwork(first, func(n *Node) { n.Commands = HostNetworkCommands - 1 })
+	w.reportNetwork(first, func(n *Node) { n.Commands = commandSet15 - 1 })
 	if w.do(w.tunnelOp(TunnelSettings{Port: 8472})); w.s.View().Settings().Tunnel != (TunnelSettings{}) {
 		t.Error("the settings hold a field that an older node would not store")
 	}

@@ -28,9 +28,9 @@ func (w *testCluster) setCommands(version uint32) {
 func TestPort_IsSwitchedWhenAttachedAfterTheUpgrade(t *testing.T) {
 	w := newTestCluster(t)
 	port := func(id PortID) *Port { p, _ := w.s.View().Port(id); return p.Clone() }
-	w.setCommands(NetworkingCommands - 1)
+	w.setCommands(commandSet12 - 1)
 	w.active("old")
-	w.setCommands(NetworkingCommands)
+	w.setCommands(commandSet12)
 	w.active("new")
 	for id, want := range map[PortID]bool{"port-old": false, "port-new": true} {
 		p := port(id)
@@ -54,7 +54,7 @@ func TestPort_IsSwitchedWhenAttachedAfterTheUpgrade(t *testing.T) {
 // While an older node remains, Apply ignores the new fields and refuses new protocols, as that does.
 func TestNetworking_NewFieldsWaitForTheUpgrade(t *testing.T) {
 	w := newTestCluster(t)
-	w.setCommands(NetworkingCommands - 1)
+	w.setCommands(commandSet12 - 1)
 	w.do(groupOp("web"))
 	w.refuse(rule("gre", "web", func(r *SecurityGroupRule) { r.Protocol = "gre" }), Invalid, "Only protocol values [ah, esp,")
 	w.do(&PutNetwork{Network: Network{ID: "n", Project: home, Type: NetworkVXLAN, DNSDomain: "a.", Default: true}})

@@ -41,7 +41,7 @@ type observedPortTables struct {
 func (observedPortTables) commands() []commandDef {
 	return []commandDef{
 		op(kindReportAddresses, "ReportAddresses", networkState.reportAddresses).
-			guards(UnmanagedNetworkCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 	}
 }
 
@@ -75,9 +75,6 @@ func (n *Network) NeedsSwitch() bool { return n.Type != NetworkFlat || n.Unmanag
 func (n *Network) EnforcesPortSecurity() bool { return n.Unmanaged && n.PortSecurity }
 
 func (s networkState) reportAddresses(o *ReportAddresses) ([]string, *Error) {
-	if !s.t.allKnow(UnmanagedNetworkCommands) {
-		return nil, Errorf(Conflict, "The addresses of guests cannot be reported until all nodes are upgraded.")
-	}
 	if err := o.check(); err != nil {
 		return nil, err
 	}
@@ -110,7 +107,7 @@ func (t *tables) checkUnmanaged(n, old *Network) *Error {
 	switch {
 	case old.ID != "" && n.Unmanaged != old.Unmanaged:
 		return Errorf(Invalid, "Network %s cannot be changed between managed and unmanaged.", n.ID)
-	case n.Unmanaged && !t.allKnow(UnmanagedNetworkCommands):
+	case n.Unmanaged && !t.allKnow(commandSet16):
 		return Errorf(Conflict, "A network cannot be unmanaged until all nodes are upgraded.")
 	case n.Unmanaged && n.External && !old.External:
 		return Errorf(Invalid, "An unmanaged network cannot be external, because it has no addresses for routers and floating IPs.")

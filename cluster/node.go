@@ -117,22 +117,22 @@ type HostFacts struct {
 	Confinement string `json:"confinement,omitempty"` // what keeps guests from the host: "apparmor", "selinux" or "none"; "": not known
 	Watchdog    bool   `json:"watchdog,omitempty"`    // hardware restarts the host when its kernel hangs
 
-	UUID string `json:"uuid,omitempty" since:"16"` // the machine's system UUID; "": not known
+	UUID string `json:"uuid,omitempty"` // the machine's system UUID; "": not known
 
 	// Encrypted says that the data directory is on an encrypted disk. Only then does Plain name, in words, what else
 	// holds guests' data or keys and is not.
-	Encrypted bool   `json:"encrypted,omitempty" since:"18"`
-	Plain     string `json:"plain,omitempty" since:"18"`
+	Encrypted bool   `json:"encrypted,omitempty"`
+	Plain     string `json:"plain,omitempty"`
 
-	// Reflinks says that local volumes can be copied with reflinks while in use. See SnapshotCommands.
+	// Reflinks says that local volumes can be copied with reflinks while in use.
 	Reflinks bool `json:"reflinks,omitempty"`
 
-	Platform HostPlatform `json:"platform,omitzero"` // see GuestCPUCommands
-	Network  HostNetwork  `json:"network,omitzero"`  // see NetworkingCommands
+	Platform HostPlatform `json:"platform,omitzero"`
+	Network  HostNetwork  `json:"network,omitzero"`
 
 	Inventory HostInventory `json:"inventory,omitzero"`
 
-	Capabilities Capabilities `json:"capabilities,omitzero" since:"16"`
+	Capabilities Capabilities `json:"capabilities,omitzero"`
 }
 
 // Traits of nodes whose hypervisor gives its guests' processes more rights than they need, or starts them unasked.
@@ -150,10 +150,10 @@ type ServiceState struct {
 	ForcedDown bool   `json:"forced_down,omitempty"`
 
 	// DrainCold lets a drain stop, move and restart a guest that it cannot migrate live. It counts
-	// only with Draining, and needs GuestCPUCommands.
+	// only with Draining, and needs command set 11.
 	DrainCold bool `json:"drain_cold,omitempty"`
 
-	Agents AgentDescriptions `json:"agents,omitzero"` // needs NetworkCheckCommands
+	Agents AgentDescriptions `json:"agents,omitzero"`
 }
 
 // Clone returns a copy that may be changed.

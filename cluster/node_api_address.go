@@ -17,7 +17,7 @@ type APIHolder struct {
 }
 
 // TakeAPIAddress makes a node the holder of the virtual API address. It is Stale unless Epoch is
-// the present one. The present holder may repeat it to get a new epoch. It needs APIAddressCommands.
+// the present one. The present holder may repeat it to get a new epoch.
 type TakeAPIAddress struct {
 	Node  NodeID `json:"node"`
 	Epoch uint64 `json:"epoch,omitempty"`
@@ -45,9 +45,9 @@ type apiAddressTables struct {
 func (apiAddressTables) commands() []commandDef {
 	return []commandDef{
 		op(kindTakeAPIAddress, "TakeAPIAddress", nodeState.takeAPIAddress).
-			guards(APIAddressCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindReleaseAPIAddress, "ReleaseAPIAddress", nodeState.releaseAPIAddress).
-			guards(APIAddressCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 
@@ -93,7 +93,7 @@ func (t *tables) checkAPIAddress(address string) *Error {
 	if address == "" {
 		return nil
 	}
-	if !t.allKnow(APIAddressCommands) {
+	if !t.allKnow(commandSet13) {
 		return Errorf(Conflict, "A node runs a version that does not support a virtual API address: upgrade it first")
 	}
 	if err := checkAddress("The API address", address); err != nil {

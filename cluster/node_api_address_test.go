@@ -81,7 +81,7 @@ func TestAPIAddress_IsNeverANodesAddress(t *testing.T) {
 
 func TestAPIAddress_WaitsForEveryNodeToBeUpgraded(t *testing.T) {
 	w := newTestCluster(t)
-	w.knows(first, APIAddressCommands-1)
+	w.knows(first, commandSet13-1)
 	w.refuse(w.putAPIAddress("192.0.2.100"), Conflict, "upgrade it first")
 }
 

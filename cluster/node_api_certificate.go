@@ -2,7 +2,7 @@ package cluster
 
 import "github.com/tidwall/btree"
 
-// The kinds of the commands for the API's certificate. They need APICertificateCommands.
+// The kinds of the commands for the API's certificate.
 const (
 	kindPutAPICertificate    Kind = 362
 	kindDeleteAPICertificate Kind = 363
@@ -43,9 +43,9 @@ type apiCertificateTables struct {
 func (apiCertificateTables) commands() []commandDef {
 	return []commandDef{
 		op(kindPutAPICertificate, "PutAPICertificate", nodeState.saveAPICertificate).
-			guards(APICertificateCommands, keepsCopies, noServer),
+			guards(commandSet17, keepsCopies, noServer),
 		op(kindDeleteAPICertificate, "DeleteAPICertificate", nodeState.deleteAPICertificate).
-			guards(APICertificateCommands, keepsCopies, noServer),
+			guards(commandSet17, keepsCopies, noServer),
 	}
 }
 
@@ -60,17 +60,10 @@ func (s nodeState) putAPICertificate(c *APICertificate) { s.t.apiCertificates.Se
 // APICertificate returns the operator's certificate, if one is set.
 func (v *View) APICertificate() (*APICertificate, bool) { return tablesOf(v).apiCertificates.Get("") }
 
-func (s nodeState) checkAPICertificateGate() *Error {
-	if !s.t.allKnow(APICertificateCommands) {
-		return Errorf(Conflict, "The cluster cannot store a certificate for the API until all nodes are upgraded.")
-	}
-	return nil
-}
-
 func (s nodeState) saveAPICertificate(o *PutAPICertificate) ([]string, *Error) {
 	c := o.Certificate
 	if err := firstOf(
-		s.checkAPICertificateGate(), checkName("The fingerprint", c.Fingerprint),
+		checkName("The fingerprint", c.Fingerprint),
 		checkLines("The certificate chain", c.Chain, maxAPICertificate), checkLines("The private key", c.Key, maxAPICertificate),
 	); err != nil {
 		return nil, err
@@ -84,9 +77,6 @@ func (s nodeState) saveAPICertificate(o *PutAPICertificate) ([]string, *Error) {
 }
 
 func (s nodeState) deleteAPICertificate(*DeleteAPICertificate) ([]string, *Error) {
-	if err := s.checkAPICertificateGate(); err != nil {
-		return nil, err
-	}
 	if _, ok := s.t.apiCertificates.Delete(""); !ok {
 		return nil, Errorf(NotFound, "The cluster has no certificate of yours for the API.")
 	}

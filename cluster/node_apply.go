@@ -4,9 +4,9 @@ import "slices"
 
 func (s nodeState) initCluster(o *InitCluster) ([]string, *Error) {
 	if s.t.authority != nil {
-		return nil, s.t.wording.errorf(Conflict, "The cluster %s already exists", s.t.authority.ClusterID)
+		return nil, Errorf(Conflict, "The cluster %s already exists", s.t.authority.ClusterID)
 	}
-	if err := firstOf(s.t.wording.checkAuthority(&o.Authority), s.t.wording.checkNode(&o.Node), checkProject(&o.Project), checkUser(&o.Admin)); err != nil {
+	if err := firstOf(checkAuthority(&o.Authority), checkNode(&o.Node), checkProject(&o.Project), checkUser(&o.Admin)); err != nil {
 		return nil, err
 	}
 	admin := -1
@@ -64,9 +64,9 @@ func (s nodeState) replaceAuthority(o *PutAuthority) ([]string, *Error) {
 		return nil, Errorf(NotFound, "There is no cluster yet")
 	}
 	if o.Authority.Revision != old.Revision {
-		return nil, s.t.wording.errorf(Stale, "The cluster's CA or keys were changed in the meantime")
+		return nil, Errorf(Stale, "The cluster's CA or keys were changed in the meantime")
 	}
-	if err := s.t.wording.checkAuthority(&o.Authority); err != nil {
+	if err := checkAuthority(&o.Authority); err != nil {
 		return nil, err
 	}
 	if o.Authority.ClusterID != old.ClusterID {
@@ -79,7 +79,7 @@ func (s nodeState) replaceAuthority(o *PutAuthority) ([]string, *Error) {
 }
 
 func (s nodeState) enrolNode(o *EnrolNode) ([]string, *Error) {
-	if err := s.t.wording.checkNode(&o.Node); err != nil {
+	if err := checkNode(&o.Node); err != nil {
 		return nil, err
 	}
 	token, ok := s.t.joinTokens.Get(o.Token)
@@ -90,10 +90,10 @@ func (s nodeState) enrolNode(o *EnrolNode) ([]string, *Error) {
 		return nil, Errorf(Forbidden, "The join token has expired")
 	}
 	if o.Authority != 0 && o.Authority != s.t.authority.Revision {
-		return nil, s.t.wording.errorf(Stale, "The cluster's CA or keys were changed in the meantime")
+		return nil, Errorf(Stale, "The cluster's CA or keys were changed in the meantime")
 	}
 	if _, gone := s.t.removed.Get(o.Node.ID); gone {
-		return nil, s.t.wording.errorf(Conflict,
+		return nil, Errorf(Conflict,
 			"The node %s was removed from the cluster and may not come back; join it as "+
 				"a new node with an empty data directory", o.Node.ID)
 	}
@@ -154,7 +154,7 @@ func (s nodeState) updateNode(o *UpdateNode) ([]string, *Error) {
 	if !ok {
 		return nil, missing("Node", string(o.Node.ID))
 	}
-	if err := s.t.wording.checkNode(&o.Node); err != nil {
+	if err := checkNode(&o.Node); err != nil {
 		return nil, err
 	}
 	n := o.Node
@@ -172,7 +172,7 @@ func (s nodeState) updateNode(o *UpdateNode) ([]string, *Error) {
 	s.recordPresentDeviceData(n.ID)
 	s.instance().heardOf(n.ID)
 	s.volume().adoptOwnerless(&n)
-	if !slices.Equal(old.Host.Traits, n.Host.Traits) && s.t.allKnow(ProofCommands) {
+	if !slices.Equal(old.Host.Traits, n.Host.Traits) && s.t.allKnow(commandSet17) {
 		s.notifyNodeChange(nodeChange{kind: nodePoolsChanged, node: &n})
 	}
 	return []string{string(n.ID)}, nil
@@ -191,7 +191,7 @@ func (s nodeState) setNodeService(o *SetNodeService) ([]string, *Error) {
 	}
 	n := old.Clone()
 	n.Service = o.Service
-	if !s.t.allKnow(NetworkCheckCommands) {
+	if !s.t.allKnow(commandSet15) {
 		n.Service.Agents = AgentDescriptions{}
 	}
 	if err := n.Service.Agents.check(); err != nil {
@@ -209,7 +209,7 @@ func (s nodeState) removeNode(o *RemoveNode) ([]string, *Error) {
 		return nil, missing("Node", string(o.ID))
 	}
 	if s.t.nodes.Len() == 1 {
-		return nil, s.t.wording.errorf(Conflict, "The node %s is the last node in the cluster", n.Name)
+		return nil, Errorf(Conflict, "The node %s is the last node in the cluster", n.Name)
 	}
 	var placed []*Instance
 	for in := range s.t.instancesOn(o.ID) {
@@ -227,7 +227,7 @@ func (s nodeState) removeNode(o *RemoveNode) ([]string, *Error) {
 		}
 	}
 	if lost := s.volume().countVolumesOn(o.ID); lost > 0 && !o.Force {
-		if s.t.allKnow(SnapshotCommands) {
+		if s.t.allKnow(commandSet14) {
 			return nil, Errorf(Conflict, "The node %s has %d volumes and snapshots, which would be lost with it; drain it first", n.Name, lost)
 		}
 		return nil, Errorf(Conflict, "The node %s has %d volumes and snapshots, which would be lost with it", n.Name, lost)
@@ -236,7 +236,7 @@ func (s nodeState) removeNode(o *RemoveNode) ([]string, *Error) {
 		return nil, err
 	}
 	if kept := s.t.volumesServedBy(o.ID); kept > 0 && !o.Force {
-		return nil, s.t.wording.errorf(Conflict,
+		return nil, Errorf(Conflict,
 			"The node %s holds the replicas of %d volumes; drain it first", n.Name, kept)
 	}
 	if o.Writers {
@@ -257,7 +257,7 @@ func (s nodeState) removeNode(o *RemoveNode) ([]string, *Error) {
 
 // startWithNeutronDefaults gives a new cluster Neutron's defaults, also for its first project.
 func (s nodeState) startWithNeutronDefaults(first ProjectID) {
-	if !s.t.allKnow(NetworkingCommands) {
+	if !s.t.allKnow(commandSet12) {
 		return
 	}
 	s.t.settings = &Settings{Revision: s.t.meta.Index, Lease: DefaultLease(), NeutronDefaults: true}
@@ -268,7 +268,7 @@ func (s nodeState) startWithNeutronDefaults(first ProjectID) {
 func (s nodeState) takeOut(c nodeChange) {
 	s.notifyNodeChange(c)
 	gone := removal{Node: c.node.ID, At: s.t.meta.Time}
-	if s.t.allKnow(TimelineCommands) { // The leaving node counts, or the last one would always pass.
+	if s.t.allKnow(commandSet18) { // The leaving node counts, or the last one would always pass.
 		gone.Name = c.node.Name
 	}
 	s.dropNode(c.node)

@@ -93,15 +93,15 @@ type bmcTables struct {
 func (bmcTables) commands() []commandDef {
 	return []commandDef{
 		op(kindPutBMC, "PutBMC", nodeState.saveBMC).
-			guards(BMCCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 		op(kindDeleteBMC, "DeleteBMC", nodeState.deleteBMC).
-			guards(BMCCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 		op(kindReportBMC, "ReportBMC", nodeState.reportBMC).
-			guards(BMCCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 		op(kindBeginBMCFence, "BeginBMCFence", nodeState.beginBMCFence).
-			guards(BMCCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 		op(kindEndBMCFence, "EndBMCFence", nodeState.endBMCFence).
-			guards(BMCCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 	}
 }
 
@@ -127,16 +127,9 @@ func (v *View) BMC(node NodeID) (*BMC, bool) { return tablesOf(v).bmcs.Get(node)
 // BMCs yields all BMCs, by node ID.
 func (v *View) BMCs() iter.Seq[*BMC] { return values(&tablesOf(v).bmcs) }
 
-func (s nodeState) checkBMCGate() *Error {
-	if !s.t.allKnow(BMCCommands) {
-		return Errorf(Conflict, "BMCs cannot be used until all nodes are upgraded.")
-	}
-	return nil
-}
-
 // bmcCopy returns a copy of a node's BMC that may be changed.
 func (s nodeState) bmcCopy(node NodeID) (*BMC, *Error) {
-	if err := s.checkBMCGate(); err != nil {
+	if err := s.t.checkUpgraded(commandSet16, "BMCs"); err != nil {
 		return nil, err
 	}
 	b, ok := s.t.bmcs.Get(node)
@@ -156,7 +149,7 @@ func (s nodeState) checkNoBMCFence(node NodeID) *Error {
 func (s nodeState) saveBMC(o *PutBMC) ([]string, *Error) {
 	b := o.BMC
 	if err := firstOf(
-		s.checkBMCGate(), s.checkNoBMCFence(b.Node),
+		s.checkNoBMCFence(b.Node),
 		checkName("The BMC's address", b.Address), checkName("The BMC's user", b.User),
 		checkText("The BMC's password", b.Password), checkLines("The CA certificate", b.CA, maxCABundle),
 		checkText("The fingerprint", b.Fingerprint),

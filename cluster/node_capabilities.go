@@ -65,7 +65,7 @@ const (
 )
 
 // Capabilities is what a hypervisor's driver declares that it can do. The zero value, which nodes
-// from before CapabilityCommands have, stands for QEMUCapabilities.
+// from before command set 16 have, stands for QEMUCapabilities.
 type Capabilities struct {
 	Modes    NameList `json:"modes,omitempty"` // of its guests
 	Features NameList `json:"features,omitempty"`

@@ -6,7 +6,6 @@ import (
 	"time"
 )
 
-// kindEndColdStartWait needs FailoverHoldCommands.
 const kindEndColdStartWait Kind = 633
 
 // The values of Settings.ColdStartWait.
@@ -60,7 +59,7 @@ func (t *tables) failoverHeld(node NodeID) bool {
 
 // beginColdStart waits for every other host that had not been replaced when the cluster went down.
 func (s nodeState) beginColdStart(leader NodeID) {
-	if !s.t.allKnow(FailoverHoldCommands) || s.t.chosen().ColdStartLimit() == 0 {
+	if !s.t.allKnow(commandSet16) || s.t.chosen().ColdStartLimit() == 0 {
 		return
 	}
 	c := ColdStart{Index: s.t.meta.Index, Since: s.t.meta.Time}
@@ -85,9 +84,6 @@ func (s nodeState) endWaitFor(node NodeID) {
 }
 
 func (s nodeState) endColdStartWait(o *EndColdStartWait) ([]string, *Error) {
-	if err := s.t.checkFailoverHolds(); err != nil {
-		return nil, err
-	}
 	c := s.t.meta.ColdStart
 	if c == nil || c.Index != o.Index {
 		return nil, Errorf(Stale, "That cold start is over")
@@ -121,7 +117,7 @@ func (t *tables) whyFailoverHeld(node NodeID) string {
 // failingOver returns the instances that a LoseNode fails over. If an operator confirms that the
 // node is off, they need no protection, which a pause may have withdrawn.
 func (t *tables) failingOver(o *LoseNode) (all []*Instance) {
-	if o.Term != "" || !t.allKnow(FailoverHoldCommands) {
+	if o.Term != "" || !t.allKnow(commandSet16) {
 		return t.restartableOn(o.Node)
 	}
 	for in := range resolved(&t.protected, &t.instances, string(o.Node)+sep) {

@@ -70,9 +70,6 @@ func (n *Node) forgetDeviceData(d *HostDevice) {
 }
 
 func (s nodeState) releaseDevices(o *ReleaseDevices) ([]string, *Error) {
-	if err := s.t.checkUpgraded(CommandSet19, "Releasing a device"); err != nil {
-		return nil, err
-	}
 	return s.changeOffers(o.Devices, func(n *Node, address string) *Error {
 		d, ok := n.Host.Inventory.Device(address)
 		if !ok {

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// The kinds of the commands for host devices. They need DedicatedHardwareCommands.
+// The kinds of the commands for host devices.
 const (
 	kindOfferDevices    Kind = 540
 	kindWithdrawDevices Kind = 541
@@ -28,7 +28,7 @@ type DeviceOffer struct {
 	Physical string `json:"physical,omitempty"`
 
 	// PerCard limits the mediated devices of Type on all functions of the card. 0 leaves it to the card.
-	PerCard int `json:"per_card,omitempty" since:"16"`
+	PerCard int `json:"per_card,omitempty"`
 }
 
 // NodeDevice names a device of a node.
@@ -43,7 +43,7 @@ type OfferDevices struct {
 	Alias    string       `json:"alias,omitempty"`
 	Type     string       `json:"type,omitempty"`
 	Physical string       `json:"physical,omitempty"`
-	PerCard  int          `json:"per_card,omitempty" since:"16"`
+	PerCard  int          `json:"per_card,omitempty"`
 }
 
 // WithdrawDevices ends the offers of all of the devices or none. It is refused with Conflict while an
@@ -129,8 +129,8 @@ func (v *View) DeviceAliases() []string {
 
 func (s nodeState) offerDevices(o *OfferDevices) ([]string, *Error) {
 	switch {
-	case !s.t.allKnow(DedicatedHardwareCommands), o.PerCard != 0 && !s.t.allKnow(GPUCardCommands):
-		return nil, errOffersNeedUpgrade()
+	case o.PerCard != 0 && !s.t.allKnow(commandSet16):
+		return nil, errNeedsUpgrade(o.Kind())
 	case (o.Alias == "") == (o.Physical == ""), o.Type != "" && o.Alias == "":
 		return nil, Errorf(Invalid, "A device is offered either under an alias or for a physical network.")
 	case o.PerCard < 0, o.PerCard > MaxHostDevices, o.PerCard > 0 && o.Type == "":
@@ -166,14 +166,7 @@ func (s nodeState) offerDevices(o *OfferDevices) ([]string, *Error) {
 	})
 }
 
-func errOffersNeedUpgrade() *Error {
-	return Errorf(Conflict, "Devices cannot be offered until all nodes are upgraded.")
-}
-
 func (s nodeState) withdrawDevices(o *WithdrawDevices) ([]string, *Error) {
-	if !s.t.allKnow(DedicatedHardwareCommands) {
-		return nil, errOffersNeedUpgrade()
-	}
 	return s.changeOffers(o.Devices, func(n *Node, address string) *Error {
 		if !slices.ContainsFunc(n.Offers, func(o DeviceOffer) bool { return o.Address == address }) {
 			return Errorf(NotFound, "The node %s does not offer the device %.64s.", n.Name, address)

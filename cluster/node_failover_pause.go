@@ -2,7 +2,7 @@ package cluster
 
 import "slices"
 
-// The kinds of the commands that pause failover. They need FailoverHoldCommands.
+// The kinds of the commands that pause failover.
 const (
 	kindPauseFailover        Kind = 630
 	kindResumeFailover       Kind = 631
@@ -42,13 +42,13 @@ func (*ConfirmFailoverPause) Kind() Kind { return kindConfirmFailoverPause }
 func failoverHoldCommands() []commandDef {
 	return []commandDef{
 		op(kindPauseFailover, "PauseFailover", nodeState.pauseFailover).
-			guards(FailoverHoldCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 		op(kindResumeFailover, "ResumeFailover", nodeState.resumeFailover).
-			guards(FailoverHoldCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 		op(kindConfirmFailoverPause, "ConfirmFailoverPause", nodeState.confirmFailoverPause).
-			guards(FailoverHoldCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 		op(kindEndColdStartWait, "EndColdStartWait", nodeState.endColdStartWait).
-			guards(FailoverHoldCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 	}
 }
 
@@ -89,15 +89,8 @@ func (v *View) ProtectsAny(node NodeID) bool {
 	return false
 }
 
-func (t *tables) checkFailoverHolds() *Error {
-	if !t.allKnow(FailoverHoldCommands) {
-		return Errorf(Conflict, "Failover cannot be paused until all nodes are upgraded.")
-	}
-	return nil
-}
-
 func (s nodeState) pauseFailover(o *PauseFailover) ([]string, *Error) {
-	if err := firstOf(s.t.checkFailoverHolds(), checkText("The reason", o.Reason)); err != nil {
+	if err := checkText("The reason", o.Reason); err != nil {
 		return nil, err
 	}
 	p := FailoverPause{Index: s.t.meta.Index, Since: s.t.meta.Time}
@@ -120,9 +113,6 @@ func (s nodeState) pauseFailover(o *PauseFailover) ([]string, *Error) {
 // resumeFailover protects stopped instances at once, so that they can leave a node that has not
 // come back. Their node cannot start them before it has seen this entry.
 func (s nodeState) resumeFailover(*ResumeFailover) ([]string, *Error) {
-	if err := s.t.checkFailoverHolds(); err != nil {
-		return nil, err
-	}
 	if s.t.meta.Pause == nil {
 		return nil, nil
 	}
@@ -140,9 +130,6 @@ func (s nodeState) resumeFailover(*ResumeFailover) ([]string, *Error) {
 }
 
 func (s nodeState) confirmFailoverPause(o *ConfirmFailoverPause) ([]string, *Error) {
-	if err := s.t.checkFailoverHolds(); err != nil {
-		return nil, err
-	}
 	if s.t.meta.Pause == nil || s.t.meta.Pause.Index != o.Index {
 		return nil, Errorf(Stale, "That pause of failover is over")
 	}

@@ -42,7 +42,7 @@ func (v *View) Freezable(in *Instance) bool { return tablesOf(v).freezable(in) }
 func (t *tables) freezable(in *Instance) bool {
 	watchdog := ParseWord(cmp.Or(in.Spec.Flavor.ExtraSpecs["hw:watchdog_action"], in.Spec.Boot.Properties["hw_watchdog_action"]))
 	switch {
-	case t.chosen().Lease.PowerOff || !t.allKnow(FreezeCommands):
+	case t.chosen().Lease.PowerOff:
 		return false
 	case in.Held.Devices: // A device keeps working without QEMU.
 		return false
@@ -115,15 +115,8 @@ func (*FailOverFrozen) Kind() Kind { return kindFailOverFrozen }
 // Kind implements Op.
 func (*KeepInstances) Kind() Kind { return kindKeepInstances }
 
-func (t *tables) checkFreezing() *Error {
-	if !t.allKnow(FreezeCommands) {
-		return Errorf(Conflict, "Guests cannot be frozen until all nodes are upgraded.")
-	}
-	return nil
-}
-
 func (s nodeState) failOverFrozen(o *FailOverFrozen) ([]string, *Error) {
-	if err := firstOf(s.t.checkFreezing(), checkID("Term", o.Term)); err != nil {
+	if err := checkID("Term", o.Term); err != nil {
 		return nil, err
 	}
 	if o.Term != s.t.meta.Term {
@@ -143,9 +136,6 @@ func (s nodeState) failOverFrozen(o *FailOverFrozen) ([]string, *Error) {
 }
 
 func (s nodeState) keepInstances(o *KeepInstances) ([]string, *Error) {
-	if err := s.t.checkFreezing(); err != nil {
-		return nil, err
-	}
 	if !s.hasNode(o.Node) || s.expelled(o.Node) {
 		return nil, missing("Node", string(o.Node))
 	}

@@ -12,8 +12,8 @@ const (
 	MaxHostDevices = 1024
 )
 
-// HostInventory is the hardware that a node can dedicate to single instances. It needs
-// DedicatedHardwareCommands. Copies of a node share its slices: replace them, never write into them.
+// HostInventory is the hardware that a node can dedicate to single instances.
+// Copies of a node share its slices: replace them, never write into them.
 type HostInventory struct {
 	Cells   []HostCell   `json:"cells,omitempty"`
 	Devices []HostDevice `json:"devices,omitempty"` // sorted by address
@@ -71,9 +71,9 @@ type MediatedType struct {
 	Name  string `json:"name"`
 	Count int    `json:"count"` // those that exist, and those that can be added
 
-	Profile  string `json:"profile,omitempty" since:"16"`  // the vendor's name, such as NVIDIA L40S-4Q
-	PerCard  int    `json:"per_card,omitempty" since:"16"` // the most on all functions of the card; 0: unknown
-	Function bool   `json:"function,omitempty" since:"16"` // the virtual function itself becomes the vGPU
+	Profile  string `json:"profile,omitempty"`  // the vendor's name, such as NVIDIA L40S-4Q
+	PerCard  int    `json:"per_card,omitempty"` // the most on all functions of the card; 0: unknown
+	Function bool   `json:"function,omitempty"` // the virtual function itself becomes the vGPU
 }
 
 // Device finds a device by its address.

@@ -45,14 +45,14 @@ func (s nodeState) deleteJoinToken(o *DeleteJoinToken) ([]string, *Error) {
 	return []string{string(o.ID)}, nil
 }
 
-func (w wording) checkAuthority(a *Authority) *Error {
+func checkAuthority(a *Authority) *Error {
 	if len(a.GossipKeys) > maxSigningKey || len(a.TokenKeys) > maxSigningKey {
-		return w.errorf(Invalid, "A cluster can have at most %d keys of each type", maxSigningKey)
+		return Errorf(Invalid, "A cluster can have at most %d keys of each type", maxSigningKey)
 	}
 	return checkID("Cluster", a.ClusterID)
 }
 
-func (w wording) checkNode(n *Node) *Error {
+func checkNode(n *Node) *Error {
 	c := &n.Capacity
 	for _, a := range []struct {
 		what    string
@@ -76,8 +76,8 @@ func (w wording) checkNode(n *Node) *Error {
 		checkMap("The node's bridges", n.Bridges, maxBridges, maxText),
 		checkTexts("The node's open networks", n.Open, maxBridges, maxText),
 		checkTexts("The node's traits", n.Host.Traits, maxListed, maxText),
-		checkTexts(w.text("The node's quarantined guests"), n.Host.Quarantine, maxListed, maxText),
-		checkLines(w.text("The node's error message"), n.Host.Trouble, maxPropertyLen),
+		checkTexts("The node's quarantined guests", n.Host.Quarantine, maxListed, maxText),
+		checkLines("The node's error message", n.Host.Trouble, maxPropertyLen),
 		checkText("The node's version", n.Version),
 		checkText("The hypervisor type", n.Host.Type),
 		checkText("The confinement", n.Host.Confinement),

@@ -26,21 +26,21 @@ func (s nodeState) beginRotation(o *BeginRotation) ([]string, *Error) {
 		}
 		a.GossipKeys = append(slices.Clone(a.GossipKeys[:min(1, len(a.GossipKeys))]), o.GossipKey)
 	case KeysAuthority:
-		if err := s.t.wording.checkPair(o.Authority); err != nil || len(o.GossipKey) > 0 {
-			return nil, s.t.wording.errorf(Invalid, "The new CA certificate or key is missing or too long")
+		if err := checkPair(o.Authority); err != nil || len(o.GossipKey) > 0 {
+			return nil, Errorf(Invalid, "The new CA certificate or key is missing or too long")
 		}
 		a.Other = o.Authority
 	default:
-		return nil, s.t.wording.errorf(Invalid, "Unknown key set %.80q", string(o.Keys))
+		return nil, Errorf(Invalid, "Unknown key set %.80q", string(o.Keys))
 	}
 	s.putAuthority(&a)
 	s.putRotation(&Rotation{Keys: o.Keys, Step: KeysAdded, Since: s.t.meta.Index, Begun: s.t.meta.Time, Keep: o.Keep})
 	return []string{string(o.Keys)}, nil
 }
 
-func (w wording) checkPair(p *AuthorityPair) *Error {
+func checkPair(p *AuthorityPair) *Error {
 	if p == nil || len(p.Cert) == 0 || len(p.Key) == 0 || len(p.Cert)+len(p.Key) > maxKeyBytes {
-		return w.errorf(Invalid, "The new CA certificate or key is missing or too long")
+		return Errorf(Invalid, "The new CA certificate or key is missing or too long")
 	}
 	return nil
 }
@@ -52,7 +52,7 @@ func (s nodeState) rotation(k Keyset, since uint64) (*Rotation, *Error) {
 	case !ok:
 		return nil, Errorf(NotFound, "The %.80s key was never rotated", string(k))
 	case !r.UnderWay() || r.Since != since:
-		return nil, s.t.wording.errorf(Stale, "The rotation of the %s key has already moved to another step", k)
+		return nil, Errorf(Stale, "The rotation of the %s key has already moved to another step", k)
 	}
 	return r, nil
 }
@@ -79,7 +79,7 @@ func (s nodeState) advanceRotation(o *AdvanceRotation) ([]string, *Error) {
 		return nil, err
 	}
 	if o.Force && o.Keys == KeysAuthority {
-		return nil, s.t.wording.errorf(Conflict,
+		return nil, Errorf(Conflict,
 			"A node that does not have the new CA could never rejoin: wait for it, or remove it from the cluster")
 	}
 	r := *old

@@ -18,10 +18,10 @@ type Lease struct {
 	Dead time.Duration `json:"dead"` // silent for so long, its instances are started elsewhere
 
 	// Freeze replaces Stop for the guests that can be frozen, unless it is 0. See Short.
-	Freeze time.Duration `json:"freeze,omitempty" since:"16"`
+	Freeze time.Duration `json:"freeze,omitempty"`
 
 	// PowerOff means that no guest is frozen.
-	PowerOff bool `json:"power_off,omitempty" since:"16"`
+	PowerOff bool `json:"power_off,omitempty"`
 }
 
 // How far apart two clocks are taken to run, in thousandths, and what is added for what nobody thought of, as a share of Stop.
@@ -51,22 +51,20 @@ func (l Lease) Least() time.Duration {
 }
 
 // Check returns an error if the lease is invalid.
-func (l Lease) Check() *Error { return l.check(currentWording) }
-
-func (l Lease) check(w wording) *Error {
+func (l Lease) Check() *Error {
 	switch {
 	case l.Stop < leastStop:
-		return w.errorf(Invalid,
+		return Errorf(Invalid,
 			"lease-stop must be at least %v, not %v, to allow for a leader election", leastStop, l.Stop)
 	case l.Freeze != 0 && l.Freeze < leastStop:
 		return Errorf(Invalid, "lease-freeze must be at least %v, not %v, to allow for a leader election", leastStop, l.Freeze)
 	case l.Kill < leastKill:
-		return w.errorf(Invalid,
+		return Errorf(Invalid,
 			"lease-kill must be at least %v, not %v, to give a node time to stop its instances", leastKill, l.Kill)
 	case l.Dead > mostDead:
-		return w.errorf(Invalid, "lease-dead must be at most %v, not %v", mostDead, l.Dead)
+		return Errorf(Invalid, "lease-dead must be at most %v, not %v", mostDead, l.Dead)
 	case l.Dead < l.Least():
-		return w.errorf(Invalid,
+		return Errorf(Invalid,
 			"lease-dead must be at least %v, to allow for lease-stop (%v), lease-kill (%v) and clock drift",
 			l.Least(), l.Stop, l.Kill)
 	}
@@ -96,39 +94,38 @@ type Settings struct {
 
 	// By default, the copies of each disk prefer different availability zones. SurviveZone also makes
 	// the reserve cover the loss of any one zone, and with SurviveHost copies ignore zones.
-	SurviveZone bool `json:"survive_zone,omitempty" since:"18"`
+	SurviveZone bool `json:"survive_zone,omitempty"`
 	SurviveHost bool `json:"survive_host,omitempty" since:"19"`
 
 	// GuestOverheadMiB is the memory that each new instance reserves on its node besides its flavor's.
 	// A change leaves existing instances as they are, so it overcommits no node.
-	GuestOverheadMiB int64 `json:"guest_overhead_mib,omitempty" since:"16"`
+	GuestOverheadMiB int64 `json:"guest_overhead_mib,omitempty"`
 
-	// Pack places new instances on the fullest node that fits, instead of the emptiest. It needs
-	// Version9Commands.
+	// Pack places new instances on the fullest node that fits, instead of the emptiest.
 	Pack bool `json:"pack,omitempty"`
 
 	// NeutronDefaults makes networks without provider attributes private, and has new default
 	// security groups admit only their members. It is on unless an operator has turned it off.
 	NeutronDefaults bool `json:"neutron_defaults,omitempty"`
 
-	// APIAddress is the virtual API address, or "". See APIHolder. It needs APIAddressCommands.
+	// APIAddress is the virtual API address, or "". See APIHolder.
 	APIAddress string `json:"api_address,omitempty"`
 
 	Tunnel TunnelSettings `json:"tunnel,omitzero"`
 
 	CustomSizes CustomSizeSettings `json:"custom_sizes,omitzero"`
 
-	// Rebalance is RebalanceSuggest, RebalanceAuto, or "" for off. It needs RebalanceCommands.
+	// Rebalance is RebalanceSuggest, RebalanceAuto, or "" for off.
 	Rebalance string `json:"rebalance,omitempty"`
 
 	// ColdStartWait is a duration, NoColdStartWait, or 0 for the default. See ColdStartLimit.
-	ColdStartWait time.Duration `json:"cold_start_wait,omitempty" since:"16"`
+	ColdStartWait time.Duration `json:"cold_start_wait,omitempty"`
 
-	ReplicaBuilds ReplicaBuildSettings `json:"replica_builds,omitzero" since:"16"`
-	Scrubs        ScrubSettings        `json:"scrubs,omitzero" since:"16"`
+	ReplicaBuilds ReplicaBuildSettings `json:"replica_builds,omitzero"`
+	Scrubs        ScrubSettings        `json:"scrubs,omitzero"`
 
 	// RecycleBin is how long deleted instances can be restored. With 0, each node's own setting applies.
-	RecycleBin time.Duration `json:"recycle_bin,omitempty" since:"16"`
+	RecycleBin time.Duration `json:"recycle_bin,omitempty"`
 
 	// PlainVolumeKeys accepts encrypted volumes on nodes' disks although a node stores their keys in plain text.
 	PlainVolumeKeys bool `json:"plain_volume_keys,omitempty" since:"19"`
@@ -151,7 +148,7 @@ type Loss struct {
 	Confirmed bool   `json:"confirmed,omitempty"` // by an operator or the host's BMC
 	By        UserID `json:"by,omitempty"`        // the operator
 
-	ByBMC bool `json:"by_bmc,omitempty" since:"16"` // only the BMC has confirmed it
+	ByBMC bool `json:"by_bmc,omitempty"` // only the BMC has confirmed it
 }
 
 // The flavor extra specs and server metadata keys that request high availability. The server's
@@ -195,15 +192,15 @@ func (t *tables) tied(in *Instance) string {
 	case in.RunsFromBackup():
 		return runsFromBackup
 	case !in.Spec.Boot.Volume && in.CurrentReplica() == nil:
-		return t.wording.text("its root disk is only on its node") + t.uselessCopy(in)
+		return "its root disk is only on its node" + t.uselessCopy(in)
 	case in.Spec.HasOwnEphemeral() && (in.CurrentReplica() == nil || !in.Replica.Whole):
-		return t.wording.text("its ephemeral disk is only on its node")
+		return "its ephemeral disk is only on its node"
 	case in.Wanted == WantSaved || in.Status.VM == VMSuspended:
-		return t.wording.text("its saved memory is only on its node")
+		return "its saved memory is only on its node"
 	}
 	for v := range resolved(&t.volumesOf, &t.volumes, string(in.ID)+sep) {
 		if _, copied := in.CurrentReplica().Copy(v.ID); !v.Backend().ClusterWide() && !copied {
-			return t.wording.sprintf("its volume %s is only on its node", v.ID) + t.uselessCopy(in)
+			return fmt.Sprintf("its volume %s is only on its node", v.ID) + t.uselessCopy(in)
 		}
 	}
 	return ""
@@ -227,8 +224,8 @@ func (t *tables) doubted(in *Instance) string {
 	if r := in.CurrentReplica(); r == nil || !r.Doubt || !ok || n.DeadForGood() {
 		return ""
 	}
-	return t.wording.text("its replica may be out of date, because quorum was recovered without its node: run " +
-		"`kilonova node confirm-dead` to fail over to the replica anyway")
+	return "its replica may be out of date, because quorum was recovered without its node: run " +
+		"`kilonova node confirm-dead` to fail over to the replica anyway"
 }
 
 // Stays returns why an HA instance would not fail over if its node died. It returns "" if the
@@ -265,12 +262,9 @@ func (i *Instance) comesTo(node NodeID) bool {
 
 // Coming yields the Protection that a node should confirm for each instance that is live-migrating
 // to it, and whether the state records it as protected there. The instance may be assigned to the
-// node before the node learns of that. Coming yields nothing until every node has Version9Commands.
+// node before the node learns of that.
 func (v *View) Coming(node NodeID) iter.Seq2[Protection, bool] {
 	return func(yield func(Protection, bool) bool) {
-		if !v.AllKnow(Version9Commands) {
-			return
-		}
 		for in := range v.UnderWay() {
 			if in.Wanted == WantDeleted || !in.comesTo(node) {
 				continue

@@ -23,14 +23,14 @@ func (s nodeState) loseNode(o *LoseNode) ([]string, *Error) {
 	case !ok:
 		return nil, missing("Node", string(o.Node))
 	case o.Term != "" && o.Term != s.t.meta.Term:
-		return nil, s.t.wording.errorf(Stale, "Another leader's term has begun")
+		return nil, Errorf(Stale, "Another leader's term has begun")
 	case o.Term == "" && s.t.nodes.Len() == 1:
-		return nil, s.t.wording.errorf(Conflict, "The node %s is the only node in the cluster", old.Name)
+		return nil, Errorf(Conflict, "The node %s is the only node in the cluster", old.Name)
 	}
 	confirmed := o.Term == ""
 	lost := s.t.failingOver(o)
 	if old.Lost != nil && len(lost) == 0 && (old.Lost.Confirmed && !old.Lost.ByBMC || !confirmed) {
-		return nil, s.t.wording.errorf(Conflict, "The node %s is already declared dead", old.Name)
+		return nil, Errorf(Conflict, "The node %s is already declared dead", old.Name)
 	}
 	n := old.Clone()
 	if n.Lost == nil {
@@ -67,7 +67,7 @@ func (s nodeState) restart(old *Instance, o *LoseNode) {
 	}
 	waits := in.Clone()
 	waits.Op.Move.Auto = true
-	if old.Op != nil && old.Op.Kind == OpEvacuate && s.t.allKnow(Version9Commands) { // it was on its way up elsewhere, and nothing is wrong with it
+	if old.Op != nil && old.Op.Kind == OpEvacuate { // it was on its way up elsewhere, and nothing is wrong with it
 		waits.Status.VM, waits.Status.Fault = old.Status.VM, old.Status.Fault
 	}
 	s.instance().saveInstance(waits)
@@ -79,11 +79,11 @@ func (s nodeState) returnNode(o *ReturnNode) ([]string, *Error) {
 	case !ok:
 		return nil, missing("Node", string(o.Node))
 	case s.expelled(o.Node):
-		return nil, s.t.wording.errorf(Conflict, "The node %s was removed during quorum recovery", old.Name)
+		return nil, Errorf(Conflict, "The node %s was removed during quorum recovery", old.Name)
 	case old.Lost == nil:
 		return []string{string(o.Node)}, nil // said twice
 	case old.Lost.At != o.Lost:
-		return nil, s.t.wording.errorf(Stale, "The node %s was declared dead again", old.Name)
+		return nil, Errorf(Stale, "The node %s was declared dead again", old.Name)
 	}
 	n := old.Clone()
 	n.Lost = nil
@@ -91,9 +91,7 @@ func (s nodeState) returnNode(o *ReturnNode) ([]string, *Error) {
 	n.Revision, n.Updated = s.t.meta.Index, s.t.meta.Time
 	s.putNode(n)
 	s.notifyNodeChange(nodeChange{kind: nodeReturned, node: n})
-	if s.t.allKnow(Version9Commands) {
-		s.instance().heardOf(n.ID)
-	}
+	s.instance().heardOf(n.ID)
 	ids := []string{string(n.ID)}
 	for _, in := range slices.Collect(s.t.instancesOn(o.Node)) {
 		if in.Op != nil && in.Op.Kind == OpEvacuate && in.Op.Step == StepPlacing && in.Op.Move.Auto && !in.judgeReports().Wrong() {
@@ -108,7 +106,7 @@ func (s nodeState) returnNode(o *ReturnNode) ([]string, *Error) {
 // unless its guest is alive.
 func (s nodeState) stay(old *Instance, alive bool) {
 	in := old.Clone()
-	s.instance().endActions(in, resultError, s.t.wording.text("The failover was cancelled because the instance's node came back."))
+	s.instance().endActions(in, resultError, "The failover was cancelled because the instance's node came back.")
 	s.instance().recordMove(in, in.Op, MigrationCancelled, "", "")
 	in.Op = nil
 	in.Status.Task, in.Status.Note, in.Status.Progress = TaskNone, "", 0
@@ -136,8 +134,8 @@ func (s nodeState) saveSettings(o *PutSettings) ([]string, *Error) {
 	if o.Settled {
 		next.Former = 0
 	} else {
-		err := firstOf(o.Settings.Lease.check(s.t.wording), checkAmount(s.t.wording.text("The number of concurrent restarts"), int64(o.Settings.Restarts), 0, maxRestarts),
-			checkAmount(s.t.wording.text("The number of nodes to reserve failover capacity for"), int64(o.Settings.ReserveNodes), 0, maxReserveNodes),
+		err := firstOf(o.Settings.Lease.Check(), checkAmount("The number of concurrent restarts", int64(o.Settings.Restarts), 0, maxRestarts),
+			checkAmount("The number of nodes to reserve failover capacity for", int64(o.Settings.ReserveNodes), 0, maxReserveNodes),
 			checkOverhead(o.Settings.GuestOverheadMiB))
 		if err == nil && o.Settings.APIAddress != present.APIAddress {
 			err = s.t.checkAPIAddress(o.Settings.APIAddress)
@@ -148,15 +146,15 @@ func (s nodeState) saveSettings(o *PutSettings) ([]string, *Error) {
 		if err != nil {
 			return nil, err
 		}
-		if next = o.Settings; !s.t.allKnow(HostNetworkCommands) {
+		if next = o.Settings; !s.t.allKnow(commandSet15) {
 			next.Tunnel = present.Tunnel
 		} else if err := s.t.checkTunnelSettings(present.Tunnel, next.Tunnel); err != nil {
 			return nil, err
 		}
-		if !s.t.allKnow(CustomSizeCommands) {
+		if !s.t.allKnow(commandSet15) {
 			next.CustomSizes = present.CustomSizes
 		}
-		next.NeutronDefaults = next.NeutronDefaults && s.t.allKnow(NetworkingCommands)
+		next.NeutronDefaults = next.NeutronDefaults && s.t.allKnow(commandSet12)
 		if next.Former = present.Former; present.Lease != next.Lease {
 			next.Former = max(present.Former, present.Lease.Dead)
 		}
@@ -170,7 +168,7 @@ func (s nodeState) saveSettings(o *PutSettings) ([]string, *Error) {
 // guarded ones know of all that are its own, so nothing runs there that would outlast its lease. Of a guest that runs when it comes that is not known, nor of what is left from before.
 func (s nodeState) protectAgain(in *Instance) {
 	_, left := s.t.tombstones.Get(nodeKey(in.Node, in.ID))
-	if !left && !s.t.failoverPaused() && in.HA() && s.t.tied(in) == "" && s.t.allKnow(Version9Commands) {
+	if !left && !s.t.failoverPaused() && in.HA() && s.t.tied(in) == "" {
 		in.Mode.Guard = in.Epoch
 	}
 }
@@ -179,7 +177,6 @@ func (s nodeState) protectAgain(in *Instance) {
 // epoch. On another it is off, and is guarded anew.
 func (s nodeState) protectNext(in, was *Instance) {
 	switch {
-	case !s.t.allKnow(Version9Commands):
 	case in.Node != was.Node:
 		s.protectAgain(in)
 	case was.Protected():
@@ -201,7 +198,7 @@ func (s nodeState) protectInstances(o *ProtectInstances) ([]string, *Error) {
 			if in.Mode.Freeze = 0; g.Freeze && !g.Off {
 				in.Mode.Freeze = g.Epoch
 			}
-		case in.comesTo(o.Node) && in.Op.Move.Epoch == g.Epoch && s.t.allKnow(Version9Commands):
+		case in.comesTo(o.Node) && in.Op.Move.Epoch == g.Epoch:
 			guard, was = &in.Op.Move.Guard, old.Op.Move.Guard
 		default:
 			continue

@@ -11,7 +11,7 @@ type BeginTerm struct {
 	Leader NodeID `json:"leader"`
 
 	// Cold means that the whole cluster was down before this term. See ColdStart.
-	Cold bool `json:"cold,omitempty" since:"16"`
+	Cold bool `json:"cold,omitempty"`
 }
 
 // LoseNode declares a node dead and, in the same entry, begins the failover of its HA instances
@@ -27,8 +27,7 @@ type LoseNode struct {
 	By   By     `json:"by,omitzero"` // the operator
 
 	// Onward also fails over the instances whose move to the node was just finishing. Otherwise
-	// they return to their source and wait there for the dead node. It needs
-	// LostDestinationCommands.
+	// they return to their source and wait there for the dead node.
 	Onward bool `json:"onward,omitempty"`
 }
 
@@ -50,7 +49,7 @@ type PutSettings struct {
 // ProtectInstances is a node's confirmation that it will, or will no longer, stop instances when
 // its lease expires. Only a protected instance fails over. Instances that are on another node or at
 // another epoch are skipped. For an instance that is live-migrating to the node, the confirmation
-// names the epoch that it will have there and takes effect on arrival; that needs Version9Commands.
+// names the epoch that it will have there and takes effect on arrival.
 type ProtectInstances struct {
 	Node   NodeID       `json:"node"`
 	Guards []Protection `json:"guards"`
@@ -62,7 +61,7 @@ type Protection struct {
 	Epoch uint64     `json:"epoch"`
 	Off   bool       `json:"off,omitempty"`
 
-	Freeze bool `json:"freeze,omitempty" since:"16"` // see Instance.Freezes
+	Freeze bool `json:"freeze,omitempty"` // see Instance.Freezes
 }
 
 // Kind implements Op.

@@ -118,15 +118,6 @@ func TestLoseNode_BeforeItSaidWhatAMoveOrARebuildBrought(t *testing.T) {
 		w.says("a", PowerRunning)
 		w.is(name, "a", c.other, VMActive, TaskNone, "")
 	}
-	w := haven(t)
-	w.enrol("n3", "192.0.2.3")
-	n, _ := w.s.View().Node("n3")
-	former := n.Clone()
-	former.Commands = Version9Commands - 1
-	w.do(&UpdateNode{Node: *former})
-	if migrated(w); w.instance("a").Protected() {
-		t.Error("the replica of a former build says that it is not guarded yet, and this one that it is")
-	}
 }
 
 // A server was migrating live to a node that had said to guard it when it comes. It has come, and the node dies before it says anything else: the server is started elsewhere. What another node says, or

@@ -44,7 +44,7 @@ type nodeLinkTables struct {
 func (nodeLinkTables) commands() []commandDef {
 	return []commandDef{
 		op(kindReportLinks, "ReportLinks", nodeState.reportLinks).
-			guards(DataLinkCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 	}
 }
 
@@ -95,9 +95,6 @@ func (t *tables) linkFault(link string, status LinkStatus) string {
 }
 
 func (s nodeState) reportLinks(o *ReportLinks) ([]string, *Error) {
-	if !s.t.allKnow(DataLinkCommands) {
-		return nil, Errorf(Conflict, "A data address cannot be used until all nodes are upgraded.")
-	}
 	l := o.Links
 	if _, ok := s.t.nodes.Get(l.Node); !ok {
 		return nil, missing("Node", string(l.Node))

@@ -25,7 +25,7 @@ func (v *View) BridgeMTUs(physical string) (smallest, largest int) {
 	return smallest, largest
 }
 
-// check checks the fields that HostNetworkCommands added.
+// check checks the fields that command set 15 added.
 func (h *HostNetwork) check() *Error {
 	if h.Tunnel != "" {
 		if err := checkAddress("The node's tunnel address", h.Tunnel); err != nil {

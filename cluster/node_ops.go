@@ -12,9 +12,9 @@ type InitCluster struct {
 	NeutronDefaults bool   `json:"neutron_defaults,omitempty"` // see Settings
 	APIAddress      string `json:"api_address,omitempty"`      // see Settings
 
-	GuestOverheadMiB int64 `json:"guest_overhead_mib,omitempty" since:"16"` // see Settings
+	GuestOverheadMiB int64 `json:"guest_overhead_mib,omitempty"` // see Settings
 
-	ShortLease bool `json:"short_lease,omitempty" since:"16"` // sets Lease.Freeze to NewClusterFreeze
+	ShortLease bool `json:"short_lease,omitempty"` // sets Lease.Freeze to NewClusterFreeze
 
 	// TunnelSecret is the first secret of encrypted tunnels. PlainTunnels turns their encryption off.
 	TunnelSecret []byte `json:"tunnel_secret,omitempty" since:"19"`
@@ -79,14 +79,13 @@ type RemoveNode struct {
 	// Copies takes replicas into account. Without Force, a node that holds a current replica is not
 	// removed. With Force, the instances whose data is also complete elsewhere fail over. That is
 	// refused with Conflict if one of them may still run on the node and no operator has confirmed
-	// that the node is down. See ReplicaDrainCommands.
+	// that the node is down.
 	Copies bool `json:"copies,omitempty"`
 
 	// Writers takes into account all guests that may still run on the node. Until an operator
 	// confirms that the node is down, the removal is refused with Conflict while an instance is
 	// live-migrating to it. With Force, it is also refused while a guest there may write to a
-	// volume that others can attach, or an instance waits for the node's cleanup. It needs
-	// SharedWriterCommands.
+	// volume that others can attach, or an instance waits for the node's cleanup.
 	Writers bool `json:"writers,omitempty"`
 }
 

@@ -56,8 +56,7 @@ type CPUDescription struct {
 	Signature string `json:"signature,omitempty"`
 }
 
-// HostPlatform is what a node's hypervisor can give guests. A node publishes it once all nodes have
-// GuestCPUCommands.
+// HostPlatform is what a node's hypervisor can give guests.
 type HostPlatform struct {
 	Accelerator string         `json:"accelerator,omitempty"` // kvm or qemu
 	CPU         CPUDescription `json:"cpu,omitzero"`          // the most that a guest can have

@@ -10,7 +10,7 @@ func (s nodeState) recoverCluster(o *RecoverCluster) ([]string, *Error) {
 		return nil, missing("Node", string(o.Leader))
 	}
 	if slices.Contains(o.Lost, o.Leader) {
-		return nil, s.t.wording.errorf(Invalid, "The node %s leads the recovery and cannot be listed as lost", o.Leader)
+		return nil, Errorf(Invalid, "The node %s leads the recovery and cannot be listed as lost", o.Leader)
 	}
 	if last := s.t.meta.Recovered; last != nil && last.ID == o.ID {
 		return []string{o.ID}, nil
@@ -25,12 +25,10 @@ func (s nodeState) recoverCluster(o *RecoverCluster) ([]string, *Error) {
 			s.putNode(n)
 		}
 	}
-	if s.t.allKnow(Version9Commands) {
-		unheard := func(id NodeID) bool { return s.expelled(id) || slices.Contains(o.Silent, id) }
-		s.doubtCopies(unheard)
-		s.doubtReplicas(unheard)
-		s.volume().fenceUnknown(unheard)
-	}
+	unheard := func(id NodeID) bool { return s.expelled(id) || slices.Contains(o.Silent, id) }
+	s.doubtCopies(unheard)
+	s.doubtReplicas(unheard)
+	s.volume().fenceUnknown(unheard)
 	s.instance().assumeClaimed()
 	s.event().announceRewind("cluster.recovered", o.Leader, "The cluster recovered from the loss of its quorum. Later events may be lost.")
 	return []string{o.ID}, nil
@@ -43,7 +41,7 @@ const placesLost = 1 << 20
 // copy elsewhere is old as far as anybody can know. And a node may have files in places that the state knows nothing of: none of them is given again.
 func (s nodeState) doubtCopies(unheard func(NodeID) bool) {
 	for _, old := range collect(values(&s.t.volumes)) {
-		if old.Backend().ClusterWide() && !s.t.allKnow(VolumeRetypeCommands) { // a retype gives shared volumes places, too
+		if old.Backend().ClusterWide() && !s.t.allKnow(commandSet11) { // a retype gives shared volumes places, too
 			continue
 		}
 		v := old.Clone()
@@ -73,7 +71,7 @@ func (s nodeState) doubtReplicas(unheard func(NodeID) bool) {
 			r := *in.Replica
 			r.Doubt, in.Replica = true, &r
 		} else {
-			s.instance().setReplica(in, ReplicaStale, s.t.wording.text("quorum was recovered without the server's node"))
+			s.instance().setReplica(in, ReplicaStale, "quorum was recovered without the server's node")
 		}
 		in.Revision = s.t.meta.Index
 		s.instance().putInstance(in)

@@ -53,16 +53,16 @@ func TestRecoverCluster_TwiceIsTheSameAsOnce(t *testing.T) {
 func TestAllKnow_DoesNotWaitForTheExpelled(t *testing.T) {
 	w := haven(t)
 	old := someNode(first, "192.0.2.1")
-	old.Commands = 1
+	old.Commands = MinCommandVersion
 	w.do(&UpdateNode{Node: old})
 	rest := someNode("n2", "192.0.2.2")
 	rest.Commands = CommandVersion
 	w.do(&UpdateNode{Node: rest})
-	if w.s.View().AllKnow(RecoveryCommands) {
+	if w.s.View().AllKnow(CommandVersion) {
 		t.Error("a node that is a member does not count")
 	}
 	w.do(&RecoverCluster{ID: "r1", Leader: "n2", Lost: []NodeID{first}})
-	if !w.s.View().AllKnow(RecoveryCommands) {
+	if !w.s.View().AllKnow(CommandVersion) {
 		t.Error("a node that was given up counts")
 	}
 }

@@ -2,7 +2,7 @@ package cluster
 
 import "time"
 
-// The kinds of the commands for rebalancing. They need RebalanceCommands.
+// The kinds of the commands for rebalancing.
 const (
 	kindControlRebalancing Kind = 545
 	kindRebalance          Kind = 546
@@ -69,7 +69,7 @@ func (i *Instance) MayRebalance(now Time) bool {
 }
 
 func (t *tables) checkRebalancing() *Error {
-	if !t.allKnow(RebalanceCommands) {
+	if !t.allKnow(commandSet15) {
 		return Errorf(Conflict, "The cluster cannot be rebalanced until all nodes are upgraded.")
 	}
 	return nil

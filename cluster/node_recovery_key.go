@@ -6,7 +6,6 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// kindPutRecoveryKey needs TimelineCommands.
 const kindPutRecoveryKey Kind = 1000
 
 // RecoveryKey unlocks a host's encrypted disks without its TPM. It outlasts the node's removal, because those
@@ -33,7 +32,7 @@ type recoveryKeyTables struct {
 func (recoveryKeyTables) commands() []commandDef {
 	return []commandDef{
 		op(kindPutRecoveryKey, "PutRecoveryKey", nodeState.saveRecoveryKey).
-			guards(TimelineCommands, keepsCopies, noServer),
+			guards(commandSet18, keepsCopies, noServer),
 	}
 }
 
@@ -48,8 +47,6 @@ func (s nodeState) putRecoveryKey(k *RecoveryKey) { s.t.recoveryKeys.Set(k.Node,
 func (s nodeState) saveRecoveryKey(o *PutRecoveryKey) ([]string, *Error) {
 	n, ok := s.t.nodes.Get(o.Node)
 	switch {
-	case !s.t.allKnow(TimelineCommands):
-		return nil, Errorf(Conflict, "Recovery keys cannot be stored until all nodes are upgraded.")
 	case !ok:
 		return nil, missing("Node", string(o.Node))
 	case o.Key == "" || len(o.Key) > maxText:

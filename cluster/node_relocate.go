@@ -27,14 +27,14 @@ func (s nodeState) relocateNode(o *RelocateNode) ([]string, *Error) {
 	case old.Address == o.To:
 		return []string{string(o.ID)}, nil
 	case !slices.Contains(o.From, old.Address):
-		return nil, s.t.wording.errorf(Stale,
+		return nil, Errorf(Stale,
 			"The address of node %s is %s, not %s", old.Name, old.Address, strings.Join(o.From, " or "))
 	}
 	n := old.Clone()
 	n.Address = o.To
 	n.followEncryption(old)
 	n.Revision, n.Updated = s.t.meta.Index, s.t.meta.Time
-	if err := firstOf(s.t.wording.checkNode(n), s.checkNodeUnique(n)); err != nil {
+	if err := firstOf(checkNode(n), s.checkNodeUnique(n)); err != nil {
 		return nil, err
 	}
 	s.putNode(n)

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 )
 
@@ -9,19 +10,15 @@ import (
 // not, why says why it would be lost. If it can and why is set, the node must not be removed yet,
 // for example until an operator confirms that it is down.
 func (v *View) Outlives(in *Instance) (goesOn bool, why string) {
-	if t := tablesOf(v); !t.outlives(in) && !(t.allKnow(ExitCommands) && (t.keepsDisks(in) || in.mayReturnToSource())) {
+	if t := tablesOf(v); !t.outlives(in) && !t.keepsDisks(in) && !in.mayReturnToSource() {
 		return false, cmp.Or(t.tied(in), "another operation is in progress")
 	}
 	if why := tablesOf(v).doubted(in); why != "" {
 		return true, why
 	}
 	n, ok := v.Node(in.Node)
-	strict := v.AllKnow(SharedWriterCommands)
-	if !ok || !in.mayRunOn(n) && !(strict && tablesOf(v).mayWrite(in, n)) {
+	if !ok || !in.mayRunOn(n) && !tablesOf(v).mayWrite(in, n) {
 		return true, ""
-	}
-	if in.CurrentReplica() == nil && !strict {
-		return false, "it may still run there"
 	}
 	return true, "it may still run there: confirm that the node is down first"
 }
@@ -49,7 +46,7 @@ func (i *Instance) hasCurrentCopyOn(node NodeID) bool {
 
 // outlives tells whether nothing of an instance is on its node alone, and what is done to it, if anything, is to start it elsewhere.
 func (t *tables) outlives(in *Instance) bool {
-	if in.Mode.Await != "" && !(in.givenUp() && t.allKnow(Version9Commands)) { // on its way up it waits wherever it was
+	if in.Mode.Await != "" && !in.givenUp() { // on its way up it waits wherever it was
 		return false
 	}
 	return in.Wanted != WantDeleted && in.Mode.Reclaim == 0 && !in.Mode.away() && t.tied(in) == "" &&
@@ -65,7 +62,7 @@ func (i *Instance) mayRunOn(n *Node) bool {
 // checkGuestEnded refuses to let an instance start elsewhere while its guest may still run on its node.
 func (t *tables) checkGuestEnded(in *Instance) *Error {
 	n, ok := t.nodes.Get(in.Node)
-	if !ok || !in.mayRunOn(n) || !t.allKnow(ExitCommands) {
+	if !ok || !in.mayRunOn(n) || !t.allKnow(commandSet17) {
 		return nil
 	}
 	return mayRunTwice(in, n)
@@ -112,7 +109,7 @@ func (s nodeState) heedWriters(n *Node, placed []*Instance, force bool) *Error {
 	}
 	for in := range resolved(&s.t.operations, &s.t.instances, "") {
 		if in.Op.Step == StepMigrating && in.Op.Move.To == n.ID {
-			return s.t.wording.errorf(Conflict,
+			return Errorf(Conflict,
 				"Instance %s is live-migrating to node %s and may already run there: wait, abort the "+
 					"migration, or power off the node and run `kilonova node confirm-dead`",
 				in.ID, n.Name)
@@ -138,7 +135,7 @@ func (s nodeState) heedWriters(n *Node, placed []*Instance, force bool) *Error {
 	if writer == "" {
 		return nil
 	}
-	return s.t.wording.errorf(Conflict,
+	return Errorf(Conflict,
 		"Instance %s may still run on the node %s and write to shared volumes: stop it, or "+
 			"power off the node and run `kilonova node confirm-dead`",
 		writer, n.Name)
@@ -152,7 +149,7 @@ func (t *tables) uselessCopy(in *Instance) string {
 	}
 	name := t.hostInText(r.Node)
 	if r.State == ReplicaBuilding && r.Of == in.Epoch {
-		return t.wording.sprintf(
+		return fmt.Sprintf(
 			" (its replica on %s has been syncing since %s and is incomplete)",
 			name, r.Since.Std().UTC().Format(time.RFC3339))
 	}
@@ -160,7 +157,7 @@ func (t *tables) uselessCopy(in *Instance) string {
 	if r.Note != "" {
 		why = ": " + r.Note
 	}
-	return t.wording.sprintf(
+	return fmt.Sprintf(
 		" (its replica on %s has been stale since %s%s)", name, r.Since.Std().UTC().Format(time.RFC3339), why)
 }
 
@@ -174,17 +171,17 @@ func (s nodeState) heedCopies(o *RemoveNode, n *Node, placed []*Instance) *Error
 			}
 		}
 		if kept > 0 {
-			return s.t.wording.errorf(Conflict,
+			return Errorf(Conflict,
 				"The node %s holds the current replicas of %d disks; drain it first", n.Name, kept)
 		}
 		return nil
 	}
 	for _, in := range placed {
 		if why := s.t.doubted(in); why != "" {
-			return s.t.wording.errorf(Conflict, "Instance %s or its volumes would fail over to its replica: %s", in.ID, why)
+			return Errorf(Conflict, "Instance %s or its volumes would fail over to its replica: %s", in.ID, why)
 		}
 		if r := in.CurrentReplica(); r != nil && s.t.outlives(in) && in.mayRunOn(n) {
-			return s.t.wording.errorf(Conflict,
+			return Errorf(Conflict,
 				"Instance %s would be started from its replica, and may still run on the node %s: "+
 					"power off the node and run `kilonova node confirm-dead`",
 				in.ID, n.Name)
@@ -194,7 +191,7 @@ func (s nodeState) heedCopies(o *RemoveNode, n *Node, placed []*Instance) *Error
 			return err
 		}
 		// The source of its move would start it at once, without waiting for a lease.
-		if in.mayReturnToSource() && in.Wanted != WantDeleted && !in.hasEndedOn(n) && s.t.allKnow(ExitCommands) {
+		if in.mayReturnToSource() && in.Wanted != WantDeleted && !in.hasEndedOn(n) && s.t.allKnow(commandSet17) {
 			return mayRunTwice(in, n)
 		}
 	}
@@ -241,7 +238,7 @@ func (s nodeState) retireReplica(o *RetireReplica) ([]string, *Error) {
 	if r.State == ReplicaStale {
 		return []string{string(o.ID)}, nil
 	}
-	why := s.t.wording.text("the replica's node is being drained")
+	why := "the replica's node is being drained"
 	if s.t.replicaInDrainedPool(r) {
 		why = "a pool on the replica's node is being drained"
 	} else if n, ok := s.t.nodes.Get(r.Node); !ok || !n.Service.Draining {
@@ -250,7 +247,7 @@ func (s nodeState) retireReplica(o *RetireReplica) ([]string, *Error) {
 		}
 	}
 	if !s.t.mayMoveReplica(old) {
-		return nil, s.t.wording.errorf(Stale, "A new replica of instance %s cannot be started now", o.ID)
+		return nil, Errorf(Stale, "A new replica of instance %s cannot be started now", o.ID)
 	}
 	in := old.Clone()
 	s.instance().setReplica(in, ReplicaStale, why)

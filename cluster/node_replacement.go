@@ -13,7 +13,7 @@ import (
 // the progress of each server. Each step changes the record and the server in one command, so any leader
 // can continue, and none repeats a step.
 
-// The kinds of the commands that replace a host. They need ReplaceHostCommands.
+// The kinds of the commands that replace a host.
 const (
 	kindBeginReplacement   Kind = 970
 	kindAdvanceReplacement Kind = 971
@@ -95,9 +95,9 @@ type replacementTables struct {
 func (replacementTables) commands() []commandDef {
 	dead := skipsCopyCheck("the host is confirmed dead, and the copies that a server leaves are pinned")
 	return []commandDef{
-		op(kindBeginReplacement, "BeginReplacement", nodeState.beginReplacement).guards(ReplaceHostCommands, dead, noServer),
-		op(kindAdvanceReplacement, "AdvanceReplacement", nodeState.advanceReplacement).guards(ReplaceHostCommands, dead, noServer),
-		op(kindEndReplacement, "EndReplacement", nodeState.endReplacement).guards(ReplaceHostCommands, keepsCopies, noServer),
+		op(kindBeginReplacement, "BeginReplacement", nodeState.beginReplacement).guards(commandSet17, dead, noServer),
+		op(kindAdvanceReplacement, "AdvanceReplacement", nodeState.advanceReplacement).guards(commandSet17, dead, noServer),
+		op(kindEndReplacement, "EndReplacement", nodeState.endReplacement).guards(commandSet17, keepsCopies, noServer),
 	}
 }
 
@@ -124,7 +124,7 @@ func (r *NodeReplacement) clone() *NodeReplacement {
 }
 
 func (s nodeState) beginReplacement(o *BeginReplacement) ([]string, *Error) {
-	if err := firstOf(s.t.checkUpgraded(ReplaceHostCommands, "Replacing a host"), checkText("The request", o.By.Request)); err != nil {
+	if err := checkText("The request", o.By.Request); err != nil {
 		return nil, err
 	}
 	n, ok := s.t.nodes.Get(o.Node)
@@ -150,9 +150,6 @@ func (s nodeState) beginReplacement(o *BeginReplacement) ([]string, *Error) {
 }
 
 func (s nodeState) endReplacement(o *EndReplacement) ([]string, *Error) {
-	if err := s.t.checkUpgraded(ReplaceHostCommands, "Replacing a host"); err != nil {
-		return nil, err
-	}
 	if _, ok := s.t.replacements.Delete(o.Node); !ok {
 		return nil, Errorf(NotFound, "Node %.64s is not being replaced.", o.Node)
 	}
@@ -289,9 +286,6 @@ func (t *tables) dueReturns(r *NodeReplacement, now Time) (due []int) {
 }
 
 func (s nodeState) advanceReplacement(o *AdvanceReplacement) ([]string, *Error) {
-	if err := s.t.checkUpgraded(ReplaceHostCommands, "Replacing a host"); err != nil {
-		return nil, err
-	}
 	old, ok := s.t.replacements.Get(o.Node)
 	if !ok || old.Ended != 0 {
 		return nil, Errorf(Stale, "Node %.64s is not being replaced.", o.Node)

@@ -74,7 +74,7 @@ func (t *tables) planReplacement(n *Node) (plan ReplacementPlan) {
 		i := slices.IndexFunc(earlier.Servers, func(one ServerReturn) bool { return one.Server == in.ID && one.State == ReturnDone })
 		switch {
 		case in.Wanted == WantDeleted || in.Mode.Reclaim != 0 || in.Mode.away():
-		case in.IsStandby() && t.allKnow(TimelineCommands): // Its standby copies it again once the node is removed.
+		case in.IsStandby() && t.allKnow(commandSet18): // Its standby copies it again once the node is removed.
 		case in.Node == n.ID || failedBefore:
 			plan.Servers = append(plan.Servers, t.planReturn(in))
 		case i >= 0 && n.Lost != nil && n.Lost.At <= earlier.Began: // The operator has accepted its loss before.
@@ -224,7 +224,7 @@ func (t *tables) remainsOn(n *Node, servers []ServerReturn) (all []SoleCopy) {
 	}
 	return slices.DeleteFunc(all, func(c SoleCopy) bool { // A standby fetches its copies again.
 		m, held := t.standbyMembers.Get(c.ID)
-		return held && !m.Original && t.allKnow(TimelineCommands)
+		return held && !m.Original && t.allKnow(commandSet18)
 	})
 }
 

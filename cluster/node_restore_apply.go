@@ -6,15 +6,15 @@ func (s nodeState) restoreCluster(o *RestoreCluster) ([]string, *Error) {
 	case old == nil:
 		return nil, Errorf(NotFound, "There is no cluster yet")
 	case o.From != old.ClusterID:
-		return nil, s.t.wording.errorf(Stale, "The state belongs to cluster %s, not %s", old.ClusterID, o.From)
+		return nil, Errorf(Stale, "The state belongs to cluster %s, not %s", old.ClusterID, o.From)
 	case o.Authority.ClusterID == old.ClusterID:
-		return nil, s.t.wording.errorf(Conflict, "The cluster %s must be restored under a new ID", old.ClusterID)
+		return nil, Errorf(Conflict, "The cluster %s must be restored under a new ID", old.ClusterID)
 	}
-	if err := firstOf(s.t.wording.checkAuthority(&o.Authority), s.t.wording.checkNode(&o.Node), checkProject(&o.Project), checkUser(&o.Admin)); err != nil {
+	if err := firstOf(checkAuthority(&o.Authority), checkNode(&o.Node), checkProject(&o.Project), checkUser(&o.Admin)); err != nil {
 		return nil, err
 	}
 	if _, ok := s.t.nodes.Get(o.Node.ID); ok {
-		return nil, s.t.wording.errorf(Conflict, "The node %s belongs to the original cluster", o.Node.ID)
+		return nil, Errorf(Conflict, "The node %s belongs to the original cluster", o.Node.ID)
 	}
 	if _, ok := s.t.roleByName.Get(RoleAdmin); !ok {
 		return nil, Errorf(Invalid, "A cluster needs a role named %s", RoleAdmin)
@@ -41,7 +41,7 @@ func (s nodeState) restoreCluster(o *RestoreCluster) ([]string, *Error) {
 	s.t.meta.NodeCount++
 	node.Revision, node.Number, node.Enrolled, node.Updated, node.Lost = index, s.t.meta.NodeCount, now, now, nil
 	s.putNode(&node)
-	if s.t.allKnow(CephCommands) { // The new node is the only one.
+	if s.t.allKnow(commandSet14) { // The new node is the only one.
 		s.volume().skipLostPlaces()
 	}
 	if s.t.chosen().APIAddress == node.Address {
@@ -58,7 +58,7 @@ func (s nodeState) confirmRestore(o *ConfirmRestore) ([]string, *Error) {
 	case old == nil:
 		return nil, Errorf(Conflict, "This cluster was not restored from a backup")
 	case !old.Held():
-		return nil, s.t.wording.errorf(Conflict, "The restore is already confirmed")
+		return nil, Errorf(Conflict, "The restore is already confirmed")
 	}
 	r := *old
 	r.Confirmed, r.By = max(1, s.t.meta.Time), o.By.User

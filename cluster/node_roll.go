@@ -22,17 +22,17 @@ type NodeRoll struct {
 	Paused  bool     `json:"paused,omitempty"`
 	Fault   string   `json:"fault,omitempty"` // why the roll has stopped at this node
 
-	Outcome *RollOutcome `json:"outcome,omitempty" since:"16"` // set if Restores is; shared between copies
+	Outcome *RollOutcome `json:"outcome,omitempty"` // set if Restores is; shared between copies
 }
 
 // RollOutcome is how a node was before its turn, and what the turn has changed.
 type RollOutcome struct {
-	Version  string       `json:"version,omitempty" since:"16"`  // of the node's binary before
-	Problems []string     `json:"problems,omitempty" since:"16"` // the HostProblems that it had before
-	Servers  []InstanceID `json:"servers,omitempty" since:"16"`  // that ran on it before its drain; at RollDone, those that are not back
+	Version  string       `json:"version,omitempty"`  // of the node's binary before
+	Problems []string     `json:"problems,omitempty"` // the HostProblems that it had before
+	Servers  []InstanceID `json:"servers,omitempty"`  // that ran on it before its drain; at RollDone, those that are not back
 
-	Packages    int  `json:"packages,omitempty" since:"16"`     // how many were installed or upgraded
-	NeedsReboot bool `json:"needs_reboot,omitempty" since:"16"` // for updates to take effect
+	Packages    int  `json:"packages,omitempty"`     // how many were installed or upgraded
+	NeedsReboot bool `json:"needs_reboot,omitempty"` // for updates to take effect
 }
 
 // RollOptions are the same for all nodes of a roll, except that an update sets Reboot where it needs one.
@@ -42,14 +42,14 @@ type RollOptions struct {
 	Cold    bool          `json:"cold,omitempty"`   // see ServiceState.DrainCold
 	Timeout time.Duration `json:"timeout"`          // for a node's hook and its return
 
-	Update   bool   `json:"update,omitempty" since:"16"`    // install all updates of the host
-	NoReboot bool   `json:"no_reboot,omitempty" since:"16"` // even if the updates need one
-	Package  string `json:"package,omitempty" since:"16"`   // the version of the package that the nodes have staged for an upgrade
-	Only     NodeID `json:"only,omitempty" since:"16"`      // "": all nodes
+	Update   bool   `json:"update,omitempty"`    // install all updates of the host
+	NoReboot bool   `json:"no_reboot,omitempty"` // even if the updates need one
+	Package  string `json:"package,omitempty"`   // the version of the package that the nodes have staged for an upgrade
+	Only     NodeID `json:"only,omitempty"`      // "": all nodes
 
 	// Restores makes a node's turn last until its pools, links and servers are back. It is set in all
-	// rolls that begin with PatchCommands.
-	Restores bool `json:"restores,omitempty" since:"16"`
+	// rolls that begin with command set 16.
+	Restores bool `json:"restores,omitempty"`
 
 	// MovesReplicas takes the replicas of running servers off a node before its reboot.
 	MovesReplicas bool `json:"moves_replicas,omitempty" since:"19"`
@@ -125,7 +125,7 @@ type AdvanceRoll struct {
 	Retry   bool     `json:"retry,omitempty"` // the hook has failed, so resuming runs it again
 
 	// Outcome has the fields that are known at the end of the step From. It may be nil.
-	Outcome *RollOutcome `json:"outcome,omitempty" since:"16"`
+	Outcome *RollOutcome `json:"outcome,omitempty"`
 }
 
 // Kind implements Op.
@@ -137,9 +137,6 @@ func (*AdvanceRoll) Kind() Kind { return kindAdvanceRoll }
 const maxRollTimeout = 24 * time.Hour
 
 func (s nodeState) controlRoll(o *ControlRoll) ([]string, *Error) {
-	if !s.t.allKnow(RollCommands) {
-		return nil, Errorf(Conflict, "A roll cannot be used until all nodes are upgraded.")
-	}
 	nodes := slices.Collect(values(&s.t.nodes))
 	unfinished := slices.ContainsFunc(nodes, func(n *Node) bool { return n.Roll.Unfinished() })
 	switch err := oneOf("The action", o.Action, RollStart, RollPause, RollResume, RollCancel); {
@@ -182,9 +179,6 @@ func (s nodeState) controlRoll(o *ControlRoll) ([]string, *Error) {
 }
 
 func (s nodeState) advanceRoll(o *AdvanceRoll) ([]string, *Error) {
-	if !s.t.allKnow(RollCommands) {
-		return nil, Errorf(Conflict, "A roll cannot be used until all nodes are upgraded.")
-	}
 	n, ok := s.t.nodes.Get(o.Node)
 	if !ok || !n.Roll.Unfinished() || n.Roll.ID != o.ID || n.Roll.Step != o.From || n.Roll.Attempt != o.Attempt || n.Roll.Fault != "" {
 		return nil, Errorf(Stale, "The roll was changed in the meantime.")

@@ -37,7 +37,7 @@ type nodeTables struct {
 	nodes         btree.Map[NodeID, *Node]
 	nodeByName    btree.Map[string, NodeID]
 	nodeByAddress btree.Map[string, NodeID]
-	legacyNodes   btree.Map[NodeID, bool]    // those before PlainMessageCommands; see chooseWording
+	floorNodes    btree.Map[NodeID, uint32]  // the command sets of those before MinCommandVersion
 	hostsByZone   btree.Map[string, string]  // Node.Zone, by that zone and the ID; no witnesses
 	olderNodes    btree.Map[NodeID, bool]    // those before CommandVersion
 	removed       btree.Map[NodeID, removal] // node IDs that may never come back
@@ -60,51 +60,51 @@ func (nodeTables) commands() []commandDef {
 		op(kindUpdateNode, "UpdateNode", nodeState.updateNode).
 			guards(ungated, keepsCopies, ignoresLock),
 		op(kindControlRoll, "ControlRoll", nodeState.controlRoll).
-			guards(RollCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindAdvanceRoll, "AdvanceRoll", nodeState.advanceRoll).
-			guards(RollCommands, keepsCopies, ignoresLock),
+			guards(commandSet15, keepsCopies, ignoresLock),
 		op(kindOfferDevices, "OfferDevices", nodeState.offerDevices).
-			guards(DedicatedHardwareCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindWithdrawDevices, "WithdrawDevices", nodeState.withdrawDevices).
-			guards(DedicatedHardwareCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindReleaseDevices, "ReleaseDevices", nodeState.releaseDevices).
 			guards(CommandSet19, keepsCopies, noServer),
 		op(kindControlRebalancing, "ControlRebalancing", nodeState.controlRebalancing).
-			guards(RebalanceCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindRebalance, "Rebalance", transactional(nodeState.rebalance)).
-			guards(RebalanceCommands, outdatesReplica, ignoresLock),
+			guards(commandSet15, outdatesReplica, ignoresLock),
 		op(kindSetNodeService, "SetNodeService", nodeState.setNodeService).
 			guards(ungated, keepsCopies, noServer),
 		op(kindRemoveNode, "RemoveNode", nodeState.removeNode).
 			guards(ungated, discardsCopy((*RemoveNode).risks).except("Apply refuses to lose a current copy unless it is forced"), noServer),
 		op(kindBeginTerm, "BeginTerm", nodeState.beginTerm).
-			guards(LeaseCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindLoseNode, "LoseNode", nodeState.loseNode).
-			guards(LeaseCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindReturnNode, "ReturnNode", nodeState.returnNode).
-			guards(LeaseCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindFailOverFrozen, "FailOverFrozen", nodeState.failOverFrozen).
-			guards(FreezeCommands, keepsCopies, ignoresLock),
+			guards(commandSet16, keepsCopies, ignoresLock),
 		op(kindKeepInstances, "KeepInstances", nodeState.keepInstances).
-			guards(FreezeCommands, keepsCopies, ignoresLock),
+			guards(commandSet16, keepsCopies, ignoresLock),
 		op(kindPutSettings, "PutSettings", nodeState.saveSettings).
-			guards(LeaseCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindProtectInstances, "GuardInstances", nodeState.protectInstances).
-			guards(LeaseCommands, keepsCopies, ignoresLock),
+			guards(ungated, keepsCopies, ignoresLock),
 		op(kindRestoreCluster, "RestoreCluster", nodeState.restoreCluster).
-			guards(RecoveryCommands, skipsCopyCheck("the new cluster has none of the hosts"), ignoresLock),
+			guards(ungated, skipsCopyCheck("the new cluster has none of the hosts"), ignoresLock),
 		op(kindConfirmRestore, "ConfirmRestore", nodeState.confirmRestore).
-			guards(RecoveryCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindRecoverCluster, "RecoverCluster", nodeState.recoverCluster).
-			guards(RecoveryCommands, skipsCopyCheck("it abandons the hosts that do not answer"), noServer),
+			guards(ungated, skipsCopyCheck("it abandons the hosts that do not answer"), noServer),
 		op(kindBeginRotation, "BeginRotation", nodeState.beginRotation).
-			guards(KeyRotationCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindConfirmKeys, "ConfirmKeys", nodeState.confirmKeys).
-			guards(KeyRotationCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindAdvanceRotation, "AdvanceRotation", nodeState.advanceRotation).
-			guards(KeyRotationCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindRelocateNode, "RelocateNode", nodeState.relocateNode).
-			guards(RelocateCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	})
 }
 
@@ -117,7 +117,7 @@ func (nodeTables) tables() []tableDef {
 		stored(5, func(t *tables) *btree.Map[TokenID, *JoinToken] { return &t.joinTokens }, nodeState.putJoinToken),
 		single(50, func(t *tables) *Settings { return t.settings }, func(s nodeState, x *Settings) { s.t.settings = x }),
 		stored(51, func(t *tables) *btree.Map[Keyset, *Rotation] { return &t.rotations }, nodeState.putRotation),
-		derived("nodes with legacy wording", func(t *tables) *btree.Map[NodeID, bool] { return &t.legacyNodes }),
+		derived("nodes below the floor", func(t *tables) *btree.Map[NodeID, uint32] { return &t.floorNodes }),
 		derived("hosts by zone", func(t *tables) *btree.Map[string, string] { return &t.hostsByZone }),
 		derived("nodes with an older command set", func(t *tables) *btree.Map[NodeID, bool] { return &t.olderNodes }),
 		derived("nodes by name", func(t *tables) *btree.Map[string, NodeID] { return &t.nodeByName }),

@@ -2,7 +2,7 @@ package cluster
 
 import "slices"
 
-// The kinds of the commands for planned shutdowns. They need ShutdownCommands.
+// The kinds of the commands for planned shutdowns.
 const (
 	kindShutDownCluster Kind = 620
 	kindStartCluster    Kind = 621
@@ -62,13 +62,13 @@ func (*ReportShutdown) Kind() Kind  { return kindReportShutdown }
 func shutdownCommands() []commandDef {
 	return []commandDef{
 		op(kindShutDownCluster, "ShutDownCluster", nodeState.shutDownCluster).
-			guards(ShutdownCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 		op(kindStartCluster, "StartCluster", nodeState.startCluster).
-			guards(ShutdownCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 		op(kindReportShutdown, "ReportShutdown", nodeState.reportShutdown).
-			guards(ShutdownCommands, keepsCopies, ignoresLock),
+			guards(commandSet16, keepsCopies, ignoresLock),
 		op(kindDeclineStop, "DeclineStop", instanceState.declineStop).
-			guards(ShutdownCommands, reportedByHost, ignoresLock),
+			guards(commandSet16, reportedByHost, ignoresLock),
 	}
 }
 
@@ -83,15 +83,8 @@ func (d *Shutdown) Progress(node NodeID) NodeShutdown {
 	return NodeShutdown{Node: node}
 }
 
-func (t *tables) checkShutdownCommands() *Error {
-	if !t.allKnow(ShutdownCommands) {
-		return Errorf(Conflict, "The cluster cannot be shut down or started until all nodes are upgraded.")
-	}
-	return nil
-}
-
 func (s nodeState) shutDownCluster(o *ShutDownCluster) ([]string, *Error) {
-	if err := firstOf(s.t.checkShutdownCommands(), checkID("Shutdown", o.ID)); err != nil {
+	if err := checkID("Shutdown", o.ID); err != nil {
 		return nil, err
 	}
 	d := Shutdown{ID: o.ID, Since: s.t.meta.Time, By: o.By}
@@ -113,9 +106,6 @@ func (s nodeState) shutDownCluster(o *ShutDownCluster) ([]string, *Error) {
 }
 
 func (s nodeState) startCluster(o *StartCluster) ([]string, *Error) {
-	if err := s.t.checkShutdownCommands(); err != nil {
-		return nil, err
-	}
 	if d := s.t.meta.Shutdown; d != nil {
 		s.t.meta.Shutdown = nil
 		s.instance().startHalted(d, o.By)
@@ -125,9 +115,6 @@ func (s nodeState) startCluster(o *StartCluster) ([]string, *Error) {
 
 func (s nodeState) reportShutdown(o *ReportShutdown) ([]string, *Error) {
 	p := o.Progress
-	if err := s.t.checkShutdownCommands(); err != nil {
-		return nil, err
-	}
 	if _, ok := s.t.nodes.Get(p.Node); !ok {
 		return nil, missing("Node", string(p.Node))
 	}

@@ -20,7 +20,7 @@ const (
 	AlertMirror      StorageAlertKind = "mirror"      // a RAID array is degraded
 
 	// AlertUnproved means that a node keeps a released copy of a disk because the copy that should stay has
-	// failed its check. See ProofCommands.
+	// failed its check.
 	AlertUnproved StorageAlertKind = "unproved"
 )
 
@@ -61,7 +61,7 @@ type storageAlertTables struct {
 func (storageAlertTables) commands() []commandDef {
 	return []commandDef{
 		op(kindReportStorageAlert, "ReportStorageAlert", nodeState.reportStorageAlert).
-			guards(StoragePoolCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 	}
 }
 
@@ -88,12 +88,9 @@ func (v *View) StorageAlert(node NodeID, kind StorageAlertKind, subject string) 
 }
 
 func (s nodeState) reportStorageAlert(o *ReportStorageAlert) ([]string, *Error) {
-	if !s.t.allKnow(StoragePoolCommands) {
-		return nil, Errorf(Conflict, "Storage cannot be watched until all nodes are upgraded.")
-	}
 	a := o.Alert
 	kinds := []StorageAlertKind{AlertSpace, AlertUnavailable, AlertDisk, AlertMirror}
-	if s.t.allKnow(ProofCommands) {
+	if s.t.allKnow(commandSet17) {
 		kinds = append(kinds, AlertUnproved)
 	}
 	if err := firstOf(

@@ -12,10 +12,10 @@ func (s nodeState) putNode(n *Node) {
 	}
 	reindex(&s.t.nodeByName, name, n.Name, n.ID)
 	reindex(&s.t.nodeByAddress, address, n.Address, n.ID)
-	if n.Commands < PlainMessageCommands {
-		s.t.legacyNodes.Set(n.ID, true)
+	if n.Commands < MinCommandVersion {
+		s.t.floorNodes.Set(n.ID, n.Commands)
 	} else {
-		s.t.legacyNodes.Delete(n.ID)
+		s.t.floorNodes.Delete(n.ID)
 	}
 	if n.Commands < CommandVersion {
 		s.t.olderNodes.Set(n.ID, true)
@@ -28,7 +28,7 @@ func (s nodeState) dropNode(n *Node) {
 	s.t.nodeFeed.note(s.t.meta.Index, n.ID)
 	s.t.nodes.Delete(n.ID)
 	s.t.hostsByZone.Delete(key(n.Zone, string(n.ID)))
-	s.t.legacyNodes.Delete(n.ID)
+	s.t.floorNodes.Delete(n.ID)
 	s.t.olderNodes.Delete(n.ID)
 	reindex(&s.t.nodeByName, n.Name, "", n.ID)
 	reindex(&s.t.nodeByAddress, n.Address, "", n.ID)
@@ -50,5 +50,5 @@ func (s nodeState) putJoinToken(j *JoinToken) { s.t.joinTokens.Set(j.ID, j) }
 type removal struct {
 	Node NodeID `json:"node"`
 	At   Time   `json:"at"`
-	Name string `json:"name,omitempty" since:"18"` // for the messages that mention it
+	Name string `json:"name,omitempty"` // for the messages that mention it
 }

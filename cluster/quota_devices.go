@@ -60,7 +60,7 @@ func (s quotaState) chargeDevices(in *Instance, times int64) {
 // have now, or nil.
 func (s quotaState) checkDeviceQuota(p ProjectID, n int64, f, was *Flavor) *Error {
 	counts := f.deviceCounts()
-	if len(counts) == 0 || !s.t.allKnow(DedicatedHardwareCommands) {
+	if len(counts) == 0 || !s.t.allKnow(commandSet15) {
 		return nil
 	}
 	for _, alias := range slices.Sorted(maps.Keys(counts)) {

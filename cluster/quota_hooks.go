@@ -15,10 +15,6 @@ func (s quotaState) checkProjectEmpty(p ProjectID) *Error {
 	if u == (Usage{}) {
 		return nil
 	}
-	if !s.t.allKnow(Version8Commands) { // refusals are remembered, in everybody's words
-		return Errorf(Conflict, "Project %s still owns %d instances, %d ports, %d subnets, %d networks and %d images",
-			p, u.Instances, u.Ports, u.Subnets, u.Networks, u.Images)
-	}
 	var owns []string
 	for _, of := range []struct {
 		n    int64
@@ -29,7 +25,7 @@ func (s quotaState) checkProjectEmpty(p ProjectID) *Error {
 			owns = append(owns, fmt.Sprintf("%s: %d", of.what, of.n))
 		}
 	}
-	return s.t.wording.errorf(Conflict, "Project %s still owns resources (%s)", p, strings.Join(owns, ", "))
+	return Errorf(Conflict, "Project %s still owns resources (%s)", p, strings.Join(owns, ", "))
 }
 
 func (s quotaState) dropProjects(gone deletedProjects) {

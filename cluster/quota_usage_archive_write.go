@@ -10,7 +10,7 @@ func (s quotaState) putArchivedUsage(x *ArchivedUsage) { s.t.archivedUsage.Set(a
 
 // archiveUsage adds what an instance used to the sums of the days that it ran on, before its record goes. What is older than archivedUsageRetention is not kept.
 func (s quotaState) archiveUsage(in *Instance) {
-	if in.Times.Launched == 0 || !s.t.allKnow(UsageArchiveCommands) {
+	if in.Times.Launched == 0 {
 		return
 	}
 	oldest := s.t.meta.Time.Add(-archivedUsageRetention).day()

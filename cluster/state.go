@@ -46,7 +46,6 @@ func newState() *state {
 // View implements State.View.
 func (s *state) View() *View {
 	published := s.t
-	published.chooseWording()
 	for _, freeze := range schema.freeze {
 		freeze(&s.t)
 	}

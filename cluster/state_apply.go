@@ -22,7 +22,6 @@ func (s *state) Apply(index uint64, commands []Command) ([]Result, error) {
 
 func (s *state) applyCommand(c *Command) (Result, error) {
 	s.advanceTime(c.Time)
-	s.t.chooseWording()
 	s.forget()
 	if err := checkRequestID(c.ID); err != nil {
 		return Result{Index: s.t.meta.Index, Err: err}, nil
@@ -79,6 +78,9 @@ func (s *state) applyOp(op Op) (ids []string, refusal *Error, known bool) {
 	}
 	if err := s.t.checkHypervisor(op); err != nil {
 		return nil, err, true
+	}
+	if !s.t.allKnow(guardsOf(op).gate) {
+		return nil, errNeedsUpgrade(kind), true
 	}
 	return schema.commands[kind].apply(s, op)
 }

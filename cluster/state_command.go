@@ -19,10 +19,10 @@ type Command struct {
 
 	// Owner is the project whose client chose the ID, or empty if the proposer chose it. Results
 	// are remembered per owner, so that one project's requests do not evict another's (see
-	// maxOwned). It needs RequestOwnerCommands.
+	// maxOwned).
 	Owner ProjectID
 
-	// Audit, if set, has Apply store an event with the command's result. It needs EventCommands.
+	// Audit, if set, has Apply store an event with the command's result.
 	Audit *Audit
 
 	Op Op

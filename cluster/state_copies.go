@@ -218,10 +218,10 @@ func (t *tables) judgeFile(v *Volume) DiskCopy {
 	return c
 }
 
-// isLost reports whether judgeFile calls a volume's file lost. Before TimelineCommands, Apply did not count
+// isLost reports whether judgeFile calls a volume's file lost. Before command set 18, Apply did not count
 // a file that had gone with its node.
 func (t *tables) isLost(v *Volume) bool {
-	return t.judgeFile(v).Condition == CopyLost && (v.Lost() || t.allKnow(TimelineCommands))
+	return t.judgeFile(v).Condition == CopyLost && (v.Lost() || t.allKnow(commandSet18))
 }
 
 // wrongSince returns when a volume's file began to lack writes, or 0 if it has them all.
@@ -310,7 +310,7 @@ func (t *tables) suspicion(d Disk) string {
 	case *Volume:
 		c = t.judgeVolume(d)
 	}
-	if !c.Suspect() || !t.allKnow(TimelineCommands) {
+	if !c.Suspect() || !t.allKnow(commandSet18) {
 		return ""
 	}
 	return t.refusal(d, c)
@@ -334,7 +334,7 @@ func (t *tables) checkKeepsMark(in *Instance, rebuild bool) *Error {
 		return t.checkCopyable(in)
 	}
 	for v := range t.local(in.ID) {
-		if in.Copies.Damage.Changed && !t.judgeFile(v).Wrong() && t.allKnow(TimelineCommands) {
+		if in.Copies.Damage.Changed && !t.judgeFile(v).Wrong() && t.allKnow(commandSet18) {
 			return Errorf(Conflict, "The server cannot be rebuilt: %s.", t.suspicion(in))
 		}
 	}
@@ -353,7 +353,7 @@ func (v *Volume) unfitFor(a *Attachment) bool {
 func (v *View) CheckStart(in *Instance) *Error { return tablesOf(v).checkStart(in) }
 
 func (t *tables) checkStart(in *Instance) *Error {
-	if !t.allKnow(TimelineCommands) {
+	if !t.allKnow(commandSet18) {
 		return nil
 	}
 	c := t.judgeOwnDisks(in)

@@ -13,7 +13,7 @@ import (
 func unjustifiedRecovery(before, after *View, op Op) error {
 	for old := range values(&tablesOf(before).volumes) {
 		v, ok := after.Volume(old.ID)
-		if !ok || old.File.LostAt == 0 && old.File.Old == 0 || v.File.LostAt != 0 || v.File.Old != 0 || !before.AllKnow(TimelineCommands) {
+		if !ok || old.File.LostAt == 0 && old.File.Old == 0 || v.File.LostAt != 0 || v.File.Old != 0 || !before.AllKnow(commandSet18) {
 			continue
 		}
 		switch o := op.(type) {
@@ -94,9 +94,9 @@ var badCopies = map[string]struct {
 }{
 	"lost": {copies: 1, want: CopyLost, ownIsGood: true, spoil: (*testCluster).loseV},
 	"lost under 0.5.0": {copies: 1, want: CopyLost, ownIsGood: true, spoil: func(w *testCluster) {
-		w.setCommands(TimelineCommands - 1)
+		w.setCommands(commandSet18 - 1)
 		w.loseV()
-		w.setCommands(TimelineCommands)
+		w.setCommands(commandSet18)
 	}},
 	"outdated": {copies: 1, want: CopyOutdated, starts: true, ownIsGood: true, spoil: func(w *testCluster) {
 		v := w.volume("v").Clone()
@@ -325,10 +325,10 @@ func TestLostVolume_HasNoReplica(t *testing.T) {
 	}
 
 	w = shelves(t)
-	w.setCommands(TimelineCommands - 1)
+	w.setCommands(commandSet18 - 1)
 	w.loseV()
 	w.mirrored("n2")
-	w.setCommands(TimelineCommands)
+	w.setCommands(commandSet18)
 	w.stale("after the upgrade", "copy of a lost file")
 }
 
@@ -372,14 +372,14 @@ func TestCopies_ANewEpochEndsNoDamage(t *testing.T) {
 
 func TestUpgrade_PromotesNoThirdCopyOfALostFile(t *testing.T) {
 	w := shelves(t)
-	w.setCommands(TimelineCommands - 1)
+	w.setCommands(commandSet18 - 1)
 	w.loseV()
 	w.do(&UpdateInstance{ID: "a", Metadata: &map[string]string{KeyHA: "true", KeyReplicas: "3"}})
 	w.do(&PlaceReplica{ID: "a", Epoch: w.instance("a").Epoch, Node: "n2", Whole: true})
 	w.replicaIs(ReplicaCurrent)
 	w.do(w.placeThird("n3"))
 	w.do(w.thirdIs(ReplicaCurrent))
-	w.setCommands(TimelineCommands)
+	w.setCommands(commandSet18)
 	for _, c := range w.s.View().Copies(w.instance("a")) {
 		if c.Condition == CopyGood {
 			t.Errorf("this copy is good: %+v", c)

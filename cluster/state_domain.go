@@ -115,7 +115,7 @@ const (
 	nodeServiceSet   nodeChangeKind = iota // an operator enabled or disabled it, or forced it down or up
 	nodeDeclaredDead                       // its lease has ended, or an operator confirmed its loss
 	nodeReturned                           // it is back after it was declared dead
-	nodePoolsChanged                       // it has lost or regained a pool; see ProofCommands
+	nodePoolsChanged                       // it has lost or regained a pool
 	nodeLeaving                            // it is being removed, and its record is still there
 	nodeRemoved                            // its record is gone, so it cannot be chosen for anything
 )

@@ -1,8 +1,8 @@
 package cluster
 
-// commandGuards are the checks that a command passes before it is proposed. Apply cannot make them:
-// an older node stops before it applies a command that it cannot read, and the state knows neither
-// which nodes answer nor who asks.
+// commandGuards are the checks that a command passes before it is proposed. Apply repeats only
+// that of the gate: an older node stops before it applies a command that it cannot read, and the state
+// knows neither which nodes answer nor who asks.
 type commandGuards struct {
 	gate   uint32
 	copies copyGuard
@@ -10,7 +10,8 @@ type commandGuards struct {
 }
 
 // guards declares the guards of a command, which every command must do. gate is the version of the
-// command set that added it. See View.CheckVersion, View.LastCopyRisks and View.CheckLocks.
+// command set that added it, or ungated for an old command that applyOp must not refuse, to replay its logs.
+// See View.CheckVersion, View.LastCopyRisks and View.CheckLocks.
 func (d commandDef) guards(gate uint32, copies copyGuard, lock lockGuard) commandDef {
 	d.guard = &commandGuards{gate, copies, lock}
 	return d

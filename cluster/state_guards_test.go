@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kilonova/kilonova/internal/release"
 )
 
 // typesIn adds a type and all that its values can hold to found. It does not enter the fields that
@@ -93,14 +95,18 @@ func TestGuards_NewFieldsOfReleasedCommandsGiveTheirVersion(t *testing.T) {
 	}
 }
 
+// A command that slips into the log beside an older node is refused there too.
 func TestCheckVersion_RefusesEachCommandUntilAllNodesHaveItsGate(t *testing.T) {
 	w := newTestCluster(t)
-	for version := uint32(2); version <= CommandVersion; version++ {
+	for version := release.All[0].Commands; version <= CommandVersion; version++ {
 		w.knows(first, version)
 		for _, k := range kinds() {
 			op := schema.commands[k].newOp()
-			if err := w.s.View().CheckVersion(op); (err != nil) != (guardsOf(op).gate > version) {
+			err := w.s.View().CheckVersion(op)
+			if (err != nil) != (guardsOf(op).gate > version) {
 				t.Errorf("%s with a node of version %d: %v", k, version, err)
+			} else if err != nil {
+				w.refuse(op, Conflict, "until all nodes are upgraded")
 			}
 		}
 	}
@@ -109,14 +115,14 @@ func TestCheckVersion_RefusesEachCommandUntilAllNodesHaveItsGate(t *testing.T) {
 func TestCheckVersion_FindsNewFieldsAtAnyDepth(t *testing.T) {
 	type part struct {
 		Old string
-		New []string `since:"16"`
+		New []string `since:"19"`
 	}
 	type op struct {
 		PutSubnet
 		Parts map[string][]*part
 	}
 	w := newTestCluster(t)
-	w.knows(first, 15)
+	w.knows(first, 18)
 	for p, refused := range map[*part]bool{nil: false, {Old: "a", New: []string{}}: false, {New: []string{"a"}}: true} {
 		if err := w.s.View().CheckVersion(&op{Parts: map[string][]*part{"a": {p}}}); (err != nil) != refused {
 			t.Errorf("%+v: %v", p, err)

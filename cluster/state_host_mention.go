@@ -8,7 +8,7 @@ import (
 // hostInText returns how a message that members may read names a node: by its ID, for which only
 // administrators get the name. Earlier command sets wrote the name.
 func (t *tables) hostInText(id NodeID) string {
-	if n, ok := t.nodes.Get(id); ok && !t.allKnow(TimelineCommands) {
+	if n, ok := t.nodes.Get(id); ok && !t.allKnow(commandSet18) {
 		return n.Name
 	}
 	return string(id)

@@ -8,8 +8,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kilonova/kilonova/internal/testenv"
 	"pgregory.net/rapid"
+
+	"github.com/kilonova/kilonova/internal/testenv"
 )
 
 // drawCommand gives a random command over few names, so that commands meet, collide and are refused often.
@@ -118,7 +119,7 @@ func drawOtherOp(t *rapid.T, v *View) Op {
 		}
 		n := someNode(node, address)
 		n.Host.Ready = rapid.Bool().Draw(t, "ready")
-		n.Commands = pick(t, "commands", CommandVersion, CommandVersion, VolumeReplicaCommands-1)
+		n.Commands = pick(t, "commands", CommandVersion, CommandVersion, ungated)
 		return &UpdateNode{Node: n}
 	case 5, 6:
 		p := somePort(port, pick(t, "mac", "m1", "m2", port))

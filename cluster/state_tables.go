@@ -14,7 +14,6 @@ import (
 // Composite keys are joined with sep, which no ID can hold.
 type tables struct {
 	meta         meta
-	wording      wording          // of the present command, or of the view
 	feed         feed[InstanceID] // the feeds are part of no comparison
 	nodeFeed     feed[NodeID]
 	securityFeed feed[SecurityGroupID]

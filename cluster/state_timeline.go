@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// This file orders the data of a disk by descent. See TimelineCommands.
+// This file orders the data of a disk by descent.
 //
 // A disk begins a new timeline whenever its content stops following from what it had. Only one
 // cluster ever writes to a timeline, so its positions can be compared, and the clocks of different
@@ -80,7 +80,7 @@ func (t *tables) timelineOf(d Disk) Timeline {
 // dataAt describes the data that a disk had at a time of this cluster, which may be the present. It
 // returns nil until all nodes can store that.
 func (t *tables) dataAt(d Disk, at Time) Timeline {
-	if !t.allKnow(TimelineCommands) {
+	if !t.allKnow(commandSet18) {
 		return nil
 	}
 	l := t.timelineOf(d)
@@ -115,7 +115,7 @@ func (t *tables) dataAtSource(d Disk, op *Operation) Timeline {
 // fork returns the timeline of a disk that continues from the given data, which is nil if its content
 // is new. What it had is abandoned, except as far as that data descends from it.
 func (t *tables) fork(d Disk, from Timeline) Timeline {
-	if !t.allKnow(TimelineCommands) {
+	if !t.allKnow(commandSet18) {
 		return nil
 	}
 	next := t.continueFrom(d, from)
@@ -130,7 +130,7 @@ func (t *tables) fork(d Disk, from Timeline) Timeline {
 // continueFrom is fork without a verdict on what the disk had. That may be an ancestor of data from
 // a cluster which records no timelines.
 func (t *tables) continueFrom(d Disk, from Timeline) Timeline {
-	if !t.allKnow(TimelineCommands) {
+	if !t.allKnow(commandSet18) {
 		return nil
 	}
 	disk, _ := d.timeline()
@@ -193,14 +193,4 @@ func (c *BackupContents) volumeTimeline(id VolumeID, data Time) Timeline {
 // hasTimelines reports whether the cluster that described the source has recorded its timelines.
 func (c *BackupContents) hasTimelines() bool {
 	return c.Server != nil && c.Server.Timeline != nil || len(c.Volumes) > 0 && c.Volumes[0].Timeline != nil
-}
-
-// DropTimelines removes what nodes without TimelineCommands cannot store.
-func (c *BackupContents) DropTimelines() {
-	for i := range c.Volumes {
-		c.Volumes[i].Timeline = nil
-	}
-	if c.Server != nil {
-		c.Server.Timeline, c.Server.KeptOff = nil, false
-	}
 }

@@ -5,19 +5,20 @@ import (
 	"strconv"
 )
 
-// ungated is the gate of the commands of versions 1 and 2, which every node knows.
-const ungated uint32 = 0
-
 // CheckVersion returns Conflict if some node could not read an op, and would stop at it. That is so
 // if the node lacks the gate of the op's kind, or the version of a field that is set. A field that
-// is newer than its command gives its version in a tag, such as `since:"16"`.
+// is newer than its command gives its version in a tag, such as `since:"19"`.
 //
-// Every command passes this check before it enters the log.
+// Every command passes this check before it enters the log, and applyOp checks the gate again.
 func (v *View) CheckVersion(op Op) error {
 	if op == nil || v.AllKnow(CommandVersion) || v.AllKnow(max(guardsOf(op).gate, newestField(reflect.ValueOf(op)))) {
 		return nil
 	}
-	return Errorf(Conflict, "This request (%s) cannot be carried out until all nodes are upgraded.", op.Kind())
+	return errNeedsUpgrade(op.Kind())
+}
+
+func errNeedsUpgrade(kind Kind) *Error {
+	return Errorf(Conflict, "This request (%s) cannot be carried out until all nodes are upgraded.", kind)
 }
 
 // newestField returns the highest version among the tagged fields that are set anywhere in v, or 0.
@@ -54,7 +55,7 @@ func fieldVersion(f reflect.StructField) uint32 {
 func (v *View) AllKnow(version uint32) bool { return tablesOf(v).allKnow(version) }
 
 func (t *tables) allKnow(version uint32) bool {
-	if version <= PlainMessageCommands && t.legacyNodes.Len() == 0 || version <= CommandVersion && t.olderNodes.Len() == 0 {
+	if version <= MinCommandVersion && t.floorNodes.Len() == 0 || version <= CommandVersion && t.olderNodes.Len() == 0 {
 		return true // without a look at each node
 	}
 	for n := range values(&t.nodes) {

@@ -39,26 +39,25 @@ type Volume struct {
 	Fault         string            `json:"fault,omitempty"`          // why it is in error
 	Times         VolumeTimes       `json:"times"`
 
-	// See VolumeRetypeCommands.
 	Retype          *VolumeRetype `json:"retype,omitempty"`           // under way
 	MigrationStatus string        `json:"migration_status,omitempty"` // of the last retype that needed a migration
 
 	Restore string        `json:"restore,omitempty"` // the ID of the BackupRestore that is writing it
-	Group   VolumeGroupID `json:"group,omitempty"`   // see VolumeGroupCommands
-	Import  *VolumeImport `json:"import,omitempty"`  // see VolumeImportCommands
+	Group   VolumeGroupID `json:"group,omitempty"`
+	Import  *VolumeImport `json:"import,omitempty"`
 
-	Move string `json:"move,omitempty" since:"16"` // the ID of the DiskMove that is copying it
+	Move string `json:"move,omitempty"` // the ID of the DiskMove that is copying it
 
 	// DeletedAt is the Generation at which its server was deleted, if only templates keep it.
-	// It goes with the last of them, unless it has been used since. See LeftoverVolumeCommands.
-	DeletedAt uint64 `json:"deleted_at,omitempty" since:"17"`
+	// It goes with the last of them, unless it has been used since.
+	DeletedAt uint64 `json:"deleted_at,omitempty"`
 
-	Takeovers uint64 `json:"takeovers,omitempty" since:"17"` // as Instance.Takeovers
+	Takeovers uint64 `json:"takeovers,omitempty"` // as Instance.Takeovers
 
 	// Origin is what a standby's volume was made from at the first site. It is only shown; see MadeFrom.
-	Origin VolumeOrigin `json:"origin,omitzero" since:"17"`
+	Origin VolumeOrigin `json:"origin,omitzero"`
 
-	Timeline Timeline `json:"timeline,omitempty" since:"18"`
+	Timeline Timeline `json:"timeline,omitempty"`
 }
 
 // VolumeOrigin names the snapshot or the volume that a volume was made from, which may be gone.
@@ -98,7 +97,7 @@ type VolumeFile struct {
 
 	// LostAt is set if the file is gone, or may lack the writes since this time. Only a good copy, other
 	// data or an administrator's confirmation ends that; see setFile.
-	LostAt Time `json:"lost_at,omitempty" since:"18"`
+	LostAt Time `json:"lost_at,omitempty"`
 
 	// Edition increases each time the volume is reimaged, not always by one. Each edition has its
 	// own file, so neither a guest that still has the previous one open nor a node's late work on
@@ -115,9 +114,9 @@ type VolumeTraits struct {
 	Multiattach bool   `json:"multiattach,omitempty"` // several instances may have it at once
 	Encrypted   bool   `json:"encrypted,omitempty"`
 	Shared      bool   `json:"shared,omitempty"` // in the directory that nodes share
-	Pool        string `json:"pool,omitempty"`   // name of the CephPool that holds it; see CephCommands
+	Pool        string `json:"pool,omitempty"`   // name of the CephPool that holds it
 
-	Storage PoolRef `json:"storage,omitempty" since:"16"` // the StoragePool that holds it
+	Storage PoolRef `json:"storage,omitempty"` // the StoragePool that holds it
 }
 
 // VolumeSource is the initial content of a volume. Root, if set, is the image blob that provides
@@ -135,7 +134,7 @@ type VolumeSource struct {
 	Backup  BackupID `json:"backup,omitempty"`  // only a restore gives such a volume its data
 	Reflink bool     `json:"reflink,omitempty"` // as SnapshotFile.Reflink, of a clone
 
-	Saved VolumeID `json:"saved,omitempty" since:"17"` // the volume in Backup whose data it got
+	Saved VolumeID `json:"saved,omitempty"` // the volume in Backup whose data it got
 }
 
 // Copies reports whether the data is copied from the file of a snapshot or another volume, which is
@@ -186,30 +185,30 @@ type Attachment struct {
 	Tag                 string          `json:"tag,omitempty"`
 	Boot                bool            `json:"boot,omitempty"` // the instance boots from it
 	DeleteOnTermination bool            `json:"delete_on_termination,omitempty"`
-	Bus                 string          `json:"bus,omitempty"`   // virtio, scsi, sata, ide or usb; "": as the instance's image says. See Version9Commands
+	Bus                 string          `json:"bus,omitempty"`   // virtio, scsi, sata, ide or usb; "": as the instance's image says.
 	CDROM               bool            `json:"cdrom,omitempty"` // it is a CD-ROM to the guest, which cannot write to it
 	State               AttachmentState `json:"state"`
 	At                  Time            `json:"at"`
 
 	// Refused is the reason why the guest did not accept the volume. The attachment is then
 	// Detaching until its node confirms that, because a later attempt to attach it may have
-	// followed the failed one. See AttachmentGenerationCommands.
+	// followed the failed one.
 	Refused string `json:"refused,omitempty"`
 
 	// BootIndex is the boot_index of a volume that the firmware tries after the boot disk, from 1.
-	// It is 0 for all others, and gated by DiskLayoutCommands.
+	// It is 0 for all others.
 	BootIndex int `json:"boot_index,omitempty"`
 
 	// FlavorRoot marks a boot volume that stands for the root disk of the instance's flavor. A resize
-	// extends it. It is gated by CephCommands.
+	// extends it.
 	FlavorRoot bool `json:"flavor_root,omitempty"`
 
 	// Replaces is the ID of the server's own disk that a DiskMove has turned into this volume. The
 	// guest sees the volume in that disk's position, and with its serial number.
-	Replaces string `json:"replaces,omitempty" since:"16"`
+	Replaces string `json:"replaces,omitempty"`
 
 	// Shelved means that the instance is shelved and asks for a replica. See Volume.Shelved.
-	Shelved bool `json:"shelved,omitempty" since:"17"`
+	Shelved bool `json:"shelved,omitempty"`
 }
 
 // Shown returns the state that the API shows. An attachment that was refused is shown as Attaching.
@@ -309,7 +308,7 @@ type VolumeSnapshot struct {
 	For         *SnapshotPurpose  `json:"for,omitempty"` // nil: its own
 	Times       VolumeTimes       `json:"times"`
 
-	Timeline Timeline `json:"timeline,omitempty" since:"18"` // of its data
+	Timeline Timeline `json:"timeline,omitempty"` // of its data
 }
 
 // SnapshotPurpose records that a snapshot was taken together with those of an instance's other
@@ -337,24 +336,24 @@ type SnapshotFile struct {
 	Shared bool   `json:"shared,omitempty"` // in the directory that nodes share
 	Pool   string `json:"pool,omitempty"`   // as VolumeTraits.Pool
 
-	Storage PoolRef `json:"storage,omitempty" since:"16"` // as VolumeTraits.Storage
+	Storage PoolRef `json:"storage,omitempty"` // as VolumeTraits.Storage
 
 	// RevertPlace is the place of the volume to which Node copies the snapshot; see RevertVolume.
 	RevertPlace uint64 `json:"revert_place,omitempty"`
 
 	// UsedGiB is what the file is charged, and RevertGiB what the copy at RevertPlace is. 0 stands for
 	// the snapshot's full size. See ChargeVolumeSnapshot.
-	UsedGiB   int64 `json:"used_gib,omitempty" since:"16"`
-	RevertGiB int64 `json:"revert_gib,omitempty" since:"16"`
+	UsedGiB   int64 `json:"used_gib,omitempty"`
+	RevertGiB int64 `json:"revert_gib,omitempty"`
 
 	// RevertTo is the kind and name of the volume's pool during a revert, if the volume has left this one.
-	RevertTo PoolRef `json:"revert_to,omitempty" since:"16"`
+	RevertTo PoolRef `json:"revert_to,omitempty"`
 
 	// Next is the node to which the file is being moved; see MoveSnapshot.
 	Next NodeID `json:"next,omitempty"`
 
 	// Reflink says that the node copies a volume in use with a reflink or not at all, so the replica
-	// of the volume's instance stays current. See SnapshotCommands.
+	// of the volume's instance stays current.
 	Reflink bool `json:"reflink,omitempty"`
 }
 

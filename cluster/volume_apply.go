@@ -64,7 +64,7 @@ func (s volumeState) checkVolume(v *Volume) *Error {
 	}
 	v.Type = t.reference()
 	if t.Encrypted() != (len(v.Secret) > 0) {
-		return s.t.wording.errorf(Invalid,
+		return Errorf(Invalid,
 			"A passphrase is required for an encrypted volume type and not allowed for other types")
 	}
 	if len(v.Secret) > maxText {
@@ -184,7 +184,7 @@ func (s volumeState) resetVolume(v *Volume, to VolumeStatus) *Error {
 	}
 	switch {
 	case to == VolumeError || to == VolumeErrorDeleting || to == VolumeErrorExtending:
-	case to == VolumeAvailable || to == VolumeInUse || to == VolumeAttaching || !s.t.judgeFile(v).Wrong() || !s.t.allKnow(TimelineCommands):
+	case to == VolumeAvailable || to == VolumeInUse || to == VolumeAttaching || !s.t.judgeFile(v).Wrong() || !s.t.allKnow(commandSet18):
 		s.acceptFile(v)
 	case v.File.SizeGiB == 0:
 		if v.Lost() { // Its node would make an empty file.
@@ -241,7 +241,7 @@ func (s volumeState) extendVolume(o *ExtendVolume) ([]string, *Error) {
 		places = append(places, old.File.Copy.Node)
 	}
 	for _, id := range places {
-		if n, ok := s.t.nodes.Get(id); ok && (id == old.File.Node || s.t.allKnow(Version8Commands)) {
+		if n, ok := s.t.nodes.Get(id); ok {
 			if err := s.t.checkPoolSpace(old.Backend(), n, more); err != nil {
 				return nil, err
 			}
@@ -249,15 +249,8 @@ func (s volumeState) extendVolume(o *ExtendVolume) ([]string, *Error) {
 	}
 	v := s.growVolume(old, o.SizeGiB)
 	for i := range v.Attachments {
-		in, ok := s.t.instances.Get(v.Attachments[i].Instance)
-		switch {
-		case !ok:
-		case s.t.allKnow(Version9Commands):
+		if in, ok := s.t.instances.Get(v.Attachments[i].Instance); ok {
 			s.instance().beginVolume(in, v.ID, actionExtendVolume, o.By.asked(), eventExtendVolume)
-		case (in.Op != nil || in.Status.Task != TaskNone) && s.t.allKnow(Version8Commands):
-			s.instance().mention(in, actionExtendVolume, o.By.asked())
-		default:
-			s.instance().begin(in, actionExtendVolume, o.By.asked(), eventExtendVolume)
 		}
 	}
 	return []string{string(v.ID)}, nil
@@ -295,7 +288,7 @@ func (s volumeState) uploadVolume(o *UploadVolume) ([]string, *Error) {
 	case old.goesAlong():
 		return nil, invalidVolume("Volume %s is on its way to another node.", o.ID)
 	case old.Traits.Encrypted:
-		return nil, s.t.wording.invalidVolume(
+		return nil, invalidVolume(
 			"An encrypted volume cannot be uploaded to an image, because the image would not be encrypted.")
 	}
 	at, err := s.t.copier(old)

@@ -25,7 +25,7 @@ func (s volumeState) attachVolume(o *AttachVolume) ([]string, *Error) {
 		return nil, Errorf(Conflict, "Instance %s is being deleted", old.ID)
 	case old.Op != nil && old.Op.Step != StepWaiting: // it may be about to leave the node that the volume would come to
 		return nil, Errorf(Conflict, "Instance %s is in another operation", old.ID)
-	case old.nodeless() && old.Status.VM != VMOffloaded && s.t.allKnow(AttachmentGenerationCommands): // nobody would give it the volume
+	case old.nodeless() && old.Status.VM != VMOffloaded: // nobody would give it the volume
 		return nil, Errorf(Conflict, "Instance %s is not ready", old.ID)
 	}
 	in := old.Clone()
@@ -86,7 +86,7 @@ func (s volumeState) bindVolume(v *Volume, in *Instance, a Attachment) (*Volume,
 		return nil, invalidVolume("volume '%s' status must be 'available'. Currently in '%s'", v.ID, v.Status)
 	case v.goesAlong():
 		return nil, invalidVolume("Volume %s is on its way to another node.", v.ID)
-	case s.t.judgeFile(v).Wrong() && v.Restore == "" && s.t.allKnow(TimelineCommands):
+	case s.t.judgeFile(v).Wrong() && v.Restore == "" && s.t.allKnow(commandSet18):
 		return nil, Errorf(Conflict, "The volume cannot be attached: %s.", s.t.suspicion(v))
 	case len(have) >= in.Spec.volumeLimit():
 		return nil, Errorf(Forbidden, tooManyDisks, in.Spec.volumeLimit())
@@ -122,12 +122,12 @@ func devicePrefix(a *Attachment) string {
 }
 
 // chooseDevice names a volume in its guest. Without a layout, that is the first letter that no other disk has, and the
-// instance's own disks come first. Before DiskLayoutCommands, a requested name that is free is used instead.
+// instance's own disks come first. Before command set 11, a requested name that is free is used instead.
 func (s volumeState) chooseDevice(in *Instance, volume VolumeID, have []*Volume, a Attachment) (string, *Error) {
 	if in.Spec.Boot.Layout != nil {
 		return s.instance().nameAttachment(in, volume, a)
 	}
-	if s.t.allKnow(DiskLayoutCommands) {
+	if s.t.allKnow(commandSet11) {
 		a.Device = ""
 		if !a.CDROM {
 			a.Bus = cmp.Or(a.Bus, in.Spec.Boot.Properties["hw_disk_bus"])
@@ -153,9 +153,6 @@ func (s volumeState) chooseDevice(in *Instance, volume VolumeID, have []*Volume,
 	if a.Device != "" && !used[deviceLetter(a.Device)] {
 		return a.Device, nil
 	}
-	if a.Device != "" && !s.t.allKnow(Version8Commands) { // earlier builds insist
-		return "", Errorf(Conflict, "The supplied device path (%s) is in use.", a.Device)
-	}
 	for i := range 26 {
 		if !used[letter(i)] {
 			return devicePrefix(&a) + letter(i), nil
@@ -179,14 +176,8 @@ func deviceLetter(device string) string {
 
 // bringVolume sees that a volume can be used on a node: it is there, or shared, or its file can be made there, or go there.
 func (s volumeState) bringVolume(v *Volume, id NodeID) *Error {
-	if !v.Backend().ClusterWide() && v.File.Node != "" && (v.Home() == id || s.t.allKnow(VolumeMoveCommands)) {
-		return s.directVolume(v, id)
-	}
 	if !v.Backend().ClusterWide() && v.File.Node != "" {
-		return s.t.wording.errorf(Conflict,
-			"Volume %s is on node %s, and the instance is on node %s: a local volume "+
-				"can be attached only on its own node.",
-			v.ID, s.t.hostInText(v.File.Node), s.t.hostInText(id))
+		return s.directVolume(v, id)
 	}
 	if err := s.checkVolumeFits(v, id); err != nil {
 		return err
@@ -211,7 +202,7 @@ func (s volumeState) detachVolume(o *DetachVolume) ([]string, *Error) {
 	}
 	old, ok := s.t.instances.Get(o.Instance)
 	if !ok {
-		return nil, s.t.wording.errorf(Conflict,
+		return nil, Errorf(Conflict,
 			"Instance %s was deleted, and its node has not confirmed that yet", o.Instance)
 	}
 	if a.Boot {
@@ -308,9 +299,6 @@ func (s volumeState) giveVolumes(in *Instance, volumes []NewVolume, undo *undoVo
 		s.t.meta.AttachmentCount++
 		s.saveVolume(c)
 	}
-	if n := s.t.volumeNeeds(in.ID, nil); n.Split && !s.t.allKnow(VolumeMoveCommands) {
-		return Errorf(Invalid, "Block Device Mapping is Invalid: its local volumes are on different nodes.")
-	}
 	return s.instance().nameNewDisks(in)
 }
 
@@ -365,7 +353,7 @@ func (b *By) asked() asked { return asked{request: b.Request, project: b.Project
 // checkNewVolumes judges what can be judged of a new instance's volumes without looking at them.
 func (s volumeState) checkNewVolumes(volumes []NewVolume) *Error {
 	limit := int64(MaxVolumesPerInstance)
-	if len(volumes) > MaxVolumesPerInstance && s.t.allKnow(DiskLayoutCommands) {
+	if len(volumes) > MaxVolumesPerInstance && s.t.allKnow(commandSet11) {
 		limit = MaxVolumes
 	}
 	if err := checkAmount("The number of volumes", int64(len(volumes)), 0, limit); err != nil {

@@ -21,10 +21,8 @@ func (s volumeState) attachmentSaid(node NodeID, r *AttachmentReport) {
 	case a.State == Attaching && r.Attached:
 		s.setAttachment(v, in, Attached, "")
 		s.instance().endVolumeAction(in, v.ID, resultSuccess, "")
-	case a.State == Attaching && why != "" && a.optional(in) && s.t.allKnow(AttachmentGenerationCommands):
-		s.withdraw(v, in, why)
 	case a.State == Attaching && why != "" && a.optional(in):
-		s.failAttachment(v, in, why)
+		s.withdraw(v, in, why)
 	case a.State == Detaching && r.Detached && a.Refused != "":
 		s.failAttachment(v, in, a.Refused)
 	case a.State == Detaching && r.Detached:
@@ -90,7 +88,7 @@ func (s volumeState) leftWith(in *Instance) {
 	}
 	for _, v := range s.volumesOf(in.ID) {
 		switch a, _ := v.AttachmentTo(in.ID); {
-		case a.State == Attached || !s.t.allKnow(AttachmentGenerationCommands):
+		case a.State == Attached:
 		case a.State == Attaching && (in.Status.VM == VMOffloaded || a.At == in.Times.Created):
 			s.setAttachment(v, in, Attached, v.Fault)
 			s.instance().endVolumeAction(in, v.ID, resultSuccess, "")

@@ -70,18 +70,6 @@ func TestAttachment_IsNotEndedByWhatWasSaidOfAnEarlierOne(t *testing.T) {
 	w.status("v", VolumeDetaching)
 }
 
-// As long as a node of an earlier build takes part, all do as that does, and nobody says what it could not read.
-func TestAttachment_ThatWasRefusedEndsAtOnceAmongEarlierBuilds(t *testing.T) {
-	w, _ := offered(t)
-	w.knows(first, AttachmentGenerationCommands-1)
-	w.guestSays("v", "a", func(r *AttachmentReport) {
-		if r.Error = "no slot"; r.Generation != 0 {
-			t.Errorf("the report has the generation %d", r.Generation)
-		}
-	})
-	w.status("v", VolumeAvailable)
-}
-
 // No node is found for a server with two volumes, at once or later. They are its own until it is deleted, and nothing is under way. It gets no other.
 func TestAttachment_ToAnInstanceThatFoundNoNodeIsSettled(t *testing.T) {
 	for name, why := range map[string]*Explanation{"at once": {}, "later": nil} {

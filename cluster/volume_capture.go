@@ -7,7 +7,7 @@ import "slices"
 func (s volumeState) captureVolumes(o *CaptureVolumes) ([]string, *Error) {
 	t, ok := captures[o.What]
 	if !ok || o.What == OpShelve {
-		return nil, s.t.wording.errorf(Invalid, "Unknown volume capture operation %.20q", string(o.What))
+		return nil, Errorf(Invalid, "Unknown volume capture operation %.20q", string(o.What))
 	}
 	old, err := s.instance().permitted(o.ID, t)
 	if err != nil {
@@ -24,7 +24,7 @@ func (s volumeState) captureVolumes(o *CaptureVolumes) ([]string, *Error) {
 	made, err := s.snapshotAll(old, o)
 	if err == nil {
 		setMapping(&img, s.mapping(old, made))
-		err = s.t.wording.checkImage(&img)
+		err = s.t.checkImage(&img)
 	}
 	if err != nil {
 		for _, n := range made {
@@ -51,7 +51,7 @@ func (s volumeState) checkCaptured(in *Instance, o *CaptureVolumes) *Error {
 		return Errorf(Invalid, "Instance %s does not boot from a volume", in.ID)
 	}
 	if len(o.Snapshots) == 0 {
-		return s.t.wording.errorf(Stale, "The volumes of instance %s have changed", in.ID)
+		return Errorf(Stale, "The volumes of instance %s have changed", in.ID)
 	}
 	return firstOf(
 		s.checkAllNamed(in, o.Snapshots),
@@ -74,7 +74,7 @@ func (s volumeState) checkAllNamed(in *Instance, snapshots []NamedSnapshot) *Err
 	slices.Sort(have)
 	slices.Sort(named)
 	if !slices.Equal(have, named) {
-		return s.t.wording.errorf(Stale, "The volumes of instance %s have changed", in.ID)
+		return Errorf(Stale, "The volumes of instance %s have changed", in.ID)
 	}
 	return nil
 }
@@ -97,8 +97,8 @@ func (s volumeState) snapshotAll(in *Instance, o *CaptureVolumes) ([]*VolumeSnap
 		}
 		n, _ := s.t.snapshots.Get(asked.ID)
 		v, _ := s.t.volumes.Get(n.Volume)
-		if all := s.t.writers(v); o.Together && len(all) == 1 && all[0].ID != in.ID && !v.Traits.ReadOnly && s.t.allKnow(Version9Commands) {
-			return append(made, n), s.t.wording.invalidVolume(
+		if all := s.t.writers(v); o.Together && len(all) == 1 && all[0].ID != in.ID && !v.Traits.ReadOnly {
+			return append(made, n), invalidVolume(
 				"Volume %s is in use by another running server, whose writes would be "+
 					"missing from an image of instance %s.", v.ID, in.ID)
 		}
@@ -124,7 +124,7 @@ func (s volumeState) mapping(in *Instance, made []*VolumeSnapshot) []MappedDisk 
 		if a.Boot || a.BootIndex > 0 {
 			d.Boot = new(a.BootIndex)
 		}
-		if s.t.allKnow(DiskLayoutCommands) {
+		if s.t.allKnow(commandSet11) {
 			d.Bus = a.Bus
 			if a.CDROM {
 				d.Kind = "cdrom"
@@ -156,7 +156,7 @@ func (s volumeState) settleImage(p *SnapshotPurpose) {
 	if img.Template != nil && !img.Template.Boot.Volume { // The capture of its root disk completes it.
 		return
 	}
-	devices, _ := s.t.wording.mappedDisks(img)
+	devices, _ := s.t.mappedDisks(img)
 	for i := range devices {
 		n, there := s.t.snapshots.Get(devices[i].Snapshot)
 		switch {

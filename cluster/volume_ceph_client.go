@@ -43,7 +43,7 @@ type CephClient struct {
 	Problem string `json:"problem,omitempty"`
 
 	// Registering is set while the node may give its key to an array. It could undo a fence meanwhile.
-	Registering bool `json:"registering,omitempty" since:"16"`
+	Registering bool `json:"registering,omitempty"`
 }
 
 // RecordCephAddresses is a node's report of the addresses that a Ceph cluster sees of it. Its guests
@@ -65,19 +65,19 @@ type cephClientTables struct {
 func (cephClientTables) commands() []commandDef {
 	return []commandDef{
 		op(kindRecordCephAddresses, "RecordCephAddresses", volumeState.recordCephAddresses).
-			guards(CephCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindAdvanceCephFence, "AdvanceCephFence", volumeState.advanceCephFence).
-			guards(CephCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindRestartFencedGuests, "RestartFencedGuests", volumeState.restartFencedGuests).
-			guards(CephCommands, keepsCopies, ignoresLock),
+			guards(ungated, keepsCopies, ignoresLock),
 		op(kindReleaseCephFence, "ReleaseCephFence", volumeState.releaseCephFence).
-			guards(CephCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindLiftCephFence, "LiftCephFence", volumeState.liftCephFence).
-			guards(CephCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindAddCephPool, "AddCephPool", transactional(volumeState.addCephPool)).
-			guards(CephCommands, keepsCopies, noServer),
+			guards(commandSet14, keepsCopies, noServer),
 		op(kindRemoveCephPool, "RemoveCephPool", volumeState.removeCephPool).
-			guards(CephCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

@@ -24,7 +24,7 @@ type CephFence struct {
 
 	// Mapped are the logical volumes that a client of a SAN pool held when its fence became active. It is
 	// sorted, and never changed in place.
-	Mapped []string `json:"mapped,omitempty" since:"16"`
+	Mapped []string `json:"mapped,omitempty"`
 }
 
 // CephFenceState is how far a fence has come.

@@ -26,7 +26,7 @@ const (
 )
 
 // CephPool is an RBD pool of an existing Ceph cluster. It is a volume backend: a volume type selects
-// it by giving Name as its SpecBackend. See CephCommands.
+// it by giving Name as its SpecBackend.
 type CephPool struct {
 	ID       string   `json:"id"` // a UUID
 	Revision uint64   `json:"revision"`
@@ -39,7 +39,7 @@ type CephPool struct {
 
 	FSID string `json:"fsid,omitempty"` // the ID of the Ceph cluster; never changes
 
-	// These need CephLayoutCommands, and never change.
+	// These need command set 15, and never change.
 	Namespace string `json:"namespace,omitempty"` // the RBD namespace in Pool that has the images
 	DataPool  string `json:"data_pool,omitempty"` // has the images' data; Pool then has only their metadata
 }
@@ -80,9 +80,9 @@ type cephPoolTables struct {
 func (cephPoolTables) commands() []commandDef {
 	return []commandDef{
 		op(kindPutCephPool, "PutCephPool", volumeState.saveCephPool).
-			guards(CephCommands, keepsCopies, noServer),
+			guards(commandSet14, keepsCopies, noServer),
 		op(kindDeleteCephPool, "DeleteCephPool", volumeState.deleteCephPool).
-			guards(CephCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 
@@ -183,7 +183,7 @@ func (v *View) CheckCephLayout(p *CephPool) error {
 }
 
 func (t *tables) checkCephLayoutGate(p *CephPool) *Error {
-	if p.Namespace+p.DataPool != "" && !t.allKnow(CephLayoutCommands) {
+	if p.Namespace+p.DataPool != "" && !t.allKnow(commandSet15) {
 		return Errorf(Conflict, "A Ceph pool cannot have a namespace or a data pool until all nodes are upgraded.")
 	}
 	return nil
@@ -191,9 +191,6 @@ func (t *tables) checkCephLayoutGate(p *CephPool) *Error {
 
 func (s volumeState) saveCephPool(o *PutCephPool) ([]string, *Error) {
 	p := o.Pool.Clone()
-	if !s.t.allKnow(CephCommands) {
-		return nil, Errorf(Conflict, "Ceph pools cannot be used until all nodes are upgraded.")
-	}
 	if err := s.t.checkCephLayoutGate(p); err != nil {
 		return nil, err
 	}

@@ -169,7 +169,7 @@ func TestPutCephPool_NamespaceAndDataPool(t *testing.T) {
 		o.Pool.FSID, o.Pool.Namespace, o.Pool.DataPool = "fsid", namespace, dataPool
 		return o
 	}
-	w.editNode(first, func(n *Node) { n.Commands = CephLayoutCommands - 1 })
+	w.editNode(first, func(n *Node) { n.Commands = commandSet15 - 1 })
 	w.refuse(layout("a", "one", ""), Conflict, "upgraded")
 	w.refuse(layout("a", "", "data"), Conflict, "upgraded")
 	w.do(layout("plain", "", ""))

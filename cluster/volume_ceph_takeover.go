@@ -6,7 +6,7 @@ import "slices"
 // report that the guest is gone. Every other way to a new writer waits for such a report: a volume
 // stays attached until its node has detached it, also after a forced detach or a deletion.
 //
-// Nothing here has an effect on a node without a CephClient, which needs CephCommands.
+// Nothing here has an effect on a node without a CephClient, which needs command set 14.
 
 // maxFencedVolumes is how many volumes a fence lists. With more, it covers all.
 const maxFencedVolumes = 2048

@@ -37,7 +37,6 @@ func (c *VolumeCopy) Rests(now Time) bool { return c.Failed <= now && now < c.Fa
 
 // CopyVolume assigns a node to make a copy of a volume that requests one. It is refused with Stale
 // if the volume needs no copy now or one is being made, and with NoRoom if the node cannot take it.
-// See Version9Commands.
 type CopyVolume struct {
 	ID   VolumeID `json:"id"`
 	Node NodeID   `json:"node"` // never the file's own

@@ -1,6 +1,9 @@
 package cluster
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 func (s volumeState) copyVolume(o *CopyVolume) ([]string, *Error) {
 	old, ok := s.t.volumes.Get(o.ID)
@@ -8,9 +11,9 @@ func (s volumeState) copyVolume(o *CopyVolume) ([]string, *Error) {
 	case !ok:
 		return nil, missingVolume(o.ID)
 	case !s.t.mayCopyVolume(old, s.t.meta.Time):
-		return nil, s.t.wording.errorf(Stale, "Volume %s is not waiting for a replica to be placed", o.ID)
+		return nil, Errorf(Stale, "Volume %s is not waiting for a replica to be placed", o.ID)
 	case o.Node == old.File.Node, o.Node == old.File.Next.Node, o.Node == old.File.Copy.Node && old.File.Copy.Serves():
-		return nil, s.t.wording.errorf(Invalid,
+		return nil, Errorf(Invalid,
 			"The replica of volume %s cannot be on a node that already holds the volume or its replica", o.ID)
 	}
 	room, both := s.comes(old, o.Node), old.takenGiB()
@@ -245,7 +248,7 @@ func (i *Instance) rests() bool { return i.isOff() && i.Op == nil && i.Status.Ta
 
 // forgetOff has an instance that was off, and may be starting, not be taken for off when nothing will say any more that it was to start: its node has to say so again.
 func (s volumeState) forgetOff(in *Instance) {
-	if in.Status.Power == PowerShutdown && !in.rests() && s.t.allKnow(Version9Commands) {
+	if in.Status.Power == PowerShutdown && !in.rests() {
 		in.Status.Power = PowerNoState
 	}
 }
@@ -255,7 +258,7 @@ func (s volumeState) forgetOff(in *Instance) {
 func (s volumeState) handOver(in *Instance, id VolumeID) {
 	old, ok := s.t.volumes.Get(id)
 	c, copied := in.CurrentReplica().Copy(id)
-	if !ok || !copied || !s.t.wantsCopy(old) || old.File.Node != in.Node || old.SizeGiB != c.SizeGiB || !s.t.allKnow(Version9Commands) {
+	if !ok || !copied || !s.t.wantsCopy(old) || old.File.Node != in.Node || old.SizeGiB != c.SizeGiB {
 		return
 	}
 	r := in.Replica.without(id)
@@ -327,7 +330,7 @@ func (s volumeState) fallBack(v *Volume, why string) bool {
 	if c.Old != 0 {
 		v.markOutdated(c.Old)
 		v.Upload, v.Status = nil, VolumeError
-		v.Fault = clip(s.t.wording.sprintf(
+		v.Fault = clip(fmt.Sprintf(
 			"%s Only a replica from %s is left. An administrator can accept it by "+
 				"setting the volume's state to available.", why, c.Old.Std().UTC().Format(time.RFC3339)), maxText)
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // ProjectVolumeType is the type that a project's volumes get when they name none, in place of
-// DefaultVolumeType. See RequestFieldCommands.
+// DefaultVolumeType.
 type ProjectVolumeType struct {
 	Project ProjectID `json:"project"`
 	Type    string    `json:"type,omitempty"` // the ID of a volume type
@@ -32,7 +32,7 @@ type defaultTypeTables struct {
 func (defaultTypeTables) commands() []commandDef {
 	return []commandDef{
 		op(kindSetProjectVolumeType, "SetProjectVolumeType", volumeState.setProjectVolumeType).
-			guards(VolumeRetypeCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

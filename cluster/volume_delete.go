@@ -31,7 +31,7 @@ func (s volumeState) deleteVolume(o *DeleteVolume) ([]string, *Error) {
 		}
 	}
 	switch {
-	case blocked && others && len(v.Attachments) == 0 && s.t.allKnow(NewOwnerCommands):
+	case blocked && others && len(v.Attachments) == 0 && s.t.allKnow(commandSet17):
 		return nil, invalidVolume("Volume %s must not be disassociated from snapshots after volume transfer: its former project still has "+
 			"a snapshot, an image or a template of it. Ask that project or an administrator to delete it.", v.ID)
 	case len(v.Attachments) > 0 || blocked || !o.Force && !slices.Contains(deletable, v.Status):
@@ -94,7 +94,7 @@ func (t *tables) isCopiedBy(id VolumeID, snapshot SnapshotID, reflinks bool) boo
 
 // leftBehind tells whether a snapshot was being made on a node that died, when the volume's file became the copy on another one. Nothing reads that.
 func (t *tables) leftBehind(n *VolumeSnapshot, file NodeID) bool {
-	return !n.Backend().ClusterWide() && n.File.Node != file && t.allKnow(Version9Commands)
+	return !n.Backend().ClusterWide() && n.File.Node != file
 }
 
 func (t *tables) isCopiedOn(node NodeID, id VolumeID, snapshot SnapshotID, reflinks bool) bool {
@@ -138,14 +138,6 @@ func (s volumeState) chooseOwner(b VolumeBackend, but NodeID) NodeID {
 	return ""
 }
 
-// successor tends what a node did that is being removed; "": nobody can.
-func (s volumeState) successor(b VolumeBackend, node NodeID) NodeID {
-	if !s.t.allKnow(Version8Commands) && s.chooseOwner(b, "") == node {
-		return "" // so earlier builds have it
-	}
-	return s.chooseOwner(b, node)
-}
-
 // removeVolumesFrom takes a node that is removed from what is known of volumes and snapshots. What was only there is lost.
 func (s volumeState) removeVolumesFrom(n *Node) {
 	s.failGroupSnapshotsOn(n.ID)
@@ -164,7 +156,7 @@ func (s volumeState) removeVolumesFrom(n *Node) {
 		c := v.Clone()
 		switch {
 		case v.Backend().NeedsOwner():
-			c.File.Node = s.successor(v.Backend(), n.ID)
+			c.File.Node = s.chooseOwner(v.Backend(), n.ID)
 		case v.File.Remove:
 			s.dropVolume(v)
 			continue
@@ -178,7 +170,7 @@ func (s volumeState) removeVolumesFrom(n *Node) {
 		c := old.Clone()
 		switch {
 		case old.Backend().NeedsOwner():
-			c.File.Node = s.successor(old.Backend(), n.ID)
+			c.File.Node = s.chooseOwner(old.Backend(), n.ID)
 		case old.File.Remove:
 			s.dropSnapshot(old)
 			continue

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"cmp"
-	"strings"
 )
 
 // This file is the one writer of VolumeFile. It alone says which file is the volume, and whether that
@@ -41,7 +40,7 @@ func (s volumeState) setFile(v *Volume, at VolumePlace, sizeGiB int64, from file
 	case goodCopy:
 		v.endLoss()
 	case noData:
-		if v.File.Old = 0; s.t.allKnow(TimelineCommands) {
+		if v.File.Old = 0; s.t.allKnow(commandSet18) {
 			v.File.LostAt = max(1, s.t.meta.Time)
 		}
 	}
@@ -70,7 +69,7 @@ func (s volumeState) replaceFile(v *Volume, at VolumePlace, sizeGiB int64, from 
 	if was.Node != "" || v.File.SizeGiB > 0 {
 		s.orphanFile(v, was, v.Backend())
 	}
-	if !s.t.allKnow(TimelineCommands) {
+	if !s.t.allKnow(commandSet18) {
 		v.File.Old = 0
 	}
 	v.File.Progress, v.File.Remove, v.File.Next, v.File.Whole = 0, false, VolumePlace{}, false
@@ -85,7 +84,7 @@ func (s volumeState) eraseFile(v *Volume) {
 	s.setFile(v, v.File.At(), 0, fromData(nil))
 	v.File.Progress = 0
 	v.File.Edition++
-	if v.File.Given >= placesLost && s.t.allKnow(CephCommands) {
+	if v.File.Given >= placesLost && s.t.allKnow(commandSet14) {
 		// A restore or a quorum recovery may have rewound the edition. Place numbers never repeat.
 		v.File.Edition = max(v.File.Edition, v.newPlace())
 	}
@@ -122,17 +121,6 @@ const lostVolumeHint = " `kilonova volume recover` lists the copies that are lef
 // View.Primary also knows the other ways in which a file can be wrong.
 func (v *Volume) Lost() bool { return v.File.LostAt != 0 || v.hasFormerLossMark() }
 
-// hasFormerLossMark reads the mark of command set 17, which is the ending of the fault.
-func (v *Volume) hasFormerLossMark() bool {
-	return v.File.LostAt == 0 && strings.HasSuffix(v.Fault, lostVolumeHint)
-}
-
-// hasFormerRemovalMark reads how earlier command sets marked a volume whose file went with its node.
-func (v *Volume) hasFormerRemovalMark() bool {
-	return v.File.LostAt == 0 && v.hasNoData() &&
-		(strings.HasSuffix(v.Fault, "was removed from the cluster.") || v.Fault == "Its host is confirmed dead.")
-}
-
 // lostFault returns the fault of a lost volume, from a sentence without its full stop.
 func lostFault(why string) string {
 	return clip(why, maxText-len(lostVolumeHint)-1) + "." + lostVolumeHint
@@ -144,7 +132,7 @@ func (s volumeState) markLost(v *Volume, since Time, why string) {
 	if v.Fault = lostFault(why); v.Status == VolumeAvailable {
 		v.Status = VolumeError
 	}
-	if !s.t.allKnow(TimelineCommands) {
+	if !s.t.allKnow(commandSet18) {
 		return
 	}
 	at := max(1, min(cmp.Or(since, s.t.meta.Time), s.t.meta.Time))
@@ -177,20 +165,5 @@ func (s volumeState) acceptFile(v *Volume) {
 func (v *Volume) noteFault(why string) {
 	if !v.Lost() {
 		v.Fault = why
-	}
-}
-
-// convertLossMarks gives the volumes that command set 17 has marked as lost their stored field. That set
-// also let replicas be made of such a file.
-func (s volumeState) convertLossMarks() {
-	if s.t.formerLossMarks.Len() == 0 || !s.t.allKnow(TimelineCommands) {
-		return
-	}
-	for _, old := range collect(resolved(&s.t.formerLossMarks, &s.t.volumes, "")) {
-		v := old.Clone()
-		s.markLost(v, old.Times.Updated, "")
-		v.Fault = old.Fault
-		s.saveVolume(v)
-		s.instance().outdateReplicasOf(v, ReplicaCurrent)
 	}
 }

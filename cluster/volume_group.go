@@ -32,8 +32,7 @@ const MaxGroupVolumes = 256
 // specConsistentSnapshots is the spec of a group type whose snapshots must show one point in time.
 const specConsistentSnapshots = "consistent_group_snapshot_enabled"
 
-// VolumeGroup is Cinder's generic volume group. Its volumes name it in Volume.Group. See
-// VolumeGroupCommands.
+// VolumeGroup is Cinder's generic volume group. Its volumes name it in Volume.Group.
 type VolumeGroup struct {
 	ID          VolumeGroupID     `json:"id"`
 	Project     ProjectID         `json:"project"`
@@ -106,17 +105,17 @@ type volumeGroupTables struct {
 func (volumeGroupTables) commands() []commandDef {
 	return []commandDef{
 		op(kindCreateVolumeGroup, "CreateVolumeGroup", volumeState.createVolumeGroup).
-			guards(VolumeGroupCommands, outdatesReplica, ignoresLock),
+			guards(ungated, outdatesReplica, ignoresLock),
 		op(kindUpdateVolumeGroup, "UpdateVolumeGroup", volumeState.updateVolumeGroup).
-			guards(VolumeGroupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteVolumeGroup, "DeleteVolumeGroup", volumeState.deleteVolumeGroup).
-			guards(VolumeGroupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindCreateGroupSnapshot, "CreateGroupSnapshot", volumeState.createGroupSnapshot).
-			guards(VolumeGroupCommands, outdatesReplica, ignoresLock),
+			guards(ungated, outdatesReplica, ignoresLock),
 		op(kindResetGroupSnapshot, "ResetGroupSnapshot", volumeState.resetGroupSnapshot).
-			guards(VolumeGroupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteGroupSnapshot, "DeleteGroupSnapshot", volumeState.deleteGroupSnapshot).
-			guards(VolumeGroupCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

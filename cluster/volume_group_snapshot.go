@@ -11,8 +11,7 @@ import (
 const KeyConsistent = "kilonova:consistent"
 
 // GroupSnapshot is a snapshot of each volume of a group. The snapshots name it in their purpose.
-// The volumes that are attached to one instance are copied at one point in time. See
-// VolumeGroupCommands.
+// The volumes that are attached to one instance are copied at one point in time.
 type GroupSnapshot struct {
 	ID          GroupSnapshotID   `json:"id"`
 	Project     ProjectID         `json:"project"`

@@ -8,7 +8,6 @@ import (
 )
 
 // VolumeGroupType is Cinder's group type: a named set of specs for groups of volumes.
-// See RequestFieldCommands.
 type VolumeGroupType struct {
 	ID          string            `json:"id"` // a UUID
 	Revision    uint64            `json:"revision"`
@@ -49,9 +48,9 @@ type volumeGroupTypeTables struct {
 func (volumeGroupTypeTables) commands() []commandDef {
 	return []commandDef{
 		op(kindPutVolumeGroupType, "PutVolumeGroupType", volumeState.saveVolumeGroupType).
-			guards(VolumeRetypeCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteVolumeGroupType, "DeleteVolumeGroupType", volumeState.deleteVolumeGroupType).
-			guards(VolumeRetypeCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

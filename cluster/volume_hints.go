@@ -10,7 +10,7 @@ import (
 // It is refused as NoRoom if no node satisfies them.
 //
 // If no backend has the capabilities that the volume's type asks for, the volume is created in the
-// error state and has a message, as in Cinder. See RequestFieldCommands.
+// error state and has a message, as in Cinder.
 type ScheduleVolume struct {
 	Volume  Volume      `json:"volume"`
 	Hints   VolumeHints `json:"hints,omitzero"`

@@ -13,7 +13,7 @@ func (volumeState) verify(c *verifier) {
 
 func (volumeState) settleSteps() []settleStep {
 	return []settleStep{
-		settleAt(stageCascade, volumeState.convertLossMarks),
+		settleAt(stageCascade, coreState.convertLossMarks),
 		settleAt(stageCascade, volumeState.settleDiskMoves),
 		settleAt(stageCascade, volumeState.settlePoolDrains),
 		settleAt(stageConverge, volumeState.settleCopies),
@@ -69,13 +69,13 @@ func (volumeState) eventObjects() map[string]eventObjectType {
 		"qos_spec": objectType(false, func(t *tables, id string) (*Qos, bool) { return t.qos.Get(id) },
 			func(x *Qos) (string, string, ProjectID) { return x.ID, x.Name, "" }),
 		"storage_pool": objectType(false, func(t *tables, name string) (*VolumeBackend, bool) { b, ok := t.backend(name); return &b, ok },
-			func(x *VolumeBackend) (string, string, ProjectID) { return x.name, x.name, "" }).since(StoragePoolCommands),
+			func(x *VolumeBackend) (string, string, ProjectID) { return x.name, x.name, "" }).since(commandSet16),
 		"ceph_pool": objectType(false, (*tables).cephPool,
 			func(x *CephPool) (string, string, ProjectID) { return x.ID, x.Name, "" }),
 		"disk_move": objectType(true, func(t *tables, id string) (*DiskMove, bool) { return t.diskMoves.Get(id) },
-			func(x *DiskMove) (string, string, ProjectID) { return x.ID, x.Disk + " to " + x.To.Pool, x.Project }).since(DiskMoveCommands),
+			func(x *DiskMove) (string, string, ProjectID) { return x.ID, x.Disk + " to " + x.To.Pool, x.Project }).since(commandSet16),
 		"import": objectType(false, func(t *tables, id string) (*ImportJob, bool) { return t.importJobs.Get(id) },
-			func(x *ImportJob) (string, string, ProjectID) { return x.ID, x.Source, "" }).since(ImportJobCommands),
+			func(x *ImportJob) (string, string, ProjectID) { return x.ID, x.Source, "" }).since(commandSet16),
 		"volume_transfer":   {owned: true, find: (*tables).describeTransfer},
 		"volume_attachment": {owned: true, find: (*tables).describeAttachment},
 	}

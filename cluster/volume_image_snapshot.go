@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// MappedDisk is a MappedDevice with the fields that DiskLayoutCommands added.
+// MappedDisk is a MappedDevice with the fields that command set 11 added.
 type MappedDisk struct {
 	MappedDevice
 	Bus  string `json:"disk_bus,omitempty"`
@@ -25,10 +25,10 @@ func (i *Image) MappedDisks() ([]MappedDisk, bool) {
 	return all, slices.ContainsFunc(all, func(d MappedDisk) bool { return d.Boots() })
 }
 
-// mappedDisks is MappedDisks for Apply, which must read what Mapping reads until every node has
-// DiskLayoutCommands. The wording changes at the same version.
-func (w wording) mappedDisks(i *Image) ([]MappedDisk, bool) {
-	if w != legacyWording {
+// mappedDisks is MappedDisks for Apply, which must read what Mapping reads while a node of 0.1.0 has a
+// record, even one that a quorum recovery has removed.
+func (t *tables) mappedDisks(i *Image) ([]MappedDisk, bool) {
+	if t.nodes.Len() > 0 && !slices.ContainsFunc(collect(values(&t.floorNodes)), func(set uint32) bool { return set < commandSet11 }) {
 		return i.MappedDisks()
 	}
 	devices, ok := i.Mapping()
@@ -56,7 +56,7 @@ func (i *Image) RootSnapshot() (SnapshotID, bool) {
 
 // reimageSource returns what a volume is made from when it is reimaged with an image.
 func (t *tables) reimageSource(image ImageID) *VolumeSource {
-	if img, ok := t.images.Get(image); ok && t.allKnow(DiskLayoutCommands) {
+	if img, ok := t.images.Get(image); ok && t.allKnow(commandSet11) {
 		if id, ok := img.RootSnapshot(); ok {
 			return &VolumeSource{Snapshot: id}
 		}

@@ -14,7 +14,7 @@ type VolumeImport struct {
 
 	// Pass names the current one of several passes over the disk. Only its requests are accepted, so
 	// that a delayed write cannot replace the data of a later pass.
-	Pass string `json:"pass,omitempty" since:"16"`
+	Pass string `json:"pass,omitempty"`
 }
 
 // Importing reports whether a client may write to the volume. Nothing else uses or moves it meanwhile.
@@ -37,7 +37,7 @@ type ImportVolume struct {
 	Import VolumeImport `json:"import"`
 
 	// A new Import.Pass without progress begins a pass. After, if set, must be the one that it replaces.
-	After string `json:"after,omitempty" since:"16"`
+	After string `json:"after,omitempty"`
 }
 
 // Kind implements Op.
@@ -46,8 +46,6 @@ func (*ImportVolume) Kind() Kind { return kindImportVolume }
 func (s volumeState) importVolume(o *ImportVolume) ([]string, *Error) {
 	old, ok := s.t.volumes.Get(o.ID)
 	switch {
-	case !s.t.allKnow(VolumeImportCommands):
-		return nil, Errorf(Conflict, "Disks cannot be imported until all nodes are upgraded.")
 	case !ok:
 		return nil, missingVolume(o.ID)
 	case o.Import.Source == "":
@@ -81,7 +79,7 @@ func (s volumeState) importVolume(o *ImportVolume) ([]string, *Error) {
 }
 
 func (s volumeState) checkImport(v *Volume, o *ImportVolume) *Error {
-	anyPool := s.t.allKnow(StoragePoolCommands)
+	anyPool := s.t.allKnow(commandSet16)
 	// Some pools create a volume's data at once. Whatever could write to it raises its generation.
 	created := anyPool && v.Backend().NeedsOwner() && v.File.Node != "" && v.Generation == 1 &&
 		(v.Status == VolumeAvailable || v.Status == VolumeCreating)

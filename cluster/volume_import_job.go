@@ -93,9 +93,9 @@ type importJobTables struct {
 
 func (importJobTables) commands() []commandDef {
 	return []commandDef{
-		op(kindBeginImportJob, "BeginImportJob", volumeState.beginImportJob).guards(ImportJobCommands, keepsCopies, ignoresLock),
-		op(kindReportImportJob, "ReportImportJob", volumeState.reportImportJob).guards(ImportJobCommands, keepsCopies, ignoresLock),
-		op(kindCancelImportJob, "CancelImportJob", volumeState.cancelImportJob).guards(ImportJobCommands, keepsCopies, noServer),
+		op(kindBeginImportJob, "BeginImportJob", volumeState.beginImportJob).guards(commandSet16, keepsCopies, ignoresLock),
+		op(kindReportImportJob, "ReportImportJob", volumeState.reportImportJob).guards(commandSet16, keepsCopies, ignoresLock),
+		op(kindCancelImportJob, "CancelImportJob", volumeState.cancelImportJob).guards(commandSet16, keepsCopies, noServer),
 	}
 }
 
@@ -113,20 +113,13 @@ func (v *View) ImportJobs() []*ImportJob {
 
 func (s volumeState) putImportJob(j *ImportJob) { s.t.importJobs.Set(j.ID, j) }
 
-func (t *tables) checkImportJobGate() *Error {
-	if !t.allKnow(ImportJobCommands) {
-		return Errorf(Conflict, "Nodes cannot run imports until all nodes are upgraded.")
-	}
-	return nil
-}
-
 func (j *ImportJob) machineIndex(id string) int {
 	return slices.IndexFunc(j.Machines, func(m ImportJobMachine) bool { return m.ID == id })
 }
 
 func (s volumeState) beginImportJob(o *BeginImportJob) ([]string, *Error) {
 	j := o.Job
-	if err := firstOf(s.t.checkImportJobGate(), checkID("Import", j.ID), checkText("The source", j.Source),
+	if err := firstOf(checkID("Import", j.ID), checkText("The source", j.Source),
 		checkLines("The request", j.Request, maxImportRequest), s.identity().checkProjectIs(j.Project),
 		checkAmount("The number of machines", int64(len(j.Machines)), 1, maxImportMachines)); err != nil {
 		return nil, err
@@ -164,9 +157,7 @@ func (s volumeState) beginImportJob(o *BeginImportJob) ([]string, *Error) {
 // pendingImportJob returns a copy of a job. ended is the code of the refusal if the job has ended.
 func (t *tables) pendingImportJob(id string, ended Code) (ImportJob, *Error) {
 	j, ok := t.importJobs.Get(id)
-	switch err := t.checkImportJobGate(); {
-	case err != nil:
-		return ImportJob{}, err
+	switch {
 	case !ok:
 		return ImportJob{}, missing("Import", clip(id, maxID))
 	case !j.Pending():

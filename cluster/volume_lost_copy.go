@@ -2,7 +2,7 @@ package cluster
 
 // ReportLostCopy is a node's report that one of its files is missing, unreadable or out of date, as
 // after the disk of a pool has been replaced. Another copy takes its place if there is one. It is
-// refused with Stale if the state does not count on that file. See ProofCommands.
+// refused with Stale if the state does not count on that file.
 type ReportLostCopy struct {
 	At       VolumePlace `json:"at"`
 	Volume   VolumeID    `json:"volume,omitempty"`
@@ -34,7 +34,7 @@ func (t *tables) poolFailed(node NodeID, b VolumeBackend) bool {
 		return false
 	}
 	n, ok := t.nodes.Get(node)
-	return ok && !n.ReachesBackend(b) && t.allKnow(ProofCommands)
+	return ok && !n.ReachesBackend(b) && t.allKnow(commandSet17)
 }
 
 // outOfReach reports whether a node's copy of a volume cannot be used: the node is dead, or its pool has failed.
@@ -55,7 +55,7 @@ func (t *tables) failedPool(in *Instance) (VolumeBackend, bool) {
 }
 
 func (s volumeState) reportLostCopy(o *ReportLostCopy) ([]string, *Error) {
-	if err := firstOf(s.t.checkUpgraded(ProofCommands, "Reporting a lost copy"), checkText("The note", o.Note)); err != nil {
+	if err := checkText("The note", o.Note); err != nil {
 		return nil, err
 	}
 	v, ok := s.t.volumes.Get(o.Volume)
@@ -117,7 +117,7 @@ func (s volumeState) loseCopy(old *Volume, at VolumePlace, since Time, note stri
 // loseServersFile marks the file of a volume whose server is marked as damaged for it. The server's mark
 // ends with its rebuild or deletion, and the volume's does not.
 func (s volumeState) loseServersFile(id VolumeID, at VolumePlace, since Time, why string) {
-	if old, ok := s.t.volumes.Get(id); ok && old.File.At() == at && s.t.allKnow(TimelineCommands) {
+	if old, ok := s.t.volumes.Get(id); ok && old.File.At() == at && s.t.allKnow(commandSet18) {
 		v := old.Clone()
 		if s.markLost(v, since, why); v.File != old.File {
 			s.saveVolume(v)
@@ -129,7 +129,7 @@ func (s volumeState) loseServersFile(id VolumeID, at VolumePlace, since Time, wh
 // which has since lost their writes.
 func (s volumeState) distrustFormerFiles(node NodeID, pool string, since Time) {
 	for _, old := range collect(prefixed(&s.t.orphanedFiles, string(node)+sep)) {
-		if f := *old; f.Whole && f.Created > since && f.Backend().Name() == pool && s.t.allKnow(TimelineCommands) {
+		if f := *old; f.Whole && f.Created > since && f.Backend().Name() == pool && s.t.allKnow(commandSet18) {
 			f.Whole = false
 			s.putOrphanedFile(&f)
 		}

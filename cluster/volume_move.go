@@ -10,7 +10,7 @@ import (
 // DiskMove takes one disk to another pool. The disk is a volume, or a server's own disk, which
 // becomes a volume. The source has every acknowledged write until the one command that names the
 // target instead, so a move that ends earlier loses nothing. A server's disks move one at a time.
-// See DiskMoveCommands, and ReportDiskMove for the node's part.
+// See ReportDiskMove for the node's part.
 type DiskMove struct {
 	ID       string     `json:"id"`
 	Project  ProjectID  `json:"project"`
@@ -166,15 +166,15 @@ type diskMoveTables struct {
 func (diskMoveTables) commands() []commandDef {
 	return []commandDef{
 		op(kindMoveDisks, "MoveDisks", transactional(volumeState.moveDisks)).
-			guards(DiskMoveCommands, outdatesReplica, obeysLock),
+			guards(commandSet16, outdatesReplica, obeysLock),
 		op(kindCancelDiskMove, "CancelDiskMove", volumeState.cancelDiskMove).
-			guards(DiskMoveCommands, keepsCopies, obeysLock),
+			guards(commandSet16, keepsCopies, obeysLock),
 		op(kindReportDiskMove, "ReportDiskMove", volumeState.reportDiskMove).
-			guards(DiskMoveCommands, reportedByHost, ignoresLock),
+			guards(commandSet16, reportedByHost, ignoresLock),
 		op(kindDrainPool, "DrainPool", volumeState.drainPool).
-			guards(DiskMoveCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 		op(kindEndPoolDrain, "EndPoolDrain", volumeState.endPoolDrain).
-			guards(DiskMoveCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 	}
 }
 

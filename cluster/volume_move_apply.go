@@ -7,7 +7,7 @@ import (
 )
 
 func (s volumeState) moveDisks(o *MoveDisks) ([]string, *Error) {
-	if err := firstOf(s.t.checkDiskMoveGate(), checkID("Move", o.ID), checkText("The user", string(o.User)), checkSpeedLimit(o.BytesPerSecond)); err != nil {
+	if err := firstOf(checkID("Move", o.ID), checkText("The user", string(o.User)), checkSpeedLimit(o.BytesPerSecond)); err != nil {
 		return nil, err
 	}
 	if o.Drain != "" && s.t.poolDrain(o.Drain) == nil {
@@ -111,9 +111,6 @@ func (s volumeState) updateMovedServer(m *DiskMove, outdate bool) {
 }
 
 func (s volumeState) cancelDiskMove(o *CancelDiskMove) ([]string, *Error) {
-	if err := s.t.checkDiskMoveGate(); err != nil {
-		return nil, err
-	}
 	switch m, ok := s.t.diskMoves.Get(o.ID); {
 	case !ok:
 		return nil, missing("Disk move", clip(o.ID, maxID))
@@ -126,9 +123,6 @@ func (s volumeState) cancelDiskMove(o *CancelDiskMove) ([]string, *Error) {
 }
 
 func (s volumeState) reportDiskMove(o *ReportDiskMove) ([]string, *Error) {
-	if err := s.t.checkDiskMoveGate(); err != nil {
-		return nil, err
-	}
 	old, ok := s.t.diskMoves.Get(o.ID)
 	if !ok || old.Run.Node != o.Node {
 		return nil, Errorf(Stale, "The node does not have disk move %s.", clip(o.ID, maxID))

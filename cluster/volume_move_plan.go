@@ -40,13 +40,6 @@ func derivedUUID(id, name string) string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", h[:4], h[4:6], h[6:8], h[8:10], h[10:16])
 }
 
-func (t *tables) checkDiskMoveGate() *Error {
-	if !t.allKnow(DiskMoveCommands) {
-		return Errorf(Conflict, "Disks cannot move between pools until all nodes are upgraded.")
-	}
-	return nil
-}
-
 func checkSpeedLimit(bytesPerSecond int64) *Error {
 	return checkAmount("The speed limit", bytesPerSecond, 0, math.MaxInt64>>10)
 }

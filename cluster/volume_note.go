@@ -3,7 +3,7 @@ package cluster
 import "github.com/tidwall/btree"
 
 // VolumeNote holds what clients have said about a volume or a snapshot, beside its record. Few have
-// one, and it is removed with the record. See RequestFieldCommands.
+// one, and it is removed with the record.
 type VolumeNote struct {
 	ID string `json:"id"` // of the volume or the snapshot
 
@@ -51,11 +51,11 @@ type volumeNoteTables struct {
 func (volumeNoteTables) commands() []commandDef {
 	return []commandDef{
 		op(kindScheduleVolume, "ScheduleVolume", volumeState.scheduleVolume).
-			guards(VolumeRetypeCommands, outdatesReplica, ignoresLock),
+			guards(ungated, outdatesReplica, ignoresLock),
 		op(kindDismissVolumeMessage, "DismissVolumeMessage", volumeState.dismissVolumeMessage).
-			guards(VolumeRetypeCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindReportSnapshotProgress, "ReportSnapshotProgress", volumeState.reportSnapshotProgress).
-			guards(VolumeRetypeCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

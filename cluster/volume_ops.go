@@ -43,7 +43,7 @@ type ExtendVolume struct {
 // AttachVolume attaches a volume to an instance. The proposer fills in the ID, Instance and options
 // of Attachment, and Apply chooses Device if it is empty. A local volume on another node is moved
 // to the instance's node. The command is refused with Conflict if the volume cannot move, which is
-// always so before VolumeMoveCommands.
+// always so before command set 7.
 type AttachVolume struct {
 	Volume     VolumeID   `json:"volume"`
 	Attachment Attachment `json:"attachment"`
@@ -81,7 +81,7 @@ type UploadVolume struct {
 type CreateVolumeSnapshot struct {
 	Snapshot  VolumeSnapshot `json:"snapshot"`
 	Force     bool           `json:"force,omitempty"`
-	Encrypted bool           `json:"encrypted,omitempty"` // with Force also of one that is encrypted and attached: all nodes have ConsistentSnapshotCommands
+	Encrypted bool           `json:"encrypted,omitempty"` // with Force also of one that is encrypted and attached
 }
 
 // UpdateVolumeSnapshot changes what may be changed at any time. A nil field stays as it is.
@@ -108,7 +108,7 @@ type CaptureVolumes struct {
 	Rotation  int             `json:"rotation,omitempty"`
 
 	// Together makes the instance's node copy all volumes, including encrypted ones, at one point
-	// in time. It needs ConsistentSnapshotCommands.
+	// in time.
 	Together bool `json:"together,omitempty"`
 }
 
@@ -176,7 +176,7 @@ type AttachmentReport struct {
 	Error    string     `json:"error,omitempty"`    // it could not be attached, or the guest does not let go of it
 
 	// Generation is the volume's generation in the view that the node acted on. The report is
-	// ignored if that is obsolete. It is 0 from builds before AttachmentGenerationCommands.
+	// ignored if that is obsolete. It is 0 from builds before command set 10.
 	Generation uint64 `json:"generation,omitempty"`
 }
 
@@ -184,7 +184,7 @@ type AttachmentReport struct {
 // of this view filled in.
 func (v *View) ReportOn(id VolumeID, in *Instance) AttachmentReport {
 	r := AttachmentReport{Volume: id, Instance: in.ID, Epoch: in.Epoch}
-	if vol, ok := v.Volume(id); ok && v.AllKnow(AttachmentGenerationCommands) {
+	if vol, ok := v.Volume(id); ok {
 		r.Generation = vol.Generation
 	}
 	return r

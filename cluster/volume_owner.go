@@ -23,7 +23,7 @@ func (s volumeState) reassignVolumes(o *ReassignVolumes) ([]string, *Error) {
 	case !ok:
 		return nil, missing("Node", string(o.To))
 	case o.From == o.To:
-		return nil, s.t.wording.errorf(Invalid, "Source and target node must differ")
+		return nil, Errorf(Invalid, "Source and target node must differ")
 	case !to.SharesVolumes() && s.t.cephPools.Len()+s.t.storagePools.Len() == 0:
 		return nil, Errorf(Conflict, "The node %s does not have the directory for shared volumes", s.t.hostInText(to.ID))
 	}

@@ -31,7 +31,7 @@ func (s volumeState) assignPoolOwner(v *Volume, silent []NodeID) *Error {
 // owner. Data loses its owner when the last node that could reach it is removed, as in a restore of
 // the cluster.
 func (s volumeState) adoptOwnerless(n *Node) {
-	if !s.t.allKnow(CephCommands) {
+	if !s.t.allKnow(commandSet14) {
 		return
 	}
 	for _, old := range collect(resolved(&s.t.volumesOn, &s.t.volumes, sep)) {
@@ -70,7 +70,7 @@ func (t *tables) poolReader(b VolumeBackend, owner NodeID) NodeID {
 
 // checkOwned refuses to copy cluster-wide data that has no owner. The copy would be empty.
 func (t *tables) checkOwned(b VolumeBackend, owner NodeID) *Error {
-	if owner == "" && b.NeedsOwner() && t.allKnow(CephCommands) {
+	if owner == "" && b.NeedsOwner() && t.allKnow(commandSet14) {
 		return Errorf(Conflict, "No node can reach the backend %s, which holds the source of the volume.", b.Name())
 	}
 	return nil
@@ -78,7 +78,7 @@ func (t *tables) checkOwned(b VolumeBackend, owner NodeID) *Error {
 
 // canTakeOver reports whether a node reaches all the storage that the pending work on a volume uses.
 func (t *tables) canTakeOver(n *Node, v *Volume) bool {
-	if !n.ReachesBackend(v.Backend()) || v.Retype != nil && !n.ReachesBackend(v.Retype.Backend()) && t.allKnow(CephCommands) {
+	if !n.ReachesBackend(v.Backend()) || v.Retype != nil && !n.ReachesBackend(v.Retype.Backend()) && t.allKnow(commandSet14) {
 		return false
 	}
 	source, copies := t.sourceBackend(v)

@@ -53,10 +53,10 @@ type OrphanedFile struct {
 	SizeGiB int64    `json:"size_gib"`
 	Whole   bool     `json:"whole,omitempty"` // it was the file until a copy elsewhere became it
 	Created Time     `json:"created"`
-	Shared  bool     `json:"shared,omitempty"` // it is in the shared directory; see VolumeRetypeCommands
+	Shared  bool     `json:"shared,omitempty"` // it is in the shared directory
 	Pool    string   `json:"pool,omitempty"`   // as VolumeTraits.Pool
 
-	Storage PoolRef `json:"storage,omitempty" since:"16"` // as VolumeTraits.Storage
+	Storage PoolRef `json:"storage,omitempty"` // as VolumeTraits.Storage
 }
 
 // Folder names the directory that the node removes.

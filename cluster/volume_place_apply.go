@@ -5,7 +5,7 @@ import "time"
 // MoveVolume moves the file of a detached local volume to another node, for an administrator or for
 // a drain. Repeating it during the move changes nothing. It is refused with Invalid if the volume
 // is attached or busy, Conflict if it is not stored on a single node or that node is dead, and
-// NoRoom if the destination cannot take it. See VolumeMoveCommands.
+// NoRoom if the destination cannot take it.
 type MoveVolume struct {
 	ID   VolumeID `json:"id"`
 	Node NodeID   `json:"node"`
@@ -20,16 +20,16 @@ func (s volumeState) moveVolume(o *MoveVolume) ([]string, *Error) {
 	case !ok:
 		return nil, missingVolume(o.ID)
 	case old.Backend().ClusterWide() || old.File.Node == "":
-		return nil, s.t.wording.errorf(Conflict, "Volume %s is not stored on a single node", o.ID)
+		return nil, Errorf(Conflict, "Volume %s is not stored on a single node", o.ID)
 	case !old.free() || len(old.Attachments) > 0 || !s.t.atRest(old):
-		return nil, s.t.wording.invalidVolume(
+		return nil, invalidVolume(
 			"Volume %s must be available and not being copied to move to another node; its status is %s.",
 			o.ID, old.Status)
 	}
 	v := old.Clone()
 	err := s.instance().accepts(o.Node, Resources{})
-	if err == nil || !s.t.allKnow(Version9Commands) { // earlier builds let go of a copy that is being made, also when they refuse
-		err = firstOf(err, s.directVolume(v, o.Node))
+	if err == nil {
+		err = s.directVolume(v, o.Node)
 	}
 	if err != nil {
 		return nil, err
@@ -85,7 +85,7 @@ func (s volumeState) mayMove(v *Volume, to NodeID) *Error {
 	case !ok:
 		return Errorf(NoRoom, "The node %.64s is not in the cluster", to)
 	case len(v.Attachments) > 1:
-		return s.t.wording.errorf(Conflict,
+		return Errorf(Conflict,
 			"Volume %s cannot leave node %s while it is attached to several instances", v.ID, s.t.hostInText(from.ID))
 	case s.t.isDead(v.File.Node):
 		return Errorf(Conflict, "Volume %s is on node %s, which is dead", v.ID, s.t.hostInText(from.ID))
@@ -118,7 +118,7 @@ func (t *tables) replicatedTo(v *Volume, node NodeID) bool {
 
 // swapsTo reports whether a volume's instance has begun a swap with a replica on a node that includes the volume.
 func (t *tables) swapsTo(v *Volume, node NodeID) bool {
-	if len(v.Attachments) != 1 || !t.allKnow(ExitCommands) {
+	if len(v.Attachments) != 1 || !t.allKnow(commandSet17) {
 		return false
 	}
 	in, _ := lookup(&t.instances, v.Attachments[0].Instance)
@@ -179,7 +179,7 @@ func (s volumeState) resumeFiles(in *Instance) { s.resumeFilesOf(in, s.volumesOf
 func (s volumeState) resumeStrandedFiles(in *Instance) {
 	n, _ := lookup(&s.t.nodes, in.Node)
 	for _, old := range collect(s.t.local(in.ID)) {
-		if !s.t.allKnow(TimelineCommands) || !s.t.isLost(old) && !n.Dead() && !s.t.poolFailed(old.File.Node, old.Backend()) {
+		if !s.t.allKnow(commandSet18) || !s.t.isLost(old) && !n.Dead() && !s.t.poolFailed(old.File.Node, old.Backend()) {
 			continue
 		}
 		s.resumeFilesOf(in, []*Volume{old})
@@ -203,7 +203,7 @@ func (s volumeState) resumeFilesOf(in *Instance, volumes []*Volume) {
 			s.setFile(v, VolumePlace{r.Node, r.Place}, min(v.File.SizeGiB, r.SizeGiB), s.t.beforeMove(v, in.Op))
 			v.Generation++
 			s.leaveFile(v, was)
-			if n, ok := s.t.nodes.Get(r.Node); ok && s.t.checkPoolSpace(v.Backend(), n, v.takenGiB()) != nil && s.t.allKnow(Version8Commands) {
+			if n, ok := s.t.nodes.Get(r.Node); ok && s.t.checkPoolSpace(v.Backend(), n, v.takenGiB()) != nil {
 				s.t.forgetExtension(v) // it was made larger since, and here is no room for that
 				v.proceed()
 			}
@@ -215,7 +215,7 @@ func (s volumeState) resumeFilesOf(in *Instance, volumes []*Volume) {
 
 // beforeMove is the origin of the file that a volume has left at the source of its server's move.
 func (t *tables) beforeMove(v *Volume, op *Operation) fileOrigin {
-	if !t.allKnow(TimelineCommands) || v.File.Old != 0 {
+	if !t.allKnow(commandSet18) || v.File.Old != 0 {
 		return fromSameData
 	}
 	return fromData(t.dataAtSource(v, op))
@@ -237,9 +237,6 @@ func (s volumeState) followedBy(in *Instance) {
 		s.touchCopy(old)
 		if old.Backend().ClusterWide() || old.File.Node == "" || old.Home() == home || len(old.Attachments) > 1 || home == "" && old.File.Next.Node == "" {
 			continue
-		}
-		if !s.t.allKnow(VolumeMoveCommands) {
-			return
 		}
 		v := old.Clone()
 		if home == "" {
@@ -291,7 +288,7 @@ func (s volumeState) checkTaken(in *Instance, to NodeID, r *Replica) *Error {
 		}
 		a, _ := v.AttachmentTo(in.ID)
 		if !s.t.atRest(v) || in.Op.Kind == OpLive && a.State != Attached {
-			return s.t.wording.errorf(Stale,
+			return Errorf(Stale,
 				"Volume %s of instance %s cannot move yet: it is %s, or is being copied", v.ID, in.ID, v.Status)
 		}
 	}

@@ -11,8 +11,7 @@ import (
 const KeyPool = "kilonova:pool"
 
 // StoragePool is a named directory or a LUN for volumes. It is a volume backend: a volume type selects it by
-// giving Name as its SpecBackend. The built-in backends and Ceph pools have no such record. See
-// StoragePoolCommands.
+// giving Name as its SpecBackend. The built-in backends and Ceph pools have no such record.
 type StoragePool struct {
 	Name     string   `json:"name"` // lower-case letters, digits and hyphens; never changes
 	Kind     PoolKind `json:"kind"` // not PoolCeph; never changes
@@ -81,11 +80,11 @@ type storagePoolTables struct {
 func (storagePoolTables) commands() []commandDef {
 	return []commandDef{
 		op(kindAddStoragePool, "AddStoragePool", volumeState.addStoragePool).
-			guards(StoragePoolCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 		op(kindRemoveStoragePool, "RemoveStoragePool", volumeState.removeStoragePool).
-			guards(StoragePoolCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 		op(kindReportPool, "ReportPool", volumeState.reportPool).
-			guards(StoragePoolCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 	}
 }
 

@@ -47,13 +47,6 @@ type ReportPool struct {
 func (*AddStoragePool) Kind() Kind { return kindAddStoragePool }
 func (*ReportPool) Kind() Kind     { return kindReportPool }
 
-func (t *tables) checkPoolGate() *Error {
-	if !t.allKnow(StoragePoolCommands) {
-		return Errorf(Conflict, "Storage pools cannot be used until all nodes are upgraded.")
-	}
-	return nil
-}
-
 // Check returns the error with which Apply would refuse the command's name, nodes or paths.
 func (o *AddStoragePool) Check(v *View) error {
 	if err := tablesOf(v).checkNewPool(o); err != nil {
@@ -63,7 +56,7 @@ func (o *AddStoragePool) Check(v *View) error {
 }
 
 func (t *tables) checkNewPool(o *AddStoragePool) *Error {
-	if err := firstOf(t.checkPoolGate(), oneOf("The pool's kind", o.PoolKind, PoolDir, PoolSharedDir, PoolSAN)); err != nil {
+	if err := oneOf("The pool's kind", o.PoolKind, PoolDir, PoolSharedDir, PoolSAN); err != nil {
 		return err
 	}
 	b, exists := t.backend(o.Name)
@@ -160,7 +153,7 @@ func (s volumeState) reportPool(o *ReportPool) ([]string, *Error) {
 	now := o.Status
 	const maxBytes = math.MaxInt64 >> 2
 	if err := firstOf(
-		s.t.checkPoolGate(), checkLines("The problem", now.Problem, maxPoolProblem), checkText("The file system", now.FileSystem),
+		checkLines("The problem", now.Problem, maxPoolProblem), checkText("The file system", now.FileSystem),
 		checkAmount("The capacity", now.CapacityBytes, 0, maxBytes),
 		checkAmount("The used space", now.UsedBytes, 0, maxBytes),
 		checkAmount("The number of paths", int64(len(now.Paths)), 0, MaxPoolPaths),

@@ -80,7 +80,7 @@ func (s volumeState) putPoolDrain(d *PoolDrain) { s.t.drainedPools.Set(d.key(), 
 
 func (s volumeState) drainPool(o *DrainPool) ([]string, *Error) {
 	d := o.Drain
-	if err := firstOf(s.t.checkDiskMoveGate(), checkID("Drain", d.ID), checkSpeedLimit(d.BytesPerSecond)); err != nil {
+	if err := firstOf(checkID("Drain", d.ID), checkSpeedLimit(d.BytesPerSecond)); err != nil {
 		return nil, err
 	}
 	from, known := s.t.backend(d.Pool)
@@ -137,9 +137,6 @@ func (s volumeState) markDraining(d *PoolDrain, draining bool) {
 }
 
 func (s volumeState) endPoolDrain(o *EndPoolDrain) ([]string, *Error) {
-	if err := s.t.checkDiskMoveGate(); err != nil {
-		return nil, err
-	}
 	switch d := s.t.poolDrain(o.ID); {
 	case d == nil:
 		return nil, missing("Drain", clip(o.ID, maxID))

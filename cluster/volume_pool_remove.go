@@ -17,9 +17,6 @@ type RemoveStoragePool struct {
 func (*RemoveStoragePool) Kind() Kind { return kindRemoveStoragePool }
 
 func (s volumeState) removeStoragePool(o *RemoveStoragePool) ([]string, *Error) {
-	if err := s.t.checkPoolGate(); err != nil {
-		return nil, err
-	}
 	b, ok := s.t.backend(o.Name)
 	switch {
 	case !ok:
@@ -96,7 +93,7 @@ func (s volumeState) dropStalePoolTraits(n *Node) {
 		name, ok := strings.CutPrefix(trait, traitPoolPrefix)
 		return ok && !s.t.poolIsOn(strings.ToLower(strings.ReplaceAll(name, "_", "-")), n.ID)
 	}
-	if !slices.ContainsFunc(n.Host.Traits, stale) || !s.t.allKnow(StoragePoolCommands) {
+	if !slices.ContainsFunc(n.Host.Traits, stale) || !s.t.allKnow(commandSet16) {
 		return
 	}
 	if n.Host.Traits = slices.DeleteFunc(slices.Clone(n.Host.Traits), stale); len(n.Host.Traits) == 0 {

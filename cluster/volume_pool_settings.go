@@ -20,7 +20,7 @@ type PoolSettings struct {
 	ReplicaSync ReplicaSync `json:"replica_sync"`
 }
 
-// SetPool replaces the settings of a pool. See PoolSettingCommands.
+// SetPool replaces the settings of a pool.
 type SetPool struct {
 	Settings PoolSettings `json:"settings"`
 }
@@ -33,7 +33,7 @@ type poolSettingTables struct {
 }
 
 func (poolSettingTables) commands() []commandDef {
-	return []commandDef{op(kindSetPool, "SetPool", volumeState.setPool).guards(PoolSettingCommands, keepsCopies, noServer)}
+	return []commandDef{op(kindSetPool, "SetPool", volumeState.setPool).guards(commandSet17, keepsCopies, noServer)}
 }
 
 func (poolSettingTables) tables() []tableDef {
@@ -46,9 +46,6 @@ func (s volumeState) putPoolSettings(p *PoolSettings) { s.t.poolSettings.Set(p.P
 
 func (s volumeState) setPool(o *SetPool) ([]string, *Error) {
 	p := o.Settings
-	if !s.t.allKnow(PoolSettingCommands) {
-		return nil, Errorf(Conflict, "The settings of a pool cannot be changed until all nodes are upgraded.")
-	}
 	if err := oneOf("The value of replica_sync", p.ReplicaSync, SyncAtWrite, SyncAtFlush); err != nil {
 		return nil, err
 	}

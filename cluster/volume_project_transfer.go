@@ -48,7 +48,7 @@ func (s volumeState) transferVolumes(x *transfer) *Error {
 
 // checkTypeFollows refuses a volume type, and with it a pool, that the new project could not ask for.
 func (t *tables) checkTypeFollows(x *transfer, ref, of string) *Error {
-	if kind, ok := t.volumeType(ref); ok && !kind.OpenTo(x.to.ID) && t.allKnow(NewOwnerCommands) {
+	if kind, ok := t.volumeType(ref); ok && !kind.OpenTo(x.to.ID) && t.allKnow(commandSet17) {
 		return x.refuse("%s has the type %s in the pool %s, which the project cannot use. Give it access, or move the disk to another pool.",
 			of, kind.Name, kind.Backend().Name())
 	}

@@ -40,7 +40,7 @@ type DeleteQos struct {
 	Force bool   `json:"force,omitempty"`
 }
 
-// The kinds of the commands for QoS specs. They need QosCommands.
+// The kinds of the commands for QoS specs.
 const (
 	kindPutQos    Kind = 121
 	kindDeleteQos Kind = 122
@@ -54,9 +54,9 @@ type qosTables struct {
 func (qosTables) commands() []commandDef {
 	return []commandDef{
 		op(kindPutQos, "PutQos", volumeState.saveQos).
-			guards(QosCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteQos, "DeleteQos", volumeState.deleteQos).
-			guards(QosCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

@@ -14,8 +14,8 @@ func (s volumeState) volumesAccept(in *Instance, id NodeID, r *Replica) *Error {
 	if in.Op != nil && in.Op.Move != nil && in.Op.Move.Swap && in.Replica != nil {
 		more.Pools, check = more.Pools.Beyond(in.Replica.Space().Pools), s.t.checkFreeSpace
 	}
-	if r != nil && s.t.allKnow(VolumeReplicaCommands) {
-		more.DiskGiB -= r.DiskGiB // earlier builds wanted that room twice
+	if r != nil {
+		more.DiskGiB -= r.DiskGiB
 	}
 	n, _ := s.t.nodes.Get(id)
 	return check(n, more)
@@ -29,7 +29,7 @@ func (s volumeState) volumesReach(in *Instance, id NodeID, r *Replica) *Error {
 	switch {
 	case !ok:
 		return Errorf(NoRoom, "The node %.64s is not in the cluster", id)
-	case apart && (s.t.leavesFiles(in, r) || !s.t.allKnow(VolumeMoveCommands)):
+	case apart && s.t.leavesFiles(in, r):
 		return Errorf(Conflict, "Instance %s has a local volume on node %s, so it cannot be on node %s", in.ID, s.t.hostInText(needs.Node), s.t.hostInText(n.ID))
 	}
 	for _, b := range needs.Backends() {

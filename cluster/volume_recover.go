@@ -7,7 +7,7 @@ import (
 )
 
 // RecoverVolume gives a volume the content of a copy that an operator has chosen. The volume must be
-// detached, or its server stopped. Its present file is set aside. See ProofCommands.
+// detached, or its server stopped. Its present file is set aside.
 //
 // A set-aside copy takes two steps. This command gives the volume a new location on the copy's node.
 // That node writes and checks the file there, and sends FinishVolumeRecovery. Any change of the volume
@@ -44,9 +44,6 @@ func (*RecoverVolume) Kind() Kind { return kindRecoverVolume }
 func (*FinishVolumeRecovery) Kind() Kind { return kindFinishVolumeRecovery }
 
 func (s volumeState) recoverVolume(o *RecoverVolume) ([]string, *Error) {
-	if err := s.t.checkUpgraded(ProofCommands, "Recovering a volume"); err != nil {
-		return nil, err
-	}
 	old, ok := s.t.volumes.Get(o.ID)
 	if !ok {
 		return nil, missingVolume(o.ID)
@@ -140,9 +137,6 @@ func (s volumeState) switchToRecovered(v *Volume, at VolumePlace, sizeGiB int64,
 }
 
 func (s volumeState) finishVolumeRecovery(o *FinishVolumeRecovery) ([]string, *Error) {
-	if err := s.t.checkUpgraded(ProofCommands, "Recovering a volume"); err != nil {
-		return nil, err
-	}
 	c, ok := s.t.setAside.Get(key(string(o.Node), sortable(o.Copy)))
 	if !ok || o.Place == 0 || c.Recovery.Place != o.Place {
 		return nil, Errorf(Stale, "No volume is being recovered from copy %d.", o.Copy)

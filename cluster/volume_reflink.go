@@ -1,6 +1,6 @@
 package cluster
 
-// Before MirroredSnapshotCommands, a node ends the mirror of a volume to copy it, unless Apply has
+// Before command set 16, a node ends the mirror of a volume to copy it, unless Apply has
 // recorded in the snapshot or the clone that it must use a reflink. Newer nodes choose the method
 // themselves, and neither method ends a mirror.
 
@@ -11,13 +11,13 @@ func (t *tables) reflinks(v *Volume, at NodeID) bool {
 		return ok && status.Reflinks && !b.ClusterWide()
 	}
 	n, ok := t.nodes.Get(at)
-	return ok && n.Host.Reflinks && !v.Backend().ClusterWide() && t.allKnow(SnapshotCommands)
+	return ok && n.Host.Reflinks && !v.Backend().ClusterWide() && t.allKnow(commandSet14)
 }
 
 // mirrorable is atRest for a volume that only has to be left to its guest's mirror.
 func (t *tables) mirrorable(v *Volume) bool {
 	whole := v.File.SizeGiB == v.SizeGiB || v.Status == VolumeErrorExtending
-	return whole && v.File.SizeGiB > 0 && !v.File.Remove && (t.allKnow(MirroredSnapshotCommands) || !t.hypervisorReads(v))
+	return whole && v.File.SizeGiB > 0 && !v.File.Remove && (t.allKnow(commandSet16) || !t.hypervisorReads(v))
 }
 
 // hypervisorReads reports whether a volume is being read for an image, or for a snapshot or a clone

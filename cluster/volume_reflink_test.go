@@ -13,7 +13,7 @@ func (w *testCluster) setReflinks(id NodeID) {
 func (w *testCluster) beforeMirroredSnapshots() {
 	n, _ := w.s.View().Node("n3")
 	old := n.Clone()
-	old.Commands = MirroredSnapshotCommands - 1
+	old.Commands = commandSet16 - 1
 	w.do(&UpdateNode{Node: *old})
 }
 

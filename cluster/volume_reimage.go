@@ -1,6 +1,6 @@
 package cluster
 
-// ReimageVolume recreates a detached volume from an image. It needs ConsistentSnapshotCommands.
+// ReimageVolume recreates a detached volume from an image.
 type ReimageVolume struct {
 	ID       VolumeID `json:"id"`
 	Image    ImageID  `json:"image"`
@@ -16,7 +16,7 @@ func (s volumeState) reimageVolume(o *ReimageVolume) ([]string, *Error) {
 	case !ok:
 		return nil, missingVolume(o.ID)
 	case len(old.Attachments) > 0, old.Status == VolumeReserved && !o.Reserved:
-		return nil, s.t.wording.invalidVolume(
+		return nil, invalidVolume(
 			"Volume %s status must be available or error to be reimaged, it is %s.", o.ID, old.Status)
 	}
 	v, err := s.reimaged(old, o.Image)
@@ -50,7 +50,7 @@ func (s volumeState) reimaged(old *Volume, image ImageID) (*Volume, *Error) {
 	switch old.Status {
 	case VolumeAvailable, VolumeInUse, VolumeError, VolumeReserved:
 	default:
-		return nil, s.t.wording.invalidVolume(
+		return nil, invalidVolume(
 			"Volume %s status must be available, in-use or error to be reimaged, it is %s.", old.ID, old.Status)
 	}
 	if s.t.isCopied(old.ID, "") || old.File.Remove || old.File.Next.Node != "" {

@@ -20,7 +20,7 @@ const (
 
 // RetypeVolume gives a volume another type, and has its data copied if the type has another backend
 // or another encryption. The volume must then be detached, or attached to one instance that is
-// stopped or shelved. See VolumeRetypeCommands.
+// stopped or shelved.
 type RetypeVolume struct {
 	ID   VolumeID `json:"id"`
 	Type string   `json:"type"`
@@ -42,7 +42,7 @@ type VolumeRetype struct {
 	Place  uint64 `json:"place"`            // of the copy
 	Pool   string `json:"pool,omitempty"`   // as VolumeTraits.Pool
 
-	Storage PoolRef `json:"storage,omitempty" since:"16"` // as VolumeTraits.Storage
+	Storage PoolRef `json:"storage,omitempty"` // as VolumeTraits.Storage
 }
 
 // Backend returns the storage that holds the copy.
@@ -96,7 +96,7 @@ func (s volumeState) checkRetype(v *Volume, t *VolumeType, r *VolumeRetype) *Err
 	case v.Status != VolumeAvailable && v.Status != VolumeInUse:
 		return invalidVolume("Volume %s status must be available or in-use to retype, it is %s.", v.ID, v.Status)
 	case t.Multiattach() != v.Traits.Multiattach && len(v.Attachments) > 0:
-		return s.t.wording.invalidVolume("Volume %s must be available to change its multiattach setting.", v.ID)
+		return invalidVolume("Volume %s must be available to change its multiattach setting.", v.ID)
 	case t.Trouble() != "":
 		return Errorf(Invalid, "%s", t.Trouble())
 	case t.Encrypted() && (len(r.Secret) == 0 || len(r.Secret) > maxText):
@@ -107,7 +107,7 @@ func (s volumeState) checkRetype(v *Volume, t *VolumeType, r *VolumeRetype) *Err
 	if why := s.t.unreplicable(after); why != "" && after.AsksCopy() {
 		return invalidVolume("Volume %s requests a replica (%s), which a volume of type %s cannot have: it %s.", v.ID, KeyReplicas, t.Name, why)
 	}
-	if after.AsksCopy() && after.Traits.Encrypted != v.Traits.Encrypted && s.t.allKnow(EncryptedReplicaCommands) {
+	if after.AsksCopy() && after.Traits.Encrypted != v.Traits.Encrypted && s.t.allKnow(commandSet15) {
 		return invalidVolume("Volume %s requests a replica, whose encryption cannot be changed. Remove %s from its metadata for the retype.", v.ID, KeyReplicas)
 	}
 	return s.checkRetypeQuota(v, r)

@@ -17,7 +17,7 @@ const (
 // RevertVolume gives a detached volume the content of its latest snapshot. The snapshot's node
 // copies it to a new place, and one command then makes the copy the volume's file. Until then the
 // old file is untouched, so a revert can be cancelled at any time. A local volume ends up on the
-// snapshot's node. See SnapshotCommands.
+// snapshot's node.
 type RevertVolume struct {
 	ID       VolumeID   `json:"id"`
 	Snapshot SnapshotID `json:"snapshot"`
@@ -119,7 +119,7 @@ func (t *tables) checkRevert(v *Volume, n *VolumeSnapshot) *Error {
 		return Errorf(Conflict, "Invalid snapshot: Snapshot %s status must be available to revert, it is %s.", n.ID, n.Status)
 	case n.File.Format == "" && (n.File.Node != "" || n.Fault != "" || n.Source.Copies()):
 		return Errorf(Conflict, "Invalid snapshot: The data of snapshot %s is incomplete or lost.", n.ID)
-	case v.Backend() != n.Backend() && !t.allKnow(DiskMoveCommands) || !bytes.Equal(v.Secret, n.Secret):
+	case v.Backend() != n.Backend() && !t.allKnow(commandSet16) || !bytes.Equal(v.Secret, n.Secret):
 		return Errorf(Invalid, "Volume %s was retyped to another backend or encryption after snapshot %s was taken. "+
 			"Create a volume from the snapshot instead.", v.ID, n.ID)
 	case t.backingUp(v.ID, "") || t.backingUp(v.ID, n.ID):

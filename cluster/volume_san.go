@@ -48,7 +48,7 @@ type PoolPath struct {
 	Up     bool   `json:"up"`
 
 	// State is the path's ALUA or ANA state, such as "standby", if that permits no reads and writes.
-	State string `json:"state,omitempty" since:"17"`
+	State string `json:"state,omitempty"`
 }
 
 // FenceDomain returns the value of CephClient.Ceph for the pool's clients, or "" if it has no LUN.
@@ -92,12 +92,12 @@ type sanTables struct {
 
 func (sanTables) commands() []commandDef {
 	return []commandDef{
-		op(kindHoldSAN, "HoldSAN", volumeState.holdSAN).guards(SANCommands, keepsCopies, noServer),
-		op(kindReleaseSAN, "ReleaseSAN", volumeState.releaseSAN).guards(SANCommands, keepsCopies, noServer),
-		op(kindRegisterSANKey, "RegisterSANKey", volumeState.registerSANKey).guards(SANCommands, keepsCopies, noServer),
-		op(kindPutISCSIPortals, "PutISCSIPortals", volumeState.saveISCSIPortals).guards(SANCommands, keepsCopies, noServer),
-		op(kindRemoveISCSIPortal, "RemoveISCSIPortal", volumeState.removeISCSIPortal).guards(SANCommands, keepsCopies, noServer),
-		op(kindRecordSANProof, "RecordSANProof", volumeState.recordSANProof).guards(ArrayCommands, keepsCopies, noServer),
+		op(kindHoldSAN, "HoldSAN", volumeState.holdSAN).guards(commandSet16, keepsCopies, noServer),
+		op(kindReleaseSAN, "ReleaseSAN", volumeState.releaseSAN).guards(commandSet16, keepsCopies, noServer),
+		op(kindRegisterSANKey, "RegisterSANKey", volumeState.registerSANKey).guards(commandSet16, keepsCopies, noServer),
+		op(kindPutISCSIPortals, "PutISCSIPortals", volumeState.saveISCSIPortals).guards(commandSet16, keepsCopies, noServer),
+		op(kindRemoveISCSIPortal, "RemoveISCSIPortal", volumeState.removeISCSIPortal).guards(commandSet16, keepsCopies, noServer),
+		op(kindRecordSANProof, "RecordSANProof", volumeState.recordSANProof).guards(commandSet17, keepsCopies, noServer),
 	}
 }
 
@@ -113,18 +113,8 @@ func (v *View) SANPools() iter.Seq[*StoragePool] {
 	return slices.Values(chosen(&tablesOf(v).storagePools, func(p *StoragePool) bool { return p.Kind == PoolSAN }))
 }
 
-func (t *tables) checkSANGate() *Error {
-	if !t.allKnow(SANCommands) {
-		return Errorf(Conflict, "A SAN cannot be used until all nodes are upgraded.")
-	}
-	return nil
-}
-
 func (t *tables) sanPool(name string) (*StoragePool, *Error) {
 	p, ok := t.storagePools.Get(name)
-	if err := t.checkSANGate(); err != nil {
-		return nil, err
-	}
 	if !ok || p.Kind != PoolSAN {
 		return nil, missing("SAN pool", clip(name, maxID))
 	}
@@ -139,7 +129,7 @@ func (t *tables) sanPoolOf(c *CephClient) (*StoragePool, bool) {
 }
 
 func (t *tables) checkNewLUN(o *AddStoragePool) *Error {
-	if err := firstOf(t.checkSANGate(), checkID("Physical volume", o.LUN.ID), checkText("The reason", o.LUN.NoFence)); err != nil {
+	if err := firstOf(checkID("Physical volume", o.LUN.ID), checkText("The reason", o.LUN.NoFence)); err != nil {
 		return err
 	}
 	if !sanWWID.MatchString(o.LUN.WWID) || len(o.Directories) > 0 || o.LUN.Formatted {
@@ -180,9 +170,6 @@ func (s volumeState) registerSANKey(o *RegisterSANKey) ([]string, *Error) {
 }
 
 func (s volumeState) recordSANProof(o *RecordSANProof) ([]string, *Error) {
-	if !s.t.allKnow(ArrayCommands) {
-		return nil, Errorf(Conflict, "A pool cannot be checked until all nodes are upgraded.")
-	}
 	p, err := s.t.sanPool(o.Pool)
 	if err = firstOf(err, checkText("The reason", o.NoFence)); err != nil {
 		return nil, err

@@ -18,7 +18,7 @@ type ISCSIPortal struct {
 	Password string `json:"password,omitempty"` // never in a reply, a log or an error
 
 	// InitiatorAsUser makes each host's iSCSI name its CHAP user. User is then empty.
-	InitiatorAsUser bool `json:"initiator_as_user,omitempty" since:"17"`
+	InitiatorAsUser bool `json:"initiator_as_user,omitempty"`
 }
 
 // PutISCSIPortals adds portals, or replaces their credentials.
@@ -49,7 +49,7 @@ func (o *PutISCSIPortals) Check(v *View) error {
 }
 
 func (t *tables) checkISCSIPortals(o *PutISCSIPortals) *Error {
-	if err := firstOf(t.checkSANGate(), checkAmount("The number of portals", int64(len(o.Portals)), 1, maxISCSIPortals)); err != nil {
+	if err := checkAmount("The number of portals", int64(len(o.Portals)), 1, maxISCSIPortals); err != nil {
 		return err
 	}
 	total := t.iscsiPortals.Len()
@@ -61,7 +61,7 @@ func (t *tables) checkISCSIPortals(o *PutISCSIPortals) *Error {
 		switch hasUser := p.InitiatorAsUser || chapText.MatchString(p.User); {
 		case err != nil || a.String() != p.Address || a.Port() == 0 || a.Addr().Zone() != "" || !a.Addr().IsGlobalUnicast():
 			return Errorf(Invalid, "%.64q is not the IP address of an iSCSI portal, such as 192.0.2.10 or 192.0.2.10:3260.", p.Address)
-		case p.InitiatorAsUser && !t.allKnow(ArrayCommands):
+		case p.InitiatorAsUser && !t.allKnow(commandSet17):
 			return Errorf(Conflict, "Hosts cannot use their iSCSI names for CHAP until all nodes are upgraded.")
 		case p.InitiatorAsUser && p.User != "":
 			return Errorf(Invalid, "CHAP takes either one user for all hosts or each host's iSCSI name, not both.")
@@ -86,9 +86,6 @@ func (s volumeState) saveISCSIPortals(o *PutISCSIPortals) (ids []string, err *Er
 }
 
 func (s volumeState) removeISCSIPortal(o *RemoveISCSIPortal) ([]string, *Error) {
-	if err := s.t.checkSANGate(); err != nil {
-		return nil, err
-	}
 	if _, ok := s.t.iscsiPortals.Delete(o.Address); !ok {
 		return nil, missing("iSCSI portal", clip(o.Address, maxID))
 	}

@@ -75,7 +75,7 @@ func (volumeTables) commands() []commandDef {
 		op(kindUpdateAttachment, "UpdateAttachment", volumeState.updateAttachment).
 			guards(ungated, keepsCopies, ignoresLock),
 		op(kindImportVolume, "ImportVolume", volumeState.importVolume).
-			guards(VolumeImportCommands, keepsCopies, noServer),
+			guards(commandSet15, keepsCopies, noServer),
 		op(kindUploadVolume, "UploadVolume", volumeState.uploadVolume).
 			guards(ungated, outdatesReplica, ignoresLock),
 		op(kindCreateVolumeSnapshot, "CreateVolumeSnapshot", volumeState.createSnapshot).
@@ -89,35 +89,35 @@ func (volumeTables) commands() []commandDef {
 		op(kindCaptureVolumes, "CaptureVolumes", volumeState.captureVolumes).
 			guards(ungated, outdatesReplica, ignoresLock),
 		op(kindCreateTemplate, "CreateTemplate", transactional(volumeState.createTemplate)).
-			guards(TemplateCommands, outdatesReplica, ignoresLock),
+			guards(commandSet16, outdatesReplica, ignoresLock),
 		op(kindStoreSnapshot, "StoreSnapshot", volumeState.storeSnapshot).
-			guards(ExitCommands, keepsCopies, noServer),
+			guards(commandSet17, keepsCopies, noServer),
 		op(kindReassignVolumes, "TendVolumes", volumeState.reassignVolumes).
-			guards(LeaseCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindPutVolumeType, "PutVolumeType", volumeState.saveVolumeType).
-			guards(LeaseCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindDeleteVolumeType, "DeleteVolumeType", volumeState.deleteVolumeType).
-			guards(LeaseCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindMoveVolume, "MoveVolume", volumeState.moveVolume).
-			guards(VolumeMoveCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindReimageVolume, "ReimageVolume", volumeState.reimageVolume).
-			guards(VolumeMoveCommands, keepsCopies, obeysLock),
+			guards(ungated, keepsCopies, obeysLock),
 		op(kindOfferVolume, "OfferVolume", volumeState.offerVolume).
-			guards(VolumeTransferCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindWithdrawVolume, "WithdrawVolume", volumeState.withdrawVolume).
-			guards(VolumeTransferCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindAcceptVolume, "AcceptVolume", volumeState.acceptVolume).
-			guards(VolumeTransferCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindCopyVolume, "CopyVolume", volumeState.copyVolume).
-			guards(Version9Commands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindMoveSnapshot, "MoveSnapshot", volumeState.moveSnapshot).
-			guards(SnapshotCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindRevertVolume, "RevertVolume", volumeState.revertVolume).
-			guards(SnapshotCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 		op(kindRetypeVolume, "RetypeVolume", volumeState.retypeVolume).
-			guards(VolumeRetypeCommands, keepsCopies, obeysLock),
+			guards(ungated, keepsCopies, obeysLock),
 		op(kindRecordSharedDir, "RecordSharedDir", volumeState.recordSharedDir).
-			guards(SharedDirCommands, keepsCopies, noServer),
+			guards(ungated, keepsCopies, noServer),
 	}
 }
 

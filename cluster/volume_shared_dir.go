@@ -5,7 +5,7 @@ const kindRecordSharedDir Kind = 271
 
 // RecordSharedDir records the random ID that is stored in the cluster's shared directory. The first
 // ID stays: another one is refused with Conflict. A node whose directory has another ID does not use
-// it. See SharedDirCommands.
+// it.
 type RecordSharedDir struct {
 	ID string `json:"id"`
 }

@@ -11,7 +11,7 @@ func (v *Volume) Shelved() bool {
 // settleShelvedVolumes sets Attachment.Shelved for an instance that is about to be stored.
 func (s volumeState) settleShelvedVolumes(in *Instance) {
 	stored, ok := s.t.instances.Get(in.ID)
-	if !ok || !in.Mode.away() && !stored.Mode.away() || !s.t.allKnow(ExitCommands) {
+	if !ok || !in.Mode.away() && !stored.Mode.away() || !s.t.allKnow(commandSet17) {
 		return
 	}
 	shelved := in.Mode.away() && s.t.asksReplica(in)

@@ -25,7 +25,7 @@ func (s volumeState) createSnapshot(o *CreateVolumeSnapshot) ([]string, *Error) 
 	case v.goesAlong():
 		return nil, invalidVolume("Volume %s is on its way to another node.", v.ID)
 	case v.Traits.Encrypted && len(v.Attachments) > 0 && !o.Encrypted:
-		return nil, s.t.wording.invalidVolume("An encrypted volume can be copied only while it is detached.")
+		return nil, invalidVolume("An encrypted volume can be copied only while it is detached.")
 	}
 	at, err := s.t.copier(v)
 	if err != nil {

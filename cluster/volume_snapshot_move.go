@@ -7,7 +7,7 @@ const kindMoveSnapshot Kind = 421
 
 // MoveSnapshot has a local snapshot copied to another node. One command then makes the copy the
 // snapshot's file, and the original an orphaned file. Conflict if the snapshot cannot move now, and
-// NoRoom if the node does not take it. See SnapshotCommands.
+// NoRoom if the node does not take it.
 //
 // A snapshot needs no place numbers, because its data never changes. Its orphaned files have its ID
 // in the place of a volume's, and it does not move to a node that still has one of them.

@@ -37,18 +37,11 @@ func (n *VolumeSnapshot) ChargedGiB() int64 { return cmp.Or(n.File.UsedGiB, n.Si
 
 func (n *VolumeSnapshot) space() Space { return SpaceIn(n.Backend(), n.ChargedGiB()) }
 
-func (t *tables) checkChargeGate() *Error {
-	if !t.allKnow(SnapshotSpaceCommands) {
-		return Errorf(Conflict, "Snapshots cannot be charged by use until all nodes are upgraded.")
-	}
-	return nil
-}
-
 // firstCharge returns the UsedGiB of a new snapshot. That is 0, for the full size, unless the node
 // reports on the pool. shortage follows the node's name, and says that the pool is below its floor.
 func (t *tables) firstCharge(b VolumeBackend, node NodeID) (gib int64, shortage string) {
 	status, ok := t.poolStatus(b, node)
-	if !ok || !b.Files() || !t.allKnow(SnapshotSpaceCommands) {
+	if !ok || !b.Files() || !t.allKnow(commandSet16) {
 		return 0, ""
 	}
 	if floor := SnapshotFloor(status.CapacityBytes); status.FreeBytes < floor {
@@ -79,9 +72,6 @@ func (t *tables) admitSnapshot(n *VolumeSnapshot, node *Node) *Error {
 }
 
 func (s volumeState) chargeSnapshot(o *ChargeVolumeSnapshot) ([]string, *Error) {
-	if err := s.t.checkChargeGate(); err != nil {
-		return nil, err
-	}
 	old, ok := s.t.snapshots.Get(o.ID)
 	if !ok || o.Node == "" || old.File.Node != o.Node || old.Backend().ClusterWide() {
 		return nil, Errorf(Stale, "Snapshot %.64s was moved or deleted in the meantime.", o.ID)

@@ -1,6 +1,5 @@
 package cluster
 
-// kindStoreSnapshot needs ExitCommands.
 const kindStoreSnapshot Kind = 940
 
 // StoreSnapshot is the report of a node that it has stored the data of a template's local snapshot as
@@ -30,7 +29,7 @@ func (n *VolumeSnapshot) OnOneNode() bool {
 func (v *View) SnapshotAwaitsStoring(n *VolumeSnapshot) bool { return tablesOf(v).awaitsStoring(n) }
 
 func (t *tables) awaitsStoring(n *VolumeSnapshot) bool {
-	if n.For == nil || !n.OnOneNode() || n.Secret != nil || !t.allKnow(ExitCommands) {
+	if n.For == nil || !n.OnOneNode() || n.Secret != nil {
 		return false
 	}
 	img, ok := t.images.Get(n.For.Image)
@@ -45,9 +44,6 @@ func (t *tables) mayStoreSnapshot(n *VolumeSnapshot) bool {
 }
 
 func (s volumeState) storeSnapshot(o *StoreSnapshot) ([]string, *Error) {
-	if !s.t.allKnow(ExitCommands) {
-		return nil, Errorf(Conflict, "The snapshots of templates cannot be stored as images until all nodes are upgraded.")
-	}
 	old, ok := s.t.snapshots.Get(o.ID)
 	if !ok || old.File.Node != o.Node || old.Generation != o.Generation || !s.t.mayStoreSnapshot(old) {
 		return nil, Errorf(Stale, "Snapshot %.64s was changed in the meantime, or is being read.", o.ID)

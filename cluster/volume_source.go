@@ -71,7 +71,7 @@ func (t *tables) copyVolume(v *Volume, id VolumeID) *Error {
 	case from.goesAlong():
 		return invalidVolume("Volume %s is on its way to another node.", id)
 	case from.Traits.Encrypted && len(from.Attachments) > 0:
-		return t.wording.invalidVolume("An encrypted volume can be copied only while it is detached.")
+		return invalidVolume("An encrypted volume can be copied only while it is detached.")
 	case v.SizeGiB < from.SizeGiB:
 		return Errorf(Invalid, "Invalid input received: Volume size '%dGB' cannot be smaller than original volume size %dGB. "+
 			"They must be >= original volume size.", v.SizeGiB, from.SizeGiB)

@@ -93,7 +93,7 @@ type spaceTables struct {
 func (spaceTables) commands() []commandDef {
 	return []commandDef{
 		op(kindChargeVolumeSnapshot, "ChargeVolumeSnapshot", volumeState.chargeSnapshot).
-			guards(SnapshotSpaceCommands, keepsCopies, noServer),
+			guards(commandSet16, keepsCopies, noServer),
 	}
 }
 

@@ -231,7 +231,7 @@ func (t *tables) checkSpace(n *Node, need Space) *Error {
 // checkFreeSpace is checkSpace for files that the default pool has already, so that its drain does not count.
 func (t *tables) checkFreeSpace(n *Node, need Space) *Error {
 	if (need.Pools == "" || need.DiskGiB > 0) && need.DiskGiB > t.freeDiskGiB(n.ID) {
-		return t.wording.errorf(NoRoom, "The node %s does not have %d GiB of free disk space", t.hostInText(n.ID), need.DiskGiB).Because(CauseHostCapacity)
+		return Errorf(NoRoom, "The node %s does not have %d GiB of free disk space", t.hostInText(n.ID), need.DiskGiB).Because(CauseHostCapacity)
 	}
 	if why := t.poolShortage(n.ID, need); why != "" {
 		return Errorf(NoRoom, "The node %s %s", t.hostInText(n.ID), why).Because(CausePoolSpace)

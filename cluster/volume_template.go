@@ -5,7 +5,6 @@ import (
 	"strings"
 )
 
-// kindCreateTemplate needs TemplateCommands.
 const kindCreateTemplate Kind = 860
 
 // ServerTemplate makes an image stand for a whole server. The image has the root disk or, if that is
@@ -46,9 +45,6 @@ func (i *Image) TemplateVolumes() []MappedDisk {
 }
 
 func (s volumeState) createTemplate(o *CreateTemplate) ([]string, *Error) {
-	if !s.t.allKnow(TemplateCommands) {
-		return nil, Errorf(Conflict, "Templates cannot be used until all nodes are upgraded.")
-	}
 	in, err := s.instance().permitted(o.ID, captures[OpSnapshot])
 	if err = firstOf(err, checkName("The template's name", o.Image.Name), checkText("The template's description", o.Description)); err != nil {
 		return nil, err
@@ -131,7 +127,7 @@ func (s volumeState) keepForTemplates(old *Volume) {
 			return
 		}
 	}
-	if s.t.allKnow(LeftoverVolumeCommands) {
+	if s.t.allKnow(commandSet17) {
 		v := old.Clone()
 		v.DeletedAt = v.Generation
 		s.saveVolume(v)

@@ -128,36 +128,17 @@ func TestAttachVolume_ATakenDeviceNameIsOnlyAWish(t *testing.T) {
 		n.Commands = commands
 		w.do(&UpdateNode{Node: n})
 	}
-	version(DiskLayoutCommands - 1)
+	version(commandSet11 - 1)
 	w.do(named("v", "/dev/vdc"))
 	w.do(named("w", "/dev/sdc"))
 	w.do(named("x", "/dev/vda"))
-	version(DiskLayoutCommands)
+	version(commandSet11)
 	w.do(named("z", "/dev/vdz"))
 	for id, want := range map[string]string{"v": "/dev/vdc", "w": "/dev/vdb", "x": "/dev/vdd", "z": "/dev/vde"} {
 		if got := w.volume(id).Attachments[0].Device; got != want {
 			t.Errorf("%s is %s, want %s", id, got, want)
 		}
 	}
-	version(Version8Commands - 1)
-	w.refuse(named("y", "/dev/vda"), Conflict, "is in use")
-}
-
-// A local volume with a file on one node cannot be given to an instance on another one while a node is of a build that does not know how it moves.
-func TestAttachVolume_LocalOnesStayWhereANodeIsOld(t *testing.T) {
-	w := newTestCluster(t)
-	w.enrol("n2", "192.0.2.2")
-	old := someNode("n2", "192.0.2.2")
-	old.Commands = VolumeMoveCommands - 1
-	w.do(&UpdateNode{Node: old})
-	w.active("a")
-	w.do(create("b", "n2"))
-	w.do(someVolume("v"))
-	w.do(attach("v", "a"))
-	w.made("v")
-	w.do(&DetachVolume{Volume: "v", Instance: "a"})
-	w.guestSays("v", "a", func(r *AttachmentReport) { r.Detached = true })
-	w.refuse(attach("v", "b"), Conflict, "local volume")
 }
 
 // An instance with two disks is made; the leader's node has no room, so it waits and is placed later. Deleting it takes the volume

@@ -22,13 +22,13 @@ type VolumeType struct {
 	Updated     Time              `json:"updated"`
 
 	// ScopedSpecs says that a spec with the prefix "capabilities:" counts like one without. Apply
-	// sets it, except on a type whose volumes were created without it. See RequestFieldCommands.
+	// sets it, except on a type whose volumes were created without it.
 	ScopedSpecs bool `json:"scoped_specs,omitempty"`
 
 	// Pool is the name of the CephPool that SpecBackend names, if that is registered. Apply sets it.
 	Pool string `json:"pool,omitempty"`
 
-	Storage PoolRef `json:"storage,omitempty" since:"16"` // as Pool, for a StoragePool
+	Storage PoolRef `json:"storage,omitempty"` // as Pool, for a StoragePool
 }
 
 // TypeEncryption is how volumes of a type are encrypted, as Cinder describes it.

@@ -33,7 +33,7 @@ func (s volumeState) saveVolumeType(o *PutVolumeType) ([]string, *Error) {
 	if exists {
 		before = *old
 	}
-	if err := firstOf(s.t.wording.checkVolumeType(t), revised("Volume type", t.ID, t.Revision, before.Revision, exists)); err != nil {
+	if err := firstOf(checkVolumeType(t), revised("Volume type", t.ID, t.Revision, before.Revision, exists)); err != nil {
 		return nil, err
 	}
 	if other, taken := s.t.volumeType(t.Name); taken && other.ID != t.ID {
@@ -48,7 +48,7 @@ func (s volumeState) saveVolumeType(o *PutVolumeType) ([]string, *Error) {
 		return nil, missing("QoS specs", t.Qos)
 	}
 	t.Created = s.t.meta.Time
-	t.ScopedSpecs = before.ScopedSpecs || s.t.allKnow(RequestFieldCommands) && !s.t.typeInUse(t.ID)
+	t.ScopedSpecs = before.ScopedSpecs || s.t.allKnow(commandSet11) && !s.t.typeInUse(t.ID)
 	t.Storage, t.Pool, _ = s.t.poolOf(t).recorded()
 	if exists {
 		t.Created, t.Updated = before.Created, s.t.meta.Time
@@ -64,12 +64,12 @@ func (s volumeState) saveVolumeType(o *PutVolumeType) ([]string, *Error) {
 	return []string{t.ID}, nil
 }
 
-func (w wording) checkVolumeType(t *VolumeType) *Error {
+func checkVolumeType(t *VolumeType) *Error {
 	if t.BuiltIn() {
 		return Errorf(Invalid, "The volume type %s is built in and cannot be changed", t.ID)
 	}
 	if len(t.Projects) > maxListed || !slices.IsSorted(t.Projects) || len(slices.Compact(slices.Clone(t.Projects))) != len(t.Projects) {
-		return w.errorf(Invalid, "The projects of a volume type must be sorted and unique, and at most %d", maxListed)
+		return Errorf(Invalid, "The projects of a volume type must be sorted and unique, and at most %d", maxListed)
 	}
 	if err := firstOf(
 		checkID("Volume type", t.ID),
@@ -121,9 +121,6 @@ func (s volumeState) deleteVolumeType(o *DeleteVolumeType) ([]string, *Error) {
 
 // withdrawProjects takes projects that are removed out of the volume types that they might use: a type that names one could not be changed any more.
 func (s volumeState) withdrawProjects(gone map[ProjectID]bool) {
-	if !s.t.allKnow(Version8Commands) {
-		return
-	}
 	for p := range gone {
 		s.t.defaultTypes.Delete(p)
 	}
@@ -172,11 +169,11 @@ func (s volumeState) retype(v *Volume, name string) *Error {
 	case v.Status != VolumeAvailable && v.Status != VolumeInUse:
 		return invalidVolume("Volume %s status must be available or in-use to retype, it is %s.", v.ID, v.Status)
 	case t.Backend() != v.Backend(), t.Encrypted() || v.Traits.Encrypted:
-		return s.t.wording.invalidVolume(
+		return invalidVolume(
 			"Retype needs volume migration but migration policy is set to never: the data of "+
 				"volume %s would have to be moved or re-encrypted.", v.ID)
 	case t.Multiattach() != v.Traits.Multiattach && v.Status != VolumeAvailable:
-		return s.t.wording.invalidVolume("Volume %s must be available to change its multiattach setting.", v.ID)
+		return invalidVolume("Volume %s must be available to change its multiattach setting.", v.ID)
 	case t.Trouble() != "":
 		return Errorf(Invalid, "%s", t.Trouble())
 	}

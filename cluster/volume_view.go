@@ -117,7 +117,7 @@ func (v *View) VolumeNeeds(id InstanceID) VolumeNeeds { return v.VolumeNeedsBesi
 func (v *View) VolumeNeedsBeside(id InstanceID, r *Replica) VolumeNeeds {
 	n := tablesOf(v).volumeNeeds(id, r)
 	if in, ok := tablesOf(v).instances.Get(id); ok && n.Node != "" {
-		n.Bound = n.Bound || tablesOf(v).leavesFiles(in, r) || !tablesOf(v).allKnow(VolumeMoveCommands)
+		n.Bound = n.Bound || tablesOf(v).leavesFiles(in, r)
 	}
 	return n
 }
@@ -141,7 +141,6 @@ func (v *View) NewVolumeNeeds(volumes []NewVolume) VolumeNeeds {
 			tablesOf(v).add(&n, &made)
 		}
 	}
-	n.Bound = n.Bound || n.Node != "" && !tablesOf(v).allKnow(VolumeMoveCommands)
 	return n
 }
 

@@ -115,7 +115,7 @@ func (s volumeState) saveVolume(v *Volume) {
 	s.backup().holdVolume(v)
 	s.settleRetype(v)
 	s.settleRevertOfVolume(v)
-	if old, ok := s.t.volumes.Get(v.ID); ok && old.Upload != nil && v.Upload == nil && s.t.allKnow(Version9Commands) {
+	if old, ok := s.t.volumes.Get(v.ID); ok && old.Upload != nil && v.Upload == nil {
 		s.instance().discardCapture(old.Upload.Image) // which is active if all went well
 	}
 	if v.Fault == "" && s.t.isLost(v) && !v.File.Remove { // A loss is explained for as long as it lasts.

@@ -25,7 +25,7 @@ func (v *View) SeveralWrite(vol *Volume) *Error { return tablesOf(v).severalWrit
 
 func (t *tables) severalWrite(v *Volume) *Error {
 	if n := len(t.writers(v)); n > 1 && !v.Traits.ReadOnly {
-		return t.wording.invalidVolume(
+		return invalidVolume(
 			"Volume %s is in use by %d running servers, and can be copied only while at most one of them runs.",
 			v.ID, n)
 	}
@@ -34,9 +34,6 @@ func (t *tables) severalWrite(v *Volume) *Error {
 
 // copier finds the node that copies a volume: where the guest runs that writes to it, or else the one that has its file.
 func (t *tables) copier(v *Volume) (NodeID, *Error) {
-	if !t.allKnow(Version9Commands) {
-		return v.File.Node, nil
-	}
 	if err := firstOf(t.checkCopyable(v), t.severalWrite(v)); err != nil {
 		return "", err
 	}

@@ -175,7 +175,7 @@ func firstCommand(f founder) (cluster.Command, error) {
 	}
 	return cluster.Command{Time: at, Op: &cluster.InitCluster{
 		Authority: secrets, Node: f.node, Roles: founders.Roles, Project: founders.Project, Admin: founders.Admin,
-		NeutronDefaults: f.neutron, APIAddress: f.api, ShortLease: f.node.Commands >= cluster.FreezeCommands,
+		NeutronDefaults: f.neutron, APIAddress: f.api, ShortLease: true,
 	}}, nil
 }
 

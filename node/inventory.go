@@ -96,7 +96,7 @@ func (i *inventory) tell(ctx context.Context) error {
 	}
 	if !i.caughtUp && have.Address != i.cfg.MovedFrom {
 		// A view from before an upgrade, in a log that is being replayed, would withdraw the facts that
-		// need newer nodes, such as the tunnel address and HAProxy. A node that has moved cannot wait for
+		// need newer nodes. A node that has moved cannot wait for
 		// a current view: the leader learns its address only after it has reported its command set.
 		if _, err := i.consensus.Read(ctx); err != nil {
 			return err
@@ -120,9 +120,6 @@ func (i *inventory) observe(ctx context.Context, view *cluster.View, have *clust
 	ctx, cancel := context.WithTimeout(ctx, inventoryTimeout)
 	defer cancel()
 	host, err := i.driver.Host(ctx)
-	if err == nil && host.Capabilities.Missing() != nil && !view.AllKnow(cluster.CapabilityCommands) {
-		err = fmt.Errorf("a %s host cannot take servers until all nodes are upgraded", host.Type)
-	}
 	i.advertise(host)
 	if err != nil {
 		n.Host.Ready = false
@@ -132,18 +129,12 @@ func (i *inventory) observe(ctx context.Context, view *cluster.View, have *clust
 	}
 	n.Capacity = i.capacity(host)
 	n.Host = facts(host, i.cfg.Hypervisor.Traits)
-	if view.AllKnow(cluster.GuestCPUCommands) {
-		n.Host.Platform = host.Platform
-	}
-	if view.AllKnow(cluster.BMCCommands) {
-		n.Host.UUID = host.UUID
-	}
-	if view.AllKnow(cluster.CapabilityCommands) {
-		n.Host.Capabilities = host.Capabilities
-	}
+	n.Host.Platform = host.Platform
+	n.Host.UUID = host.UUID
+	n.Host.Capabilities = host.Capabilities
 	n.Host.Network = i.networkFacts(view)
 	unpinned := i.addHardware(ctx, view, n, have, host.Inventory)
-	n.Host.Reflinks = i.reflinks && view.AllKnow(cluster.SnapshotCommands)
+	n.Host.Reflinks = i.reflinks
 	n.Host.Watchdog = hasWatchdog(watchdogs) && !i.unfed()
 	shares, unshared := i.sharedDirFacts(ctx, have)
 	if shares {
@@ -164,13 +155,8 @@ func (i *inventory) observe(ctx context.Context, view *cluster.View, have *clust
 	return n
 }
 
-// networkFacts returns nothing while a node could not store them.
 func (i *inventory) networkFacts(view *cluster.View) cluster.HostNetwork {
-	if !view.AllKnow(cluster.NetworkingCommands) {
-		return cluster.HostNetwork{}
-	}
 	facts := i.networking.facts()
-	facts.HAProxy = facts.HAProxy && view.AllKnow(cluster.Layer7Commands)
 	if self, ok := view.Node(i.self); ok && !facts.Ready {
 		facts.Addresses = self.Host.Network.Addresses
 		facts.Tunnel = self.Host.Network.Tunnel // The kernel keeps the tunnels of an earlier daemon.

@@ -12,9 +12,6 @@ import (
 // addHardware gives the record n the host's cells and devices, and takes dedicated CPUs and huge pages
 // out of its shared capacity. have is the present record. The result is a problem for operators, or "".
 func (i *inventory) addHardware(ctx context.Context, view *cluster.View, n, have *cluster.Node, found cluster.HostInventory) (problem string) {
-	if !view.AllKnow(cluster.DedicatedHardwareCommands) {
-		return ""
-	}
 	wanted, _ := cluster.ParseCPUSet(i.cfg.Hypervisor.DedicatedCPUs) // Validate has refused a bad one.
 	var all, claimed cluster.CPUSet
 	for _, cell := range found.Cells {
@@ -40,7 +37,7 @@ func (i *inventory) addHardware(ctx context.Context, view *cluster.View, n, have
 		wanted = wanted.Without(fresh)
 		problem = fmt.Sprintf("running guests cannot be moved off the dedicated CPUs: %v", err)
 	}
-	found.Devices = reportedDevices(found.Devices, have.Offers, view.AllKnow(cluster.GPUCardCommands))
+	found.Devices = reportedDevices(found.Devices, have.Offers)
 	for i := range found.Devices {
 		found.Devices[i].Storage = found.Devices[i].Storage && view.AllKnow(cluster.CommandSet19)
 	}

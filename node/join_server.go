@@ -61,9 +61,7 @@ func (a *joinServer) Enrol(ctx context.Context, r peer.JoinRequest) (peer.JoinRe
 		return a.welcome(r, certs)
 	}
 	op := &cluster.EnrolNode{Token: r.Token, Secret: sha256.Sum256(r.Secret), Node: r.Node}
-	if view.AllKnow(cluster.KeyRotationCommands) {
-		op.Authority = view.Authority().Revision
-	}
+	op.Authority = view.Authority().Revision
 	if err := loop.Propose(ctx, a.backend, op); err != nil {
 		if cluster.CodeOf(err) == cluster.Stale {
 			return none, cluster.Errorf(cluster.Unavailable, "the cluster's keys are being rotated: try again")
@@ -117,9 +115,6 @@ func checkApplicant(view *cluster.View, r peer.JoinRequest) error {
 	}
 	if view.WasRemoved(n.ID) {
 		return cluster.Errorf(cluster.Forbidden, "node %s was removed from this cluster and cannot rejoin: wipe its data directory and join as a new node", n.ID)
-	}
-	if n.Witness && !view.AllKnow(cluster.KeyRotationCommands) {
-		return cluster.Errorf(cluster.Conflict, "a node of the cluster runs a version that does not support witnesses: upgrade it first")
 	}
 	if r.LacksESP && (view.Settings().Tunnel.Encrypt || view.TunnelEncryptionPending()) {
 		return cluster.Errorf(cluster.Conflict, "the joining machine cannot encrypt private networks, because %v: "+

@@ -62,7 +62,7 @@ func (a *consensus) prove(ctx context.Context, view *cluster.View, risk cluster.
 	defer cancel()
 	in, isServer := view.Instance(risk.Instance)
 	check := peer.CopyCheck{ID: cmp.Or(string(risk.Volume), string(risk.Instance)), Volumes: true}
-	checks := view.AllKnow(cluster.ProofCommands) && (!isServer || in.Node == risk.Keeper && !view.Primary(in).Wrong())
+	checks := !isServer || in.Node == risk.Keeper && !view.Primary(in).Wrong()
 	switch {
 	case checks && risk.Keeper == a.self:
 		return a.copies.CheckCopy(ctx, check)

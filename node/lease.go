@@ -109,17 +109,15 @@ func (a *consensus) beginTerm(ctx context.Context, cold, afterOutage bool) (end 
 		return err
 	}
 	for ctx.Err() == nil {
-		if a.raft.View().AllKnow(cluster.LeaseCommands) {
-			began := time.Now()
-			begin := &cluster.BeginTerm{Term: term, Leader: a.self, Cold: cold && a.raft.View().AllKnow(cluster.FailoverHoldCommands)}
-			if err := propose(ctx, begin); err == nil {
-				w := lease.NewMonitor(term, began, propose)
-				if afterOutage {
-					w.FollowsOutage()
-				}
-				a.monitor.Store(w)
-				return func() { a.monitor.CompareAndSwap(w, nil) }
+		began := time.Now()
+		begin := &cluster.BeginTerm{Term: term, Leader: a.self, Cold: cold}
+		if err := propose(ctx, begin); err == nil {
+			w := lease.NewMonitor(term, began, propose)
+			if afterOutage {
+				w.FollowsOutage()
 			}
+			a.monitor.Store(w)
+			return func() { a.monitor.CompareAndSwap(w, nil) }
 		}
 		if !backoff.Sleep(ctx, retryPause) {
 			break

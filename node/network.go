@@ -130,8 +130,6 @@ func (n *node) balancerTraffic(ctx context.Context, at cluster.NodeID, id cluste
 func (w *networking) run(ctx context.Context) {
 	var upgrade sync.WaitGroup
 	defer upgrade.Wait()
-	upgrade.Go(func() { w.reportAfterUpgrade(ctx, cluster.NetworkingCommands) })
-	upgrade.Go(func() { w.reportAfterUpgrade(ctx, cluster.HostNetworkCommands) })
 	upgrade.Go(func() { w.reportAfterUpgrade(ctx, cluster.CommandSet19) })
 	if w.loop != nil {
 		w.loop.Run(ctx)
@@ -156,8 +154,8 @@ func (w *networking) confirmEncryption(ctx context.Context) {
 	}
 }
 
-// reportAfterUpgrade has the facts reported as soon as every node can store them. The API accepts
-// private networks from that moment, and no server could be placed on them until the next inventory.
+// reportAfterUpgrade has the facts reported as soon as every node can store those that a
+// version of the command set has added, and not only with the next inventory.
 func (w *networking) reportAfterUpgrade(ctx context.Context, version uint32) {
 	for {
 		view, changed := w.latest()

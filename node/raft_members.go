@@ -87,7 +87,7 @@ func (r *raftMembership) applicants(view *cluster.View, have map[cluster.NodeID]
 		}
 		m, member := have[n.ID]
 		all = append(all, raftfsm.NodeInfo{
-			ID: n.ID, Zone: view.ZoneOf(n), Pin: n.Voter, Member: member, Voter: m.Voter, Bound: n.Commands < cluster.LogStreamCommands,
+			ID: n.ID, Zone: view.ZoneOf(n), Pin: n.Voter, Member: member, Voter: m.Voter,
 		})
 	}
 	if len(all) <= r.seats {

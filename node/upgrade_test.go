@@ -56,7 +56,7 @@ func TestUpgrade_DataDirectoriesOfEveryFormatAreOpened(t *testing.T) {
 				return fmt.Sprint(f.servers()) == fmt.Sprint(map[string]string{"runs": "ACTIVE", "stopped": "SHUTOFF", made: "ACTIVE"})
 			})
 			var log struct{ Events []cluster.EventJSON }
-			if f.get("/cluster/v1/events?action=flavor.delete", &log); version >= cluster.EventCommands && len(log.Events) != 15 {
+			if f.get("/cluster/v1/events?action=flavor.delete", &log); version >= 13 && len(log.Events) != 15 {
 				t.Errorf("%d of the 15 events of deleted flavors are left", len(log.Events))
 			}
 			log.Events = nil

@@ -28,7 +28,7 @@ func ForMove(v *cluster.View, in *cluster.Instance, flavor *cluster.Flavor, excl
 		needs = v.VolumeNeedsBeside(in.ID, p)
 	}
 	r := withoutVolumes(v, &moved)
-	r.failover = (goesOn || in.Op != nil && in.Op.Kind == cluster.OpEvacuate) && v.AllKnow(cluster.SnapshotSpaceCommands)
+	r.failover = goesOn || in.Op != nil && in.Op.Kind == cluster.OpEvacuate
 	r.needHardware(r.hardware, !slices.Contains(exclude, in.Node))
 	if r.GoesOn = goesOn; goesOn && r.wishes != nil && r.wishes.group != nil {
 		r.wishes.group.members.Copies = nil // wherever the others' are, it can go nowhere else

@@ -168,22 +168,3 @@ func TestMachineType_OfAnImageSelectsNodes(t *testing.T) {
 		}
 	}
 }
-
-// An instance that is created before all nodes are upgraded is stored as the earlier release stores it.
-func TestInstancePlatform_WaitsForAllNodes(t *testing.T) {
-	for version, want := range map[uint32]cluster.InstancePlatform{
-		cluster.GuestCPUCommands - 1: {},
-		cluster.GuestCPUCommands:     {NodeCPU: true, Machine: "pc-q35-8.2"},
-	} {
-		l := newLedger(t, 1)
-		n := ledgerNode(1)
-		n.Host, n.Commands = haswell(), version
-		l.do(&cluster.UpdateNode{Node: n})
-		c := l.create(0, 1)
-		c.Items[0].Node = n.ID
-		l.do(c)
-		if in, _ := l.state.View().Instance(c.Items[0].ID); in.Platform != want {
-			t.Errorf("with command set %d: %+v", version, in.Platform)
-		}
-	}
-}

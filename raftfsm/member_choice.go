@@ -22,13 +22,10 @@ type NodeInfo struct {
 
 	// Lost is a node that has been silent for long enough that another one should have its seat.
 	Lost bool
-
-	// Bound is a node of a version that can follow no stream.
-	Bound bool
 }
 
 // ChooseMembers decides who gets a seat in Raft next, and who gives one up: one at a time, after all have come who should, and never a voter. A voter that
-// should go loses its vote first, which is chooseVoters' to decide. Nobody has to go as long as a node is bound: it may need any of the others to come back to.
+// should go loses its vote first, which is chooseVoters' to decide.
 func ChooseMembers(all []NodeInfo, seats int) (add []cluster.NodeID, drop cluster.NodeID) {
 	chosen := desiredMembers(all, seats)
 	var leaving []NodeInfo
@@ -41,7 +38,7 @@ func ChooseMembers(all []NodeInfo, seats int) (add []cluster.NodeID, drop cluste
 			leaving = append(leaving, a)
 		}
 	}
-	if len(add) > 0 || len(leaving) == 0 || slices.ContainsFunc(all, func(a NodeInfo) bool { return a.Bound }) {
+	if len(add) > 0 || len(leaving) == 0 {
 		return add, ""
 	}
 	first := slices.MinFunc(leaving, func(a, b NodeInfo) int { return cmp.Or(compareBool(a.Lost, b.Lost), cmp.Compare(a.ID, b.ID)) })
@@ -54,10 +51,9 @@ func desiredMembers(all []NodeInfo, seats int) map[cluster.NodeID]bool {
 	chosen := map[cluster.NodeID]bool{}
 	inZone := map[string]int{}
 	pool := slices.Clone(all)
-	for len(pool) > 0 {
+	for len(pool) > 0 && len(chosen) < seats {
 		best := slices.MinFunc(pool, func(a, b NodeInfo) int {
 			return cmp.Or(
-				compareBool(a.Bound, b.Bound),
 				compareBool(!a.Lost, !b.Lost),
 				compareBool(a.Pin == cluster.VoterPrefer, b.Pin == cluster.VoterPrefer),
 				compareBool(a.Pin != cluster.VoterNever, b.Pin != cluster.VoterNever),
@@ -67,9 +63,6 @@ func desiredMembers(all []NodeInfo, seats int) map[cluster.NodeID]bool {
 				cmp.Compare(a.ID, b.ID),
 			)
 		})
-		if len(chosen) >= seats && !best.Bound {
-			break
-		}
 		chosen[best.ID] = true
 		inZone[best.Zone]++
 		pool = slices.DeleteFunc(pool, func(a NodeInfo) bool { return a.ID == best.ID })

@@ -121,26 +121,3 @@ func TestChooseMembers_SpreadOverZonesThatComeLater(t *testing.T) {
 		}
 	}
 }
-
-// A cluster of a former version has all its nodes in Raft, and is upgraded. Nobody leaves before the last one knows how to follow a stream, and that one is
-// never without a seat.
-func TestChooseMembers_AFormerVersionKeepsEverybody(t *testing.T) {
-	a := assembly{}
-	for n := range 20 {
-		id := nodeID(n)
-		a[id] = &NodeInfo{ID: id, Zone: "z", Pin: cluster.VoterAuto, Member: true, Voter: n < 5, Bound: n == 19}
-	}
-	members := func() int { return a.count(func(n *NodeInfo) bool { return n.Member }) }
-	if a.settle(t, MaxMembers); members() != 20 {
-		t.Errorf("%d nodes of 20 are in Raft beside one of the former version", members())
-	}
-	a[nodeID(19)].Bound = false
-	if a.settle(t, MaxMembers); members() != MaxMembers {
-		t.Errorf("%d nodes are in Raft, not %d", members(), MaxMembers)
-	}
-	late := nodeID(20)
-	a[late] = &NodeInfo{ID: late, Zone: "z", Pin: cluster.VoterNever, Bound: true}
-	if a.settle(t, MaxMembers); !a[late].Member {
-		t.Error("a node of the former version joined, and hears nothing")
-	}
-}

@@ -21,11 +21,8 @@ func (s *server) apiAddress(view *cluster.View, text string) (string, error) {
 		return text, nil
 	}
 	ip, err := usertext.Addr(text)
-	switch {
-	case err != nil:
+	if err != nil {
 		return "", cluster.Errorf(cluster.Invalid, "api_address is %.80q: want an IP address without a prefix length, such as 192.0.2.10", text)
-	case !view.AllKnow(cluster.APIAddressCommands):
-		return "", cluster.Errorf(cluster.Conflict, "A node runs a version that does not support a virtual API address: upgrade it first")
 	}
 	ip = ip.Unmap()
 	for n := range view.Nodes() {

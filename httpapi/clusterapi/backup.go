@@ -48,13 +48,6 @@ func restoration(r *cluster.Restoration) *Restoration {
 
 // confirmRestore takes the operator's word that the cluster which this one was restored from runs nothing any more.
 func (s *server) confirmRestore(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
-	if !view.AllKnow(cluster.RecoveryCommands) {
-		return nil, cluster.Errorf(cluster.Conflict, "Some nodes run a version that cannot confirm a restore: upgrade them first.")
-	}
-	_, err = rest.Change(r, s.Backend, &cluster.ConfirmRestore{By: s.by(r)})
+	_, err := rest.Change(r, s.Backend, &cluster.ConfirmRestore{By: s.by(r)})
 	return nil, err
 }

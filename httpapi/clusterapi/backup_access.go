@@ -93,9 +93,6 @@ func (s *server) newBackupCall(r *http.Request) (_ *backupCall, err error) {
 	if c.view, err = rest.View(r, s.Backend); err != nil {
 		return nil, err
 	}
-	if writes && !c.view.AllKnow(cluster.BackupCommands) {
-		return nil, cluster.Errorf(cluster.Conflict, "Backups cannot be used until all nodes are upgraded.")
-	}
 	return c, nil
 }
 

@@ -55,14 +55,6 @@ func (c *backupCall) describeSafety(b *cluster.Backup) BackupSafety {
 	return out
 }
 
-// requireProtectionCommands refuses a request that uses what a node of an earlier version cannot read.
-func (c *backupCall) requireProtectionCommands(used bool) error {
-	if used && !c.view.AllKnow(cluster.BackupProtectionCommands) {
-		return cluster.Errorf(cluster.Conflict, "This option of backups cannot be used until all nodes are upgraded.")
-	}
-	return nil
-}
-
 // duration reads a number of seconds from a request.
 func duration(field string, seconds int64) (time.Duration, error) {
 	if seconds < 0 || seconds > int64(cluster.MaxProtection/time.Second) {
@@ -77,7 +69,7 @@ func (c *backupCall) protection(seconds int64) (time.Duration, error) {
 	if d > cluster.MaxMemberProtection && !c.admin {
 		return 0, cluster.Errorf(cluster.Forbidden, "Only administrators can protect a backup for more than %d days.", cluster.MaxMemberProtection/(24*time.Hour))
 	}
-	return d, cmp.Or(err, c.requireProtectionCommands(d != 0))
+	return d, err
 }
 
 // excludedDisks resolves the names of volumes in a project, which is empty for all projects. A rename
@@ -105,7 +97,7 @@ func (c *backupCall) excludedDisks(names []string, project cluster.ProjectID) (i
 		}
 		ids = append(ids, string(v.ID))
 	}
-	return ids, c.requireProtectionCommands(len(ids) > 0)
+	return ids, nil
 }
 
 // findDeletedBackup finds a deleted backup that the caller sees by its ID.
@@ -132,7 +124,7 @@ func (c *backupCall) protectBackup() (any, error) {
 		return nil, err
 	}
 	d, err := c.protection(body.Protection.Seconds)
-	if err = cmp.Or(err, c.requireProtectionCommands(true)); err != nil {
+	if err = err; err != nil {
 		return nil, err
 	}
 	return c.replyBackup(c.change(&cluster.ProtectBackup{ID: b.ID, For: d}))
@@ -144,16 +136,13 @@ func (c *backupCall) recoverBackup() (any, error) {
 	if err != nil {
 		return c.replyBackup(id, c.unlessRepeated(err))
 	}
-	if err := c.requireProtectionCommands(true); err != nil {
-		return nil, err
-	}
 	return c.replyBackup(c.change(&cluster.RecoverBackup{ID: b.ID, OverQuota: c.admin}))
 }
 
 // testBackup is for administrators, because the server of a test counts towards no quota.
 func (c *backupCall) testBackup() (any, error) {
 	b, err := c.findBackup(rest.Param(c.r, "backup"))
-	if err = cmp.Or(err, c.requireAdmin(), c.requireProtectionCommands(true)); err != nil {
+	if err = cmp.Or(err, c.requireAdmin()); err != nil {
 		return nil, err
 	}
 	return c.replyBackup(c.change(&cluster.TestBackup{ID: b.ID}))

@@ -101,30 +101,6 @@ func TestBackups_CopiesAndTestsAreForAdministrators(t *testing.T) {
 	}
 }
 
-func TestBackups_NewOptionsWaitForAllNodes(t *testing.T) {
-	a := withServerAndTarget(t)
-	backup := "/backups/" + string(a.saveServer(webID))
-	old := a.Node
-	old.Commands = cluster.BackupProtectionCommands - 1
-	a.Must(&cluster.UpdateNode{Node: old})
-	before := a.Local().Index()
-	for request, body := range map[string]string{
-		"POST /backups":                                `{"backup":{"server":"` + webID + `","protect_seconds":60}}`,
-		"POST " + backup + "/protect":                  `{"protection":{"seconds":60}}`,
-		"POST " + backup + "/test":                     "",
-		"DELETE " + backup + "?purge=true":             "",
-		"POST /backup-targets/offsite/restore-project": `{"project_restore":{"project":"demo"}}`,
-		"PATCH /backup-targets/offsite":                `{"backup_target":{"bandwidth_limit":1000000}}`,
-		"POST /backup-targets":                         `{"backup_target":{"name":"n","dir":"/n","keep_deleted_seconds":1}}`,
-		"POST /backup-schedules":                       `{"backup_schedule":{"name":"n","project":true,"schedule":"daily","keep":{"hourly":1}}}`,
-	} {
-		a.wantText(a.as("admin", 409, request, body), "upgraded")
-	}
-	if a.Local().Index() != before {
-		t.Error("a command was proposed")
-	}
-}
-
 // Nobody has set anything. An administrator's deletion can be undone for a week, until the target is told to keep nothing.
 func TestBackups_DeletedOnesAreKeptByDefault(t *testing.T) {
 	a := withServerAndTarget(t)

@@ -58,5 +58,5 @@ func (c *backupCall) editScheduleOptions(s *cluster.BackupSchedule, req *BackupS
 	if s.Options = nil; o.SkipFreeze || o.Protect != 0 || o.TestEvery != 0 || len(o.Exclude) > 0 {
 		s.Options = &o
 	}
-	return c.requireProtectionCommands(s.NeedsProtectionCommands())
+	return nil
 }

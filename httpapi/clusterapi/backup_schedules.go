@@ -286,8 +286,6 @@ func (c *backupCall) editScheduleSources(s *cluster.BackupSchedule, req *BackupS
 	}
 	s.Of = cluster.ScheduledSources{Tag: req.Tag, Project: req.Project, Cluster: req.Cluster, AllProjects: req.AllProjects}
 	switch {
-	case req.AllProjects && !c.view.AllKnow(cluster.AllProjectsScheduleCommands):
-		return cluster.Errorf(cluster.Conflict, "A backup schedule cannot save all projects until all nodes are upgraded.")
 	case req.AllProjects:
 		return c.requireAdmin()
 	case req.Cluster:

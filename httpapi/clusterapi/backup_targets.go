@@ -341,7 +341,7 @@ func (c *backupCall) updateTarget() (any, error) {
 		op.Policy = &next.Policy
 	}
 	if err := c.view.CheckBackupTarget(next); (op.VerifyDays != 0 || op.Policy != nil) && err != nil {
-		return nil, err // A node of an earlier version would stop at the new field.
+		return nil, err
 	}
 	if moves || req.Adopt || next.Policy.ObjectLock && !old.Policy.ObjectLock {
 		try := func(ctx context.Context) error { return c.Repositories.Try(ctx, c.view, &next, req.Adopt) }
@@ -359,7 +359,7 @@ func (c *backupCall) deleteTarget() (any, error) {
 	}
 	force, err := c.flag("force")
 	if err == nil {
-		asRoot := force && c.socket && c.view.AllKnow(cluster.BackupProtectionCommands)
+		asRoot := force && c.socket
 		_, err = c.change(&cluster.DeleteBackupTarget{ID: t.ID, Force: force, ForgetProtected: asRoot})
 	}
 	return nil, err
@@ -385,9 +385,6 @@ func (c *backupCall) collectTarget() (any, error) {
 	now, err := c.flag("now")
 	if err != nil {
 		return nil, err
-	}
-	if now && !c.view.AllKnow(cluster.BackupTargetOptionCommands) {
-		return nil, cluster.Errorf(cluster.Conflict, "The wait of unused chunks cannot be skipped until all nodes are upgraded.")
 	}
 	return c.maintainTarget(&cluster.MaintainBackupTarget{Collect: true, Now: now})
 }

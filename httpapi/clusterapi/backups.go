@@ -277,7 +277,7 @@ func (c *backupCall) deleteBackup() (any, error) {
 	if err != nil {
 		return nil, c.unlessRepeated(err)
 	}
-	switch err = cmp.Or(forceErr, purgeErr, c.requireProtectionCommands(purge)); {
+	switch err = cmp.Or(forceErr, purgeErr); {
 	case err != nil:
 	case b.Kind == cluster.BackupOfCluster, purge:
 		err = c.requireUnrestrictedAdmin()

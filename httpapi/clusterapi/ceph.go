@@ -143,9 +143,6 @@ func (s *server) readCephPool(r *http.Request) (CephPoolChange, *cluster.View, e
 	}
 	body.Pool.User = strings.TrimPrefix(body.Pool.User, "client.")
 	view, err := rest.View(r, s.Backend)
-	if err == nil && !view.AllKnow(cluster.CephCommands) {
-		err = cluster.Errorf(cluster.Conflict, "Ceph pools cannot be used until all nodes are upgraded.")
-	}
 	return body.Pool, view, err
 }
 

@@ -42,9 +42,6 @@ func (s *server) cpuModels(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !view.AllKnow(cluster.GuestCPUCommands) {
-		return nil, cluster.Errorf(cluster.Conflict, "CPU models cannot be compared until all nodes are upgraded.")
-	}
 	var hosts []*cluster.Node
 	for n := range view.Nodes() {
 		if !n.Witness && !view.WasRemoved(n.ID) {

@@ -64,9 +64,6 @@ func (s *server) changeDevices(build func(*DeviceSelection, *cluster.View) (clus
 		req := &body.Devices
 		var chosen []cluster.NodeDevice
 		_, err = rest.Update(r, s.Backend, func(v *cluster.View) (op cluster.Op, err error) {
-			if !v.AllKnow(cluster.DedicatedHardwareCommands) {
-				return nil, cluster.Errorf(cluster.Conflict, "Devices cannot be offered until all nodes are upgraded.")
-			}
 			op, chosen, err = build(req, v)
 			return op, err
 		})

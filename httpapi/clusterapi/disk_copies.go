@@ -193,17 +193,9 @@ func (s *server) discardCopy(r *http.Request) (any, error) {
 }
 
 func (s *server) changeCopies(r *http.Request, op cluster.Op) error {
-	view, in, _, err := s.visibleInstance(r)
+	_, _, _, err := s.visibleInstance(r)
 	if err != nil {
 		return err
-	}
-	if !view.AllKnow(cluster.SurvivingCopyCommands) {
-		return cluster.Errorf(cluster.Conflict, "Servers cannot be recovered from a copy until all nodes are upgraded.")
-	}
-	if o, ok := op.(*cluster.RecoverInstance); ok && (o.Replica || o.Copy != 0) && !view.AllKnow(cluster.ExitCommands) {
-		if err := view.CheckGuestEnded(in); err != nil && view.DeclaredDead(in.Node) { // Apply does not check that yet.
-			return err
-		}
 	}
 	_, err = rest.Change(r, s.Backend, op)
 	return err

@@ -58,9 +58,6 @@ func (s *server) drain(on bool) func(*http.Request) (any, error) {
 			if err != nil {
 				return nil, err
 			}
-			if req.Cold && !view.AllKnow(cluster.GuestCPUCommands) {
-				return nil, cluster.Errorf(cluster.Conflict, "A drain cannot fall back to cold migration until all nodes are upgraded.")
-			}
 			if on && !req.Force && !n.Emptied() {
 				if err := s.checkDrain(view, n, cluster.DrainOptions{Cold: req.Cold}, "`kilonova node drain --force` begins anyway."); err != nil {
 					return nil, err
@@ -195,8 +192,6 @@ func (s *server) volumeStays(view *cluster.View, v *cluster.Volume) string {
 	switch why := view.VolumeStays(v); {
 	case !v.Leaves() && v.Status != cluster.VolumeReverting: // That ends by itself.
 		return "this volume is " + string(v.Status)
-	case !view.AllKnow(cluster.VolumeMoveCommands):
-		return "this volume cannot be moved until all nodes are upgraded"
 	case why != "":
 		return why
 	case v.Fault != "" && v.File.Progress == 0:
@@ -259,8 +254,6 @@ func (d *Drain) holds(view *cluster.View, id cluster.VolumeID) bool {
 // snapshotStays says why a local snapshot cannot leave its node; "": it is leaving, or will by itself.
 func (s *server) snapshotStays(view *cluster.View, n *cluster.VolumeSnapshot) string {
 	switch {
-	case !view.AllKnow(cluster.SnapshotCommands):
-		return "this snapshot cannot be moved until all nodes are upgraded"
 	case n.Status == cluster.SnapshotCreating, n.Status == cluster.SnapshotRestoring:
 		return ""
 	case !n.Movable():

@@ -165,8 +165,6 @@ func (s *server) readEventQuery(r *http.Request) (*eventQuery, *cluster.View, er
 		return nil, nil, err
 	}
 	switch q.admin, q.only = all, s.onlyServers(r); {
-	case !view.AllKnow(cluster.EventCommands):
-		return nil, nil, cluster.Errorf(cluster.Conflict, "Events are not recorded until all nodes are upgraded.")
 	case q.after > view.LastEventID():
 		return nil, nil, cluster.Errorf(cluster.Conflict, "There is no event %d yet. The newest is %d.", q.after, view.LastEventID())
 	case all && q.project != "":

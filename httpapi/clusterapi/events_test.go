@@ -229,11 +229,6 @@ func TestWebhooks_ReadOptionsAndShowNoSecret(t *testing.T) {
 			t.Errorf("%s gives %s", x[0], text)
 		}
 	}
-	old := a.Node.Clone()
-	old.Commands = cluster.WebhookOptionCommands - 1
-	a.Must(&cluster.UpdateNode{Node: *old})
-	a.want(http.StatusConflict, "POST", "/webhooks", `{"webhook":{"name":"new","url":"https://example.org/","failed_only":true}}`, nil)
-	a.want(http.StatusCreated, "POST", "/webhooks", `{"webhook":{"name":"old","url":"https://hooks.slack.com/services/a"}}`, nil)
 }
 
 // Whatever the query, a member gets an answer without another project's events.

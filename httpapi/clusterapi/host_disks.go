@@ -27,8 +27,8 @@ type HostDisks interface {
 
 func (s *server) checkDiskAccess(n *cluster.Node) error {
 	switch {
-	case s.Disks == nil || n.Commands < cluster.StoragePoolCommands:
-		return cluster.Errorf(cluster.Conflict, "The disks of node %s cannot be managed until it is upgraded.", n.Name)
+	case s.Disks == nil:
+		return cluster.Errorf(cluster.Conflict, "The disks of node %s cannot be managed through this node.", n.Name)
 	case n.ID != s.Self && !s.Members.Members()[n.ID].Up:
 		return cluster.Errorf(cluster.Conflict, "Node %s is down.", n.Name)
 	}

@@ -26,15 +26,15 @@ type HostSystems interface {
 
 	// StagePackage returns the package's version if the host can install it. Administrators are not
 	// trusted with the hosts, so without fromRoot the host must have allowed uploads. Without data, it
-	// checks only that; the node must know cluster.ConsentCommands.
+	// checks only that.
 	StagePackage(ctx context.Context, node cluster.NodeID, roll string, data []byte, fromRoot bool) (version string, err error)
 }
 
 // askHost makes a call to a node's system. what completes "Node N cannot".
 func (s *server) askHost(ctx context.Context, n *cluster.Node, what string, call func(context.Context) error) error {
 	switch {
-	case s.Systems == nil || n.Commands < cluster.PatchCommands:
-		return cluster.Errorf(cluster.Conflict, "Node %s cannot %s until it is upgraded.", n.Name, what)
+	case s.Systems == nil:
+		return cluster.Errorf(cluster.Conflict, "Node %s cannot %s through this node.", n.Name, what)
 	case n.ID != s.Self && !s.Members.Members()[n.ID].Up:
 		return cluster.Errorf(cluster.Conflict, "Node %s is down.", n.Name)
 	}

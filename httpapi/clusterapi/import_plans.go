@@ -61,7 +61,7 @@ func (c *backupCall) planImport() (any, error) {
 	}
 	var plans []ImportPlan
 	for _, m := range machines {
-		h := vmimport.TranslateFor(m, "", c.view.AllKnow(cluster.GuestIdentityCommands))
+		h := vmimport.Translate(m)
 		p := ImportPlan{
 			ID: m.ID, Name: m.Name, Flavor: string(cluster.CustomSize{VCPUs: m.VCPUs, MemoryMiB: m.MemoryMiB}.ID()), VCPUs: m.VCPUs, MemoryMiB: m.MemoryMiB,
 			Properties: h.Properties, Disks: []ImportDisk{}, NICs: []ImportNIC{}, BootDisks: max(m.BootDisks, 1),

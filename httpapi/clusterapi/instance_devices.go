@@ -44,11 +44,8 @@ func (c *backupCall) changeDevices() (any, error) {
 	body, err := rest.DecodeStrict[struct {
 		Devices Devices `json:"devices"`
 	}](c.r)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case !c.view.AllKnow(cluster.VolumeImportCommands):
-		return nil, cluster.Errorf(cluster.Conflict, "The devices of a server cannot be changed until all nodes are upgraded.")
 	}
 	d := &body.Devices
 	if err := c.checkSectors(in, d.DiskBus); err != nil {

@@ -101,9 +101,6 @@ func (s *server) rotateKeys(r *http.Request) (any, error) {
 	}
 	which := cluster.Keyset(chi.URLParam(r, "keys"))
 	_, err = rest.Update(r, s.Backend, func(v *cluster.View) (cluster.Op, error) {
-		if !v.AllKnow(cluster.KeyRotationCommands) {
-			return nil, cluster.Errorf(cluster.Conflict, "A node runs a version that cannot rotate keys: upgrade it first")
-		}
 		old, ok := v.Rotation(which)
 		switch under := ok && old.UnderWay(); {
 		case req.Force && !under:

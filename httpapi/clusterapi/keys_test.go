@@ -69,15 +69,3 @@ func TestRotateKeys_OfTheAuthority(t *testing.T) {
 	}
 	a.refused(http.StatusConflict, "conflictingRequest", "could never rejoin", "POST", "/keys/authority/rotate", `{"force":true}`)
 }
-
-// Keys are replaced by administrators, and not while a node would not understand it.
-func TestRotateKeys_OnlyWhenEveryNodeKnowsHow(t *testing.T) {
-	a := newAPI(t)
-	if status, _, text := a.ask("POST", "/keys/gossip/rotate", "demo", "{}"); status != http.StatusForbidden {
-		t.Errorf("a member: %d %s", status, text)
-	}
-	old := a.Node.Clone()
-	old.Commands = cluster.KeyRotationCommands - 1
-	a.Must(&cluster.UpdateNode{Node: *old})
-	a.refused(http.StatusConflict, "conflictingRequest", "upgrade it first", "POST", "/keys/gossip/rotate", `{}`)
-}

@@ -66,7 +66,7 @@ type Hardware struct {
 	Hypervisor  string            `json:"hypervisor,omitempty"`  // QEMU, Xen or fake
 	Unsupported []cluster.Feature `json:"unsupported,omitempty"` // what its hypervisor lacks
 
-	Platform *Platform `json:"platform,omitempty"` // absent until all nodes are upgraded
+	Platform *Platform `json:"platform,omitempty"` // absent until the host has reported it
 
 	BMC *BMC `json:"bmc,omitempty"`
 
@@ -236,7 +236,7 @@ func (s *server) renderWith(view *cluster.View, n *cluster.Node, m Member, witho
 	out.Servers = Servers{VMStates: states, WithoutReplica: withoutReplica[n.ID]}
 	l := view.Settings().Lease
 	out.Terms = Terms{Stop: l.Stop.String(), Kill: l.Kill.String(), Dead: l.Dead.String(), Formula: "dead >= (stop + kill) x 1.05 + stop / 10 = " + l.Least().String()}
-	if !l.PowerOff && view.AllKnow(cluster.FreezeCommands) {
+	if !l.PowerOff {
 		out.Terms.Freeze = l.Short().Stop.String()
 	}
 	if n.Lost != nil {

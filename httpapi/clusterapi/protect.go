@@ -62,9 +62,6 @@ func (c *backupCall) protectCluster() (any, error) {
 			return nil, cluster.Errorf(cluster.Invalid, "The step %.64q cannot be skipped. These can: %s.", name, strings.Join(optionalSteps, ", "))
 		}
 	}
-	if !c.view.AllKnow(cluster.ProtectCommands) {
-		return nil, cluster.Errorf(cluster.Conflict, "The cluster cannot be protected in one step until all nodes are upgraded.")
-	}
 	p, err := c.planProtection(req)
 	switch {
 	case err != nil:

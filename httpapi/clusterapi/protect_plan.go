@@ -325,7 +325,7 @@ func (p *protectPlanner) planMail() error {
 		return cluster.Errorf(cluster.Unsupported, "This node does not support mail.")
 	}
 	p.req.Mail.Format = string(cluster.WebhookMail)
-	w, err := p.req.Mail.webhook(p.URLs, true)
+	w, err := p.req.Mail.webhook(p.URLs)
 	if err != nil {
 		return err
 	}

@@ -147,8 +147,6 @@ func withDefaultHA(view *cluster.View, id cluster.ProjectID, on bool) (cluster.O
 	switch why := failover.TooFewHosts(view); {
 	case !ok:
 		return nil, notFound("Project", string(id))
-	case on && !view.AllKnow(cluster.ProtectCommands):
-		return nil, cluster.Errorf(cluster.Conflict, "HA cannot be a project's default until all nodes are upgraded.")
 	case on && why != "":
 		return nil, cluster.Errorf(cluster.Conflict, "HA cannot be the project's default, because %s.", why)
 	}

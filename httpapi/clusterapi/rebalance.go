@@ -75,9 +75,6 @@ func (s *server) rebalancing(r *http.Request, view *cluster.View) Rebalancing {
 func (s *server) controlRebalancing(run bool) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		view, err := rest.View(r, s.Backend)
-		if err == nil {
-			err = mayRebalance(view)
-		}
 		if err != nil {
 			return nil, err
 		}
@@ -90,13 +87,6 @@ func (s *server) controlRebalancing(run bool) func(*http.Request) (any, error) {
 	}
 }
 
-func mayRebalance(v *cluster.View) error {
-	if !v.AllKnow(cluster.RebalanceCommands) {
-		return cluster.Errorf(cluster.Conflict, "The cluster cannot be rebalanced until all nodes are upgraded.")
-	}
-	return nil
-}
-
 // changeRebalance returns the cluster's mode of rebalancing with the requested change.
 func (s *Settings) changeRebalance(v *cluster.View) (string, error) {
 	switch s.Rebalance {
@@ -105,7 +95,7 @@ func (s *Settings) changeRebalance(v *cluster.View) (string, error) {
 	case rebalanceOff:
 		return "", nil
 	case cluster.RebalanceSuggest, cluster.RebalanceAuto:
-		return s.Rebalance, mayRebalance(v)
+		return s.Rebalance, nil
 	}
 	return "", cluster.Errorf(cluster.Invalid, "rebalance is %.40q: want off, suggest or auto", s.Rebalance)
 }

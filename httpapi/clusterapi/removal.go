@@ -39,13 +39,12 @@ func (s *server) removal(r *http.Request) (any, error) {
 	}
 	out := Removal{Failover: []AffectedInstance{}, Lost: []AffectedInstance{}, ReplicasLost: []AffectedInstance{}, Volumes: []string{}, Snapshots: []string{}}
 	out.LostVolumes = []Ref{}
-	knows := view.AllKnow(cluster.ReplicaDrainCommands)
 	for in := range view.InstancesOn(n.ID) {
 		if in.Wanted == cluster.WantDeleted {
 			continue
 		}
 		goesOn, why := view.Outlives(in)
-		if why = view.ReplaceHosts(why, ""); goesOn && knows {
+		if why = view.ReplaceHosts(why, ""); goesOn {
 			out.Failover = append(out.Failover, AffectedInstance{in.ID, in.Spec.Name, why})
 		} else {
 			out.Lost = append(out.Lost, AffectedInstance{in.ID, in.Spec.Name, why})
@@ -96,9 +95,7 @@ func (s *server) removeNode(r *http.Request) (any, error) {
 		return nil, cluster.Errorf(cluster.Conflict,
 			"Node %s is up: stop it with `kilonova node leave` there, or remove it with --force.", n.Name)
 	}
-	_, err = rest.Change(r, s.Backend, &cluster.RemoveNode{
-		ID: n.ID, Force: force, Copies: view.AllKnow(cluster.ReplicaDrainCommands), Writers: view.AllKnow(cluster.SharedWriterCommands),
-	})
+	_, err = rest.Change(r, s.Backend, &cluster.RemoveNode{ID: n.ID, Force: force, Copies: true, Writers: true})
 	return nil, err
 }
 

@@ -105,9 +105,6 @@ func (s *server) controlRoll(action string) func(*http.Request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		if !view.AllKnow(cluster.RollCommands) {
-			return nil, cluster.Errorf(cluster.Conflict, "A roll cannot be used until all nodes are upgraded.")
-		}
 		op := &cluster.ControlRoll{Action: action}
 		if action == cluster.RollStart {
 			body, err := rest.DecodeStrict[struct {
@@ -135,7 +132,7 @@ func (s *server) rollOptions(req NewRoll, view *cluster.View) (o cluster.RollOpt
 		return o, cluster.Errorf(cluster.Invalid, "Only an update can do without reboots.")
 	}
 	o = cluster.RollOptions{ID: rest.NewUUID(), Reboot: req.Kind == "reboot", Cold: req.Cold, Timeout: cmp.Or(time.Duration(min(req.TimeoutSeconds, math.MaxInt32))*time.Second, defaultRollTimeout)}
-	o.Update, o.NoReboot, o.Restores = req.Kind == "update", req.NoReboot, view.AllKnow(cluster.PatchCommands)
+	o.Update, o.NoReboot, o.Restores = req.Kind == "update", req.NoReboot, true
 	for n := range view.Nodes() {
 		if n.Name == req.Node || string(n.ID) == req.Node {
 			o.Only = n.ID

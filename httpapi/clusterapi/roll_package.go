@@ -79,7 +79,7 @@ func (s *server) checkPackageRoll(r *http.Request) (view *cluster.View, o cluste
 // stagePackage sends the package to the hosts of a roll. Without data, it asks for their consent.
 func (s *server) stagePackage(ctx context.Context, view *cluster.View, o cluster.RollOptions, data []byte) (version string, _ error) {
 	for n := range view.Nodes() {
-		if !o.Includes(n.ID) || data == nil && n.Commands < cluster.ConsentCommands {
+		if !o.Includes(n.ID) {
 			continue
 		}
 		if err := s.askHost(ctx, n, "install the package", func(ctx context.Context) (err error) {

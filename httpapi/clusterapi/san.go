@@ -139,8 +139,6 @@ func (s *server) sanHosts(r *http.Request) (*cluster.View, []*cluster.Node, erro
 	switch nodes = slices.DeleteFunc(nodes, func(n *cluster.Node) bool { return view.DeclaredDead(n.ID) }); {
 	case s.SAN == nil:
 		err = cluster.Errorf(cluster.Unsupported, "This node cannot work with a SAN.")
-	case !view.AllKnow(cluster.SANCommands):
-		err = cluster.Errorf(cluster.Conflict, "A SAN cannot be used until all nodes are upgraded.")
 	case len(nodes) == 0:
 		err = cluster.Errorf(cluster.Conflict, "The cluster has no node that stores disks.")
 	}

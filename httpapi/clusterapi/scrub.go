@@ -81,12 +81,9 @@ func standbyScrub(view *cluster.View, in *cluster.Instance) Scrub {
 }
 
 func (s *server) requestScrub(r *http.Request) (any, error) {
-	view, in, _, err := s.visibleInstance(r)
+	_, in, _, err := s.visibleInstance(r)
 	if err != nil {
 		return nil, err
-	}
-	if !view.AllKnow(cluster.ScrubCommands) {
-		return nil, cluster.Errorf(cluster.Conflict, "Servers cannot be scrubbed until all nodes are upgraded.")
 	}
 	_, err = rest.Change(r, s.Backend, &cluster.RequestScrub{ID: in.ID})
 	return nil, err

@@ -133,8 +133,6 @@ func (c *backupCall) createServerSnapshot() (any, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case !c.view.AllKnow(cluster.ServerSnapshotCommands):
-		return nil, cluster.Errorf(cluster.Conflict, "Snapshots of servers cannot be used until all nodes are upgraded.")
 	case body.Snapshot.Server == "":
 		return nil, cluster.Errorf(cluster.Invalid, "A snapshot needs a server.")
 	}

@@ -73,19 +73,6 @@ func TestServerSnapshots_AreHiddenFromOtherProjects(t *testing.T) {
 	}
 }
 
-// A node of an earlier release would stop at the command, so it must not reach the log.
-func TestServerSnapshots_WaitForTheUpgrade(t *testing.T) {
-	a := newAPI(t)
-	a.instance(webID, a.Node.ID, &cluster.Explanation{Node: a.Node.ID})
-	old := a.Node
-	old.Commands = cluster.ServerSnapshotCommands - 1
-	a.Must(&cluster.UpdateNode{Node: old})
-	before := a.Local().Index()
-	if status, _, text := a.ask("POST", "/server-snapshots", "demo", newSnapshot); status != http.StatusConflict || a.Local().Index() != before {
-		t.Errorf("%d %s, and the log went from %d to %d", status, text, before, a.Local().Index())
-	}
-}
-
 func TestServerSnapshots_OfALockedServerAreDeletedOnlyByAdministrators(t *testing.T) {
 	a := newAPI(t)
 	a.instance(webID, a.Node.ID, &cluster.Explanation{Node: a.Node.ID})

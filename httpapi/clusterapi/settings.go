@@ -124,12 +124,6 @@ func (s *server) changeSettings(r *http.Request) (any, error) {
 	var view *cluster.View
 	_, err = rest.Update(r, s.Backend, func(v *cluster.View) (cluster.Op, error) {
 		next, err := body.Settings.onto(v.Settings())
-		if err == nil && next.Pack && !v.AllKnow(cluster.ReplicaCatchUpCommands) {
-			err = cluster.Errorf(cluster.Conflict, "A node runs a version that does not support pack placement: upgrade it first")
-		}
-		if err == nil && next.NeutronDefaults && !v.AllKnow(cluster.NetworkingCommands) {
-			err = cluster.Errorf(cluster.Conflict, "A node runs a version that does not support private networks: upgrade it first")
-		}
 		if address := body.Settings.APIAddress; err == nil && address != nil {
 			next.APIAddress, err = s.apiAddress(v, *address)
 		}
@@ -222,13 +216,13 @@ func (s *Settings) onto(next cluster.Settings) (cluster.Settings, error) {
 
 // confirmDead is an operator's word that a node is off. Of a node that answers it is refused: what runs there would run twice.
 func (s *server) confirmDead(r *http.Request) (any, error) {
-	view, n, err := s.find(r)
+	_, n, err := s.find(r)
 	if err != nil {
 		return nil, err
 	}
 	if n.ID == s.Self || s.Members.Members()[n.ID].Up {
 		return nil, cluster.Errorf(cluster.Conflict, "Node %s is reachable, so it is not dead. Power it off first.", n.Name)
 	}
-	_, err = rest.Change(r, s.Backend, &cluster.LoseNode{Node: n.ID, By: s.by(r), Onward: view.AllKnow(cluster.LostDestinationCommands)})
+	_, err = rest.Change(r, s.Backend, &cluster.LoseNode{Node: n.ID, By: s.by(r), Onward: true})
 	return nil, err
 }

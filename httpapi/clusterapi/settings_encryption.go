@@ -89,8 +89,5 @@ func (s *Settings) changeEncryption(view *cluster.View, next *cluster.TunnelSett
 				s.TunnelKeyLifetime, cluster.MinTunnelKeyLifetime)
 		}
 	}
-	if next.WithDefaults() != present && !view.AllKnow(cluster.TunnelEncryptionCommands) {
-		return cluster.Errorf(cluster.Conflict, "A node runs a version that does not support tunnel encryption: upgrade it first")
-	}
 	return nil
 }

@@ -18,8 +18,5 @@ func (s *Settings) changeCustomSizes(v *cluster.View) (cluster.CustomSizeSetting
 		}
 		next.MaxDiskGiB = *n
 	}
-	if next != v.Settings().CustomSizes && !v.AllKnow(cluster.CustomSizeCommands) {
-		return next, cluster.Errorf(cluster.Conflict, "A node runs a version that does not support custom sizes: upgrade it first")
-	}
 	return next, nil
 }

@@ -43,11 +43,8 @@ func (s *Settings) changeTunnel(v *cluster.View) (cluster.TunnelSettings, error)
 	if err := s.changeEncryption(v, &next); err != nil {
 		return next, err
 	}
-	switch {
-	case next.WithDefaults() == present.WithDefaults():
+	if next.WithDefaults() == present.WithDefaults() {
 		return present, nil
-	case !v.AllKnow(cluster.HostNetworkCommands):
-		return next, cluster.Errorf(cluster.Conflict, "A node runs a version that does not support tunnel settings: upgrade it first")
 	}
 	return next, nil
 }

@@ -37,11 +37,11 @@ type StandbyActivation struct {
 	Started []string   `json:"started"` // the IDs of the servers that it has activated
 	Notes   []string   `json:"notes"`   // what differs from the first site
 
-	// Problems say what it has left out, once it has ended. They are null until all nodes have 0.6.0.
+	// Problems say what it has left out, once it has ended.
 	Problems []StandbyProblem `json:"problems"`
 }
 
-func describeActivation(view *cluster.View, a *cluster.StandbyActivation) *StandbyActivation {
+func describeActivation(a *cluster.StandbyActivation) *StandbyActivation {
 	if a == nil {
 		return nil
 	}
@@ -49,9 +49,7 @@ func describeActivation(view *cluster.View, a *cluster.StandbyActivation) *Stand
 		BeganAt: a.Began.Std(), EndedAt: optionalTime(a.Ended), Before: optionalTime(a.Before),
 		Servers: serverIDs(a.Servers), Started: serverIDs(a.Released), Notes: append([]string{}, a.Notes...),
 	}
-	if view.AllKnow(cluster.TimelineCommands) {
-		out.Problems = describeProblems(a.Problems)
-	}
+	out.Problems = describeProblems(a.Problems)
 	return out
 }
 

@@ -180,8 +180,6 @@ func (c *backupCall) createStandby() (any, error) {
 	asked := &body.Standby
 	target, ok := c.view.BackupTarget(asked.Target)
 	switch {
-	case !c.view.AllKnow(cluster.StandbyCommands):
-		return nil, cluster.Errorf(cluster.Conflict, "Standbys cannot be used until all nodes are upgraded.")
 	case asked.Project == "" || asked.Target == "":
 		return nil, cluster.Errorf(cluster.Invalid, "A standby needs a project and a target.")
 	case !ok:
@@ -288,7 +286,7 @@ func describeStandby(view *cluster.View, sb *cluster.Standby) Standby {
 		Status: string(health.State), Fault: view.ReplaceHosts(health.Fault, ""), DataAt: optionalTime(health.Data), AgeSeconds: int64(health.Age / time.Second),
 		MaxAgeSeconds: int64(sb.MaxAge / time.Second), TooOld: health.TooOld, Overwrite: sb.Overwrite, Networks: map[string]string{},
 		ExternalNetwork: string(sb.Mapping.External), Members: []StandbyMember{}, Problems: describeProblems(sb.Problems),
-		Obstacles: []StandbyProblem{}, Activation: describeActivation(view, sb.Activation),
+		Obstacles: []StandbyProblem{}, Activation: describeActivation(sb.Activation),
 	}
 	out.Site = describeSite(view, project)
 	if state := cluster.SiteState(out.Site.State); health.State == cluster.StandbyActive && (state == cluster.HandedOver || state == cluster.RunsElsewhere) {

@@ -71,7 +71,7 @@ func renderTemplate(view *cluster.View, image *cluster.Image) Template {
 		case n.Status == cluster.SnapshotCreating, view.SnapshotAwaitsStoring(n) && n.Fault == "" && !view.DeclaredDead(n.File.Node):
 			saving = true
 		case n.OnOneNode():
-			out.Warning = "It would be lost with one host. " + whyOnOneNode(view, n)
+			out.Warning = "It would be lost with one host. " + whyOnOneNode(n)
 		}
 	}
 	if out.Fault != "" {
@@ -90,12 +90,9 @@ func renderTemplate(view *cluster.View, image *cluster.Image) Template {
 }
 
 // whyOnOneNode says why the snapshot of a template is not stored as image data.
-func whyOnOneNode(view *cluster.View, n *cluster.VolumeSnapshot) string {
-	switch {
-	case n.Secret != nil:
+func whyOnOneNode(n *cluster.VolumeSnapshot) string {
+	if n.Secret != nil {
 		return "One of its volumes is encrypted, and images are not."
-	case !view.SnapshotAwaitsStoring(n):
-		return "Its volumes are copied to other hosts when all nodes are upgraded."
 	}
 	return cmp.Or(n.Fault, "That host is down.")
 }

@@ -14,9 +14,6 @@ func (s *server) resetTOTP(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !view.AllKnow(cluster.TOTPCommands) {
-		return nil, cluster.Errorf(cluster.Conflict, "A second factor cannot be used until all nodes are upgraded.")
-	}
 	text := rest.Param(r, "user")
 	var found []*cluster.User
 	for u := range view.Users() {

@@ -65,9 +65,6 @@ func (s *server) volumeImportRoutes(r chi.Router) {
 }
 
 func (c *backupCall) importedVolume() (*cluster.Volume, error) {
-	if !c.view.AllKnow(cluster.VolumeImportCommands) {
-		return nil, cluster.Errorf(cluster.Conflict, "Disks cannot be imported until all nodes are upgraded.")
-	}
 	return c.findVolume(rest.Param(c.r, "volume"))
 }
 
@@ -86,8 +83,6 @@ func (c *backupCall) updateImport() (any, error) {
 	req := body.Import
 	op := &cluster.ImportVolume{ID: v.ID, Import: cluster.VolumeImport{Source: req.Source, Written: req.Written, Done: req.Done, Pass: req.Pass}, After: req.After}
 	switch {
-	case req.Pass+req.After != "" && !c.view.AllKnow(cluster.ImportPassCommands):
-		return nil, cluster.Errorf(cluster.Conflict, "Running machines cannot be imported until all nodes are upgraded.")
 	case v.Import == nil:
 		op.Node = c.importNode(v, req.Beside)
 	case v.Importing() && req.Done && req.Source == v.Import.Source && req.Pass == v.Import.Pass:

@@ -2,7 +2,6 @@ package clusterapi_test
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 	"testing"
 
@@ -43,8 +42,4 @@ func TestWebhooks_ReadMailDestinations(t *testing.T) {
 		}
 		a.Must(&cluster.AdvanceWebhook{ID: hook.ID, Cursor: a.Local().LastEventID()})
 	}
-	old := a.Node.Clone()
-	old.Commands = cluster.WebhookOptionCommands - 1
-	a.Must(&cluster.UpdateNode{Node: *old})
-	a.want(http.StatusConflict, "POST", "/webhooks", `{"webhook":{"name":"new",`+relay+to+`}}`, nil)
 }

@@ -38,8 +38,8 @@ var reservedHeaders = []string{
 	"Connection", "Content-Encoding", "Content-Length", "Expect", "Host", "Te", "Trailer", "Transfer-Encoding", "Upgrade", "X-Kilonova-Signature",
 }
 
-// webhook reads a request. upgraded says whether the cluster has WebhookOptionCommands.
-func (req *NewWebhook) webhook(urls URLChecker, upgraded bool) (cluster.Webhook, error) {
+// webhook reads a request.
+func (req *NewWebhook) webhook(urls URLChecker) (cluster.Webhook, error) {
 	w := cluster.Webhook{ID: rest.NewUUID(), Name: req.Name, Secret: req.Secret, FailedOnly: req.FailedOnly}
 	var err error
 	if slices.ContainsFunc(req.Actions, func(text string) bool { return strings.Trim(text, ", \t") == "" }) {
@@ -54,24 +54,15 @@ func (req *NewWebhook) webhook(urls URLChecker, upgraded bool) (cluster.Webhook,
 		}
 	}
 	if req.isMail() {
-		if !upgraded {
-			return w, cluster.Errorf(cluster.Conflict, "Mail cannot be used until all nodes are upgraded.")
-		}
 		err = req.readMail(&w, urls)
 	} else {
-		err = req.readHTTP(&w, urls, upgraded)
+		err = req.readHTTP(&w, urls)
 	}
-	if err != nil {
-		return w, err
-	}
-	if w.HasOptions() && !upgraded {
-		return w, cluster.Errorf(cluster.Conflict, "A webhook cannot have a format, headers, a password, a CA or a filter for failures until all nodes are upgraded.")
-	}
-	return w, nil
+	return w, err
 }
 
 // readHTTP completes a webhook from the request for an HTTP endpoint.
-func (req *NewWebhook) readHTTP(w *cluster.Webhook, urls URLChecker, upgraded bool) error {
+func (req *NewWebhook) readHTTP(w *cluster.Webhook, urls URLChecker) error {
 	u, err := usertext.URL(req.URL)
 	var user *url.Userinfo
 	if err == nil {
@@ -89,7 +80,7 @@ func (req *NewWebhook) readHTTP(w *cluster.Webhook, urls URLChecker, upgraded bo
 		return cluster.Errorf(cluster.Invalid, "A CA certificate needs an https URL.")
 	}
 	switch format := strings.ToLower(strings.TrimSpace(req.Format)); {
-	case format == "" && upgraded && req.Secret == "": // no chat service checks a signature
+	case format == "" && req.Secret == "": // no chat service checks a signature
 		w.Format = formatOf(u)
 	case format != "json":
 		w.Format = cluster.WebhookFormat(format)

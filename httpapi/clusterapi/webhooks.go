@@ -85,13 +85,11 @@ func (s *server) createWebhook(r *http.Request) (any, error) {
 	if s.URLs == nil {
 		return nil, cluster.Errorf(cluster.Unsupported, "This node does not support webhooks.")
 	}
-	res, err := rest.Update(r, s.Backend, func(view *cluster.View) (cluster.Op, error) {
-		if !view.AllKnow(cluster.EventCommands) {
-			return nil, cluster.Errorf(cluster.Conflict, "Webhooks cannot be used until all nodes are upgraded.")
-		}
-		w, err := req.webhook(s.URLs, view.AllKnow(cluster.WebhookOptionCommands))
-		return &cluster.CreateWebhook{Webhook: w}, err
-	})
+	hook, err := req.webhook(s.URLs)
+	if err != nil {
+		return nil, err
+	}
+	res, err := rest.Change(r, s.Backend, &cluster.CreateWebhook{Webhook: hook})
 	if err != nil {
 		return nil, err
 	}

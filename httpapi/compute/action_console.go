@@ -141,14 +141,6 @@ func (c *call) openConsole(in *cluster.Instance, kind string) (string, error) {
 	if task := in.Status.Task; task == cluster.TaskDeleting || task == cluster.TaskMigrating {
 		return "", conflict("Cannot '%s' instance %s while it is in task_state %s", consoleWords[kind], in.ID, task)
 	}
-	var credential cluster.CredentialID
-	if c.View.AllKnow(cluster.ConsoleCredentialCommands) {
-		credential = c.Caller.Credential
-	}
-	var login *cluster.Login
-	if c.View.AllKnow(cluster.LoginCommands) {
-		login = c.Caller.Login
-	}
 	secret := rest.NewUUID()
 	// Not through change: a repetition under the same Idempotency-Key needs a token of its own, since the first is kept nowhere.
 	_, err := c.Backend.Propose(c.R.Context(), cluster.Command{
@@ -156,7 +148,7 @@ func (c *call) openConsole(in *cluster.Instance, kind string) (string, error) {
 		Op: &cluster.AddConsoleToken{Life: c.ConsoleLife, Token: cluster.ConsoleToken{
 			Hash: consoleHash(secret), Instance: in.ID, Kind: cluster.ConsoleKind(kind),
 			Project: c.Caller.ProjectID(), Domain: c.Caller.Domain, User: c.Caller.User.ID, Asked: c.Caller.TokenID,
-			Trust: c.Caller.Trust, Credential: credential, Login: login,
+			Trust: c.Caller.Trust, Credential: c.Caller.Credential, Login: c.Caller.Login,
 		}},
 	})
 	if err != nil {

@@ -91,9 +91,6 @@ func evacuateServer(c *call, in *cluster.Instance, raw json.RawMessage) error {
 			return err
 		}
 	}
-	if c.Version >= evacuateStopped && !c.View.AllKnow(cluster.EvacuateStoppedCommands) {
-		return bad("Starting with microversion 2.95, evacuate API will stop instance on destination. This requires all nodes to be upgraded.")
-	}
 	pass := chosenOr(body.Pass)
 	if _, err := c.Change(&cluster.BeginMove{ID: in.ID, By: c.by(), Operation: newOperation(), What: cluster.OpEvacuate, Host: body.Host,
 		Forced: bool(body.Force), AdminPass: pass, Stopped: c.Version >= evacuateStopped}); err != nil {

@@ -101,7 +101,7 @@ func (c *call) capture(in *cluster.Instance, o *cluster.BeginCapture) (cluster.R
 		return c.Change(o)
 	}
 	op := &cluster.CaptureVolumes{ID: in.ID, By: c.by(), What: o.What, Image: o.Image, Backup: o.Backup, Rotation: o.Rotation,
-		Together: c.View.AllKnow(cluster.ConsistentSnapshotCommands), Snapshots: c.namedSnapshots(in)}
+		Together: true, Snapshots: c.namedSnapshots(in)}
 	return c.Change(op)
 }
 

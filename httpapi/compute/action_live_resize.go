@@ -21,9 +21,6 @@ func liveResizeServer(c *call, in *cluster.Instance, raw json.RawMessage) error 
 	if err != nil {
 		return err
 	}
-	if !c.View.AllKnow(cluster.LiveResizeCommands) {
-		return conflict("A server cannot be resized live until all nodes are upgraded.")
-	}
 	if err := c.allowedIn(in, "liveResize", []cluster.VMState{cluster.VMActive}); err != nil {
 		return err
 	}

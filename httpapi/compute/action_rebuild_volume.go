@@ -31,10 +31,6 @@ func (c *call) rebuildOnVolume(op *cluster.RebuildInstance, in *cluster.Instance
 			root.SizeGiB*gib, image.Format.MinDiskGiB*gib)
 	case keeps:
 		return nil
-	case !c.View.AllKnow(cluster.ConsistentSnapshotCommands):
-		return cluster.Errorf(cluster.Conflict, "A node runs a version that cannot reimage volumes: upgrade it first.")
-	case ofVolumes && !c.View.AllKnow(cluster.DiskLayoutCommands):
-		return errLayoutGate("rebuilding from the image of a volume-backed server")
 	case cdrom && !ofVolumes && !isISO(image):
 		return bad("Image %s is unacceptable: the server boots from a CD-ROM, which needs an image with the disk format iso.", image.ID)
 	case !cdrom && isISO(image) && root.ImageMetadata["disk_format"] != "iso" && in.Spec.Boot.Layout != nil:

@@ -101,8 +101,6 @@ func (c *call) rescueDevice(in *cluster.Instance, image *cluster.Image) (device,
 		err = bad("Instance %s cannot be rescued: Requested rescue device '%.64s' is not supported", in.ID, device)
 	case bus != "" && !slices.Contains(rescueBuses, bus):
 		err = bad("Instance %s cannot be rescued: Requested rescue bus '%.64s' is not supported", in.ID, bus)
-	case !c.View.AllKnow(cluster.VolumeReplicaCommands):
-		err = cluster.Errorf(cluster.Conflict, "A node runs a version that does not support stable device rescue: upgrade it first.")
 	}
 	return device, bus, err
 }

@@ -47,9 +47,4 @@ func TestFiles_AreWrittenAsFarAsTheQuotasAllow(t *testing.T) {
 	if got := l.do("demo", "", "GET", "/limits", nil).want(200).text("limits", "absolute", "maxPersonality"); got != "6" {
 		t.Errorf("the limit that is shown is %s", got)
 	}
-
-	former := l.addNode("node-2", "127.0.0.2")
-	former.Commands = cluster.InjectedFileCommands - 1
-	l.Must(&cluster.UpdateNode{Node: *former})
-	l.do("demo", "", "POST", "/servers", request(many[0])).fails(409, "until all nodes are upgraded")
 }

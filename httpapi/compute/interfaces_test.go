@@ -65,11 +65,6 @@ func TestInterfaces_HaveTags(t *testing.T) {
 	if p, _ := l.Local().Port(port.ID); p == nil || p.DeviceTag != "" {
 		t.Errorf("the port that is free again is %+v", p)
 	}
-	former := l.addNode("node-2", "127.0.0.2")
-	former.Commands = cluster.NICTagCommands - 1
-	l.Must(&cluster.UpdateNode{Node: *former})
-	l.do("demo", "2.70", "POST", path, object{"interfaceAttachment": object{"net_id": l.network, "tag": "x"}}).fails(400, "Tagged network interface attachment")
-	l.do("demo", "2.79", "POST", "/servers", l.request("x", object{"networks": []object{{"uuid": l.network, "tag": "x"}}})).fails(409, "until all nodes are upgraded")
 }
 
 // What cannot be attached is refused, in Nova's words.

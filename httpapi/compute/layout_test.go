@@ -76,28 +76,6 @@ func TestCreate_ABlankBootVolumeTakesItsInstallersHardware(t *testing.T) {
 	}
 }
 
-// While a node is of the release, servers get no layout, and requests that need one are refused. A
-// server from that time gets a layout only when it is rebuilt from an ISO image.
-func TestCreate_LayoutWaitsForTheUpgrade(t *testing.T) {
-	l := newLab(t)
-	iso := l.addISO()
-	version := func(commands uint32) {
-		n, _ := l.Local().Node(l.Node.ID)
-		next := *n
-		next.Commands = commands
-		l.Must(&cluster.UpdateNode{Node: next})
-	}
-	version(cluster.DiskLayoutCommands - 1)
-	id := l.server("demo", "s", nil)
-	l.do("demo", "2.92", "POST", "/servers", l.request("x", object{"imageRef": iso})).fails(409, "ISO images")
-	version(cluster.DiskLayoutCommands)
-	l.act("demo", "", id, object{"rebuild": object{"imageRef": l.image}}).want(202)
-	l.obey(id)
-	l.wantDisks(id, "")
-	l.act("demo", "", id, object{"rebuild": object{"imageRef": iso}}).want(202)
-	l.wantDisks(id, "vda:virtio:1 sr1:sata:2 sr0:scsi:0")
-}
-
 // Every field of a mapping takes effect on local disks and volumes, or is refused by name.
 func TestCreate_MappingFieldsTakeEffect(t *testing.T) {
 	l := newLab(t)

@@ -65,9 +65,4 @@ func TestCreate_LocalDisksAreWithinTheFlavor(t *testing.T) {
 
 	ask(nano, blank(nil), blank(object{"guest_format": "swap"})).want(202)
 
-	former := l.addNode("node-2", "127.0.0.2")
-	former.Commands = cluster.Version9Commands - 1
-	l.Must(&cluster.UpdateNode{Node: *former})
-	ask(flavor, ephemeral, swap).want(202)
-	ask(flavor, blank(object{"volume_size": 1})).fails(400, "until all nodes are upgraded")
 }

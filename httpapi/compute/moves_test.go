@@ -235,12 +235,6 @@ func TestEvacuate_StopsFrom295On(t *testing.T) {
 	if a, b := l.status(old), l.status(stopped); a != "ACTIVE" || b != "SHUTOFF" {
 		t.Errorf("at 2.94 it is %s, at 2.95 %s", a, b)
 	}
-	l.Must(&cluster.DiscardCopy{ID: old, Copy: 1})
-	former := other.Clone()
-	former.Commands = cluster.EvacuateStoppedCommands - 1
-	l.Must(&cluster.UpdateNode{Node: *former})
-	l.Must(&cluster.SetNodeService{ID: other.ID, Service: cluster.ServiceState{ForcedDown: true}})
-	l.act("admin", "2.95", old, object{"evacuate": object{}}).fails(400, "requires all nodes to be upgraded")
 }
 
 // Migrations are listed with what each microversion shows, filtered, and in pages that end.

@@ -138,9 +138,6 @@ func (c *call) putSecurityGroup() error {
 		}
 		next = *g
 	}
-	if err := c.View.MayChangeSecurityGroups(); err != nil {
-		return err
-	}
 	next.Name, next.Description = body.Group.Name, body.Group.Description
 	res, err := c.Change(&cluster.PutSecurityGroup{Group: next})
 	if err != nil {
@@ -233,9 +230,6 @@ func (c *call) createGroupRule() error {
 	if err != nil {
 		return err
 	}
-	if err := c.View.MayChangeSecurityGroups(); err != nil {
-		return err
-	}
 	res, err := c.Change(&cluster.CreateSecurityGroupRule{Project: g.Project, Rule: rule})
 	if err != nil {
 		return asBad(err)
@@ -256,9 +250,6 @@ func (c *call) deleteGroupRule() error {
 	for g := range c.View.SecurityGroupsOf(c.Caller.ProjectID()) {
 		if !slices.ContainsFunc(c.View.SecurityGroupRules(g), func(r *cluster.SecurityGroupRule) bool { return r.ID == id }) {
 			continue
-		}
-		if err := c.View.MayChangeSecurityGroups(); err != nil {
-			return err
 		}
 		if _, err := c.Change(&cluster.DeleteSecurityGroupRule{Project: g.Project, ID: id}); err != nil {
 			return err

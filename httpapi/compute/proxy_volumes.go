@@ -174,7 +174,7 @@ func (c *call) createOldSnapshot() error {
 	if err != nil {
 		return err
 	}
-	res, err := c.Change(&cluster.CreateVolumeSnapshot{Force: bool(w.Force), Encrypted: c.View.AllKnow(cluster.ConsistentSnapshotCommands),
+	res, err := c.Change(&cluster.CreateVolumeSnapshot{Force: bool(w.Force), Encrypted: true,
 		Snapshot: cluster.VolumeSnapshot{ID: cluster.SnapshotID(rest.NewUUID()), Project: v.Project, User: c.Caller.User.ID, Volume: v.ID,
 			Name: w.Name, Description: w.Description}})
 	if err != nil {

@@ -11,25 +11,14 @@ func (c *call) replicable(spec *cluster.Spec, volumes ...*cluster.Volume) error 
 	switch asked {
 	case "", "1", "2":
 	case "3":
-		if !c.View.AllKnow(cluster.ThirdCopyCommands) {
-			return bad("A server cannot have three copies (%s) until all nodes are upgraded.", cluster.KeyReplicas)
-		}
 		asked = "2" // A third copy needs a replica.
 	default:
 		return bad("Invalid metadata: %s must be 1, 2 or 3.", cluster.KeyReplicas)
-	}
-	if asked == "2" && spec.Boot.Volume && !c.View.AllKnow(cluster.VolumeReplicaCommands) {
-		return bad("A server that boots from a volume cannot have a replica (%s) until all nodes are upgraded.",
-			cluster.KeyReplicas)
 	}
 	for _, v := range volumes {
 		if why := c.View.Unreplicable(v); asked == "2" && why != "" && !v.Backend().ClusterWide() {
 			return bad("The server cannot have a replica (%s): one of its volumes %s.", cluster.KeyReplicas, why)
 		}
-	}
-	if spec.AsksReplica() && !spec.Boot.Volume && spec.Flavor.Ephemeral > 0 && !c.View.AllKnow(cluster.AllDisksReplicaCommands) {
-		return bad("Flavor %s has an ephemeral disk, which cannot have a replica (%s) until all nodes are upgraded.",
-			spec.Flavor.Name, cluster.KeyReplicas)
 	}
 	return nil
 }

@@ -21,24 +21,12 @@ func TestReplicas_WhatCouldNotBeCopiedIsRefused(t *testing.T) {
 			"metadata": metadata}})
 	}
 	two := object{"kilonova:replicas": "2"}
-	all := l.Node
-	old := all
-	old.Commands = cluster.AllDisksReplicaCommands - 1
-	l.Must(&cluster.UpdateNode{Node: old})
-	ask(scratch, two).fails(400, "cannot have a replica")
-	ask(both, object{}).fails(400, "cannot have a replica")
 	ask(plain, object{"kilonova:replicas": "4"}).fails(400, "must be 1, 2 or 3")
-	ask(plain, object{"kilonova:replicas": "3"}).fails(400, "until all nodes are upgraded")
 	ask(both, object{"kilonova:replicas": "1"}).want(202)
 	id := ask(plain, two).want(202).text("server", "id")
 	l.boot(cluster.InstanceID(id))
-	l.do("demo", "", "POST", "/servers/"+id+"/action", object{"resize": object{"flavorRef": scratch}}).fails(400, "cannot have a replica")
 	other := ask(scratch, object{}).want(202).text("server", "id")
 	l.boot(cluster.InstanceID(other))
-	l.do("demo", "", "POST", "/servers/"+other+"/metadata", object{"metadata": two}).fails(400, "cannot have a replica")
-	l.do("demo", "", "PUT", "/servers/"+other+"/metadata/kilonova:replicas", object{"meta": two}).fails(400, "cannot have a replica")
-
-	l.Must(&cluster.UpdateNode{Node: all})
 	ask(both, object{}).want(202)
 	l.do("demo", "", "PUT", "/servers/"+other+"/metadata/kilonova:replicas", object{"meta": two}).want(200)
 	l.do("demo", "", "POST", "/servers/"+id+"/action", object{"resize": object{"flavorRef": scratch}}).want(202)
@@ -75,8 +63,4 @@ func TestReplicas_VolumesThatCouldNotBeCopiedAreRefused(t *testing.T) {
 	l.do("demo", "", "DELETE", "/servers/"+id+"/metadata/kilonova:replicas?kilonova:explicit=true", nil).want(204)
 	l.do("demo", "2.89", "POST", path, object{"volumeAttachment": object{"volumeId": many}}).want(200)
 	l.do("demo", "", "POST", "/servers/"+id+"/metadata", object{"metadata": two}).fails(400, "multiattach")
-	old := l.Node
-	old.Commands = cluster.VolumeReplicaCommands - 1
-	l.Must(&cluster.UpdateNode{Node: old})
-	ask("local", 0).fails(400, "boots from a volume")
 }

@@ -124,9 +124,6 @@ func (c *call) regroup(in *cluster.Instance, change func([]cluster.SecurityGroup
 			if slices.Equal(have, next) {
 				return nil, nil
 			}
-			if err := v.MayChangeSecurityGroups(); err != nil {
-				return nil, err
-			}
 			changed++
 			p = p.Clone()
 			p.SetSecurityGroups(next)

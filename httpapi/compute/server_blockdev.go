@@ -220,9 +220,7 @@ func (o *order) checkDevice(d *blockDevice) error {
 	if d.Destination != "volume" {
 		return wrongDevice("Mapping %s to local is not supported.", d.Source)
 	}
-	if err := o.chooseDeviceType(d); err != nil {
-		return err
-	}
+	o.chooseDeviceType(d)
 	if d.Type != "" {
 		if t, ok := o.View.VolumeType(d.Type); !ok || !o.Caller.Admin() && !t.OpenTo(o.Caller.ProjectID()) {
 			return bad("The volume type %s could not be found.", d.Type)
@@ -262,21 +260,12 @@ func (o *order) checkDevice(d *blockDevice) error {
 }
 
 // chooseDeviceType makes a bootable volume that holds an ISO image a CD-ROM, unless the request says
-// otherwise. It refuses a bus or a device type that older nodes would ignore.
-func (o *order) chooseDeviceType(d *blockDevice) error {
+// otherwise.
+func (o *order) chooseDeviceType(d *blockDevice) {
 	bootable := d.boots() || d.laterBootIndex() > 0
-	switch {
-	case o.View.AllKnow(cluster.DiskLayoutCommands):
-		if d.Kind == "" && d.Bus != "virtio" && bootable && o.imageMetadata(d)["disk_format"] == "iso" {
-			d.Kind = cdromKind
-		}
-	case o.View.AllKnow(cluster.Version9Commands):
-	case d.Kind != cdromKind && (d.Bus == "" || d.Bus == "virtio"):
-		d.Bus = "" // what a volume has anyway
-	default:
-		return wrongDevice("disk_bus and device_type cannot be used until all nodes are upgraded.")
+	if d.Kind == "" && d.Bus != "virtio" && bootable && o.imageMetadata(d)["disk_format"] == "iso" {
+		d.Kind = cdromKind
 	}
-	return nil
 }
 
 // volumes makes what a command says of a server's volumes.

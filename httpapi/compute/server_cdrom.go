@@ -28,9 +28,6 @@ func changeMedium(action string, of *schema.Schema) func(*call, *cluster.Instanc
 		if err != nil {
 			return err
 		}
-		if !c.View.AllKnow(cluster.MediumCommands) {
-			return conflict("A CD-ROM cannot be changed until all nodes are upgraded.")
-		}
 		if err := c.allowedIn(in, action, []cluster.VMState{cluster.VMActive, cluster.VMStopped}); err != nil {
 			return err
 		}

@@ -265,7 +265,7 @@ func (o *order) command() *cluster.CreateInstances {
 	if o.installer != nil {
 		op.Installer = cluster.ImageID(o.installer.UUID)
 	}
-	if o.least > 1 && o.View.AllKnow(cluster.Version9Commands) {
+	if o.least > 1 {
 		op.Least = o.least
 	}
 	for i := range o.count {

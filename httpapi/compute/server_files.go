@@ -19,9 +19,6 @@ func (c *call) files(asked []fileRequest) ([]cluster.InjectedFile, error) {
 	if len(asked) == 0 {
 		return []cluster.InjectedFile{}, nil
 	}
-	if !c.View.AllKnow(cluster.InjectedFileCommands) {
-		return nil, cluster.Errorf(cluster.Conflict, "Personality files cannot be used until all nodes are upgraded.")
-	}
 	over := func(name cluster.QuotaName, n int) bool {
 		limit := c.View.UserLimit(c.Caller.ProjectID(), c.Caller.User.ID, name)
 		return limit >= 0 && int64(n) > limit

@@ -29,8 +29,6 @@ func TestServers_AreCreatedStoppedWithAFirmwareState(t *testing.T) {
 	if state, _ := l.Local().FirmwareState(id); in.Wanted != cluster.WantOff || !bytes.Equal(state.TPM, nvram.Pack([]byte(testenv.EmptyTPM))) {
 		t.Errorf("it is wanted %s, with %+v", in.Wanted, state)
 	}
-	l.setHost(cluster.InitialStateCommands-1, cluster.TraitTPM2, cluster.TraitTPMTIS)
-	l.do("admin", "2.90", "POST", "/servers", l.request("x", more)).fails(409, "until all nodes are upgraded")
 }
 
 // A member may upload UEFI variables, unless they turn off the Secure Boot that the server would show.

@@ -23,13 +23,6 @@ func (o *order) chooseHypervisor() error {
 	o.spec.Boot.Properties = o.View.WithHypervisor(o.spec.Boot.Properties, func(n *cluster.Node) bool {
 		return n.Name == host || host == "" && (zone == "" || o.View.ZoneOf(n) == zone)
 	})
-	return o.checkBusKnown(o.spec.Boot.Properties)
-}
-
-func (c *call) checkBusKnown(properties map[string]string) error {
-	if bus := cluster.HostBus(properties); bus != "" && !c.View.AllKnow(cluster.CapabilityCommands) {
-		return errLayoutGate("the disk bus " + bus)
-	}
 	return nil
 }
 
@@ -41,9 +34,6 @@ func (c *call) rebuildArchitecture(in *cluster.Instance, properties map[string]s
 		named := map[string]string{"architecture": cluster.ArchArm64}
 		maps.Copy(named, properties)
 		properties = named
-	}
-	if err := c.checkBusKnown(properties); err != nil {
-		return nil, err
 	}
 	if in.Spec.HostBus() != "" {
 		properties = c.View.WithHypervisor(properties, func(n *cluster.Node) bool { return n.ID == in.Node })
@@ -81,9 +71,6 @@ func (c *call) refuseBadHardware(spec *cluster.Spec, host *cluster.Node) error {
 	if !c.first() {
 		return nil
 	}
-	if spec.NeedsFirmwareCommands() && !c.View.AllKnow(cluster.FirmwareCommands) {
-		return conflict("A node runs a version that does not support the Secure Boot, TPM or device options of this flavor and image: upgrade it first.")
-	}
 	if err := cmp.Or(spec.CheckHardware(), c.refuseBadSettings(spec, host), c.refuseBadIdentity(spec.Boot.Properties)); err != nil {
 		return err
 	}
@@ -105,9 +92,6 @@ func (c *call) refuseBadHardware(spec *cluster.Spec, host *cluster.Node) error {
 func (c *call) refuseBadSettings(spec *cluster.Spec, host *cluster.Node) error {
 	if !spec.UsesHardwareSettings() {
 		return nil
-	}
-	if !c.View.AllKnow(cluster.HardwareSettingCommands) {
-		return conflict("A server cannot have a boot order, a time zone or CPU flags until all nodes are upgraded.")
 	}
 	if _, err := usertext.TimeZone(spec.Boot.Properties[cluster.KeyTimeZone]); err != nil {
 		return bad("Invalid image property %s: %v.", cluster.KeyTimeZone, err)

@@ -84,16 +84,6 @@ func TestServers_MissingHardwareIsRefusedAtOnce(t *testing.T) {
 	l.create("demo", "x", l.withOptions("hw_tpm_version=2.0 quota:cpu_shares=10001 hw_cpu_cores=8"))
 }
 
-// During a rolling upgrade, servers get the hardware of the release, and what that lacks is refused.
-func TestServers_NewHardwareWaitsForTheUpgrade(t *testing.T) {
-	l := newLab(t)
-	l.setHost(cluster.FirmwareCommands-1, cluster.TraitSecureBoot, cluster.TraitTPM2, cluster.TraitTPMTIS)
-	l.hasFirmware(l.create("demo", "s", l.withOptions("hw_firmware_type=uefi hw_vif_multiqueue_enabled=true")), "")
-	for _, options := range []string{"hw_tpm_version=2.0", "hw_firmware_type=uefi os_secure_boot=required", "hw:vif_multiqueue_enabled=true"} {
-		l.do("demo", "2.90", "POST", "/servers", l.request("x", l.withOptions(options))).fails(409, "upgrade it first")
-	}
-}
-
 // An arm64 server gets UEFI and a SCSI CD-ROM drive without asking. An image that names no
 // architecture is for arm64 only where all hosts are.
 func TestServers_Arm64HasItsOwnDefaults(t *testing.T) {

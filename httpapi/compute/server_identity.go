@@ -13,9 +13,6 @@ func (c *call) refuseBadIdentity(properties map[string]string) error {
 	if !guestid.Used(properties) {
 		return nil
 	}
-	if !c.View.AllKnow(cluster.GuestIdentityCommands) {
-		return conflict("The identifiers of a server's hardware cannot be chosen until all nodes are upgraded.")
-	}
 	if err := guestid.Check(properties); err != nil {
 		return bad("The image property %v.", err)
 	}

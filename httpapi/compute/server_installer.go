@@ -2,14 +2,10 @@ package compute
 
 import (
 	"slices"
-
-	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/osapi"
 )
 
 // takeInstaller removes the entry that puts an ISO image into the first CD-ROM drive of a server that
-// boots from a volume: a local cdrom with boot index 1. Until all nodes are upgraded, the entry becomes
-// a volume with a copy of the image.
+// boots from a volume: a local cdrom with boot index 1.
 func (o *order) takeInstaller(devices []blockDevice) ([]blockDevice, error) {
 	at := slices.IndexFunc(devices, func(d blockDevice) bool {
 		return d.Source == "image" && d.Destination == "local" && d.Kind == cdromKind && d.laterBootIndex() == 1 && !bool(d.None)
@@ -18,16 +14,12 @@ func (o *order) takeInstaller(devices []blockDevice) ([]blockDevice, error) {
 		return devices, nil
 	}
 	d := devices[at]
-	image, boot, err := o.bootImage(d.UUID)
+	image, _, err := o.bootImage(d.UUID)
 	switch {
 	case err != nil:
 		return nil, err
 	case !isISO(image):
 		return nil, wrongDevice("a local disk can have the device_type cdrom only if it is an image with the disk format iso.")
-	case !o.View.AllKnow(cluster.InstallerCommands):
-		d.Destination, d.Size, d.Delete = "volume", osapi.OptionalInt(max(boot.MinDiskGiB, 1)), true
-		devices[at] = d
-		return devices, nil
 	}
 	d.UUID, d.Boot, o.installer = string(image.ID), nil, &d // The first drive follows the root disk anyway.
 	return slices.Delete(devices, at, at+1), d.checkFields()

@@ -53,8 +53,6 @@ func (c *call) attachInterface() error {
 		return bad("Must not input both network_id and port_id")
 	case len(a.Fixed) > 0 && a.Network == "":
 		return bad("Must input network_id when request IP address")
-	case a.Tag != "" && !c.View.AllKnow(cluster.NICTagCommands):
-		return bad("Tagged network interface attachment is not supported for this server instance.")
 	}
 	if err := c.allowedIn(in, "attach_interface", canAttach); err != nil {
 		return err

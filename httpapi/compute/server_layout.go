@@ -12,17 +12,9 @@ const cdromKind = "cdrom"
 
 func isISO(image *cluster.Image) bool { return image != nil && image.Format.Disk == "iso" }
 
-// errLayoutGate refuses a request that older nodes would carry out wrongly.
-func errLayoutGate(what string) error {
-	return conflict("A node runs a version that does not support %s: upgrade it first.", what)
-}
-
 // chooseLayout records the buses of new servers, and what the request says about each local disk.
 // The map has the entries of the ephemeral disks and the swap disk, by disk ID.
 func (o *order) chooseLayout(locals map[string]*blockDevice) error {
-	if !o.View.AllKnow(cluster.DiskLayoutCommands) {
-		return o.checkWithoutLayout()
-	}
 	l, err := cluster.NewDiskLayout(o.spec.Boot.Properties)
 	if err != nil {
 		return err
@@ -49,26 +41,12 @@ func (o *order) chooseLayout(locals map[string]*blockDevice) error {
 	return o.checkSectors(l)
 }
 
-// checkWithoutLayout refuses what only servers with a layout can have.
-func (o *order) checkWithoutLayout() error {
-	if isISO(o.image) {
-		return errLayoutGate("servers from ISO images")
-	}
-	if slices.ContainsFunc(slices.Concat(o.devices, o.blanks), func(d *blockDevice) bool { return d.laterBootIndex() > 0 }) {
-		return errLayoutGate("a boot_index above 0")
-	}
-	return o.asTheImageSays()
-}
-
 // rebuildLayout gives a rebuilt server the buses of its new image. A server without a layout gets
 // one only for an ISO image, which it could not boot otherwise.
 func (c *call) rebuildLayout(op *cluster.RebuildInstance, in *cluster.Instance, image *cluster.Image) error {
 	old, iso := in.Spec.Boot.Layout, isISO(image) && !in.Spec.Boot.Volume
-	switch {
-	case old == nil && !iso:
+	if old == nil && !iso {
 		return nil
-	case !c.View.AllKnow(cluster.DiskLayoutCommands):
-		return errLayoutGate("servers from ISO images")
 	}
 	l, err := cluster.NewDiskLayout(op.Boot.Properties)
 	if err != nil {

@@ -49,23 +49,5 @@ func (o *order) chooseLocalDisks(f *cluster.Flavor) error {
 	if len(swap) > 0 && int64(swap[0].Size) < f.SwapMiB {
 		o.spec.Boot.SwapMiB = int64(swap[0].Size) // 0: the flavor's
 	}
-	if (o.spec.Boot.EphemeralGiB != nil || o.spec.Boot.SwapMiB > 0) && !o.View.AllKnow(cluster.Version9Commands) {
-		return wrongDevice("ephemeral and swap disks cannot differ from the flavor until all nodes are upgraded.")
-	}
 	return o.chooseLayout(locals)
-}
-
-// asTheImageSays refuses, for a server without a layout, disks of its own that are to be something else to the guest than all of its own disks are.
-func (o *order) asTheImageSays() error {
-	all := o.blanks
-	if o.local != nil {
-		all = append([]*blockDevice{o.local}, all...)
-	}
-	bus := cmp.Or(o.spec.Boot.Properties["hw_disk_bus"], "virtio")
-	for _, d := range all {
-		if d.Bus != "" && d.Bus != bus || d.Kind != "" && d.Kind != "disk" {
-			return wrongDevice("a local disk must have device_type disk and use the image's hw_disk_bus, which is %s.", bus)
-		}
-	}
-	return nil
 }

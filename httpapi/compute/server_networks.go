@@ -57,19 +57,8 @@ func (o *order) chooseNetworks() error {
 		if err := o.addNIC(n); err != nil {
 			return err
 		}
-		if err := o.tag(n.Tag); err != nil {
-			return err
-		}
+		o.nics[len(o.nics)-1].tag = n.Tag
 	}
-	return nil
-}
-
-// tag gives the card that was added last its tag.
-func (o *order) tag(tag string) error {
-	if tag != "" && !o.View.AllKnow(cluster.NICTagCommands) {
-		return conflict("NIC tags cannot be used until all nodes are upgraded.")
-	}
-	o.nics[len(o.nics)-1].tag = tag
 	return nil
 }
 

@@ -62,9 +62,6 @@ func (c *call) refuseUnknownHardware(spec *cluster.Spec) error {
 	if needs == nil {
 		return nil
 	}
-	if !c.View.AllKnow(cluster.DedicatedHardwareCommands) {
-		return conflict("A server cannot have NUMA cells, dedicated CPUs, huge pages or devices until all nodes are upgraded.")
-	}
 	if len(needs.Devices) == 0 {
 		return nil
 	}

@@ -22,7 +22,7 @@ func (c *call) clearPassword() error {
 	err := c.Update(func(v *cluster.View) (cluster.Op, error) {
 		c.View = v
 		in, err := c.server()
-		if err != nil || in.GuestPassword == "" { // always empty before NetworkingCommands
+		if err != nil || in.GuestPassword == "" {
 			return nil, err
 		}
 		return &cluster.SetGuestPassword{ID: in.ID}, nil

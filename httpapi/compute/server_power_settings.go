@@ -15,9 +15,6 @@ func (c *call) checkPowerSettings(old, next map[string]string) error {
 		if c.reservedKey(key) {
 			return cluster.Errorf(cluster.Forbidden, "Only administrators can change %s, because it holds up other projects' servers.", key)
 		}
-		if next[key] != "" && !c.View.AllKnow(cluster.ShutdownCommands) {
-			return cluster.Errorf(cluster.Conflict, "%s cannot be set until all nodes are upgraded.", key)
-		}
 	}
 	return nil
 }

@@ -26,9 +26,6 @@ func (o *order) withFlavorRoot(requested, devices []blockDevice) ([]blockDevice,
 	if volumeType == "" {
 		return devices, err
 	}
-	if !o.View.AllKnow(cluster.CephCommands) {
-		return nil, conflict("A flavor with the extra spec " + specRootVolumeType + " cannot be used until all nodes are upgraded.")
-	}
 	at := slices.IndexFunc(devices, func(d blockDevice) bool { return d.boots() })
 	if at < 0 && o.want.Image != "" {
 		at, devices = 0, slices.Insert(devices, 0, blockDevice{UUID: o.want.Image, Source: "image", Destination: "local", Boot: new(osapi.OptionalInt)})

@@ -224,7 +224,7 @@ func (c *call) removeNode(n *cluster.Node) error {
 	for range c.View.InstancesOn(n.ID) {
 		return conflict("Unable to delete compute service that is hosting instances. Migrate or delete the instances first.")
 	}
-	if _, err := c.Change(&cluster.RemoveNode{ID: n.ID, Copies: c.View.AllKnow(cluster.ReplicaDrainCommands)}); err != nil {
+	if _, err := c.Change(&cluster.RemoveNode{ID: n.ID, Copies: true}); err != nil {
 		return err
 	}
 	return c.done(http.StatusNoContent)

@@ -189,17 +189,3 @@ func TestConsole_EndsWithItsLogin(t *testing.T) {
 		})
 	}
 }
-
-// While a node has the previous version, consoles still open, with a token that this node can read.
-func TestConsole_OpensDuringAnUpgrade(t *testing.T) {
-	c := newConsoleCloud(t)
-	node, _ := c.Local().Node(c.Node.ID)
-	older := *node
-	older.Commands = cluster.LoginCommands - 1
-	c.Must(&cluster.UpdateNode{Node: older})
-	hash := consoleproxy.HashOf(c.link(c.issue("", c.passwordOf("demo"), c.in("demo"))))
-	c.Must(&cluster.UseConsoleToken{Hash: hash})
-	if stored, _ := c.Local().ConsoleToken(hash); stored.Login != nil {
-		t.Errorf("the token has a field that the older node cannot read: %+v", stored.Login)
-	}
-}

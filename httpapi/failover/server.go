@@ -33,9 +33,6 @@ func AddReplica(view *cluster.View, spec *cluster.Spec, volumes []*cluster.Volum
 }
 
 func obstacle(view *cluster.View, volumes []*cluster.Volume) string {
-	if !view.AllKnow(cluster.CapabilityCommands) { // Since then, every kind of local disk can have a replica.
-		return "not all nodes are upgraded yet"
-	}
 	if why := TooFewHosts(view); why != "" {
 		return why
 	}

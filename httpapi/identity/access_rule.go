@@ -128,7 +128,7 @@ func addAccessRules(view *cluster.View, caller *rest.Caller, asked []ruleBody, o
 			op.Credential.AccessRules = append(op.Credential.AccessRules, rule.ID)
 		}
 	}
-	return requireKeystone(view, "access rules")
+	return nil
 }
 
 func (s *server) accessRuleRoutes(r chi.Router) {

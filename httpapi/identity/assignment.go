@@ -108,14 +108,9 @@ func (s *server) createGrant(w http.ResponseWriter, r *http.Request) error {
 	if err := requireAdmin(r, "create_grant"); err != nil {
 		return err
 	}
-	a, view, err := s.grantOf(r)
+	a, _, err := s.grantOf(r)
 	if err != nil {
 		return err
-	}
-	if a.Group != "" || a.Domain != "" || a.Inherited {
-		if err := requireDomains(view); err != nil {
-			return err
-		}
 	}
 	if _, err := rest.Change(r, s.backend, &cluster.PutAssignment{Assignment: a}); err != nil {
 		return err
@@ -133,7 +128,7 @@ func (s *server) revokeGrant(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if !view.Assigned(a) && !rest.Repeats(r, view) {
-		return noGrant(a) // older nodes do not know all kinds of assignments
+		return noGrant(a)
 	}
 	if _, err := rest.Change(r, s.backend, &cluster.DeleteAssignment{Assignment: a}); err != nil {
 		if cluster.CodeOf(err) == cluster.NotFound {

@@ -100,7 +100,7 @@ func (s *sent) checkIDStays(id string) error {
 func (s *sent) mergeExtra(to *cluster.Attributes) error { return s.mergeExtraTexts(nil, to) }
 
 // mergeExtraTexts is mergeExtra for users and projects, which store strings apart from other
-// values. Nodes without cluster.KeystoneCommands know only the strings.
+// values.
 func (s *sent) mergeExtraTexts(texts *map[string]string, others *cluster.Attributes) error {
 	if len(s.extra) == 0 {
 		return nil
@@ -178,20 +178,4 @@ func extraOf(texts map[string]string, others cluster.Attributes) object {
 		all[name] = text
 	}
 	return all
-}
-
-// requireKeystone refuses a feature that an older node would not understand.
-func requireKeystone(view *cluster.View, feature string) error {
-	if view.AllKnow(cluster.KeystoneCommands) {
-		return nil
-	}
-	return cluster.Errorf(cluster.Conflict, "A node runs a version that does not support %s: upgrade it first.", feature)
-}
-
-// requireAttributes is requireKeystone for a record that has extra attributes or options.
-func requireAttributes(view *cluster.View, stored ...cluster.Attributes) error {
-	if slices.ContainsFunc(stored, func(a cluster.Attributes) bool { return a != "" }) {
-		return requireKeystone(view, "these options or extra attributes")
-	}
-	return nil
 }

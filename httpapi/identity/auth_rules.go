@@ -52,8 +52,6 @@ func checkMayHaveAuthRules(view *cluster.View, u *cluster.User) error {
 	rules, _ := optionsIn(u.Options)[mfaRules].([]any)
 	switch {
 	case len(rules) == 0:
-	case !view.AllKnow(cluster.TOTPCommands):
-		return errTOTPNeedsUpgrade
 	case federationOf(view, u.ID) != nil:
 		return invalid("options", "This user logs in through an identity provider. Require a second factor there")
 	}

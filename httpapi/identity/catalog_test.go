@@ -172,28 +172,6 @@ func TestJSONHome_MatchesTheRoutes(t *testing.T) {
 	a.refused(http.StatusNotImplemented, "configuration", "PUT", "/v3/domains/default/config", a.admin(), `{}`)
 }
 
-// An older node stops at a command that it does not know, so none may be proposed.
-func TestCatalogAndDelegation_WaitForOlderNodes(t *testing.T) {
-	a := newAPI(t)
-	a.downgrade()
-	admin, user, before := a.admin(), "/v3/users/"+string(a.Users["admin"]), len(a.Applied())
-	for path, body := range map[string]string{
-		"/v3/regions": `{"region":{}}`, "/v3/services": `{"service":{"type":"dns"}}`, "/v3/policies": `{"policy":{"type":"t","blob":""}}`,
-		trusts:                            a.trustBody("admin", "demo", `"project_id":null,"roles":[]`),
-		user + "/credentials/OS-EC2":      `{"tenant_id":"` + string(a.Projs["admin"]) + `"}`,
-		user + "/application_credentials": `{"application_credential":{"name":"x",` + listProjectsOnly + `}}`,
-	} {
-		a.refused(http.StatusConflict, "upgrade", "POST", path, admin, body)
-	}
-	a.want(http.StatusConflict, "DELETE", "/v3/regions/RegionOne", admin, "")
-	for _, path := range []string{"/v3/services", trusts, "/v3/credentials", user + "/access_rules"} {
-		a.want(http.StatusNotFound, "DELETE", path+"/none", admin, "")
-	}
-	if asked := a.Applied()[before:]; len(asked) > 0 {
-		t.Errorf("%T was proposed", asked[0])
-	}
-}
-
 // A cloud that has registered another load balancer service continues to use it.
 func TestCatalog_PrefersARegisteredLoadBalancerService(t *testing.T) {
 	a := newAPI(t)

@@ -147,9 +147,6 @@ func (s *server) createDirectory(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if !view.AllKnow(cluster.DirectoryCommands) {
-		return cluster.Errorf(cluster.Conflict, "A directory cannot be added until all nodes are upgraded.")
-	}
 	blank := &cluster.IdentityProvider{ID: *in.ID, Domain: cluster.DomainID(rest.NewHexID()), Directory: &cluster.Directory{Recheck: defaultRecheck}}
 	op, err := s.changeDirectory(r, view, blank, in)
 	if err != nil {

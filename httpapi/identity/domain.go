@@ -82,14 +82,6 @@ func checkDomainStays(now cluster.DomainID, wanted *string) error {
 	return nil
 }
 
-// requireDomains refuses what older nodes would misunderstand.
-func requireDomains(view *cluster.View) error {
-	if !view.AllKnow(cluster.DomainCommands) {
-		return cluster.Errorf(cluster.Conflict, "A node runs a version that does not support multiple domains or groups: upgrade it first.")
-	}
-	return nil
-}
-
 // domainRecord finds a domain, which may be the default one.
 func domainRecord(view *cluster.View, id string) (*cluster.Domain, bool) {
 	if id == cluster.DefaultDomainID {
@@ -184,7 +176,7 @@ type domainInput struct {
 	sent
 }
 
-func (in *domainInput) apply(view *cluster.View, d *cluster.Domain) error {
+func (in *domainInput) apply(d *cluster.Domain) error {
 	if in.Name != nil {
 		if err := checkName("domain", *in.Name, maxProjectName); err != nil {
 			return err
@@ -209,8 +201,7 @@ func (in *domainInput) apply(view *cluster.View, d *cluster.Domain) error {
 	if err := in.mergeExtra(&d.Attributes); err != nil {
 		return err
 	}
-	return cmp.Or(in.Options.check("domain", immutable), rest.CheckText("description", d.Description, 0, maxText),
-		requireAttributes(view, d.Attributes, d.Options))
+	return cmp.Or(in.Options.check("domain", immutable), rest.CheckText("description", d.Description, 0, maxText))
 }
 
 func decodeDomain(r *http.Request) (*domainInput, error) {
@@ -249,10 +240,7 @@ func (s *server) makeDomain(r *http.Request, in *domainInput) (string, error) {
 		}
 		d.ID = cluster.DomainID(*in.ExplicitID)
 	}
-	if err := in.apply(view, &d); err != nil {
-		return "", err
-	}
-	if err := requireDomains(view); err != nil {
+	if err := in.apply(&d); err != nil {
 		return "", err
 	}
 	res, err := rest.Change(r, s.backend, &cluster.PutDomain{Domain: d})
@@ -284,14 +272,11 @@ func (s *server) changeDomain(r *http.Request, id string, in *domainInput) error
 			return nil, missing("domain", id)
 		}
 		d := *old
-		if err := cmp.Or(checkMutable("domain", id, optionsIn(old.Options), &in.sent, in.Options), in.checkIDStays(id), in.apply(view, &d)); err != nil {
+		if err := cmp.Or(checkMutable("domain", id, optionsIn(old.Options), &in.sent, in.Options), in.checkIDStays(id), in.apply(&d)); err != nil {
 			return nil, err
 		}
-		if id == cluster.DefaultDomainID {
-			if d.Disabled || d.Name != old.Name {
-				return nil, errDefaultDomain
-			}
-			return &cluster.PutDomain{Domain: d}, requireKeystone(view, "changing the default domain")
+		if id == cluster.DefaultDomainID && (d.Disabled || d.Name != old.Name) {
+			return nil, errDefaultDomain
 		}
 		return &cluster.PutDomain{Domain: d}, nil
 	})
@@ -309,7 +294,7 @@ func (s *server) deleteDomain(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// removeDomain deletes a domain with all that is in it. It asks the cluster only for what there is: older nodes do not know the command.
+// removeDomain deletes a domain with all that is in it.
 func (s *server) removeDomain(r *http.Request, id string) error {
 	view, err := rest.View(r, s.backend)
 	if err != nil {

@@ -145,27 +145,6 @@ func TestRoles_ImplyOthers(t *testing.T) {
 	}
 }
 
-// While an older node is there, nothing is asked of the cluster that it does not know, not even to be told that there is no such thing.
-func TestDomains_OlderNodesHearNothingOfThem(t *testing.T) {
-	a := newAPI(t)
-	old, _ := a.Local().Node(a.Node.ID)
-	former := *old
-	former.Commands = cluster.DomainCommands - 1
-	a.Must(&cluster.UpdateNode{Node: former})
-	admin, user, role := a.admin(), string(a.Users["demo"]), string(a.Roles["member"])
-	before := len(a.Applied())
-	a.want(http.StatusConflict, "POST", "/v3/domains", admin, `{"domain":{"name":"company"}}`)
-	a.want(http.StatusConflict, "POST", "/v3/groups", admin, `{"group":{"name":"staff"}}`)
-	a.want(http.StatusConflict, "PUT", "/v3/domains/default/users/"+user+"/roles/"+role, admin, "")
-	for _, path := range []string{"groups/none", "domains/none", "groups/none/users/" + user, "domains/default/users/" + user + "/roles/" + role,
-		"OS-INHERIT/projects/" + string(a.Projs["demo"]) + "/users/" + user + "/roles/" + role + "/inherited_to_projects"} {
-		a.want(http.StatusNotFound, "DELETE", "/v3/"+path, admin, "")
-	}
-	if asked := a.Applied()[before:]; len(asked) > 0 {
-		t.Errorf("the cluster is asked for %d changes, the first is %T", len(asked), asked[0])
-	}
-}
-
 // Who acts in a domain makes things there, unless another one is named.
 func TestDomains_NewThingsAreWhereTheTokenIs(t *testing.T) {
 	a := newAPI(t)

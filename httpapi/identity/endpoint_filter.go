@@ -146,11 +146,8 @@ func (s *server) showEndpointFilter(w http.ResponseWriter, r *http.Request) erro
 
 func (s *server) addEndpointFilter(w http.ResponseWriter, r *http.Request) error {
 	const action = "add_endpoint_to_project"
-	f, view, err := s.endpointFilterOf(r, action)
+	f, _, err := s.endpointFilterOf(r, action)
 	if err := cmp.Or(requireAdmin(r, action), err); err != nil {
-		return err
-	}
-	if err := requireKeystone(view, "endpoint filters"); err != nil {
 		return err
 	}
 	if _, err := rest.Change(r, s.backend, &cluster.PutEndpointFilter{Filter: f, BuiltInEndpoint: s.builtInEndpoint(f.Endpoint)}); err != nil {

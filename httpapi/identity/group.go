@@ -111,13 +111,13 @@ type groupInput struct {
 	sent
 }
 
-func (in *groupInput) apply(view *cluster.View, g *cluster.UserGroup) error {
+func (in *groupInput) apply(g *cluster.UserGroup) error {
 	put(&g.Name, in.Name)
 	in.putNullable("description", &g.Description, in.Description)
 	if err := in.mergeExtra(&g.Attributes); err != nil {
 		return err
 	}
-	return requireAttributes(view, g.Attributes)
+	return nil
 }
 
 func decodeGroup(r *http.Request) (*groupInput, error) {
@@ -151,11 +151,8 @@ func (s *server) createGroup(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := requireDomains(view); err != nil {
-		return err
-	}
 	g := cluster.UserGroup{ID: cluster.UserGroupID(rest.NewHexID())}
-	if err := in.apply(view, &g); err != nil {
+	if err := in.apply(&g); err != nil {
 		return err
 	}
 	if g.Domain, err = domainOf(r, view, in.DomainID); err != nil {
@@ -182,7 +179,7 @@ func (s *server) updateGroup(w http.ResponseWriter, r *http.Request) error {
 			return nil, err
 		}
 		g := *old
-		err = cmp.Or(in.checkIDStays(string(g.ID)), checkDomainStays(g.Domain, in.DomainID), in.apply(view, &g))
+		err = cmp.Or(in.checkIDStays(string(g.ID)), checkDomainStays(g.Domain, in.DomainID), in.apply(&g))
 		return &cluster.PutUserGroup{Group: g}, err
 	})
 	if err != nil {
@@ -198,7 +195,7 @@ func (s *server) deleteGroup(w http.ResponseWriter, r *http.Request) error {
 	return s.changeGroup(w, r, &cluster.DeleteUserGroup{ID: cluster.UserGroupID(chi.URLParam(r, "group"))})
 }
 
-// changeGroup carries out what is asked of the group of the path, if there is one: older nodes do not know the commands.
+// changeGroup carries out what is asked of the group of the path, if there is one.
 func (s *server) changeGroup(w http.ResponseWriter, r *http.Request, op cluster.Op) error {
 	view, err := rest.View(r, s.backend)
 	if err != nil {

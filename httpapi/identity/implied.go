@@ -141,9 +141,6 @@ func (s *server) changeImplied(r *http.Request, action string, change func(view 
 		return nil, nil, err
 	}
 	_, err = rest.Update(r, s.backend, func(view *cluster.View) (cluster.Op, error) {
-		if err := requireDomains(view); err != nil {
-			return nil, err
-		}
 		if role, err = roleIn(r, view, "role"); err != nil {
 			return nil, err
 		}

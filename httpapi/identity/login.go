@@ -175,7 +175,7 @@ func (s *server) login(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if s.enter(r, view, c, who); who.password && who.parent == nil {
-		c.beginSession(r, view)
+		c.beginSession(r)
 	}
 	h, err := hold(view, c, c.Issued)
 	if err != nil {

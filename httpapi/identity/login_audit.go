@@ -48,5 +48,5 @@ func auditLogin(r *http.Request, view *cluster.View, c *claims, methods []string
 	if c.Trust != "" {
 		detail += ", through trust " + string(c.Trust)
 	}
-	rest.AuditLogin(r, view, u, detail+".")
+	rest.AuditLogin(r, u, detail+".")
 }

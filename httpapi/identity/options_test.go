@@ -25,14 +25,6 @@ func (a *api) list(path, name, token string) []any {
 	return at(a.t, a.want(http.StatusOK, "GET", path, token, ""), name).([]any)
 }
 
-// downgrade makes the cluster's node one that does not know KeystoneCommands.
-func (a *api) downgrade() {
-	node, _ := a.Local().Node(a.Node.ID)
-	older := *node
-	older.Commands = cluster.KeystoneCommands - 1
-	a.Must(&cluster.UpdateNode{Node: older})
-}
-
 // Horizon sends lock_password with every user. A locked user cannot change their own password.
 func TestUserOptions_LockPasswordTakesEffect(t *testing.T) {
 	a := newAPI(t)
@@ -160,23 +152,4 @@ func TestFields_TakeEffectOrAreRefusedByName(t *testing.T) {
 	a.refused(http.StatusBadRequest, "is_domain", "PATCH", "/v3/projects/"+string(a.Projs["demo"]), admin, `{"project":{"is_domain":true}}`)
 	a.want(http.StatusOK, "PATCH", "/v3/users/"+demo, admin, `{"user":{"password":null}}`)
 	a.want(http.StatusUnauthorized, "POST", "/v3/auth/tokens", "", loginBody("demo", password, ""))
-}
-
-// An older node stops at a field that it does not know, so none may be proposed.
-func TestOptions_WaitForOlderNodes(t *testing.T) {
-	a := newAPI(t)
-	a.downgrade()
-	admin := a.admin()
-	a.make("user", `"name":"plain","colour":"red","email":"","options":{}`)
-	a.make("project", `"name":"plain","options":{"immutable":true}`)
-	before := len(a.Applied())
-	for _, kind := range []string{"user", "project", "role", "domain", "group"} {
-		a.refused(http.StatusConflict, "upgrade", "POST", "/v3/"+kind+"s", admin, `{"`+kind+`":{"name":"x","n":1}}`)
-	}
-	a.refused(http.StatusConflict, "upgrade", "POST", "/v3/users", admin, `{"user":{"name":"x","options":{"lock_password":true}}}`)
-	a.refused(http.StatusConflict, "upgrade", "POST", "/v3/roles", admin, `{"role":{"name":"x","domain_id":"default"}}`)
-	a.refused(http.StatusConflict, "upgrade", "PATCH", "/v3/domains/default", admin, `{"domain":{"description":"x"}}`)
-	if asked := a.Applied()[before:]; len(asked) > 0 {
-		t.Errorf("%T was proposed", asked[0])
-	}
 }

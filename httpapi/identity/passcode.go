@@ -29,8 +29,6 @@ const (
 	passcodeTimeout = 5 * time.Second
 )
 
-var errTOTPNeedsUpgrade = cluster.Errorf(cluster.Conflict, "A second factor cannot be used until all nodes are upgraded.")
-
 // totpInput is the method totp of a login.
 type totpInput struct {
 	User struct {
@@ -90,9 +88,6 @@ func (s *server) proveTOTP(r *http.Request, view *cluster.View, in *totpInput, p
 
 // usePasscode accepts a right passcode once, and counts a wrong one.
 func (s *server) usePasscode(ctx context.Context, view *cluster.View, u *cluster.User, passcode string) error {
-	if !view.AllKnow(cluster.TOTPCommands) {
-		return errTOTPNeedsUpgrade
-	}
 	if now(view) < u.TOTP.LockedUntil {
 		return lockedError(u)
 	}

@@ -59,7 +59,7 @@ func (p *projectInput) check() error {
 }
 
 // apply changes a record as the client wants.
-func (p *projectInput) apply(view *cluster.View, to *cluster.Project) error {
+func (p *projectInput) apply(to *cluster.Project) error {
 	put(&to.Name, p.Name)
 	p.putNullable("description", &to.Description, p.Description)
 	if p.Enabled != nil {
@@ -72,7 +72,7 @@ func (p *projectInput) apply(view *cluster.View, to *cluster.Project) error {
 	if err := p.mergeExtraTexts(&to.Extra, &to.Attributes); err != nil {
 		return err
 	}
-	return requireAttributes(view, to.Attributes)
+	return nil
 }
 
 // renderProject shows a project; extra also shows its further properties by themselves, as replies to PATCH do.
@@ -225,7 +225,7 @@ func (s *server) createProject(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if err := req.Project.apply(view, &p); err != nil {
+	if err := req.Project.apply(&p); err != nil {
 		return err
 	}
 	if err := checkProjectName(r, view, &p); err != nil {
@@ -274,7 +274,7 @@ func (s *server) updateProject(w http.ResponseWriter, r *http.Request) error {
 		if err := checkDomainStays(p.Domain, req.Project.DomainID); err != nil {
 			return err
 		}
-		return req.Project.apply(view, p)
+		return req.Project.apply(p)
 	})
 	if err != nil {
 		return err

@@ -53,11 +53,6 @@ func (s *server) placeProject(r *http.Request, in *projectInput, p *cluster.Proj
 			return missing("project", *in.ParentID)
 		}
 	}
-	if p.Domain, err = domainOf(r, view, domain); err != nil {
-		return err
-	}
-	if p.Parent != "" {
-		return requireDomains(view)
-	}
-	return nil
+	p.Domain, err = domainOf(r, view, domain)
+	return err
 }

@@ -17,8 +17,6 @@ import (
 
 const recoveryCodes = 10
 
-var errRecoveryNeedsUpgrade = cluster.Errorf(cluster.Conflict, "Recovery codes cannot be used until all nodes are upgraded.")
-
 // newRecoveryCodes returns codes of 80 bits, and what the state keeps of them.
 func newRecoveryCodes() (codes []string, stored cluster.RecoveryCodes) {
 	var hashes []string
@@ -64,8 +62,6 @@ func (s *server) replaceRecoveryCodes(w http.ResponseWriter, r *http.Request) er
 	switch {
 	case err != nil:
 		return err
-	case !view.AllKnow(cluster.RecoveryCodeCommands):
-		return errRecoveryNeedsUpgrade
 	case len(u.AuthRules()) == 0:
 		return cluster.Errorf(cluster.Conflict, "You have no second factor, so you need no recovery codes.")
 	}
@@ -79,17 +75,4 @@ func (s *server) replaceRecoveryCodes(w http.ResponseWriter, r *http.Request) er
 	}
 	replyRecoveryCodes(w, codes)
 	return nil
-}
-
-// dropRecoveryCodesInUpgrade deletes the codes before a TOTP secret is deleted or replaced. Apply does
-// that by itself once all nodes are upgraded.
-func (s *server) dropRecoveryCodesInUpgrade(r *http.Request, secret *cluster.UserCredential) error {
-	view, err := rest.View(r, s.backend)
-	if err != nil || secret.Type != cluster.CredentialTOTP || view.AllKnow(cluster.LoginCommands) {
-		return err
-	}
-	if u, ok := view.User(secret.User); ok && u.TOTP.Recovery != "" {
-		_, err = s.proposeUnaudited(r.Context(), &cluster.SetRecoveryCodes{User: u.ID})
-	}
-	return err
 }

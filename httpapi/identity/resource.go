@@ -123,19 +123,11 @@ func (c resource[T]) create(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	res, err := c.change(r, func(view *cluster.View) (cluster.Op, error) { return in.op(view, nil) })
+	res, err := rest.Update(r, c.backend, func(view *cluster.View) (cluster.Op, error) { return in.op(view, nil) })
 	if err != nil {
 		return err
 	}
 	return c.reply(w, r, made(res, ""), http.StatusCreated)
-}
-
-// change is rest.Update for commands that older nodes do not know.
-func (c resource[T]) change(r *http.Request, decide func(*cluster.View) (cluster.Op, error)) (cluster.Result, error) {
-	return rest.Update(r, c.backend, func(view *cluster.View) (cluster.Op, error) {
-		op, err := decide(view)
-		return op, cmp.Or(err, requireKeystone(view, "changes to "+c.plural))
-	})
 }
 
 // requireChangeable refuses callers who are not administrators, and records that the cluster generates.
@@ -158,7 +150,7 @@ func (c resource[T]) update(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	id := rest.Param(r, "id")
-	_, err = c.change(r, func(view *cluster.View) (cluster.Op, error) {
+	_, err = rest.Update(r, c.backend, func(view *cluster.View) (cluster.Op, error) {
 		old, err := c.named(r, view, "id")
 		if err := cmp.Or(err, in.checkIDStays(id)); err != nil {
 			return nil, err
@@ -175,7 +167,7 @@ func (c resource[T]) delete(w http.ResponseWriter, r *http.Request) error {
 	if err := c.requireChangeable(r, "delete"); err != nil {
 		return err
 	}
-	_, err := c.change(r, func(view *cluster.View) (cluster.Op, error) {
+	_, err := rest.Update(r, c.backend, func(view *cluster.View) (cluster.Op, error) {
 		_, err := c.named(r, view, "id")
 		return c.remove(rest.Param(r, "id")), err
 	})

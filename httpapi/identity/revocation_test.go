@@ -64,27 +64,21 @@ func TestRecoveryCodes_GoWithTheirSecret(t *testing.T) {
 	for name, steps := range map[string][]func(*api, string){
 		"delete": {remove}, "delete and create": {remove, create}, "create and delete": {create, remove}, "replace": {replace},
 	} {
-		for _, version := range []uint32{cluster.LoginCommands - 1, cluster.LoginCommands} {
-			t.Run(fmt.Sprint(name, " in version ", version), func(t *testing.T) {
-				enrolled(t, func(t *testing.T, a *api, token string) {
-					node, _ := a.Local().Node(a.Node.ID)
-					changed := *node
-					changed.Commands = version
-					a.Must(&cluster.UpdateNode{Node: changed})
-					codes := a.want(200, "POST", a.demoPath()+"/recovery_codes", token, totpBody(password, nextPasscode()))["recovery_codes"].([]any)
-					path := "/v3/credentials/" + at(t, a.want(200, "GET", "/v3/credentials", token, "")["credentials"].([]any)[0], "id").(string)
-					a.want(200, "PATCH", path, a.admin(), `{"credential":{"note":"phone"}}`)
-					a.want(201, "POST", tokensPath, "", bothFactors(password, codes[0].(string)))
-					for _, step := range steps {
-						step(a, path)
-					}
-					a.want(401, "POST", tokensPath, "", bothFactors(password, codes[1].(string)))
-					if left := a.want(200, "GET", a.demoPath()+"/recovery_codes", a.admin(), "")["remaining"]; left != 0.0 {
-						t.Errorf("%v codes are left", left)
-					}
-				})
+		t.Run(name, func(t *testing.T) {
+			enrolled(t, func(t *testing.T, a *api, token string) {
+				codes := a.want(200, "POST", a.demoPath()+"/recovery_codes", token, totpBody(password, nextPasscode()))["recovery_codes"].([]any)
+				path := "/v3/credentials/" + at(t, a.want(200, "GET", "/v3/credentials", token, "")["credentials"].([]any)[0], "id").(string)
+				a.want(200, "PATCH", path, a.admin(), `{"credential":{"note":"phone"}}`)
+				a.want(201, "POST", tokensPath, "", bothFactors(password, codes[0].(string)))
+				for _, step := range steps {
+					step(a, path)
+				}
+				a.want(401, "POST", tokensPath, "", bothFactors(password, codes[1].(string)))
+				if left := a.want(200, "GET", a.demoPath()+"/recovery_codes", a.admin(), "")["remaining"]; left != 0.0 {
+					t.Errorf("%v codes are left", left)
+				}
 			})
-		}
+		})
 	}
 }
 

@@ -20,14 +20,14 @@ type roleInput struct {
 	sent
 }
 
-func (in *roleInput) apply(view *cluster.View, role *cluster.Role) error {
+func (in *roleInput) apply(role *cluster.Role) error {
 	put(&role.Name, in.Name)
 	in.putNullable("description", &role.Description, in.Description)
 	in.Options.apply(&role.Options)
 	if err := in.mergeExtra(&role.Attributes); err != nil {
 		return err
 	}
-	return requireAttributes(view, role.Attributes, role.Options)
+	return nil
 }
 
 func decodeRole(r *http.Request) (*roleInput, error) {
@@ -130,7 +130,7 @@ func (s *server) createRole(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	role := cluster.Role{ID: cluster.RoleID(rest.NewHexID())}
-	if err := in.apply(view, &role); err != nil {
+	if err := in.apply(&role); err != nil {
 		return err
 	}
 	if in.DomainID != nil {
@@ -140,9 +140,6 @@ func (s *server) createRole(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	if role.Domain == cluster.DefaultDomainID {
-		if err := requireKeystone(view, "roles of the default domain"); err != nil {
-			return err
-		}
 	}
 	res, err := rest.Change(r, s.backend, &cluster.PutRole{Role: role})
 	if err != nil {
@@ -172,7 +169,7 @@ func (s *server) updateRole(w http.ResponseWriter, r *http.Request) error {
 			return nil, invalid("domain_id", "It cannot be changed")
 		}
 		changed := *role
-		err := cmp.Or(checkMutable("role", string(id), optionsIn(role.Options), &in.sent, in.Options), in.checkIDStays(string(id)), in.apply(view, &changed))
+		err := cmp.Or(checkMutable("role", string(id), optionsIn(role.Options), &in.sent, in.Options), in.checkIDStays(string(id)), in.apply(&changed))
 		return &cluster.PutRole{Role: changed}, err
 	})
 	if err != nil {

@@ -11,7 +11,7 @@ func (s *server) newClaims(view *cluster.View, user cluster.UserID, methods []st
 	issued := now(view)
 	return &claims{
 		User: user, Methods: methods, Issued: issued, Expires: wholeSecond(issued.Add(s.tokens.lifetime)), Index: view.Index(),
-		Audit: []cluster.TokenID{newAuditID()}, Grace: view.AllKnow(cluster.KeystoneCommands),
+		Audit: []cluster.TokenID{newAuditID()}, Grace: true,
 	}
 }
 

@@ -22,8 +22,8 @@ const (
 
 // beginSession makes the token of a login renewable if the request asks for that. Only a person's
 // login may, so a token that a program holds never outlives its expiry.
-func (c *claims) beginSession(r *http.Request, view *cluster.View) {
-	if r.URL.Query().Has(sessionParam) && c.Cred == "" && c.Trust == "" && view.AllKnow(cluster.SessionCommands) {
+func (c *claims) beginSession(r *http.Request) {
+	if r.URL.Query().Has(sessionParam) && c.Cred == "" && c.Trust == "" {
 		c.Until = wholeSecond(c.Issued.Add(maxSession))
 	}
 }
@@ -37,17 +37,13 @@ func (s *server) enter(r *http.Request, view *cluster.View, c *claims, p *proof)
 	}
 	asked := p.parent != nil && p.parent.Entered && p.parent.Project == c.Project || query.Get(enterParam) == cluster.RoleAdmin ||
 		query.Has(enterParam) && len(view.RolesAt(c.User, cluster.Place{Project: c.Project})) == 0
-	c.Entered = asked && c.Project != "" && !c.delegated() && mayEnter(view, c.User)
-}
-
-func mayEnter(view *cluster.View, u cluster.UserID) bool {
-	return view.AllKnow(cluster.OperatorCommands) && view.Administers(u)
+	c.Entered = asked && c.Project != "" && !c.delegated() && view.Administers(c.User)
 }
 
 // enterable returns the projects that the caller can get a token for.
 func enterable(r *http.Request, view *cluster.View) []*cluster.Project {
 	caller := rest.CallerFrom(r.Context())
-	if !r.URL.Query().Has(enterParam) || caller.Credential != "" || caller.Trust != "" || !mayEnter(view, caller.User.ID) {
+	if !r.URL.Query().Has(enterParam) || caller.Credential != "" || caller.Trust != "" || !view.Administers(caller.User.ID) {
 		return projectsOf(view, caller.User.ID)
 	}
 	return slices.DeleteFunc(slices.Collect(view.Projects()), func(p *cluster.Project) bool { return p.Disabled || view.DomainOff(p.Domain) })

@@ -207,7 +207,7 @@ func (s *server) issueFederatedToken(w http.ResponseWriter, r *http.Request, p *
 	}
 	c := s.newClaims(view, cluster.UserID(made(res, "")), []string{methodOpenID})
 	c.expireBy(wholeSecond(c.Issued.Add(p.AuthorizationTTL)))
-	c.beginSession(r, view)
+	c.beginSession(r)
 	h, err := hold(view, c, c.Issued)
 	if err != nil {
 		return cluster.Errorf(cluster.Forbidden, "User %s is disabled.", user.Name)

@@ -156,9 +156,6 @@ func (s *server) createProvider(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if !view.AllKnow(cluster.FederationCommands) {
-		return cluster.Errorf(cluster.Conflict, "A node runs a version that does not support single sign-on: upgrade it first.")
-	}
 	p := cluster.IdentityProvider{
 		ID: *in.ID, Domain: cluster.DomainID(rest.NewHexID()),
 		UserClaim: defaultUserClaim, GroupsClaim: defaultGroupsClaim, AuthorizationTTL: defaultAuthorizationTTL,
@@ -214,7 +211,7 @@ func (s *server) deleteProvider(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	id := chi.URLParam(r, "idp")
-	if p, ok := view.IdentityProvider(id); !view.AllKnow(cluster.FederationCommands) || ok && p.Directory != nil {
+	if p, ok := view.IdentityProvider(id); ok && p.Directory != nil {
 		return missing("identity provider", id)
 	}
 	if _, err := rest.Change(r, s.backend, &cluster.DeleteIdentityProvider{ID: id}); err != nil {

@@ -292,17 +292,3 @@ func TestSSO_AuthorizationCodeIsExchangedByAnyNode(t *testing.T) {
 		t.Errorf("the reply and the log are %s", all)
 	}
 }
-
-// An older node would stop at the commands of single sign-on, so none may be proposed.
-func TestSSO_WaitsUntilAllNodesAreUpgraded(t *testing.T) {
-	a := newAPI(t)
-	a.downgrade()
-	admin, before := a.admin(), len(a.Applied())
-	a.refused(http.StatusConflict, "upgrade", "POST", "/v3/sso/providers", admin,
-		`{"provider":{"id":"corp","issuer":"https://127.0.0.1:1","client_id":"kilonova","enabled":false}}`)
-	a.want(http.StatusNotFound, "DELETE", corpPath, admin, "")
-	a.want(http.StatusNotFound, "POST", bearerLogin, "", "", "Authorization", "Bearer x")
-	if proposed := a.Applied()[before:]; len(proposed) > 0 {
-		t.Errorf("%v was proposed", proposed)
-	}
-}

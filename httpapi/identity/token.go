@@ -46,13 +46,12 @@ type claims struct {
 
 	ByDefault bool `json:"b,omitempty"` // nobody asked for Project: it is the user's default one
 
-	// These are set only when all nodes have cluster.KeystoneCommands, because older ones ignore them.
 	Trust cluster.TrustID `json:"t,omitempty"` // then User is its trustee
 	Key   string          `json:"k,omitempty"` // the ID of the EC2 credential that it was issued for
 	Grace bool            `json:"g,omitempty"` // its revocation is kept until expiredWindow after its expiry
 
-	Until   cluster.Time `json:"r,omitempty"` // it can be renewed until then; needs cluster.SessionCommands
-	Entered bool         `json:"n,omitempty"` // an administrator needs no role in Project; needs cluster.OperatorCommands
+	Until   cluster.Time `json:"r,omitempty"` // it can be renewed until then
+	Entered bool         `json:"n,omitempty"` // an administrator needs no role in Project
 }
 
 // expireBy makes the token expire no later than t, unless t is 0.

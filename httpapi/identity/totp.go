@@ -28,7 +28,7 @@ type totpChange struct {
 	Password string `json:"password"`
 	Passcode string `json:"passcode"`
 	Secret   string `json:"secret"` // only to enable
-	// RecoveryCodes asks for codes in the response to enabling. It is ignored until all nodes are upgraded.
+	// RecoveryCodes asks for codes in the response to enabling.
 	RecoveryCodes bool `json:"recovery_codes"`
 }
 
@@ -51,9 +51,6 @@ func (s *server) readTOTPChange(r *http.Request) (*cluster.View, *cluster.User, 
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	if !view.AllKnow(cluster.TOTPCommands) {
-		return nil, nil, nil, errTOTPNeedsUpgrade
-	}
 	u, err := s.provePassword(r, view, &userRef{ID: id, Password: req.TOTP.Password})
 	return view, u, req.TOTP, asForbidden(err, "The password is wrong.")
 }
@@ -69,7 +66,7 @@ func asForbidden(err error, message string) error {
 // enableTOTP stores a secret once a passcode shows that the user's device has it. That passcode is
 // not used up, so the client can log in with it again at once.
 func (s *server) enableTOTP(w http.ResponseWriter, r *http.Request) error {
-	view, u, in, err := s.readTOTPChange(r)
+	_, u, in, err := s.readTOTPChange(r)
 	if err != nil {
 		return err
 	}
@@ -86,7 +83,7 @@ func (s *server) enableTOTP(w http.ResponseWriter, r *http.Request) error {
 	}
 	op := &cluster.EnableTOTP{User: u.ID, Revision: u.Revision, Credential: rest.NewHexID(), Secret: in.Secret}
 	var codes []string
-	if in.RecoveryCodes && view.AllKnow(cluster.RecoveryCodeCommands) {
+	if in.RecoveryCodes {
 		codes, op.Recovery = newRecoveryCodes()
 		r.Header.Del(rest.IdempotencyKeyHeader) // A repetition would show codes that were never stored.
 	}

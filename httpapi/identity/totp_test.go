@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/identity"
 )
 
@@ -181,11 +180,5 @@ func TestAuthRules_AreSetByAnAdministrator(t *testing.T) {
 		a.demo()
 
 		set(http.StatusOK, `"multi_factor_auth_rules":null`)
-		node, _ := a.Local().Node(a.Node.ID)
-		older := *node
-		older.Commands = cluster.TOTPCommands - 1
-		a.Must(&cluster.UpdateNode{Node: older})
-		set(http.StatusConflict, rules)
-		a.want(http.StatusConflict, "POST", a.demoPath()+"/enable_totp", token, totpBody(password, passcode()))
 	})
 }

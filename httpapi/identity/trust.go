@@ -175,9 +175,6 @@ func (s *server) createTrust(w http.ResponseWriter, r *http.Request) error {
 		return cluster.Errorf(cluster.Forbidden,
 			"A scoped token cannot create a trust for another project, because that would widen its rights. Log in to project %s.", t.Project)
 	}
-	if err := requireKeystone(view, "trusts"); err != nil {
-		return err
-	}
 	res, err := rest.Change(r, s.backend, &cluster.CreateTrust{Trust: *t})
 	if err != nil {
 		return err

@@ -99,7 +99,7 @@ func (u *userInput) apply(view *cluster.View, to *cluster.User, hash string) err
 	}
 	u.keepEmpty(to, "description", u.Description)
 	u.keepEmpty(to, "email", u.Email)
-	return requireAttributes(view, to.Attributes, to.Options)
+	return nil
 }
 
 // keepEmpty stores an empty description or email address among the extra attributes, because the

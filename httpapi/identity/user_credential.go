@@ -200,7 +200,7 @@ func (s *server) putCredential(r *http.Request, c cluster.UserCredential, action
 		c.Access, c.ID = blob.Access, cmp.Or(c.ID, hex.EncodeToString(sum[:])) // the ID that Keystone gives it
 	}
 	c.ID = cmp.Or(c.ID, rest.NewHexID())
-	return &cluster.PutUserCredential{Credential: c}, requireKeystone(view, "credentials")
+	return &cluster.PutUserCredential{Credential: c}, nil
 }
 
 // storeCredential proposes the command that decide returns, and returns the stored credential.
@@ -255,11 +255,7 @@ func (s *server) updateUserCredential(w http.ResponseWriter, r *http.Request) er
 		if old.Type == cluster.CredentialTOTP && (c.Type != old.Type || c.User != old.User) { // That would reveal the secret.
 			return nil, cluster.Errorf(cluster.Invalid, "The type and the user of a TOTP credential cannot be changed.")
 		}
-		op, err := s.putCredential(r, c, action)
-		if err == nil && c.Blob != old.Blob {
-			err = s.dropRecoveryCodesInUpgrade(r, old)
-		}
-		return op, err
+		return s.putCredential(r, c, action)
 	})
 	if err != nil {
 		return err
@@ -272,9 +268,6 @@ func (s *server) deleteUserCredential(w http.ResponseWriter, r *http.Request) er
 	c, err := s.userCredentialOf(r)
 	if err == nil {
 		err = cmp.Or(requireSelfOrAdmin(r, c.User, "delete_credential"), checkMayChangeSecret(r, c))
-	}
-	if err == nil {
-		err = s.dropRecoveryCodesInUpgrade(r, c)
 	}
 	if err == nil {
 		_, err = rest.Change(r, s.backend, &cluster.DeleteUserCredential{ID: c.ID})

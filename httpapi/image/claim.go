@@ -229,7 +229,7 @@ func (u *uploadClaim) giveUp(ctx context.Context, why error) error {
 		delete(i.Properties, uploadTag)
 		if u.isImport() {
 			i.Properties[failedImport] = reason(why)
-			withdrawTaskImage(view, i)
+			withdrawTaskImage(i)
 			u.s.endTask(i, reason(why))
 		}
 		return &cluster.PutImage{Image: *i}, nil

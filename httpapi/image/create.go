@@ -22,7 +22,7 @@ func (s *server) create(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if all := s.availableMethods(s.Backend.Local()); len(all) > 0 {
+	if all := s.availableMethods(); len(all) > 0 {
 		w.Header().Set("OpenStack-image-import-methods", strings.Join(all, ","))
 		w.Header().Set("OpenStack-image-store-ids", storeID)
 	}
@@ -49,7 +49,7 @@ func (s *server) createImage(r *http.Request, body map[string]json.RawMessage, c
 		return nil, err
 	}
 	// Only an administrator can name another owner. As in Glance, that project need not exist.
-	anyOwner := e.image.Owner != c.ProjectID() && upgraded(s.Backend.Local())
+	anyOwner := e.image.Owner != c.ProjectID()
 	res, err := rest.Change(r, s.Backend, &cluster.PutImage{Image: *e.image, AnyOwner: anyOwner})
 	if cluster.CodeOf(err) == cluster.Conflict && body["id"] != nil {
 		return nil, cluster.Errorf(cluster.Conflict, "Image ID %s already exists!", e.image.ID)

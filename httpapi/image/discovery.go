@@ -24,9 +24,9 @@ func checkStores(code cluster.Code, names ...string) error {
 }
 
 // availableMethods returns the import methods that are available.
-func (s *server) availableMethods(view *cluster.View) []string {
+func (s *server) availableMethods() []string {
 	all := []string{}
-	if s.Go != nil && upgraded(view) {
+	if s.Go != nil {
 		all = append(all, glanceDirect, glanceDownload)
 	}
 	if s.Fetch != nil {
@@ -37,7 +37,7 @@ func (s *server) availableMethods(view *cluster.View) []string {
 
 func (s *server) importMethods(w http.ResponseWriter, _ *http.Request) error {
 	rest.Reply(w, http.StatusOK, object{
-		"import-methods": object{"description": "Import methods available.", "type": "array", "value": s.availableMethods(s.Backend.Local())},
+		"import-methods": object{"description": "Import methods available.", "type": "array", "value": s.availableMethods()},
 	})
 	return nil
 }

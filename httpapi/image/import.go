@@ -66,15 +66,12 @@ func (s *server) importImage(w http.ResponseWriter, r *http.Request) error {
 	if store := r.Header.Get(storeHeader); store != "" {
 		order.Stores = append(order.Stores, store)
 	}
-	if err := s.checkOrder(view, order); err != nil {
+	if err := s.checkOrder(order); err != nil {
 		return err
 	}
 	method := *order.Method
-	var task *cluster.ImageTask
-	if upgraded(view) {
-		order.Method.URI = withoutQuery(method.URI)
-		task, err = s.newTask(r, taskImageImport, object{"image_id": i.ID, "import_req": order, "backend": []string{storeID}})
-	}
+	order.Method.URI = withoutQuery(method.URI)
+	task, err := s.newTask(r, taskImageImport, object{"image_id": i.ID, "import_req": order, "backend": []string{storeID}})
 	if err == nil {
 		err = s.startImport(r, i, &method, task)
 	}
@@ -85,7 +82,7 @@ func (s *server) importImage(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-func (s *server) checkOrder(view *cluster.View, o importOrder) error {
+func (s *server) checkOrder(o importOrder) error {
 	switch {
 	case o.Method == nil:
 		return cluster.Errorf(cluster.Invalid, "Import request requires a 'method' field.")
@@ -95,9 +92,7 @@ func (s *server) checkOrder(view *cluster.View, o importOrder) error {
 		return cluster.Errorf(cluster.Invalid, "All_stores parameter can't be used with x-image-meta-store header or stores parameter")
 	}
 	switch name := *o.Method.Name; {
-	case (name == glanceDirect || name == glanceDownload) && !upgraded(view):
-		return notUpgraded("import with the method " + name)
-	case !slices.Contains(s.availableMethods(view), name):
+	case !slices.Contains(s.availableMethods(), name):
 		return cluster.Errorf(cluster.Invalid, "Unknown import method name '%s'.", clip(name))
 	case name == glanceDownload:
 		if err := checkDownload(o.Method); err != nil {

@@ -36,17 +36,7 @@ func (s *server) diskSize(ctx context.Context, f cluster.ImageFormat, data io.Re
 		return 0, err
 	}
 	defer disk.Close()
-	if disk.Archive != "" && claimed != virtimage.Raw && !upgraded(s.Backend.Local()) {
-		return 0, notUpgraded("unpack container format " + f.Container)
-	}
 	return disk.Info.VirtualSize, nil
-}
-
-// upgraded reports whether every node knows archives, staged data and tasks.
-func upgraded(view *cluster.View) bool { return view.AllKnow(cluster.ImageFormatCommands) }
-
-func notUpgraded(action string) error {
-	return cluster.Errorf(cluster.Conflict, "A node runs a version that cannot %s: upgrade it first.", action)
 }
 
 // checkUnsigned refuses data for an image that asks Glance to verify a signature. Like Glance, it

@@ -169,13 +169,6 @@ func (s *server) createNamespace(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return err
-	}
-	if !view.AllKnow(cluster.MetadefCommands) {
-		return cluster.Errorf(cluster.Conflict, "A node runs a version that does not support metadata definitions: upgrade it first.")
-	}
 	m := &cluster.Metadefs{Owner: c.ProjectID()}
 	if err := body.describe(m); err != nil {
 		return err
@@ -238,7 +231,7 @@ func (s *server) deleteNamespace(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if _, err := seenNamespace(r, view); err != nil && !rest.Repeats(r, view) {
-		return err // older nodes do not know the command
+		return err
 	}
 	if _, err := rest.Change(r, s.Backend, &cluster.DeleteMetadefs{Name: rest.Param(r, "namespace")}); err != nil {
 		return err

@@ -99,24 +99,6 @@ func TestStage_BadDataFailsTheImport(t *testing.T) {
 	c.says("an HTML page", c.tasks("demo", "/v2/images/"+id+"/tasks")[0])
 }
 
-// While a node runs the previous version, nothing is stored that it could not read.
-func TestStage_WaitsForTheUpgrade(t *testing.T) {
-	c := newCloud(t)
-	wait := c.imports()
-	old := c.Node.Clone()
-	old.Commands = cluster.ImageFormatCommands - 1
-	c.Must(&cluster.UpdateNode{Node: *old})
-	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "kilonova") }))
-	defer web.Close()
-	id := c.queued("demo", rawImage)
-	c.says("upgrade it first", c.want(409, "PUT", "/v2/images/"+id+"/stage", "demo", "kilonova", octets...))
-	c.want(202, "POST", "/v2/images/"+id+"/import", "demo", fromWeb(web.URL))
-	wait()
-	if i := c.image(id); i.Status != cluster.ImageActive || i.Tasks != nil {
-		t.Errorf("the image is %+v", i)
-	}
-}
-
 // glance-download copies an image that the caller can see, and no other.
 func TestImport_CopiesAnotherImage(t *testing.T) {
 	c := newCloud(t)

@@ -32,12 +32,10 @@ func (s *server) createTask(w http.ResponseWriter, r *http.Request) error {
 		return cluster.Errorf(cluster.Invalid, "Task type '%s' cannot be created here: the only type is import.", clip(body.Type))
 	case body.Input == nil:
 		return cluster.Errorf(cluster.Invalid, "Task 'input' is required")
-	case !upgraded(s.Backend.Local()):
-		return notUpgraded("record tasks")
 	}
 	name := webDownload
 	order := importOrder{Method: &importMethod{Name: &name, URI: body.Input.From}}
-	if err := s.checkOrder(s.Backend.Local(), order); err != nil {
+	if err := s.checkOrder(order); err != nil {
 		return err
 	}
 	record, err := s.newTask(r, taskImport, object{

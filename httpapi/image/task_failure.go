@@ -18,11 +18,11 @@ const (
 // withdrawTaskImage removes an image from its project and from listings, if the import that is
 // failing was started by POST /tasks. Glance deletes such an image unless it is protected. Here the
 // record stays, because it holds the task and because clients may retry or delete it by its ID.
-func withdrawTaskImage(view *cluster.View, i *cluster.Image) {
+func withdrawTaskImage(i *cluster.Image) {
 	ofTask := slices.ContainsFunc(i.Tasks, func(t cluster.ImageTask) bool {
 		return t.Type == taskImport && t.Status == cluster.ImageTaskProcessing
 	})
-	if !ofTask || i.Protected || !view.AllKnow(cluster.ReinstateImageCommands) {
+	if !ofTask || i.Protected {
 		return
 	}
 	i.Properties[withdrawnFrom] = string(i.Owner)

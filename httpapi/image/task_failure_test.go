@@ -5,8 +5,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
-
-	"github.com/kilonova/kilonova/cluster"
 )
 
 // failTask runs a task that cannot download its image for the project demo, and returns the image's ID.
@@ -47,13 +45,4 @@ func TestTasks_RetryReinstatesTheImage(t *testing.T) {
 func TestTasks_FailureKeepsAProtectedImage(t *testing.T) {
 	c := newCloud(t)
 	c.shows(c.failTask(`"protected":true`), "status", "queued", "os_hidden", false)
-}
-
-// An older node would not reinstate the image at a retry, so the image stays in its project.
-func TestTasks_FailureKeepsTheImageUntilTheUpgrade(t *testing.T) {
-	c := newCloud(t)
-	old := c.Node.Clone()
-	old.Commands = cluster.ReinstateImageCommands - 1
-	c.Must(&cluster.UpdateNode{Node: *old})
-	c.shows(c.failTask(`"protected":false`), "status", "queued", "os_hidden", false)
 }

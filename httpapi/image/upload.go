@@ -39,8 +39,6 @@ func (s *server) receiveBody(w http.ResponseWriter, r *http.Request, rule string
 		return err
 	case size > s.MaxBytes:
 		return tooLarge(s.MaxBytes)
-	case how.method == stageOnly && !upgraded(view):
-		return notUpgraded("stage image data")
 	}
 	if err := checkStores(cluster.Invalid, r.Header.Get(storeHeader)); err != nil {
 		return err

@@ -9,8 +9,6 @@ import (
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
-// The commands of this file need cluster.SecretCommands, which call.propose checks.
-
 // entryNames are the names that the secrets in a typed container must have, and those that they may.
 var entryNames = map[string]struct{ required, optional []string }{
 	"certificate": {[]string{"certificate"}, []string{"private_key", "private_key_passphrase", "intermediates"}},

@@ -103,9 +103,6 @@ func handle(backend rest.Backend, serve func(*call) error) http.HandlerFunc {
 
 // propose commits an op, and returns the ID that its result names.
 func (c *call) propose(op cluster.Op) (string, error) {
-	if !c.view.AllKnow(cluster.SecretCommands) {
-		return "", cluster.Errorf(cluster.Conflict, "Secrets are not available until all nodes are upgraded.")
-	}
 	result, err := rest.Change(c.Request, c.backend, op)
 	if err != nil {
 		return "", err

@@ -13,8 +13,6 @@ import (
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
-// The commands of this file need cluster.SecretCommands, which call.propose checks.
-
 var contentTypes = []string{"text/plain", "application/octet-stream", "application/pkcs8", "application/pkix-cert"}
 
 var errTooLarge = cluster.Errorf(cluster.TooLarge, "The payload of a secret has at most %d bytes.", cluster.MaxSecretBytes)

@@ -35,7 +35,7 @@ func (t tree) withFault(o object) object {
 	return o
 }
 
-// failOver moves a load balancer to another node. call.change checks cluster.Layer7Commands.
+// failOver moves a load balancer to another node.
 func failOver(c *call) (object, error) {
 	if !c.caller.Admin() {
 		return nil, errForbidden
@@ -89,7 +89,7 @@ func createBalancer(c *call) (object, error) {
 		if read(in, "vip_qos_policy_id", &policy); policy != "" { // Otherwise a supplied port keeps its own.
 			op.VIPPolicy = c.changeVIPPolicy(in, b, policy)
 		}
-		return op, cmp.Or(c.view.MayBalanceLoad(), err, in.done())
+		return op, cmp.Or(err, in.done())
 	})
 	if err != nil {
 		return nil, err

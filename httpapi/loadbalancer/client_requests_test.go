@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/testenv"
 )
 
@@ -96,28 +95,4 @@ func TestVirtualIP_HasAQoSPolicy(t *testing.T) {
 	a.expect(400, "not found", "demo", "PUT", b, impose)
 	a.expect(200, imposed, "admin", "PUT", b, impose)
 	a.expect(403, "administrator", "demo", "PUT", b, remove)
-}
-
-// A node of the previous release would not understand these, so they are not even proposed.
-func TestOptions_WaitForTheUpgrade(t *testing.T) {
-	a := newAPI(t)
-	b, l, p := a.chain()
-	secret, policy := path.Base(a.secret("demo", "text")), a.createAs("admin", neutron+"/qos/policies", `{"policy":{"shared":true}}`)
-	old := *must2(a.Local().Node(a.Node.ID))
-	old.Commands = cluster.BalancerOptionCommands - 1
-	a.Must(&cluster.UpdateNode{Node: old})
-	before := len(a.Applied())
-	for url, body := range map[string]string{
-		barbican + "/secrets/" + secret + "/metadata": `{"metadata":{}}`,
-		lbaas + "/loadbalancers/" + b:                 `{"loadbalancer":{"vip_qos_policy_id":"` + policy + `"}}`,
-		lbaas + "/listeners/" + l:                     `{"listener":{"timeout_tcp_inspect":1}}`,
-		lbaas + "/pools/" + p:                         `{"pool":{"tls_ciphers":"HIGH"}}`,
-	} {
-		a.expect(409, "upgraded", "demo", "PUT", url, body)
-	}
-	if len(a.Applied()) != before {
-		t.Error("a command was proposed")
-	}
-	a.expect(400, "http_version and domain_name are not valid", "demo", "POST", lbaas+"/healthmonitors",
-		`{"healthmonitor":{"pool_id":"`+p+`","type":"PING","delay":1,"timeout":1,"max_retries":1,"http_version":1.1}}`)
 }

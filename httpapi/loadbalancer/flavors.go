@@ -9,8 +9,6 @@ import (
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
-// The commands of this file need cluster.Layer7Commands, which call.change checks.
-
 // capabilities are the options of a flavor profile.
 var capabilities = [][2]string{
 	{"loadbalancer_topology", "Only SINGLE: a load balancer runs on one node, and moves when that fails."},

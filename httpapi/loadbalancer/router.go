@@ -165,11 +165,7 @@ func (c *call) change(decide func() (cluster.Op, error)) (id string, err error) 
 			// what the first request did.
 			return &cluster.ChangeLoadBalancer{}, nil
 		}
-		op, err := decide()
-		if err == nil && usesLayer7(op) && !v.AllKnow(cluster.Layer7Commands) {
-			err = errNotUpgraded
-		}
-		return op, err
+		return decide()
 	})
 	if err != nil {
 		return "", err
@@ -180,21 +176,6 @@ func (c *call) change(decide func() (cluster.Op, error)) (id string, err error) 
 	c.view, err = rest.View(c.Request, c.backend)
 	return id, err
 }
-
-// usesLayer7 reports whether nodes of an earlier release would not understand an op.
-func usesLayer7(op cluster.Op) bool {
-	switch op := op.(type) {
-	case *cluster.CreateLoadBalancer:
-		return op.Balancer.UsesLayer7() || op.Balancer.Flavor != ""
-	case *cluster.ChangeLoadBalancer:
-		return op.Put.UsesLayer7()
-	case *cluster.DeleteLoadBalancer, *cluster.PutQuota:
-		return false
-	}
-	return true
-}
-
-var errNotUpgraded = cluster.Errorf(cluster.Conflict, "This feature of load balancers is not available until all nodes are upgraded.")
 
 var errForbidden = cluster.Errorf(cluster.Forbidden, "Policy does not allow this request to be performed.")
 

@@ -85,8 +85,6 @@ func (c *call) readTLS(in *input, b *cluster.LoadBalancer, l *cluster.BalancerLi
 	switch {
 	case ref == "" && len(sni) == 0:
 		in.fail(invalid("A TERMINATED_HTTPS listener needs default_tls_container_ref or sni_container_refs."))
-	case ref == "" && !c.view.AllKnow(cluster.BalancerOptionCommands):
-		in.fail(errNotUpgraded)
 	case len(sni) > cluster.MaxListenerCertificates:
 		in.fail(invalid("A listener has at most %d sni_container_refs.", cluster.MaxListenerCertificates))
 	case slices.ContainsFunc(t.Versions, func(v string) bool { return v == "SSLv3" || v == "TLSv1" || v == "TLSv1.1" }):

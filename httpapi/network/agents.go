@@ -164,8 +164,7 @@ func (s *server) updateAgent(r *http.Request) (any, error) {
 		case service == n.Service:
 			return nil, nil
 		}
-		return &cluster.SetNodeService{ID: n.ID, Service: service, Revision: n.Revision},
-			requireCommands(v, cluster.NetworkCheckCommands, "The description of an agent")
+		return &cluster.SetNodeService{ID: n.ID, Service: service, Revision: n.Revision}, nil
 	})
 	if err != nil {
 		return nil, err

@@ -57,10 +57,6 @@ func chooseRange(v *cluster.View, c *rest.Caller, a attributes, put *cluster.Put
 }
 
 // applyIPv6Modes reads the modes of a new subnet. Apply checks them.
-func applyIPv6Modes(v *cluster.View, a attributes, n *cluster.Subnet) error {
-	err := cmp.Or(a.notEmpty("ipv6_address_mode", "ipv6_ra_mode"), read(a, "ipv6_address_mode", &n.AddressMode), read(a, "ipv6_ra_mode", &n.RAMode))
-	if err != nil || n.AddressMode == "" && n.RAMode == "" {
-		return err
-	}
-	return requireNetworking(v, "ipv6_address_mode and ipv6_ra_mode")
+func applyIPv6Modes(a attributes, n *cluster.Subnet) error {
+	return cmp.Or(a.notEmpty("ipv6_address_mode", "ipv6_ra_mode"), read(a, "ipv6_address_mode", &n.AddressMode), read(a, "ipv6_ra_mode", &n.RAMode))
 }

@@ -49,7 +49,6 @@ type collection[T any] struct {
 type overrides[T any] struct {
 	list    func(*http.Request) (any, error)                             // replaces all
 	lookUp  func(v *cluster.View, c *rest.Caller, id string) (*T, error) // replaces get, shared and kind
-	require func(*cluster.View) error                                    // replaces the gate cluster.NetworkingCommands
 	clone   func(*T) *T                                                  // replaces the shallow copy before a change
 	prepare func(*rest.Caller, attributes) error                         // checks an update before the record is looked up
 	refusal func(error) error                                            // names the types of refusals that have no Reason
@@ -64,22 +63,12 @@ type overrides[T any] struct {
 	hiddenFromWrites bool // an update or deletion of a record that is only shared with the caller gets 404, not 403
 }
 
-// ungated is the require of a resource that every release has.
-func ungated(*cluster.View) error { return nil }
-
 // policyRule returns the name of the rule for storing a record, which has no revision until it is created.
 func policyRule(resource string, revision uint64) string {
 	if revision == 0 {
 		return "create_" + resource
 	}
 	return "update_" + resource
-}
-
-func (k *collection[T]) allowed(v *cluster.View) error {
-	if k.require != nil {
-		return k.require(v)
-	}
-	return requireNetworking(v, k.plural())
 }
 
 // command reads the attributes of a request into a record, and returns the command that stores it.
@@ -148,9 +137,6 @@ func (k *collection[T]) own(r *http.Request, v *cluster.View, c *rest.Caller) (*
 	}
 	if !c.Sees(k.head(x).project) || k.adminWrites && !c.Admin() {
 		return nil, notOwner(r, k.name)
-	}
-	if err := k.allowed(v); err != nil {
-		return nil, err
 	}
 	if k.tags == nil { // as in Neutron, it has none of the standard attributes
 		return x, refuseRevision(r, k.name)
@@ -223,7 +209,7 @@ func (k *collection[T]) serveCreate(r *http.Request) (any, error) {
 	if err == nil && k.adminWrites && !c.Admin() {
 		err = denied("create_" + k.name)
 	}
-	if err := cmp.Or(err, k.allowed(v)); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	puts := make([]cluster.Op, len(all))

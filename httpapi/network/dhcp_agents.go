@@ -87,7 +87,7 @@ func (s *server) hostDHCP(r *http.Request, network string, on bool) error {
 		if !on {
 			next.NoDHCP = append(next.NoDHCP, node.ID)
 		}
-		return &cluster.PutNetwork{Network: *next}, requireNetworking(v, "DHCP agents")
+		return &cluster.PutNetwork{Network: *next}, nil
 	})
 	return err
 }

@@ -49,11 +49,11 @@ func applyDNSName(v *cluster.View, a attributes, p *cluster.Port) error {
 		return cluster.Errorf(cluster.Invalid, "Invalid input for dns_name. Reason: '%s' is neither one label nor a name directly in %s.",
 			clip(p.DNSName), n.Domain())
 	}
-	return requireNetworking(v, "dns_name")
+	return nil
 }
 
 // applyDNSDomain reads the domain of a network.
-func applyDNSDomain(v *cluster.View, a attributes, n *cluster.Network) error {
+func applyDNSDomain(a attributes, n *cluster.Network) error {
 	before := n.DNSDomain
 	if err := a.text("dns_domain", &n.DNSDomain, maxName); err != nil {
 		return err
@@ -64,5 +64,5 @@ func applyDNSDomain(v *cluster.View, a attributes, n *cluster.Network) error {
 	if n.DNSDomain != "" && !strings.HasSuffix(n.DNSDomain, ".") {
 		return cluster.Errorf(cluster.Invalid, "Invalid input for dns_domain. Reason: '%s' is not a FQDN: it must end with a dot.", clip(n.DNSDomain))
 	}
-	return requireNetworking(v, "dns_domain")
+	return nil
 }

@@ -178,21 +178,3 @@ func TestList_SortsNumbersAndPagesBackwards(t *testing.T) {
 	a.want(400, "GET", "/v2.0/networks?sort_key=colour&sort_dir=asc", "demo", "")
 	a.want(400, "GET", "/v2.0/networks?sort_key=name&sort_dir=up", "demo", "")
 }
-
-// A node runs the previous release, which would stop at a port that it cannot read.
-func TestPort_NewFieldsWaitForTheUpgrade(t *testing.T) {
-	a := newAPI(t)
-	path := "/v2.0/ports/" + a.port("demo", a.network("demo", `"name":"lan"`), "")["id"].(string)
-	node, _ := a.Local().Node(a.Node.ID)
-	old := node.Clone()
-	old.Commands = cluster.RequestFieldCommands - 1
-	a.Must(&cluster.UpdateNode{Node: *old})
-	a.want(409, "PUT", path, "admin", `{"port":{"binding:host_id":"node-1"}}`)
-	a.want(409, "PUT", path, "admin", `{"port":{"allowed_address_pairs":[{"ip_address":"10.0.0.1/24"}]}}`)
-	a.want(200, "PUT", path, "admin", `{"port":{"binding:host_id":"","binding:profile":{}}}`)
-	a.want(412, "DELETE", path, "demo", "", "If-Match", "revision_number=1")
-	a.want(204, "DELETE", path, "demo", "", "If-Match", a.ifMatch("port", path))
-	if applied := a.Applied(); applied[len(applied)-1].Kind() != cluster.KindDeletePort {
-		t.Errorf("the port was deleted with %s", applied[len(applied)-1].Kind())
-	}
-}

@@ -28,7 +28,7 @@ func (s *server) floatingIPRoutes(r chi.Router) {
 		put:    putFloatingIP,
 		delete: func(id string, _ uint64) cluster.Op { return &cluster.DeleteFloatingIP{ID: cluster.FloatingIPID(id)} },
 		overrides: overrides[fip]{
-			list: s.listFloatingIPs, lookUp: findFloatingIP, require: (*cluster.View).MayUseRouters, clone: (*fip).Clone,
+			list: s.listFloatingIPs, lookUp: findFloatingIP, clone: (*fip).Clone,
 			build: buildFloatingIP,
 			prepare: func(_ *rest.Caller, a attributes) error {
 				if len(a) == 0 { // Old clients disassociate with an empty object.

@@ -47,7 +47,6 @@ func (s *server) logRoutes(r chi.Router) {
 			return &cluster.DeleteNetworkLog{ID: cluster.NetworkLogID(id), Revision: revision}
 		},
 		overrides: overrides[log]{
-			require:     func(v *cluster.View) error { return requireCommands(v, cluster.NetworkLogCommands, "Network logs") },
 			adminWrites: true,
 		},
 	}

@@ -58,13 +58,13 @@ func chooseSegment(v *cluster.View, c *rest.Caller, a attributes, n *cluster.Net
 			return err
 		}
 		n.Type, n.Segment = cluster.NetworkVLAN, uint32(s.id)
-		return requireNetworking(v, "VLAN networks")
+		return nil
 	case string(cluster.NetworkVXLAN):
 		if s.id < 0 || s.id > cluster.LastVNI {
 			return invalid("segmentation_id out of range (%d through %d)", cluster.FirstVNI, cluster.LastVNI)
 		}
 		n.Type, n.Physical, n.Segment = cluster.NetworkVXLAN, s.physical, uint32(s.id)
-		return requireNetworking(v, "Private networks")
+		return nil
 	}
 	return invalid("network_type value '%s' not supported: the types are flat, vlan and vxlan", s.kind)
 }
@@ -124,18 +124,4 @@ func checkProviderMTU(v *cluster.View, n *cluster.Network) error {
 		return invalid("Requested MTU is too big, maximum is %d", largest)
 	}
 	return nil
-}
-
-// requireNetworking refuses a feature of cluster.NetworkingCommands while older nodes remain.
-func requireNetworking(v *cluster.View, feature string) error {
-	return requireCommands(v, cluster.NetworkingCommands, feature)
-}
-
-// requireCommands refuses a feature until all nodes have a version of the command set.
-func requireCommands(v *cluster.View, version uint32, feature string) error {
-	if v.AllKnow(version) {
-		return nil
-	}
-	return typed(cluster.Errorf(cluster.Conflict, "%s cannot be used until all nodes are upgraded.", feature),
-		map[cluster.Code]string{cluster.Conflict: "HTTPConflict"})
 }

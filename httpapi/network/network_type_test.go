@@ -80,8 +80,6 @@ func TestNetwork_BadSegmentsAreRefused(t *testing.T) {
 	}
 	a.changeNode(func(n *cluster.Node) { n.Host.Network.MTU = 1400 })
 	a.want(200, "PUT", "/v2.0/networks/"+id, "admin", `{"network":{"name":"renamed",`+vxlan+`}}`)
-	a.changeNode(func(n *cluster.Node) { n.Commands = cluster.NetworkingCommands - 1 })
-	a.refused(409, "HTTPConflict", "POST", "/v2.0/networks", "admin", `{"network":{`+vxlan+`}}`)
 }
 
 // Two projects use the same range and the same MAC on their private networks.

@@ -46,7 +46,7 @@ func (s *server) networkRoutes(r chi.Router) {
 		put:    func(x *network) cluster.Op { return &cluster.PutNetwork{Network: *x} },
 		delete: func(id string, _ uint64) cluster.Op { return &cluster.DeleteNetwork{ID: cluster.NetworkID(id)} },
 		overrides: overrides[network]{
-			list: s.listNetworks, lookUp: findNetwork, require: ungated, clone: (*network).Clone,
+			list: s.listNetworks, lookUp: findNetwork, clone: (*network).Clone,
 			deletion: s.deleteNetwork,
 		},
 	}
@@ -169,7 +169,7 @@ func applyNetwork(v *cluster.View, c *rest.Caller, a attributes, n *cluster.Netw
 		a.text("name", &n.Name, maxName), a.text("description", &n.Description, maxDescription),
 		a.boolean("admin_state_up", &up), a.boolean("shared", &n.Shared), a.boolean("router:external", &n.External),
 		a.boolean("port_security_enabled", &n.PortSecurity), readNumber(a, "mtu", &n.MTU),
-		a.boolean("is_default", &n.Default), applyDNSDomain(v, a, n), readZoneHints(v, a, &n.ZoneHints),
+		a.boolean("is_default", &n.Default), applyDNSDomain(a, n), readZoneHints(a, &n.ZoneHints),
 		readQoSPolicy(v, c, a, &n.QoSPolicy), a.boolean(unmanagedKey, &n.Unmanaged),
 	} {
 		if err != nil {
@@ -194,15 +194,13 @@ func applyNetwork(v *cluster.View, c *rest.Caller, a attributes, n *cluster.Netw
 		return err
 	case n.MTU < minMTU || n.MTU > maxMTU:
 		return cluster.Errorf(cluster.Invalid, "Invalid input for mtu. Reason: '%d' is not between %d and %d.", n.MTU, minMTU, maxMTU)
-	case n.Default && !v.AllKnow(cluster.NetworkingCommands):
-		return requireNetworking(v, "is_default")
 	}
 	return checkProviderMTU(v, n)
 }
 
 // readZoneHints reads availability_zone_hints, which are only stored. They may name the zones of
 // another cloud.
-func readZoneHints(v *cluster.View, a attributes, into *[]string) error {
+func readZoneHints(a attributes, into *[]string) error {
 	const key = "availability_zone_hints"
 	if a.scalar(key) == "" {
 		return nil
@@ -212,7 +210,7 @@ func readZoneHints(v *cluster.View, a attributes, into *[]string) error {
 		return err
 	}
 	*into = zones
-	return requireCommands(v, cluster.NetworkCheckCommands, key)
+	return nil
 }
 
 // ownNetwork finds the network of the path, if the caller may change it.

@@ -77,9 +77,6 @@ func applyBinding(v *cluster.View, a attributes, p *cluster.Port) error {
 		return invalid("binding:vnic_type '%s' is not supported", vnic)
 	}
 	if p.Binding.Direct = vnic == vnicDirect; p.Binding.Direct && !before.Direct {
-		if err := requireCommands(v, cluster.DedicatedHardwareCommands, "binding:vnic_type direct"); err != nil {
-			return err
-		}
 		p.PortSecurity = false // Nothing can filter it. A request for port security is refused.
 	}
 	if a.has("binding:profile") {
@@ -98,9 +95,6 @@ func applyBinding(v *cluster.View, a attributes, p *cluster.Port) error {
 		}
 		p.Binding.Host = ""
 	}
-	if p.Binding != before {
-		return upgraded(v, "binding:host_id and binding:profile")
-	}
 	return nil
 }
 
@@ -108,9 +102,4 @@ func applyBinding(v *cluster.View, a attributes, p *cluster.Port) error {
 func portOfServer(p *cluster.Port, attribute, remedy string) error {
 	return typed(cluster.Errorf(cluster.Conflict, "The %s of port %s cannot be changed while it is attached to server %s. %s.",
 		attribute, p.ID, p.Device, remedy), map[cluster.Code]string{cluster.Conflict: "PortInUse"})
-}
-
-// upgraded refuses a feature that older nodes do not have.
-func upgraded(v *cluster.View, feature string) error {
-	return requireCommands(v, cluster.RequestFieldCommands, feature)
 }

@@ -26,7 +26,7 @@ func dhcpOptionBodies(p *cluster.Port) []dhcpOptionBody {
 
 // applyDHCPOptions merges the options of a request into those of a port, as Neutron does: an option
 // replaces the one with its name and IP version, and a null value deletes that.
-func applyDHCPOptions(v *cluster.View, a attributes, p *cluster.Port) error {
+func applyDHCPOptions(a attributes, p *cluster.Port) error {
 	var asked []attributes
 	if err := read(a, "extra_dhcp_opts", &asked); err != nil || len(asked) == 0 {
 		return err
@@ -46,7 +46,7 @@ func applyDHCPOptions(v *cluster.View, a attributes, p *cluster.Port) error {
 			p.DHCPOptions = append(p.DHCPOptions, o)
 		}
 	}
-	return requireNetworking(v, "extra_dhcp_opts")
+	return nil
 }
 
 func readDHCPOption(entry attributes) (cluster.DHCPOption, error) {

@@ -45,8 +45,5 @@ func applyGroups(v *cluster.View, a attributes, p *cluster.Port) error {
 		}
 	}
 	p.SetSecurityGroups(groups)
-	if p.Groups == nil && !p.NoGroups {
-		return nil
-	}
-	return v.MayChangeSecurityGroups()
+	return nil
 }

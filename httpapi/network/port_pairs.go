@@ -30,7 +30,7 @@ func pairBodies(p *cluster.Port) []pairBody {
 }
 
 // applyPairs reads the address pairs that a port is to have. What they say is judged with the port.
-func applyPairs(v *cluster.View, a attributes, p *cluster.Port) error {
+func applyPairs(a attributes, p *cluster.Port) error {
 	if !a.has("allowed_address_pairs") {
 		return nil
 	}
@@ -45,7 +45,7 @@ func applyPairs(v *cluster.View, a attributes, p *cluster.Port) error {
 			return &rest.HTTPError{Status: http.StatusBadRequest, Code: cluster.Invalid, Type: "AllowedAddressPairsMissingIP",
 				Message: "AllowedAddressPair must contain ip_address"}
 		}
-		address, err := pairAddress(v, address)
+		address, err := pairAddress(address)
 		if err != nil {
 			return err
 		}
@@ -66,15 +66,12 @@ func applyPairs(v *cluster.View, a attributes, p *cluster.Port) error {
 		}
 		p.AddressPairs = append(p.AddressPairs, next)
 	}
-	if p.AddressPairs == nil {
-		return nil
-	}
-	return v.MayPairAddresses()
+	return nil
 }
 
 // pairAddress returns the address or range of a pair as it was written, as Neutron does. A spelling
 // that the state cannot read, such as one with a netmask, is returned in canonical form.
-func pairAddress(v *cluster.View, text string) (string, error) {
+func pairAddress(text string) (string, error) {
 	p, err := usertext.Prefix(text)
 	switch {
 	case err != nil || strings.Contains(text, "%"):
@@ -82,10 +79,6 @@ func pairAddress(v *cluster.View, text string) (string, error) {
 	case p.Addr().IsMulticast():
 		return "", cluster.Errorf(cluster.Invalid,
 			"Invalid input for allowed_address_pairs. Reason: '%s' is a multicast address, which no port can send from.", clip(text))
-	case p != p.Masked():
-		if err := upgraded(v, "An allowed address range with host bits"); err != nil {
-			return "", err
-		}
 	}
 	if _, err := (cluster.AddressPair{Address: text}).Prefix(); err == nil {
 		return text, nil

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/kilonova/kilonova/cluster"
 )
 
 func pairsOf(t *testing.T, port any) string {
@@ -76,18 +74,4 @@ func TestPort_BadAddressPairs(t *testing.T) {
 	a.refused(409, need, "POST", "/v2.0/ports", "demo", fmt.Sprintf(`{"port":{"network_id":%q,"port_security_enabled":false,"allowed_address_pairs":[%s]}}`, n, one))
 	a.want(200, "PUT", path, "demo", `{"port":{"port_security_enabled":false,"allowed_address_pairs":[]}}`)
 	a.refused(409, need, "PUT", path, "demo", `{"port":{"allowed_address_pairs":[`+one+`]}}`)
-}
-
-// TestPort_AddressPairsWaitForTheUpgrade asks for one while a node runs an earlier build, which would not let its packets through.
-func TestPort_AddressPairsWaitForTheUpgrade(t *testing.T) {
-	a := newAPI(t)
-	n := a.network("demo", `"name":"lan"`)
-	node, _ := a.Local().Node(a.Node.ID)
-	old := node.Clone()
-	old.Commands = cluster.ReplicaCatchUpCommands - 1
-	a.Must(&cluster.UpdateNode{Node: *old})
-	body := fmt.Sprintf(`{"port":{"network_id":%q,"allowed_address_pairs":[{"ip_address":"10.0.0.1"}]}}`, n)
-	if res := a.call("POST", "/v2.0/ports", "demo", body); res.StatusCode != 409 {
-		t.Errorf("status %d", res.StatusCode)
-	}
 }

@@ -40,7 +40,7 @@ func (s *server) portRoutes(r chi.Router) {
 		put:    func(x *port) cluster.Op { return &cluster.PutPort{Port: *x} },
 		delete: func(id string, _ uint64) cluster.Op { return &cluster.DeletePort{ID: cluster.PortID(id)} },
 		overrides: overrides[port]{
-			list: s.listPorts, lookUp: findPort, require: ungated, clone: (*port).Clone, refusal: portRefusal,
+			list: s.listPorts, lookUp: findPort, clone: (*port).Clone, refusal: portRefusal,
 			deletion: s.deletePort, build: buildPort,
 			prepare: func(c *rest.Caller, a attributes) error { return a.adminOnly(c, "update_port", "mac_address") },
 		},
@@ -119,7 +119,7 @@ func applyPort(v *cluster.View, c *rest.Caller, a attributes, p *cluster.Port, r
 			return err
 		}
 	}
-	if err := cmp.Or(applyDHCPOptions(v, a, p), applyDNSName(v, a, p), applyBinding(v, a, p), readQoSPolicy(v, c, a, &p.QoSPolicy)); err != nil {
+	if err := cmp.Or(applyDHCPOptions(a, p), applyDNSName(v, a, p), applyBinding(v, a, p), readQoSPolicy(v, c, a, &p.QoSPolicy)); err != nil {
 		return err
 	}
 	// A direct port is unfiltered. On a flat network its guest could also choose any VLAN.
@@ -161,7 +161,7 @@ func applyPort(v *cluster.View, c *rest.Caller, a attributes, p *cluster.Port, r
 	if err := applyGroups(v, a, p); err != nil {
 		return err
 	}
-	if err := applyPairs(v, a, p); err != nil {
+	if err := applyPairs(a, p); err != nil {
 		return err
 	}
 	return applyFixedIPs(v, a, p)

@@ -41,7 +41,6 @@ func (s *server) qosRoutes(r chi.Router) {
 			return &cluster.DeleteQoSPolicy{ID: cluster.QoSPolicyID(id), Revision: revision}
 		},
 		overrides: overrides[policy]{
-			require: func(v *cluster.View) error { return requireCommands(v, cluster.NetworkQoSCommands, "QoS policies") },
 			clone: func(p *policy) *policy {
 				c := *p
 				c.Rules = slices.Clone(p.Rules)
@@ -78,9 +77,6 @@ func qosPolicyItem(_ *cluster.View, _ *rest.Caller, p *cluster.QoSPolicy) item {
 func readQoSPolicy(v *cluster.View, c *rest.Caller, a attributes, into *cluster.QoSPolicyID) error {
 	id := *into
 	if err := read(a, "qos_policy_id", &id); err != nil || id == *into {
-		return err
-	}
-	if err := requireCommands(v, cluster.NetworkQoSCommands, "QoS policies"); err != nil {
 		return err
 	}
 	switch {

@@ -127,16 +127,6 @@ func TestLogs_AreOnlyOfDrops(t *testing.T) {
 	a.refused(404, "TargetResourceNotFound", "POST", "/v2.0/log/logs", "admin", body(""))
 }
 
-func TestQoSTrunksAndLogs_WaitForTheUpgrade(t *testing.T) {
-	a := newAPI(t)
-	node := a.Node
-	node.Commands = cluster.TrunkCommands - 1
-	a.Must(&cluster.UpdateNode{Node: node})
-	for path, name := range map[string]string{"qos/policies": "policy", "trunks": "trunk", "log/logs": "log"} {
-		a.refused(409, "HTTPConflict", "POST", "/v2.0/"+path, "admin", `{"`+name+`":{}}`)
-	}
-}
-
 func TestQoSPolicies_HaveTheirTagsUnderBothPaths(t *testing.T) {
 	a := newAPI(t)
 	tags := "/policies/" + a.qosPolicy(`"shared":true`) + "/tags"

@@ -76,8 +76,7 @@ func (s *server) remove(r *http.Request, find func(*cluster.View, *rest.Caller) 
 		if err := checkRevision(r, v, target.revision); err != nil {
 			return nil, err
 		}
-		// While older nodes remain, the view that was just read is the only check.
-		if _, given, _ := wantedRevision(r); !given || target.op == nil || target.resource == "" || !v.AllKnow(cluster.RequestFieldCommands) {
+		if _, given, _ := wantedRevision(r); !given || target.op == nil || target.resource == "" {
 			return target.op, nil
 		}
 		return &cluster.DeleteAtRevision{Resource: target.resource, ID: target.id, Revision: target.revision}, nil

@@ -29,7 +29,7 @@ func (s *server) routerRoutes(r chi.Router) {
 			return &cluster.DeleteRouter{ID: cluster.RouterID(id), Revision: revision}
 		},
 		overrides: overrides[router]{
-			list: s.listRouters, lookUp: findRouter, require: (*cluster.View).MayUseRouters, clone: (*router).Clone, build: buildRouter,
+			list: s.listRouters, lookUp: findRouter, clone: (*router).Clone, build: buildRouter,
 		},
 	}
 	routers.routes(r)
@@ -135,15 +135,10 @@ func buildRouter(_ *http.Request, v *cluster.View, c *rest.Caller, a attributes,
 	err := firstError(
 		a.text("name", &r.Name, maxName), a.text("description", &r.Description, maxDescription), a.boolean("admin_state_up", &up),
 		read(a, "tags", &r.Tags), a.boolean("distributed", &distributed), a.boolean("ha", &ha),
-		readZoneHints(v, a, &r.Hints.Zones), a.onlyUnset("flavor_id"), readRouterRoutes(a, &r.Routes),
+		readZoneHints(a, &r.Hints.Zones), a.onlyUnset("flavor_id"), readRouterRoutes(a, &r.Routes),
 	)
 	if err != nil {
 		return nil, err
-	}
-	if !distributed || !ha {
-		if err := requireCommands(v, cluster.NetworkCheckCommands, "The value false for distributed or ha"); err != nil {
-			return nil, err
-		}
 	}
 	r.Down, r.Hints.NotDistributed, r.Hints.NotHA = !up, !distributed, !ha
 	put.Gateway, err = readGateway(v, c, a, r, rule)

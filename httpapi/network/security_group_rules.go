@@ -122,9 +122,6 @@ func (s *server) createRules(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := v.MayChangeSecurityGroups(); err != nil {
-		return nil, err
-	}
 	var puts []cluster.Op
 	projects := map[string]cluster.ProjectID{}
 	for _, a := range all {
@@ -243,9 +240,6 @@ func (s *server) deleteRule(r *http.Request) (any, error) {
 		return nil, denied("delete_security_group_rule")
 	}
 	if err := checkRevision(r, v, 0); err != nil { // a rule never changes
-		return nil, err
-	}
-	if err := v.MayChangeSecurityGroups(); err != nil {
 		return nil, err
 	}
 	_, err = rest.Change(r, s.Backend, &cluster.DeleteSecurityGroupRule{Project: g.Project, ID: rule.ID})

@@ -27,7 +27,7 @@ func (s *server) groupRoutes(r chi.Router) {
 			return &cluster.DeleteSecurityGroup{ID: cluster.SecurityGroupID(id)}
 		},
 		overrides: overrides[group]{
-			list: s.listGroups, lookUp: findGroup, require: (*cluster.View).MayChangeSecurityGroups, deletion: s.deleteGroup,
+			list: s.listGroups, lookUp: findGroup, deletion: s.deleteGroup,
 			prepare: func(_ *rest.Caller, a attributes) error { return applyGroup(nil, nil, a, &group{}) },
 		},
 	}

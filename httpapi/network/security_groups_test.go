@@ -198,15 +198,3 @@ func TestSecurityGroupRules_BadOnesAreRefusedInNeutronsWords(t *testing.T) {
 	a.refused(409, "OverQuota", "POST", "/v2.0/security-groups", "demo", `{"security_group":{"name":"more"}}`)
 	a.refused(409, "OverQuota", "POST", "/v2.0/security-group-rules", "demo", ruleBody(g, `"direction":"ingress"`))
 }
-
-// While an older node is in the cluster, nobody may ask for what it would not enforce.
-func TestSecurityGroups_WaitForTheUpgrade(t *testing.T) {
-	a := newAPI(t)
-	old := a.Node
-	old.Commands = cluster.SecurityGroupCommands - 1
-	a.Must(&cluster.UpdateNode{Node: old})
-	a.refused(409, "HTTPConflict", "POST", "/v2.0/security-groups", "demo", `{"security_group":{"name":"web"}}`)
-	n := a.network("demo", `"name":"lan"`)
-	a.port("demo", n, "")
-	a.refused(409, "HTTPConflict", "POST", "/v2.0/ports", "demo", `{"port":{"network_id":"`+n+`","security_groups":[]}}`)
-}

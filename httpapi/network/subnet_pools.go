@@ -147,9 +147,6 @@ func choosePool(v *cluster.View, c *rest.Caller, a attributes, ipVersion int) (*
 	if id == "" && !byDefault {
 		return nil, nil
 	}
-	if err := requireNetworking(v, "Subnet pools"); err != nil {
-		return nil, err
-	}
 	p, ok := v.SubnetPool(id)
 	if byDefault {
 		p, ok = v.DefaultSubnetPool(cmp.Or(ipVersion, 4))

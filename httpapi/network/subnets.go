@@ -37,7 +37,7 @@ func (s *server) subnetRoutes(r chi.Router) {
 		put:    func(x *subnet) cluster.Op { return &cluster.PutSubnet{Subnet: *x} },
 		delete: func(id string, _ uint64) cluster.Op { return &cluster.DeleteSubnet{ID: cluster.SubnetID(id)} },
 		overrides: overrides[subnet]{
-			list: s.listSubnets, lookUp: findSubnet, require: ungated, clone: (*subnet).Clone, refusal: subnetRefusal,
+			list: s.listSubnets, lookUp: findSubnet, clone: (*subnet).Clone, refusal: subnetRefusal,
 			deletion: s.deleteSubnet, build: buildSubnet,
 			prepare: func(_ *rest.Caller, a attributes) error {
 				for _, key := range fixedUnlessNull {
@@ -165,7 +165,7 @@ func buildSubnet(r *http.Request, v *cluster.View, c *rest.Caller, a attributes,
 		return nil, err
 	}
 	if n.Revision != 0 {
-		return put, applySubnet(v, a, n)
+		return put, applySubnet(a, n)
 	}
 	id, err := a.network()
 	if err != nil {
@@ -179,7 +179,7 @@ func buildSubnet(r *http.Request, v *cluster.View, c *rest.Caller, a attributes,
 		return nil, denied("create_subnet")
 	}
 	n.Network = network.ID
-	if err := cmp.Or(chooseRange(v, c, a, put), applyIPv6Modes(v, a, n), applySubnet(v, a, n)); err != nil {
+	if err := cmp.Or(chooseRange(v, c, a, put), applyIPv6Modes(a, n), applySubnet(a, n)); err != nil {
 		return nil, err
 	}
 	if c.Admin() && !a.has(routable) && n.Pool == "" && ipVersion(n.CIDR) == 6 && v.AllKnow(cluster.CommandSet19) {
@@ -201,7 +201,7 @@ func buildSubnet(r *http.Request, v *cluster.View, c *rest.Caller, a attributes,
 }
 
 // applySubnet reads the attributes of a request that may change later, too.
-func applySubnet(v *cluster.View, a attributes, n *cluster.Subnet) error {
+func applySubnet(a attributes, n *cluster.Subnet) error {
 	if a.has("service_types") {
 		var types []string
 		if err := read(a, "service_types", &types); err != nil {
@@ -223,7 +223,7 @@ func applySubnet(v *cluster.View, a attributes, n *cluster.Subnet) error {
 	}
 	written := slices.Clone(n.DNS)
 	err := canonicalSubnet(n)
-	if a.has("dns_nameservers") && v.AllKnow(cluster.NetworkCheckCommands) { // An older node would stop at the field.
+	if a.has("dns_nameservers") {
 		n.WrittenDNS = spellingsOf(written, n.DNS)
 	}
 	return err

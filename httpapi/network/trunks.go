@@ -50,9 +50,6 @@ func (s *server) trunkRoutes(r chi.Router) {
 		delete: func(id string, revision uint64) cluster.Op {
 			return &cluster.DeleteTrunk{ID: cluster.TrunkID(id), Revision: revision}
 		},
-		overrides: overrides[trunk]{
-			require: func(v *cluster.View) error { return requireCommands(v, cluster.TrunkCommands, "Trunks") },
-		},
 	}
 	trunks.routes(r)
 	r.Get(trunks.path+"/{id}/get_subports", handle(http.StatusOK, func(r *http.Request) (any, error) {

@@ -56,12 +56,10 @@ func ClaimUser(r *http.Request, id cluster.UserID, name string) {
 }
 
 // AuditLogin has a login recorded although it succeeds. detail says how, and where to.
-func AuditLogin(r *http.Request, view *cluster.View, u *cluster.User, detail string) {
+func AuditLogin(r *http.Request, u *cluster.User, detail string) {
 	ClaimUser(r, u.ID, u.Name)
-	if view.AllKnow(cluster.EventChangeCommands) {
-		AuditDetail(r, detail)
-		exchangeOf(r).audit.loggedIn = true
-	}
+	AuditDetail(r, detail)
+	exchangeOf(r).audit.loggedIn = true
 }
 
 // ClaimedUser returns the name that was given to ClaimUser.

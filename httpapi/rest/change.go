@@ -58,7 +58,7 @@ func Change(r *http.Request, b Backend, op cluster.Op) (cluster.Result, error) {
 			return cluster.Result{}, cluster.Errorf(cluster.Invalid, "%s is longer than %d characters.", IdempotencyKeyHeader, maxIdempotencyKey)
 		}
 		c.ID, c.Digest = attempt(r, x, key, x.changes), requestDigest(r, x)
-		if x.caller != nil && b.Local().AllKnow(cluster.RequestOwnerCommands) {
+		if x.caller != nil {
 			c.Owner = x.caller.ProjectID()
 		}
 	}

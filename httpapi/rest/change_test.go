@@ -123,20 +123,13 @@ func (r *recorder) Propose(ctx context.Context, c cluster.Command) (cluster.Resu
 func TestChange_AKeyBelongsToItsProject(t *testing.T) {
 	c := &recorder{Cloud: resttest.NewCloud(t)}
 	change := func(w http.ResponseWriter, r *http.Request) { _, _ = rest.Change(r, c, &cluster.DeletePort{ID: "p"}) }
-	for _, former := range []bool{false, true} {
-		if former {
-			n := c.Node.Clone()
-			n.Commands = cluster.RequestOwnerCommands - 1
-			c.Must(&cluster.UpdateNode{Node: *n})
+	for _, key := range []string{"k", ""} {
+		want := c.Projs["demo"]
+		if key == "" {
+			want = ""
 		}
-		for _, key := range []string{"k", ""} {
-			want := c.Projs["demo"]
-			if former || key == "" {
-				want = ""
-			}
-			if serve(c.Cloud, "demo", post(key, ""), change); c.last.Owner != want {
-				t.Errorf("key %q, with a former build %t: it belongs to %q", key, former, c.last.Owner)
-			}
+		if serve(c.Cloud, "demo", post(key, ""), change); c.last.Owner != want {
+			t.Errorf("key %q: it belongs to %q", key, c.last.Owner)
 		}
 	}
 }

@@ -105,7 +105,7 @@ func (p *Planner) qosPolicy(was *cluster.SavedPort) cluster.QoSPolicyID {
 	if original, ok := p.View.Port(was.ID); ok {
 		id = original.QoSPolicy
 	}
-	if _, ok := p.View.QoSPolicy(id); !ok || p.View.IsTrialProject(p.Project) || !p.View.AllKnow(cluster.BackupSafeguardCommands) {
+	if _, ok := p.View.QoSPolicy(id); !ok || p.View.IsTrialProject(p.Project) {
 		return ""
 	}
 	return id

@@ -52,7 +52,7 @@ func (p *Planner) dropPrivileges(op *cluster.RestoreServerBackup, changes *Serve
 			return err
 		}
 	}
-	op.Unprivileged = p.View.AllKnow(cluster.NewOwnerCommands)
+	op.Unprivileged = true
 	granted := spec.Boot.GrantedCPUFlags
 	if spec.Boot.GrantedCPUFlags = granted.Common(had.Boot.GrantedCPUFlags); spec.Boot.GrantedCPUFlags == granted {
 		return nil

@@ -64,8 +64,6 @@ func bad(format string, args ...any) error { return cluster.Errorf(cluster.Inval
 // Check refuses a backup that is not of the given kind or has no data. The other methods need that.
 func (p *Planner) Check(kind cluster.BackupKind) error {
 	switch b := p.Backup; {
-	case !p.View.AllKnow(cluster.BackupCommands):
-		return cluster.Errorf(cluster.Conflict, "Backups cannot be used until all nodes are upgraded.")
 	case b.Kind != kind:
 		return bad("Invalid backup: Backup %s is the backup of a %s, not of a %s.", b.ID, b.Kind, kind)
 	case b.Saved == nil || b.Stored.Manifest == "":

@@ -124,9 +124,6 @@ func (p *Planner) chooseFlavor(spec *cluster.Spec, asked string) error {
 	if err := p.View.CheckMachineType(spec.Boot.Properties); err != nil {
 		return err
 	}
-	if spec.HardwareNeeds() != nil && !p.View.AllKnow(cluster.DedicatedHardwareCommands) {
-		return cluster.Errorf(cluster.Conflict, "A server cannot have NUMA cells, dedicated CPUs, huge pages or devices until all nodes are upgraded.")
-	}
 	return spec.CheckHardware()
 }
 

@@ -44,11 +44,11 @@ var contradictions = map[string]func(s *secondSite) *manifest{
 // An inconsistent manifest is refused. One that 0.5.0 has stored keeps no other server from being activated.
 func TestStandby_OutlastsAnInconsistentManifest(t *testing.T) {
 	for name, contradict := range contradictions {
-		for _, commands := range []uint32{cluster.StandbyCommands, cluster.TimelineCommands} {
+		for _, commands := range []uint32{17, 18} {
 			t.Run(fmt.Sprint(name, " ", commands), func(t *testing.T) {
 				s := newSecondSite(t, commands)
 				s.follow(s.serverBackup(), s.volumeBackup("spare"))
-				if err := s.scan(contradict(s)); (cluster.CodeOf(err) == cluster.Invalid) != (commands == cluster.TimelineCommands) {
+				if err := s.scan(contradict(s)); (cluster.CodeOf(err) == cluster.Invalid) != (commands == 18) {
 					t.Errorf("the scan ends with %v", err)
 				}
 				s.upgrade()
@@ -135,7 +135,7 @@ func FuzzStandby(f *testing.F) {
 		f.Add(seed, seed%2 == 0)
 	}
 	f.Fuzz(func(t *testing.T, seed uint64, old bool) {
-		s := newSecondSite(t, map[bool]uint32{true: cluster.StandbyCommands, false: cluster.CommandVersion}[old])
+		s := newSecondSite(t, map[bool]uint32{true: 17, false: cluster.CommandVersion}[old])
 		random := rand.New(rand.NewPCG(seed, 0))
 		for range 5 {
 			m := s.serverBackup()

@@ -269,9 +269,6 @@ func (c *call) setImageMetadata(v *cluster.Volume, raw json.RawMessage) error {
 	if err != nil {
 		return err
 	}
-	if guestid.Used(body.Metadata) && !c.View.AllKnow(cluster.GuestIdentityCommands) {
-		return cluster.Errorf(cluster.Conflict, "The identifiers of a server's hardware cannot be chosen until all nodes are upgraded.")
-	}
 	if err := guestid.Check(body.Metadata); err != nil {
 		return cluster.Errorf(cluster.Invalid, "The image property %v.", err)
 	}

@@ -112,9 +112,6 @@ func (c *call) createBackup() error {
 	if err != nil {
 		return err
 	}
-	if !c.View.AllKnow(cluster.BackupCommands) {
-		return cluster.Errorf(cluster.Conflict, "Backups cannot be used until all nodes are upgraded.")
-	}
 	w := &body.Backup
 	v, err := c.volume(c.View, w.Volume)
 	if err != nil {

@@ -81,19 +81,3 @@ func TestMessages_ExplainAVolumeWithoutABackend(t *testing.T) {
 	s.get(http.StatusNotFound, "demo", "GET /messages/ID", "", "3.3")
 	s.says(http.StatusOK, "demo", "GET /volumes/ID", "", "status:error")
 }
-
-func TestNewCommands_WaitForTheUpgrade(t *testing.T) {
-	s := newSite(t)
-	s.get(http.StatusAccepted, "demo", "POST /volumes", `{"volume":{"size":1}}`)
-	node, _ := s.Local().Node(s.Node.ID)
-	old := node.Clone()
-	old.Commands = cluster.RequestFieldCommands - 1
-	s.Must(&cluster.UpdateNode{Node: *old})
-	for what, body := range map[string]string{
-		"POST /group_types":                             `{"group_type":{"name":"a"}}`,
-		"PUT /default-types/" + string(s.Projs["demo"]): `{"default_type":{"volume_type":"shared"}}`,
-		"POST /volumes":                                 `{"volume":{"size":1},"OS-SCH-HNT:scheduler_hints":{"same_host":"ID"}}`,
-	} {
-		s.says(http.StatusConflict, "admin", what, body, "until all nodes are upgraded")
-	}
-}

@@ -60,9 +60,6 @@ func (c *call) setDefaultType() error {
 	case !ok:
 		return bad("Volume type %s could not be found.", clip(body.Default.Type))
 	}
-	if err := c.upgraded("Default volume types of projects"); err != nil {
-		return err
-	}
 	set := &cluster.SetProjectVolumeType{Default: cluster.ProjectVolumeType{Project: project, Type: t.ID}}
 	if _, err := c.Change(set); err != nil {
 		return err

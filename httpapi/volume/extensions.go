@@ -2,9 +2,7 @@ package volume
 
 import (
 	"net/http"
-	"slices"
 
-	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/guestid"
 )
 
@@ -39,14 +37,7 @@ var extensions = []extension{
 	{"os-volume-type-access", "VolumeTypeAccess", "Private volume types and the projects that may use them."},
 	{"qos-specs", "Qos_specs_manage", "I/O limits of volume types."},
 	{"scheduler-stats", "Scheduler_stats", "The capacity of the storage pools."},
-}
-
-// extensions adds the part that needs upgraded nodes.
-func (c *call) extensions() []extension {
-	if !c.View.AllKnow(cluster.GuestIdentityCommands) {
-		return extensions
-	}
-	return append(slices.Clip(extensions), extension{guestid.Extension, "GuestIdentity", "Image metadata chooses the identifiers that a guest sees."})
+	{guestid.Extension, "GuestIdentity", "Image metadata chooses the identifiers that a guest sees."},
 }
 
 func (e extension) render() map[string]any {
@@ -56,14 +47,14 @@ func (e extension) render() map[string]any {
 
 func (c *call) listExtensions() error {
 	var all []any
-	for _, e := range c.extensions() {
+	for _, e := range extensions {
 		all = append(all, e.render())
 	}
 	return c.reply(http.StatusOK, map[string]any{"extensions": all})
 }
 
 func (c *call) showExtension() error {
-	for _, e := range c.extensions() {
+	for _, e := range extensions {
 		if e.alias == c.Param("id") {
 			return c.reply(http.StatusOK, map[string]any{"extension": e.render()})
 		}

@@ -74,7 +74,7 @@ func (c *call) createGroupSnapshot() error {
 		return err
 	}
 	w := &body.Snapshot
-	group, err := c.group(w.Group) // There is none before all nodes have VolumeGroupCommands.
+	group, err := c.group(w.Group)
 	if err != nil {
 		return err
 	}

@@ -112,9 +112,6 @@ func (c *call) createGroupType() error {
 	if err := body.applyTo(&t); err != nil {
 		return err
 	}
-	if err := c.upgraded("Group types"); err != nil {
-		return err
-	}
 	res, err := c.Change(&cluster.PutVolumeGroupType{Type: t})
 	if err != nil {
 		return err

@@ -209,9 +209,6 @@ func (c *call) proposeGroup(op *cluster.CreateVolumeGroup, w *named) error {
 	if c.Caller.Project == nil {
 		return cluster.Errorf(cluster.Forbidden, "Policy doesn't allow group:create to be performed.")
 	}
-	if !c.View.AllKnow(cluster.VolumeGroupCommands) {
-		return cluster.Errorf(cluster.Conflict, "Volume groups cannot be used until all nodes are upgraded.")
-	}
 	g := &op.Group
 	g.ID, g.Project, g.User = cluster.VolumeGroupID(rest.NewUUID()), c.Caller.ProjectID(), c.Caller.User.ID
 	g.Name, g.Description = orEmpty(w.name()), orEmpty(w.about())

@@ -19,12 +19,6 @@ func siteWithGroupType(t *testing.T) *site {
 // A group gets a volume and a snapshot, is copied from that, and everything is deleted again.
 func TestGroups_FromCreateToDelete(t *testing.T) {
 	s := siteWithGroupType(t)
-	old := s.Node
-	old.Commands = cluster.VolumeGroupCommands - 1
-	s.Must(&cluster.UpdateNode{Node: old})
-	s.says(409, "demo", "POST /groups", plainGroup, "upgraded")
-	s.Must(&cluster.UpdateNode{Node: s.Node})
-
 	group := s.made(202, "demo", "POST /groups", plainGroup, "group")
 	volume := s.made(202, "demo", "POST /volumes", `{"volume":{"size":1,"volume_type":"local"}}`, "volume")
 	s.says(400, "demo", "POST /group_snapshots", fmt.Sprintf(`{"group_snapshot":{"group_id":%q}}`, group), "no volumes")

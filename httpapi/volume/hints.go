@@ -33,7 +33,7 @@ func (c *call) creation(v *cluster.Volume, asked *hintsBody) (cluster.Op, error)
 	}
 	if op.Hints.Empty() {
 		t, ok := c.View.VolumeType(v.Type)
-		if ok && t.MissingCapability() != "" && c.View.AllKnow(cluster.RequestFieldCommands) {
+		if ok && t.MissingCapability() != "" {
 			return op, nil
 		}
 		return &cluster.CreateVolume{Volume: *v}, nil
@@ -43,7 +43,7 @@ func (c *call) creation(v *cluster.Volume, asked *hintsBody) (cluster.Op, error)
 			op.Silent = append(op.Silent, n.ID)
 		}
 	}
-	return op, c.upgraded("Scheduler hints for volumes")
+	return op, nil
 }
 
 // hints resolves the volumes and the server that the hints name. The caller must be able to see them.

@@ -92,9 +92,6 @@ func (c *call) deleteMessage() error {
 	if err != nil && !rest.Repeats(c.R, c.View) {
 		return err
 	}
-	if err := c.upgraded("Deleting messages"); err != nil {
-		return err
-	}
 	return c.then(&cluster.DismissVolumeMessage{ID: m.id}, http.StatusNoContent)
 }
 

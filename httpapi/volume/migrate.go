@@ -37,8 +37,6 @@ func (c *call) migrate(v *cluster.Volume, raw json.RawMessage) error {
 		return bad("Invalid input received: lock_volume is not supported. Attaching or deleting a volume ends its migration.")
 	case backend != "" && backend != v.Backend().Name():
 		return bad("Invalid host: volume %s is on the backend %s, not %s. Retype it to change the backend.", v.ID, v.Backend().Name(), clip(backend))
-	case !c.View.AllKnow(cluster.VolumeMoveCommands):
-		return unsupported("migrating a volume before all nodes are upgraded")
 	case v.Backend().ClusterWide(), v.File.Node == "", v.File.Node == n.ID:
 		return bad("Invalid volume: Volume %s is not on a node's local storage, or is already on %s.", v.ID, n.Name)
 	}

@@ -72,9 +72,6 @@ func (c *call) createQos() error {
 	if err != nil {
 		return err
 	}
-	if !c.View.AllKnow(cluster.QosCommands) {
-		return cluster.Errorf(cluster.Conflict, "A node runs a version that does not support volume QoS limits: upgrade it first.")
-	}
 	q := &cluster.Qos{ID: rest.NewUUID(), Name: specs["name"], Consumer: cluster.BackEnd, Specs: map[string]string{}}
 	delete(specs, "name")
 	if err := setQos(q, specs); err != nil {
@@ -154,7 +151,7 @@ func (c *call) deleteQosKeys() error {
 
 func (c *call) deleteQos() error {
 	if _, err := c.qosIn(c.View); err != nil && !rest.Repeats(c.R, c.View) {
-		return err // older nodes do not know the command
+		return err
 	}
 	force, err := c.flag("force")
 	if err != nil {

@@ -44,9 +44,6 @@ func (q *quota) key() cluster.QuotaName {
 	return q.of
 }
 
-// young tells whether there are builds that would keep the limit, and not to it.
-func (q *quota) young() bool { return q.kind != nil || q.of == cluster.QuotaVolumeSize }
-
 func (q *quota) limit(v *cluster.View, p cluster.ProjectID) int64 { return v.Limit(p, q.key()) }
 
 func (q *quota) used(v *cluster.View, p cluster.ProjectID) int64 {
@@ -239,11 +236,8 @@ func (c *call) setLimits(into map[cluster.QuotaName]int64, asked limits) error {
 	}
 	for name, n := range asked {
 		q, ok := known[name]
-		switch {
-		case !ok:
+		if !ok {
 			return bad("Bad key(s) in quota set: %s", clip(name))
-		case q.young() && !c.View.AllKnow(cluster.VolumeTransferCommands):
-			return cluster.Errorf(cluster.Conflict, "A node runs a version that does not enforce the quota %s: upgrade it first.", clip(name))
 		}
 		into[q.key()] = int64(n)
 	}

@@ -32,11 +32,5 @@ func (c *call) reimage(v *cluster.Volume, raw json.RawMessage) error {
 	if err := c.fromImage(&as, body.Image); err != nil {
 		return err
 	}
-	if !c.View.AllKnow(cluster.ConsistentSnapshotCommands) {
-		return cluster.Errorf(cluster.Conflict, "A node runs a version that cannot reimage volumes: upgrade it first.")
-	}
-	if i, _ := c.View.Image(as.Source.Image); i.Data == nil && i.Status == cluster.ImageActive && !c.View.AllKnow(cluster.DiskLayoutCommands) {
-		return cluster.Errorf(cluster.Conflict, "A node runs a version that cannot reimage from the image of a volume-backed server: upgrade it first.")
-	}
 	return c.then(&cluster.ReimageVolume{ID: v.ID, Image: as.Source.Image, Reserved: bool(body.Reserved)}, http.StatusAccepted)
 }

@@ -27,8 +27,5 @@ func replicable(view *cluster.View, v *cluster.Volume, meta map[string]string) e
 			}
 		}
 	}
-	if !view.AllKnow(cluster.VolumeReplicaCommands) {
-		return bad("Volumes cannot have a replica (%s) until all nodes are upgraded.", cluster.KeyReplicas)
-	}
 	return nil
 }

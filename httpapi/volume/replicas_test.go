@@ -21,15 +21,7 @@ func TestReplicas_AVolumeThatCouldHaveNoneIsRefused(t *testing.T) {
 	s.get(http.StatusAccepted, "demo", "POST /volumes", made(`, "volume_type": "shared-encrypted"`))
 	s.get(http.StatusAccepted, "demo", "POST /volumes", made(""))
 	s.get(http.StatusOK, "demo", "DELETE /volumes/ID/metadata/kilonova:replicas?kilonova:explicit=true", "")
-	all := s.Node
-	old := all
-	old.Commands = cluster.VolumeReplicaCommands - 1
-	s.Must(&cluster.UpdateNode{Node: old})
 	two := `{"metadata": {"kilonova:replicas": "2"}}`
-	s.says(http.StatusBadRequest, "demo", "POST /volumes", made(""), "until all nodes are upgraded")
-	s.says(http.StatusBadRequest, "demo", "POST /volumes/ID/metadata", two, "until all nodes are upgraded")
-	s.says(http.StatusBadRequest, "demo", "PUT /volumes/ID", `{"volume": `+two+`}`, "until all nodes are upgraded")
-	s.Must(&cluster.UpdateNode{Node: all})
 	s.get(http.StatusOK, "demo", "POST /volumes/ID/metadata", two)
 	s.get(http.StatusOK, "demo", "POST /volumes/ID/metadata", `{"metadata": {"other": "x"}}`)
 }

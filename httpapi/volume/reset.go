@@ -78,8 +78,5 @@ func (c *call) updateSnapshotStatus(n *cluster.VolumeSnapshot, raw json.RawMessa
 	if c.Caller.Admin() && body.Progress == "" { // an administrator may set any status
 		return c.resetSnapshot(n, raw)
 	}
-	if err := c.upgraded("os-update_snapshot_status"); err != nil {
-		return err
-	}
 	return c.then(&cluster.ReportSnapshotProgress{ID: n.ID, Status: body.Status, Progress: body.Progress}, http.StatusAccepted)
 }

@@ -28,7 +28,7 @@ func (c *call) movesToPool(v *cluster.Volume, t *cluster.VolumeType) bool {
 		return false
 	}
 	return t.Backend() != v.Backend() && t.Trouble() == "" && t.Encrypted() == v.Traits.Encrypted &&
-		t.Multiattach() == v.Traits.Multiattach && c.View.AllKnow(cluster.DiskMoveCommands)
+		t.Multiattach() == v.Traits.Multiattach
 }
 
 // retype gives a volume another type. A type with another backend or another encryption needs the
@@ -47,9 +47,6 @@ func (c *call) retype(v *cluster.Volume, raw json.RawMessage) error {
 	}
 	if body.Policy != onDemand || t.Backend() == v.Backend() && !t.Encrypted() && !v.Traits.Encrypted {
 		return c.then(&cluster.UpdateVolume{ID: v.ID, Type: t.ID}, http.StatusAccepted)
-	}
-	if !c.View.AllKnow(cluster.VolumeRetypeCommands) {
-		return bad("Invalid volume: Retype needs volume migration, which is not available until all nodes are upgraded.")
 	}
 	if !v.Traits.Encrypted || v.Backend().ClusterWide() {
 		if err := c.View.CheckVolumeKeys(t.ID); err != nil {

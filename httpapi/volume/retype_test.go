@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/kilonova/kilonova/cluster"
 )
 
 // A volume that has no file yet gets another backend and encryption at once, but only with the policy
@@ -17,12 +15,6 @@ func TestRetype_WithMigration(t *testing.T) {
 	path, body := "POST /volumes/"+v+"/action", `{"os-retype": {"new_type": "shared-encrypted", "migration_policy": "on-demand"}}`
 	before := show()
 	s.get(400, "demo", path, `{"os-retype": {"new_type": "shared-encrypted", "migration_policy": "never"}}`)
-
-	old := s.Node
-	old.Commands = cluster.VolumeRetypeCommands - 1
-	s.Must(&cluster.UpdateNode{Node: old})
-	s.get(400, "demo", path, body)
-	s.Must(&cluster.UpdateNode{Node: s.Node})
 
 	if res := s.ask("demo", path, body); res.StatusCode != 202 {
 		t.Fatalf("status %d", res.StatusCode)

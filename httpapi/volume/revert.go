@@ -29,8 +29,5 @@ func (c *call) revert(v *cluster.Volume, raw json.RawMessage) error {
 	if !ok {
 		return bad("Invalid input received: snapshot_id '%s' is not a UUID.", clip(body.Snapshot))
 	}
-	if !c.View.AllKnow(cluster.SnapshotCommands) {
-		return cluster.Errorf(cluster.Conflict, "Volumes cannot be reverted until all nodes are upgraded.")
-	}
 	return c.then(&cluster.RevertVolume{ID: v.ID, Snapshot: cluster.SnapshotID(id)}, http.StatusAccepted)
 }

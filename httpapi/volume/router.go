@@ -138,14 +138,6 @@ func unsupported(what string) error {
 	return &rest.HTTPError{Status: http.StatusNotImplemented, Code: cluster.Invalid, Message: "The requested functionality is not supported: " + what + "."}
 }
 
-// upgraded refuses a feature that older nodes do not have.
-func (c *call) upgraded(feature string) error {
-	if c.View.AllKnow(cluster.RequestFieldCommands) {
-		return nil
-	}
-	return cluster.Errorf(cluster.Conflict, "%s cannot be used until all nodes are upgraded.", feature)
-}
-
 // isUp reports whether a node answers.
 func (c *call) isUp(n *cluster.Node) bool {
 	if c.Liveness == nil {

@@ -103,7 +103,7 @@ func (c *call) createSnapshot() error {
 	if w.Force != nil {
 		force = force || bool(*w.Force)
 	}
-	res, err := c.Change(&cluster.CreateVolumeSnapshot{Force: force, Encrypted: c.View.AllKnow(cluster.ConsistentSnapshotCommands), Snapshot: cluster.VolumeSnapshot{
+	res, err := c.Change(&cluster.CreateVolumeSnapshot{Force: force, Encrypted: true, Snapshot: cluster.VolumeSnapshot{
 		ID: cluster.SnapshotID(rest.NewUUID()), Project: v.Project, User: c.Caller.User.ID, Volume: v.ID,
 		Name: orEmpty(w.name()), Description: orEmpty(w.about()), Metadata: w.Metadata,
 	}})

@@ -146,10 +146,7 @@ func (c *call) createTransfer() error {
 
 // canTransfer refuses what no volume can be given for.
 func (c *call) canTransfer(v *cluster.Volume) error {
-	switch {
-	case !c.View.AllKnow(cluster.VolumeTransferCommands):
-		return cluster.Errorf(cluster.Conflict, "A node runs a version that does not support volume transfers: upgrade it first.")
-	case v.Traits.Encrypted && c.Version < transfersOfEncrypted:
+	if v.Traits.Encrypted && c.Version < transfersOfEncrypted {
 		return bad("Invalid volume: transferring encrypted volume is not supported")
 	}
 	return nil

@@ -41,8 +41,6 @@ func (c *call) upload(v *cluster.Volume, raw json.RawMessage) error {
 	switch {
 	case format != "raw" && format != "qcow2" && !converted:
 		return bad("Invalid input received: A volume can be uploaded only in disk format raw, qcow2, vmdk, vdi, vhd or vhdx, not %s.", clip(format))
-	case converted && !c.View.AllKnow(cluster.ImageFormatCommands):
-		return cluster.Errorf(cluster.Conflict, "A node runs a version that cannot upload volumes in disk format %s: upgrade it first.", format)
 	case (format == "vhd" || format == "vmdk") && v.SizeGiB > maxSectorFormatGiB:
 		return bad("Invalid input received: Disk format %s holds at most %d GiB.", format, maxSectorFormatGiB)
 	case container != "bare":

@@ -92,6 +92,10 @@ var examples = []struct {
 		[]string{"names TestGone", "SECURITY.md:2 promises something"}},
 	{"TestSizes_CodeFitsInTheHead", tree{"a.go": "func f(a, b, c, d, e, f, g int) {" + strings.Repeat("\n", maxFileLines-1) + "}"},
 		[]string{"a.go has 801 lines", "f has 800 lines", "f takes 7 parameters"}},
+	{"TestVersions_UpToTheFloorAreCheckedOnlyInApply", tree{
+		"cluster/a.go": "const MinCommandVersion = 18; type T struct{ A int `json:\"a\" since:\"17\"` }",
+		"node/a.go":    "var _ = view.AllKnow(cluster.CommandSet18)",
+	}, []string{`since:"17"`, "node/a.go:2: CommandSet18"}},
 	{"TestWords_StringsAndDocsUseStandardTerms", tree{"a.go": `var a = "no room"`, "a.md": "It starts anew."},
 		[]string{`a.go:2: "room"`, `a.md:1: "anew"`}},
 }

@@ -14,8 +14,7 @@ import (
 
 // sentenceReaders are the files that may match the product's own sentences, with the reason.
 var sentenceReaders = map[string]string{
-	"cluster/errors_cause.go":           "0.5.0 stored the adoption of a target only in its fault",
-	"cluster/volume_file.go":            "records of set 17 have the loss of a volume only in its fault",
+	"cluster/state_migrate.go":          "earlier releases stored some facts only as sentences",
 	"httpapi/clusterapi/disk_copies.go": "the prefix cluster.RecoveryFailed is part of the stored format",
 
 	// These only change how a message is shown, and show any other as it is.

@@ -155,9 +155,6 @@ func (s *source) product() bool {
 	return !s.test && !below(s.folder, "e2e") && !strings.HasSuffix(s.folder, "test")
 }
 
-// legacyMessages holds text that is replicated state and must equal what older nodes write.
-const legacyMessages = "cluster/legacy_messages.go"
-
 // heading matches a table heading of one word. Other strings without a space are identifiers, JSON
 // keys, metric names or failpoint names, which programs depend on.
 var heading = regexp.MustCompile(`^[A-Z]+$`)
@@ -256,7 +253,7 @@ func reportAll(t *testing.T, problems []string, advice string) {
 func TestWords_StringsAndDocsUseStandardTerms(t *testing.T) {
 	var problems []string
 	for _, s := range sources(t) {
-		if s.product() && s.path != legacyMessages {
+		if s.product() {
 			problems = append(problems, checkStrings(s)...)
 		}
 	}

@@ -85,7 +85,7 @@ func (c *collector) collect(ctx context.Context, view *cluster.View, t *cluster.
 	var result repository.CollectReport
 	err := c.with(ctx, view, t, func(r *Repository) (err error) {
 		result, err = r.Collect(ctx, c.collectOptions(t))
-		if err == nil && view.AllKnow(cluster.BackupTargetOptionCommands) {
+		if err == nil {
 			report.WaitingBytes, report.Versioned = result.WaitingBytes+result.DeferredBytes, store.Versioned(ctx, r.store)
 		}
 		return err

@@ -129,7 +129,7 @@ func (c *collector) probe(ctx context.Context, view *cluster.View, t *cluster.Ba
 	})
 	c.probed = time.Now()
 	report := cluster.ReportBackupTarget{Checked: true, Disk: t.Health.Disk, DataDisk: t.Health.DataDisk}
-	if err == nil && view.AllKnow(cluster.TimelineCommands) {
+	if err == nil {
 		report.Disk = shareddir.DiskOf(c.cfg.Node, t.Dir)
 		report.DataDisk = report.Disk != "" && report.Disk == shareddir.DiskOf(c.cfg.Node, c.cfg.DataDir) && view.AllKnow(cluster.CommandSet19)
 	}
@@ -138,7 +138,7 @@ func (c *collector) probe(ctx context.Context, view *cluster.View, t *cluster.Ba
 		return nil
 	}
 	if err != nil {
-		report.Fault, report.Adopted = c.describe(view, err), errors.Is(err, repository.ErrNotOwner) && view.AllKnow(cluster.TimelineCommands)
+		report.Fault, report.Adopted = c.describe(view, err), errors.Is(err, repository.ErrNotOwner)
 		c.cfg.Log.Warn("failed to use a backup target, will retry", "target", t.Name, "err", err)
 	}
 	return c.report(ctx, t, report)

@@ -145,7 +145,7 @@ func (Targets) Prepare(ctx context.Context, view *cluster.View, t *cluster.Backu
 	if t.Repository = r.ID(); t.ReadOnly {
 		return func(context.Context) {}, nil
 	}
-	t.Health.Versioned = view.AllKnow(cluster.BackupTargetOptionCommands) && store.Versioned(ctx, r.store)
+	t.Health.Versioned = store.Versioned(ctx, r.store)
 	if !adopt {
 		return func(ctx context.Context) { _ = r.RemoveIfEmpty(ctx) }, nil
 	}

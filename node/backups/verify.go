@@ -120,7 +120,6 @@ func summary(err error) string {
 }
 
 func (c *collector) reportVerified(ctx context.Context, view *cluster.View, t *cluster.BackupTarget, backups []*cluster.Backup, v verification) error {
-	var unreported error
 	for _, b := range backups {
 		report := &cluster.ReportBackupVerified{ID: b.ID, Node: c.cfg.Node}
 		damage, unreadable := problemOf(v.Damaged, b), cmp.Or(v.failure, problemOf(v.Archived, b))
@@ -128,9 +127,6 @@ func (c *collector) reportVerified(ctx context.Context, view *cluster.View, t *c
 			damage, unreadable = nil, damage
 		}
 		switch {
-		case unreadable != nil && !view.AllKnow(cluster.BackupTargetOptionCommands):
-			unreported = unreadable
-			continue
 		case unreadable != nil:
 			report.Unreadable = summary(unreadable) + c.describe(view, unreadable)
 		case damage != nil:
@@ -146,5 +142,5 @@ func (c *collector) reportVerified(ctx context.Context, view *cluster.View, t *c
 			c.cfg.Log.Warn("failed to read a backup for its verification, its target is degraded", "backup", b.ID, "err", unreadable)
 		}
 	}
-	return unreported
+	return nil
 }

@@ -24,7 +24,7 @@ func (g *Guard) BeforeUse(ctx context.Context, in *cluster.Instance, built, star
 	if !ok || now.Node != g.Node || now.Epoch != in.Epoch {
 		return cluster.Errorf(cluster.Stale, "instance %s was changed in the meantime", in.ID)
 	}
-	if (now.HasOtherCopy() || arrivesInSwap(now)) && !now.RunsFromBackup() && view.AllKnow(cluster.SurvivingCopyCommands) {
+	if (now.HasOtherCopy() || arrivesInSwap(now)) && !now.RunsFromBackup() {
 		if err := g.checkStopped(ctx, view, now, built, starts); err != nil {
 			return err
 		}
@@ -160,9 +160,6 @@ func (g *Guard) mirrored(ctx context.Context, id cluster.InstanceID) (map[virt.D
 
 func (g *Guard) report(ctx context.Context, in *cluster.Instance, r *cluster.ReportDiskDamage) error {
 	r.Node, r.ID, r.Epoch, r.Generation, r.Note = g.Node, in.ID, in.Epoch, in.Generation, cluster.OneLine(r.Note)
-	if view, _ := g.Cluster.Latest(); !view.AllKnow(cluster.TimelineCommands) {
-		r.Volume = ""
-	}
 	g.Log.Error("found a damaged disk, its other copies are kept", "instance", in.ID, "why", r.Note)
 	return loop.Propose(ctx, g.Cluster, r)
 }
@@ -176,7 +173,7 @@ func (g *Guard) guestWatcher() func(context.Context, *cluster.View) {
 			asked = time.Now()
 		}
 		for in := range view.ProtectedOn(g.Node) {
-			if in.Replica == nil || in.Copies.Damage != nil || in.Status.Power != cluster.PowerRunning || !view.AllKnow(cluster.SurvivingCopyCommands) {
+			if in.Replica == nil || in.Copies.Damage != nil || in.Status.Power != cluster.PowerRunning {
 				continue
 			}
 			if in.Status.Task != cluster.TaskNone { // The errors may be those of a guest that is being replaced.
@@ -236,7 +233,7 @@ func (g *Guard) reportRunning(ctx context.Context, in *cluster.Instance, found d
 func (g *Guard) Verify(ctx context.Context, id cluster.InstanceID, readAll bool) error {
 	view, _ := g.Cluster.Latest()
 	in, ok := view.Instance(id)
-	if !ok || in.Node != g.Node || !view.AllKnow(cluster.SurvivingCopyCommands) {
+	if !ok || in.Node != g.Node {
 		return nil
 	}
 	found, err := g.findFailure(ctx, view, in, true)

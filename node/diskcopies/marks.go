@@ -85,7 +85,7 @@ func (g *Guard) MarkStopped(in *cluster.Instance) {
 	view, _ := g.Cluster.Latest()
 	now, ok := view.Instance(in.ID)
 	if !ok || now.Epoch != in.Epoch || !now.HasOtherCopy() || now.Copies.Damage != nil || now.GrowsRootDisk() ||
-		now.RunsFromBackup() || !view.AllKnow(cluster.SurvivingCopyCommands) {
+		now.RunsFromBackup() {
 		return
 	}
 	if err := g.writeMarks(view, now); err != nil {

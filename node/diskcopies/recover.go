@@ -56,7 +56,7 @@ func (g *Guard) stageRecovery(ctx context.Context, seen *cluster.Instance) error
 		return nil
 	}
 	result := &cluster.FinishRecovery{Node: g.Node, ID: in.ID, Replica: in.Replica.Epoch}
-	if err = g.stage(ctx, view, in); err == nil && view.AllKnow(cluster.ExitCommands) {
+	if err = g.stage(ctx, view, in); err == nil {
 		result.RootGiB, err = g.largerRoot(ctx, view, in)
 	}
 	if ctx.Err() != nil {

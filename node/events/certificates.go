@@ -41,7 +41,7 @@ func WatchCertificates(ctx context.Context, c loop.Replica, node string, certifi
 		for _, cert := range certificates {
 			view, _ := c.Latest()
 			e, due := expiryEvent(cert, time.Now())
-			if !due || recorded[cert.Name] == e || cert.SelfRenewed && time.Since(started) < renewalGrace || !view.AllKnow(cluster.EventCommands) {
+			if !due || recorded[cert.Name] == e || cert.SelfRenewed && time.Since(started) < renewalGrace {
 				continue
 			}
 			if inLog(view, e) {

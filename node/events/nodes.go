@@ -25,9 +25,6 @@ func WatchNodes(ctx context.Context, c loop.Replica, alive func() map[cluster.No
 	var down map[cluster.NodeID]bool
 	for backoff.Sleep(ctx, watchEvery) {
 		view, _ := c.Latest()
-		if !view.AllKnow(cluster.EventCommands) {
-			continue
-		}
 		if down == nil {
 			down = recordedAsDown(view)
 		}

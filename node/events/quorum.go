@@ -97,7 +97,7 @@ func (w *QuorumWatch) Run(ctx context.Context) {
 		case o != nil:
 			w.mail(ctx, view, o)
 		case time.Since(s.since) >= s.grace && !w.Planned(view):
-			if q := clusterapi.QuorumOf(view, w.Self, w.Members.Members()); reporter(view, q) == w.Self {
+			if q := clusterapi.QuorumOf(view, w.Self, w.Members.Members()); reporter(q) == w.Self {
 				o = &outage{Since: s.since, Cause: outageCause(q)}
 				w.save(o)
 			}
@@ -121,12 +121,11 @@ func (w *QuorumWatch) probe(ctx context.Context) {
 
 // reporter chooses one of the nodes that answer: the first voter. Without one, it takes the first
 // other node if most of those answer, so that a failed switch does not make every node send a mail.
-func reporter(view *cluster.View, q clusterapi.Quorum) cluster.NodeID {
+func reporter(q clusterapi.Quorum) cluster.NodeID {
 	var answering []cluster.NodeID
 	others := 0
 	for _, h := range q.Hosts {
-		switch n, _ := view.Node(h.ID); {
-		case n.Commands < cluster.LocalStopCommands: // Older releases report nothing.
+		switch {
 		case h.Voter && h.Answers:
 			return h.ID
 		case !h.Voter:

@@ -94,7 +94,7 @@ func TestReporter_WithoutAVoter(t *testing.T) {
 		"":   {c.Node.ID: {Voter: true}, "x3": {Up: true}},
 		"x3": {c.Node.ID: {Voter: true}, "x3": {Up: true}, "x4": {Up: true}, "x5": {Up: true}},
 	} {
-		if got := reporter(c.Local(), clusterapi.QuorumOf(c.Local(), "x3", members)); got != want {
+		if got := reporter(clusterapi.QuorumOf(c.Local(), "x3", members)); got != want {
 			t.Errorf("of %v, %q reports", members, got)
 		}
 	}

@@ -89,7 +89,7 @@ func (r *Recorder) Node() (name string, recording bool) {
 	if !ok {
 		return "", false
 	}
-	return self.Name, view.AllKnow(cluster.EventCommands)
+	return self.Name, true
 }
 
 // Report implements rest.Auditor. It suppresses an event that exceeds a limit.

@@ -12,8 +12,7 @@
 //
 // # Requirements
 //
-// The driver must implement virt.FirmwareFiles. Nothing is committed until every node knows
-// cluster.FirmwareCommands.
+// The driver must implement virt.FirmwareFiles.
 //
 // # Concurrency
 //

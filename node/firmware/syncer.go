@@ -74,7 +74,7 @@ func (s *Syncer) saveBefore(ctx context.Context, r cluster.InstanceReport) error
 	}
 	view, _ := s.Latest()
 	in, ok := view.Instance(r.ID)
-	if !ok || in.Node != s.cfg.Node || !in.HasFirmwareState() || !view.AllKnow(cluster.FirmwareCommands) {
+	if !ok || in.Node != s.cfg.Node || !in.HasFirmwareState() {
 		return nil
 	}
 	_, err := s.save(ctx, in)
@@ -146,7 +146,7 @@ func (s *Syncer) pass(ctx context.Context) {
 	before := s.guests
 	s.guests = map[cluster.InstanceID]*progress{}
 	for in := range view.InstancesOn(s.cfg.Node) {
-		if in.Wanted == cluster.WantDeleted || !in.HasFirmwareState() || !view.AllKnow(cluster.FirmwareCommands) {
+		if in.Wanted == cluster.WantDeleted || !in.HasFirmwareState() {
 			continue
 		}
 		p := before[in.ID]

@@ -113,17 +113,3 @@ func TestSyncer_ReportsDespiteUnreadableFiles(t *testing.T) {
 		t.Errorf("the power state is %v", in.Status.Power)
 	}
 }
-
-// A node of the release would stop at the command.
-func TestSyncer_WaitsUntilEveryNodeIsUpgraded(t *testing.T) {
-	n := newTestNode(t)
-	node, _ := n.Local().Node(n.Node.ID)
-	earlier := node.Clone()
-	earlier.Commands = cluster.FirmwareCommands - 1
-	n.Must(&cluster.UpdateNode{Node: *earlier})
-	n.write("one")
-	if err := n.reportOff(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	n.after(t, 0, "")
-}

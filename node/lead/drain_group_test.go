@@ -112,12 +112,6 @@ func TestDrain_MovesAnAffinityGroupAsAWhole(t *testing.T) {
 		"one is in error": {memoryMiB: []int64{8192}, want: "n1 n1 n1", before: func(b *book) {
 			b.apply(&cluster.ResetInstance{ID: lastOfClan, State: cluster.VMError})
 		}},
-		"a node is of an earlier build": {memoryMiB: []int64{8192}, want: "n1 n1 n1", before: func(b *book) {
-			n, _ := b.View().Node(otherNode)
-			old := n.Clone()
-			old.Commands = cluster.GroupDrainCommands - 1
-			b.apply(&cluster.UpdateNode{Node: *old})
-		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -11,9 +11,6 @@ import (
 // drainSnapshots takes the local snapshots off a drained node. Each goes to the node of its volume
 // if that takes it, so it waits for a volume that is about to leave.
 func (l *Leader) drainSnapshots(ctx context.Context, view *cluster.View, node cluster.NodeID) {
-	if !view.AllKnow(cluster.SnapshotCommands) {
-		return
-	}
 	moving := 0
 	for n := range view.SnapshotsOn(node) {
 		if present(view, n.File.Next) {

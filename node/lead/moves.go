@@ -125,7 +125,7 @@ func (l *Leader) stopAwaiting(ctx context.Context, view *cluster.View) {
 			continue
 		}
 		l.attempt(ctx, newTask("stop waiting for an unreachable node", "node", n.ID), func() error {
-			return l.propose(ctx, &cluster.StopAwaiting{Node: n.ID, Asked: view.AllKnow(cluster.LostDestinationCommands)})
+			return l.propose(ctx, &cluster.StopAwaiting{Node: n.ID, Asked: true})
 		})
 	}
 }
@@ -133,7 +133,7 @@ func (l *Leader) stopAwaiting(ctx context.Context, view *cluster.View) {
 // isAwaited tells whether an instance waits for a node's word, and need not if that node is dead.
 func isAwaited(view *cluster.View, n *cluster.Node) bool {
 	for in := range view.Awaiting(n.ID) {
-		if view.AwaitsDead(in, n) && (in.Mode.Await == n.ID || view.AllKnow(cluster.LostDestinationCommands)) {
+		if view.AwaitsDead(in, n) {
 			return true
 		}
 	}

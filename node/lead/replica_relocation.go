@@ -24,7 +24,7 @@ const retiredFor = 10 * time.Minute
 // replica that no other node can take stays. The function scans every instance, so it does not run
 // on every change.
 func (l *Leader) relocateReplicas(ctx context.Context, view *cluster.View) {
-	if !l.relocationTurns.beginScan(view, fillsThird) || !view.AllKnow(cluster.ReplicaDrainCommands) {
+	if !l.relocationTurns.beginScan(view, fillsThird) {
 		return
 	}
 	if view == l.allStay && len(l.retired) == 0 {
@@ -78,7 +78,7 @@ func (l *Leader) relocateReplicas(ctx context.Context, view *cluster.View) {
 // That is the case for some seconds after a swap or a restart. Giving it up would cost a full copy without a replica.
 func (l *Leader) catchesUp(view *cluster.View, in *cluster.Instance) bool {
 	r := in.Replica
-	return view.AllKnow(cluster.ThirdCopyCommands) && view.Mirrors(in) && r.State == cluster.ReplicaBuilding && r.Whole &&
+	return view.Mirrors(in) && r.State == cluster.ReplicaBuilding && r.Whole &&
 		!r.Build.Full && !l.away(view, r.Node)
 }
 
@@ -135,7 +135,7 @@ func (l *Leader) relocateReplica(ctx context.Context, view *cluster.View, in *cl
 			}
 			return err
 		}
-		if r := in.CurrentReplica(); r != nil && r.Whole && r.Round > 0 && view.AllKnow(cluster.ThirdCopyCommands) &&
+		if r := in.CurrentReplica(); r != nil && r.Whole && r.Round > 0 &&
 			view.ReplicaMisses(in) == "" && !view.DeclaredDead(r.Node) {
 			return errors.New("the replica is current, and its successor cannot be built yet")
 		}

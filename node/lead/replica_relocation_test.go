@@ -36,13 +36,20 @@ func (b *book) replicaIs(id cluster.InstanceID, s cluster.ReplicaState) *cluster
 	return in.Replica
 }
 
+// placeRootOnly gives an instance a replica of its root disk alone. No third copy can relieve that
+// one, so a drain has to retire it.
+func placeRootOnly(b *book, id cluster.InstanceID) {
+	in, _ := b.View().Instance(id)
+	b.apply(&cluster.PlaceReplica{ID: id, Epoch: in.Epoch, Node: otherNode})
+}
+
 // The node that keeps an instance's copy is drained, and there is no other for it: the copy stays, and stays current. When there is another node, the
 // next copy is made there. Undrained, nothing more happens.
 func TestDrain_TakesCopiesAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := twoNodes(t, true)
-		knows(b, cluster.ThirdCopyCommands-1)
 		id := copied(t, b)
+		placeRootOnly(b, id)
 		b.leadMoves(3*time.Second, Lifecycle{}, nil)
 		first := b.replicaIs(id, cluster.ReplicaCurrent)
 		b.setDraining(otherNode, true)
@@ -91,8 +98,8 @@ func TestDrain_TheCopyOfWhatIsDownStays(t *testing.T) {
 func TestDrain_TheCopyLeavesWhenItsHostIsHeardAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := twoNodes(t, true)
-		knows(b, cluster.ThirdCopyCommands-1)
 		id := copied(t, b)
+		placeRootOnly(b, id)
 		b.leadMoves(3*time.Second, Lifecycle{}, nil)
 		b.replicaIs(id, cluster.ReplicaCurrent)
 		b.enrolThird()
@@ -110,34 +117,17 @@ func TestDrain_TheCopyLeavesWhenItsHostIsHeardAgain(t *testing.T) {
 	})
 }
 
-// While a node does not know how copies leave, none does.
-func TestDrain_CopiesStayWhileANodeIsOlder(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := twoNodes(t, true)
-		id := copied(t, b)
-		b.enrolThird()
-		b.leadMoves(3*time.Second, Lifecycle{}, nil)
-		r := b.replicaIs(id, cluster.ReplicaCurrent)
-		knows(b, cluster.ReplicaDrainCommands-1)
-		b.setDraining(r.Node, true)
-		b.leadMoves(time.Minute, Lifecycle{}, nil)
-		if in, _ := b.View().Instance(id); in.CurrentReplica() == nil {
-			t.Errorf("it was given up: %+v", in.Replica)
-		}
-	})
-}
-
 // More copies are on the drained node than are made anew at the same time. As many instances as that are without a current copy, never more.
 func TestDrain_FewAreWithoutACopyAtTheSameTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := twoNodes(t, true)
-		knows(b, cluster.ThirdCopyCommands-1)
 		ids := []cluster.InstanceID{
 			"22222222-2222-4222-8222-000000000001", "22222222-2222-4222-8222-000000000002", "22222222-2222-4222-8222-000000000003",
 			"22222222-2222-4222-8222-000000000004",
 		}
 		for _, id := range ids {
 			copiedAs(t, b, id)
+			placeRootOnly(b, id)
 		}
 		b.leadMoves(time.Minute, Lifecycle{}, nil)
 		for _, id := range ids {
@@ -174,10 +164,10 @@ func TestDrain_FewAreWithoutACopyAtTheSameTime(t *testing.T) {
 func TestDrain_CopiesThatAreNeverMadeHoldUpNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := twoNodes(t, true)
-		knows(b, cluster.ThirdCopyCommands-1)
 		ids := []cluster.InstanceID{"22222222-2222-4222-8222-000000000001", "22222222-2222-4222-8222-000000000002", "22222222-2222-4222-8222-000000000003"}
 		for _, id := range ids {
 			copiedAs(t, b, id)
+			placeRootOnly(b, id)
 		}
 		b.leadMoves(time.Minute, Lifecycle{}, nil)
 		for _, id := range ids {

@@ -27,7 +27,7 @@ const (
 
 // replicas finds places for the replicas that are asked for and not there, and ends those that nobody asks for any more.
 func (l *Leader) replicas(ctx context.Context, view *cluster.View) {
-	if view == l.allCopied || time.Since(l.mirrored) < replicasEvery || !view.AllKnow(cluster.ReplicaCommands) || view.Shutdown() != nil {
+	if view == l.allCopied || time.Since(l.mirrored) < replicasEvery || view.Shutdown() != nil {
 		return
 	}
 	l.mirrored, l.allCopied = time.Now(), view
@@ -127,11 +127,11 @@ func (c *Chooser) placeReplica(in *cluster.Instance, reuse bool) (op *cluster.Pl
 	if in.Third != nil && view.ReplicaStrays(in, in.Third.Node) == "" { // Its files are the next best to build from.
 		requests[0] = requests[0].PreferringReplica(view, in.WithThirdAsReplica())
 	}
-	if reuse && view.AllKnow(cluster.ReplicaSwapCommands) && view.ReplicaStrays(in, in.Replica.Node) == "" {
+	if reuse && view.ReplicaStrays(in, in.Replica.Node) == "" {
 		requests[0] = requests[0].PreferringReplica(view, in)
 	}
 	decisions := c.decideCopy(view, in, requests)
-	op = &cluster.PlaceReplica{ID: in.ID, Epoch: in.Epoch, Node: decisions[0].Node, Whole: view.AllKnow(cluster.AllDisksReplicaCommands)}
+	op = &cluster.PlaceReplica{ID: in.ID, Epoch: in.Epoch, Node: decisions[0].Node, Whole: true}
 	if in.Replica != nil {
 		op.Was = in.Replica.Epoch
 	}

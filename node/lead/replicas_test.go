@@ -35,39 +35,21 @@ func copiedIn(t *testing.T, b *book, id cluster.InstanceID, node cluster.NodeID,
 	b.tell(in, cluster.InstanceReport{Power: cluster.PowerRunning})
 }
 
-// knows makes both nodes know the commands up to a version.
-func knows(b *book, version uint32) {
-	for _, id := range []cluster.NodeID{soleNode, otherNode} {
-		n, _ := b.View().Node(id)
-		c := n.Clone()
-		c.Commands = version
-		b.apply(&cluster.UpdateNode{Node: *c})
-	}
-}
-
 // An instance asks for two copies of its disk. The leader finds the second a place, another one when the first is given up, though not at
-// once, and ends it when nobody asks any more. While a node does not know how, nothing is begun, and while one knows only of root disks, the
-// others are left out.
+// once, and ends it when nobody asks any more.
 func TestLead_PlacesReplicas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := twoNodes(t, true)
 		id := copied(t, b)
-		knows(b, cluster.ReplicaCommands-1)
 		replica := func() *cluster.Replica {
 			in, _ := b.View().Instance(id)
 			return in.Replica
 		}
 		b.leadMoves(3*time.Second, Lifecycle{}, nil)
-		if r := replica(); r != nil {
-			t.Fatalf("a node does not know replicas, and there is %+v", r)
-		}
-		knows(b, cluster.ReplicaCommands)
-		b.leadMoves(3*time.Second, Lifecycle{}, nil)
 		first := replica()
-		if first == nil || first.Node != otherNode || first.DiskGiB != 1 || first.Whole {
+		if first == nil || first.Node != otherNode || first.DiskGiB != 1 || !first.Whole {
 			t.Fatalf("the replica is %+v", first)
 		}
-		knows(b, cluster.AllDisksReplicaCommands)
 		in, _ := b.View().Instance(id)
 		b.applyAt(time.Now().Add(10*time.Minute), // by a clock that is wrong
 			&cluster.ReportReplica{Node: soleNode, ID: id, Epoch: in.Epoch, Replica: first.Epoch, State: cluster.ReplicaStale})
@@ -140,7 +122,6 @@ func TestLead_AwaitsTheReplicasNodeAfterAColdStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := twoNodes(t, true)
 		id := copied(t, b)
-		knows(b, cluster.CommandVersion)
 		b.leadMoves(3*time.Second, Lifecycle{}, nil)
 		in, _ := b.View().Instance(id)
 		b.apply(&cluster.BeginTerm{Term: "cold", Leader: soleNode, Cold: true})

@@ -85,7 +85,7 @@ func (s *storageLosses) unsettled(backend cluster.VolumeBackend) (nodes []cluste
 
 // failOverFromLostStorage moves HA instances off living nodes that have lost their pool.
 func (l *Leader) failOverFromLostStorage(ctx context.Context, view *cluster.View) {
-	if time.Since(l.storage.looked) < leadEvery || !view.AllKnow(cluster.StorageFailoverCommands) {
+	if time.Since(l.storage.looked) < leadEvery {
 		return
 	}
 	due, room := l.storage.due(view, time.Now()), view.Settings().Restarts

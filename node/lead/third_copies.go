@@ -24,7 +24,7 @@ type thirdHistory struct {
 // thirdCopies places the third copies that are missing, and promotes those whose replica has to leave.
 func (l *Leader) thirdCopies(ctx context.Context, view *cluster.View) {
 	last := l.thirds
-	if time.Since(last.looked) < replicasEvery || !view.AllKnow(cluster.ThirdCopyCommands) || view.Shutdown() != nil {
+	if time.Since(last.looked) < replicasEvery || view.Shutdown() != nil {
 		return
 	}
 	l.thirds = thirdHistory{time.Now(), map[cluster.InstanceID]uselessReplica{}, map[cluster.InstanceID]time.Time{}}

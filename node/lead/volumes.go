@@ -15,9 +15,6 @@ const volumesAtOnce = 2
 
 // drainVolumes takes the volumes that no instance has off a drained node. Those of instances go with them.
 func (l *Leader) drainVolumes(ctx context.Context, view *cluster.View, node cluster.NodeID) {
-	if !view.AllKnow(cluster.VolumeMoveCommands) {
-		return
-	}
 	moving := 0
 	for v := range view.VolumesOn(node) {
 		if present(view, v.File.Next.Node) {
@@ -52,7 +49,7 @@ func (l *Leader) drainVolumes(ctx context.Context, view *cluster.View, node clus
 // copyVolumes finds places for the copies of volumes that ask for one and that no guest writes to, also for those that are to leave a drained node: a few at a time from each node. It looks at
 // every volume, so not at each change.
 func (l *Leader) copyVolumes(ctx context.Context, view *cluster.View) {
-	if view == l.allSingle || time.Since(l.doubled) < replicasEvery || !view.AllKnow(cluster.ReplicaCatchUpCommands) {
+	if view == l.allSingle || time.Since(l.doubled) < replicasEvery {
 		return
 	}
 	l.doubled, l.allSingle = time.Now(), view

@@ -30,7 +30,7 @@ func (l *Leader) withdrawUnclaimed(ctx context.Context, view *cluster.View) {
 				unclaimed = append(unclaimed, in)
 			}
 		}
-		if len(unclaimed) == 0 || !view.AllKnow(cluster.UnclaimedBuildCommands) {
+		if len(unclaimed) == 0 {
 			continue
 		}
 		if ids := l.Chooser.placeableElsewhere(n, unclaimed); len(ids) > 0 {

@@ -181,7 +181,7 @@ func (h *Holder) freeze(ctx context.Context) {
 // keep cancels the failovers from this node that have no new node yet, and reports resumed guests.
 func (h *Holder) keep(ctx context.Context) error {
 	view, _ := h.Cluster.Latest()
-	if h.Guests == nil || !h.heldShort() || !view.AllKnow(cluster.FreezeCommands) {
+	if h.Guests == nil || !h.heldShort() {
 		return nil
 	}
 	h.short.mu.Lock()

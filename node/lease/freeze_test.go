@@ -40,12 +40,6 @@ func TestHolder_OutlastsALostQuorum(t *testing.T) {
 		s.Lease.PowerOff = true
 		w.must(&cluster.PutSettings{Settings: s})
 	}
-	oldNode := func(w *world) {
-		n, _ := w.leader.view.Node(nodeID(1))
-		old := n.Clone()
-		old.Commands = cluster.FreezeCommands - 1
-		w.must(&cluster.UpdateNode{Node: *old})
-	}
 	for name, c := range map[string]struct {
 		before          func(*world)
 		isolated, stops bool
@@ -54,7 +48,6 @@ func TestHolder_OutlastsALostQuorum(t *testing.T) {
 		"it runs on while it reaches its replica's node": {boots: 1},
 		"it is frozen otherwise":                         {isolated: true, stops: true, boots: 1},
 		"the setting powers it off":                      {before: powerOff, stops: true, boots: 2},
-		"it is powered off while a node runs 0.3.0":      {before: oldNode, stops: true, boots: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withReplica(t, "", c.before, func(t *testing.T, w *replicatedWorld) {

@@ -149,8 +149,7 @@ func (h *Holder) Left() time.Duration {
 
 // MayStart says why no guest may be started now; nil: it may. As long as there are nodes that know no leases, there are none.
 func (h *Holder) MayStart() error {
-	view, _ := h.Cluster.Latest()
-	if h.Held() || !view.AllKnow(cluster.LeaseCommands) {
+	if h.Held() {
 		return nil
 	}
 	return cluster.Errorf(cluster.Unavailable, "this node holds no lease: it cannot reach the cluster leader")

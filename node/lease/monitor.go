@@ -137,7 +137,7 @@ func (w *Monitor) endDeclaringDead(node cluster.NodeID) {
 // Attend declares nodes dead that have not renewed their lease in time. It is a lead.Duty: attempt
 // runs an action unless that action is backing off after a failure.
 func (w *Monitor) Attend(ctx context.Context, view *cluster.View, attempt func(what string, do func() error)) {
-	if !view.AllKnow(cluster.LeaseCommands) || view.Term() != w.term {
+	if view.Term() != w.term {
 		return
 	}
 	w.trackNodes(view, time.Now())
@@ -154,7 +154,7 @@ func (w *Monitor) Attend(ctx context.Context, view *cluster.View, attempt func(w
 		if n.Lost != nil && !view.Restartable(n.ID) && !w.unsettled(n.ID) || !w.beginDeclaringDead(n.ID, s, time.Now()) {
 			continue
 		}
-		attempt("declare node "+n.Name+" dead", func() error { return w.declareDead(ctx, view, n.ID) })
+		attempt("declare node "+n.Name+" dead", func() error { return w.declareDead(ctx, n.ID) })
 	}
 	if settled {
 		attempt("finalize the new lease settings", func() error {
@@ -171,8 +171,8 @@ func (w *Monitor) knows(node cluster.NodeID, l cluster.Lease) bool {
 	return last.lease == l && last.due.Equal(last.at.Add(l.Dead)) && last.frozen.Equal(last.at.Add(l.Short().Dead))
 }
 
-func (w *Monitor) declareDead(ctx context.Context, view *cluster.View, node cluster.NodeID) error {
-	err := w.propose(ctx, &cluster.LoseNode{Node: node, Term: w.term, Onward: view.AllKnow(cluster.LostDestinationCommands)})
+func (w *Monitor) declareDead(ctx context.Context, node cluster.NodeID) error {
+	err := w.propose(ctx, &cluster.LoseNode{Node: node, Term: w.term, Onward: true})
 	if !loop.Unknown(err) {
 		w.endDeclaringDead(node)
 	}

@@ -37,9 +37,6 @@ type order struct {
 // a later daemon: should the instance be somebody else's when it is carried out at last, its guest is ended at once. What the hypervisor said is to be given to answered.
 func (h *Holder) Ordering(id cluster.InstanceID) (answered func(error), err error) {
 	view, _ := h.Cluster.Latest()
-	if !view.AllKnow(cluster.LeaseCommands) {
-		return func(error) {}, nil
-	}
 	if err := h.MayStart(); err != nil {
 		return nil, err
 	}

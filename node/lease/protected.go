@@ -70,7 +70,7 @@ func (h *Holder) reportProtected(ctx context.Context) {
 	for {
 		view, changed := h.Cluster.Latest()
 		var again <-chan time.Time // nil: as long as the state is the same, there is nothing to say
-		if !view.AllKnow(cluster.LeaseCommands) || !h.Held() {
+		if !h.Held() {
 			again = time.After(time.Second) // the lease may have begun
 		} else if err := h.reportChanges(ctx, view); err != nil && ctx.Err() == nil {
 			h.Log.Warn("failed to report HA-protected instances, will retry", "err", err)

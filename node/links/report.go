@@ -39,7 +39,7 @@ type Reporter struct {
 // Run reports until ctx ends.
 func (r Reporter) Run(ctx context.Context) {
 	var watched []*peer
-	for warned := false; ; {
+	for {
 		view, _ := r.Cluster.Latest()
 		old, now := view.LinksOf(r.Node), cluster.NodeLinks{Node: r.Node, DataAddress: r.DataAddress}
 		if r.Network != nil {
@@ -48,13 +48,8 @@ func (r Reporter) Run(ctx context.Context) {
 			now.Data = status(r.observe(view, Data), old.Data)
 			now.Problem = r.Problem()
 		}
-		switch {
-		case reflect.DeepEqual(old, now):
-		case view.AllKnow(cluster.DataLinkCommands):
+		if !reflect.DeepEqual(old, now) {
 			r.report(ctx, now)
-		case !warned:
-			warned = true
-			r.Log.Warn("the data address is not used until all nodes are upgraded", "address", r.DataAddress)
 		}
 		if !backoff.Sleep(ctx, reportEvery) {
 			return

@@ -110,16 +110,8 @@ func (s *Stops) Run(ctx context.Context) {
 }
 
 func (s *Stops) commit(ctx context.Context, p stop) error {
-	view, err := s.cluster.Read(ctx)
-	if err != nil {
+	if _, err := s.cluster.Read(ctx); err != nil { // It tells whether there is a quorum.
 		return err
 	}
-	if view.AllKnow(cluster.LocalStopCommands) {
-		return loop.CommitAs(ctx, s.cluster, p.Request, &p.Op)
-	}
-	// Nodes of an older release know only the ordinary stop.
-	if in, ok := view.Instance(p.Op.ID); ok && s.Pending(in) {
-		return loop.CommitAs(ctx, s.cluster, p.Request, &cluster.SetPower{ID: in.ID, Wanted: cluster.WantOff, Project: in.Project})
-	}
-	return nil
+	return loop.CommitAs(ctx, s.cluster, p.Request, &p.Op)
 }

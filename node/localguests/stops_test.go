@@ -95,26 +95,22 @@ func (h *host) expect(state string, vm cluster.VMState) {
 // Root powers off a frozen guest without a quorum, and the host reboots. The guest is neither started
 // nor reported while the stop is pending. Then it is stopped, also during an upgrade, and can be started.
 func TestStop_OutlastsARebootAndTheOutage(t *testing.T) {
-	for _, commands := range []uint32{cluster.LocalStopCommands, cluster.LocalStopCommands - 1} {
-		synctest.Test(t, func(t *testing.T) {
-			h := newHost(t)
-			h.Node.Commands = commands
-			h.Must(&cluster.UpdateNode{Node: h.Node})
-			h.LoseQuorum(true)
-			h.frozen = true
-			h.askToStop("guest=db&timeout=1m", "has no guest")
-			h.askToStop("guest=web&timeout=1m", "is frozen")
-			h.askToStop("guest=web&timeout=1m&force=true", `"off"`)
-			h.frozen = false
-			h.boot()
-			h.LoseQuorum(false)
-			h.expect("off", cluster.VMActive)
-			go h.Stops.Run(t.Context())
-			h.expect("off", cluster.VMStopped)
-			h.Must(&cluster.SetPower{ID: web, Wanted: cluster.WantOn})
-			h.expect("running", cluster.VMActive)
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		h := newHost(t)
+		h.LoseQuorum(true)
+		h.frozen = true
+		h.askToStop("guest=db&timeout=1m", "has no guest")
+		h.askToStop("guest=web&timeout=1m", "is frozen")
+		h.askToStop("guest=web&timeout=1m&force=true", `"off"`)
+		h.frozen = false
+		h.boot()
+		h.LoseQuorum(false)
+		h.expect("off", cluster.VMActive)
+		go h.Stops.Run(t.Context())
+		h.expect("off", cluster.VMStopped)
+		h.Must(&cluster.SetPower{ID: web, Wanted: cluster.WantOn})
+		h.expect("running", cluster.VMActive)
+	})
 }
 
 // The stop of an earlier guest of the instance is dropped. A guest that is too slow keeps its power.

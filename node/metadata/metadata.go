@@ -51,7 +51,7 @@ func (s *Service) serve(w http.ResponseWriter, r *http.Request, port cluster.Por
 	// As in Nova, slashes at the end and repeated ones do not matter, and "/ec2" is optional.
 	parts := strings.FieldsFunc(path.Clean("/"+r.URL.Path), func(c rune) bool { return c == '/' })
 	if len(parts) == 3 && parts[0] == "openstack" && hasPassword(parts[1]) && parts[2] == "password" {
-		s.servePassword(w, r, view, in)
+		s.servePassword(w, r, in)
 		return
 	}
 	meta, err := reconcile.Metadata(in, view, s.cfg.Node)

@@ -13,7 +13,7 @@ import (
 const proposeTimeout = 15 * time.Second
 
 // servePassword shows or stores the encrypted password that os-server-password shows to the user.
-func (s *Service) servePassword(w http.ResponseWriter, r *http.Request, view *cluster.View, in *cluster.Instance) {
+func (s *Service) servePassword(w http.ResponseWriter, r *http.Request, in *cluster.Instance) {
 	if r.Method == http.MethodGet {
 		send(w, plainText, []byte(in.GuestPassword))
 		return
@@ -21,7 +21,7 @@ func (s *Service) servePassword(w http.ResponseWriter, r *http.Request, view *cl
 		http.Error(w, "GET and POST only are supported.", http.StatusBadRequest)
 		return
 	}
-	switch err := s.storePassword(r, view, in); {
+	switch err := s.storePassword(r, in); {
 	case err == nil:
 		send(w, plainText, nil)
 	case cluster.CodeOf(err) == cluster.Conflict:
@@ -35,7 +35,7 @@ func (s *Service) servePassword(w http.ResponseWriter, r *http.Request, view *cl
 }
 
 // storePassword proposes only what Apply would accept, so that a guest cannot fill the log.
-func (s *Service) storePassword(r *http.Request, view *cluster.View, in *cluster.Instance) error {
+func (s *Service) storePassword(r *http.Request, in *cluster.Instance) error {
 	body, err := io.ReadAll(io.LimitReader(r.Body, cluster.MaxGuestPassword+1))
 	if err != nil || len(body) == 0 { // An empty password would clear the stored one.
 		return cluster.Errorf(cluster.Invalid, "The body of the request must be the password.")
@@ -43,9 +43,6 @@ func (s *Service) storePassword(r *http.Request, view *cluster.View, in *cluster
 	op := &cluster.SetGuestPassword{ID: in.ID, Password: string(body)}
 	if err := op.Check(in); err != nil {
 		return err
-	}
-	if !view.AllKnow(cluster.NetworkingCommands) {
-		return cluster.Errorf(cluster.Conflict, "A guest can post a password only after all nodes are upgraded.")
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), proposeTimeout)
 	defer cancel()

@@ -64,9 +64,6 @@ func (c *replicaLink) awaitTurn(ctx context.Context) (waited bool) {
 // speed returns the limit of the build in bytes per second while it has its turn, or 0.
 func (c *replicaLink) speed() int64 {
 	view, _ := c.sender.Cluster.Latest()
-	if !view.AllKnow(cluster.ReplicaBuildCommands) { // The limit could not be changed.
-		return 0
-	}
 	return c.sender.queue.Speed(view, c.in.Node, c.in.Replica.Node)
 }
 
@@ -113,7 +110,7 @@ func (c *replicaLink) observe(ctx context.Context, left int64) error {
 		c.announce(ctx, errStalled.Error())
 		return errStalled
 	}
-	view, in := c.latest()
+	_, in := c.latest()
 	p := &b.progress
 	p.Total = max(p.Total, in.Replica.Build.Progress.Total, left)
 	switch span := now.Sub(b.sampled); {
@@ -132,7 +129,7 @@ func (c *replicaLink) observe(ctx context.Context, left int64) error {
 	default:
 		return nil
 	}
-	if view.AllKnow(cluster.ReplicaBuildCommands) && (in.Replica.Anew() || in.Replica.Build.Progress != *p) {
+	if in.Replica.Anew() || in.Replica.Build.Progress != *p {
 		c.reportBuild(ctx, &cluster.ReportReplicaBuild{Progress: *p})
 	}
 	return nil
@@ -148,9 +145,7 @@ func (c *replicaLink) stallLimit() time.Duration {
 
 // announce makes an event of a build that has failed.
 func (c *replicaLink) announce(ctx context.Context, why string) {
-	if view, _ := c.latest(); view.AllKnow(cluster.ReplicaBuildCommands) {
-		c.reportBuild(ctx, &cluster.ReportReplicaBuild{Failure: cluster.OneLine(why)})
-	}
+	c.reportBuild(ctx, &cluster.ReportReplicaBuild{Failure: cluster.OneLine(why)})
 }
 
 // reportBuild does not wait long, because the worker also watches the guest's writes.

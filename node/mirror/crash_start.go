@@ -30,7 +30,7 @@ func (k *Sender) prepareRepair(ctx context.Context, view *cluster.View, in *clus
 		return nil, nil
 	}
 	marked, err := k.recentWrites(ctx, in)
-	if errors.Is(err, virt.ErrDamaged) && view.AllKnow(cluster.SurvivingCopyCommands) {
+	if errors.Is(err, virt.ErrDamaged) {
 		return nil, k.reportOutdated(ctx, in, err)
 	}
 	if err != nil {

@@ -19,7 +19,7 @@ var _ preparingPeers = (*peer.Client)(nil)
 // false if the cluster or the hypervisor cannot do that. The first connection then creates them.
 func (c *replicaLink) prepare(ctx context.Context, streams []*diskStream) (bool, error) {
 	driver, peers := c.sender.can.resyncer, c.sender.can.preparer
-	if view, _ := c.sender.Cluster.Latest(); driver == nil || peers == nil || !view.AllKnow(cluster.ReplicaSwapCommands) {
+	if driver == nil || peers == nil {
 		return false, nil
 	}
 	for _, l := range streams {

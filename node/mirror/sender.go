@@ -327,9 +327,8 @@ func (k *Sender) letGo(ctx context.Context, in *cluster.Instance) error {
 func (k *Sender) say(ctx context.Context, in *cluster.Instance, s cluster.ReplicaState, note reason) error {
 	bounded, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	view, _ := k.Cluster.Latest()
 	err := loop.Propose(bounded, k.Cluster, &cluster.ReportReplica{
-		InOrder: note == restarting && view.AllKnow(cluster.SurvivingCopyCommands),
+		InOrder: note == restarting,
 		Node:    k.Node, ID: in.ID, Epoch: in.Epoch, Replica: in.Replica.Epoch,
 		Round: in.Replica.Round, Changes: in.Replica.Changes, State: s, Note: cluster.OneLine(string(note))})
 	if err != nil {

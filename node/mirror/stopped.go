@@ -43,8 +43,8 @@ func (s *stoppedCopy) close() {
 // copyStopped fills the replica of a guest that is off, or continues that. Nothing keeps the guest from
 // starting, because BeforeStart first makes such a replica stale. Other writers show in the marks.
 func (c *replicaLink) copyStopped(ctx context.Context) error {
-	view, in := c.latest()
-	if c.sender.can.stopped == nil || !in.DisksAtRest() || !view.AllKnow(cluster.ReplicaBuildCommands) {
+	_, in := c.latest()
+	if c.sender.can.stopped == nil || !in.DisksAtRest() {
 		return virt.ErrNotRunning
 	}
 	if c.build.stopped == nil {
@@ -171,7 +171,7 @@ func (c *replicaLink) resumesStopped(err error) bool {
 func (c *replicaLink) followStopped(ctx context.Context) error {
 	view, in := c.latest()
 	switch b := &c.build; {
-	case c.sender.can.stopped == nil || !in.DisksAtRest() || !view.AllKnow(cluster.ReplicaBuildCommands) || view.ReplicaAwaitsGrowth(in) || view.Shutdown() != nil:
+	case c.sender.can.stopped == nil || !in.DisksAtRest() || view.ReplicaAwaitsGrowth(in) || view.Shutdown() != nil:
 		b.resting = time.Time{}
 	case b.equal && c.untouched(ctx):
 		c.callCurrent(ctx)

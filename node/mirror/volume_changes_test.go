@@ -76,7 +76,7 @@ func TestReportReplica_DoesNotCoverAVolumeThatCameLater(t *testing.T) {
 // extendInOlderCluster extends the volume beside a node that cannot grow a copy, so the copy is replaced.
 func (w *world) extendInOlderCluster() {
 	older := hypervisor("6a3c8a52-0000-4000-8000-000000000003", "n3", "192.0.2.3")
-	older.Commands = cluster.ReplicaBuildCommands - 1
+	older.Commands = 15
 	w.must(&cluster.PutJoinToken{Token: cluster.JoinToken{ID: "u", Hash: cluster.Hash{2}, Uses: 1, Expires: cluster.At(time.Now().Add(time.Hour))}})
 	w.must(&cluster.EnrolNode{Token: "u", Secret: cluster.Hash{2}, Node: older})
 	w.must(&cluster.ExtendVolume{ID: data, SizeGiB: 2, InUse: true})

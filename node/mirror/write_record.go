@@ -35,7 +35,7 @@ type recording struct {
 
 // recorder returns the driver if this node keeps records, or nil.
 func (k *Sender) recorder() virt.WriteRecorder {
-	if view, _ := k.Cluster.Latest(); !k.RecordWrites || !k.GoOn || !view.AllKnow(cluster.WriteRecordCommands) {
+	if !k.RecordWrites || !k.GoOn {
 		return nil
 	}
 	return k.can.recorder

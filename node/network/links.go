@@ -108,7 +108,7 @@ func (l *Loop) unreachable(view *cluster.View, self *cluster.Node) []cluster.Net
 func (l *Loop) answersOthers(network string) bool {
 	view, _ := l.Cluster.Latest()
 	n, ok := view.Network(cluster.NetworkID(network))
-	if !ok || !view.AllKnow(cluster.HostNetworkCommands) {
+	if !ok {
 		return false
 	}
 	reaches := func(node *cluster.Node) bool {

@@ -73,8 +73,6 @@ func TestResolve_UsesATunnelAddressOnlyIfItWorks(t *testing.T) {
 	check("10.9.0.2", 0, "192.0.2.1", 1500, "belongs to node n2")
 	check("10.7.0.1", 9000, "192.0.2.1", 1500, "is not an address of this host")
 	check("fd00::1", 0, "fd00::1", 1500, "same IP version")
-	c.changeNode(2, func(n *cluster.Node) { n.Commands = cluster.HostNetworkCommands - 1 })
-	check("10.9.0.1", 9000, "192.0.2.1", 1500, "when all nodes are upgraded")
 	c.want("the members of the tunnel filter", c.planners["n1"].members, "[10.9.0.2 192.0.2.1 192.0.2.3 192.0.2.4]")
 }
 

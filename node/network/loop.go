@@ -216,7 +216,7 @@ func (l *Loop) Facts() cluster.HostNetwork {
 	tunnel := l.tunnelState(view)
 	facts := cluster.HostNetwork{Ready: true, MTU: tunnel.mtu, Problems: l.allProblems(), DeadUplinks: l.deadUplinks(view)}
 	facts.HAProxy = haproxy.Installed()
-	if self, ok := view.Node(l.Node); ok && view.AllKnow(cluster.HostNetworkCommands) {
+	if self, ok := view.Node(l.Node); ok {
 		facts.BridgeMTUs, facts.Unreachable = l.bridgeMTUs(), l.unreachable(view, self)
 		if tunnel.address != l.Tunnel.Bind {
 			facts.Tunnel = tunnel.address.String()

@@ -108,7 +108,7 @@ func (h *memberHealth) commitFaults(ctx context.Context) error {
 	for id, report := range reports {
 		view, _ := h.cluster.Latest()
 		b, ok := view.LoadBalancer(report.ID)
-		if ok && b.Node == h.node && b.Revision == report.Revision && b.Fault != report.Fault && view.AllKnow(cluster.Layer7Commands) {
+		if ok && b.Node == h.node && b.Revision == report.Revision && b.Fault != report.Fault {
 			limited, cancel := context.WithTimeout(ctx, healthTimeout)
 			err := loop.Propose(limited, h.cluster, &report)
 			cancel()

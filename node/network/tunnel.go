@@ -88,9 +88,6 @@ func (s TunnelSettings) obstacle(view *cluster.View, id cluster.NodeID, has func
 	if !s.Address.IsValid() || s.Address == s.Bind {
 		return ""
 	}
-	if !view.AllKnow(cluster.HostNetworkCommands) {
-		return "takes effect when all nodes are upgraded"
-	}
 	for n := range view.Nodes() {
 		if n.ID != id && slices.Contains([]string{n.Address, n.Host.Network.Tunnel}, s.Address.String()) {
 			return "belongs to node " + n.Name

@@ -122,7 +122,6 @@ func (w *work) tellArrival(ctx context.Context, in *cluster.Instance) error {
 	case a.Landed:
 		return w.survive(ctx, in)
 	}
-	view, _ := w.Cluster.Latest()
-	w.anew = a.Off && view.AllKnow(cluster.PostCopyCommands) // survive ended it, before this daemon began anew
+	w.anew = a.Off // survive ended it, before this daemon began anew
 	return nil
 }

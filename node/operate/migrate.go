@@ -155,7 +155,7 @@ func (w *work) land(ctx context.Context, in *cluster.Instance) (virt.Landing, er
 func (w *work) fly(ctx context.Context, in *cluster.Instance, l virt.Landing, options virt.MigrateOptions) error {
 	view, _ := w.Cluster.Latest()
 	options.CopyDisks = copied(view, in)
-	options.PostCopy = options.PostCopy && !in.HA() && view.AllKnow(cluster.PostCopyCommands)
+	options.PostCopy = options.PostCopy && !in.HA()
 	if len(options.CopyDisks) > 0 && !in.Swaps() && in.Op.Move.CopyDisks == "no" {
 		return fmt.Errorf("the disks of instance %s are not on shared storage, and block migration is disabled: allow a block migration", in.ID)
 	}

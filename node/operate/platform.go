@@ -67,7 +67,7 @@ func (l *Loop) describeGuest(ctx context.Context, in *cluster.Instance, driver v
 // has: it is from an earlier release, was rebuilt, or failed over from a node with a newer QEMU.
 func (l *Loop) pinMachineTypes(ctx context.Context, view *cluster.View, driver virt.PlatformReporter) error {
 	n, ok := view.Node(l.Node)
-	if !ok || !n.Host.Ready || !n.Host.Platform.Known() || !view.AllKnow(cluster.GuestCPUCommands) {
+	if !ok || !n.Host.Ready || !n.Host.Platform.Known() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, describeFor)

@@ -96,12 +96,6 @@ func (w *work) survive(ctx context.Context, in *cluster.Instance) error {
 		}
 		return nil
 	}
-	if view, _ := w.Cluster.Latest(); !view.AllKnow(cluster.PostCopyCommands) {
-		if err := w.Driver.Remove(ctx, in.ID); err != nil {
-			return undecided{fmt.Errorf("remove the guest after its source node died: %w", err)}
-		}
-		return permanentError{errNotArrived}
-	}
 	if err := w.Driver.Stop(ctx, in.ID, virt.Destroy); err != nil { // or a word of its source that is still on its way would let it go on
 		return undecided{fmt.Errorf("stop the guest after its source node died: %w", err)}
 	}

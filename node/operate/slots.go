@@ -27,7 +27,7 @@ func (l *Loop) reportSlots(ctx context.Context, driver virt.SlotReporter) {
 	var checked map[cluster.InstanceID]slotCheck
 	for wait := slotsEvery; backoff.SleepOrWake(ctx, wait, nil); {
 		view, _ := l.Cluster.Latest()
-		if n, ok := view.Node(l.Node); !ok || !n.Host.Ready || !view.AllKnow(cluster.GuestIdentityCommands) {
+		if n, ok := view.Node(l.Node); !ok || !n.Host.Ready {
 			continue
 		}
 		var failure error

@@ -135,9 +135,6 @@ func (k *checker) judge(view *cluster.View, f *cluster.FederatedUser, found clus
 			found.Revoked = fmt.Sprintf("The account could not be checked for %.0f minutes: %v.", maxUnchecked.Minutes(), failure)
 		}
 	}
-	if !view.AllKnow(cluster.UserFaultCommands) {
-		found.Fault = ""
-	}
 	if found.User = f.User; f.LoggedIn == 0 { // Only a login gives the roles back.
 		found.Groups, found.Revoked = f.Groups, ""
 	}

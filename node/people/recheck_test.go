@@ -3,7 +3,6 @@ package people
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
@@ -140,20 +139,16 @@ func TestRecheck_AnOutageRevokesNothing(t *testing.T) {
 
 // The first upgraded leader applies the new rules while other nodes have the previous version. Whoever
 // loses a role or the login is named in an event.
-func TestRecheck_NamesWhoLosesAccessDuringAnUpgrade(t *testing.T) {
-	for _, version := range []uint32{cluster.UserFaultCommands - 1, cluster.UserFaultCommands} {
-		t.Run(fmt.Sprint(version), func(t *testing.T) {
-			withOffice(t, version, []string{"demoted", "unreadable"}, func(o *office) {
-				o.answers.Store("demoted", cluster.RecheckedUser{})
-				o.answers.Store("unreadable", cluster.RecheckedUser{Revoked: "no permission", Fault: "no permission"})
-				o.expect(5*time.Second, "demoted", false)
-				o.expect(0, "unreadable", false)
-				o.expectEvents("user.roles_removed", "demoted: The user's groups in the directory no longer give member in demo.")
-				o.expectEvents("user.revoked", "unreadable: no permission")
-				if f, _ := o.Local().FederatedUser("unreadable"); (f.Fault != "") != (version == cluster.UserFaultCommands) {
-					o.t.Errorf("the stored fault is %q", f.Fault)
-				}
-			})
-		})
-	}
+func TestRecheck_NamesWhoLosesAccess(t *testing.T) {
+	withOffice(t, cluster.CommandVersion, []string{"demoted", "unreadable"}, func(o *office) {
+		o.answers.Store("demoted", cluster.RecheckedUser{})
+		o.answers.Store("unreadable", cluster.RecheckedUser{Revoked: "no permission", Fault: "no permission"})
+		o.expect(5*time.Second, "demoted", false)
+		o.expect(0, "unreadable", false)
+		o.expectEvents("user.roles_removed", "demoted: The user's groups in the directory no longer give member in demo.")
+		o.expectEvents("user.revoked", "unreadable: no permission")
+		if f, _ := o.Local().FederatedUser("unreadable"); f.Fault == "" {
+			o.t.Errorf("the stored fault is %q", f.Fault)
+		}
+	})
 }

@@ -29,7 +29,7 @@ func run(ctx context.Context, c loop.Replica, connect connector, log *slog.Logge
 	checkers := map[string]*checker{}
 	for ok := true; ok; ok = backoff.SleepOrWake(ctx, lookEvery, nil) {
 		view, _ := c.Latest()
-		if _, exists := view.RoleNamed(cluster.RoleOperator); !exists && view.Authority() != nil && view.AllKnow(cluster.OperatorCommands) {
+		if _, exists := view.RoleNamed(cluster.RoleOperator); !exists && view.Authority() != nil {
 			id := cluster.RoleID(strings.ReplaceAll(uuid.NewString(), "-", ""))
 			warn(ctx, log, loop.Propose(ctx, c, &cluster.AddOperatorRole{ID: id}), "failed to create the role operator, will retry")
 		}

@@ -82,8 +82,7 @@ func (p *peers) refresh(ctx context.Context, nodes []*cluster.Node) {
 // they need none.
 func (a *Agent) nodesWith(view *cluster.View, match func(*cluster.Instance) bool) (nodes []*cluster.Node) {
 	for n := range view.Nodes() {
-		if n.ID != a.Node && !n.Witness && n.Commands >= cluster.ShutdownCommands &&
-			(match == nil || slices.ContainsFunc(slices.Collect(view.InstancesOn(n.ID)), match)) {
+		if n.ID != a.Node && !n.Witness && (match == nil || slices.ContainsFunc(slices.Collect(view.InstancesOn(n.ID)), match)) {
 			nodes = append(nodes, n)
 		}
 	}

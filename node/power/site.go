@@ -81,7 +81,7 @@ func (a *Agent) rebooted() bool { return a.record.Boot != a.Boot }
 func (a *Agent) report(view *cluster.View) *cluster.ReportShutdown {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.stop == nil && len(a.forced) == 0 || !view.AllKnow(cluster.ShutdownCommands) {
+	if a.stop == nil && len(a.forced) == 0 {
 		return nil
 	}
 	op := &cluster.ReportShutdown{Progress: cluster.NodeShutdown{Node: a.Node}, Forced: a.forced}

@@ -230,9 +230,7 @@ func (j *job) updateCard(ctx context.Context, n virt.NIC) error {
 // refusedCard takes a card away again that the guest does not take.
 func (j *job) refusedCard(port cluster.PortID, mac string, err error) *cluster.DetachPort {
 	o := &cluster.DetachPort{ID: j.id, By: cluster.By{User: j.in.User, Project: j.in.Project}, Port: port}
-	if j.view.AllKnow(cluster.ReplicaCatchUpCommands) {
-		o.Card, o.Refused = mac, cluster.OneLine(err.Error())
-	}
+	o.Card, o.Refused = mac, cluster.OneLine(err.Error())
 	return o
 }
 
@@ -240,9 +238,6 @@ func (j *job) refusedCard(port cluster.PortID, mac string, err error) *cluster.D
 func (j *job) keepsCard(ctx context.Context, mac string, err error) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return ctx.Err() // this daemon ends, and the guest had no time to answer
-	}
-	if !j.view.AllKnow(cluster.ReplicaCatchUpCommands) {
-		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout) // waiting for the guest may have used the time up
 	defer cancel()

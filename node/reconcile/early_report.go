@@ -21,7 +21,7 @@ func awaited(view *cluster.View, in *cluster.Instance) bool {
 // cardsMove tells whether an instance is to get or to lose a card. While a build takes part that refuses to take one back from a guest that is being halted, the guest is halted first, and while one of its volumes
 // cannot go yet.
 func cardsMove(view *cluster.View, in *cluster.Instance) bool {
-	if !in.Mode.Cards || !view.AllKnow(cluster.Version9Commands) {
+	if !in.Mode.Cards {
 		return false
 	}
 	for v, a := range view.VolumesOf(in.ID) {

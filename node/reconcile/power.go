@@ -54,7 +54,7 @@ func (j *job) startUnlessShuttingDown(ctx context.Context, a virt.Action, o *out
 // keepsPower reports whether the action would cut the power of a guest whose stop is to fail instead.
 func (j *job) keepsPower(a virt.Action) bool {
 	return a.Stop == virt.Destroy && a.Observed == virt.PowerRunning && j.in != nil &&
-		j.in.KeepsPower() && j.in.MayDeclineStop() && j.view.AllKnow(cluster.ShutdownCommands)
+		j.in.KeepsPower() && j.in.MayDeclineStop()
 }
 
 // declineStop fails the action for which the guest was to shut down.

@@ -13,7 +13,7 @@ import (
 // guest is unharmed, so its instance stays active and only the action fails.
 func (j *job) declineSuspend(ctx context.Context, err error) error {
 	refused := errors.Is(err, virt.ErrNoSpace) || errors.Is(err, virt.ErrUnsupported)
-	if !refused || j.in.Status.Task != cluster.TaskSuspending || !j.view.AllKnow(cluster.GuestCPUCommands) {
+	if !refused || j.in.Status.Task != cluster.TaskSuspending {
 		return err
 	}
 	j.loop.Log.Warn("failed to suspend instance, leaving it running", "instance", j.id, "err", err)

@@ -250,27 +250,9 @@ func describe(ctx context.Context, view *cluster.View, repo *backups.Repository,
 	if err != nil {
 		return nil, err
 	}
-	if !view.AllKnow(cluster.BackupProtectionCommands) {
-		if b.Protection.Until > cluster.At(time.Now()) {
-			return nil, errors.New("the backup is protected, which needs an upgrade of all nodes")
-		}
-		b.Protection, b.Excluded, b.Source.Original, b.Source.Series = cluster.BackupProtection{}, nil, "", ""
-	}
 	if server := b.Saved.Server; server != nil { // It may come from a cluster that is newer than some nodes here.
 		server.Spec.Boot.Hardware = min(server.Spec.Boot.Hardware, view.NewHardwareVersion())
 		server.Spec.Scheduling.OverheadMiB = view.Settings().GuestOverheadMiB
-		if !view.AllKnow(cluster.LiveResizeCommands) {
-			server.Spec.Flavor.GrownFrom = cluster.GuestSize{}
-		}
-		if l := server.Spec.Boot.Layout; l != nil && l.Drives > 0 && !view.AllKnow(cluster.MediumCommands) {
-			return nil, errors.New("the server has CD-ROM drives, which need an upgrade of all nodes")
-		}
-	}
-	if !view.AllKnow(cluster.StandbyCommands) {
-		b.Saved.DropStandbyFields()
-	}
-	if !view.AllKnow(cluster.TimelineCommands) {
-		b.Saved.DropTimelines()
 	}
 	if b.Times.Lead = 0; view.AllKnow(cluster.CommandSet19) {
 		b.Times.Lead = max(0, b.Times.Data.Sub(cluster.At(time.Now())))

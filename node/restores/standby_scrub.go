@@ -57,7 +57,7 @@ func (u *updater) scrub(ctx context.Context) {
 		scrubs, pause = map[string]*memberScrub{}, scrubEvery
 		for sb := range view.Standbys() {
 			for _, m := range view.StandbyMembers(sb.ID) {
-				if m.Node != u.cfg.Node || !view.AllKnow(cluster.TimelineCommands) || !view.StandbyScrubDue(m, time.Now()) && !u.lacksFile(view, m) {
+				if m.Node != u.cfg.Node || !view.StandbyScrubDue(m, time.Now()) && !u.lacksFile(view, m) {
 					continue
 				}
 				// The servers are off until an activation from a handover has had its last backups compared.

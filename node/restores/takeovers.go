@@ -25,9 +25,6 @@ const (
 // readTakeovers reports the takeovers that another cluster lists on a target.
 func (s *scanner) readTakeovers(ctx context.Context, target *cluster.BackupTarget) error {
 	view, _ := s.cfg.Cluster.Latest()
-	if !view.AllKnow(cluster.TimelineCommands) {
-		return nil
-	}
 	repo, err := backups.Open(ctx, view, target)
 	if err != nil {
 		return err

@@ -51,9 +51,6 @@ func (ps *Pools) Check(ctx context.Context, nodes []*cluster.Node, pool *cluster
 
 // provers returns the nodes that take part in a proof. The first, which is shut out, uses the fewest volumes.
 func provers(view *cluster.View, nodes []*cluster.Node, pool *cluster.StoragePool) ([]*cluster.Node, error) {
-	if !view.AllKnow(cluster.ArrayCommands) {
-		return nil, cluster.Errorf(cluster.Conflict, "A pool cannot be checked until all nodes are upgraded.")
-	}
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n *cluster.Node) bool {
 		c, known := view.CephClient(pool.FenceDomain(), n.ID)
 		return !known || c.Fence.State != "" || !n.ReachesBackend(pool.Backend())

@@ -205,11 +205,6 @@ func (p *Pool) publish(ctx context.Context, h health) {
 	if h.lun != nil {
 		status.Paths = pathsOf(h.lun)
 	}
-	if view, _ := p.Cluster.Latest(); !view.AllKnow(cluster.ArrayCommands) {
-		for i := range status.Paths {
-			status.Paths[i].State = ""
-		}
-	}
 	p.Report(ctx, status)
 }
 

@@ -18,7 +18,7 @@ const maxClockSkew = 10 * time.Minute
 
 // corrections returns a command for each schedule whose next run is later than its calendar allows.
 func corrections(view *cluster.View, now time.Time) []cluster.Op {
-	if view.Restored().Held() || !view.AllKnow(cluster.ScheduleRetryCommands) {
+	if view.Restored().Held() {
 		return nil
 	}
 	var ops []cluster.Op

@@ -163,20 +163,15 @@ func TestPass_RetriesOnlyTheSourcesThatFailed(t *testing.T) {
 	}
 }
 
-func TestPass_RetriesThreeTimesAndOnlyInAnUpgradedCluster(t *testing.T) {
-	for version, want := range map[uint32]int{cluster.ScheduleRetryCommands: 3, cluster.ScheduleRetryCommands - 1: 0} {
-		c := newTestCloud(t, 1, cluster.BackupRetention{})
-		node := c.Node.Clone()
-		node.Commands = version
-		c.Must(&cluster.UpdateNode{Node: *node})
-		for range 20 {
-			c.settle(t)
-			c.finish("the target is down")
-			c.now = c.now.Add(time.Hour)
-		}
-		if run := c.schedule().Run; run.Number != 1 || run.Retries != want || run.RetryAt != 0 || run.Summary() == "" {
-			t.Errorf("with command set %d the run is %+v", version, run)
-		}
+func TestPass_RetriesThreeTimes(t *testing.T) {
+	c := newTestCloud(t, 1, cluster.BackupRetention{})
+	for range 20 {
+		c.settle(t)
+		c.finish("the target is down")
+		c.now = c.now.Add(time.Hour)
+	}
+	if run := c.schedule().Run; run.Number != 1 || run.Retries != 3 || run.RetryAt != 0 || run.Summary() == "" {
+		t.Errorf("the run is %+v", run)
 	}
 }
 

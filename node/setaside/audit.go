@@ -128,7 +128,7 @@ func (s *Store) reportLost(ctx context.Context, report cluster.ReportLostCopy, g
 // if it is empty. The pool must not be used before that has succeeded.
 func (s *Store) ReportOutdated(ctx context.Context, pool string, since time.Time) error {
 	view, err := s.read(ctx)
-	if err != nil || !view.AllKnow(cluster.ProofCommands) {
+	if err != nil {
 		return err
 	}
 	why := "its pool has lost all its data"

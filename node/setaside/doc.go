@@ -9,6 +9,6 @@
 // The package also reports the files that the state counts on and a pool no longer has, and writes the
 // file of a volume that an operator recovers.
 //
-// Until all nodes know cluster.ProofCommands, copies are deleted at once. All methods may be called
+// All methods may be called
 // concurrently. docs/design/copies.md has the design.
 package setaside

@@ -92,7 +92,7 @@ func (s *Store) Release(ctx context.Context, remove func() error, files ...File)
 	}
 	view, _ := s.Cluster.Latest()
 	for _, f := range files {
-		if !view.AllKnow(cluster.ProofCommands) || !survivorOf(view, f.name).exists {
+		if !survivorOf(view, f.name).exists {
 			continue
 		}
 		if f.root != "" {
@@ -144,9 +144,6 @@ func (s *Store) BeforeOverwrite(ctx context.Context, server cluster.InstanceID, 
 		return nil
 	}
 	view, _ := s.Cluster.Latest()
-	if !view.AllKnow(cluster.ProofCommands) {
-		return nil
-	}
 	subject := ofServer(server, which).name
 	if err := s.prove(ctx, subject, false); err != nil {
 		return err

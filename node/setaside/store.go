@@ -109,9 +109,8 @@ func (s *Store) Run(ctx context.Context) {
 	every := func(pause time.Duration, pass func(context.Context, *cluster.View)) {
 		workers.Go(func() {
 			for backoff.Sleep(ctx, pause) {
-				if view, _ := s.Cluster.Latest(); view.AllKnow(cluster.ProofCommands) {
-					pass(ctx, view)
-				}
+				view, _ := s.Cluster.Latest()
+				pass(ctx, view)
 			}
 		})
 	}

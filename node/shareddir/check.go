@@ -33,12 +33,12 @@ func (m *Monitor) check(ctx context.Context, prepared bool) (string, error) {
 		err = m.watch(ctx, m.cfg.Store.PrepareShare)
 	}
 	if err == nil && m.cfg.remembered != "" {
-		err = m.checkStamp(ctx, view)
+		err = m.checkStamp(ctx)
 	}
 	if err == nil {
 		err = m.watch(ctx, func() error { m.measure(!prepared); return nil })
 	}
-	if err == nil && m.wantedID(view) == "" && view.AllKnow(cluster.SharedDirCommands) {
+	if err == nil && m.wantedID(view) == "" {
 		err = m.record(ctx, view, id)
 	}
 	return id, err

@@ -92,12 +92,11 @@ func TestMonitor_OnlyTheFirstDirectoryIsMarked(t *testing.T) {
 	start(t, c, fresh).await("")
 }
 
-// An earlier release has marked the real directory and, on one host, the empty mount point. Both stay
-// in use during the rolling upgrade, and a new mount point is not marked. Afterwards the directory
-// that holds the volumes is the cluster's.
+// An earlier release has marked the real directory and, on one host, the empty mount point. A new mount
+// point is not marked, and the directory that holds the volumes becomes the cluster's.
 func TestMonitor_UpgradeFindsTheDirectoryWithTheVolumes(t *testing.T) {
 	c, real, wrong, empty := resttest.NewCloud(t), t.TempDir(), t.TempDir(), t.TempDir()
-	c.Node.Commands, c.Node.Host.Traits = cluster.SharedDirCommands-1, []string{cluster.TraitSharedVolumes}
+	c.Node.Host.Traits = []string{cluster.TraitSharedVolumes}
 	c.Must(&cluster.UpdateNode{Node: c.Node})
 	id := cluster.VolumeID(rest.NewUUID())
 	c.Must(&cluster.CreateVolume{Volume: cluster.Volume{ID: id, Project: c.Projs["demo"], User: c.Users["demo"], SizeGiB: 1, Type: "shared"}})
@@ -111,19 +110,10 @@ func TestMonitor_UpgradeFindsTheDirectoryWithTheVolumes(t *testing.T) {
 	}
 	must(t, os.Mkdir(filepath.Join(real, "volumes", string(id)), 0o711))
 
-	good, bad := start(t, c, real), start(t, c, wrong)
-	good.await("")
+	bad := start(t, c, wrong) // It comes first, and must not win.
 	bad.await("")
 	start(t, c, empty).await("is its file system mounted?")
 	wantEmpty(t, empty)
-	if got := c.Local().SharedDirID(); got != "" {
-		t.Fatalf("the ID %s is recorded before all nodes know that command", got)
-	}
-
-	good.stop()
-	c.Node.Commands = cluster.SharedDirCommands
-	c.Must(&cluster.UpdateNode{Node: c.Node})
-	start(t, c, wrong).await("") // It comes first, and must not win.
 	start(t, c, real).await("")
 	bad.await("is not the one that the cluster uses")
 }

@@ -56,7 +56,7 @@ func (p *Pools) reportMonitor(ctx context.Context, pool string, m *Monitor) {
 func (p *Pools) Report(ctx context.Context, now cluster.PoolStatus) {
 	view := p.cfg.Cluster.Local()
 	b, ok := view.Pool(now.Pool)
-	if _, member := view.Node(p.cfg.Node); !ok || !member || !view.AllKnow(cluster.StoragePoolCommands) {
+	if _, member := view.Node(p.cfg.Node); !ok || !member {
 		return
 	}
 	now.Node, now.Problem = p.cfg.Node, printable.Text(now.Problem, maxProblem)

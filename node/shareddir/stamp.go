@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/abandon"
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/internal/durable"
@@ -78,7 +77,7 @@ func (m *Monitor) confirmStamp() error {
 }
 
 // checkStamp has the copies in a pool that has lost writes reported before the pool is used again.
-func (m *Monitor) checkStamp(ctx context.Context, view *cluster.View) error {
+func (m *Monitor) checkStamp(ctx context.Context) error {
 	var have, want int64
 	if err := m.watch(ctx, func() (err error) { have, want, err = m.readStamps(); return err }); err != nil {
 		return fmt.Errorf("read the file %s in %s: %w", stampFile, m.cfg.Dir, err)
@@ -98,7 +97,7 @@ func (m *Monitor) checkStamp(ctx context.Context, view *cluster.View) error {
 		want, err := readStamp(m.cfg.remembered) // A stamp may have been under way.
 		return errors.Join(err, m.rememberStamp(want, have))
 	}
-	if have == 0 && view.AllKnow(cluster.ProofCommands) { // A pool that is full gets its file later.
+	if have == 0 { // A pool that is full gets its file later.
 		_ = m.watch(ctx, func() error { return durable.Replace(filepath.Join(m.cfg.Dir, stampFile), stampText(1)) })
 		if err := m.watch(ctx, m.advanceStamp); err != nil {
 			m.cfg.Log.Debug("failed to stamp a pool, will retry", "err", err)

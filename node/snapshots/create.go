@@ -49,7 +49,7 @@ func (c *Config) create(ctx context.Context, n *cluster.ServerSnapshot) (*cluste
 	t := &capture{Config: c, view: view, snapshot: n, report: cluster.ReportServerSnapshot{Done: true}}
 	t.server, _ = view.Instance(n.Server) // Apply fails a snapshot whose server or volumes change.
 	if err = t.run(ctx); err == nil {
-		err = c.Volumes.ChargeServerSnapshot(ctx, view, n)
+		err = c.Volumes.ChargeServerSnapshot(ctx, n)
 	}
 	if ctx.Err() != nil {
 		return nil, ctx.Err()

@@ -64,7 +64,7 @@ func (c *Config) fetchDisk(ctx context.Context, n *cluster.ServerSnapshot, i int
 		return err
 	}
 	view, _ := c.Cluster.Latest()
-	if remote, ok := from.File.(blockdiff.Remote); ok && view.AllKnow(cluster.SnapshotCopyCommands) {
+	if remote, ok := from.File.(blockdiff.Remote); ok {
 		var similar []io.ReaderAt
 		for _, s := range []nbd.Source{c.presentDisk(view, n.Server, n.Disks[i].Name), c.nearestSnapshot(ctx, view, n, n.Disks[i].Name)} {
 			if s.Path == "" {
@@ -135,17 +135,11 @@ func (c *Config) nearestSnapshot(ctx context.Context, view *cluster.View, n *clu
 	return s
 }
 
-// copyOlderSnapshots waits until all nodes are upgraded, and then asks for copies of this node's
-// snapshots that an earlier release took.
+// copyOlderSnapshots asks for copies of this node's snapshots that an earlier release took.
 func (c *Config) copyOlderSnapshots(ctx context.Context) {
-	view, changed := c.Cluster.Latest()
-	for caughtUp := false; !caughtUp || !view.AllKnow(cluster.SnapshotCopyCommands); view, changed = c.Cluster.Latest() {
-		if !caughtUp { // The view may be from before the restart.
-			if _, err := c.Cluster.Read(ctx); err == nil {
-				caughtUp = true
-				continue
-			}
-		}
+	view, err := c.Cluster.Read(ctx) // The latest view may be from before the restart.
+	for ; err != nil; view, err = c.Cluster.Read(ctx) {
+		_, changed := c.Cluster.Latest()
 		if backoff.SleepOrWake(ctx, retryDelay.Max, changed); ctx.Err() != nil {
 			return
 		}

@@ -30,7 +30,7 @@ type Encryption struct {
 
 // Observe fills in the facts of a node's record, and stores its recovery key if the state has another.
 func (e Encryption) Observe(ctx context.Context, view *cluster.View, n *cluster.Node) error {
-	if n.Host.Encrypted, n.Host.Plain = false, ""; !view.AllKnow(cluster.TimelineCommands) || !e.Host.IsEncrypted(resolve(ctx, e.DataDir)) {
+	if n.Host.Encrypted, n.Host.Plain = false, ""; !e.Host.IsEncrypted(resolve(ctx, e.DataDir)) {
 		return nil
 	}
 	var plain []string

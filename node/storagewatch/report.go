@@ -35,9 +35,6 @@ func (c *changes) endRemoved(noun string, removed func(*cluster.StorageAlert) bo
 }
 
 func (c *changes) propose(ctx context.Context, to loop.Replica, log *slog.Logger) {
-	if !c.view.AllKnow(cluster.StoragePoolCommands) {
-		return
-	}
 	for _, command := range c.commands {
 		err := loop.Propose(ctx, to, command)
 		if err != nil && !loop.Superseded(err) && ctx.Err() == nil {

@@ -50,7 +50,7 @@ func (l *Loop) snapshot(ctx context.Context, view *cluster.View, one *cluster.Vo
 	for i, n := range members {
 		reports[i] = cluster.SnapshotReport{ID: n.ID, Generation: n.Generation, Format: group[i].Format}
 		if err == nil {
-			err = l.chargeSnapshot(ctx, view, n, group[i].Format)
+			err = l.chargeSnapshot(ctx, n, group[i].Format)
 		}
 	}
 	if cluster.CodeOf(err) == cluster.NoRoom { // They are reported only after they are charged.

@@ -35,8 +35,8 @@ func usedBytes(file Source, err error) (int64, error) {
 }
 
 // chargeSnapshot reports what the file of a volume's snapshot uses, if that changes its charge.
-func (l *Loop) chargeSnapshot(ctx context.Context, view *cluster.View, n *cluster.VolumeSnapshot, format string) error {
-	if n.Backend().ClusterWide() || !view.AllKnow(cluster.SnapshotSpaceCommands) {
+func (l *Loop) chargeSnapshot(ctx context.Context, n *cluster.VolumeSnapshot, format string) error {
+	if n.Backend().ClusterWide() {
 		return nil
 	}
 	b, err := l.cfg.Backends.ofSnapshot(n)
@@ -52,7 +52,7 @@ func (l *Loop) chargeSnapshot(ctx context.Context, view *cluster.View, n *cluste
 
 // ChargeServerSnapshot reports what the files of a server's snapshot use, if that changes its charge.
 // The error has the code NoRoom if a new snapshot would take space that is promised to other disks.
-func (l *Loop) ChargeServerSnapshot(ctx context.Context, view *cluster.View, n *cluster.ServerSnapshot) (err error) {
+func (l *Loop) ChargeServerSnapshot(ctx context.Context, n *cluster.ServerSnapshot) (err error) {
 	o, changed := &cluster.ChargeServerSnapshot{ID: n.ID, At: n.Files.At, UsedBytes: make([]int64, len(n.Disks))}, false
 	for i, d := range n.Disks {
 		if d.Backend().ClusterWide() {
@@ -63,7 +63,7 @@ func (l *Loop) ChargeServerSnapshot(ctx context.Context, view *cluster.View, n *
 		}
 		changed = changed || cluster.SnapshotChargeGiB(o.UsedBytes[i], d.SizeGiB) != d.ChargedGiB()
 	}
-	if !changed || !view.AllKnow(cluster.SnapshotSpaceCommands) {
+	if !changed {
 		return nil
 	}
 	return loop.Commit(ctx, l.cfg.Cluster, o)
@@ -83,12 +83,12 @@ func (l *Loop) correctCharges(ctx context.Context) error {
 	view, _ := l.cfg.Cluster.Latest()
 	for n := range view.SnapshotsOn(l.cfg.Node) {
 		if n.Movable() {
-			errs = append(errs, l.chargeSnapshot(ctx, view, n, n.File.Format))
+			errs = append(errs, l.chargeSnapshot(ctx, n, n.File.Format))
 		}
 	}
 	for n := range view.ServerSnapshots("") {
 		if n.Files.At.Node == l.cfg.Node && n.Complete() != nil {
-			errs = append(errs, l.ChargeServerSnapshot(ctx, view, n))
+			errs = append(errs, l.ChargeServerSnapshot(ctx, n))
 		}
 	}
 	return errors.Join(errs...)

@@ -154,12 +154,7 @@ func (m *Machine) findLibvirtFirmware(ctx context.Context, text []byte, dirs fol
 func (m *Machine) ResetFirmware() { m.firmware.variables, m.firmware.tpm = nil, nil }
 
 // LimitFirmware applies what the cluster accepts from this user. Call it before Translate.
-func (m *Machine) LimitFirmware(upgraded, admin bool) {
-	for _, f := range []*firmwareFile{m.firmware.variables, m.firmware.tpm} {
-		if f.kept() && !upgraded {
-			f.lost = errors.New("not all nodes are upgraded")
-		}
-	}
+func (m *Machine) LimitFirmware(admin bool) {
 	if m.firmware.tpm.kept() && !admin {
 		m.firmware.tpm.lost = errors.New("you are not an administrator")
 		m.Refuse("Only an administrator can import its TPM state, because the host parses it. " +

@@ -47,19 +47,18 @@ func TestFirmwareState_IsKeptOrNamed(t *testing.T) {
 
 	write("machine", libvirt("id", "keys"))
 	for _, c := range []struct {
-		upgraded, admin, reset, kept, refused bool
-		facts                                 string
+		admin, reset, kept, refused bool
+		facts                       string
 	}{
-		{upgraded: true, admin: true, kept: true, facts: "suspend BitLocker"},
-		{upgraded: true, refused: true, facts: "Only an administrator;--reset-firmware"},
-		{upgraded: true, reset: true, facts: "empty TPM"},
-		{admin: true, facts: "not imported: not all nodes are upgraded;empty TPM"},
+		{admin: true, kept: true, facts: "suspend BitLocker"},
+		{refused: true, facts: "Only an administrator;--reset-firmware"},
+		{reset: true, facts: "empty TPM"},
 	} {
 		m := must(ReadFile(t.Context(), filepath.Join(dir, "machine"), nil))[0]
 		if c.reset {
 			m.ResetFirmware()
 		}
-		m.LimitFirmware(c.upgraded, c.admin)
+		m.LimitFirmware(c.admin)
 		if kept := must(m.FirmwareState(t.Context())).TPM != nil; kept != c.kept || m.Importable() == c.refused {
 			t.Errorf("%+v: the TPM is kept: %t, with the refusals %q", c, kept, m.Refusals)
 		}

@@ -21,18 +21,13 @@ type Hardware struct {
 
 // Translate chooses the hardware that is closest to a machine's own, so that its guest has the
 // drivers. It adds what differs to the machine's warnings, and what cannot work to its refusals.
-func Translate(m *Machine) Hardware { return translateOnto(m, "") }
+func Translate(m *Machine) Hardware { return TranslateOnto(m, "") }
 
 // minMemoryMiB is the least memory of a server with a custom size.
 const minMemoryMiB = 64
 
-// translateOnto is like Translate, but puts all disks on a controller unless that is empty.
-func translateOnto(m *Machine, controller Controller) Hardware {
-	return TranslateFor(m, controller, true)
-}
-
-// TranslateFor is like translateOnto. identity says whether the cluster has guestid.Extension.
-func TranslateFor(m *Machine, controller Controller, identity bool) Hardware {
+// TranslateOnto is like Translate, but puts all disks on a controller unless that is empty.
+func TranslateOnto(m *Machine, controller Controller) Hardware {
 	h := Hardware{Properties: map[string]string{"architecture": "x86_64"}}
 	if m.Running {
 		m.Refuse(refusalRunning)
@@ -64,11 +59,9 @@ func TranslateFor(m *Machine, controller Controller, identity bool) Hardware {
 	h.translateTopology(m)
 	h.translateDisks(m, controller)
 	h.translateChipset(m)
-	h.translateNICs(m, identity)
-	if identity {
-		h.translateNetworkBoot(m)
-	}
-	h.translateIdentity(m, identity)
+	h.translateNICs(m)
+	h.translateNetworkBoot(m)
+	h.translateIdentity(m)
 	m.nameLosses()
 	return h
 }
@@ -161,8 +154,8 @@ var nicModels = []struct{ name, model string }{
 	{"pcnet", "pcnet"}, {"ne2k_pci", "ne2k_pci"},
 }
 
-// translateNICs gives all NICs the model of the first, unless the cluster lets them differ.
-func (h *Hardware) translateNICs(m *Machine, mayDiffer bool) {
+// translateNICs gives each NIC its own model or, if that is unknown, the model of the first.
+func (h *Hardware) translateNICs(m *Machine) {
 	for i, n := range m.NICs {
 		own := ""
 		for _, known := range slices.Backward(nicModels) {
@@ -175,10 +168,7 @@ func (h *Hardware) translateNICs(m *Machine, mayDiffer bool) {
 				h.Properties["hw_vif_model"] = "e1000"
 			}
 		}
-		model := h.Properties["hw_vif_model"]
-		if mayDiffer {
-			model = cmp.Or(own, model)
-		}
+		model := cmp.Or(own, h.Properties["hw_vif_model"])
 		if h.NICModels = append(h.NICModels, model); model != own {
 			m.Warn("NIC %d becomes %s instead of %q, which the cluster cannot give it.", i+1, model, n.Model)
 		}

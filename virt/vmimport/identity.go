@@ -12,15 +12,11 @@ import (
 // identityPlan decides which of a machine's identifiers its server keeps, and says so for each.
 type identityPlan struct {
 	*Hardware
-	m       *Machine
-	applied bool // the cluster applies them
+	m *Machine
 }
 
-func (h *Hardware) translateIdentity(m *Machine, applied bool) {
-	p := identityPlan{h, m, applied}
-	if !applied {
-		m.Warn("The cluster keeps identifiers, sector sizes and the names of NICs only once all its nodes are upgraded.")
-	}
+func (h *Hardware) translateIdentity(m *Machine) {
+	p := identityPlan{h, m}
 	for _, id := range [][3]string{{guestid.SystemUUID, "UUID", m.UUID}, {guestid.SystemSerial, "serial number", m.Serial}} {
 		if p.set(h.Properties, id[0], id[2]) {
 			p.keep("It keeps its SMBIOS %s (%s).", id[1], id[2])
@@ -51,7 +47,7 @@ func (p identityPlan) keep(format string, args ...any) {
 
 // set sets a property if the cluster takes the value, and reports whether it did.
 func (p identityPlan) set(properties map[string]string, name, value string) bool {
-	ok := p.applied && value != "" && guestid.Check(map[string]string{name: value}) == nil
+	ok := value != "" && guestid.Check(map[string]string{name: value}) == nil
 	if ok {
 		properties[name] = value
 	}

@@ -5,14 +5,12 @@ import (
 	"testing"
 )
 
-func TestTranslate_KeepsEachNICsModelIfTheClusterCan(t *testing.T) {
-	for can, want := range map[bool]string{true: "vmxnet3 e1000e vmxnet3", false: "vmxnet3 vmxnet3 vmxnet3"} {
-		m := &Machine{NICs: []NIC{{Model: "VmxNet3"}, {Model: "E1000E"}, {Model: "tulip"}}}
-		got := strings.Join(TranslateFor(m, "", can).NICModels, " ")
-		warnings := strings.Join(m.Warnings, "\n")
-		if got != want || strings.Contains(warnings, "NIC 2 becomes") == can || !strings.Contains(warnings, "NIC 3 becomes") {
-			t.Errorf("the models are %s, not %s, with the warnings %s", got, want, warnings)
-		}
+func TestTranslate_KeepsEachNICsModel(t *testing.T) {
+	m := &Machine{NICs: []NIC{{Model: "VmxNet3"}, {Model: "E1000E"}, {Model: "tulip"}}}
+	got, want := strings.Join(Translate(m).NICModels, " "), "vmxnet3 e1000e vmxnet3"
+	warnings := strings.Join(m.Warnings, "\n")
+	if got != want || strings.Contains(warnings, "NIC 2 becomes") || !strings.Contains(warnings, "NIC 3 becomes") {
+		t.Errorf("the models are %s, not %s, with the warnings %s", got, want, warnings)
 	}
 }
 

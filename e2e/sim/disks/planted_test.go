@@ -13,14 +13,34 @@ import (
 	"github.com/kilonova/kilonova/internal/testenv"
 )
 
-// A change replaces some text in one of the product's files.
+// A change replaces some text in one of the product's files. The text must occur once, unless it is a gate.
 type change struct{ file, old, new string }
 
 // plants turn off the proof before a copy is deleted (guarantee 30), and the fixes of knownBugs.
-var plants = []change{
-	{"cluster/versions.go", "ProofCommands uint32 = 17", "ProofCommands uint32 = 1000"},
-	{"cluster/versions.go", "ExitCommands uint32 = 17", "ExitCommands uint32 = 1000"},
-	{"httpapi/clusterapi/disk_copies.go", "err != nil && view.DeclaredDead(in.Node)", "err != nil && false"},
+var plants = append(closeGates(
+	"instance_dispute", "instance_evacuate", "instance_move", "instance_node_removal", "instance_recover", "instance_recycle_bin",
+	"instance_released", "instance_scrub_apply", "instance_set_aside", "instance_storage_loss", "node_apply", "node_removal",
+	"node_storage_alert", "volume_lost_copy", "volume_place_apply", "volume_schema", "volume_shelved",
+), []change{
+	{"cluster/instance_last_copy.go", "op.(attachingOp); ok {", "op.(attachingOp); ok && false {"},
+	{"cluster/instance_last_copy.go", "if o.Force {", "if o.Force || true {"},
+	{"cluster/instance_last_copy.go", "if vol.File.Copy.Serves() &&", "if false && vol.File.Copy.Serves() &&"},
+	{"cluster/instance_last_copy.go", "ok && !in.givenUp() && !t.primaryFailed", "false && ok && !in.givenUp() && !t.primaryFailed"},
+	{"node/last_copy.go", "checks := !isServer || in.Node", "checks := false && isServer && in.Node"},
+	{"node/setaside/release.go", "if !survivorOf(view, f.name).exists {", "if true || !survivorOf(view, f.name).exists {"},
+	{"node/setaside/release.go", "subject := ofServer(server, which).name", "if true { return nil }\nsubject := ofServer(server, which).name"},
+	{"node/setaside/store.go", "pass(ctx, view)", "_, _ = pass, view"},
+	{"node/shareddir/stamp.go", "if have == 0 {", "if false {"},
+}...)
+
+const fixesGate = "commandSet17"
+
+// closeGates makes some files of cluster behave as they did in 0.4.0.
+func closeGates(files ...string) (all []change) {
+	for _, name := range files {
+		all = append(all, change{"cluster/" + name + ".go", fixesGate, "1000"})
+	}
+	return all
 }
 
 // quietPlants damage copies that no step reads: a replica that has missed writes stays current, and a backup
@@ -75,10 +95,10 @@ func plant(t *testing.T, changes []change) map[string]string {
 			}
 			files[path] = string(text)
 		}
-		if strings.Count(files[path], p.old) != 1 {
+		if n := strings.Count(files[path], p.old); n == 0 || n > 1 && p.old != fixesGate {
 			t.Fatalf("%s no longer has %q exactly once: update plants", p.file, p.old)
 		}
-		files[path] = strings.Replace(files[path], p.old, p.new, 1)
+		files[path] = strings.ReplaceAll(files[path], p.old, p.new)
 	}
 	return files
 }
