@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"encoding/base64"
 	"fmt"
@@ -18,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 func (c *cloud) keyManager() (*gophercloud.ServiceClient, error) {
@@ -32,17 +31,13 @@ func (c *cloud) withCertificate(ctx context.Context, certificate, key string, li
 	if certificate == "" {
 		return send()
 	}
-	var files [][]byte // The key comes first, because the first key in a secret counts.
-	for _, name := range slices.Compact([]string{cmp.Or(key, certificate), certificate}) {
-		data, err := readSecretPayload(name)
-		if err != nil {
-			return err
-		}
-		files = append(files, data)
+	payload, err := certificatePayload(certificate, key)
+	if err != nil {
+		return err
 	}
 	var ref string
 	secret := attributes{
-		"name": filepath.Base(certificate), "payload": base64.StdEncoding.EncodeToString(bytes.Join(files, []byte("\n"))),
+		"name": filepath.Base(certificate), "payload": base64.StdEncoding.EncodeToString(payload),
 		"payload_content_type": "application/octet-stream", "payload_content_encoding": "base64",
 	}
 	if err := service(c.keyManager).call(ctx, http.MethodPost, "secrets", secret, "secret_ref", &ref); err != nil {
@@ -54,6 +49,24 @@ func (c *cloud) withCertificate(ctx context.Context, certificate, key string, li
 		c.note("Failed to delete the secret %s, which is no longer needed: %v", ref, err)
 	}
 	return sendErr
+}
+
+// certificatePayload returns a single file unchanged, because it may be PKCS #12, and joins two as PEM.
+func certificatePayload(certificate, key string) (payload []byte, _ error) {
+	if key == "" || key == certificate {
+		return readSecretPayload(certificate)
+	}
+	for _, name := range []string{key, certificate} { // The first key in a secret counts.
+		data, err := readSecretPayload(name)
+		if err != nil {
+			return nil, err
+		}
+		if data, err = usertext.PEM(data); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		payload = append(payload, data...)
+	}
+	return payload, nil
 }
 
 func readSecretPayload(name string) ([]byte, error) {

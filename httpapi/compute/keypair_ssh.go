@@ -4,6 +4,8 @@ import (
 	"strings"
 
 	"golang.org/x/crypto/ssh"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // badKey is Nova's answer to a public key that is none, followed by the reason.
@@ -14,7 +16,7 @@ func badKey(reason string) error {
 // withoutPreamble drops a byte order mark and the comment lines before the first key. cloud-init
 // would take the whole text for a comment.
 func withoutPreamble(public string) string {
-	public = strings.TrimPrefix(public, "\ufeff")
+	public, _, _ = transform.String(unicode.BOMOverride(transform.Nop), public) // It replaces what it cannot decode.
 	for strings.HasPrefix(strings.TrimSpace(public), "#") {
 		_, public, _ = strings.Cut(strings.TrimSpace(public), "\n")
 	}

@@ -1,7 +1,6 @@
 package keymanager
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/rsa"
@@ -60,7 +59,7 @@ func fromContainer(v *cluster.View, project cluster.ProjectID, id string) ([]byt
 	if err != nil {
 		return nil, errors.New("the load balancer's project has no such secret or container")
 	}
-	var parts [][]byte
+	var joined []byte
 	for _, name := range []string{"private_key", "certificate", "intermediates"} {
 		i := slices.IndexFunc(container.Entries, func(e cluster.ContainedSecret) bool { return e.Name == name })
 		if i < 0 {
@@ -70,12 +69,16 @@ func fromContainer(v *cluster.View, project cluster.ProjectID, id string) ([]byt
 		if err != nil {
 			return nil, fmt.Errorf("the container's secret %s was deleted or has expired", name)
 		}
-		if _, err := usertext.Certificates(s.Payload); err != nil && name != "private_key" {
+		text, err := usertext.PEM(s.Payload)
+		if err == nil && name != "private_key" {
+			_, err = usertext.Certificates(text)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("read the container's secret %s: %w", name, withoutPayload(err))
 		}
-		parts = append(parts, s.Payload)
+		joined = append(joined, text...)
 	}
-	return normalize(bytes.Join(parts, []byte("\n")))
+	return normalize(joined)
 }
 
 // withoutPayload drops the cause of an error of usertext, because package x509 quotes its input.

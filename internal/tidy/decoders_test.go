@@ -101,6 +101,7 @@ var decoders = map[string]string{
 	"raftfsm.decodeFrame":                             "FuzzDecodeFrame",
 	"hostnet/vswitch.decodeConnections":               "FuzzDecodeConnections",
 	"internal/usertext.decodeBlocks":                  "FuzzCABundle",
+	"internal/usertext.decodeDER":                     "FuzzCABundle",
 	"node/apicert.Files.parse":                        "FuzzParsePair",
 	"gossip.decodeAdvert":                             "FuzzDecodeAdvert",
 	"httpapi/compute.decodeAction":                    "FuzzAction",

@@ -111,9 +111,6 @@ var ErrNoPrivateKey = errors.New("it holds no private key in PEM or DER format")
 
 // PrivateKey reads the first private key of a file, which may be saved in the ways that Certificates reads.
 func PrivateKey(data []byte) (crypto.Signer, error) {
-	if key := signerOf(data); key != nil {
-		return key, nil
-	}
 	blocks, err := decodeBlocks(data)
 	if err != nil {
 		return nil, err

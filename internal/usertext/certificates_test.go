@@ -26,6 +26,9 @@ func armor(kind, der string) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: []byte(der)}))
 }
 
+// wide converts ASCII to UTF-16 without a byte order mark.
+func wide(text string) string { return strings.Join(strings.Split(text, ""), "\x00") + "\x00" }
+
 // newDER returns a certificate of testKey that is valid between two offsets from now.
 func newDER(from, until time.Duration) string {
 	c := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(from), NotAfter: time.Now().Add(until)}
@@ -44,13 +47,13 @@ func TestCABundle_ReadsFilesAsPeopleSaveThem(t *testing.T) {
 		"duplicate":      a + b + a,
 		"comments":       "# Főtanúsítvány\n" + a + "subject=CN = b\n" + b,
 		"BOM and CRLF":   "\ufeff" + strings.ReplaceAll(a+"\ufeff"+b, "\n", "\r\n"),
-		"UTF-16":         "\xff\xfe" + strings.Join(strings.Split(a+b, ""), "\x00") + "\x00",
+		"UTF-16":         "\xff\xfe" + wide(a+b),
 		"no line break":  strings.TrimSpace(a) + strings.TrimSpace(b),
 		"indented":       "  " + strings.ReplaceAll(a+b, "\n", "\n  "),
 		"one line":       strings.ReplaceAll(a+b, "\n", " "),
 		"escaped":        strings.ReplaceAll(a+b, "\n", `\n`),
 		"DER":            derA + derB,
-		"DER after PEM":  a + derB,
+		"C string":       a + b + "\x00",
 		"PKCS #7":        p7b,
 		"PKCS #7 in PEM": armor("PKCS7", p7b),
 	} {
@@ -67,7 +70,12 @@ func TestCABundle_DropsNoBlockSilently(t *testing.T) {
 		"":                                    "no certificate",
 		good + good[:100]:                     "damaged",
 		good[100:] + good:                     "damaged",
-		good + der[:100]:                      "damaged",
+		der + der[:100]:                       "damaged",
+		good + der:                            "mixes PEM with DER",
+		der + good:                            "mixes PEM with DER",
+		good + "\xff\xfe" + wide(good):        "UTF-16",
+		"\xff\xfe" + wide(good) + good:        "UTF-16",
+		wide(good):                            "without a byte order mark",
 		good + armor("CERTIFICATE", der[:99]): "block 2 is not a valid certificate",
 		good + armor("EC PRIVATE KEY", "x"):   "private key",
 		good + armor("X509 CRL", "x"):         `"X509 CRL"`,
@@ -91,6 +99,15 @@ func TestCABundle_TakesTheSystemsBundleWithAnotherCA(t *testing.T) {
 	own := armor("CERTIFICATE", newDER(0, time.Hour))
 	if got, err := CABundle(append(system, own...)); err != nil || !strings.HasSuffix(got, own) || len(got) < len(system)/2 {
 		t.Errorf("got %d bytes, %v", len(got), err)
+	}
+}
+
+// A key in DER and a certificate in UTF-16 are joined, as for a load balancer.
+func TestPEM_LetsFilesOfDifferentFormatsBeJoined(t *testing.T) {
+	key, certificate := must(x509.MarshalPKCS8PrivateKey(testKey)), armor("CERTIFICATE", newDER(0, time.Hour))
+	got := string(must(PEM(key))) + string(must(PEM([]byte("\xff\xfe"+wide(certificate)))))
+	if want := armor("PRIVATE KEY", string(key)) + certificate; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

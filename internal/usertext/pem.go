@@ -8,26 +8,43 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
-// pemCleaner removes what editors and JSON add to PEM: byte order marks, the zero bytes of UTF-16,
-// carriage returns and escaped line ends.
-var pemCleaner = strings.NewReplacer("\xef\xbb\xbf", "", "\xff\xfe", "", "\xfe\xff", "", "\x00", "", "\r", "\n", `\n`, "\n", `\r`, "\n")
+// lineEnds repairs the line ends of PEM that comes from Windows or out of JSON.
+var lineEnds = strings.NewReplacer("\r", "\n", `\n`, "\n", `\r`, "\n")
 
 var pemMarker = regexp.MustCompile(`-----(BEGIN|END) [A-Z0-9 #]+-----`)
 
 // ErrPKCS12 is the error for a PKCS #12 file, whose decoding can take any time.
 var ErrPKCS12 = errors.New("it is a PKCS #12 file: convert it with `openssl pkcs12 -in FILE -nodes`")
 
-// decodeBlocks returns the blocks of a file with PEM, DER or both. If one is damaged, such as the last
-// block of a file that is still being written, it returns the others and an error.
+var errMixed = errors.New("it mixes PEM with DER or with UTF-16, or is UTF-16 without a byte order mark: save it as PEM in UTF-8")
+
+// PEM returns the blocks of a file that Certificates or PrivateKey reads as plain PEM, so that files
+// in different formats can be joined.
+func PEM(data []byte) (text []byte, err error) {
+	blocks, err := decodeBlocks(data)
+	for _, b := range blocks {
+		text = append(text, pem.EncodeToMemory(b)...)
+	}
+	return text, err
+}
+
+// decodeBlocks returns the blocks of a file in PEM or DER. If one is damaged, such as the last block
+// of a file that is still being written, it returns the others and an error.
 func decodeBlocks(data []byte) ([]*pem.Block, error) {
 	if len(data) > MaxFileSize {
 		return nil, fmt.Errorf("it is larger than %d MiB", MaxFileSize>>20)
 	}
-	text, err := armorDER(data)
+	text, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), data) // It replaces what it cannot decode.
+	if bytes.HasPrefix(data, []byte{derSequence}) && !pemMarker.Match(text) {
+		return decodeDER(data)
+	}
 	var clean []byte
-	for line := range strings.Lines(pemMarker.ReplaceAllString(pemCleaner.Replace(string(text)), "\n$0\n")) {
+	for line := range strings.Lines(pemMarker.ReplaceAllString(lineEnds.Replace(string(text)), "\n$0\n")) {
 		if line = strings.TrimSpace(line); line != "" {
 			clean = append(append(clean, line...), '\n')
 		}
@@ -36,28 +53,26 @@ func decodeBlocks(data []byte) ([]*pem.Block, error) {
 	for block, rest := pem.Decode(clean); block != nil; block, rest = pem.Decode(rest) {
 		blocks = append(blocks, block)
 	}
+	// DER and UTF-16 have zero bytes. Taken for comments, their certificates would be dropped silently.
+	if pemMarker.Match(data) && bytes.Contains(bytes.TrimRight(data, "\x00"), []byte{0}) || bytes.Contains(text, []byte("-\x00-\x00")) {
+		return blocks, errMixed
+	}
 	if found := max(bytes.Count(clean, []byte("-----BEGIN")), bytes.Count(clean, []byte("-----END"))); len(blocks) < found {
 		return blocks, fmt.Errorf("a PEM block is damaged or incomplete: %d of %d can be read", len(blocks), found)
 	}
-	return blocks, err
+	return blocks, nil
 }
 
-// armorDER replaces each DER structure of 128 bytes or more with a PEM block. Such a structure begins
-// with two bytes that are not valid UTF-8. A shorter key is recognized by its version number.
-func armorDER(data []byte) (text []byte, err error) {
+// derSequence is the first byte of a certificate, a key or an archive in DER.
+const derSequence = 0x30
+
+// decodeDER returns a block for each of a file's structures, whose first field tells its type.
+func decodeDER(data []byte) (blocks []*pem.Block, err error) {
 	for len(data) > 0 {
-		long := len(data) >= 2 && data[1] >= 0x81 && data[1] <= 0x83
-		shortKey := len(data) >= 5 && data[1] < 0x80 && data[2] == asn1.TagInteger && data[3] == 1 && data[4] <= 1
-		if data[0] != 0x30 || !long && !shortKey {
-			text, data = append(text, data[0]), data[1:]
-			continue
-		}
 		var value asn1.RawValue
 		rest, damaged := asn1.Unmarshal(data, &value)
 		if damaged != nil {
-			err = errors.New("a DER certificate is damaged or incomplete")
-			text, data = append(text, data[0]), data[1:]
-			continue
+			return blocks, errors.New("its DER data is damaged or incomplete")
 		}
 		kind := "CERTIFICATE"
 		switch {
@@ -68,9 +83,9 @@ func armorDER(data []byte) (text []byte, err error) {
 		case bytes.HasPrefix(value.Bytes, []byte{asn1.TagInteger}):
 			kind = "PRIVATE KEY"
 		}
-		text, data = append(text, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: value.FullBytes})...), rest
+		blocks, data = append(blocks, &pem.Block{Type: kind, Bytes: value.FullBytes}), bytes.TrimLeft(rest, "\r\n")
 	}
-	return text, err
+	return blocks, err
 }
 
 // pkcs7 is the start of a SignedData structure (RFC 2315), in which Windows exports a chain as .p7b.

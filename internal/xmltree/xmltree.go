@@ -7,8 +7,6 @@ import (
 	"errors"
 	"io"
 	"strings"
-
-	"github.com/kilonova/kilonova/internal/charset"
 )
 
 // MaxText is the length in bytes up to which texts and attributes are complete.
@@ -30,10 +28,10 @@ type Element struct {
 	children []*Element
 }
 
-// Parse returns the root of a document in the encoding that it declares. It cuts
+// Parse returns the root of a document in UTF-8, whichever encoding it declares. It cuts
 // texts, such as a licence, one byte beyond MaxText, so that a name which is too long is still noticed.
 func Parse(text []byte) (*Element, error) {
-	d := xml.NewDecoder(bytes.NewReader(charset.ToUTF8(text)))
+	d := xml.NewDecoder(bytes.NewReader(text))
 	d.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil }
 	elements := 0
 	for open := []*Element{{}}; len(open) < maxDepth; {

@@ -16,8 +16,7 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+	"github.com/kilonova/kilonova/internal/charset"
 )
 
 // An OVA is a tar archive with an OVF descriptor, an optional manifest, and the files that the
@@ -99,18 +98,14 @@ func (f ovaFiles) named(extensions ...string) []string {
 	})
 }
 
-// text reads a small file.
+// text reads a small file, and converts it to UTF-8.
 func (f ovaFiles) text(name string) ([]byte, error) {
 	r := f[name]
 	if r.Size() > maxOVAText {
 		return nil, refuse("%.100q in the OVA is larger than %d MiB", name, maxOVAText>>20)
 	}
 	b, err := io.ReadAll(io.NewSectionReader(r, 0, r.Size()))
-	if err != nil {
-		return nil, err
-	}
-	b, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), b) // Windows tools write UTF-16.
-	return b, err
+	return charset.ToUTF8(b), err
 }
 
 var (

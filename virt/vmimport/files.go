@@ -16,9 +16,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
+	"github.com/kilonova/kilonova/internal/charset"
 	"github.com/kilonova/kilonova/virt/image"
 	"github.com/kilonova/kilonova/virt/nbd"
 )
@@ -235,7 +234,7 @@ func (p file) head(limit int64) ([]byte, error) {
 	return io.ReadAll(io.NewSectionReader(f, p.offset, min(size, limit)))
 }
 
-// text reads a descriptor as UTF-8, whichever byte order mark it has.
+// text reads a descriptor, and converts it to UTF-8.
 func (p file) text() ([]byte, error) {
 	text, err := p.head(maxDescriptor + 1)
 	if err != nil {
@@ -244,8 +243,7 @@ func (p file) text() ([]byte, error) {
 	if len(text) > maxDescriptor {
 		return nil, fmt.Errorf("it is larger than %d MiB", maxDescriptor>>20)
 	}
-	text, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), text)
-	return text, err
+	return charset.ToUTF8(text), nil
 }
 
 // qemuFormats has QEMU's name for each format of disk images.
@@ -258,7 +256,7 @@ func openDisk(find func(string) (file, error), name, format string) (Disk, error
 	if err != nil {
 		return Disk{}, err
 	}
-	if head, err := p.head(512); err == nil && format != "raw" && isVMDKDescriptor(head) {
+	if head, err := p.head(512); err == nil && format != "raw" && isVMDKDescriptor(charset.ToUTF8(head)) {
 		return describedVMDK(find, p, name)
 	}
 	return p.disk(format)

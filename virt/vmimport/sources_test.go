@@ -38,6 +38,31 @@ func TestReadFile_UsesTheDeclaredEncodings(t *testing.T) {
 	}
 }
 
+// An editor has saved both descriptors with a byte order mark, and has left their declarations.
+func TestReadFile_PrefersTheByteOrderMark(t *testing.T) {
+	dir := newSource(t, `
+		mv 'shop data-flat.vmdk' Büro-flat.vmdk
+		export LC_ALL=C
+		sed -i 's/UTF-8/GBK/; s/"shop"/"λ"/; 1s/^/\xef\xbb\xbf/; s/$/\r/' shop.vmx
+		sed 's/shop data-flat/Büro-flat/; 2i encoding="windows-1252"' 'shop data.vmdk' | iconv -f UTF-8 -t UTF-16 >wide
+		mv wide 'shop data.vmdk'`)
+	if got, m := summary(t, filepath.Join(dir, "shop.vmx")); m.Name != "λ" || !strings.HasSuffix(got, "A1B1") {
+		t.Errorf("it is %s, with the refusals %q", got, m.Refusals)
+	}
+}
+
+// A code page that nothing declares is not guessed.
+func TestDescriptors_InAnUndeclaredCodePageAreRefused(t *testing.T) {
+	_, vmx := newVMXSettings([]byte("displayName = \"B\xfcro\"\n"))
+	_, _, vmdk := ParseVMDK([]byte("RW 2048 VMFS \"B\xfcro-flat.vmdk\"\n"))
+	_, ovf := parseOVF([]byte("<Envelope><Name>B\xfcro</Name></Envelope>"), nil)
+	for _, err := range []error{vmx, vmdk, ovf} {
+		if err == nil || !strings.Contains(err.Error(), "UTF-8") {
+			t.Errorf("got %v, want an error that names the encoding", err)
+		}
+	}
+}
+
 func TestNetworks_ThatDifferHaveDifferentNames(t *testing.T) {
 	nic := func(kind, inner string) string { return "<interface type='" + kind + "'>" + inner + "</interface>" }
 	for want, nics := range map[string]string{

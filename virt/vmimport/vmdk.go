@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/kilonova/kilonova/internal/charset"
 )
@@ -22,8 +23,8 @@ var (
 	vmdkCipher = regexp.MustCompile(`(?mi)^\s*(?:encryption\.keySafe|encryptionKeys)\s*=`)
 )
 
-func isVMDKDescriptor(head []byte) bool {
-	return bytes.HasPrefix(bytes.TrimLeft(head, "\ufeff \r\n\t"), []byte("# Disk DescriptorFile"))
+func isVMDKDescriptor(text []byte) bool {
+	return bytes.HasPrefix(bytes.TrimSpace(text), []byte("# Disk DescriptorFile"))
 }
 
 // vmdkPart is an extent of a VMDK: a file that holds the next bytes of the disk.
@@ -40,7 +41,6 @@ var errVMDKLayout = errors.New("its data is not in one flat file; export it as a
 
 // parseVMDKParts reads the text descriptor of a VMDK.
 func parseVMDKParts(text []byte) (parts []vmdkPart, _ error) {
-	text = charset.ToUTF8(text)
 	extents := vmdkExtent.FindAllSubmatch(text, maxVMDKParts+1)
 	switch {
 	case vmdkCipher.Match(text):
@@ -61,6 +61,8 @@ func parseVMDKParts(text []byte) (parts []vmdkPart, _ error) {
 			return nil, errors.New("it is a raw device mapping; convert it to a virtual disk at its source")
 		case kind != "VMFS" && kind != "FLAT" && kind != "SPARSE" || offset != "":
 			return nil, errVMDKLayout
+		case !utf8.ValidString(name):
+			return nil, errors.New("its VMDK descriptor is not in UTF-8, and declares no other known encoding; save it as UTF-8")
 		case !filepath.IsLocal(name) || strings.ContainsAny(name, `\/:`):
 			return nil, fmt.Errorf("its VMDK descriptor names %q, which is outside its folder", name)
 		}
@@ -71,8 +73,8 @@ func parseVMDKParts(text []byte) (parts []vmdkPart, _ error) {
 
 // ParseVMDK reads the text descriptor of a VMDK whose data is in one flat file, as on an ESXi
 // datastore. It returns the name of that file and the disk's size.
-func ParseVMDK(text []byte) (flat string, size int64, err error) {
-	parts, err := parseVMDKParts(text)
+func ParseVMDK(descriptor []byte) (flat string, size int64, err error) {
+	parts, err := parseVMDKParts(charset.ToUTF8(descriptor))
 	if err != nil || len(parts) > 1 || parts[0].sparse {
 		return "", 0, cmp.Or(err, errVMDKLayout)
 	}

@@ -11,8 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/kilonova/kilonova/internal/charset"
+	"unicode/utf8"
 )
 
 var (
@@ -101,9 +100,12 @@ func (s vmxSettings) get(key string) string {
 
 func newVMXSettings(text []byte) (vmxSettings, error) {
 	s := vmxSettings{map[string]string{}, map[string]bool{}}
-	for i, line := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(charset.ToUTF8(text))), "\n") {
+	for i, line := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
+		}
+		if !utf8.ValidString(line) {
+			return s, fmt.Errorf("line %d of the .vmx file is not in UTF-8, and .encoding names no other known encoding; save it as UTF-8", i+1)
 		}
 		parts := vmxLine.FindStringSubmatch(line)
 		if parts == nil {

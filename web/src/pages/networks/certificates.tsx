@@ -3,6 +3,7 @@ import { api, keyManager, loadBalancer, UnknownOutcome } from "../../api/client"
 import { Badge, FormDialog, Time, TextField, toast, type FormValues } from "../../components";
 import { Lines } from "../../components/objects";
 import { messageOf, parseTime, printable } from "../../format";
+import { readKeyFile } from "../compute/publicKey";
 
 export interface Certificate {
   names: string[];
@@ -52,6 +53,17 @@ export function CertificateFields() {
   );
 }
 
+async function base64Of(blob: Blob): Promise<string> {
+  return btoa(String.fromCharCode(...new Uint8Array(await blob.arrayBuffer())));
+}
+
+/** Converts a file in PEM or DER to PEM in UTF-8, so that it can be joined with another. */
+async function pemOf(file: File, label: string): Promise<string> {
+  const text = await readKeyFile(file);
+  if (text.includes("-----BEGIN")) return `${text}\n`;
+  return `-----BEGIN ${label}-----\n${await base64Of(file)}\n-----END ${label}-----\n`;
+}
+
 /**
  * Stores the form's certificate and key as a secret, and calls send with the listener's attribute that
  * names it. A listener keeps a copy, so the secret is deleted afterwards. Without a certificate, it only
@@ -63,15 +75,17 @@ export async function withCertificate<T>(
 ): Promise<T> {
   const certificate = v.file("certificate");
   if (!certificate) return send({});
-  // The first key in a secret counts.
-  const files = [v.file("key"), certificate].filter((file) => file !== undefined);
-  if (files.reduce((sum, file) => sum + file.size + 1, 0) > maxBytes) {
+  const key = v.file("key");
+  if (certificate.size + (key?.size ?? 0) > maxBytes) {
     throw new Error("The certificate and its key are larger than 32 KiB.");
   }
-  const contents = await Promise.all(files.map((file) => file.arrayBuffer()));
+  // The first key in a secret counts. A single file stays as it is, because it may be PKCS #12.
+  const payload = key
+    ? new Blob([await pemOf(key, "PRIVATE KEY"), await pemOf(certificate, "CERTIFICATE")])
+    : certificate;
   const { secret_ref: ref } = await api.post<{ secret_ref: string }>(`${keyManager}/secrets`, {
     name: certificate.name,
-    payload: btoa(contents.map((data) => String.fromCharCode(...new Uint8Array(data))).join("\n")),
+    payload: await base64Of(payload),
     payload_content_type: "application/octet-stream",
     payload_content_encoding: "base64",
   });
