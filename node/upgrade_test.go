@@ -21,10 +21,10 @@ import (
 	"github.com/kilonova/kilonova/internal/release"
 )
 
-// A node was stopped, its program was replaced by this build's, and it is started again. That was done at each release and at each command set before 0.1.0: all that
+// A node was stopped, its program was replaced by this build's, and it is started again. That was done at each release: all that
 // the former build had promised is there, it is written on, and the next start finds that, too.
 func TestUpgrade_DataDirectoriesOfEveryFormatAreOpened(t *testing.T) {
-	for _, version := range append([]uint32{1, 2, 3, 4, 5, 6, 7, 8, 9}, releasedCommandSets...) {
+	for _, version := range releasedCommandSets {
 		t.Run(fmt.Sprintf("version %d", version), func(t *testing.T) {
 			l := newLAN(t)
 			cfg := l.config(1) // another address than it had
@@ -254,16 +254,16 @@ func (f *fixture) holds(version uint32) {
 		since                  uint32
 		path, list, key, value string
 	}{
-		{1, "/identity/v3/projects", "projects", "name", "guild"},
-		{1, "/identity/v3/users", "users", "name", "mason"},
-		{1, "/compute/v2.1/flavors", "flavors", "name", "tiny"},
-		{1, "/image/v2/images", "images", "status", "active"},
-		{1, "/network/v2.0/networks", "networks", "name", "lan"},
-		{1, "/network/v2.0/subnets", "subnets", "cidr", "10.200.0.0/24"},
-		{1, "/network/v2.0/ports", "ports", "name", "spare"},
-		{2, "/compute/v2.1/os-server-groups", "server_groups", "name", "apart"},
-		{2, "/compute/v2.1/os-aggregates", "aggregates", "name", "rack"},
-		{2, "/volume/v3/volumes/detail", "volumes", "name", "store"},
+		{10, "/identity/v3/projects", "projects", "name", "guild"},
+		{10, "/identity/v3/users", "users", "name", "mason"},
+		{10, "/compute/v2.1/flavors", "flavors", "name", "tiny"},
+		{10, "/image/v2/images", "images", "status", "active"},
+		{10, "/network/v2.0/networks", "networks", "name", "lan"},
+		{10, "/network/v2.0/subnets", "subnets", "cidr", "10.200.0.0/24"},
+		{10, "/network/v2.0/ports", "ports", "name", "spare"},
+		{10, "/compute/v2.1/os-server-groups", "server_groups", "name", "apart"},
+		{10, "/compute/v2.1/os-aggregates", "aggregates", "name", "rack"},
+		{10, "/volume/v3/volumes/detail", "volumes", "name", "store"},
 		{12, "/network/v2.0/networks?name=yard", "networks", "provider:network_type", "vxlan"},
 		{12, "/network/v2.0/routers", "routers", "name", "gate"},
 		{12, "/network/v2.0/ports?fixed_ips=ip_address%3D10.201.0.1", "ports", "device_owner", "network:router_interface"},
@@ -303,15 +303,11 @@ func (f *fixture) holds(version uint32) {
 	if len(named.Servers) != 1 || named.Servers[0].Metadata["owner"] != "mason" || named.Servers[0].Key != "key" {
 		f.t.Errorf("the server with metadata is %+v", named)
 	}
-	if version >= 3 {
-		var res struct{ Settings struct{ Restarts int } }
-		if err := f.at.ask(http.MethodGet, "/settings", nil, &res); err != nil || res.Settings.Restarts != 3 {
-			f.t.Errorf("the settings are %+v, %v", res, err)
-		}
+	var settings struct{ Settings struct{ Restarts int } }
+	if err := f.at.ask(http.MethodGet, "/settings", nil, &settings); err != nil || settings.Settings.Restarts != 3 {
+		f.t.Errorf("the settings are %+v, %v", settings, err)
 	}
-	if version >= 8 {
-		f.holdsTogether()
-	}
+	f.holdsTogether()
 	if version >= 16 {
 		f.holdsStorage()
 	}

@@ -29,8 +29,8 @@ type disk struct {
 	snaps  *snapshots
 }
 
-// openDisk opens a replica's directory: a new one, one that this build wrote, or one of a former build, to which it adds what protects it. What is
-// there is looked at as a whole first. If any of it is not what was written, openDisk says so and changes nothing.
+// openDisk opens or creates a replica's directory. It checks all that is there first. If any of it is
+// not what was written, openDisk says so and changes nothing.
 func openDisk(cfg Config, f *fault, observe func(time.Duration)) (*disk, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("open raft: %w", err)
@@ -40,7 +40,7 @@ func openDisk(cfg Config, f *fault, observe func(time.Duration)) (*disk, error) 
 		return nil, fmt.Errorf("open raft: %w", err)
 	}
 	d := new(disk)
-	if d.snaps, err = openSnapshots(cfg, was.hasTrailer); err != nil {
+	if d.snaps, err = openSnapshots(cfg); err != nil {
 		return nil, err
 	}
 	path := filepath.Join(cfg.Dir, logFile)
@@ -83,7 +83,7 @@ func openBolt(path string, empty bool) (*raftboltdb.BoltStore, error) {
 	return bolt, err
 }
 
-// load reads the log, and gives it a trailer when it has none yet.
+// load reads the log, and gives a new one its trailer.
 func (d *disk) load(dir string, was found) error {
 	snapshot := uint64(0)
 	known, err := d.snaps.List()
@@ -98,10 +98,10 @@ func (d *disk) load(dir string, was found) error {
 		err = d.log.load(was.txid, snapshot)
 	}
 	switch {
-	case errors.Is(err, errNoTrailer) && was.hasTrailer:
+	case errors.Is(err, errNoTrailer) && (was.hasTrailer || len(known) > 0):
 		return fmt.Errorf("%w: %w", errCorrupt, err)
 	case errors.Is(err, errNoTrailer):
-		if err := d.adopt(dir, snapshot); err != nil {
+		if err := d.begin(dir); err != nil {
 			return err
 		}
 		return writeFormat(dir)
@@ -111,8 +111,8 @@ func (d *disk) load(dir string, was found) error {
 	return err
 }
 
-// adopt gives the log its first trailer.
-func (d *disk) adopt(dir string, snapshot uint64) error {
+// begin gives a new log its first trailer. A log that has entries has lost its own.
+func (d *disk) begin(dir string) error {
 	txid, err := newestTransaction(filepath.Join(dir, logFile)) // a new log has had another since it was looked at
 	if err != nil {
 		return err
@@ -121,7 +121,10 @@ func (d *disk) adopt(dir string, snapshot uint64) error {
 	if err != nil {
 		return err
 	}
-	return d.log.adopt(txid, last, snapshot)
+	if last != 0 {
+		return fmt.Errorf("%w: %w", errCorrupt, errNoTrailer)
+	}
+	return d.log.begin(txid)
 }
 
 // close closes the log, unless bbolt was left in the middle of something: then it would wait for that for ever.

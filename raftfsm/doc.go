@@ -58,9 +58,6 @@
 // previous seal. The last record, the trailer, names the last entry and the file's transaction, and
 // holds the term and vote. A snapshot file repeats its meta.json under a checksum.
 //
-// A directory from a version without these checks is read and converted at its first start, and the
-// file "format" marks it as converted. Older versions refuse the directory from then on.
-//
 // At run time, a failed read of the log file (logStore.get) stops the replica. If bbolt hits such a
 // failure during a write, the process may crash with a Go runtime fault. The next start then
 // reports the damage.

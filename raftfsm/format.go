@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// formatFile says that the log of the directory has a trailer, so that one without is not taken for a log of former builds, or a new one.
+	// formatFile says that the log of the directory has a trailer, so that one without is not taken for a new one.
 	formatFile = "format"
 	formatText = "kilonova log and snapshots, format 2\n"
 

@@ -1,14 +1,10 @@
 package raftfsm
 
 import (
-	"archive/tar"
 	"bytes"
-	"compress/gzip"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"hash/fnv"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,106 +14,34 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
-
-	"github.com/kilonova/kilonova/cluster"
 )
 
-// The state in testdata/format1.tar.gz, and where its log ends.
-const (
-	formerState = "4ad6f5a98761ed59da164cc057d06df072551d33befa1e069fe9126e8d6ea43f"
-	formerLast  = 45
-	formerTerm  = 2
-)
-
-// unpack puts the directory of a former build where node 1 of the lab has its own.
-func unpack(t *testing.T, dir string) {
-	t.Helper()
-	file, err := os.Open(filepath.Join("testdata", "format1.tar.gz"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = file.Close() }()
-	plain, err := gzip.NewReader(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for in := tar.NewReader(plain); ; {
-		head, err := in.Next()
-		if errors.Is(err, io.EOF) {
-			return
-		}
+// A crash came after the log's file was made, and before its first trailer. Such a log is new, unless it has entries.
+func TestFormat_ALogWithoutATrailerIsNewOnlyIfItIsEmpty(t *testing.T) {
+	for entries, want := range []error{nil, errCorrupt} {
+		cfg, err := Config{ID: nodeID(1), Addr: nodeAddr(1), Dir: t.TempDir()}.withDefaults()
 		if err != nil {
 			t.Fatal(err)
 		}
-		path := filepath.Join(dir, head.Name)
-		if head.Typeflag == tar.TypeDir {
-			if err := os.MkdirAll(path, 0o700); err != nil {
-				t.Fatal(err)
-			}
-			continue
+		bolt, err := openBolt(filepath.Join(cfg.Dir, logFile), true)
+		if err != nil {
+			t.Fatal(err)
 		}
-		b, err := io.ReadAll(in)
+		if entries > 0 {
+			entry := &raft.Log{Index: 1, Term: 1}
+			entry.Extensions = seal(entry, 0, 0)
+			err = bolt.StoreLog(entry)
+		}
+		if err := errors.Join(err, bolt.Close()); err != nil {
+			t.Fatal(err)
+		}
+		d, err := openDisk(cfg, newFault(cfg.OnFatal), func(time.Duration) {})
 		if err == nil {
-			err = os.WriteFile(path, b, 0o600)
+			err = d.close()
 		}
-		if err != nil {
-			t.Fatal(err)
+		if !errors.Is(err, want) {
+			t.Errorf("with %d entries: got %v, want %v", entries, err, want)
 		}
-	}
-}
-
-// A directory of a build whose log had no trailer is opened, holds what it held, term included, and is protected from then on: a log
-// without trailer, or a snapshot without preamble, is no longer taken for one of a former build. It writes on.
-func TestFormat_ADirectoryOfAFormerBuildIsOpenedAndProtected(t *testing.T) {
-	l := newLab(t)
-	cfg, _ := l.config(1)
-	unpack(t, cfg.Dir)
-	cfg, err := cfg.withDefaults()
-	if err != nil {
-		t.Fatal(err)
-	}
-	d, err := openDisk(cfg, newFault(cfg.OnFatal), func(time.Duration) {})
-	if err != nil {
-		t.Fatal(err)
-	}
-	last, err := d.log.LastIndex()
-	if term, err2 := d.log.GetUint64(currentTerm); last != formerLast || term != formerTerm || errors.Join(err, err2) != nil {
-		t.Errorf("the log ends at %d in term %d, %v", last, term, errors.Join(err, err2))
-	}
-	if err := d.close(); err != nil {
-		t.Fatal(err)
-	}
-	if f, err := inspect(cfg.Dir); !f.hasTrailer || err != nil {
-		t.Errorf("after that it is %+v, %v", f, err)
-	}
-	r := l.open(1)
-	l.wait("it leads", r.IsLeader)
-	if got := fmt.Sprint(r.View().Hash()); got != formerState {
-		t.Errorf("the state is %s", got)
-	}
-	for n := range r.View().Nodes() {
-		upgraded := *n
-		upgraded.Commands = cluster.CommandVersion
-		l.must(r, cluster.Command{Time: now, Op: &cluster.UpdateNode{Node: upgraded}})
-	}
-	l.must(r, project(50))
-	l.stop(r)
-
-	newest, err := d.snaps.List()
-	if err != nil {
-		t.Fatal(err)
-	}
-	path := filepath.Join(cfg.Dir, snapshotDir, newest[0].ID, metaFile)
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	b = []byte(strings.Replace(string(b), `"Index":36`, `"Index":37`, 1))
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := openDisk(cfg, newFault(cfg.OnFatal), func(time.Duration) {}); !errors.Is(err, errCorrupt) {
-		t.Errorf("a snapshot whose index was changed: %v", err)
 	}
 }
 
@@ -358,7 +282,7 @@ func FuzzCheckPages(f *testing.F) {
 	})
 }
 
-// Whatever a snapshot begins with, it has a preamble that says what its meta says, or none, or is refused.
+// Whatever a snapshot begins with, it has a preamble that says what its meta says, or is refused.
 func FuzzReadPreamble(f *testing.F) {
 	meta := raft.SnapshotMeta{Version: 1, ID: "2-7-1", Index: 7, Term: 2}
 	head, err := preamble(meta)

@@ -30,7 +30,7 @@ var (
 	boltOrder = binary.NativeEndian
 
 	logsBucket = []byte("logs") // the entries, by index
-	confBucket = []byte("conf") // term and vote, until the trailer took them over
+	confBucket = []byte("conf") // raft-boltdb needs it; term and vote are in the trailer
 )
 
 // boltHead is what a head page says.

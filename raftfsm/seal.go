@@ -10,14 +10,10 @@ import (
 
 // A stored entry carries a seal in Log.Extensions, which never leaves this disk: a version byte, the CRC-32C of
 // everything that matters in the entry, the commit index that was known when it was written, and the CRC-32C in the seal of the entry before; 0
-// when there is none. bbolt's pages have no checksums, and a flipped bit in an entry may well decode to another valid command. The first
-// version, which is still read, did not name the entry before.
+// when there is none. bbolt's pages have no checksums, and a flipped bit in an entry may well decode to another valid command.
 const (
 	sealVersion = 2
 	sealLen     = 1 + 4 + 8 + 4
-
-	loneSealVersion = 1
-	loneSealLen     = 1 + 4 + 8
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -27,7 +23,6 @@ type sealed struct {
 	commit uint64 // index that was known to be committed
 	sum    uint32 // of the entry and the seal
 	prev   uint32 // sum of the entry before
-	linked bool   // prev means something
 }
 
 // seal makes the Extensions of an entry.
@@ -44,21 +39,16 @@ func seal(l *raft.Log, commit uint64, prev uint32) []byte {
 func sealSum(b []byte) uint32 { return binary.LittleEndian.Uint32(b[1:]) }
 
 // unseal checks an entry against its seal, takes the seal off, and returns what is in it.
-func unseal(l *raft.Log) (facts sealed, err error) {
+func unseal(l *raft.Log) (sealed, error) {
 	b := l.Extensions
-	switch {
-	case len(b) == sealLen && b[0] == sealVersion:
-		facts.linked, facts.prev = true, binary.LittleEndian.Uint32(b[13:])
-	case len(b) == loneSealLen && b[0] == loneSealVersion:
-	default:
+	if len(b) != sealLen || b[0] != sealVersion {
 		return sealed{}, fmt.Errorf("%w: it has no checksum record of version %d", errCorrupt, sealVersion)
 	}
 	if sealSum(b) != sum(l, b) {
 		return sealed{}, fmt.Errorf("%w: its checksum does not match", errCorrupt)
 	}
 	l.Extensions = nil
-	facts.sum, facts.commit = sealSum(b), binary.LittleEndian.Uint64(b[5:])
-	return facts, nil
+	return sealed{sum: sealSum(b), commit: binary.LittleEndian.Uint64(b[5:]), prev: binary.LittleEndian.Uint32(b[13:])}, nil
 }
 
 // sum is the checksum of an entry and of what else is in its seal.

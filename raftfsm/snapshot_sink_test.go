@@ -11,7 +11,7 @@ import (
 
 // The sink has to know where Raft's store keeps the file of an unfinished snapshot.
 func TestSnapshots_LargeOneIsSyncedInPiecesAndReadBack(t *testing.T) {
-	store, err := openSnapshots(Config{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler)}, true)
+	store, err := openSnapshots(Config{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -55,7 +55,7 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, mem
 	return &syncingSink{SnapshotSink: sink, path: filepath.Join(s.dir, sink.ID()+tmpSuffix, stateFile)}, nil
 }
 
-// Open implements raft.SnapshotStore. A snapshot of a build that wrote no preamble is given as it is.
+// Open implements raft.SnapshotStore.
 func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, state, err := s.FileSnapshotStore.Open(id)
 	if err != nil {
@@ -66,25 +66,12 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 			return nil, nil, errors.Join(err, state.Close())
 		}
 	}
-	whole := &replayed{Closer: state}
-	n, err := readPreamble(io.TeeReader(state, &whole.read), *meta)
-	switch {
-	case errors.Is(err, errNoPreamble):
-		whole.Reader = io.MultiReader(&whole.read, state)
-	case err != nil:
+	n, err := readPreamble(state, *meta)
+	if err != nil {
 		return nil, nil, errors.Join(damaged(filepath.Join(s.dir, id), err), state.Close())
-	default:
-		whole.Reader = state
-		meta.Size -= n
 	}
-	return meta, whole, nil
-}
-
-// replayed is a snapshot's file from some place on.
-type replayed struct {
-	io.Reader
-	io.Closer
-	read bytes.Buffer
+	meta.Size -= n
+	return meta, state, nil
 }
 
 // facts is what of a snapshot's meta has to be as it was written. Its size and checksum follow from its file; Peers is empty in this version.
@@ -104,9 +91,6 @@ func preamble(meta raft.SnapshotMeta) ([]byte, error) {
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli)), nil
 }
 
-// errNoPreamble says that a snapshot is of a build that wrote none.
-var errNoPreamble = errors.New("there is no preamble")
-
 // readPreamble reads a preamble, which has to say what meta says, and gives its length.
 func readPreamble(r io.Reader, meta raft.SnapshotMeta) (int64, error) {
 	b := make([]byte, len(preambleMagic)+4)
@@ -114,7 +98,7 @@ func readPreamble(r io.Reader, meta raft.SnapshotMeta) (int64, error) {
 		return 0, fmt.Errorf("%w: read its header: %w", errCorrupt, err)
 	}
 	if string(b[:len(preambleMagic)]) != preambleMagic {
-		return 0, errNoPreamble
+		return 0, fmt.Errorf("%w: it has no header", errCorrupt)
 	}
 	if _, err := io.ReadFull(r, b[len(preambleMagic):]); err != nil {
 		return 0, fmt.Errorf("%w: read its header: %w", errCorrupt, err)
@@ -157,8 +141,8 @@ func wholeSnapshots(dir string) ([]string, error) {
 }
 
 // openSnapshots opens the snapshots, and refuses when the head of one is not what was written: raft would pass it over, and fall back to an
-// older one. sealed says that the newest one has to have a preamble.
-func openSnapshots(cfg Config, sealed bool) (*snapshots, error) {
+// older one.
+func openSnapshots(cfg Config) (*snapshots, error) {
 	inner, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, snapshotsKept, newLogger(cfg.Log))
 	if err != nil {
 		return nil, fmt.Errorf("open raft snapshots: %w", err)
@@ -168,23 +152,10 @@ func openSnapshots(cfg Config, sealed bool) (*snapshots, error) {
 	if err != nil {
 		return nil, err
 	}
-	lone := map[string]bool{}
 	for _, name := range names {
-		err := s.check(name)
-		if lone[name] = errors.Is(err, errNoPreamble); err != nil && !lone[name] {
+		if err := s.check(name); err != nil {
 			return nil, fmt.Errorf("open raft snapshots: %w", damaged(filepath.Join(s.dir, name), err))
 		}
-	}
-	known, err := s.List()
-	if err != nil {
-		return nil, fmt.Errorf("open raft snapshots: %w", err)
-	}
-	if len(known) > 0 && lone[known[0].ID] {
-		if sealed {
-			err := fmt.Errorf("%w: %w, and it is the newest", errCorrupt, errNoPreamble)
-			return nil, fmt.Errorf("open raft snapshots: %w", damaged(filepath.Join(s.dir, known[0].ID), err))
-		}
-		return s, s.reseal(known[0].ID)
 	}
 	return s, nil
 }
@@ -217,21 +188,4 @@ func (s *snapshots) check(name string) error {
 		_, err = readPreamble(state, meta.SnapshotMeta)
 	}
 	return errors.Join(err, state.Close())
-}
-
-// reseal writes a snapshot of a former build once more, with a preamble. The copy is the newest then.
-func (s *snapshots) reseal(id string) error {
-	meta, state, err := s.Open(id)
-	if err != nil {
-		return fmt.Errorf("open raft snapshots: %w", err)
-	}
-	_, encoder := raft.NewInmemTransport("") // the store wants one, for a field that raft no longer reads
-	sink, err := s.Create(meta.Version, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, encoder)
-	if err != nil {
-		return errors.Join(fmt.Errorf("write snapshot %s with a preamble: %w", id, err), state.Close())
-	}
-	if _, err := io.Copy(sink, state); err != nil {
-		return errors.Join(fmt.Errorf("write snapshot %s with a preamble: %w", id, err), sink.Cancel(), state.Close())
-	}
-	return errors.Join(sink.Close(), state.Close())
 }

@@ -2,7 +2,6 @@ package raftfsm
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"path/filepath"
 	"testing"
@@ -16,7 +15,7 @@ func TestSeal_RoundTrip(t *testing.T) {
 	l := raft.Log{Index: 7, Term: 3, Type: raft.LogCommand, Data: []byte("data")}
 	l.Extensions = seal(&l, 6, 9)
 	facts, err := unseal(&l)
-	if err != nil || facts.commit != 6 || facts.prev != 9 || !facts.linked || l.Extensions != nil {
+	if err != nil || facts.commit != 6 || facts.prev != 9 || l.Extensions != nil {
 		t.Errorf("%+v, extensions %v, error %v", facts, l.Extensions, err)
 	}
 }
@@ -45,32 +44,18 @@ func TestSeal_EveryFieldIsCovered(t *testing.T) {
 	}
 }
 
-// loneSeal is a seal as the first version made it.
-func loneSeal(l *raft.Log, commit uint64) []byte {
-	b := make([]byte, loneSealLen)
-	b[0] = loneSealVersion
-	binary.LittleEndian.PutUint64(b[5:], commit)
-	binary.LittleEndian.PutUint32(b[1:], sum(l, b))
-	return b
-}
-
 func FuzzUnseal(f *testing.F) {
 	l := raft.Log{Index: 7, Term: 3, Data: []byte("data")}
 	f.Add(l.Data, seal(&l, 6, 5))
-	f.Add(l.Data, loneSeal(&l, 6))
 	f.Add([]byte{}, []byte{})
-	f.Add([]byte("x"), []byte{loneSealVersion, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0})
+	f.Add([]byte("x"), []byte{sealVersion, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0})
 	f.Fuzz(func(t *testing.T, data, ext []byte) {
 		l := raft.Log{Index: 7, Term: 3, Data: data, Extensions: ext}
 		facts, err := unseal(&l)
 		if err != nil {
 			return
 		}
-		made := loneSeal(&l, facts.commit)
-		if facts.linked {
-			made = seal(&l, facts.commit, facts.prev)
-		}
-		if !bytes.Equal(made, ext) {
+		if !bytes.Equal(seal(&l, facts.commit, facts.prev), ext) {
 			t.Errorf("accepted a seal that would not be made: %x", ext)
 		}
 	})

@@ -8,7 +8,6 @@ import (
 	"math"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
 // trailerIndex is the trailer's index in the log file. It sorts after every entry, into the page
@@ -63,7 +62,7 @@ func parseTrailer(l *raft.Log) (*trailer, error) {
 	return a, nil
 }
 
-// errNoTrailer means that the log is new, or was written by a version without trailers.
+// errNoTrailer means that the log is new, or damaged.
 var errNoTrailer = errors.New("the log has no trailer record")
 
 func (s *logStore) readTrailer() (a *trailer, err error) {
@@ -130,9 +129,9 @@ func (s *logStore) follow(least, snapshot uint64, visit func(index uint64, sum u
 			return 0, 0, fmt.Errorf("log entry %d is missing: %w", index, errCorrupt)
 		case err != nil:
 			return 0, 0, err
-		case last+1 != index, last != 0 && facts.linked && facts.prev == 0: // the latter follows a snapshot, and not what the log had until then
+		case last+1 != index, last != 0 && facts.prev == 0: // the latter follows a snapshot, and not what the log had until then
 			s.whole.Store(index)
-		case last != 0 && facts.linked && facts.prev != sum:
+		case last != 0 && facts.prev != sum:
 			return 0, 0, fmt.Errorf("log entry %d does not follow the one before it: %w", index, errCorrupt)
 		}
 		last, sum = index, facts.sum
@@ -142,26 +141,9 @@ func (s *logStore) follow(least, snapshot uint64, visit func(index uint64, sum u
 	}
 }
 
-// adopt gives a log that has no trailer its first one. It is new, or of a build that kept term and vote beside the entries.
-func (s *logStore) adopt(txid, least, snapshot uint64) error {
+// begin gives a new log its first trailer.
+func (s *logStore) begin(txid uint64) error {
 	a := &trailer{Values: map[string][]byte{}}
-	var err error
-	a.Last, a.Sum, err = s.follow(least, snapshot, func(uint64, uint32) error { return nil })
-	if err != nil {
-		return err
-	}
-	if a.Last < least {
-		return fmt.Errorf("the log ends with entry %d, not %d: %w", a.Last, least, errCorrupt)
-	}
-	for _, key := range []string{"CurrentTerm", "LastVoteTerm", "LastVoteCand"} {
-		val, err := s.disk.Get([]byte(key))
-		switch {
-		case err == nil:
-			a.Values[key] = val
-		case !errors.Is(err, raftboltdb.ErrKeyNotFound):
-			return fmt.Errorf("read %s: %w", key, err)
-		}
-	}
 	s.txid = txid
 	s.tail.Store(a)
 	s.mu.Lock()

@@ -1,7 +1,6 @@
 package libvirt
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -42,19 +41,17 @@ func (d *Driver) build(ctx context.Context, g virt.Guest) error {
 	if err != nil {
 		return err
 	}
-	legacy := g.DiskEpoch
 	var present *rpc.Domain
-	switch dom, stamp, err := d.findStamped(ctx, g.Stamp.Instance); {
+	switch dom, _, err := d.findStamped(ctx, g.Stamp.Instance); {
 	case err == nil:
 		if on, err := d.active(ctx, dom); err != nil || on {
 			return err
 		}
-		legacy, present = stamp.Epoch, &dom
+		present = &dom
 	case !errors.Is(err, virt.ErrNotFound):
 		return err
 	}
-	g.Overlays, err = pendingOverlays(g, at)
-	if err := cmp.Or(err, at.adopt(legacy)); err != nil {
+	if g.Overlays, err = pendingOverlays(g, at); err != nil {
 		return err
 	}
 	if err := d.checkDisksPresent(ctx, g, at); err != nil {
@@ -91,7 +88,7 @@ func (d *Driver) build(ctx context.Context, g virt.Guest) error {
 	if err := d.define(ctx, definition); err != nil {
 		return err
 	}
-	return errors.Join(removeFile(at.pivoted()), at.dropFormerNames(g.DiskEpoch)) // the definition that had them is gone
+	return removeFile(at.pivoted())
 }
 
 // define gives libvirt the definition, and makes sure that the domain does not start by itself.

@@ -27,7 +27,7 @@ func (d *Driver) OwnDiskFile(id cluster.InstanceID, epoch uint64, which virt.Dis
 	if !madePattern.MatchString(string(which)) {
 		return "", "", fmt.Errorf("%q is not one of an instance's own disks", which)
 	}
-	return at.disk(epoch, which), formatOf(which), at.adopt(epoch)
+	return at.disk(epoch, which), formatOf(which), nil
 }
 
 // OwnDisks lists the own disks that this host has of an instance, by epoch.

@@ -129,13 +129,10 @@ func (d *Driver) RemoveMovedDisk(ctx context.Context, id cluster.InstanceID, epo
 		return err
 	}
 	path := at.disk(epoch, disk)
-	if has, _ := f.live.disk(disk); f.on && currentName(has.Source.File) == path {
+	if has, _ := f.live.disk(disk); f.on && has.Source.File == path {
 		return fmt.Errorf("the guest of %s still uses %s", id, path)
 	}
-	if err = removeDisk(path); err == nil && disk == virt.DiskRoot {
-		err = removeFile(at.legacy())
-	}
-	if err == nil {
+	if err = removeFile(path); err == nil {
 		err = durable.SyncDir(at.disks(epoch))
 	}
 	if errors.Is(err, fs.ErrNotExist) {

@@ -107,7 +107,7 @@ func (d *Driver) makeDisks(ctx context.Context, g virt.Guest, at place) error {
 		}
 	}
 	rescue := at.disk(g.DiskEpoch, virt.DiskRescue)
-	if err := removeDisk(rescue); err != nil || g.Rescue == nil {
+	if err := removeFile(rescue); err != nil || g.Rescue == nil {
 		return err
 	}
 	if err := d.makeOverlay(ctx, rescue, *g.Rescue); err != nil {
@@ -158,11 +158,6 @@ func (d *Driver) removeDisks(ctx context.Context, id cluster.InstanceID, through
 	if err != nil {
 		return err
 	}
-	if _, stamp, err := d.findStamped(ctx, id); err == nil {
-		if err := at.adopt(stamp.Epoch); err != nil {
-			return err
-		}
-	}
 	epochs, err := at.epochs()
 	if err != nil {
 		return err
@@ -184,13 +179,13 @@ func (d *Driver) removeDisks(ctx context.Context, id cluster.InstanceID, through
 	}
 	for _, dir := range gone {
 		for path := range used {
-			if filepath.Dir(path) == dir || path == at.legacy() {
+			if filepath.Dir(path) == dir {
 				return fmt.Errorf("its domain still uses %s", path)
 			}
 		}
 	}
 	for _, dir := range gone {
-		if err := errors.Join(removeFile(at.legacy()), d.store.remove(dir)); err != nil {
+		if err := d.store.remove(dir); err != nil {
 			return err
 		}
 	}
@@ -219,7 +214,7 @@ func (d *Driver) usedFiles(ctx context.Context, id cluster.InstanceID) (files ma
 			return nil, false, err
 		}
 		for _, disk := range v.Disks {
-			files[disk.Source.File], files[currentName(disk.Source.File)] = true, true
+			files[disk.Source.File] = true
 		}
 	}
 	return files, true, nil

@@ -31,19 +31,16 @@ func (d *Driver) export(ctx context.Context, id cluster.InstanceID, epoch uint64
 	if err != nil {
 		return nil, err
 	}
-	switch dom, stamp, err := d.findStamped(ctx, id); {
+	switch dom, _, err := d.findStamped(ctx, id); {
 	case err == nil:
 		on, err := d.active(ctx, dom)
 		if err == nil && on {
 			err = errors.New("the guest is running")
 		}
-		if err == nil {
-			d.backups.interrupt(id, serverMigrated) // Its lock on a shared volume would stop the next host.
-			err = at.adopt(stamp.Epoch)
-		}
 		if err != nil {
 			return nil, err
 		}
+		d.backups.interrupt(id, serverMigrated) // Its lock on a shared volume would stop the next host.
 	case !errors.Is(err, virt.ErrNotFound):
 		return nil, err
 	}
@@ -136,7 +133,7 @@ func (d *Driver) importDisk(ctx context.Context, id cluster.InstanceID, epoch ui
 	if used[path] {
 		return errors.New("the disk is in use by a domain")
 	}
-	if err := errors.Join(at.make(epoch), removeDisk(path)); err != nil {
+	if err := errors.Join(at.make(epoch), removeFile(path)); err != nil {
 		return err
 	}
 	adopt := func(temp string) error { return settle(ctx, temp, e, onto) }

@@ -126,7 +126,7 @@ func (d *Driver) awaitDisk(ctx context.Context, g virt.Guest, l laidDisk) error 
 	case l.Path != "", l.path == "": // The second is an empty CD-ROM drive.
 		return nil
 	case l.Make.SizeMiB > 0:
-		if err := removeDisk(l.path); err != nil {
+		if err := removeFile(l.path); err != nil {
 			return err
 		}
 		return disk.CreateRaw(l.path, l.Make.SizeMiB*mib)
@@ -135,7 +135,7 @@ func (d *Driver) awaitDisk(ctx context.Context, g virt.Guest, l laidDisk) error 
 	default:
 		from = g.Root
 	}
-	if err := removeDisk(l.path); err != nil {
+	if err := removeFile(l.path); err != nil {
 		return err
 	}
 	return d.makeOverlay(ctx, l.path, from)

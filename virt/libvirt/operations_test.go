@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
 	"os/exec"
 	"strconv"
 	"strings"
@@ -349,27 +348,6 @@ func TestQEMU_DisksOfEachEpochHaveTheirOwnPlace(t *testing.T) {
 func (b *bench) inode(epoch uint64) string {
 	b.Helper()
 	return strings.Fields(run(b.T, "stat", "-c", "%i", b.place().disk(epoch, virt.DiskRoot)))[0]
-}
-
-// A node is updated from a version that kept the root disk elsewhere. The guest keeps its disk, through a rebuild of
-// its domain, and a new disk epoch does not get it.
-func TestQEMU_RootOfAnEarlierVersionIsTakenOver(t *testing.T) {
-	b := newBench(t, nil)
-	at := b.place()
-	old := b.inode(4)
-	b.must("make it old", os.Rename(at.disk(4, virt.DiskRoot), at.legacy()))
-	b.must("make it old", os.Remove(at.disks(4)))
-	b.must("remove", b.driver.Remove(b.ctx, b.id)) // as when its epoch changes
-	b.guest.Stamp.Epoch, b.guest.DiskEpoch = 5, 5
-	b.must("rebuild", b.driver.Build(b.ctx, b.guest))
-	if b.inode(4) != old || b.inode(5) == old {
-		t.Error("the old disk is not where it belongs")
-	}
-	b.must("remove the old", b.driver.RemoveDisks(b.ctx, b.id, 4, 0))
-	if there, _ := exists(at.legacy()); there {
-		t.Error("its old name is still there")
-	}
-	b.start()
 }
 
 // One connects to the serial port and the screen of a guest; the log goes on meanwhile.

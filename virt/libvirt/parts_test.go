@@ -135,7 +135,7 @@ func TestStore_PurgeFinishesRemovals(t *testing.T) {
 	if err := os.MkdirAll(half, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(half, legacyFile), nil, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(half, configFile), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.purge(); err != nil {

@@ -231,16 +231,11 @@ func (d *Driver) unless(ctx context.Context, err error, dom rpc.Domain, active b
 
 // Remove powers the domain off and deletes its definition.
 func (d *Driver) Remove(ctx context.Context, id cluster.InstanceID) error {
-	dom, stamp, err := d.findStamped(ctx, id)
+	dom, _, err := d.findStamped(ctx, id)
 	if errors.Is(err, virt.ErrNotFound) {
 		return d.removeMediated(id)
 	}
 	if err != nil {
-		return fmt.Errorf("remove %s: %w", id, err)
-	}
-	if at, err := d.store.at(id); err != nil {
-		return fmt.Errorf("remove %s: %w", id, err)
-	} else if err := at.adopt(stamp.Epoch); err != nil {
 		return fmt.Errorf("remove %s: %w", id, err)
 	}
 	d.forgetSecrets(ctx, dom)

@@ -57,7 +57,7 @@ func (d *Driver) makeReplica(ctx context.Context, id cluster.InstanceID, r virt.
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(at.make(r.Epoch), removeDisk(path)); err != nil {
+	if err := errors.Join(at.make(r.Epoch), removeFile(path)); err != nil {
 		return err
 	}
 	if r.ID == virt.DiskRoot {

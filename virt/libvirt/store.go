@@ -23,7 +23,6 @@ const (
 	instancesDir  = "instances"
 	disksPrefix   = "disks-" // and the epoch: the directory of the disks that were made for it
 	diskPrefix    = "disk."  // and the disk's ID; see place.disk
-	legacyFile    = "disk"   // the root disk as versions before 0.2 placed it
 	configFile    = "disk.config"
 	configSumFile = "disk.config.sha256"
 	consoleFile   = "console.log"
@@ -47,15 +46,12 @@ const dirMode fs.FileMode = 0o711
 // store lays out the files of the instances below one directory.
 type store struct{ root string }
 
-// prepare makes the directory, opens it to QEMU's user, and gives the disks of former builds the names of today.
+// prepare makes the directory, and opens it to QEMU's user.
 func (s store) prepare() error {
 	if err := os.MkdirAll(s.root, dirMode); err != nil {
 		return err
 	}
-	if err := os.Chmod(s.root, dirMode); err != nil { // whatever the umask made of it
-		return err
-	}
-	return s.renameDisks()
+	return os.Chmod(s.root, dirMode) // whatever the umask made of it
 }
 
 // place is where one instance's files are.
@@ -89,7 +85,6 @@ func (p place) disk(epoch uint64, id virt.DiskID) string {
 	return filepath.Join(p.disks(epoch), diskPrefix+string(id))
 }
 
-func (p place) legacy() string    { return filepath.Join(p.dir, legacyFile) }
 func (p place) serial() string    { return filepath.Join(p.dir, serialFile) }
 func (p place) config() string    { return filepath.Join(p.dir, configFile) }
 func (p place) configSum() string { return filepath.Join(p.dir, configSumFile) }
@@ -141,25 +136,6 @@ func (p place) epochs() ([]uint64, error) {
 	}
 	slices.Sort(list)
 	return list, err
-}
-
-// adopt gives a root disk where versions before 0.2 placed it its place among those of the epoch that its domain is
-// of. It keeps its old name too, under which a domain may be running.
-func (p place) adopt(epoch uint64) error {
-	there, err := exists(p.legacy())
-	if err != nil || !there {
-		return err
-	}
-	if known, err := p.epochs(); err != nil || len(known) > 0 {
-		return err
-	}
-	if err := p.make(epoch); err != nil {
-		return err
-	}
-	if err := os.Link(p.legacy(), p.disk(epoch, virt.DiskRoot)); err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return nil
 }
 
 func exists(path string) (bool, error) {

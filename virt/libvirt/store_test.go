@@ -4,13 +4,11 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/kilonova/kilonova/internal/testenv"
-	"github.com/kilonova/kilonova/virt"
 )
 
 // helperProfile is AppArmor's profile of the program that libvirt has find out which files a guest needs, as Debian installs it.
@@ -65,46 +63,4 @@ func readRules(t *testing.T) *regexp.Regexp {
 		t.Fatalf("%s lets the helper read no files by name", helperProfile)
 	}
 	return regexp.MustCompile("^(" + strings.Join(rules, "|") + ")$")
-}
-
-// A former build named disks by their IDs alone. They are found under today's names, also by who asks with the path of a domain that still runs under the old one,
-// and a disk that is removed does not come back under its other name.
-func TestStore_DisksOfFormerBuildsAreTakenOver(t *testing.T) {
-	s := store{root: filepath.Join(t.TempDir(), instancesDir)}
-	at, err := s.at(testGuest().Stamp.Instance)
-	if err != nil {
-		t.Fatal(err)
-	}
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	must(s.prepare())
-	must(at.make(4))
-	former := func(id virt.DiskID) string { return filepath.Join(at.disks(4), string(id)) }
-	must(os.WriteFile(former(virt.DiskRoot), []byte("root"), 0o600))
-	must(os.WriteFile(former(virt.DiskEphemeral), []byte("data"), 0o600))
-	for range 2 { // a daemon is started more than once
-		must(s.prepare())
-	}
-	for id, want := range map[virt.DiskID]string{virt.DiskRoot: "root", virt.DiskEphemeral: "data"} {
-		if got, err := os.ReadFile(at.disk(4, id)); string(got) != want {
-			t.Errorf("%s holds %q, %v", id, got, err)
-		}
-		if _, err := os.Stat(former(id)); err != nil {
-			t.Errorf("a running domain loses its disk: %v", err)
-		}
-		if got := currentName(former(id)); got != at.disk(4, id) {
-			t.Errorf("%s is called %s today", former(id), got)
-		}
-	}
-	must(removeDisk(at.disk(4, virt.DiskEphemeral)))
-	must(at.dropFormerNames(4))
-	must(s.prepare())
-	left, err := filepath.Glob(filepath.Join(at.disks(4), "*"))
-	if err != nil || len(left) != 1 || left[0] != at.disk(4, virt.DiskRoot) {
-		t.Errorf("%q are left, %v", left, err)
-	}
 }

@@ -106,7 +106,7 @@ func parseEntry(line []byte) (e entry, err error) {
 		return e, nil
 	}
 	e.Record.boot = e.Boot
-	return e, e.Record.upgrade()
+	return e, e.Record.checkFormat()
 }
 
 // write appends an entry. After an error nothing of it is kept.

@@ -249,7 +249,7 @@ func (d *Driver) expected(m message) error {
 	switch {
 	case d.down:
 		return errors.New("the simulated hypervisor is down")
-	case m.Record == nil || m.Record.upgrade() != nil:
+	case m.Record == nil || m.Record.checkFormat() != nil:
 		return errors.New("there is no record of the guest")
 	case !ok || r.Defined || r.Arriving == nil || *r.Arriving != m.Landing.Stamp:
 		return fmt.Errorf("the destination was not prepared for this version of %s", m.ID)
@@ -323,7 +323,7 @@ func (d *Driver) land(finish message, l virt.Landing, id cluster.InstanceID, loa
 		switch {
 		case r.Arriving == nil || *r.Arriving != l.Stamp:
 			return struct{}{}, errors.New("the destination no longer expects the guest")
-		case from == nil || from.upgrade() != nil || load.boot == nil || slices.ContainsFunc(finish.Disks, func(id virt.DiskID) bool { return !load.disks[id].Last }):
+		case from == nil || from.checkFormat() != nil || load.boot == nil || slices.ContainsFunc(finish.Disks, func(id virt.DiskID) bool { return !load.disks[id].Last }):
 			return struct{}{}, errors.New("the guest was not received completely")
 		}
 		now := d.cfg.Now()

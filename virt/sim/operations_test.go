@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -108,22 +107,6 @@ func TestDetach_GuestThatHoldsKeepsIt(t *testing.T) {
 			t.Errorf("disks %q", h.Domain.Disks)
 		}
 	})
-}
-
-// A host that was updated finds what an earlier version recorded, with its disk.
-func TestNew_ReadsTheRecordsOfEarlierVersions(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "sim.json")
-	must(t, os.WriteFile(file, []byte(`{"id":"`+string(vm)+`","record":{"defined":true,"disks":true,`+
-		`"stamp":{"Cluster":"c-1","Instance":"`+string(vm)+`","Generation":1,"Epoch":4},"domain":"x",`+
-		`"machine":{"name":"web-1","vcpus":2,"memory_mib":512,"size_gib":3},"power":2,`+
-		`"boots":[{"on":"2026-01-01T00:00:00Z"}]}}`+"\n"), 0o600))
-	d := open(t, sim.Config{File: file})
-	if h := look(t, d); h.Domain.Power != virt.PowerRunning || len(h.Epochs) != 1 || h.Epochs[0] != 4 || h.Uptime < time.Hour {
-		t.Fatalf("%+v", h)
-	}
-	if text := console(t, d, vm); !strings.Contains(text, "vda: 3 GiB") || !strings.Contains(text, "login:") {
-		t.Errorf("console %q", text)
-	}
 }
 
 func TestNew_RecordsOfLaterVersionsAreRefused(t *testing.T) {

@@ -10,8 +10,7 @@ import (
 	"github.com/kilonova/kilonova/virt"
 )
 
-// recordFormat is the format of the records that are written. Those of format 0, which had no disks of their own, are
-// still read.
+// recordFormat is the format of the records that are written.
 const recordFormat = 1
 
 // record is all that is known of a domain and its disks. It is a value: whoever changes it puts back a copy, and
@@ -48,7 +47,6 @@ type record struct {
 	NeedsBuild bool     `json:"needs_build,omitempty"` // a disk has pivoted since the last Build
 
 	migrationState
-	legacyFields
 
 	boot string // the host's boot under which it was recorded; not part of the record's own JSON
 }
@@ -61,19 +59,12 @@ type migrationState struct {
 	Torn     bool        `json:"torn,omitempty"`     // see virt.Domain; of a source, from the moment that it goes on there
 }
 
-// legacyFields is what earlier versions wrote. It is read, and never written.
-type legacyFields struct {
-	OldDisks  bool      `json:"disks,omitempty"` // format 0: it has a root disk
-	OldMirror mirroring `json:"mirror,omitzero"` // of the root disk, when no other was mirrored
-}
-
 // machine is what the guest is given besides disks and cards.
 type machine struct {
 	Name      string `json:"name"`
 	VCPUs     int    `json:"vcpus"`
 	MemoryMiB int64  `json:"memory_mib"`
-	Agent     bool   `json:"agent,omitempty"`    // the guest runs an agent
-	SizeGiB   int64  `json:"size_gib,omitempty"` // format 0: of the root disk
+	Agent     bool   `json:"agent,omitempty"` // the guest runs an agent
 
 	Dedicated []string `json:"dedicated,omitempty"` // see Driver.Dedicated
 }
@@ -96,32 +87,11 @@ type nic struct {
 	Port cluster.PortID `json:"port,omitempty"`
 }
 
-// upgrade brings a record that was read to the present format.
-func (r *record) upgrade() error {
-	if m := r.OldMirror; m.Socket != "" {
-		m.Disk = virt.DiskRoot
-		r.Mirrors, r.OldMirror = append(r.Mirrors, m), mirroring{}
-	}
-	switch {
-	case r.Format == recordFormat:
-		return nil
-	case r.Format > recordFormat || r.Format < 0:
+// checkFormat refuses a record of a later release.
+func (r *record) checkFormat() error {
+	if r.Format > recordFormat || r.Format < 0 {
 		return fmt.Errorf("the record has format %d, and this version reads formats up to %d", r.Format, recordFormat)
 	}
-	if r.OldDisks {
-		r.Storage = storage{Epoch: r.Stamp.Epoch, Files: []file{{
-			Epoch: r.Stamp.Epoch, ID: virt.DiskRoot, Format: formatQCOW2, Bytes: r.Machine.SizeGiB << 30,
-		}}}
-	}
-	for i := range r.Boots {
-		b := &r.Boots[i]
-		if b.Off.IsZero() {
-			b.Since = b.On
-		} else {
-			b.Ran = b.Off.Sub(b.On)
-		}
-	}
-	r.Format, r.OldDisks, r.Machine.SizeGiB = recordFormat, false, 0
 	return nil
 }
 
