@@ -192,7 +192,7 @@ func (s *nodeSet) find(ctx context.Context, excluded []string, mustBeReady bool)
 }
 
 // learn asks the node in use for the addresses of other nodes, and caches them for later commands.
-// A failure is no error: older nodes and other clouds do not have this route.
+// A failure is no error: other clouds do not have this route.
 func (s *nodeSet) learn(ctx context.Context, token string) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

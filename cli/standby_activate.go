@@ -206,11 +206,7 @@ func (l *clusterClient) takenOver(ctx context.Context) (all []clusterapi.ListedI
 		if err := l.get(ctx, fmt.Sprint("/instances?all_projects=true&elsewhere=taken_over&limit=1000&offset=", offset), &page); err != nil {
 			return nil, err
 		}
-		for _, in := range page.Instances {
-			if in.Elsewhere == "taken_over" { // Version 0.5.0 ignores the filter.
-				all = append(all, in)
-			}
-		}
+		all = append(all, page.Instances...)
 		if offset += len(page.Instances); offset >= page.Total || len(page.Instances) == 0 {
 			return all, nil
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/hashicorp/memberlist"
+
 	"github.com/kilonova/kilonova/cluster"
 )
 
@@ -17,16 +18,6 @@ const defaultPort = 7946
 
 // KeySize is the length of a gossip key, for AES-256.
 const KeySize = 32
-
-// Timing is how patient a node is with its peers.
-type Timing int
-
-// The timings. LAN is for nodes with a round trip below some 100 ms. It is more patient than memberlist's own, because a busy
-// machine answers late, and a wrong hint costs more than a late one. WAN is for anything slower.
-const (
-	LAN Timing = iota
-	WAN
-)
 
 // Peer is a node that should be a member.
 type Peer struct {
@@ -42,7 +33,6 @@ type Config struct {
 	Port    uint16         // 0: any free one
 	Keys    [][]byte       // each KeySize long; the first encrypts, all decrypt; at least one
 	Advert  Advert
-	Timing  Timing
 	Log     *slog.Logger // nil: the default one
 
 	// Peers gives the nodes that should be members, from the replicated state. It is called every few seconds, and those that
@@ -92,12 +82,10 @@ func isNodeID(s string) bool {
 // memberlist gives the configuration of the library, but for delegates and keys.
 func (c *Config) memberlist() *memberlist.Config {
 	m := memberlist.DefaultLANConfig()
+	// The timeouts are longer than the library's, because a busy machine answers late, and a wrong
+	// hint costs more than a late one.
 	m.ProbeInterval, m.ProbeTimeout = 2*time.Second, time.Second
 	m.TCPTimeout = 5 * time.Second
-	if c.Timing == WAN {
-		m = memberlist.DefaultWANConfig()
-		m.TCPTimeout = 15 * time.Second
-	}
 	m.Name = string(c.ID)
 	m.Label = c.Cluster
 	m.BindAddr, m.BindPort = c.Addr.String(), int(c.Port)

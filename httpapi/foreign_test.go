@@ -45,7 +45,7 @@ func newEstate(t *testing.T) *estate {
 		"/network": network.Router(network.Config{Backend: c, Verifier: c}),
 		"/volume":  volume.Router(volume.Config{Backend: c, Verifier: c, Node: c.Node.ID}),
 
-		"/load-balancer": httpapi.LoadBalancerRouter(c, c),
+		"/load-balancer": httpapi.LoadBalancerRouter(c, c, nil),
 		"/key-manager":   httpapi.KeyManagerRouter(c, c),
 	}
 	e.handler = httpapi.New(httpapi.Config{Compute: e.routers["/compute"], Image: e.routers["/image"], Network: e.routers["/network"],

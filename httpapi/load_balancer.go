@@ -11,14 +11,9 @@ import (
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
-// LoadBalancerRouter returns the handler of Octavia's API v2, for Config.LoadBalancer. It has no
-// statistics.
-func LoadBalancerRouter(backend rest.Backend, verifier rest.Verifier) http.Handler {
-	return loadbalancer.Router(backend, verifier, nil)
-}
-
-// MeteredLoadBalancerRouter is LoadBalancerRouter with statistics, which meter gets from a node.
-func MeteredLoadBalancerRouter(backend rest.Backend, verifier rest.Verifier,
+// LoadBalancerRouter returns the handler of Octavia's API v2, for Config.LoadBalancer. meter gets the
+// statistics from a node, and may be nil.
+func LoadBalancerRouter(backend rest.Backend, verifier rest.Verifier,
 	meter func(context.Context, cluster.NodeID, cluster.LoadBalancerID) (map[string]peer.ListenerTraffic, error),
 ) http.Handler {
 	return loadbalancer.Router(backend, verifier, meter)

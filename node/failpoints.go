@@ -14,12 +14,8 @@ import (
 	"github.com/kilonova/kilonova/node/volumes"
 )
 
-// The failpoints (package node/failpoint) of this package, besides those before and after each piece of work on a volume.
-const (
-	pointCommitted       = "propose/committed"          // at the leader: a command is committed, and whoever proposed it was not told
-	PointAttachments     = volumes.PointAttachments     // what guests have got or let go of is to be told
-	PointAttachmentsTold = volumes.PointAttachmentsTold // the state has it
-)
+// pointCommitted is the failpoint at which the leader has committed a command, and has not yet told its proposer.
+const pointCommitted = "propose/committed"
 
 // Points lists all failpoints of this package.
 func Points() []string {

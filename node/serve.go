@@ -198,7 +198,7 @@ func (n *node) apiHandler(tokens *identity.Tokens, cluster clusterapi.Config, s 
 		Manual:  n.cfg.Manual,
 		Log:     n.cfg.Log, Observer: n.instruments, Crowd: n.newAdmission(), Auditor: cluster.Auditor,
 
-		LoadBalancer: httpapi.MeteredLoadBalancerRouter(n.state, tokens, n.balancerTraffic),
+		LoadBalancer: httpapi.LoadBalancerRouter(n.state, tokens, n.balancerTraffic),
 		KeyManager:   httpapi.KeyManagerRouter(n.state, tokens),
 		Placement:    httpapi.PlacementRouter(n.state, tokens),
 	})

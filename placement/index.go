@@ -126,13 +126,6 @@ func New(o Options) *Index {
 	return x
 }
 
-// newIndex makes an index of a view's nodes.
-func newIndex(v *cluster.View, o Options) *Index {
-	x := New(o)
-	x.Update(v)
-	return x
-}
-
 // Len is the number of nodes.
 func (x *Index) Len() int { return len(x.ids) }
 

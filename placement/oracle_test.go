@@ -5,8 +5,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/kilonova/kilonova/cluster"
 	"pgregory.net/rapid"
+
+	"github.com/kilonova/kilonova/cluster"
 )
 
 // oracle is a deliberately dumb index: it keeps what it is told and walks over all of it for every question.
@@ -232,7 +233,7 @@ func (g *game) decide() {
 		r.Host = fmt.Sprintf("n%d", i)
 		r.Forced = g.f.rng.IntN(2) == 0
 	case 1:
-		r = r.Avoiding(id, other)
+		r.Avoid = []cluster.NodeID{id, other}
 	case 2:
 		r.Holders = []cluster.NodeID{id, other}
 	case 3:

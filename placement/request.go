@@ -12,8 +12,7 @@ import (
 
 // Limits on what a request may name. What is beyond them is left out of the decision.
 const (
-	maxHolders = 8  // nodes looked at because they have the image
-	maxAvoid   = 32 // nodes left out because they were tried
+	maxHolders = 8 // nodes looked at because they have the image
 )
 
 // Request is one instance that looks for a node. Make it with newRequest, ForInstance or forCreate.
@@ -151,13 +150,6 @@ func ForCommand(v *cluster.View, c *cluster.CreateInstances) []Request {
 	return rs
 }
 
-// forCreate makes the request of one item of a command that creates instances.
-func forCreate(v *cluster.View, c *cluster.CreateInstances, item int) Request {
-	r := forItem(v, c, item)
-	r.wishes = wishesOf(v, &cluster.Instance{Project: c.Project, Spec: c.Spec})
-	return r
-}
-
 // forItem is forCreate without the wishes.
 func forItem(v *cluster.View, c *cluster.CreateInstances, item int) Request {
 	var networks []cluster.NetworkID
@@ -191,12 +183,6 @@ func appendNetworks(networks []cluster.NetworkID, v *cluster.View, p *cluster.Po
 		}
 	}
 	return networks
-}
-
-// Avoiding returns the request with nodes left out. Only the first 32 count.
-func (r Request) Avoiding(nodes ...cluster.NodeID) Request {
-	r.Avoid = nodes[:min(len(nodes), maxAvoid)]
-	return r
 }
 
 // labelsOf returns the labels that a node has exactly if cluster.Node.Reaches holds for each network.

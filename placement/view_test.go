@@ -229,3 +229,17 @@ func TestForCreate_PrivateAndVLANNetworksNeedAReadyNode(t *testing.T) {
 		}
 	}
 }
+
+// newIndex makes an index of a view's nodes.
+func newIndex(v *cluster.View, o Options) *Index {
+	x := New(o)
+	x.Update(v)
+	return x
+}
+
+// forCreate makes the request of one item of a command that creates instances.
+func forCreate(v *cluster.View, c *cluster.CreateInstances, item int) Request {
+	r := forItem(v, c, item)
+	r.wishes = wishesOf(v, &cluster.Instance{Project: c.Project, Spec: c.Spec})
+	return r
+}

@@ -187,13 +187,13 @@ type Landing struct {
 	// Pinning is where the guest's threads and memory are there.
 	Pinning Pinning `json:"pinning,omitzero"`
 
-	// IOThread means that the guest's virtio disks have an I/O thread there. A source of 0.3.0 ignores it.
+	// IOThread means that the guest's virtio disks have an I/O thread there.
 	IOThread bool `json:"io_thread,omitempty"`
 
 	// OnReplica means that the disks there are the guest's replica, so that they must not be copied.
 	OnReplica bool `json:"on_replica,omitempty"`
 
-	// Holds keeps the guest paused at the destination until Unpause. Older builds ignore it.
+	// Holds keeps the guest paused at the destination until Unpause.
 	Holds bool `json:"holds,omitempty"`
 
 	// These are the local endpoints that lead to the destination, and the source node fills them

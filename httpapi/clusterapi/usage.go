@@ -36,7 +36,7 @@ type NodeUsage struct {
 // UsageReader reads the usage that any node has recorded.
 type UsageReader interface {
 	// History returns the history of an instance on a node, or of the node itself if id is empty.
-	// The code is Unavailable if the node does not respond, and Conflict if it is too old.
+	// The code is Unavailable if the node does not respond.
 	History(ctx context.Context, node cluster.NodeID, id cluster.InstanceID, span string) (Usage, error)
 
 	// Latest returns the latest sample of each node that responds. The caller does not change it.

@@ -33,7 +33,7 @@ type api struct {
 func newAPI(t testing.TB) *api {
 	c := resttest.NewCloud(t)
 	a := &api{Cloud: c, t: t, handler: httpapi.New(httpapi.Config{
-		LoadBalancer: httpapi.LoadBalancerRouter(c, c), Network: network.Router(network.Config{Backend: c, Verifier: c}),
+		LoadBalancer: httpapi.LoadBalancerRouter(c, c, nil), Network: network.Router(network.Config{Backend: c, Verifier: c}),
 		KeyManager: httpapi.KeyManagerRouter(c, c), Log: slog.New(slog.DiscardHandler),
 	})}
 	a.network, a.subnet = a.privateNetwork("demo", "10.1.0.0/24")

@@ -41,7 +41,7 @@ func (s *server) pathAgent(r *http.Request, rule string) (*cluster.View, *cluste
 	if !c.Admin() {
 		return nil, nil, denied(rule)
 	}
-	n, _, err := findAgent(r, v, c, l3Agent, bridgeAgent) // Scripts for 0.2.0 name the node's bridge agent.
+	n, _, err := findAgent(r, v, c, l3Agent)
 	return v, n, err
 }
 

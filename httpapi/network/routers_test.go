@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
+
 	"github.com/kilonova/kilonova/cluster"
 )
 
@@ -185,7 +187,10 @@ func TestRouter_TakesAnExistingPort(t *testing.T) {
 
 func TestRouter_IsMovedByAnAdministrator(t *testing.T) {
 	x := newRouted(newAPI(t))
-	here, there := "/v2.0/agents/"+string(x.Node.ID)+"/l3-routers", "/v2.0/agents/second/l3-routers"
+	routersOf := func(node cluster.NodeID) string {
+		return "/v2.0/agents/" + uuid.NewSHA1(uuid.NameSpaceOID, []byte("l3 "+node)).String() + "/l3-routers"
+	}
+	here, there := routersOf(x.Node.ID), routersOf("second")
 	x.refused(403, "PolicyNotAuthorized", "GET", x.router+"/l3-agents", "demo", "")
 	x.refused(409, "HTTPConflict", "DELETE", here+"/"+lastPart(x.router), "admin", "")
 	second := x.Node

@@ -33,7 +33,7 @@ func (s *server) capacityRoutes(r chi.Router) {
 	})
 }
 
-// CapacityPage calls CapacityStore.CapacityPage on a node. An older node gives ErrNoUsage.
+// CapacityPage calls CapacityStore.CapacityPage on a node.
 func (c *Client) CapacityPage(ctx context.Context, node cluster.NodeID, from string, count int) (CapacityPage, error) {
 	var out CapacityPage
 	query := url.Values{"from": {from}, "count": {strconv.Itoa(count)}}

@@ -98,7 +98,7 @@ func (c *Client) Lease(ctx context.Context, leader cluster.NodeID) (cluster.Gran
 	return grant, err
 }
 
-// Ping returns nil when a node's daemon answers. Any answer counts: earlier builds say that they do not know the question.
+// Ping returns nil when a node's daemon answers. Any answer counts.
 func (c *Client) Ping(ctx context.Context, node cluster.NodeID) error {
 	res, err := c.send(ctx, http.MethodGet, node, "/v1/ping", nil)
 	if err == nil {

@@ -62,11 +62,6 @@ func (s *server) importRoutes(r chi.Router) {
 
 func importPath(id cluster.VolumeID) string { return "/v1/imports/" + url.PathEscape(string(id)) }
 
-// WriteImport is Imports.Write on another node.
-func (c *Client) WriteImport(ctx context.Context, node cluster.NodeID, id cluster.VolumeID, stream io.Reader) error {
-	return c.WriteImportPass(ctx, node, id, "", stream)
-}
-
 // WriteImportPass is ImportPasses.WritePass on another node.
 func (c *Client) WriteImportPass(ctx context.Context, node cluster.NodeID, id cluster.VolumeID, pass string, stream io.Reader) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, "https://"+string(node)+importPath(id)+"?pass="+url.QueryEscape(pass), io.NopCloser(stream))

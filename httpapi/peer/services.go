@@ -88,7 +88,7 @@ type Registrar interface {
 // Standing is the answer to a node that is let in nowhere, or found by nobody, and asks why.
 type Standing struct {
 	Removed  bool   `json:"removed"`
-	Address  string `json:"address,omitempty"`  // IP; "": the node asked does not know it, or is of an older version
+	Address  string `json:"address,omitempty"`  // IP; "": the node asked does not know it
 	Revision uint64 `json:"revision,omitempty"` // of the record that says so
 }
 

@@ -3,7 +3,6 @@ package peer
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,9 +12,6 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 )
-
-// ErrNoUsage says that a node runs a version that does not record usage.
-var ErrNoUsage = errors.New("the node does not record usage")
 
 // UsageHistory is what an instance or a node used, in steps of equal length.
 type UsageHistory struct {
@@ -100,7 +96,7 @@ func (s *server) answer(w http.ResponseWriter, body any, err error) {
 	reply(w, body)
 }
 
-// UsageHistory calls UsageStore.History on a node. An older node gives ErrNoUsage.
+// UsageHistory calls UsageStore.History on a node.
 func (c *Client) UsageHistory(ctx context.Context, node cluster.NodeID, id cluster.InstanceID, span string) (UsageHistory, error) {
 	var out UsageHistory
 	query := url.Values{"instance": {string(id)}, "range": {span}}
@@ -108,21 +104,21 @@ func (c *Client) UsageHistory(ctx context.Context, node cluster.NodeID, id clust
 	return out, err
 }
 
-// LatestUsage calls UsageStore.Latest on a node. An older node gives ErrNoUsage.
+// LatestUsage calls UsageStore.Latest on a node.
 func (c *Client) LatestUsage(ctx context.Context, node cluster.NodeID) (HostUsage, error) {
 	var out HostUsage
 	err := c.callUsage(ctx, http.MethodGet, node, "/v1/usage/latest", nil, &out)
 	return out, err
 }
 
-// GuestLoads calls GuestLoadStore.GuestLoads on a node. An older node gives ErrNoUsage.
+// GuestLoads calls GuestLoadStore.GuestLoads on a node.
 func (c *Client) GuestLoads(ctx context.Context, node cluster.NodeID) (map[cluster.InstanceID]GuestLoad, error) {
 	var out map[cluster.InstanceID]GuestLoad
 	err := c.callUsage(ctx, http.MethodGet, node, "/v1/usage/guests", nil, &out)
 	return out, err
 }
 
-// HandOverUsage calls UsageStore.Adopt on a node, with at most 1 MiB. An older node gives ErrNoUsage.
+// HandOverUsage calls UsageStore.Adopt on a node, with at most 1 MiB.
 func (c *Client) HandOverUsage(ctx context.Context, node cluster.NodeID, histories []byte) error {
 	return c.callUsage(ctx, http.MethodPost, node, "/v1/usage/history", histories, &struct{}{})
 }
@@ -133,9 +129,6 @@ func (c *Client) callUsage(ctx context.Context, method string, node cluster.Node
 		return err
 	}
 	defer drain(res.Body)
-	if res.StatusCode == http.StatusNotFound { // refusals have another status, so the route is missing
-		return ErrNoUsage
-	}
 	if res.StatusCode != http.StatusOK {
 		return refusalOf(res, node)
 	}

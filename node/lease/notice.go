@@ -111,7 +111,7 @@ func (b *Store) Read() (Notice, error) {
 // errTorn is that a notice was written over while it was read: whoever opened it was held up for as long as it took to post two others.
 var errTorn = errors.New("the file was overwritten while it was read")
 
-// sealing opens a notice: the sum of what follows, as a field that earlier builds pass over.
+// sealing opens a notice: the sum of what follows, as its first field.
 const sealing = `{"sum":"%08x",`
 
 // seal lets whoever reads a notice know that it is of one piece.
@@ -119,11 +119,11 @@ func seal(text []byte) []byte {
 	return append(fmt.Appendf(nil, sealing, crc32.ChecksumIEEE(text[1:])), text[1:]...)
 }
 
-// unbroken is errTorn when a notice is not as it was sealed. Earlier builds seal none, and write over none.
+// unbroken is errTorn when a notice is not as it was sealed.
 func unbroken(text []byte) error {
 	text = bytes.TrimRight(text, " ")
 	head := len(fmt.Sprintf(sealing, 0))
-	if !bytes.HasPrefix(text, []byte(sealing[:len(`{"sum":`)])) || len(text) >= head && bytes.Equal(text, seal(text[head-1:])) {
+	if len(text) >= head && bytes.Equal(text, seal(text[head-1:])) {
 		return nil
 	}
 	return errTorn

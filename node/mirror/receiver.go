@@ -356,7 +356,7 @@ func (r *Receiver) make(ctx context.Context, view *cluster.View, in *cluster.Ins
 	return r.Driver.MakeReplica(ctx, in.ID, disk)
 }
 
-// diskOf is the disk that a peer asks for. Those of earlier builds know one only.
+// diskOf is the disk that a peer asks for. The default is the root disk.
 func diskOf(c peer.Copy) virt.DiskID { return virt.DiskID(cmp.Or(c.Disk, string(virt.DiskRoot))) }
 
 func (r *Receiver) setBusy(s *session, busy bool) {

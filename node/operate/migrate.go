@@ -78,9 +78,6 @@ func (w *work) migrate(ctx context.Context, in *cluster.Instance) error {
 	if handedOver { // If the hypervisor has failed since, the tombstone removes what is left here.
 		return outcome
 	}
-	if err == nil && !landing.Holds {
-		return nil // the destination is of an older build, and let it go on at once
-	}
 	return w.conclude(ctx, in, err)
 }
 

@@ -21,13 +21,9 @@ type ServerSnapshotFiles interface {
 // snapshotDiskInfix joins a server snapshot's ID and a disk's number to the volume ID of a request.
 const snapshotDiskInfix = "-disk"
 
-// OpenSnapshotDisk is OpenVolume for disk number i of a server snapshot that is moving here.
-func OpenSnapshotDisk(ctx context.Context, s DiskSources, n *cluster.ServerSnapshot, i int, log *slog.Logger) (virt.ExportedDisk, error) {
-	return OpenSnapshotDiskFor(ctx, s, n, i, n.Files.Next.Place, log)
-}
-
-// OpenSnapshotDiskFor is OpenSnapshotDisk for any location that cluster.ServerSnapshot.Incoming gives.
-func OpenSnapshotDiskFor(ctx context.Context, s DiskSources, n *cluster.ServerSnapshot, i int, place uint64, log *slog.Logger) (virt.ExportedDisk, error) {
+// OpenSnapshotDisk is OpenVolume for disk number i of a server snapshot that is coming to this node.
+// cluster.ServerSnapshot.Incoming gives the place.
+func OpenSnapshotDisk(ctx context.Context, s DiskSources, n *cluster.ServerSnapshot, i int, place uint64, log *slog.Logger) (virt.ExportedDisk, error) {
 	as := &cluster.Volume{ID: cluster.VolumeID(n.ID + snapshotDiskInfix + strconv.Itoa(i)), SizeGiB: n.Disks[i].SizeGiB, File: cluster.VolumeFile{Node: n.Files.At.Node}}
 	return OpenVolume(ctx, s, as, place, log, func() {})
 }

@@ -26,9 +26,6 @@ func shapeNIC(nic *virt.NIC, spec *cluster.Spec, port *cluster.Port) {
 	nic.PackedRing, nic.ReceiveRing = h.PackedRing, h.Defaults.ReceiveRing
 }
 
-// nicQueues is PortQueues for a port without a model of its own.
-func nicQueues(spec *cluster.Spec) int { return PortQueues(spec, &cluster.Port{}) }
-
 // PortQueues returns how many pairs of queues a NIC of an instance has, which is at least one. The
 // hypervisor can open a NIC's tap device only if the device is multi-queue exactly when this is
 // more than one. A resize or a rebuild can change the number.

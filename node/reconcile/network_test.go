@@ -54,7 +54,7 @@ func TestNICQueues_FollowTheModelAndTheFlavor(t *testing.T) {
 		if c.model != "" {
 			s.Boot.Properties["hw_vif_model"] = c.model
 		}
-		if got := nicQueues(&s); got != c.want {
+		if got := PortQueues(&s, &cluster.Port{}); got != c.want {
 			t.Errorf("%+v has %d queues", c, got)
 		}
 	}
@@ -112,7 +112,7 @@ func TestNICQueues_OfANewInstance(t *testing.T) {
 		if c.multiqueue != "" {
 			s.Boot.Properties = map[string]string{"hw_vif_multiqueue_enabled": c.multiqueue}
 		}
-		if got := nicQueues(&s); got != c.want {
+		if got := PortQueues(&s, &cluster.Port{}); got != c.want {
 			t.Errorf("%+v has %d queues", c, got)
 		}
 	}

@@ -105,8 +105,8 @@ func TestMonitor_UpgradeFindsTheDirectoryWithTheVolumes(t *testing.T) {
 	c.Must(&cluster.UploadVolume{ID: id, Node: c.Node.ID, Image: image}) // which has the node create the file
 	c.Must(&cluster.ReportVolumes{Node: c.Node.ID, Volumes: []cluster.VolumeReport{{ID: id, SizeGiB: 1}}})
 	for _, dir := range []string{real, wrong} {
-		_, err := volume.Open(t.TempDir(), dir, "c1")
-		must(t, err)
+		must(t, os.WriteFile(filepath.Join(dir, "kilonova-cluster"), []byte("c1\n"), 0o644))
+		must(t, os.Mkdir(filepath.Join(dir, "volumes"), 0o711))
 	}
 	must(t, os.Mkdir(filepath.Join(real, "volumes", string(id)), 0o711))
 

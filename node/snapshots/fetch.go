@@ -59,7 +59,7 @@ func (c *Config) fetch(ctx context.Context, n *cluster.ServerSnapshot, to cluste
 
 // fetchDisk takes the blocks that it can from the server's other disks on this node.
 func (c *Config) fetchDisk(ctx context.Context, n *cluster.ServerSnapshot, i int, to cluster.VolumePlace) error {
-	from, err := operate.OpenSnapshotDiskFor(ctx, c.Sources, n, i, to.Place, c.Log)
+	from, err := operate.OpenSnapshotDisk(ctx, c.Sources, n, i, to.Place, c.Log)
 	if err != nil {
 		return err
 	}

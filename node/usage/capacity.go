@@ -2,7 +2,6 @@ package usage
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -210,7 +209,7 @@ func (c *CapacityRecorder) CapacityHistory(ctx context.Context, s clusterapi.Cap
 		wg.Go(func() { answers[i], _, errs[i] = c.fetch(ctx, node, s.Key(), 1) })
 	}
 	wg.Wait()
-	if !slices.ContainsFunc(errs, func(err error) bool { return err == nil || errors.Is(err, peer.ErrNoUsage) }) {
+	if !slices.Contains(errs, nil) {
 		return ranged, daily, cluster.Errorf(cluster.Unavailable, "No voter is responding, so the history is not available.")
 	}
 	merged, now := &history{}, c.reader.local.now()

@@ -54,7 +54,7 @@ func TestReader_FindsASilentNodeBeforeGossip(t *testing.T) {
 			time.Sleep(surveyLife)
 			return reader.Silent(t.Context())[f.Node.ID]
 		}
-		if !since(nil).IsZero() || !since(peer.ErrNoUsage).IsZero() {
+		if !since(nil).IsZero() || !since(cluster.Errorf(cluster.Conflict, "no samples")).IsZero() {
 			t.Error("a node without samples counts as silent")
 		}
 		unreachable := errors.New("connection refused")

@@ -55,12 +55,7 @@ func (r *Reader) History(ctx context.Context, node cluster.NodeID, id cluster.In
 		host = "The host of instance " + string(id)
 	}
 	var coded *cluster.Error
-	switch {
-	case errors.Is(err, peer.ErrNoUsage):
-		err = cluster.Errorf(cluster.Conflict, "%s runs an older version that does not record usage.", host)
-	case cluster.CodeOf(err) == cluster.Invalid:
-		err = cluster.Errorf(cluster.Conflict, "%s runs an older version that keeps only a week of usage.", host)
-	case err != nil && !errors.As(err, &coded):
+	if err != nil && !errors.As(err, &coded) {
 		err = cluster.Errorf(cluster.Unavailable, "%s is not responding, so its usage is not available.", host)
 	}
 	return clusterapi.Usage(h), err
@@ -112,7 +107,7 @@ func (r *Reader) refresh(ctx context.Context) {
 			survey = append(survey, clusterapi.NodeUsage{
 				ID: n.ID, Name: n.Name, CPU: u.CPU, Memory: u.Memory, MemoryTotal: u.MemoryTotal, DiskUsed: u.DiskUsed, DiskTotal: u.DiskTotal,
 			})
-		case !errors.As(err, &refusal) && !errors.Is(err, peer.ErrNoUsage):
+		case !errors.As(err, &refusal):
 			silent[n.ID] = cmp.Or(r.silent[n.ID], began)
 		}
 	})

@@ -187,15 +187,13 @@ func TestReader_SaysWhyAHostHasNoAnswer(t *testing.T) {
 	if got := NewReader(other, f).Latest(t.Context()); len(got) != 1 || got[0].Name != "node-1" || got[0].CPU != 0.5 || got[0].MemoryTotal != 128 {
 		t.Errorf("the latest samples are %+v", got)
 	}
-	for cause, want := range map[error]cluster.Code{peer.ErrNoUsage: cluster.Conflict, errors.New("dial 192.0.2.1"): cluster.Unavailable} {
-		f.network = cause
-		r := NewReader(other, f)
-		if _, err := r.History(t.Context(), f.Node.ID, "vm", "hour"); cluster.CodeOf(err) != want || strings.Contains(err.Error(), "192.0.2.1") {
-			t.Errorf("%v: got %v, want the code %s", cause, err, want)
-		}
-		if got := r.Latest(t.Context()); len(got) > 0 {
-			t.Errorf("%v: the latest samples are %+v", cause, got)
-		}
+	f.network = errors.New("dial 192.0.2.1")
+	r := NewReader(other, f)
+	if _, err := r.History(t.Context(), f.Node.ID, "vm", "hour"); cluster.CodeOf(err) != cluster.Unavailable || strings.Contains(err.Error(), "192.0.2.1") {
+		t.Errorf("an unreachable node gave %v", err)
+	}
+	if got := r.Latest(t.Context()); len(got) > 0 {
+		t.Errorf("the latest samples are %+v", got)
 	}
 }
 

@@ -146,12 +146,12 @@ func (l *Loop) compare(ctx context.Context, view *cluster.View, moving []*cluste
 }
 
 func (l *Loop) reportAttachments(ctx context.Context, view *cluster.View, all []cluster.AttachmentReport) error {
-	err := hitForEach(ctx, view, PointAttachments, all)
+	err := hitForEach(ctx, view, pointAttachments, all)
 	if err == nil {
 		err = l.report(ctx, cluster.ReportVolumes{Attachments: all})
 	}
 	if err == nil {
-		err = hitForEach(ctx, view, PointAttachmentsTold, all)
+		err = hitForEach(ctx, view, pointAttachmentsTold, all)
 	}
 	return err
 }

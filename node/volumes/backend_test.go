@@ -30,7 +30,7 @@ func TestBackend_Conformance(t *testing.T) {
 
 func directories(t *testing.T, shared string) Backends {
 	t.Helper()
-	store, err := volume.Open(t.TempDir(), shared, "c1")
+	store, err := openStore(t.TempDir(), shared)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -374,4 +374,14 @@ func TestBackends_MissingStorageIsTemporary(t *testing.T) {
 			t.Errorf("not temporary: %v", err)
 		}
 	}
+}
+
+// openStore opens a node's store, and prepares its shared directory as package shareddir would.
+func openStore(dataDir, shared string) (*volume.Store, error) {
+	s, err := volume.OpenUnchecked(dataDir, shared, "c1")
+	if err != nil || shared == "" {
+		return s, err
+	}
+	s.SetShareState("", nil)
+	return s, errors.Join(s.MarkShare("", true), s.PrepareShare())
 }

@@ -10,8 +10,8 @@ import (
 
 // The failpoints around a report of attached and detached volumes.
 const (
-	PointAttachments     = "volumes/attachments/before"
-	PointAttachmentsTold = "volumes/attachments/after"
+	pointAttachments     = "volumes/attachments/before"
+	pointAttachmentsTold = "volumes/attachments/after"
 )
 
 // The failpoints of Copy. At both, the new disk has a temporary name.
@@ -22,7 +22,7 @@ const (
 
 // Points lists the failpoints of this package.
 func Points() []string {
-	all := []string{PointAttachments, PointAttachmentsTold, pointCopyStarted, pointCopyWritten}
+	all := []string{pointAttachments, pointAttachmentsTold, pointCopyStarted, pointCopyWritten}
 	for _, k := range []taskKind{
 		createVolume, growVolume, uploadVolume, retypeVolume, removeVolume, moveVolume, replicateVolume, removeObsoleteCopy,
 		createSnapshot, createSnapshotGroup, removeSnapshot, revertVolume, moveSnapshot,

@@ -20,7 +20,6 @@ import (
 	"github.com/kilonova/kilonova/node/reconcile"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/sim"
-	"github.com/kilonova/kilonova/virt/volume"
 )
 
 // testTimeout limits how long a test waits. It is generous because only failing tests reach it.
@@ -67,7 +66,7 @@ func newVolumeHost(t *testing.T) *volumeHost {
 
 // run starts the loops, or starts them again as a new daemon would.
 func (h *volumeHost) run() {
-	files, err := volume.Open(h.dir, h.shared, "c1")
+	files, err := openStore(h.dir, h.shared)
 	if err != nil {
 		h.t.Fatal(err)
 	}

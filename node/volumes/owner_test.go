@@ -16,7 +16,6 @@ import (
 	"github.com/kilonova/kilonova/httpapi/rest/resttest"
 	"github.com/kilonova/kilonova/internal/testenv"
 	"github.com/kilonova/kilonova/virt/sim"
-	"github.com/kilonova/kilonova/virt/volume"
 )
 
 // partitioned is a cluster as a node sees it that is cut off at times: its view stays where it was, and nobody answers it.
@@ -85,7 +84,7 @@ func (s slowImage) Prepare(ctx context.Context, _ cluster.BootImage, _ func(stri
 // runOwner runs the loop of a node that has the shared directory.
 func runOwner(t *testing.T, self cluster.NodeID, c *partitioned, shared string, images slowImage) {
 	t.Helper()
-	files, err := volume.Open(t.TempDir(), shared, "c1")
+	files, err := openStore(t.TempDir(), shared)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,6 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/testenv"
 	"github.com/kilonova/kilonova/virt/disk"
-	"github.com/kilonova/kilonova/virt/volume"
 )
 
 // mountXFS mounts a new XFS file system through a loop device, with reflink=0 or reflink=1.
@@ -51,7 +50,7 @@ func TestDirectory_SharesBlocksWhereItCan(t *testing.T) {
 	for option, shares := range map[string]bool{"reflink=1": true, "reflink=0": false} {
 		t.Run(option, func(t *testing.T) {
 			dir := mountXFS(t, option)
-			store, err := volume.Open(dir, "", "c1")
+			store, err := openStore(dir, "")
 			if err != nil || store.Reflinks() != shares {
 				t.Fatalf("the store has reflinks: %t, %v", !shares, err)
 			}

@@ -58,22 +58,6 @@ func formatLUKS(ctx context.Context, path string, sizeBytes int64, passphrase []
 	})
 }
 
-// ConvertToLUKS copies the image at from, which has the format as, to an encrypted disk at path.
-// The disk holds sizeBytes, which must be at least the size of the image. If path exists, the error
-// wraps fs.ErrExist and the file is left alone.
-func ConvertToLUKS(ctx context.Context, from string, as Format, path string, sizeBytes int64, passphrase []byte) error {
-	if len(passphrase) == 0 {
-		return fmt.Errorf("encrypt %s: the passphrase is empty", from)
-	}
-	return Copy(ctx, Source{Location: from, Format: string(as)}, Target{Location: path, Bytes: sizeBytes, Secret: passphrase})
-}
-
-// ConvertFromLUKS writes the content of the encrypted disk at from to a raw file at path. If path
-// exists, the error wraps fs.ErrExist and the file is left alone.
-func ConvertFromLUKS(ctx context.Context, from, path string, passphrase []byte) error {
-	return Copy(ctx, Source{Location: from, Format: string(Raw), Encrypted: true, Secret: passphrase}, Target{Location: path})
-}
-
 // ResizeLUKS grows an encrypted disk of a guest that is off. Resizing to the current size is not an
 // error.
 func ResizeLUKS(ctx context.Context, path string, sizeBytes int64, passphrase []byte) error {

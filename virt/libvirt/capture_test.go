@@ -142,7 +142,8 @@ func TestQEMU_CaptureOfAnEncryptedDiskStaysEncrypted(t *testing.T) {
 	at := func(name string) string { return filepath.Join(b.config.DataDir, name) }
 	secret := []byte("correct horse battery staple")
 	b.must("write what is to be hidden", os.WriteFile(at("plain"), bytes.Repeat([]byte("x"), 2*mib), 0o600))
-	b.must("encrypt it", disk.ConvertToLUKS(b.ctx, at("plain"), disk.Raw, at("luks"), 64*mib, secret))
+	b.must("encrypt it", disk.Copy(b.ctx, disk.Source{Location: at("plain"), Format: string(disk.Raw)},
+		disk.Target{Location: at("luks"), Bytes: 64 * mib, Secret: secret}))
 	b.must("write the passphrase", os.WriteFile(at("phrase"), secret, 0o600))
 	volume := virt.Disk{ID: "55555555-0000-4000-8000-000000000005", Path: at("luks"), Format: "raw", Secret: secret}
 	b.must("attach", b.driver.AttachDisk(b.ctx, b.id, volume))

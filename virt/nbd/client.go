@@ -10,6 +10,8 @@ import (
 	"net"
 	"sync"
 	"syscall"
+
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 var errProtocol = errors.New("the peer violated the NBD protocol")
@@ -100,9 +102,9 @@ func (c *Client) ReadAt(p []byte, offset int64) (int, error) {
 		if at >= c.size {
 			return n, io.EOF
 		}
-		length := int(min(int64(len(p)-n), maxRequestBytes, c.size-at))
+		length := int(min(int64(len(p)-n), wire.MaxRequestBytes, c.size-at))
 		r := &request{offset: at, buffer: p[n : n+length]}
-		err := c.do(cmdRead, uint32(length), r)
+		err := c.do(wire.CmdRead, uint32(length), r)
 		if err == nil && r.filled != length {
 			err = errProtocol
 		}
@@ -127,8 +129,8 @@ func (c *Client) do(command uint16, length uint32, r *request) error {
 	c.pending[cookie] = r
 	c.mu.Unlock()
 
-	header := requestHeader{magicRequest, 0, command, cookie, uint64(r.offset), length}
-	if command == cmdRead {
+	header := requestHeader{wire.MagicRequest, 0, command, cookie, uint64(r.offset), length}
+	if command == wire.CmdRead {
 		header.Flags = c.readFlags
 	}
 	message := append(appendFixed(nil, header), r.payload...)
@@ -178,7 +180,7 @@ func (c *Client) receiveChunk() error {
 	if err := r.decodeChunk(c.in, h); err != nil {
 		return err
 	}
-	if h.Flags&chunkFlagDone != 0 {
+	if h.Flags&wire.ChunkFlagDone != 0 {
 		c.mu.Lock()
 		delete(c.pending, h.Cookie)
 		c.mu.Unlock()
@@ -195,20 +197,20 @@ func readReplyHeader(in *bufio.Reader) (h chunkHeader, errno uint32, err error) 
 		return h, 0, err
 	}
 	switch be.Uint32(magic) {
-	case magicChunk:
+	case wire.MagicChunk:
 		err = binary.Read(in, be, &h)
 		return h, 0, err
-	case magicSimpleReply:
+	case wire.MagicSimpleReply:
 		var simple [16]byte
 		_, err = io.ReadFull(in, simple[:])
-		return chunkHeader{Flags: chunkFlagDone, Cookie: be.Uint64(simple[8:])}, be.Uint32(simple[4:]), err
+		return chunkHeader{Flags: wire.ChunkFlagDone, Cookie: be.Uint64(simple[8:])}, be.Uint32(simple[4:]), err
 	}
 	return h, 0, errProtocol
 }
 
 // decodeChunk reads the payload of one chunk of the reply.
 func (r *request) decodeChunk(in io.Reader, h chunkHeader) error {
-	if h.Type == chunkData {
+	if h.Type == wire.ChunkData {
 		var offset uint64
 		if err := binary.Read(in, be, &offset); err != nil {
 			return err
@@ -223,12 +225,12 @@ func (r *request) decodeChunk(in io.Reader, h chunkHeader) error {
 	switch {
 	case err != nil:
 		return err
-	case h.Type == chunkNone:
-	case h.Type == chunkHole && len(payload) == 12:
+	case h.Type == wire.ChunkNone:
+	case h.Type == wire.ChunkHole && len(payload) == 12:
 		part, err := r.part(be.Uint64(payload), int64(be.Uint32(payload[8:])))
 		clear(part)
 		return err
-	case h.Type == chunkStatus && len(payload) >= 4 && r.status != nil:
+	case h.Type == wire.ChunkStatus && len(payload) >= 4 && r.status != nil:
 		r.status[be.Uint32(payload)] = payload[4:]
 	case h.Type>>15 != 0 && len(payload) >= 6:
 		text := payload[6:min(len(payload), 6+int(be.Uint16(payload[4:])))]

@@ -7,6 +7,8 @@ import (
 	"io"
 	"net"
 	"sync"
+
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 // EarlyDisk gets the requests of ServeEarlyWrites.
@@ -33,31 +35,31 @@ func ServeEarlyWrites(conn net.Conn, disk EarlyDisk) {
 	}
 	for {
 		var h requestHeader
-		if binary.Read(in, be, &h) != nil || h.Magic != magicRequest || h.Offset >= uint64(s.size) {
+		if binary.Read(in, be, &h) != nil || h.Magic != wire.MagicRequest || h.Offset >= uint64(s.size) {
 			return
 		}
 		var send func()
-		reply := appendFixed(nil, chunkHeader{magicChunk, chunkFlagDone, chunkNone, h.Cookie, 0})
+		reply := appendFixed(nil, chunkHeader{wire.MagicChunk, wire.ChunkFlagDone, wire.ChunkNone, h.Cookie, 0})
 		switch {
-		case h.Command == cmdWrite && h.Length <= maxRequestBytes:
+		case h.Command == wire.CmdWrite && h.Length <= wire.MaxRequestBytes:
 			data := s.buffer(int(h.Length))
 			if _, err := io.ReadFull(in, *data); err != nil {
 				return
 			}
 			send = disk.Offer(int64(h.Offset), *data)
 			s.buffers.Put(data)
-		case h.Command == cmdFlush:
+		case h.Command == wire.CmdFlush:
 			flushes.Go(func() {
 				if disk.Flush(connected) == nil {
 					_, _ = conn.Write(reply) // The next read fails, too.
 				}
 			})
 			continue
-		case h.Command == cmdRead:
-			reply = errorReply(h, errnoIO)
-		case h.Command == cmdBlockStatus:
+		case h.Command == wire.CmdRead:
+			reply = errorReply(h, wire.ErrnoIO)
+		case h.Command == wire.CmdBlockStatus:
 			reply = s.statusReply(h)
-		case h.Command != cmdWriteZeroes:
+		case h.Command != wire.CmdWriteZeroes:
 			return
 		}
 		_, err := conn.Write(reply)

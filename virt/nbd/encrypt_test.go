@@ -9,6 +9,6 @@ import (
 
 func init() {
 	nbd.Encrypt = func(ctx context.Context, from, to string, bytes int64, secret []byte) error {
-		return disk.ConvertToLUKS(ctx, from, disk.Raw, to, bytes, secret)
+		return disk.Copy(ctx, disk.Source{Location: from, Format: string(disk.Raw)}, disk.Target{Location: to, Bytes: bytes, Secret: secret})
 	}
 }

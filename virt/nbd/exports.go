@@ -8,10 +8,11 @@ import (
 	"sync"
 
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 // repUnknown refuses an export that does not exist.
-const repUnknown = repError | 6
+const repUnknown = wire.RepError | 6
 
 // Export is a disk that ServeExports offers. All of it counts as data.
 type Export struct {

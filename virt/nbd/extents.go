@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 // statusStep is the length of one block status request. It is a multiple of any block size.
@@ -147,7 +148,7 @@ func (c *Client) walk(ctx context.Context, name string, within virt.Extent, visi
 	defer context.AfterFunc(ctx, func() { c.conn.Close() })()
 	for at, end := within.Offset, within.Offset+within.Length; at < end; {
 		r := &request{offset: at, status: map[uint32][]byte{}}
-		err := c.do(cmdBlockStatus, uint32(min(statusStep, end-at)), r)
+		err := c.do(wire.CmdBlockStatus, uint32(min(statusStep, end-at)), r)
 		if ctx.Err() != nil {
 			err = ctx.Err()
 		}

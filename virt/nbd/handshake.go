@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 // handshake selects the export and those of the metadata contexts that the server has.
@@ -13,21 +15,21 @@ func (c *Client) handshake(export string, contexts []string) error {
 	if err := binary.Read(c.in, be, &hello); err != nil {
 		return err
 	}
-	if hello.Magic != magicGreeting || hello.OptionMagic != magicOption || hello.Flags&flagFixedNewstyle == 0 {
+	if hello.Magic != wire.MagicGreeting || hello.OptionMagic != wire.MagicOption || hello.Flags&wire.FlagFixedNewstyle == 0 {
 		return errors.New("the peer is not an NBD server with the fixed newstyle handshake")
 	}
-	if _, err := c.conn.Write(be.AppendUint32(nil, flagFixedNewstyle)); err != nil {
+	if _, err := c.conn.Write(be.AppendUint32(nil, wire.FlagFixedNewstyle)); err != nil {
 		return err
 	}
-	if err := c.option(optStructured, nil, func(uint32, []byte) {}); err != nil {
+	if err := c.option(wire.OptStructured, nil, func(uint32, []byte) {}); err != nil {
 		return fmt.Errorf("request structured replies: %w", err)
 	}
 	query := be.AppendUint32(appendString(nil, export), uint32(len(contexts)))
 	for _, name := range contexts {
 		query = appendString(query, name)
 	}
-	err := c.option(optSetContext, query, func(kind uint32, data []byte) {
-		if kind == repContext && len(data) >= 4 {
+	err := c.option(wire.OptSetContext, query, func(kind uint32, data []byte) {
+		if kind == wire.RepContext && len(data) >= 4 {
 			c.contexts[string(data[4:])] = be.Uint32(data)
 		}
 	})
@@ -35,11 +37,11 @@ func (c *Client) handshake(export string, contexts []string) error {
 		return fmt.Errorf("select metadata contexts: %w", err)
 	}
 	size := uint64(math.MaxUint64)
-	err = c.option(optGo, be.AppendUint16(appendString(nil, export), 0), func(kind uint32, data []byte) {
-		if kind == repInfo && len(data) >= 12 && be.Uint16(data) == infoExport {
+	err = c.option(wire.OptGo, be.AppendUint16(appendString(nil, export), 0), func(kind uint32, data []byte) {
+		if kind == wire.RepInfo && len(data) >= 12 && be.Uint16(data) == wire.InfoExport {
 			size = be.Uint64(data[2:])
-			if be.Uint16(data[10:])&exportDontFragment != 0 {
-				c.readFlags = cmdFlagDontFragment // Otherwise QEMU searches for holes at every read.
+			if be.Uint16(data[10:])&wire.ExportDontFragment != 0 {
+				c.readFlags = wire.CmdFlagDontFragment // Otherwise QEMU searches for holes at every read.
 			}
 		}
 	})
@@ -55,7 +57,7 @@ func (c *Client) handshake(export string, contexts []string) error {
 
 // option sends one option, and passes each reply before the final one to each.
 func (c *Client) option(option uint32, data []byte, each func(kind uint32, data []byte)) error {
-	message := appendFixed(nil, optionHeader{magicOption, option, uint32(len(data))})
+	message := appendFixed(nil, optionHeader{wire.MagicOption, option, uint32(len(data))})
 	if _, err := c.conn.Write(append(message, data...)); err != nil {
 		return err
 	}
@@ -64,17 +66,17 @@ func (c *Client) option(option uint32, data []byte, each func(kind uint32, data 
 		if err := binary.Read(c.in, be, &h); err != nil {
 			return err
 		}
-		if h.Magic != magicOptionReply || h.Option != option {
+		if h.Magic != wire.MagicOptionReply || h.Option != option {
 			return errProtocol
 		}
 		payload, err := readPayload(c.in, h.Length, maxOptionBytes)
 		switch {
 		case err != nil:
 			return err
-		case h.Type == repAck:
+		case h.Type == wire.RepAck:
 			return nil
-		case h.Type&repError != 0:
-			return fmt.Errorf("the server refused with code %d: %q", h.Type&^repError, payload)
+		case h.Type&wire.RepError != 0:
+			return fmt.Errorf("the server refused with code %d: %q", h.Type&^wire.RepError, payload)
 		}
 		each(h.Type, payload)
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/kilonova/kilonova/internal/testenv"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 const mib = 1 << 20
@@ -182,11 +183,11 @@ func (c scriptedConn) Close() error                { return nil }
 
 // No bytes make either side panic or hang.
 func FuzzPeer(f *testing.F) {
-	f.Add(appendFixed(nil, greeting{magicGreeting, magicOption, flagFixedNewstyle}))
-	f.Add(append(appendFixed(nil, chunkHeader{magicChunk, 0, chunkData, 0, 9}), 0, 0, 0, 0, 0, 0, 0, 9, 1))
-	f.Add(errorReply(requestHeader{}, errnoIO))
-	session := appendFixed(appendFixed(make([]byte, 4), optionHeader{magicOption, optStructured, 0}), optionHeader{magicOption, optGo, 0})
-	f.Add(appendFixed(session, requestHeader{magicRequest, 0, cmdRead, 1, 0, 16}))
+	f.Add(appendFixed(nil, greeting{wire.MagicGreeting, wire.MagicOption, wire.FlagFixedNewstyle}))
+	f.Add(append(appendFixed(nil, chunkHeader{wire.MagicChunk, 0, wire.ChunkData, 0, 9}), 0, 0, 0, 0, 0, 0, 0, 9, 1))
+	f.Add(errorReply(requestHeader{}, wire.ErrnoIO))
+	session := appendFixed(appendFixed(make([]byte, 4), optionHeader{wire.MagicOption, wire.OptStructured, 0}), optionHeader{wire.MagicOption, wire.OptGo, 0})
+	f.Add(appendFixed(session, requestHeader{wire.MagicRequest, 0, wire.CmdRead, 1, 0, 16}))
 	f.Fuzz(func(t *testing.T, input []byte) {
 		if c, err := Connect(context.Background(), scriptedConn{Reader: bytes.NewReader(input)}, "", ""); err == nil {
 			c.Close()

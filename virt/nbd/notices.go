@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"net"
 	"sync"
+
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 // noticeBuffer holds a write of 64 KiB with its header, so that one system call reads it. A connection
@@ -25,25 +27,25 @@ func ServeNotices(conn net.Conn, size int64, notice func(offset, length int64) e
 	slots := make(chan struct{}, serverReads)
 	for {
 		var h requestHeader
-		if binary.Read(in, be, &h) != nil || h.Magic != magicRequest || h.Offset >= uint64(size) {
+		if binary.Read(in, be, &h) != nil || h.Magic != wire.MagicRequest || h.Offset >= uint64(size) {
 			return
 		}
-		if h.Command == cmdWrite {
+		if h.Command == wire.CmdWrite {
 			in = bufio.NewReaderSize(in, noticeBuffer) // It returns a reader that is large enough as it is.
 			if _, err := in.Discard(int(h.Length)); err != nil {
 				return
 			}
-		} else if h.Command == cmdBlockStatus {
-			_, _ = conn.Write(errorReply(h, errnoInvalid))
+		} else if h.Command == wire.CmdBlockStatus {
+			_, _ = conn.Write(errorReply(h, wire.ErrnoInvalid))
 			continue
-		} else if h.Command != cmdWriteZeroes {
+		} else if h.Command != wire.CmdWriteZeroes {
 			return
 		}
 		slots <- struct{}{}
 		pending.Go(func() {
 			err := notice(int64(h.Offset), int64(h.Length))
 			if err == nil {
-				_, err = conn.Write(appendFixed(nil, chunkHeader{magicChunk, chunkFlagDone, chunkNone, h.Cookie, 0}))
+				_, err = conn.Write(appendFixed(nil, chunkHeader{wire.MagicChunk, wire.ChunkFlagDone, wire.ChunkNone, h.Cookie, 0}))
 			}
 			if <-slots; err != nil {
 				conn.Close()

@@ -8,67 +8,7 @@ import (
 
 var be = binary.BigEndian
 
-// Magic numbers.
-const (
-	magicGreeting    = 0x4e42444d41474943 // "NBDMAGIC"
-	magicOption      = 0x49484156454f5054 // "IHAVEOPT"
-	magicOptionReply = 0x3e889045565a9
-	magicRequest     = 0x25609513
-	magicChunk       = 0x668e33ef
-	magicSimpleReply = 0x67446698
-)
-
-// The handshake.
-const (
-	flagFixedNewstyle = 1
-	flagNoZeroes      = 2
-
-	optAbort      = 2
-	optGo         = 7
-	optStructured = 8
-	optSetContext = 10
-
-	repAck         = 1
-	repInfo        = 3
-	repContext     = 4
-	repError       = 1 << 31
-	repUnsupported = repError | 1
-
-	infoExport = 0
-
-	exportHasFlags     = 1
-	exportReadOnly     = 2
-	exportFlush        = 1 << 2
-	exportWriteZeroes  = 1 << 6
-	exportDontFragment = 1 << 7
-
-	maxOptionBytes = 64 << 10
-)
-
-// The transmission phase.
-const (
-	cmdRead        = 0
-	cmdWrite       = 1
-	cmdDisconnect  = 2
-	cmdFlush       = 3
-	cmdWriteZeroes = 6
-	cmdBlockStatus = 7
-
-	cmdFlagDontFragment = 4
-
-	chunkFlagDone = 1
-
-	chunkNone   = 0
-	chunkData   = 1
-	chunkHole   = 2
-	chunkStatus = 5
-	chunkError  = 1<<15 | 1
-
-	errnoIO      = 5
-	errnoInvalid = 22
-
-	maxRequestBytes = 32 << 20 // what every server accepts in one request
-)
+const maxOptionBytes = 64 << 10
 
 // Metadata contexts, and the flags of their extents.
 const (

@@ -3,6 +3,8 @@ package nbd
 import (
 	"io"
 	"net"
+
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 // Scratch is temporary storage. WriteAt may modify the slice that it is given.
@@ -21,9 +23,9 @@ func ServeScratch(conn net.Conn, disk Scratch, size int64) (clean bool) {
 
 // write answers a request to write data or zeros. An error means that the connection is unusable.
 func (s *Server) write(in io.Reader, out io.Writer, h requestHeader) error {
-	reply := appendFixed(nil, chunkHeader{magicChunk, chunkFlagDone, chunkNone, h.Cookie, 0})
-	if h.Command == cmdWrite {
-		if h.Length > maxRequestBytes {
+	reply := appendFixed(nil, chunkHeader{wire.MagicChunk, wire.ChunkFlagDone, wire.ChunkNone, h.Cookie, 0})
+	if h.Command == wire.CmdWrite {
+		if h.Length > wire.MaxRequestBytes {
 			return errProtocol
 		}
 		buffer := s.buffer(int(h.Length))
@@ -32,10 +34,10 @@ func (s *Server) write(in io.Reader, out io.Writer, h requestHeader) error {
 			return err
 		}
 		if _, err := s.writer.WriteAt(*buffer, int64(h.Offset)); err != nil {
-			reply = errorReply(h, errnoIO)
+			reply = errorReply(h, wire.ErrnoIO)
 		}
 	} else if s.writer.WriteZeroes(int64(h.Offset), int64(h.Length)) != nil {
-		reply = errorReply(h, errnoIO)
+		reply = errorReply(h, wire.ErrnoIO)
 	}
 	_, err := out.Write(reply)
 	return err

@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 const (
@@ -130,21 +131,21 @@ func (s *Server) serve(conn net.Conn) (clean bool) {
 	slots := make(chan struct{}, serverReads)
 	for {
 		var h requestHeader
-		if binary.Read(in, be, &h) != nil || h.Magic != magicRequest {
+		if binary.Read(in, be, &h) != nil || h.Magic != wire.MagicRequest {
 			return false
 		}
 		valid := h.Length > 0 && h.Offset < uint64(s.size) && uint64(h.Length) <= uint64(s.size)-h.Offset
 		// A failed write needs no handling: the next read of the connection fails, too.
 		switch {
-		case s.writer != nil && valid && (h.Command == cmdWrite || h.Command == cmdWriteZeroes):
+		case s.writer != nil && valid && (h.Command == wire.CmdWrite || h.Command == wire.CmdWriteZeroes):
 			if s.write(in, conn, h) != nil {
 				return false
 			}
-		case h.Command != cmdRead && h.Command != cmdBlockStatus:
-			return h.Command == cmdDisconnect // or else a write to a read-only export
-		case !valid || h.Command == cmdRead && h.Length > maxRequestBytes:
-			_, _ = conn.Write(errorReply(h, errnoInvalid))
-		case h.Command == cmdBlockStatus:
+		case h.Command != wire.CmdRead && h.Command != wire.CmdBlockStatus:
+			return h.Command == wire.CmdDisconnect // or else a write to a read-only export
+		case !valid || h.Command == wire.CmdRead && h.Length > wire.MaxRequestBytes:
+			_, _ = conn.Write(errorReply(h, wire.ErrnoInvalid))
+		case h.Command == wire.CmdBlockStatus:
 			_, _ = conn.Write(s.statusReply(h))
 		default:
 			slots <- struct{}{}
@@ -158,7 +159,7 @@ func (s *Server) serve(conn net.Conn) (clean bool) {
 
 // negotiate performs the handshake. A server of one disk accepts any export name.
 func (s *Server) negotiate(in io.Reader, out io.Writer, writable bool) error {
-	if _, err := out.Write(appendFixed(nil, greeting{magicGreeting, magicOption, flagFixedNewstyle | flagNoZeroes})); err != nil {
+	if _, err := out.Write(appendFixed(nil, greeting{wire.MagicGreeting, wire.MagicOption, wire.FlagFixedNewstyle | wire.FlagNoZeroes})); err != nil {
 		return err
 	}
 	var clientFlags uint32
@@ -174,46 +175,46 @@ func (s *Server) negotiate(in io.Reader, out io.Writer, writable bool) error {
 		if err != nil {
 			return err
 		}
-		if h.Magic != magicOption || h.Option == optAbort {
+		if h.Magic != wire.MagicOption || h.Option == wire.OptAbort {
 			return errProtocol
 		}
 		var replies []byte
 		reply := func(kind uint32, data []byte) {
-			replies = append(appendFixed(replies, optionReplyHeader{magicOptionReply, h.Option, kind, uint32(len(data))}), data...)
+			replies = append(appendFixed(replies, optionReplyHeader{wire.MagicOptionReply, h.Option, kind, uint32(len(data))}), data...)
 		}
 		switch {
-		case h.Option == optStructured:
+		case h.Option == wire.OptStructured:
 			structured = true
-			reply(repAck, nil)
-		case h.Option == optSetContext && structured && s.writer == nil: // every client asks for this one
-			reply(repContext, append(be.AppendUint32(nil, allocationID), contextAllocation...))
-			reply(repAck, nil)
-		case h.Option == optGo && structured && !s.choose(payload):
+			reply(wire.RepAck, nil)
+		case h.Option == wire.OptSetContext && structured && s.writer == nil: // every client asks for this one
+			reply(wire.RepContext, append(be.AppendUint32(nil, allocationID), contextAllocation...))
+			reply(wire.RepAck, nil)
+		case h.Option == wire.OptGo && structured && !s.choose(payload):
 			reply(repUnknown, nil)
 			_, err := out.Write(replies)
 			return errors.Join(errProtocol, err)
-		case h.Option == optGo && structured:
-			info := be.AppendUint64(be.AppendUint16(nil, infoExport), uint64(s.size))
-			flags := uint16(exportHasFlags | exportReadOnly)
+		case h.Option == wire.OptGo && structured:
+			info := be.AppendUint64(be.AppendUint16(nil, wire.InfoExport), uint64(s.size))
+			flags := uint16(wire.ExportHasFlags | wire.ExportReadOnly)
 			if writable {
-				flags = exportHasFlags | exportWriteZeroes
+				flags = wire.ExportHasFlags | wire.ExportWriteZeroes
 			}
 			if s.sizeIsName {
-				flags |= exportFlush
+				flags |= wire.ExportFlush
 			}
-			reply(repInfo, be.AppendUint16(info, flags))
-			reply(repAck, nil)
+			reply(wire.RepInfo, be.AppendUint16(info, flags))
+			reply(wire.RepAck, nil)
 		default:
-			reply(repUnsupported, nil)
+			reply(wire.RepUnsupported, nil)
 		}
-		if _, err := out.Write(replies); err != nil || h.Option == optGo && structured {
+		if _, err := out.Write(replies); err != nil || h.Option == wire.OptGo && structured {
 			return err
 		}
 	}
 }
 
 func errorReply(h requestHeader, errno uint32) []byte {
-	reply := appendFixed(nil, chunkHeader{magicChunk, chunkFlagDone, chunkError, h.Cookie, 6})
+	reply := appendFixed(nil, chunkHeader{wire.MagicChunk, wire.ChunkFlagDone, wire.ChunkError, h.Cookie, 6})
 	return be.AppendUint16(be.AppendUint32(reply, errno), 0)
 }
 
@@ -229,7 +230,7 @@ func (s *Server) buffer(length int) *[]byte {
 
 // read answers a read request with a single write, so that concurrent replies do not interleave.
 func (s *Server) read(conn net.Conn, h requestHeader) {
-	header := appendFixed(nil, chunkHeader{magicChunk, chunkFlagDone, chunkData, h.Cookie, 8 + h.Length})
+	header := appendFixed(nil, chunkHeader{wire.MagicChunk, wire.ChunkFlagDone, wire.ChunkData, h.Cookie, 8 + h.Length})
 	header = be.AppendUint64(header, h.Offset)
 	buffer := s.buffer(len(header) + int(h.Length))
 	defer s.buffers.Put(buffer)
@@ -239,7 +240,7 @@ func (s *Server) read(conn net.Conn, h requestHeader) {
 			err = io.ErrUnexpectedEOF
 		}
 		s.readErr.CompareAndSwap(nil, &err)
-		reply = errorReply(h, errnoIO)
+		reply = errorReply(h, wire.ErrnoIO)
 	}
 	_, _ = conn.Write(reply)
 }
@@ -256,6 +257,6 @@ func (s *Server) statusReply(h requestHeader) []byte {
 	default:
 		end, flags = min(end, s.data[i].Offset+s.data[i].Length), 0
 	}
-	reply := appendFixed(nil, chunkHeader{magicChunk, chunkFlagDone, chunkStatus, h.Cookie, 12})
+	reply := appendFixed(nil, chunkHeader{wire.MagicChunk, wire.ChunkFlagDone, wire.ChunkStatus, h.Cookie, 12})
 	return be.AppendUint32(be.AppendUint32(be.AppendUint32(reply, allocationID), uint32(end-start)), flags)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 const (
@@ -93,7 +94,7 @@ func (a *Ahead) Offer(offset int64, data []byte) (send func()) {
 	if spare, ok := a.buffers.Get().(*[]byte); ok {
 		w.copied = spare
 	}
-	request := append(appendRequest((*w.copied)[:0], a.magic, commandWrite, w.cookie, e), data...)
+	request := append(appendRequest((*w.copied)[:0], a.magic, wire.CmdWrite, w.cookie, e), data...)
 	*w.copied, a.held = request, append(a.held, w)
 	return func() {
 		if a.send(request) != nil {
@@ -196,7 +197,7 @@ func (a *Ahead) match(m message) (reply []byte, matched bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	i := a.findEarly(e)
-	if i < 0 || m.kind() != commandWrite || m.flags() != 0 {
+	if i < 0 || m.kind() != wire.CmdWrite || m.flags() != 0 {
 		return nil, false
 	}
 	w := a.held[i]
@@ -225,7 +226,7 @@ func (a *Ahead) hold(m message) error {
 		return net.ErrClosed
 	}
 	w := &heldWrite{Extent: e, cookie: m.cookie()}
-	if m.kind() == commandWrite {
+	if m.kind() == wire.CmdWrite {
 		w.sent = time.Now()
 	}
 	a.magic = m.magic()

@@ -14,19 +14,20 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 // handshakeReply is what a server says before its first reply.
-var handshakeReply = slices.Concat([]byte(greeting+"\x00\x03"), binary.BigEndian.AppendUint64(nil, optionReplyMagic),
-	[]byte{0, 0, 0, optionGo, 0, 0, 0, replyAck, 0, 0, 0, 0})
+var handshakeReply = slices.Concat([]byte(wire.Greeting+"\x00\x03"), binary.BigEndian.AppendUint64(nil, wire.MagicOptionReply),
+	[]byte{0, 0, 0, wire.OptGo, 0, 0, 0, wire.RepAck, 0, 0, 0, 0})
 
 func writeRequest(magic uint32, cookie uint64, offset int64, data []byte) []byte {
-	return append(appendRequest(nil, magic, commandWrite, cookie, virt.Extent{Offset: offset, Length: int64(len(data))}), data...)
+	return append(appendRequest(nil, magic, wire.CmdWrite, cookie, virt.Extent{Offset: offset, Length: int64(len(data))}), data...)
 }
 
 func replyTo(cookie uint64, errno uint32) []byte {
 	be := binary.BigEndian
-	return be.AppendUint64(be.AppendUint32(be.AppendUint32(nil, simpleReplyMagic), errno), cookie)
+	return be.AppendUint64(be.AppendUint32(be.AppendUint32(nil, wire.MagicSimpleReply), errno), cookie)
 }
 
 type writerFunc func(message) error
@@ -100,7 +101,7 @@ func (r *aheadRig) mirror(offset int64, data string) string {
 	answered := make(chan struct{})
 	r.mu.Lock()
 	r.cookies++
-	request := writeRequest(extendedRequestMagic, r.cookies, offset, []byte(data))
+	request := writeRequest(wire.MagicExtendedRequest, r.cookies, offset, []byte(data))
 	r.waiting[r.cookies] = answered
 	r.mu.Unlock()
 	r.turn <- struct{}{}
@@ -165,7 +166,7 @@ func TestAhead_EndsTheConnectionIfAnEarlyCopyFails(t *testing.T) {
 			t.Error("the error was taken for an answer")
 		}
 		time.AfterFunc(time.Minute, r.Close)
-		if r.Requests(writeRequest(requestMagic, 9, 9, []byte("x"))) == nil {
+		if r.Requests(writeRequest(wire.MagicRequest, 9, 9, []byte("x"))) == nil {
 			t.Error("a write has overtaken the early copy")
 		}
 	})
@@ -233,7 +234,7 @@ func TestAhead_ForwardsAWriteWhileItArrives(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var sent bytes.Buffer
 			a := NewAhead(&sent, io.Discard, func() bool { return true })
-			stream := append(make([]byte, clientFlagsBytes), writeRequest(requestMagic, 1, 0, []byte("first, second"))...)
+			stream := append(make([]byte, clientFlagsBytes), writeRequest(wire.MagicRequest, 1, 0, []byte("first, second"))...)
 			half := len(stream) - 6
 			if err := a.Requests(stream[:half]); err != nil || !bytes.Equal(sent.Bytes(), stream[:half]) {
 				t.Fatalf("%v, after it has sent %q", err, sent.Bytes())
@@ -243,7 +244,7 @@ func TestAhead_ForwardsAWriteWhileItArrives(t *testing.T) {
 			want := stream[:half]
 			if ends {
 				_ = a.Requests(stream[half:]) // The comparison finds a failure.
-				want = append(stream, writeRequest(requestMagic, ownCookie|1, 32, []byte("early"))...)
+				want = append(stream, writeRequest(wire.MagicRequest, ownCookie|1, 32, []byte("early"))...)
 				synctest.Wait()
 			}
 			if a.Close(); !bytes.Equal(sent.Bytes(), want) {
@@ -277,9 +278,9 @@ func TestSpread_ForwardsDurableWritesWhileTheyArrive(t *testing.T) {
 		stream := make([]byte, clientFlagsBytes)
 		want := [2][]byte{slices.Clone(stream), slices.Clone(stream)}
 		for i := range laneRequests + 2 {
-			request := writeRequest([]uint32{requestMagic, extendedRequestMagic}[i%2], uint64(i), 0, []byte(data))
+			request := writeRequest([]uint32{wire.MagicRequest, wire.MagicExtendedRequest}[i%2], uint64(i), 0, []byte(data))
 			stream = append(stream, request...)
-			request[magicBytes+1] = forceUnitAccess
+			request[magicBytes+1] = wire.CmdFlagFUA
 			want[i/laneRequests] = append(want[i/laneRequests], request...)
 		}
 		for piece := range slices.Chunk(stream[:len(stream)-1], size) {
@@ -326,7 +327,7 @@ func TestSpread_HasMoreWritesInFlightThanOneConnection(t *testing.T) {
 			conn, stream, want := Spread(first, dial), make([]byte, clientFlagsBytes), 0
 			defer conn.Close()
 			for i := range depth {
-				stream, want = append(stream, writeRequest(requestMagic, uint64(i), 0, []byte("x"))...), want+i
+				stream, want = append(stream, writeRequest(wire.MagicRequest, uint64(i), 0, []byte("x"))...), want+i
 			}
 			go conn.Write(stream)
 			got := make([]byte, len(handshakeReply)+depth*simpleBytes)
@@ -343,7 +344,7 @@ func TestSpread_HasMoreWritesInFlightThanOneConnection(t *testing.T) {
 
 // However a stream is cut into pieces, its messages add up to it.
 func FuzzSplitter(f *testing.F) {
-	f.Add(slices.Concat(make([]byte, clientFlagsBytes), writeRequest(requestMagic, 1, 2, []byte("abc"))), 5)
+	f.Add(slices.Concat(make([]byte, clientFlagsBytes), writeRequest(wire.MagicRequest, 1, 2, []byte("abc"))), 5)
 	f.Add(slices.Concat(handshakeReply, replyTo(1, 0)), 3)
 	f.Fuzz(func(t *testing.T, stream []byte, size int) {
 		for _, s := range []splitter{splitRequests(), splitReplies()} {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 // CanZero reports whether Zero is likely to succeed. It needs to have seen one of the mirror's writes, to know their form.
@@ -52,7 +53,7 @@ func (a *Ahead) holdZeroes(ranges []virt.Extent) (own []*heldWrite, requests []b
 			return nil, nil, errors.New("the range is being written")
 		}
 		a.cookies++
-		request := []byte(appendRequest(nil, a.magic, commandWriteZeroes, ownCookie|a.cookies, e))
+		request := []byte(appendRequest(nil, a.magic, wire.CmdWriteZeroes, ownCookie|a.cookies, e))
 		own, requests = append(own, &heldWrite{Extent: e, cookie: ownCookie | a.cookies, copied: &request}), append(requests, request...)
 	}
 	a.held = append(a.held, own...)

@@ -2,12 +2,13 @@ package nbdstream
 
 import (
 	"encoding/binary"
+
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
-// Protocol constants for the client side. The shared ones are in replies.go.
+// The client's side of the protocol.
 const (
-	optionRequestMagic = 0x49484156 // "IHAV" of "IHAVEOPT", which begins an option; its number and the length of its data follow
-	commandWrite       = 1          // the only request that data follow
+	optionRequestMagic = wire.MagicOption >> 32 // "IHAV" of "IHAVEOPT", which begins an option; its number and the length of its data follow
 
 	clientFlagsBytes   = 4 // which a client says first
 	optionRequestBytes = 16
@@ -73,9 +74,9 @@ func (r *requests) want() int {
 		switch binary.BigEndian.Uint32(r.head) {
 		case optionRequestMagic:
 			return optionRequestBytes
-		case requestMagic:
+		case wire.MagicRequest:
 			return requestBytes
-		case extendedRequestMagic:
+		case wire.MagicExtendedRequest:
 			return extendedRequestBytes
 		}
 	}
@@ -96,10 +97,10 @@ func (r *requests) read() {
 		if r.each != nil {
 			r.each(kind, h)
 		}
-		if kind != commandDisconnect {
+		if kind != wire.CmdDisconnect {
 			r.count++
 		}
-		if kind == commandWrite {
+		if kind == wire.CmdWrite {
 			for _, b := range h[lengthBegins:] { // four bytes, or eight
 				r.skip = r.skip<<8 | uint64(b)
 			}

@@ -6,11 +6,12 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 const (
 	// deferredCookie is set, with ownCookie, in the cookies of requests that the replica may answer before
-	// it has synced them. A replica of an earlier release syncs them anyway.
+	// it has synced them.
 	deferredCookie = 1 << 62
 
 	// The replica is synced when no write has come for idleQuiet. For a guest that has flushed within
@@ -178,7 +179,7 @@ func (a *Ahead) sendSyncs() {
 		if !closed && a.syncDue() {
 			a.cookies++
 			d.cookie, d.covers = ownCookie|deferredCookie|a.cookies, a.stored()
-			request = appendRequest(nil, a.magic, commandFlush, d.cookie, virt.Extent{})
+			request = appendRequest(nil, a.magic, wire.CmdFlush, d.cookie, virt.Extent{})
 		}
 		a.mu.Unlock()
 		if closed {

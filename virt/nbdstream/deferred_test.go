@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 const syncTime = 2 * time.Millisecond
@@ -30,7 +31,7 @@ func newCachingRig(t *testing.T, delay func() time.Duration) *cachingRig {
 	r := &cachingRig{aheadRig: newAheadRig(t, delay), durable: make([]byte, 64)}
 	writes := r.replica
 	r.replica = writerFunc(func(m message) error {
-		if m.kind() != commandFlush {
+		if m.kind() != wire.CmdFlush {
 			_, err := writes.Write(m)
 			return err
 		}
@@ -167,10 +168,10 @@ func TestFlush_FailsWithoutASync(t *testing.T) {
 func TestDurable_ForcesAllButDeferredWrites(t *testing.T) {
 	block := virt.Extent{Offset: 512, Length: 3}
 	requests := func(flag byte) []byte {
-		write, zero := writeRequest(requestMagic, 1, 512, []byte("abc")), appendRequest(nil, extendedRequestMagic, commandWriteZeroes, ownCookie|2, block)
+		write, zero := writeRequest(wire.MagicRequest, 1, 512, []byte("abc")), appendRequest(nil, wire.MagicExtendedRequest, wire.CmdWriteZeroes, ownCookie|2, block)
 		write[5], zero[5] = flag, flag|2
-		return slices.Concat(make([]byte, clientFlagsBytes), write, zero, writeRequest(requestMagic, ownCookie|deferredCookie|3, 0, []byte("d")),
-			appendRequest(nil, requestMagic, commandFlush, 4, virt.Extent{}))
+		return slices.Concat(make([]byte, clientFlagsBytes), write, zero, writeRequest(wire.MagicRequest, ownCookie|deferredCookie|3, 0, []byte("d")),
+			appendRequest(nil, wire.MagicRequest, wire.CmdFlush, 4, virt.Extent{}))
 	}
 	for _, size := range []int{1, 7, 1000} {
 		near, far := net.Pipe()
@@ -182,7 +183,7 @@ func TestDurable_ForcesAllButDeferredWrites(t *testing.T) {
 				_, _ = conn.Write(piece) // The server then gets too little.
 			}
 		}()
-		if got, err := io.ReadAll(far); err != nil || !bytes.Equal(got, requests(forceUnitAccess)) || !bytes.Equal(sent, requests(0)) {
+		if got, err := io.ReadAll(far); err != nil || !bytes.Equal(got, requests(wire.CmdFlagFUA)) || !bytes.Equal(sent, requests(0)) {
 			t.Errorf("in pieces of %d bytes, the server got %x (%v)", size, got, err)
 		}
 	}

@@ -9,10 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 	"github.com/kilonova/kilonova/virt/resync"
 )
-
-const commandFlush = 3
 
 // The sizes of the writes that are compared. A mirror copies no smaller or larger pieces.
 const (
@@ -205,7 +204,7 @@ func (d *diverter) divert(head, data []byte) error {
 			time.Sleep(min(2*time.Since(began), busyFor))
 		}
 	}
-	binary.BigEndian.PutUint32(head[magicBytes:], commandFlush) // without flags
+	binary.BigEndian.PutUint32(head[magicBytes:], wire.CmdFlush) // without flags
 	clear(head[cookieEnds:])
 	return d.flush(head)
 }

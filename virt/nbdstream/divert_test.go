@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 type forwardedStream struct {
@@ -23,9 +25,9 @@ func (s *forwardedStream) Close() error {
 // Only writes of the chosen sizes are diverted, wherever the stream is cut. Other requests overtake
 // them, and each becomes a flush with the same cookie once it is done.
 func TestDiverter_ReplacesLargeWritesWithFlushes(t *testing.T) {
-	for _, magic := range []uint32{requestMagic, extendedRequestMagic} {
-		small, large := encodeRequest(magic, commandWrite, "ab"), encodeRequest(magic, commandWrite, "large")
-		read, flush := encodeRequest(magic, 0, "large"), encodeRequest(magic, commandFlush, "")
+	for _, magic := range []uint32{wire.MagicRequest, wire.MagicExtendedRequest} {
+		small, large := encodeRequest(magic, wire.CmdWrite, "ab"), encodeRequest(magic, wire.CmdWrite, "large")
+		read, flush := encodeRequest(magic, 0, "large"), encodeRequest(magic, wire.CmdFlush, "")
 		clear(flush[cookieEnds:])
 		for _, size := range []int{1, 3, 1 << 10} {
 			var forwarded forwardedStream
@@ -60,7 +62,7 @@ func TestDiverter_ReplacesLargeWritesWithFlushes(t *testing.T) {
 // one is answered.
 func TestDiverter_AnswersNothingAfterAFailedPiece(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		small, large := encodeRequest(requestMagic, commandWrite, "ab"), encodeRequest(requestMagic, commandWrite, strings.Repeat("x", 3*gentleBytes))
+		small, large := encodeRequest(wire.MagicRequest, wire.CmdWrite, "ab"), encodeRequest(wire.MagicRequest, wire.CmdWrite, strings.Repeat("x", 3*gentleBytes))
 		var forwarded forwardedStream
 		var offsets []int64
 		d := diverter{To: &forwarded, Least: gentleBytes, Most: 4 << 20, Wanted: func() bool { return true }}
@@ -84,7 +86,7 @@ func TestDiverter_AnswersNothingAfterAFailedPiece(t *testing.T) {
 // The writes of a build beside an idle guest get their flushes together, after the last of them.
 func TestDiverter_FlushesWaitingWritesTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		large, flush := encodeRequest(requestMagic, commandWrite, "large"), encodeRequest(requestMagic, commandFlush, "")
+		large, flush := encodeRequest(wire.MagicRequest, wire.CmdWrite, "large"), encodeRequest(wire.MagicRequest, wire.CmdFlush, "")
 		clear(flush[cookieEnds:])
 		var forwarded forwardedStream
 		next := make(chan error)

@@ -3,10 +3,9 @@ package nbdstream
 import (
 	"encoding/binary"
 	"net"
-)
 
-// forceUnitAccess is the flag of a request that the server must sync before it answers.
-const forceUnitAccess = 1
+	"github.com/kilonova/kilonova/virt/nbd/wire"
+)
 
 // Durable returns a connection on which a server that caches writes syncs each one before it answers, unless
 // IsDeferred allows otherwise. Nothing may have been sent on conn yet.
@@ -23,7 +22,7 @@ func (c *durableConn) Write(piece []byte) (int, error) {
 		parts := net.Buffers{m}
 		if m.changesDisk() && !IsDeferred(m.cookie()) {
 			copy(c.head[:], m)
-			binary.BigEndian.PutUint16(c.head[magicBytes:], m.flags()|forceUnitAccess)
+			binary.BigEndian.PutUint16(c.head[magicBytes:], m.flags()|wire.CmdFlagFUA)
 			parts = net.Buffers{c.head[:], m[len(c.head):]}
 		}
 		_, err := parts.WriteTo(c.Conn)

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 // parser is the part of requests and Replies that tells where a message ends.
@@ -71,7 +72,7 @@ func (s *splitter) split(piece []byte, each func(m message) error) error {
 // begunWrite returns the start of a write whose header has arrived, but not all of its data.
 func (s *splitter) begunWrite() (start message, ok bool) {
 	m := message(s.partial)
-	return m, m.isRequest() && (m.magic() == requestMagic || len(m) >= extendedRequestBytes)
+	return m, m.isRequest() && (m.magic() == wire.MagicRequest || len(m) >= extendedRequestBytes)
 }
 
 // takeStart forgets the result of begunWrite. The next pieces must pass through takeRest before split.
@@ -116,12 +117,12 @@ func (m message) magic() uint32 { return binary.BigEndian.Uint32(m) }
 
 // isRequest is false for the messages of the handshake.
 func (m message) isRequest() bool {
-	return len(m) >= requestBytes && (m.magic() == requestMagic || m.magic() == extendedRequestMagic)
+	return len(m) >= requestBytes && (m.magic() == wire.MagicRequest || m.magic() == wire.MagicExtendedRequest)
 }
 
 // isReply is false for the messages of the handshake.
 func (m message) isReply() bool {
-	return m.magic() == simpleReplyMagic || m.magic() == structuredReplyMagic || m.magic() == extendedReplyMagic
+	return m.magic() == wire.MagicSimpleReply || m.magic() == wire.MagicChunk || m.magic() == wire.MagicExtendedChunk
 }
 
 // kind returns the command of a request, or the type of a structured reply.
@@ -133,25 +134,25 @@ func (m message) cookie() uint64 { return binary.BigEndian.Uint64(m[cookieBegins
 
 // endsReply reports whether a reply has no further chunks.
 func (m message) endsReply() bool {
-	return m.magic() == simpleReplyMagic || m.flags()&lastChunkFlag != 0
+	return m.magic() == wire.MagicSimpleReply || m.flags()&wire.ChunkFlagDone != 0
 }
 
 func (m message) isError() bool {
-	if m.magic() == simpleReplyMagic {
+	if m.magic() == wire.MagicSimpleReply {
 		return binary.BigEndian.Uint32(m[magicBytes:]) != 0
 	}
-	return m.kind()&errorChunkBit != 0
+	return m.kind()&wire.ChunkErrorBit != 0
 }
 
 // changesDisk reports whether a message is a request that may change the disk.
 func (m message) changesDisk() bool {
-	return m.isRequest() && (m.kind() == commandWrite || m.kind() == commandTrim || m.kind() == commandWriteZeroes)
+	return m.isRequest() && (m.kind() == wire.CmdWrite || m.kind() == wire.CmdTrim || m.kind() == wire.CmdWriteZeroes)
 }
 
 // parts returns the range and the data of a request.
 func (m message) parts() (e virt.Extent, data []byte) {
 	e.Offset = int64(binary.BigEndian.Uint64(m[cookieEnds:]))
-	if m.magic() == extendedRequestMagic {
+	if m.magic() == wire.MagicExtendedRequest {
 		e.Length = int64(binary.BigEndian.Uint64(m[lengthBegins:]))
 		return e, m[extendedRequestBytes:]
 	}
@@ -163,7 +164,7 @@ func (m message) parts() (e virt.Extent, data []byte) {
 func appendRequest(b []byte, magic uint32, kind uint16, cookie uint64, e virt.Extent) message {
 	be := binary.BigEndian
 	b = be.AppendUint64(be.AppendUint64(be.AppendUint32(be.AppendUint32(b, magic), uint32(kind)), cookie), uint64(e.Offset))
-	if magic == extendedRequestMagic {
+	if magic == wire.MagicExtendedRequest {
 		return be.AppendUint64(b, uint64(e.Length))
 	}
 	return be.AppendUint32(b, uint32(e.Length))

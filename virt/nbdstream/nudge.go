@@ -4,14 +4,11 @@ import (
 	"encoding/binary"
 	"io"
 	"sync"
+
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
-const (
-	// chunkOffsetHole is the type of the chunks that nudge. QEMU ignores an empty one in the reply to a write.
-	chunkOffsetHole = 2
-
-	clientRequests = 16 // that QEMU has open at most
-)
+const clientRequests = 16 // that QEMU has open at most
 
 // nudger works around QEMU's NBD client (block/nbd.c, 7.2 to 10.0). A request that has got its reply needs a lock to
 // finish, which another one may hold while it waits for the next message. A guest's write would so wait for the next
@@ -62,11 +59,11 @@ func (n *nudger) take(piece []byte) error {
 		if m.isReply() && m.endsReply() {
 			chunked := n.slow[m.cookie()]
 			delete(n.slow, m.cookie())
-			if answered = true; chunked && m.magic() == simpleReplyMagic { // That may not follow a chunk.
+			if answered = true; chunked && m.magic() == wire.MagicSimpleReply { // That may not follow a chunk.
 				if m.isError() {
 					return errReply
 				}
-				m = n.appendChunk(nil, lastChunkFlag, 0, m.cookie())
+				m = n.appendChunk(nil, wire.ChunkFlagDone, 0, m.cookie())
 			}
 		}
 		out = append(out, m...)
@@ -74,7 +71,8 @@ func (n *nudger) take(piece []byte) error {
 	})
 	for cookie := range n.slow {
 		for i := 0; answered && i < clientRequests-1; i++ {
-			out, n.slow[cookie] = n.appendChunk(out, 0, chunkOffsetHole, cookie), true
+			// QEMU ignores an empty hole in the reply to a write.
+			out, n.slow[cookie] = n.appendChunk(out, 0, wire.ChunkHole, cookie), true
 		}
 		break
 	}
@@ -84,9 +82,9 @@ func (n *nudger) take(piece []byte) error {
 
 // appendChunk appends a chunk without content.
 func (n *nudger) appendChunk(b []byte, flags, kind uint16, cookie uint64) []byte {
-	magic, size := uint32(structuredReplyMagic), structuredBytes
-	if n.magic == extendedRequestMagic {
-		magic, size = extendedReplyMagic, extendedBytes
+	magic, size := uint32(wire.MagicChunk), structuredBytes
+	if n.magic == wire.MagicExtendedRequest {
+		magic, size = wire.MagicExtendedChunk, extendedBytes
 	}
 	be := binary.BigEndian
 	b = be.AppendUint64(be.AppendUint16(be.AppendUint16(be.AppendUint32(b, magic), flags), kind), cookie)

@@ -7,11 +7,13 @@ import (
 	"slices"
 	"testing"
 	"testing/iotest"
+
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 // Replies are followed by chunks for as long as a slow request is open. Its own reply is then a chunk, too.
 func TestNudger_FollowsRepliesWithChunks(t *testing.T) {
-	for magic, chunkMagic := range map[uint32]uint32{requestMagic: structuredReplyMagic, extendedRequestMagic: extendedReplyMagic} {
+	for magic, chunkMagic := range map[uint32]uint32{wire.MagicRequest: wire.MagicChunk, wire.MagicExtendedRequest: wire.MagicExtendedChunk} {
 		n := newNudger()
 		n.add(writeRequest(magic, 1, 0, []byte("build")))
 		server := iotest.OneByteReader(bytes.NewReader(slices.Concat(handshakeReply, replyTo(2, 0), replyTo(1, 0), replyTo(1, 0))))
@@ -44,7 +46,7 @@ func TestNudger_FollowsRepliesWithChunks(t *testing.T) {
 // An error is not turned into a chunk that says success.
 func TestNudger_HidesNoError(t *testing.T) {
 	n := newNudger()
-	n.add(writeRequest(requestMagic, 1, 0, []byte("build")))
+	n.add(writeRequest(wire.MagicRequest, 1, 0, []byte("build")))
 	if err := n.take(slices.Concat(handshakeReply, replyTo(2, 0))); err != nil {
 		t.Fatal(err)
 	}

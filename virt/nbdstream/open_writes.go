@@ -6,12 +6,7 @@ import (
 	"sync"
 
 	"github.com/kilonova/kilonova/virt"
-)
-
-// The commands besides commandWrite that change a disk.
-const (
-	commandTrim        = 4
-	commandWriteZeroes = 6
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 // OpenWrites tracks the ranges of a connection's writes until their replies have been passed on. One
@@ -43,7 +38,7 @@ func (w *OpenWrites) Asked(piece []byte) error {
 }
 
 func (w *OpenWrites) request(kind uint16, header []byte) {
-	if kind != commandWrite && kind != commandTrim && kind != commandWriteZeroes {
+	if kind != wire.CmdWrite && kind != wire.CmdTrim && kind != wire.CmdWriteZeroes {
 		return
 	}
 	e := virt.Extent{Offset: int64(binary.BigEndian.Uint64(header[cookieEnds:]))}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 // Replies come in another order than their requests, one byte at a time. A write is reported with the
@@ -14,16 +15,16 @@ import (
 func TestOpenWrites_ReportsEachWriteBeforeItsReplyPasses(t *testing.T) {
 	be := binary.BigEndian
 	request := func(kind uint32, cookie uint64, data string) []byte {
-		b := be.AppendUint64(be.AppendUint64(be.AppendUint32(be.AppendUint32(nil, requestMagic), kind), cookie), cookie<<20)
+		b := be.AppendUint64(be.AppendUint64(be.AppendUint32(be.AppendUint32(nil, wire.MagicRequest), kind), cookie), cookie<<20)
 		return append(be.AppendUint32(b, 4), data...)
 	}
 	w := NewOpenWrites()
-	if err := w.Asked(asked(request(commandWrite, 1, "data"), request(0, 2, ""), request(commandWriteZeroes, 3, ""), request(commandTrim, 4, ""))); err != nil {
+	if err := w.Asked(asked(request(wire.CmdWrite, 1, "data"), request(0, 2, ""), request(wire.CmdWriteZeroes, 3, ""), request(wire.CmdTrim, 4, ""))); err != nil {
 		t.Fatal(err)
 	}
 	var reported []virt.Extent
 	answer := func(cookie uint64, result error) error {
-		reply := be.AppendUint64(be.AppendUint32(be.AppendUint32(nil, simpleReplyMagic), 0), cookie)
+		reply := be.AppendUint64(be.AppendUint32(be.AppendUint32(nil, wire.MagicSimpleReply), 0), cookie)
 		for i := range len(reply) - 1 {
 			if err := w.Answered(reply[i:i+1], nil); err != nil {
 				t.Fatal(err)

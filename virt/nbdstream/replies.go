@@ -6,28 +6,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-)
 
-// Constants of the NBD protocol ("doc/proto.md" in the reference implementation). QEMU uses fixed
-// newstyle negotiation and structured replies.
-const (
-	greeting             = "NBDMAGICIHAVEOPT"
-	optionReplyMagic     = 0x0003e889045565a9 // begins the answer to an option
-	simpleReplyMagic     = 0x67446698         // a simple reply
-	structuredReplyMagic = 0x668e33ef         // a chunk of a structured reply
-	extendedReplyMagic   = 0x6e8a278c         // the same with longer headers, which QEMU agrees on from 8.2 on
-	optionGo             = 7                  // the option that ends the negotiation
-	replyAck             = 1                  // the answer that accepts an option
-	errorChunkBit        = 1 << 15            // of a chunk's type
-	lastChunkFlag        = 1                  // of a chunk's flags
-	requestMagic         = 0x25609513         // begins a request: flags, what is wanted, a cookie, a place and a length follow
-	extendedRequestMagic = 0x21e41c71         // the same with a longer length, from who agreed on longer headers
-	commandDisconnect    = 2                  // the request that ends a connection
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 // The lengths of the headers, in bytes.
 const (
-	greetingBytes        = len(greeting) + 2
+	greetingBytes        = len(wire.Greeting) + 2
 	optionBytes          = 20
 	simpleBytes          = 16
 	structuredBytes      = 20
@@ -93,9 +78,9 @@ func (a *Replies) want() int {
 		return optionBytes
 	case len(a.head) < magicBytes:
 		return magicBytes
-	case binary.BigEndian.Uint32(a.head) == simpleReplyMagic:
+	case binary.BigEndian.Uint32(a.head) == wire.MagicSimpleReply:
 		return simpleBytes
-	case binary.BigEndian.Uint32(a.head) == extendedReplyMagic:
+	case binary.BigEndian.Uint32(a.head) == wire.MagicExtendedChunk:
 		return extendedBytes
 	}
 	return structuredBytes
@@ -106,21 +91,21 @@ func (a *Replies) read() error {
 	h := a.head
 	switch a.phase {
 	case phaseGreeting:
-		if string(h[:len(greeting)]) != greeting {
+		if string(h[:len(wire.Greeting)]) != wire.Greeting {
 			return errors.New("the server did not send an NBD greeting")
 		}
 		a.phase = phaseNegotiation
 	case phaseNegotiation:
-		if binary.BigEndian.Uint64(h) != optionReplyMagic {
+		if binary.BigEndian.Uint64(h) != wire.MagicOptionReply {
 			return errors.New("the NBD server sent an invalid option reply")
 		}
 		option, kind := binary.BigEndian.Uint32(h[8:]), binary.BigEndian.Uint32(h[12:])
-		if a.skip = uint64(binary.BigEndian.Uint32(h[16:])); option == optionGo && kind == replyAck {
+		if a.skip = uint64(binary.BigEndian.Uint32(h[16:])); option == wire.OptGo && kind == wire.RepAck {
 			a.phase = phaseTransmission
 		}
 	case phaseTransmission:
 		if len(h) == magicBytes {
-			if m := binary.BigEndian.Uint32(h); m != simpleReplyMagic && m != structuredReplyMagic && m != extendedReplyMagic {
+			if m := binary.BigEndian.Uint32(h); m != wire.MagicSimpleReply && m != wire.MagicChunk && m != wire.MagicExtendedChunk {
 				return fmt.Errorf("the NBD server sent a reply with unknown magic number %#x", m)
 			}
 			return nil // the rest of the header comes
@@ -140,13 +125,13 @@ func (a *Replies) reply(h []byte) error {
 		}
 		return nil
 	}
-	if binary.BigEndian.Uint16(h[4:])&lastChunkFlag != 0 {
+	if binary.BigEndian.Uint16(h[4:])&wire.ChunkFlagDone != 0 {
 		a.complete(h)
 	}
 	if a.skip = uint64(binary.BigEndian.Uint32(h[16:])); len(h) == extendedBytes {
 		a.skip = binary.BigEndian.Uint64(h[24:])
 	}
-	if kind := binary.BigEndian.Uint16(h[6:]); kind&errorChunkBit != 0 {
+	if kind := binary.BigEndian.Uint16(h[6:]); kind&wire.ChunkErrorBit != 0 {
 		return fmt.Errorf("%w of type %#x", errReply, kind)
 	}
 	return nil
@@ -161,13 +146,13 @@ func (a *Replies) complete(header []byte) {
 // IsDisconnect reports whether a piece of a client's stream is exactly one disconnect request
 // (NBD_CMD_DISC). That request has no flags, offset or length, and gets no reply.
 func IsDisconnect(piece []byte) bool {
-	magic := uint32(requestMagic)
+	magic := uint32(wire.MagicRequest)
 	switch len(piece) {
 	case extendedRequestBytes:
-		magic = extendedRequestMagic
+		magic = wire.MagicExtendedRequest
 	case requestBytes:
 	default:
 		return false
 	}
-	return binary.BigEndian.Uint32(piece) == magic && binary.BigEndian.Uint32(piece[magicBytes:]) == commandDisconnect && len(bytes.Trim(piece[cookieEnds:], "\x00")) == 0
+	return binary.BigEndian.Uint32(piece) == magic && binary.BigEndian.Uint32(piece[magicBytes:]) == wire.CmdDisconnect && len(bytes.Trim(piece[cookieEnds:], "\x00")) == 0
 }

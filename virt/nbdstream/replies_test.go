@@ -4,22 +4,24 @@ import (
 	"encoding/binary"
 	"errors"
 	"testing"
+
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 // said is what a server says, up to its first reply.
 func said(replies ...[]byte) []byte {
-	b := append([]byte(greeting), 0, 3)
+	b := append([]byte(wire.Greeting), 0, 3)
 	option := func(option, kind uint32, data string) {
-		b = binary.BigEndian.AppendUint64(b, optionReplyMagic)
+		b = binary.BigEndian.AppendUint64(b, wire.MagicOptionReply)
 		b = binary.BigEndian.AppendUint32(b, option)
 		b = binary.BigEndian.AppendUint32(b, kind)
 		b = binary.BigEndian.AppendUint32(b, uint32(len(data)))
 		b = append(b, data...)
 	}
-	option(8, replyAck, "")
+	option(8, wire.RepAck, "")
 	option(10, 1<<31|1, "no such context")
-	option(optionGo, 3, "the size of the export")
-	option(optionGo, replyAck, "")
+	option(wire.OptGo, 3, "the size of the export")
+	option(wire.OptGo, wire.RepAck, "")
 	for _, r := range replies {
 		b = append(b, r...)
 	}
@@ -27,13 +29,13 @@ func said(replies ...[]byte) []byte {
 }
 
 func simpleReply(code uint32) []byte {
-	b := binary.BigEndian.AppendUint32(nil, simpleReplyMagic)
+	b := binary.BigEndian.AppendUint32(nil, wire.MagicSimpleReply)
 	b = binary.BigEndian.AppendUint32(b, code)
 	return append(b, "a handle"...)
 }
 
 func chunk(kind uint16, data string) []byte {
-	b := binary.BigEndian.AppendUint32(nil, structuredReplyMagic)
+	b := binary.BigEndian.AppendUint32(nil, wire.MagicChunk)
 	b = binary.BigEndian.AppendUint16(b, 1)
 	b = binary.BigEndian.AppendUint16(b, kind)
 	b = append(b, "a handle"...)
@@ -43,7 +45,7 @@ func chunk(kind uint16, data string) []byte {
 
 // longChunk is a chunk as QEMU 10 sends it to QEMU 10.
 func longChunk(kind uint16, data string) []byte {
-	b := binary.BigEndian.AppendUint32(nil, extendedReplyMagic)
+	b := binary.BigEndian.AppendUint32(nil, wire.MagicExtendedChunk)
 	b = binary.BigEndian.AppendUint16(b, 1)
 	b = binary.BigEndian.AppendUint16(b, kind)
 	b = append(b, "a handle"+"its byte"...)
@@ -60,13 +62,13 @@ func TestNBDAnswers_FindTheFirstError(t *testing.T) {
 		"nothing":                {nil, false},
 		"replies":                {said(simpleReply(0), chunk(1, "data"), chunk(0, ""), simpleReply(0)), false},
 		"long headers":           {said(longChunk(1, string(simpleReply(28))), longChunk(0, ""), longChunk(1, "data")), false},
-		"an error behind one":    {said(longChunk(1, "data"), longChunk(errorChunkBit|1, "oh")), true},
+		"an error behind one":    {said(longChunk(1, "data"), longChunk(wire.ChunkErrorBit|1, "oh")), true},
 		"data like an error":     {said(chunk(1, string(simpleReply(28))), simpleReply(0)), false},
 		"no space":               {said(simpleReply(0), simpleReply(28)), true},
-		"an error after data":    {said(chunk(1, "data"), chunk(errorChunkBit|1, "oh")), true},
+		"an error after data":    {said(chunk(1, "data"), chunk(wire.ChunkErrorBit|1, "oh")), true},
 		"another protocol":       {[]byte("HTTP/1.1 200 OK\r\nServer: any\r\n"), true},
 		"a reply out of place":   {append(said(), "something else"...), true},
-		"an option that is none": {append([]byte(greeting+"\x00\x03"), make([]byte, optionBytes)...), true},
+		"an option that is none": {append([]byte(wire.Greeting+"\x00\x03"), make([]byte, optionBytes)...), true},
 	} {
 		for _, size := range []int{1, 3, len(c.stream) + 1} {
 			var a Replies
@@ -88,7 +90,7 @@ func TestNBDAnswers_FindTheFirstError(t *testing.T) {
 func FuzzNBDAnswers(f *testing.F) {
 	f.Add(said(simpleReply(0), chunk(1, "data")), 7)
 	f.Add(said(simpleReply(5)), 1)
-	f.Add(append([]byte(greeting), 0, 3), 2)
+	f.Add(append([]byte(wire.Greeting), 0, 3), 2)
 	f.Fuzz(func(t *testing.T, stream []byte, size int) {
 		size = max(1, size%64)
 		var whole, pieces Replies
@@ -114,14 +116,14 @@ func TestNBD_FarewellIsADisconnectAndNothingElse(t *testing.T) {
 		piece []byte
 		is    bool
 	}{
-		"a disconnect":               {request(requestMagic, commandDisconnect, 0, short), true},
-		"a long one":                 {request(extendedRequestMagic, commandDisconnect, 0, long), true},
+		"a disconnect":               {request(wire.MagicRequest, wire.CmdDisconnect, 0, short), true},
+		"a long one":                 {request(wire.MagicExtendedRequest, wire.CmdDisconnect, 0, long), true},
 		"nothing":                    {nil, false},
-		"a flush":                    {request(requestMagic, 3, 0, short), false},
-		"a short one in long ones":   {request(extendedRequestMagic, commandDisconnect, 0, short), false},
-		"a write that ends like one": {append([]byte("data"), request(requestMagic, commandDisconnect, 0, short)...), false},
-		"one with a place":           {request(requestMagic, commandDisconnect, 1, short), false},
-		"half of one":                {request(requestMagic, commandDisconnect, 0, short)[:20], false},
+		"a flush":                    {request(wire.MagicRequest, 3, 0, short), false},
+		"a short one in long ones":   {request(wire.MagicExtendedRequest, wire.CmdDisconnect, 0, short), false},
+		"a write that ends like one": {append([]byte("data"), request(wire.MagicRequest, wire.CmdDisconnect, 0, short)...), false},
+		"one with a place":           {request(wire.MagicRequest, wire.CmdDisconnect, 1, short), false},
+		"half of one":                {request(wire.MagicRequest, wire.CmdDisconnect, 0, short)[:20], false},
 	} {
 		if IsDisconnect(c.piece) != c.is {
 			t.Errorf("%s: want %v", name, c.is)

@@ -12,6 +12,7 @@ import (
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/nbd"
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 	"github.com/kilonova/kilonova/virt/resync"
 )
 
@@ -157,7 +158,7 @@ func (m *mirror) serve(to *target) (worked bool) {
 		equal := m.inSync()
 		d.mu.Unlock()
 		if errors.Is(err, errMirrorOver) && equal {
-			_, _ = to.conn.Write(encode(nbdHeader{Magic: nbdRequestMagic, Command: nbdDisconnect})) // or nobody hears it
+			_, _ = to.conn.Write(encode(nbdHeader{Magic: wire.MagicRequest, Command: wire.CmdDisconnect})) // or nobody hears it
 		}
 		if err != nil {
 			return worked

@@ -7,27 +7,11 @@ import (
 	"net"
 
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 	"github.com/kilonova/kilonova/virt/nbdstream"
 )
 
-// The parts of the NBD protocol (doc/proto.md of the NetworkBlockDevice/nbd project) that the client of
-// package nbd needs from a writable disk.
-const (
-	nbdGreeting         = "NBDMAGICIHAVEOPT\x00\x03"
-	nbdOptionReplyMagic = 0x3e889045565a9
-	nbdRequestMagic     = 0x25609513
-	nbdChunkMagic       = 0x668e33ef
-
-	nbdOptionGo, nbdOptionContext               = 7, 10
-	nbdReplyAck, nbdReplyInfo, nbdReplyContext  = 1, 3, 4
-	nbdChunkData, nbdChunkStatus, nbdChunkError = 1, 5, 1<<15 | 1
-
-	nbdRead, nbdWrite, nbdDisconnect, nbdFlush = 0, 1, 2, 3
-	nbdWriteZeroes, nbdBlockStatus             = 6, 7
-
-	nbdMaxRequest = 32 << 20
-	anySize       = 1 << 60 // of a stand-in for a replica
-)
+const anySize = 1 << 60 // of a stand-in for a replica
 
 // nbdRequest is one request. data is the payload of a write, or the buffer of a read.
 type nbdRequest struct {
@@ -76,14 +60,14 @@ func encode(values ...any) (b []byte) {
 }
 
 func negotiate(conn net.Conn, size int64) error {
-	if _, err := io.WriteString(conn, nbdGreeting); err != nil {
+	if _, err := io.WriteString(conn, wire.Greeting+"\x00\x03"); err != nil {
 		return err
 	}
 	_, err := io.CopyN(io.Discard, conn, 4) // the client's flags
 	for h := (struct {
 		Magic          uint64
 		Option, Length uint32
-	}{}); err == nil && h.Option != nbdOptionGo; {
+	}{}); err == nil && h.Option != wire.OptGo; {
 		if err := binary.Read(conn, binary.BigEndian, &h); err != nil {
 			return err
 		}
@@ -91,16 +75,16 @@ func negotiate(conn net.Conn, size int64) error {
 			return err
 		}
 		reply := func(kind uint32, data []byte) []byte {
-			return encode(uint64(nbdOptionReplyMagic), h.Option, kind, uint32(len(data)), data)
+			return encode(uint64(wire.MagicOptionReply), h.Option, kind, uint32(len(data)), data)
 		}
 		var replies []byte
 		switch h.Option {
-		case nbdOptionContext:
-			replies = reply(nbdReplyContext, encode(uint32(1), []byte("base:allocation")))
-		case nbdOptionGo:
-			replies = reply(nbdReplyInfo, encode(uint16(0), size, uint16(1)))
+		case wire.OptSetContext:
+			replies = reply(wire.RepContext, encode(uint32(1), []byte("base:allocation")))
+		case wire.OptGo:
+			replies = reply(wire.RepInfo, encode(uint16(0), size, uint16(1)))
 		}
-		_, err = conn.Write(append(replies, reply(nbdReplyAck, nil)...))
+		_, err = conn.Write(append(replies, reply(wire.RepAck, nil)...))
 	}
 	return err
 }
@@ -119,15 +103,15 @@ func serveRequest(conn net.Conn, serve func(nbdRequest) ([]virt.Extent, error)) 
 		return err
 	}
 	r := nbdRequest{Extent: virt.Extent{Offset: h.Offset, Length: int64(h.Length)}, command: h.Command, deferred: nbdstream.IsDeferred(h.Cookie)}
-	switch carries := h.Command == nbdRead || h.Command == nbdWrite; {
-	case h.Magic != nbdRequestMagic, carries && h.Length > nbdMaxRequest:
+	switch carries := h.Command == wire.CmdRead || h.Command == wire.CmdWrite; {
+	case h.Magic != wire.MagicRequest, carries && h.Length > wire.MaxRequestBytes:
 		return errors.New("the NBD client sent an invalid request")
 	case carries:
 		r.data = make([]byte, h.Length)
-	case h.Command != nbdFlush && h.Command != nbdWriteZeroes && h.Command != nbdBlockStatus:
+	case h.Command != wire.CmdFlush && h.Command != wire.CmdWriteZeroes && h.Command != wire.CmdBlockStatus:
 		return io.EOF
 	}
-	if h.Command == nbdWrite {
+	if h.Command == wire.CmdWrite {
 		if _, err := io.ReadFull(conn, r.data); err != nil {
 			return err
 		}
@@ -136,15 +120,15 @@ func serveRequest(conn net.Conn, serve func(nbdRequest) ([]virt.Extent, error)) 
 	var payload []byte
 	switch data, err := serve(r); {
 	case errors.Is(err, errRefused):
-		kind, payload = nbdChunkError, encode(uint32(5), uint16(0)) // EIO
+		kind, payload = wire.ChunkError, encode(uint32(5), uint16(0)) // EIO
 	case err != nil:
 		return err
-	case h.Command == nbdRead:
-		kind, payload = nbdChunkData, append(encode(h.Offset), r.data...)
-	case h.Command == nbdBlockStatus:
-		kind, payload = nbdChunkStatus, blockStatus(r.Extent, data)
+	case h.Command == wire.CmdRead:
+		kind, payload = wire.ChunkData, append(encode(h.Offset), r.data...)
+	case h.Command == wire.CmdBlockStatus:
+		kind, payload = wire.ChunkStatus, blockStatus(r.Extent, data)
 	}
-	_, err := conn.Write(append(encode(uint32(nbdChunkMagic), uint16(1), kind, h.Cookie, uint32(len(payload))), payload...))
+	_, err := conn.Write(append(encode(uint32(wire.MagicChunk), uint16(1), kind, h.Cookie, uint32(len(payload))), payload...))
 	return err
 }
 

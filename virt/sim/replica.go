@@ -11,6 +11,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/nbd/wire"
 )
 
 // MakeReplica records a new disk for an epoch.
@@ -135,11 +136,11 @@ func (c replicaConn) Close() error {
 // serve carries out one request of the stream.
 func (s *servedReplica) serve(r nbdRequest) (data []virt.Extent, err error) {
 	switch r.command {
-	case nbdRead:
+	case wire.CmdRead:
 		_, err = s.ReadAt(r.data, r.Offset)
-	case nbdBlockStatus:
+	case wire.CmdBlockStatus:
 		return s.DataWithin(s.ctx, r.Extent)
-	case nbdFlush:
+	case wire.CmdFlush:
 		err = s.use((*openDisk).flush)
 	default:
 		s.open = []virt.Extent{r.Extent}

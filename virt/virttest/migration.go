@@ -125,7 +125,7 @@ func migratedPaused(s *scenario) {
 	s.must("remove disks there", m.peer.RemoveDisks(s.ctx, m.id, virt.AllEpochs, 0))
 }
 
-// The node there is of an older build, which lets no guest go on that has landed. So it does at once.
+// A guest whose landing does not hold it continues at once.
 func migratedUnheld(s *scenario) {
 	m := s.aboutToMove()
 	m.landing.Holds = false

@@ -41,21 +41,6 @@ func newShare(dataDir, dir, clusterID string) (*share, error) {
 	return &share{dir: dir, cluster: clusterID, dataDir: dataDir}, nil
 }
 
-// markIfNew marks a directory that nobody had yet. One that this node has seen before is never marked again: what is missing then is the
-// file system. One of another cluster stays as it is, and is not used.
-func (s *share) markIfNew() error {
-	if s.dir == "" || s.seen() {
-		return nil
-	}
-	if err := claim(filepath.Join(s.dir, marker), s.cluster); err != nil && !errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("mark the shared directory: %w", err)
-	}
-	if s.trouble() != nil {
-		return nil
-	}
-	return s.remember()
-}
-
 // seen reports whether this node has used the directory before.
 func (s *share) seen() bool {
 	if s.pool != "" {

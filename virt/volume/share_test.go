@@ -9,11 +9,15 @@ import (
 	"testing"
 )
 
-// openAs opens the store of a node of a cluster.
+// openAs opens the store of a node of a cluster, and marks the shared directory if that is new.
 func openAs(t *testing.T, dataDir, shared, clusterID string) *Store {
 	t.Helper()
-	s, err := Open(dataDir, shared, clusterID)
+	s, err := OpenUnchecked(dataDir, shared, clusterID)
 	must(t, err)
+	if shared != "" && s.MarkShare("", true) == nil {
+		must(t, s.PrepareShare())
+	}
+	s.SetShareState("", nil) // Each use still reads the marker.
 	return s
 }
 
@@ -42,13 +46,11 @@ func TestOpen_ASharedDirectoryIsOneClusters(t *testing.T) {
 		t.Error("a node without such a directory shares, or is in trouble")
 	}
 	for _, path := range []string{"relative", dir + "/../x"} {
-		if _, err := Open(t.TempDir(), path, "c1"); err == nil {
+		if _, err := OpenUnchecked(t.TempDir(), path, "c1"); err == nil {
 			t.Errorf("%s is taken", path)
 		}
 	}
-	if _, err := Open(t.TempDir(), filepath.Join(dir, "none"), "c1"); err == nil {
-		t.Error("a directory that is not there is taken")
-	}
+	hasShare(t, openAs(t, t.TempDir(), filepath.Join(dir, "none"), "c1"), false, "mounted")
 }
 
 // A file system that is not mounted leaves an empty directory. A node that had it before does not take that for a new shared directory: not while

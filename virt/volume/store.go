@@ -32,29 +32,9 @@ type Store struct {
 	share *share
 }
 
-// Open opens the store and creates its missing directories. shared, if set, is a directory that
-// other nodes also mount. An unusable shared directory is not an error, so that guests on local
-// disks still run; ShareTrouble returns the reason.
-//
-// Open marks an unmarked shared directory, and blocks while its file system hangs. A member of a
-// cluster uses OpenUnchecked instead.
-func Open(dataDir, shared, clusterID string) (*Store, error) {
-	s, err := newStore(dataDir, shared, clusterID)
-	if err == nil {
-		err = s.share.markIfNew()
-	}
-	if err != nil {
-		return nil, err
-	}
-	if s.Shares() {
-		s.share.buffered.Store(!disk.DirectIO(shared))
-		err = s.makeShared()
-	}
-	return s, err
-}
-
-// OpenUnchecked is like Open, but does not touch the shared directory. That stays unusable until the
-// caller has run CheckShare and PrepareShare, and has passed their result to SetShareState.
+// OpenUnchecked opens the store and creates its local directory. shared, if set, is a directory that
+// other nodes also mount. It is not touched, and stays unusable until the caller has run CheckShare
+// and PrepareShare, and has passed their result to SetShareState.
 func OpenUnchecked(dataDir, shared, clusterID string) (*Store, error) {
 	s, err := newStore(dataDir, shared, clusterID)
 	if err == nil {

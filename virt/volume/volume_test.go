@@ -22,11 +22,7 @@ const mib = 1 << 20
 func open(t *testing.T) *Store {
 	t.Helper()
 	testenv.NeedPrograms(t, "qemu-img", "prlimit")
-	s, err := Open(t.TempDir(), t.TempDir(), "c1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
+	return openAs(t, t.TempDir(), t.TempDir(), "c1")
 }
 
 func must(t *testing.T, err error) {
@@ -320,9 +316,7 @@ func TestOpen_LetsQEMUThroughWhateverTheUmask(t *testing.T) {
 				}
 			}
 		}
-		if _, err := Open(local, shared, "c1"); err != nil {
-			t.Fatal(err)
-		}
+		openAs(t, local, shared, "c1")
 		for _, dir := range []string{local, shared} {
 			if info, err := os.Stat(filepath.Join(dir, folder)); err != nil || info.Mode().Perm()&0o011 != 0o011 {
 				t.Errorf("found: %v: %v, %v", found, info.Mode(), err)

@@ -48,20 +48,6 @@ func (m *Map[K, V]) Drop(k K) {
 	delete(m.old, k)
 }
 
-// OrPut finds a value or sets the one that is made.
-func (m *Map[K, V]) OrPut(k K, make func() V) V {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	v, ok := m.young[k]
-	if !ok {
-		if v, ok = m.old[k]; !ok {
-			v = make()
-		}
-		m.add(k, v)
-	}
-	return v
-}
-
 // Len is how many entries it holds.
 func (m *Map[K, V]) Len() int {
 	m.mu.Lock()

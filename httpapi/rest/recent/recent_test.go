@@ -19,7 +19,7 @@ func TestMap_IsBoundedAndKeepsWhatIsUsed(t *testing.T) {
 		t.Error("kept what nobody asked for")
 	}
 	m.Drop(0)
-	if v := m.OrPut(0, func() int { return 7 }); v != 7 {
+	if v, ok := m.Get(0); ok {
 		t.Errorf("dropped, and still %d", v)
 	}
 }
