@@ -28,5 +28,5 @@ func checkNoBridgedGuests(ctx context.Context, cfg *Config, clusterID string) er
 		return nil
 	}
 	return fmt.Errorf("this release cannot enforce security groups on a NIC that is directly in a provider bridge: %s. "+
-		"Run 0.6.0 again, and shut each such server down or attach its port again", strings.Join(ports, ", "))
+		"Run the former release again, and shut each such server down or, under 0.6.0, attach its port again", strings.Join(ports, ", "))
 }

@@ -10,12 +10,10 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 )
 
-// Limits on what a request may name. What is beyond them is left out of the decision.
-const (
-	maxHolders = 8 // nodes looked at because they have the image
-)
+// maxHolders limits how many nodes are looked at because they have the image.
+const maxHolders = 8
 
-// Request is one instance that looks for a node. Make it with newRequest, ForInstance or forCreate.
+// Request is one instance that looks for a node. Make it with newRequest or ForInstance.
 type Request struct {
 	Resources cluster.Resources
 	Host      string           // only the node of this name; "": any
