@@ -7124,24 +7124,6 @@ components:
         cold:
           description: Whether cold moves are allowed.
           type: boolean
-        copied:
-          description: An older name for `replica_instances`.
-          items:
-            type: string
-          type: array
-        copies:
-          description: An older name for `replicas`.
-          format: int64
-          type: integer
-        copies_stuck:
-          description: An older name for `replicas_stuck`.
-          format: int64
-          type: integer
-        held:
-          description: An older name for `blockers`.
-          items:
-            type: string
-          type: array
         left:
           description: Servers that still have something on the node.
           format: int64
@@ -7186,19 +7168,15 @@ components:
         - moving
         - stuck
         - busy
-        - held
-        - copies
-        - copies_stuck
-        - copied
+        - blockers
+        - replicas
+        - replicas_stuck
+        - replica_instances
         - volumes
         - volumes_stuck
         - recovering
         - recovering_stuck
         - cold
-        - blockers
-        - replicas
-        - replicas_stuck
-        - replica_instances
       type: object
     DrainPlan:
       properties:
@@ -7460,10 +7438,6 @@ components:
           allOf:
             - $ref: '#/components/schemas/Sample'
           description: Servers that ask for high availability but cannot fail over, with the reasons.
-        homeless:
-          allOf:
-            - $ref: '#/components/schemas/Sample'
-          description: An older name for `no_capacity`.
         no_capacity:
           allOf:
             - $ref: '#/components/schemas/Sample'
@@ -7482,10 +7456,6 @@ components:
           description: The number of servers that would fail over.
           format: int64
           type: integer
-        tied:
-          allOf:
-            - $ref: '#/components/schemas/Sample'
-          description: An older name for `cannot_fail_over`.
         waiting:
           description: The number of servers that would wait for the node.
           format: int64
@@ -7493,13 +7463,11 @@ components:
       required:
         - node
         - restarted
-        - homeless
-        - tied
+        - no_capacity
+        - cannot_fail_over
         - waiting
         - replicas
         - quorum
-        - no_capacity
-        - cannot_fail_over
       type: object
     Found:
       properties:
@@ -8712,11 +8680,6 @@ components:
         architecture:
           description: 'The processors'' architecture: `x86_64` or `aarch64`.'
           type: string
-        awaited:
-          description: An older name for `awaiting_fencing`.
-          items:
-            type: string
-          type: array
         awaiting_fencing:
           description: Up to 50 servers that cannot start elsewhere until this node returns or is confirmed dead.
           items:
@@ -8751,10 +8714,6 @@ components:
           description: When it joined.
           format: date-time
           type: string
-        guarded:
-          description: An older name for `ha_protected`.
-          format: int64
-          type: integer
         ha_protected:
           description: How many of its servers are HA-protected.
           format: int64
@@ -8790,10 +8749,6 @@ components:
         management_link:
           description: '`up`, `degraded`, `down` or `unknown`.'
           type: string
-        mirrors:
-          description: An older name for `replicated`.
-          format: int64
-          type: integer
         missing_pools:
           items:
             type: string
@@ -8863,11 +8818,6 @@ components:
           description: The path MTU of its tunnels.
           format: int64
           type: integer
-        unprotected:
-          description: An older name for `warnings`.
-          items:
-            type: string
-          type: array
         unsupported:
           description: The [features that its hypervisor lacks](../operations/xen.md#what-xen-hosts-lack).
           items:
@@ -8917,8 +8867,6 @@ components:
         - raft
         - kvm
         - lease
-        - guarded
-        - mirrors
         - ha_protected
         - replicated
       type: object
@@ -9452,18 +9400,8 @@ components:
       type: object
     Removal:
       properties:
-        copies:
-          description: An older name for `replicas_lost`.
-          items:
-            $ref: '#/components/schemas/AffectedInstance'
-          type: array
         failover:
           description: Servers that would restart elsewhere. One with a `why` needs `confirm-dead` first.
-          items:
-            $ref: '#/components/schemas/AffectedInstance'
-          type: array
-        go_on:
-          description: An older name for `failover`.
           items:
             $ref: '#/components/schemas/AffectedInstance'
           type: array
@@ -9501,16 +9439,14 @@ components:
             type: string
           type: array
       required:
-        - go_on
+        - failover
         - lost
-        - copies
+        - replicas_lost
         - volumes
         - snapshots
         - server_snapshots
         - images
         - lost_volumes
-        - failover
-        - replicas_lost
       type: object
     Replacement:
       properties:
@@ -9900,17 +9836,12 @@ components:
           items:
             $ref: '#/components/schemas/AwaitedNode'
           type: array
-        without:
-          description: An older name for `skipped`.
-          format: int64
-          type: integer
       required:
         - keys
         - step
         - nodes
         - confirmed
         - waiting
-        - without
         - skipped
       type: object
     RunningRestore:
@@ -10720,11 +10651,6 @@ components:
       type: object
     State:
       properties:
-        broken:
-          description: An older name for `violations`.
-          items:
-            type: string
-          type: array
         hash:
           description: The SHA-256 of the state. Nodes with different hashes at the same index have diverged.
           type: string
@@ -10740,7 +10666,6 @@ components:
       required:
         - index
         - hash
-        - broken
         - violations
       type: object
     Status:
