@@ -106,7 +106,7 @@ func TestAddPool_RefusalsLeaveNoFile(t *testing.T) {
 		{cluster.PoolDir, h.dir("outer"), "", "the pool fast"},
 		{cluster.PoolDir, h.dir("data/inner"), "", "the data directory"},
 		{cluster.PoolDir, h.dir("foreign/inner"), "", "another cluster"},
-		{cluster.PoolDir, filepath.Join(h.dir("used/volumes/v"), ".."), "", "already holds files"},
+		{cluster.PoolDir, filepath.Join(h.dir("used/volumes/v"), "../.."), "", "already holds files"},
 		{cluster.PoolDir, h.dir("a"), h.dir("a"), "share the directory"},
 		{cluster.PoolSharedDir, h.dir("a"), h.dir("b"), "is not shared"},
 	} {
