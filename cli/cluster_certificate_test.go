@@ -67,3 +67,15 @@ func TestCLI_ReplacesTheAPICertificate(t *testing.T) {
 		t.Error("the deleted certificate is served")
 	}
 }
+
+// A load balancer's certificate is in DER and its key in PEM. One secret must give both.
+func TestCertificatePayload_JoinsDERAndPEM(t *testing.T) {
+	certificate, key, _, _ := writeAPICertificate(t, time.Hour)
+	payload, err := certificatePayload(certificate, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := tls.X509KeyPair(payload, payload); err != nil {
+		t.Errorf("the payload is no pair: %v", err)
+	}
+}

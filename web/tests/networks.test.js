@@ -298,7 +298,12 @@ suite("networks", { size: 1 }, async (it, { cluster, browser, data }) => {
     await refused(page, "larger than 32 KiB");
     await upload("Private key", second.key);
     await refused(page, "does not match");
-    await upload("Private key", first.key.replaceAll("\n", "\r\n"));
+    // Files in different formats are joined.
+    await upload(
+      "Certificate",
+      Buffer.from(`\ufeff${first.certificate.replaceAll("\n", "\r\n")}`, "utf16le"),
+    );
+    await upload("Private key", Buffer.from(first.key.replace(/-----.*-----/g, ""), "base64"));
     await submitDialog(page, {
       Subnet: "backend (10.1.0.0/24)",
       Algorithm: "Fewest connections",
