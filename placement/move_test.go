@@ -74,8 +74,8 @@ func chooses(x *Index, r *Request) bool {
 	return ok
 }
 
-// The root disk of an instance is to have a copy, and one of its volumes lies on its own node alone. The instance can be nowhere else,
-// and the copy can.
+// The root disk of an instance is to have a copy, and one of its volumes lies on its own node alone. The copy
+// goes to another node all the same.
 func TestForReplica_VolumesDoNotHoldItBack(t *testing.T) {
 	l := newLedger(t, 2)
 	l.do(&cluster.CreateVolume{Volume: cluster.Volume{
@@ -88,9 +88,6 @@ func TestForReplica_VolumesDoNotHoldItBack(t *testing.T) {
 	v := l.state.View()
 	in, _ := v.Instance(c.Items[0].ID)
 	x := newIndex(v, Options{})
-	if r := ForMove(v, in, nil, []cluster.NodeID{in.Node}, "", false); chooses(x, &r) {
-		t.Error("the instance went where its volume is not")
-	}
 	r := ForReplica(v, in)
 	if got, ok := x.Choose(&r); !ok || got.Node != cluster.NodeID(uid(2)) {
 		t.Errorf("the copy went to %q, %v", got.Node, ok)

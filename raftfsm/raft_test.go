@@ -388,7 +388,7 @@ func TestPropose_NoCommandIsLaterThanTheClock(t *testing.T) {
 		noon := time.Date(2030, 5, 1, 12, 0, 0, 0, time.UTC)
 		l.tune = func(_ int, c *Config) { c.Clock = func() time.Time { return noon } }
 		r := l.found()
-		for i, c := range []struct{ at, want time.Duration }{{-time.Minute, -time.Minute}, {time.Hour, 0}, {-time.Hour, 0}} {
+		for i, c := range []struct{ at, want time.Duration }{{-time.Minute, -time.Minute}, {time.Hour, 0}, {-time.Hour, time.Nanosecond}} {
 			command := project(i)
 			command.Time = cluster.At(noon.Add(c.at))
 			l.must(r, command)

@@ -21,7 +21,7 @@ var extensionParts = map[string][]string{
 	"os-volume-actions":             {"os-attach", "os-detach", "os-extend", "os-retype", "os-volume_upload_image", "os-set_bootable"},
 	"os-volume-encryption-metadata": {"/volumes/{id}/encryption"}, "os-volume-transfer": {"/os-volume-transfer"},
 	"os-volume-type-access": {"/types/{id}/os-volume-type-access"}, "qos-specs": {"/qos-specs"},
-	"scheduler-stats": {"/scheduler-stats"}, "backups": {"/backups"},
+	"scheduler-stats": {"/scheduler-stats"}, "backups": {"/backups"}, "kilonova-guest-identity": {"os-set_image_metadata"},
 }
 
 // coreRoutes belong to the API itself or to a microversion, and so to no extension.
