@@ -26,7 +26,7 @@ var (
 		start-delay tunnel-key-lifetime`)
 
 	// objectFlags name one object, unless they are lists. A second one is refused, because the first would be dropped.
-	objectFlags = strings.Fields(`backup-target catalog copy-from default-project discard domain drive external-gateway external-network failover
+	objectFlags = strings.Fields(`backup-target catalog copy-from default-project discard domain drive drivers external-gateway external-network failover
 		flavor for-copies-of from from-snapshot group host id image key-name load-balancer lost-server network node object pool port
 		project remote remote-group role server snapshot subnet tag target template to type user volume volume-type`)
 

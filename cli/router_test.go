@@ -64,7 +64,7 @@ func TestServerCreate_WithAFloatingIPAndAVolume(t *testing.T) {
 	c.useToken()
 	c.furnish()
 	const create = "server create --image debian --flavor small --floating-ip "
-	c.fails("create a private network", create+"web")
+	c.fails("automatically allocate a network", create+"web")
 	c.must("network create public --external --vlan 7")
 	c.must("subnet create public --network public --range 203.0.113.0/24")
 	c.fails("needs a network that a router", create+"web --network lan")
@@ -82,7 +82,7 @@ func TestServerCreate_WithAFloatingIPAndAVolume(t *testing.T) {
 	}
 	c.must("security-group rule add closed --port 22")
 	_, notes, err = c.run(strings.Fields(create + "db --count 2 --security-group closed")...)
-	if err != nil || strings.Count(notes, "ssh debian@") != 2 || strings.Contains(notes, "do not admit") || strings.Contains(notes, "Created a private") {
+	if err != nil || strings.Count(notes, "ssh debian@") != 2 || strings.Contains(notes, "do not admit") {
 		t.Errorf("%v\n%s", err, notes)
 	}
 }

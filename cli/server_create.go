@@ -29,6 +29,7 @@ type serverRequest struct {
 	count      int
 	noStart    bool
 	floating   bool
+	drivers    string
 	ha         *bool
 	wait       waitFlags
 }
@@ -39,10 +40,7 @@ func newServerCreateCommand(f *cloudFlags) *cobra.Command {
 		if err := q.size.checkNew(cmd, q.boot); err != nil {
 			return err
 		}
-		if q.floating && cmd.Flags().Changed("no-wait") {
-			return usagef("--floating-ip waits for the server, so it cannot be used with --no-wait")
-		}
-		q.wait.wait = q.wait.wait || q.floating
+		q.wait.wait = q.wait.wait || q.floating && !cmd.Flags().Changed("no-wait")
 		return c.createServers(cmd.Context(), args[0], q)
 	})
 	cmd.Long = `Creates a server. With --count, it creates several identical ones named NAME-1, NAME-2 and so on.
@@ -54,7 +52,7 @@ The command returns as soon as the cluster has accepted the request. With --wait
 the server is running, and fails if the server cannot start. With --ha, it also waits until the server
 would fail over.
 
-With --floating-ip, the command waits for the server, gives it an external address, and prints how to log in.
+With --floating-ip, each server gets an external address, or none is created. The command waits, and prints how to log in.
 Without --network, the server then joins the project's network that has a router, which is created if there
 is none. The command opens no port: it says if the security groups do not admit SSH.`
 	cmd.Example = `  kilonova server create --image debian-12 --flavor small --network lan --key-name me --wait web-1
@@ -76,10 +74,11 @@ is none. The command opens no port: it says if the security groups do not admit 
 	fl.StringVar(&q.host, "host", "", "node to run on (administrators only)")
 	fl.IntVar(&q.count, "count", 1, "number of servers to create")
 	fl.BoolVar(&q.floating, "floating-ip", false, "give the server a new floating IP, and print how to log in")
+	fl.StringVar(&q.drivers, "drivers", "", "ISO image for a second CD-ROM drive, such as virtio-win, by name or ID")
 	fl.BoolVar(&q.noStart, "no-start", false, "create the server stopped")
 	addHAFlag(cmd, &q.ha, "as the flavor or the project has it")
 	q.wait.add(cmd)
-	f.completeFlags(cmd, map[string]string{"port": "PORT", "network": "NETWORK", "key-name": "KEYPAIR", "security-group": "GROUP"})
+	f.completeFlags(cmd, map[string]string{"port": "PORT", "network": "NETWORK", "key-name": "KEYPAIR", "security-group": "GROUP", "drivers": "IMAGE"})
 	return cmd
 }
 
@@ -95,9 +94,9 @@ func (c *cloud) createServers(ctx context.Context, name string, q serverRequest)
 	if err != nil {
 		return err
 	}
-	var route outsideRoute
-	if q.floating {
-		if route, err = c.findOutsideRoute(ctx, &opts); err != nil {
+	if q.drivers != "" {
+		image, err := imageResource.find(ctx, c, q.drivers)
+		if q.drivers = image.ID; err != nil {
 			return err
 		}
 	}
@@ -122,7 +121,7 @@ func (c *cloud) createServers(ctx context.Context, name string, q serverRequest)
 		for i := range list {
 			var err error
 			if list[i], err = c.settle(ctx, s, list[i], becomes, q.wait.limit); err == nil && q.floating {
-				err = c.giveFloatingIP(ctx, &list[i], route, loginUser(q.boot.imageProperties))
+				err = c.sayHowToLogIn(ctx, list[i], loginUser(q.boot.imageProperties))
 			}
 			if err == nil && q.ha != nil && *q.ha {
 				err = c.awaitProtection(ctx, list[i], q.wait.limit)
@@ -146,6 +145,12 @@ func (c *cloud) startServers(ctx context.Context, s *gophercloud.ServiceClient, 
 	request := keypairs.CreateOptsExt{CreateOptsBuilder: opts, KeyName: q.keyName}
 	if q.noStart {
 		request.CreateOptsBuilder = withServerFlag{opts, "kilonova:stopped", true}
+	}
+	if q.floating {
+		request.CreateOptsBuilder = withServerFlag{request.CreateOptsBuilder, "kilonova:floating_ip", true}
+	}
+	if q.drivers != "" {
+		request.CreateOptsBuilder = withServerFlag{request.CreateOptsBuilder, "kilonova:drivers", q.drivers}
 	}
 	if q.ha != nil {
 		request.CreateOptsBuilder = withServerFlag{request.CreateOptsBuilder, cluster.KeyHA, *q.ha}
@@ -180,11 +185,11 @@ func (c *cloud) startServers(ctx context.Context, s *gophercloud.ServiceClient, 
 	return []servers.Server{*now}, nil
 }
 
-// withServerFlag sets a boolean field of the request that the library does not know.
+// withServerFlag sets a field of the request that the library does not know.
 type withServerFlag struct {
 	servers.CreateOptsBuilder
 	name  string
-	value bool
+	value any
 }
 
 // ToServerCreateMap implements servers.CreateOptsBuilder.

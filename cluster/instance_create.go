@@ -10,6 +10,21 @@ const (
 )
 
 func (s instanceState) createInstances(o *CreateInstances) ([]string, *Error) {
+	if len(o.FloatingIPs) == 0 {
+		return s.makeInstances(o)
+	}
+	return transactional(instanceState.makeWithFloatingIPs)(s, o)
+}
+
+func (s instanceState) makeWithFloatingIPs(o *CreateInstances) ([]string, *Error) {
+	ids, err := s.makeInstances(o)
+	for i := 0; err == nil && i < len(o.FloatingIPs); i++ {
+		_, err = s.network().saveFloatingIP(&o.FloatingIPs[i])
+	}
+	return ids, err
+}
+
+func (s instanceState) makeInstances(o *CreateInstances) ([]string, *Error) {
 	if err := s.checkCreate(o); err != nil {
 		return nil, err
 	}

@@ -28,6 +28,9 @@ func (s instanceState) setInitialState(in *Instance, o *CreateInstances) {
 	if img, ok := s.t.images.Get(o.Installer); ok && img.Data != nil {
 		in.Images = append(in.Images, s.t.bootImageOf(BootCDROM, img))
 	}
+	if img, ok := s.t.images.Get(o.Drivers); ok && img.Data != nil {
+		in.Images = append(in.Images, s.t.bootImageOf(driveParts[1], img))
+	}
 	if o.Firmware != nil {
 		s.putFirmware(&firmwareRecord{Instance: in.ID, State: *o.Firmware})
 	}

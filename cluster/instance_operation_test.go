@@ -531,3 +531,18 @@ func last[T any](all iter.Seq[T]) T {
 	}
 	return x
 }
+
+// The node of a stopped instance has nothing to report, so its deletion must not wait for a report.
+func TestDelete_SoftlyEndsAtOnceForAStoppedInstance(t *testing.T) {
+	w := newTestCluster(t)
+	w.active("a")
+	w.says("a", PowerShutdown)
+	w.do(&DeleteInstance{ID: "a", Reclaim: w.now + 1<<50})
+	w.do(&RestoreInstance{ID: "a", By: operator})
+	for a := range w.s.View().Actions("a") {
+		if a.Kind == actionDelete && a.Message == "" && !a.open() {
+			return
+		}
+	}
+	t.Fatal("the deletion has not succeeded")
+}

@@ -19,6 +19,12 @@ type CreateInstances struct {
 
 	// Installer is the ISO image in the first drive of instances that boot from a volume.
 	Installer ImageID `json:"installer,omitempty"`
+
+	// Drivers is the ISO image in the second drive, which the layout must have.
+	Drivers ImageID `json:"drivers,omitempty" since:"19"`
+
+	// FloatingIPs are created for the items' ports. If one is refused, nothing is created.
+	FloatingIPs []PutFloatingIP `json:"floating_ips,omitempty" since:"19"`
 }
 
 // NewInstance is one instance of CreateInstances.

@@ -12,6 +12,7 @@ func (s instanceState) checkCreate(o *CreateInstances) *Error {
 		s.checkInitialState(o),
 		s.checkImageIs(o.Spec.Image),
 		s.checkImageIs(o.Installer),
+		s.checkImageIs(o.Drivers),
 		s.checkImageIs(o.Spec.Boot.Kernel),
 		s.checkImageIs(o.Spec.Boot.Ramdisk),
 		s.checkMetadataQuota(o.Project, o.Spec.Metadata),

@@ -1962,6 +1962,11 @@ paths:
           schema:
             type: string
         - in: query
+          name: cd
+          required: false
+          schema:
+            type: string
+        - in: query
           name: host
           required: false
           schema:
@@ -4071,8 +4076,12 @@ paths:
                     items:
                       $ref: '#/components/schemas/Found'
                     type: array
+                  total:
+                    format: int64
+                    type: integer
                 required:
                   - results
+                  - total
                 type: object
           description: OK
         default:
@@ -10052,6 +10061,8 @@ components:
           type: array
         custom_sizes:
           type: boolean
+        declines_recycle_bin:
+          type: boolean
         default_ha:
           type: boolean
         no_file_restore:
@@ -10104,6 +10115,9 @@ components:
           type: string
         id:
           type: string
+        memory_mib:
+          format: int64
+          type: integer
         name:
           type: string
         quiesced:
@@ -10114,6 +10128,8 @@ components:
         server_id:
           type: string
         server_name:
+          type: string
+        server_status:
           type: string
         size_gib:
           description: The size of all its disks, which counts towards the quota.
@@ -10131,6 +10147,14 @@ components:
         survives_host:
           description: It is on two hosts that are up, or wholly in Ceph.
           type: boolean
+        vcpus:
+          format: int64
+          type: integer
+        volumes_gib:
+          items:
+            format: int64
+            type: integer
+          type: array
       required:
         - id
         - name
@@ -10142,6 +10166,9 @@ components:
         - size_gib
         - quiesced
         - created
+        - server_status
+        - vcpus
+        - memory_mib
         - survives_host
         - copying
       type: object

@@ -112,7 +112,7 @@ func (l *instanceList) matches() (matches []*cluster.Instance, err error) {
 	query, project := l.URL.Query(), l.own
 	text, status := newSearchText(query.Get("q")), strings.ToUpper(query.Get("status"))
 	tag, host, byProtection := query.Get("tag"), query.Get("host"), query.Get("protected") != ""
-	runBy := query.Get("elsewhere")
+	runBy, cd := query.Get("elsewhere"), cluster.ImageID(query.Get("cd"))
 	all, allErr := l.flag("all_projects")
 	protected, protectedErr := l.flag("protected")
 	if err := cmp.Or(allErr, protectedErr); err != nil {
@@ -134,6 +134,7 @@ func (l *instanceList) matches() (matches []*cluster.Instance, err error) {
 		case status == "" && shown == osapi.VMStatuses[cluster.VMSoftDeleted], status != "" && status != shown:
 		case tag != "" && !slices.Contains(in.Spec.Tags, tag), host != "" && host != l.hostName(in.Node):
 		case runBy != "" && runBy != elsewhere(in), text != "" && !named(in):
+		case cd != "" && !slices.ContainsFunc(in.Drives(), func(d cluster.Drive) bool { return d.Medium.Image == cd }):
 		case byProtection && protected != (l.protection(in).HA == "protected"):
 		default:
 			matches = append(matches, in)

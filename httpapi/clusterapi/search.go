@@ -55,12 +55,14 @@ func search(r *scopedRead) (any, error) {
 		return nil, cluster.Errorf(cluster.Invalid, "The parameter q must be a name, an address or an ID.")
 	}
 	var best []hit
+	total := 0
 	for position, t := range r.searchTypes() {
 		for o := range t.all {
 			if !r.maySee(&o) {
 				continue
 			}
 			if rank, address := text.rank(r.view, &o); rank != noMatch {
+				total++
 				h := hit{rank, position, r.found(t.name, &o, address)}
 				if i, _ := slices.BinarySearchFunc(best, h, compareHits); i < limit {
 					best = slices.Insert(best[:min(len(best), limit-1)], i, h)
@@ -72,7 +74,7 @@ func search(r *scopedRead) (any, error) {
 	for _, h := range best {
 		results = append(results, h.found)
 	}
-	return map[string]any{"results": results}, nil
+	return map[string]any{"results": results, "total": total}, nil
 }
 
 // listNames omits the IDs of objects that do not exist and of those that the caller may not see alike.

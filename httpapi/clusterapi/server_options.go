@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/recyclebin"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
@@ -18,6 +19,9 @@ type ServerOptions struct {
 
 	// RecycleBinSeconds is how long a server that is deleted through this node can be restored.
 	RecycleBinSeconds int64 `json:"recycle_bin_seconds"`
+
+	// DeclinesRecycleBin is true if the servers of the caller's project are erased at once anyway.
+	DeclinesRecycleBin bool `json:"declines_recycle_bin,omitempty"`
 
 	// DefaultHA is true if new servers of the caller's project get HA unless they decline it.
 	DefaultHA bool `json:"default_ha,omitempty"`
@@ -40,6 +44,7 @@ func (s *server) serverOptions(r *http.Request) (any, error) {
 	}
 	options := ServerOptions{CustomSizes: admin || view.Settings().CustomSizes.Allowed, UnreachableVolumeTypes: []string{}}
 	options.RecycleBinSeconds = int64(cmp.Or(view.Settings().RecycleBin, s.DeferredDelete).Seconds())
+	options.DeclinesRecycleBin = recyclebin.Declines(view, project)
 	if p, ok := view.Project(project); ok {
 		options.DefaultHA = p.HA()
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/osapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/restore"
 )
@@ -25,6 +26,13 @@ type ServerSnapshot struct {
 	SizeGiB     int64     `json:"size_gib"`
 	Quiesced    bool      `json:"quiesced"`
 	Created     time.Time `json:"created"`
+
+	ServerStatus string `json:"server_status"` // as in Nova
+
+	// The size that the server had, and that a clone gets.
+	VCPUs      int64   `json:"vcpus"`
+	MemoryMiB  int64   `json:"memory_mib"`
+	VolumesGiB []int64 `json:"volumes_gib,omitempty"`
 
 	SurvivesHost bool `json:"survives_host"` // it stays usable if any one host is lost
 	Copying      bool `json:"copying"`       // to the host of its server's replica
@@ -89,7 +97,15 @@ func (c *backupCall) renderServerSnapshot(n *cluster.ServerSnapshot) ServerSnaps
 	}
 	out.Fault = rest.MessageFor(c.view, c.admin, out.Fault)
 	if in, ok := c.view.Instance(n.Server); ok {
-		out.ServerName = in.Spec.Name
+		out.ServerName, out.ServerStatus = in.Spec.Name, osapi.ServerStatus(in)
+	}
+	if n.Saved != nil && n.Saved.Server != nil {
+		out.VCPUs, out.MemoryMiB = n.Saved.Server.Spec.Flavor.VCPUs, n.Saved.Server.Spec.Flavor.MemoryMiB
+	}
+	for _, d := range n.Disks {
+		if d.Type != "" {
+			out.VolumesGiB = append(out.VolumesGiB, d.SizeGiB)
+		}
 	}
 	if c.view.ServerSnapshotInUse(n.ID) {
 		out.Status = "restoring"

@@ -78,3 +78,45 @@ func TestAddresses_AreAddedWhereTheyCanBe(t *testing.T) {
 		}
 	}
 }
+
+// The external network has two free addresses. A request for servers with floating IPs gets all that
+// it asks for, or leaves nothing behind.
+func TestCreate_WithFloatingIPsIsAllOrNothing(t *testing.T) {
+	l := newLab(t)
+	demo := l.Projs["demo"]
+	create := func(count int, networks any) *answer {
+		return l.do("demo", "2.37", "POST", "/servers", object{"server": object{
+			"name": "web", "imageRef": l.image, "flavorRef": nano, "networks": networks, "min_count": count, "kilonova:floating_ip": true,
+			"block_device_mapping_v2": []object{{"source_type": "blank", "destination_type": "volume", "volume_size": 1, "boot_index": -1}},
+		}})
+	}
+	want := func(n int) {
+		t.Helper()
+		for path, key := range map[string]string{"/servers": "servers", "/os-floating-ips": "floating_ips", "/os-volumes": "volumes"} {
+			if a := l.do("demo", "", "GET", path, nil).want(200); a.count(key) != n {
+				t.Fatalf("want %d, but there are %s", n, a.body)
+			}
+		}
+	}
+	l.Must(&cluster.DeleteNetwork{ID: l.network})
+	closed, _ := l.addNetwork("closed", "demo", "10.8.0.0/24")
+	l.Must(&cluster.PutNetwork{Network: cluster.Network{ID: "public", Project: l.Projs["admin"], Physical: "lan", External: true}})
+	l.Must(&cluster.PutSubnet{Subnet: cluster.Subnet{ID: "public4", Project: l.Projs["admin"], Network: "public", CIDR: "203.0.113.0/24",
+		Pools: []cluster.AddressPool{{Start: "203.0.113.2", End: "203.0.113.4"}}}})
+	create(1, []object{{"uuid": closed}}).fails(400, "needs a network that a router")
+	create(1, "none").fails(400, "needs a network that a router")
+	create(3, "auto").fails(409, "No more IP addresses")
+	want(0)
+	l.Must(&cluster.PutQuota{Quota: cluster.Quota{Project: demo, Limits: map[cluster.QuotaName]int64{cluster.QuotaFloatingIP: 1}}})
+	create(2, "auto").fails(403, "floatingip")
+	want(0)
+	id := create(1, "auto").want(202).text("server", "id")
+	want(1)
+	a := l.do("demo", "", "GET", "/os-floating-ips", nil)
+	if a.text("floating_ips", 0, "instance_id") != id || a.text("floating_ips", 0, "ip") != "203.0.113.3" {
+		t.Errorf("the floating IPs are %s", a.body)
+	}
+	if a := l.do("demo", "", "GET", "/os-volumes", nil); a.text("volumes", 0, "displayName") != "web-disk-2" {
+		t.Errorf("the volumes are %s", a.body)
+	}
+}

@@ -3,6 +3,7 @@ package compute
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -271,6 +272,7 @@ func (o *order) chooseDeviceType(d *blockDevice) {
 // volumes makes what a command says of a server's volumes.
 func (o *order) volumes(server string) []cluster.NewVolume {
 	var all []cluster.NewVolume
+	disk := 1 // The root disk is the first.
 	for _, d := range o.devices {
 		nv := cluster.NewVolume{Attachment: cluster.Attachment{ID: cluster.AttachmentID(rest.NewUUID()), Boot: d == o.root, Tag: d.Tag,
 			Device: strings.TrimSpace(d.Device), DeleteOnTermination: bool(d.Delete), Bus: d.Bus, CDROM: d.Kind == cdromKind,
@@ -278,7 +280,12 @@ func (o *order) volumes(server string) []cluster.NewVolume {
 		if d.Source == "volume" {
 			nv.Existing = cluster.VolumeID(d.UUID)
 		} else {
-			nv.New = o.newVolume(d, server)
+			number := 1
+			if d != o.root {
+				disk++
+				number = disk
+			}
+			nv.New = o.newVolume(d, fmt.Sprintf("%.240s-disk-%d", server, number))
 		}
 		if d.flavorRoot {
 			nv.New.Name, nv.Attachment.FlavorRoot = server, true
@@ -288,12 +295,12 @@ func (o *order) volumes(server string) []cluster.NewVolume {
 	return all
 }
 
-// newVolume is a volume that is made with a server. Nova gives such ones no name.
-func (o *order) newVolume(d *blockDevice, server string) *cluster.Volume {
+// newVolume is a volume that is made with a server. Unlike in Nova, it has a name that outlives the server.
+func (o *order) newVolume(d *blockDevice, name string) *cluster.Volume {
 	v := &cluster.Volume{ID: cluster.VolumeID(rest.NewUUID()), Project: o.Caller.ProjectID(), User: o.Caller.User.ID, SizeGiB: int64(d.Size),
-		Type: cmp.Or(d.Type, o.View.DefaultVolumeTypeOf(o.Caller.ProjectID()))}
+		Name: name, Type: cmp.Or(d.Type, o.View.DefaultVolumeTypeOf(o.Caller.ProjectID()))}
 	if d.Source == "blank" {
-		v.Name, v.Traits.Bootable, v.ImageMetadata = server+"-blank-vol", d == o.root, o.imageMetadata(d)
+		v.Traits.Bootable, v.ImageMetadata = d == o.root, o.imageMetadata(d)
 	}
 	switch d.Source {
 	case "image":

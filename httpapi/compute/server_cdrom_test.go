@@ -68,3 +68,11 @@ func TestMedium_WindowsHasTwoDrives(t *testing.T) {
 	l.act("demo", "2.1", windows, object{"insertMedium": object{"imageRef": iso}}).want(202)
 	l.wantMedia(windows, iso, iso)
 }
+
+func TestCreate_PutsTheDriversIntoTheSecondDrive(t *testing.T) {
+	l := newLab(t)
+	iso := l.addISO()
+	l.do("demo", "", "POST", "/servers", object{"server": object{"name": "s", "imageRef": l.image, "flavorRef": nano, "kilonova:drivers": l.image}}).
+		fails(400, "is not a CD-ROM")
+	l.wantMedia(l.server("demo", "s", object{"kilonova:drivers": iso}), "", iso)
+}

@@ -38,13 +38,15 @@ type order struct {
 	count int
 	least int // of them have to find a node, or none is built
 
+	floating bool // each server gets a floating IP
 	groups   []cluster.SecurityGroupID
 	firmware *cluster.FirmwareState
 	template *cluster.Image
 
-	root      *blockDevice // the volume that the server boots from; nil: it boots from its image
-	local     *blockDevice // the image that it boots from, when the mapping names it
-	installer *blockDevice // the ISO image in the first drive, beside a root volume
+	root      *blockDevice    // the volume that the server boots from; nil: it boots from its image
+	local     *blockDevice    // the image that it boots from, when the mapping names it
+	installer *blockDevice    // the ISO image in the first drive, beside a root volume
+	drivers   cluster.ImageID // the ISO image in the second drive
 	devices   []*blockDevice
 	blanks    []*blockDevice // local disks that begin empty
 
@@ -76,7 +78,8 @@ func (c *call) createServer() error {
 func (o *order) decide() error {
 	for _, step := range []func() error{o.refuseUnsupported, o.readTemplate, o.describe, o.readFirmwareState, o.readDevices, o.chooseImage,
 		o.takeTemplateHardware, o.overrideImageProperties, o.chooseArchitecture, o.chooseHypervisor, o.chooseFlavor, o.takeTemplateLayout, o.mayReplicate,
-		o.chooseKey, o.schedule, o.chooseHardware, o.takeTemplateFirmware, o.chooseNetworks, o.countServers, o.chooseGroups, o.chooseConfigDrive} {
+		o.chooseKey, o.schedule, o.chooseHardware, o.takeTemplateFirmware, o.chooseDrivers, o.chooseNetworks, o.chooseFloatingNIC,
+		o.countServers, o.chooseGroups, o.chooseConfigDrive} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -261,7 +264,7 @@ func (o *order) room() int {
 // command makes the command. Everything random is drawn here.
 func (o *order) command() *cluster.CreateInstances {
 	op := &cluster.CreateInstances{Request: o.Caller.RequestID, Project: o.Caller.ProjectID(), User: o.Caller.User.ID, Spec: o.spec}
-	op.Stopped, op.Firmware = bool(o.want.Stopped), o.firmware
+	op.Stopped, op.Firmware, op.Drivers = bool(o.want.Stopped), o.firmware, o.drivers
 	if o.installer != nil {
 		op.Installer = cluster.ImageID(o.installer.UUID)
 	}
@@ -283,6 +286,7 @@ func (o *order) command() *cluster.CreateInstances {
 		}
 		item.Volumes = o.volumes(item.Name)
 		op.Items = append(op.Items, item)
+		op.FloatingIPs = append(op.FloatingIPs, o.floatingIPs(item.Ports)...)
 	}
 	op.Spec.Hostname = op.Items[0].Hostname
 	return op

@@ -2,6 +2,8 @@ package compute
 
 import (
 	"slices"
+
+	"github.com/kilonova/kilonova/cluster"
 )
 
 // takeInstaller removes the entry that puts an ISO image into the first CD-ROM drive of a server that
@@ -23,4 +25,22 @@ func (o *order) takeInstaller(devices []blockDevice) ([]blockDevice, error) {
 	}
 	d.UUID, d.Boot, o.installer = string(image.ID), nil, &d // The first drive follows the root disk anyway.
 	return slices.Delete(devices, at, at+1), d.checkFields()
+}
+
+// chooseDrivers gives the server a second CD-ROM drive with the ISO image that the request names.
+func (o *order) chooseDrivers() error {
+	if o.want.Drivers == "" {
+		return nil
+	}
+	image, _, err := o.bootImage(o.want.Drivers)
+	if err != nil {
+		return err
+	}
+	if !isISO(image) || image.Format.Container != "bare" {
+		return bad("Image %s is not a CD-ROM: it needs the disk format iso and the container format bare.", image.ID)
+	}
+	layout := *o.spec.Boot.Layout // A template shares its own.
+	layout.Drives = cluster.MaxDrives
+	o.spec.Boot.Layout, o.drivers = &layout, image.ID
+	return nil
 }

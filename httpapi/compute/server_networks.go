@@ -18,6 +18,8 @@ type nic struct {
 	tag      string // by which the guest finds it
 
 	like *cluster.Port // the new port is a copy of this one, from a template
+
+	outside cluster.NetworkID // the external network of its new floating IP, if it gets one
 }
 
 // chooseNetworks decides what the server is connected to.
@@ -25,6 +27,7 @@ func (o *order) chooseNetworks() error {
 	var word string
 	var list []nicRequest
 	raw := o.want.Networks
+	o.floating = bool(o.want.FloatingIP)
 	switch {
 	case len(raw) == 0 && o.template != nil:
 		return o.connectLikeTemplate()
@@ -63,12 +66,12 @@ func (o *order) chooseNetworks() error {
 }
 
 // onlyNetwork connects to the one network that the project can use. Several are ambiguous. None is fine, unless one was
-// asked for: then one is created.
+// asked for: then one is created. For a server with a floating IP, only networks with a way to the outside count.
 func (o *order) onlyNetwork(must bool) error {
 	var only *cluster.Network
 	for n := range o.View.Networks() {
 		usable := o.sharedWithCaller(n) || n.Project == o.Caller.ProjectID() && (!n.External || o.Caller.Admin())
-		if !usable || must && !n.Unmanaged && !o.hasSubnet(n) {
+		if !usable || must && !n.Unmanaged && !o.hasSubnet(n) || o.floating && o.outsideOf(n.ID) == "" {
 			continue
 		}
 		if only != nil {

@@ -49,6 +49,7 @@ type createWhat struct {
 
 	ImageProperties map[string]string `json:"kilonova:image_properties"`
 	Template        string            `json:"kilonova:template"`
+	Drivers         string            `json:"kilonova:drivers"`
 }
 
 // createWhere is where a new server goes.
@@ -67,6 +68,7 @@ type createHow struct {
 	DiskConfig  string             `json:"OS-DCF:diskConfig"`
 	Stopped     osapi.FlexBool     `json:"kilonova:stopped"`
 	HA          *osapi.FlexBool    `json:"kilonova:ha"`
+	FloatingIP  osapi.FlexBool     `json:"kilonova:floating_ip"`
 	Firmware    firmwareState      `json:"kilonova:firmware_state"`
 	AccessIPv4  string             `json:"accessIPv4"`
 	AccessIPv6  string             `json:"accessIPv6"`
@@ -128,6 +130,8 @@ func serverSchema(v version, required ...string) *schema.Schema {
 	known["kilonova:image_properties"] = schemaImageProperties
 	known["kilonova:stopped"] = schema.Boolean()
 	known["kilonova:ha"] = schema.Boolean()
+	known["kilonova:floating_ip"] = schema.Boolean()
+	known["kilonova:drivers"] = schemaUUID
 	known["kilonova:firmware_state"] = schemaFirmwareState
 	known[fieldTemplate] = schemaUUID
 	addVersioned(known, v)

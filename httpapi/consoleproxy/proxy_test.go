@@ -484,7 +484,7 @@ func TestSession_EndsWithItsGuestOrItsClient(t *testing.T) {
 	w := newTestCloud(t, 1)
 	ws, guest := w.session(time.Minute)
 	guest.Close()
-	w.ends(ws, websocket.StatusNormalClosure, "closed by the guest")
+	w.ends(ws, websocket.StatusNormalClosure, "may have stopped or moved")
 
 	ws, guest = w.session(time.Minute)
 	ws.CloseNow()

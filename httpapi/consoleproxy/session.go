@@ -20,7 +20,7 @@ const (
 	pingTimeout  = time.Minute
 	watchPause   = 200 * time.Millisecond // between two looks at what changed in the cluster
 	maxReason    = 120                    // bytes of the reason in a close frame (RFC 6455, section 5.5)
-	reasonGuest  = "The console was closed by the guest."
+	reasonGuest  = "The console has closed. The server may have stopped or moved to another host."
 	reasonClient = "The client disconnected."
 )
 

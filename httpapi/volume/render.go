@@ -100,6 +100,10 @@ func (c *call) hostOf(v *cluster.Volume) string {
 	return ""
 }
 
+// marksBoot is the microversion from which an attachment says that its server boots from it.
+// Cinder has no such field, and Tempest allows no others in the versions before.
+const marksBoot version = 60
+
 // attachments shows who has a volume. What is only about to have it is not shown, as in Cinder.
 func (c *call) attachments(v *cluster.Volume) []any {
 	all := []any{}
@@ -114,10 +118,14 @@ func (c *call) attachments(v *cluster.Volume) []any {
 				host = n.Name
 			}
 		}
-		all = append(all, map[string]any{
+		one := map[string]any{
 			"id": v.ID, "attachment_id": a.ID, "volume_id": v.ID, "server_id": a.Instance, "host_name": orNull(host),
 			"device": orNull(a.Device), "attached_at": stamp(a.At),
-		})
+		}
+		if a.Boot && c.Version >= marksBoot {
+			one["kilonova:boot"] = true
+		}
+		all = append(all, one)
 	}
 	return all
 }
