@@ -20,7 +20,7 @@ import (
 func newOVA(t *testing.T) string {
 	testenv.NeedPrograms(t, "qemu-img", "qemu-nbd", "tar")
 	dir := t.TempDir()
-	cmd := exec.CommandContext(t.Context(), "sh", "-ec", `cp ../vmimport/testdata/vmware.ovf "$0"; cd "$0"
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", `cp ../virt/vmimport/testdata/vmware.ovf "$0"; cd "$0"
 		for disk in shop-disk1 "shop data"; do
 			truncate -s 40M raw; printf %s "$disk" | dd of=raw bs=1M seek=39 conv=notrunc
 			qemu-img convert -f raw -O vmdk -o subformat=streamOptimized raw "$disk.vmdk"; rm raw
