@@ -130,6 +130,19 @@ func TestRouter_FollowsExtraRoutes(t *testing.T) {
 	ht.MustNotPing(t, client.Namespace, pod)
 }
 
+// The default route leads to a guest. A floating IP keeps the external network's, also if the gateway
+// host holds it for a guest on another host.
+func TestRouter_FloatingIPsIgnoreADefaultRouteToAGuest(t *testing.T) {
+	c := newCloud(t, 2)
+	r := c.addRouter(10, c.hosts[1], 1)
+	near, far, firewall := c.addGuest(c.hosts[0], 1, 11), c.addGuest(c.hosts[0], 1, 12), c.addGuest(c.hosts[0], 1, 13)
+	r.routes = []spec.Route{{Destination: everyIPv4, NextHop: firewall.ip4}}
+	r.floating = []*floatingIP{{address: public(21), fixed: near.ip4, at: c.hosts[0]}, {address: public(22), fixed: far.ip4, at: c.hosts[1]}}
+	c.apply()
+	c.call(near.Namespace, ht.Far, 22, public(21))
+	c.call(far.Namespace, ht.Far, 22, public(22))
+}
+
 // A subnet on a provider network is attached on the gateway host alone.
 func TestRouter_ReachesACentralSubnetThroughTheGatewayHost(t *testing.T) {
 	c := newCloud(t, 2)

@@ -11,6 +11,7 @@ import (
 // port that their mark names, and then in sharedTable. IPv6 uses the main table alone.
 const (
 	sharedTable    = 100
+	gatewayTable   = 101  // see keepFloatingDefault
 	firstPortTable = 1000 // plus the index of the port's link
 
 	markLinkMask = 0x00ffffff // the index of an external port's link
@@ -126,6 +127,9 @@ func (l *layout) addRoutes(s *state) {
 			}
 		case p.Bits() == 0: // floating IPs keep their own default routes
 			s.routes[tableFor(p, sharedTable)] = unicast(d.hops...)
+			if !isIPv6(p) {
+				l.keepFloatingDefault(s)
+			}
 		default:
 			s.routes[routeKey{unix.RT_TABLE_MAIN, p}] = unicast(d.hops...)
 		}
@@ -135,6 +139,17 @@ func (l *layout) addRoutes(s *state) {
 		s.routes[relay] = route{kind: unix.RTN_BLACKHOLE}
 		if h, ok := l.toGateway(relay.destination); ok {
 			s.routes[relay] = unicast(h)
+		}
+	}
+}
+
+// keepFloatingDefault sends packets from a fixed address whose floating IP the gateway host holds to
+// that host, although the router's default route leads inside.
+func (l *layout) keepFloatingDefault(s *state) {
+	if h, ok := l.toGateway(everyIPv4); ok && l.HasExternal {
+		s.routes[routeKey{gatewayTable, everyIPv4}] = unicast(h)
+		for _, a := range l.Translated {
+			s.policy[policyRule{priority: 45000, from: hostPrefix(a), table: gatewayTable}] = true
 		}
 	}
 }

@@ -73,7 +73,7 @@ func (r route) equal(other route) bool {
 type policyRule struct {
 	priority   int
 	mark, mask uint32
-	to         netip.Prefix
+	from, to   netip.Prefix
 	table      int
 }
 
@@ -148,7 +148,7 @@ func (s *state) readPolicy(ns *netns.Namespace) error {
 		if r.Table == unix.RT_TABLE_MAIN || r.Table == unix.RT_TABLE_DEFAULT {
 			continue
 		}
-		found := policyRule{priority: r.Priority, mark: r.Mark, to: netns.Prefix(r.Dst), table: r.Table}
+		found := policyRule{priority: r.Priority, mark: r.Mark, from: netns.Prefix(r.Src), to: netns.Prefix(r.Dst), table: r.Table}
 		if r.Mask != nil {
 			found.mask = *r.Mask
 		}

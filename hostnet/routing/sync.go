@@ -147,6 +147,9 @@ func policyEntry(p policyRule) *netlink.Rule {
 	if p.mask != 0 {
 		entry.Mask = &p.mask
 	}
+	if p.from.IsValid() {
+		entry.Src = netns.IPNet(p.from)
+	}
 	if p.to.IsValid() {
 		entry.Dst = netns.IPNet(p.to)
 	}
