@@ -61,7 +61,7 @@ func printTrace(out printer, trace packetTrace) (err error) {
 		}
 		_, err = fmt.Fprintln(out.to, trace.Reason)
 	}
-	if err == nil && trace.Verdict == "dropped" {
+	if err == nil && (trace.Verdict == "dropped" || trace.Verdict == "partial") {
 		return errPacketDropped
 	}
 	return err

@@ -37,9 +37,9 @@ func TestTrace_AgreesWithTraffic(t *testing.T) {
 	s.step("a security group drops a packet until it has a rule", func() {
 		s.cannotReach(web.Endpoint, locked.Address(), simnet.NamePort)
 		s.traces(web, locked.Address(), false, "security group")
-		rule := a.Allow(closed, simnet.Object{"protocol": "tcp"})
+		a.Allow(closed, simnet.Object{"protocol": "tcp"})
 		s.reaches(web.Endpoint, locked.Address(), locked.Endpoint, web.Address())
-		s.traces(web, locked.Address(), true, rule)
+		s.traces(web, locked.Address(), true, "allows TCP port")
 	})
 	s.step("a network without a router has no route", func() {
 		s.cannotReach(island.Endpoint, db.Address(), simnet.NamePort)

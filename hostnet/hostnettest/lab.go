@@ -161,14 +161,20 @@ func (h *Host) Apply(networks ...*spec.Network) {
 // Guest returns a new namespace whose link eth0 is the guest's end of a port that has been applied.
 // The link is up and has the addresses.
 func (h *Host) Guest(port string, addresses ...netip.Prefix) *netns.Namespace {
-	t := h.lab.t
-	t.Helper()
-	ns, name := h.lab.Namespace(), vswitch.GuestVethName(port)
-	Must(t, h.Dir.Host().LinkSetNsFd(Link(t, h.Dir.Host(), name), int(ns.Fd())))
-	Must(t, ns.LinkSetName(Link(t, ns, name), "eth0"))
-	Configure(t, ns, "eth0", addresses...)
-	Link(t, h.Dir.Host(), spec.TapName(port)) // as in Configure
+	h.lab.t.Helper()
+	ns := h.lab.Namespace()
+	h.AddNIC(ns, "eth0", port, addresses...)
 	return ns
+}
+
+// AddNIC is Guest for a link of an existing namespace.
+func (h *Host) AddNIC(ns *netns.Namespace, link, port string, addresses ...netip.Prefix) {
+	t, name := h.lab.t, vswitch.GuestVethName(port)
+	t.Helper()
+	Must(t, h.Dir.Host().LinkSetNsFd(Link(t, h.Dir.Host(), name), int(ns.Fd())))
+	Must(t, ns.LinkSetName(Link(t, ns, name), link))
+	Configure(t, ns, link, addresses...)
+	Link(t, h.Dir.Host(), spec.TapName(port)) // as in Configure
 }
 
 // Link returns a link that must exist.

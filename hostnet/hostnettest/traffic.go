@@ -27,13 +27,19 @@ const (
 // Ping sends echo requests with size bytes of data, at least 8, until one is answered or the
 // timeout has passed.
 func Ping(from *netns.Namespace, to netip.Addr, size int, timeout time.Duration) error {
+	_, err := PingSender(from, to, size, timeout)
+	return err
+}
+
+// PingSender is Ping, and returns the address that the answer came from.
+func PingSender(from *netns.Namespace, to netip.Addr, size int, timeout time.Duration) (sender netip.Addr, _ error) {
 	network, request, reply := "ip4:icmp", byte(8), byte(0)
 	if to.Is6() {
 		network, request, reply = "ip6:ipv6-icmp", 128, 129
 	}
 	var conn net.PacketConn
 	if err := from.Do(func() (err error) { conn, err = net.ListenPacket(network, ""); return err }); err != nil {
-		return err
+		return sender, err
 	}
 	defer conn.Close()
 	packet := make([]byte, 8+max(size, 8))
@@ -47,19 +53,19 @@ func Ping(from *netns.Namespace, to netip.Addr, size int, timeout time.Duration)
 		_, err = conn.WriteTo(packet, &net.IPAddr{IP: to.AsSlice()})
 		conn.SetReadDeadline(time.Now().Add(Silence / 2))
 		for {
-			n, _, readErr := conn.ReadFrom(answer)
+			n, peer, readErr := conn.ReadFrom(answer)
 			if readErr != nil {
 				break
 			}
 			if n == len(packet) && answer[0] == reply && bytes.Equal(answer[4:n], packet[4:]) {
-				return nil
+				return netns.Addr(peer.(*net.IPAddr).IP), nil
 			}
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("ping %s: %w", to, err)
+		return sender, fmt.Errorf("ping %s: %w", to, err)
 	}
-	return fmt.Errorf("ping %s: no answer in %s", to, timeout)
+	return sender, fmt.Errorf("ping %s: no answer in %s", to, timeout)
 }
 
 // Checksum returns the Internet checksum of data (RFC 1071).

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/network/trace"
+	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/internal/usertext"
 )
 
@@ -27,8 +28,25 @@ func (s *server) tracePacket(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if id := r.URL.Query().Get("target"); id != "" {
+		if request.Target = traceTarget(v, c, id); request.Target == nil {
+			return nil, missing("Port", id)
+		}
+	}
 	request.From, request.Admin, request.Project = in, c.Admin(), in.Project
 	return map[string]any{"trace": trace.Follow(v, request)}, nil
+}
+
+// traceTarget finds a port that the caller sees by its ID, or by that of its floating IP.
+func traceTarget(v *cluster.View, c *rest.Caller, id string) *cluster.Port {
+	if f, ok := v.FloatingIP(cluster.FloatingIPID(id)); ok && c.Sees(f.Project) {
+		port, _ := v.Port(f.Port)
+		return port
+	}
+	if port, ok := v.Port(cluster.PortID(id)); ok && c.Sees(port.Project) {
+		return port
+	}
+	return nil
 }
 
 func readTraceQuery(r *http.Request) (request trace.Request, err error) {

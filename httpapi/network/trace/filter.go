@@ -9,40 +9,46 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 )
 
-// The ICMP types of an echo request.
-const echoRequest, echoRequest6 = 8, 128
+// The ICMP types of a ping.
+const echoRequest, echoReply, echoRequest6, echoReply6 = 8, 0, 128, 129
 
 const dnsPort = 53
 
 // filter passes the packet through a port's security groups. remote is the other end's address.
 func (t *tracer) filter(port *cluster.Port, direction cluster.Direction, remote netip.Addr) (_ Result, passes bool) {
 	if port.Down {
-		return end(Dropped, "Port %s is disabled (admin_state_up is false).", port.ID), false
+		return end(Dropped, "The port of %s is disabled.", t.holder(port)), false
 	}
 	if !port.PortSecurity {
-		t.step("Port %s has no port security, so nothing is filtered.", port.ID)
+		t.step("That port has no port security, so nothing is filtered.")
 		return Result{}, true
+	}
+	way, preposition := "inbound", "from"
+	if direction == cluster.Egress {
+		way, preposition = "outbound", "to"
 	}
 	var names []string
 	for _, group := range t.view.PortGroups(port) {
+		if t.isReply && !group.Stateless {
+			return Result{}, true
+		}
 		names = append(names, label(group.Name, group.ID))
 		for _, rule := range t.view.PortRules(port, group) {
-			if rule.Direction != direction || !t.matches(rule, remote) {
-				continue
+			if rule.Direction == direction && t.matches(rule, remote) {
+				t.step("Security group %s allows %s %s %s.", label(group.Name, group.ID), t.traffic(), preposition, remote)
+				return Result{}, true
 			}
-			t.step("Rule %s of security group %s allows it (%s).", rule.ID, label(group.Name, group.ID), direction)
-			if group.Stateless {
-				t.step("That group is stateless, so the reply needs a rule of its own.")
-			}
-			return Result{}, true
 		}
 	}
 	if len(names) == 0 {
-		return end(Dropped, "Port %s has port security and no security group, so nothing passes.", port.ID), false
+		return end(Dropped, "The port of %s has no security group, so nothing passes.", t.holder(port)), false
 	}
-	preposition := map[cluster.Direction]string{cluster.Ingress: "from", cluster.Egress: "to"}[direction]
-	return end(Dropped, "No %s rule of security group %s allows %s %s %s.",
-		direction, strings.Join(names, " or "), t.traffic(), preposition, remote), false
+	kind := "security group"
+	if t.isReply {
+		kind = "stateless security group"
+	}
+	return end(Dropped, "No %s rule of %s %s allows %s %s %s.",
+		way, kind, strings.Join(names, " or "), t.traffic(), preposition, remote), false
 }
 
 // isKeptFromHost reports whether a provider network drops the packet because it is for a host.
@@ -50,14 +56,16 @@ func (t *tracer) isKeptFromHost(network cluster.NetworkID) bool {
 	hosts := t.view.HostAccess()
 	open := t.Protocol == ICMP || t.Protocol == TCP && slices.Contains(hosts.Ports, uint16(t.Port)) ||
 		t.Port == dnsPort && slices.Contains(t.view.Nameservers(network), t.To)
-	return hosts.IsHost(t.To) && !open && !t.view.HasGrant(cluster.GrantReachHosts, string(t.first))
+	return hosts.IsHost(t.To) && !open && !t.view.HasGrant(cluster.GrantReachHosts, string(t.sender))
 }
 
 func (t *tracer) traffic() string {
-	switch t.Protocol {
-	case TCP:
+	switch {
+	case t.isReply:
+		return "the reply"
+	case t.Protocol == TCP:
 		return fmt.Sprint("TCP port ", t.Port)
-	case UDP:
+	case t.Protocol == UDP:
 		return fmt.Sprint("UDP port ", t.Port)
 	}
 	return "an ICMP echo request"
@@ -81,9 +89,12 @@ func (t *tracer) matchesProtocol(rule *cluster.SecurityGroupRule) bool {
 	if t.Protocol != ICMP {
 		return number == t.Protocol && (rule.PortMin == nil || *rule.PortMin <= t.Port && t.Port <= *rule.PortMax)
 	}
-	protocol, kind := ICMP, echoRequest
+	protocol, kind, replyKind := ICMP, echoRequest, echoReply
 	if t.To.Is6() {
-		protocol, kind = icmpv6, echoRequest6
+		protocol, kind, replyKind = icmpv6, echoRequest6, echoReply6
+	}
+	if t.isReply {
+		kind = replyKind
 	}
 	return number == protocol && (rule.PortMin == nil || *rule.PortMin == kind) && (rule.PortMax == nil || *rule.PortMax == 0)
 }

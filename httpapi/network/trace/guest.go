@@ -19,6 +19,14 @@ func (t *tracer) send() Result {
 	if slices.Contains(services, t.To) {
 		return t.service()
 	}
+	for _, port := range t.view.PortsWithSubports(in) {
+		if hasAddress(port, t.To) {
+			if result, ok := t.isMeant(port); !ok {
+				return result
+			}
+			return end(Delivered, "%s is the server's own address.", t.To)
+		}
+	}
 	best := t.guestRoute(in, t.To)
 	if !best.found && slices.ContainsFunc(t.view.PortsWithSubports(in), t.isUnmanaged) {
 		return end(Leaves, "Server %s is on an unmanaged network, where no address of this IP version has been seen for it.",
@@ -28,8 +36,8 @@ func (t *tracer) send() Result {
 		return end(Dropped, "Server %s has no route to %s: none of its subnets contains the address or has a gateway for it.",
 			label(in.Spec.Name, in.ID), t.To)
 	}
-	t.first, t.source = best.port.ID, best.from
-	t.step("Server %s%s sends the packet from %s through port %s.", label(in.Spec.Name, in.ID), t.on(in.Node), t.source, best.port.ID)
+	t.first, t.sender, t.source = best.port.ID, best.port.ID, best.from
+	t.step("Server %s%s sends the packet from %s.", label(in.Spec.Name, in.ID), t.on(in.Node), t.source)
 	if result, passes := t.filter(best.port, cluster.Egress, t.To); !passes {
 		return result
 	}
@@ -55,30 +63,38 @@ func (t *tracer) guestRoute(in *cluster.Instance, to netip.Addr) route {
 				best.consider(defaultRoute(to), to, route{port: port, from: from, next: to})
 			}
 		}
-		for _, ip := range port.FixedIPs {
-			subnet, ok := t.view.Subnet(ip.Subnet)
-			from := parseAddress(ip.Address)
-			if !ok || from.Is4() != to.Is4() {
-				continue
-			}
-			via := func(next netip.Addr) route { return route{port: port, from: from, next: next} }
-			best.consider(subnet.CIDR, to, via(to))
-			for sibling := range t.view.SubnetsOf(port.Network) {
-				best.consider(sibling.CIDR, to, via(to))
-			}
-			for _, r := range subnet.Routes {
-				best.consider(r.Destination, to, via(parseAddress(r.NextHop)))
-			}
-			best.consider(defaultRoute(to), to, via(parseAddress(subnet.Gateway)))
-		}
+		t.addSubnetRoutes(&best, port, to, true)
 	}
 	return best
+}
+
+// addSubnetRoutes considers the routes that a port has from its subnets. With siblings, the other
+// subnets of its network are on the link too.
+func (t *tracer) addSubnetRoutes(best *route, port *cluster.Port, to netip.Addr, siblings bool) {
+	for _, ip := range port.FixedIPs {
+		subnet, ok := t.view.Subnet(ip.Subnet)
+		from := parseAddress(ip.Address)
+		if !ok || from.Is4() != to.Is4() {
+			continue
+		}
+		via := func(next netip.Addr) route { return route{port: port, from: from, next: next} }
+		best.consider(subnet.CIDR, to, via(to))
+		for sibling := range t.view.SubnetsOf(port.Network) {
+			if siblings {
+				best.consider(sibling.CIDR, to, via(to))
+			}
+		}
+		for _, r := range subnet.Routes {
+			best.consider(r.Destination, to, via(parseAddress(r.NextHop)))
+		}
+		best.consider(defaultRoute(to), to, via(parseAddress(subnet.Gateway)))
+	}
 }
 
 // receive ends the trace at a server's port.
 func (t *tracer) receive(port *cluster.Port, in *cluster.Instance) Result {
 	name := label(in.Spec.Name, in.ID)
-	t.step("The packet arrives at port %s of server %s%s.", port.ID, name, t.on(in.Node))
+	t.step("The packet arrives at server %s%s.", name, t.on(in.Node))
 	if result, passes := t.filter(port, cluster.Ingress, t.source); !passes {
 		return result
 	}
@@ -88,10 +104,11 @@ func (t *tracer) receive(port *cluster.Port, in *cluster.Instance) Result {
 	if !hasAddress(port, t.To) && !t.isUnmanaged(port) && !pairsWith(port, t.To) {
 		return end(Leaves, "Server %s is the next hop. Its own routes decide what happens then.", name)
 	}
-	if !t.guestRoute(in, t.source).found {
-		return end(Dropped, "Server %s receives the packet, but has no route back to %s: its subnet has no gateway.", name, t.source)
+	if t.isReply {
+		return t.receiveReply(port)
 	}
-	return end(Delivered, "Server %s receives the packet from %s.", name, t.source)
+	back := t.reply()
+	return withReply(back.sendReply(in), "Server %s receives the packet from %s", name, t.source)
 }
 
 func (t *tracer) isUnmanaged(port *cluster.Port) bool {

@@ -14,7 +14,9 @@ func (t *tracer) cross(id cluster.NetworkID, next netip.Addr) Result {
 	t.step("It crosses network %s to %s.", name, next)
 	port := t.owner(id, next)
 	switch {
-	case port == nil && network.Type != cluster.NetworkVXLAN && t.isKeptFromHost(id):
+	case port == nil && network.Type != cluster.NetworkVXLAN && t.isTargetPrivate():
+		return end(Dropped, "No router leads to the private network of %s, so the packet leaves by network %s.", t.holder(t.Target), name)
+	case port == nil && network.Type != cluster.NetworkVXLAN && !t.isReply && t.isKeptFromHost(id):
 		return end(Dropped, "%s is an address of a host, which only ports with the grant reach-hosts can reach.", t.To)
 	case port == nil && network.Unmanaged:
 		return end(Leaves, "Network %s is unmanaged, so its own routers decide how the packet reaches %s.", name, next)
@@ -25,11 +27,21 @@ func (t *tracer) cross(id cluster.NetworkID, next netip.Addr) Result {
 	case port == nil:
 		return end(Dropped, "No port on network %s has the address %s.", name, next)
 	}
+	if next == t.To {
+		if result, ok := t.isMeant(port); !ok {
+			return result
+		}
+	}
+	return t.arrive(port, next)
+}
+
+// arrive hands the packet to what has a port.
+func (t *tracer) arrive(port *cluster.Port, next netip.Addr) Result {
 	if r, ok := t.view.RouterOfPort(port); ok && t.sees(r.Project) {
 		return t.route(r, port)
 	}
 	if f, ok := t.view.FloatingIPOfPort(port); ok && t.sees(f.Project) {
-		return t.translate(f)
+		return t.float(f)
 	}
 	if !t.sees(port.Project) {
 		return end(Leaves, "The address %s belongs to another project.", next)
@@ -37,18 +49,16 @@ func (t *tracer) cross(id cluster.NetworkID, next netip.Addr) Result {
 	if in, ok := t.view.InstanceBehind(port); ok {
 		return t.receive(port, in)
 	}
-	for b := range t.view.LoadBalancersOn(id) {
-		if b.Port == port.ID {
-			return t.balance(b)
-		}
+	if b := t.balancerOf(port); b != nil {
+		return t.balance(b, port)
 	}
-	for other := range t.view.PortsOf(id) {
+	for other := range t.view.PortsOf(port.Network) {
 		if in, ok := t.view.InstanceBehind(other); ok && t.sees(other.Project) && pairsWith(other, next) {
 			t.step("%s is a virtual IP. The trace follows the first server that may hold it.", next)
 			return t.receive(other, in)
 		}
 	}
-	return end(Dropped, "Port %s has the address %s, but no server has that port or an address pair for it.", port.ID, next)
+	return end(Dropped, "No server has the port with the address %s, or an address pair for it.", next)
 }
 
 // owner returns the port that has an address on a network or, failing that, an address pair for it.
@@ -67,31 +77,46 @@ func (t *tracer) owner(id cluster.NetworkID, a netip.Addr) *cluster.Port {
 	return nil
 }
 
-// balance ends the trace at a load balancer.
-func (t *tracer) balance(b *cluster.LoadBalancer) Result {
-	name := label(b.Name, b.ID)
-	t.step("The packet arrives at load balancer %s%s.", name, t.on(b.Node))
-	if b.Down || b.Node == "" {
-		return end(Dropped, "Load balancer %s is disabled or has no node.", name)
+// isMeant checks that a port with the packet's destination address is on the target's network.
+func (t *tracer) isMeant(port *cluster.Port) (_ Result, ok bool) {
+	if t.Target != nil && t.Target.Network != port.Network {
+		return end(Dropped, "The packet does not reach %s. It goes to %s, which has the address %s on another network.",
+			t.holder(t.Target), t.holder(port), t.To), false
 	}
-	protocol := map[int]string{TCP: cluster.BalanceTCP, UDP: cluster.BalanceUDP}[t.Protocol]
-	for _, l := range b.Listeners {
-		if l.Down || l.Transport() != protocol || l.Port != t.Port {
-			continue
-		}
-		if len(l.Allowed) > 0 && !slices.ContainsFunc(l.Allowed, func(prefix string) bool { return contains(prefix, t.source) }) {
-			return end(Dropped, "The allowed_cidrs of listener %s do not contain %s.", label(l.Name, l.ID), t.source)
-		}
-		if l.IsHTTP() {
-			return end(Delivered, "Listener %s accepts the connection. Its policies and its pool decide about each HTTP request.", label(l.Name, l.ID))
-		}
-		if slices.ContainsFunc(b.Pools, func(p cluster.BalancerPool) bool { return p.ID == l.Pool && !p.Down }) &&
-			slices.ContainsFunc(b.Members, func(m cluster.BalancerMember) bool {
-				return m.Pool == l.Pool && !m.Down && m.Weight > 0 && !slices.Contains(b.Failed, m.ID)
-			}) {
-			return end(Delivered, "Listener %s passes the packet to a member, with the source address %s.", label(l.Name, l.ID), b.Address)
-		}
-		return end(Dropped, "Listener %s has no pool with an enabled and healthy member.", label(l.Name, l.ID))
+	t.Target = nil
+	return Result{}, true
+}
+
+// isTargetPrivate reports whether there is a target to which no physical router can have a route.
+func (t *tracer) isTargetPrivate() bool {
+	if t.Target == nil {
+		return false
 	}
-	return end(Dropped, "Load balancer %s has no enabled listener for %s.", name, t.traffic())
+	for r := range t.view.RoutersOn(t.Target.Network) {
+		if r.Gateway.Port != "" && (!r.Gateway.SNAT || t.To.Is6()) {
+			return false
+		}
+	}
+	n, _ := t.view.Network(t.Target.Network)
+	return n.Type == cluster.NetworkVXLAN
+}
+
+// holder names what has a port.
+func (t *tracer) holder(port *cluster.Port) string {
+	if f, ok := t.view.FloatingIPOfPort(port); ok && t.sees(f.Project) {
+		return "floating IP " + f.Address
+	}
+	if r, ok := t.view.RouterOfPort(port); ok && t.sees(r.Project) {
+		return "router " + label(r.Name, r.ID)
+	}
+	if !t.sees(port.Project) {
+		return "a port of another project"
+	}
+	if in, ok := t.view.InstanceBehind(port); ok {
+		return "server " + label(in.Spec.Name, in.ID)
+	}
+	if b := t.balancerOf(port); b != nil {
+		return "load balancer " + label(b.Name, b.ID)
+	}
+	return "port " + label(port.Name, port.ID)
 }

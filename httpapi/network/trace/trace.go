@@ -1,6 +1,8 @@
-// Package trace follows the first packet of a connection through the networks of a view, and says
-// what stops it. It is pure: it sends nothing, so it knows neither the guests' own firewalls and
-// routes nor the physical network.
+// Package trace follows the first packet of a connection and its reply through the networks of a
+// view, and says what stops them. It is pure: it sends nothing, so it knows neither the guests' own
+// firewalls and routes nor the physical network.
+//
+// TestTrace_AgreesWithTheKernel in node/network compares its answers with real connections.
 package trace
 
 import (
@@ -29,6 +31,9 @@ type Request struct {
 	Protocol int
 	Port     int // of TCP and UDP
 
+	// Target is the port that To stands for, if one is meant. Several networks can have one address.
+	Target *cluster.Port
+
 	// Admin may see nodes and all projects. Otherwise the trace names only what Project owns.
 	Admin   bool
 	Project cluster.ProjectID
@@ -41,7 +46,8 @@ type Verdict string
 const (
 	Delivered Verdict = "delivered"
 	Dropped   Verdict = "dropped"
-	Leaves    Verdict = "leaves" // the packet goes where the trace cannot follow it
+	Partial   Verdict = "partial" // it depends on the member that a load balancer chooses
+	Leaves    Verdict = "leaves"  // the packet goes where the trace cannot follow it
 )
 
 // Result is the path of a packet.
@@ -57,8 +63,13 @@ type tracer struct {
 	view    *cluster.View
 	steps   []string
 	first   cluster.PortID // that the server sends from
+	sender  cluster.PortID // first, or the port of a load balancer or of the server that replies
 	source  netip.Addr
 	routers int
+
+	isReply      bool
+	balanced     bool          // a load balancer has sent it
+	translations []translation // that its reply must undo, in order
 }
 
 // Follow traces a packet.
