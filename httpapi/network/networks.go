@@ -1,6 +1,7 @@
 package network
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strconv"
@@ -228,7 +229,8 @@ func (s *server) deleteNetwork(r *http.Request) (any, error) {
 		if err != nil {
 			return removal{}, err
 		}
-		return removal{cluster.ResourceNetwork, string(n.ID), n.Revision, &cluster.DeleteNetwork{ID: n.ID}}, nil
+		return removal{cluster.ResourceNetwork, string(n.ID), n.Revision, &cluster.DeleteNetwork{ID: n.ID}},
+			usedByServers(v, c, "Network", cmp.Or(n.Name, string(n.ID)), v.PortsOf(n.ID))
 	}), networkErrors)
 }
 

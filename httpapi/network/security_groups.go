@@ -123,6 +123,12 @@ func (s *server) deleteGroup(r *http.Request) (any, error) {
 			return removal{}, &rest.HTTPError{Status: http.StatusConflict, Code: cluster.Conflict, Type: "SecurityGroupCannotRemoveDefault",
 				Message: "Insufficient rights for removing default security group."}
 		}
+		if err := usedByServers(v, c, "Security group", cmp.Or(g.Name, string(g.ID)), v.PortsWithGroup(g.ID)); err != nil {
+			return removal{}, typed(err, map[cluster.Code]string{cluster.Conflict: "SecurityGroupInUse"})
+		}
+		if detail := lostRules(v, g); detail != "" {
+			rest.AuditDetail(r, detail)
+		}
 		target := removal{resource: cluster.ResourceSecurityGroup, id: string(g.ID), revision: groupRevision(g)}
 		if _, kept := v.SecurityGroup(g.ID); kept {
 			target.op = &cluster.DeleteSecurityGroup{ID: g.ID}
