@@ -241,3 +241,22 @@ func FuzzCreateLoadBalancer(f *testing.F) {
 		}
 	})
 }
+
+// Unlike in Octavia, an update can change the ports and the type of a health monitor.
+func TestUpdate_ChangesPortsAndTheTypeOfAMonitor(t *testing.T) {
+	a := newAPI(t)
+	b, l, p := a.chain()
+	a.create("/listeners", `{"listener":{"loadbalancer_id":%q,"protocol":"TCP","protocol_port":81}}`, b)
+	a.expect(409, "Another Listener", "demo", "PUT", lbaas+"/listeners/"+l, `{"listener":{"protocol_port":81}}`)
+	a.expect(400, "protocol_port", "demo", "PUT", lbaas+"/listeners/"+l, `{"listener":{"protocol_port":null}}`)
+	a.expect(200, `"protocol_port":82`, "demo", "PUT", lbaas+"/listeners/"+l, `{"listener":{"protocol_port":82}}`)
+
+	member := lbaas + "/pools/" + p + "/members/" + a.create("/pools/"+p+"/members", `{"member":{"address":"10.1.0.9","protocol_port":80}}`)
+	a.expect(200, `"protocol_port":8080`, "demo", "PUT", member, `{"member":{"protocol_port":8080}}`)
+
+	monitor := lbaas + "/healthmonitors/" + a.create("/healthmonitors",
+		`{"healthmonitor":{"pool_id":%q,"type":"HTTP","url_path":"/up","delay":1,"timeout":1,"max_retries":1}}`, p)
+	a.expect(200, `"url_path":"/up"`, "demo", "PUT", monitor, `{"healthmonitor":{"type":"HTTPS"}}`)
+	a.expect(400, "url_path", "demo", "PUT", monitor, `{"healthmonitor":{"type":"TCP","url_path":"/up"}}`)
+	a.expect(200, `"url_path":null`, "demo", "PUT", monitor, `{"healthmonitor":{"type":"TCP"}}`)
+}

@@ -49,6 +49,7 @@ func (c *call) readListener(in *input, b *cluster.LoadBalancer, l *cluster.Balan
 	in.common(&l.BalancerAttributes)
 	read(in, "description", &l.Description)
 	read(in, "default_pool_id", &l.Pool)
+	in.number("protocol_port", &l.Port, 0)
 	in.number("connection_limit", &l.ConnectionLimit, -1)
 	in.number("timeout_client_data", &l.ClientTimeoutMillis, defaultDataTimeoutMillis)
 	in.number("timeout_member_data", &l.MemberTimeoutMillis, defaultDataTimeoutMillis)
@@ -83,7 +84,6 @@ func (c *call) addListener(in *input, b *cluster.LoadBalancer, put *cluster.Bala
 	}
 	in.require("protocol", "protocol_port")
 	in.choice("protocol", &l.Protocol, listenerProtocols, "SCTP", "PROMETHEUS")
-	in.number("protocol_port", &l.Port, 0)
 	var nested string
 	in.child("default_pool", func(in *input) {
 		nested = c.nestedPool(in, b, put)

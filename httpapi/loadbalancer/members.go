@@ -38,6 +38,7 @@ func (t tree) member(m cluster.BalancerMember) object {
 // readMember reads the attributes that an update can change.
 func readMember(in *input, m *cluster.BalancerMember) {
 	in.common(&m.BalancerAttributes)
+	in.number("protocol_port", &m.Port, 0)
 	in.number("weight", &m.Weight, 1)
 	read(in, "backup", &m.Backup)
 	if written, given := in.address("monitor_address", &m.MonitorAddress); given {
@@ -50,7 +51,6 @@ func (c *call) newMember(in *input, b *cluster.LoadBalancer, pool string) cluste
 	m := cluster.BalancerMember{BalancerPart: in.newPart(), Pool: pool, Weight: 1}
 	in.require("address", "protocol_port")
 	m.WrittenAddress, _ = in.address("address", &m.Address)
-	in.number("protocol_port", &m.Port, 0)
 	in.refuse("request_sriov")
 	readMember(in, &m)
 	if read(in, "subnet_id", &m.Subnet); m.Subnet != "" {

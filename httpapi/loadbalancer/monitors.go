@@ -31,6 +31,12 @@ func (t tree) monitor(m cluster.BalancerMonitor) object {
 // readMonitor reads the attributes that an update can change.
 func readMonitor(in *input, m *cluster.BalancerMonitor) {
 	in.common(&m.BalancerAttributes)
+	in.choice("type", &m.Type, []string{
+		cluster.MonitorTCP, cluster.MonitorUDP, cluster.MonitorHTTP, cluster.MonitorHTTPS, cluster.MonitorTLS, cluster.MonitorPing,
+	}, "SCTP")
+	if !m.IsHTTP() { // It may have been until now.
+		m.Method, m.Path, m.Codes = "", "", ""
+	}
 	in.number("delay", &m.DelaySeconds, 0)
 	in.number("timeout", &m.TimeoutSeconds, 0)
 	in.number("max_retries", &m.Rise, 0)
@@ -53,9 +59,6 @@ func readMonitor(in *input, m *cluster.BalancerMonitor) {
 func newMonitor(in *input, pool string) cluster.BalancerMonitor {
 	m := cluster.BalancerMonitor{BalancerPart: in.newPart(), Pool: pool, Fall: defaultFall}
 	in.require("type", "delay", "timeout", "max_retries")
-	in.choice("type", &m.Type, []string{
-		cluster.MonitorTCP, cluster.MonitorUDP, cluster.MonitorHTTP, cluster.MonitorHTTPS, cluster.MonitorTLS, cluster.MonitorPing,
-	}, "SCTP")
 	readMonitor(in, &m)
 	return m
 }
