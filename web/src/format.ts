@@ -52,9 +52,19 @@ export function relativeTime(time: Date): string {
   return period ? relative.format(Math.trunc(seconds / period[1]), period[0]) : "just now";
 }
 
+/** The API gives these names to the private network that it creates for a project, and to its parts. */
+const automaticNames = new Map([
+  ["auto_allocated_network", "Private network"],
+  ["auto_allocated_router", "Private router"],
+  ["auto_allocated_subnet_v4", "Private IPv4 subnet"],
+  ["auto_allocated_subnet_v6", "Private IPv6 subnet"],
+]);
+
 /** Returns an object's name, or the start of its ID if it has none. */
 export function nameOf(object: { id: string; name?: string | null }): string {
-  return object.name?.trim() ? printable(object.name) : object.id.slice(0, 8);
+  return object.name?.trim()
+    ? (automaticNames.get(object.name) ?? printable(object.name))
+    : object.id.slice(0, 8);
 }
 
 /** Replaces control characters and direction overrides, with which one name could pass for another. */

@@ -149,7 +149,7 @@ suite("networks", { size: 1 }, async (it, { cluster, browser, data }) => {
     const router = await find("routers", hostileName);
     assert.equal(router.external_gateway_info.network_id, data.external.id);
     assert.deepEqual(router.routes, [{ destination: "192.168.50.0/24", nexthop: "10.3.0.9" }]);
-    await row(page, "192.168.50.0/24").waitFor();
+    await page.getByRole("cell", { name: "192.168.50.0/24", exact: true }).waitFor();
     await checkScreen(page, "router");
 
     await act(page, "192.168.50.0/24", "Remove");
@@ -251,7 +251,7 @@ suite("networks", { size: 1 }, async (it, { cluster, browser, data }) => {
       (await api("GET", `${octavia}/healthmonitors`)).healthmonitors.map((m) => `${m.type} ${m.url_path}`);
     assert.deepEqual(await monitors(), ["HTTP /healthz"]);
 
-    await choose(page, `Actions for ${web1}:8080`, "Drain (weight 0)");
+    await choose(page, `Actions for ${web1}:8080`, "Drain");
     await row(page, `${web1}:8080`).filter({ hasText: "draining" }).waitFor();
     await click(page, "Add members");
     await submitDialog(page, { [`web-1 (${web1})`]: true, [`web-2 (${web2})`]: true, "Member port": 8080 });

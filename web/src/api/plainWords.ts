@@ -2,6 +2,7 @@
 
 import { bytes, count, MiB, nameOf } from "../format";
 import { anyId, type Found } from "./names";
+import { networkErrors } from "./networkErrors";
 
 const amounts: Record<string, ((n: number) => string) | undefined> = {
   cores: (n) => count(n, "vCPU"),
@@ -55,6 +56,7 @@ const quotaErrors: [RegExp, (...groups: string[]) => string][] = [
 ];
 
 const otherErrors: [RegExp, string][] = [
+  ...networkErrors,
   [
     /Unable to complete operation on network (\S+)\. There are .* id for these ports is: /,
     "The network $1 still has these ports: ",
@@ -81,6 +83,7 @@ export function plainWords(message: string, mentioned: Found[]): { text: string;
   // Nova calls a server an instance. Names go in last, so that they are not rewritten themselves.
   text = text
     .replace(backupSizes, withUnits)
+    .replace(/(?<=")auto_allocated_\w+(?=")/g, (name) => nameOf({ id: name, name }))
     .replace(/\b([Ii])nstance(?= [\da-f]{8}-)/g, (_, first) => (first === "I" ? "Server" : "server"))
     .replace(anyId, (id) => {
       const object = mentioned.find((found) => found.id === id);

@@ -26,22 +26,14 @@ import {
   usePathId,
 } from "../../components/objects";
 import { bytes, count, nameOf } from "../../format";
-import { AddListenerDialog, listenersUrl, poolsUrl, protocolNames, speaksHttp } from "./balancerDialogs";
-import { Certificates, ReplaceCertificateDialog, type Certificate } from "./certificates";
+import { AddListenerDialog, protocolNames } from "./balancerDialogs";
+import { EditListenerDialog } from "./balancerEdits";
+import { listenersUrl, poolsUrl, speaksHttp, type Listener, type Pool } from "./balancerParts";
+import { Certificates, ReplaceCertificateDialog } from "./certificates";
 import { AddFloatingIpDialog } from "./floatingIpDialogs";
 import { balancersUrl, named, useNetworking, type Balancer, type Networking } from "./model";
 import { PolicySection } from "./PolicySection";
-import { PoolSection, type Pool } from "./PoolSection";
-
-interface Listener {
-  id: string;
-  protocol: string;
-  protocol_port: number;
-  default_pool_id: string | null;
-  allowed_cidrs: string[] | null;
-  operating_status: string;
-  "kilonova:certificates"?: Certificate[];
-}
+import { PoolSection } from "./PoolSection";
 
 interface Statistics {
   active_connections: number;
@@ -138,6 +130,7 @@ function Details({ balancer, n }: Props) {
     useList<Listener>(listenersUrl + filter, "listeners"),
     useList<Pool>(poolsUrl + filter, "pools"),
   );
+  const pools = (parts.data?.[1] ?? []).map((pool, i) => ({ ...pool, name: pool.name || `${i + 1}` }));
   return (
     <>
       <Section title="Details" boxed>
@@ -164,7 +157,7 @@ function Details({ balancer, n }: Props) {
         </p>
       </Section>
       <Loaded query={parts}>
-        {([listeners, pools]) => (
+        {([listeners]) => (
           <>
             <Listeners balancer={balancer} n={n} listeners={listeners} pools={pools} />
             {listeners
@@ -173,7 +166,13 @@ function Details({ balancer, n }: Props) {
                 <PolicySection key={listener.id} listener={withName(listener)} pools={pools} />
               ))}
             {pools.map((pool) => (
-              <PoolSection key={pool.id} pool={pool} balancer={balancer} n={n} />
+              <PoolSection
+                key={pool.id}
+                pool={pool}
+                listeners={listeners.map(withName)}
+                balancer={balancer}
+                n={n}
+              />
             ))}
           </>
         )}
@@ -188,25 +187,34 @@ function Listeners({ balancer, n, listeners, pools }: Props & { listeners: Liste
     <Section
       title="Listeners"
       actions={
-        <DialogButton dialog={<AddListenerDialog balancer={balancer} n={n} />}>Add listener</DialogButton>
+        <DialogButton
+          dialog={<AddListenerDialog balancer={balancer} n={n} listeners={listeners} pools={pools} />}
+        >
+          Add listener
+        </DialogButton>
       }
     >
       <Table
         label="Listeners"
         rows={listeners.map(withName)}
         empty="This load balancer listens on no port."
-        actions={({ id, name, protocol }) => [
+        actions={(listener) => [
+          canWrite && {
+            label: "Edit",
+            run: () =>
+              openDialog(<EditListenerDialog listener={listener} listeners={listeners} pools={pools} />),
+          },
           canWrite &&
-            protocol === "TERMINATED_HTTPS" && {
+            listener.protocol === "TERMINATED_HTTPS" && {
               label: "Replace certificate",
-              run: () => openDialog(<ReplaceCertificateDialog listenerId={id} />),
+              run: () => openDialog(<ReplaceCertificateDialog listenerId={listener.id} />),
             },
           canWrite &&
             confirmAction(
               "Delete",
               "Delete listener",
-              `Stop accepting connections on ${name}? The listener's pool stays.`,
-              () => api.delete(`${listenersUrl}/${id}`),
+              `Stop accepting connections on ${listener.name}? ${speaksHttp(listener.protocol) ? "Its policies are deleted too. " : ""}Its pool stays, and another listener can use it.`,
+              () => api.delete(`${listenersUrl}/${listener.id}`),
             ),
         ]}
         columns={[

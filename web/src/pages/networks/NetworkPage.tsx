@@ -30,29 +30,37 @@ import {
   addressesOf,
   deviceOf,
   networksUrl,
+  portName,
   portsUrl,
   subnetsOf,
   subnetsUrl,
+  usedBy,
   useNetworking,
   usePorts,
   type Network,
   type Networking,
   type Port,
+  type Subnet,
 } from "./model";
 import { AddSubnetDialog, EditSubnetDialog } from "./networkDialogs";
 
 const portsAtFirst = 100;
 
-export function useNetworkActions(): (net: Network) => Actions {
+export function useNetworkActions(): (net: Network, n: Networking) => Actions {
   const mayChange = useMayChange();
   const deleteAction = useDeleteAction("network", "networks");
-  return (net) => {
+  return (net, n) => {
     const url = `${networksUrl}/${net.id}`;
     const consequence = net["router:external"]
       ? "Its subnets and its unused floating IPs are deleted too."
       : "Its subnets are deleted too.";
+    // A floating IP that is in use has a router, whose gateway is here too.
+    const ports = n.ports.filter((p) => p.network_id === net.id && p.device_owner !== "network:floatingip");
     return mayChange(net.project_id)
-      ? [editAction("network", "network", url, net), deleteAction(url, net, consequence)]
+      ? [
+          editAction("network", "network", url, net),
+          { ...deleteAction(url, net, consequence), disabled: usedBy(ports, n) },
+        ]
       : [];
   };
 }
@@ -78,7 +86,6 @@ export function DeviceLink({ port, n }: { port?: Port; n: Networking }) {
 }
 
 export function NetworkPage() {
-  const actions = useNetworkActions();
   return (
     <DetailPage
       kind="Network"
@@ -88,11 +95,7 @@ export function NetworkPage() {
         title: nameOf(network),
         status: <NetworkBadges net={network} />,
         description: network.description,
-        actions: (
-          <Menu label="Actions" actions={actions(network)}>
-            Actions
-          </Menu>
-        ),
+        actions: <NetworkMenu net={network} />,
       })}
     >
       {({ network }) => <Details net={network} />}
@@ -110,11 +113,26 @@ function typeOf(net: Network): string | undefined {
   return types[net["provider:network_type"] as keyof typeof types];
 }
 
-function Details({ net }: { net: Network }) {
+/** Reads a network's ports, and what they may belong to. */
+function useConnections(net: Network) {
   const { isAdmin, project } = useSession();
   // The ports of a shared or external network belong to many projects.
   const owner = net.shared || net["router:external"] ? undefined : net.project_id;
-  const query = together(useNetworking(isAdmin ? owner : project.id), usePorts({ network_id: net.id }));
+  return together(useNetworking(isAdmin ? owner : project.id), usePorts({ network_id: net.id }));
+}
+
+function NetworkMenu({ net }: { net: Network }) {
+  const actions = useNetworkActions();
+  const [n, ports = []] = useConnections(net).data ?? [];
+  return (
+    <Menu label="Actions" actions={n ? actions(net, { ...n, ports }) : []}>
+      Actions
+    </Menu>
+  );
+}
+
+function Details({ net }: { net: Network }) {
+  const query = useConnections(net);
   const type = typeOf(net);
   return (
     <>
@@ -139,7 +157,7 @@ function Details({ net }: { net: Network }) {
       <Loaded query={query}>
         {([n, ports]) => (
           <>
-            {!net["kilonova:unmanaged"] && <Subnets net={net} n={n} />}
+            {!net["kilonova:unmanaged"] && <Subnets net={net} n={{ ...n, ports }} />}
             <Ports ports={ports} n={n} />
           </>
         )}
@@ -151,6 +169,13 @@ function Details({ net }: { net: Network }) {
 function Subnets({ net, n }: { net: Network; n: Networking }) {
   const mayChange = useMayChange();
   const deleteAction = useDeleteAction("subnet", "subnets");
+  // An address that a port configures by itself goes with its subnet.
+  const holders = ({ id, ipv6_address_mode: mode }: Subnet) =>
+    n.ports.filter(
+      (p) =>
+        p.fixed_ips.some((ip) => ip.subnet_id === id) &&
+        (!mode || mode === "dhcpv6-stateful" || p.device_owner === "network:router_interface"),
+    );
   return (
     <Section
       title="Subnets"
@@ -172,13 +197,13 @@ function Subnets({ net, n }: { net: Network; n: Networking }) {
           mayChange(row.subnet.project_id)
             ? [
                 { label: "Edit", run: () => openDialog(<EditSubnetDialog subnet={row.subnet} />) },
-                deleteAction(`${subnetsUrl}/${row.id}`, row),
+                { ...deleteAction(`${subnetsUrl}/${row.id}`, row), disabled: usedBy(holders(row.subnet), n) },
               ]
             : []
         }
         columns={[
           { title: "Range", cell: ({ subnet }) => <code>{subnet.cidr}</code> },
-          { title: "Name", optional: true, cell: ({ subnet }) => nameOf(subnet) },
+          { title: "Name", optional: true, cell: ({ subnet }) => subnet.name && nameOf(subnet) },
           { title: "Gateway", cell: ({ subnet }) => <code>{subnet.gateway_ip ?? "–"}</code> },
           {
             title: "Assigns",
@@ -238,7 +263,9 @@ function Ports({ ports, n }: { ports: Port[]; n: Networking }) {
         rows={ports.toSorted((a, b) => order.compare(address(a), address(b))).slice(0, limit)}
         empty="Nothing is connected to this network."
         actions={(port) => [
-          !port.device_id && mayChange(port.project_id) && deleteAction(`${portsUrl}/${port.id}`, port),
+          !port.device_id &&
+            mayChange(port.project_id) &&
+            deleteAction(`${portsUrl}/${port.id}`, { id: port.id, name: portName(port) }),
         ]}
         columns={[
           {

@@ -50,7 +50,7 @@ function NetworkList() {
                   label="Networks"
                   rows={byName(networks)}
                   empty="This project has no networks. Its servers need one to reach each other."
-                  actions={actions}
+                  actions={(net) => actions(net, n)}
                   columns={[
                     { title: "Name", cell: (net) => <ObjectLink area="networks" object={net} /> },
                     {

@@ -1,5 +1,5 @@
 import { useState } from "react";
-import { api, loadBalancer } from "../../api/client";
+import { api } from "../../api/client";
 import { useList } from "../../api/query";
 import { useSession } from "../../auth/session";
 import {
@@ -22,8 +22,7 @@ import {
 } from "../../components/objects";
 import { nameOf } from "../../format";
 import { labelledOptions } from "./balancerDialogs";
-
-const policiesUrl = `${loadBalancer}/l7policies`;
+import { policiesUrl } from "./balancerParts";
 
 interface Policy extends ApiObject {
   action: string;

@@ -1,46 +1,52 @@
 import { api } from "../../api/client";
 import { poll, useGet, useList } from "../../api/query";
 import { useSession } from "../../auth/session";
-import { Loaded, Menu, openDialog, perform, Section, Status, Table, type Actions } from "../../components";
+import {
+  Affected,
+  Badge,
+  Loaded,
+  Menu,
+  Notice,
+  openDialog,
+  perform,
+  Section,
+  Status,
+  Table,
+  type Actions,
+} from "../../components";
 import { confirmAction, DialogButton, useDeleteAction, type ApiObject } from "../../components/objects";
 import { nameOf } from "../../format";
-import { AddMembersDialog, AddMonitorDialog, algorithmNames, monitorsUrl, poolsUrl } from "./balancerDialogs";
-import type { Balancer, Networking } from "./model";
+import { AddMembersDialog, algorithmNames } from "./balancerDialogs";
+import { EditMemberDialog, EditPoolDialog, MonitorDialog } from "./balancerEdits";
+import {
+  endpointOf,
+  monitorsUrl,
+  policiesUrl,
+  poolsUrl,
+  resumeWeight,
+  withWeight,
+  type Listener,
+  type Member,
+  type Monitor,
+  type Pool,
+} from "./balancerParts";
+import { listOf, type Balancer, type Networking } from "./model";
 import { DeviceLink } from "./NetworkPage";
 
-export interface Pool extends ApiObject {
-  protocol: string;
-  lb_algorithm: string;
-  healthmonitor_id: string | null;
-  session_persistence: { type: string } | null;
-}
-
-interface Member {
-  id: string;
-  address: string;
-  protocol_port: number;
-  subnet_id: string | null;
-  weight: number;
-  operating_status: string;
-}
-
-interface Monitor {
-  type: string;
-  delay: number;
-  url_path: string | null;
-}
-
-function endpointOf({ address, protocol_port: port }: Member): string {
-  return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
+function weightOf(member: Member): string {
+  const notes = [member.weight === 0 && "drained", member.backup && "backup"].filter(Boolean);
+  return `${resumeWeight(member)}${notes.length > 0 ? ` (${notes.join(", ")})` : ""}`;
 }
 
 function memberActions(poolUrl: string, member: Member): Actions {
   const url = `${poolUrl}/members/${member.id}`;
-  const setWeight = (weight: number) => () => perform(() => api.put(url, { member: { weight } }));
+  const drains = member.weight > 0;
   return [
-    member.weight > 0
-      ? { label: "Drain (weight 0)", run: setWeight(0) }
-      : { label: "Resume (weight 1)", run: setWeight(1) },
+    { label: "Edit", run: () => openDialog(<EditMemberDialog url={url} member={member} />) },
+    {
+      label: drains ? "Drain" : "Resume",
+      run: () => perform(() => api.put(url, { member: withWeight(member, resumeWeight(member), drains) })),
+    },
     confirmAction(
       "Remove",
       "Remove member",
@@ -50,8 +56,15 @@ function memberActions(poolUrl: string, member: Member): Actions {
   ];
 }
 
+interface Props {
+  pool: Pool;
+  listeners: (Listener & ApiObject)[];
+  balancer: Balancer;
+  n: Networking;
+}
+
 /** A pool of a load balancer, with its health check and the health of its members. */
-export function PoolSection({ pool, balancer, n }: { pool: Pool; balancer: Balancer; n: Networking }) {
+export function PoolSection({ pool, listeners, balancer, n }: Props) {
   const { canWrite } = useSession();
   const deleteAction = useDeleteAction("pool", "pools");
   const url = `${poolsUrl}/${pool.id}`;
@@ -67,19 +80,32 @@ export function PoolSection({ pool, balancer, n }: { pool: Pool; balancer: Balan
         (ip) => ip.ip_address === m.address && ip.subnet_id === (m.subnet_id ?? balancer.vip_subnet_id),
       ),
     );
+  const policies = useList<ApiObject>(`${policiesUrl}?redirect_pool_id=${pool.id}`, "l7policies").data ?? [];
+  const unused = pool.listeners.length === 0;
+  const consequence = (
+    <Affected items={listeners.filter((l) => l.default_pool_id === pool.id).map(nameOf)}>
+      These listeners will refuse connections:
+    </Affected>
+  );
   const actions = [
-    monitorUrl
-      ? confirmAction(
-          "Remove health check",
-          "Remove health check",
-          "Members that have failed will get connections again.",
-          () => api.delete(monitorUrl),
-        )
-      : {
-          label: "Add health check",
-          run: () => openDialog(<AddMonitorDialog poolId={pool.id} protocol={pool.protocol} />),
-        },
-    deleteAction(url, pool, "Listeners that use it will refuse connections."),
+    { label: "Edit", run: () => openDialog(<EditPoolDialog pool={pool} />) },
+    {
+      label: `${monitorUrl ? "Edit" : "Add"} health check`,
+      disabled: !!monitorUrl && !monitor && "The health check has not loaded yet.",
+      run: () => openDialog(<MonitorDialog pool={pool} monitor={monitor} />),
+    },
+    !!monitorUrl &&
+      confirmAction(
+        "Remove health check",
+        "Remove health check",
+        "Members that have failed will get connections again.",
+        () => api.delete(monitorUrl),
+      ),
+    {
+      ...deleteAction(url, pool, consequence),
+      disabled:
+        policies.length > 0 && `Delete the policies that send to it first: ${listOf(policies.map(nameOf))}.`,
+    },
   ];
   const add = (
     <AddMembersDialog
@@ -111,6 +137,7 @@ export function PoolSection({ pool, balancer, n }: { pool: Pool; balancer: Balan
         )
       }
     >
+      {unused && <Notice tone="warn">No listener uses this pool, so its members get no connections.</Notice>}
       <Loaded query={members}>
         {(rows) => (
           <Table
@@ -120,9 +147,12 @@ export function PoolSection({ pool, balancer, n }: { pool: Pool; balancer: Balan
             actions={canWrite ? (member) => memberActions(url, member) : undefined}
             columns={[
               { title: "Member", cell: (m) => <code>{m.name}</code> },
-              { title: "Health", cell: (m) => <Status value={m.operating_status} /> },
+              {
+                title: "Health",
+                cell: (m) => (unused ? <Badge>not in use</Badge> : <Status value={m.operating_status} />),
+              },
               { title: "Server", optional: true, cell: (m) => <DeviceLink port={portOf(m)} n={n} /> },
-              { title: "Weight", optional: true, numeric: true, cell: (m) => m.weight },
+              { title: "Weight", optional: true, numeric: true, cell: weightOf },
             ]}
           />
         )}

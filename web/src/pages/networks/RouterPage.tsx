@@ -24,7 +24,16 @@ import {
   usePathId,
 } from "../../components/objects";
 import { nameOf } from "../../format";
-import { interfacesOf, routersUrl, useNetworking, type Networking, type Router } from "./model";
+import {
+  interfacesOf,
+  listOf,
+  routersUrl,
+  useNetworking,
+  type Networking,
+  type Port,
+  type Router,
+} from "./model";
+import { overlaps } from "./ranges";
 import { AddRouteDialog, ConnectSubnetDialog, GatewayDialog } from "./routerDialogs";
 
 interface Props {
@@ -32,15 +41,19 @@ interface Props {
   n: Networking;
 }
 
-export function useRouterActions(): (router: Router) => Actions {
+export function useRouterActions(): (router: Router, n: Networking) => Actions {
   const { canWrite } = useSession();
   const deleteAction = useDeleteAction("router", "routers");
-  return (router) => {
+  return (router, n) => {
     const url = `${routersUrl}/${router.id}`;
+    const networks = interfacesOf(router, n).map((p) => nameOf(lookUp(n.networks, p.network_id)));
     return canWrite
       ? [
           editAction("router", "router", url, router),
-          deleteAction(url, router, "Its subnets must be disconnected first."),
+          {
+            ...deleteAction(url, router),
+            disabled: networks.length > 0 && `Disconnect it from ${listOf(networks)} first.`,
+          },
         ]
       : [];
   };
@@ -57,18 +70,21 @@ export function Gateway({ router: { external_gateway_info: gateway }, n }: Props
 }
 
 export function RouterPage() {
+  const { project } = useSession();
   const actions = useRouterActions();
+  const query = useGet<{ router: Router }>(`${routersUrl}/${usePathId()}`);
+  const n = useNetworking(query.data?.router.project_id ?? project.id).data;
   return (
     <DetailPage
       kind="Router"
       parent={{ label: "Routers", to: "/routers" }}
-      query={useGet<{ router: Router }>(`${routersUrl}/${usePathId()}`)}
+      query={query}
       head={({ router }) => ({
         title: nameOf(router),
         status: <Status value={router.status} />,
         description: router.description,
         actions: (
-          <Menu label="Actions" actions={actions(router)}>
+          <Menu label="Actions" actions={n ? actions(router, n) : []}>
             Actions
           </Menu>
         ),
@@ -123,6 +139,20 @@ function Interfaces({ router, n }: Props) {
     name: nameOf(lookUp(n.networks, port.network_id)),
   }));
   const range = (id: string) => n.subnets.find((subnet) => subnet.id === id)?.cidr;
+  const neededBy = (port: Port) => {
+    const has = (address: string | null) =>
+      port.fixed_ips.some((ip) => overlaps(range(ip.subnet_id) ?? "", `${address}/32`));
+    const floating = n.floatingIps.filter(
+      (ip) =>
+        ip.router_id === router.id &&
+        (has(ip.fixed_ip_address) || ip.port_forwardings.some((f) => has(f.internal_ip_address))),
+    );
+    const users = [
+      ...floating.map((ip) => `floating IP ${ip.floating_ip_address}`),
+      ...router.routes.filter((r) => has(r.nexthop)).map((r) => `the route to ${r.destination}`),
+    ];
+    return users.length > 0 && `It is needed by ${listOf(users)}.`;
+  };
   return (
     <Section
       title="Interfaces"
@@ -134,14 +164,16 @@ function Interfaces({ router, n }: Props) {
         label="Interfaces"
         rows={rows}
         empty="No subnet is connected to this router."
-        actions={({ id, name }) => [
-          canWrite &&
-            confirmAction(
+        actions={(port) => [
+          canWrite && {
+            disabled: neededBy(port),
+            ...confirmAction(
               "Disconnect",
               "Disconnect network",
-              `Servers on ${name} will no longer reach anything through this router.`,
-              () => api.put(`${routersUrl}/${router.id}/remove_router_interface`, { port_id: id }),
+              `Servers on ${port.name} will no longer reach anything through this router.`,
+              () => api.put(`${routersUrl}/${router.id}/remove_router_interface`, { port_id: port.id }),
             ),
+          },
         ]}
         columns={[
           {

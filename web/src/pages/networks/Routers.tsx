@@ -37,7 +37,7 @@ function RouterList() {
             label="Routers"
             rows={byName(n.routers)}
             empty="There are no routers. Without one, servers on a private network reach only each other."
-            actions={actions}
+            actions={(r) => actions(r, n)}
             columns={[
               { title: "Name", cell: (r) => <ObjectLink area="routers" object={r} /> },
               { title: "Status", cell: (r) => <Status value={r.status} /> },

@@ -1,7 +1,9 @@
 import { Route, Routes, useNavigate } from "react-router";
-import { api } from "../../api/client";
+import { api, network } from "../../api/client";
 import { useGet } from "../../api/query";
+import { useSession } from "../../auth/session";
 import {
+  Affected,
   FormDialog,
   Loaded,
   Menu,
@@ -24,9 +26,11 @@ import {
   together,
   useDeleteAction,
   usePathId,
+  type ApiObject,
 } from "../../components/objects";
 import { useMayChange, useProjectScope } from "../../components/projectScope";
 import { count, nameOf } from "../../format";
+import { addressesOf, deviceOf, portName, usedBy, useNetworking, type Networking, type Port } from "./model";
 import {
   AddRuleDialog,
   groupsUrl,
@@ -47,13 +51,37 @@ export default function SecurityGroups() {
   );
 }
 
-function useGroupActions(): (group: SecurityGroup) => Actions {
+function portsWith(group: SecurityGroup, n: Networking): Port[] {
+  return n.ports.filter((port) => port.security_groups.includes(group.id));
+}
+
+/** Describes the rules of other groups that name a group. */
+function rulesNaming(group: SecurityGroup, groups: SecurityGroup[]): string[] {
+  return byName(groups.filter(({ id }) => id !== group.id)).flatMap((other) =>
+    other.security_group_rules
+      .filter((rule) => rule.remote_group_id === group.id)
+      .map(
+        (rule) =>
+          `${nameOf(other)}: ${trafficOf(rule)}, ${rule.direction === "ingress" ? "inbound" : "outbound"} ${rule.ethertype}`,
+      ),
+  );
+}
+
+function useGroupActions(): (group: SecurityGroup, groups: SecurityGroup[], n: Networking) => Actions {
   const mayChange = useMayChange();
   const deleteAction = useDeleteAction("security group", "security-groups");
-  return (group) => {
+  return (group, groups, n) => {
     const url = `${groupsUrl}/${group.id}`;
     if (!mayChange(group.project_id) || group.name === "default") return [];
-    return [editAction("security group", "security_group", url, group), deleteAction(url, group)];
+    const consequence = (
+      <Affected items={rulesNaming(group, groups)}>
+        These rules of other groups name it, and are deleted too:
+      </Affected>
+    );
+    return [
+      editAction("security group", "security_group", url, group),
+      { ...deleteAction(url, group, consequence), disabled: usedBy(portsWith(group, n), n) },
+    ];
   };
 }
 
@@ -94,13 +122,13 @@ function GroupList() {
         </>
       }
     >
-      <Loaded query={useSecurityGroups()}>
-        {(groups) => (
+      <Loaded query={together(useSecurityGroups(), useNetworking(scope.projectId))}>
+        {([groups, n]) => (
           <Table
             label="Security groups"
             rows={byName(groups.filter((g) => g.shared || scope.shows(g.project_id)))}
             empty="This project has no security groups."
-            actions={actions}
+            actions={(g) => actions(g, groups, n)}
             columns={[
               { title: "Name", cell: (g) => <ObjectLink area="security-groups" object={g} /> },
               { title: "Inbound", cell: (g) => count(rulesOf(g, "ingress").length, "rule") },
@@ -116,45 +144,75 @@ function GroupList() {
 }
 
 function GroupPage() {
+  const { isAdmin, project } = useSession();
   const actions = useGroupActions();
+  const query = useGet<{ security_group: SecurityGroup }>(`${groupsUrl}/${usePathId()}`);
+  const owner = (isAdmin && query.data?.security_group.project_id) || project.id;
   return (
     <DetailPage
       kind="Security group"
       parent={{ label: "Security groups", to: "/security-groups" }}
-      query={together(
-        useGet<{ security_group: SecurityGroup }>(`${groupsUrl}/${usePathId()}`),
-        useSecurityGroups(),
-      )}
-      head={([{ security_group: group }]) => ({
+      query={together(query, useSecurityGroups(), useNetworking(owner))}
+      head={([{ security_group: group }, groups, n]) => ({
         title: nameOf(group),
         description: group.description,
         actions: (
-          <Menu label="Actions" actions={actions(group)}>
+          <Menu label="Actions" actions={actions(group, groups, n)}>
             Actions
           </Menu>
         ),
       })}
     >
-      {([{ security_group: group }, groups]) => (
+      {([{ security_group: group }, groups, n]) => (
         <>
           {!group.stateful && <Notice>This group is stateless, so replies need rules of their own.</Notice>}
           <Rules group={group} groups={groups} direction="ingress" />
           <Rules group={group} groups={groups} direction="egress" />
+          <Servers ports={portsWith(group, n)} n={n} />
         </>
       )}
     </DetailPage>
   );
 }
 
+function Servers({ ports, n }: { ports: Port[]; n: Networking }) {
+  const rows = ports.map((port) => {
+    const device = deviceOf(port, n);
+    return { id: port.id, name: device ? nameOf(device.object) : `Port ${portName(port)}`, device, port };
+  });
+  return (
+    <Section title="Servers">
+      <Table
+        label="Servers"
+        rows={byName(rows)}
+        empty="No server is in this group. Add one under its Hardware tab."
+        columns={[
+          { title: "Name", cell: ({ device, name }) => (device ? <ObjectLink {...device} /> : name) },
+          { title: "Address", cell: ({ port }) => <code>{addressesOf(port).join(", ")}</code> },
+          {
+            title: "Network",
+            optional: true,
+            cell: ({ port }) => <ObjectLink area="networks" object={lookUp(n.networks, port.network_id)} />,
+          },
+        ]}
+      />
+    </Section>
+  );
+}
+
 function Remote({ rule, groups }: { rule: Rule; groups: SecurityGroup[] }) {
   const { remote_group_id: group, remote_address_group_id: addresses, remote_ip_prefix: prefix } = rule;
+  const named = useGet<{ address_group: ApiObject }>(
+    !!addresses && `${network}/address-groups/${addresses}`,
+  ).data;
+  if (group && !groups.some(({ id }) => id === group)) return "Members of another project's group";
   if (group)
     return (
       <>
         Members of <ObjectLink area="security-groups" object={lookUp(groups, group)} />
       </>
     );
-  if (addresses) return `Address group ${nameOf({ id: addresses })}`;
+  if (addresses) return named ? `Address group ${nameOf(named.address_group)}` : "An address group";
   return prefix && !prefix.endsWith("/0") ? <code>{prefix}</code> : "Any address";
 }
 

@@ -8,6 +8,7 @@ import {
   Dialog,
   Form,
   Loaded,
+  Message,
   Notice,
   openDialog,
   SelectField,
@@ -22,17 +23,18 @@ import { addressesOf, useNetworking, type Networking } from "./model";
 
 interface Trace {
   steps: string[];
-  verdict: "delivered" | "dropped" | "leaves";
+  verdict: "delivered" | "dropped" | "partial" | "leaves";
   reason: string;
 }
 
 const answers = {
   delivered: { tone: "good", text: "Yes." },
   dropped: { tone: "bad", text: "No." },
+  partial: { tone: "warn", text: "Not always." },
   leaves: { tone: "neutral", text: "Nothing in the cluster stops it." },
 } as const;
 
-/** Lists the project's addresses. Two networks can use the same one, so a value also has its owner's ID. */
+/** Lists the project's addresses. Two networks can use the same one, so a value also has the ID of its port or floating IP. */
 function destinations({ ports, servers, balancers, floatingIps }: Networking): Option[] {
   const option = (id: string, name: string, address: string) => ({
     value: `${address} ${id}`,
@@ -44,7 +46,7 @@ function destinations({ ports, servers, balancers, floatingIps }: Networking): O
   });
   return [
     ...ofServers.toSorted((a, b) => a.label.localeCompare(b.label, "en", { numeric: true })),
-    ...balancers.map((b) => option(b.id, `Load balancer ${nameOf(b)}`, b.vip_address)),
+    ...balancers.map((b) => option(b.vip_port_id, `Load balancer ${nameOf(b)}`, b.vip_address)),
     ...floatingIps.map((ip) => option(ip.id, "Floating IP", ip.floating_ip_address)),
   ];
 }
@@ -100,20 +102,18 @@ function Fields({ networking, from }: { networking: Networking; from?: string })
   );
 }
 
-/** Shortens the IDs of rules and ports, as the other pages show them. */
-const readable = (text: string) =>
-  printable(text).replace(/\b([0-9a-f]{8})(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b/g, "$1");
-
 function Result({ trace }: { trace: Trace }) {
   const { tone, text } = answers[trace.verdict];
   return (
     <>
       <Notice tone={tone}>
-        <strong>{text}</strong> {readable(trace.reason)}
+        <strong>{text}</strong> <Message text={printable(trace.reason)} />
       </Notice>
       <ol aria-label="Path of the packet" className="trace-steps">
         {trace.steps.map((step, i) => (
-          <li key={i}>{readable(step)}</li>
+          <li key={i}>
+            <Message text={printable(step)} />
+          </li>
         ))}
       </ol>
     </>
@@ -126,8 +126,10 @@ function TraceDialog({ from }: { from?: string }) {
   const [trace, setTrace] = useState<Trace>();
   const follow = async (v: FormValues) => {
     setTrace(undefined);
+    const [address, target] = v.text("to").split(" ");
     const path = withQuery(`${network}/servers/${v.text("from")}/trace`, {
-      address: v.optional("address") ?? v.text("to").split(" ")[0],
+      address: v.optional("address") ?? address,
+      target,
       protocol: v.text("protocol"),
       port: v.optional("port"),
     });
@@ -143,8 +145,8 @@ function TraceDialog({ from }: { from?: string }) {
         secondary={<Button onClick={close}>Close</Button>}
       >
         <p className="muted">
-          This follows a packet through security groups, routers and load balancers. Nothing is sent, so the
-          guests' own firewalls and the physical network are not covered.
+          This follows a packet and its reply through security groups, routers and load balancers. Nothing is
+          sent, so the guests' own firewalls and the physical network are not covered.
         </p>
         <Loaded query={query}>{(networking) => <Fields networking={networking} from={from} />}</Loaded>
         <div className="stack" aria-live="polite">

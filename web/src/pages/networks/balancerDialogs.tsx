@@ -1,6 +1,6 @@
 import { useState } from "react";
 import { useNavigate } from "react-router";
-import { api, loadBalancer } from "../../api/client";
+import { api } from "../../api/client";
 import {
   CheckField,
   FieldGroup,
@@ -11,13 +11,18 @@ import {
 } from "../../components";
 import { byName, optionsOf } from "../../components/objects";
 import { nameOf } from "../../format";
+import {
+  listenersUrl,
+  poolsFor,
+  poolsUrl,
+  speaksHttp,
+  type Listener,
+  type Monitor,
+  type Pool,
+} from "./balancerParts";
 import { CertificateFields, withCertificate } from "./certificates";
 import { balancersUrl, deviceOf, subnetLabel, usableSubnets, type Balancer, type Networking } from "./model";
 import "./balancer.css";
-
-export const listenersUrl = `${loadBalancer}/listeners`;
-export const poolsUrl = `${loadBalancer}/pools`;
-export const monitorsUrl = `${loadBalancer}/healthmonitors`;
 
 export const protocolNames: Record<string, string> = {
   TCP: "TCP",
@@ -36,17 +41,12 @@ export const algorithmNames: Record<string, string> = {
 
 const proxyProtocols: Record<string, string> = { "": "Off", PROXY: "Version 1", PROXYV2: "Version 2" };
 
-/** Reports whether the load balancer reads the requests to a listener of this protocol. */
-export function speaksHttp(protocol: string): boolean {
-  return protocol === "HTTP" || protocol === "TERMINATED_HTTPS";
-}
-
 const checks: Record<string, string[]> = {
   TCP: ["TCP", "HTTP", "HTTPS", "TLS-HELLO", "PING"],
   UDP: ["UDP-CONNECT", "TCP", "HTTP"],
 };
 
-const portRange = { type: "number", min: 1, max: 65535 };
+export const portRange = { type: "number", min: 1, max: 65535 };
 
 function asOptions(values: string[]) {
   return values.map((value) => ({ value, label: value }));
@@ -120,9 +120,15 @@ function membersFrom(v: FormValues) {
   }));
 }
 
-function MonitorFields({ protocol, optional }: { protocol: string; optional?: boolean }) {
-  const types = checks[protocol] ?? checks.TCP ?? [];
-  const [type, setType] = useState(types[0] ?? "");
+interface MonitorProps {
+  protocol: string;
+  optional?: boolean;
+  current?: Monitor;
+}
+
+export function MonitorFields({ protocol, optional, current }: MonitorProps) {
+  const types = [...new Set([...(checks[protocol] ?? checks.TCP ?? []), ...(current ? [current.type] : [])])];
+  const [type, setType] = useState(current?.type ?? types[0] ?? "");
   return (
     <div className="field-row">
       <SelectField
@@ -132,31 +138,60 @@ function MonitorFields({ protocol, optional }: { protocol: string; optional?: bo
         value={type}
         onChange={({ target }) => setType(target.value)}
       />
-      {type.startsWith("HTTP") && <TextField label="Path" name="path" defaultValue="/" required />}
+      {type.startsWith("HTTP") && (
+        <TextField label="Path" name="path" defaultValue={current?.url_path ?? "/"} required />
+      )}
       {type && (
-        <TextField label="Interval (seconds)" name="delay" type="number" min={1} defaultValue={5} required />
+        <TextField
+          label="Interval (seconds)"
+          name="delay"
+          type="number"
+          min={1}
+          defaultValue={current?.delay ?? 5}
+          required
+        />
       )}
     </div>
   );
 }
 
-function monitorFrom(v: FormValues) {
-  const delay = v.number("delay");
+export function monitorFrom(v: FormValues) {
+  const [delay, path] = [v.number("delay"), v.optional("path")];
+  if (path && !/^\/[!-~]*$/.test(path)) throw new Error("Give a path such as /healthz, without spaces.");
   return (
     delay && {
       type: v.text("check"),
-      url_path: v.optional("path"),
+      url_path: path,
       delay,
-      timeout: Math.min(3, delay),
-      max_retries: 1,
+      timeout: v.number("timeout") ?? Math.min(3, delay),
+      max_retries: v.number("rise") ?? 1,
+      max_retries_down: v.number("fall"),
     }
   );
 }
 
-function ListenerFields({ n, subnetId }: { n: Networking; subnetId: string }) {
+export function AlgorithmField({ protocol, current }: { protocol: string; current?: string }) {
+  const options = labelledOptions(algorithmNames).filter(
+    ({ value }) => protocol !== "UDP" || value !== "LEAST_CONNECTIONS",
+  );
+  return <SelectField label="Algorithm" name="algorithm" options={options} defaultValue={current} />;
+}
+
+/** Returns the form's port, unless another listener has it. */
+export function freePort(v: FormValues, protocol: string, others: Listener[]): number | undefined {
+  const port = v.number("port");
+  if (others.some((l) => l.protocol_port === port && (l.protocol === "UDP") === (protocol === "UDP")))
+    throw new Error(`Another listener has the port ${port}.`);
+  return port;
+}
+
+function ListenerFields({ n, subnetId, pools = [] }: { n: Networking; subnetId: string; pools?: Pool[] }) {
+  const [chosen, setChosen] = useState("");
   const [protocol, setProtocol] = useState("TCP");
   const [port, setPort] = useState<string>();
   const terminates = protocol === "TERMINATED_HTTPS";
+  const usable = poolsFor(protocol, pools);
+  const pool = usable.find(({ id }) => id === chosen)?.id ?? "";
   return (
     <>
       <div className="field-row">
@@ -175,16 +210,27 @@ function ListenerFields({ n, subnetId }: { n: Networking; subnetId: string }) {
           value={port ?? (protocol.endsWith("HTTPS") ? 443 : 80)}
           onChange={({ target }) => setPort(target.value)}
         />
-        <SelectField
-          label="Algorithm"
-          name="algorithm"
-          options={labelledOptions(algorithmNames).filter(
-            ({ value }) => protocol !== "UDP" || value !== "LEAST_CONNECTIONS",
-          )}
-        />
+        {usable.length > 0 && (
+          <SelectField
+            label="Pool"
+            name="pool"
+            options={[{ value: "", label: "A new pool" }, ...optionsOf(usable)]}
+            value={pool}
+            onChange={({ target }) => setChosen(target.value)}
+          />
+        )}
+        {!pool && <AlgorithmField protocol={protocol} />}
       </div>
       {terminates && <CertificateFields />}
-      <MemberFields n={n} subnetId={subnetId} portRequired={terminates} />
+      {!pool && <PoolFields n={n} subnetId={subnetId} protocol={protocol} />}
+    </>
+  );
+}
+
+function PoolFields({ n, subnetId, protocol }: { n: Networking; subnetId: string; protocol: string }) {
+  return (
+    <>
+      <MemberFields n={n} subnetId={subnetId} portRequired={protocol === "TERMINATED_HTTPS"} />
       <MonitorFields key={protocol} protocol={protocol} optional />
       {protocol !== "UDP" && (
         <SelectField
@@ -206,12 +252,14 @@ function ListenerFields({ n, subnetId }: { n: Networking; subnetId: string }) {
 }
 
 /** Returns a listener with its pool, members and monitor, which the API creates in one step. */
-function listenerFrom(v: FormValues, certificate: object) {
+function listenerFrom(v: FormValues, certificate: object, listeners: Listener[] = [], pools: Pool[] = []) {
   const protocol = v.text("protocol");
   const http = speaksHttp(protocol);
   const name = `${protocol.replace("TERMINATED_", "").toLowerCase()}-${v.text("port")}`;
+  let poolName = name;
+  for (let i = 2; pools.some((p) => p.name === poolName); i++) poolName = `${name}-${i}`;
   const pool = {
-    name,
+    name: poolName,
     protocol: v.optional("proxy") ?? (http ? "HTTP" : protocol),
     lb_algorithm: v.text("algorithm"),
     session_persistence: v.checked("cookie") ? { type: "HTTP_COOKIE" } : undefined,
@@ -221,9 +269,9 @@ function listenerFrom(v: FormValues, certificate: object) {
   return {
     name,
     protocol,
-    protocol_port: v.number("port"),
+    protocol_port: freePort(v, protocol, listeners),
     insert_headers: http ? { "X-Forwarded-For": "true", "X-Forwarded-Proto": "true" } : undefined,
-    default_pool: pool,
+    ...(v.text("pool") ? { default_pool_id: v.text("pool") } : { default_pool: pool }),
     ...certificate,
   };
 }
@@ -266,14 +314,23 @@ export function CreateBalancerDialog({ n, projectId }: { n: Networking; projectI
   );
 }
 
-export function AddListenerDialog({ balancer, n }: { balancer: Balancer; n: Networking }) {
+interface AddListenerProps {
+  balancer: Balancer;
+  n: Networking;
+  listeners: Listener[];
+  pools: Pool[];
+}
+
+export function AddListenerDialog({ balancer, n, listeners, pools }: AddListenerProps) {
   const submit = (v: FormValues) =>
     withCertificate(v, (certificate) =>
-      api.post(listenersUrl, { listener: { loadbalancer_id: balancer.id, ...listenerFrom(v, certificate) } }),
+      api.post(listenersUrl, {
+        listener: { loadbalancer_id: balancer.id, ...listenerFrom(v, certificate, listeners, pools) },
+      }),
     );
   return (
     <FormDialog title="Add listener" submitLabel="Add" wide onSubmit={submit}>
-      <ListenerFields n={n} subnetId={balancer.vip_subnet_id} />
+      <ListenerFields n={n} subnetId={balancer.vip_subnet_id} pools={pools} />
     </FormDialog>
   );
 }
@@ -297,18 +354,6 @@ export function AddMembersDialog({ poolId, existing, subnetId, n }: AddMembersPr
   return (
     <FormDialog title="Add members" submitLabel="Add" onSubmit={submit}>
       <MemberFields n={n} subnetId={subnetId} portRequired />
-    </FormDialog>
-  );
-}
-
-export function AddMonitorDialog({ poolId, protocol }: { poolId: string; protocol: string }) {
-  return (
-    <FormDialog
-      title="Add health check"
-      submitLabel="Add"
-      onSubmit={(v) => api.post(monitorsUrl, { healthmonitor: { pool_id: poolId, ...monitorFrom(v) } })}
-    >
-      <MonitorFields protocol={protocol} />
     </FormDialog>
   );
 }

@@ -13,6 +13,7 @@ import {
   type Networking,
   type Port,
 } from "./model";
+import { portsIn } from "./ranges";
 
 /** Lists the project's IPv4 addresses that a floating IP can lead to. A value is "PORT ADDRESS". */
 function targets(n: Networking, projectId: string): Option[] {
@@ -20,7 +21,7 @@ function targets(n: Networking, projectId: string): Option[] {
     (port) => port.project_id === projectId && !port.device_owner.startsWith("network:"),
   );
   const addresses = ports.flatMap((port) => {
-    const owner = nameOf(deviceOf(port, n)?.object ?? port);
+    const owner = nameOf(deviceOf(port, n)?.object ?? { id: port.id, name: port.name || "Unattached port" });
     return port.fixed_ips
       .filter((ip) => !ip.ip_address.includes(":"))
       .map((ip) => ({ id: `${port.id} ${ip.ip_address}`, name: `${owner} (${ip.ip_address})` }));
@@ -127,7 +128,7 @@ export function AddFloatingIpDialog({
 export function ForwardPortDialog({ ip, n }: { ip: FloatingIp; n: Networking }) {
   const submit = (v: FormValues) => {
     const { port_id, fixed_ip_address } = targetFrom(v);
-    const range = (name: string) => v.text(name).replace(/\s*[-–:]\s*/, ":");
+    const range = (name: string) => v.text(name) && portsIn(v.text(name)).join(":");
     return api.post(`${floatingIpsUrl}/${ip.id}/port_forwardings`, {
       port_forwarding: {
         protocol: v.text("protocol"),

@@ -1,6 +1,6 @@
 // Neutron's and Octavia's objects, and how they refer to each other.
 
-import { loadBalancer, network, withQuery } from "../../api/client";
+import { cluster, loadBalancer, network, withQuery } from "../../api/client";
 import { poll, useList } from "../../api/query";
 import { useSession } from "../../auth/session";
 import { lookUp, together, type ApiObject } from "../../components/objects";
@@ -38,6 +38,7 @@ export interface Subnet extends Owned {
   ip_version: number;
   gateway_ip: string | null;
   enable_dhcp: boolean;
+  ipv6_address_mode: string | null;
   dns_nameservers: string[];
   allocation_pools: { start: string; end: string }[];
 }
@@ -49,6 +50,7 @@ export interface FixedIp {
 
 export interface Port extends ApiObject {
   port_security_enabled: boolean;
+  security_groups: string[];
   project_id: string;
   network_id: string;
   status: string;
@@ -115,10 +117,12 @@ export interface Networking {
   floatingIps: FloatingIp[];
   balancers: Balancer[];
   servers: Map<string, ApiObject>;
+  /** The servers in the recycle bin, which keep their ports. */
+  deleted: ApiObject[];
 }
 
 const portFields =
-  "id name project_id network_id status mac_address device_id device_owner fixed_ips port_security_enabled kilonova:observed_addresses"
+  "id name project_id network_id status mac_address device_id device_owner fixed_ips port_security_enabled security_groups kilonova:observed_addresses"
     .split(" ")
     .map((field) => `fields=${field}`)
     .join("&");
@@ -138,6 +142,11 @@ export function useNetworking(
 ) {
   const { isAdmin, project } = useSession();
   const filter = { project_id: projectId };
+  const allProjects = isAdmin && projectId !== project.id;
+  const bin = { status: "SOFT_DELETED", limit: 1000, all_projects: allProjects ? "true" : undefined };
+  const deleted = useList<ApiObject>(withQuery(`${cluster}/instances`, bin), "instances", {
+    every: poll.slow,
+  });
   const query = together(
     useList<Network>(networksUrl, "networks"),
     useList<Subnet>(subnetsUrl, "subnets"),
@@ -145,12 +154,21 @@ export function useNetworking(
     usePorts(filter),
     useList<FloatingIp>(withQuery(floatingIpsUrl, filter), "floatingips"),
     useList<Balancer>(withQuery(balancersUrl, filter), "loadbalancers"),
-    useServerNames(isAdmin && projectId !== project.id),
+    useServerNames(allProjects),
   );
   if (!query.data) return { ...query, data: undefined };
   const [networks, subnets, routers, ports, floatingIps, balancers, names] = query.data;
   const servers = new Map(names.map((server) => [server.id, server]));
-  const data: Networking = { networks, subnets, routers, ports, floatingIps, balancers, servers };
+  const data: Networking = {
+    networks,
+    subnets,
+    routers,
+    ports,
+    floatingIps,
+    balancers,
+    servers,
+    deleted: deleted.data ?? [],
+  };
   return { ...query, data: query.error && shown && data[shown].length === 0 ? undefined : data };
 }
 
@@ -159,15 +177,51 @@ export interface Device {
   object: ApiObject;
 }
 
+function serverOf(id: string, n: Networking): ApiObject {
+  const deleted = n.deleted.find((server) => server.id === id);
+  return (
+    n.servers.get(id) ?? { id, name: deleted ? `${nameOf(deleted)} (in the recycle bin)` : "Unknown server" }
+  );
+}
+
 /** Returns what uses a port. */
 export function deviceOf(port: Port, n: Networking): Device | undefined {
   const { device_id: id, device_owner: owner } = port;
   const balancer = owner === "Octavia" && n.balancers.find((b) => b.vip_port_id === port.id);
   if (balancer) return { area: "load-balancers", object: balancer };
-  if (owner.startsWith("compute:")) return { area: "servers", object: n.servers.get(id) ?? { id } };
+  if (owner.startsWith("compute:")) return { area: "servers", object: serverOf(id, n) };
   if (owner.startsWith("network:router")) return { area: "routers", object: lookUp(n.routers, id) };
   if (owner === "network:floatingip")
     return { area: "floating-ips", object: { id, name: port.fixed_ips[0]?.ip_address } };
+}
+
+const mostNamed = 4;
+
+/** Joins the first few names for a sentence, and counts the others. */
+export function listOf(names: string[]): string {
+  const all = [...new Set(names)].sort();
+  const more = all.length > mostNamed ? [`${all.length - mostNamed} more`] : [];
+  return new Intl.ListFormat("en").format([...all.slice(0, mostNamed), ...more]);
+}
+
+const deviceKinds = {
+  servers: "server",
+  routers: "router",
+  "load-balancers": "load balancer",
+  "floating-ips": "floating IP",
+};
+
+/** Says why something that these ports use cannot be deleted. It returns false if there are none. */
+export function usedBy(ports: Port[], n: Networking): string | false {
+  const users = ports.map((port) => {
+    const device = deviceOf(port, n);
+    return device ? `${deviceKinds[device.area]} ${nameOf(device.object)}` : `port ${portName(port)}`;
+  });
+  return users.length > 0 && `It is in use by ${listOf(users)}.`;
+}
+
+export function portName(port: Port): string {
+  return port.name ? nameOf(port) : (addressesOf(port)[0] ?? port.mac_address);
 }
 
 export function interfacesOf(router: Router, n: Networking): Port[] {

@@ -1,4 +1,14 @@
-// Arithmetic on IPv4 ranges, to offer one that is not in use.
+// Ranges of ports and of IPv4 addresses.
+
+/** Reads one port or a range of them, and returns the first and the last. */
+export function portsIn(text: string): [number, number] {
+  const [, from, to] = /^(\d+)(?:\s*[-–:]\s*(\d+))?$/.exec(text) ?? [];
+  if (!from) throw new Error("Give one port, such as 8080, or one range, such as 8000-8099.");
+  const [first, last] = [Number(from), Number(to ?? from)];
+  if (first > last) throw new Error(`Give the lower port first, as in ${last}-${first}.`);
+  if (first < 1 || last > 65535) throw new Error("Ports are numbers from 1 to 65535.");
+  return [first, last];
+}
 
 /** Returns the first address and the one after the last, or undefined if the text is not an IPv4 range. */
 function span(cidr: string): [number, number] | undefined {

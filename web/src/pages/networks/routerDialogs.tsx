@@ -4,6 +4,7 @@ import { FormDialog, Loaded, SelectField, TextField, type FormValues } from "../
 import { completeOrDelete, optionsOf } from "../../components/objects";
 import {
   externalNetworks,
+  listOf,
   routersUrl,
   subnetLabel,
   usableSubnets,
@@ -83,9 +84,16 @@ export function CreateRouterDialog({ name, connect }: { name?: string; connect?:
 }
 
 export function GatewayDialog({ router, n }: { router: Router; n: Networking }) {
+  const floating = n.floatingIps
+    .filter((ip) => ip.router_id === router.id)
+    .map((ip) => ip.floating_ip_address);
   return (
     <FormDialog
       title="Set gateway"
+      disabled={
+        floating.length > 0 &&
+        `Disassociate the floating IPs that need this gateway first: ${listOf(floating)}.`
+      }
       submitLabel="Save"
       onSubmit={(v) =>
         api.put(`${routersUrl}/${router.id}`, { router: { external_gateway_info: gatewayFrom(v) } })

@@ -7,6 +7,7 @@ import { FormDialog, SelectField, TextField, type FormValues } from "../../compo
 import { optionsOf } from "../../components/objects";
 import { nameOf } from "../../format";
 import type { Owned } from "./model";
+import { portsIn } from "./ranges";
 
 export const groupsUrl = `${network}/security-groups`;
 export const rulesUrl = `${network}/security-group-rules`;
@@ -84,9 +85,8 @@ const traffic = [
 
 function portRange(text: string): { port_range_min?: number; port_range_max?: number } {
   if (!text) return {};
-  const match = /^(\d+)(?:\s*[-–:]\s*(\d+))?$/.exec(text);
-  if (!match) throw new Error("Give one port, such as 8080, or one range, such as 8000-8099.");
-  return { port_range_min: Number(match[1]), port_range_max: Number(match[2] ?? match[1]) };
+  const [first, last] = portsIn(text);
+  return { port_range_min: first, port_range_max: last };
 }
 
 /** Returns the attributes that limit a rule to an address or a range. */

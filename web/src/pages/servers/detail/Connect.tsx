@@ -2,7 +2,7 @@ import { Link } from "react-router";
 import { poll } from "../../../api/query";
 import { useSession } from "../../../auth/session";
 import { Badge, Properties, Section } from "../../../components";
-import { printable } from "../../../format";
+import { nameOf } from "../../../format";
 import { usePorts } from "../../networks/model";
 import { loadNetworks, useLoad } from "../choices";
 import type { Server } from "../server";
@@ -54,7 +54,7 @@ export function Connect({ server }: { server: Server }) {
           )}
           <Properties
             items={networks.map(([name, addresses]) => [
-              printable(name),
+              nameOf({ id: name, name }),
               addresses.map((address) => (
                 <div key={address.addr}>
                   <span className="mono">{address.addr}</span>{" "}
