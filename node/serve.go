@@ -85,7 +85,7 @@ func (n *node) serve() (*servers, error) {
 	}
 	tokens := identity.NewTokens(n.cfg.TokenLife)
 	clusterCfg := n.clusterConfig(tokens)
-	s.files = backupfiles.NewPool(n.cfg.Log)
+	s.files = backupfiles.NewPool(n.id.Node, n.cfg.Log)
 	clusterCfg.Files = s.files
 	n.serveEvents(s, &clusterCfg)
 	rescue := newRecovery(n)

@@ -62,7 +62,11 @@ func (t *tour) run(ctx context.Context) (err error) {
 		}
 		err = errors.Join(err, t.progress.step("removing all hosts, guests and networks", t.cloud.Close))
 	}()
-	t.cloud, err = cloud.Up(ctx, cloud.Options{Binary: t.binary, Nodes: t.nodes, Step: t.progress.step})
+	kernel, err := guest.LibguestfsEnv(lab.CacheDir()) // to read files from backups; this machine may have none in /boot
+	if err != nil {
+		return err
+	}
+	t.cloud, err = cloud.Up(ctx, cloud.Options{Binary: t.binary, Nodes: t.nodes, Step: t.progress.step, Env: func(string) []string { return kernel }})
 	if err != nil {
 		return interrupted(ctx, err)
 	}

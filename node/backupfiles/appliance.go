@@ -102,14 +102,17 @@ func confined(ctx context.Context, uid int, home string, argv ...string) *exec.C
 	return cmd
 }
 
-// guestfishCommand returns the command that runs one VM.
-func guestfishCommand(ctx context.Context, uid int, home string) *exec.Cmd {
+// guestfishCommand returns the command that runs one VM. kvm is the result of the node's test: libguestfs
+// would trust any /dev/kvm that it can open, and hang on one that does not work.
+func guestfishCommand(ctx context.Context, uid int, home string, kvm bool) *exec.Cmd {
 	cmd := confined(ctx, uid, home, "prlimit", "--core=0", fmt.Sprint("--fsize=", int64(maxOverlayBytes)), "guestfish", "--no-sync")
 	cmd.Env = append(cmd.Env, "LIBGUESTFS_BACKEND=direct", "LIBGUESTFS_PATH="+applianceDir, fmt.Sprint("LIBGUESTFS_MEMSIZE=", vmMemoryMiB),
 		"XDG_RUNTIME_DIR="+home)
-	var kvm syscall.Stat_t
-	if syscall.Stat("/dev/kvm", &kvm) == nil && kvm.Gid != 0 {
-		cmd.SysProcAttr.Credential.Groups = []uint32{kvm.Gid}
+	var device syscall.Stat_t
+	if !kvm {
+		cmd.Env = append(cmd.Env, "LIBGUESTFS_BACKEND_SETTINGS=force_tcg")
+	} else if syscall.Stat("/dev/kvm", &device) == nil && device.Gid != 0 {
+		cmd.SysProcAttr.Credential.Groups = []uint32{device.Gid}
 	}
 	return cmd
 }

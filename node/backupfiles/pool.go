@@ -68,8 +68,13 @@ type session struct {
 	lastUsed time.Time
 }
 
-// NewPool returns a pool without VMs. The caller closes it.
-func NewPool(log *slog.Logger) *Pool { return &Pool{log: log, start: startVM} }
+// NewPool returns a pool without VMs for the node self. The caller closes it.
+func NewPool(self cluster.NodeID, log *slog.Logger) *Pool {
+	return &Pool{log: log, start: func(ctx context.Context, view *cluster.View, b *cluster.Backup, log *slog.Logger) (machine, error) {
+		n, ok := view.Node(self)
+		return startVM(ctx, view, b, ok && n.Host.KVM, log)
+	}}
+}
 
 // Close stops all VMs, and waits for that.
 func (p *Pool) Close() {

@@ -26,7 +26,7 @@ func (v *fakeVM) close()                   { v.running.Add(-1) }
 func TestPool_KeepsAndLimitsVMs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var started, running atomic.Int32
-		p := NewPool(slog.New(slog.DiscardHandler))
+		p := NewPool("", slog.New(slog.DiscardHandler))
 		defer p.Close()
 		p.start = func(context.Context, *cluster.View, *cluster.Backup, *slog.Logger) (machine, error) {
 			started.Add(1)

@@ -40,7 +40,7 @@ type vm struct {
 }
 
 // startVM boots a VM that runs until ctx ends. Its errors are for the user.
-func startVM(ctx context.Context, view *cluster.View, b *cluster.Backup, log *slog.Logger) (machine, error) {
+func startVM(ctx context.Context, view *cluster.View, b *cluster.Backup, kvm bool, log *slog.Logger) (machine, error) {
 	inputs, err := checkHost()
 	if err != nil {
 		return nil, err
@@ -50,7 +50,7 @@ func startVM(ctx context.Context, view *cluster.View, b *cluster.Backup, log *sl
 		v.close()
 		return nil, v.unreadable(err)
 	}
-	if err = v.boot(ctx, inputs, uid); err != nil {
+	if err = v.boot(ctx, inputs, uid, kvm); err != nil {
 		log.Warn("failed to start the VM that reads files from a backup", "err", err)
 		err = cluster.Errorf(cluster.Conflict, "The VM that reads the backup did not start. An administrator finds the reason in the node's log.")
 	} else {
@@ -94,7 +94,7 @@ func (v *vm) openDisks(ctx context.Context, view *cluster.View, b *cluster.Backu
 	return nil
 }
 
-func (v *vm) boot(ctx context.Context, inputs string, uid int) error {
+func (v *vm) boot(ctx context.Context, inputs string, uid int, kvm bool) error {
 	building, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	if err := buildAppliance(building, inputs); err != nil {
@@ -105,7 +105,7 @@ func (v *vm) boot(ctx context.Context, inputs string, uid int) error {
 	if err != nil {
 		return err
 	}
-	if v.fish, err = startGuestfish(guestfishCommand(ctx, uid, home)); err != nil {
+	if v.fish, err = startGuestfish(guestfishCommand(ctx, uid, home, kvm)); err != nil {
 		return err
 	}
 	for _, server := range v.servers {
