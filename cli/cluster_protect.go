@@ -42,7 +42,8 @@ Run it as root on a node. The cluster's state holds the keys of all hosts, so it
 target that root has added. Store that target's recovery key, which is printed once, outside the cluster.`
 	cmd.Example = `  kilonova cluster protect --dir /mnt/backups --mail ops@example.com --mail-server smtp.example.com
   kilonova cluster protect --s3 https://s3.example.com/backups --access-key ID --secret-key-file secret --dry-run
-  kilonova cluster protect --dir /mnt/backups --skip recycle-bin`
+  kilonova cluster protect --dir /mnt/backups --skip recycle-bin
+  kilonova cluster protect --off-site --dir /mnt/remote`
 	q.target.addLocation(cmd)
 	f := cmd.Flags()
 	f.StringArrayVar(&q.mail.To, "mail", nil, "`address` that gets alerts; may be a list or given more than once")
@@ -51,11 +52,12 @@ target that root has added. Store that target's recovery key, which is printed o
 	f.StringVar(&q.mail.User, "mail-user", "", "user `name` at the mail server (default: no login)")
 	f.StringVar(&q.passwordFile, "mail-password-file", "", "`file` with that user's password; - reads standard input")
 	f.StringVar(&q.mailCA, "mail-ca-file", "", "`file` with the mail server's CA certificates (default: the leader's trust store)")
-	f.StringVar(&q.req.Schedule, "schedule", "", "time of the backups (default: 02:00)")
+	f.StringVar(&q.req.Schedule, "schedule", "", "time of the backups (default: 02:00, or 05:00 with --off-site)")
 	f.StringVar(&q.req.TimeZone, "time-zone", "", "time zone of the schedule, such as Europe/Berlin (default: that of this machine)")
 	f.StringSliceVar(&q.req.Skip, "skip", nil, "`steps` to leave out: state, tests or recycle-bin")
 	f.StringVar(&q.req.Survive, "survive", "", surviveUsage)
 	choices(cmd, "survive", "auto", "host", "zone")
+	f.BoolVar(&q.req.OffSite, "off-site", false, "only add a second target, and copy the backups to it now and every night")
 	f.BoolVar(&q.req.DryRun, "dry-run", false, "only show the plan")
 	choices(cmd, "skip", "state", "tests", "recycle-bin")
 	cmd.MarkFlagsRequiredTogether("mail", "mail-server")

@@ -137,6 +137,8 @@ func describeLoss(s clusterapi.ReturningServer, downSince *time.Time) string {
 		return ""
 	case s.DataTime == nil:
 		return "nothing"
+	case s.WasOff && len(s.DetachedVolumes) == 0:
+		return "nothing, because it was off"
 	}
 	span := max(cmp.Or(downSince, new(time.Now())).Sub(*s.DataTime), time.Second)
 	length := span.Round(time.Second).String()

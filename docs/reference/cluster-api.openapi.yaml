@@ -4836,6 +4836,11 @@ paths:
           required: false
           schema:
             type: integer
+        - in: query
+          name: probe
+          required: false
+          schema:
+            type: boolean
       responses:
         "200":
           content:
@@ -8946,6 +8951,10 @@ components:
         cluster_id:
           description: The cluster's ID.
           type: string
+        in_recycle_bin:
+          description: How many of them are in the recycle bin.
+          format: int64
+          type: integer
         index:
           description: The Raft log index of this response.
           format: int64
@@ -8982,6 +8991,7 @@ components:
         - instances
         - index
         - version
+        - in_recycle_bin
         - leader_name
         - api_address
         - api_address_holder
@@ -9200,6 +9210,8 @@ components:
           type: boolean
         mail:
           $ref: '#/components/schemas/NewWebhook'
+        off_site:
+          type: boolean
         s3:
           $ref: '#/components/schemas/BackupS3'
         schedule:
@@ -9406,6 +9418,34 @@ components:
       required:
         - id
         - name
+      type: object
+    Remedy:
+      properties:
+        action:
+          enum:
+            - add_alerts
+            - add_host
+            - add_off_site
+            - back_up
+            - confirm_dead
+            - delete_schedule
+            - heed_takeovers
+            - protect
+            - protect_as_root
+            - reserve_capacity
+            - resume_failover
+            - run_schedule
+            - schedule_backups
+            - turn_on_ha
+          type: string
+        objects:
+          items:
+            $ref: '#/components/schemas/Ref'
+          type: array
+        type:
+          type: string
+      required:
+        - action
       type: object
     Removal:
       properties:
@@ -9746,6 +9786,8 @@ components:
             - left
           type: string
         stopped:
+          type: boolean
+        was_off:
           type: boolean
         why:
           type: string
@@ -10757,6 +10799,8 @@ components:
           type: string
         name:
           type: string
+        remedy:
+          $ref: '#/components/schemas/Remedy'
         text:
           type: string
       required:

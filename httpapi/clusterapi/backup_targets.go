@@ -274,9 +274,8 @@ func (c *backupCall) createTarget() (any, error) {
 // targetTimeout is how long a request waits for a target's storage.
 const targetTimeout = 20 * time.Second
 
-var errRepositoryExists = cluster.Errorf(cluster.Conflict, "This location already holds a backup repository. To take it over "+
-	"with its backups, send adopt and its recovery_key (--adopt --recovery-key-file FILE). "+
-	"To only restore from it, send read_only in place of adopt (--read-only). Otherwise use an empty location.")
+var errRepositoryExists = cluster.Errorf(cluster.Conflict, "This location already holds a backup repository. Give its recovery key "+
+	"to take it over with its backups (--adopt --recovery-key-file FILE), or only to restore from it (--read-only). Otherwise use an empty location.")
 
 // reachTarget runs a call to BackupRepositories. It first makes the checks of Apply, so that a
 // request that is going to be refused changes nothing on the target.

@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -190,6 +191,24 @@ func (c *backupCall) readBackupFilter() (f backupFilter, err error) {
 	return f, err
 }
 
+// selectedBackups yields what a query selects. As in the status, the backup from which a server was
+// restored counts as its oldest.
+func (c *backupCall) selectedBackups(q cluster.BackupQuery) iter.Seq[*cluster.Backup] {
+	in, ok := c.view.Instance(cluster.InstanceID(q.Source))
+	if !ok || len(in.Predecessors) > 0 {
+		return c.view.Backups(q)
+	}
+	origin, ok := c.view.Backup(in.RestoredFrom)
+	if !ok || origin.Project != in.Project || origin.Source.ID == q.Source {
+		return c.view.Backups(q)
+	}
+	all := slices.Collect(c.view.Backups(q))
+	if q.Source, q.Inherited = origin.Source.ID, false; slices.Contains(slices.Collect(c.view.Backups(q)), origin) {
+		all = append(all, origin)
+	}
+	return slices.Values(all)
+}
+
 func (c *backupCall) listBackups() (any, error) {
 	f, err := c.readBackupFilter()
 	if err != nil {
@@ -209,7 +228,7 @@ func (c *backupCall) listBackups() (any, error) {
 		}
 	}
 	found, err := listing.Spec[*cluster.Backup, *cluster.Backup]{
-		Records: c.view.Backups(f.BackupQuery), // They begin after the marker.
+		Records: c.selectedBackups(f.BackupQuery), // They begin after the marker.
 		ID:      func(b *cluster.Backup) string { return string(b.ID) },
 		Item:    func(b *cluster.Backup) (*cluster.Backup, bool) { return b, f.matchesNames(b) },
 	}.Read(listing.Query{Limit: cmp.Or(page.Limit, rest.MaxPage), LookAhead: true})

@@ -16,7 +16,7 @@ type Forecast struct {
 	Restarted      int    `json:"restarted"`        // started elsewhere
 	NoCapacity     Named  `json:"no_capacity"`      // should be, but no node has the capacity
 	CannotFailOver Named  `json:"cannot_fail_over"` // ask for it and cannot, each with the reason
-	Waiting        int    `json:"waiting"`          // do not ask for it, or are deleted, and wait for their node
+	Waiting        int    `json:"waiting"`          // do not ask for it, and wait for their node
 	Replicas       int    `json:"replicas"`         // current ones of other nodes' instances, which it keeps: others are made elsewhere
 	Quorum         bool   `json:"quorum"`           // the others can still agree
 }
@@ -116,7 +116,8 @@ func CheckCluster(c Config, view *cluster.View) Check {
 func (f *Forecast) add(j *health.Judge, in *cluster.Instance) {
 	forecast := j.Failover(in)
 	switch forecast.LosesQuorum = false; {
-	case forecast.State == health.Off || !health.IsLive(in):
+	case !health.IsLive(in):
+	case forecast.State == health.Off:
 		f.Waiting++
 	case forecast.Obstacle == health.NoObstacle || forecast.Obstacle == health.Unconfirmed:
 		f.Restarted++

@@ -3,6 +3,7 @@ package clusterapi
 import (
 	"cmp"
 	"context"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -20,6 +21,19 @@ type Prober interface {
 	// Silent returns the nodes that gossip reports as up but that do not answer this node, each with
 	// the time of the first failure. The caller does not change the result.
 	Silent(ctx context.Context) map[cluster.NodeID]time.Time
+}
+
+// probedMembers returns the members, of which those that an incident suspects are down already.
+func (s *server) probedMembers(ctx context.Context) map[cluster.NodeID]Member {
+	members := maps.Clone(s.Members.Members())
+	if s.Prober != nil {
+		for id := range s.Prober.Silent(ctx) {
+			m := members[id]
+			m.Up = false
+			members[id] = m
+		}
+	}
+	return members
 }
 
 // Incident is a host that does not answer, and what has become of the servers that the caller sees.

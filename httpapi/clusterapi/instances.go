@@ -133,7 +133,7 @@ func (l *instanceList) matches() (matches []*cluster.Instance, err error) {
 		case !l.seesServer(in):
 		case status == "" && shown == osapi.VMStatuses[cluster.VMSoftDeleted], status != "" && status != shown:
 		case tag != "" && !slices.Contains(in.Spec.Tags, tag), host != "" && host != l.hostName(in.Node):
-		case runBy != "" && runBy != elsewhere(in), text != "" && !named(in):
+		case runBy != "" && runBy != elsewhere(in) && (runBy != "any" || elsewhere(in) == ""), text != "" && !named(in):
 		case cd != "" && !slices.ContainsFunc(in.Drives(), func(d cluster.Drive) bool { return d.Medium.Image == cd }):
 		case byProtection && protected != (l.protection(in).HA == "protected"):
 		default:

@@ -22,6 +22,8 @@ type Overview struct {
 	Index     uint64         `json:"index"`
 	Version   string         `json:"version"`
 
+	InRecycleBin int `json:"in_recycle_bin"` // of Instances
+
 	LeaderName string `json:"leader_name"` // "": none is known
 
 	APIAddress       string `json:"api_address"`        // "": the cluster has no virtual API address
@@ -153,8 +155,8 @@ func (s *server) show(r *http.Request) (any, error) {
 			o.Leader, o.LeaderName = n.ID, n.Name
 		}
 	}
-	counts, _ := view.CountInstances()
-	o.Instances = counts.All
+	counts, states := view.CountInstances()
+	o.Instances, o.InRecycleBin = counts.All, states[cluster.VMSoftDeleted]
 	return o, nil
 }
 

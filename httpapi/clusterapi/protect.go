@@ -23,6 +23,9 @@ type ProtectRequest struct {
 
 	Survive string `json:"survive,omitempty"` // as in Settings
 
+	// OffSite sets up only a second target at Dir or S3, and a schedule that copies the backups there.
+	OffSite bool `json:"off_site,omitempty"`
+
 	Skip   []string `json:"skip,omitempty"` // steps to leave out: state, tests and recycle-bin
 	DryRun bool     `json:"dry_run,omitempty"`
 }
@@ -38,7 +41,7 @@ type ProtectPlan struct {
 
 // ProtectStep is one part of a ProtectPlan.
 type ProtectStep struct {
-	Name string `json:"name"` // target, backups, tests, state, zones, recycle-bin or mail
+	Name string `json:"name"` // target, backups, tests, state, zones, recycle-bin, mail or off-site
 
 	// Action is "add", "keep" or "skip". Only a dry run has "blocked", for which the request itself fails.
 	Action string `json:"action"`
@@ -102,6 +105,12 @@ func (p *protectPlanner) commit() error {
 			undo(ctx)
 		}
 		return err
+	}
+	if p.req.OffSite { // Its target has the key of the first one, which the caller may not be allowed to read.
+		if _, err := p.commitStep(&cluster.BeginScheduledRun{ID: p.op.Schedules[0].Schedule.ID}); err != nil {
+			p.Warning = "The first copies could not begin now, and follow with the schedule's next run."
+		}
+		return nil
 	}
 	if p.op.Target != nil {
 		p.RecoveryKey = p.op.Target.Target.RecoveryKey

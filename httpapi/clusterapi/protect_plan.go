@@ -23,6 +23,7 @@ const (
 	stepZones      = "zones"
 	stepRecycleBin = "recycle-bin"
 	stepMail       = "mail"
+	stepOffSite    = "off-site"
 )
 
 var optionalSteps = []string{stepState, stepTests, stepRecycleBin}
@@ -61,13 +62,20 @@ type protectPlanner struct {
 
 func (c *backupCall) planProtection(req *ProtectRequest) (*protectPlanner, error) {
 	p := &protectPlanner{backupCall: c, req: req}
-	times := cmp.Or(schedule.Canonical(req.Schedule), protectTime)
+	times := protectTime
+	if req.OffSite {
+		times = offSiteTime
+	}
+	times = cmp.Or(schedule.Canonical(req.Schedule), times)
 	calendar, err := schedule.Parse(times, cmp.Or(usertext.Trim(req.TimeZone), "UTC"))
 	if err != nil {
 		return nil, cluster.Errorf(cluster.Invalid, "Invalid backup schedule: %v.", err)
 	}
 	p.template = cluster.BackupSchedule{
 		User: c.user, Managed: true, Calendar: times, TimeZone: calendar.Zone().String(), NextRun: cluster.At(calendar.Next(time.Now())),
+	}
+	if req.OffSite {
+		return p, p.planOffSite()
 	}
 	if err := p.planTarget(); err != nil {
 		return nil, err
@@ -163,7 +171,7 @@ func (p *protectPlanner) planTarget() error {
 	forState := p.socket && enabledSchedule(p.view, ofState) == nil && !slices.Contains(p.req.Skip, stepState)
 	if servers != nil && !forState {
 		p.block(stepTarget, cluster.Conflict, "Backups already go to target %s, so nothing would be written to %s. "+
-			"Leave the location out, or add a second site with `kilonova backup target add --for-copies-of`.",
+			"Leave the location out, or copy the backups there with `kilonova cluster protect --off-site`.",
 			p.targetName(servers.Target), targetLocation(&wanted))
 		return nil
 	}
@@ -184,8 +192,10 @@ func (p *protectPlanner) keepTarget(t *cluster.BackupTarget) {
 		p.block(stepTarget, cluster.Conflict, "Target %s belongs to another cluster, and is read-only here. Use another location.", t.Name)
 	case t.Health.Fault != "":
 		p.block(stepTarget, cluster.Conflict, "Target %s cannot be used: %s.", t.Name, strings.TrimSuffix(p.view.ReplaceHosts(t.Health.Fault, ""), "."))
+	case !p.socket && !t.AddedThroughAPI:
+		p.step(stepTarget, stepKeep, "Target %s is at %s. Only root on a node can read its key.", t.Name, targetLocation(t))
 	default:
-		p.step(stepTarget, stepKeep, "Target %s is at %s. `kilonova backup target recovery-key %s` prints its key.",
+		p.step(stepTarget, stepKeep, "Target %s is at %s. `kilonova backup target recovery-key %s` gives its key.",
 			t.Name, targetLocation(t), argument(t.Name, t.ID))
 	}
 }
@@ -279,7 +289,7 @@ func (p *protectPlanner) planState() {
 		p.step(stepState, stepAdd, "A schedule saves the cluster's state.")
 	default:
 		p.block(stepState, cluster.Forbidden, "The cluster's state holds the keys of all hosts, so it needs a target whose recovery key "+
-			"administrators cannot read. Root adds one on a node, with `kilonova cluster protect --dir` and an empty directory.")
+			"administrators cannot read. Root adds one on a node, with `kilonova cluster protect` and an empty directory.")
 	}
 }
 
@@ -294,7 +304,7 @@ func (p *protectPlanner) planSettings() error {
 	case !p.skips(stepRecycleBin, "Deleted servers are erased at once."):
 		next.RecycleBin, p.op.Settings = protectRecycleBin, &cluster.PutSettings{}
 		p.step(stepRecycleBin, stepAdd, "Deleted servers can be restored for %s. Until then they keep their quota, volumes and ports, "+
-			"and `openstack server delete --wait` keeps waiting. `kilonova project set PROJECT --recycle-bin=false` exempts a project.", periodText(protectRecycleBin))
+			"and a client that waits for the deletion keeps waiting. `kilonova project set PROJECT --recycle-bin=false` exempts a project.", periodText(protectRecycleBin))
 	}
 	if p.op.Settings != nil {
 		p.op.Settings.Settings = next

@@ -96,7 +96,7 @@ func (s *server) showQuorum(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	q := QuorumOf(view, s.Self, s.Members.Members())
+	q := QuorumOf(view, s.Self, s.probedMembers(r.Context()))
 	q.LostSince = backend.lostSince().UTC()
 	return q, nil
 }

@@ -93,7 +93,7 @@ func (s *server) removeNode(r *http.Request) (any, error) {
 	}
 	if members[n.ID].Up && !force && n.ID != s.Self {
 		return nil, cluster.Errorf(cluster.Conflict,
-			"Node %s is up: stop it with `kilonova node leave` there, or remove it with --force.", n.Name)
+			"Node %s is up: stop it with `kilonova node leave` there, or force its removal (--force).", n.Name)
 	}
 	_, err = rest.Change(r, s.Backend, &cluster.RemoveNode{ID: n.ID, Force: force, Copies: true, Writers: true})
 	return nil, err

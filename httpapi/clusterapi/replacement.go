@@ -3,11 +3,13 @@ package clusterapi
 import (
 	"cmp"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/health"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
@@ -39,6 +41,7 @@ type ReturningServer struct {
 	BackupID string     `json:"backup_id,omitempty"`
 	DataTime *time.Time `json:"data_time,omitempty"` // of the copy or the backup
 	ByClock  bool       `json:"by_clock,omitempty"`  // that records no timeline, so it was chosen by its time
+	WasOff   bool       `json:"was_off,omitempty"`   // since before the backup, so that it loses no write
 
 	KeptVolumes     []Ref `json:"kept_volumes,omitempty"`     // they have survived, and are newer than the other disks
 	DetachedVolumes []Ref `json:"detached_volumes,omitempty"` // the copy or the backup lacks them
@@ -175,7 +178,9 @@ func renderReplacement(view *cluster.View, r *cluster.NodeReplacement) Replaceme
 		out.DownSince = new(downSince(view, n, n.Lost.At.Std()))
 	}
 	for i := range r.Servers {
-		out.Servers = append(out.Servers, renderReturningServer(view, r, &r.Servers[i]))
+		if in, ok := view.Instance(r.Servers[i].Server); r.Ended == 0 || ok && health.IsLive(in) {
+			out.Servers = append(out.Servers, renderReturningServer(view, r, &r.Servers[i]))
+		}
 	}
 	for _, one := range view.RemainsOn(r) {
 		out.Remains = append(out.Remains, SoleCopy{Ref{one.ID, one.Name}, one.Type})
@@ -194,7 +199,7 @@ func renderReturningServer(view *cluster.View, r *cluster.NodeReplacement, one *
 	}
 	out.Project, out.Stopped = Ref{ID: string(in.Project)}, in.Wanted == cluster.WantOff
 	if b, ok := view.Backup(one.Backup); ok {
-		out.ByClock = view.ChosenByClock(in, b)
+		out.ByClock, out.WasOff = view.ChosenByClock(in, b), wasOffSince(view, in, b)
 	} else if c, ok := in.KeptCopy(one.Copy); ok {
 		out.ByClock = view.CopyChosenByClock(in, c)
 	}
@@ -208,6 +213,10 @@ func renderReturningServer(view *cluster.View, r *cluster.NodeReplacement, one *
 	}
 	if n, ok := view.Node(in.Node); ok && n.ID != r.Node {
 		out.Host = n.Name
+		settled := in.Op == nil && (in.Status.VM == cluster.VMActive || in.Status.VM == cluster.VMStopped)
+		if r.Ended != 0 && settled && (one.State == cluster.ReturnLeft || one.State == cluster.ReturnFailed) {
+			out.State, out.Why = string(cluster.ReturnDone), "" // It was evacuated or restored since.
+		}
 	}
 	if one.State == cluster.ReturnUnderWay && in.Op != nil && in.Op.Step == cluster.StepPlacing {
 		out.Why = "It waits for a host that can take it."
@@ -216,6 +225,12 @@ func renderReturningServer(view *cluster.View, r *cluster.NodeReplacement, one *
 		out.Why = cmp.Or(restore.Overlay.Fault, out.Why)
 	}
 	return out
+}
+
+// wasOffSince reports whether a server was off at one of its backups, and nothing was done to it since.
+func wasOffSince(view *cluster.View, in *cluster.Instance, b *cluster.Backup) bool {
+	return in.Wanted == cluster.WantOff && in.Status.Task == cluster.TaskNone && b.Saved.Server.ID == in.ID && b.Saved.Server.Power == cluster.WantOff &&
+		!slices.ContainsFunc(slices.Collect(view.Actions(in.ID)), func(a *cluster.Action) bool { return a.Updated > b.DataTime() })
 }
 
 func volumeRefs(view *cluster.View, ids []cluster.VolumeID) (refs []Ref) {

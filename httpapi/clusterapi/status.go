@@ -47,7 +47,10 @@ type StatusCheck struct {
 	// Level is "ok", "gap" for protection that is not set up, or "problem" for what has failed.
 	Level string `json:"level"`
 	Text  string `json:"text"`
-	Cure  string `json:"cure,omitempty"` // a command; its words in capitals must be replaced
+
+	// Cure is Remedy as a command, or else a command that helps. Its words in capitals must be replaced.
+	Cure   string  `json:"cure,omitempty"`
+	Remedy *Remedy `json:"remedy,omitempty"`
 
 	Code  string     `json:"code,omitempty"` // tells the findings of one name apart, such as backup_damaged
 	About *Concerned `json:"about,omitempty"`
@@ -85,20 +88,28 @@ func (s *server) showStatus(r *scopedRead) (any, error) {
 			return nil, err
 		}
 	}
-	return map[string]any{"status": s.status(r, project, limit)}, nil
+	members := s.Members.Members()
+	if probe, err := r.flag("probe"); err != nil {
+		return nil, err
+	} else if probe {
+		members = s.probedMembers(r.Context())
+	}
+	return map[string]any{"status": s.status(r, members, project, limit)}, nil
 }
 
 // StatusReader returns a function that computes the Status that administrators see, without its rows. That
 // is safe for concurrent use, and needs no quorum. Of the Config it needs Members and Placer.
 func StatusReader(c Config) func(*cluster.View) Status {
 	s := &server{Config: c}
-	return func(view *cluster.View) Status { return s.status(&scopedRead{view: view, admin: true}, "", 0) }
+	return func(view *cluster.View) Status {
+		return s.status(&scopedRead{view: view, admin: true}, s.Members.Members(), "", 0)
+	}
 }
 
 // status describes one project, or all and the cluster itself, with up to limit servers and as many volumes.
-func (s *server) status(read *scopedRead, project cluster.ProjectID, limit int) Status {
-	r := &statusReport{server: s, scopedRead: read, project: project, judge: s.judge(read.view), having: map[*health.Kind][]Ref{}}
-	r.now, r.checks = r.judge.Now, []StatusCheck{}
+func (s *server) status(read *scopedRead, members map[cluster.NodeID]Member, project cluster.ProjectID, limit int) Status {
+	r := &statusReport{server: s, scopedRead: read, project: project, members: members, judge: s.judgeWith(read.view, members)}
+	r.now, r.having, r.checks = r.judge.Now, map[*health.Kind][]Ref{}, []StatusCheck{}
 	servers, volumes := r.judgeServers(), r.judgeVolumes()
 	r.checkFindings()
 	zones := r.checkZones(servers, volumes)
@@ -110,6 +121,9 @@ func (s *server) status(read *scopedRead, project cluster.ProjectID, limit int) 
 	}
 	if r.admin && project == "" {
 		r.checkCluster()
+	}
+	for i := range r.checks {
+		r.addRemedy(&r.checks[i], r.checks[i].About)
 	}
 	slices.SortStableFunc(r.checks, func(a, b StatusCheck) int { return levelOrder[a.Level] - levelOrder[b.Level] })
 	return Status{
@@ -123,7 +137,10 @@ func (s *server) status(read *scopedRead, project cluster.ProjectID, limit int) 
 
 // judge returns the judge of a view, for one request. It reads the members once.
 func (s *server) judge(view *cluster.View) *health.Judge {
-	members := s.Members.Members()
+	return s.judgeWith(view, s.Members.Members())
+}
+
+func (s *server) judgeWith(view *cluster.View, members map[cluster.NodeID]Member) *health.Judge {
 	return &health.Judge{
 		View: view, Now: time.Now(), Placer: s.Placer, KeepsQuorum: quorumWithout(members),
 		Down: func(id cluster.NodeID) bool { return !members[id].Up },
@@ -136,6 +153,7 @@ type statusReport struct {
 	*scopedRead
 	project cluster.ProjectID // "" for all
 	now     time.Time
+	members map[cluster.NodeID]Member
 	judge   *health.Judge
 
 	having           map[*health.Kind][]Ref // the servers or volumes that have each kind of finding

@@ -46,29 +46,16 @@ func someNames(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxCheckedNames], ", "), len(names)-maxCheckedNames)
 }
 
-// protectCure returns the command that sets up what is missing.
-func (r *statusReport) protectCure() string {
-	if _, ok := r.view.BackupTarget(""); ok {
-		return "kilonova cluster protect"
-	}
-	return "kilonova cluster protect --dir PATH"
-}
-
 // checkFindings adds a check for each kind of finding that some server or volume has.
 func (r *statusReport) checkFindings() {
 	t, lacking := &r.servers, map[string]bool{}
 	for _, kind := range health.Kinds {
-		objects, cure := r.having[kind], kind.Cure
-		switch {
-		case len(objects) == 0:
+		objects := r.having[kind]
+		if len(objects) == 0 {
 			continue
-		case r.admin && (kind == health.Unscheduled || kind == health.VolumeUnscheduled):
-			cure = r.protectCure()
-		case r.admin && kind == health.NoFailover && failover.TooFewHosts(r.view) != "":
-			cure = "kilonova node token create"
 		}
 		lacking[kind.Subject] = true
-		r.add(kind.Subject, string(kind.Level), cure, "").naming(kind.Code, kind.Of, kind.Title+": ", "."+r.obstacleTo(kind, objects[0]), objects)
+		r.add(kind.Subject, string(kind.Level), kind.Hint, "").naming(kind.Code, kind.Of, kind.Title+": ", "."+r.obstacleTo(kind, objects[0]), objects)
 	}
 	if n := t.hostLoss[health.FailsOver].count; n > 0 && !lacking["failover"] {
 		r.add("failover", levelOK, "", "%s would fail over.", counted(n, "server"))
@@ -93,15 +80,12 @@ func (r *statusReport) checkSchedules() {
 			further = append(further, s.Name)
 			continue
 		}
-		group, name := "backup", argument(s.Name, s.ID)
+		objectType := typeBackupSchedule
 		if s.Snapshots {
-			group = "snapshot"
+			objectType = typeSnapshotSchedule
 		}
-		if s.Project != "" && s.Project != r.own { // Another project may have the same name.
-			name = s.ID
-		}
-		r.add("schedule", levelProblem, "kilonova "+group+" schedule run "+name, "The last run of schedule %s failed. %s",
-			s.Name, rest.MessageFor(r.view, r.admin, s.Run.Summary())).about("run_failed", group+"_schedule", Ref{s.ID, s.Name})
+		r.add("schedule", levelProblem, "", "").naming("run_failed", objectType, "The last run of schedule ",
+			" failed. "+rest.MessageFor(r.view, r.admin, s.Run.Summary()), []Ref{{s.ID, s.Name}})
 	}
 	if len(further) > 0 {
 		r.add("schedule", levelProblem, "kilonova backup schedule list", "Further schedules have failed: %s.", someNames(further))
@@ -121,6 +105,7 @@ func (r *statusReport) checkCluster() {
 	r.checkCapacity()
 	r.checkCertificates()
 	r.checkTargets()
+	r.checkOffSite()
 	r.checkState()
 	r.checkSafeguards()
 	r.checkAlerts()
@@ -128,28 +113,31 @@ func (r *statusReport) checkCluster() {
 
 func (r *statusReport) checkTargets() {
 	for t := range r.view.BackupTargets() {
+		target := []Ref{{t.ID, t.Name}}
 		fault := r.view.ReplaceHosts(cmp.Or(t.Health.Fault, r.view.LockFault(t), r.view.VerifyFault(t), t.Health.CollectFault), "")
 		if h := t.Health; fault == "" && h.VerifyRequested != 0 && h.LastDamage >= h.VerifyRequested {
 			fault = "a backup is damaged, and the others are being verified"
 		}
 		if fault != "" {
-			r.add(stepTarget, levelProblem, "kilonova backup target show "+argument(t.Name, t.ID), "Target %s has a fault: %s.", t.Name, strings.TrimSuffix(fault, ".")).
-				about("target_fault", "backup_target", Ref{t.ID, t.Name})
+			r.add(stepTarget, levelProblem, "kilonova backup target show "+argument(t.Name, t.ID), "").
+				naming("target_fault", "backup_target", "Target ", " has a fault: "+strings.TrimSuffix(fault, ".")+".", target)
 		}
 		if t.Policy.IgnoreTakeovers {
-			r.add(stepTarget, levelGap, "kilonova backup target set "+argument(t.Name, t.ID)+" --ignore-takeovers=false",
-				"Takeovers on target %s are ignored, so a server that its cluster takes over would run twice.", t.Name).
-				about("takeovers_ignored", "backup_target", Ref{t.ID, t.Name})
+			r.add(stepTarget, levelGap, "", "").naming("takeovers_ignored", "backup_target", "Takeovers on target ",
+				" are ignored, so a server that its cluster takes over would run twice.", target)
 		}
 		if t.Health.DataDisk && !t.ReadOnly {
-			r.add(stepTarget, levelGap, "kilonova backup target add NAME --s3 URL --default", "Target %s is on the disk of a host's data directory, so its backups are lost with that host.", t.Name).
-				about("target_on_data_disk", "backup_target", Ref{t.ID, t.Name})
+			r.add(stepTarget, levelGap, "kilonova backup target add NAME --s3 URL --default", "").naming("target_on_data_disk", "backup_target", "Target ",
+				" is on the disk of a host's data directory, so its backups are lost with that host.", target)
 		}
 	}
-	var copies *cluster.BackupSchedule
+}
+
+func (r *statusReport) checkOffSite() {
+	var copies *cluster.BackupSchedule // one that leaves the disk, if there is any
 	for s := range r.view.BackupSchedulesOf("") {
-		if s.Of.Target != "" && !s.Disabled {
-			copies = cmp.Or(copies, s)
+		if s.Of.Target != "" && !s.Disabled && (copies == nil || r.judge.ShareDisk(copies.Target, copies.Of.Target)) {
+			copies = s
 		}
 	}
 	copied, all := r.servers.offSite+r.volumes.offSite, r.servers.all+r.volumes.all
@@ -157,32 +145,31 @@ func (r *statusReport) checkTargets() {
 	if r.volumes.all > 0 {
 		share += fmt.Sprintf(" and %d of %s", r.volumes.offSite, counted(r.volumes.all, "detached volume"))
 	}
-	switch first, ok := r.view.BackupTarget(""); {
+	switch _, ok := r.view.BackupTarget(""); {
 	case !ok:
 	case copies != nil && r.judge.ShareDisk(copies.Target, copies.Of.Target) && (copied < all || all == 0):
-		r.add("off-site", levelGap, "kilonova backup target add NAME --s3 URL --for-copies-of "+argument(first.Name, first.ID),
-			"Schedule %s copies backups to the disk or the file server that has their originals.", copies.Name).
-			about("same_disk", "backup_schedule", Ref{copies.ID, copies.Name})
+		r.add(stepOffSite, levelGap, "", "").naming("same_disk", typeBackupSchedule, "Schedule ",
+			" copies backups to the disk or the file server that has their originals.", []Ref{{copies.ID, copies.Name}})
 	case copied == all && (copies != nil || all > 0):
-		r.add("off-site", levelOK, "", "A second target has backups of %s.", share)
+		r.add(stepOffSite, levelOK, "", "A second target has backups of %s.", share)
 	case copies != nil:
-		r.add("off-site", levelGap, "kilonova backup schedule run "+argument(copies.Name, copies.ID), "A second target has recent backups of only %s.", share).
-			about("copies_missing", "backup_schedule", Ref{copies.ID, copies.Name})
+		r.add(stepOffSite, levelGap, "", "A second target has recent backups of only %s.", share).
+			about("copies_missing", typeBackupSchedule, Ref{copies.ID, copies.Name})
 	default:
-		name := argument(first.Name, first.ID)
-		r.add("off-site", levelGap, "kilonova backup target add offsite --s3 URL --for-copies-of "+name+
-			" && kilonova backup schedule create offsite --copy-from "+name+" --target offsite --keep-daily 7", "Backups are not copied to a second target.")
+		r.add(stepOffSite, levelGap, "", "Backups are not copied to a second target.").Code = "no_off_site"
 	}
 }
 
 // checkState counts only backups in targets, because the cluster does not know of those in files.
 func (r *statusReport) checkState() {
 	h := health.HistoryOf(r.view, cluster.BackupQuery{Kind: cluster.BackupOfCluster, Source: r.view.Authority().ClusterID})
-	cure, scheduled := "kilonova cluster protect --dir PATH", enabledSchedule(r.view, ofState)
-	if scheduled != nil {
-		cure = "kilonova backup schedule run " + argument(scheduled.Name, scheduled.ID)
-	} else if slices.ContainsFunc(slices.Collect(r.view.BackupTargets()), mayHoldState) {
-		cure = "kilonova cluster protect"
+	scheduled := enabledSchedule(r.view, ofState)
+	lacks := func(level, format string, args ...any) {
+		if c := r.add(stepState, level, "", format, args...); scheduled == nil {
+			c.Code = "state_unscheduled"
+		} else {
+			c.about("state_not_saved", typeBackupSchedule, Ref{scheduled.ID, scheduled.Name})
+		}
 	}
 	var age time.Duration
 	if h.Usable != nil {
@@ -190,17 +177,17 @@ func (r *statusReport) checkState() {
 	}
 	switch {
 	case h.Damaged != nil:
-		r.add(stepState, levelProblem, cure, "The last backup of the cluster's state cannot be restored. %s", r.view.ReplaceHosts(h.Damaged.Fault, "")).Code = "backup_damaged"
+		lacks(levelProblem, "The last backup of the cluster's state cannot be restored. %s", r.view.ReplaceHosts(h.Damaged.Fault, ""))
 	case h.Failed != nil:
-		r.add(stepState, levelProblem, cure, "The last backup of the cluster's state has failed. %s", r.view.ReplaceHosts(h.Failed.Fault, ""))
+		lacks(levelProblem, "The last backup of the cluster's state has failed. %s", r.view.ReplaceHosts(h.Failed.Fault, ""))
 	case h.Usable == nil && (h.Running || scheduled != nil && scheduled.Run.Open):
 		r.add(stepState, levelGap, "", "The first backup of the cluster's state is under way.")
 	case h.Usable == nil:
-		r.add(stepState, levelProblem, cure, "The cluster's state has no backup.")
+		lacks(levelProblem, "The cluster's state has no backup.")
 	case age > health.RecentDays*cluster.Day:
-		r.add(stepState, levelProblem, cure, "The last backup of the cluster's state is %s old.", periodText(age))
+		lacks(levelProblem, "The last backup of the cluster's state is %s old.", periodText(age))
 	case scheduled == nil:
-		r.add(stepState, levelGap, cure, "No schedule saves the cluster's state. Its last backup is %s old.", periodText(age))
+		lacks(levelGap, "No schedule saves the cluster's state. Its last backup is %s old.", periodText(age))
 	default:
 		r.add(stepState, levelOK, "", "The last backup of the cluster's state is %s old.", periodText(age))
 	}
@@ -213,7 +200,7 @@ func (r *statusReport) checkSafeguards() {
 		return !s.Disabled && s.Settings().TestEvery != 0
 	})
 	if !tests && r.servers.allLoss[health.Restore].count > 0 {
-		r.add(stepTests, levelGap, r.protectCure(), "No schedule has restore tests.")
+		r.add(stepTests, levelGap, "", "No schedule has restore tests.").Code = "no_tests"
 	}
 	switch nodes, kept := r.Placer.Reserve(); {
 	case nodes > 0 && !kept:
@@ -221,12 +208,12 @@ func (r *statusReport) checkSafeguards() {
 	case nodes > 0: // A server whose replica is in its own zone has no capacity in another.
 		r.add(checkReserve, levelOK, "", "Capacity is reserved for the loss of %s.", reservedFor(r.view.Settings(), !r.hasZoneGap()))
 	case r.view.Settings().NoReserve && failover.TooFewHosts(r.view) == "":
-		r.add(checkReserve, levelGap, "kilonova cluster settings --reserve-nodes 1", "New servers can take the capacity that a failover needs.")
+		r.add(checkReserve, levelGap, "", "New servers can take the capacity that a failover needs.").Code = "no_reserve"
 	}
 	if keeps := cmp.Or(r.view.Settings().RecycleBin, r.DeferredDelete); keeps > 0 {
 		r.add(stepRecycleBin, levelOK, "", "Deleted servers can be restored for %s%s.", periodText(keeps), r.withoutRecycleBin())
 	} else {
-		r.add(stepRecycleBin, levelGap, r.protectCure(), "Deleted servers are erased at once.")
+		r.add(stepRecycleBin, levelGap, "", "Deleted servers are erased at once.").Code = "no_recycle_bin"
 	}
 }
 
@@ -247,7 +234,7 @@ func (r *statusReport) withoutRecycleBin() string {
 func (r *statusReport) checkAlerts() {
 	receivers := alertReceivers(r.view)
 	if len(receivers) == 0 {
-		r.add(stepMail, levelGap, r.protectCure()+" --mail ADDRESS --mail-server HOST", "Nobody is told of failed backups or dead hosts.")
+		r.add(stepMail, levelGap, "", "Nobody is told of failed backups or dead hosts.").Code = "no_alerts"
 		return
 	}
 	var names []string

@@ -47,8 +47,8 @@ func findingsOf(n *Node, host *cluster.HostFacts) (all []hostFinding) {
 	case n.Status == "enabled" && n.Why != "":
 		quote(levelProblem, "host_fault", cureCheck, n.Why)
 	}
-	if len(n.AwaitingFencing) > 0 {
-		add(levelProblem, "awaits_fencing", "Servers cannot start elsewhere, because they may still run on", "kilonova node confirm-dead NODE")
+	if len(n.AwaitingFencing) > 0 && (n.Lost == nil || !n.Lost.Confirmed) {
+		add(levelProblem, "awaits_fencing", "Servers cannot start elsewhere, because they may still run on", "")
 	}
 	if d := n.Drain; d != nil && d.Stuck-d.Busy+d.ReplicasStuck+d.VolumesStuck > 0 {
 		add(levelGap, "drain_stuck", "The drain cannot move everything from", "kilonova node show NODE")
@@ -74,7 +74,7 @@ func findingsOf(n *Node, host *cluster.HostFacts) (all []hostFinding) {
 
 // checkHosts lists each finding once, because hosts tend to be set up alike.
 func (r *statusReport) checkHosts() {
-	members, having, nodes, answer := r.Members.Members(), map[hostFinding][]Ref{}, 0, true
+	members, having, nodes, answer := r.members, map[hostFinding][]Ref{}, 0, true
 	for n := range r.view.Nodes() {
 		shown := r.renderWith(r.view, n, members[n.ID], nil)
 		for _, f := range findingsOf(&shown, &n.Host) {
@@ -89,7 +89,7 @@ func (r *statusReport) checkHosts() {
 	switch why := failover.TooFewHosts(r.view); {
 	case !answer:
 	case why != "":
-		r.add(checkHosts, levelGap, "kilonova node token create", "No server can have HA, because %s.", why).Code = "too_few_hosts"
+		r.add(checkHosts, levelGap, "", "No server can have HA, because %s.", why).Code = "too_few_hosts"
 	default:
 		r.add(checkHosts, levelOK, "", "All %d nodes answer.", nodes)
 	}
@@ -114,19 +114,26 @@ func (r *statusReport) checkQuorum() {
 
 // checkFailover reports what holds automatic failover back.
 func (r *statusReport) checkFailover() {
-	const confirm = "kilonova node confirm-dead NODE"
+	named := func(names []string) (nodes []Ref) {
+		for _, name := range names {
+			n, _ := r.view.NodeNamed(name)
+			nodes = append(nodes, Ref{string(n.ID), name})
+		}
+		return nodes
+	}
 	f := failoverOf(r.view)
 	if f.Paused {
 		if f.Reason != "" {
 			f.Reason = " (" + f.Reason + ")"
 		}
-		r.add("failover", levelGap, "kilonova cluster failover resume", "Failover is paused%s, so no server is protected by HA.", f.Reason).Code = "failover_paused"
+		r.add("failover", levelGap, "", "Failover is paused%s, so no server is protected by HA.", f.Reason).Code = "failover_paused"
 	}
 	if len(f.Awaited) > 0 {
-		r.add("failover", levelGap, confirm, "After a cold start, failover waits until %s for %s.", f.WaitEnds.UTC().Format(time.TimeOnly+" UTC"), someNames(f.Awaited)).Code = "cold_start"
+		r.add("failover", levelGap, "", "").naming("cold_start", "node",
+			"After a cold start, failover waits until "+f.WaitEnds.UTC().Format(time.TimeOnly+" UTC")+" for ", ".", named(f.Awaited))
 	}
 	if len(f.Stranded) > 0 {
-		r.add("failover", levelProblem, confirm, "Unprotected HA servers may still run on %s.", someNames(f.Stranded)).Code = "servers_stranded"
+		r.add("failover", levelProblem, "", "").naming("servers_stranded", "node", "Unprotected HA servers may still run on ", ".", named(f.Stranded))
 	}
 }
 

@@ -15,6 +15,7 @@ type statusTotals struct {
 	ordered bool // one of them has a start order
 
 	all, offSite, tested int
+	uncopied             int // that have a recent backup, but no recent off-site copy
 	hostLoss, allLoss    lossTotals
 }
 
@@ -42,6 +43,8 @@ func (t *statusTotals) add(j *health.Judge, r *health.Report) {
 	t.allLoss.add(r.ClusterLoss)
 	if !j.IsOld(r.OffSiteCopy) {
 		t.offSite++
+	} else if !j.IsOld(r.LastBackup) {
+		t.uncopied++
 	}
 	if r.Test.Passed {
 		t.tested++

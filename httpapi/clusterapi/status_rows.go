@@ -180,8 +180,10 @@ func (r *statusReport) renderFindings(row statusRow) []StatusCheck {
 		if detail != "" {
 			text += ": " + strings.TrimSuffix(rest.MessageFor(r.view, r.admin, detail), ".")
 		}
-		cure := strings.Replace(strings.Replace(f.Cure, "SERVER", row.ID, 1), "VOLUME", row.ID, 1)
-		all = append(all, StatusCheck{Name: f.Subject, Level: string(f.Level), Text: text + ".", Cure: cure, Code: f.Code})
+		hint := strings.NewReplacer("SERVER", row.ID, "VOLUME", row.ID).Replace(f.Hint)
+		c := StatusCheck{Name: f.Subject, Level: string(f.Level), Text: text + ".", Cure: hint, Code: f.Code}
+		r.addRemedy(&c, &Concerned{Type: f.Of, First: []Ref{row.Ref}})
+		all = append(all, c)
 	}
 	return all
 }

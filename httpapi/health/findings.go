@@ -24,7 +24,7 @@ type Kind struct {
 	Subject string
 	Level   Level
 	Title   string // precedes the names of those that have it
-	Cure    string // SERVER or VOLUME stands for one of them
+	Hint    string // a command that helps where a person has to choose; SERVER or VOLUME stands for one of them
 }
 
 // Finding is a Kind that applies to one server or volume.
@@ -36,22 +36,18 @@ type Finding struct {
 // Kinds lists all kinds, in the order in which they are shown.
 var Kinds []*Kind
 
-func kind(code, subject string, level Level, title, cure string) *Kind {
+func kind(code, subject string, level Level, title, hint string) *Kind {
 	of := "server"
 	if strings.HasPrefix(code, "volume_") {
 		of = "volume"
 	}
-	Kinds = append(Kinds, &Kind{code, of, subject, level, title, cure})
+	Kinds = append(Kinds, &Kind{code, of, subject, level, title, hint})
 	return Kinds[len(Kinds)-1]
 }
 
 const (
 	recoverServer = "kilonova server recover SERVER"
 	showServer    = "kilonova server show SERVER"
-	turnOnHA      = "kilonova server set SERVER --ha"
-	saveServer    = "kilonova backup create --server SERVER"
-	saveVolume    = "kilonova backup create --volume VOLUME"
-	planServer    = "kilonova backup schedule create NAME --server SERVER --keep-daily 7"
 )
 
 // The kinds. Those that callers treat specially are exported.
@@ -64,10 +60,10 @@ var (
 	volumeAway     = kind("volume_unreachable", "volumes", Problem, "The host or the pool of a volume does not answer", "kilonova volume show VOLUME")
 	InError        = kind("server_error", "servers", Problem, "In the state ERROR", showServer)
 	CannotFailOver = kind("cannot_fail_over", "failover", Problem, "HA is on, but would not work", showServer)
-	needsReplica   = kind("needs_replica", "failover", Problem, "HA is on, but a replica is missing", turnOnHA)
+	needsReplica   = kind("needs_replica", "failover", Problem, "HA is on, but a replica is missing", "")
 	copyFailed     = kind("volume_copy_failed", "volumes", Problem, "The replica of a volume could not be made", "kilonova cluster check")
 	haPending      = kind("failover_pending", "failover", Gap, "HA is still being set up", "")
-	NoFailover     = kind("no_failover", "failover", Gap, "No failover", turnOnHA)
+	noFailover     = kind("no_failover", "failover", Gap, "No failover", "")
 	noReplica      = kind("replica_missing", "replicas", Gap, "A replica is missing, stale or still being built", showServer)
 
 	StillOneZone = kind("still_one_zone", "zones", Gap, "No copy is in another zone yet", "")
@@ -77,20 +73,20 @@ var (
 	volumeStillOneZone = kind("volume_still_one_zone", "zones", Gap, "No copy of a volume is in another zone yet", "")
 	volumeZoneBound    = kind("volume_zone_bound", "zones", Gap, "A volume was created for one zone, and is lost with it", "")
 
-	backupDamaged = kind("backup_damaged", "backups", Problem, "The last backup is damaged or cannot be read", saveServer)
-	backupFailed  = kind("backup_failed", "backups", Problem, "The last backup has failed", saveServer)
-	backupRefused = kind("backup_refused", "backups", Problem, "The last scheduled backup could not begin", saveServer)
-	Unscheduled   = kind("no_schedule", "backups", Gap, "No scheduled backups", planServer)
+	backupDamaged = kind("backup_damaged", "backups", Problem, "The last backup is damaged or cannot be read", "")
+	backupFailed  = kind("backup_failed", "backups", Problem, "The last backup has failed", "")
+	backupRefused = kind("backup_refused", "backups", Problem, "The last scheduled backup could not begin", "")
+	unscheduled   = kind("no_schedule", "backups", Gap, "No scheduled backups", "")
 	excluded      = kind("has_excluded_volume", "backups", Gap, "The scheduled backups leave out a volume", "kilonova backup schedule list")
-	abandoned     = kind("backups_abandoned", "backups", Gap, "All backups have data that was abandoned", saveServer)
-	firstBackup   = kind("no_backup", "backups", Gap, "The first backup is still to come", saveServer)
-	unsaved       = kind("has_unsaved_volume", "backups", Gap, "A volume is in no backup yet", saveServer)
-	backupOld     = kind("backup_old", "backups", Gap, "The last backup is over a week old", saveServer)
+	abandoned     = kind("backups_abandoned", "backups", Gap, "All backups have data that was abandoned", "")
+	firstBackup   = kind("no_backup", "backups", Gap, "The first backup is still to come", "")
+	unsaved       = kind("has_unsaved_volume", "backups", Gap, "A volume is in no backup yet", "")
+	backupOld     = kind("backup_old", "backups", Gap, "The last backup is over a week old", "")
 
-	volumeBackupDamaged = kind("volume_backup_damaged", "backups", Problem, "The last backup of a volume is damaged or cannot be read", saveVolume)
-	volumeBackupFailed  = kind("volume_backup_failed", "backups", Problem, "The last backup of a volume has failed", saveVolume)
-	VolumeUnscheduled   = kind("volume_no_schedule", "backups", Gap, "No scheduled backups of a detached volume", saveVolume)
-	volumeWithoutBackup = kind("volume_no_backup", "backups", Gap, "No recent backup of a detached volume", saveVolume)
+	volumeBackupDamaged = kind("volume_backup_damaged", "backups", Problem, "The last backup of a volume is damaged or cannot be read", "")
+	volumeBackupFailed  = kind("volume_backup_failed", "backups", Problem, "The last backup of a volume has failed", "")
+	volumeUnscheduled   = kind("volume_no_schedule", "backups", Gap, "No scheduled backups of a detached volume", "")
+	volumeWithoutBackup = kind("volume_no_backup", "backups", Gap, "No recent backup of a detached volume", "")
 
 	testFailed = kind("test_failed", "tests", Problem, "The last restore test has failed", "kilonova backup list --server SERVER")
 )
@@ -126,7 +122,7 @@ func (j *Judge) findServerFaults(r *Report, in *cluster.Instance) {
 	switch f := r.Failover; {
 	case in.Node == "" || f.State == Protected: // A shelved server has no host to lose.
 	case f.State == Off:
-		r.add(NoFailover, "")
+		r.add(noFailover, "")
 	case f.State == Pending:
 		r.add(haPending, "")
 	case f.NeedsReplica:
@@ -182,7 +178,7 @@ func (j *Judge) findBackupGap(r *Report, in *cluster.Instance, hasBackups bool) 
 	case slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Subject == "backups" }):
 	case slices.ContainsFunc(r.Disks, func(d Disk) bool { return d.Copy.Wrong() }): // No backup of it can be taken.
 	case r.NextBackup == 0:
-		r.add(Unscheduled, "")
+		r.add(unscheduled, "")
 	case left != "":
 		r.add(excluded, left)
 	case r.LastBackup == 0 && hasBackups:
@@ -209,7 +205,7 @@ func (j *Judge) findVolumeFaults(r *Report, v *cluster.Volume) {
 	switch r.addHistory(h, volumeBackupDamaged, volumeBackupFailed); {
 	case h.Damaged != nil || h.Failed != nil || r.Disks[0].Copy.Wrong():
 	case r.NextBackup == 0:
-		r.add(VolumeUnscheduled, "")
+		r.add(volumeUnscheduled, "")
 	case j.IsOld(r.LastBackup):
 		r.add(volumeWithoutBackup, "")
 	}

@@ -10,6 +10,7 @@ Overview:
   api_address_holder: The name of the node that holds the virtual API address; empty while it moves.
   nodes: The number of nodes.
   instances: The number of servers.
+  in_recycle_bin: How many of them are in the recycle bin.
   index: The Raft log index of this response.
   restored: 'Only in a restored cluster: `from` (the old cluster''s ID), `at` and `confirmed`.'
 Shutdown:
