@@ -31,6 +31,17 @@ export function duration(seconds: number): string {
   return minutes ? `${minutes} min` : `${Math.floor(seconds)} s`;
 }
 
+/** Shows a duration that Go has written, such as "1m30s". */
+export function goDuration(text: string): string {
+  const [, hours = 0, minutes = 0, seconds = 0] = /^(?:(\d+)h)?(?:(\d+)m)?([\d.]+)s$/.exec(text) ?? [];
+  const parts = [
+    Number(hours) && `${hours} h`,
+    Number(minutes) && `${minutes} min`,
+    Number(seconds) && `${seconds} s`,
+  ];
+  return parts.filter(Boolean).join(" ") || text;
+}
+
 /** Reads a time from the API. Nova and Cinder leave out the zone, which is UTC. */
 export function parseTime(text: string): Date {
   return new Date(/(Z|[+-]\d\d:\d\d)$/.test(text) ? text : `${text}Z`);

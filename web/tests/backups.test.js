@@ -139,7 +139,9 @@ suite("backups", { size: 1 }, async (it, { cluster, browser, data }) => {
       await checkScreen(page, "backup-create");
       await submitDialog(page, { Name: "safe", "Protect from deletion": true });
       assert.equal(daysUntil((await available("/cluster/v1/backups", "safe")).protected_until), 7);
-      await row(page, "safe").getByText("Protected until").waitFor();
+      await row(page, "safe")
+        .getByText(/^Protected until/)
+        .waitFor();
       assert.match(await whyNotDelete(page, row(page, "safe")), /protected until/);
 
       await choose(page, "Actions for safe", "Extend protection");

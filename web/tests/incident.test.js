@@ -177,7 +177,10 @@ suite("a host fails", {}, async (it, { cluster, browser, data }) => {
     await checkScreen(page, "incident-replaced");
     for (const server of [db, app]) assert.notEqual(await hostOf(server), "node3");
 
-    await api("POST", `/compute/v2.1/servers/${bare.id}/action`, { forceDelete: null });
+    // The host also has the disks that the evacuation of plain has left behind.
+    for (const { id } of [bare, ...(await findServers(data.memberApi, "plain"))]) {
+      await api("POST", `/compute/v2.1/servers/${id}/action`, { forceDelete: null });
+    }
     await replace("incident-replace-again");
     await page.getByText("The host was removed from the cluster.").waitFor();
     await page.getByRole("button", { name: "Add a new host" }).click();

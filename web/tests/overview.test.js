@@ -319,7 +319,8 @@ suite("the overview of a new cluster", { size: 1, empty: true }, async (it, { cl
   await it("an empty cluster points to the guide", async (t) => {
     const page = await login(t, browser, cluster.url, cluster.admin);
     await page.getByText("This cluster has no servers yet").waitFor();
-    await page.getByRole("heading", { name: "No data yet" }).waitFor();
+    await page.getByRole("heading", { name: "1 problem" }).waitFor();
+    await page.getByRole("list", { name: "Problems" }).getByText("state has no backup").waitFor();
     await hostTile(page, "node1").click();
     await page.getByText("The cluster would lose its quorum").waitFor();
     await checkScreen(page, "overview-new");

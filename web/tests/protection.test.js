@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
 import {
   checkScreen,
@@ -17,6 +18,9 @@ import { User } from "./support/user.js";
 
 suite("protection", {}, async (it, { cluster, browser, data }) => {
   const [node] = cluster.nodes;
+  // Backups on the disk of a data directory would not count.
+  const nas = await mkdtemp("/dev/shm/kilonova-");
+  process.on("exit", () => rmSync(nas, { recursive: true, force: true }));
   const findings = (page) => page.getByRole("list", { name: "Findings" });
 
   await it("one step of First steps protects the cluster, and root adds its state", async (t) => {
@@ -35,7 +39,7 @@ suite("protection", {}, async (it, { cluster, browser, data }) => {
     await page.getByRole("dialog").getByText("does not exist").waitFor();
     assert.deepEqual((await cluster.api("GET", "/cluster/v1/webhooks")).webhooks, []);
 
-    await page.getByLabel("Directory").fill(await mkdtemp(`${node.dir}-nas`));
+    await page.getByLabel("Directory").fill(nas);
     await click(page.getByRole("dialog"), "Protect");
     await page.getByRole("group", { name: "Recovery key" }).getByText("KNRK1-").waitFor();
     await page.getByText("has accepted a first mail").waitFor();

@@ -62,8 +62,14 @@ suite("switch", { size: 1 }, async (it, { cluster, browser, data }) => {
   const reasonOf = async (t, text) => {
     const page = await login(t, browser, cluster.url, data.member);
     await page.goto(`/ui/servers/${data.servers[0].id}`);
-    await page.getByText(text).waitFor();
+    await page.getByText(text).filter({ visible: true }).waitFor();
+    await page
+      .getByRole("button", { name: "Start", exact: true, disabled: true })
+      .and(page.getByTitle(text))
+      .waitFor();
     await checkScreen(page, "server that is kept off");
+    await navigate(page, "Overview");
+    await page.getByText("3 kept off for another site").waitFor();
   };
 
   try {
@@ -146,6 +152,13 @@ suite("switch", { size: 1 }, async (it, { cluster, browser, data }) => {
       const page = await open(t, second);
       await keptOff(page).getByText("Taken over").waitFor();
       await standbyList(page).getByText("The other site").waitFor();
+      await page.goto("/ui/protection");
+      await page
+        .getByText(
+          "Choose “Reclaim” at the site whose data is to count, or “Make it the standby” at the other.",
+        )
+        .waitFor();
+      await page.goBack();
       await chooseKeptOff(page, "Make it the standby");
       const consent = page.getByLabel("Give up what these servers have written here");
       assert.ok(await consent.evaluate((box) => box.validity.valueMissing));

@@ -1,6 +1,7 @@
 // Rewrites the API's messages, which have OpenStack's wording, for people.
 
 import { bytes, count, MiB, nameOf } from "../format";
+import { inUiTerms } from "./advice";
 import { anyId, type Found } from "./names";
 import { networkErrors } from "./networkErrors";
 
@@ -77,7 +78,7 @@ const withUnits = (text: string) => text.replace(/(\d+)(?: bytes)?/g, (_, n: str
 /** Returns a message with names in place of IDs, and whether it is about a quota. */
 export function plainWords(message: string, mentioned: Found[]): { text: string; overQuota: boolean } {
   const quota = quotaErrors.find(([pattern]) => pattern.test(message));
-  let text = message;
+  let text = inUiTerms(message);
   if (quota) text = text.replace(quota[0], (_, ...groups: string[]) => quota[1](...groups.slice(0, -2)));
   for (const [pattern, plain] of otherErrors) text = text.replace(pattern, plain);
   // Nova calls a server an instance. Names go in last, so that they are not rewritten themselves.

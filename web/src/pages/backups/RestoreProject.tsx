@@ -203,7 +203,9 @@ function ResultDialog({ result }: { result: Schemas["ProjectRestore"] }) {
           <strong>What differs from the original</strong>
           <ul>
             {result.notes.map((note, i) => (
-              <li key={i}>{printable(note)}</li>
+              <li key={i}>
+                <Message text={printable(note)} />
+              </li>
             ))}
           </ul>
         </Notice>

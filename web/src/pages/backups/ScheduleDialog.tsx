@@ -7,6 +7,7 @@ import {
   FieldGroup,
   FormDialog,
   Loaded,
+  Notice,
   SelectField,
   TextField,
   toast,
@@ -66,7 +67,8 @@ function CopyFields() {
   );
 }
 
-function Retention({ kind, keep }: Pick<Schedule, "keep"> & { kind: ScheduleKind }) {
+function Retention({ kind, keep, managed }: Pick<Schedule, "keep" | "managed"> & { kind: ScheduleKind }) {
+  const [counts, setCounts] = useState(keep);
   return (
     <FieldGroup
       label={kind === "backup" ? "Backups to keep of each source" : "Snapshots to keep of each server"}
@@ -80,9 +82,17 @@ function Retention({ kind, keep }: Pick<Schedule, "keep"> & { kind: ScheduleKind
             type="number"
             min={0}
             defaultValue={keep[rule]}
+            onChange={({ target }) => setCounts({ ...counts, [rule]: Number(target.value) })}
           />
         ))}
       </div>
+      {keepRules.every((rule) => !counts[rule]) && (
+        <Notice tone="warn">
+          {managed && kind === "backup"
+            ? "Without any number, the schedule keeps every backup, and they take more and more space."
+            : "Give at least one number."}
+        </Notice>
+      )}
     </FieldGroup>
   );
 }
@@ -208,7 +218,7 @@ export function ScheduleDialog({ kind, schedule, only }: Props) {
         backups && <TargetField defaultValue={schedule?.target_id} except={schedule?.copy_from} />
       )}
       <Times when={shown.schedule} zone={schedule?.time_zone} />
-      <Retention kind={kind} keep={shown.keep} />
+      <Retention kind={kind} keep={shown.keep} managed={schedule?.managed ?? isAdmin} />
       {backups && <ProtectionField seconds={schedule?.protect_seconds} />}
       {mayTest && <RestoreTestField seconds={schedule?.test_every_seconds} />}
       {readsDisks && (

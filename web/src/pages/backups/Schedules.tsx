@@ -1,20 +1,31 @@
-import { api } from "../../api/client";
-import { useList } from "../../api/query";
+import { api, identity, withQuery } from "../../api/client";
+import { useMentioned } from "../../api/names";
+import { poll, useList } from "../../api/query";
 import { useSession } from "../../auth/session";
-import { Loaded, openDialog, perform, Section, Status, Table, Time, type Actions } from "../../components";
+import {
+  Loaded,
+  Message,
+  openDialog,
+  perform,
+  Section,
+  Status,
+  Table,
+  Time,
+  type Actions,
+} from "../../components";
 import { DialogButton, Lines, lookUp, useDeleteAction, type ApiObject } from "../../components/objects";
 import { count, nameOf, printable } from "../../format";
-import { useServerNames } from "../compute/lists";
 import { keepRules, schedulesUrlOf, useTargets, type Schedule, type ScheduleKind } from "./backup";
 import { periodText } from "./period";
 import { ScheduleDialog } from "./ScheduleDialog";
 
-function sourcesOf(schedule: Schedule, servers?: ApiObject[], targets?: ApiObject[]): string {
+function sourcesOf(schedule: Schedule, servers: ApiObject[], targets?: ApiObject[]): string {
   if (schedule.copy_from) {
     const [from, to] = [schedule.copy_from, schedule.target_id].map((id) => nameOf(lookUp(targets, id)));
     return `copies from ${from} to ${to}`;
   }
-  if (schedule.server) return `server ${nameOf(lookUp(servers, schedule.server))}`;
+  const server = servers.find(({ id }) => id === schedule.server);
+  if (schedule.server) return server ? `server ${nameOf(server)}` : "one server";
   if (schedule.tag) return `servers with the tag ${printable(schedule.tag)}`;
   if (schedule.all_projects) return "all projects";
   return schedule.cluster ? "the cluster's state" : "the whole project";
@@ -22,7 +33,7 @@ function sourcesOf(schedule: Schedule, servers?: ApiObject[], targets?: ApiObjec
 
 function retentionOf({ keep }: Schedule): string {
   const rules = keepRules.filter((rule) => keep[rule] > 0).map((rule) => `${rule} ${keep[rule]}`);
-  return rules.join(", ") || "all";
+  return rules.join(", ") || "everything";
 }
 
 function settingsOf(schedule: Schedule): string[] {
@@ -37,7 +48,12 @@ function settingsOf(schedule: Schedule): string[] {
 
 export function Schedules({ kind }: { kind: ScheduleKind }) {
   const { canWrite, isAdmin } = useSession();
-  const servers = useServerNames().data;
+  const path = withQuery(schedulesUrlOf(kind), { all_projects: isAdmin || undefined });
+  const query = useList<Schedule>(path, `${kind}_schedules`);
+  const servers = useMentioned(query.data?.map(({ server }) => server).join() ?? "");
+  const projects = useList<ApiObject>(isAdmin && `${identity}/projects`, "projects", {
+    every: poll.slow,
+  }).data;
   const targets = useTargets().data;
   const deleteAction = useDeleteAction("schedule", "backups");
   const actions = (s: Schedule): Actions => {
@@ -62,7 +78,7 @@ export function Schedules({ kind }: { kind: ScheduleKind }) {
         </DialogButton>
       }
     >
-      <Loaded query={useList<Schedule>(schedulesUrlOf(kind), `${kind}_schedules`)}>
+      <Loaded query={query}>
         {(schedules) => (
           <Table
             label="Schedules"
@@ -83,12 +99,19 @@ export function Schedules({ kind }: { kind: ScheduleKind }) {
                   </>
                 ),
               },
+              isAdmin && {
+                title: "Project",
+                optional: true,
+                cell: (s) => (s.project_id ? projects && nameOf(lookUp(projects, s.project_id)) : "All"),
+              },
               {
                 title: "Status",
                 cell: (s) => (
                   <>
                     <Status value={!s.enabled ? "disabled" : s.last_fault ? "failed" : "enabled"} />
-                    <div className="muted">{printable(s.last_fault)}</div>
+                    <div className="muted">
+                      <Message text={printable(s.last_fault)} />
+                    </div>
                   </>
                 ),
               },

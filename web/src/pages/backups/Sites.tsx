@@ -1,6 +1,6 @@
 // The projects that have a second site, and the ways to move them.
 
-import { Badge, Loaded, openDialog, Section, Table, type Actions } from "../../components";
+import { Badge, Loaded, Message, openDialog, Section, Table, type Actions } from "../../components";
 import { DialogButton } from "../../components/objects";
 import { count, nameOf, printable } from "../../format";
 import { useSites, type Site } from "./site";
@@ -40,7 +40,9 @@ function Runs({ site }: { site: Site }) {
         {printable(site.summary)} {site.forked && "Both sites have written, and both keep their data."}
       </div>
       {site.handover?.fault && (
-        <div className="muted">The last handover has a fault. {printable(site.handover.fault)}</div>
+        <div className="muted">
+          The last handover has a fault. <Message text={printable(site.handover.fault)} />
+        </div>
       )}
     </>
   );

@@ -47,7 +47,9 @@ function Members({ members }: Pick<Standby, "members">) {
             cell: (m) => (
               <>
                 <StandbyStatus status={m.status} />
-                <div className="muted">{printable(m.fault)}</div>
+                <div className="muted">
+                  <Message text={printable(m.fault)} />
+                </div>
                 {m.expires_at && (
                   <div className="muted">
                     The first site has deleted it. The copy expires <Time value={m.expires_at} />.
@@ -70,7 +72,9 @@ function Details({ standby }: { standby: Standby }) {
   return (
     <>
       {standby.problems.length === 0 && standby.fault && (
-        <Notice tone="bad">{printable(standby.fault)}</Notice>
+        <Notice tone="bad">
+          <Message text={printable(standby.fault)} />
+        </Notice>
       )}
       <Problems title="Problems" problems={standby.problems} />
       <Problems title="What the last activation has left out" problems={activation?.problems ?? []} />

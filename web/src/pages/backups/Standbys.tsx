@@ -7,6 +7,7 @@ import {
   Badge,
   confirmDelete,
   Loaded,
+  Message,
   openDialog,
   Section,
   Table,
@@ -103,7 +104,9 @@ export function Standbys() {
                 cell: (s) => (
                   <>
                     <StandbyStatus status={s.status} />
-                    <div className="muted">{printable(s.fault)}</div>
+                    <div className="muted">
+                      <Message text={printable(s.fault)} />
+                    </div>
                     {!!s.activation?.problems?.length && <Badge tone="bad">The last activation failed</Badge>}
                   </>
                 ),

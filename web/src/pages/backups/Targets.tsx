@@ -1,15 +1,27 @@
 import { api } from "../../api/client";
 import { poll } from "../../api/query";
 import type { Reply } from "../../api/schemas";
-import { Loaded, openDialog, perform, Section, Status, Table, Time, type Actions } from "../../components";
-import { DialogButton, Lines, useDeleteAction } from "../../components/objects";
+import {
+  Loaded,
+  Message,
+  openDialog,
+  perform,
+  Section,
+  Status,
+  Table,
+  Time,
+  type Actions,
+} from "../../components";
+import { DialogButton, Lines } from "../../components/objects";
 import { bytes, nameOf, printable } from "../../format";
-import { targetsUrl, useTargets, type Target } from "./backup";
+import { targetsUrl, useHasTarget, useTargets, type Target } from "./backup";
+import { OffSiteDialog } from "./OffSiteDialog";
 import { periodText } from "./period";
 import { RestoreProjectDialog } from "./RestoreProject";
 import { TargetDaysDialog } from "./TargetDays";
 import {
   AddTargetDialog,
+  DeleteTargetDialog,
   EditTargetDialog,
   showKey,
   TakeOverDialog,
@@ -32,7 +44,7 @@ function settingsOf({
 }
 
 export function Targets() {
-  const deleteAction = useDeleteAction("target", "backups");
+  const hasTarget = useHasTarget();
   const actions = (target: Target): Actions => {
     const url = `${targetsUrl}/${target.id}`;
     const fetchKey = async () =>
@@ -63,16 +75,19 @@ export function Targets() {
         run: () => perform(() => api.post(`${url}/collect`), "The garbage collection has begun."),
       },
       { label: takeOverLabel(target), run: () => openDialog(<TakeOverDialog target={target} />) },
-      deleteAction(url, target, "Its files stay where they are."),
+      { label: "Delete", danger: true, run: () => openDialog(<DeleteTargetDialog target={target} />) },
     ];
   };
   return (
     <Section
       title="Targets"
       actions={
-        <DialogButton variant="primary" dialog={<AddTargetDialog />}>
-          Add target
-        </DialogButton>
+        <>
+          {hasTarget && <DialogButton dialog={<OffSiteDialog />}>Set up an off-site copy</DialogButton>}
+          <DialogButton variant="primary" dialog={<AddTargetDialog />}>
+            Add target
+          </DialogButton>
+        </>
       }
     >
       <Loaded query={useTargets(poll.normal)}>
@@ -99,12 +114,16 @@ export function Targets() {
                   <>
                     <Status value={t.verifying ? "verifying" : t.collecting ? "collecting" : t.status} />
                     <div className="muted">
-                      {printable(t.fault || t.collect_fault || t.verify_fault || t.warning)}
+                      <Message text={printable(t.fault || t.collect_fault || t.verify_fault || t.warning)} />
                     </div>
                     {t.adopted && (
                       <DialogButton dialog={<TakeOverDialog target={t} />}>{takeOverLabel(t)}</DialogButton>
                     )}
-                    {t.lock_fault && <div className="muted">Object Lock: {printable(t.lock_fault)}</div>}
+                    {t.lock_fault && (
+                      <div className="muted">
+                        Object Lock: <Message text={printable(t.lock_fault)} />
+                      </div>
+                    )}
                   </>
                 ),
               },

@@ -52,7 +52,9 @@ export function BackupStatus({ backup }: Props) {
         {backup.pinned && <Badge>pinned</Badge>}
         {test && <Badge tone={testTones[test.status]}>test {test.status}</Badge>}
       </div>
-      <div className="muted">{printable(backup.fault || backup.waiting)}</div>
+      <div className="muted">
+        <Message text={printable(backup.fault || backup.waiting)} />
+      </div>
       {test?.finished && (
         <div className="muted">
           Restore test <Time value={test.finished} />

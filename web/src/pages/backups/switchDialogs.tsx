@@ -10,6 +10,7 @@ import {
   FormDialog,
   InfoDialog,
   Loaded,
+  Message,
   openDialog,
   SelectField,
   type FormValues,
@@ -38,7 +39,7 @@ export function CodeDialog({ project }: { project: string }) {
   return (
     <InfoDialog title="Finish the switch at the other site">
       <p role="status">
-        {progress[handover?.status ?? "checking"]} {printable(handover?.fault ?? "")}
+        {progress[handover?.status ?? "checking"]} <Message text={printable(handover?.fault ?? "")} />
       </p>
       {handover?.code && !ended && (
         <>

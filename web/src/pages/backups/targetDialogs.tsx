@@ -1,5 +1,5 @@
 import { useState } from "react";
-import { api } from "../../api/client";
+import { api, withQuery } from "../../api/client";
 import type { Reply, Schemas } from "../../api/schemas";
 import {
   CheckField,
@@ -131,7 +131,35 @@ export function VerificationDialog({ target }: { target: Target }) {
   );
 }
 
-export function LocationFields({ s3, autoFocus }: { s3: boolean; autoFocus?: boolean }) {
+/** Asks for a directory or a bucket. locationOf reads the answer. */
+export function LocationFields({
+  autoFocus,
+  onChange,
+}: {
+  autoFocus?: boolean;
+  onChange?: (s3: boolean) => void;
+}) {
+  const [s3, setS3] = useState(false);
+  return (
+    <>
+      <SelectField
+        label="Storage"
+        name="storage"
+        onChange={({ target }) => {
+          setS3(target.value === "s3");
+          onChange?.(target.value === "s3");
+        }}
+        options={[
+          { value: "dir", label: "Directory" },
+          { value: "s3", label: "S3 bucket" },
+        ]}
+      />
+      <StorageFields s3={s3} autoFocus={autoFocus} />
+    </>
+  );
+}
+
+function StorageFields({ s3, autoFocus }: { s3: boolean; autoFocus?: boolean }) {
   if (!s3)
     return (
       <TextField
@@ -155,8 +183,8 @@ export function LocationFields({ s3, autoFocus }: { s3: boolean; autoFocus?: boo
   );
 }
 
-export function locationOf(v: FormValues, s3: boolean): Pick<Schemas["BackupTargetRequest"], "dir" | "s3"> {
-  if (!s3) return { dir: v.text("dir") };
+export function locationOf(v: FormValues): Pick<Schemas["BackupTargetRequest"], "dir" | "s3"> {
+  if (v.text("storage") !== "s3") return { dir: v.text("dir") };
   return {
     s3: {
       url: v.text("url"),
@@ -196,7 +224,7 @@ export function AddTargetDialog() {
     const key = v.optional("recovery_key");
     const contents = copiesOf ? { for_copies_of: copiesOf } : { recovery_key: key, read_only: !!key };
     const { backup_target: target } = await api.post<Reply<"postBackupTargets">>(targetsUrl, {
-      backup_target: { name: v.text("name"), ...locationOf(v, s3), ...contents, ...policyOf(v) },
+      backup_target: { name: v.text("name"), ...locationOf(v), ...contents, ...policyOf(v) },
     });
     if (!key && target.recovery_key) showKey(target, target.recovery_key);
   };
@@ -204,16 +232,7 @@ export function AddTargetDialog() {
     <FormDialog title="Add target" submitLabel="Add" onSubmit={add}>
       <p>A target for the cluster&apos;s own state must be added by root on a node instead.</p>
       <TextField label="Name" name="name" required />
-      <SelectField
-        label="Storage"
-        value={s3 ? "s3" : "dir"}
-        onChange={({ target }) => setS3(target.value === "s3")}
-        options={[
-          { value: "dir", label: "Directory" },
-          { value: "s3", label: "S3 bucket" },
-        ]}
-      />
-      <LocationFields s3={s3} />
+      <LocationFields onChange={setS3} />
       {!copiesOf && (
         <TextField
           label="Recovery key"
@@ -268,6 +287,29 @@ export function TakeOverDialog({ target }: { target: Target }) {
         hint={`Type ${nameOf(target)} to confirm.`}
         onChange={(event) => setNamed(event.target.value.trim() === target.name.trim())}
       />
+    </FormDialog>
+  );
+}
+
+export function DeleteTargetDialog({ target }: { target: Target }) {
+  const [force, setForce] = useState(false);
+  return (
+    <FormDialog
+      title="Delete target"
+      submitLabel="Delete"
+      danger
+      success={`Deleted target ${nameOf(target)}.`}
+      onSubmit={() => api.delete(withQuery(`${targetsUrl}/${target.id}`, { force: force || undefined }))}
+    >
+      <p>
+        Delete the target <strong>{nameOf(target)}</strong>? Its files stay where they are.
+      </p>
+      <CheckField
+        label="Force the removal"
+        onChange={(event) => setForce(event.target.checked)}
+        hint="The cluster forgets the target's backups, and deletes the schedules that use it."
+      />
+      {force && <CheckField label="I have its recovery key, or no longer need its backups" required />}
     </FormDialog>
   );
 }

@@ -6,6 +6,7 @@ import {
   LinkButton,
   Loaded,
   Menu,
+  Message,
   Meter,
   Notice,
   openDialog,
@@ -16,8 +17,9 @@ import {
   Tabs,
   Time,
 } from "../../components";
-import { bytes, count, GiB, MiB, printable } from "../../format";
+import { bytes, count, GiB, goDuration, MiB, printable } from "../../format";
 import { EventList } from "../events/EventList";
+import { useIncidents } from "../incident/story";
 import { ServerTable } from "../servers/ServerList";
 import { capacityPath } from "../capacity/trend";
 import { poolPath } from "../pools/pool";
@@ -28,7 +30,17 @@ import { Disks } from "./Disks";
 import { DrainProgress } from "./DrainProgress";
 import { Hardware } from "./Hardware";
 import { describeLoss, StrandedLink } from "./loss";
-import { hostPath, nodeRoute, useCheck, useHosts, useHostUsage, warningsOf, type Host } from "./nodes";
+import {
+  countServers,
+  hostPath,
+  nodeRoute,
+  shownHost,
+  useCheck,
+  useHosts,
+  useHostUsage,
+  warningsOf,
+  type Host,
+} from "./nodes";
 import { HostBadge, Reasons } from "./parts";
 import { RollProgress } from "./Roll";
 import { HostLog, System } from "./System";
@@ -44,7 +56,8 @@ const raftRoles: Record<Host["raft"], string> = {
 export function HostPage() {
   const { name = "" } = useParams();
   const query = useGet<Reply<"getNodesByNode">>(nodeRoute(name), { every: poll.fast });
-  const host = query.data?.node;
+  const incidents = useIncidents().data;
+  const host = query.data && shownHost(query.data.node, incidents);
   const path = hostPath(name);
   return (
     <Page
@@ -75,42 +88,44 @@ export function HostPage() {
       }
     >
       <Loaded query={query}>
-        {({ node }) => (
-          <>
-            <Trouble host={node} />
-            <RollProgress host={node.name} />
-            {node.drain && !node.rebooting && <DrainProgress host={node} drain={node.drain} />}
-            <Tabs
-              label="Host"
-              tabs={[
-                { label: "Summary", to: path },
-                { label: `Servers (${node.instances})`, to: `${path}/servers` },
-                node.role === "hypervisor" && { label: "Hardware", to: `${path}/hardware` },
-                { label: "System", to: `${path}/system` },
-                { label: "Disks", to: `${path}/disks` },
-                { label: "Log", to: `${path}/log` },
-                { label: "Events", to: `${path}/events` },
-              ]}
-            />
-            <Routes>
-              <Route index element={<Summary host={node} />} />
-              <Route
-                path="servers"
-                element={
-                  <ServerTable
-                    filters={{ host: node.name, all_projects: "true" }}
-                    empty="The host has no servers."
-                  />
-                }
+        {() =>
+          host && (
+            <>
+              <Trouble host={host} />
+              <RollProgress host={host.name} />
+              {host.drain && !host.rebooting && <DrainProgress host={host} drain={host.drain} />}
+              <Tabs
+                label="Host"
+                tabs={[
+                  { label: "Summary", to: path },
+                  { label: `Servers (${host.instances})`, to: `${path}/servers` },
+                  host.role === "hypervisor" && { label: "Hardware", to: `${path}/hardware` },
+                  { label: "System", to: `${path}/system` },
+                  { label: "Disks", to: `${path}/disks` },
+                  { label: "Log", to: `${path}/log` },
+                  { label: "Events", to: `${path}/events` },
+                ]}
               />
-              <Route path="hardware" element={<Hardware host={node} />} />
-              <Route path="system" element={<System host={node} />} />
-              <Route path="log" element={<HostLog host={node} />} />
-              <Route path="disks" element={<Disks host={node} />} />
-              <Route path="events" element={<EventList filter={{ object: node.id }} />} />
-            </Routes>
-          </>
-        )}
+              <Routes>
+                <Route index element={<Summary host={host} />} />
+                <Route
+                  path="servers"
+                  element={
+                    <ServerTable
+                      filters={{ host: host.name, all_projects: "true" }}
+                      empty="The host has no servers."
+                    />
+                  }
+                />
+                <Route path="hardware" element={<Hardware host={host} />} />
+                <Route path="system" element={<System host={host} />} />
+                <Route path="log" element={<HostLog host={host} />} />
+                <Route path="disks" element={<Disks host={host} />} />
+                <Route path="events" element={<EventList filter={{ object: host.id }} />} />
+              </Routes>
+            </>
+          )
+        }
       </Loaded>
     </Page>
   );
@@ -143,7 +158,7 @@ function Trouble({ host }: { host: Host }) {
               {host.lost.confirmed && ", and was confirmed to be off"}.
             </>
           ) : (
-            `Its HA servers fail over after ${host.lease.dead} of silence.`
+            `Its HA servers fail over after ${goDuration(host.lease.dead)} of silence.`
           )}{" "}
           {host.instances > 0 && `It still has ${count(host.instances, "server")}.`}
           {host.awaiting_fencing && (
@@ -155,7 +170,9 @@ function Trouble({ host }: { host: Host }) {
         </Notice>
       )}
       {host.why && host.status !== "enabled" && !host.lost && (
-        <Notice tone="warn">{printable(host.why)}</Notice>
+        <Notice tone="warn">
+          <Message text={printable(host.why)} />
+        </Notice>
       )}
       {host.missing_pools?.map((pool) => (
         <Notice key={pool} tone="warn">
@@ -168,7 +185,9 @@ function Trouble({ host }: { host: Host }) {
           <strong>Warnings</strong>
           <ul className="plain-list">
             {warnings.map((warning) => (
-              <li key={warning}>{printable(warning)}</li>
+              <li key={warning}>
+                <Message text={printable(warning)} />
+              </li>
             ))}
           </ul>
         </Notice>
@@ -199,7 +218,7 @@ function Summary({ host }: { host: Host }) {
               !!host.encrypted && ["Encryption", "The data directory is encrypted."],
               [
                 "Lease",
-                `${lease.freeze ? `Freezes HA servers after ${lease.freeze}, or stops them` : "Stops HA servers"} after ${lease.stop} without renewal; declared dead after ${lease.dead}`,
+                `${lease.freeze ? `Freezes HA servers after ${goDuration(lease.freeze)}, or stops them` : "Stops HA servers"} after ${goDuration(lease.stop)} without renewal; declared dead after ${goDuration(lease.dead)}`,
               ],
               hypervisor && [
                 "Platform",
@@ -239,8 +258,8 @@ function Summary({ host }: { host: Host }) {
               />
               <Meter label="Disk" used={used.disk_gib * GiB} limit={limit.disk_gib * GiB} format={bytes} />
               <p className="muted">
-                {count(host.instances, "server")}, {host.ha_protected} with HA and {host.replicated} with a
-                current replica.
+                {countServers(host)}, {host.ha_protected} with HA and {host.replicated} with a current
+                replica.
               </p>
             </Section>
           )}

@@ -103,6 +103,12 @@ function HostTable({ hosts }: { hosts: Host[] }) {
           { title: "Address", optional: true, cell: (host) => <code>{host.address}</code> },
           { title: "Zone", optional: true, cell: (host) => printable(plainZone(host.zone)) },
           { title: "Servers", numeric: true, cell: (host) => host.instances },
+          hosts.some((host) => host.inRecycleBin) && {
+            title: "In recycle bin",
+            numeric: true,
+            optional: true,
+            cell: (host) => host.inRecycleBin,
+          },
           {
             title: "CPU",
             optional: true,

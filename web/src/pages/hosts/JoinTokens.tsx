@@ -40,6 +40,12 @@ function joinCommand(through: Host, token: string, address: string, witness: boo
   return `kilonova node join ${[through.address, ...flags].map(shellWord).join(" ")}\nsystemctl start kilonova`;
 }
 
+/** Opens AddHostDialog on a page that has not read the hosts. */
+export async function addHost() {
+  const { nodes } = await api.get<{ nodes: Host[] }>(`${cluster}/nodes`);
+  openDialog(<AddHostDialog hosts={nodes} />);
+}
+
 /** Creates a token. The join command goes through one of the given hosts, and copies its bridges. */
 export function AddHostDialog({ hosts }: { hosts: Host[] }) {
   const up = hosts.filter((host) => host.state === "up");

@@ -4,7 +4,17 @@ import { useState } from "react";
 import { api, cluster, request } from "../../api/client";
 import { poll, useGet } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
-import { Button, CheckField, FormDialog, Notice, perform, Section, Table, TextField } from "../../components";
+import {
+  Button,
+  CheckField,
+  FormDialog,
+  Message,
+  Notice,
+  perform,
+  Section,
+  Table,
+  TextField,
+} from "../../components";
 import { printable } from "../../format";
 import type { Host } from "./nodes";
 import { HostLink } from "./parts";
@@ -186,7 +196,7 @@ export function RollProgress({ host }: { host?: string }) {
         columns={[
           { title: "Host", cell: (n) => <HostLink name={n.name} /> },
           { title: "Step", cell: (n) => steps[n.step] ?? n.step },
-          { title: "Result", cell: (n) => printable(n.detail ?? "") },
+          { title: "Result", cell: (n) => <Message text={printable(n.detail ?? "")} /> },
           { title: "Version", optional: true, cell: (n) => printable(n.version) },
         ]}
       />

@@ -7,6 +7,7 @@ import {
   Badge,
   Button,
   FormDialog,
+  Message,
   Notice,
   openDialog,
   perform,
@@ -86,7 +87,7 @@ function Findings({ report }: { report: Report }) {
 function Detail({ finding: { detail, cure } }: { finding: Finding }) {
   return (
     <>
-      {printable(detail)}
+      <Message text={printable(detail)} />
       {cure && <div className="muted">{printable(cure)}</div>}
     </>
   );

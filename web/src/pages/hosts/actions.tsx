@@ -9,6 +9,7 @@ import {
   CheckField,
   FormDialog,
   Loaded,
+  Message,
   Notice,
   openDialog,
   perform,
@@ -16,9 +17,10 @@ import {
   type Actions,
 } from "../../components";
 import { count, nameOf, printable } from "../../format";
+import { ReplaceDialog } from "../incident/Replacement";
 import { powerOn } from "./Bmc";
 import { ChangeAddressDialog } from "./ChangeAddress";
-import { hostPath, nodeRoute, type Host } from "./nodes";
+import { countServers, hostPath, isSuspected, nodeRoute, type Host } from "./nodes";
 import { RebootDialog } from "./Roll";
 
 export function DrainDialog({ host }: { host: Host }) {
@@ -42,9 +44,9 @@ export function DrainDialog({ host }: { host: Host }) {
       }}
     >
       <p>
-        The host has {count(host.instances, "server")} and will accept no new ones. Running servers are
-        live-migrated, stopped servers and volumes are moved, and replicas are rebuilt elsewhere. Nothing
-        moves back when the drain is ended.
+        The host has {countServers(host)}. It will accept no new ones. Running servers are live-migrated,
+        stopped servers and volumes are moved, and replicas are rebuilt elsewhere. Nothing moves back when the
+        drain is ended.
       </p>
       <CheckField
         name="cold"
@@ -55,7 +57,9 @@ export function DrainDialog({ host }: { host: Host }) {
       {plan && <PlannedMoves steps={plan.steps} />}
       {plan?.refusal && !host.drain && (
         <>
-          <Notice tone="warn">{printable(plan.refusal)}</Notice>
+          <Notice tone="warn">
+            <Message text={printable(plan.refusal)} />
+          </Notice>
           <CheckField
             name="force"
             label="Drain anyway"
@@ -76,7 +80,7 @@ function PlannedMoves({ steps }: { steps: Schemas["DrainPlan"]["steps"] }) {
       {sorted.slice(0, mostListed).map((step) => (
         <li key={step.kind + step.id}>
           {printable(step.name)} ({step.kind.replace("_", " ")}){step.to && ` moves to ${printable(step.to)}`}
-          {step.note && `: ${printable(step.note)}`}
+          {step.note && <Message text={`: ${printable(step.note)}`} />}
         </li>
       ))}
       {steps.length > mostListed && <li>{steps.length - mostListed} more</li>}
@@ -89,7 +93,13 @@ export function undrain(host: Host): void {
 }
 
 /** Makes the user type the host's name, and reports whether it matches. */
-function NameField({ host, onMatch }: { host: Host; onMatch: (matches: boolean) => void }) {
+function NameField({
+  host,
+  onMatch,
+}: {
+  host: Pick<Host, "id" | "name">;
+  onMatch: (matches: boolean) => void;
+}) {
   return (
     <TextField
       label="Host name"
@@ -99,7 +109,7 @@ function NameField({ host, onMatch }: { host: Host; onMatch: (matches: boolean) 
   );
 }
 
-export function ConfirmDeadDialog({ host }: { host: Host }) {
+export function ConfirmDeadDialog({ host }: { host: Pick<Host, "id" | "name"> }) {
   const [named, setNamed] = useState(false);
   return (
     <FormDialog
@@ -149,7 +159,7 @@ function Consequence({
         {items.slice(0, mostListed).map((item) => (
           <li key={item.id}>
             <Link to={`/${noun}s/${item.id}`}>{nameOf(item)}</Link>
-            {item.why && `: ${printable(item.why)}`}
+            {item.why && <Message text={`: ${printable(item.why)}`} />}
           </li>
         ))}
         {items.length > mostListed && <li>{items.length - mostListed} more</li>}
@@ -222,6 +232,13 @@ export function hostActions(host: Host): Actions {
     host.state === "up" && { label: "Reboot", run: () => openDialog(<RebootDialog host={host} />) },
     { label: "Change address", run: () => openDialog(<ChangeAddressDialog host={host} />) },
     host.bmc && host.state === "down" && { label: "Power on", run: () => powerOn(host) },
+    host.state === "down" &&
+      !host.rebooting && {
+        label: "Replace",
+        danger: true,
+        disabled: isSuspected(host) && "The cluster is not yet sure that the host is down.",
+        run: () => openDialog(<ReplaceDialog host={host.name} />),
+      },
     {
       label: "Confirm dead",
       danger: true,

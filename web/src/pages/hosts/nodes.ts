@@ -2,13 +2,15 @@
 
 import { useQuery } from "@tanstack/react-query";
 import { cluster, getAll } from "../../api/client";
-import { poll, queryClient, useGet, useList } from "../../api/query";
+import { poll, useGet, useList } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
-import { incidentsUrl, type Incident } from "../incident/story";
+import { count } from "../../format";
+import { useIncidents, type Incident } from "../incident/story";
 
 export type Resources = Schemas["Resources"];
 export type Drain = Schemas["Drain"];
-export type Host = Schemas["Node"];
+/** Its counts of servers leave out those in the recycle bin. */
+export type Host = Schemas["Node"] & { inRecycleBin?: number };
 export type Forecast = Schemas["Forecast"];
 export type Check = Schemas["Check"];
 export type HostUsage = Schemas["NodeUsage"];
@@ -19,20 +21,27 @@ export const manyHosts = 24;
 export const hostPath = (name: string) => `/hosts/${encodeURIComponent(name)}`;
 export const nodeRoute = (idOrName: string) => `${cluster}/nodes/${encodeURIComponent(idOrName)}`;
 
-/** Reads the hosts. One that an incident suspects counts as down already, so that all pages agree. */
+/** Returns a host as the pages show it. While the banner tells of its incident, it is down. */
+export function shownHost(node: Schemas["Node"], incidents: Incident[] = []): Host {
+  const { "soft-delete": inRecycleBin = 0, ...vm_states } = node.vm_states ?? {};
+  const silent = incidents.some(({ host, state }) => host === node.name && state !== "dead");
+  const instances = node.instances - inRecycleBin;
+  return { ...node, state: silent ? "down" : node.state, instances, vm_states, inRecycleBin };
+}
+
 export function useHosts() {
+  const incidents = useIncidents().data;
   return useQuery({
     queryKey: ["hosts"],
     refetchInterval: poll.normal,
-    queryFn: async ({ signal }) => {
-      const hosts = await getAll<Host>(`${cluster}/nodes`, "nodes", { signal });
-      const incidents = await getAll<Incident>(incidentsUrl, "incidents", { signal });
-      signal.throwIfAborted();
-      queryClient.setQueryData(["list", incidentsUrl], incidents);
-      const suspected = new Set(incidents.filter((i) => i.state === "suspected").map((i) => i.host));
-      return hosts.map((host): Host => (suspected.has(host.name) ? { ...host, state: "down" } : host));
-    },
+    queryFn: ({ signal }) => getAll<Host>(`${cluster}/nodes`, "nodes", { signal }),
+    select: (nodes) => nodes.map((node) => shownHost(node, incidents)),
   });
+}
+
+/** Returns "3 servers", or "3 servers (1 more in the recycle bin)". */
+export function countServers({ instances, inRecycleBin }: Pick<Host, "instances" | "inRecycleBin">): string {
+  return count(instances, "server") + (inRecycleBin ? ` (${inRecycleBin} more in the recycle bin)` : "");
 }
 
 /** Whether a host is down only as far as this node knows. The forecasts do not allow for that yet. */

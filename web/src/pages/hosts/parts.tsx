@@ -1,11 +1,12 @@
 // Pieces that the overview and the pages of hosts share.
 
 import { Link } from "react-router";
+import { useMentioned } from "../../api/names";
 import { useHostIsMissing } from "../../api/outage";
 import { compute } from "../../api/client";
 import { poll, useGet } from "../../api/query";
 import type { Named } from "../../auth/session";
-import { Badge, type Tone } from "../../components";
+import { Badge, Message, type Tone } from "../../components";
 import { nameOf, printable } from "../../format";
 import { drainLeft, drainStuck, hostPath, type Host } from "./nodes";
 import "./hosts.css";
@@ -50,18 +51,20 @@ interface ReasonsProps {
 /** Lists the API's "ID: reason" lines. */
 export function Reasons({ lines, total = lines.length, types = {} }: ReasonsProps) {
   const shown = lines.slice(0, mostReasons);
+  const named = useMentioned(shown.join());
   if (shown.length === 0) return null;
   return (
     <ul className="plain-list">
       {shown.map((line) => {
         const [, id = line, reason = ""] = /^(\S+): (.*)$/s.exec(line) ?? [];
         let link = <ServerLink id={id} />;
-        if (types[id] === "volume") link = <Link to={`/volumes/${id}`}>Volume {nameOf({ id })}</Link>;
-        if (types[id]?.endsWith("_snapshot")) link = <Link to="/snapshots">Snapshot {nameOf({ id })}</Link>;
+        const name = printable(named.find((object) => object.id === id)?.name ?? "");
+        if (types[id] === "volume") link = <Link to={`/volumes/${id}`}>Volume {name}</Link>;
+        if (types[id]?.endsWith("_snapshot")) link = <Link to="/snapshots">Snapshot {name}</Link>;
         return (
           <li key={line}>
             {link}
-            {reason && `: ${printable(reason)}`}
+            {reason && <Message text={`: ${printable(reason)}`} />}
           </li>
         );
       })}

@@ -26,7 +26,7 @@ import { useServerActions } from "../servers/actions";
 import { RecoverDialog } from "../servers/RecoverDialog";
 import { HostLink } from "../servers/display";
 import { serverPath, type Server } from "../servers/server";
-import { ReplaceDialog, ReplacementProgress, useReplacements } from "./Replacement";
+import { ReplaceDialog, ReplacementProgress, useReplacements, type Replacement } from "./Replacement";
 import { RestoreDialog } from "./RestoreDialog";
 import { consequences, headline, useIncidents, type Incident } from "./story";
 
@@ -46,8 +46,17 @@ const evacuations: Record<NonNullable<Affected["evacuation"]>, string> = {
   impossible: "It cannot be evacuated.",
 };
 
+/** Whether the result of a replacement no longer says what is so, because another host has failed. */
+function outdates({ host, since, down }: Incident, { node, ended, servers }: Replacement): boolean {
+  if (!ended || host === node.name) return false;
+  return new Date(since) > new Date(ended) || down.some(({ id }) => servers.some((s) => s.id === id));
+}
+
 export default function IncidentPage() {
-  const replacements = useReplacements();
+  const query = useIncidents();
+  const replacements = useReplacements().filter(
+    (r) => !query.data?.some((incident) => outdates(incident, r)),
+  );
   const isBeingReplaced = ({ host }: Incident) =>
     replacements.some(({ node, status }) => node.name === host && status === "running");
   return (
@@ -55,7 +64,7 @@ export default function IncidentPage() {
       {replacements.map((r) => (
         <ReplacementProgress key={r.node.id} replacement={r} />
       ))}
-      <Loaded query={useIncidents()}>
+      <Loaded query={query}>
         {(incidents) =>
           incidents.length === 0 ? (
             <div className="empty">

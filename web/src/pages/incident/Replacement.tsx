@@ -1,6 +1,7 @@
 // Replacing a dead host: the plan, its one confirmation, and the progress of each server.
 
 import { useEffect } from "react";
+import { useNavigate } from "react-router";
 import { api, cluster } from "../../api/client";
 import { poll, refresh, useGet, useList } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
@@ -12,8 +13,8 @@ import {
   FormDialog,
   InfoDialog,
   Loaded,
+  Message,
   Notice,
-  openDialog,
   perform,
   Section,
   Table,
@@ -22,8 +23,8 @@ import {
 } from "../../components";
 import { ObjectLink } from "../../components/objects";
 import { count, duration, nameOf, parseTime, printable } from "../../format";
-import { AddHostDialog } from "../hosts/JoinTokens";
-import { nodeRoute, type Host } from "../hosts/nodes";
+import { addHost } from "../hosts/JoinTokens";
+import { nodeRoute } from "../hosts/nodes";
 import { HostLink } from "../servers/display";
 
 export type Replacement = Schemas["Replacement"];
@@ -62,7 +63,9 @@ function loss(server: Returning, downSince?: string): string {
   const since = parseTime(time);
   const seconds = ((downSince ? parseTime(downSince).getTime() : Date.now()) - since.getTime()) / 1000;
   return [
-    `${duration(Math.max(seconds, 1))} of writes, since ${since.toLocaleString()}.`,
+    server.was_off
+      ? "No writes, because it has been off since its backup."
+      : `${duration(Math.max(seconds, 1))} of writes, since ${since.toLocaleString()}.`,
     server.by_clock &&
       "It was chosen by the clock, because no record shows that the server descends from it.",
     detached && `These volumes stay on the host: ${names(detached)}.`,
@@ -82,6 +85,7 @@ const remains = (r: Replacement) =>
 
 export function ReplaceDialog({ host }: { host: string }) {
   const query = useGet<{ replacement: Replacement }>(`${nodeRoute(host)}/replacement`, { every: poll.never });
+  const navigate = useNavigate();
   const title = `Replace ${printable(host)}`;
   const plan = query.data?.replacement;
   if (!plan) {
@@ -99,6 +103,7 @@ export function ReplaceDialog({ host }: { host: string }) {
       void query.refetch(); // The plan may have changed.
       throw error;
     }
+    await navigate("/incident");
   };
   return (
     <FormDialog
@@ -117,7 +122,14 @@ export function ReplaceDialog({ host }: { host: string }) {
           { title: "Server", cell: nameOf },
           { title: "Project", optional: true, cell: (s) => nameOf(s.project) },
           { title: "Returns from", cell: (s) => sources[s.from] },
-          { title: "Loses", cell: (s) => <p className="incident-loss">{loss(s, plan.down_since)}</p> },
+          {
+            title: "Loses",
+            cell: (s) => (
+              <p className="incident-loss">
+                <Message text={loss(s, plan.down_since)} />
+              </p>
+            ),
+          },
         ]}
       />
       {plan.remains.length > 0 ? (
@@ -146,11 +158,6 @@ function outcome(r: Replacement): string {
   return `${servers} The host stays in the cluster, because it has the only data of: ${remains(r)}.`;
 }
 
-async function addHost() {
-  const { nodes } = await api.get<{ nodes: Host[] }>(`${cluster}/nodes`);
-  openDialog(<AddHostDialog hosts={nodes} />);
-}
-
 export function ReplacementProgress({ replacement: r }: { replacement: Replacement }) {
   const running = r.status === "running";
   useEffect(refresh, [running]); // The incident below is polled less often, and would contradict the result.
@@ -158,13 +165,13 @@ export function ReplacementProgress({ replacement: r }: { replacement: Replaceme
   const columns: Column<Returning>[] = [
     { title: "Server", cell: (s) => <ObjectLink area="servers" object={s} /> },
     { title: "Project", optional: true, cell: (s) => nameOf(s.project) },
-    { title: "Returns from", optional: true, cell: (s) => sources[s.from] },
+    { title: "Returns from", optional: true, cell: (s) => (s.from === "none" ? "–" : sources[s.from]) },
     {
       title: "Progress",
       cell: (s) => (
         <div className="incident-outlook">
           <Badge tone={states[s.state][0]}>{states[s.state][1]}</Badge>
-          <p>{s.why ?? (s.stopped && "It stays stopped.")}</p>
+          <p>{s.why ? <Message text={printable(s.why)} /> : s.stopped && "It stays stopped."}</p>
         </div>
       ),
     },
@@ -173,7 +180,7 @@ export function ReplacementProgress({ replacement: r }: { replacement: Replaceme
   return (
     <Section
       title={running ? `Replacing ${nameOf(r.node)}` : `The replacement of ${nameOf(r.node)} has ended.`}
-      description={outcome(r)}
+      description={<Message text={outcome(r)} />}
       actions={
         <>
           <Button onClick={end}>{running ? "Stop replacing" : "Dismiss"}</Button>

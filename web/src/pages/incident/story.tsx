@@ -1,16 +1,16 @@
 // A host that does not answer, told in a few sentences.
 
+import { useEffect, useRef } from "react";
 import { useLocation } from "react-router";
 import { cluster } from "../../api/client";
-import { useList } from "../../api/query";
+import { refresh, useList } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
 import { LinkButton, Notice } from "../../components";
 import { count, printable } from "../../format";
 
 export type Incident = Schemas["Incident"];
 
-export const incidentsUrl = `${cluster}/incidents`;
-export const useIncidents = () => useList<Incident>(incidentsUrl, "incidents");
+export const useIncidents = () => useList<Incident>(`${cluster}/incidents`, "incidents");
 
 const mostInBanner = 3;
 
@@ -38,9 +38,21 @@ export function consequences(incident: Incident): string {
     .join(" ");
 }
 
+/** Reads the whole page again when a host fails or returns, so that no part contradicts the banner. */
+function useRefreshOnChange(incidents?: Incident[]) {
+  const now = incidents?.map(({ host, state }) => `${host} ${state}`).join();
+  const before = useRef(now);
+  useEffect(() => {
+    if (before.current !== undefined && before.current !== now) refresh();
+    before.current = now;
+  }, [now]);
+}
+
 /** Tells the incidents above every page but their own. */
 export function IncidentBanner() {
-  const { data: incidents = [], isError } = useIncidents();
+  const { data, isError } = useIncidents();
+  const incidents = data ?? [];
+  useRefreshOnChange(data);
   const { pathname } = useLocation();
   // If the node itself cannot answer, the shell says that instead.
   if (incidents.length === 0 || isError || pathname === "/incident") return null;

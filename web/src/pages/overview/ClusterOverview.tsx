@@ -11,7 +11,7 @@ import type { Schemas } from "../../api/schemas";
 import { Loaded, Section } from "../../components";
 import { count } from "../../format";
 import { capacityQuery } from "../capacity/trend";
-import { isSuspected, manyHosts, useHosts, useHostUsage, type Host } from "../hosts/nodes";
+import { countServers, isSuspected, manyHosts, useHosts, useHostUsage, type Host } from "../hosts/nodes";
 import { QuorumHosts } from "../hosts/QuorumHosts";
 import { useStatus } from "../protection/status";
 import { units, UsageGraph } from "../usage/UsageGraphs";
@@ -44,25 +44,23 @@ function Cluster({ hosts }: { hosts: Host[] }) {
   const usage = useHostUsage(hosts.length);
   const query = useStatus(0, hosts.length > manyHosts ? poll.slow : poll.normal);
   const status = query.data?.status;
+  const servers = summary && summary.instances - summary.in_recycle_bin;
   // A cluster without servers has nothing to protect yet, and its guide says what to set up.
-  const isNew = summary?.instances === 0 && !status?.volume_total;
-  const shown = status && {
-    ...status,
-    checks: status.checks.filter((c) => !isNew || (c.level === "problem" && c.name !== "state")),
-  };
-  const [problems, gaps] = [findings(shown, "problem"), findings(shown, "gap")];
+  const isNew = servers === 0 && !status?.volume_total;
+  const [problems, gaps] = [findings(status, "problem"), isNew ? [] : findings(status, "gap")];
   const known = !!summary && query.isSuccess && !hosts.some(isSuspected);
   return (
     <>
-      {summary?.instances === 0 && <FirstSteps subject="cluster" />}
+      {servers === 0 && <FirstSteps subject="cluster" />}
       <div className="overview-top">
         <Health problems={problems.length} gaps={gaps.length} known={known} isNew={isNew}>
           <p>
-            {hosts.filter((host) => host.state === "up").length} of {count(hosts.length, "host")} up
+            {hosts.filter((host) => host.state === "up" && !host.lost).length} of{" "}
+            {count(hosts.length, "host")} up
           </p>
           {summary && (
             <p>
-              {count(summary.instances, "server")}
+              {countServers({ instances: servers ?? 0, inRecycleBin: summary.in_recycle_bin })}
               {status && `, ${(status.host_outcomes?.failover ?? 0).toLocaleString("en")} ready to fail over`}
             </p>
           )}
@@ -82,7 +80,7 @@ interface HealthProps {
   gaps: number;
   /** Whether the findings are current. Without that, having none proves nothing. */
   known: boolean;
-  /** Whether findings are left out, because the cluster has no data yet. */
+  /** Whether risks are left out, because the cluster has no data yet. */
   isNew: boolean;
   children: ReactNode;
 }

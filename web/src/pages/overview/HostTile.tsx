@@ -6,7 +6,7 @@ import { withQuery } from "../../api/client";
 import type { Schemas } from "../../api/schemas";
 import { Meter } from "../../components";
 import { count, nameOf, percent } from "../../format";
-import type { Host, HostUsage } from "../hosts/nodes";
+import { countServers, type Host, type HostUsage } from "../hosts/nodes";
 import { conditionOf, HostBadge, HostLink } from "../hosts/parts";
 import { CountedSquares, ServerMarks, stateOfStatus, stateOfVm, tally, type State } from "./squares";
 
@@ -110,7 +110,7 @@ export function HostTile({ host, servers, load, dense, columns, loss, ...choice 
               {arriving.length > 3 ? count(arriving.length, "server") : arriving.map(nameOf).join(", ")}
             </>
           ) : (
-            (host.role === "witness" ? "Witness" : count(host.instances, "server")) +
+            (host.role === "witness" ? "Witness" : countServers(host)) +
             (host.raft === "leader" ? " · Leader" : "")
           )}
         </p>

@@ -24,15 +24,25 @@ const pages: Record<string, [path: string, label: string] | undefined> = {
   capacity: ["/capacity", "Capacity"],
 };
 
+/** Schedules and targets have no pages of their own. */
+const lists: Record<string, string | undefined> = {
+  backup_schedule: "/backups/schedules",
+  snapshot_schedule: "/snapshots",
+  backup_target: "/backups/targets",
+};
+
 /** Shows a finding with links to the first objects that it is about, or else, unless plain, to its cure. */
 export function Finding({ check: { name, text, about }, plain }: { check: Check; plain?: boolean }) {
   const { isAdmin } = useSession();
-  const links = (about?.first ?? []).slice(0, mostLinks).map((object, i) => (
-    <Fragment key={object.id}>
-      {i > 0 && ", "}
-      <Link to={pageOf({ ...object, type: about?.type }, isAdmin) ?? "/protection"}>{nameOf(object)}</Link>
-    </Fragment>
-  ));
+  const links = (about?.first ?? []).slice(0, mostLinks).map((object, i) => {
+    const to = pageOf({ ...object, type: about?.type }, isAdmin) ?? lists[about?.type ?? ""];
+    return (
+      <Fragment key={object.id}>
+        {i > 0 && ", "}
+        {to ? <Link to={to}>{nameOf(object)}</Link> : nameOf(object)}
+      </Fragment>
+    );
+  });
   if (!about?.after) {
     const [to, label] = pages[name] ?? ["/protection", "Details"];
     return (
@@ -46,7 +56,7 @@ export function Finding({ check: { name, text, about }, plain }: { check: Check;
       {about.before}
       {links}
       {about.count > mostLinks && ` and ${about.count - mostLinks} more`}
-      {printable(about.after)}
+      <Message text={printable(about.after)} />
     </>
   );
 }

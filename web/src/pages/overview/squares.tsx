@@ -24,6 +24,7 @@ const labels = {
   running: "running",
   busy: "changing",
   stopped: "stopped",
+  elsewhere: "kept off for another site",
   error: "in error",
   unknown: "unreachable",
   failover: "would restart",

@@ -1,17 +1,12 @@
-// The findings of the status as a checklist. Each open one has a button that leads to its cure.
+// The findings of the status as a checklist. An open one has a button for its remedy.
 
 import { Check as Tick, TriangleAlert, X } from "lucide-react";
-import type { ReactNode } from "react";
-import { api } from "../../api/client";
 import type { Schemas } from "../../api/schemas";
 import { useSession } from "../../auth/session";
-import { Button, LinkButton, perform, Section } from "../../components";
-import { DialogButton } from "../../components/objects";
-import { schedulesUrl } from "../backups/backup";
+import { LinkButton, Section } from "../../components";
 import { Finding } from "../overview/Problems";
 import { Command } from "./Command";
-import { BackUpDialog, TurnOnHaDialog } from "./cureDialogs";
-import { ProtectDialog } from "./ProtectDialog";
+import { RemedyButton } from "./RemedyButton";
 import { toneOf, type Check } from "./status";
 
 /** The heading of each subject, and the page on which an administrator deals with it. */
@@ -34,57 +29,33 @@ const subjects: Record<string, [title: string, page?: string, path?: string] | u
   capacity: ["Capacity", "trends", "/capacity"],
   "recycle-bin": ["Recycle bin"],
   mail: ["Alerts", "mail settings", "/settings/mail"],
+  networks: ["Networks"],
   encryption: ["Encryption of the hosts", "hosts", "/hosts"],
   certificate: ["Certificates", "settings", "/settings/certificate"],
 };
 
-const curedByHa = ["no_failover", "needs_replica"];
-const curedByBackup = /^(volume_)?(no_backup|backups?_\w+|has_unsaved_volume)$/;
-const curedBySchedule = ["no_schedule", "volume_no_schedule", "has_excluded_volume"];
-const stepsOfProtect = ["tests", "recycle-bin", "mail"];
-
-/** Returns the button for an open finding, if the UI can do anything about it. */
-function useCure(): (check: Check) => ReactNode {
+/** Shows the remedy of an open finding, or else the way to the page of its subject. */
+function Cure({ check: { name, code = "", about, remedy } }: { check: Check }) {
   const { isAdmin, canWrite } = useSession();
-  const opens = (label: string, dialog: ReactNode) => (
-    <DialogButton small dialog={dialog}>
-      {label}
-    </DialogButton>
+  const leavesOut = code === "has_excluded_volume";
+  const [, page, path] = subjects[leavesOut ? "schedule" : name] ?? [];
+  if (remedy) return canWrite && <RemedyButton remedy={remedy} code={code} />;
+  // Otherwise the finding itself links to what it is about.
+  const linked = about && about.type !== "node" && !leavesOut;
+  return (
+    (isAdmin || leavesOut) &&
+    path &&
+    !linked && (
+      <LinkButton small to={path}>
+        Open {page}
+      </LinkButton>
+    )
   );
-  const leads = (label: string, to: string) => (
-    <LinkButton small to={to}>
-      {label}
-    </LinkButton>
-  );
-  return ({ name, level, code = "", about }) => {
-    const [, page, path] = subjects[name] ?? [];
-    const [first] = about?.first ?? [];
-    if (!canWrite || name === "state") return null;
-    if (curedByHa.includes(code)) return opens("Turn on HA", <TurnOnHaDialog code={code} />);
-    if (curedByBackup.test(code)) return opens("Back up now", <BackUpDialog code={code} />);
-    if (curedBySchedule.includes(code)) {
-      const plans = isAdmin && code !== "has_excluded_volume";
-      return plans ? opens("Set up", <ProtectDialog />) : leads("Open schedules", "/backups/schedules");
-    }
-    if (about?.type === "backup_schedule" && first) {
-      const run = () => api.post(`${schedulesUrl}/${first.id}/run`);
-      return (
-        <Button small onClick={() => perform(run, "The schedule is running.")}>
-          Run now
-        </Button>
-      );
-    }
-    if (!isAdmin) return null;
-    if (stepsOfProtect.includes(name) && level === "gap") return opens("Set up", <ProtectDialog />);
-    // The finding itself links to the servers, volumes and images that it is about.
-    const linked = ["server", "volume", "image"].includes(about?.type ?? "");
-    return path && !linked && leads(`Open ${page}`, path);
-  };
 }
 
 const icons = { problem: X, gap: TriangleAlert };
 
-function Item({ check, cure }: { check: Check; cure?: ReactNode }) {
+function Item({ check }: { check: Check }) {
   const { name, level } = check;
   const Icon = icons[level as keyof typeof icons] ?? Tick;
   return (
@@ -97,19 +68,18 @@ function Item({ check, cure }: { check: Check; cure?: ReactNode }) {
         <p>
           <Finding check={check} plain />
         </p>
-        {name === "state" && check.cure && (
+        {check.remedy?.action === "protect_as_root" && check.cure && (
           <p>
             Only root can do this, on a node: <Command text={check.cure} />
           </p>
         )}
       </div>
-      {cure}
+      {level !== "ok" && <Cure check={check} />}
     </li>
   );
 }
 
 export function Checklist({ status }: { status: Schemas["Status"] }) {
-  const cureOf = useCure();
   const open = status.checks.filter(({ level }) => level !== "ok");
   const passed = status.checks.filter(({ level }) => level === "ok");
   const all = [...passed, ...open.toReversed()];
@@ -129,10 +99,7 @@ export function Checklist({ status }: { status: Schemas["Status"] }) {
   return (
     <Section title="Checklist" actions={progress}>
       <ul className="checklist" aria-label="Findings">
-        {open.map((check) => (
-          <Item key={check.text} check={check} cure={cureOf(check)} />
-        ))}
-        {passed.map((check) => (
+        {[...open, ...passed].map((check) => (
           <Item key={check.text} check={check} />
         ))}
       </ul>

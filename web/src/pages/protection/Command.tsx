@@ -17,10 +17,3 @@ export function Command({ text }: { text: string }) {
     </code>
   );
 }
-
-/** A sentence of the API, which puts commands in backticks. */
-export function WithCommands({ text }: { text: string }) {
-  return text
-    .split(/`(kilonova [^`]*)`/)
-    .map((part, i) => (i % 2 ? <Command key={i} text={part} /> : printable(part)));
-}

@@ -10,17 +10,17 @@ import {
   FormDialog,
   InfoDialog,
   Loaded,
+  Message,
   Notice,
   openDialog,
-  SelectField,
   TextField,
   type FormValues,
 } from "../../components";
 import { together } from "../../components/objects";
+import { printable } from "../../format";
 import { useTargets } from "../backups/backup";
 import { LocationFields, locationOf } from "../backups/targetDialogs";
 import { FirstMail, mailUrl } from "../settings/Mail";
-import { WithCommands } from "./Command";
 import "./protection.css";
 
 type Plan = Schemas["ProtectPlan"];
@@ -46,7 +46,7 @@ function Steps({ steps, done = false }: { steps: Step[]; done?: boolean }) {
         <li key={step.name}>
           {badge(step)}
           <p>
-            <WithCommands text={step.text} />
+            <Message text={printable(step.text)} />
           </p>
         </li>
       ))}
@@ -104,7 +104,6 @@ function mailOf(v: FormValues): Schemas["NewWebhook"] | undefined {
 }
 
 export function ProtectDialog() {
-  const [s3, setS3] = useState(false);
   const preview = useQuery({ queryKey: ["protect"], queryFn: () => send({ dry_run: true }), gcTime: 0 });
   const query = together(preview, useTargets());
   const [plan, targets] = query.data ?? [];
@@ -112,7 +111,7 @@ export function ProtectDialog() {
   const submit = async (v: FormValues) => {
     const blocked = plan?.steps.filter(({ action }) => action === "blocked").map(({ name }) => name);
     const skip = blocked?.filter((name) => optionalSteps.includes(name));
-    const result = await send({ ...(needsTarget && locationOf(v, s3)), mail: mailOf(v), skip });
+    const result = await send({ ...(needsTarget && locationOf(v)), mail: mailOf(v), skip });
     openDialog(<ResultDialog plan={result} />);
   };
   return (
@@ -123,20 +122,7 @@ export function ProtectDialog() {
           const asked = [needsTarget && "target", needsMail && "mail"];
           return (
             <>
-              {needsTarget && (
-                <>
-                  <SelectField
-                    label="Storage"
-                    value={s3 ? "s3" : "dir"}
-                    onChange={({ target }) => setS3(target.value === "s3")}
-                    options={[
-                      { value: "dir", label: "Directory" },
-                      { value: "s3", label: "S3 bucket" },
-                    ]}
-                  />
-                  <LocationFields s3={s3} autoFocus />
-                </>
-              )}
+              {needsTarget && <LocationFields autoFocus />}
               {needsMail && <MailFields />}
               <Steps steps={steps.filter(({ name }) => !asked.includes(name))} />
             </>

@@ -6,7 +6,7 @@ import { api, cluster } from "../../api/client";
 import { poll } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
 import { useSession } from "../../auth/session";
-import { Badge, Loaded, Page, perform, Section, Table, Time, type Actions } from "../../components";
+import { Badge, Loaded, Message, Page, perform, Section, Table, Time, type Actions } from "../../components";
 import { DialogButton, ObjectLink } from "../../components/objects";
 import { nameOf, printable } from "../../format";
 import { useHasTarget } from "../backups/backup";
@@ -43,7 +43,7 @@ function Faults({ gaps }: { gaps: Check[] }) {
     .filter(({ level }) => level === "problem")
     .map(({ text }) => (
       <div key={text} className="muted">
-        {printable(text)}
+        <Message text={printable(text)} />
       </div>
     ));
 }
@@ -58,7 +58,7 @@ function useServerActions(): ((server: ServerStatus) => Actions) | undefined {
       perform(() => changeProtection(server, to), done);
     const backUp = () => api.post(`${cluster}/backups`, { backup: { server: server.id } });
     return [
-      ["off", "unprotected"].includes(server.failover) && {
+      server.gaps.some(({ remedy }) => remedy?.action === "turn_on_ha") && {
         label: "Turn on HA",
         run: change({ ha: true }, `Turned on high availability for ${name}.`),
       },

@@ -25,7 +25,7 @@ function ForEachDialog({ code, verb, send, children }: ForEachProps) {
   const query = useStatus(everyRow, poll.never);
   const { servers = [], volumes = [] } = query.data?.status ?? {};
   const objects = [...servers, ...volumes]
-    .filter(({ gaps }) => gaps.some((gap) => gap.code === code))
+    .filter(({ gaps }) => gaps.some((gap) => gap.code === code && gap.remedy))
     .map(({ id = "", name = "" }) => ({ id, name }));
   const submit = async (_: unknown, isOpen: () => boolean) => {
     const { accepted, failures } = await sendToAll(send, objects, isOpen);
@@ -65,8 +65,7 @@ export function TurnOnHaDialog({ code }: { code: string }) {
   );
 }
 
-export function BackUpDialog({ code }: { code: string }) {
-  const kind = code.startsWith("volume_") ? "volume" : "server";
+export function BackUpDialog({ code, kind }: { code: string; kind: string }) {
   const send = ({ id }: Named) => api.post(`${cluster}/backups`, { backup: { [kind]: id } });
   return (
     <ForEachDialog code={code} verb="Back up now" send={send}>

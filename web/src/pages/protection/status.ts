@@ -8,7 +8,7 @@ export type ServerStatus = Schemas["ServerStatus"];
 
 /** Reads the protection of the cluster, or of a member's project, with up to so many servers. */
 export function useStatus(limit: number, every?: number | false) {
-  return useGet<Reply<"getStatus">>(withQuery(`${cluster}/status`, { limit: String(limit) }), { every });
+  return useGet<Reply<"getStatus">>(withQuery(`${cluster}/status`, { limit, probe: true }), { every });
 }
 
 export function toneOf(level: string): Tone {

@@ -5,6 +5,7 @@ import { useSession } from "../../auth/session";
 import { Button, openDialog, perform, plainState, type Action } from "../../components";
 import { nameOf } from "../../format";
 import { BackUpDialog } from "../backups/dialogs";
+import { useKeptOff } from "../backups/keptOff";
 import { MoveDialog } from "../pools/moves";
 import * as dialogs from "./dialogs";
 import { ColdMigrate, Evacuate, LiveMigrate } from "./moveDialogs";
@@ -31,6 +32,8 @@ interface Rule {
   /** Whether an operator can do it too. */
   operator?: boolean;
   danger?: boolean;
+  /** Whether it is refused while another site runs the server. */
+  onlyHere?: boolean;
 }
 
 /** An action either has a dialog of its own, or a fixed body. One with a warning asks first. */
@@ -40,7 +43,7 @@ const capturable = "active stopped paused suspended";
 const anyTime = { duringTask: true, despiteLock: true };
 
 const power: Lifecycle[] = [
-  { label: "Start", operator: true, states: "stopped", body: { "os-start": null } },
+  { label: "Start", operator: true, onlyHere: true, states: "stopped", body: { "os-start": null } },
   { label: "Unpause", operator: true, states: "paused", body: { unpause: null } },
   { label: "Resume", operator: true, states: "suspended", body: { resume: null } },
   { label: "Unarchive", states: "shelved shelved_offloaded", body: { unshelve: null } },
@@ -200,6 +203,7 @@ function run(action: Lifecycle, server: Server): void {
 /** Returns a function that lists the actions that the user's role and a server's state allow. */
 export function useServerActions(): (server: Server) => Action[] {
   const { isAdmin, canWrite, operates } = useSession();
+  const keptOff = useKeptOff();
   return (server) => {
     const state = server["OS-EXT-STS:vm_state"];
     const task = server["OS-EXT-STS:task_state"];
@@ -212,6 +216,7 @@ export function useServerActions(): (server: Server) => Action[] {
       group: action.group,
       danger: action.danger,
       disabled:
+        (action.onlyHere && keptOff(server.id)) ||
         (action.unsupported?.(server) && `The hypervisor of ${nameOf(server)} cannot do this.`) ||
         (server.locked &&
           (isAdmin ? action.needsUnlock : !action.despiteLock) &&

@@ -86,7 +86,7 @@ async function add(values: FormValues) {
   );
 }
 
-function AddDestinationDialog() {
+export function AddDestinationDialog() {
   return (
     <FormDialog title="Add a mail destination" submitLabel="Add" onSubmit={add}>
       <TextField name="name" label="Name" required />

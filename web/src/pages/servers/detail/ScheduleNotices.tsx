@@ -2,7 +2,7 @@ import { Link } from "react-router";
 import { withQuery } from "../../../api/client";
 import { useList } from "../../../api/query";
 import { useSession } from "../../../auth/session";
-import { Loaded, Notice, Time } from "../../../components";
+import { Loaded, Message, Notice, Time } from "../../../components";
 import { nameOf, printable } from "../../../format";
 import { schedulesUrlOf, type Schedule, type ScheduleKind } from "../../backups/backup";
 import type { Server } from "../server";
@@ -49,7 +49,7 @@ export function ScheduleNotices({ kind, server }: { kind: ScheduleKind; server: 
                 next <Time value={s.next_run} />
               </>
             )}
-            . {s.last_fault && `Its last run failed: ${printable(s.last_fault)}`}
+            . {s.last_fault && <Message text={`Its last run failed: ${printable(s.last_fault)}`} />}
           </Notice>
         ));
       }}
