@@ -174,8 +174,8 @@ func TestStandby_SwitchLosesNoWrite(t *testing.T) {
 	move(second, first, "--server", "writer")
 }
 
-// The first site's clock runs eight minutes ahead and is corrected, so its later backups are all dated alike. A switch
-// still loses no record.
+// The first site's clock runs eight minutes ahead and is corrected, so its later backups are dated before the
+// one that the standby has. The standby takes them, and a switch loses no record.
 func TestStandby_SwitchAfterACorrectedClock(t *testing.T) {
 	t.Parallel()
 	first, second := newStandby(t)
@@ -185,12 +185,12 @@ func TestStandby_SwitchAfterACorrectedClock(t *testing.T) {
 	} else {
 		first.Must(err)
 	}
-	first.save()
+	second.awaitCopy(first.save())
+	second.awaitStandby("it reports the clock", func(sb clusterapi.Standby) bool { return strings.Contains(sb.Fault, "clock") })
 	first.Must(first.Via.Daemon.ShiftClock(0))
 	for range 3 {
 		second.awaitCopy(first.save())
 	}
-	second.awaitStandby("it reports the clock", func(sb clusterapi.Standby) bool { return strings.Contains(sb.Fault, "clock") })
 	first.awaitWrites()
 	second.command("switch", second.project, "--from", first.name)
 	if step, last := second.checkRuns(), first.step(); step != last && step != last+1 { // The guest reports a step after its write.

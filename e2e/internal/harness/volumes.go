@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 
@@ -95,7 +96,7 @@ func (s *Cluster) AwaitBooted(id string) *Guest {
 	if v.Status != "ACTIVE" {
 		s.T.Fatalf("server %s is %s: %s", v.Name, v.Status, v.Fault.Message)
 	}
-	return s.AwaitGuest(s.Other(v.Host), v)
+	return s.AwaitGuest(cmp.Or(s.Other(v.Host), s.Nodes[0]), v)
 }
 
 // Root is the disk that a server boots from.
