@@ -84,12 +84,10 @@ func TestMinimize_KeepsOnlyTheStepsThatMatter(t *testing.T) {
 // A failpoint that is renamed would no longer slow anything down.
 func TestCopyPoints_Exist(t *testing.T) {
 	var source []byte
-	for _, pattern := range []string{"operate/*.go", "internal/*/*.go"} {
-		paths, _ := filepath.Glob("../../../node/" + pattern)
-		for _, path := range paths {
-			text, _ := os.ReadFile(path)
-			source = append(source, text...)
-		}
+	paths, _ := filepath.Glob("../../../node/*/*.go")
+	for _, path := range paths {
+		text, _ := os.ReadFile(path)
+		source = append(source, text...)
 	}
 	for _, name := range copyPoints {
 		if task, ok := strings.CutSuffix(strings.TrimPrefix(name, "volumes/"), "-volume/after"); ok {
