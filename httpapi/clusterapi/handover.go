@@ -159,16 +159,22 @@ func (c *backupCall) reclaim() (any, error) {
 		return nil, err
 	}
 	out := HandedOver{Recorded: true}
-	waiting := slices.ContainsFunc(c.view.SiteOf(r.Project).KeptOff, func(in *cluster.Instance) bool {
-		return c.view.AwaitsActivation(in) && (len(r.Servers) == 0 || slices.Contains(r.Servers, in.ID))
+	waiting := slices.DeleteFunc(slices.Clone(c.view.SiteOf(r.Project).KeptOff), func(in *cluster.Instance) bool {
+		return !c.view.AwaitsActivation(in) || len(r.Servers) > 0 && !slices.Contains(r.Servers, in.ID)
 	})
 	h, ok := c.view.Handover(r.Project)
 	named := len(r.Servers) == 0 || ok && slices.ContainsFunc(h.Servers, func(id cluster.InstanceID) bool { return slices.Contains(r.Servers, id) })
-	if ok && (waiting || named && (h.State.InProgress() || h.Offered && len(h.Servers) == 0)) {
+	if ok && (len(waiting) > 0 || named && (h.State.InProgress() || h.Offered && len(h.Servers) == 0)) {
 		if err := c.withdraw(h, asked.Force); err != nil {
 			return nil, err
 		}
 		out.Code, out.Status, c.view = h.Asked.Code, string(cluster.HandoverWithdrawn), c.Backend.Local()
+	}
+	for _, old := range waiting {
+		if in, ok := c.view.Instance(old.ID); ok && in.Mode.TakenOver != "" && !c.view.AwaitsActivation(in) {
+			return nil, cluster.Errorf(cluster.Conflict, "The other site has just activated the server %s, so nothing was started here. "+
+				"To stop it there and continue with this site's data, reclaim it again.", in.Spec.Name)
+		}
 	}
 	op := &cluster.HandOverServers{Servers: r.Servers, Reclaim: true, By: r.By}
 	for _, in := range c.view.SiteOf(r.Project).KeptOff {

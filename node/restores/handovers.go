@@ -25,6 +25,9 @@ const (
 	announceOutage = 10 * time.Second
 )
 
+// activationLookTime is how long a withdrawal waits for the other sites' targets.
+const activationLookTime = 5 * time.Second
+
 // announceHandovers keeps the list on one of this cluster's targets up to date, until ctx ends.
 func (s *scanner) announceHandovers(ctx context.Context, target *cluster.BackupTarget) {
 	for failed := false; backoff.Sleep(ctx, activateEvery); {
@@ -73,6 +76,9 @@ func (s *scanner) writeHandovers(ctx context.Context, id string) error {
 			failure = repo.WriteHandovers(ctx, data)
 		}
 	}
+	if failure == nil && slices.ContainsFunc(reports, func(op *cluster.AdvanceHandover) bool { return op.Announced == cluster.HandoverWithdrawn }) {
+		s.lookForActivations(ctx, view)
+	}
 	for _, op := range reports {
 		if failure != nil {
 			if op.Fault = printable.Text(failure.Error(), maxErrorBytes); op.Announced != cluster.HandoverChecking {
@@ -84,6 +90,18 @@ func (s *scanner) writeHandovers(ctx context.Context, id string) error {
 		}
 	}
 	return failure
+}
+
+// lookForActivations reads the other sites' takeovers after a withdrawal, because one may have used the code
+// just before. A target that does not answer is skipped, so that a reclaim works while its site is down.
+func (s *scanner) lookForActivations(ctx context.Context, view *cluster.View) {
+	ctx, cancel := context.WithTimeout(ctx, activationLookTime)
+	defer cancel()
+	for target := range view.BackupTargets() {
+		if target.ReadOnly {
+			_ = s.readTakeovers(ctx, target) // Its scans report the failure.
+		}
+	}
 }
 
 // readHandovers tells the standbys of a target of their projects' handovers, after a scan. began is the view

@@ -28,6 +28,7 @@ type site struct {
 	other *site
 
 	targetIsCut bool
+	consentEnds time.Time              // until when an --overwrite covers a takeover that the site notices
 	repository  *repository.Repository // of its own target, opened without the cluster
 	backedUp    map[string][]content   // by the ID of a manifest
 }

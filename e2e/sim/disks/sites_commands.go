@@ -195,11 +195,15 @@ func (c siteCommand) switchHere() (string, error) {
 }
 
 // reclaim does nothing to a server whose takeover the site has not noticed yet, so only one that it
-// starts is known to be back.
+// starts is known to be back. One that was handed over starts even then, and stops again once the site
+// can read of the takeover.
 func (c siteCommand) reclaim() (string, error) {
-	var off []*siteServer
+	var off, unsure []*siteServer
 	c.ledger.update(func() {
 		for _, v := range c.servers() {
+			if h := c.handover; h != nil && h.from == c.at && v.original[c.at.other] {
+				unsure = append(unsure, v)
+			}
 			if v.home != c.at {
 				v.home = nil
 			}
@@ -219,19 +223,23 @@ func (c siteCommand) reclaim() (string, error) {
 				v.home, v.original[c.at], v.givenUp[c.at] = c.at, true, false
 			}
 		}
+		for _, v := range unsure {
+			v.home = nil
+		}
 	})
 	return out, nil
 }
 
 // giveUp allows the site's copies of the servers that have left it to be overwritten, until they come back.
+// It also covers a server that leaves within a minute.
 func (c siteCommand) giveUp() {
 	files := c.at.model.scan([]string{c.at.host.dir})
 	c.ledger.update(func() {
+		c.at.consentEnds = time.Now().Add(time.Minute)
 		for _, v := range c.servers() {
-			if v.home == c.at {
-				continue
+			if v.home != c.at {
+				v.givenUp[c.at], v.original[c.at] = true, v.original[c.at] && v.home == nil
 			}
-			v.givenUp[c.at], v.original[c.at] = true, v.original[c.at] && v.home == nil
 			for _, b := range c.ledger.branches {
 				b.givenUp = b.givenUp || slices.Contains(v.disks, b.last.disk) && b.isIn(files)
 			}

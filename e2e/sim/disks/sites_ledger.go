@@ -155,7 +155,7 @@ func (l *ledger) flush(at siteDisk, r *record) {
 	defer l.mu.Unlock()
 	givenUp := slices.ContainsFunc(l.servers, func(v *siteServer) bool { return v.givenUp[at.site] && slices.Contains(v.disks, at.disk) })
 	l.branches = slices.DeleteFunc(l.branches, func(b *branch) bool { return b.last.disk == at.disk && r.follows(b.last) })
-	l.branches = append(l.branches, &branch{r, at.site, givenUp})
+	l.branches = append(l.branches, &branch{r, at.site, givenUp || time.Now().Before(at.site.consentEnds)})
 	if !l.moved[at] {
 		l.least[at] = r
 	}

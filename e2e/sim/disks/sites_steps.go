@@ -173,6 +173,9 @@ func (p *sitePair) settle() {
 		time.Sleep(20 * time.Second)
 	}
 	<-p.command
+	for _, s := range p.sites() { // The manual asks for this once a site that has stepped back trusts the other again.
+		s.client.insist("backup target set " + s.other.name + " --ignore-takeovers=false")
+	}
 	for _, s := range p.sites() {
 		_, _ = p.commandAt(s, "back up").run() // A site may have nothing to save.
 	}
