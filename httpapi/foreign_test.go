@@ -19,6 +19,8 @@ import (
 	"github.com/kilonova/kilonova/httpapi/compute"
 	"github.com/kilonova/kilonova/httpapi/image"
 	"github.com/kilonova/kilonova/httpapi/image/fetch"
+	"github.com/kilonova/kilonova/httpapi/keymanager"
+	"github.com/kilonova/kilonova/httpapi/loadbalancer"
 	"github.com/kilonova/kilonova/httpapi/network"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/rest/resttest"
@@ -45,8 +47,8 @@ func newEstate(t *testing.T) *estate {
 		"/network": network.Router(network.Config{Backend: c, Verifier: c}),
 		"/volume":  volume.Router(volume.Config{Backend: c, Verifier: c, Node: c.Node.ID}),
 
-		"/load-balancer": httpapi.LoadBalancerRouter(c, c, nil),
-		"/key-manager":   httpapi.KeyManagerRouter(c, c),
+		"/load-balancer": loadbalancer.Router(c, c, nil),
+		"/key-manager":   keymanager.Router(c, c),
 	}
 	e.handler = httpapi.New(httpapi.Config{Compute: e.routers["/compute"], Image: e.routers["/image"], Network: e.routers["/network"],
 		Volume: e.routers["/volume"], LoadBalancer: e.routers["/load-balancer"], KeyManager: e.routers["/key-manager"], Log: quiet()})

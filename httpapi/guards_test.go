@@ -10,15 +10,15 @@ import (
 
 	"github.com/go-chi/chi/v5"
 
-	"github.com/kilonova/kilonova/httpapi"
 	"github.com/kilonova/kilonova/httpapi/guards"
+	"github.com/kilonova/kilonova/httpapi/placementapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // Every route of every service has a declaration that its requests find, and none is left over.
 func TestGuards_EveryRouteDeclaresThem(t *testing.T) {
 	a := newAudited(t)
-	a.routers["/placement"] = httpapi.PlacementRouter(a.Cloud, a.Cloud)
+	a.routers["/placement"] = placementapi.Router(a.Cloud, a.Cloud)
 	declared, served, parameter := guards.Declared(), map[string]bool{}, regexp.MustCompile(`\{[^}]+\}`)
 	for mount, router := range a.routers {
 		err := chi.Walk(router.(chi.Routes), func(method, route string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/httpapi/restore"
 )
 
 const unfilteredPort = `{"port":{"port_security_enabled":false,"security_groups":[]}}`
@@ -43,7 +43,7 @@ func TestUnmanagedNetwork_ShowsTheObservedAddress(t *testing.T) {
 	backup, _ := c.Local().Backup(cluster.BackupID(id))
 	trial := cluster.InstanceID(rest.NewUUID())
 	commit := func(op cluster.Op) (*cluster.View, error) { c.Must(op); return c.Local(), nil }
-	if err := httpapi.RestoreForTest(c.Local(), commit, backup, trial); err != nil {
+	if err := restore.ForTest(c.Local(), commit, backup, trial); err != nil {
 		t.Fatal(err)
 	}
 	in, _ := c.Local().Instance(trial)

@@ -8,7 +8,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/hostnet/netns"
 	"github.com/kilonova/kilonova/hostnet/provider"
-	"github.com/kilonova/kilonova/httpapi"
+	"github.com/kilonova/kilonova/httpapi/restore"
 	"github.com/kilonova/kilonova/node/backups"
 	"github.com/kilonova/kilonova/node/restorecheck"
 	"github.com/kilonova/kilonova/node/restores"
@@ -21,8 +21,8 @@ func (n *node) leadBackups(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { schedules.Run(ctx, n.state, n.cfg.Log) })
-	wg.Go(func() { restorecheck.Lead(ctx, n.state, httpapi.RestoreForTest, n.cfg.Log) })
-	wg.Go(func() { restores.LeadStandbys(ctx, n.state, httpapi.AdvanceStandby, n.cfg.Log) })
+	wg.Go(func() { restorecheck.Lead(ctx, n.state, restore.ForTest, n.cfg.Log) })
+	wg.Go(func() { restores.LeadStandbys(ctx, n.state, restore.AdvanceStandby, n.cfg.Log) })
 	wg.Go(func() { restores.LeadHandovers(ctx, n.state) })
 	backups.Lead(ctx, n.state, n.members.alive, n.cfg.Log)
 }

@@ -30,7 +30,7 @@ type Finding struct {
 var hostPrograms = []struct {
 	name, pkg, use string
 }{
-	{"qemu-img", "qemu-utils", ""}, {"qemu-nbd", "qemu-utils", ""}, {"nft", "nftables", ""}, {"ebtables", "ebtables", ""},
+	{"qemu-img", "qemu-utils", ""}, {"qemu-nbd", "qemu-utils", ""}, {"nft", "nftables", ""},
 	{"mkfs.ext4", "e2fsprogs", "ephemeral disks"}, {"swtpm", "swtpm", "servers with a TPM"},
 	{"guestfish", "guestfish", "restoring single files from backups"},
 }

@@ -21,8 +21,11 @@ import (
 	"github.com/kilonova/kilonova/httpapi/identity"
 	"github.com/kilonova/kilonova/httpapi/image"
 	"github.com/kilonova/kilonova/httpapi/image/fetch"
+	"github.com/kilonova/kilonova/httpapi/keymanager"
+	"github.com/kilonova/kilonova/httpapi/loadbalancer"
 	"github.com/kilonova/kilonova/httpapi/network"
 	"github.com/kilonova/kilonova/httpapi/peer"
+	"github.com/kilonova/kilonova/httpapi/placementapi"
 	"github.com/kilonova/kilonova/httpapi/volume"
 	"github.com/kilonova/kilonova/internal/importjob"
 	"github.com/kilonova/kilonova/node/backupfiles"
@@ -198,9 +201,9 @@ func (n *node) apiHandler(tokens *identity.Tokens, cluster clusterapi.Config, s 
 		Manual:  n.cfg.Manual,
 		Log:     n.cfg.Log, Observer: n.instruments, Crowd: n.newAdmission(), Auditor: cluster.Auditor,
 
-		LoadBalancer: httpapi.LoadBalancerRouter(n.state, tokens, n.balancerTraffic),
-		KeyManager:   httpapi.KeyManagerRouter(n.state, tokens),
-		Placement:    httpapi.PlacementRouter(n.state, tokens),
+		LoadBalancer: loadbalancer.Router(n.state, tokens, n.balancerTraffic),
+		KeyManager:   keymanager.Router(n.state, tokens),
+		Placement:    placementapi.Router(n.state, tokens),
 	})
 }
 

@@ -12,6 +12,8 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi"
+	"github.com/kilonova/kilonova/httpapi/keymanager"
+	"github.com/kilonova/kilonova/httpapi/loadbalancer"
 	"github.com/kilonova/kilonova/httpapi/network"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/rest/resttest"
@@ -33,8 +35,8 @@ type api struct {
 func newAPI(t testing.TB) *api {
 	c := resttest.NewCloud(t)
 	a := &api{Cloud: c, t: t, handler: httpapi.New(httpapi.Config{
-		LoadBalancer: httpapi.LoadBalancerRouter(c, c, nil), Network: network.Router(network.Config{Backend: c, Verifier: c}),
-		KeyManager: httpapi.KeyManagerRouter(c, c), Log: slog.New(slog.DiscardHandler),
+		LoadBalancer: loadbalancer.Router(c, c, nil), Network: network.Router(network.Config{Backend: c, Verifier: c}),
+		KeyManager: keymanager.Router(c, c), Log: slog.New(slog.DiscardHandler),
 	})}
 	a.network, a.subnet = a.privateNetwork("demo", "10.1.0.0/24")
 	return a

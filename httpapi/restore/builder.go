@@ -13,7 +13,7 @@ import (
 )
 
 // Commit applies a command, and returns a view that has its result.
-type Commit func(cluster.Op) (*cluster.View, error)
+type Commit = func(cluster.Op) (*cluster.View, error)
 
 // builder creates saved networking in a project, one command at a time. The ID of each new resource
 // follows from that of the saved one, so work that was interrupted can be repeated.

@@ -29,7 +29,7 @@ const (
 	stallLimit = 6 * time.Hour
 )
 
-// Restorer begins to restore a backup for a test. See httpapi.RestoreForTest.
+// Restorer begins to restore a backup for a test. See restore.ForTest.
 type Restorer func(view *cluster.View, commit func(cluster.Op) (*cluster.View, error), b *cluster.Backup, server cluster.InstanceID) error
 
 type leader struct {

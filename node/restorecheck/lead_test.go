@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi"
 	"github.com/kilonova/kilonova/httpapi/rest/resttest"
+	"github.com/kilonova/kilonova/httpapi/restore"
 )
 
 // report makes the node report a server's power.
@@ -43,7 +43,7 @@ func TestLead_FailsASilentGuestAndRunsOneTestAtATime(t *testing.T) {
 			c.Must(&cluster.TestBackup{ID: id})
 		}
 		log := slog.New(slog.DiscardHandler)
-		go Lead(t.Context(), c, httpapi.RestoreForTest, log)
+		go Lead(t.Context(), c, restore.ForTest, log)
 		go (&Watcher{Node: c.Node.ID, Cluster: c, Agents: agents{"web": true}, Log: log,
 			Answers: func(context.Context, cluster.PortID, netip.Addr, netip.Addr) (bool, error) { return false, nil }}).Run(t.Context())
 		time.Sleep(time.Minute)

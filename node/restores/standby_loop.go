@@ -95,7 +95,7 @@ func (u *updater) obsolete(view *cluster.View, names []string) []string {
 	})
 }
 
-// Advancer takes the steps of a standby that are due. See httpapi.AdvanceStandby.
+// Advancer takes the steps of a standby that are due. See restore.AdvanceStandby.
 type Advancer func(*cluster.View, func(cluster.Op) (*cluster.View, error), *cluster.Standby, cluster.Time) error
 
 // LeadStandbys advances all standbys during one term of leadership.
