@@ -242,6 +242,7 @@ func (s backupState) releaseServer(m *StandbyMember, o *ReleaseStandbyMember, by
 }
 
 // reattachVolumes gives a server the volumes of its backup, except those that have left it since.
+// A volume with newer data than the server's has been detached, and would show another moment.
 func (s backupState) reattachVolumes(in *Instance, server *StandbyMember, o *ReleaseStandbyMember) *Error {
 	for _, v := range s.volume().volumesOf(in.ID) { // This cluster's own server may have had others.
 		s.volume().unbindVolume(v, in.ID)

@@ -118,6 +118,7 @@ func (c *Client) Monitors(ctx context.Context) (map[netip.Addr]string, error) {
 
 // Block puts an address on the blocklist, so that the OSDs refuse every client there. Ceph reports
 // success without prolonging an entry that exists, so the caller reads the OSDMap afterwards.
+// The entry is a range, which also stops new processes and those that no list of watchers shows.
 func (c *Client) Block(ctx context.Context, a netip.Addr, d time.Duration) error {
 	seconds := strconv.FormatInt(int64(d/time.Second), 10)
 	_, err := c.Ceph(ctx, "osd", "blocklist", "range", "add", netip.PrefixFrom(a, a.BitLen()).String(), seconds)

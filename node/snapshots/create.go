@@ -125,6 +125,8 @@ func (t *capture) add(ctx context.Context, m *volumes.Moment, i int) error {
 }
 
 // reflink returns nil if one of the server's own disks has to be read through the hypervisor.
+// The reflink of a root disk is a valid qcow2 file because it is taken while the guest is frozen or
+// paused, when QEMU has flushed its metadata.
 func (t *capture) reflink(ctx context.Context, id virt.DiskID, i int) (*volumes.InstantCopy, error) {
 	files, ok := t.Driver.(virt.DiskFiles)
 	if !ok {
