@@ -359,6 +359,8 @@ func (w *simWorld) lead() {
 	case view.MayPlaceReplica(in) && (in.Replica == nil || time.Since(in.Replica.Since.Std()) > time.Second):
 		node, was := free(in.Replica, in.Node)
 		w.try(&cluster.PlaceReplica{ID: vm, Epoch: in.Epoch, Was: was, Node: node, Whole: true})
+	case view.AwaitsComparison(in): // This world has no scrubs, and verify compares the copies.
+		w.try(&cluster.ReportScrub{ID: vm, Done: true, Progress: cluster.ScrubProgress{Copies: view.ScrubCopies(in), Unbroken: true}})
 	case in.Spec.AsksThird() && in.CurrentReplica() != nil && in.UsableThird() == nil:
 		node, was := free(in.Third, in.Node, in.Replica.Node)
 		w.try(&cluster.PlaceThird{ID: vm, Replica: in.Replica.Epoch, Was: was, Node: node})
