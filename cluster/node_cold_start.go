@@ -99,9 +99,7 @@ func (s nodeState) endColdStartWait(o *EndColdStartWait) ([]string, *Error) {
 	return nil, nil
 }
 
-// WhyFailoverHeld explains FailoverHeld in a sentence, or returns "".
-func (v *View) WhyFailoverHeld(node NodeID) string { return tablesOf(v).whyFailoverHeld(node) }
-
+// whyFailoverHeld explains FailoverHeld in a sentence, or returns "".
 func (t *tables) whyFailoverHeld(node NodeID) string {
 	switch {
 	case !t.failoverHeld(node):

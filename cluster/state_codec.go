@@ -206,24 +206,6 @@ func DecodeEntry(b []byte) ([]Command, error) {
 	return commands, nil
 }
 
-// encodeResult encodes a result for the peer that forwarded the command.
-func encodeResult(r Result) ([]byte, error) {
-	b, err := encoding.Marshal(r)
-	if err != nil {
-		return nil, fmt.Errorf("encode result: %w", err)
-	}
-	return b, nil
-}
-
-// decodeResult is the reverse of encodeResult.
-func decodeResult(b []byte) (Result, error) {
-	var r Result
-	if err := decode(b, &r); err != nil {
-		return Result{}, fmt.Errorf("decode result: %w", err)
-	}
-	return r, nil
-}
-
 // isMap tells whether encoded CBOR is a map, which is major type 5.
 func isMap(b []byte) bool { return len(b) > 0 && b[0]>>5 == 5 }
 

@@ -281,21 +281,6 @@ func TestJoinEntry_BoundsWhatGoesTogether(t *testing.T) {
 	}
 }
 
-func TestDecodeResult_GivesWhatWasEncoded(t *testing.T) {
-	in := Result{Index: 7, Err: Errorf(OverQuota, "no"), IDs: []string{"a", "b"}}
-	b, err := encodeResult(in)
-	if err != nil {
-		t.Fatal(err)
-	}
-	out, err := decodeResult(b)
-	if err != nil || !reflect.DeepEqual(in, out) {
-		t.Fatalf("got %+v, %v", out, err)
-	}
-	if _, err := decodeResult(b[1:]); !errors.Is(err, ErrCorrupt) {
-		t.Fatalf("garbage: %v", err)
-	}
-}
-
 // A text that is not UTF-8 must never stop a replica: it decodes, and Apply refuses it.
 func TestDecodeEntry_TakesTextThatIsNotUTF8(t *testing.T) {
 	b, err := EncodeEntry([]Command{{Op: &PutProject{Project: Project{ID: "p", Name: "\xff"}}}})

@@ -50,7 +50,7 @@ func TestGuards_EveryRouteDeclaresThem(t *testing.T) {
 	}
 	for _, route := range declared {
 		if !served[route] {
-			t.Errorf("internal/guards/routes.txt declares %s, which no router serves", route)
+			t.Errorf("guards/routes.txt declares %s, which no router serves", route)
 		}
 	}
 }

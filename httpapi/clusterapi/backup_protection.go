@@ -124,7 +124,7 @@ func (c *backupCall) protectBackup() (any, error) {
 		return nil, err
 	}
 	d, err := c.protection(body.Protection.Seconds)
-	if err = err; err != nil {
+	if err != nil {
 		return nil, err
 	}
 	return c.replyBackup(c.change(&cluster.ProtectBackup{ID: b.ID, For: d}))

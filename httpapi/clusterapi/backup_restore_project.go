@@ -81,7 +81,7 @@ func (c *backupCall) commitStep(op cluster.Op) (*cluster.View, error) {
 
 func (c *backupCall) restoreProjectFrom() (any, error) {
 	target, err := c.pathTarget(c.requireAdmin)
-	if err = err; err != nil {
+	if err != nil {
 		return nil, err
 	}
 	body, err := rest.DecodeStrict[struct {

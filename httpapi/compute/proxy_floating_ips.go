@@ -120,7 +120,7 @@ func (c *call) createFloatingIP() error {
 		}
 	}
 	pool, err := c.findPool(body.Pool)
-	if err := err; err != nil {
+	if err != nil {
 		return err
 	}
 	res, err := c.Change(&cluster.PutFloatingIP{MAC: osapi.RandomMAC(), FloatingIP: cluster.FloatingIP{

@@ -139,8 +139,6 @@ func (s *server) createRole(w http.ResponseWriter, r *http.Request) error {
 			return missing("domain", *in.DomainID)
 		}
 	}
-	if role.Domain == cluster.DefaultDomainID {
-	}
 	res, err := rest.Change(r, s.backend, &cluster.PutRole{Role: role})
 	if err != nil {
 		return err

@@ -87,7 +87,7 @@ var decoders = map[string]string{
 	"node/blockdiff.decode":              "FuzzDecode",
 	"node/network.parseMAC":              "addresses that Apply has checked",
 	"cluster.Hash.UnmarshalBinary":       "FuzzDecodeEntry", "cluster.parsePools": "addresses that Apply has checked",
-	"cluster.decodeCommand": "FuzzDecodeEntry", "cluster.DecodeEntry": "FuzzDecodeEntry", "cluster.decodeResult": "FuzzDecodeResult",
+	"cluster.decodeCommand": "FuzzDecodeEntry", "cluster.DecodeEntry": "FuzzDecodeEntry",
 	"cluster.rawItem.UnmarshalCBOR": "FuzzDecodeEntry",
 	"cluster.decode":                "FuzzDecodeEntry", "cluster.decodeRecord": "FuzzReadState",
 	"cluster.DecodeBackupDescription":                 "FuzzDecodeBackupDescription",
