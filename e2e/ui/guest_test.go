@@ -9,8 +9,8 @@ import (
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 )
 
-// A user types into the serial console of a real guest, sees its screen, and types on its keyboard.
-// The browser talks to a node that is not the guest's own.
+// A member types and pastes into the serial console and the screen of a real guest, which migrates
+// live under each. The browser talks to one node throughout.
 func TestGuestConsoles(t *testing.T) {
 	small := harness.BuildSmall(t)
 	s := harness.NewCluster(t, cloud.Options{Nodes: 2})

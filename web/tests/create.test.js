@@ -7,7 +7,6 @@ import {
   checkScreen,
   choose,
   connect,
-  eventually,
   hostileName,
   login,
   navigate,
@@ -97,7 +96,7 @@ suite("the create form", {}, async (it, { cluster, browser, data }) => {
     const command = await page.getByRole("group", { name: "Equivalent command" }).textContent();
     assert.match(command.replace(/\s*\\\s*/g, " "), /^kilonova .* small --add-volume 10G --floating-ip /);
     const server = await submit();
-    const [, floating] = server.addresses.auto_allocated_network;
+    const [[, floating]] = Object.values(server.addresses);
     await page.getByText(`ssh USER@${floating.addr}`).waitFor();
     assert.equal(floating["OS-EXT-IPS:type"], "floating");
     const [{ id }] = server["os-extended-volumes:volumes_attached"];
@@ -242,12 +241,11 @@ suite("the create form", {}, async (it, { cluster, browser, data }) => {
       await checkScreen(page, "create-windows");
       const { id, ...server } = await submit();
       assert.equal(server["OS-EXT-SRV-ATTR:root_device_name"], "/dev/sda");
-      await eventually("the drivers CD", async () => {
-        const { cdrom_drives: drives } = await api("GET", `${serversPath}/${id}/cdrom-drives`);
-        const media = drives.flatMap((drive) => drive.image_id ?? []);
-        assert.deepEqual(media, [iso.id, drivers.id]);
-        return true;
-      });
+      const { cdrom_drives: drives } = await api("GET", `${serversPath}/${id}/cdrom-drives`);
+      assert.deepEqual(
+        drives.map((drive) => drive.image_id),
+        [iso.id, drivers.id],
+      );
     }
     assert.equal((await api("GET", `/image/v2/images/${iso.id}`)).os_type, undefined);
   });

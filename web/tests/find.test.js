@@ -178,7 +178,7 @@ suite("finding things", { size: 1 }, async (it, { cluster, browser, data }) => {
     await page.getByRole("button", { name: "Tasks", exact: true }).waitFor();
   });
 
-  await it("errors have names and plain quotas, and stay on their page", async (t) => {
+  await it("errors have names and plain quotas, and stay until they are dismissed", async (t) => {
     const page = await login(t, browser, cluster.url, data.member);
     await navigate(page, "Servers");
     const refuse = async (message) => {
@@ -215,6 +215,8 @@ suite("finding things", { size: 1 }, async (it, { cluster, browser, data }) => {
     await page.getByText("Refused.").waitFor();
     await page.waitForTimeout(1100);
     await navigate(page, "Flavors");
+    await page.getByRole("heading", { name: "Flavors" }).waitFor();
+    await page.locator(".toast.bad").getByRole("button", { name: "Dismiss" }).click();
     await page.getByText("Refused.").waitFor({ state: "detached" });
   });
 

@@ -74,7 +74,7 @@ suite("hardware", { size: 2, flags }, async (it, { cluster, browser, data }) => 
     await choose(page, `Actions for ${gpu}`, "Withdraw");
     await refused(page, /in use by the server “trainer”/);
 
-    await page.goto(`/ui/servers/${server.id}/placement`);
+    await page.goto(`/ui/servers/${server.id}/history`);
     await page.getByText(`The device gpu is at ${gpu}`).waitFor();
     await page
       .getByText(/1 host: without the free devices/)

@@ -44,6 +44,12 @@ suite("identity", { size: 1 }, async (it, { cluster, browser, data }) => {
     const step = presentStep();
     await submitDialog(page, { Password: user.password, Passcode: passcode(secret, step) });
     const codes = (await page.getByRole("group", { name: "Recovery codes" }).textContent()).split("\n");
+    await page.keyboard.press("Escape");
+    await page.getByText("Have you saved the codes?").waitFor();
+    const saved = page.waitForEvent("download");
+    await page.getByRole("link", { name: "Download" }).click();
+    assert.equal(fs.readFileSync(await (await saved).path(), "utf8"), `${codes.join("\n")}\n`);
+    await checkScreen(page, "recovery-codes");
     await whileCodesShow?.();
     await click(page.getByRole("dialog"), "Close");
     await page.getByRole("button", { name: "Turn off" }).waitFor();
@@ -103,6 +109,9 @@ suite("identity", { size: 1 }, async (it, { cluster, browser, data }) => {
     await refused(other, /used before/);
     await submitDialog(other, { Passcode: codes[1] });
     await other.getByText("You have 10 recovery codes left.").waitFor();
+    const admin = await login(t, browser, cluster.url, data.admin);
+    await admin.goto("/ui/events");
+    await admin.getByText(`User ${data.reader.name} used a recovery code.`).first().waitFor();
     await cluster.nodes[0].command("user", "reset-totp", data.reader.name);
   });
 

@@ -68,7 +68,7 @@ suite("the jobs on a server's page", {}, async (it, { cluster, browser, data }) 
   await it("a misspelled key of Kilonova's is named, and cannot be added", async (t) => {
     const { id, page } = await open(t, "typo");
     // The API refuses such a key, so only an earlier release can have stored it.
-    await page.route(`**/servers/${id}`, async (route) => {
+    await page.route(`**${serversPath}/${id}`, async (route) => {
       const json = await (await route.fetch()).json();
       json.server.metadata["kilonova:replica"] = "2";
       await route.fulfill({ json });
@@ -238,7 +238,7 @@ suite("the jobs on a server's page", {}, async (it, { cluster, browser, data }) 
       snapshot: { name: "early", volume_id: volume.id, force: true },
     });
     await navigate(page, "Volumes");
-    await page.getByRole("link", { name: "db (boot disk)" }).click();
+    await page.getByRole("link", { name: "db-disk-1" }).click();
     await row(page, "early").getByText("available").waitFor();
     await click(page, "Actions for early");
     await page.getByTitle("Detach the volume first. To roll").waitFor();

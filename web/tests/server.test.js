@@ -54,7 +54,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await page.getByRole("button", { name: "Start" }).waitFor();
     await page.getByRole("button", { name: "Actions", exact: true }).click();
     assert.deepEqual(
-      await page.getByRole("menuitem").allTextContents(),
+      await page.getByRole("menuitem").evaluateAll((items) => items.map((item) => item.firstChild.data)),
       "Start,Hard reboot,Archive,Take snapshot,Back up,Clone,Save as template,Save as image,Move disks,Rescue,Rebuild,Resize,Rename,Lock,Delete".split(
         ",",
       ),
@@ -179,18 +179,17 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await checkScreen(page, "server-log");
   });
 
-  await it("the addresses of former tabs lead to their contents", async (t) => {
+  await it("an address leads to a part of a tab", async (t) => {
     const { id, page } = await open(t, data.admin, "bookmarked");
     const tabs = page.getByRole("navigation", { name: "Server" }).getByRole("link");
     for (const [path, tab, text] of [
-      ["graphs", "Summary", "Usage"],
-      ["access", "Summary", "Operators"],
-      ["ports", "Hardware", "NICs and addresses"],
-      ["placement", "History", "Why this host"],
-      ["serial", "Console", /Press Enter for a prompt/],
-      ["log", "Console", /The last 100 KiB/],
+      ["#operators", "Summary", "Operators"],
+      ["/hardware#nics", "Hardware", "NICs and addresses"],
+      ["/history#placement", "History", "Why this host"],
+      ["/serial", "Console", /Press Enter for a prompt/],
+      ["/log", "Console", /The last 100 KiB/],
     ]) {
-      await page.goto(`/ui/servers/${id}/${path}`);
+      await page.goto(`/ui/servers/${id}${path}`);
       await eventually(`${text} to be in view`, async () => {
         const box = await page.getByText(text, { exact: true }).boundingBox();
         return box.y > 0 && box.y < page.viewportSize().height;
@@ -370,7 +369,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
       server: { ...data.template, name: "too-large", flavorRef: flavor.id },
     });
     const page = await login(t, browser, cluster.url, data.admin);
-    await page.goto(`/ui/servers/${server.id}/placement`);
+    await page.goto(`/ui/servers/${server.id}/history`);
     await page.getByRole("alert").getByText("No host can take the server").waitFor();
     await page.getByText("3 hosts: not enough free capacity").first().waitFor();
     await checkScreen(page, "server-fault", { expectError: true });

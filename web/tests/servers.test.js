@@ -217,7 +217,7 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
 
     await page.getByLabel("User data").fill("x".repeat(50_000));
     await page.locator("[type=submit]").click();
-    await page.getByText("the limit is 49149").waitFor();
+    await page.getByText("more than the 49 kB").waitFor();
     await page.getByLabel("User data").fill(`\ufeff${userData}`);
     await checkScreen(page, "server-create", { expectError: true });
     assert.deepEqual(await createBothWays(page, "kilonova", "quoted"), {

@@ -12,11 +12,12 @@ const mostIds = 100;
 /** Matches a UUID, or Keystone's form of one. A request's ID names no object. */
 export const anyId = /(?<![\w-])(?:[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}|[\da-f]{32})(?![\w-])/g;
 
-/** Returns the objects that a text mentions by their IDs, as far as the user may see them. */
+/** Returns the objects that a text mentions by their IDs, as far as the user may see them. Their names are "…" at first. */
 export function useMentioned(text: string): Found[] {
-  const ids = [...new Set(text.match(anyId))].slice(0, mostIds).join(",");
-  const path = !!ids && withQuery(`${cluster}/names`, { ids });
-  return useList<Found>(path, "results", { every: poll.never }).data ?? [];
+  const ids = [...new Set(text.match(anyId))].slice(0, mostIds);
+  const path = ids.length > 0 && withQuery(`${cluster}/names`, { ids: ids.join(",") });
+  const { data = [], isLoading } = useList<Found>(path, "results", { every: poll.never });
+  return isLoading ? ids.map((id) => ({ id, type: "", name: "…" })) : data;
 }
 
 const areas: Record<string, string | undefined> = {

@@ -1,3 +1,4 @@
+import { useState } from "react";
 import { useWatchedOutage } from "../api/outage";
 import { Button, Dialog, Notice, TextField } from "../components";
 import { QuorumAdvice } from "../components/QuorumAdvice";
@@ -18,7 +19,10 @@ export function LoginPage() {
       <NoQuorum />
       <div className="panel">
         <PasswordForm
-          who={(v) => ({ name: v.text("user"), domain: v.raw("directory") || v.text("domain") || "Default" })}
+          who={(v) => ({
+            name: v.text("user"),
+            domain: { name: v.raw("directory") || v.text("domain") || "Default" },
+          })}
         >
           <TextField
             label="User name"
@@ -77,20 +81,32 @@ function FailedRevocation() {
   );
 }
 
+/** A token can expire this much earlier than the browser reckons. */
+const expirySlackMs = 5000;
+
 /** Covers the page when the login has expired. Whatever the user has typed stays underneath. */
 export function LoginAgain({ session }: { session: Session }) {
-  const { name, domain } = session.user;
+  const {
+    user: { id, name },
+    issued,
+  } = session;
+  const [revoked] = useState(() => !!issued && Date.now() < issued.at + issued.lifeMs - expirySlackMs);
   const logOut = <Button onClick={logout}>Log out</Button>;
   return (
     <Dialog title="Log in again">
-      <p>Your login has expired. The page and anything that you have typed are kept.</p>
+      <p>
+        {revoked
+          ? "Your login has ended, for example because your password has changed."
+          : "Your login has expired."}{" "}
+        The page and anything that you have typed are kept.
+      </p>
       {session.provider ? (
         <>
           <SsoButtons only={session.provider} />
           <div className="form-buttons">{logOut}</div>
         </>
       ) : (
-        <PasswordForm who={() => ({ name, domain: domain.name })} secondary={logOut}>
+        <PasswordForm who={() => ({ id })} secondary={logOut}>
           <TextField label="User name" name="user" value={name} autoComplete="username" readOnly />
           <TextField
             label="Password"

@@ -1,6 +1,6 @@
 import { useState, type ReactNode } from "react";
 import { Form, TextField, type FormValues } from "../components";
-import { loginWithPassword, PasscodeRequired } from "./login";
+import { loginWithPassword, PasscodeRequired, type Account } from "./login";
 
 export function PasscodeField({ autoFocus }: { autoFocus?: boolean }) {
   return (
@@ -17,7 +17,7 @@ export function PasscodeField({ autoFocus }: { autoFocus?: boolean }) {
 }
 
 interface PasswordFormProps {
-  who: (values: FormValues) => { name: string; domain: string };
+  who: (values: FormValues) => Account;
   secondary?: ReactNode;
   /** The fields, one of which is named "password". */
   children: ReactNode;
@@ -28,9 +28,8 @@ export function PasswordForm({ who, secondary, children }: PasswordFormProps) {
   const [asked, setAsked] = useState<string>();
   const account = (values: FormValues) => JSON.stringify(who(values));
   const submit = async (values: FormValues) => {
-    const { name, domain } = who(values);
     try {
-      await loginWithPassword(name, values.raw("password"), domain, values.optional("passcode"));
+      await loginWithPassword(who(values), values.raw("password"), values.optional("passcode"));
     } catch (error) {
       if (!(error instanceof PasscodeRequired)) throw error;
       setAsked(account(values));

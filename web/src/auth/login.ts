@@ -50,13 +50,10 @@ export async function loginWithToken(unscopedToken: string, provider?: string): 
 /** The password is right, and the user also has a second factor. */
 export class PasscodeRequired extends Error {}
 
-export async function loginWithPassword(
-  name: string,
-  password: string,
-  domain: string,
-  passcode?: string,
-): Promise<void> {
-  const user = { name, domain: { name: domain } };
+/** Whoever has logged in before is known by the ID, because the name may have changed since. */
+export type Account = { id: string } | { name: string; domain: { name: string } };
+
+export async function loginWithPassword(user: Account, password: string, passcode?: string): Promise<void> {
   const methods = {
     password: { user: { ...user, password } },
     ...(passcode && { totp: { user: { ...user, passcode } } }),

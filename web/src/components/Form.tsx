@@ -66,8 +66,8 @@ export interface FormProps {
   onSubmit: (values: FormValues) => Promise<unknown>;
   onChange?: (values: FormValues) => void;
   danger?: boolean;
-  /** A text says why the form cannot be submitted, and is shown above the buttons. */
-  disabled?: boolean | string;
+  /** Anything but true says why the form cannot be submitted, and is shown above the buttons. */
+  disabled?: ReactNode;
   /** Further buttons, such as Cancel. */
   secondary?: ReactNode;
   children?: ReactNode;

@@ -7,7 +7,7 @@ import { api, cluster, withQuery } from "../api/client";
 import { pageOf, typeName, type Found } from "../api/names";
 import { useSession } from "../auth/session";
 import { Button, Dialog, Notice, useCloseDialog } from "../components";
-import { messageOf, nameOf } from "../format";
+import { count, messageOf, nameOf } from "../format";
 import { useServerActions } from "../pages/servers/actions";
 import { serverPath, type Server } from "../pages/servers/server";
 import { useDestinations, useManualHeadings, type Item } from "./destinations";
@@ -15,6 +15,8 @@ import { useDestinations, useManualHeadings, type Item } from "./destinations";
 interface Answer {
   text: string;
   results: Found[];
+  /** How many objects match. */
+  total: number;
   /** The best result, if it is a server and no other is as good. */
   server?: Server;
   owner?: Found["project"];
@@ -24,27 +26,26 @@ interface Answer {
   named?: boolean;
 }
 
-const mostResults = 12;
+/** How many results are shown at first, and on request. The API gives no more. */
+const firstResults = 12;
+const mostResults = 100;
 
-async function search(text: string, signal: AbortSignal): Promise<Answer> {
-  const find = async (q: string) =>
-    (
-      await api.get<{ results: Found[] }>(withQuery(`${cluster}/search`, { q, limit: mostResults }), {
-        signal,
-      })
-    ).results;
+async function search(text: string, limit: number, signal: AbortSignal): Promise<Answer> {
+  const find = (q: string) =>
+    api.get<{ results: Found[]; total: number }>(withQuery(`${cluster}/search`, { q, limit }), { signal });
   const [, verb, name] = /^(.+) (\S+)$/.exec(text) ?? [];
-  const results = text ? await find(text) : [];
+  const { results, total } = text ? await find(text) : { results: [], total: 0 };
   const asAction = results.length === 0 && name;
-  const [best, next] = asAction ? await find(name) : results;
+  const [best, next] = asAction ? (await find(name)).results : results;
   // Actions are offered only for a server that no other one could be mistaken for.
   const named = (found: Found) => [found.name, found.address].includes(asAction ? name : text);
   const ambiguous = best && next?.type === "server" && (!named(best) || named(next));
-  if (best?.type !== "server" || ambiguous) return { text, results };
+  if (best?.type !== "server" || ambiguous) return { text, results, total };
   const { server } = await api.get<{ server: Server }>(serverPath(best.id), { signal });
   return {
     text,
     results,
+    total,
     server,
     owner: best.project,
     verb: asAction ? verb : undefined,
@@ -113,16 +114,18 @@ export default function SearchDialog() {
   const [typed, setTyped] = useState("");
   const [position, setPosition] = useState(0);
   const [entered, setEntered] = useState<"before the results" | "on a result">();
+  const [limit, setLimit] = useState(firstResults);
   const text = typed.trim();
   const query = useQuery({
-    queryKey: ["search", text],
-    queryFn: ({ signal }) => search(text, signal),
+    queryKey: ["search", text, limit],
+    queryFn: ({ signal }) => search(text, limit, signal),
     placeholderData: keepPreviousData,
     gcTime: 0,
   });
   const items = useItems(query.data);
   const active = Math.min(position, items.length - 1);
   const current = query.data?.text === text;
+  const { results: shown = [], total = 0 } = query.data ?? {};
   const select = (index: number) => {
     setPosition(index);
     setEntered(undefined);
@@ -185,7 +188,16 @@ export default function SearchDialog() {
         ))}
       </ul>
       {current && items.length === 0 && <p className="muted">Nothing matches.</p>}
+      {total > shown.length && (
+        <p className="muted">
+          These are the best {shown.length} of {count(total, "result")}.
+          {limit === mostResults && " Type more to find the others."}
+        </p>
+      )}
       <div className="form-buttons">
+        {total > shown.length && limit < mostResults && (
+          <Button onClick={() => setLimit(mostResults)}>Show more</Button>
+        )}
         <Button onClick={close}>Close</Button>
       </div>
     </Dialog>

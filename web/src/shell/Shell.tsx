@@ -75,6 +75,11 @@ export function Shell() {
       </header>
       <div className={navigationOpen ? "side open" : "side"}>
         <Navigation onNavigate={() => setNavigationOpen(false)} />
+        <div className="narrow-only side-help">
+          <a className="button" href={helpFor(pathname)} target="_blank">
+            Help
+          </a>
+        </div>
         <ServerTree onNavigate={() => setNavigationOpen(false)} />
       </div>
       <RelatedPages />

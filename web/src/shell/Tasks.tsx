@@ -28,6 +28,7 @@ const verbs: Record<string, string | undefined> = {
   confirmResize: "Confirm the resize of",
   revertResize: "Revert the resize of",
   "insert-medium": "Change the CD of",
+  "eject-medium": "Eject the CD of",
   attach_volume: "Attach a volume to",
   detach_volume: "Detach a volume from",
   extend_volume: "Extend a volume of",

@@ -1,5 +1,6 @@
 // The consoles of a real guest. e2e/ui/guest_test.go boots it, and then runs this file.
 
+import assert from "node:assert/strict";
 import test from "node:test";
 import { awaitColour, awaitConnected, awaitOutput, paste } from "../support/consoles.js";
 import {
@@ -11,7 +12,7 @@ import {
   login,
   readCloud,
 } from "../support/index.js";
-import { openTab, serversPath } from "../support/servers.js";
+import { awaitStatus, openTab, serversPath } from "../support/servers.js";
 
 const { KILONOVA_CLOUDS, KILONOVA_URL, KILONOVA_SERVER } = process.env;
 
@@ -21,8 +22,27 @@ test("a real guest's consoles", async (t) => {
   const browser = await launchBrowser();
   t.after(() => browser.close());
 
-  await t.test("the serial console takes commands, and the screen takes keys", async (t) => {
-    const page = await login(t, browser, cloud.url, cloud.admin);
+  const path = `${serversPath}/${KILONOVA_SERVER}`;
+  const show = async () => (await api("GET", path)).server;
+  const member = { name: "operator", password: "a password of the member", project: cloud.admin.project };
+  const { user } = await api("POST", "/identity/v3/users", {
+    user: { name: member.name, password: member.password },
+  });
+  const [role] = (await api("GET", "/identity/v3/roles?name=member")).roles;
+  await api("PUT", `/identity/v3/projects/${(await show()).tenant_id}/users/${user.id}/roles/${role.id}`);
+
+  /** Migrates the guest live, and waits until the page's console has connected to its new host. */
+  const migrate = async (page) => {
+    const from = (await show())["OS-EXT-SRV-ATTR:host"];
+    const reconnected = page.waitForEvent("websocket");
+    await api("POST", `${path}/action`, { "os-migrateLive": { host: null, block_migration: "auto" } });
+    await reconnected;
+    assert.notEqual((await awaitStatus(api, KILONOVA_SERVER, "ACTIVE"))["OS-EXT-SRV-ATTR:host"], from);
+    await awaitConnected(page);
+  };
+
+  await t.test("a member types and pastes in both consoles, before and after a live migration", async (t) => {
+    const page = await login(t, browser, cloud.url, member);
     await page.goto(`/ui/servers/${KILONOVA_SERVER}/serial`);
     await awaitConnected(page);
 
@@ -30,30 +50,46 @@ test("a real guest's consoles", async (t) => {
     const answered = awaitOutput(page, "SAID sum 42");
     await page.keyboard.type("do sum echo $((6 * 7))\n");
     await answered;
+    const pastedFirst = awaitOutput(page, "SAID first 56");
+    await paste(page, "do first echo $((7 * 8))\n");
+    await pastedFirst;
     await checkScreen(page, "guest-serial");
 
-    // Paint the first virtual terminal red and the second blue, and read two lines from the first.
+    await migrate(page);
+    const answeredAgain = awaitOutput(page, "SAID again 72");
+    await page.locator(".console-screen").click();
+    await page.keyboard.type("do again echo $((8 * 9))\n");
+    await answeredAgain;
+
+    // Paint the first virtual terminal red and the second blue, and read two lines from the first, twice.
     const painted = awaitOutput(page, "DONE paint status=0");
     await paste(
       page,
       String.raw`do paint printf '\033[41m\033[2J' >/dev/tty1; printf '\033[44m\033[2J' >/dev/tty2` +
-        "\ndo keys head -n 2 /dev/tty1\n",
+        "\ndo before head -n 2 /dev/tty1\ndo after head -n 2 /dev/tty1\n",
     );
     await painted;
 
     await openTab(page, "Screen");
     await awaitColour(page, "red", (red, _, blue) => red > 100 && blue < 50);
     const pasted = "Pasted ~!@#$%^&*()_+{}|:\"<>? `-=[]\\;',./ 09 azAZ";
-    await page.keyboard.type("typed on the screen\n", { delay: 30 });
-    await paste(page, `${pasted}\n`);
-    await eventually("the guest to read both lines", async () => {
-      const { output } = await api("POST", `${serversPath}/${KILONOVA_SERVER}/action`, {
-        "os-getConsoleOutput": {},
+    const enter = async (when) => {
+      await page.getByRole("application", { name: "Screen of the server" }).click();
+      await page.keyboard.type(`typed ${when}\n`, { delay: 30 });
+      await paste(page, `${when} ${pasted}\n`);
+      await eventually("the guest to read both lines", async () => {
+        const { output } = await api("POST", `${path}/action`, { "os-getConsoleOutput": {} });
+        if (
+          output.includes(`SAID ${when} typed ${when}`) &&
+          output.includes(`SAID ${when} ${when} ${pasted}`)
+        )
+          return true;
+        throw new Error(`the guest read: ${output.match(/SAID (before|after) .*/g)}`);
       });
-      if (output.includes("SAID keys typed on the screen") && output.includes(`SAID keys ${pasted}`))
-        return true;
-      throw new Error(`the guest read: ${output.match(/SAID keys .*/g)}`);
-    });
+    };
+    await enter("before");
+    await migrate(page);
+    await enter("after");
     await checkScreen(page, "guest-vnc");
 
     await choose(page, "Send keys", "Ctrl+Alt+F2");

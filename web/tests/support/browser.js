@@ -6,6 +6,7 @@ import path from "node:path";
 import axe from "axe-core";
 import { chromium } from "playwright-core";
 import { timeout } from "./cluster.js";
+import { checkWords, watchRefusals } from "./words.js";
 
 const desktop = { width: 1360, height: 860 };
 const phone = { width: 375, height: 760 };
@@ -37,7 +38,7 @@ async function serveFrom(context, dir) {
 /**
  * Opens a page in a browser profile of its own, which closes with the test t. The test fails on an
  * uncaught exception, an alert, a violation of the content security policy, a request to another site,
- * and a token in a URL.
+ * a token in a URL, and a refusal in the API's language.
  */
 export async function newPage(t, browser, url) {
   const context = await browser.newContext({
@@ -51,6 +52,7 @@ export async function newPage(t, browser, url) {
   if (process.env.KILONOVA_UI_DIST) await serveFrom(context, process.env.KILONOVA_UI_DIST);
   const page = await context.newPage();
   const faults = [];
+  await watchRefusals(page, faults);
   const checkUrl = (address) => {
     const foreign = /^(http|ws)/.test(address) && new URL(address).host !== new URL(url).host;
     if (foreign || /token=/i.test(address)) faults.push(`request to ${address}`);
@@ -178,7 +180,8 @@ async function seriousFindings(page, options) {
 
 /**
  * Checks the screen that is shown, once it has loaded: it has no error message unless one is expected,
- * no serious axe-core finding in either theme, and fits a phone. With KILONOVA_SCREENSHOTS set to a
+ * no word of the API's, no serious axe-core finding in either theme, and fits a phone.
+ * With KILONOVA_SCREENSHOTS set to a
  * directory, it saves a picture of each.
  */
 export async function checkScreen(page, name, { expectError = false } = {}) {
@@ -186,6 +189,7 @@ export async function checkScreen(page, name, { expectError = false } = {}) {
   await page.waitForFunction(() => !document.querySelector(".loading"));
   await screenshot(page, name);
   if (!expectError) assert.deepEqual(await page.getByRole("alert").allTextContents(), [], name);
+  await checkWords(page, name);
   assert.deepEqual(await seriousFindings(page, {}), [], name);
 
   await page.emulateMedia({ colorScheme: "dark" });

@@ -44,13 +44,20 @@ export function liftQuota(api, project) {
   return api("PUT", `/compute/v2.1/os-quota-sets/${project.id}`, { quota_set });
 }
 
+/** Returns the content of a small ISO image. */
+export function isoData(name) {
+  const data = Buffer.alloc(1 << 16, name);
+  data.fill(0, 0, 0x8000).write("\x01CD001\x01", 0x8000, "latin1");
+  return data;
+}
+
 /** Uploads a small ISO image, and returns it. */
 export async function addIso(api, name, attributes) {
   const format = { disk_format: "iso", container_format: "bare" };
   const iso = await api("POST", "/image/v2/images", { name, ...format, ...attributes });
-  const data = Buffer.alloc(1 << 16, name);
-  data.fill(0, 0, 0x8000).write("\x01CD001\x01", 0x8000, "latin1");
-  await api("PUT", `/image/v2/images/${iso.id}/file`, data, { "Content-Type": "application/octet-stream" });
+  await api("PUT", `/image/v2/images/${iso.id}/file`, isoData(name), {
+    "Content-Type": "application/octet-stream",
+  });
   return iso;
 }
 

@@ -14,7 +14,7 @@ import {
 } from "../../components";
 import { byName, DialogButton, Lines, ObjectLink, useDeleteAction } from "../../components/objects";
 import { nameOf } from "../../format";
-import { useServerNames } from "./lists";
+import { useKnownServers } from "./lists";
 
 const groupsUrl = `${compute}/os-server-groups`;
 
@@ -68,7 +68,7 @@ function policyOf({ policy, rules: { max_server_per_host: most } }: ServerGroup)
 
 export default function ServerGroups() {
   const { canWrite } = useSession();
-  const servers = new Map(useServerNames().data?.map((server) => [server.id, server]));
+  const servers = new Map(useKnownServers()?.map((server) => [server.id, server]));
   const deleteAction = useDeleteAction("server group", "server-groups");
   return (
     <Page

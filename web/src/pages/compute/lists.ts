@@ -1,9 +1,10 @@
 // Lists of the Compute API that several pages choose from.
 
-import { compute } from "../../api/client";
+import { compute, withQuery } from "../../api/client";
 import { poll, useList } from "../../api/query";
 import type { Named } from "../../auth/session";
 import { bytes, count, MiB } from "../../format";
+import { deletedStatus, listUrl } from "../servers/listed";
 
 export interface Flavor extends Named {
   vcpus: number;
@@ -26,6 +27,18 @@ export function useServerNames(allProjects = false) {
   return useList<Named>(`${compute}/servers${allProjects ? "?all_tenants=1" : ""}`, "servers", {
     every: poll.slow,
   });
+}
+
+/** Is like useServerNames, for pages that name servers. It also has those in the recycle bin, and says so. */
+export function useKnownServers(allProjects = false): Named[] | undefined {
+  const path = withQuery(listUrl, {
+    status: deletedStatus,
+    all_projects: allProjects || undefined,
+    limit: 1000,
+  });
+  const deleted = useList<Named>(path, "instances", { every: poll.slow }).data ?? [];
+  const marked = deleted.map(({ id, name }) => ({ id, name: `${name} (in the recycle bin)` }));
+  return useServerNames(allProjects).data?.concat(marked);
 }
 
 export function useKeyPairs() {

@@ -1,7 +1,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { Link } from "react-router";
 import { api, cluster, withQuery } from "../../api/client";
-import { pageOf } from "../../api/names";
+import { anyId, pageOf } from "../../api/names";
 import { poll } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
 import { useSession } from "../../auth/session";
@@ -40,9 +40,11 @@ export function parametersOf({ from, to, ...filter }: EventFilter) {
 
 type Change = NonNullable<ClusterEvent["changes"]>[number];
 
-function changeText({ field, old, new: now }: Change): string {
-  if (old === undefined) return `${field}: ${now ?? ""}`;
-  return `${field}: ${old} → ${now ?? "(removed)"}`;
+/** Leaves the IDs to the event's details. */
+function changeText({ field, old, new: now }: Change): string[] {
+  const name = field.replaceAll("_", " ");
+  if (`${old} ${now}`.match(anyId)) return old === undefined ? [] : [`${name} changed`];
+  return [old === undefined ? `${name}: ${now ?? ""}` : `${name}: ${old} → ${now ?? "(removed)"}`];
 }
 
 function Changes({ changes }: { changes: Change[] }) {
@@ -54,8 +56,8 @@ function Changes({ changes }: { changes: Change[] }) {
         rows={changes.map((change, i) => ({ id: String(i), ...change }))}
         columns={[
           { title: "Field", cell: (change) => <code>{printable(change.field)}</code> },
-          { title: "Old value", cell: (change) => printable(change.old ?? "") },
-          { title: "New value", cell: (change) => printable(change.new ?? "") },
+          { title: "Old value", cell: (change) => <code>{printable(change.old ?? "")}</code> },
+          { title: "New value", cell: (change) => <code>{printable(change.new ?? "")}</code> },
         ]}
       />
     </div>
@@ -73,7 +75,13 @@ function Sentence({ event }: { event: ClusterEvent }) {
   return (
     <>
       {before}
-      {page ? <Link to={page}>{name}</Link> : name}
+      {page ? (
+        <Link to={page}>{name}</Link>
+      ) : object?.type === "disk_move" ? (
+        <Message text={name ?? ""} />
+      ) : (
+        name
+      )}
       {after}
     </>
   );
@@ -129,7 +137,7 @@ function Summary({ event, folded, withMessage }: Row & { withMessage: boolean })
         </div>
       )}
       {withMessage && event.changes && (
-        <div className="event-message">{printable(event.changes.map(changeText).join("; "))}</div>
+        <div className="event-message">{printable(event.changes.flatMap(changeText).join("; "))}</div>
       )}
     </div>
   );

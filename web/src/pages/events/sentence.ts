@@ -111,6 +111,25 @@ const predicates: Record<string, [string, string?] | undefined> = {
   "certificate.expired": ["has expired"],
   "webhook.failed": ["is losing events"],
   "webhook.recovered": ["receives events again"],
+  "user.recovery_code_used": ["used a recovery code"],
+  "user.revoked": ["was logged out, because the directory no longer admits the account"],
+  "user.roles_removed": ["lost roles"],
+  "directory.reachable": ["answers again"],
+  "directory.unreachable": ["does not answer"],
+  "directory.user_unchecked": ["could not check a user"],
+  "image.not_replicated": ["has too few copies"],
+  "load_balancer.failed": ["has failed"],
+  "load_balancer.recovered": ["works again"],
+  "node.copy_held": ["has set a copy of a disk aside"],
+  "node.copy_released": ["has deleted a copy that it had set aside"],
+  "server.copy_kept": ["keeps a former copy of its disks"],
+  "server.copy_not_kept": ["could not keep a former copy of its disks"],
+  "server.disk_damaged": ["has a damaged disk"],
+  "server.left_project": ["has moved to another project"],
+  "server.recovered": ["was recovered", "could not be recovered"],
+  "server.restoring": ["is being restored"],
+  "volume.copy_lost": ["has lost a copy"],
+  "volume.recovered": ["was recovered", "could not be recovered"],
   "events.suppressed": ["did not record some events"],
   "events.dropped": ["has lost events"],
 };
@@ -133,6 +152,18 @@ const verbs: Record<string, string | undefined> = {
   detach_interface: "detach a port from",
   add_router_interface: "connect a subnet to",
   remove_router_interface: "disconnect a subnet from",
+  add_extraroutes: "add routes to",
+  remove_extraroutes: "remove routes from",
+  enable_totp: "turn on the second factor of",
+  disable_totp: "turn off the second factor of",
+  reset_totp: "reset the second factor of",
+  check_for_update: "check for updates on",
+  power_on: "power on",
+  hand_over: "hand over",
+  shut_down_host: "shut down a host of",
+  roll_package: "roll out a package in",
+  exec: "run a program in",
+  failover: "fail over",
   add_metadata: "change the metadata of",
   set_tag: "tag",
   rollback: "roll back to",
@@ -157,7 +188,8 @@ const verbs: Record<string, string | undefined> = {
 function verbOf(request: string): string {
   const [verb = "", ...noun] = request.split("_");
   const first = verb === "update" ? "change" : verb;
-  return verbs[request] ?? (noun.length > 0 ? `${first} the ${noun.join(" ")} of` : first);
+  if (verbs[request] || noun.length === 0) return verbs[request] ?? first;
+  return `${first} the ${noun.join(" ")} ${verb === "add" ? "to" : "of"}`;
 }
 
 /** Returns the words before and after the object's name. */

@@ -42,7 +42,7 @@ function ChangePasswordDialog() {
           },
         );
         // The change has revoked the tokens. If this login fails, the next request asks for another.
-        await loginWithPassword(user.name, password, user.domain.name).catch(() => undefined);
+        await loginWithPassword({ id: user.id }, password).catch(() => undefined);
       }}
     >
       <p>Your other logins end.</p>

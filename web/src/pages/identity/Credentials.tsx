@@ -20,7 +20,7 @@ import {
 } from "../../components";
 import { nameOf, parseTime } from "../../format";
 import { cloudsYaml } from "./clouds";
-import { byName, routeOf } from "./directory";
+import { byName, nameTaken, routeOf } from "./directory";
 
 interface Credential extends Named {
   project_id: string;
@@ -43,15 +43,17 @@ function CreateDialog({ path }: { path: string }) {
       submitLabel="Create"
       onSubmit={async (values) => {
         const days = values.number("days");
-        const { application_credential: made } = await api.post<{
-          application_credential: Credential & { secret: string };
-        }>(path, {
-          application_credential: {
-            name: values.text("name"),
-            expires_at: days && new Date(Date.now() + days * 86_400_000).toISOString(),
-            roles: values.checked("readOnly") ? [{ name: "reader" }] : undefined,
-          },
-        });
+        const { application_credential: made } = await api
+          .post<{
+            application_credential: Credential & { secret: string };
+          }>(path, {
+            application_credential: {
+              name: values.text("name"),
+              expires_at: days && new Date(Date.now() + days * 86_400_000).toISOString(),
+              roles: values.checked("readOnly") ? [{ name: "reader" }] : undefined,
+            },
+          })
+          .catch(nameTaken("credential"));
         const auth = { application_credential_id: made.id, application_credential_secret: made.secret };
         openDialog(
           <InfoDialog title="Save the credential" wide>

@@ -29,6 +29,7 @@ import {
   DomainField,
   EnabledBadge,
   qualifiedName,
+  nameTaken,
   routeOf,
   useDomains,
   type Assignment,
@@ -76,12 +77,14 @@ function GroupDialog({ group }: { group?: Group }) {
       onSubmit={async (values) => {
         const fields = { name: values.text("name"), description: values.text("description") };
         if (!group) {
-          return api.post(`${identity}/groups`, {
-            group: { ...fields, domain_id: values.optional("domain") },
-          });
+          return api
+            .post(`${identity}/groups`, {
+              group: { ...fields, domain_id: values.optional("domain") },
+            })
+            .catch(nameTaken("group"));
         }
         const changes = values.edits(fields);
-        return changes && api.patch(routeOf("group", group.id), { group: changes });
+        return changes && api.patch(routeOf("group", group.id), { group: changes }).catch(nameTaken("group"));
       }}
     >
       <TextField name="name" label="Name" required defaultValue={group?.name} />

@@ -22,6 +22,7 @@ import {
   DomainField,
   EnabledBadge,
   qualifiedName,
+  nameTaken,
   routeOf,
   toggleAction,
   useDomains,
@@ -60,10 +61,15 @@ function ProjectDialog({ project }: { project?: Entry }) {
             await api.put(`${cluster}/projects/${project.id}/protection`, { protection });
           const bin = values.checked("erases") !== erases && { "kilonova:recycle_bin": String(erases) };
           const changes = bin ? { ...values.edits(fields), ...bin } : values.edits(fields);
-          return changes && api.patch(routeOf("project", project.id), { project: changes });
+          return (
+            changes &&
+            api.patch(routeOf("project", project.id), { project: changes }).catch(nameTaken("project"))
+          );
         }
         const body = { project: { ...fields, domain_id: values.optional("domain") } };
-        const made = await api.post<{ project: Entry }>(`${identity}/projects`, body);
+        const made = await api
+          .post<{ project: Entry }>(`${identity}/projects`, body)
+          .catch(nameTaken("project"));
         await navigate(`/projects/${made.project.id}`);
       }}
     >

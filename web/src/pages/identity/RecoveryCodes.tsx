@@ -1,10 +1,20 @@
 // The codes with which a user logs in after the loss of the second factor's device.
 
+import { useState } from "react";
 import { api } from "../../api/client";
 import { poll, useGet } from "../../api/query";
 import { PasscodeField } from "../../auth/PasswordForm";
 import { useSession } from "../../auth/session";
-import { Button, CopyBlock, FormDialog, InfoDialog, openDialog, TextField } from "../../components";
+import {
+  Button,
+  CopyBlock,
+  Dialog,
+  FormDialog,
+  Notice,
+  openDialog,
+  TextField,
+  useCloseDialog,
+} from "../../components";
 import { count } from "../../format";
 import { routeOf } from "./directory";
 
@@ -12,16 +22,36 @@ export interface NewCodes {
   recovery_codes: string[];
 }
 
-export function showRecoveryCodes({ recovery_codes: codes }: NewCodes): void {
-  openDialog(
-    <InfoDialog title="Your recovery codes">
+/** Escape does not close the dialog, because the codes cannot be shown again. */
+function CodesDialog({ text }: { text: string }) {
+  const close = useCloseDialog();
+  const [escapes, setEscapes] = useState(0);
+  return (
+    <Dialog key={escapes} title="Your recovery codes" onClose={() => setEscapes(escapes + 1)}>
       <p>
         Each code works once in place of a passcode. Keep them apart from your phone. They are not shown
         again.
       </p>
-      <CopyBlock label="Recovery codes" text={codes.join("\n")} />
-    </InfoDialog>,
+      <CopyBlock label="Recovery codes" text={text} />
+      {escapes > 0 && (
+        <Notice tone="warn">Have you saved the codes? They are gone once you close this.</Notice>
+      )}
+      <div className="form-buttons">
+        <a
+          className="button primary"
+          href={`data:text/plain,${encodeURIComponent(`${text}\n`)}`}
+          download="kilonova-recovery-codes.txt"
+        >
+          Download
+        </a>
+        <Button onClick={close}>Close</Button>
+      </div>
+    </Dialog>
   );
+}
+
+export function showRecoveryCodes({ recovery_codes: codes }: NewCodes): void {
+  openDialog(<CodesDialog text={codes.join("\n")} />);
 }
 
 export function RecoveryCodes() {

@@ -52,7 +52,7 @@ function TurnOnDialog() {
           totp,
         });
         // The change has revoked the tokens. If this login fails, the next request asks for another.
-        await loginWithPassword(user.name, password, user.domain.name, passcode).catch(() => undefined);
+        await loginWithPassword({ id: user.id }, password, passcode).catch(() => undefined);
         if (codes) showRecoveryCodes(codes);
       }}
     >

@@ -22,6 +22,7 @@ import {
   EnabledBadge,
   hasSecondFactor,
   qualifiedName,
+  nameTaken,
   routeOf,
   toggleAction,
   useDomains,
@@ -43,12 +44,14 @@ function UserDialog({ user }: { user?: User }) {
         const [email, description] = [values.optional("email"), values.optional("description")];
         if (user) {
           const changes = values.edits({ name, email: email ?? null, description: description ?? null });
-          return changes && api.patch(routeOf("user", user.id), { user: changes });
+          return changes && api.patch(routeOf("user", user.id), { user: changes }).catch(nameTaken("user"));
         }
         const domain_id = values.optional("domain");
-        return api.post(`${identity}/users`, {
-          user: { name, email, description, domain_id, password: newPassword(values) },
-        });
+        return api
+          .post(`${identity}/users`, {
+            user: { name, email, description, domain_id, password: newPassword(values) },
+          })
+          .catch(nameTaken("user"));
       }}
     >
       <TextField name="name" label="Name" required defaultValue={user?.name} />

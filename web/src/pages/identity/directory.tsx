@@ -1,7 +1,7 @@
 // What the pages of projects and users share.
 
 import { useState } from "react";
-import { api, identity } from "../../api/client";
+import { api, identity, reword } from "../../api/client";
 import { poll, useList } from "../../api/query";
 import type { Named } from "../../auth/session";
 import {
@@ -48,6 +48,10 @@ export interface Assignment {
 export type Kind = "project" | "user" | "group";
 
 export const routeOf = (kind: Kind, id: string) => `${identity}/${kind}s/${encodeURIComponent(id)}`;
+
+/** Rewords the refusal of a name that is in use, for catch. */
+export const nameTaken = (kind: string) =>
+  reword({ 409: `Another ${kind} has this name. Choose a different one.` });
 
 export const byName = <T extends Named>(items: T[]) =>
   items.toSorted((a, b) => a.name.localeCompare(b.name, undefined, { numeric: true }));

@@ -74,7 +74,9 @@ function Details({ image }: { image: Image }) {
               This image has no properties. They choose a server's firmware and devices.
             </p>
           )}
-          <Properties items={properties.map(([key, value]) => [printable(key), printable(value)])} />
+          <div className="mono">
+            <Properties items={properties.map(([key, value]) => [printable(key), printable(value)])} />
+          </div>
         </Section>
       </div>
     </>

@@ -2,8 +2,10 @@ import { useNavigate } from "react-router";
 import { api } from "../../api/client";
 import { useSession } from "../../auth/session";
 import {
+  Affected,
   CheckField,
   FormDialog,
+  Loaded,
   openDialog,
   TextField,
   type Actions,
@@ -12,6 +14,9 @@ import {
 import { keyValueChanges, KeyValueField } from "../../components/keyValues";
 import { useDeleteAction } from "../../components/objects";
 import { useMayChange } from "../../components/projectScope";
+import { nameOf } from "../../format";
+import { useLoad } from "../servers/choices";
+import { loadAll } from "../servers/listed";
 import { CreateVolumeDialog } from "../volumes/CreateVolumeDialog";
 import { LoginUserField, VisibilityField } from "./addDialogs";
 import { imagesUrl, isBootable, propertiesOf, type Image } from "./image";
@@ -34,10 +39,28 @@ export function useImageActions(): (image: Image) => Actions {
       },
     mayChange(image.owner) && { label: "Edit", run: () => openDialog(<EditDialog image={image} />) },
     mayChange(image.owner) && {
-      ...deleteAction(`${imagesUrl}/${image.id}`, image),
+      ...deleteAction(
+        `${imagesUrl}/${image.id}`,
+        image,
+        image.disk_format === "iso" && <InDrives image={image} />,
+      ),
       disabled: image.protected && "The image is protected.",
     },
   ];
+}
+
+function InDrives({ image }: { image: Image }) {
+  const filters = { cd: image.id, all_projects: useSession().isAdmin ? "true" : undefined };
+  return (
+    <Loaded query={useLoad(["with-cd", image.id], () => loadAll(filters))}>
+      {(servers) => (
+        <Affected items={servers.map(nameOf)}>
+          These servers have it in a CD drive. They keep it until it is ejected, and then cannot insert it
+          again:
+        </Affected>
+      )}
+    </Loaded>
+  );
 }
 
 /** Returns the JSON patch for the fields that the user has changed. */

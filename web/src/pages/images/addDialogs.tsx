@@ -78,7 +78,8 @@ function attributesFrom(v: FormValues, fileName: string, detected: Format) {
   };
 }
 
-export function UploadDialog(defaults: Defaults) {
+/** onStart gets the new image, which has no data yet. */
+export function UploadDialog({ onStart, ...defaults }: Defaults & { onStart?: (image: Image) => void }) {
   const [chosen, setChosen] = useState<{ fileName: string; detected?: Format }>({ fileName: "" });
   const inspect = async (file?: File) => {
     // The form requires a name until it knows the file's, so that must not wait for the file to be read.
@@ -90,7 +91,8 @@ export function UploadDialog(defaults: Defaults) {
   const submit = async (v: FormValues) => {
     const file = v.file("file");
     if (!file?.size) throw new Error("The file is empty.");
-    await startUpload(attributesFrom(v, file.name, await formatOfFile(file)), file);
+    const image = await startUpload(attributesFrom(v, file.name, await formatOfFile(file)), file);
+    onStart?.(image);
   };
   return (
     <FormDialog title="Upload image" submitLabel="Upload" onSubmit={submit}>

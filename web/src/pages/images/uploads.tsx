@@ -86,9 +86,10 @@ function failureText(image: Image, reason: string): string {
 }
 
 /** Creates an image, and starts to send its data. If the data does not arrive, the image is deleted. */
-export async function startUpload(attributes: object, file: File): Promise<void> {
+export async function startUpload(attributes: object, file: File): Promise<Image> {
   const image = await api.post<Image>(imagesUrl, attributes);
   void run(image, file, await validToken());
+  return image;
 }
 
 /** Shows the project's uploads from this tab: their progress, or why they failed. */

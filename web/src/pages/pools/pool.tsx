@@ -2,8 +2,9 @@
 
 import type { ComponentProps } from "react";
 import { cluster } from "../../api/client";
-import { useList } from "../../api/query";
+import { poll, useList } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
+import { useSession } from "../../auth/session";
 import { Badge, Loaded, Meter, SelectField, type Option, type Tone } from "../../components";
 import { bytes, GiB } from "../../format";
 
@@ -50,11 +51,20 @@ export const spaceColumns = [
   },
 ];
 
+const takesDisks = ({ status }: Pool) => status !== "unavailable" && status !== "draining";
+
+/** Says why no disk can be moved, if that is so. */
+export function useWhyNoMove(): string | false {
+  const { data } = useList<Pool>(useSession().canWrite && storagePoolsUrl, "storage_pools", {
+    every: poll.slow,
+  });
+  return data?.length === 1 && "The cluster has only one storage pool.";
+}
+
 export function poolOptions(pools: Pool[]): Option[] {
   return pools.map((pool) => {
-    const closed = pool.status === "unavailable";
     const label = `${pool.name} (${kindOf(pool)}${pool.status === "ready" ? "" : `, ${pool.status}`})`;
-    return { value: pool.name, label, disabled: closed };
+    return { value: pool.name, label, disabled: !takesDisks(pool) };
   });
 }
 

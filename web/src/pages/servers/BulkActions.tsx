@@ -15,13 +15,14 @@ import {
   toast,
   type FormValues,
 } from "../../components";
-import { count, nameOf } from "../../format";
+import { count } from "../../format";
 import { useHasTarget } from "../backups/backup";
 import { TargetField } from "../backups/fields";
 import { ProtectionField, protectionOf } from "../backups/protection";
 import { useHosts } from "../hosts/nodes";
 import { describeCancelled, listNames, sendToAll } from "./bulk";
 import { DeleteDialog } from "./DeleteDialog";
+import { ListedName } from "./display";
 import type { Listed as Server } from "./listed";
 import { explicit } from "./metadataKeys";
 import { protectServer } from "./protect";
@@ -196,7 +197,7 @@ function ServerNames({ servers, notes }: { servers: Server[]; notes?: Map<Server
     <ul className="server-names" tabIndex={0}>
       {servers.map((server) => (
         <li key={server.id}>
-          <strong>{nameOf(server)}</strong> <span className="mono muted">{server.id.slice(0, 8)}</span>
+          <ListedName server={server} among={servers} />
           {notes && (
             <p>
               <Message text={notes.get(server) ?? ""} />

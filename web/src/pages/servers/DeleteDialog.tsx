@@ -11,6 +11,7 @@ import { count, nameOf } from "../../format";
 import { useServerOptions } from "../volumes/volume";
 import { describeCancelled, listNames, sendToAll } from "./bulk";
 import { useLoad } from "./choices";
+import { ListedName } from "./display";
 import { keepingTime } from "./keepingTime";
 import { deletedStatus, listUrl, loadAll, type Listed } from "./listed";
 import { serverPath } from "./server";
@@ -105,7 +106,7 @@ function Consequences({ servers, keptFor }: { servers: Listed[]; keptFor: number
       <ul className="server-names" tabIndex={0}>
         {servers.map((server) => (
           <li key={server.id}>
-            <strong>{nameOf(server)}</strong> <span className="mono muted">{server.id.slice(0, 8)}</span>{" "}
+            <ListedName server={server} among={servers} />{" "}
             {running.includes(server.status) ? (
               <Badge tone="good">running</Badge>
             ) : (

@@ -59,8 +59,12 @@ export default function RecycleBin() {
       )}
     </>
   );
+  const kept = (time: string) =>
+    options.data?.declines_recycle_bin
+      ? `This project does not use the recycle bin, so its servers are erased at once. Other projects keep theirs for ${time}.`
+      : `A deleted server can be restored for ${time}, and is then erased.`;
   const description = seconds
-    ? `A deleted server can be restored for ${keepingTime(seconds)}, and is then erased.`
+    ? kept(keepingTime(seconds))
     : seconds === 0 && "The recycle bin is off, so a deleted server is erased at once.";
   return (
     <Page title="Recycle bin" description={description} actions={actions}>

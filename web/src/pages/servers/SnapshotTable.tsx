@@ -2,7 +2,7 @@ import type { ReactNode } from "react";
 import { Link } from "react-router";
 import { api } from "../../api/client";
 import { useSession } from "../../auth/session";
-import { Button, confirmDelete, openDialog, Status, Table, Time } from "../../components";
+import { Button, confirmDelete, openDialog, plainServerStatus, Status, Table, Time } from "../../components";
 import { nameOf, printable } from "../../format";
 import { CloneDialog, RollBackDialog } from "./snapshotDialogs";
 import { serverSnapshotsUrl, type ServerSnapshot } from "./snapshots";
@@ -12,6 +12,13 @@ const serverOf = (s: ServerSnapshot) => ({ id: s.server_id, name: s.server_name 
 function survival(s: ServerSnapshot) {
   if (s.survives_host) return "Yes";
   return s.copying ? "Not yet: copying" : "No";
+}
+
+function whyNoRollback({ status, server_status: server }: ServerSnapshot): string | false {
+  if (status !== "available") return "The snapshot is not available.";
+  if (server === "VERIFY_RESIZE") return "Confirm or revert the server's resize first.";
+  const possible = ["ACTIVE", "SHUTOFF", "PAUSED", "SUSPENDED", "RESCUE", "ERROR"].includes(server);
+  return !possible && `The server's status is “${plainServerStatus(server)}”.`;
 }
 
 function actionsOf(s: ServerSnapshot) {
@@ -77,7 +84,7 @@ export function ServerSnapshotTable({ rows, empty, withServer = false }: Props) 
             <Button
               variant="destructive"
               small
-              disabled={s.status !== "available"}
+              disabled={whyNoRollback(s)}
               onClick={() => openDialog(<RollBackDialog snapshot={s} />)}
             >
               Roll back

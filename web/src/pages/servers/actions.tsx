@@ -7,6 +7,7 @@ import { nameOf } from "../../format";
 import { BackUpDialog } from "../backups/dialogs";
 import { useKeptOff } from "../backups/keptOff";
 import { MoveDialog } from "../pools/moves";
+import { useWhyNoMove } from "../pools/pool";
 import * as dialogs from "./dialogs";
 import { ColdMigrate, Evacuate, LiveMigrate } from "./moveDialogs";
 import { ProjectDialog } from "./ProjectDialog";
@@ -31,6 +32,8 @@ interface Rule {
   needsUnlock?: boolean;
   /** Whether an operator can do it too. */
   operator?: boolean;
+  /** Whether it needs a second storage pool. */
+  changesPool?: boolean;
   danger?: boolean;
   /** Whether it is refused while another site runs the server. */
   onlyHere?: boolean;
@@ -112,6 +115,7 @@ const data: Lifecycle[] = [
     label: "Move disks",
     states: "active paused stopped",
     unsupported: (server) => lacks(server, "live-disk-changes") && server.status !== "SHUTOFF",
+    changesPool: true,
     dialog: MoveDialog,
   },
   {
@@ -204,6 +208,7 @@ function run(action: Lifecycle, server: Server): void {
 export function useServerActions(): (server: Server) => Action[] {
   const { isAdmin, canWrite, operates } = useSession();
   const keptOff = useKeptOff();
+  const noMove = useWhyNoMove();
   return (server) => {
     const state = server["OS-EXT-STS:vm_state"];
     const task = server["OS-EXT-STS:task_state"];
@@ -218,6 +223,7 @@ export function useServerActions(): (server: Server) => Action[] {
       disabled:
         (action.onlyHere && keptOff(server.id)) ||
         (action.unsupported?.(server) && `The hypervisor of ${nameOf(server)} cannot do this.`) ||
+        (action.changesPool && noMove) ||
         (server.locked &&
           (isAdmin ? action.needsUnlock : !action.despiteLock) &&
           `${nameOf(server)} is locked.`) ||

@@ -5,7 +5,7 @@ import { compute, getAll, image, network, volume, withQuery } from "../../api/cl
 import { poll } from "../../api/query";
 import type { Named } from "../../auth/session";
 import type { Option } from "../../components";
-import { nameOf } from "../../format";
+import { bytes, GiB, MiB, nameOf } from "../../format";
 import { describeSize, type FlavorSize } from "./server";
 
 export interface Image extends Named {
@@ -82,6 +82,21 @@ export function bootable(images: Image[], project: string): Image[] {
 }
 
 export const isInstaller = (i: Image) => i.disk_format === "iso";
+
+export function leastDiskOf(image?: Image): number {
+  return Math.max(1, image?.min_disk ?? 0, Math.ceil((image?.virtual_size ?? image?.size ?? 0) / GiB));
+}
+
+/** Says what an image needs that a size lacks. A disk of 0 GiB takes the size of the image. */
+export function whyTooSmall(
+  { ram, disk }: FlavorSize,
+  image: Image | undefined,
+  localDisk: boolean,
+): string | false {
+  if (!image) return false;
+  if (ram < image.min_ram) return `needs ${bytes(image.min_ram * MiB)} of memory`;
+  return localDisk && disk > 0 && disk < leastDiskOf(image) && `needs a disk of ${leastDiskOf(image)} GiB`;
+}
 
 export function usableBy<T extends Shareable>(items: T[], project: string): T[] {
   return items.filter((item) => item.project_id === project || item.shared);

@@ -5,7 +5,7 @@ import { api } from "../../api/client";
 import { FormDialog, TextField, type FormValues } from "../../components";
 import { nameOf } from "../../format";
 import { ChoiceField } from "./ChoiceField";
-import { bootable, loadImages, optionsOf } from "./choices";
+import { bootable, loadImages, optionsOf, whyTooSmall, type Image } from "./choices";
 import { DeleteDialog } from "./DeleteDialog";
 import { act, pauseWarning, serverPath, type Server } from "./server";
 
@@ -88,8 +88,13 @@ export function SaveAsImage({ server }: Props) {
   );
 }
 
-function ImageField({ server, optional }: Props & { optional?: string }) {
-  const load = async () => optionsOf(bootable(await loadImages(), server.tenant_id));
+/** With mustFit, the image replaces the server's system, and one that needs a larger server is disabled. */
+function ImageField({ server, optional, mustFit }: Props & { optional?: string; mustFit?: boolean }) {
+  const obstacle = (image?: Image) => (mustFit && whyTooSmall(server.flavor, image, !!server.image)) || "";
+  const load = async () => {
+    const images = bootable(await loadImages(), server.tenant_id);
+    return optionsOf(images, obstacle).map((option, i) => ({ ...option, disabled: !!obstacle(images[i]) }));
+  };
   return (
     <ChoiceField label="Image" name="image" load={load} optional={optional} empty="There is no image." />
   );
@@ -118,7 +123,7 @@ export function Rebuild({ server }: Props) {
       verb="Rebuild"
       danger
       onSubmit={(v) => act(server, { rebuild: { imageRef: v.raw("image") } }, version)}
-      fields={<ImageField server={server} />}
+      fields={<ImageField server={server} mustFit />}
     >
       Everything on its {server.image ? "local disks" : "boot volume"} is erased and replaced by the image.
       Its addresses and other volumes stay.

@@ -3,6 +3,7 @@
 import { Link } from "react-router";
 import { useHostIsMissing, useOutage } from "../../api/outage";
 import { Badge, plainServerStatus, plainState, Status } from "../../components";
+import type { ApiObject } from "../../components/objects";
 import { nameOf } from "../../format";
 import { useHostIsDown, type Server } from "./server";
 
@@ -46,9 +47,29 @@ export function Dash() {
   return <span className="muted">–</span>;
 }
 
-/** Links to an object by its name. If it is not among the known ones, the link shows its ID. */
-export function LinkTo({ area, id, among }: { area: string; id: string; among?: { id: string }[] }) {
+/** Links to an object by its name. If it is not among the known ones, it shows what stands for a missing one. */
+export function LinkTo({
+  area,
+  id,
+  among,
+  missing = "Not visible to you",
+}: {
+  area: string;
+  id: string;
+  among?: { id: string }[];
+  missing?: string;
+}) {
+  const object = among?.find((o) => o.id === id);
+  if (!object) return <span className="muted">{among ? missing : "…"}</span>;
+  return <Link to={`/${area}/${encodeURIComponent(id)}`}>{nameOf(object)}</Link>;
+}
+
+/** Names a server in a list, with the start of its ID if another one there has the same name. */
+export function ListedName({ server, among }: { server: ApiObject; among: ApiObject[] }) {
+  const twin = among.some(({ id, name }) => name === server.name && id !== server.id);
   return (
-    <Link to={`/${area}/${encodeURIComponent(id)}`}>{nameOf(among?.find((o) => o.id === id) ?? { id })}</Link>
+    <>
+      <strong>{nameOf(server)}</strong> {twin && <span className="mono muted">{server.id.slice(0, 8)}</span>}
+    </>
   );
 }

@@ -5,7 +5,7 @@ import type { Schemas } from "../../api/schemas";
 
 export type Listed = Schemas["ListedInstance"];
 export type ListFilters = Partial<
-  Record<"q" | "status" | "tag" | "host" | "protected" | "elsewhere" | "all_projects", string | null>
+  Record<"q" | "status" | "tag" | "cd" | "host" | "protected" | "elsewhere" | "all_projects", string | null>
 >;
 
 export const listUrl = `${cluster}/instances`;

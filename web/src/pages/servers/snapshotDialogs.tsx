@@ -3,7 +3,7 @@ import { useNavigate } from "react-router";
 import { api } from "../../api/client";
 import { FormDialog, TextField, type FormValues } from "../../components";
 import type { ApiObject } from "../../components/objects";
-import { nameOf, parseTime } from "../../format";
+import { bytes, count, MiB, nameOf, parseTime } from "../../format";
 import { PoolField } from "../pools/pool";
 import { pauseWarning } from "./server";
 import {
@@ -53,8 +53,12 @@ export function RollBackDialog({ snapshot }: { snapshot: ServerSnapshot }) {
   );
 }
 
-export const cloneExplanation =
-  "The clone has the same size and networks, a copy of every disk, and new addresses. The original keeps running.";
+export function cloneExplanation(snapshot?: ServerSnapshot): string {
+  const like = snapshot
+    ? `the size (${count(snapshot.vcpus, "vCPU")}, ${bytes(snapshot.memory_mib * MiB)} memory) and networks that the server had then`
+    : "the same size and networks";
+  return `The clone has ${like}, a copy of every disk, and new addresses. The original keeps running.`;
+}
 
 /** Clones a server as it is now, or from one of its snapshots. */
 export function CloneDialog({ server, snapshot }: { server: ApiObject; snapshot?: ServerSnapshot }) {
@@ -70,7 +74,7 @@ export function CloneDialog({ server, snapshot }: { server: ApiObject; snapshot?
   return (
     <FormDialog title={`Clone: ${nameOf(server)}`} submitLabel="Clone" onSubmit={clone}>
       <p>
-        {cloneExplanation}{" "}
+        {cloneExplanation(snapshot)}{" "}
         {snapshot
           ? `The disks are those of the snapshot ${nameOf(snapshot)}.`
           : "This dialog stays open while a temporary snapshot is taken."}

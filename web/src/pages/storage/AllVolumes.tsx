@@ -5,21 +5,24 @@ import type { Named } from "../../auth/session";
 import { Loaded, Status, Table, TextField } from "../../components";
 import { byName, lookUp, ObjectLink } from "../../components/objects";
 import { count, nameOf, printable } from "../../format";
-import { useServerNames } from "../compute/lists";
-import type { Volume } from "../volumes/volume";
+import { useKnownServers } from "../compute/lists";
+import { usePools, type Pool } from "../pools/pool";
+import { withName, type Volume } from "../volumes/volume";
 import { Attachments } from "../volumes/VolumePage";
 import { totalGiB, useAllVolumes } from "./model";
 
-/** Returns the host of a local volume. Other storage is not on one host. */
-function hostOf(volume: Volume): string {
-  const [, host = ""] = /^(?!unassigned@)(.+)@local#/.exec(volume["os-vol-host-attr:host"] ?? "") ?? [];
-  return host;
+/** Returns the host of a volume in a pool of local disks. Other storage is not on one host. */
+function localHost(volume: Volume, pools: Pool[] = []): string {
+  const [host = "", pool] = volume["os-vol-host-attr:host"]?.split(/[@#]/) ?? [];
+  return host !== "unassigned" && pools.some(({ name, kind }) => name === pool && kind === "dir") ? host : "";
 }
 
 export function AllVolumes() {
   const [text, setText] = useState("");
   const projects = useList<Named>(`${identity}/projects`, "projects", { every: poll.slow }).data;
-  const servers = useServerNames(true).data;
+  const servers = useKnownServers(true);
+  const pools = usePools().data;
+  const hostOf = (v: Volume) => localHost(v, pools);
   const projectOf = (v: Volume) => lookUp(projects, v["os-vol-tenant-attr:tenant_id"]);
   const matches = (v: Volume) =>
     [v.id, v.name, nameOf(projectOf(v)), v.volume_type, v.status, hostOf(v)].some((value) =>
@@ -38,7 +41,7 @@ export function AllVolumes() {
       </div>
       <Loaded query={useAllVolumes()}>
         {(all) => {
-          const volumes = byName(all.filter(matches));
+          const volumes = byName(all.map((v) => withName(v, servers)).filter(matches));
           return (
             <>
               <Table

@@ -13,7 +13,7 @@ import {
 } from "../../components/objects";
 import { nameOf } from "../../format";
 import { Schedules } from "../backups/Schedules";
-import { useServerNames } from "../compute/lists";
+import { useKnownServers } from "../compute/lists";
 import { useServerSnapshots } from "../servers/snapshots";
 import { ServerSnapshotTable } from "../servers/SnapshotTable";
 import { CreateVolumeDialog } from "./CreateVolumeDialog";
@@ -29,7 +29,7 @@ import {
 } from "./volume";
 
 export default function Snapshots() {
-  const servers = useServerNames().data;
+  const servers = useKnownServers();
   const empty = (
     <p>
       No volume has a snapshot. Take one from the menu of a <Link to="/volumes">volume</Link>.

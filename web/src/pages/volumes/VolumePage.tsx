@@ -14,7 +14,7 @@ import {
   type ApiObject,
 } from "../../components/objects";
 import { nameOf, printable } from "../../format";
-import { useServerNames } from "../compute/lists";
+import { useKnownServers } from "../compute/lists";
 import { MoveNotice } from "../pools/moves";
 import { SnapshotDialog, useVolumeActions } from "./actions";
 import { SnapshotTable } from "./Snapshots";
@@ -35,7 +35,7 @@ export function Attachments({ volume, servers }: { volume: Volume; servers?: Api
 
 export function VolumePage() {
   const actions = useVolumeActions();
-  const servers = useServerNames().data;
+  const servers = useKnownServers();
   return (
     <DetailPage
       kind="Volume"
@@ -67,7 +67,7 @@ function Source({ volume }: { volume: Volume }) {
 function Details({ volume }: { volume: Volume }) {
   // An administrator can open another project's volume.
   const foreign = volume["os-vol-tenant-attr:tenant_id"] !== useSession().project.id;
-  const servers = useServerNames(foreign).data;
+  const servers = useKnownServers(foreign);
   const fault = useFaults(foreign)(volume.id);
   const snapshots = useList<Snapshot>(
     withQuery(`${snapshotsUrl}/detail`, { volume_id: volume.id, all_tenants: foreign || undefined }),

@@ -1,7 +1,7 @@
 import { Route, Routes } from "react-router";
 import { Loaded, Page, Status, Table, Time } from "../../components";
 import { byName, DialogButton, ObjectLink } from "../../components/objects";
-import { useServerNames } from "../compute/lists";
+import { useKnownServers } from "../compute/lists";
 import { useVolumeActions } from "./actions";
 import { CreateVolumeDialog } from "./CreateVolumeDialog";
 import { useVolumes, withName } from "./volume";
@@ -18,7 +18,7 @@ export default function Volumes() {
 
 function VolumeList() {
   const actions = useVolumeActions();
-  const servers = useServerNames().data;
+  const servers = useKnownServers();
   return (
     <Page
       title="Volumes"

@@ -4,13 +4,15 @@ import { FormDialog, Loaded, openDialog, SelectField, TextField, type Actions } 
 import { editAction, lookUp, optionsOf, useDeleteAction } from "../../components/objects";
 import { nameOf } from "../../format";
 import { BackUpDialog } from "../backups/dialogs";
-import { useServerNames } from "../compute/lists";
+import { useKnownServers, useServerNames } from "../compute/lists";
 import { MoveDialog } from "../pools/moves";
-import { snapshotsUrl, volumesUrl, type Volume } from "./volume";
+import { useWhyNoMove } from "../pools/pool";
+import { snapshotsUrl, volumesUrl, whyNoDetach, type Volume } from "./volume";
 
 export function useVolumeActions(): (volume: Volume) => Actions {
   const { canWrite } = useSession();
   const deleteAction = useDeleteAction("volume", "volumes");
+  const noMove = useWhyNoMove();
   return (volume) => {
     if (!canWrite) return [];
     const url = `${volumesUrl}/${volume.id}`;
@@ -23,15 +25,19 @@ export function useVolumeActions(): (volume: Volume) => Actions {
         disabled,
         run: () => openDialog(<AttachDialog volume={volume} />),
       },
-      attached && { label: "Detach", disabled, run: () => openDialog(<DetachDialog volume={volume} />) },
+      attached && {
+        label: "Detach",
+        disabled: disabled || whyNoDetach(volume),
+        run: () => openDialog(<DetachDialog volume={volume} />),
+      },
       { label: "Extend", disabled, run: () => openDialog(<ExtendDialog volume={volume} />) },
-      { label: "Move", disabled, run: () => openDialog(<MoveDialog volume={volume} />) },
+      { label: "Move", disabled: disabled || noMove, run: () => openDialog(<MoveDialog volume={volume} />) },
       { label: "Take snapshot", disabled, run: () => openDialog(<SnapshotDialog volume={volume} />) },
       { label: "Back up", disabled, run: () => openDialog(<BackUpDialog volume={volume} />) },
       editAction("volume", "volume", url, volume),
       {
         ...deleteAction(url, volume, "Its data cannot be recovered."),
-        disabled: attached && "Detach the volume first.",
+        disabled: whyNoDetach(volume) || (attached && "Detach the volume first."),
       },
     ];
   };
@@ -71,7 +77,7 @@ function AttachDialog({ volume }: { volume: Volume }) {
 }
 
 function DetachDialog({ volume }: { volume: Volume }) {
-  const servers = useServerNames().data;
+  const servers = useKnownServers();
   return (
     <FormDialog
       title={`Detach ${nameOf(volume)}`}

@@ -5,7 +5,8 @@ import { poll, useGet, useList } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
 import type { Option } from "../../components";
 import { optionsOf, together, type ApiObject } from "../../components/objects";
-import { nameOf } from "../../format";
+import { nameOf, parseTime } from "../../format";
+import { usePools } from "../pools/pool";
 
 export const volumesUrl = `${volume}/volumes`;
 export const snapshotsUrl = `${volume}/snapshots`;
@@ -19,7 +20,7 @@ export interface Volume extends ApiObject {
   multiattach: boolean;
   snapshot_id: string | null;
   source_volid: string | null;
-  attachments: { server_id: string; device: string | null }[];
+  attachments: { server_id: string; device: string | null; "kilonova:boot"?: boolean }[];
   metadata: Record<string, string>;
   created_at: string;
   volume_image_metadata?: {
@@ -39,6 +40,9 @@ export interface Snapshot extends ApiObject {
   volume_id: string;
   created_at: string;
 }
+
+export const whyNoDetach = (v: Volume) =>
+  v.attachments.length === 1 && !!v.attachments[0]?.["kilonova:boot"] && "Its server boots from it.";
 
 export function useVolumes() {
   return useList<Volume>(`${volumesUrl}/detail`, "volumes", { every: poll.fast });
@@ -61,24 +65,27 @@ export function useServerOptions() {
   return useGet<Schemas["ServerOptions"]>(`${cluster}/server-options`, { every: poll.slow });
 }
 
-/** Lists the volume types for a form. One whose storage no host has cannot be chosen. */
+/** Lists the volume types for a form. One whose storage no host has, or is drained, cannot be chosen. */
 export function useVolumeTypeOptions() {
   const types = useList<ApiObject>(`${volume}/types`, "volume_types", { every: poll.never });
   const query = together(types, useServerOptions());
   const unreachable = query.data?.[1].unreachable_volume_types ?? [];
-  const mark = (option: Option): Option =>
-    unreachable.includes(option.value)
-      ? { ...option, label: `${option.label} (no host has this storage)`, disabled: true }
-      : option;
+  const drained = usePools().data?.filter(({ status }) => status === "draining") ?? [];
+  const mark = (option: Option): Option => {
+    const obstacle =
+      (unreachable.includes(option.value) && "no host has this storage") ||
+      (drained.some((pool) => pool.volume_type === option.label) && "its pool is drained");
+    return obstacle ? { ...option, label: `${option.label} (${obstacle})`, disabled: true } : option;
+  };
   return { ...query, data: query.data && optionsOf(query.data[0]).map(mark) };
 }
 
-/** Names a volume that was made with its server, and so has no name, after that server or its image. */
+/** Names a volume that has no name after its server, or else by its image and its age. */
 export function withName<T extends Volume>(v: T, servers?: ApiObject[]): T {
   if (v.name?.trim()) return v;
   const server = servers?.find(({ id }) => id === v.attachments[0]?.server_id);
   const image = v.volume_image_metadata?.image_name;
-  if (!server) return image ? { ...v, name: `${image} (${v.id.slice(0, 8)})` } : v;
+  if (!server) return { ...v, name: `${image ?? "Volume"} of ${parseTime(v.created_at).toLocaleString()}` };
   const isCd = v.attachments[0]?.device?.startsWith("/dev/sr");
   return { ...v, name: `${nameOf(server)} (${isCd ? "CD" : v.bootable === "true" ? "boot disk" : "disk"})` };
 }

@@ -9,17 +9,9 @@ import { Loaded, SelectField, TextAreaField, TextField } from "../../../componen
 import { printable } from "../../../format";
 import { PoolField } from "../../pools/pool";
 import { useVolumeTypeOptions } from "../../volumes/volume";
-import { optionsOf } from "../choices";
+import { leastDiskOf, optionsOf } from "../choices";
 import { takesServers } from "../server";
-import {
-  countOf,
-  hasLocalDisk,
-  hasVolumeType,
-  imageIdOf,
-  leastDiskOf,
-  makesVolume,
-  type Order,
-} from "./order";
+import { countOf, hasLocalDisk, hasVolumeType, imageIdOf, makesVolume, type Order } from "./order";
 import { bind, withEmpty, type PartProps as Props } from "./part";
 import { CheckList } from "./sections";
 

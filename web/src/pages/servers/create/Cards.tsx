@@ -9,6 +9,7 @@ export interface Card {
   label: string;
   detail?: ReactNode;
   icon?: ReactNode;
+  disabled?: boolean;
 }
 
 interface CardsProps {
@@ -63,6 +64,7 @@ export function Cards({ label, cards, value, onChange, children }: CardsProps) {
               name={name}
               required
               aria-describedby={`${name}-${i}-detail`}
+              disabled={card.disabled}
               checked={card.value === value}
               onChange={() => onChange(card.value)}
             />

@@ -1,6 +1,6 @@
 import { useEffect, useRef } from "react";
 import { Link, useNavigate } from "react-router";
-import { api, compute, getAll, network, withQuery } from "../../../api/client";
+import { api, compute } from "../../../api/client";
 import { poll } from "../../../api/query";
 import { useSession } from "../../../auth/session";
 import {
@@ -15,12 +15,10 @@ import {
   toast,
 } from "../../../components";
 import { together } from "../../../components/objects";
-import { count, messageOf, printable } from "../../../format";
+import { count, nameOf, printable } from "../../../format";
 import { startRestore } from "../../backups/dialogs";
 import { useServerOptions } from "../../volumes/volume";
-import { useLoad } from "../choices";
-import { followUp, readUntil } from "../followUp";
-import { act, serverPath, type Server } from "../server";
+import { isInstaller, useLoad, whyTooSmall } from "../choices";
 import { cloneServer, cloneSnapshot } from "../snapshots";
 import { Advanced } from "./Advanced";
 import {
@@ -34,8 +32,26 @@ import {
 import { commandOf } from "./command";
 import { useOrder } from "./draft";
 import { nightlyCommand, scheduleNightly, useNightly } from "./nightly";
-import { canFloat, countOf, driversOf, isCopy, poolOf, requestOf, type Order } from "./order";
-import { demandsOf, exceeds, leftOf, QuotaPanel, QuotaShortage, useQuota, type QuotaSet } from "./quota";
+import {
+  countOf,
+  hasLocalDisk,
+  imageIdOf,
+  isCopy,
+  orderedSize,
+  poolOf,
+  requestOf,
+  type Order,
+} from "./order";
+import {
+  demandsOf,
+  exceeds,
+  leftOf,
+  QuotaPanel,
+  QuotaShortage,
+  useCloneNeeds,
+  useQuota,
+  type QuotaSet,
+} from "./quota";
 import { KeyField, Networking, Protection, Size } from "./sections";
 import { Source } from "./source";
 
@@ -66,32 +82,13 @@ interface Made {
   reservation_id?: string;
 }
 
-/** Gives each server's port on the first network a new floating IP. */
-async function addFloatingIps({ server, reservation_id }: Made, order: Order, catalog: Catalog) {
-  const [first = ""] = order.networks;
-  const servers = server
-    ? [server]
-    : await getAll<{ id: string }>(withQuery(`${compute}/servers`, { reservation_id }), "servers");
-  for (const { id } of servers) {
-    const [port] = await getAll<{ id: string }>(
-      `${network}/ports?device_id=${id}&network_id=${first}`,
-      "ports",
-    );
-    if (!port) throw new Error("It has no port.");
-    await api.post(`${network}/floatingips`, {
-      floatingip: { floating_network_id: catalog.gateways[first], port_id: port.id },
-    });
-  }
-}
-
-/** Puts a CD into the first empty drive. The API allows that only once the server is built. */
-async function insertWhenBuilt(serverId: string, image: string) {
-  const { server } = await readUntil(
-    () => api.get<{ server: Server }>(serverPath(serverId)),
-    ({ server }) => server.status !== "BUILD" && !server["OS-EXT-STS:task_state"],
-  );
-  if (server.status === "ERROR") throw new Error("The server was not built.");
-  await act(server, { insertMedium: { imageRef: image } });
+/** Says why the cluster would refuse the order's image, if it would. */
+function imageObstacle(order: Order, offer: Catalog): string | false {
+  const image = offer.images.find(({ id }) => id === imageIdOf(order));
+  if (order.intent === "iso" && order.iso && !(image && isInstaller(image)))
+    return "Your upload is not ready as an ISO image. Wait for it, or choose another.";
+  const why = whyTooSmall(orderedSize(order, offer), image, hasLocalDisk(order));
+  return !!image && why && `The image ${nameOf(image)} ${why}. Choose a larger size.`;
 }
 
 /** Carries out the order, and returns the ID of the server or the reservation, unless the user has abandoned a clone. */
@@ -104,17 +101,7 @@ async function place(order: Order, catalog: Catalog, wanted: () => boolean): Pro
       ? cloneSnapshot(order.snapshot, name, pool)
       : cloneServer(order.original, name, wanted, pool);
   const made = await api.post<Made>(`${compute}/servers`, requestOf(order, catalog));
-  // The servers exist from here on, so a failure must not leave the form open to be submitted again.
-  const id = made.server?.id;
-  const drivers = driversOf(order);
-  if (id && drivers)
-    followUp(`insert the drivers CD of ${printable(name)}`, () => insertWhenBuilt(id, drivers));
-  if (order.floating && canFloat(order, catalog)) {
-    await addFloatingIps(made, order, catalog).catch((error: unknown) =>
-      toast(`${printable(name)} was created, but lacks a floating IP. ${messageOf(error)}`, "bad"),
-    );
-  }
-  return id ?? made.reservation_id;
+  return made.server?.id ?? made.reservation_id;
 }
 
 function useIsMounted(): () => boolean {
@@ -151,7 +138,7 @@ function CreateForm({
   const needsSchedule = order.backups && nightly.state === "unscheduled";
   const command = (needsSchedule ? `${nightlyCommand(project.id)}\n` : "") + commandOf(order, catalog);
   const part = { order, offer, set: draft.set };
-  const demands = demandsOf(order, catalog, quota);
+  const demands = demandsOf(order, catalog, quota, useCloneNeeds(order));
   const n = countOf(order);
 
   const create = async () => {
@@ -185,7 +172,7 @@ function CreateForm({
         <Form
           submitLabel={n === 1 ? "Create server" : `Create ${count(n, "server")}`}
           onSubmit={create}
-          disabled={demands.some(exceeds)}
+          disabled={demands.some(exceeds) ? <QuotaShortage demands={demands} /> : imageObstacle(order, offer)}
           secondary={
             <LinkButton to="/servers" onClick={draft.forget}>
               Cancel
@@ -204,7 +191,6 @@ function CreateForm({
             {order.intent === "template" && <KeyField {...part} />}
             {!isCopy(order) && <Advanced {...part} />}
           </div>
-          <QuotaShortage demands={demands} />
         </Form>
         <div className="stack">
           <QuotaPanel demands={demands} />

@@ -149,7 +149,7 @@ export function commandOf(order: Order, catalog: Catalog): string {
     ...orders.tagsOf(order).map((tag) => flag("tag", tag)),
     count > 1 && (openstack ? `--min ${count} --max ${count}` : `--count ${count}`),
     userData && "--user-data /dev/stdin",
-    drivers && "--wait",
+    drivers && (openstack ? "--wait" : flag("drivers", reference(catalog.images, drivers))),
     lastArgument(name),
   ];
   return [
@@ -160,6 +160,7 @@ export function commandOf(order: Order, catalog: Catalog): string {
     withUserData(create.filter(Boolean).join(" \\\n  "), userData),
     !openstack && extras.length > 0 && `# This command cannot set ${extras.join(" or ")}.`,
     drivers &&
+      openstack &&
       `kilonova server cdrom insert ${lastArgument(name)} ${shellWord(reference(catalog.images, drivers))}`,
     floating &&
       openstack &&

@@ -5,10 +5,10 @@ import { useState } from "react";
 import { useSearchParams } from "react-router";
 import { currentSession, onSessionChange, scopeOf, useSession } from "../../../auth/session";
 import { useServerOptions } from "../../volumes/volume";
-import { isInstaller, type Flavor, type Image } from "../choices";
+import { isInstaller, leastDiskOf, type Flavor, type Image } from "../choices";
 import { haKey, isTrue } from "../server";
 import { newNetwork, type Catalog } from "./catalog";
-import { imageIdOf, isWindows, leastDiskOf, type Order } from "./order";
+import { imageIdOf, isWindows, type Order } from "./order";
 
 type Draft = Partial<Order>;
 
@@ -48,8 +48,8 @@ function restore(key: string, offer: Catalog): Draft {
 function linked(params: URLSearchParams, offer: Catalog): Draft {
   const image = offer.images.find(({ id }) => id === params.get("image"));
   const volume = offer.volumes.find(({ id }) => id === params.get("volume"));
-  const template = offer.templates.find(({ id }) => id === params.get("template"));
-  if (params.has("template")) return { intent: "template", template: template?.id ?? "" };
+  const template = offer.templates.find(({ id }) => id === (params.get("template") ?? params.get("image")));
+  if (template || params.has("template")) return { intent: "template", template: template?.id ?? "" };
   if (params.has("volume")) return { intent: "volume", volume: volume?.id ?? "" };
   if (image && isInstaller(image)) return { intent: "iso", iso: image.id };
   return params.has("image") ? { intent: "image", image: image?.id ?? "" } : {};

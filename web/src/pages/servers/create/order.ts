@@ -1,6 +1,5 @@
 // What the create form asks for, and the request that it becomes.
 
-import { GiB } from "../../../format";
 import type { Image } from "../choices";
 import { haKey, type FlavorSize } from "../server";
 import { flavorRefOf, sizeOf, type TypedSize } from "../size";
@@ -124,10 +123,6 @@ export function orderedFlavorRef(order: Order, catalog: Catalog): string {
   return flavorRefOf(orderedSize(order, catalog), flavor);
 }
 
-export function leastDiskOf(image?: Image): number {
-  return Math.max(1, image?.min_disk ?? 0, Math.ceil((image?.virtual_size ?? image?.size ?? 0) / GiB));
-}
-
 /** Returns the image properties that the server has in place of its installer's. */
 export function imagePropertiesOf(order: Order, catalog: Catalog): Record<string, string> {
   if (order.intent !== "iso") return {};
@@ -178,7 +173,9 @@ export function blockDevicesOf(order: Order): BlockDevice[] {
 export function requestOf(order: Order, catalog: Catalog) {
   const userData = new TextEncoder().encode(userDataOf(order));
   if (userData.length > maxUserDataBytes) {
-    throw new Error(`The user data has ${userData.length} bytes, but the limit is ${maxUserDataBytes}.`);
+    throw new Error(
+      `The user data has more than the ${Math.floor(maxUserDataBytes / 1000)} kB that are allowed.`,
+    );
   }
   const common = {
     name: order.name.trim(),
@@ -210,6 +207,8 @@ export function requestOf(order: Order, catalog: Catalog) {
       networks: connected ? nics : "none",
       security_groups: connected ? order.securityGroups.map((name) => ({ name })) : [],
       [haKey]: haOf(order),
+      "kilonova:floating_ip": (order.floating && canFloat(order, catalog)) || undefined,
+      "kilonova:drivers": driversOf(order) || undefined,
       tags: tagsOf(order),
       availability_zone: order.zone || undefined,
       host: order.host || undefined,

@@ -2,13 +2,16 @@
 
 import { Link } from "react-router";
 import { compute, network, volume, withQuery } from "../../../api/client";
-import { useGet } from "../../../api/query";
+import { poll, useGet, useList } from "../../../api/query";
 import type { Schemas } from "../../../api/schemas";
 import { useSession } from "../../../auth/session";
-import { Meter, Notice, Section } from "../../../components";
+import { Meter, Section } from "../../../components";
 import { together } from "../../../components/objects";
 import { bytes, GiB, MiB, nameOf } from "../../../format";
+import { volumesUrl, type Volume } from "../../volumes/volume";
 import { deletedStatus, listUrl } from "../listed";
+import { serverPath, type Server } from "../server";
+import { useServerSnapshots } from "../snapshots";
 import type { Catalog } from "./catalog";
 import { blockDevicesOf, countOf, isCopy, orderedSize, templateOf, type Order } from "./order";
 
@@ -43,8 +46,26 @@ interface Demand {
   format: (n: number) => string;
 }
 
-/** Returns the size of one server, and those of its new volumes. The size of a copy is not known here. */
-function needsOf(order: Order, catalog: Catalog) {
+interface Needs {
+  vcpus: number;
+  ram: number;
+  /** Those of the new volumes, in GiB. */
+  sizes: number[];
+}
+
+/** Reads the size of the server or the snapshot that the order clones. */
+export function useCloneNeeds({ intent, original, snapshot }: Order): Needs | undefined {
+  const id = intent === "clone" && original;
+  const saved = useServerSnapshots(id || false).data?.find((s) => s.id === snapshot);
+  const server = useGet<{ server: Server }>(!!id && serverPath(id)).data?.server;
+  const volumes = useList<Volume>(!!id && `${volumesUrl}/detail`, "volumes", { every: poll.slow }).data ?? [];
+  if (saved) return { vcpus: saved.vcpus, ram: saved.memory_mib, sizes: saved.volumes_gib ?? [] };
+  const attached = volumes.filter((v) => v.attachments.some((a) => a.server_id === id));
+  return server && { ...server.flavor, sizes: attached.map((v) => v.size) };
+}
+
+/** Returns what one server needs. The size of a restored one is not known here. */
+function needsOf(order: Order, catalog: Catalog): Needs {
   const template = templateOf(order, catalog);
   if (template) {
     const other = catalog.flavors.find(({ id }) => id === order.otherFlavor);
@@ -55,8 +76,8 @@ function needsOf(order: Order, catalog: Catalog) {
 }
 
 /** Lists what the order takes of each quota that has a limit. */
-export function demandsOf(order: Order, catalog: Catalog, quota: QuotaSet): Demand[] {
-  const { vcpus, ram, sizes } = needsOf(order, catalog);
+export function demandsOf(order: Order, catalog: Catalog, quota: QuotaSet, clone?: Needs): Demand[] {
+  const { vcpus, ram, sizes } = clone ?? needsOf(order, catalog);
   const demand = (name: string, label: string, each: number, unit?: number): Demand => ({
     label,
     needed: each * countOf(order),
@@ -113,9 +134,8 @@ function HeldByRecycleBin() {
 export function QuotaShortage({ demands }: { demands: Demand[] }) {
   const { isAdmin, project } = useSession();
   const short = demands.filter(exceeds);
-  if (short.length === 0) return null;
   return (
-    <Notice tone="warn">
+    <>
       This exceeds the project's quota.{" "}
       {short.map(
         ({ label, needed, left, format }) => `${label}: ${format(needed)} needed, ${format(left)} free. `,
@@ -126,6 +146,6 @@ export function QuotaShortage({ demands }: { demands: Demand[] }) {
         "An administrator can raise it."
       )}
       <HeldByRecycleBin />
-    </Notice>
+    </>
   );
 }

@@ -7,13 +7,13 @@ import { bytes, count, MiB, printable } from "../../../format";
 import { AddKeyDialog } from "../../compute/KeyPairs";
 import { useSecurityGroups } from "../../networks/securityRules";
 import { AllowDialog, allowsSsh } from "../../start/accessStep";
-import { optionsOf } from "../choices";
+import { leastDiskOf, optionsOf, whyTooSmall } from "../choices";
 import type { FlavorSize } from "../server";
 import { SizeFields } from "../size";
 import { Cards, type Card } from "./Cards";
 import { newNetwork } from "./catalog";
 import type { Nightly } from "./nightly";
-import { baseOf, canFloat, hasLocalDisk, imageIdOf, leastDiskOf } from "./order";
+import { baseOf, canFloat, hasLocalDisk, imageIdOf } from "./order";
 import { bind, withEmpty, type PartProps as Props } from "./part";
 
 export function Protection({ order, set, nightly }: Props & { nightly: Nightly }) {
@@ -41,11 +41,18 @@ export function Protection({ order, set, nightly }: Props & { nightly: Nightly }
 
 export function Size({ customSizes, ...props }: Props & { customSizes: boolean }) {
   const { order, offer, set } = props;
-  const leastDisk = leastDiskOf(offer.images.find(({ id }) => id === imageIdOf(order)));
-  const cards: Card[] = optionsOf(offer.flavors).map((option, i) => ({
-    ...option,
-    detail: offer.flavors[i] && <FlavorDetail {...offer.flavors[i]} />,
-  }));
+  const image = offer.images.find(({ id }) => id === imageIdOf(order));
+  const leastDisk = leastDiskOf(image);
+  const cards: Card[] = optionsOf(offer.flavors).map((option, i) => {
+    const flavor = offer.flavors[i];
+    // A custom size may start from any flavor.
+    const disabled = !customSizes && !!flavor && !!whyTooSmall(flavor, image, hasLocalDisk(order));
+    return {
+      ...option,
+      disabled,
+      detail: disabled ? "Too small for the image" : flavor && <FlavorDetail {...flavor} />,
+    };
+  });
   if (customSizes) cards.push({ value: "", label: "Custom", detail: "Only the typed size" });
   return (
     <>

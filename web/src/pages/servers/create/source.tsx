@@ -14,12 +14,12 @@ import { CatalogDialog, UploadDialog } from "../../images/addDialogs";
 import { SystemMark } from "../../images/SystemMark";
 import { Uploads } from "../../images/uploads";
 import { PoolField } from "../../pools/pool";
-import { isInstaller, optionsOf, volumeOptions } from "../choices";
+import { isInstaller, leastDiskOf, optionsOf, volumeOptions } from "../choices";
 import { cloneExplanation } from "../snapshotDialogs";
 import { useServerSnapshots } from "../snapshots";
 import { Cards } from "./Cards";
 import { FromTemplate } from "./FromTemplate";
-import { countOf, hasCount, isCopy, isWindows, leastDiskOf, type Order } from "./order";
+import { countOf, hasCount, isCopy, isWindows, type Order } from "./order";
 import { bind, withEmpty, type PartProps } from "./part";
 
 const intents = [
@@ -88,6 +88,7 @@ function Installer(props: PartProps) {
   const { order, offer, set } = props;
   const isos = offer.images.filter(isInstaller);
   const iso = isos.find(({ id }) => id === order.iso);
+  const uploading = order.iso && !iso ? [{ id: order.iso, name: "Your upload" }] : [];
   const own = iso?.hw_firmware_type?.toLowerCase() === "uefi" ? "As the image says (UEFI)" : "BIOS";
   return (
     <>
@@ -95,10 +96,15 @@ function Installer(props: PartProps) {
         <SelectField
           label="ISO image"
           {...bind(props, "iso")}
-          options={withEmpty(isos.length ? "Choose…" : "There is none yet", optionsOf(isos))}
+          options={withEmpty(
+            isos.length ? "Choose…" : "There is none yet",
+            optionsOf([...isos, ...uploading]),
+          )}
           required
         />
-        <DialogButton dialog={<UploadDialog />}>Upload ISO</DialogButton>
+        <DialogButton dialog={<UploadDialog onStart={({ id }) => set({ iso: id })} />}>
+          Upload ISO
+        </DialogButton>
       </div>
       <Uploads />
       <CheckField
@@ -124,7 +130,7 @@ function Installer(props: PartProps) {
             label="Drivers CD"
             {...bind(props, "drivers")}
             options={withEmpty("None", optionsOf(isos))}
-            hint="Such as virtio-win. Keep this tab open until the server runs."
+            hint="Such as virtio-win."
           />
         )}
         {order.windows && (
@@ -166,7 +172,7 @@ function Original(props: PartProps) {
             label="Its state"
             {...bind(props, "snapshot")}
             options={withEmpty("As it is now", optionsOf(snapshots.filter((s) => s.status !== "error")))}
-            hint={cloneExplanation}
+            hint={cloneExplanation(snapshots.find(({ id }) => id === order.snapshot))}
           />
         </>
       )}

@@ -17,6 +17,8 @@ interface Drive {
 
 const mostDrives = 2;
 
+export const missingImage = "An image that was deleted or is not shared";
+
 const useImages = () => useLoad(["images"], loadImages, poll.slow);
 
 function InsertDialog({ server, drive }: { server: Server; drive?: number }) {
@@ -109,7 +111,12 @@ export function Drives({ server }: { server: Server }) {
               { title: "Drive", cell: (d) => d.drive },
               {
                 title: "CD",
-                cell: (d) => (d.image_id ? <LinkTo area="images" id={d.image_id} among={images} /> : "Empty"),
+                cell: (d) =>
+                  d.image_id ? (
+                    <LinkTo area="images" id={d.image_id} among={images} missing={missingImage} />
+                  ) : (
+                    "Empty"
+                  ),
               },
               { title: "Device", optional: true, cell: (d) => <span className="mono">{d.device}</span> },
               canWrite && {

@@ -2,6 +2,7 @@ import { Anchor, Properties, Section } from "../../../components";
 import { DialogButton } from "../../../components/objects";
 import { bytes, MiB, printable } from "../../../format";
 import { MoveDialog } from "../../pools/moves";
+import { useWhyNoMove } from "../../pools/pool";
 import { ActionButton } from "../actions";
 import type { Server } from "../server";
 import { Drives } from "./Drives";
@@ -13,10 +14,13 @@ import { Volumes } from "./Volumes";
 export function Hardware({ server }: { server: Server }) {
   const { vcpus, ram, disk, original_name: flavor } = server.flavor;
   const localDisk = disk ? `${disk} GiB` : "As large as its image";
+  const noMove = useWhyNoMove();
   const actions = (
     <>
       {server.image && (
-        <DialogButton dialog={<MoveDialog server={server} disk="root" />}>Move root disk</DialogButton>
+        <DialogButton disabled={noMove} dialog={<MoveDialog server={server} disk="root" />}>
+          Move root disk
+        </DialogButton>
       )}
       <ActionButton server={server} label="Resize" />
     </>

@@ -1,5 +1,5 @@
 import { Link } from "react-router";
-import { api, compute, identity, image } from "../../../api/client";
+import { api, ApiError, compute, identity, image } from "../../../api/client";
 import { poll, useGet } from "../../../api/query";
 import { useSession, type Named } from "../../../auth/session";
 import {
@@ -25,6 +25,7 @@ import { explicit, misspelling } from "../metadataKeys";
 import { describeSize, serverPath, useHostIsDown, type Server } from "../server";
 import { Access } from "./Access";
 import { Connect } from "./Connect";
+import { missingImage } from "./Drives";
 import { Graphs } from "./Graphs";
 import { PowerSettings } from "./PowerSettings";
 import { ProtectionCard } from "./protection";
@@ -71,7 +72,8 @@ function Details({ server }: Props) {
   const { isAdmin } = useSession();
   const once = { every: poll.never };
   const groupId = server.server_groups?.[0];
-  const source = useGet<Named>(!!server.image && `${image}/images/${server.image.id}`, once).data;
+  const source = useGet<Named>(!!server.image && `${image}/images/${server.image.id}`, once);
+  const gone = source.error instanceof ApiError && source.error.status === 404;
   const group = useGet<{ server_group: Named }>(
     !!groupId && `${compute}/os-server-groups/${groupId}`,
     once,
@@ -89,16 +91,21 @@ function Details({ server }: Props) {
         ],
         [
           "Boots from",
-          server.image ? (
-            <LinkTo area="images" id={server.image.id} among={source && [source]} />
-          ) : (
-            <Link to={`/servers/${server.id}/hardware`}>A volume</Link>
-          ),
+          <Link to={`/servers/${server.id}/hardware`}>{server.image ? "Its local disk" : "A volume"}</Link>,
+        ],
+        !!server.image && [
+          "Created from",
+          <LinkTo
+            area="images"
+            id={server.image.id}
+            among={source.data ? [source.data] : gone ? [] : undefined}
+            missing={missingImage}
+          />,
         ],
         ["SSH key", printable(server.key_name ?? "")],
         !!groupId && [
           "Server group",
-          <Link to="/server-groups">{nameOf(group?.server_group ?? { id: groupId })}</Link>,
+          <Link to="/server-groups">{group ? nameOf(group.server_group) : "…"}</Link>,
         ],
         isAdmin && [
           "Project",

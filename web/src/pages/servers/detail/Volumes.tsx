@@ -16,8 +16,9 @@ import {
 } from "../../../components";
 import { nameOf, printable } from "../../../format";
 import { MoveDialog } from "../../pools/moves";
+import { useWhyNoMove } from "../../pools/pool";
 import { ExtendDialog } from "../../volumes/actions";
-import { withName, type Volume } from "../../volumes/volume";
+import { whyNoDetach, withName, type Volume } from "../../volumes/volume";
 import { ChoiceField } from "../ChoiceField";
 import { loadVolumes, useLoad, volumeOptions } from "../choices";
 import { serverPath, type Server } from "../server";
@@ -48,6 +49,7 @@ export function Volumes({ server }: { server: Server }) {
   const { canWrite, project } = useSession();
   const path = attachmentsPath(server);
   const query = useAttached(server);
+  const noMove = useWhyNoMove();
 
   const loadFree = async () => {
     const all = await loadVolumes(server.tenant_id === project.id ? undefined : server.tenant_id);
@@ -124,8 +126,12 @@ export function Volumes({ server }: { server: Server }) {
             ]}
             actions={(v) => [
               canWrite && { label: "Extend", run: () => openDialog(<ExtendDialog volume={v} />) },
-              canWrite && { label: "Move", run: () => openDialog(<MoveDialog volume={v} />) },
-              canWrite && { label: "Detach", danger: true, run: () => detach(v) },
+              canWrite && {
+                label: "Move",
+                disabled: noMove,
+                run: () => openDialog(<MoveDialog volume={v} />),
+              },
+              canWrite && { label: "Detach", danger: true, disabled: whyNoDetach(v), run: () => detach(v) },
             ]}
           />
         )}
