@@ -1,7 +1,7 @@
 // Rewrites the API's messages, which have OpenStack's wording, for people.
 
 import { inUiTerms } from "./advice";
-import { bytes, count, duration, MiB, nameOf } from "../format";
+import { bytes, count, MiB, nameOf } from "../format";
 import { anyId, type Found } from "./names";
 import { networkErrors } from "./networkErrors";
 
@@ -78,8 +78,6 @@ const otherErrors: [RegExp, string][] = [
     /^Invalid input for field\/attribute (name|description|email|password|tags)\. (?:Value: .*?\. )?/,
     "Check the $1: ",
   ],
-  [/ name with as \(--as\)/, " name"],
-  [/<target>/g, "(the target)"],
 ];
 
 /** The events of backups and their targets give sizes in bytes. */
@@ -98,9 +96,6 @@ export function plainWords(message: string, mentioned: Found[]): { text: string;
     .replace(backupSizes, withUnits)
     .replace(/(?<=")auto_allocated_\w+(?=")/g, (name) => nameOf({ id: name, name }))
     .replace(/\b\d{4,} bytes\b/g, withUnits)
-    .replace(/(?<![\w-])(?:(\d+)h)?(\d+)m(\d+)s(?![\w-])/g, (_, h = "0", m: string, s: string) =>
-      duration(3600 * Number(h) + 60 * Number(m) + Number(s)),
-    )
     .replace(/\b([Ii])nstance(?= [\da-f]{8}-)/g, (_, first) => (first === "I" ? "Server" : "server"))
     .replace(anyId, (id) => {
       const object = mentioned.find((found) => found.id === id);

@@ -21,11 +21,7 @@ export function Message({ text }: { text: string }) {
 
 function PlainMessage({ text: message }: { text: string }) {
   const session = useOptionalSession();
-  const { text: plain, overQuota } = plainWords(message, useMentioned(session ? message : ""));
-  // The API puts backticks around a command.
-  const text = plain
-    .split(/`(kilonova [^`]+|openstack [^`]+)`/)
-    .map((part, i) => (i % 2 ? <code key={i}>{part}</code> : part));
+  const { text, overQuota } = plainWords(message, useMentioned(session ? message : ""));
   if (!overQuota || !session) return text;
   // A new tab keeps the form that was refused.
   return (
