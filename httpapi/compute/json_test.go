@@ -43,7 +43,7 @@ func TestWriter_PutsCommas(t *testing.T) {
 func TestHostnameOf_IsAlwaysAHostName(t *testing.T) {
 	for name, want := range map[string]string{
 		"web-1": "web-1", "Web Server_1": "web-server-1", "web.example.com": "web-example-com", "..x..": "x", "日本": "server-id", strings.Repeat("a", 70): strings.Repeat("a", 63), "<b>": "b",
-		strings.Repeat("a", 62) + "-b": strings.Repeat("a", 62),
+		strings.Repeat("a", 62) + "-b": strings.Repeat("a", 62), "B\u00fcro-K\u00f6ln": "buro-koln", "Bu\u0308ro-Ko\u0308ln": "buro-koln", "ＷＥＢ１": "web1",
 	} {
 		if got := osapi.Hostname(name, "", "id"); got != want {
 			t.Errorf("%q is %q instead of %q", name, got, want)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 
+	"golang.org/x/text/unicode/norm"
+
 	"github.com/kilonova/kilonova/cluster"
 )
 
@@ -17,7 +19,7 @@ const maxHostname = 63
 // Hostname makes a host name of a server's name, as Nova does: one without a domain. Servers that are made together differ in the suffix.
 func Hostname(name, suffix string, id cluster.InstanceID) string {
 	var b strings.Builder
-	for _, r := range strings.ToLower(name) {
+	for _, r := range strings.ToLower(norm.NFKD.String(name)) { // A letter comes apart from its accent.
 		switch {
 		case r == ' ' || r == '_' || r == '.':
 			b.WriteByte('-')
