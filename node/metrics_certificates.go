@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/kilonova/kilonova/internal/usertext"
 	"github.com/kilonova/kilonova/node/events"
 )
 
@@ -74,7 +75,7 @@ func (n *node) certificates() []events.Certificate {
 			Name: "api-stored", Description: "Your certificate for the API", Advice: "Replace it with kilonova cluster certificate set.",
 			Current: func() *x509.Certificate {
 				if c := n.storedCert.In(n.state.Local()); c != nil {
-					return c.Leaf
+					return usertext.FirstOfPairToExpire(c)
 				}
 				return nil
 			},
@@ -83,7 +84,7 @@ func (n *node) certificates() []events.Certificate {
 	if n.customCert != nil {
 		all = append(all, events.Certificate{
 			Name: "api-custom", Description: "The certificate of the setting api-cert", Advice: "Replace it on every node that has it.",
-			Current: func() *x509.Certificate { return n.customCert.Certificate().Leaf },
+			Current: func() *x509.Certificate { return usertext.FirstOfPairToExpire(n.customCert.Certificate()) },
 		})
 	}
 	return all

@@ -67,7 +67,7 @@ func (s *server) showCertificate(r *http.Request) (any, error) {
 		return nil, fmt.Errorf("read the stored certificate: %w", err)
 	}
 	out := Certificate{
-		Names: certificateNames(chain[0]), Issuer: chain[0].Issuer.String(), Expires: stored.Expires.Std(),
+		Names: certificateNames(chain[0]), Issuer: chain[0].Issuer.String(), Expires: usertext.FirstToExpire(chain).NotAfter.UTC(),
 		Fingerprint: stored.Fingerprint, Installed: stored.Installed.Std(), NodesDown: []string{}, Warnings: certificateWarnings(chain),
 	}
 	members := s.Members.Members()
@@ -148,7 +148,7 @@ func (c NewCertificate) record(view *cluster.View, now time.Time) (out cluster.A
 	for _, der := range pair.Certificate {
 		out.Chain += string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 	}
-	out.Fingerprint, out.Expires = fmt.Sprintf("%x", sha256.Sum256(pair.Leaf.Raw)), cluster.At(pair.Leaf.NotAfter)
+	out.Fingerprint, out.Expires = fmt.Sprintf("%x", sha256.Sum256(pair.Leaf.Raw)), cluster.At(usertext.FirstOfPairToExpire(pair).NotAfter)
 	return out, nil
 }
 

@@ -114,7 +114,7 @@ func issue(t *testing.T, until time.Time, key crypto.Signer, names ...string) (l
 
 // A certificate that is valid by itself can still lock clients out.
 func TestSetCertificate_ChecksItsChainAndWhatItReplaces(t *testing.T) {
-	a, later := newAPI(t), time.Now().Add(time.Hour)
+	a, soon, later := newAPI(t), time.Now().Add(10*time.Minute), time.Now().Add(time.Hour)
 	p256, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	p521, _ := ecdsa.GenerateKey(elliptic.P521(), rand.Reader)
 	for _, c := range []struct {
@@ -131,6 +131,7 @@ func TestSetCertificate_ChecksItsChainAndWhatItReplaces(t *testing.T) {
 		{later, p521, "*.cloud.test b.test", false, false, 200, "P-521"},
 		{later, ed25519.NewKeyFromSeed(make([]byte, 32)), "*.cloud.test b.test", false, false, 200, "Ed25519"},
 		{later, p256, "other.test", false, true, 200, `"nodes_down":[]}`},
+		{soon, p256, "other.test", false, false, 200, `"expires":"` + soon.UTC().Format(time.RFC3339)},
 	} {
 		chain, intermediate, key := issue(t, c.until, c.key, strings.Fields(c.names)...)
 		if !c.alone {

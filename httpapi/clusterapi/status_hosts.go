@@ -2,8 +2,6 @@ package clusterapi
 
 import (
 	"cmp"
-	"crypto/x509"
-	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -12,12 +10,6 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/failover"
 )
-
-// CertificateLister knows the certificates that a node uses.
-type CertificateLister interface {
-	// Certificates yields each with a description that begins a sentence.
-	Certificates() iter.Seq2[string, *x509.Certificate]
-}
 
 const (
 	checkHosts = "hosts"
@@ -150,18 +142,5 @@ func (r *statusReport) checkStorage() {
 	}
 	if more := len(alerts) - maxCheckedNames; more > 0 {
 		r.add("disks", levelProblem, cureCheck, "The storage has %s.", counted(more, "more alert")).Code = "storage_alerts"
-	}
-}
-
-// checkCertificates reports the expired certificates of the cluster, and of the node that answers.
-func (r *statusReport) checkCertificates() {
-	if r.Certificates == nil {
-		return
-	}
-	for description, c := range r.Certificates.Certificates() {
-		if r.now.After(c.NotAfter) {
-			r.add("certificate", levelProblem, "kilonova events --action certificate.", "%s expired on %s.", description, c.NotAfter.UTC().Format(time.DateOnly)).
-				about("certificate_expired", "certificate", Ref{c.SerialNumber.Text(16), description})
-		}
 	}
 }

@@ -112,6 +112,9 @@ func normalize(data []byte) (text []byte, err error) {
 	if pair == nil {
 		return nil, errors.New("the private key does not match the certificate")
 	}
+	if first := usertext.FirstOfPairToExpire(pair); time.Now().After(first.NotAfter) {
+		return nil, fmt.Errorf("it or one of its intermediates expired at %s", first.NotAfter.UTC().Format(time.RFC3339))
+	}
 	for _, der := range pair.Certificate {
 		text = append(text, encode("CERTIFICATE", der)...)
 	}

@@ -8,6 +8,7 @@ import (
 	"path"
 	"strings"
 	"testing"
+	"time"
 
 	"software.sslmate.com/src/go-pkcs12"
 
@@ -40,6 +41,7 @@ func TestListener_TerminatesTLSWithASecretOfItsProject(t *testing.T) {
 	b, _, _ := a.chain()
 	certificate, key := testenv.SelfSigned(t, "web.example")
 	_, otherKey := testenv.SelfSigned(t, "web.example")
+	expired, expiredKey := testenv.SelfSignedUntil(t, "web.example", time.Now().Add(-time.Minute))
 	pair := must(tls.X509KeyPair([]byte(certificate), []byte(key)))
 	bundle := func(password string) string {
 		return string(must(pkcs12.Modern.Encode(pair.PrivateKey, pair.Leaf, nil, password)))
@@ -52,7 +54,7 @@ func TestListener_TerminatesTLSWithASecretOfItsProject(t *testing.T) {
 	for ref, cause := range map[string]string{
 		a.secret("demo", certificate+otherKey): "does not match", a.secret("demo", bundle("pass")): "has a password",
 		a.secret("demo", key): "both a valid certificate", a.secret("demo", "text"): "neither PEM",
-		a.secret("other", certificate+key): "no such secret", key: "not a URL",
+		a.secret("other", certificate+key): "no such secret", key: "not a URL", a.secret("demo", expired+expiredKey): "expired at",
 	} {
 		a.expect(400, cause, "demo", "PUT", l, fmt.Sprintf(`{"listener":{"default_tls_container_ref":%q}}`, ref))
 	}

@@ -2,12 +2,11 @@ package loadbalancer
 
 import (
 	"cmp"
-	"crypto/x509"
-	"encoding/pem"
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/tlscipher"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // withTLS adds the attributes of TLS termination to a listener.
@@ -24,16 +23,15 @@ func withTLS(t *cluster.ListenerTLS, listener object) object {
 func describeCertificates(t *cluster.ListenerTLS) []object {
 	all := []object{}
 	for _, c := range t.Certificates() {
-		for block, rest := pem.Decode(c.PEM); block != nil; block, rest = pem.Decode(rest) {
-			if leaf, err := x509.ParseCertificate(block.Bytes); err == nil { // The first one is the server's.
-				names := leaf.DNSNames
-				if len(names) == 0 {
-					names = []string{leaf.Subject.CommonName}
-				}
-				all = append(all, object{"names": names, "issuer": leaf.Issuer.CommonName, "expires": leaf.NotAfter.UTC()})
-				break
-			}
+		chain, err := usertext.Certificates(c.PEM)
+		if err != nil {
+			continue
 		}
+		leaf, names := chain[0], chain[0].DNSNames
+		if len(names) == 0 {
+			names = []string{leaf.Subject.CommonName}
+		}
+		all = append(all, object{"names": names, "issuer": leaf.Issuer.CommonName, "expires": usertext.FirstToExpire(chain).NotAfter.UTC()})
 	}
 	return all
 }

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 const (
@@ -157,9 +159,9 @@ func (s *Source) reload(now time.Time) error {
 }
 
 func (s *Source) checkValidity(pair *tls.Certificate, now time.Time) error {
-	switch leaf := pair.Leaf; {
-	case now.After(leaf.NotAfter):
-		return fmt.Errorf("the API certificate in %s expired at %s", s.files.Cert, leaf.NotAfter.UTC().Format(time.RFC3339))
+	switch leaf, first := pair.Leaf, usertext.FirstOfPairToExpire(pair); {
+	case now.After(first.NotAfter):
+		return fmt.Errorf("the API certificate in %s expired at %s, with that of %.100q", s.files.Cert, first.NotAfter.UTC().Format(time.RFC3339), first.Subject)
 	case now.Before(leaf.NotBefore):
 		return fmt.Errorf("the API certificate in %s is not valid before %s", s.files.Cert, leaf.NotBefore.UTC().Format(time.RFC3339))
 	}
@@ -167,7 +169,7 @@ func (s *Source) checkValidity(pair *tls.Certificate, now time.Time) error {
 }
 
 func (s *Source) logLoaded(pair *tls.Certificate, now time.Time) {
-	s.log.Info("loaded the API certificate", "file", s.files.Cert, "names", pair.Leaf.DNSNames, "until", pair.Leaf.NotAfter)
+	s.log.Info("loaded the API certificate", "file", s.files.Cert, "names", pair.Leaf.DNSNames, "until", usertext.FirstOfPairToExpire(pair).NotAfter)
 	if err := s.checkValidity(pair, now); err != nil {
 		s.log.Warn("clients will reject the API certificate until it is replaced", "err", err)
 	}
