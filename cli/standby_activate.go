@@ -97,6 +97,8 @@ func (l *clusterClient) printStepBack(cmd *cobra.Command, name string, req clust
 	for _, m := range s.Members {
 		if m.StepsBackTo != nil {
 			printLine(cmd.ErrOrStderr(), "The %s %s gets its backup from %s.", m.Kind, cmp.Or(m.Name, m.ID), cell(*m.StepsBackTo))
+		} else if m.Kind == "server" && len(req.Servers) == 0 {
+			printLine(cmd.ErrOrStderr(), "The server %s has no backup from before that time, and stays off.", cmp.Or(m.Name, m.ID))
 		}
 	}
 	return err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -102,6 +103,9 @@ func (c *backupCall) restoreProjectFrom() (any, error) {
 	}
 	c.view = c.Backend.Local()
 	out := ProjectRestore{ProjectID: string(result.Project), Items: []RestoredItem{}, Notes: append([]string{}, result.Notes...)}
+	if body.Restore.Before != nil {
+		out.Notes = append(out.Notes, c.notesOnLaterSources(req.Backups)...)
+	}
 	if p, ok := c.view.Project(result.Project); ok {
 		out.ProjectName = p.Name
 	}
@@ -146,6 +150,24 @@ func (c *backupCall) planProjectRestore(target *cluster.BackupTarget, asked *New
 			"Restore its servers one by one.")
 	}
 	return req, err
+}
+
+// notesOnLaterSources names a project's servers and volumes that have backups, but none among the chosen ones.
+func (c *backupCall) notesOnLaterSources(chosen []*cluster.Backup) (notes []string) {
+	known := map[string]bool{}
+	for _, b := range chosen {
+		known[b.Source.ID] = true
+		for _, v := range b.Saved.Volumes {
+			known[string(v.ID)] = true
+		}
+	}
+	for b := range c.view.Backups(cluster.BackupQuery{Target: chosen[0].Target, Project: chosen[0].Project}) {
+		if b.Status == cluster.BackupAvailable && !known[b.Source.ID] {
+			known[b.Source.ID] = true
+			notes = append(notes, fmt.Sprintf("The %s %s has no backup from before that time, and is left out.", b.Kind, cmp.Or(b.Source.Name, b.Source.ID)))
+		}
+	}
+	return notes
 }
 
 // backupsOfProject returns the backups of a project that can be restored, newest first.

@@ -128,3 +128,19 @@ func TestStandby_IgnoresTakeoversAfterSteppingBack(t *testing.T) {
 		}
 	}
 }
+
+// An activation steps back to a time at which the project did not have its server yet.
+func TestStandby_NamesWhatItLeavesOutWhenItStepsBack(t *testing.T) {
+	s := newSecondSite(t, cluster.CommandVersion)
+	m := s.serverBackup()
+	s.follow(m)
+	activation, earlier := asked(cluster.NetworkMapping{}), *m.Project
+	activation.Now, activation.Before = false, s.now
+	earlier.Servers = nil
+	s.must(&cluster.ActivateStandby{ID: "sb", Activation: activation})
+	s.must(&cluster.DescribeStandby{ID: "sb", Saved: &earlier, Activation: s.standby().Activation.Number})
+	s.settle()
+	if notes := fmt.Sprint(s.standby().Activation.Notes); !strings.Contains(notes, "The server web has no backup from before that time") {
+		t.Errorf("the notes are %s", notes)
+	}
+}

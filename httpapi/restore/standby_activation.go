@@ -70,6 +70,7 @@ func (p *standbyPass) activate() bool {
 			p.problems = append(p.problems, cluster.StandbyProblem{Reason: cmp.Or(p.standby.Fault, "The target has no backup from before that time.")})
 			return true
 		}
+		p.noteLaterMembers()
 	}
 	if a.Handover != "" {
 		if err := p.takeLastBackups(); err != nil {
@@ -100,6 +101,22 @@ func (p *standbyPass) activate() bool {
 		p.release(due, last)
 	}
 	return last && len(p.pending) == 0 && p.outage == nil
+}
+
+// noteLaterMembers names the servers and volumes that the project did not have at the time to which it steps back.
+func (p *standbyPass) noteLaterMembers() {
+	if len(p.standby.Activation.Servers) > 0 {
+		return
+	}
+	had := map[string]bool{}
+	for _, ref := range slices.Concat(p.saved.Servers, p.saved.Volumes) {
+		had[ref.ID] = true
+	}
+	for _, m := range p.view.StandbyMembers(p.standby.ID) {
+		if !had[m.ID] {
+			p.note("The %s %s has no backup from before that time, and is left out.", m.Kind, cmp.Or(m.Name, m.ID))
+		}
+	}
 }
 
 // takeLastBackups limits a pass to the last backups of its handover. Until those exist, the standby follows the others.
