@@ -29,6 +29,8 @@ func TestClusterProtect_OnOneHost(t *testing.T) {
 	c.fails("there are problems", "status")
 	c.fails("blocked", "cluster protect --dry-run")
 	c.fails("does not exist", "cluster protect --dir %s/missing", dir)
+	c.fails("does not exist", "cluster protect --dry-run --dir %s/missing", dir)
+	c.must("cluster protect --dry-run --dir %s", dir)
 	if got := c.names("backup target list") + c.names("backup schedule list"); got != "" {
 		t.Fatalf("the refused commands left %s", got)
 	}

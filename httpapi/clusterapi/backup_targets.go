@@ -18,6 +18,9 @@ type BackupRepositories interface {
 	// It sets the fields of t that identify the repository. undo reverses it.
 	Prepare(ctx context.Context, view *cluster.View, t *cluster.BackupTarget, adopt bool) (undo func(context.Context), err error)
 
+	// Check reports why Prepare could not create a repository. It writes nothing.
+	Check(ctx context.Context, t cluster.BackupTarget) error
+
 	// Try checks that this cluster can use the repository of an existing target at t's location.
 	// With adopt, it takes the repository back from another cluster.
 	Try(ctx context.Context, view *cluster.View, t *cluster.BackupTarget, adopt bool) error

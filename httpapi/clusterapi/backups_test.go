@@ -38,6 +38,13 @@ func (r repositories) Prepare(ctx context.Context, view *cluster.View, t *cluste
 	return func(context.Context) { delete(r, at) }, nil
 }
 
+func (r repositories) Check(_ context.Context, t cluster.BackupTarget) error {
+	if r[location(&t)] != "" {
+		return cluster.Errorf(cluster.Conflict, "It exists.")
+	}
+	return nil
+}
+
 func (r repositories) Try(_ context.Context, _ *cluster.View, t *cluster.BackupTarget, _ bool) error {
 	if r[location(t)] != t.RecoveryKey {
 		return cluster.Errorf(cluster.Invalid, "The key is wrong.")

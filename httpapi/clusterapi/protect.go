@@ -71,6 +71,9 @@ func (c *backupCall) protectCluster() (any, error) {
 		return nil, err
 	case req.DryRun:
 		rest.SkipAudit(c.r)
+		if _, err := p.prepareRepository(); err != nil {
+			return nil, err
+		}
 	case p.blocked != nil:
 		return nil, p.blocked
 	default:
@@ -127,14 +130,19 @@ func (p *protectPlanner) commit() error {
 // definiteRefusals are the codes after which a command is known to have changed nothing.
 var definiteRefusals = []cluster.Code{cluster.Conflict, cluster.Invalid, cluster.Stale, cluster.NotFound, cluster.Forbidden, cluster.OverQuota}
 
-// prepareRepository creates the repository of the plan's new target, if it has one.
+// prepareRepository creates the repository of the plan's new target, if it has one. A dry run only checks the location.
 func (p *protectPlanner) prepareRepository() (undo func(context.Context), err error) {
 	if p.op.Target == nil {
 		return nil, nil
 	}
 	t := &p.op.Target.Target
 	err = p.reachTarget(t, false, func(ctx context.Context) (err error) {
-		if undo, err = p.Repositories.Prepare(ctx, p.view, t, false); cluster.CodeOf(err) == cluster.Conflict {
+		if p.req.DryRun {
+			err = p.Repositories.Check(ctx, *t)
+		} else {
+			undo, err = p.Repositories.Prepare(ctx, p.view, t, false)
+		}
+		if cluster.CodeOf(err) == cluster.Conflict {
 			return cluster.Errorf(cluster.Conflict, "This location already holds a backup repository. Use an empty one, "+
 				"or first take it over with `kilonova backup target add --adopt`.")
 		}

@@ -168,6 +168,17 @@ func (Targets) Prepare(ctx context.Context, view *cluster.View, t *cluster.Backu
 	}, nil
 }
 
+// Check reports why Prepare could not create a repository for a new target, as far as reads show that.
+func (Targets) Check(ctx context.Context, t cluster.BackupTarget) error {
+	t.RecoveryKey = repository.NewKey().Text()
+	r, err := connect(ctx, &t, repository.Owner{}, defaultTiming.open, repository.Plan)
+	if err != nil {
+		return unusableTarget(err)
+	}
+	r.Close()
+	return nil
+}
+
 // Try checks that this node can use an existing target, for example with a new location or new
 // credentials. A new location must list all backups that the catalog knows. With adopt, Try takes the
 // repository over from whichever cluster owns it.

@@ -87,17 +87,23 @@ func Init(ctx context.Context, st store.Store, key Key, owner Owner) (*Repositor
 	if owner.Token == "" {
 		return nil, errors.New("a new repository needs an owner token")
 	}
-	r := newRepository(st, key, owner)
+	r, err := Plan(ctx, st, key, owner)
+	if err != nil {
+		return nil, err
+	}
+	return r.createConfig(ctx, randomHex(16))
+}
+
+// Plan makes the checks of Init, and writes nothing.
+func Plan(ctx context.Context, st store.Store, key Key, owner Owner) (*Repository, error) {
 	switch _, err := st.Get(ctx, store.Marker, nil, maxRecordBytes); {
 	case err == nil:
 		return nil, fmt.Errorf("a backup repository %w in %s: adopt it with its recovery key", ErrExists, st)
 	case !errors.Is(err, store.ErrNotFound):
 		return nil, err
 	}
-	if err := r.checkEmpty(ctx); err != nil {
-		return nil, err
-	}
-	return r.createConfig(ctx, randomHex(16))
+	r := newRepository(st, key, owner)
+	return r, r.checkEmpty(ctx)
 }
 
 func (r *Repository) createConfig(ctx context.Context, id string) (*Repository, error) {
