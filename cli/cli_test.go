@@ -298,6 +298,10 @@ func TestCLI_CredentialsComeFromWhereClientsLook(t *testing.T) {
 		c.fails("the user, the password or the project is wrong", "flavor list")
 		t.Setenv("OS_PASSWORD", adminPassword(t, file))
 		c.must("flavor list")
+		for _, page := range []string{"/", "/ui/", "/ui/servers"} {
+			t.Setenv("OS_AUTH_URL", strings.Split(c.url, "/identity")[0]+page)
+			c.fails("auth_url is not the address of the identity API, which is usually https://", "flavor list")
+		}
 		t.Setenv("OS_AUTH_URL", strings.Replace(c.url, ":8774", ":9", 1))
 		c.fails("is the node running?", "flavor list")
 	})

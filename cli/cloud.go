@@ -124,7 +124,7 @@ func (f *cloudFlags) logIn(cmd *cobra.Command, creds credentials) (*cloud, error
 	provider, err := config.NewProviderClient(cmd.Context(), creds.Auth, config.WithHTTPClient(httpClient))
 	if err != nil {
 		httpClient.CloseIdleConnections()
-		return nil, fmt.Errorf("log in at %s (credentials: %s): %w", creds.Auth.IdentityEndpoint, creds.source, explain(err))
+		return nil, fmt.Errorf("log in at %s (credentials: %s): %w", creds.Auth.IdentityEndpoint, creds.source, explainLogin(creds.Auth.IdentityEndpoint, err))
 	}
 	if nodes != nil {
 		nodes.learn(cmd.Context(), provider.Token())

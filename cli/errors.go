@@ -121,6 +121,17 @@ func explain(err error) error {
 	return err
 }
 
+// explainLogin is explain, and also recognizes an auth_url at which something else than the identity API answers.
+func explainLogin(authURL string, err error) error {
+	usual, _ := identityURL(authURL) // It is empty for an address with a user name.
+	_, unreachable := errors.AsType[*url.Error](err)
+	answer, refused := errors.AsType[gophercloud.ErrUnexpectedResponseCode](err)
+	if usual == "" || strings.HasSuffix(strings.TrimSuffix(authURL, "/"), "/v3") || unreachable || refused && answer.Method == http.MethodPost {
+		return explain(err)
+	}
+	return fmt.Errorf("auth_url is not the address of the identity API, which is usually %s: %w", usual, explain(err))
+}
+
 // errorMessage finds the sentence in the body of a refusal. The services have their own shapes: Nova and Keystone name
 // the fault around an object, Neutron says NeutronError, and Glance has the message at the top, with line breaks of HTML.
 func errorMessage(body []byte, status int) string {

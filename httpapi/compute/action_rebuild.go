@@ -212,9 +212,9 @@ func (c *call) changeTold(to *cluster.SpecChange, body *rebuildBody) error {
 	if data == nil {
 		return nil
 	}
-	decoded, err := decodeBase64(*data)
+	decoded, err := decodeUserData(*data)
 	if err != nil {
-		return bad("Invalid input for field/attribute user_data. Value: ***. '***' is not a 'base64'")
+		return err
 	}
 	to.UserData = &decoded
 	return nil

@@ -116,9 +116,9 @@ func (o *order) describe() error {
 	} else {
 		o.spec.AdminPass = randomText(passwordLength, passwordChars)
 	}
-	data, err := decodeBase64(w.UserData)
+	data, err := decodeUserData(w.UserData)
 	if err != nil {
-		return bad("Invalid input for field/attribute user_data. Value: ***. '***' is not a 'base64'")
+		return err
 	}
 	o.spec.UserData = data
 	o.spec.Files, err = o.files(w.Personality)

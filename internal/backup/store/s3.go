@@ -77,6 +77,8 @@ func (s *s3Store) classify(err error) error {
 	switch {
 	case errors.Is(err, ErrCorrupt), errors.Is(err, ErrNotFound):
 		return err
+	case errors.Is(err, http.ErrSchemeMismatch):
+		return fmt.Errorf("%w: the server does not use TLS, so its address must begin with http://", ErrUnavailable)
 	case permanent(err):
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
 	case s.pages.last.Load() && (!errors.As(err, &answer) || answer.StatusCode < http.StatusMultipleChoices):

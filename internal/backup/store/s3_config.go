@@ -190,5 +190,5 @@ func checkAddress(address string) error {
 // permanent reports whether a failure to connect comes from the configuration.
 func permanent(err error) bool {
 	var certificate *tls.CertificateVerificationError
-	return errors.As(err, &certificate) || errors.Is(err, errLinkLocal) || errors.Is(err, http.ErrSchemeMismatch)
+	return errors.As(err, &certificate) || errors.Is(err, errLinkLocal)
 }

@@ -111,3 +111,16 @@ func TestS3_SaysThatAWebPageIsNoS3Server(t *testing.T) {
 		st.Close()
 	}
 }
+
+func TestS3_SaysThatAServerUsesPlainHTTP(t *testing.T) {
+	plain := httptest.NewServer(http.NotFoundHandler())
+	defer plain.Close()
+	st, err := Open(Config{S3: &S3Config{URL: "https://" + plain.Listener.Addr().String() + "/bucket", AccessKey: "a", SecretKey: "s"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer st.Close()
+	if _, err := st.Get(t.Context(), Marker, nil, 1<<20); err == nil || !strings.Contains(err.Error(), "must begin with http://") {
+		t.Errorf("the error is %v", err)
+	}
+}
