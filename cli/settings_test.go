@@ -71,7 +71,7 @@ func TestSettings_FlagBeforeVariableBeforeFile(t *testing.T) {
 		args            []string
 		want            string
 	}{
-		{"nothing", "", "", nil, node.DefaultZone},
+		{"nothing leaves it to the join token", "", "", nil, ""},
 		{"the file", file, "", nil, "from-file"},
 		{"a variable over the file", file, "from-env", nil, "from-env"},
 		{"a flag over both", file, "from-env", []string{"--zone", "from-flag"}, "from-flag"},
@@ -356,8 +356,8 @@ func FuzzConfigFile(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		cfg, err := parsed(t, text+"\n", nil)
-		if err == nil && cfg.Zone == "" && !strings.Contains(text, "zone") {
-			t.Errorf("the zone vanished: %q", text)
+		if err == nil && cfg.TokenLife == 0 && !strings.Contains(text, "token") {
+			t.Errorf("the tokens' default life vanished: %q", text)
 		}
 	})
 }

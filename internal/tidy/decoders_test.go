@@ -63,6 +63,7 @@ var decoders = map[string]string{
 
 	"httpapi/volume.limits.UnmarshalJSON":         "FuzzLimits",
 	"httpapi/compute.call.decodeCreate":           "FuzzCreateServer",
+	"httpapi/compute.decodeUserData":              "FuzzCreateServer",
 	"httpapi/compute.decodeBase64":                "FuzzCreateServer",
 	"httpapi/compute.optionalText.UnmarshalJSON":  "as flexText",
 	"httpapi/compute.flexText.UnmarshalJSON":      "FuzzAction",
