@@ -149,6 +149,28 @@ func TestTrace_FollowsALoadBalancerToItsMembers(t *testing.T) {
 	}
 }
 
+// A listener's only policy rejects requests or redirects them, and no member serves the others.
+func TestTrace_JudgesAPolicyByItsAction(t *testing.T) {
+	x := newRouted(newAPI(t))
+	web, id := x.runningServer("web", x.net, `"fixed_ips":[{"ip_address":"10.7.0.5"}]`)
+	port, _ := x.Local().Port(cluster.PortID(id))
+	reject := cluster.BalancerPolicy{Action: cluster.PolicyReject}
+	redirect := cluster.BalancerPolicy{Action: cluster.PolicyRedirectToURL, URL: "https://shop.example", Code: 302}
+	for _, c := range []struct {
+		policy        cluster.BalancerPolicy
+		pool, verdict string
+	}{{reject, "", "dropped"}, {redirect, "", "delivered"}, {redirect, "p", "partial"}} {
+		b := cluster.LoadBalancer{ID: "b", Project: port.Project, Network: port.Network, Subnet: port.FixedIPs[0].Subnet, Port: "vip", Address: "10.7.0.99"}
+		b.Listeners = []cluster.BalancerListener{{BalancerPart: cluster.BalancerPart{ID: "l"}, Protocol: "HTTP", Port: 80, Pool: c.pool}}
+		b.Pools = []cluster.BalancerPool{{BalancerPart: cluster.BalancerPart{ID: "p"}, Protocol: "HTTP", Algorithm: "ROUND_ROBIN"}}
+		c.policy.ID, c.policy.Listener = "policy", "l"
+		b.Policies = []cluster.BalancerPolicy{c.policy}
+		x.Must(&cluster.CreateLoadBalancer{Balancer: b, MAC: "fa:16:3e:00:00:99"})
+		x.shows("/v2.0/servers/"+web+"/trace?port=80&address=10.7.0.99", "demo", "verdict:"+c.verdict)
+		x.Must(&cluster.DeleteLoadBalancer{ID: b.ID, Cascade: true})
+	}
+}
+
 // A stateless group lets a packet in, and has no rule for its reply.
 func TestTrace_FollowsTheReply(t *testing.T) {
 	x := newRouted(newAPI(t))

@@ -43,10 +43,10 @@ func (t *tracer) balance(b *cluster.LoadBalancer, port *cluster.Port) Result {
 	if t.balanced {
 		return end(Leaves, "The member is load balancer %s, which accepts the connection. The trace does not follow it further.", name)
 	}
-	pools, hasPolicies := []string{l.Pool}, false
+	pools, hasPolicies, redirects := []string{l.Pool}, false, false
 	for p := range b.PoliciesOf(l.ID) {
 		if !p.Down {
-			pools, hasPolicies = append(pools, p.Pool), true
+			pools, hasPolicies, redirects = append(pools, p.Pool), true, redirects || p.URL != ""
 		}
 	}
 	if hasPolicies {
@@ -58,12 +58,18 @@ func (t *tracer) balance(b *cluster.LoadBalancer, port *cluster.Port) Result {
 			results = append(results, t.toPool(b, port, pool)...)
 		}
 	}
-	if len(results) == 0 && hasPolicies {
-		return withReply(t.reply().leaveBalancer(port), "Load balancer %s answers the requests itself", name)
-	} else if len(results) == 0 {
-		return end(Dropped, "The listener for %s has no pool.", t.traffic())
+	result := end(Dropped, "The listener for %s has no pool.", t.traffic())
+	if len(results) > 0 {
+		result = combine(results)
 	}
-	return combine(results)
+	if !redirects || result.Verdict != Dropped {
+		return result
+	}
+	redirect := withReply(t.reply().leaveBalancer(port), "Load balancer %s answers with a redirect", name)
+	if len(results) == 0 || redirect.Verdict == Dropped {
+		return redirect
+	}
+	return end(Partial, "Only the requests that a policy redirects get an answer. %s", result.Reason)
 }
 
 // toPool follows the packet to each member of a pool that gets new connections. It returns at least
