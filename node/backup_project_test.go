@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
@@ -188,5 +189,20 @@ func TestRestoreTest_RecordsItsResultAndCleansUp(t *testing.T) {
 			t.Fatalf("the test is %+v, want %s", got, want)
 		}
 		r.damage()
+	}
+}
+
+// A project is restored as it was before its second server had a backup.
+func TestRestoreProject_NamesWhatHadNoBackupYet(t *testing.T) {
+	testenv.NeedPrograms(t, "qemu-img", "qemu-nbd")
+	l := newLAN(t)
+	r := l.restorer(l.first())
+	r.save("server", r.server(`"config_drive":true`))
+	before := time.Now().Format(time.RFC3339Nano)
+	r.save("server", r.server(`"config_drive":true`))
+	var res map[string]clusterapi.ProjectRestore
+	r.send("POST", "/cluster/v1/backup-targets/t/restore-project", `{"project_restore":{"project":"admin","drill":true,"before":"`+before+`"}}`, &res, 202)
+	if got := res["project_restore"]; len(got.Items) != 1 || strings.Count(fmt.Sprint(got.Notes), "has no backup from before that time") != 1 {
+		t.Errorf("the result is %+v", got)
 	}
 }
