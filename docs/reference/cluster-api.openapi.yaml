@@ -5816,6 +5816,9 @@ components:
           format: date-time
           nullable: true
           type: string
+        memory_mib:
+          format: int64
+          type: integer
         name:
           type: string
         pinned:
@@ -5885,6 +5888,9 @@ components:
           description: What the node wrote to the target.
           format: int64
           type: integer
+        vcpus:
+          format: int64
+          type: integer
         verified:
           format: date-time
           nullable: true
@@ -5892,6 +5898,11 @@ components:
         verifying:
           description: A requested verification is pending.
           type: boolean
+        volumes_gib:
+          items:
+            format: int64
+            type: integer
+          type: array
         waiting:
           description: Why a backup has not begun.
           type: string
@@ -6123,6 +6134,8 @@ components:
         next_run:
           format: date-time
           nullable: true
+          type: string
+        obstacle:
           type: string
         project:
           type: boolean

@@ -38,7 +38,8 @@ type BackupSchedule struct {
 	AllProjects bool `json:"all_projects,omitempty"` // also those that are created later
 	BackupScheduleOptions
 
-	Warning string `json:"warning,omitempty"` // about a quota that is too small; lists omit it
+	Obstacle string `json:"obstacle,omitempty"` // why a run would fail now
+	Warning  string `json:"warning,omitempty"`  // about a quota that is too small; lists omit it
 }
 
 // BackupKeep is the retention of a schedule. If all numbers are 0, every backup is kept, which only
@@ -99,8 +100,33 @@ func (c *backupCall) renderSchedule(s *cluster.BackupSchedule) BackupSchedule {
 		Running: s.Run.Open, NextRun: optionalTime(s.NextRun), LastRun: optionalTime(s.Run.Began),
 		LastFault: rest.MessageFor(c.view, c.admin, s.Run.Summary()),
 		NextRetry: optionalTime(s.Run.RetryAt), Created: s.Created.Std(), AllProjects: s.Of.AllProjects,
-		BackupScheduleOptions: describeScheduleOptions(s),
+		BackupScheduleOptions: describeScheduleOptions(s), Obstacle: whyRunFails(c.view, s),
 	}
+}
+
+// sourceIsGone reports whether a schedule's server, or every server with its tag, is deleted or in the recycle bin.
+func sourceIsGone(view *cluster.View, s *cluster.BackupSchedule) bool {
+	lives := func(in *cluster.Instance) bool { return in.Wanted != cluster.WantDeleted && in.Mode.Reclaim == 0 }
+	if s.Of.Tag == "" {
+		in, ok := view.Instance(s.Of.Server)
+		return s.Of.Server != "" && (!ok || !lives(in))
+	}
+	for in := range view.InstancesOf(s.Project, nil) {
+		if lives(in) && slices.Contains(in.Spec.Tags, s.Of.Tag) {
+			return false
+		}
+	}
+	return true
+}
+
+func whyRunFails(view *cluster.View, s *cluster.BackupSchedule) string {
+	switch t, ok := view.BackupTarget(s.Target); {
+	case sourceIsGone(view, s):
+		return "It has no server to save."
+	case !s.Snapshots && (!ok || t.ReadOnly || t.Health.Fault != ""):
+		return "Its target cannot be used."
+	}
+	return ""
 }
 
 // findSchedule finds a schedule by its ID or its name. An administrator's own project comes first.

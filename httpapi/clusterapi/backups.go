@@ -32,6 +32,11 @@ type Backup struct {
 	Verified      *time.Time   `json:"verified"`
 	BackupSafety
 
+	// These are what a restored server needs.
+	VCPUs      int64   `json:"vcpus,omitempty"`
+	MemoryMiB  int64   `json:"memory_mib,omitempty"`
+	VolumesGiB []int64 `json:"volumes_gib,omitempty"`
+
 	Restores []RunningRestore `json:"restores,omitzero"` // to the servers that the caller sees, while it has any restore
 }
 
@@ -101,6 +106,12 @@ func (c *backupCall) renderBackup(b *cluster.Backup) Backup {
 	out.Fault, out.Waiting = rest.MessageFor(c.view, c.admin, out.Fault), rest.MessageFor(c.view, c.admin, out.Waiting)
 	for _, d := range b.Stored.Disks {
 		out.Disks = append(out.Disks, BackupDisk{Name: d.Name, SizeBytes: d.Bytes})
+	}
+	if b.Saved != nil && b.Saved.Server != nil {
+		out.VCPUs, out.MemoryMiB = b.Saved.Server.Spec.Flavor.VCPUs, b.Saved.Server.Spec.Flavor.MemoryMiB
+		for _, v := range b.Saved.Volumes {
+			out.VolumesGiB = append(out.VolumesGiB, v.SizeGiB)
+		}
 	}
 	return out
 }

@@ -147,12 +147,10 @@ func (r *statusReport) maySave(source string, data cluster.DiskCopy) bool {
 // hasNoSource reports whether the caller may change a schedule whose server or tag is gone.
 func (r *statusReport) hasNoSource(id string) bool {
 	s, _ := r.view.BackupSchedule(id)
-	unstarted := *s
-	unstarted.Run = cluster.ScheduledRun{}
-	return (r.admin || !s.Managed) && (s.Of.Server != "" || s.Of.Tag != "") && len(r.view.PendingSources(&unstarted)) == 0
+	return (r.admin || !s.Managed) && sourceIsGone(r.view, s)
 }
 
 func (r *statusReport) mayRun(id string) bool {
 	s, _ := r.view.BackupSchedule(id)
-	return (r.admin || !s.Managed) && !s.Run.Open && (s.Snapshots || r.targetWorks(s.Target))
+	return (r.admin || !s.Managed) && !s.Run.Open && whyRunFails(r.view, s) == ""
 }

@@ -17,6 +17,7 @@ import {
   suite,
 } from "./support/index.js";
 import { startMailServer } from "./support/mail.js";
+import { certificateAndKey } from "./support/resources.js";
 
 /** Presses Tab until the element has the focus. */
 async function tabTo(page, element) {
@@ -154,7 +155,8 @@ suite("administration", { size: 1, flags }, async (it, { cluster, browser, data 
   });
 
   await it("a mail destination shows the result of its first mail", async (t) => {
-    const server = await startMailServer(t, receiverAddress);
+    const pair = certificateAndKey(`IP:${receiverAddress}`);
+    const server = await startMailServer(t, receiverAddress, pair);
     const page = await login(t, browser, cluster.url, data.admin);
     await navigate(page, "Settings");
     await page.getByRole("link", { name: "Mail", exact: true }).click();
@@ -164,10 +166,14 @@ suite("administration", { size: 1, flags }, async (it, { cluster, browser, data 
       Name: hostileName,
       Recipients: "ops@example.com, boss@example.com",
       "Mail server": server.address,
+      User: "alerts@example.com",
+      Password: "open sesame",
+      "CA certificates": pair.certificate,
     };
     await submitDialog(page, fields);
     await page.getByText("The mail server has accepted a first mail.").waitFor();
     assert.deepEqual(server.recipients, ["ops@example.com", "boss@example.com"]);
+    assert.deepEqual(server.logins, [["alerts@example.com", "open sesame"]]);
     await page.keyboard.press("Escape");
 
     await click(page, "Add a destination");

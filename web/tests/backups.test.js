@@ -109,7 +109,16 @@ suite("backups", { size: 1 }, async (it, { cluster, browser, data }) => {
       await page.waitForURL(`**/servers/${restored.id}`);
       await awaitStatus(api, restored.id, "ACTIVE");
 
+      // On the new server's own page, the backup replaces that server, and not the original.
       await available("/cluster/v1/backups", name);
+      await page.goto(`/ui/servers/${restored.id}/backups`);
+      await click(row(page, name), "Restore");
+      await page.getByText("Replaces the data of again.").waitFor();
+      await submitDialog(page, { "In place": true });
+      await page.waitForURL(`**/servers/${restored.id}`);
+
+      await available("/cluster/v1/backups", name);
+      await awaitStatus(api, restored.id, "ACTIVE");
       await navigate(page, "Backups");
       await click(row(page, name), "Restore");
       await submitDialog(page, { "In place": true });

@@ -261,9 +261,13 @@ suite("the create form", {}, async (it, { cluster, browser, data }) => {
     await addBackupTarget(cluster);
     await api("POST", "/cluster/v1/backups", { backup: { server: original.id } });
     await awaitSaved(api, "backups", original.id);
+    await cluster.api("PUT", `/compute/v2.1/os-quota-sets/${data.project.id}`, {
+      quota_set: { ram: 2 ** 20 },
+    });
     const restore = await open(t, "revived");
     await restore.field("Backup").check();
     await restore.field("Saved server").selectOption(original.id);
+    await restore.page.getByText(/^2 GiB needed/).waitFor();
     await checkScreen(restore.page, "create-backup");
     assert.notEqual((await restore.submit()).id, original.id);
   });

@@ -78,6 +78,9 @@ suite("remedies", {}, async (it, { cluster, browser, data }) => {
     await row(page, "db-backups").getByRole("cell", { name: "shop", exact: true }).waitFor();
     await row(page, "db-backups").getByText("server db", { exact: true }).waitFor();
     await checkWords(page, "schedules-of-all-projects");
+    await click(page, "Actions for db-backups");
+    await page.getByRole("menuitem", { name: /Run now/, disabled: true }).waitFor();
+    await page.keyboard.press("Escape");
     await page.goBack();
     for (const name of ["db-backups", "db-snapshots"]) {
       await click(finding(page, name), "Delete schedule");
@@ -138,6 +141,7 @@ suite("remedies", {}, async (it, { cluster, browser, data }) => {
     await choose(page, "Actions for off-site", "Delete");
     await refused(page, /or force the removal/);
     await page.getByLabel("Force the removal").check();
+    await page.getByRole("dialog").getByRole("listitem").getByText("off-site").waitFor();
     await checkWords(page, "target-forced-removal", { expectError: true });
     await submitDialog(page, { "I have its recovery key, or no longer need its backups": true });
     assert.equal(await findByName(api, "/cluster/v1/backup-targets", "off-site"), undefined);

@@ -3,15 +3,18 @@
 import { once } from "node:events";
 import net from "node:net";
 import readline from "node:readline";
+import tls from "node:tls";
 
 /**
- * Starts an SMTP server without TLS, which ends with the test t. It refuses the user "unknown", and
- * records the recipients and the lines of the mail that it accepts.
+ * Starts an SMTP server, which ends with the test t. It refuses the user "unknown", and records the
+ * recipients and the lines of the mail that it accepts. With a certificate and its key, it offers
+ * STARTTLS, and then records logins.
  */
-export async function startMailServer(t, host) {
+export async function startMailServer(t, host, { certificate, key } = {}) {
   const recipients = [];
   const lines = [];
-  const server = net.createServer((socket) => {
+  const logins = [];
+  const serve = (socket) => {
     const reply = (text) => socket.write(`${text}\r\n`);
     let inMessage = false;
     const read = (line) => {
@@ -20,6 +23,15 @@ export async function startMailServer(t, host) {
         lines.push(line);
         inMessage = line !== ".";
         if (!inMessage) reply("250 accepted");
+      } else if (line.startsWith("EHLO") && key) {
+        reply(`250-ok\r\n250 ${socket.encrypted ? "AUTH PLAIN" : "STARTTLS"}`);
+      } else if (line === "STARTTLS") {
+        reader.close();
+        reply("220 ready");
+        serve(new tls.TLSSocket(socket, { isServer: true, cert: certificate, key }));
+      } else if (line.startsWith("AUTH PLAIN ")) {
+        logins.push(atob(line.split(" ")[2]).split("\0").slice(1));
+        reply("235 accepted");
       } else if (line === "DATA") {
         inMessage = true;
         reply("354 continue");
@@ -32,13 +44,14 @@ export async function startMailServer(t, host) {
         reply("250 ok");
       }
     };
-    readline
+    const reader = readline
       .createInterface({ input: socket })
       .on("line", read)
       .on("error", () => socket.destroy());
-    reply("220 ready");
-  });
+    if (!socket.encrypted) reply("220 ready");
+  };
+  const server = net.createServer(serve);
   await once(server.listen(0, host), "listening");
   t.after(() => server.close());
-  return { address: `${host}:${server.address().port}`, recipients, lines };
+  return { address: `${host}:${server.address().port}`, recipients, lines, logins };
 }

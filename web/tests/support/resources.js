@@ -58,10 +58,10 @@ export function emptyQcow2() {
 }
 
 /** Returns a new self-signed certificate and its private key, in PEM. */
-export function certificateAndKey() {
+export function certificateAndKey(name = "DNS:shop.example") {
   const args =
     "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=shop.example " +
-    "-addext subjectAltName=DNS:shop.example -keyout -";
+    `-addext subjectAltName=${name} -keyout -`;
   const text = execFileSync("openssl", args.split(" "), { encoding: "utf8", stdio: "pipe" });
   const [key, certificate] = text.split(/(?=-----BEGIN CERTIFICATE)/);
   return { certificate, key };

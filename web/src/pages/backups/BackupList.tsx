@@ -26,10 +26,14 @@ import { BackUpDialog, RestoreDialog } from "./dialogs";
 
 const pageSize = 50;
 
-function RestoreButton({ backup }: { backup: Backup }) {
+function RestoreButton({ backup, of }: { backup: Backup; of?: Backup["source"] }) {
   return (
     backup.kind !== "cluster" && (
-      <DialogButton small disabled={backup.status !== "available"} dialog={<RestoreDialog backup={backup} />}>
+      <DialogButton
+        small
+        disabled={backup.status !== "available"}
+        dialog={<RestoreDialog backup={backup} of={of} />}
+      >
         Restore
       </DialogButton>
     )
@@ -46,7 +50,7 @@ function RecoverButton({ backup }: { backup: Backup }) {
   );
 }
 
-function storedColumns(canWrite: boolean): (Column<Backup> | false)[] {
+function storedColumns(canWrite: boolean, server?: Backup["source"]): (Column<Backup> | false)[] {
   return [
     { title: "Status", cell: (b) => <BackupStatus backup={b} /> },
     { title: "Protection", cell: (b) => <Protection backup={b} />, sort: (b) => b.protected_until ?? "" },
@@ -56,7 +60,7 @@ function storedColumns(canWrite: boolean): (Column<Backup> | false)[] {
       optional: true,
       cell: (b) => (b.verified ? <Time value={b.verified} /> : <span className="muted">Never</span>),
     },
-    canWrite && { title: "Restore", sort: false, cell: (b) => <RestoreButton backup={b} /> },
+    canWrite && { title: "Restore", sort: false, cell: (b) => <RestoreButton backup={b} of={server} /> },
   ];
 }
 
@@ -71,11 +75,12 @@ function deletedColumns(canWrite: boolean): (Column<Backup> | false)[] {
 interface PagedBackupsProps {
   filter: Record<string, string | boolean | undefined>;
   empty: string;
-  ofOneServer?: boolean;
+  /** The server on whose page they are. */
+  server?: Backup["source"];
 }
 
 /** Shows the backups that match a filter of the API, newest first. */
-export function PagedBackups({ filter, empty, ofOneServer }: PagedBackupsProps) {
+export function PagedBackups({ filter, empty, server }: PagedBackupsProps) {
   const { canWrite } = useSession();
   const scope = useProjectScope();
   const path = withQuery(backupsUrl, filter);
@@ -98,12 +103,12 @@ export function PagedBackups({ filter, empty, ofOneServer }: PagedBackupsProps) 
             empty={empty}
             actions={canWrite ? actionsOf : undefined}
             columns={[
-              !ofOneServer && { title: "Source", cell: (b) => <Source backup={b} /> },
+              !server && { title: "Source", cell: (b) => <Source backup={b} /> },
               { title: "Created", cell: (b) => <Created backup={b} targets={targets} /> },
               { title: "Name", optional: true, cell: nameOf },
               scope.column<Backup>((b) => b.project_id),
-              ...(filter.status === "deleted" ? deletedColumns : storedColumns)(canWrite),
-              !!ofOneServer &&
+              ...(filter.status === "deleted" ? deletedColumns(canWrite) : storedColumns(canWrite, server)),
+              !!server &&
                 canWrite && {
                   title: "Files",
                   sort: false,

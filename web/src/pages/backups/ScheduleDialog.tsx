@@ -230,7 +230,12 @@ export function ScheduleDialog({ kind, schedule, only }: Props) {
         />
       )}
       {readsDisks && (
-        <ExcludeField server={server} value={exclude ?? schedule?.exclude ?? []} onChange={setExclude} />
+        <ExcludeField
+          server={server}
+          project={schedule?.project_id}
+          value={exclude ?? schedule?.exclude ?? []}
+          onChange={setExclude}
+        />
       )}
     </FormDialog>
   );

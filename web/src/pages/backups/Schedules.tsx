@@ -60,7 +60,11 @@ export function Schedules({ kind }: { kind: ScheduleKind }) {
     const url = `${schedulesUrlOf(kind)}/${s.id}`;
     if (s.managed && !isAdmin) return [];
     return [
-      { label: "Run now", run: () => perform(() => api.post(`${url}/run`), "The schedule is running.") },
+      {
+        label: "Run now",
+        disabled: s.obstacle,
+        run: () => perform(() => api.post(`${url}/run`), "The schedule is running."),
+      },
       { label: "Edit", run: () => openDialog(<ScheduleDialog kind={kind} schedule={s} />) },
       {
         label: s.enabled ? "Disable" : "Enable",

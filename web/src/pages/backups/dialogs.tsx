@@ -80,8 +80,11 @@ export const restoreExplanation =
 export const takePlaceExplanation =
   "The new server gets the lost one's name, addresses, floating IPs, settings and backups. The lost one keeps its disks, and stays off until you delete it.";
 
-/** Restores a backup as a new server or volume, or in place of the one that was saved. */
-export function RestoreDialog({ backup }: { backup: Backup }) {
+/**
+ * Restores a backup as a new server or volume, or in place of the one that was saved. On the page of a
+ * server that has inherited the backup, that server is the one to replace.
+ */
+export function RestoreDialog({ backup, of }: { backup: Backup; of?: Backup["source"] }) {
   const navigate = useNavigate();
   const restore = async (request: object) => {
     const { server_id: server, volume_id: volume } = await startRestore(backup.id, request);
@@ -90,7 +93,8 @@ export function RestoreDialog({ backup }: { backup: Backup }) {
   const [how, setHow] = useState<"new" | "take_place" | "replace">("new");
   const [instant, setInstant] = useState(false);
   const replace = how === "replace";
-  const source = nameOf(backup.source);
+  const source = nameOf(of ?? backup.source);
+  const heir = of?.id === backup.source.id ? undefined : of?.id;
   return (
     <FormDialog
       title={`Restore: ${source}`}
@@ -99,7 +103,9 @@ export function RestoreDialog({ backup }: { backup: Backup }) {
       danger={replace}
       onSubmit={(v) =>
         restore({
-          ...(how === "new" ? { name: v.text("name") } : { [how]: true }),
+          ...(how === "new"
+            ? { name: v.text("name") }
+            : { [how]: true, [replace ? "server" : "lost_server"]: heir }),
           pool: v.optional("pool"),
           instant: instant || undefined,
         })

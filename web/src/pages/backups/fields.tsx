@@ -1,11 +1,13 @@
 import { useState } from "react";
 import { Link } from "react-router";
+import { withQuery } from "../../api/client";
+import { useList } from "../../api/query";
 import { useSession } from "../../auth/session";
 import { CheckField, FieldGroup, Loaded, Notice, SelectField } from "../../components";
 import { lookUp, optionsOf } from "../../components/objects";
 import { count, nameOf } from "../../format";
 import { useServerNames } from "../compute/lists";
-import { useVolumes, withName, type Volume } from "../volumes/volume";
+import { useVolumes, volumesUrl, withName, type Volume } from "../volumes/volume";
 import { useTargets } from "./backup";
 
 /** Chooses a target, in the field "target". Without any target, it says who can add one. */
@@ -64,6 +66,8 @@ const swap = "swap";
 interface ExcludeProps {
   /** Offers only the volumes of this server, and not all of the project. */
   server?: string;
+  /** The default is that of the login. */
+  project?: string;
   value: string[];
   onChange: (disks: string[]) => void;
 }
@@ -73,12 +77,16 @@ function mayExclude({ attachments }: Volume, server?: string): boolean {
   return !server || attachments.some(({ server_id: id }) => id === server);
 }
 
-function Disks({ server, value, onChange }: ExcludeProps) {
-  const servers = useServerNames().data;
+function Disks({ server, project, value, onChange }: ExcludeProps) {
+  const own = useSession().project.id;
+  const foreign = !!project && project !== own;
+  const servers = useServerNames(foreign).data;
+  const path = withQuery(`${volumesUrl}/detail`, foreign ? { all_tenants: 1, project_id: project } : {});
+  const query = useList<Volume>(path, "volumes");
   // These stay on offer even if they are deleted, detached or in another project.
   const [initial] = useState(value);
   return (
-    <Loaded query={useVolumes()}>
+    <Loaded query={query}>
       {(all) => {
         const volumes = all.map((volume) => withName(volume, servers));
         const ids = new Set([

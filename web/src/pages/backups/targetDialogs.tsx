@@ -1,7 +1,9 @@
 import { useState } from "react";
 import { api, withQuery } from "../../api/client";
+import { useList } from "../../api/query";
 import type { Reply, Schemas } from "../../api/schemas";
 import {
+  Affected,
   CheckField,
   CopyBlock,
   FormDialog,
@@ -16,7 +18,7 @@ import {
 } from "../../components";
 import { optionsOf } from "../../components/objects";
 import { MiB, nameOf } from "../../format";
-import { targetsUrl, useTargets, type Target } from "./backup";
+import { schedulesUrl, targetsUrl, useTargets, type Schedule, type Target } from "./backup";
 import { day, fromUnits, inUnits } from "./period";
 
 export function showKey(target: Target, key: string): void {
@@ -293,6 +295,9 @@ export function TakeOverDialog({ target }: { target: Target }) {
 
 export function DeleteTargetDialog({ target }: { target: Target }) {
   const [force, setForce] = useState(false);
+  const all =
+    useList<Schedule>(withQuery(schedulesUrl, { all_projects: true }), "backup_schedules").data ?? [];
+  const schedules = all.filter((s) => s.target_id === target.id || s.copy_from === target.id);
   return (
     <FormDialog
       title="Delete target"
@@ -309,6 +314,7 @@ export function DeleteTargetDialog({ target }: { target: Target }) {
         onChange={(event) => setForce(event.target.checked)}
         hint="The cluster forgets the target's backups, and deletes the schedules that use it."
       />
+      {force && <Affected items={schedules.map(nameOf)}>These schedules are deleted with it:</Affected>}
       {force && <CheckField label="I have its recovery key, or no longer need its backups" required />}
     </FormDialog>
   );

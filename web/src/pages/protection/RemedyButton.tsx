@@ -4,6 +4,7 @@ import type { ReactNode } from "react";
 import { api, cluster } from "../../api/client";
 import type { Schemas } from "../../api/schemas";
 import { Button, confirmDelete, openDialog, perform } from "../../components";
+import { confirmAction } from "../../components/objects";
 import { nameOf } from "../../format";
 import { schedulesUrlOf, targetsUrl } from "../backups/backup";
 import { OffSiteDialog } from "../backups/OffSiteDialog";
@@ -34,6 +35,12 @@ function choiceOf({ action, type, objects = [] }: Remedy, code: string): Choice 
       () => api.delete(schedule),
       `Its ${kind}s stay until you delete them.`,
     );
+  const heed = confirmAction(
+    "Heed takeovers",
+    "Heed takeovers",
+    `Servers that the other site has taken over, according to ${nameOf(first)}, are stopped here at once. Continue?`,
+    () => api.patch(`${targetsUrl}/${first.id}`, { backup_target: { ignore_takeovers: false } }),
+  );
   const choices: Record<Remedy["action"], Choice | undefined> = {
     turn_on_ha: opens("Turn on HA", <TurnOnHaDialog code={code} />),
     back_up: opens("Back up now", <BackUpDialog code={code} kind={type ?? ""} />),
@@ -56,11 +63,7 @@ function choiceOf({ action, type, objects = [] }: Remedy, code: string): Choice 
       () => api.put(`${cluster}/settings`, { settings: { reserve_nodes: 1 } }),
       "Capacity is reserved for the loss of one host.",
     ),
-    heed_takeovers: sends(
-      "Heed takeovers",
-      () => api.patch(`${targetsUrl}/${first.id}`, { backup_target: { ignore_takeovers: false } }),
-      `Takeovers on ${nameOf(first)} now stop servers here.`,
-    ),
+    heed_takeovers: [heed.label, heed.run],
   };
   return choices[action];
 }

@@ -8,6 +8,7 @@ import { useSession } from "../../../auth/session";
 import { Meter, Section } from "../../../components";
 import { together } from "../../../components/objects";
 import { bytes, GiB, MiB, nameOf } from "../../../format";
+import { backupsUrl, type Backup } from "../../backups/backup";
 import { volumesUrl, type Volume } from "../../volumes/volume";
 import { deletedStatus, listUrl } from "../listed";
 import { serverPath, type Server } from "../server";
@@ -53,18 +54,21 @@ interface Needs {
   sizes: number[];
 }
 
-/** Reads the size of the server or the snapshot that the order clones. */
-export function useCloneNeeds({ intent, original, snapshot }: Order): Needs | undefined {
+/** Reads the size of the server, the snapshot or the backup that the order copies. */
+export function useCloneNeeds({ intent, original, snapshot, backup }: Order): Needs | undefined {
   const id = intent === "clone" && original;
-  const saved = useServerSnapshots(id || false).data?.find((s) => s.id === snapshot);
+  const restored = useGet<{ backup: Backup }>(
+    intent === "backup" && !!backup && `${backupsUrl}/${backup}`,
+  ).data;
+  const saved = useServerSnapshots(id || false).data?.find((s) => s.id === snapshot) ?? restored?.backup;
   const server = useGet<{ server: Server }>(!!id && serverPath(id)).data?.server;
   const volumes = useList<Volume>(!!id && `${volumesUrl}/detail`, "volumes", { every: poll.slow }).data ?? [];
-  if (saved) return { vcpus: saved.vcpus, ram: saved.memory_mib, sizes: saved.volumes_gib ?? [] };
+  if (saved) return { vcpus: saved.vcpus ?? 0, ram: saved.memory_mib ?? 0, sizes: saved.volumes_gib ?? [] };
   const attached = volumes.filter((v) => v.attachments.some((a) => a.server_id === id));
   return server && { ...server.flavor, sizes: attached.map((v) => v.size) };
 }
 
-/** Returns what one server needs. The size of a restored one is not known here. */
+/** Returns what one server needs. */
 function needsOf(order: Order, catalog: Catalog): Needs {
   const template = templateOf(order, catalog);
   if (template) {

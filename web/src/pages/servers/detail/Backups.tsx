@@ -68,7 +68,7 @@ export function Backups({ server }: Props) {
       actions={actions}
     >
       <ScheduleNotices kind="backup" server={server} />
-      <PagedBackups filter={{ server: server.id }} empty="The server has no backups." ofOneServer />
+      <PagedBackups filter={{ server: server.id }} empty="The server has no backups." server={server} />
     </Section>
   );
 }
