@@ -112,7 +112,8 @@ func address4(ip net.IP) netip.Addr {
 
 // fillReply4 adds the address, the boot fields and as many options as the client can receive.
 func (g *guest) fillReply4(reply, request *dhcpv4.DHCPv4, l lease) {
-	options := g.options4(l, serviceRoutes(request, l))
+	tags := clientTags(request.Options.Get(dhcpv4.OptionUserClassInformation), request.Options.Has(dhcpv4.OptionEtherboot))
+	options := g.options4(l, serviceRoutes(request, l), g.extraOptions(false, tags))
 	if request.MessageType() != dhcpv4.MessageTypeDiscover {
 		reply.ClientIPAddr = request.ClientIPAddr
 	}
@@ -161,8 +162,7 @@ func (g *guest) fillReply4(reply, request *dhcpv4.DHCPv4, l lease) {
 }
 
 // options4 returns the options of a lease by code, with the port's extra options applied.
-func (g *guest) options4(l lease, services []spec.Route) map[uint16][]byte {
-	extra := g.extraOptions(false)
+func (g *guest) options4(l lease, services []spec.Route, extra map[uint16][]byte) map[uint16][]byte {
 	mask := net.CIDRMask(l.subnet.Prefix.Bits(), 32)
 	hostname, _, _ := strings.Cut(g.Guest.Hostname, ".")
 	options := map[uint16][]byte{
@@ -179,6 +179,9 @@ func (g *guest) options4(l lease, services []spec.Route) map[uint16][]byte {
 	if len(extra[optionLeaseTime]) == 0 { // Otherwise the client derives the other two times from it.
 		delete(extra, optionLeaseTime)
 		options[optionLeaseTime], options[optionRenewTime], options[optionRebindTime] = seconds(leaseTime), seconds(renewTime), seconds(rebindTime)
+	}
+	if len(extra[optionRenewTime])+len(extra[optionRebindTime]) > 0 { // A client ignores times that are out of order.
+		options[optionRenewTime], options[optionRebindTime] = nil, nil
 	}
 	maps.Copy(options, extra)
 
@@ -239,9 +242,14 @@ func subnetRoutes(n *spec.Network, own *spec.Subnet, gateway netip.Addr) (routes
 	}
 	for _, r := range own.Routes {
 		isService := r.Destination.IsSingleIP() && isServiceAddress(r.Destination.Addr())
-		if r.Destination.Addr().Is4() && r.NextHop.Is4() && r.Destination.Bits() > 0 && !isService {
-			routes = append(routes, r)
+		if !r.Destination.Addr().Is4() || !r.NextHop.Is4() || r.Destination.Bits() == 0 || isService {
+			continue
 		}
+		reaches := func(o spec.Route) bool { return o.NextHop.IsUnspecified() && o.Destination.Contains(r.NextHop) }
+		if !r.NextHop.IsUnspecified() && !own.Prefix.Contains(r.NextHop) && !slices.ContainsFunc(routes, reaches) {
+			routes = append(routes, onLink(netip.PrefixFrom(r.NextHop, 32)))
+		}
+		routes = append(routes, r)
 	}
 	if gateway.IsValid() {
 		routes = append(routes, spec.Route{Destination: netip.PrefixFrom(netip.IPv4Unspecified(), 0), NextHop: gateway})

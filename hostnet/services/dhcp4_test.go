@@ -122,6 +122,45 @@ func TestDHCP4_KeepsTheRouterAndTheRoutesConsistent(t *testing.T) {
 	}
 }
 
+// Firmware loads iPXE, which then asks again and must get another file.
+func TestDHCP4_ChoosesOptionsByTheClientsTags(t *testing.T) {
+	n := newNetwork()
+	n.Ports[0].Guest.DHCPOptions = []spec.DHCPOption{
+		{Name: "tag:!ipxe,bootfile-name", Value: "first.kpxe"}, {Name: "tag:ipxe,67", Value: "second.ipxe"},
+		{Name: "tag:ipxe6,66", Value: "tagged"}, {Name: "66", Value: "plain"},
+	}
+	for want, option := range map[string]dhcpv4.Option{
+		"first.kpxe plain":  dhcpv4.OptUserClass("other"),
+		"first.kpxe tagged": dhcpv4.OptUserClass("iPXE"),
+		"second.ipxe plain": dhcpv4.OptGeneric(dhcpv4.OptionEtherboot, []byte{19, 1, 1}),
+	} {
+		if reply := ask4(t, n, dhcpv4.MessageTypeDiscover, dhcpv4.WithOption(option)); reply.BootFileName+" "+reply.ServerHostName != want {
+			t.Errorf("want %s, got %s", want, reply.Summary())
+		}
+	}
+}
+
+// The default time of renewal is later than this port's time of rebinding, so it is left to the client.
+func TestDHCP4_SendsNoTimeThatContradictsThePorts(t *testing.T) {
+	n := newNetwork()
+	n.Ports[0].Guest.DHCPOptions = []spec.DHCPOption{{Name: "T2", Value: "3600"}}
+	if reply := ask4(t, n, dhcpv4.MessageTypeDiscover); reply.IPAddressRebindingTime(0) != time.Hour || reply.IPAddressRenewalTime(0) != 0 {
+		t.Errorf("the reply is %s", reply.Summary())
+	}
+}
+
+// Linux refuses a route whose next hop is not on-link, so a route to that comes first.
+func TestDHCP4_PutsANextHopOnLink(t *testing.T) {
+	n := newNetwork()
+	n.Subnets[0].Routes = []spec.Route{
+		{Destination: cidr("10.8.0.0/16"), NextHop: addr("192.0.2.1")}, {Destination: cidr("10.9.0.0/16"), NextHop: addr("192.0.2.1")},
+	}
+	const want = "[{192.0.2.1/32 0.0.0.0} {10.8.0.0/16 192.0.2.1} {10.9.0.0/16 192.0.2.1}]"
+	if got := fmt.Sprint(subnetRoutes(n, &n.Subnets[0], netip.Addr{})); got != want {
+		t.Errorf("the routes are %s, want %s", got, want)
+	}
+}
+
 // A port has more options than fit the client's buffer. The client still gets a usable lease.
 func TestDHCP4_FitsTheSizeThatTheClientStates(t *testing.T) {
 	n := newNetwork()

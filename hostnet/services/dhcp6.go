@@ -1,6 +1,7 @@
 package services
 
 import (
+	"bytes"
 	"maps"
 	"net"
 	"net/netip"
@@ -44,7 +45,7 @@ func (g *guest) answerDHCP6(p packet) []packet {
 		g.assignAddresses(reply, request)
 		fallthrough
 	case dhcpv6.MessageTypeInformationRequest:
-		g.addOptions6(reply)
+		g.addOptions6(reply, clientTags(bytes.Join(request.Options.UserClasses(), nil), false))
 	case dhcpv6.MessageTypeConfirm:
 		reply.AddOption(&dhcpv6.OptStatusCode{StatusCode: g.confirm(request)})
 	case dhcpv6.MessageTypeRelease, dhcpv6.MessageTypeDecline:
@@ -103,7 +104,7 @@ func (g *guest) confirm(request *dhcpv6.Message) iana.StatusCode {
 }
 
 // addOptions6 adds the DNS settings and the port's extra options, as far as they fit the MTU.
-func (g *guest) addOptions6(reply *dhcpv6.Message) {
+func (g *guest) addOptions6(reply *dhcpv6.Message, tags []string) {
 	var servers []netip.Addr
 	for _, l := range g.leases6 {
 		servers = appendNew(servers, nameservers(l.subnet)...)
@@ -112,7 +113,7 @@ func (g *guest) addOptions6(reply *dhcpv6.Message) {
 		uint16(dhcpv6.OptionDNSRecursiveNameServer): joinAddresses(servers),
 		uint16(dhcpv6.OptionDomainSearchList):       searchList(g.network.Domain),
 	}
-	maps.Copy(options, g.extraOptions(true))
+	maps.Copy(options, g.extraOptions(true, tags))
 	free := g.network.MTU - ipv6HeaderLen - udpHeaderLen - len(reply.ToBytes())
 	for _, code := range slices.Sorted(maps.Keys(options)) {
 		if data := options[code]; len(data) > 0 && 4+len(data) <= free {

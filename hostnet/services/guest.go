@@ -1,6 +1,7 @@
 package services
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -92,16 +93,27 @@ func (g *guest) hasOtherMACs() bool {
 	return !g.Guest.PortSecurity || slices.ContainsFunc(g.Guest.Pairs, isOther)
 }
 
-// extraOptions returns the port's extra DHCP options by code. One without data is not to be sent.
-// The API refuses options that cannot be encoded, so none is expected here.
-func (g *guest) extraOptions(ipv6 bool) map[uint16][]byte {
-	options := map[uint16][]byte{}
-	for _, o := range g.Guest.DHCPOptions {
-		if code, data, err := dhcpoption.Encode(o.Name, o.Value, o.IPv6); err == nil && o.IPv6 == ipv6 {
-			options[code] = data
+// extraOptions returns the port's extra DHCP options for a client with the given tags, by code. One
+// without data is not to be sent.
+func (g *guest) extraOptions(ipv6 bool, tags []string) map[uint16][]byte {
+	return dhcpoption.For(func(yield func(name, value string) bool) {
+		for _, o := range g.Guest.DHCPOptions {
+			if o.IPv6 == ipv6 && !yield(o.Name, o.Value) {
+				return
+			}
 		}
+	}, ipv6, tags...)
+}
+
+// clientTags returns the tags of a client that has sent a user class, and perhaps iPXE's own option.
+func clientTags(userClass []byte, hasIPXEOption bool) (tags []string) {
+	if hasIPXEOption {
+		tags = append(tags, dhcpoption.TagIPXE)
 	}
-	return options
+	if bytes.Contains(userClass, []byte("iPXE")) {
+		tags = append(tags, dhcpoption.TagUserClass)
+	}
+	return tags
 }
 
 // nameservers returns the DNS servers of a subnet in its own IP version, or else the host's. As in

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // network is the name of a network, under which servers list their addresses.
@@ -56,7 +57,7 @@ func (p *renderer) addressList(j *writer, ports []*cluster.Port, name string, ex
 		if p.network(port.Network) != name {
 			continue
 		}
-		for _, a := range port.FixedIPs {
+		for _, a := range rest.ShownAddresses(port) {
 			j.address(port, a.Address, "fixed", extended)
 		}
 		for _, a := range p.c.View.ObservedAddresses(port.ID) {
@@ -161,7 +162,7 @@ func (c *call) writeInterface(j *writer, in *cluster.Instance, p *cluster.Port) 
 	}
 	j.open('{').field("net_id", string(p.Network)).field("port_id", string(p.ID)).field("mac_addr", p.MAC).field("port_state", state)
 	j.key("fixed_ips").open('[')
-	for _, a := range p.FixedIPs {
+	for _, a := range rest.ShownAddresses(p) {
 		j.open('{').field("subnet_id", string(a.Subnet)).field("ip_address", a.Address).close('}')
 	}
 	j.close(']')

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // portDNSBody is the DNS attributes of a port.
@@ -24,7 +25,7 @@ func portDNS(v *cluster.View, p *cluster.Port) portDNSBody {
 	name := v.PortName(p)
 	b := portDNSBody{DNSName: cmp.Or(p.DNSName, name), Assignment: []assignmentBody{}}
 	if n, ok := v.Network(p.Network); ok {
-		for _, ip := range p.FixedIPs {
+		for _, ip := range rest.ShownAddresses(p) {
 			host := name
 			if host == "" {
 				host = cluster.AddressName(ip.Address)

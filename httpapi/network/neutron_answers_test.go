@@ -124,7 +124,8 @@ func TestFilters_FindWhatTheirValueCreated(t *testing.T) {
 func TestRequests_GetNeutronsAnswers(t *testing.T) {
 	x := newRouted(newAPI(t))
 	x.useNeutronDefaults(true)
-	ids := strings.NewReplacer("$NET", x.net, "$SUB", x.sub, "$PUBLIC", x.public, "$ROUTER", lastPart(x.router), "$UNKNOWN", unknownID,
+	_, six := x.private("demo", "fd00::/64")
+	ids := strings.NewReplacer("$NET", x.net, "$SIX", six, "$PUBLIC", x.public, "$ROUTER", lastPart(x.router), "$UNKNOWN", unknownID,
 		"$OTHER", string(x.Projs["other"]), "$DEFAULT", string(cluster.DefaultSecurityGroupID(x.Projs["demo"])))
 	const port = `{"port":{"network_id":"$NET",`
 	for _, c := range []struct {
@@ -137,7 +138,7 @@ func TestRequests_GetNeutronsAnswers(t *testing.T) {
 		{400, "name", "PUT security-groups/$DEFAULT", `{"security_group":{"name":"` + strings.Repeat("a", 256) + `"}}`},
 		{409, "default", "PUT security-groups/$DEFAULT", `{"security_group":{"name":"other"}}`},
 		{201, "opt_name:tag:ipxe,67", "POST ports", port + `"extra_dhcp_opts":[{"opt_name":"tag:ipxe,67","opt_value":"a"}]}}`},
-		{201, "opt_name:tftp-server", "POST ports", port + `"extra_dhcp_opts":[{"opt_name":"tftp-server","opt_value":"::1","ip_version":6}]}}`},
+		{400, "not a known name or number for DHCPv6", "POST ports", port + `"extra_dhcp_opts":[{"opt_name":"tftp-server","opt_value":"::1","ip_version":6}]}}`},
 		{201, "fqdn:host-10-7-0-55.openstack.internal.", "POST ports", port + `"fixed_ips":[{"ip_address":"10.7.0.55"}]}}`},
 		{201, "ip_address:192.0.2.0/24", "POST ports", port + `"allowed_address_pairs":[{"ip_address":"192.0.2.0/255.255.255.0"}]}}`},
 		{400, "multicast", "POST ports", port + `"allowed_address_pairs":[{"ip_address":"224.0.0.18"}]}}`},
@@ -151,9 +152,9 @@ func TestRequests_GetNeutronsAnswers(t *testing.T) {
 		{403, "update_network", "PUT networks/$PUBLIC", `{"network":{"name":"mine"}}`},
 		{403, "delete_network", "DELETE networks/$PUBLIC", ""},
 		{200, "router:external:true", "GET subnets?network_id=$PUBLIC", ""},
-		{200, "dns_nameservers:[2001:DB8:0::53 192.0.2.1]", "PUT subnets/$SUB", `{"subnet":{"dns_nameservers":["2001:DB8:0::53","192.0.2.1"]}}`},
-		{200, "dns_nameservers:[2001:DB8:0::53 192.0.2.1]", "PUT subnets/$SUB", `{"subnet":{"name":"renamed","segment_id":null}}`},
-		{200, "dns_nameservers:[2001:db8::53]", "PUT subnets/$SUB", `{"subnet":{"dns_nameservers":["2001:db8::53"]}}`},
+		{200, "dns_nameservers:[2001:DB8:0::53 fd00::53]", "PUT subnets/$SIX", `{"subnet":{"dns_nameservers":["2001:DB8:0::53","fd00::53"]}}`},
+		{200, "dns_nameservers:[2001:DB8:0::53 fd00::53]", "PUT subnets/$SIX", `{"subnet":{"name":"renamed","segment_id":null}}`},
+		{200, "dns_nameservers:[2001:db8::53]", "PUT subnets/$SIX", `{"subnet":{"dns_nameservers":["2001:db8::53"]}}`},
 		{201, "availability_zone_hints:[az1]", "POST networks", `{"network":{"vlan_transparent":false,"availability_zone_hints":["az1"]}}`},
 		{400, "vlan_transparent", "POST networks", `{"network":{"vlan_transparent":true}}`},
 		{201, "availability_zone_hints:[az1]", "POST routers", `{"router":{"availability_zone_hints":["az1"]}}`},

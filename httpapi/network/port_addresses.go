@@ -1,6 +1,7 @@
 package network
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
@@ -46,6 +47,9 @@ func applyFixedIPs(v *cluster.View, a attributes, p *cluster.Port) error {
 		}
 	}
 	keepAddresses(p.FixedIPs, held)
+	// DHCP offers the first address, and responses have another order. So held ones keep their place.
+	place := func(ip cluster.FixedIP) uint { return uint(slices.Index(held, ip)) } // A new one comes last.
+	slices.SortStableFunc(p.FixedIPs, func(a, b cluster.FixedIP) int { return cmp.Compare(place(a), place(b)) })
 	return nil
 }
 

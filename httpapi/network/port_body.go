@@ -91,7 +91,7 @@ func (r *portRenderer) item(p *cluster.Port) item {
 	if r.admin {
 		b.bindingBody = bindingOf(r.view, p, host)
 	}
-	for _, ip := range p.FixedIPs {
+	for _, ip := range rest.ShownAddresses(p) {
 		b.FixedIPs = append(b.FixedIPs, fixedIPBody{string(ip.Subnet), ip.Address})
 	}
 	return item{id: string(p.ID), body: b, describe: b.values, tags: p.Tags}

@@ -2,9 +2,10 @@ package network
 
 import (
 	"cmp"
-	"errors"
+	"encoding/binary"
+	"fmt"
+	"net"
 	"slices"
-	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/dhcpoption"
@@ -26,11 +27,12 @@ func dhcpOptionBodies(p *cluster.Port) []dhcpOptionBody {
 
 // applyDHCPOptions merges the options of a request into those of a port, as Neutron does: an option
 // replaces the one with its name and IP version, and a null value deletes that.
-func applyDHCPOptions(a attributes, p *cluster.Port) error {
+func applyDHCPOptions(v *cluster.View, a attributes, p *cluster.Port) error {
 	var asked []attributes
 	if err := read(a, "extra_dhcp_opts", &asked); err != nil || len(asked) == 0 {
 		return err
 	}
+	stored := slices.Clone(p.DHCPOptions)
 	for _, entry := range asked {
 		o, err := readDHCPOption(entry)
 		if err != nil {
@@ -44,6 +46,42 @@ func applyDHCPOptions(a attributes, p *cluster.Port) error {
 			p.DHCPOptions[i] = o
 		case !remove:
 			p.DHCPOptions = append(p.DHCPOptions, o)
+		}
+	}
+	for _, o := range p.DHCPOptions {
+		if err := checkDHCPOption(v, p, o); err != nil && !slices.Contains(stored, o) {
+			return cluster.Errorf(cluster.Invalid, "Invalid input for extra_dhcp_opts. Reason: %v.", err)
+		}
+	}
+	return nil
+}
+
+// checkDHCPOption refuses an option of a port that its guest would not get, or could not use.
+func checkDHCPOption(v *cluster.View, p *cluster.Port, o cluster.DHCPOption) error {
+	ipv6 := o.IPVersion == 6
+	code, data, err := dhcpoption.Check(o.Name, o.Value, ipv6)
+	if err != nil {
+		return err
+	}
+	tag, _ := dhcpoption.CutTag(o.Name)
+	for _, other := range p.DHCPOptions {
+		otherCode, _, _ := dhcpoption.Encode(other.Name, "", ipv6)
+		if otherTag, _ := dhcpoption.CutTag(other.Name); other != o && other.IPVersion == o.IPVersion && otherCode == code && otherTag == tag {
+			return fmt.Errorf("%q and %q are the same DHCP option", other.Name, o.Name)
+		}
+	}
+	n, ok := v.Network(p.Network)
+	switch {
+	case !ok || ipv6 || len(data) == 0:
+	case code == dhcpoption.MTU:
+		if mtu := int(binary.BigEndian.Uint16(data)); mtu < minMTU || mtu > cmp.Or(n.MTU, maxMTU) {
+			return fmt.Errorf("the MTU %d is not between %d and that of the network, %d", mtu, minMTU, n.MTU)
+		}
+	case code == dhcpoption.NextServer && len(data) != net.IPv4len:
+		for s := range v.SubnetsOf(n.ID) { // Tempest sends it on a network that has only IPv6.
+			if ipVersion(s.CIDR) == 4 {
+				return fmt.Errorf("%q needs an IPv4 address", o.Name)
+			}
 		}
 	}
 	return nil
@@ -64,11 +102,6 @@ func readDHCPOption(entry attributes) (cluster.DHCPOption, error) {
 		o.IPVersion != 4 && o.IPVersion != 6 {
 		return o, cluster.Errorf(cluster.Invalid,
 			"Invalid input for extra_dhcp_opts. Reason: an option has opt_name, opt_value, and optionally ip_version 4 or 6.")
-	}
-	// As in Neutron, an option with an unknown name is stored, and the DHCP server leaves it out.
-	_, _, err = dhcpoption.Encode(o.Name, o.Value, o.IPVersion == 6)
-	if err != nil && (!errors.Is(err, dhcpoption.ErrUnknown) || strings.TrimSpace(o.Name) == "") {
-		return o, cluster.Errorf(cluster.Invalid, "Invalid input for extra_dhcp_opts. Reason: %v.", err)
 	}
 	return o, nil
 }

@@ -119,7 +119,7 @@ func applyPort(v *cluster.View, c *rest.Caller, a attributes, p *cluster.Port, r
 			return err
 		}
 	}
-	if err := cmp.Or(applyDHCPOptions(a, p), applyDNSName(v, a, p), applyBinding(v, a, p), readQoSPolicy(v, c, a, &p.QoSPolicy)); err != nil {
+	if err := cmp.Or(applyDHCPOptions(v, a, p), applyDNSName(v, a, p), applyBinding(v, a, p), readQoSPolicy(v, c, a, &p.QoSPolicy)); err != nil {
 		return err
 	}
 	// A direct port is unfiltered. On a flat network its guest could also choose any VLAN.

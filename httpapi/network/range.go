@@ -34,7 +34,7 @@ func canonicalSubnet(n *cluster.Subnet) error {
 		if err != nil {
 			return cluster.Errorf(cluster.Invalid, "Invalid input for host_routes. Reason: '%s' is not a valid IP subnet.", clip(n.Routes[i].Destination))
 		}
-		n.Routes[i].Destination = p.Masked().String()
+		n.Routes[i].Destination = p.String()
 		addresses = append(addresses, &n.Routes[i].NextHop)
 	}
 	for _, a := range addresses {

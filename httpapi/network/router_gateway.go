@@ -24,7 +24,7 @@ func gatewayOf(v *cluster.View, r *cluster.Router) *gatewayBody {
 		return nil
 	}
 	b := &gatewayBody{Network: p.Network, FixedIPs: []fixedIPBody{}, SNAT: r.Gateway.SNAT}
-	for _, ip := range p.FixedIPs {
+	for _, ip := range rest.ShownAddresses(p) {
 		b.FixedIPs = append(b.FixedIPs, fixedIPBody{Subnet: string(ip.Subnet), Address: ip.Address})
 	}
 	return b

@@ -217,7 +217,7 @@ func etherTypeOf(text string) cluster.EtherType {
 func protocolOf(text string, kind cluster.EtherType) string {
 	p := strings.ToLower(text)
 	switch {
-	case p == "null" || p == "any" || p == "ip" || p == "0":
+	case p == "null" || p == "any" || p == "ip":
 		return ""
 	case kind == cluster.IPv6 && (p == "icmp" || p == "icmpv6"):
 		return "ipv6-icmp"

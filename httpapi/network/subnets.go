@@ -165,7 +165,11 @@ func buildSubnet(r *http.Request, v *cluster.View, c *rest.Caller, a attributes,
 		return nil, err
 	}
 	if n.Revision != 0 {
-		return put, applySubnet(a, n)
+		old := subnet.Clone()
+		if err := applySubnet(a, n); err != nil {
+			return nil, err
+		}
+		return put, checkSubnetValues(old, n, netip.MustParsePrefix(n.CIDR))
 	}
 	id, err := a.network()
 	if err != nil {
@@ -189,13 +193,20 @@ func buildSubnet(r *http.Request, v *cluster.View, c *rest.Caller, a attributes,
 		if n.Gateway != "" || len(n.Pools) > 0 {
 			return nil, invalid("gateway_ip and allocation_pools are allowed only together with a cidr")
 		}
-		return put, nil
+		// Apply chooses the range, so only its IP version is known.
+		pool, _ := v.SubnetPool(n.Pool)
+		anywhere := map[int]string{4: "0.0.0.0/0", 6: "::/0"}[pool.IPVersion()]
+		return put, checkSubnetValues(&cluster.Subnet{}, n, netip.MustParsePrefix(anywhere))
+	}
+	cidr := netip.MustParsePrefix(n.CIDR)
+	if err := cmp.Or(checkRange(cidr, network), checkSubnetValues(&cluster.Subnet{}, n, cidr)); err != nil {
+		return nil, err
 	}
 	if err := checkOverlap(v, n); err != nil && !rest.Repeats(r, v) { // else it is the one that the first attempt made
 		return nil, err
 	}
 	if len(n.Pools) == 0 {
-		n.Pools = cluster.DefaultPools(netip.MustParsePrefix(n.CIDR), n.Gateway)
+		n.Pools = cluster.DefaultPools(cidr, n.Gateway)
 	}
 	return put, nil
 }

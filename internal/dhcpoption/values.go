@@ -2,7 +2,6 @@ package dhcpoption
 
 import (
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -17,8 +16,8 @@ type encoder func(value string) ([]byte, error)
 // list encodes each item of a list with commas, and joins the results.
 func list(item encoder) encoder {
 	return func(value string) (data []byte, err error) {
-		for s := range strings.SplitSeq(value, ",") {
-			b, err := item(strings.TrimSpace(s))
+		for _, s := range listItem.FindAllString(value+",", -1) {
+			b, err := item(strings.TrimSpace(strings.TrimSuffix(s, ",")))
 			if err != nil {
 				return nil, err
 			}
@@ -32,13 +31,18 @@ var (
 	addresses4 = list(address(4))
 	addresses6 = list(address(6))
 	domains    = list(domain)
+	guess4     = guess(list(addressOrPrefix4))
 )
 
+var (
+	quoted   = regexp.MustCompile(`"(\\.|[^"\\])*"`)
+	listItem = regexp.MustCompile(`(` + quoted.String() + `|[^,])*,`)
+	escapes  = strings.NewReplacer(`\\`, `\`, `\"`, `"`, `\t`, "\t", `\n`, "\n", `\r`, "\r", `\b`, "\b", `\e`, "\x1b")
+)
+
+// text removes quotation marks. Between them, a backslash begins an escape.
 func text(value string) ([]byte, error) {
-	if len(value) > 2 && value[0] == '"' && value[len(value)-1] == '"' {
-		value = value[1 : len(value)-1]
-	}
-	return []byte(value), nil
+	return []byte(quoted.ReplaceAllStringFunc(value, func(s string) string { return escapes.Replace(s[1 : len(s)-1]) })), nil
 }
 
 func anyAddress(value string) ([]byte, error) {
@@ -90,19 +94,33 @@ func routes(value string) (data []byte, err error) {
 		return nil, errors.New("it must be pairs of a destination and a router, such as 10.0.0.0/8,192.0.2.1")
 	}
 	for ; len(items) > 0; items = items[2:] {
-		to, err := netip.ParsePrefix(strings.TrimSpace(items[0]))
-		if err != nil || !to.Addr().Is4() {
-			return nil, fmt.Errorf("%.64q is not an IPv4 prefix", items[0])
+		to, err := prefix4(strings.TrimSpace(items[0]))
+		if err != nil {
+			return nil, err
 		}
 		router, err := addresses4(items[1])
 		if err != nil {
 			return nil, err
 		}
-		data = append(data, byte(to.Bits()))
-		data = append(data, to.Masked().Addr().AsSlice()[:(to.Bits()+7)/8]...)
-		data = append(data, router...)
+		data = append(append(data, to...), router...)
 	}
 	return data, nil
+}
+
+// prefix4 encodes the destination of a route.
+func prefix4(value string) ([]byte, error) {
+	to, err := netip.ParsePrefix(value)
+	if err != nil || !to.Addr().Is4() {
+		return nil, fmt.Errorf("%.64q is not an IPv4 prefix", value)
+	}
+	return append([]byte{byte(to.Bits())}, to.Masked().Addr().AsSlice()[:(to.Bits()+7)/8]...), nil
+}
+
+func addressOrPrefix4(value string) ([]byte, error) {
+	if strings.Contains(value, "/") {
+		return prefix4(value)
+	}
+	return address(4)(value)
 }
 
 // sipServers encodes addresses or names, after a byte that says which (RFC 3361).
@@ -129,16 +147,24 @@ var ntpServers6 = list(func(value string) ([]byte, error) {
 })
 
 // parameters6 encodes the parameters of a boot file (RFC 5970).
-var parameters6 = list(func(value string) ([]byte, error) { return withLength([]byte(value)), nil })
+var parameters6 = list(func(value string) ([]byte, error) {
+	data, err := text(value)
+	return withLength(data), err
+})
 
 func withLength(data []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(nil, uint16(len(data))), data...)
 }
 
 var (
-	hexBytes = regexp.MustCompile(`^[0-9A-Fa-f]{2}(:[0-9A-Fa-f]{2})+$`)
+	hexBytes = regexp.MustCompile(`^[0-9A-Fa-f]{1,2}(:[0-9A-Fa-f]{1,2})+$`)
 	number   = regexp.MustCompile(`^(-?[0-9]+)([bsi]?)$`)
 )
+
+func hexByte(digits string) ([]byte, error) {
+	n, err := strconv.ParseUint(digits, 16, 8)
+	return []byte{byte(n)}, err
+}
 
 // guess encodes the value of an option whose format is unknown, by what it looks like: bytes in
 // hexadecimal with colons, addresses, a number, or else text. A number takes as few bytes as it can,
@@ -146,7 +172,7 @@ var (
 func guess(addresses encoder) encoder {
 	return func(value string) ([]byte, error) {
 		if hexBytes.MatchString(value) {
-			return hex.DecodeString(strings.ReplaceAll(value, ":", ""))
+			return list(hexByte)(strings.ReplaceAll(value, ":", ","))
 		}
 		if data, err := addresses(value); err == nil {
 			return data, nil
