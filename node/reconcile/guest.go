@@ -166,18 +166,10 @@ func networkCard(id cluster.PortID, view *cluster.View, node *cluster.Node) (vir
 		return virt.NIC{}, configdrive.NIC{}, err
 	}
 	card := configdrive.NIC{PortID: string(id), NetworkID: string(network.ID), MAC: port.MAC, MTU: network.MTU, Tag: port.DeviceTag}
+	card.Addresses = cardAddresses(port, network, view)
+	yieldToDHCP(&card, port)
 	if network.Unmanaged {
 		card.Addresses = []configdrive.Address{{Method: "dhcp"}}
-	}
-	for _, ip := range port.FixedIPs {
-		if a, ok := address(ip, view); ok {
-			a.Method = addressMethod(port, ip, network, view, card.Addresses)
-			leased := slices.ContainsFunc(card.Addresses, func(a configdrive.Address) bool { return a.Method == "dhcp" })
-			if !port.Binding.Direct && !leased {
-				addServices(&a, ip, view)
-			}
-			card.Addresses = append(card.Addresses, a)
-		}
 	}
 	return nic, card, nil
 }

@@ -2,12 +2,14 @@ package reconcile
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/hostnet/spec"
+	"github.com/kilonova/kilonova/internal/dhcpoption"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/configdrive"
 )
@@ -68,22 +70,85 @@ func (j *job) awaitNetwork(ctx context.Context) error {
 // addressMethod returns the configdrive.Address.Method of a port's address, given those before it.
 func addressMethod(port *cluster.Port, ip cluster.FixedIP, network *cluster.Network, view *cluster.View, before []configdrive.Address) string {
 	subnet, ok := view.Subnet(ip.Subnet)
-	if !ok || !subnet.DHCP || port.Binding.Direct {
+	if !ok || !subnet.DHCP || port.Binding.Direct && subnet.RAMode != "" { // The host's advertisements do not reach it.
 		return ""
 	}
-	ipv6 := strings.Contains(subnet.CIDR, ":")
-	if network.Type == cluster.NetworkFlat && (ipv6 || !hasDHCPEverywhere(network, view)) {
-		return ""
+	served := !port.Binding.Direct && (network.Type != cluster.NetworkFlat || hasDHCPEverywhere(network, view))
+	switch {
+	case !strings.Contains(subnet.CIDR, ":"):
+		if served && !hasMethod(before, "dhcp") { // a client takes one lease for each NIC
+			return "dhcp"
+		}
+	case served && subnet.AddressMode != "": // As in Nova, it does not matter who advertises the subnet.
+		return string(subnet.AddressMode)
+	case subnet.Autoconfigured(): // DHCPv6 would not answer.
+		return string(cluster.SLAAC)
 	}
-	method := "dhcp"
-	if ipv6 {
-		method = string(subnet.RAMode) // without router advertisements a guest configures nothing
+	return ""
+}
+
+func hasMethod(addresses []configdrive.Address, method string) bool {
+	return slices.ContainsFunc(addresses, func(a configdrive.Address) bool { return a.Method == method })
+}
+
+// cardAddresses returns what a guest is told about the addresses of a port.
+func cardAddresses(port *cluster.Port, network *cluster.Network, view *cluster.View) (all []configdrive.Address) {
+	// cloud-init turns router advertisements off for a NIC that has a static IPv6 address.
+	static6 := slices.ContainsFunc(port.FixedIPs, func(ip cluster.FixedIP) bool {
+		return strings.Contains(ip.Address, ":") && addressMethod(port, ip, network, view, nil) == ""
+	})
+	for _, ip := range port.FixedIPs {
+		a, ok := address(ip, view)
+		if !ok {
+			continue
+		}
+		if !static6 || !strings.Contains(ip.Address, ":") {
+			a.Method = addressMethod(port, ip, network, view, all)
+		}
+		if a.Method == string(cluster.DHCPv6Stateful) && hasMethod(all, a.Method) {
+			continue // One lease has all of them.
+		}
+		if subnet, _ := view.Subnet(ip.Subnet); a.Method != "" && subnet.RAMode == "" {
+			a.Gateway = "" // It may be a guess, and would override the router that advertises itself.
+		}
+		if !port.Binding.Direct && !hasMethod(all, "dhcp") {
+			addServices(&a, ip, view)
+		}
+		all = append(all, a)
 	}
-	leased := method == "dhcp" || method == string(cluster.DHCPv6Stateful)
-	if leased && slices.ContainsFunc(before, func(a configdrive.Address) bool { return a.Method == method }) {
-		return "" // a client takes one lease for each NIC
+	return all
+}
+
+// yieldToDHCP removes from a NIC's description what contradicts the extra options in its leases.
+func yieldToDHCP(card *configdrive.NIC, port *cluster.Port) {
+	const router, dns4, dns6, routes = 3, 6, 23, 121
+	extra := func(version int) map[uint16][]byte {
+		return dhcpoption.For(func(yield func(name, value string) bool) {
+			for _, o := range port.DHCPOptions {
+				if o.IPVersion == version && !yield(o.Name, o.Value) {
+					return
+				}
+			}
+		}, version == 6)
 	}
-	return method
+	var extra4 map[uint16][]byte
+	if hasMethod(card.Addresses, "dhcp") {
+		extra4 = extra(4)
+	}
+	if mtu := extra4[dhcpoption.MTU]; len(mtu) == 2 {
+		card.MTU = min(card.MTU, int(binary.BigEndian.Uint16(mtu)))
+	}
+	has := func(options map[uint16][]byte, code uint16) bool { _, ok := options[code]; return ok }
+	for i := range card.Addresses {
+		a := &card.Addresses[i]
+		ipv4 := !strings.Contains(a.Prefix, ":")
+		if ipv4 && has(extra4, dns4) || strings.HasPrefix(a.Method, "dhcpv6") && has(extra(6), dns6) {
+			a.DNS = nil
+		}
+		if ipv4 && (has(extra4, router) || has(extra4, routes)) {
+			a.Gateway, a.Routes = "", nil
+		}
+	}
 }
 
 // hasDHCPEverywhere reports whether a port of a flat network gets DHCP on every node that its guest

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 )
 
 // The objects of network_data.json, whose schema Nova's documentation publishes.
@@ -104,18 +105,27 @@ func subnetData(a Address) (subnet, error) {
 		s.Address, s.Netmask = "", ""
 		return s, nil
 	}
-	if a.Gateway != "" {
-		s.Routes = append(s.Routes, route{Network: anywhere.Addr().String(), Netmask: netmask(anywhere), Gateway: a.Gateway})
+	routes := a.Routes
+	if a.Gateway != "" && !slices.ContainsFunc(routes, func(r Route) bool { return r.Destination == anywhere.String() }) {
+		routes = append([]Route{{Destination: anywhere.String(), NextHop: a.Gateway}}, routes...)
 	}
-	for _, r := range a.Routes {
+	for _, r := range routes {
 		d, err := netip.ParsePrefix(r.Destination)
 		if err != nil {
 			return subnet{}, fmt.Errorf("route: %w", err)
 		}
+		// Linux refuses a next hop that is not on-link.
+		hop, _ := netip.ParseAddr(r.NextHop)
+		direct := route{Network: r.NextHop, Netmask: "255.255.255.255", Gateway: "0.0.0.0"}
+		if hop.Is4() && p.Addr().Is4() && !hop.IsUnspecified() && !p.Contains(hop) && !slices.Contains(s.Routes, direct) {
+			s.Routes = append(s.Routes, direct)
+		}
 		s.Routes = append(s.Routes, route{Network: d.Addr().String(), Netmask: netmask(d), Gateway: r.NextHop})
 	}
 	for _, d := range a.DNS {
-		s.Services = append(s.Services, service{Type: "dns", Address: d})
+		if server, _ := netip.ParseAddr(d); !server.IsUnspecified() { // which stands for no server
+			s.Services = append(s.Services, service{Type: "dns", Address: d})
+		}
 	}
 	return s, nil
 }
