@@ -158,15 +158,17 @@ func (b *httpBalancerTest) reload() {
 }
 
 func (b *httpBalancerTest) refusal() {
-	rule := b.openstack("loadbalancer l7rule create --type PATH --compare-type REGEX --value [:alpha:] api -f value -c id")
+	const tooLarge = "(?:a|b|c|d|e|f|g|h|i|j|k|l|m|n|o|p){1000}" // The API takes the group for one class.
+	b.openstack("loadbalancer l7policy create --name large --action REJECT web-80")
+	b.openstack("loadbalancer l7rule create --type PATH --compare-type REGEX --value %s large", tooLarge)
 	b.Eventually("the fault is shown", changeLimit, func() error {
-		if shown := b.run("show web"); !strings.Contains(shown, "regex '[:alpha:]' is invalid") {
+		if shown := b.run("show web"); !strings.Contains(shown, "HAProxy refuses the regular expression") {
 			return fmt.Errorf("it shows %s", shown)
 		}
 		return nil
 	})
 	b.awaitPage("http://web.example/api/users", "two")
-	b.openstack("loadbalancer l7rule delete api %s", rule)
+	b.openstack("loadbalancer l7policy delete large")
 }
 
 func (b *httpBalancerTest) move() {

@@ -246,7 +246,7 @@ func (b *balancer) load(ctx context.Context) error {
 // caller holds b.mu.
 func (b *balancer) loadProxy(ctx context.Context, failed []string) *spec.Balancer {
 	err := b.proxy.Apply(ctx, b.spec, failed)
-	if err == nil || b.serving == nil {
+	if err == nil || errors.Is(err, haproxy.ErrPolicySkipped) || b.serving == nil {
 		b.serving = b.spec
 	} else {
 		b.serving = withoutHandovers(b.spec, b.serving)

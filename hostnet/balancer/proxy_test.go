@@ -149,6 +149,10 @@ func TestProxy_FollowsPolicies(t *testing.T) {
 				{URL: "https://new.example/a%20b?%[src]", Code: 301, Conditions: when("HOST_NAME", "EQUAL_TO", "", "Old.example")},
 				{URL: "https://shop.example", Prefix: true, Code: 308, Conditions: when("HOST_NAME", "ENDS_WITH", "", ".shop")},
 				{Conditions: append(when("FILE_TYPE", "EQUAL_TO", "", "sql"), spec.Condition{Type: "COOKIE", Compare: "EQUAL_TO", Key: "k", Value: "v", Invert: true})},
+				{Conditions: when("HEADER", "CONTAINS", "User-Agent", `"Bad Bot"`)},
+				{Conditions: when("HEADER", "CONTAINS", "User-Agent", `"KHTML, like"`)},
+				{Conditions: when("PATH", "REGEX", "", `'^/quoted$'`)},
+				{Conditions: when("COOKIE", "EQUAL_TO", "!#$%&*+.^_|~-", "v")},
 				{}, // a policy without rules matches nothing
 			}
 		})
@@ -162,6 +166,10 @@ func TestProxy_FollowsPolicies(t *testing.T) {
 		l.expectHTTP("301 https://new.example/a%20b?%[src]", "http://old.example/api")
 		l.expectHTTP("308 https://shop.example/cart?x", "http://my.shop/cart?x")
 		l.expectHTTP("403", "http://web/api/dump.sql")
+		l.expectHTTP("403", "http://web/", "User-Agent", "A Bad Bot/1.0")
+		l.expectHTTP("403", "http://web/", "User-Agent", "Mozilla/5.0 (KHTML, like Gecko)")
+		l.expectHTTP("403", "http://web/quoted")
+		l.expectHTTP("403", "http://web/", "Cookie", "!#$%&*+.^_|~-=v")
 		l.expectHTTP("200 a", "http://web/dump.sql", "Cookie", "k=v")
 	})
 }
@@ -285,21 +293,44 @@ func TestProxy_ReloadsWithoutLosingAConnection(t *testing.T) {
 	})
 }
 
-// HAProxy refuses an expression that Go accepts. The fault names it, and the old configuration serves.
+// An earlier release stored expressions that HAProxy refuses. The fault names one, and all else is applied.
+func TestProxy_SkipsOnlyThePoliciesThatHAProxyRefuses(t *testing.T) {
+	withHAProxy(t, func(l *lab) {
+		apply := func(member int, regexes ...string) {
+			l.applyHTTP(func(p *spec.Proxy, pool *spec.Pool) {
+				pool.Members = pool.Members[member : member+1]
+				for _, regex := range regexes {
+					p.Policies = append(p.Policies, spec.Policy{Conditions: []spec.Condition{{Type: "PATH", Compare: "REGEX", Value: regex}}})
+				}
+			})
+			l.await("the old process to end", func() bool { return len(l.proxies()) == 1 })
+		}
+		for member, want := range []string{"200 a", "200 b"} {
+			apply(member, `^/[\w-.]+/x`, "^/secret", "[:alpha:]")
+			if err := l.lastFault(); err == nil || !strings.Contains(err.Error(), `'^/[\w-.]+/x'`) {
+				l.Errorf("the fault is %v", err)
+			}
+			l.expectHTTP(want, "http://web/a/x")
+			l.expectHTTP("403", "http://web/secret")
+		}
+		apply(1, "^/secret")
+		hostnettest.Must(l, l.lastFault())
+	})
+}
+
+// HAProxy refuses a certificate. The fault says so, and the old configuration serves.
 func TestProxy_KeepsServingAfterARefusal(t *testing.T) {
 	withHAProxy(t, func(l *lab) {
 		l.applyHTTP(func(_ *spec.Proxy, p *spec.Pool) { p.Members = p.Members[:1] })
-		l.applyHTTP(func(p *spec.Proxy, _ *spec.Pool) {
-			p.Policies = []spec.Policy{{Conditions: []spec.Condition{{Type: "PATH", Compare: "REGEX", Value: "[:alpha:]"}}}}
-		})
-		if err := l.lastFault(); err == nil || !strings.Contains(err.Error(), "regex '[:alpha:]' is invalid") {
+		refused := &spec.TLS{Certificates: []spec.KeyPair{spec.KeyPair("text")}, Versions: []string{"TLSv1.2"}, ALPN: []string{"h2"}}
+		l.applyHTTP(func(p *spec.Proxy, _ *spec.Pool) { p.TLS = refused })
+		if err := l.lastFault(); err == nil || !strings.Contains(err.Error(), "HAProxy refused the configuration") {
 			l.Errorf("the fault is %v", err)
 		}
 		l.expectHTTP("200 a", "http://web/")
 		l.apply(func(s *spec.Balancer, _ *spec.Pool) { // A restriction takes effect although the refusal stays.
-			refused := []spec.Policy{{Conditions: []spec.Condition{{Type: "PATH", Compare: "REGEX", Value: "[:alpha:]"}}}}
 			only := netip.PrefixFrom(s.Address.Addr(), s.Address.Addr().BitLen())
-			s.Listeners = []spec.Listener{{ID: "http", Port: 80, Pool: "p", Allowed: []netip.Prefix{only}, Proxy: &spec.Proxy{HTTP: true, Policies: refused}}}
+			s.Listeners = []spec.Listener{{ID: "http", Port: 80, Pool: "p", Allowed: []netip.Prefix{only}, Proxy: &spec.Proxy{HTTP: true, TLS: refused}}}
 		})
 		if conn, err := l.dial("tcp", 1, 80, 300*time.Millisecond); err == nil || l.lastFault() == nil {
 			l.Errorf("a client that is no longer allowed has the connection %v, and the fault is %v", conn, l.lastFault())

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"hash/fnv"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/kilonova/kilonova/hostnet/spec"
+	"github.com/kilonova/kilonova/internal/l7value"
 	"github.com/kilonova/kilonova/internal/tlscipher"
 )
 
@@ -184,7 +186,12 @@ func (c *config) policies(l spec.Listener) {
 		when := "if"
 		for j, condition := range p.Conditions {
 			name := fmt.Sprintf("policy%d_rule%d", i+1, j+1)
-			c.line("acl %s %s -- %s", name, criterion(condition), word(condition.Value))
+			what, text := criterion(condition), comparedText(condition)
+			c.line("acl %s %s -- %s", name, what, word(text))
+			// req.hdr splits a header at commas, so no part has one. Either line of an ACL can match.
+			if condition.Type == "HEADER" && strings.Contains(repetition.ReplaceAllString(text, ""), ",") {
+				c.line("acl %s %s -- %s", name, strings.Replace(what, "req.hdr", "req.fhdr", 1), word(text))
+			}
 			if condition.Invert {
 				name = "!" + name
 			}
@@ -207,6 +214,11 @@ func (c *config) policies(l spec.Listener) {
 		c.line("%s", rule)
 	}
 }
+
+// repetition is the part of a regular expression in which a comma is not text.
+var repetition = regexp.MustCompile(`\{\d+,\d*\}`)
+
+func comparedText(c spec.Condition) string { return l7value.Text(c.Type, c.Compare, c.Value) }
 
 // criterion returns what a condition looks at, and how it compares that.
 func criterion(c spec.Condition) string {

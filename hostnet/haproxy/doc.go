@@ -9,7 +9,8 @@
 //   - A new configuration starts a new process, which takes over the listening sockets. The old one
 //     serves its connections until they end, unless such processes are too many or too large.
 //   - The memory of each process is limited, and a host without memory kills it before any guest.
-//   - If HAProxy refuses a configuration, the old process keeps serving.
+//   - If HAProxy refuses a configuration, the old process keeps serving. A regular expression that it
+//     refuses only takes its own policy out.
 //   - Users' text reaches the configuration only with its special characters as \xNN, so it is always
 //     one word. Keys are in files of their own, and are in no error.
 //

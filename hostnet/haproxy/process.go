@@ -25,7 +25,8 @@ const DefaultDir = "/run/kilonova/haproxy"
 // The files in the directory of a load balancer.
 const (
 	configName = "haproxy.cfg"
-	nextName   = "next.cfg" // the configuration until HAProxy has taken it
+	nextName   = "next.cfg"  // the configuration until HAProxy has taken it
+	checkName  = "check.cfg" // the regular expressions that were last checked
 	socketName = "admin.sock"
 	jailName   = "empty"
 )
@@ -62,6 +63,7 @@ type Process struct {
 	pid     int             // of the process that accepts connections; 0: none
 	version string          // of that process's configuration
 	down    map[string]bool // by "backend/server"; one that is absent is in an unknown state
+	refused map[string]bool // by regular expression; one that is absent has not been checked
 
 	failure struct {
 		err     error
@@ -88,6 +90,11 @@ func (p *Process) Apply(ctx context.Context, s *spec.Balancer, failed []string) 
 	if !p.adopted {
 		p.adopt()
 	}
+	usable, skipped := p.usablePolicies(ctx, s)
+	return cmp.Or(p.apply(ctx, usable, failed), skipped)
+}
+
+func (p *Process) apply(ctx context.Context, s *spec.Balancer, failed []string) error {
 	if p.pid != 0 && !runsIn(p.dir, p.pid) {
 		p.pid, p.version = 0, ""
 	}

@@ -94,18 +94,37 @@ func TestPolicies_AreCheckedAndOrdered(t *testing.T) {
 	a.expect(400, "pool protocol", "demo", "PUT", p, `{"l7policy":{"redirect_pool_id":"`+tcpPool+`"}}`)
 	for rule, cause := range map[string]string{
 		`"PATH","compare_type":"REGEX","value":"(a"`:                   "missing closing )",
-		`"PATH","compare_type":"EQUAL_TO","value":"/\n\tuser root"`:    "printable",
+		`"PATH","compare_type":"REGEX","value":"^/[\\w-.]+/x"`:         "part of a range",
+		`"PATH","compare_type":"STARTS_WITH","value":"api"`:            "slash",
+		`"PATH","compare_type":"EQUAL_TO","value":"/\n\tuser\troot"`:   "printable",
 		`"HEADER","compare_type":"EQUAL_TO","value":"a","key":"a) or"`: "key",
+		`"COOKIE","compare_type":"EQUAL_TO","value":"a","key":"$a"`:    "begin with $",
 		`"COOKIE","compare_type":"EQUAL_TO","value":"a"`:               "key",
 	} {
 		a.expect(400, cause, "demo", "POST", p+"/rules", `{"rule":{"type":`+rule+`}}`)
 	}
+	a.expect(400, "begin with $", "demo", "PUT", lbaas+"/pools/"+tcpPool, `{"pool":{"session_persistence":{"type":"APP_COOKIE","cookie_name":"$a"}}}`)
 	a.expect(400, "insert_headers", "demo", "PUT", lbaas+"/listeners/"+l, `{"listener":{"insert_headers":{"X-Mine":"true"}}}`)
 	a.expect(200, `"rules":[]`, "demo", "GET", p+"/rules", "")
 	a.expect(200, `"action":"REDIRECT_TO_POOL"`, "demo", "GET", lbaas+"/loadbalancers/"+b+"/status", "")
 	revision := must2(a.Local().LoadBalancer(cluster.LoadBalancerID(b))).Revision
 	a.Must(&cluster.ReportBalancerFault{ID: cluster.LoadBalancerID(b), Node: a.Node.ID, Revision: revision, Fault: "refused"})
 	a.expect(200, `"provisioning_status":"ERROR"`, "demo", "GET", lbaas+"/loadbalancers/"+b, "")
+}
+
+// An earlier release stored a rule that is now refused. It can be turned off and corrected.
+func TestRule_StaysEditable(t *testing.T) {
+	a := newAPI(t)
+	b, _, _ := a.chain()
+	l := a.create("/listeners", `{"listener":{"loadbalancer_id":%q,"protocol":"HTTP","protocol_port":81}}`, b)
+	policy := a.create("/l7policies", `{"l7policy":{"listener_id":%q,"action":"REJECT"}}`, l)
+	a.Must(&cluster.ChangeLoadBalancer{ID: cluster.LoadBalancerID(b), Put: cluster.BalancerParts{Rules: []cluster.BalancerRule{
+		{BalancerPart: cluster.BalancerPart{ID: "old"}, Policy: policy, Type: "PATH", Compare: "REGEX", Value: `[\w-.]`},
+	}}})
+	rule := lbaas + "/l7policies/" + policy + "/rules/old"
+	a.expect(200, `"admin_state_up":false`, "demo", "PUT", rule, `{"rule":{"admin_state_up":false,"value":"[\\w-.]"}}`)
+	a.expect(400, "range", "demo", "PUT", rule, `{"rule":{"value":"[\\w-.]+"}}`)
+	a.expect(200, "", "demo", "PUT", rule, `{"rule":{"value":"[\\w.-]"}}`)
 }
 
 // An IPv6 member needs an IPv6 subnet on the network, where the load balancer then keeps an address.

@@ -2,10 +2,10 @@ package loadbalancer
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/l7value"
 )
 
 const defaultRedirectCode = 302
@@ -137,6 +137,7 @@ func updatePolicy(c *call) (object, error) {
 
 func readRule(in *input, r *cluster.BalancerRule) {
 	const maxValue = 255 // Apply refuses longer ones
+	old := *r
 	in.common(&r.BalancerAttributes)
 	in.choice("type", &r.Type, []string{cluster.RuleHostName, cluster.RulePath, cluster.RuleFileType, cluster.RuleHeader, cluster.RuleCookie},
 		"SSL_CONN_HAS_CERT", "SSL_VERIFY_RESULT", "SSL_DN_FIELD")
@@ -145,9 +146,13 @@ func readRule(in *input, r *cluster.BalancerRule) {
 	read(in, "key", &r.Key)
 	read(in, "value", &r.Value)
 	read(in, "invert", &r.Invert)
-	if r.Compare == cluster.CompareRegex && len(r.Value) <= maxValue {
-		if _, err := regexp.Compile(r.Value); err != nil {
-			in.fail(invalid("The value is not a valid regular expression: %v", err))
+	if r.Type == cluster.RuleCookie && (r.Type != old.Type || r.Key != old.Key) {
+		in.fail(checkCookieName(r.Key))
+	}
+	changed := r.Type != old.Type || r.Compare != old.Compare || r.Value != old.Value // Earlier releases stored more.
+	if changed && r.Value != "" && len(r.Value) <= maxValue {
+		if err := l7value.Check(r.Type, r.Compare, r.Value); err != nil {
+			in.fail(invalid("The value cannot be used: %v.", err))
 		}
 	}
 }

@@ -3,6 +3,7 @@ package loadbalancer
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 )
@@ -43,13 +44,16 @@ func readPool(in *input, p *cluster.BalancerPool) {
 	read(in, "description", &p.Description)
 	in.choice("lb_algorithm", &p.Algorithm,
 		[]string{cluster.BalanceRoundRobin, cluster.BalanceSourceIP, cluster.BalanceSourceIPPort, cluster.BalanceLeastConnections})
+	stored := p.CookieName
 	if _, given := in.unread["session_persistence"]; given {
 		p.Persistent, p.Cookie, p.CookieName = false, "", ""
 	}
 	in.child("session_persistence", func(in *input) {
 		in.require("type")
 		in.choice("type", &p.Cookie, []string{"SOURCE_IP", cluster.PersistHTTPCookie, cluster.PersistAppCookie})
-		read(in, "cookie_name", &p.CookieName)
+		if read(in, "cookie_name", &p.CookieName); p.CookieName != stored {
+			in.fail(checkCookieName(p.CookieName))
+		}
 		in.refuse("persistence_timeout", "persistence_granularity")
 		if p.Cookie == "SOURCE_IP" {
 			p.Persistent, p.Cookie = true, ""
@@ -57,6 +61,14 @@ func readPool(in *input, p *cluster.BalancerPool) {
 	})
 	in.refuse("tls_enabled", "tls_container_ref", "ca_tls_container_ref", "crl_container_ref")
 	p.UnusedTLS = readUnusedTLS(in, p.UnusedTLS)
+}
+
+// checkCookieName refuses a name that HAProxy skips, because RFC 2109 keeps it for attributes.
+func checkCookieName(name string) error {
+	if strings.HasPrefix(name, "$") {
+		return invalid("The name of a cookie cannot begin with $, or it would never be found.")
+	}
+	return nil
 }
 
 // addPool reads a new pool of b, with its members and its monitor, into put. It returns its ID.
