@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"unicode/utf8"
 
+	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/node/printable"
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/libvirt"
@@ -39,6 +40,9 @@ func checkCanStart(cfg *Config) error {
 	}
 	if printable.Text(cfg.Zone, len(cfg.Zone)) != cfg.Zone || utf8.RuneCountInString(cfg.Zone) > maxDisplayed {
 		return fmt.Errorf("--zone must be at most %d characters, without control characters", maxDisplayed)
+	}
+	if err := rest.CheckZoneName(cfg.Zone); err != nil {
+		return fmt.Errorf("--zone: %w", err)
 	}
 	if shared := cfg.SharedDir; shared != "" && !filepath.IsAbs(shared) {
 		return fmt.Errorf("--shared-dir %q must be an absolute path, such as /mnt/kilonova", shared)

@@ -37,6 +37,7 @@ func TestEnrolment_ChecksTheHostBeforeItCreatesAnything(t *testing.T) {
 		},
 		"shorter --data-dir": func(_ *testing.T, cfg *Config) { cfg.DataDir = filepath.Join(cfg.DataDir, strings.Repeat("d", 100)) },
 		"--shared-dir":       func(_ *testing.T, cfg *Config) { cfg.SharedDir = "shared" },
+		"except ':'":         func(_ *testing.T, cfg *Config) { cfg.Zone = "dc1:room2" },
 		"--zone":             func(_ *testing.T, cfg *Config) { cfg.Zone = "a\tb" },
 	} {
 		t.Run(want, func(t *testing.T) {

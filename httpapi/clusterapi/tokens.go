@@ -68,6 +68,9 @@ func (s *server) createToken(r *http.Request) (any, error) {
 	if uses < 1 || uses > maxTokenUses || life <= 0 || life > maxTokenLife {
 		return nil, cluster.Errorf(cluster.Invalid, "A join token allows 1 to %d uses and is valid for at most %s.", maxTokenUses, maxTokenLife)
 	}
+	if err := rest.CheckZoneName(req.Zone); err != nil {
+		return nil, err
+	}
 	text, token, err := s.Minter.Mint(r.Context(), uses, life, req.Zone)
 	if err != nil {
 		return nil, err

@@ -44,6 +44,7 @@ func TestTokens_BadRequestsMakeNone(t *testing.T) {
 	for body, words := range map[string]string{
 		`{"uses":-1}`: "1 to 1000 uses", `{"uses":0}`: "1 to 1000 uses", `{"uses":1001}`: "1 to 1000 uses", `{"ttl":"0s"}`: "is valid for at most", `{"ttl":"-1h"}`: "is valid for at most",
 		`{"ttl":"721h"}`: "is valid for at most", `{"ttl":"soon"}`: "not a duration", `{"ttl":3}`: "", `{"uses":"1"}`: "", `{"use":1}`: "", `{"uses":1,"uses":2}`: "",
+		`{"zone":"dc1:room2"}`: "except ':'", `{"zone":"dc1 "}`: "whitespace",
 		`[]`: "", `{`: "", `{"uses":1e99}`: "", strings.Repeat("[", 10_000): "",
 	} {
 		a.refused(http.StatusBadRequest, "badRequest", words, "POST", "/tokens", body)

@@ -126,6 +126,9 @@ func (c *call) createAggregate() error {
 	if zone, _ := body.zone(); zone != "" {
 		a.Metadata = map[string]string{cluster.ZoneKey: zone}
 	}
+	if err := rest.CheckZoneName(a.Zone()); err != nil {
+		return err
+	}
 	res, err := c.Change(&cluster.PutAggregate{Aggregate: a})
 	if err != nil {
 		return err
@@ -154,6 +157,9 @@ func (c *call) changeAggregate(words string, code cluster.Code, change func(*clu
 			a.Metadata = map[string]string{}
 		}
 		if err := change(v, a); err != nil {
+			return nil, err
+		}
+		if err := rest.CheckZoneName(a.Zone()); err != nil && a.Zone() != old.Zone() {
 			return nil, err
 		}
 		if why := v.ZoneConflict(a); why != "" {

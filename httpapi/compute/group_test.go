@@ -286,3 +286,21 @@ func TestHints_OfAnotherProjectsServersSayNothing(t *testing.T) {
 		}
 	}
 }
+
+// A zone cannot get a name by which no request could choose it. One that has such a name stays editable.
+func TestAggregate_RefusesAZoneThatCannotBeChosen(t *testing.T) {
+	l := newLab(t)
+	l.Must(&cluster.PutAggregate{Aggregate: cluster.Aggregate{ID: "old", Name: "old", Metadata: map[string]string{cluster.ZoneKey: "a:b"}}})
+	for _, name := range []string{"dc1:room2", " dc1", "dc1 "} {
+		zone := object{"availability_zone": name}
+		l.do("admin", "2.81", "POST", "/os-aggregates", object{"aggregate": object{"name": "new", "availability_zone": name}}).fails(400, "except ':'")
+		l.do("admin", "2.81", "PUT", "/os-aggregates/1", object{"aggregate": zone}).fails(400, "except ':'")
+		l.do("admin", "2.81", "POST", "/os-aggregates/1/action", object{"set_metadata": object{"metadata": zone}}).fails(400, "except ':'")
+	}
+	for _, zone := range []string{"a:b", "Büro 2"} {
+		changed := l.do("admin", "2.81", "PUT", "/os-aggregates/1", object{"aggregate": object{"name": "renamed", "availability_zone": zone}})
+		if got := changed.at("aggregate", "availability_zone"); got != zone {
+			t.Errorf("the zone is %v, want %s", got, zone)
+		}
+	}
+}
