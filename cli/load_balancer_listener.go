@@ -20,16 +20,18 @@ type listenerFlags struct {
 	urlPath, proxyProtocol, sticky string
 	certificate, key               string // files
 	members, allowed               []string
+
+	memberPorts []int // of the members that listener has resolved
 }
 
 func (q *listenerFlags) add(f *cloudFlags, cmd *cobra.Command) {
 	fl := cmd.Flags()
 	fl.IntVar(&q.port, "port", 0, "port to listen on")
 	fl.StringVar(&q.protocol, "protocol", "tcp", "tcp, udp, http, https (passed through) or terminated-https")
-	fl.StringArrayVar(&q.members, "member", nil, "server or address to send traffic to; may be given more than once")
+	fl.StringArrayVar(&q.members, "member", nil, "server, ADDRESS or ADDRESS:PORT to send traffic to; may be given more than once")
 	fl.IntVar(&q.memberPort, "member-port", 0, "port of the members (default: the same as --port)")
 	fl.StringVar(&q.algorithm, "algorithm", "round-robin", "round-robin, least-connections, source-ip or source-ip-port")
-	fl.StringVar(&q.monitor, "monitor", "", "health check: tcp, udp-connect, http, https, tls-hello, ping or none (default: by --protocol, or http with --url-path)")
+	fl.StringVar(&q.monitor, "monitor", "", "health check: tcp, udp-connect, http, https, tls-hello, ping or none (default: by --protocol and --url-path)")
 	fl.StringVar(&q.urlPath, "url-path", "", "path that an http or https check requests (default: /)")
 	fl.StringArrayVar(&q.allowed, "allow", nil, "accept only clients in this CIDR range; may be given more than once")
 	fl.StringVar(&q.proxyProtocol, "proxy-protocol", "", "tell members the client's address with the PROXY protocol: v1 or v2")
@@ -49,18 +51,25 @@ func (q *listenerFlags) add(f *cloudFlags, cmd *cobra.Command) {
 func (q *listenerFlags) listener(ctx context.Context, c *cloud, b loadBalancer) (attributes, error) {
 	protocol, name := octaviaWord(q.protocol), fmt.Sprintf("%s-%d", b.Name, q.port)
 	members := []attributes{}
-	for _, arg := range q.members {
+	for _, arg := range splitLists(q.members, memberAddress) {
 		m, err := c.memberFor(ctx, b, arg)
 		if err != nil {
 			return nil, err
 		}
-		members = append(members, m.request(cmp.Or(q.memberPort, q.port)))
+		port := cmp.Or(m.Port, q.memberPort, q.port)
+		members, q.memberPorts = append(members, m.request(port)), append(q.memberPorts, port)
 	}
 	pool := attributes{"name": name, "protocol": protocol, "members": members, "lb_algorithm": octaviaWord(q.algorithm)}
 	check := map[bool]string{true: "UDP-CONNECT", false: "TCP"}[protocol == "UDP"]
 	monitor := attributes{"delay": 5, "timeout": 3, "max_retries": 1, "max_retries_down": 3}
 	if q.urlPath != "" {
+		if protocol == "UDP" && q.monitor == "" {
+			return nil, usagef("with --protocol udp, --url-path needs --monitor http or https, and members that also listen on TCP")
+		}
 		check, monitor["url_path"] = "HTTP", q.urlPath
+		if protocol == "HTTPS" || protocol == "TCP" && slices.Equal(q.usedPorts(), []int{443}) {
+			check = "HTTPS"
+		}
 	}
 	if monitor["type"] = cmp.Or(strings.ToUpper(q.monitor), check); monitor["type"] != "NONE" {
 		pool["healthmonitor"] = monitor
@@ -69,7 +78,7 @@ func (q *listenerFlags) listener(ctx context.Context, c *cloud, b loadBalancer) 
 	}
 	listener := attributes{"name": name, "protocol": protocol, "protocol_port": q.port, "default_pool": pool}
 	if q.allowed != nil {
-		listener["allowed_cidrs"] = namesOf(q.allowed, usertext.Canonical(usertext.Prefix))
+		listener["allowed_cidrs"] = namesOf(splitLists(q.allowed, usertext.Prefix), usertext.Canonical(usertext.Prefix))
 	}
 	return listener, q.addProxyOptions(listener, pool)
 }
@@ -103,10 +112,20 @@ func (q *listenerFlags) addProxyOptions(listener, pool attributes) error {
 	return nil
 }
 
-// sayWhatToAllow names the rule without which the members' security groups drop the traffic.
+// usedPorts returns the ports on which the members get traffic.
+func (q *listenerFlags) usedPorts() []int {
+	if len(q.memberPorts) == 0 {
+		return []int{cmp.Or(q.memberPort, q.port)}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(q.memberPorts)))
+}
+
+// sayWhatToAllow names the rules without which the members' security groups drop the traffic.
 func (q *listenerFlags) sayWhatToAllow(c *cloud, b loadBalancer) {
-	c.out.say("The members' security group must admit it: kilonova security-group rule add GROUP --protocol %s --port %d --remote %s",
-		transportOf(q.protocol), cmp.Or(q.memberPort, q.port), b.Address)
+	for _, port := range q.usedPorts() {
+		c.out.say("The members' security group must admit it: kilonova security-group rule add GROUP --protocol %s --port %d --remote %s",
+			transportOf(q.protocol), port, b.Address)
+	}
 }
 
 func newBalancerCreateCommand(f *cloudFlags) *cobra.Command {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -15,11 +16,17 @@ import (
 
 const memberListenerUsage = "only for the listener on this port (default: all listeners)"
 
+// resumeTag begins the tag in which the web UI finds the weight of a member that it resumes.
+const resumeTag = "resume-weight="
+
+// memberAddress reads ADDRESS or ADDRESS:PORT. Without a port, that of the result is 0.
+func memberAddress(text string) (netip.AddrPort, error) { return usertext.AddrPort(text, 0) }
+
 // memberFor returns the name and the address of a member that is given as an address or a server. A
 // server's address on the load balancer's subnet is preferred, and then one on its network.
 func (c *cloud) memberFor(ctx context.Context, b loadBalancer, arg string) (balancerMember, error) {
-	if address, err := usertext.Addr(arg); err == nil {
-		return balancerMember{Address: address.String()}, nil
+	if at, err := memberAddress(arg); err == nil {
+		return balancerMember{Address: at.Addr().String(), Port: int(at.Port())}, nil
 	}
 	server, err := serverResource.find(ctx, c, arg)
 	if err != nil {
@@ -78,7 +85,7 @@ func eachPool(f *cloudFlags, use, short string, do func(context.Context, *cloud,
 		if err != nil {
 			return err
 		}
-		return c.each(cmd.Context(), args[1:], func(ctx context.Context, arg string) error {
+		return c.each(cmd.Context(), splitLists(args[1:], memberAddress), func(ctx context.Context, arg string) error {
 			visited, found := map[string]bool{}, false
 			for _, l := range listeners {
 				if len(l.Pools) == 0 || visited[l.Pools[0].ID] {
@@ -98,7 +105,7 @@ func eachPool(f *cloudFlags, use, short string, do func(context.Context, *cloud,
 			return nil
 		})
 	})
-	cmd.Long = short + ". A member is a server or an address."
+	cmd.Long = short + ". A member is a server, ADDRESS or ADDRESS:PORT."
 	q.add(cmd, memberListenerUsage)
 	return cmd
 }
@@ -114,7 +121,7 @@ func newAddMemberCommand(f *cloudFlags) *cobra.Command {
 		if len(pool.Members) > 0 {
 			port = pool.Members[0].Port
 		}
-		port = cmp.Or(memberPort, port)
+		port = cmp.Or(m.Port, memberPort, port)
 		member := m.request(port)
 		member["weight"] = weight
 		body := attributes{"member": member}
@@ -129,15 +136,15 @@ func newAddMemberCommand(f *cloudFlags) *cobra.Command {
 // changeMembers sends a request to each member of a listener that has a name or an address, or else
 // the address of the server that arg names. The name comes first, because the server may be deleted.
 func (c *cloud) changeMembers(ctx context.Context, b loadBalancer, l balancerListener, arg string, send func(path string) error) (bool, error) {
-	pool, address := l.Pools[0], ""
+	pool, wanted := l.Pools[0], balancerMember{}
 	if !slices.ContainsFunc(pool.Members, func(m balancerMember) bool { return m.Name == arg }) {
 		if m, err := c.memberFor(ctx, b, arg); err == nil { // An unknown server is no member.
-			address = m.Address
+			wanted = m
 		}
 	}
 	found := false
 	for _, m := range pool.Members {
-		if m.Name == arg || usertext.Canonical(usertext.Addr)(m.Address) == address {
+		if m.Name == arg || usertext.Canonical(usertext.Addr)(m.Address) == wanted.Address && cmp.Or(wanted.Port, m.Port) == m.Port {
 			if err := send("pools/" + pool.ID + "/members/" + m.ID); err != nil {
 				return true, err
 			}
@@ -147,12 +154,27 @@ func (c *cloud) changeMembers(ctx context.Context, b loadBalancer, l balancerLis
 	return found, nil
 }
 
+// setWeight changes the weight of the member at path. One that is drained keeps its weight in a tag.
+func (c *cloud) setWeight(ctx context.Context, path string, weight int) error {
+	var m struct {
+		Weight int
+		Tags   []string
+	}
+	if err := c.lbaas(ctx, http.MethodGet, path, nil, "member", &m); err != nil || weight == 0 && m.Weight == 0 {
+		return err
+	}
+	tags := slices.DeleteFunc(m.Tags, func(tag string) bool { return strings.HasPrefix(tag, resumeTag) })
+	if weight == 0 {
+		tags = append(tags, fmt.Sprint(resumeTag, m.Weight))
+	}
+	return c.lbaas(ctx, http.MethodPut, path, attributes{"member": attributes{"weight": weight, "tags": tags}}, "", nil)
+}
+
 func newSetMemberCommand(f *cloudFlags) *cobra.Command {
 	var weight int
 	cmd := eachPool(f, "set-member", "Change the weight of members", func(ctx context.Context, c *cloud, b loadBalancer, l balancerListener, arg string) (bool, error) {
 		return c.changeMembers(ctx, b, l, arg, func(path string) error {
-			err := c.lbaas(ctx, http.MethodPut, path, attributes{"member": attributes{"weight": weight}}, "", nil)
-			return c.out.done(err, "Member %s of listener %s now has the weight %d.", arg, l, weight)
+			return c.out.done(c.setWeight(ctx, path, weight), "Member %s of listener %s now has the weight %d.", arg, l, weight)
 		})
 	})
 	cmd.Flags().IntVar(&weight, "weight", 0, "the member's share of new connections, up to 256; with 0 it keeps only its open ones")

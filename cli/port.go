@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/ports"
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // cloudPort is a port with the attributes that ports.Port lacks.
@@ -154,7 +156,7 @@ func (q *portFlags) attributes(cmd *cobra.Command, c *cloud) (attributes, error)
 			continue
 		}
 		list := []attributes{}
-		for _, address := range unlessNone(given) {
+		for _, address := range splitLists(unlessNone(given), usertext.Prefix) {
 			list = append(list, attributes{"ip_address": address})
 		}
 		a[key] = list
@@ -179,6 +181,19 @@ func unlessNone(values []string) []string {
 		return nil
 	}
 	return values
+}
+
+// splitLists returns the values of a flag. One that is a list with commas, as tables print it, gives
+// its items if read accepts each of them.
+func splitLists[T any](values []string, read func(string) (T, error)) (all []string) {
+	for _, value := range values {
+		items := namesOf(strings.Split(value, ","), strings.TrimSpace)
+		if slices.ContainsFunc(items, func(item string) bool { _, err := read(item); return err != nil }) {
+			items = []string{value}
+		}
+		all = append(all, items...)
+	}
+	return all
 }
 
 func newPortCreateCommand(f *cloudFlags) *cobra.Command {

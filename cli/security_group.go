@@ -8,58 +8,83 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/security/groups"
-	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/security/rules"
+	"github.com/google/uuid"
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/internal/usertext"
 )
 
-var securityGroupResource = resource[groups.SecGroup]{
+type securityGroup struct {
+	ID, Name, Description string
+	ProjectID             string         `json:"project_id"`
+	Rules                 []securityRule `json:"security_group_rules"`
+}
+
+// securityRule is a rule of a security group. Unlike gophercloud's, it tells ICMP type 0 from any type.
+type securityRule struct {
+	ID, Direction, EtherType, Protocol string
+	ProjectID                          string `json:"project_id"`
+	SecGroupID                         string `json:"security_group_id"`
+	PortRangeMin                       *int   `json:"port_range_min"`
+	PortRangeMax                       *int   `json:"port_range_max"`
+	RemoteIPPrefix                     string `json:"remote_ip_prefix"`
+	RemoteGroupID                      string `json:"remote_group_id"`
+	RemoteAddressGroupID               string `json:"remote_address_group_id"`
+}
+
+var securityGroupResource = resource[securityGroup]{
 	kind: "security-group", noun: "security group", arg: "GROUP",
 	service: (*cloud).network, key: "security_group", path: "security-groups",
-	named:      func(g groups.SecGroup) named { return named{g.ID, g.Name} },
-	project:    func(g groups.SecGroup) string { return g.ProjectID },
+	named:      func(g securityGroup) named { return named{g.ID, g.Name} },
+	project:    func(g securityGroup) string { return g.ProjectID },
 	nameFilter: exactName,
-	columns: []column[groups.SecGroup]{
-		{"ID", "id", func(g groups.SecGroup) any { return g.ID }},
-		{"Name", "name", func(g groups.SecGroup) any { return g.Name }},
-		{"Project", "project", func(g groups.SecGroup) any { return g.ProjectID }},
-		{"Description", "description", func(g groups.SecGroup) any { return g.Description }},
-		{"", "rules", func(g groups.SecGroup) any {
-			return namesOf(g.Rules, func(r rules.SecGroupRule) string { return r.ID })
+	columns: []column[securityGroup]{
+		{"ID", "id", func(g securityGroup) any { return g.ID }},
+		{"Name", "name", func(g securityGroup) any { return g.Name }},
+		{"Project", "project", func(g securityGroup) any { return g.ProjectID }},
+		{"Description", "description", func(g securityGroup) any { return g.Description }},
+		{"", "rules", func(g securityGroup) any {
+			return namesOf(g.Rules, func(r securityRule) string { return r.ID })
 		}},
 	},
 }
 
-var ruleResource = resource[rules.SecGroupRule]{
+var ruleResource = resource[securityRule]{
 	kind: "security-group rule", noun: "security group rule", arg: "ID", namedBy: "ID",
 	service: (*cloud).network, key: "security_group_rule", path: "security-group-rules",
-	named:   func(r rules.SecGroupRule) named { return named{id: r.ID} },
-	project: func(r rules.SecGroupRule) string { return r.ProjectID },
-	columns: []column[rules.SecGroupRule]{
-		{"ID", "id", func(r rules.SecGroupRule) any { return r.ID }},
-		{"Direction", "direction", func(r rules.SecGroupRule) any { return r.Direction }},
-		{"IP version", "ethertype", func(r rules.SecGroupRule) any { return r.EtherType }},
-		{"Protocol", "protocol", func(r rules.SecGroupRule) any { return cmp.Or(r.Protocol, "any") }},
-		{"Ports", "ports", func(r rules.SecGroupRule) any { return portsText(r) }},
-		{"Remote", "remote", func(r rules.SecGroupRule) any {
+	named:   func(r securityRule) named { return named{id: r.ID} },
+	project: func(r securityRule) string { return r.ProjectID },
+	columns: []column[securityRule]{
+		{"ID", "id", func(r securityRule) any { return r.ID }},
+		{"Direction", "direction", func(r securityRule) any { return r.Direction }},
+		{"IP version", "ethertype", func(r securityRule) any { return r.EtherType }},
+		{"Protocol", "protocol", func(r securityRule) any { return cmp.Or(r.Protocol, "any") }},
+		{"Ports", "ports", func(r securityRule) any { return portsText(r) }},
+		{"Remote", "remote", func(r securityRule) any {
 			return cmp.Or(r.RemoteIPPrefix, r.RemoteGroupID, r.RemoteAddressGroupID, "any")
 		}},
-		{"Group", "group", func(r rules.SecGroupRule) any { return r.SecGroupID }},
+		{"Group", "group", func(r securityRule) any { return r.SecGroupID }},
 	},
 }
 
-func portsText(r rules.SecGroupRule) string {
+func portsText(r securityRule) string {
 	switch {
-	case r.PortRangeMin == 0 && r.PortRangeMax == 0:
+	case r.PortRangeMin == nil:
 		return ""
-	case strings.Contains(r.Protocol, "icmp"):
-		return fmt.Sprint("type ", r.PortRangeMin)
-	case r.PortRangeMin == r.PortRangeMax:
-		return strconv.Itoa(r.PortRangeMin)
+	case isICMP(r.Protocol) && r.PortRangeMax == nil:
+		return fmt.Sprint("type ", *r.PortRangeMin)
+	case isICMP(r.Protocol):
+		return fmt.Sprintf("type %d, code %d", *r.PortRangeMin, *r.PortRangeMax)
+	case r.PortRangeMax == nil || *r.PortRangeMin == *r.PortRangeMax:
+		return strconv.Itoa(*r.PortRangeMin)
 	}
-	return fmt.Sprintf("%d-%d", r.PortRangeMin, r.PortRangeMax)
+	return fmt.Sprintf("%d-%d", *r.PortRangeMin, *r.PortRangeMax)
+}
+
+// isICMP reports whether the name or number of a protocol is that of ICMP, in either IP version.
+func isICMP(protocol string) bool {
+	number, _ := strconv.Atoi(protocol)
+	return number == 1 || number == 58 || strings.Contains(strings.ToLower(protocol), "icmp")
 }
 
 func newSecurityGroupCommand() *cobra.Command {
@@ -80,12 +105,12 @@ func newSecurityGroupCommand() *cobra.Command {
 	return cmd
 }
 
-func showSecurityGroup(_ context.Context, c *cloud, g groups.SecGroup, _ []string) error {
+func showSecurityGroup(_ context.Context, c *cloud, g securityGroup, _ []string) error {
 	if err := printOne(c.out, securityGroupResource.columns, g); err != nil || c.out.json {
 		return err
 	}
 	fmt.Fprintln(c.out.to)
-	return printList(c.out, slices.DeleteFunc(slices.Clone(ruleResource.columns), func(x column[rules.SecGroupRule]) bool { return x.key == "group" }), g.Rules)
+	return printList(c.out, slices.DeleteFunc(slices.Clone(ruleResource.columns), func(x column[securityRule]) bool { return x.key == "group" }), g.Rules)
 }
 
 // ruleRequest is what the flags of `security-group rule add` say.
@@ -97,7 +122,10 @@ type ruleRequest struct {
 func newRuleAddCommand(f *cloudFlags) *cobra.Command {
 	var q ruleRequest
 	cmd := securityGroupResource.command(f, "add GROUP", "Allow traffic to or from the members of a security group",
-		func(ctx context.Context, c *cloud, g groups.SecGroup, _ []string) error {
+		func(ctx context.Context, c *cloud, g securityGroup, _ []string) error {
+			if uuid.Validate(q.remote) == nil && q.remoteGroup == "" { // Lists print a group in that column.
+				q.remote, q.remoteGroup = "", q.remote
+			}
 			a, err := q.attributes()
 			if err != nil {
 				return err
@@ -131,7 +159,7 @@ func (q ruleRequest) attributes() (attributes, error) {
 	if q.egress {
 		a["direction"] = "egress"
 	}
-	if q.remote != "" {
+	if q.remote != "" && !strings.EqualFold(q.remote, "any") {
 		p, err := usertext.Prefix(q.remote)
 		if err != nil {
 			return nil, usagef("--remote %v, e.g. 192.0.2.0/24", err)
@@ -141,12 +169,12 @@ func (q ruleRequest) attributes() (attributes, error) {
 	if q.ipv6 {
 		a["ethertype"] = "IPv6"
 	}
-	if q.ports != "" {
+	if q.ports != "" && !strings.EqualFold(q.ports, "any") {
 		first, last, err := usertext.PortRange(q.ports)
 		if err != nil {
 			return nil, usagef("--port %v", err)
 		}
-		if strings.Contains(strings.ToLower(q.protocol), "icmp") {
+		if isICMP(q.protocol) {
 			return nil, usagef("--port cannot be used with --protocol %s", q.protocol)
 		}
 		a["port_range_min"], a["port_range_max"], q.protocol = first, last, cmp.Or(q.protocol, "tcp")

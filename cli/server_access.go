@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
-	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/security/rules"
 
 	"github.com/kilonova/kilonova/internal/catalog"
 )
@@ -57,9 +56,9 @@ func loginUser(properties map[string]any) string {
 func (c *cloud) mayAdmitSSH(ctx context.Context, groups []string) bool {
 	return slices.ContainsFunc(groups, func(id string) bool {
 		all, err := ruleResource.list(ctx, c, url.Values{"security_group_id": {id}, "direction": {"ingress"}})
-		return err != nil || slices.ContainsFunc(all, func(r rules.SecGroupRule) bool {
-			return r.RemoteGroupID == "" && strings.EqualFold(r.EtherType, "IPv4") && slices.Contains([]string{"", "tcp", "6"}, r.Protocol) &&
-				r.PortRangeMin <= 22 && cmp.Or(r.PortRangeMax, 22) >= 22
+		return err != nil || slices.ContainsFunc(all, func(r securityRule) bool {
+			return r.RemoteGroupID == "" && strings.EqualFold(r.EtherType, "IPv4") && slices.Contains([]string{"", "0", "tcp", "6"}, r.Protocol) &&
+				(r.PortRangeMin == nil || r.PortRangeMax == nil || *r.PortRangeMin <= 22 && *r.PortRangeMax >= 22)
 		})
 	})
 }

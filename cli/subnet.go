@@ -4,6 +4,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/subnets"
 	"github.com/spf13/cobra"
+	"net/netip"
 
 	"github.com/kilonova/kilonova/internal/usertext"
 )
@@ -98,7 +99,7 @@ func newSubnetCreateCommand(f *cloudFlags) *cobra.Command {
 }
 
 func (q *subnetRequest) options(name string) (subnets.CreateOpts, error) {
-	opts := subnets.CreateOpts{Name: name, CIDR: q.cidr, DNSNameservers: q.dns, IPVersion: gophercloud.IPv4}
+	opts := subnets.CreateOpts{Name: name, CIDR: q.cidr, DNSNameservers: splitLists(unlessNone(q.dns), usertext.Addr), IPVersion: gophercloud.IPv4}
 	p, err := usertext.CIDR(q.cidr)
 	if err != nil {
 		return opts, usagef("--range %q is not a CIDR range, e.g. 192.0.2.0/24", q.cidr)
@@ -120,7 +121,8 @@ func (q *subnetRequest) options(name string) (subnets.CreateOpts, error) {
 	default:
 		opts.GatewayIP = &q.gateway
 	}
-	for _, pool := range q.pools {
+	firstOf := func(pool string) (netip.Addr, error) { first, _, err := usertext.AddrRange(pool); return first, err }
+	for _, pool := range splitLists(q.pools, firstOf) {
 		first, last, err := usertext.AddrRange(pool)
 		if err != nil {
 			return opts, usagef("--pool %v", err)
@@ -149,7 +151,7 @@ func newSubnetSetCommand(f *cloudFlags) *cobra.Command {
 			a["allocation_pools"] = opts.AllocationPools
 		}
 		if q.dns != nil {
-			a["dns_nameservers"] = append([]string{}, unlessNone(q.dns)...)
+			a["dns_nameservers"] = append([]string{}, opts.DNSNameservers...)
 		}
 		setSwitch(cmd, a, "enable_dhcp", "dhcp", "no-dhcp")
 		setSwitch(cmd, a, "kilonova:routable", "routable", "no-routable")
