@@ -65,6 +65,9 @@ func Statfs(dir string, fs *unix.Statfs_t) error {
 
 // Ensure tries to make this many bytes available in the file system of dir. The caller measures it again.
 func Ensure(dir string, available int64) {
+	if Missing(dir, func(int64) int64 { return available }) == 0 {
+		return
+	}
 	all, device := holdersOf(dir)
 	for _, h := range all {
 		if h.Reclaimable(device) > 0 {

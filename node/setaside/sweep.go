@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/reclaim"
 	"github.com/kilonova/kilonova/node/failpoint"
 	"github.com/kilonova/kilonova/node/loop"
 	"github.com/kilonova/kilonova/virt"
@@ -217,11 +218,11 @@ func (s *Store) dropRecord(ctx context.Context, c *cluster.SetAsideCopy) error {
 
 // freeSpace deletes files early, the oldest first, while the file system has less available than wanted.
 func (s *Store) freeSpace(ctx context.Context, d *directory, wanted func(capacity int64) int64) {
-	short := func() bool {
-		var fs unix.Statfs_t
-		return unix.Statfs(d.root, &fs) == nil && int64(fs.Bavail)*fs.Bsize < wanted(int64(fs.Blocks)*fs.Bsize)
+	if names, _ := list(d.root); len(names) == 0 {
+		return
 	}
-	if !short() {
+	missing := reclaim.Missing(d.root, wanted)
+	if missing == 0 {
 		return
 	}
 	view, _ := s.Cluster.Latest()
@@ -230,10 +231,17 @@ func (s *Store) freeSpace(ctx context.Context, d *directory, wanted func(capacit
 		if _, failing := s.failing(e.id); failing || e.bytes == 0 || s.isHeld(view, e, forgetAfter) {
 			continue
 		}
+		frees, known := disk.UnsharedBytes(e.in(d.root))
+		if !known {
+			frees = e.bytes
+		}
 		if err := s.deleteProved(ctx, d, e.name, true); err != nil && ctx.Err() == nil {
 			s.Log.Warn("failed to delete a copy that is set aside although space is short, will retry", "err", err)
 		}
-		if !short() {
+		if _, err := os.Lstat(e.in(d.root)); errors.Is(err, fs.ErrNotExist) {
+			missing -= frees // ZFS shows that only seconds later.
+		}
+		if reclaim.Missing(d.root, wanted) == 0 || missing <= 0 {
 			return
 		}
 	}
