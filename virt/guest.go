@@ -105,7 +105,8 @@ type Disk struct {
 	Identity DiskIdentity // its serial number overrides Serial
 
 	SharedStorage bool // Path is on a file system that other hosts use, too
-	Buffered      bool // with SharedStorage: that file system has no direct I/O
+	Buffered      bool // with SharedStorage: that file system has no direct I/O that guests can use
+	Exported      bool // with Buffered: it is local, so other hosts reach it through this host's cache
 
 	// Block marks a Path that is a block device in a SAN pool, and exists only while BlockDevices has it
 	// open. While the guest is off, ResizeDisk and Capture may refuse such a disk with ErrNotRunning.

@@ -161,6 +161,13 @@ type Mover interface {
 	Sockets() Sockets
 }
 
+// MigrationAdapter is an optional interface of a driver whose hypervisor would refuse guests as
+// another version describes them.
+type MigrationAdapter interface {
+	// AdaptMigration wraps a connection to Sockets.Libvirt that carries the calls of a migration's source.
+	AdaptMigration(daemon net.Conn) net.Conn
+}
+
 // Landing is what the destination of a migration tells its source.
 type Landing struct {
 	Stamp   Stamp             `json:"stamp"`             // that the domain has to carry there
@@ -183,6 +190,9 @@ type Landing struct {
 
 	// Layers has the block devices that the destination holds for each disk in a SAN pool.
 	Layers map[DiskID]BlockLayers `json:"layers,omitempty"`
+
+	// Caches has the cache mode there of each disk that is a file.
+	Caches map[DiskID]string `json:"caches,omitempty"`
 
 	// Pinning is where the guest's threads and memory are there.
 	Pinning Pinning `json:"pinning,omitzero"`

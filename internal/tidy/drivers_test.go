@@ -18,6 +18,7 @@ var onlyQEMU = map[string]string{
 	"LayerMerger":         "simulated guests cannot write to a SAN",
 	"JobWatcher":          "it only saves calls to libvirt",
 	"MediaChanger":        "simulated guests read no CD-ROM",
+	"MigrationAdapter":    "simulated hosts describe a guest in the same way",
 	"RBDNamespaceChecker": "simulated guests cannot write to Ceph",
 	"SlotReporter":        "simulated guests have no PCI slots",
 	"SpaceReclaimer":      "simulated guests discard nothing",

@@ -329,6 +329,9 @@ func (d *Destination) Stream(ctx context.Context, m peer.Move, which peer.Stream
 	if err != nil {
 		return nil, cluster.Errorf(cluster.Unavailable, "connect to the hypervisor: %v", err)
 	}
+	if adapter, ok := d.driver.(virt.MigrationAdapter); ok && which == peer.StreamLibvirt {
+		conn = adapter.AdaptMigration(conn)
+	}
 	d.mu.Lock()
 	set := d.streams[m.Operation]
 	d.mu.Unlock()

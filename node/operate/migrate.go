@@ -175,7 +175,8 @@ func (w *work) send(ctx context.Context, in *cluster.Instance, l virt.Landing, o
 	defer cancel()
 	defer w.followConnections(ctx, in)()
 	options.BeforePostCopy = func() { w.switchOver(going, in) }
-	f := &migrationAttempt{work: w, began: time.Now(), cancelStart: cancel}
+	view, _ := w.Cluster.Latest()
+	f := &migrationAttempt{work: w, began: time.Now(), cancelStart: cancel, setUp: setUpTime(view, in)}
 	go func() { done <- w.Driver.Migrate(going, in.ID, l, options, f.progress) }()
 	tick := time.NewTicker(tellEvery)
 	defer tick.Stop()

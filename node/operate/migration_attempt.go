@@ -17,12 +17,17 @@ import (
 type migrationAttempt struct {
 	*work
 	began       time.Time
-	cancelStart func() // what has not begun
+	cancelStart func()        // what has not begun
+	setUp       time.Duration // see setUpTime
 
 	mu     sync.Mutex
 	latest cluster.MoveProgress
 	moved  time.Time // when latest changed
 	hit    bool      // the failpoint was
+
+	// diskBytes is the most that was left to copy of the disks. Their total is no measure of their
+	// size, because it grows with each block that is copied again.
+	diskBytes int64
 
 	// Of the goroutine of fly alone.
 	told            cluster.MoveProgress
@@ -34,7 +39,7 @@ type migrationAttempt struct {
 func (f *migrationAttempt) progress(p cluster.MoveProgress) {
 	f.mu.Lock()
 	first := !f.hit
-	f.hit = true
+	f.hit, f.diskBytes = true, max(f.diskBytes, p.DiskRemaining)
 	if p != f.latest || f.moved.IsZero() {
 		f.latest, f.moved = p, time.Now()
 	}
@@ -48,7 +53,7 @@ func (f *migrationAttempt) progress(p cluster.MoveProgress) {
 // tell passes progress on to the user, and aborts a migration that makes no progress or takes too long.
 func (f *migrationAttempt) tell(ctx context.Context) {
 	f.mu.Lock()
-	p, moved := f.latest, f.moved
+	p, moved, diskBytes := f.latest, f.moved, f.diskBytes
 	f.mu.Unlock()
 	if p != f.told {
 		f.told = p
@@ -57,10 +62,17 @@ func (f *migrationAttempt) tell(ctx context.Context) {
 	if moved.IsZero() {
 		moved = f.began
 	}
+	if p.DiskTotal > 0 {
+		p.DiskTotal = max(diskBytes, 1)
+	}
+	stall := stallTimeout
+	if p.MemoryProcessed == 0 && p.DiskProcessed == 0 {
+		stall += f.setUp
+	}
 	switch limit := completionLimit(f.TimeoutPerGiB, p); {
 	case f.reason != nil:
-	case time.Since(moved) > stallTimeout:
-		f.reason = fmt.Errorf("the migration made no progress for %s", stallTimeout)
+	case time.Since(moved) > stall:
+		f.reason = fmt.Errorf("the migration made no progress for %s", stall)
 	case limit > 0 && time.Since(f.began) > limit && !f.forced:
 		f.reason = fmt.Errorf("it did not complete within %s and was aborted; the guest may change its memory or disks faster than they are sent", limit)
 		f.log.Warn("live migration did not complete in time, aborting it and leaving the guest on this node", "limit", limit)
@@ -68,6 +80,18 @@ func (f *migrationAttempt) tell(ctx context.Context) {
 	if f.reason != nil {
 		f.abort(ctx) // at each tick, until the hypervisor has accepted it
 	}
+}
+
+// setUpTime is how long the hypervisors may take to allocate a guest's memory and to scan its disks,
+// before they show any progress.
+func setUpTime(view *cluster.View, in *cluster.Instance) time.Duration {
+	gib := in.Resources().DiskGiB
+	for v := range view.VolumesOf(in.ID) {
+		if view.VolumeLeaves(v, in) {
+			gib += v.SizeGiB
+		}
+	}
+	return virt.MemoryTime(in.Spec.Flavor.MemoryMiB) + virt.ScanTime(gib)
 }
 
 // completionLimit is how long a migration of this size may take; 0: there is no limit, or the size is

@@ -80,7 +80,7 @@ func (a *Agent) startOrder(view *cluster.View) int {
 	}
 	for id := range a.record.Pending {
 		in, _ := view.Instance(id)
-		if _, on := a.start.on[id]; !on && a.shouldRun(in) && (in.StartOrder() >= a.start.next || time.Since(a.start.progress) < startPatience) {
+		if _, on := a.start.on[id]; !on && a.shouldRun(in) && (in.StartOrder() >= a.start.next || time.Since(a.start.progress) < startPatience+virt.MemoryTime(in.Spec.Flavor.MemoryMiB)) {
 			lowest = min(lowest, in.StartOrder())
 		}
 	}

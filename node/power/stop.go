@@ -56,7 +56,7 @@ func (g *guest) spared(force bool) bool {
 
 // stuck reports whether waiting for the guest is of no further use.
 func (g *guest) stuck(force bool) bool {
-	return g.late() && g.spared(force) || !g.cut.IsZero() && time.Since(g.cut) >= destroyTimeout
+	return g.late() && g.spared(force) || !g.cut.IsZero() && time.Since(g.cut) >= destroyTimeout+virt.MemoryTime(g.in.Spec.Flavor.MemoryMiB)
 }
 
 // stopGuests makes one pass of a shutdown.

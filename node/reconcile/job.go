@@ -108,7 +108,7 @@ func (j *job) do(ctx context.Context, a virt.Action, o *outcome) error {
 		return j.inTurn(ctx, disk.WithStallLimit, func(ctx context.Context) error { return j.build(ctx, a, o) }) // It may copy an image.
 	case virt.ActionStart, virt.ActionUnpause:
 		if j.seen.Saved { // reading a large memory takes minutes, and others wait for a slot
-			ctx, cancel := context.WithTimeout(ctx, saveTimeout)
+			ctx, cancel := context.WithTimeout(ctx, saveTimeout+virt.SaveTime(j.memoryMiB()))
 			defer cancel()
 			return j.startUnlessShuttingDown(ctx, a, o)
 		}
@@ -121,7 +121,7 @@ func (j *job) do(ctx context.Context, a virt.Action, o *outcome) error {
 	}
 	timeout := callTimeout
 	if a.Kind == virt.ActionSave {
-		timeout = saveTimeout
+		timeout = saveTimeout + virt.SaveTime(j.memoryMiB())
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -293,9 +293,16 @@ func (j *job) inTurn(ctx context.Context, limit func(context.Context, time.Durat
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	ctx, cancel := limit(ctx, startTimeout)
+	ctx, cancel := limit(ctx, startTimeout+virt.MemoryTime(j.memoryMiB()))
 	defer cancel()
 	return f(ctx)
+}
+
+func (j *job) memoryMiB() int64 {
+	if j.in == nil {
+		return 0
+	}
+	return j.in.Spec.Flavor.MemoryMiB
 }
 
 // confirm asks the cluster, not this node's memory, whether the instance is still this node's to run.

@@ -16,7 +16,7 @@ import (
 const (
 	takenAtOnce  = 256                    // events and results between two passes
 	callTimeout  = 30 * time.Second       // one call of the driver
-	startTimeout = 60 * time.Second       // building or starting
+	startTimeout = 60 * time.Second       // building or starting; this limit and the next grow with the memory
 	saveTimeout  = 10 * time.Minute       // writing a guest's memory to disk, or reading it; then it is asked again, and libvirt is still at it
 	busyPause    = 200 * time.Millisecond // until it is looked again whether an instance is busy
 	maxAttempts  = 3                      // then the instance goes to error

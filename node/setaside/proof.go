@@ -11,6 +11,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/node/loop"
 	"github.com/kilonova/kilonova/node/printable"
+	"github.com/kilonova/kilonova/virt"
 )
 
 const (
@@ -139,7 +140,7 @@ func (s *Store) ask(ctx context.Context, view *cluster.View, stays survivor, tho
 		}
 		// A node that is silent must not hold up this node for as long as a thorough check may take.
 		if err = s.checkOn(ctx, id, peer.CopyCheck{ID: stays.id, Disk: stays.disk}, callTimeout); err == nil && thorough {
-			err = s.checkOn(ctx, id, peer.CopyCheck{ID: stays.id, Disk: stays.disk, Thorough: true}, thoroughTimeout)
+			err = s.checkOn(ctx, id, peer.CopyCheck{ID: stays.id, Disk: stays.disk, Thorough: true}, thoroughTimeout+virt.ScanTime(sizeGiB(view, stays.id)))
 		}
 		if refusal := new(cluster.Error); errors.As(err, &refusal) {
 			err = fmt.Errorf("on %s, %s", n.Name, refusal.Message)
@@ -150,6 +151,16 @@ func (s *Store) ask(ctx context.Context, view *cluster.View, stays survivor, tho
 		}
 	}
 	return err
+}
+
+// sizeGiB returns the size of a volume or of a server's disks, and 0 for anything else.
+func sizeGiB(view *cluster.View, id string) int64 {
+	if v, ok := view.Volume(cluster.VolumeID(id)); ok {
+		return v.SizeGiB
+	} else if in, ok := view.Instance(cluster.InstanceID(id)); ok {
+		return in.Resources().DiskGiB
+	}
+	return 0
 }
 
 func (s *Store) checkOn(ctx context.Context, node cluster.NodeID, r peer.CopyCheck, limit time.Duration) error {

@@ -95,7 +95,8 @@ func (d *directory) FindDamage(ctx context.Context, v Ref, bytes int64) (string,
 // Disk implements Backend.
 func (d *directory) Disk(v Ref) (virt.Disk, error) {
 	path, err := d.store.Path(d.file(v))
-	return virt.Disk{Path: path, Format: string(disk.Raw), SharedStorage: d.shared, Buffered: d.shared && d.store.ShareBuffered()}, storeError(err)
+	return virt.Disk{Path: path, Format: string(disk.Raw), SharedStorage: d.shared, Buffered: d.shared && d.store.ShareBuffered(),
+		Exported: d.shared && d.store.ShareExported()}, storeError(err)
 }
 
 // ReadSnapshot implements Backend.

@@ -167,13 +167,13 @@ func connect(t *testing.T, here, there *Driver, l *virt.Landing) {
 	t.Helper()
 	dir, far := here.Sockets().Dir, there.Sockets().Dir
 	l.Libvirt, l.Memory, l.NBD = filepath.Join(dir, "daemon"), filepath.Join(dir, "memory"), filepath.Join(dir, "disks")
-	proxy(t, here.seen(l.Libvirt), there.cfg.Socket)
+	proxy(t, here.seen(l.Libvirt), there.cfg.Socket, there.AdaptMigration)
 	proxy(t, here.seen(l.Memory), there.seen(filepath.Join(far, "memory")))
 	proxy(t, here.seen(l.NBD), there.seen(filepath.Join(far, "disks")))
 }
 
 // proxy passes on what comes to a socket here to a socket there, until the test ends.
-func proxy(t *testing.T, here, there string) {
+func proxy(t *testing.T, here, there string, adapters ...func(net.Conn) net.Conn) {
 	t.Helper()
 	_ = os.Remove(here)
 	l, err := net.Listen("unix", here)
@@ -191,6 +191,9 @@ func proxy(t *testing.T, here, there string) {
 			if err != nil {
 				from.Close()
 				continue
+			}
+			for _, adapt := range adapters {
+				to = adapt(to)
 			}
 			for _, way := range [][2]net.Conn{{from, to}, {to, from}} {
 				wg.Go(func() {

@@ -43,6 +43,7 @@ var errNoShutdown = errors.New("the guest did not shut down")
 // Whatever conflicts with a backup ends it in the same way.
 type shutdownRecorder struct {
 	expiry  *time.Timer
+	freeing time.Duration // what the guest's memory adds to exitTimeout
 	sinks   []*writeSink
 	changes changes.Set // all writes before those in the sinks; nil until they were read
 }
@@ -102,7 +103,8 @@ func (d *Driver) prepareShutdown(ctx context.Context, dom rpc.Domain) (allow fun
 		s.request.Disks = append(s.request.Disks, virt.BackupDisk{ID: t.view.id()})
 	}
 	s.ctx, s.cancel = context.WithCancelCause(d.lifetime)
-	s.shutdown = &shutdownRecorder{expiry: time.AfterFunc(shutdownWatch, func() { s.cancel(errNoShutdown) })}
+	size, _ := d.memorySize(ctx, dom) // It only extends a time limit.
+	s.shutdown = &shutdownRecorder{freeing: virt.MemoryTime(size / mib), expiry: time.AfterFunc(shutdownWatch, func() { s.cancel(errNoShutdown) })}
 	if !d.registerShutdown(s) {
 		s.cancel(errBackupClosed)
 		return allow, nil
@@ -185,7 +187,7 @@ func (s *backupSession) sealShutdown() error {
 	if r.changes == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(d.lifetime, exitTimeout)
+	ctx, cancel := context.WithTimeout(d.lifetime, exitTimeout+r.freeing)
 	defer cancel()
 	if off, err := s.awaitExit(ctx); err != nil || !off {
 		return err

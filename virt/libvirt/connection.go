@@ -94,8 +94,13 @@ func (t *tripwire) isLost() bool {
 // ask makes one libvirt call by its deadline. An error that libvirt itself gave keeps its type; every other
 // one wraps virt.ErrUnavailable and leaves the outcome unknown.
 func ask[T any](ctx context.Context, k *link, what string, f func(*rpc.Libvirt) (T, error)) (T, error) {
+	return askWithin(ctx, k, k.timeout, what, f)
+}
+
+// askWithin is ask with a time limit in place of the link's.
+func askWithin[T any](ctx context.Context, k *link, limit time.Duration, what string, f func(*rpc.Libvirt) (T, error)) (T, error) {
 	var zero T
-	ctx, cancel := context.WithTimeout(ctx, k.timeout)
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	s, err := k.acquire(ctx)
 	if err != nil {

@@ -92,7 +92,7 @@ func (d *Driver) platformFor(ctx context.Context, g *virt.Guest) (platform, erro
 	if err != nil {
 		return p, err
 	}
-	p.ioThread = o.ioThreads
+	p.ioThread, p.libvirt = o.ioThreads, o.libvirt
 	if g.Platform.WholeHostCPU {
 		p.cpuMode, p.cpuModel = wholeHostCPU(p.domainType), ""
 	} else if p.cpuMode, p.cpuModel, err = o.chooseCPU(d.cfg.CPUMode, d.cfg.CPUModel); err != nil {

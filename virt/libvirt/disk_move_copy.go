@@ -74,6 +74,7 @@ type copyJob struct {
 	Status string `json:"status"`
 	Done   int64  `json:"offset"`
 	Total  int64  `json:"len"` // 0 while QEMU clears the target and scans the source
+	Speed  int64  `json:"speed"`
 	Ready  bool   `json:"ready"`
 	Synced bool   `json:"actively-synced"`
 }
@@ -109,6 +110,16 @@ func (m *diskMove) onTargetFile(ctx context.Context, f func(path string) error) 
 		return abandon.On(ctx, func() error { return f(path) })
 	}
 	return nil
+}
+
+// checkCache refuses a target that direct I/O would damage. It gets the cache mode of the source.
+func (m *diskMove) checkCache(ctx context.Context, source diskView) error {
+	return m.onTargetFile(ctx, func(path string) error {
+		if source.Driver.Cache == "none" && needsStablePages(path) {
+			return fmt.Errorf("%w: the guest's direct I/O is not safe on the target's file system: stop the server first", virt.ErrUnsupported)
+		}
+		return nil
+	})
 }
 
 func checkSpace(path string) error { return disk.CheckFreeSpace(filepath.Dir(path), 0) }
@@ -204,6 +215,9 @@ func (m *diskMove) start(ctx context.Context, want virt.DiskMove) error {
 	}
 	m.moveRecord = moveRecord{ID: want.ID, Disk: want.Disk, Volume: want.To.ID, Device: source.Target.Dev,
 		Target: plugPath(want.To), Bytes: want.Bytes, Block: want.To.Block, Synchronous: m.Synchronous, Overlay: m.Overlay}
+	if err := m.checkCache(ctx, source); err != nil {
+		return err
+	}
 	if err := d.store.beginMove(m.id, m.moveRecord); err != nil {
 		return err
 	}

@@ -57,6 +57,8 @@
 //     the base image are copied, into an existing overlay of the same size.
 //   - virDomainSuspend pauses a guest that is being migrated, and the guest resumes on the
 //     destination.
+//   - A migration's disk copies keep their bandwidth limit when the migration's is lifted, and QEMU's
+//     limits for a disk can be changed while it is copied.
 //   - If the connection breaks before the destination's final response, the guest resumes on the
 //     source. With VIR_MIGRATE_PAUSED, a guest that has arrived is paused with the reason "user".
 //     Until it has arrived, the reason is "migrating".

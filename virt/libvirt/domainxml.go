@@ -14,20 +14,22 @@ import (
 
 // platform is what the host adds to a guest: which kind of domain libvirt makes here.
 type platform struct {
-	domainType string // kvm, qemu or test
-	arch       string
-	cpuMode    string                   // "": libvirt's default
-	cpuModel   string                   // for mode custom
-	diskCache  func(file string) string // none, or writeback where the file system knows no direct I/O
-	uefiVars   bool                     // UEFI variables are kept beside the disk
-	uefi       uefiImage                // the guest's firmware; zero: libvirt chooses
-	ioThread   bool                     // see allowsIOThreads
-	baseBytes  int64                    // see subclusterBase
-	settings   hostSettings
-	addresses  addressSpace // of a guest with PCI devices
-	hostBits   int          // of a physical address
-	slots      slotRecord   // see keepSlots
-	vgpus      []string     // the claimed functions that become vGPUs themselves
+	domainType  string // kvm, qemu or test
+	arch        string
+	cpuMode     string                   // "": libvirt's default
+	cpuModel    string                   // for mode custom
+	diskCache   func(file string) string // see cacheOf
+	stablePages func(file string) bool   // see disk.NeedsStablePages; may be nil
+	uefiVars    bool                     // UEFI variables are kept beside the disk
+	uefi        uefiImage                // the guest's firmware; zero: libvirt chooses
+	ioThread    bool                     // see allowsIOThreads
+	baseBytes   int64                    // see subclusterBase
+	settings    hostSettings
+	addresses   addressSpace // of a guest with PCI devices
+	libvirt     uint64       // its version
+	hostBits    int          // of a physical address
+	slots       slotRecord   // see keepSlots
+	vgpus       []string     // the claimed functions that become vGPUs themselves
 
 	confinement string // what keeps guests' QEMUs from the rest of the host: apparmor, selinux or none
 }

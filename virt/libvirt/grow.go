@@ -5,6 +5,7 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	rpc "github.com/digitalocean/go-libvirt"
@@ -15,7 +16,7 @@ import (
 	"github.com/kilonova/kilonova/virt"
 )
 
-// How long a guest has to take new memory, and to return a part that it took.
+// How long a guest may make no progress while it takes new memory, or returns a part that it took.
 const (
 	takeMemoryWithin   = 30 * time.Second
 	returnMemoryWithin = 10 * time.Second
@@ -83,12 +84,12 @@ func (d *Driver) addMemory(ctx context.Context, dom rpc.Domain, fromKiB, toKiB i
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("the guest took %d of %d MiB of new memory in %s: it needs a virtio-mem driver, and must bring new memory online",
+	return fmt.Errorf("the guest took %d of %d MiB of new memory, and no more for %s: it needs a virtio-mem driver, and must bring new memory online",
 		max(taken-fromKiB, 0)>>10, (toKiB-fromKiB)>>10, takeMemoryWithin)
 }
 
 // offerMemory sets the requested size of the virtio-mem device, and waits until the guest uses that
-// much or the time is over. It returns what the guest uses.
+// much or has made no progress for a time. It returns what the guest uses.
 func (d *Driver) offerMemory(ctx context.Context, dom rpc.Domain, sizeKiB int64, within time.Duration) (int64, error) {
 	live, err := d.readDomain(ctx, dom, 0)
 	if err != nil {
@@ -109,8 +110,11 @@ func (d *Driver) offerMemory(ctx context.Context, dom rpc.Domain, sizeKiB int64,
 	if err != nil {
 		return 0, err
 	}
-	for deadline := time.Now().Add(within); ; {
+	for deadline, nearest := time.Now(), int64(math.MaxInt64); ; {
 		used, err := d.pluggedKiB(ctx, dom)
+		if left := max(sizeKiB-used, used-sizeKiB); left < nearest {
+			deadline, nearest = time.Now().Add(within), left
+		}
 		if err != nil || used == sizeKiB || time.Now().After(deadline) {
 			return used, err
 		}

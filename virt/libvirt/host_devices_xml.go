@@ -147,11 +147,26 @@ func (a addressSpace) addTo(dom *libvirtxml.Domain, p platform) {
 		return
 	}
 	if a.bits > 0 && p.domainType == string(KVM) {
-		dom.CPU.MaxPhysAddr = &libvirtxml.DomainCPUMaxPhysAddr{Mode: "emulate", Bits: uint(a.bits)}
+		setAddressBits(dom, p, a.bits)
 	}
 	if a.windowMiB > ovmfWindowMiB && (dom.OS.Loader != nil || dom.OS.Firmware != "") { // libvirt's fwcfg refuses names below opt/ovmf.
-		dom.QEMUCommandline = &libvirtxml.DomainQEMUCommandline{Args: []libvirtxml.DomainQEMUCommandlineArg{
-			{Value: "-fw_cfg"}, {Value: fmt.Sprint("name=opt/ovmf/X-PciMmio64Mb,string=", a.windowMiB)},
-		}}
+		addQEMUOption(dom, "-fw_cfg", fmt.Sprint("name=opt/ovmf/X-PciMmio64Mb,string=", a.windowMiB))
+	}
+}
+
+// addressLimitSince is the first version of libvirt that can limit the host's address width.
+const addressLimitSince = 9_003_000
+
+// setAddressBits sets the width of a guest's physical addresses. With the host's whole CPU, QEMU takes
+// the host's width in place of an emulated one, and obeys only a limit (host_cpu_adjust_phys_bits).
+func setAddressBits(dom *libvirtxml.Domain, p platform, width int) {
+	switch {
+	case dom.CPU.Mode != cluster.CPUHostPassthrough && dom.CPU.Mode != cluster.CPUMaximum:
+		dom.CPU.MaxPhysAddr = &libvirtxml.DomainCPUMaxPhysAddr{Mode: "emulate", Bits: uint(width)}
+	case p.libvirt >= addressLimitSince:
+		dom.CPU.MaxPhysAddr = &libvirtxml.DomainCPUMaxPhysAddr{Mode: "passthrough", Limit: uint(width)}
+	default:
+		dom.CPU.MaxPhysAddr = &libvirtxml.DomainCPUMaxPhysAddr{Mode: "passthrough"}
+		addQEMUOption(dom, "-global", fmt.Sprint("x86_64-cpu.host-phys-bits-limit=", width))
 	}
 }

@@ -39,7 +39,7 @@ func addLargeGuest(dom *libvirtxml.Domain, g virt.Guest, p platform) error {
 			dom.CPU = &libvirtxml.DomainCPU{}
 		}
 		if dom.CPU.MaxPhysAddr == nil { // Otherwise it has room for its PCI devices too.
-			dom.CPU.MaxPhysAddr = &libvirtxml.DomainCPUMaxPhysAddr{Mode: "emulate", Bits: uint(min(needed, p.hostBits))}
+			setAddressBits(dom, p, min(needed, p.hostBits))
 		}
 	}
 	if dom.VCPU.Value <= maxXAPICVCPUs {

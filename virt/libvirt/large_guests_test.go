@@ -50,3 +50,25 @@ func TestAIOLimit_IsRaisedButNeverLowered(t *testing.T) {
 		}
 	}
 }
+
+// QEMU ignores an emulated width if the guest has the host's whole CPU.
+func TestAddressBits_AreALimitWithTheHostsCPU(t *testing.T) {
+	for _, c := range []struct {
+		mode    string
+		libvirt uint64
+		want    libvirtxml.DomainCPUMaxPhysAddr
+		option  bool
+	}{
+		{"host-model", 9_000_000, libvirtxml.DomainCPUMaxPhysAddr{Mode: "emulate", Bits: 39}, false},
+		{"host-passthrough", 11_003_000, libvirtxml.DomainCPUMaxPhysAddr{Mode: "passthrough", Limit: 39}, false},
+		{"maximum", 11_003_000, libvirtxml.DomainCPUMaxPhysAddr{Mode: "passthrough", Limit: 39}, false},
+		{"host-passthrough", 9_000_000, libvirtxml.DomainCPUMaxPhysAddr{Mode: "passthrough"}, true},
+	} {
+		dom := libvirtxml.Domain{CPU: &libvirtxml.DomainCPU{Mode: c.mode}, OS: &libvirtxml.DomainOS{Firmware: "efi"}}
+		addressSpace{windowMiB: 64 << 10, bits: 39}.addTo(&dom, platform{arch: "x86_64", domainType: string(KVM), libvirt: c.libvirt})
+		text, _ := dom.Marshal()
+		if *dom.CPU.MaxPhysAddr != c.want || strings.Contains(text, "host-phys-bits-limit=39") != c.option || !strings.Contains(text, "X-PciMmio64Mb") {
+			t.Errorf("%+v: got %s", c, text)
+		}
+	}
+}

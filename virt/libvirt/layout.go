@@ -235,7 +235,7 @@ func renderDisk(l laidDisk, p platform) libvirtxml.DomainDisk {
 	} else {
 		cacheAndLabel(&d, l.Disk, p)
 	}
-	if l.Shared {
+	if l.Shared && !l.needsStablePages(p) {
 		d.Driver.Cache = "none" // another host's cache would be as old as its last look: where there is no direct I/O, QEMU refuses the disk
 	}
 	if d.Driver.Cache == "none" && l.RBD == nil && p.domainType != mockDomain {

@@ -82,8 +82,11 @@ func (d *Driver) migrate(ctx context.Context, id cluster.InstanceID, l virt.Land
 		stop()
 	}()
 	w.follow(watching)
-	if err := <-done; err != nil { // it ends with ctx at the latest
-		return err
+	err = <-done // it ends with ctx at the latest
+	undo, cancel := context.WithTimeout(ctx, abortTimeout)
+	defer cancel()
+	if undoErr := d.unthrottle(undo, dom); err != nil { // AbortMigrate tries that again.
+		return errors.Join(err, undoErr)
 	}
 	return d.left(ctx, dom)
 }
@@ -268,6 +271,7 @@ type migrationWatch struct {
 func (w migrationWatch) follow(ctx context.Context) {
 	tick := time.NewTicker(jobPoll)
 	defer tick.Stop()
+	paces, paced := map[string]*copyPace{}, time.Now()
 	for {
 		select {
 		case <-ctx.Done():
@@ -289,6 +293,12 @@ func (w migrationWatch) follow(ctx context.Context) {
 		}
 		if w.forceRequest.asked.Load() && j.numbers[rpc.DomainJobMemoryProcessed] > 0 { // QEMU forgets what it is told before
 			w.hurry(ctx)
+		}
+		if j.numbers[rpc.DomainJobDiskTotal] > 0 && time.Since(paced) >= copyPoll {
+			paced = time.Now()
+			if err := w.paceCopies(ctx, paces); err != nil && ctx.Err() == nil {
+				w.d.log.Info("failed to pace the copies of a migrating guest's disks, will retry", "domain", w.dom.Name, "err", err)
+			}
 		}
 	}
 }
@@ -337,6 +347,9 @@ func (d *Driver) AbortMigrate(ctx context.Context, id cluster.InstanceID) error 
 	if err == nil {
 		err = d.abort(ctx, dom)
 	}
+	if _, followed := d.forceRequests.Load(id); err == nil && !followed { // Otherwise Migrate does it.
+		err = d.unthrottle(ctx, dom)
+	}
 	if err != nil {
 		return fmt.Errorf("abort migration of %s: %w", id, err)
 	}
@@ -374,9 +387,12 @@ func (d *Driver) onMigration(ctx context.Context, dom rpc.Domain, f func(*rpc.Li
 
 // ForceMigrate forces a migration that does not converge to complete.
 func (d *Driver) ForceMigrate(ctx context.Context, id cluster.InstanceID) error {
-	if p, ok := d.forceRequests.Load(id); ok && p.(*forceRequest).postCopy.Load() {
-		p.(*forceRequest).asked.Store(true)
-		return nil
+	if p, ok := d.forceRequests.Load(id); ok {
+		request := p.(*forceRequest)
+		if request.forced.Store(true); request.postCopy.Load() {
+			request.asked.Store(true)
+			return nil
+		}
 	}
 	dom, err := d.find(ctx, id)
 	if err == nil {

@@ -79,7 +79,7 @@ func (d *Driver) receive(ctx context.Context, g virt.Guest) (virt.Landing, error
 	if err != nil {
 		return virt.Landing{}, err
 	}
-	l := virt.Landing{Stamp: g.Stamp, Disks: map[virt.DiskID]string{}, Console: at.console(),
+	l := virt.Landing{Stamp: g.Stamp, Disks: map[virt.DiskID]string{}, Caches: map[virt.DiskID]string{}, Console: at.console(),
 		Kernel: g.Kernel.Path, Ramdisk: g.Kernel.Ramdisk, Pinning: g.Pinning}
 	if l.IOThread, err = d.allowsIOThreads(ctx); err != nil {
 		return l, err
@@ -115,6 +115,7 @@ func (d *Driver) receive(ctx context.Context, g virt.Guest) (virt.Landing, error
 		if err := d.awaitDisk(ctx, g, one); err != nil {
 			return l, fmt.Errorf("create disk %s: %w", one.ID, err)
 		}
+		l.Caches[one.ID] = renderDisk(one, p).Driver.Cache
 	}
 	return l, errors.Join(makeConfigDrive(g, at), firmware.apply(), d.keepSecrets(ctx, g.Disks))
 }
@@ -241,6 +242,9 @@ func landDisk(d *libvirtxml.DomainDisk, l virt.Landing, moved movedDisks) error 
 	}
 	if d.Source.File != nil {
 		d.Source.File.File = path
+		if mode := l.Caches[id]; mode != "" && d.Driver != nil && mode != d.Driver.Cache {
+			setCache(d, mode)
+		}
 	} else if err := landRBD(d.Source.Network, l.Sources[id]); err != nil {
 		return fmt.Errorf("read the destination's source of disk %q: %w", d.Alias.Name, err)
 	}

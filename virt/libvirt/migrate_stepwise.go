@@ -29,6 +29,7 @@ const (
 type forceRequest struct {
 	postCopy atomic.Bool // the guest can go on there while its memory follows
 	asked    atomic.Bool // it is yet to be done
+	forced   atomic.Bool // it was asked for at any time
 }
 
 // hurry carries out the forceRequest. What fails is tried again.

@@ -20,6 +20,7 @@ type offers struct {
 	caps        libvirtxml.DomainCaps
 	host        cluster.HostPlatform        // without the configured CPU
 	features    map[string]cluster.NameList // of each usable CPU model
+	libvirt     uint64                      // its version
 	ioThreads   bool                        // see allowsIOThreads
 }
 
@@ -81,6 +82,9 @@ func (d *Driver) refreshOffers(ctx context.Context, p platform) (*offers, error)
 	o.host = cluster.HostPlatform{Accelerator: p.domainType, DefaultMachine: defaultMachine(p), CPU: hypervisorCPU(caps, &o.caps, p)}
 	o.host.Machines, o.host.MachineAliases = machineTypes(caps, p)
 	if o.ioThreads, err = d.allowsIOThreads(ctx); err != nil {
+		return nil, err
+	}
+	if o.libvirt, err = ask(ctx, d.rpc, "get libvirt's version", (*rpc.Libvirt).ConnectGetLibVersion); err != nil {
 		return nil, err
 	}
 	if err := d.readCPUs(ctx, p, o); err != nil {

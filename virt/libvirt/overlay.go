@@ -156,10 +156,14 @@ func pendingOverlays(g virt.Guest, at place) (pending []virt.DiskID, err error) 
 
 // renderOverlay is renderDisk for a disk that is still an overlay. Any I/O error pauses the guest.
 func renderOverlay(l laidDisk, g virt.Guest, p platform, at place) libvirtxml.DomainDisk {
+	// The disk that the overlay is merged into keeps its cache mode.
+	buffered := l.Buffered || l.needsStablePages(p)
 	l.path, l.format = string(at.overlay(g.DiskEpoch, l.ID)), string(disk.QCOW2)
 	l.RBD, l.Block, l.SharedStorage = nil, false, false
 	d := renderDisk(l, p)
-	d.Driver.ErrorPolicy = "stop"
+	if d.Driver.ErrorPolicy = "stop"; buffered {
+		setCache(&d, "writeback")
+	}
 	d.BackingStore = &libvirtxml.DomainDiskBackingStore{
 		Format: &libvirtxml.DomainDiskFormat{Type: string(disk.Raw)},
 		Source: &libvirtxml.DomainDiskSource{Network: &libvirtxml.DomainDiskSourceNetwork{

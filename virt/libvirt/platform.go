@@ -5,14 +5,17 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
 	rpc "github.com/digitalocean/go-libvirt"
-	"golang.org/x/sys/unix"
 	"libvirt.org/go/libvirtxml"
+
+	"github.com/kilonova/kilonova/internal/abandon"
+	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/disk"
 )
 
 // hostCaps remembers what libvirt can do and how it starts QEMU, until libvirtd is replaced.
@@ -63,7 +66,7 @@ func (d *Driver) platform(ctx context.Context) (platform, error) {
 	if err != nil {
 		return platform{}, err
 	}
-	p := platform{arch: caps.Host.CPU.Arch, cpuMode: d.cfg.CPUMode, cpuModel: d.cfg.CPUModel, diskCache: d.store.cacheOf}
+	p := platform{arch: caps.Host.CPU.Arch, cpuMode: d.cfg.CPUMode, cpuModel: d.cfg.CPUModel, diskCache: d.store.cacheOf, stablePages: needsStablePages}
 	if d.cfg.mock() {
 		p.domainType = mockDomain
 		return p, nil
@@ -77,7 +80,7 @@ func (d *Driver) platform(ctx context.Context) (platform, error) {
 	return p, nil
 }
 
-// cacheOf gives the cache mode of a disk: none (direct I/O) where its file system allows that, as tmpfs and some others do not; else writeback, which is as safe,
+// cacheOf gives the cache mode of a disk: none (direct I/O) where its file system allows that and does not need stable pages; else writeback, which is as safe,
 // since guests' flushes are kept. A volume may lie on another file system than what the guest has of its own.
 func (s store) cacheOf(file string) string {
 	dir := filepath.Dir(file)
@@ -88,21 +91,60 @@ func (s store) cacheOf(file string) string {
 }
 
 func cacheMode(dir string) string {
-	probe := filepath.Join(dir, ".direct-io")
-	f, err := os.OpenFile(probe, os.O_CREATE|os.O_WRONLY|unix.O_DIRECT, 0o600)
-	if err != nil {
-		os.Remove(probe)
-		return "writeback"
-	}
-	defer os.Remove(probe)
-	defer f.Close()
-	block, err := unix.Mmap(-1, 0, os.Getpagesize(), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
-	if err != nil {
-		return "writeback"
-	}
-	defer unix.Munmap(block)
-	if _, err := f.Write(block); err != nil && !errors.Is(err, unix.ENOSPC) && !errors.Is(err, unix.EDQUOT) {
+	if needsStablePages(dir) || !disk.DirectIO(dir) {
 		return "writeback"
 	}
 	return "none"
+}
+
+// needsStablePages is a variable for tests, whose kernel may have no such file system.
+var needsStablePages = disk.NeedsStablePages
+
+// needsStablePages reports whether a disk is a file in such a file system, which is always a local one.
+func (l laidDisk) needsStablePages(p platform) bool {
+	if l.SharedStorage || l.Block || l.RBD != nil {
+		return l.Exported
+	}
+	return p.stablePages != nil && p.stablePages(l.path)
+}
+
+// setCache changes the cache mode of a disk that is a file. The guest cannot see the difference.
+func setCache(d *libvirtxml.DomainDisk, mode string) {
+	if d.Driver.Cache, d.Driver.IO = mode, ""; mode == "none" {
+		d.Driver.IO = "native"
+	}
+}
+
+// avoidDirectIO corrects a stopped domain that was defined with direct I/O on a file system that needs
+// stable pages: by an earlier release, or under another kernel.
+func (d *Driver) avoidDirectIO(ctx context.Context, dom rpc.Domain, disks []diskView) error {
+	var files []string
+	err := abandon.On(ctx, func() error {
+		for _, v := range disks {
+			if v.Driver.Cache == "none" && v.Source.File != "" && needsStablePages(v.Source.File) {
+				files = append(files, v.Source.File)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("%w: the file system does not answer: %w", virt.ErrUnavailable, err)
+	} else if len(files) == 0 {
+		return nil
+	}
+	definition, err := d.readDomain(ctx, dom, rpc.DomainXMLInactive|rpc.DomainXMLSecure)
+	if err != nil {
+		return err
+	}
+	for i, one := range definition.Devices.Disks {
+		if one.Source != nil && one.Source.File != nil && slices.Contains(files, one.Source.File.File) {
+			setCache(&definition.Devices.Disks[i], "writeback")
+		}
+	}
+	text, err := definition.Marshal()
+	if err != nil {
+		return err
+	}
+	defer d.views.forget(instanceID(dom.UUID))
+	return d.define(ctx, text)
 }

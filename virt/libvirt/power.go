@@ -109,18 +109,30 @@ func (d *Driver) createDomain(ctx context.Context, id cluster.InstanceID, dom rp
 		return err
 	}
 	if restores { // reading a large memory takes its time
+		if err := d.adaptSavedCPU(ctx, dom); err != nil {
+			return err
+		}
 		defer d.clocks.behind(id)
 		return d.slowly(ctx, "restore domain", create)
 	}
-	err := tell(ctx, d.rpc, "create domain", create)
+	err := d.boot(ctx, dom, create)
 	if isHeld(err) {
 		// An earlier start may still be at work, for example while swtpm makes its keys.
 		if starting, lookErr := d.active(ctx, dom); starting || lookErr != nil {
 			return errors.Join(err, lookErr)
 		}
 		if err = d.redefine(ctx, dom); err == nil {
-			err = tell(ctx, d.rpc, "create domain", create)
+			err = d.boot(ctx, dom, create)
 		}
+	}
+	return err
+}
+
+// boot makes the call that creates a domain, which takes longer with more memory.
+func (d *Driver) boot(ctx context.Context, dom rpc.Domain, create func(*rpc.Libvirt) error) error {
+	size, err := d.memorySize(ctx, dom)
+	if err == nil {
+		_, err = askWithin(ctx, d.rpc, d.rpc.timeout+virt.MemoryTime(size/mib), "create domain", func(l *rpc.Libvirt) (any, error) { return nil, create(l) })
 	}
 	return err
 }

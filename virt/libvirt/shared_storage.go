@@ -51,6 +51,9 @@ func (d *Driver) prepareDisks(ctx context.Context, dom rpc.Domain) (release func
 	if err := d.checkOverlays(ctx, dom, v.Disks); err != nil {
 		return nil, err
 	}
+	if err := d.avoidDirectIO(ctx, dom, v.Disks); err != nil {
+		return nil, err
+	}
 	for _, disk := range v.Disks {
 		for _, label := range disk.Source.Labels {
 			if label != (labelView{Model: dacModel, Relabel: "no"}) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/durable"
+	"github.com/kilonova/kilonova/internal/reclaim"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -174,7 +175,7 @@ func (x *xenDriver) start(ctx context.Context, id cluster.InstanceID) error {
 	if err := removeFile(xenSavedFile(f.dom)); err != nil { // libvirt would restore what a failed save has left.
 		return err
 	}
-	err = tell(ctx, d.rpc, "create domain", x.create(f.dom, 0))
+	err = d.boot(ctx, f.dom, x.create(f.dom, 0))
 	return d.unless(ctx, err, f.dom, true)
 }
 
@@ -314,6 +315,7 @@ func (x *xenDriver) writeMemory(ctx context.Context, f deviceChange) error {
 		return err
 	}
 	var space unix.Statfs_t
+	reclaim.Ensure(xenSavedDir, f.live.memoryMiB()*mib+saveMargin)
 	if unix.Statfs(xenSavedDir, &space) == nil {
 		release, err := d.caps.saving.reserve(f.live.memoryMiB()*mib, int64(space.Bavail)*space.Bsize)
 		if err != nil {

@@ -30,7 +30,8 @@ type share struct {
 	pool    string // the name of the pool; "": it is the built-in shared directory
 
 	state    shareState
-	buffered atomic.Bool // the file system has no direct I/O
+	buffered atomic.Bool // see ShareBuffered
+	exported atomic.Bool // see ShareExported
 }
 
 // newShare does not touch the directory.

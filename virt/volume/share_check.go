@@ -123,7 +123,8 @@ func (s *Store) PrepareShare() error {
 	if err := makePassable(s.sharedFolder()); err != nil {
 		return s.share.failed("create the directory "+folder, err)
 	}
-	s.share.buffered.Store(!disk.DirectIO(s.share.dir))
+	s.share.exported.Store(disk.NeedsStablePages(s.share.dir))
+	s.share.buffered.Store(s.share.exported.Load() || !disk.DirectIO(s.share.dir))
 	return s.share.remember()
 }
 

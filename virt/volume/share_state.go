@@ -74,8 +74,11 @@ func (s *Store) ShareTrouble() error {
 	return s.share.confirm(id)
 }
 
-// ShareBuffered reports whether PrepareShare found that the shared directory has no direct I/O.
+// ShareBuffered reports whether PrepareShare found that the shared directory has no direct I/O that guests can use.
 func (s *Store) ShareBuffered() bool { return s.share.buffered.Load() }
+
+// ShareExported reports whether the reason for that is a local file system which needs stable pages.
+func (s *Store) ShareExported() bool { return s.share.exported.Load() }
 
 func (s *share) hangs() error { return fmt.Errorf("%s does not answer", s) }
 
