@@ -124,6 +124,9 @@ type HostFacts struct {
 	Encrypted bool   `json:"encrypted,omitempty"`
 	Plain     string `json:"plain,omitempty"`
 
+	// UnlockProblem says, in words, why an encrypted host may not boot unattended.
+	UnlockProblem string `json:"unlock_problem,omitempty" since:"19"`
+
 	// Reflinks says that local volumes can be copied with reflinks while in use.
 	Reflinks bool `json:"reflinks,omitempty"`
 

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/hostnet/ipsec"
+	"github.com/kilonova/kilonova/internal/hostdisk"
 	"github.com/kilonova/kilonova/virt/libvirt"
 )
 
@@ -55,6 +56,9 @@ func CheckHost(ctx context.Context, cfg Config, member string) []Finding {
 	add("clock", false, checkClock())
 	if cfg.buildsNetworks() {
 		add("tunnel encryption", false, unless(!cfg.lacksESP(), "%v, so the cluster needs --tunnel-encryption off", ipsec.ErrNoESP))
+	}
+	if why := hostdisk.Local(false).UnlockProblem(existingParent(absolute(cfg.DataDir))); why != "" {
+		add("unattended boot", false, errors.New(why))
 	}
 	if cfg.Witness || cfg.Hypervisor.Simulated() {
 		return all
@@ -100,11 +104,20 @@ func checkClock() error {
 	return unless(err == nil && state != unix.TIME_ERROR, "it is not synchronized: run chrony or systemd-timesyncd")
 }
 
+// existingParent returns a directory without links, or the one in which it would be created.
+func existingParent(dir string) string {
+	for ; dir != "/"; dir = filepath.Dir(dir) {
+		if resolved, err := filepath.EvalSymlinks(dir); err == nil {
+			return resolved
+		}
+	}
+	return dir
+}
+
 // checkReflinks looks at the file system on which a directory is, or would be created.
 func checkReflinks(dir string) error {
 	var fs unix.Statfs_t
-	for unix.Statfs(dir, &fs) != nil && dir != "/" {
-		dir = filepath.Dir(dir)
-	}
-	return unless(fs.Type == unix.XFS_SUPER_MAGIC || fs.Type == unix.BTRFS_SUPER_MAGIC, "%s is not on XFS or btrfs, so snapshots and rollbacks copy whole disks", dir)
+	dir = existingParent(dir)
+	_ = unix.Statfs(dir, &fs) // One that does not answer has no type.
+	return unless(fs.Type == unix.XFS_SUPER_MAGIC || fs.Type == unix.BTRFS_SUPER_MAGIC, "%s is not on XFS, so snapshots and rollbacks copy whole disks", dir)
 }

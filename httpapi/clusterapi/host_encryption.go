@@ -45,6 +45,9 @@ func (r *statusReport) checkEncryption() {
 	before := len(r.checks)
 	for n := range r.view.Nodes() {
 		ref := Ref{string(n.ID), n.Name}
+		if why := n.Host.UnlockProblem; why != "" {
+			r.add(name, levelGap, "", "").naming("needs_unlocking", "node", "", " may not boot unattended: "+why+".", []Ref{ref})
+		}
 		if !n.Host.Encrypted {
 			plain = append(plain, ref)
 			continue

@@ -31,6 +31,11 @@ func TestEncryption_StatusNamesWhatIsPlainAndOnlyRootReadsKeys(t *testing.T) {
 		a.Must(&cluster.PutRecoveryKey{Node: id, Key: "key-of-" + string(id)})
 	}
 	a.saysAs("admin", 200, "GET /status", "", "The disks of every node are encrypted.")
+	locked, _ := a.Local().Node("host2")
+	locked = locked.Clone()
+	locked.Host.UnlockProblem = "/dev/sda3 needs a passphrase"
+	a.Must(&cluster.UpdateNode{Node: *locked})
+	a.saysAs("admin", 200, "GET /status", "", "node-2 may not boot unattended: /dev/sda3 needs a passphrase.")
 	a.as("admin", 404, "GET /recovery-keys/node-2", "")
 	if text := a.as("admin", 200, "GET /nodes", "") + a.as("admin", 200, "GET /events", ""); strings.Contains(text, "key-of") {
 		t.Errorf("an administrator can read a key in %s", text)

@@ -82,10 +82,16 @@ func (h *Host) isEncryptedDevice(device string) bool {
 	if !strings.HasPrefix(device, "/dev/") {
 		return false
 	}
-	if target, err := filepath.EvalSymlinks(h.root + device); err == nil {
-		device = target
-	}
+	device = h.resolve(device)
 	id, below := h.attribute(device, "dm/uuid"), h.related(device, "slaves")
 	return strings.HasPrefix(id, "CRYPT-LUKS") || strings.HasPrefix(id, "CRYPT-PLAIN") ||
 		len(below) > 0 && !slices.ContainsFunc(below, func(d string) bool { return !h.isEncryptedDevice(d) })
+}
+
+// resolve follows the link to a device, such as one in /dev/mapper.
+func (h *Host) resolve(device string) string {
+	if target, err := filepath.EvalSymlinks(h.root + device); err == nil {
+		return target
+	}
+	return device
 }

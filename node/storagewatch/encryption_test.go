@@ -16,10 +16,11 @@ type fakeHost struct {
 	key       string
 }
 
-func (h *fakeHost) IsEncrypted(path string) bool { return slices.Contains(h.encrypted, path) }
-func (h *fakeHost) IsPlain(path string) bool     { return !h.IsEncrypted(path) }
-func (h *fakeHost) HasPlainSwap() bool           { return !h.IsEncrypted("swap") }
-func (h *fakeHost) RecoveryKey() (string, error) { return h.key, nil }
+func (h *fakeHost) IsEncrypted(path string) bool     { return slices.Contains(h.encrypted, path) }
+func (h *fakeHost) IsPlain(path string) bool         { return !h.IsEncrypted(path) }
+func (h *fakeHost) HasPlainSwap() bool               { return !h.IsEncrypted("swap") }
+func (h *fakeHost) UnlockProblem(path string) string { return path + " is locked" }
+func (h *fakeHost) RecoveryKey() (string, error)     { return h.key, nil }
 
 func TestEncryption_NamesWhatIsPlainAndStoresTheKeyOnce(t *testing.T) {
 	c, host := resttest.NewCloud(t), &fakeHost{key: "first"}
@@ -32,8 +33,8 @@ func TestEncryption_NamesWhatIsPlainAndStoresTheKeyOnce(t *testing.T) {
 		if err := (Encryption{Host: host, DataDir: "/missing/data", Cluster: c}).Observe(t.Context(), c.Local(), n); err != nil {
 			t.Fatal(err)
 		}
-		if n.Host.Encrypted != encrypted || n.Host.Plain != plain {
-			t.Errorf("with %v encrypted, the node reports %t, and %q as plain", host.encrypted, n.Host.Encrypted, n.Host.Plain)
+		if n.Host.Encrypted != encrypted || n.Host.Plain != plain || n.Host.UnlockProblem != "/missing/data is locked" {
+			t.Errorf("with %v encrypted, the node reports %t, %q as plain, and %q", host.encrypted, n.Host.Encrypted, n.Host.Plain, n.Host.UnlockProblem)
 		}
 		if stored, ok := c.Local().RecoveryKey(n.ID); ok != (key != "") || ok && stored.Key != key || len(c.Applied())-before != commands {
 			t.Errorf("the state has the key %+v after %d commands", stored, len(c.Applied())-before)
