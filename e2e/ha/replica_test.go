@@ -10,7 +10,7 @@ import (
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 )
 
-// A guest on local disks asks for a copy of them on another node, and to be started elsewhere when its node dies. It is migrated live, with
+// A big guest on local disks asks for a copy of them on another node, and to be started elsewhere when its node dies. It is migrated live, with
 // a copy of its own there. It is rebooted, and stopped and started, and keeps that copy. The copy's node loses power, and is back soon: the copy gets what it lacks. Then the guest's node loses power: it goes on from the copy, with all that it had written to its root disk and to its ephemeral one. The copy's node is cut off: the guest goes on, and its copy is made anew. Its node loses
 // power while its copy is stale: it waits for its node. But for the migration, at no instant has it two QEMUs.
 func TestReplica(t *testing.T) {
@@ -18,12 +18,13 @@ func TestReplica(t *testing.T) {
 	small := harness.BuildSmall(t)
 	s := harness.NewCluster(t, cloud.Options{Nodes: 3})
 	s.CreateGuestResources(small)
-	s.CreateScratchFlavor()
 	s.SetReplicaLease()
 	var l *harness.Guest
 	var w *harness.QEMUWatcher
 	s.Run("its disk is copied", func(s *harness.Cluster) {
-		l = s.BootGuest("precious", s.Nodes[0], "--property", "kilonova:ha=true", "--property", "kilonova:replicas=2", "--flavor", harness.ScratchFlavor)
+		server := s.CreateBigGuest(small, "precious")
+		server["availability_zone"], server["metadata"] = "nova:"+s.Nodes[0].Name(), harness.Object{"kilonova:ha": "true", "kilonova:replicas": "2"}
+		l = s.BootBigGuest(server)
 		l.AwaitReplica("")
 		l.AwaitProtected()
 	})
@@ -39,6 +40,7 @@ func TestReplica(t *testing.T) {
 	})
 	s.Run("its node loses power", func(s *harness.Cluster) {
 		on := l.On(s)
+		on.KeepRewriting()
 		printed := lastTally(on, second)
 		on.FailsOverToReplica()
 		holds(on, second, printed)

@@ -1,23 +1,25 @@
 package machine
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 	"testing"
 )
 
 // A stock Debian 13 gets an encrypted partition as docs/operations/host-encryption.md describes. It then boots
-// unattended, counts as encrypted, and encrypts a new pool with its recovery key.
+// unattended, also after power cuts, counts as encrypted, and encrypts a new pool with its recovery key.
 func TestMachine_DisksAreEncryptedByHand(t *testing.T) {
 	deb, image := hostWithDiskTools(t)
 	files, disks, tpm := hostFiles(t, map[string]string{"kilonova.deb": deb, "disks.sh": "testdata/disks.sh"}), t.TempDir(), t.TempDir()
-	boot := func(image string) *host {
-		h := newHost(1, t.TempDir())
+	newDir := t.TempDir
+	boot := func(t *testing.T, image string) *host {
+		h := newHost(1, newDir())
 		h.boot(t, image, files, "52:54:00:00:00:01", newCable(t)[0],
 			slices.Concat(withoutAppArmor, withTPM(t, tpm), withDisks(t, disks, "nvme,serial=var", "nvme,serial=pool"))...)
 		return h
 	}
-	h := boot(image)
+	h := boot(t, image)
 	key := h.value(t, "it has an encrypted partition", `. /mnt/disks.sh
 		systemctl is-system-running --wait || true
 		device=$(disk var); export PASSWORD=temporary
@@ -38,7 +40,14 @@ func TestMachine_DisksAreEncryptedByHand(t *testing.T) {
 		umount /media; echo $key`)
 	h.powerOff(t)
 
-	h = boot(filepath.Join(h.dir, "disk.qcow2"))
+	for range 4 { // swtpm withholds a key that obeys its lockout after three.
+		t.Run("PowerCut", func(cut *testing.T) { // Its end kills QEMU and swtpm.
+			h = boot(cut, filepath.Join(h.dir, "disk.qcow2"))
+			h.step(cut, "it has unlocked itself", `await 600 findmnt --source /dev/mapper/var --mountpoint /var; sync`)
+		})
+		_ = os.Remove(filepath.Join(tpm, "socket")) // The next swtpm is awaited by it.
+	}
+	h = boot(t, filepath.Join(h.dir, "disk.qcow2"))
 	h.step(t, "it has unlocked itself, and a cluster is created", `. /mnt/disks.sh; create_cluster; findmnt --source /dev/mapper/var --mountpoint /var`)
 	h.step(t, "the cluster has its recovery key", `same `+key+` "$(await 300 kilonova node recovery-key host1)"`)
 	h.step(t, "that key opens a new pool", `. /mnt/disks.sh

@@ -60,6 +60,7 @@ func builtPackage(t *testing.T) string {
 // runScenarios runs the subtests. Each creates and deletes its own servers, so -run can select one.
 func runScenarios(t *testing.T, cable *tappedCable, host1, host2 *host) {
 	t.Run("LiveMigration", func(t *testing.T) { migrateLive(t, host1, host2) })
+	t.Run("SeveralCores", func(t *testing.T) { moveSeveralCores(t, host1, host2) })
 	t.Run("Replica", func(t *testing.T) { keepReplica(t, host1, host2) })
 	t.Run("Trim", func(t *testing.T) { trimReplica(t, host1, host2) })
 	t.Run("InstantRestore", func(t *testing.T) { restoreInstantly(t, host1, host2) })

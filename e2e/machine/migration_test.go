@@ -36,6 +36,23 @@ func migrateLive(t *testing.T, from, to *host) {
 		kilonova volume delete common`)
 }
 
+// moveSeveralCores moves a Windows-type guest, which has two cores in one socket, from Debian 12 to 13.
+// Their QEMUs report its CPU differently. It is also suspended and resumed on each.
+func moveSeveralCores(t *testing.T, from, to *host) {
+	from.step(t, "a server with two cores starts", `
+		kilonova image create --disk-format raw --file /mnt/tiny.raw --property os_type=windows windows
+		kilonova flavor create --vcpus 2 --ram 64 --disk 1 two-cores
+		kilonova server create --image windows --flavor two-cores --network lan --host `+from.name+` $wait cores; counts cores
+		grep -a 'cores=2' /proc/$(process $(id_of server cores))/cmdline >/dev/null`)
+	const resume = `
+		post /servers/$(id_of server cores)/action '{"suspend": null}'; await 900 is server cores SUSPENDED
+		post /servers/$(id_of server cores)/action '{"resume": null}'; await 900 is server cores ACTIVE; counts cores`
+	from.step(t, "it is suspended and resumed", resume)
+	to.step(t, "it migrates live", `kilonova server migrate cores --live --host `+to.name+` $wait; accelerated $(id_of server cores); counts cores`)
+	to.step(t, "it is suspended and resumed there", resume)
+	to.step(t, "it is deleted", `kilonova server delete $wait cores`)
+}
+
 // progress is how far the guest has counted in memory, on its root disk and on its volume.
 type progress struct {
 	guest.Console

@@ -14,18 +14,18 @@ import (
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 )
 
-// A guest that counts, in memory and on its disk, is moved in every way between three machines. At no time does it run twice, and it
+// A big guest that counts, in memory and on its disk, is moved in every way between three machines. At no time does it run twice, and it
 // loses nothing. TestOperations_BrokenOff tells what becomes of moves when somebody dies meanwhile.
 func TestMoves(t *testing.T) {
 	t.Parallel()
 	small := harness.BuildSmall(t)
-	s := harness.NewCluster(t, cloud.Options{Nodes: 3})
+	s := harness.NewCluster(t, cloud.Options{Nodes: 3, Flags: append([]string{"--live-migration-mibps", "48"}, harness.NamedCPU...)})
 	s.CreateGuestResources(small)
 	m := &harness.MovingServer{}
-	s.Run("it boots", func(s *harness.Cluster) { bootMover(m, s) })
+	s.Run("it boots", func(s *harness.Cluster) { bootMover(m, s, s.CreateBigGuest(small, "mover")) })
 	s.Run("it is resized to another node, and goes back", func(s *harness.Cluster) { resizeAndRevert(m, s) })
 	s.Run("it is migrated cold, and stays", func(s *harness.Cluster) { migrateAndConfirm(m, s) })
-	s.Run("it is migrated live", func(s *harness.Cluster) { migrateLive(m, s) })
+	s.Run("it is migrated live while it writes faster than the link", func(s *harness.Cluster) { migrateLive(m, s) })
 	s.Run("its node is drained", func(s *harness.Cluster) { drain(m, s) })
 }
 
@@ -45,8 +45,8 @@ func beganAnew(m *harness.MovingServer, s *harness.Cluster, before guest.Console
 	})
 }
 
-func bootMover(m *harness.MovingServer, s *harness.Cluster) {
-	m.Server = s.BootPlain(s.Nodes[0], "mover", "")
+func bootMover(m *harness.MovingServer, s *harness.Cluster, server harness.Object) {
+	m.Server = s.BootBigGuest(server).Server
 	for _, n := range s.Nodes {
 		var how struct {
 			Chosen struct {
@@ -71,7 +71,7 @@ func bootMover(m *harness.MovingServer, s *harness.Cluster) {
 
 func resizeAndRevert(m *harness.MovingServer, s *harness.Cluster) {
 	from, before := m.Server.Host, m.Report(s)
-	flavor := s.Flavor(harness.LargeFlavor)
+	flavor := s.Flavor(harness.BiggerFlavor)
 	m.Act(s, s.Nodes[1], "resize", map[string]any{"flavorRef": flavor})
 	m.Settled(s, s.Nodes[2], "VERIFY_RESIZE")
 	beganAnew(m, s, before)
@@ -145,12 +145,16 @@ func clean(m *harness.MovingServer, s *harness.Cluster) {
 }
 
 func migrateLive(m *harness.MovingServer, s *harness.Cluster) {
+	stop := (&harness.Guest{Cluster: s, Server: m.Server, Via: s.Nodes[0]}).KeepRewriting()
+	defer stop()
 	from, before := m.Server.Host, m.Report(s)
 	arrived := follow(m, s)
 	began := time.Now()
 	m.Act(s, s.Other(from), "os-migrateLive", map[string]any{"host": nil, "block_migration": "auto"})
 	m.Settled(s, s.Nodes[1], "ACTIVE")
-	s.T.Logf("the live migration took %.1f s", time.Since(began).Seconds())
+	log, err := s.Node(from).Daemon.Log()
+	s.Must(err)
+	s.T.Logf("the live migration took %.1f s, and throttled the guest %d times", time.Since(began).Seconds(), strings.Count(log, "throttling its writes"))
 	if m.Server.Host == from {
 		s.T.Errorf("it is still on %s", from)
 	}

@@ -26,17 +26,19 @@ func buildRelease(t *testing.T, number string) string {
 	return buildFormer(t, release.All[i].Commit)
 }
 
-// Three nodes run the last release and a guest, and are upgraded one after the other. After each step
+// Three nodes run the last release and a big guest, and are upgraded one after the other. After each step
 // every node has a request refused by Apply, and all nodes must have the same state hash. The guest
-// keeps running, and migrates live from the release to this build.
+// keeps running, and migrates live from the release to this build. It then writes as fast as it can.
 func TestUpgrade_FromTheReleaseKeepsStateHashesEqual(t *testing.T) {
 	t.Parallel()
 	today := harness.NeedHosts(t)
 	u := &upgrade{former: buildRelease(t, lastRelease), today: today}
 	small := harness.BuildSmall(t)
-	s := harness.NewCluster(t, cloud.Options{Nodes: 3, Binary: u.former})
+	s := harness.NewCluster(t, cloud.Options{Nodes: 3, Binary: u.former, Flags: harness.NamedCPU})
 	s.CreateGuestResources(small)
-	u.kept = []*harness.Guest{s.BootGuest("kept", s.Nodes[2])}
+	server := s.CreateBigGuest(small, "kept")
+	server["availability_zone"] = "nova:" + s.Nodes[2].Name()
+	u.kept = []*harness.Guest{s.BootBigGuest(server)}
 	u.processes = s.QEMUs(u.servers())
 
 	for i, n := range s.Nodes {
@@ -58,6 +60,7 @@ func TestUpgrade_FromTheReleaseKeepsStateHashesEqual(t *testing.T) {
 				if g.Host != n.Name() {
 					s.T.Fatalf("the guest is on %s, want %s: %s", g.Host, n.Name(), g.LastMessage())
 				}
+				g.KeepRewriting()
 				u.kept[0].Server = g.Server
 				u.processes = s.QEMUs(u.servers())
 			})
