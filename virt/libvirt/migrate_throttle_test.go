@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -99,6 +100,38 @@ func TestQEMU_GuestThatOutrunsItsMigrationIsThrottled(t *testing.T) {
 		j.must("see the copy without its bandwidth limit", j.driver.qmp(j.ctx, dom, "query-block-jobs", nil, &jobs))
 		lifted = len(jobs) == 1 && jobs[0].Speed == 0
 	}
+	j.must("migrate", <-ended)
+	j.arrived()
+}
+
+// Post-copy cannot begin before the disk has arrived, so a forced migration pauses a guest that outruns the link.
+func TestQEMU_GuestThatOutrunsAForcedPostCopyIsPaused(t *testing.T) {
+	j := packedJourney(t, func(g *virt.Guest) { fill(t, g, "1M") })
+	run(t, "qemu-io", "-f", "qcow2", "-c", "write -q -P 9 100M 2M", j.place().disk(4, virt.DiskRoot))
+	j.start()
+	j.driver.followsAll = true
+	disks := *j
+	disks.landing.Memory = j.landing.NBD
+	v := disks.throttle()
+	copying, ended := make(chan struct{}), make(chan error, 1)
+	began := sync.OnceFunc(func() { close(copying) })
+	go func() {
+		ended <- j.driver.Migrate(j.ctx, j.id, j.landing, withPostCopy, func(p cluster.MoveProgress) {
+			if p.DiskProcessed > 0 {
+				began()
+			}
+		})
+	}()
+	select {
+	case <-copying:
+	case err := <-ended:
+		t.Fatalf("the migration has ended: %v", err)
+	}
+	stop := j.rewrite()
+	j.must("force", j.driver.ForceMigrate(j.ctx, j.id))
+	j.eventually("it is paused", func() bool { now, _ := j.driver.power(j.ctx, j.dom()); return now == virt.PowerPaused })
+	stop()
+	v.open()
 	j.must("migrate", <-ended)
 	j.arrived()
 }
