@@ -32,7 +32,7 @@ func TestCLI_GrammarResolvesNamesInTheProject(t *testing.T) {
 	c.has(c.one("snapshot create db first --project shop"), "server_name", "db")
 	c.fails("could not be found", "snapshot delete db first --project drill")
 	c.must("server clone db copy --from-snapshot first --project shop --wait")
-	c.fails("need --from-snapshot", "server clone db other --project shop --no-wait")
+	c.fails("could not be found", "server clone db other --project drill --no-wait")
 	c.must("snapshot delete db first --project shop --wait")
 	c.contains(c.must("snapshot list --project shop -o json"), "[]")
 

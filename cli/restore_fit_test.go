@@ -19,6 +19,7 @@ func TestCLI_RefusesACopyThatCannotFit(t *testing.T) {
 		t.Fatalf("after the refusals, the servers are %q", got)
 	}
 	c.must("server clone web twin")
+	c.contains(c.must("snapshot list -o json"), "[]")
 	c.must("backup restore %s --name revived", backup)
 }
 

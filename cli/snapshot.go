@@ -2,11 +2,9 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -163,6 +161,30 @@ func (w *backupWait) restoreSnapshot(cmd *cobra.Command, l *clusterClient, n clu
 	return l.out.result(res.Restore)
 }
 
+// cloneServer requests a clone of a server as it is now, and waits until it is built.
+func (w *backupWait) cloneServer(cmd *cobra.Command, l *clusterClient, original, name string, body any) error {
+	var res struct{ Restore clusterapi.Restore }
+	if err := l.call(cmd.Context(), http.MethodPost, "/instances"+segment(original)+"/clone", body, &res); err != nil {
+		return err
+	}
+	if res.Restore.Warning != "" {
+		printLine(cmd.ErrOrStderr(), "%s", res.Restore.Warning)
+	}
+	switch in, err := w.whileServer(cmd, l, res.Restore.ServerID, hasTask); {
+	case err != nil:
+		return err
+	case w.skip:
+		l.out.say("Cloning server %s as %s.", original, name)
+	case in.ID == "":
+		return fmt.Errorf("the clone %s was deleted before it was complete", name)
+	case in.Status == "ERROR":
+		return fmt.Errorf(`the clone %s is in ERROR: "kilonova server show %s" says why`, name, in.ID)
+	default:
+		printLine(l.text, "Server %s is a clone of %s.", name, original)
+	}
+	return l.out.result(res.Restore)
+}
+
 func newServerCloneCommand() *cobra.Command {
 	var name string
 	var networks []string
@@ -173,30 +195,15 @@ func newServerCloneCommand() *cobra.Command {
 		if len(networks) > 0 {
 			clone.Networks = &networks
 		}
-		ctx, body := cmd.Context(), attributes{"clone": clone}
-		if name != "" {
-			n, err := l.findServerSnapshot(ctx, args[0], name)
-			if err != nil {
-				return err
-			}
-			return w.restoreSnapshot(cmd, l, n, "clone", body)
+		body := attributes{"clone": clone}
+		if name == "" {
+			return w.cloneServer(cmd, l, args[0], args[1], body)
 		}
-		if w.skip || w.limit > 0 {
-			return usagef("--no-wait and --timeout need --from-snapshot, because this command deletes its temporary snapshot at the end")
-		}
-		n, err := serverSnapshotResource.send(ctx, l, http.MethodPost, "", clusterapi.NewServerSnapshot{
-			Server: args[0], Name: "clone-" + time.Now().UTC().Format("20060102-150405"), Description: "temporary, for a clone",
-		})
+		n, err := l.findServerSnapshot(cmd.Context(), args[0], name)
 		if err != nil {
 			return err
 		}
-		if err = w.whileSnapshot(cmd, l, &n, "creating"); err == nil {
-			err = w.restoreSnapshot(cmd, l, n, "clone", body)
-		}
-		if left := l.call(ctx, http.MethodDelete, serverSnapshotResource.path()+"/"+n.ID, nil, nil); left != nil {
-			err = errors.Join(err, fmt.Errorf("delete the temporary snapshot %s: %w", n.Name, left))
-		}
-		return err
+		return w.restoreSnapshot(cmd, l, n, "clone", body)
 	})
 	cmd.Flags().StringVar(&clone.Pool, "pool", "", "pool of the clone's root disk and volumes (default: those of the original)")
 	cmd.Flags().StringVar(&clone.Flavor, "flavor", "", "flavor of the clone (default: that of the original)")

@@ -307,6 +307,9 @@ func (s backupState) reportBackupRestore(o *ReportBackupRestore) ([]string, *Err
 	if !ok || r.Node == "" || r.Node != o.Node || r.Abandoned != o.Discarded || !r.Abandoned && o.Attempt < r.Attempt {
 		return nil, Errorf(Stale, "Restore %.64s has ended.", o.ID)
 	}
+	if s.t.awaitsSnapshot(r) {
+		return nil, Errorf(Stale, "Restore %s waits for its snapshot.", r.ID)
+	}
 	switch {
 	case o.Discarded:
 		s.dropBackupRestore(r)

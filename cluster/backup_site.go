@@ -134,6 +134,10 @@ func (t *tables) writtenProject(op Op) ProjectID {
 		return in.Project
 	case *CreateVolume:
 		return o.Volume.Project
+	case *AttachVolume:
+		if o.New != nil {
+			return o.New.Project
+		}
 	case *AcceptVolume:
 		return o.Project
 	case *RestoreVolumeBackup:

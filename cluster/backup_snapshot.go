@@ -28,6 +28,9 @@ type ServerSnapshot struct {
 	Files    ServerSnapshotFiles  `json:"files"`
 
 	Schedule string `json:"schedule,omitempty"` // the ID of the schedule that took it
+
+	// Temporary says that it was taken for one clone, and is deleted when that has ended.
+	Temporary bool `json:"temporary,omitempty"`
 }
 
 // ServerSnapshotStatus is the status of a ServerSnapshot.

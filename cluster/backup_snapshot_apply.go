@@ -264,12 +264,15 @@ func (s backupState) serverSnapshotTaken(n *ServerSnapshot, o *ReportServerSnaps
 		s.failServerSnapshot(n, invalid.Message, "")
 	case !o.Done || len(o.Bytes) != len(n.Disks):
 		s.failServerSnapshot(n, "the server's host did not report all disks", "")
+	case n.outgrowsClone(o.Bytes):
+		s.failServerSnapshot(n, "a disk is larger than the server's record says", "")
 	default:
 		for i, bytes := range o.Bytes {
 			n.Disks[i].Bytes = bytes
 		}
 		if !o.Overlay {
 			n.dropBase()
+			s.dropBaseOfClone(n)
 		}
 		n.Status, n.Firmware, n.Quiesced = ServerSnapshotAvailable, o.Firmware, o.Quiesced
 		s.announceServerSnapshot(n, "server_snapshot.completed", false, "The snapshot is available.")

@@ -38,7 +38,9 @@ func drawServerSnapshotWork(t *rapid.T, v *View) Op {
 func drawServerSnapshotOp(t *rapid.T, v *View) Op {
 	id := freshID(v, "z")
 	n, ok := pickWhere(t, "snapshot", v.ServerSnapshots(""), func(n *ServerSnapshot) bool { return n.Status == ServerSnapshotAvailable })
-	switch choice := spread(t, v, 6); {
+	switch choice := spread(t, v, 7); {
+	case choice == 6:
+		return cloneAsItIs(v, pick[InstanceID](t, "server", "a", "b"), pick(t, "clone", "c", "d", "e"), id, id)
 	case !ok || choice == 0:
 		return &CreateServerSnapshot{ID: id, Server: pick[InstanceID](t, "server", "a", "b", "c"), Name: pick(t, "name", "one", "two")}
 	case choice == 1:
@@ -46,13 +48,28 @@ func drawServerSnapshotOp(t *rapid.T, v *View) Op {
 	case choice < 4:
 		return &RollBackServer{ID: id, Snapshot: n.ID}
 	}
-	server := create(pick(t, "clone", "c", "d", "e"), "").Items[0]
+	return cloneOf(n, pick(t, "clone", "c", "d", "e"), id)
+}
+
+// cloneAsItIs plans a clone from a dry run of its snapshot, as the API does.
+func cloneAsItIs(v *View, original InstanceID, clone, snapshot, restore string) *CloneServer {
+	take, fork, o := &CreateServerSnapshot{ID: snapshot, Server: original, Name: snapshot}, v.Fork(), &CloneServer{}
+	if fork.Try(take) == nil {
+		n, _ := fork.View().ServerSnapshot(snapshot)
+		o = cloneOf(n, clone, restore)
+	}
+	o.Take = take
+	return o
+}
+
+func cloneOf(n *ServerSnapshot, clone, id string) *CloneServer {
+	server := create(clone, "").Items[0]
 	for i, saved := range n.Saved.Volumes {
 		vol := &someVolume(fmt.Sprint(id, "-", i)).Volume
 		vol.SizeGiB, vol.Type = saved.SizeGiB, n.Disks[n.DiskIndex(string(saved.ID))].Type
 		server.Volumes = append(server.Volumes, NewVolume{New: vol, Attachment: saved.NewAttachment(AttachmentID(vol.ID))})
 	}
 	return &CloneServer{As: RestoreServerBackup{
-		Restore: RestoreRequest{ID: id, Backup: BackupID(n.ID)}, Project: home, Spec: n.Saved.Server.Spec, Server: server,
+		Restore: RestoreRequest{ID: id, Backup: BackupID(n.ID), By: operator}, Project: home, Spec: n.Saved.Server.Spec, Server: server,
 	}}
 }

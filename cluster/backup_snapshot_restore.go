@@ -18,6 +18,10 @@ type RollBackServer struct {
 // place of the backup's. The result names the new server.
 type CloneServer struct {
 	As RestoreServerBackup `json:"as"`
+
+	// Take begins a temporary snapshot, which is the one that is cloned. The new server exists at
+	// once. Its restore waits until the snapshot is available, and fails with it.
+	Take *CreateServerSnapshot `json:"take,omitempty" since:"19"`
 }
 
 // Kind implements Op.
@@ -57,7 +61,7 @@ func (t *tables) restoreSource(r *BackupRestore) (*Backup, bool) {
 		return t.backups.Get(r.Backup)
 	}
 	n, ok := t.serverSnapshots.Get(string(r.Backup))
-	if !ok || n.Status != ServerSnapshotAvailable {
+	if !ok || !n.restorable() {
 		return nil, false
 	}
 	return n.AsBackup(), true
@@ -67,7 +71,9 @@ func (t *tables) restoreSource(r *BackupRestore) (*Backup, bool) {
 func (t *tables) snapshotObstacle(r *BackupRestore) string {
 	n, ok := t.serverSnapshots.Get(string(r.Backup))
 	switch {
-	case !ok || n.Status != ServerSnapshotAvailable:
+	case ok && n.Temporary && n.Status == ServerSnapshotError:
+		return n.Fault
+	case !ok || !n.restorable():
 		return "the snapshot was deleted or lost"
 	case r.Node != "" && n.hasFiles() && r.Node != n.Files.At.Node:
 		return "the server was placed on another host than the snapshot"
@@ -82,7 +88,7 @@ func (t *tables) restorableSnapshot(id, restore string, by By) (*ServerSnapshot,
 		return nil, err
 	}
 	switch {
-	case n.Status != ServerSnapshotAvailable:
+	case !n.restorable():
 		return nil, Errorf(Conflict, "Snapshot %q is not available: its status is %s.", n.Name, n.Status)
 	case t.isRestored(BackupID(n.ID)):
 		return nil, Errorf(Conflict, "Snapshot %q is being read by another rollback or clone.", n.Name)
@@ -161,6 +167,12 @@ func (t *tables) fitsSnapshot(n *ServerSnapshot, saved VolumeID, v *Volume) bool
 
 func (s backupState) cloneServer(o *CloneServer) ([]string, *Error) {
 	as := o.As
+	if o.Take != nil {
+		if err := s.takeTemporarySnapshot(o.Take); err != nil {
+			return nil, err
+		}
+		as.Restore.Backup = BackupID(o.Take.ID)
+	}
 	n, err := s.t.restorableSnapshot(string(as.Restore.Backup), as.Restore.ID, as.Restore.By)
 	if err != nil {
 		return nil, err
@@ -210,6 +222,7 @@ func (s backupState) endSnapshotRestore(r *BackupRestore, failure, detail string
 	if s.resettleServerSnapshots(n.Server); r.Replica.Of != "" {
 		return
 	}
+	defer s.deleteIfTemporary(n.ID)
 	action, what := "server_snapshot.rolled_back", "The rollback of server "+string(r.Server.ID)
 	if r.Server.ID != n.Server {
 		action, what = "server_snapshot.cloned", "The clone to server "+string(r.Server.ID)

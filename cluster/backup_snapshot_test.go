@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"testing"
@@ -226,4 +227,42 @@ func TestLoseNode_FailsOverToAnOvercommittedDisk(t *testing.T) {
 	w.knows("n3", commandSet16)
 	w.do(failover)
 	w.is("placed", "a", "n2", VMActive, TaskRebuilding, StepFinishing)
+}
+
+// A clone of a server as it is now exists at once, and waits for its snapshot. However it ends, the
+// snapshot is deleted, and a failure is the clone's fault.
+func TestCloneServer_DeletesItsTemporarySnapshot(t *testing.T) {
+	at := VolumePlace{first, 1}
+	for fault, ending := range map[string][]Op{
+		"":                 {&ReportServerSnapshot{}, &ReportBackupRestore{ID: "r", Node: first, Done: true}},
+		"the disk is full": {&ReportServerSnapshot{}, &ReportBackupRestore{ID: "r", Node: first, Error: "the disk is full"}},
+		"cannot be read":   {&ReportServerSnapshot{ID: "s", At: at, Error: "a disk cannot be read"}},
+		"is larger":        {&ReportServerSnapshot{ID: "s", At: at, Done: true, Bytes: []int64{1 << 50, 1 << 50}}},
+		"interrupted":      {&DetachVolume{Volume: "v", Instance: "a"}},
+	} {
+		w := backedUpServer(t)
+		w.do(cloneAsItIs(w.s.View(), "a", "c", "s", "r"))
+		w.do(&PlaceInstance{ID: "c", Generation: w.instance("c").Generation, Epoch: w.instance("c").Epoch, Node: first})
+		w.refuse(&ReportBackupRestore{ID: "r", Node: first, Done: true}, Stale, "waits for its snapshot")
+		w.refuse(&DeleteServerSnapshot{ID: "s"}, Conflict, "being read")
+		if o, ok := ending[0].(*ReportServerSnapshot); ok && o.ID == "" {
+			o.ID, o.At, o.Done = "s", at, true
+			for _, d := range w.serverSnapshot("s").Disks {
+				o.Bytes = append(o.Bytes, d.Bytes)
+			}
+		}
+		for _, op := range ending {
+			w.do(op)
+		}
+		in := w.instance("c")
+		if got := cmp.Or(in.Status.Fault, &Fault{}).Message; !strings.Contains(got, fault) || (got == "") != (fault == "") {
+			t.Errorf("the clone's fault is %q, want %q", got, fault)
+		}
+		if fault == "" && slices.ContainsFunc(in.Images, isBootDisk) {
+			t.Error("the clone depends on the image, although its snapshot did not")
+		}
+		if n := w.serverSnapshot("s"); n.Status != ServerSnapshotDeleted || in.Mode.Restore != "" {
+			t.Errorf("after %q the snapshot is %s, and the clone awaits %q", fault, n.Status, in.Mode.Restore)
+		}
+	}
 }

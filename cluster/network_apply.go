@@ -7,6 +7,21 @@ import (
 )
 
 func (s networkState) saveNetwork(o *PutNetwork) ([]string, *Error) {
+	if o.Subnet == nil {
+		return s.saveOnlyNetwork(o)
+	}
+	return transactional(networkState.saveNetworkWithSubnet)(s, o)
+}
+
+func (s networkState) saveNetworkWithSubnet(o *PutNetwork) ([]string, *Error) {
+	ids, err := s.saveOnlyNetwork(o)
+	if err == nil {
+		_, err = s.saveSubnet(o.Subnet)
+	}
+	return ids, err
+}
+
+func (s networkState) saveOnlyNetwork(o *PutNetwork) ([]string, *Error) {
 	n := o.Network
 	old, exists := lookup(&s.t.networks, n.ID)
 	if !s.t.allKnow(commandSet12) { // earlier builds do not read these fields

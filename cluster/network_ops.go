@@ -3,6 +3,9 @@ package cluster
 // PutNetwork makes or replaces a network. OverQuota past the project's limit.
 type PutNetwork struct {
 	Network Network `json:"network"`
+
+	// Subnet is created with the network. If it is refused, so is the network.
+	Subnet *PutSubnet `json:"subnet,omitempty" since:"19"`
 }
 
 // DeleteNetwork removes a network and its subnets. Conflict while it has ports.

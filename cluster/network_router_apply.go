@@ -54,7 +54,11 @@ func (s networkState) saveRouter(o *PutRouter) ([]string, *Error) {
 			return nil, err
 		}
 	}
-	return []string{string(r.ID)}, s.storeRouter(r, old.Networks())
+	err := s.storeRouter(r, old.Networks())
+	if err == nil && o.Interface != nil {
+		_, err = s.addRouterInterface(o.Interface)
+	}
+	return []string{string(r.ID)}, err
 }
 
 // storeRouter checks and stores a changed router. before are the networks that it had.

@@ -26,6 +26,9 @@ const (
 type PutRouter struct {
 	Router  Router         `json:"router"`
 	Gateway *GatewayChange `json:"gateway,omitempty"` // nil leaves the gateway as it is
+
+	// Interface is added afterwards. If it is refused, so is the router.
+	Interface *AddRouterInterface `json:"interface,omitempty" since:"19"`
 }
 
 // GatewayChange sets a router's external gateway, or removes it if Network is empty.

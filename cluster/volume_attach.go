@@ -10,6 +10,26 @@ import (
 const MaxVolumesPerInstance = 26
 
 func (s volumeState) attachVolume(o *AttachVolume) ([]string, *Error) {
+	if o.New == nil {
+		return s.attachExisting(o)
+	}
+	return transactional(volumeState.attachNew)(s, o)
+}
+
+// attachNew leaves the volume's file to the server's node, as giveVolumes does.
+func (s volumeState) attachNew(o *AttachVolume) ([]string, *Error) {
+	if o.New.ID != o.Volume || o.New.Source != nil {
+		return nil, Errorf(Invalid, "A new volume must be the one that is attached, and cannot have a source.")
+	}
+	v, err := s.makeVolume(o.New)
+	if err != nil {
+		return nil, err
+	}
+	s.putVolume(v)
+	return s.attachExisting(o)
+}
+
+func (s volumeState) attachExisting(o *AttachVolume) ([]string, *Error) {
 	v, ok := s.t.volumes.Get(o.Volume)
 	if !ok {
 		return nil, missingVolume(o.Volume)

@@ -33,6 +33,10 @@ func (o *CreateGroupSnapshot) servers(v *View) []InstanceID {
 }
 
 func (o *AttachVolume) isLocal(v *View) bool {
+	if o.New != nil {
+		t, ok := tablesOf(v).volumeType(o.New.Type)
+		return ok && !t.Backend().ClusterWide()
+	}
 	volume, ok := tablesOf(v).volumes.Get(o.Volume)
 	return ok && !volume.Backend().ClusterWide()
 }

@@ -48,6 +48,10 @@ type AttachVolume struct {
 	Volume     VolumeID   `json:"volume"`
 	Attachment Attachment `json:"attachment"`
 	By         By         `json:"by"`
+
+	// New is created first, as in CreateVolume, and has the ID Volume. It must have no source. If it
+	// cannot be attached, it is not created.
+	New *Volume `json:"new,omitempty" since:"19"`
 }
 
 // DetachVolume detaches a volume from an instance. The attachment is deleted when the instance's

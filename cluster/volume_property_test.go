@@ -15,8 +15,13 @@ func drawVolumeOp(t *rapid.T, v *View) Op {
 	case 3:
 		return &ExtendVolume{ID: VolumeID(id), SizeGiB: rapid.Int64Range(1, 90).Draw(t, "size"), InUse: rapid.Bool().Draw(t, "in use")}
 	case 4, 5:
-		return &AttachVolume{Volume: VolumeID(id), Attachment: Attachment{ID: AttachmentID(id + string(instance)), Instance: instance,
+		o := &AttachVolume{Volume: VolumeID(id), Attachment: Attachment{ID: AttachmentID(id + string(instance)), Instance: instance,
 			DeleteOnTermination: rapid.Bool().Draw(t, "goes")}}
+		if _, exists := v.Volume(o.Volume); !exists {
+			o.New = &someVolume(id).Volume
+			o.New.Type = pick(t, "type", "local", "shared")
+		}
+		return o
 	case 6:
 		return &DetachVolume{Volume: VolumeID(id), Instance: instance}
 	case 7:

@@ -2041,6 +2041,45 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Cancel the restore of a server. One that has started from its backup needs `?discard_writes=true`.
       x-access: member
+  /instances/{instance}/clone:
+    post:
+      externalDocs:
+        url: cluster-api.md#server-snapshots
+      operationId: postInstancesByInstanceClone
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: instance
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                clone:
+                  $ref: '#/components/schemas/NewClone'
+              required:
+                - clone
+              type: object
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  restore:
+                    $ref: '#/components/schemas/Restore'
+                required:
+                  - restore
+                type: object
+          description: Accepted
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Clone a server as it is now
+      x-access: member
   /instances/{instance}/copies:
     get:
       operationId: getInstancesByInstanceCopies

@@ -302,6 +302,8 @@ var operations = []operation{
 		"Roll the server back to a snapshot", "#server-snapshots"},
 	{"POST /server-snapshots/{snapshot}/clone", member, 202, object{"clone": clusterapi.NewClone{}}, object{"restore": clusterapi.Restore{}},
 		"Create a server from a snapshot", "#server-snapshots"},
+	{"POST /instances/{instance}/clone", member, 202, object{"clone": clusterapi.NewClone{}}, object{"restore": clusterapi.Restore{}},
+		"Clone a server as it is now", "#server-snapshots"},
 
 	{"POST /confirm-restore", admin, 204, nil, nil, "Confirm that the cluster from which this one was restored is off", ""},
 	{"GET /backup", socket, 200, nil, mediaType("application/octet-stream"), "Download the cluster state", "#backup-and-recovery"},

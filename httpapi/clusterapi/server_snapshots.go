@@ -47,7 +47,7 @@ type NewServerSnapshot struct {
 	Description string `json:"description,omitempty"`
 }
 
-// NewClone is the body of a request to create a server from a snapshot, below the key "clone".
+// NewClone is the body of a request to create a server from another or from a snapshot, below the key "clone".
 type NewClone struct {
 	Name string `json:"name"`
 	Pool string `json:"pool,omitempty"`
@@ -65,7 +65,8 @@ func (s *server) serverSnapshotRoutes(r chi.Router) {
 	r.Get("/server-snapshots/{snapshot}", s.forSnapshot(http.StatusOK, (*backupCall).showServerSnapshot))
 	r.Delete("/server-snapshots/{snapshot}", s.forSnapshot(http.StatusOK, (*backupCall).deleteServerSnapshot))
 	r.Post("/server-snapshots/{snapshot}/rollback", s.forSnapshot(http.StatusAccepted, (*backupCall).rollBackServer))
-	r.Post("/server-snapshots/{snapshot}/clone", s.forSnapshot(http.StatusAccepted, (*backupCall).cloneServer))
+	r.Post("/server-snapshots/{snapshot}/clone", s.forSnapshot(http.StatusAccepted, (*backupCall).cloneSnapshot))
+	r.Post("/instances/{instance}/clone", s.forBackups(http.StatusAccepted, (*backupCall).cloneServer))
 	r.Get("/templates", s.forBackups(http.StatusOK, (*backupCall).listTemplates))
 }
 
@@ -107,7 +108,7 @@ func (c *backupCall) renderServerSnapshot(n *cluster.ServerSnapshot) ServerSnaps
 			out.VolumesGiB = append(out.VolumesGiB, d.SizeGiB)
 		}
 	}
-	if c.view.ServerSnapshotInUse(n.ID) {
+	if n.Status == cluster.ServerSnapshotAvailable && c.view.ServerSnapshotInUse(n.ID) {
 		out.Status = "restoring"
 	} else if n.Files.Next.Node != "" {
 		out.Status = "moving"
@@ -179,41 +180,81 @@ func (c *backupCall) rollBackServer(n *cluster.ServerSnapshot) (any, error) {
 	return map[string]Restore{"restore": {ServerID: id}}, err
 }
 
-func (c *backupCall) cloneServer(n *cluster.ServerSnapshot) (any, error) {
+func (c *backupCall) readClone() (*NewClone, error) {
 	body, err := rest.DecodeStrict[struct {
 		Clone NewClone `json:"clone"`
 	}](c.r)
 	if err != nil {
 		return nil, err
 	}
-	networks := *cmp.Or(body.Clone.Networks, &[]string{})
+	asked := &body.Clone
+	asked.Networks = cmp.Or(asked.Networks, &[]string{})
 	switch {
-	case body.Clone.Name == "":
+	case asked.Name == "":
 		return nil, cluster.Errorf(cluster.Invalid, "A clone needs a name.")
-	case len(networks) > maxRestoreReferences || slices.Contains(networks, ""):
+	case len(*asked.Networks) > maxRestoreReferences || slices.Contains(*asked.Networks, ""):
 		return nil, cluster.Errorf(cluster.Invalid, "A clone takes at most %d networks, each by its ID or name.", maxRestoreReferences)
-	case n.Status != cluster.ServerSnapshotAvailable:
+	}
+	return asked, nil
+}
+
+// cloneServer clones a server as it is now. It plans the clone from a dry run of the snapshot.
+func (c *backupCall) cloneServer() (any, error) {
+	asked, err := c.readClone()
+	if err != nil {
+		return nil, err
+	}
+	if rest.Repeats(c.r, c.view) { // The first attempt's snapshot would fail the dry run. Its result is remembered.
+		id, err := c.change(&cluster.CloneServer{})
+		return map[string]Restore{"restore": {ServerID: id}}, err
+	}
+	in, err := c.findServer(rest.Param(c.r, "instance"), c.project)
+	if err != nil {
+		return nil, err
+	}
+	id, fork := rest.NewUUID(), c.view.Fork()
+	take := &cluster.CreateServerSnapshot{ID: id, Server: in.ID, Name: "clone-" + id[:8], Description: "Temporary, for a clone"}
+	if err := fork.Try(take); err != nil {
+		return nil, err
+	}
+	begun, _ := fork.View().ServerSnapshot(id)
+	taken := *begun
+	taken.Status = cluster.ServerSnapshotAvailable
+	return c.clone(&taken, asked, take)
+}
+
+func (c *backupCall) cloneSnapshot(n *cluster.ServerSnapshot) (any, error) {
+	asked, err := c.readClone()
+	if err != nil {
+		return nil, err
+	}
+	if n.Status != cluster.ServerSnapshotAvailable {
 		return nil, cluster.Errorf(cluster.Conflict, "Snapshot %q is not available: its status is %s.", n.Name, n.Status)
 	}
-	planner := &restore.Planner{View: c.view, Backup: n.AsBackup(), Project: n.Project, By: c.by(c.r), Admin: c.admin, Clone: true, Pool: body.Clone.Pool}
+	return c.clone(n, asked, nil)
+}
+
+// clone creates a server from a snapshot, which exists unless take is set.
+func (c *backupCall) clone(n *cluster.ServerSnapshot, asked *NewClone, take *cluster.CreateServerSnapshot) (any, error) {
+	planner := &restore.Planner{View: c.view, Backup: n.AsBackup(), Project: n.Project, By: c.by(c.r), Admin: c.admin, Clone: true, Pool: asked.Pool}
 	planner.By.User = cmp.Or(planner.By.User, n.Saved.Server.User, socketUser)
-	changes := restore.ServerChanges{Name: body.Clone.Name, Flavor: body.Clone.Flavor}
-	for _, network := range networks {
+	changes := restore.ServerChanges{Name: asked.Name, Flavor: asked.Flavor}
+	for _, network := range *asked.Networks {
 		changes.Networks = append(changes.Networks, restore.NIC{Network: network})
 	}
 	as, err := planner.ToNewServer(changes)
 	if err == nil {
-		err = c.protectClone(as, body.Clone.HA)
+		err = c.protectClone(as, asked.HA)
 	}
 	if err != nil {
 		return nil, err
 	}
 	// The clone is built where the snapshot is.
-	pool, asked := c.view.Pool(body.Clone.Pool)
-	if host, ok := c.view.Node(n.Files.At.Node); ok && asked && n.PlaceOn(host.ID) != 0 && !host.ReachesBackend(pool) {
-		return nil, cluster.Errorf(cluster.Conflict, "The host of snapshot %q does not have the pool %s.", n.Name, pool.Name())
+	pool, named := c.view.Pool(asked.Pool)
+	if host, ok := c.view.Node(n.Files.At.Node); ok && named && n.PlaceOn(host.ID) != 0 && !host.ReachesBackend(pool) {
+		return nil, cluster.Errorf(cluster.Conflict, "A clone is built on the host of its snapshot, which does not have the pool %s.", pool.Name())
 	}
-	id, err := c.createIfItFits(&cluster.CloneServer{As: *as}, as.Server.ID)
+	id, err := c.createIfItFits(&cluster.CloneServer{As: *as, Take: take}, as.Server.ID)
 	return map[string]Restore{"restore": {ServerID: id, Warning: planner.Warning()}}, err
 }
 

@@ -1,7 +1,9 @@
 package clusterapi_test
 
 import (
+	"cmp"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -43,6 +45,11 @@ func (e *exchanges) exchangeServerSnapshots() {
 		e.Must(&cluster.DeleteInstance{ID: in.ID})
 	}
 	e.do("DELETE "+snapshot, "")
+	e.reportRunning(webID)
+	e.do("POST /instances/"+webID+"/clone", `{"clone":{"name":"twin"}}`)
+	for in := range e.Local().InstancesOn("") {
+		e.Must(&cluster.DeleteInstance{ID: in.ID})
+	}
 }
 
 // A member of another project can neither see nor use a snapshot, whichever name or ID it gives.
@@ -86,4 +93,47 @@ func TestServerSnapshots_OfALockedServerAreDeletedOnlyByAdministrators(t *testin
 	if status, _, text := a.ask("DELETE", snapshot, "admin", ""); status != http.StatusNoContent {
 		t.Errorf("an administrator gets %d: %s", status, text)
 	}
+}
+
+// One request creates a clone and its snapshot, or neither. A lock of the original does not keep the
+// snapshot from being deleted.
+func TestClone_OfAServerAsItIsNowIsOneRequest(t *testing.T) {
+	a := newAPI(t)
+	a.instance(webID, a.Node.ID, &cluster.Explanation{Node: a.Node.ID})
+	a.reportRunning(webID)
+	a.Must(&cluster.UpdateInstance{ID: webID, Locked: new("admin")})
+	const request, body = "POST /instances/" + webID + "/clone", `{"clone":{"name":"twin"}}`
+	want := func(servers, snapshots int) {
+		t.Helper()
+		v := a.Local()
+		if i, n := len(slices.Collect(v.Instances())), len(slices.Collect(v.ServerSnapshots(""))); i != servers || n != snapshots {
+			t.Fatalf("there are %d servers and %d snapshots, want %d and %d", i, n, servers, snapshots)
+		}
+	}
+	limit := func(limits map[cluster.QuotaName]int64) {
+		old, _ := a.Local().Quota(a.Projs["demo"])
+		a.Must(&cluster.PutQuota{Quota: cluster.Quota{Project: a.Projs["demo"], Limits: limits, Revision: cmp.Or(old, &cluster.Quota{}).Revision}})
+	}
+	a.as("other", 404, request, body)
+	a.as("demo", 400, request, `{"clone":{"name":"twin","flavor":"none"}}`)
+	for _, full := range []cluster.QuotaName{cluster.QuotaInstances, cluster.QuotaSnapshots} {
+		limit(map[cluster.QuotaName]int64{full: 0})
+		a.as("demo", 403, request, body)
+	}
+	want(1, 0)
+
+	limit(nil)
+	made := a.as("demo", 202, request, body, "Idempotency-Key", "once")
+	if again := a.as("demo", 202, request, body, "Idempotency-Key", "once"); again != made {
+		t.Errorf("the repeated request gets %s instead of %s", again, made)
+	}
+	want(2, 1)
+	for in := range a.Local().InstancesOn("") {
+		a.Must(&cluster.PlaceInstance{ID: in.ID, Generation: in.Generation, Epoch: in.Epoch, Node: a.Node.ID})
+	}
+	a.completeSnapshot()
+	for r := range a.Local().BackupRestoresOn(a.Node.ID) {
+		a.Must(&cluster.ReportBackupRestore{ID: r.ID, Node: r.Node, Done: true})
+	}
+	want(2, 0)
 }

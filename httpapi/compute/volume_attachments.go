@@ -1,6 +1,7 @@
 package compute
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strconv"
@@ -119,7 +120,48 @@ func attachSchema(v version) *schema.Schema {
 	if v >= 79 {
 		known["delete_on_termination"] = schema.Boolean()
 	}
-	return schema.Wrap("volumeAttachment", schema.Record(known, "volumeId"))
+	known[fieldNewVolume] = schema.Record(map[string]*schema.Schema{
+		"name": schema.Text(0, 255), "size": schemaCount, "volume_type": schema.Text(0, 255),
+	}, "size")
+	return schema.Wrap("volumeAttachment", schema.Record(known))
+}
+
+// fieldNewVolume describes an empty volume to create and attach, in place of volumeId.
+const fieldNewVolume = "kilonova:volume"
+
+type newDisk struct {
+	Name string            `json:"name"`
+	Size osapi.OptionalInt `json:"size"`
+	Type string            `json:"volume_type"`
+}
+
+// volumeToAttach finds the volume that a request names, or describes the new one in the server's project.
+func (c *call) volumeToAttach(in *cluster.Instance, ref string, disk *newDisk) (*cluster.Volume, error) {
+	switch {
+	case disk == nil && ref == "":
+		return nil, bad("Invalid input for field/attribute volumeAttachment. 'volumeId' is a required property")
+	case disk == nil:
+		id, _ := rest.CanonicalUUID(ref)
+		if v, ok := c.View.Volume(cluster.VolumeID(id)); ok && c.Caller.Sees(v.Project) {
+			return v, nil
+		}
+		return nil, notFound("Volume %s could not be found.", ref)
+	case ref != "":
+		return nil, bad("Give either volumeId or %s.", fieldNewVolume)
+	}
+	name := cmp.Or(disk.Type, c.View.DefaultVolumeTypeOf(in.Project))
+	t, ok := c.View.VolumeType(name)
+	if !ok || !c.Caller.Admin() && !t.OpenTo(in.Project) {
+		return nil, bad("The volume type %s could not be found.", name)
+	}
+	v := &cluster.Volume{
+		ID: cluster.VolumeID(rest.NewUUID()), Project: in.Project, User: c.Caller.User.ID, Name: disk.Name, SizeGiB: int64(disk.Size), Type: t.ID,
+		Traits: cluster.VolumeTraits{Multiattach: t.Multiattach()},
+	}
+	if v.SetBackend(t.Backend()); t.Encrypted() {
+		v.Secret = osapi.NewPassphrase()
+	}
+	return v, c.View.CheckVolumeKeys(t.ID)
 }
 
 // attachVolume gives a server a volume. The answer goes out before the guest has it.
@@ -131,6 +173,7 @@ func (c *call) attachVolume() error {
 	body, err := osapi.Decode[struct {
 		Want struct {
 			Volume string         `json:"volumeId"`
+			New    *newDisk       `json:"kilonova:volume"`
 			Device string         `json:"device"`
 			Tag    string         `json:"tag"`
 			Delete osapi.FlexBool `json:"delete_on_termination"`
@@ -143,10 +186,9 @@ func (c *call) attachVolume() error {
 		return err
 	}
 	w := &body.Want
-	id, _ := rest.CanonicalUUID(w.Volume)
-	v, ok := c.View.Volume(cluster.VolumeID(id))
-	if !ok || !c.Caller.Sees(v.Project) {
-		return notFound("Volume %s could not be found.", w.Volume)
+	v, err := c.volumeToAttach(in, w.Volume, w.New)
+	if err != nil {
+		return err
 	}
 	if v.Traits.Multiattach && c.Version < 60 {
 		return bad("Multiattach volumes are only supported starting with compute API version 2.60.")
@@ -157,18 +199,22 @@ func (c *call) attachVolume() error {
 	if err := refuseBadSectors(v.ImageMetadata, in.Spec.DeviceModels().DiskBus); err != nil {
 		return err
 	}
-	_, err = c.Change(&cluster.AttachVolume{Volume: v.ID, By: c.by(), Attachment: cluster.Attachment{
+	op := &cluster.AttachVolume{Volume: v.ID, By: c.by(), Attachment: cluster.Attachment{
 		ID: cluster.AttachmentID(rest.NewUUID()), Instance: in.ID, Device: w.Device, Tag: w.Tag, DeleteOnTermination: bool(w.Delete),
-	}})
+	}}
+	if w.New != nil {
+		op.New = v
+	}
+	res, err := c.Change(op)
 	if err != nil {
 		return err
 	}
-	if v, ok = c.View.Volume(v.ID); ok {
+	if v, ok := c.View.Volume(cluster.VolumeID(res.IDs[0])); ok { // A repeated request gets the volume of the first.
 		if a, ok := v.AttachmentTo(in.ID); ok {
 			return c.sendAttachment(v, a, true)
 		}
 	}
-	return notFound("Volume %s could not be found.", w.Volume)
+	return notFound("Volume %s could not be found.", res.IDs[0])
 }
 
 func (c *call) detachVolume() error {

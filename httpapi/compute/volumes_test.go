@@ -306,3 +306,33 @@ func TestRescue_OfVolumesSinceItsMicroversion(t *testing.T) {
 	l.act("demo", "2.86", id, rescue).fails(400, "Instance "+string(id)+" cannot be rescued: Cannot rescue a volume-backed instance")
 	l.act("demo", "2.87", id, rescue).want(200)
 }
+
+// One request creates a volume and attaches it. Each refusal leaves no volume.
+func TestVolumes_AreCreatedAndAttachedOrNeither(t *testing.T) {
+	l := newLab(t)
+	id := l.server("demo", "s", nil)
+	add := func(volume object) *answer {
+		return l.do("demo", "2.89", "POST", "/servers/"+string(id)+"/os-volume_attachments",
+			object{"volumeAttachment": object{"kilonova:volume": volume, "delete_on_termination": true}})
+	}
+	add(object{"name": "data"}).fails(400, "'size' is a required property")
+	add(object{"size": 1, "volume_type": "none"}).fails(400, "could not be found")
+	add(object{"size": 5000}).fails(403, "gigabytes")
+	add(object{"size": 1, "volume_type": "shared"}).fails(409, "shared") // Only the attachment finds that the host lacks it.
+	l.act("demo", "2.1", id, object{"lock": nil}).want(202)
+	add(object{"size": 1}).fails(409, "is locked")
+	l.act("demo", "2.1", id, object{"unlock": nil}).want(202)
+	l.setHost(cluster.CommandSet19 - 1)
+	add(object{"size": 1}).fails(409, "until all nodes are upgraded")
+	l.setHost(cluster.CommandVersion)
+	if a := l.do("demo", "", "GET", "/os-volumes", nil).want(200); a.count("volumes") != 0 {
+		t.Fatalf("the refusals have left %s", a.body)
+	}
+
+	made := add(object{"name": "data", "size": 2}).want(200).text("volumeAttachment", "volumeId")
+	l.settle()
+	v, _ := l.Local().Volume(cluster.VolumeID(made))
+	if v.Name != "data" || v.SizeGiB != 2 || v.Status != cluster.VolumeInUse || !v.Attachments[0].DeleteOnTermination {
+		t.Errorf("the volume is %+v", v)
+	}
+}

@@ -58,23 +58,29 @@ func objects(r *http.Request, name string, allowed []string) (all []attributes, 
 		all = []attributes{a}
 	}
 	for _, a := range all {
-		var unknown []string
-		for key := range a {
-			if slices.Contains(unsupportedAttributes[name], key) && a.isUnset(key) {
-				delete(a, key)
-			} else if !slices.Contains(allowed, key) {
-				unknown = append(unknown, key)
-			}
-		}
-		if len(unknown) > 0 {
-			slices.Sort(unknown)
-			return nil, many, cluster.Errorf(cluster.Invalid, "Unrecognized attribute(s) '%s'", strings.Join(unknown, ", "))
-		}
-		if err := a.checkIDs(); err != nil {
+		if err := a.checkKnown(name, allowed); err != nil {
 			return nil, many, err
 		}
 	}
 	return all, many, nil
+}
+
+// checkKnown refuses malformed IDs, and attributes that a resource does not have. It drops the
+// unsupported ones that ask for nothing.
+func (a attributes) checkKnown(resource string, allowed []string) error {
+	var unknown []string
+	for key := range a {
+		if slices.Contains(unsupportedAttributes[resource], key) && a.isUnset(key) {
+			delete(a, key)
+		} else if !slices.Contains(allowed, key) {
+			unknown = append(unknown, key)
+		}
+	}
+	if len(unknown) > 0 {
+		slices.Sort(unknown)
+		return cluster.Errorf(cluster.Invalid, "Unrecognized attribute(s) '%s'", strings.Join(unknown, ", "))
+	}
+	return a.checkIDs()
 }
 
 // unsupportedAttributes belong to extensions that are not served. Tools that copy resources from
@@ -95,7 +101,7 @@ func (a attributes) isUnset(key string) bool {
 // idAttributes are the attributes that Neutron requires to be UUIDs, whatever the resource.
 var idAttributes = []string{
 	"network_id", "subnet_id", "port_id", "floating_network_id", "internal_port_id", "subnetpool_id", "address_scope_id", "object_id",
-	"qos_policy_id", "resource_id", "target_id",
+	"qos_policy_id", "resource_id", "target_id", firstInterface,
 }
 
 // checkIDs refuses a malformed ID, which a lookup would report as not found.

@@ -59,6 +59,10 @@ type overrides[T any] struct {
 	// deletion replaces the handler of DELETE. The rollback of a bulk request still uses delete.
 	deletion func(*http.Request) (any, error)
 
+	// part is an attribute that creates a further resource with the record. Only the creation of a
+	// single record may have it, because the rollback of a bulk request knows nothing of that resource.
+	part string
+
 	adminWrites      bool // only administrators create, change and delete records
 	hiddenFromWrites bool // an update or deletion of a record that is only shared with the caller gets 404, not 403
 }
@@ -204,7 +208,9 @@ func (k *collection[T]) serveCreate(r *http.Request) (any, error) {
 	}
 	all, many, err := objects(r, k.name, k.accepted())
 	for _, a := range all {
-		err = cmp.Or(err, a.checkCommon())
+		if err = cmp.Or(err, a.checkCommon()); err == nil && many && a.has(k.part) {
+			err = invalid("%s cannot be used in a bulk request", k.part)
+		}
 	}
 	if err == nil && k.adminWrites && !c.Admin() {
 		err = denied("create_" + k.name)
@@ -238,7 +244,7 @@ func (k *collection[T]) serveUpdate(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(a.readOnly("tenant_id", "project_id"), a.readOnly(k.fixed...), a.checkCommon()); err != nil {
+	if err := cmp.Or(a.readOnly("tenant_id", "project_id", k.part), a.readOnly(k.fixed...), a.checkCommon()); err != nil {
 		return nil, err
 	}
 	if k.prepare != nil {

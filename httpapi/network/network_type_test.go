@@ -2,6 +2,7 @@ package network_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -164,4 +165,32 @@ func TestNetwork_MTUFollowsTheBridges(t *testing.T) {
 	a.want(400, "POST", "/v2.0/networks", "admin", `{"network":{"mtu":9000}}`)
 	a.want(400, "PUT", "/v2.0/networks/"+ordinary, "admin", `{"network":{"mtu":9000}}`)
 	a.want(200, "PUT", "/v2.0/networks/"+jumbo, "admin", `{"network":{"name":"renamed"}}`)
+}
+
+// A network is created with its first subnet, or not at all.
+func TestNetworks_AreCreatedWithTheirFirstSubnet(t *testing.T) {
+	a := newAPI(t)
+	with := func(subnet string) string { return `{"name":"lan","kilonova:subnet":{` + subnet + `}}` }
+	const valid = `"cidr":"10.8.0.0/24","ip_version":4`
+	for subnet, status := range map[string]int{
+		``: 400, `"cidr":"10.8.0.0/33"`: 400, valid + `,"colour":"red"`: 400, valid + `,"project_id":"other"`: 400,
+		valid + `,"network_id":"00000000-0000-4000-8000-000000000000"`:        400,
+		valid + `,"allocation_pools":[{"start":"10.9.0.2","end":"10.9.0.9"}]`: 400,
+		`"cidr":"2001:db8::/64","kilonova:routable":true`:                     403,
+	} {
+		a.want(status, "POST", "/v2.0/networks", "demo", `{"network":`+with(subnet)+`}`)
+	}
+	a.want(400, "POST", "/v2.0/networks", "demo", `{"networks":[`+with(valid)+`]}`)
+	a.Must(&cluster.PutQuota{Quota: cluster.Quota{Project: a.Projs["other"], Limits: map[cluster.QuotaName]int64{cluster.QuotaSubnets: 0}}})
+	a.refused(409, "OverQuota", "POST", "/v2.0/networks", "other", `{"network":`+with(valid)+`}`)
+	for n := range a.Local().Networks() {
+		t.Fatalf("the refusals have left %+v", n)
+	}
+
+	id := cluster.NetworkID(str(t, a.want(201, "POST", "/v2.0/networks", "demo", `{"network":`+with(valid)+`}`), "network/id"))
+	subnets := slices.Collect(a.Local().SubnetsOf(id))
+	if len(subnets) != 1 || subnets[0].Gateway != "10.8.0.1" || !subnets[0].DHCP || subnets[0].Project != a.Projs["demo"] {
+		t.Errorf("the subnets are %+v", subnets)
+	}
+	a.want(400, "PUT", "/v2.0/networks/"+string(id), "demo", `{"network":`+with(`"cidr":"10.9.0.0/24"`)+`}`)
 }

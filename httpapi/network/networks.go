@@ -24,10 +24,13 @@ const (
 // unmanagedKey is the attribute for cluster.Network.Unmanaged, which Neutron does not have.
 const unmanagedKey = "kilonova:unmanaged"
 
+// firstSubnet is the attribute that describes a subnet to create with its network.
+const firstSubnet = "kilonova:subnet"
+
 var networkAttributes = []string{
 	"name", "description", "admin_state_up", "shared", "router:external", "mtu", "port_security_enabled",
 	"provider:network_type", "provider:physical_network", "provider:segmentation_id", "segments", "is_default", "availability_zone_hints",
-	"dns_domain", "qos_policy_id", unmanagedKey,
+	"dns_domain", "qos_policy_id", unmanagedKey, firstSubnet,
 }
 
 var networkErrors = map[cluster.Code]string{cluster.Conflict: "NetworkInUse"}
@@ -43,12 +46,11 @@ func (s *server) networkRoutes(r chi.Router) {
 		blank: func(id string, p cluster.ProjectID) *network {
 			return &network{ID: cluster.NetworkID(id), Project: p, PortSecurity: true}
 		},
-		apply:  applyNetwork,
 		put:    func(x *network) cluster.Op { return &cluster.PutNetwork{Network: *x} },
 		delete: func(id string, _ uint64) cluster.Op { return &cluster.DeleteNetwork{ID: cluster.NetworkID(id)} },
 		overrides: overrides[network]{
 			list: s.listNetworks, lookUp: findNetwork, clone: (*network).Clone,
-			deletion: s.deleteNetwork,
+			deletion: s.deleteNetwork, build: buildNetwork, part: firstSubnet,
 		},
 	}
 	networks.routes(r)
@@ -152,6 +154,26 @@ func findNetwork(v *cluster.View, c *rest.Caller, id string) (*cluster.Network, 
 		return nil, missing("Network", id)
 	}
 	return n, nil
+}
+
+// buildNetwork reads the attributes of a request into a command.
+func buildNetwork(r *http.Request, v *cluster.View, c *rest.Caller, a attributes, n *cluster.Network) (cluster.Op, error) {
+	var subnet attributes
+	if err := cmp.Or(applyNetwork(v, c, a, n), read(a, firstSubnet, &subnet)); err != nil {
+		return nil, err
+	}
+	put := &cluster.PutNetwork{Network: *n}
+	if subnet == nil {
+		return put, nil
+	}
+	if err := cmp.Or(subnet.checkKnown("subnet", subnetAttributes), subnet.checkCommon()); err != nil {
+		return nil, err
+	}
+	if subnet.has("network_id") {
+		return nil, invalid("%s cannot have a network_id", firstSubnet)
+	}
+	put.Subnet = &cluster.PutSubnet{Subnet: *blankSubnet(rest.NewUUID(), n.Project)}
+	return put, readNewSubnet(r, v, c, subnet, n, put.Subnet)
 }
 
 // applyNetwork reads the attributes of a request into a network.

@@ -10,9 +10,12 @@ import (
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
+// firstInterface is the attribute that names a subnet to connect a new router to.
+const firstInterface = "kilonova:subnet_id"
+
 var routerAttributes = []string{
 	"name", "description", "admin_state_up", "external_gateway_info", "routes", "tags",
-	"distributed", "ha", "availability_zone_hints", "flavor_id",
+	"distributed", "ha", "availability_zone_hints", "flavor_id", firstInterface,
 }
 
 func (s *server) routerRoutes(r chi.Router) {
@@ -29,7 +32,7 @@ func (s *server) routerRoutes(r chi.Router) {
 			return &cluster.DeleteRouter{ID: cluster.RouterID(id), Revision: revision}
 		},
 		overrides: overrides[router]{
-			list: s.listRouters, lookUp: findRouter, clone: (*router).Clone, build: buildRouter,
+			list: s.listRouters, lookUp: findRouter, clone: (*router).Clone, build: buildRouter, part: firstInterface,
 		},
 	}
 	routers.routes(r)
@@ -130,17 +133,20 @@ func (s *server) showRouter(r *http.Request) (any, error) {
 // buildRouter reads the attributes of a request into a command.
 func buildRouter(_ *http.Request, v *cluster.View, c *rest.Caller, a attributes, router *cluster.Router) (cluster.Op, error) {
 	put, rule := &cluster.PutRouter{Router: *router}, policyRule("router", router.Revision)
-	r := &put.Router
+	r, subnet := &put.Router, ""
 	up, distributed, ha := !r.Down, !r.Hints.NotDistributed, !r.Hints.NotHA
 	err := firstError(
 		a.text("name", &r.Name, maxName), a.text("description", &r.Description, maxDescription), a.boolean("admin_state_up", &up),
 		read(a, "tags", &r.Tags), a.boolean("distributed", &distributed), a.boolean("ha", &ha),
-		readZoneHints(a, &r.Hints.Zones), a.onlyUnset("flavor_id"), readRouterRoutes(a, &r.Routes),
+		readZoneHints(a, &r.Hints.Zones), a.onlyUnset("flavor_id"), readRouterRoutes(a, &r.Routes), read(a, firstInterface, &subnet),
 	)
 	if err != nil {
 		return nil, err
 	}
 	r.Down, r.Hints.NotDistributed, r.Hints.NotHA = !up, !distributed, !ha
-	put.Gateway, err = readGateway(v, c, a, r, rule)
-	return put, err
+	if put.Gateway, err = readGateway(v, c, a, r, rule); err != nil || subnet == "" {
+		return put, err
+	}
+	put.Interface = &cluster.AddRouterInterface{Router: r.ID, Subnet: cluster.SubnetID(subnet), NewPort: newPortIdentity()}
+	return put, mayAttachSubnet(v, c, subnet)
 }

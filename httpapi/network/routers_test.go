@@ -211,3 +211,24 @@ func TestRouter_PortsStayActiveWhileItIsDisabled(t *testing.T) {
 	x.shows("/v2.0/ports/"+x.inner, "demo", "status:ACTIVE")
 	x.shows(floating+"?fields=status", "demo", "status:DOWN")
 }
+
+// A router is created with its first interface, or not at all.
+func TestRouters_AreCreatedWithTheirFirstInterface(t *testing.T) {
+	x := newRouted(newAPI(t))
+	_, free := x.private("demo", "10.8.0.0/24")
+	_, foreign := x.private("other", "10.9.0.0/24")
+	on := func(subnet string) string {
+		return `{"external_gateway_info":{"network_id":"` + x.public + `"},"kilonova:subnet_id":"` + subnet + `"}`
+	}
+	before := x.Local().Usage(x.Projs["demo"])
+	for subnet, status := range map[string]int{x.sub: 409, foreign: 404, x.publicSubnet: 400, "first": 400} {
+		x.want(status, "POST", "/v2.0/routers", "demo", `{"router":`+on(subnet)+`}`)
+	}
+	x.want(400, "POST", "/v2.0/routers", "demo", `{"routers":[`+on(free)+`]}`)
+	x.want(400, "PUT", x.router, "demo", `{"router":`+on(free)+`}`)
+	if after := x.Local().Usage(x.Projs["demo"]); after != before {
+		t.Fatalf("the refusals have changed the usage from %+v to %+v", before, after)
+	}
+	id := str(t, x.want(201, "POST", "/v2.0/routers", "demo", `{"router":`+on(free)+`}`), "router/id")
+	x.want(200, "PUT", "/v2.0/routers/"+id+"/remove_router_interface", "demo", onSubnet(free))
+}

@@ -28,12 +28,10 @@ func (s *server) subnetRoutes(r chi.Router) {
 	subnets := &collection[subnet]{
 		server: s, path: "/subnets", name: "subnet",
 		attributes: subnetAttributes, fixed: []string{"cidr", "network_id", "ip_version", "use_default_subnetpool"},
-		head: func(x *subnet) recordHead { return recordHead{string(x.ID), x.Project, x.Revision} },
-		item: func(v *cluster.View, _ *rest.Caller, x *subnet) item { return subnetItem(v, x) },
-		tags: func(x *subnet) *[]string { return &x.Tags },
-		blank: func(id string, p cluster.ProjectID) *subnet {
-			return &subnet{ID: cluster.SubnetID(id), Project: p, DHCP: true}
-		},
+		head:   func(x *subnet) recordHead { return recordHead{string(x.ID), x.Project, x.Revision} },
+		item:   func(v *cluster.View, _ *rest.Caller, x *subnet) item { return subnetItem(v, x) },
+		tags:   func(x *subnet) *[]string { return &x.Tags },
+		blank:  blankSubnet,
 		put:    func(x *subnet) cluster.Op { return &cluster.PutSubnet{Subnet: *x} },
 		delete: func(id string, _ uint64) cluster.Op { return &cluster.DeleteSubnet{ID: cluster.SubnetID(id)} },
 		overrides: overrides[subnet]{
@@ -50,6 +48,10 @@ func (s *server) subnetRoutes(r chi.Router) {
 		},
 	}
 	subnets.routes(r)
+}
+
+func blankSubnet(id string, p cluster.ProjectID) *cluster.Subnet {
+	return &cluster.Subnet{ID: cluster.SubnetID(id), Project: p, DHCP: true}
 }
 
 // subnetBody is what clients see.
@@ -155,18 +157,15 @@ func subnetRefusal(err error) error {
 	return typed(err, map[cluster.Code]string{cluster.Conflict: "OverlappingAllocationPools", cluster.Invalid: "InvalidInput"})
 }
 
-// buildSubnet reads a request into a command. For a new subnet it fills in what Neutron would: the
-// first address is the gateway, and all others are for guests.
+// buildSubnet reads a request into a command.
 func buildSubnet(r *http.Request, v *cluster.View, c *rest.Caller, a attributes, subnet *cluster.Subnet) (cluster.Op, error) {
 	put := &cluster.PutSubnet{Subnet: *subnet}
 	n := &put.Subnet
-	var err error
-	if put.Grants, err = readGrants(v, c, a, string(n.ID), n.Project); err != nil {
-		return nil, err
-	}
 	if n.Revision != 0 {
+		var err error
 		old := subnet.Clone()
-		if err := applySubnet(a, n); err != nil {
+		put.Grants, err = readGrants(v, c, a, string(n.ID), n.Project)
+		if err := cmp.Or(err, applySubnet(a, n)); err != nil {
 			return nil, err
 		}
 		return put, checkSubnetValues(old, n, netip.MustParsePrefix(n.CIDR))
@@ -182,33 +181,41 @@ func buildSubnet(r *http.Request, v *cluster.View, c *rest.Caller, a attributes,
 	if !c.Sees(network.Project) {
 		return nil, denied("create_subnet")
 	}
+	return put, readNewSubnet(r, v, c, a, network, put)
+}
+
+// readNewSubnet completes the command for a new subnet of a network. It fills in what Neutron
+// would: the first address is the gateway, and all others are for guests.
+func readNewSubnet(r *http.Request, v *cluster.View, c *rest.Caller, a attributes, network *cluster.Network, put *cluster.PutSubnet) (err error) {
+	n := &put.Subnet
 	n.Network = network.ID
-	if err := cmp.Or(chooseRange(v, c, a, put), applyIPv6Modes(a, n), applySubnet(a, n)); err != nil {
-		return nil, err
+	put.Grants, err = readGrants(v, c, a, string(n.ID), n.Project)
+	if err := cmp.Or(err, chooseRange(v, c, a, put), applyIPv6Modes(a, n), applySubnet(a, n)); err != nil {
+		return err
 	}
 	if c.Admin() && !a.has(routable) && n.Pool == "" && ipVersion(n.CIDR) == 6 && v.AllKnow(cluster.CommandSet19) {
 		put.Grants[cluster.GrantRoutable] = true
 	}
 	if n.CIDR == "" {
 		if n.Gateway != "" || len(n.Pools) > 0 {
-			return nil, invalid("gateway_ip and allocation_pools are allowed only together with a cidr")
+			return invalid("gateway_ip and allocation_pools are allowed only together with a cidr")
 		}
 		// Apply chooses the range, so only its IP version is known.
 		pool, _ := v.SubnetPool(n.Pool)
 		anywhere := map[int]string{4: "0.0.0.0/0", 6: "::/0"}[pool.IPVersion()]
-		return put, checkSubnetValues(&cluster.Subnet{}, n, netip.MustParsePrefix(anywhere))
+		return checkSubnetValues(&cluster.Subnet{}, n, netip.MustParsePrefix(anywhere))
 	}
 	cidr := netip.MustParsePrefix(n.CIDR)
 	if err := cmp.Or(checkRange(cidr, network), checkSubnetValues(&cluster.Subnet{}, n, cidr)); err != nil {
-		return nil, err
+		return err
 	}
 	if err := checkOverlap(v, n); err != nil && !rest.Repeats(r, v) { // else it is the one that the first attempt made
-		return nil, err
+		return err
 	}
 	if len(n.Pools) == 0 {
 		n.Pools = cluster.DefaultPools(cidr, n.Gateway)
 	}
-	return put, nil
+	return nil
 }
 
 // applySubnet reads the attributes of a request that may change later, too.

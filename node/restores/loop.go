@@ -136,7 +136,7 @@ func (l *Loop) pass(ctx context.Context, view *cluster.View, wg *sync.WaitGroup)
 	for r := range view.BackupRestoresOn(l.cfg.Node) {
 		// The removal of a server's earlier disks may take its whole directory along.
 		_, removing := view.Tombstone(l.cfg.Node, r.Server.ID)
-		waits, server := (removing || awaitsPrimary(view, r)) && !r.Abandoned, r.Server.ID
+		waits, server := (removing || awaitsPrimary(view, r) || view.AwaitsSnapshot(r)) && !r.Abandoned, r.Server.ID
 		if r.Overlay != nil { // The reconciler removes the guest of an abandoned one first, and must not wait in turn.
 			if waits = removing && r.Abandoned; r.Abandoned {
 				server = ""

@@ -44,8 +44,9 @@ suite("interrupted changes and unusual text", { size: 1 }, async (it, { cluster,
     await loseAnswer(page, networks);
     await click(page, "Create network");
     await page.getByLabel("Name").fill("once");
+    await page.getByLabel("Address range").fill("10.7.0.0/24");
     await refused(page, "it takes effect only once");
-    await submitDialog(page, { "Address range": "10.7.0.0/24" });
+    await submitDialog(page);
     assert.deepEqual(
       (await networksNamed("once")).map((n) => n.subnets.length),
       [1],
@@ -53,20 +54,23 @@ suite("interrupted changes and unusual text", { size: 1 }, async (it, { cluster,
   });
 
   await it("a form of several steps says whether it left an incomplete object", async (t) => {
-    const page = await open(t, "/networks");
+    const flavors = "/compute/v2.1/flavors";
+    const halves = async () => (await cluster.api("GET", flavors)).flavors.filter((f) => f.name === "half");
+    const page = await login(t, browser, cluster.url, data.admin);
+    await page.goto("/ui/flavors");
     const drop = (method) => (route) =>
       route.request().method() === method ? route.abort() : route.fallback();
-    await page.route("**/network/v2.0/subnets", drop("POST"));
-    await click(page, "Create network");
+    await page.route(`**${flavors}/*/os-extra_specs`, drop("POST"));
+    await click(page, "Create flavor");
     await page.getByLabel("Name").fill("half");
-    await page.getByLabel("Address range").fill("10.8.0.0/24");
-    await refused(page, /is unreachable\. The network was not created\.$/);
-    assert.deepEqual(await networksNamed("half"), []);
+    await page.getByLabel("Extra specs").fill("note=half");
+    await refused(page, /is unreachable\. The flavor was not created\.$/);
+    assert.deepEqual(await halves(), []);
 
-    await page.route(`**${networks}/*`, drop("DELETE"));
-    await refused(page, "The network was created but may be incomplete.");
+    await page.route(`**${flavors}/*`, drop("DELETE"));
+    await refused(page, "The flavor was created but may be incomplete.");
     assert.doesNotMatch(await page.getByRole("dialog").textContent(), /only once/);
-    assert.equal((await networksNamed("half")).length, 1);
+    assert.equal((await halves()).length, 1);
   });
 
   await it("a stop whose answer was lost does not swallow a later stop", async (t) => {

@@ -118,25 +118,13 @@ suite("the jobs on a server's page", {}, async (it, { cluster, browser, data }) 
     await eventually("the snapshot to go", async () => (await snapshotsOf(id)).length === 0);
   });
 
-  await it("an abandoned clone says so, and logging out waits for its snapshot to go", async (t) => {
-    const { id, page } = await open(t, "abandoned");
-    let resolve;
-    const released = new Promise((done) => (resolve = done));
-    await page.route("**/server-snapshots/*", (route) => released.then(() => route.continue()));
+  await it("a clone is finished although its tab closes", async (t) => {
+    const { id, page } = await open(t, "left");
     await choose(page, "Actions", "Clone");
-    await Promise.all([
-      page.waitForRequest("**/server-snapshots/*"),
-      click(page.getByRole("dialog"), "Clone"),
-    ]);
-    await click(page, "Cancel");
-    await choose(page, data.member.name, "Log out");
-    await page.getByRole("dialog").getByText("has yet to delete the temporary snapshot").waitFor();
-    await checkScreen(page, "log-out-unfinished");
-    await click(page, "Cancel");
-    resolve();
-    await page.getByText("The clone abandoned-clone was cancelled").waitFor();
-    await eventually("the snapshot to go", async () => (await snapshotsOf(id)).length === 0);
-    assert.deepEqual(await findServers(api, "abandoned-clone"), []);
+    await Promise.all([page.waitForResponse("**/clone"), click(page.getByRole("dialog"), "Clone")]);
+    await page.goto("about:blank");
+    await awaitStatus(api, (await findServers(api, "left-clone"))[0].id, "ACTIVE");
+    assert.deepEqual(await snapshotsOf(id), []);
   });
 
   await it("backups need a target, and are scheduled, found and restored", async (t) => {

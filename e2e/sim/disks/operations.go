@@ -89,6 +89,7 @@ func volumeOperations() []*action {
 			do: withType((*step).command)},
 		{line: "kilonova volume attach {detached} {server} --wait", causes: "AttachVolume", states: atRest, weight: 4,
 			after: after("volume detach")},
+		{line: "api add disk {new} to {server} --pool {pool}", causes: "AttachVolume", states: atRest, when: fewVolumes, do: addDisk},
 		{line: "kilonova volume detach {attached} {server} --wait", causes: "DetachVolume", states: atRest, weight: 2},
 		{line: "kilonova volume extend {volume} --size {larger} --wait", causes: "ExtendVolume"},
 		{line: "kilonova volume move {volume} --pool {pool} --allow-no-ha --limit 200", causes: "MoveDisks"},
@@ -212,6 +213,18 @@ func volumeRequest(path, body string) func(*step) bool {
 		s.w.trace("%s: %v", s.text, err)
 		return err == nil
 	}
+}
+
+// addDisk creates a volume and attaches it in one request, as the web UI does.
+func addDisk(s *step) bool {
+	in := s.server()
+	if in == nil {
+		return false
+	}
+	body := fmt.Sprintf(`{"volumeAttachment":{"kilonova:volume":{"name":%q,"size":1,"volume_type":%q}}}`, s.args["new"], s.args["pool"])
+	_, err := s.w.client.request("POST", "/compute/v2.1/servers/"+string(in.ID)+"/os-volume_attachments", body, nil)
+	s.w.trace("%s: %v", s.text, err)
+	return err == nil
 }
 
 // abortMigration starts a live migration and aborts it, as one lasts only milliseconds.

@@ -7,21 +7,10 @@ import { identity } from "../api/client";
 import { poll, useList } from "../api/query";
 import { switchProject } from "../auth/login";
 import { logout, useSession, type Named } from "../auth/session";
-import {
-  Button,
-  DialogHost,
-  FormDialog,
-  Menu,
-  Notice,
-  openDialog,
-  Page,
-  perform,
-  Toasts,
-} from "../components";
+import { Button, DialogHost, Menu, Notice, Page, perform, Toasts } from "../components";
 import { nameOf } from "../format";
 import { ShutdownBanner } from "../pages/hosts/Shutdown";
 import { IncidentBanner } from "../pages/incident/story";
-import { unfinishedSteps } from "../pages/servers/followUp";
 import { areas, mayUse } from "./areas";
 import { Connection } from "./Connection";
 import { ErrorBoundary } from "./ErrorBoundary";
@@ -114,17 +103,6 @@ export function Shell() {
   );
 }
 
-/** Asks first if the tab still needs its login or its project. */
-function leave(verb: string, change: () => Promise<unknown>) {
-  const steps = unfinishedSteps();
-  if (steps.length === 0) return perform(change);
-  openDialog(
-    <FormDialog title={`${verb} now?`} submitLabel={verb} danger onSubmit={change}>
-      <p>This tab has yet to {steps.join(", and to ")}. If you do not wait, you must do that yourself.</p>
-    </FormDialog>,
-  );
-}
-
 function ProjectSwitch() {
   const { project } = useSession();
   const navigate = useNavigate();
@@ -142,7 +120,7 @@ function ProjectSwitch() {
       <select
         aria-label="Project"
         value={project.id}
-        onChange={({ target: { value } }) => leave("Switch project", () => change(value))}
+        onChange={({ target: { value } }) => perform(() => change(value))}
       >
         {projects.map((p) => (
           <option key={p.id} value={p.id}>
@@ -167,7 +145,7 @@ function UserMenu() {
         { label: "Light theme", run: () => applyTheme("light") },
         { label: "Dark theme", run: () => applyTheme("dark") },
         { label: "System theme", run: () => applyTheme("system") },
-        { label: "Log out", run: () => leave("Log out", async () => logout()) },
+        { label: "Log out", run: () => perform(async () => logout()) },
       ]}
     >
       <span className="clip">{nameOf(user)}</span>

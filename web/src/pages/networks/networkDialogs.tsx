@@ -11,7 +11,6 @@ import {
   TextField,
   type FormValues,
 } from "../../components";
-import { completeOrDelete } from "../../components/objects";
 import { nameOf } from "../../format";
 import { networksUrl, subnetsUrl, type Network, type Subnet } from "./model";
 import { freeRange, overlaps } from "./ranges";
@@ -121,35 +120,31 @@ function SubnetFields({ provider }: { provider?: boolean }) {
   );
 }
 
-function createSubnet(v: FormValues, networkId: string, isPrivate: boolean) {
+function subnetFrom(v: FormValues, isPrivate: boolean) {
   const [cidr, start, end] = [v.text("cidr"), v.text("start"), v.text("end")];
   if (!start !== !end) throw new Error("Give both the first and the last address to assign, or neither.");
   const ipv6 = cidr.includes(":");
   const automatic = cidr.endsWith("/64") && !start ? "slaac" : "dhcpv6-stateful";
   const mode = ipv6 && v.checked("dhcp") ? automatic : undefined;
-  return api.post(subnetsUrl, {
-    subnet: {
-      name: v.text("name"),
-      network_id: networkId,
-      cidr,
-      ip_version: ipv6 ? 6 : 4,
-      gateway_ip: v.optional("gateway"),
-      allocation_pools: start ? [{ start, end }] : undefined,
-      dns_nameservers: dnsServers(v),
-      enable_dhcp: v.checked("dhcp"),
-      ipv6_address_mode: mode,
-      // On a provider network, the existing router sends the advertisements.
-      ipv6_ra_mode: isPrivate ? mode : undefined,
-    },
-  });
+  return {
+    name: v.text("name"),
+    cidr,
+    ip_version: ipv6 ? 6 : 4,
+    gateway_ip: v.optional("gateway"),
+    allocation_pools: start ? [{ start, end }] : undefined,
+    dns_nameservers: dnsServers(v),
+    enable_dhcp: v.checked("dhcp"),
+    ipv6_address_mode: mode,
+    // On a provider network, the existing router sends the advertisements.
+    ipv6_ra_mode: isPrivate ? mode : undefined,
+  };
 }
 
 async function createNetwork(v: FormValues, attributes: object, isPrivate: boolean) {
-  const { id } = (
-    await api.post<{ network: Network }>(networksUrl, { network: { name: v.text("name"), ...attributes } })
-  ).network;
-  if (v.checked("unmanaged")) return;
-  await completeOrDelete("network", `${networksUrl}/${id}`, () => createSubnet(v, id, isPrivate));
+  const subnet = v.checked("unmanaged") ? undefined : subnetFrom(v, isPrivate);
+  await api.post(networksUrl, {
+    network: { name: v.text("name"), ...attributes, "kilonova:subnet": subnet },
+  });
 }
 
 export function CreateNetworkDialog({ name }: { name?: string }) {
@@ -247,8 +242,10 @@ export function ProviderNetworkDialog({ name }: { name?: string }) {
 
 export function AddSubnetDialog({ net }: { net: Network }) {
   const provider = !!net["provider:physical_network"];
+  const submit = async (v: FormValues) =>
+    api.post(subnetsUrl, { subnet: { ...subnetFrom(v, !provider), network_id: net.id } });
   return (
-    <FormDialog title="Add subnet" submitLabel="Add" onSubmit={(v) => createSubnet(v, net.id, !provider)}>
+    <FormDialog title="Add subnet" submitLabel="Add" onSubmit={submit}>
       <TextField label="Name" name="name" />
       <SubnetFields provider={provider} />
     </FormDialog>

@@ -1,7 +1,7 @@
 import { api } from "../../api/client";
 import { useSession } from "../../auth/session";
 import { FormDialog, Loaded, SelectField, TextField, type FormValues } from "../../components";
-import { completeOrDelete, optionsOf } from "../../components/objects";
+import { optionsOf } from "../../components/objects";
 import {
   externalNetworks,
   listOf,
@@ -49,19 +49,18 @@ function gatewayFrom(v: FormValues) {
   return v.text("external") ? { network_id: v.text("external") } : null;
 }
 
-function addInterface(routerId: string, v: FormValues) {
-  return api.put(`${routersUrl}/${routerId}/add_router_interface`, { subnet_id: v.text("subnet") });
-}
-
 /** With connect set, the form proposes the first subnet that has no router. */
 export function CreateRouterDialog({ name, connect }: { name?: string; connect?: boolean }) {
   const { project } = useSession();
   const networking = useNetworking(project.id);
-  const submit = async (v: FormValues) => {
-    const attributes = { name: v.text("name"), external_gateway_info: gatewayFrom(v) ?? undefined };
-    const { id } = (await api.post<{ router: Router }>(routersUrl, { router: attributes })).router;
-    if (v.text("subnet")) await completeOrDelete("router", `${routersUrl}/${id}`, () => addInterface(id, v));
-  };
+  const submit = (v: FormValues) =>
+    api.post(routersUrl, {
+      router: {
+        name: v.text("name"),
+        external_gateway_info: gatewayFrom(v) ?? undefined,
+        "kilonova:subnet_id": v.optional("subnet"),
+      },
+    });
   return (
     <FormDialog title="Create router" submitLabel="Create" onSubmit={submit} disabled={!networking.data}>
       <TextField label="Name" name="name" required defaultValue={name} />
@@ -111,7 +110,9 @@ export function ConnectSubnetDialog({ router, n }: { router: Router; n: Networki
     <FormDialog
       title="Connect subnet"
       submitLabel="Connect"
-      onSubmit={(v) => addInterface(router.id, v)}
+      onSubmit={(v) =>
+        api.put(`${routersUrl}/${router.id}/add_router_interface`, { subnet_id: v.text("subnet") })
+      }
       disabled={options.length === 0}
     >
       {options.length === 0 ? (

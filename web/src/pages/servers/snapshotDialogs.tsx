@@ -6,14 +6,7 @@ import type { ApiObject } from "../../components/objects";
 import { bytes, count, MiB, nameOf, parseTime } from "../../format";
 import { PoolField } from "../pools/pool";
 import { pauseWarning } from "./server";
-import {
-  cloneServer,
-  cloneSnapshot,
-  datedName,
-  serverSnapshotsUrl,
-  takeSnapshot,
-  type ServerSnapshot,
-} from "./snapshots";
+import { cloneServer, datedName, serverSnapshotsUrl, takeSnapshot, type ServerSnapshot } from "./snapshots";
 
 export function TakeSnapshotDialog({ server }: { server: ApiObject }) {
   const [name] = useState(() => datedName("snapshot"));
@@ -64,20 +57,13 @@ export function cloneExplanation(snapshot?: ServerSnapshot): string {
 export function CloneDialog({ server, snapshot }: { server: ApiObject; snapshot?: ServerSnapshot }) {
   const navigate = useNavigate();
   const clone = async (v: FormValues, isOpen: () => boolean) => {
-    const name = v.text("name");
-    const pool = v.optional("pool");
-    const id = await (snapshot
-      ? cloneSnapshot(snapshot.id, name, pool)
-      : cloneServer(server.id, name, isOpen, pool));
-    if (id && isOpen()) await navigate(`/servers/${id}`);
+    const id = await cloneServer(server.id, snapshot?.id, v.text("name"), v.optional("pool"));
+    if (isOpen()) await navigate(`/servers/${id}`);
   };
   return (
     <FormDialog title={`Clone: ${nameOf(server)}`} submitLabel="Clone" onSubmit={clone}>
       <p>
-        {cloneExplanation(snapshot)}{" "}
-        {snapshot
-          ? `The disks are those of the snapshot ${nameOf(snapshot)}.`
-          : "This dialog stays open while a temporary snapshot is taken."}
+        {cloneExplanation(snapshot)} {snapshot && `The disks are those of the snapshot ${nameOf(snapshot)}.`}
       </p>
       <TextField label="Name" name="name" defaultValue={`${nameOf(server)}-clone`} required maxLength={255} />
       <PoolField optional="As the original" />

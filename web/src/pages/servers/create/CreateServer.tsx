@@ -19,7 +19,7 @@ import { count, nameOf, printable } from "../../../format";
 import { startRestore } from "../../backups/dialogs";
 import { useServerOptions } from "../../volumes/volume";
 import { isInstaller, useLoad, whyTooSmall } from "../choices";
-import { cloneServer, cloneSnapshot } from "../snapshots";
+import { cloneServer } from "../snapshots";
 import { Advanced } from "./Advanced";
 import {
   createPrivateNetwork,
@@ -91,15 +91,12 @@ function imageObstacle(order: Order, offer: Catalog): string | false {
   return !!image && why && `The image ${nameOf(image)} ${why}. Choose a larger size.`;
 }
 
-/** Carries out the order, and returns the ID of the server or the reservation, unless the user has abandoned a clone. */
-async function place(order: Order, catalog: Catalog, wanted: () => boolean): Promise<string | undefined> {
+/** Carries out the order, and returns the ID of the server or the reservation. */
+async function place(order: Order, catalog: Catalog): Promise<string | undefined> {
   const name = order.name.trim();
   const pool = poolOf(order);
   if (order.intent === "backup") return (await startRestore(order.backup, { name, pool })).server_id;
-  if (order.intent === "clone")
-    return order.snapshot
-      ? cloneSnapshot(order.snapshot, name, pool)
-      : cloneServer(order.original, name, wanted, pool);
+  if (order.intent === "clone") return cloneServer(order.original, order.snapshot, name, pool);
   const made = await api.post<Made>(`${compute}/servers`, requestOf(order, catalog));
   return made.server?.id ?? made.reservation_id;
 }
@@ -150,8 +147,7 @@ function CreateForm({
       draft.set({ networks }); // The network stays if the server is refused.
       gateways = await loadGateways(project.id);
     }
-    const id = await place({ ...order, networks }, { ...catalog, gateways }, isMounted);
-    if (!id) return;
+    const id = await place({ ...order, networks }, { ...catalog, gateways });
     draft.forget();
     toast(`Creating ${n === 1 ? printable(order.name) : count(n, "server")}.`);
     if (isMounted()) await navigate(n === 1 ? `/servers/${id}` : "/servers");

@@ -1,23 +1,13 @@
 import { api } from "../../../api/client";
 import { CheckField, FormDialog, Loaded, SelectField, TextField, type FormValues } from "../../../components";
-import { completeOrDelete } from "../../../components/objects";
 import { nameOf } from "../../../format";
-import { useVolumeTypeOptions, volumesUrl, type Volume } from "../../volumes/volume";
-import { readUntil } from "../followUp";
+import { useVolumeTypeOptions } from "../../volumes/volume";
 import { serverPath, type Server } from "../server";
 
-async function addDisk(server: Server, v: FormValues) {
+function addDisk(server: Server, v: FormValues) {
   const volume = { name: v.text("name"), size: v.number("size"), volume_type: v.optional("type") };
-  const { id } = (await api.post<{ volume: Volume }>(volumesUrl, { volume })).volume;
-  const url = `${volumesUrl}/${id}`;
-  await completeOrDelete("volume", url, async () => {
-    await readUntil(
-      () => api.get<{ volume: Volume }>(url),
-      ({ volume }) => volume.status !== "creating",
-    );
-    await api.post(`${serverPath(server.id)}/os-volume_attachments`, {
-      volumeAttachment: { volumeId: id, delete_on_termination: v.checked("delete") },
-    });
+  return api.post(`${serverPath(server.id)}/os-volume_attachments`, {
+    volumeAttachment: { "kilonova:volume": volume, delete_on_termination: v.checked("delete") },
   });
 }
 
