@@ -5,13 +5,14 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // auditedType lists the fields of a record whose values events show. A field that is not listed never
 // reaches the log.
 type auditedType struct {
 	record reflect.Type
-	fields []auditedField
+	fields func() []auditedField          // resolved on first use, because every command of the program would pay for it
 	find   func(t *tables, id string) any // nil: the record is that of the event's object
 }
 
@@ -25,13 +26,17 @@ type auditedField struct {
 // after an optional "name=". A "!" in front hides the values, and a "#" leaves the field to
 // administrators. A struct stands for all of its fields, so list those of one that may gain a secret.
 func audited(record any, words string) auditedType {
-	a := auditedType{record: reflect.TypeOf(record)}
+	t := reflect.TypeOf(record)
+	return auditedType{record: t, fields: sync.OnceValue(func() []auditedField { return auditedFields(t, words) })}
+}
+
+func auditedFields(record reflect.Type, words string) (fields []auditedField) {
 	for word := range strings.FieldsSeq(words) {
 		name, path, renamed := strings.Cut(strings.TrimLeft(word, "!#"), "=")
 		if !renamed {
 			path = name
 		}
-		f, at := auditedField{name: name, secret: word[0] == '!', admin: word[0] == '#'}, a.record
+		f, at := auditedField{name: name, secret: word[0] == '!', admin: word[0] == '#'}, record
 		for part := range strings.SplitSeq(path, ".") {
 			if at.Kind() == reflect.Pointer {
 				at = at.Elem()
@@ -39,13 +44,13 @@ func audited(record any, words string) auditedType {
 			all := reflect.VisibleFields(at)
 			i := slices.IndexFunc(all, func(f reflect.StructField) bool { return jsonName(f) == part })
 			if i < 0 {
-				panic(fmt.Sprintf("cluster: %s has no field %s", a.record, path))
+				panic(fmt.Sprintf("cluster: %s has no field %s", record, path))
 			}
 			f.path, at = append(f.path, all[i].Index), all[i].Type
 		}
-		a.fields = append(a.fields, f)
+		fields = append(fields, f)
 	}
-	return a
+	return fields
 }
 
 // from sets where the record comes from. find may return a nil pointer.
@@ -70,8 +75,8 @@ func (t *tables) auditedObject(a *Audit, id string) eventObject {
 	if reflect.TypeOf(o.record) != kind.record {
 		return o
 	}
-	o.values = make([]auditedValue, 0, len(kind.fields))
-	for _, f := range kind.fields {
+	o.values = make([]auditedValue, 0, len(kind.fields()))
+	for _, f := range kind.fields() {
 		v := reflect.ValueOf(o.record)
 		for _, index := range f.path {
 			if v = reflect.Indirect(v); v.IsValid() {

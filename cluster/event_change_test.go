@@ -12,7 +12,7 @@ import (
 func TestAuditedTypes_ShowNoSecretField(t *testing.T) {
 	suspect := regexp.MustCompile(`pass|secret|hash|payload|blob|user_data|token|(^|_)key$`)
 	for name, kind := range auditedTypes {
-		for _, f := range kind.fields {
+		for _, f := range kind.fields() {
 			at, names := kind.record, []string{}
 			for _, index := range f.path {
 				if at.Kind() == reflect.Pointer {
