@@ -84,7 +84,7 @@ func (c *cli) useToken() {
 // run calls a command. It gives what it wrote to standard output and standard error, and its error.
 func (c *cli) run(args ...string) (stdout, stderr string, err error) {
 	var out, notes bytes.Buffer
-	root := newRootCommand()
+	root := newRootCommand(args...)
 	root.SetArgs(args)
 	root.SetOut(&out)
 	root.SetErr(&notes)

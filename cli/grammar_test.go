@@ -243,3 +243,11 @@ func TestGrammar_RemoveRefusesTheFormOfADetach(t *testing.T) {
 		}
 	}
 }
+
+func TestRoot_BuildsOnlyTheCommandThatIsCalled(t *testing.T) {
+	for name := range topLevel {
+		if built := newRootCommand(name, "--help").Commands(); len(built) != 1 || built[0].Name() != name {
+			t.Errorf("%s builds %v", name, namesOf(built, (*cobra.Command).Name))
+		}
+	}
+}

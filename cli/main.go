@@ -29,7 +29,7 @@ func Main(programVersion string, pages fs.FS) int {
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := execute(ctx, newRootCommand()); err != nil {
+	if err := execute(ctx, newRootCommand(os.Args[1:]...)); err != nil {
 		if text := err.Error(); text != "" {
 			fmt.Fprintln(os.Stderr, "kilonova:", plainLines(text))
 		}
@@ -40,7 +40,7 @@ func Main(programVersion string, pages fs.FS) int {
 
 // Run runs one command line in this process, with no input and no terminal. The simulation uses it.
 func Run(ctx context.Context, args []string, out io.Writer) error {
-	root := newRootCommand()
+	root := newRootCommand(args...)
 	root.SetArgs(args)
 	root.SetIn(strings.NewReader(""))
 	root.SetOut(out)

@@ -23,7 +23,7 @@ var networkResource = resource[cloudNetwork]{
 	},
 }
 
-// exactName is the nameFilter of Neutron, which leaves the copies in drills out of such a search.
+// exactName is the nameFilter of Cinder and Neutron. Neutron leaves the copies in drills out of such a search.
 func exactName(name string) string { return name }
 
 func newNetworkCommand() *cobra.Command {

@@ -8,7 +8,22 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func newRootCommand() *cobra.Command {
+// topLevel builds the commands by their names.
+var topLevel = map[string]func() *cobra.Command{
+	"server": newServerCommand, "import": newImportCommand, "image": newImageCommand, "flavor": newFlavorCommand,
+	"network": newNetworkCommand, "subnet": newSubnetCommand, "keypair": newKeypairCommand, "volume": newVolumeCommand,
+	"router": newRouterCommand, "floating-ip": newFloatingIPCommand, "security-group": newSecurityGroupCommand, "port": newPortCommand,
+	"project": newProjectCommand, "user": newUserCommand, "role": newRoleCommand, "quota": newQuotaCommand,
+	"load-balancer": newLoadBalancerCommand, "node": newNodeCommand, "cluster": newClusterCommand, "sso": newSSOCommand,
+	"events": newEventsCommand, "webhook": newWebhookCommand, "mail": newMailCommand, "backup": newBackupsCommand,
+	"snapshot": newSnapshotsCommand, "pool": newPoolCommand, "ceph": newCephCommand, "device": newDeviceCommand,
+	"template": newTemplateCommand, "recycle-bin": newRecycleBinCommand, "status": newStatusCommand, "ldap": newLDAPCommand,
+	"san": newSANCommand, "standby": newStandbyCommand, "login": newLoginCommand, "logout": newLogoutCommand,
+	"version": newVersionCommand, "support-bundle": newSupportBundleCommand,
+}
+
+// newRootCommand builds only the top-level command with which the arguments begin, or else all.
+func newRootCommand(args ...string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "kilonova",
 		Short: "An OpenStack-compatible compute cloud without control-plane machines",
@@ -25,15 +40,13 @@ On another machine:   kilonova login 192.0.2.11`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	root.AddCommand(
-		newServerCommand(), newImportCommand(), newImageCommand(), newFlavorCommand(), newNetworkCommand(), newSubnetCommand(), newKeypairCommand(),
-		newVolumeCommand(), newRouterCommand(), newFloatingIPCommand(), newSecurityGroupCommand(), newPortCommand(),
-		newProjectCommand(), newUserCommand(), newRoleCommand(), newQuotaCommand(), newLoadBalancerCommand(),
-		newNodeCommand(), newClusterCommand(), newSSOCommand(), newEventsCommand(), newWebhookCommand(), newMailCommand(),
-		newBackupsCommand(), newSnapshotsCommand(), newPoolCommand(), newCephCommand(), newDeviceCommand(),
-		newTemplateCommand(), newRecycleBinCommand(), newStatusCommand(), newLDAPCommand(), newSANCommand(), newStandbyCommand(),
-		newLoginCommand(), newLogoutCommand(), newVersionCommand(), newSupportBundleCommand(),
-	)
+	if len(args) > 0 && topLevel[args[0]] != nil {
+		root.AddCommand(topLevel[args[0]]())
+	} else {
+		for _, build := range topLevel {
+			root.AddCommand(build())
+		}
+	}
 	applyGrammar(root)
 	return root
 }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
-	"github.com/gophercloud/gophercloud/v2/pagination"
 	"github.com/spf13/cobra"
 )
 
@@ -180,15 +179,6 @@ func (c *cloud) rows(ctx context.Context, list ...servers.Server) ([]serverRow, 
 		out = append(out, row)
 	}
 	return out, nil
-}
-
-func (c *cloud) serverPages(ctx context.Context, opts servers.ListOptsBuilder) (pagination.Page, error) {
-	s, err := c.compute()
-	if err != nil {
-		return nil, err
-	}
-	pages, err := servers.List(s, opts).AllPages(ctx)
-	return pages, doing("list servers", err)
 }
 
 func newServerListCommand(f *cloudFlags) *cobra.Command {

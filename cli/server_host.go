@@ -9,7 +9,6 @@ import (
 
 // serverExtras are the fields of a server that Gophercloud does not decode.
 type serverExtras struct {
-	ID          string `json:"id"`
 	Description string `json:"description"`
 	HostStatus  string `json:"host_status"` // members get it only while the host is down
 }
@@ -24,20 +23,32 @@ func hostNote(s serverRow) any {
 	return ""
 }
 
+// listedServer is read in one pass, while Gophercloud's pages and its own decoder take several.
+type listedServer struct {
+	plainServer
+	serverExtras
+	Image any `json:"image"` // a string if the server boots from a volume
+}
+
+type plainServer servers.Server
+
+var listedServers = resource[listedServer]{kind: "server", service: (*cloud).compute, key: "server", listPath: "servers/detail"}
+
 // printServers lists servers. The column that marks servers on dead hosts comes last and only when
 // there is such a server, so that the other columns stay where scripts expect them.
 func (c *cloud) printServers(ctx context.Context, opts serverQuery) error {
-	pages, err := c.serverPages(ctx, opts)
+	query, err := opts.values()
 	if err != nil {
 		return err
 	}
-	list, err := servers.ExtractServers(pages)
+	listed, err := listedServers.list(ctx, c, query)
 	if err != nil {
 		return err
 	}
-	var extras []serverExtras
-	if err := servers.ExtractServersInto(pages, &extras); err != nil {
-		return err
+	list, extras := make([]servers.Server, len(listed)), make([]serverExtras, len(listed))
+	for i, s := range listed {
+		list[i], extras[i] = servers.Server(s.plainServer), s.serverExtras
+		list[i].Image, _ = s.Image.(map[string]any)
 	}
 	rows, err := c.rows(ctx, list...)
 	if err != nil {

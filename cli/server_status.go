@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 )
 
@@ -44,13 +45,14 @@ type serverQuery struct {
 	statuses []string
 }
 
-// ToServerListQuery implements servers.ListOptsBuilder.
-func (q serverQuery) ToServerListQuery() (string, error) {
-	query, err := q.ListOpts.ToServerListQuery()
-	if len(q.statuses) == 0 {
-		return query, err
+func (q serverQuery) values() (url.Values, error) {
+	u, err := gophercloud.BuildQueryString(q.ListOpts)
+	if err != nil {
+		return nil, err
 	}
-	return "?" + strings.TrimLeft(query+"&"+url.Values{"status": q.statuses}.Encode(), "?&"), err
+	values := u.Query()
+	values["status"] = q.statuses
+	return values, nil
 }
 
 // cell is a value as the printer's reader should see it.

@@ -20,7 +20,7 @@ var volumeResource = resource[volumes.Volume]{
 	kind: "volume", service: (*cloud).volume, key: "volume", listPath: "volumes/detail", columns: volumeColumns,
 	named:      func(v volumes.Volume) named { return named{v.ID, v.Name} },
 	project:    func(v volumes.Volume) string { return v.TenantID },
-	perProject: true, deletedLater: true,
+	perProject: true, deletedLater: true, nameFilter: exactName,
 	unpiped: []column[volumes.Volume]{
 		{"Description", "description", func(v volumes.Volume) any { return v.Description }},
 		{"Properties", "properties", func(v volumes.Volume) any { return v.Metadata }},
