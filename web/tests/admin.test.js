@@ -64,7 +64,7 @@ suite("administration", { size: 1, flags }, async (it, { cluster, browser, data 
     await checkScreen(page, "settings-leases", { expectError: true });
     await page.getByLabel("Stop after").fill("20s");
     await page.keyboard.press("Enter");
-    await page.getByText("28.25s").waitFor();
+    await page.getByText("28.25 s").waitFor();
     await click(page, "Edit Placement");
     await submitDialog(page, { Pack: true, "Failovers at once": 7 });
     await click(page, "Edit Network defaults");

@@ -27,6 +27,13 @@ const buttons = Object.entries({
   "--overwrite": "Overwrite this cluster's own servers and volumes",
 });
 
+const leaseFields: Record<string, string> = {
+  freeze: "Freeze after",
+  stop: "Stop after",
+  kill: "Time to stop",
+  dead: "Dead after",
+};
+
 /** A command in backticks or quotes with the verb before it, or a lone flag. */
 const command = /(\b[Rr]un )?(?:`([^`]+)`|'(kilonova [^']+)')|(?<= )(--[a-z-]+)/g;
 
@@ -43,6 +50,7 @@ export function inUiTerms(message: string): string {
     .replace(/ \(--[^)]*\)/g, "")
     .replace(command, asButton)
     .replace(/\b(?:\d+h)?\d+m[\d.]+s\b/g, goDuration)
+    .replace(/\blease[-_](freeze|stop|kill|dead)\b/g, (_, time: string) => `“${leaseFields[time]}”`)
     .replace(/(?<=directory) <target>|<target>\//g, "") // Faults of backups hide the location from members.
     .replaceAll("<target>", "the target");
 }

@@ -4,6 +4,7 @@ import type { ReactNode } from "react";
 import { api, cluster } from "../../api/client";
 import type { Schemas } from "../../api/schemas";
 import { Button, FormDialog, openDialog, Properties, Section, type FormValues } from "../../components";
+import { goDuration } from "../../format";
 
 /** A request may leave out any key, but a response has all but the status of the encryption. */
 export type Settings = Required<Omit<Schemas["Settings"], "lease_dead_former" | "tunnel_encryption_status">> &
@@ -54,7 +55,9 @@ export function Group({ title, description, settings, keys, shown, children }: G
         </Button>
       }
     >
-      <Properties items={shown} />
+      <Properties
+        items={shown.map(([label, value]) => [label, typeof value === "string" ? goDuration(value) : value])}
+      />
     </Section>
   );
 }
