@@ -159,7 +159,7 @@ func (b *httpBalancerTest) reload() {
 
 func (b *httpBalancerTest) refusal() {
 	const tooLarge = "(?:a|b|c|d|e|f|g|h|i|j|k|l|m|n|o|p){1000}" // The API takes the group for one class.
-	b.openstack("loadbalancer l7policy create --name large --action REJECT web-80")
+	b.openstack("loadbalancer l7policy create --name large --action REDIRECT_TO_URL --redirect-url https://shop.example web-80")
 	b.openstack("loadbalancer l7rule create --type PATH --compare-type REGEX --value %s large", tooLarge)
 	b.Eventually("the fault is shown", changeLimit, func() error {
 		if shown := b.run("show web"); !strings.Contains(shown, "HAProxy refuses the regular expression") {

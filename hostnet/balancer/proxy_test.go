@@ -151,6 +151,7 @@ func TestProxy_FollowsPolicies(t *testing.T) {
 				{Conditions: append(when("FILE_TYPE", "EQUAL_TO", "", "sql"), spec.Condition{Type: "COOKIE", Compare: "EQUAL_TO", Key: "k", Value: "v", Invert: true})},
 				{Conditions: when("HEADER", "CONTAINS", "User-Agent", `"Bad Bot"`)},
 				{Conditions: when("HEADER", "CONTAINS", "User-Agent", `"KHTML, like"`)},
+				{Conditions: when("HEADER", "EQUAL_TO", "Platform", `"Android"`)},
 				{Conditions: when("PATH", "REGEX", "", `'^/quoted$'`)},
 				{Conditions: when("COOKIE", "EQUAL_TO", "!#$%&*+.^_|~-", "v")},
 				{}, // a policy without rules matches nothing
@@ -168,6 +169,7 @@ func TestProxy_FollowsPolicies(t *testing.T) {
 		l.expectHTTP("403", "http://web/api/dump.sql")
 		l.expectHTTP("403", "http://web/", "User-Agent", "A Bad Bot/1.0")
 		l.expectHTTP("403", "http://web/", "User-Agent", "Mozilla/5.0 (KHTML, like Gecko)")
+		l.expectHTTP("403", "http://web/", "Platform", `"Android"`)
 		l.expectHTTP("403", "http://web/quoted")
 		l.expectHTTP("403", "http://web/", "Cookie", "!#$%&*+.^_|~-=v")
 		l.expectHTTP("200 a", "http://web/dump.sql", "Cookie", "k=v")
@@ -294,13 +296,17 @@ func TestProxy_ReloadsWithoutLosingAConnection(t *testing.T) {
 }
 
 // An earlier release stored expressions that HAProxy refuses. The fault names one, and all else is applied.
+// If such a policy rejects requests, the former configuration stays.
 func TestProxy_SkipsOnlyThePoliciesThatHAProxyRefuses(t *testing.T) {
 	withHAProxy(t, func(l *lab) {
+		when := func(regex string) []spec.Condition {
+			return []spec.Condition{{Type: "PATH", Compare: "REGEX", Value: regex}}
+		}
 		apply := func(member int, regexes ...string) {
 			l.applyHTTP(func(p *spec.Proxy, pool *spec.Pool) {
 				pool.Members = pool.Members[member : member+1]
 				for _, regex := range regexes {
-					p.Policies = append(p.Policies, spec.Policy{Conditions: []spec.Condition{{Type: "PATH", Compare: "REGEX", Value: regex}}})
+					p.Policies = append(p.Policies, spec.Policy{URL: "https://shop.example", Code: 302, Conditions: when(regex)})
 				}
 			})
 			l.await("the old process to end", func() bool { return len(l.proxies()) == 1 })
@@ -311,10 +317,16 @@ func TestProxy_SkipsOnlyThePoliciesThatHAProxyRefuses(t *testing.T) {
 				l.Errorf("the fault is %v", err)
 			}
 			l.expectHTTP(want, "http://web/a/x")
-			l.expectHTTP("403", "http://web/secret")
+			l.expectHTTP("302 https://shop.example", "http://web/secret")
 		}
-		apply(1, "^/secret")
-		hostnettest.Must(l, l.lastFault())
+		for i, regex := range []string{"^/admin", `^/[\w-.]*admin`} {
+			l.applyHTTP(func(p *spec.Proxy, _ *spec.Pool) { p.Policies = []spec.Policy{{Conditions: when(regex)}} })
+			l.await("the old process to end", func() bool { return len(l.proxies()) == 1 })
+			if err := l.lastFault(); (err != nil) != (i == 1) {
+				l.Errorf("with %s, the fault is %v", regex, err)
+			}
+			l.expectHTTP("403", "http://web/admin")
+		}
 	})
 }
 

@@ -181,7 +181,7 @@ func (c *config) tlsOptions(t *spec.TLS) string {
 // policies writes a listener's policies. As in Octavia, those that reject come first, then those
 // that redirect, and then those that choose a pool.
 func (c *config) policies(l spec.Listener) {
-	var rejects, redirects, choices []string
+	var denials, redirects, choices []string
 	for i, p := range l.Proxy.Policies {
 		when := "if"
 		for j, condition := range p.Conditions {
@@ -191,6 +191,10 @@ func (c *config) policies(l spec.Listener) {
 			// req.hdr splits a header at commas, so no part has one. Either line of an ACL can match.
 			if condition.Type == "HEADER" && strings.Contains(repetition.ReplaceAllString(text, ""), ",") {
 				c.line("acl %s %s -- %s", name, strings.Replace(what, "req.hdr", "req.fhdr", 1), word(text))
+			}
+			// A client that sends the quotation marks too is not let through either.
+			if rejects(p) && !condition.Invert && condition.Compare != "REGEX" && text != condition.Value {
+				c.line("acl %s %s -- %s", name, what, word(condition.Value))
 			}
 			if condition.Invert {
 				name = "!" + name
@@ -202,18 +206,20 @@ func (c *config) policies(l spec.Listener) {
 		case p.URL != "": // Unlike "http-request redirect", this keyword gives "%" no meaning.
 			kind := map[bool]string{false: "location", true: "prefix"}[p.Prefix]
 			redirects = append(redirects, fmt.Sprintf("redirect %s %s code %d %s", kind, word(p.URL), p.Code, when))
-		case p.Pool == "":
-			rejects = append(rejects, "http-request deny "+when)
+		case rejects(p):
+			denials = append(denials, "http-request deny "+when)
 		default:
 			if name := c.use(l, p.Pool); name != "" {
 				choices = append(choices, "use_backend "+name+" "+when)
 			}
 		}
 	}
-	for _, rule := range slices.Concat(rejects, redirects, choices) {
+	for _, rule := range slices.Concat(denials, redirects, choices) {
 		c.line("%s", rule)
 	}
 }
+
+func rejects(p spec.Policy) bool { return p.URL == "" && p.Pool == "" }
 
 // repetition is the part of a regular expression in which a comma is not text.
 var repetition = regexp.MustCompile(`\{\d+,\d*\}`)

@@ -17,7 +17,8 @@ import (
 var ErrPolicySkipped = errors.New("its L7 policy has no effect until the rule is changed")
 
 // usablePolicies returns s without the policies that have a regular expression which HAProxy refuses,
-// so that they do not block other changes. The error names the first such expression.
+// so that they do not block other changes. The error names the first such expression. A policy that
+// rejects requests is never skipped: HAProxy then keeps the configuration that it has.
 func (p *Process) usablePolicies(ctx context.Context, s *spec.Balancer) (usable *spec.Balancer, skipped error) {
 	p.judgeRegexes(ctx, s)
 	isRefused := func(c spec.Condition) bool {
@@ -33,7 +34,7 @@ func (p *Process) usablePolicies(ctx context.Context, s *spec.Balancer) (usable 
 		if l.Proxy != nil {
 			proxy := *l.Proxy
 			proxy.Policies = slices.DeleteFunc(slices.Clone(proxy.Policies), func(x spec.Policy) bool {
-				return slices.ContainsFunc(x.Conditions, isRefused)
+				return !rejects(x) && slices.ContainsFunc(x.Conditions, isRefused)
 			})
 			next.Listeners[i].Proxy = &proxy
 		}
@@ -66,7 +67,7 @@ func (p *Process) judgeRegexes(ctx context.Context, s *spec.Balancer) {
 }
 
 // bisect records which expressions HAProxy refuses. After any other failure they stay unknown, and
-// so in the configuration: a policy that rejects requests must not be skipped by mistake.
+// so in the configuration.
 func (p *Process) bisect(ctx context.Context, s *spec.Balancer, regexes []string) {
 	if len(regexes) == 0 {
 		return
