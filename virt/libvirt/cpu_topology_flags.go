@@ -1,15 +1,8 @@
 package libvirt
 
 import (
-	"bytes"
 	"context"
-	"encoding/binary"
 	"encoding/xml"
-	"errors"
-	"fmt"
-	"io"
-	"io/fs"
-	"os"
 	"regexp"
 	"slices"
 
@@ -73,55 +66,4 @@ func (d *Driver) adaptCPU(ctx context.Context, document []byte) ([]byte, error) 
 		flags = append(flags, "cmp_legacy")
 	}
 	return setTopologyFlags(document, policy, flags...), err
-}
-
-// savedHeader is libvirt's virQEMUSaveHeader. The definition and the cookie follow it, each with a
-// final zero, and are padded to DataBytes so that they can be edited.
-type savedHeader struct {
-	Magic                                                [16]byte
-	Version, DataBytes, WasRunning, Format, CookieOffset uint32
-	Unused                                               [14]uint32
-}
-
-const (
-	savedMagic       = "LibvirtQemudSave"
-	maxSavedDataSize = 16 * mib
-)
-
-// adaptSavedCPU applies adaptCPU to a domain's saved memory. libvirt has no call that edits the cookie.
-func (d *Driver) adaptSavedCPU(ctx context.Context, dom rpc.Domain) error {
-	f, err := os.OpenFile(d.savedFile(dom), os.O_RDWR, 0)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
-		return nil // This libvirt has it elsewhere.
-	} else if err != nil {
-		return err
-	}
-	defer f.Close()
-	if err := editSaved(f, func(document []byte) ([]byte, error) { return d.adaptCPU(ctx, document) }); err != nil {
-		return fmt.Errorf("adapt the CPU of the saved guest: %w", err)
-	}
-	return nil
-}
-
-// editSaved rewrites the definition and the cookie in place. It leaves a format that it does not know to libvirt.
-func editSaved(f *os.File, edit func([]byte) ([]byte, error)) error {
-	var h savedHeader
-	if binary.Read(f, binary.NativeEndian, &h) != nil || string(h.Magic[:]) != savedMagic || h.Version != 2 || h.DataBytes > maxSavedDataSize {
-		return nil
-	}
-	data := make([]byte, h.DataBytes)
-	if _, err := io.ReadFull(f, data); err != nil {
-		return err
-	}
-	data = bytes.TrimRight(data, "\x00")
-	edited, err := edit(data)
-	if err != nil || bytes.Equal(edited, data) || len(edited) >= int(h.DataBytes) {
-		return err
-	}
-	if h.CookieOffset != 0 {
-		h.CookieOffset = uint32(bytes.IndexByte(edited, 0) + 1)
-	}
-	head, _ := binary.Append(nil, binary.NativeEndian, h) // It has a fixed size.
-	_, err = f.WriteAt(slices.Concat(head, edited, make([]byte, max(len(data)-len(edited), 0))), 0)
-	return errors.Join(err, f.Sync())
 }

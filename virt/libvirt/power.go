@@ -109,7 +109,7 @@ func (d *Driver) createDomain(ctx context.Context, id cluster.InstanceID, dom rp
 		return err
 	}
 	if restores { // reading a large memory takes its time
-		if err := d.adaptSavedCPU(ctx, dom); err != nil {
+		if err := d.adaptSaved(ctx, dom); err != nil {
 			return err
 		}
 		defer d.clocks.behind(id)

@@ -59,3 +59,18 @@ func TestQEMU_GuestNeverHasDirectIOWhereStablePagesAreNeeded(t *testing.T) {
 		t.Errorf("the cache mode is %s after a migration, and %s after a start", migrated, started)
 	}
 }
+
+// A guest is suspended with direct I/O, as by an earlier release, and resumes without it.
+func TestQEMU_GuestResumesWithoutDirectIOWhereStablePagesAreNeeded(t *testing.T) {
+	b := newBench(t, nil)
+	b.start()
+	if b.rootCache() != "none" {
+		t.Skip("the test's directory has no direct I/O")
+	}
+	b.must("save", b.driver.Save(b.ctx, b.id))
+	needStablePages(t, b.config.DataDir)
+	b.must("resume", b.driver.Start(b.ctx, b.id))
+	if got := b.rootCache(); got != "writeback" {
+		t.Errorf("the cache mode is %s", got)
+	}
+}
