@@ -1,11 +1,15 @@
 package reclaim
 
 import (
+	"context"
 	"math"
 	"os"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kilonova/kilonova/internal/backoff"
 )
 
 // Missing returns how many bytes less than wanted are available in the file system of dir, or 0 if it
@@ -23,6 +27,23 @@ func Missing(dir string, wanted func(capacity int64) int64) int64 {
 	}
 	finishDeletions(dir, uint32(fs.Type))
 	return measure()
+}
+
+// ZFS frees a deleted file's blocks with its next transaction groups, and has no call that waits for them.
+const (
+	zfsMagic    = 0x2fc12fc1
+	zfsPatience = 20 * time.Second
+)
+
+// AwaitDeletions gives ZFS some time to show the space of deleted files that make up for a shortage.
+func AwaitDeletions(ctx context.Context, dir string, wanted func(capacity int64) int64) {
+	ctx, cancel := context.WithTimeout(ctx, zfsPatience)
+	defer cancel()
+	var fs unix.Statfs_t
+	if unix.Statfs(dir, &fs) == nil && fs.Type == zfsMagic {
+		for Missing(dir, wanted) > 0 && backoff.Sleep(ctx, 200*time.Millisecond) {
+		}
+	}
 }
 
 // xfsEOFBlocks is struct xfs_fs_eofblocks.

@@ -19,9 +19,11 @@ func TestHolder_CountsAsFreeAndIsAskedWhileItIsRegistered(t *testing.T) {
 	if err := Statfs(dir, &fs); err != nil || fs.Bfree != fs.Blocks {
 		t.Errorf("%d of %d blocks are free (%v)", fs.Bfree, fs.Blocks, err)
 	}
-	Ensure(dir, 5)
+	const tooMuch = 1 << 59
+	Ensure(dir, tooMuch)
+	Ensure(dir, 1) // That much is free.
 	unregister()
-	if Ensure(dir, 6); h.asked != 5 {
+	if Ensure(dir, tooMuch+1); h.asked != tooMuch {
 		t.Errorf("the holder was asked for %d bytes", h.asked)
 	}
 }

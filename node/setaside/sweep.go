@@ -239,9 +239,10 @@ func (s *Store) freeSpace(ctx context.Context, d *directory, wanted func(capacit
 			s.Log.Warn("failed to delete a copy that is set aside although space is short, will retry", "err", err)
 		}
 		if _, err := os.Lstat(e.in(d.root)); errors.Is(err, fs.ErrNotExist) {
-			missing -= frees // ZFS shows that only seconds later.
+			missing -= frees
 		}
 		if reclaim.Missing(d.root, wanted) == 0 || missing <= 0 {
+			reclaim.AwaitDeletions(ctx, d.root, wanted) // Otherwise the next check would delete more.
 			return
 		}
 	}
