@@ -73,6 +73,8 @@ func (t *tables) snapshotObstacle(r *BackupRestore) string {
 	switch {
 	case ok && n.Temporary && n.Status == ServerSnapshotError:
 		return n.Fault
+	case ok && n.Temporary && n.Status == ServerSnapshotCreating && n.Files.At.Node != "" && t.isDead(n.Files.At.Node):
+		return "the original's host is down or was removed"
 	case !ok || !n.restorable():
 		return "the snapshot was deleted or lost"
 	case r.Node != "" && n.hasFiles() && r.Node != n.Files.At.Node:
