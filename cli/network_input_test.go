@@ -61,7 +61,7 @@ func TestCLI_AcceptsWhatItsListsPrint(t *testing.T) {
 	// The web UI resumes a drained member at the weight in its tag.
 	pool := c.one("load-balancer show shop")["listeners"].([]any)[0].(map[string]any)["default_pool_id"]
 	for _, step := range [][2]string{{"0", `["resume-weight=5"]`}, {"0", `["resume-weight=5"]`}, {"2", `[]`}} {
-		c.must("load-balancer set-member shop 10.7.0.10:8082 --weight " + step[0])
+		c.must("load-balancer set-member shop 10.7.0.10:8082 --weight %s", step[0])
 		_, _, body := c.request("GET", fmt.Sprintf("/load-balancer/v2/lbaas/pools/%s/members?protocol_port=8082", pool), "", "X-Auth-Token", c.adminToken())
 		c.contains(body, `"weight":`+step[0], `"tags":`+step[1])
 	}

@@ -181,8 +181,7 @@ async function seriousFindings(page, options) {
 /**
  * Checks the screen that is shown, once it has loaded: it has no error message unless one is expected,
  * no word of the API's, no serious axe-core finding in either theme, and fits a phone.
- * With KILONOVA_SCREENSHOTS set to a
- * directory, it saves a picture of each.
+ * With KILONOVA_SCREENSHOTS set to a directory, it saves a picture of each.
  */
 export async function checkScreen(page, name, { expectError = false } = {}) {
   await page.getByRole("heading", { level: 1, includeHidden: true }).waitFor();
