@@ -109,6 +109,9 @@ func (s *server) checkRoll(view *cluster.View, o cluster.RollOptions, allowNoHA 
 		return cmp.Compare(view.Allocated(b.ID).MemoryMiB, view.Allocated(a.ID).MemoryMiB)
 	})
 	advice := "Add capacity, or stop some servers."
+	if o.Update {
+		advice += " Updates can also be installed without reboots."
+	}
 	if !allowNoHA {
 		advice += " With --allow-no-ha, servers may be without their replica or their failover host meanwhile."
 	}

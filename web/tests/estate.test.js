@@ -47,7 +47,7 @@ suite("seeing the estate", {}, async (it, { cluster, browser, data }) => {
     await page.getByText("1 problem", { exact: true }).waitFor();
     await addBackupTarget(cluster);
     await problems.getByText("The cluster's state has no backup").waitFor();
-    await cluster.nodes[0].command("backup", "create", "--cluster", "--target", "vault");
+    await cluster.nodes[0].command("backup", "create", "--cluster", "--name", "state", "--target", "vault");
     let status;
     // A new cluster has one more risk until all its nodes vote.
     await eventually("the overview to count the risks of the status", async () => {

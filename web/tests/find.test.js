@@ -11,6 +11,9 @@ import {
   suite,
 } from "./support/index.js";
 import { awaitStatus, serversPath, showServer } from "./support/servers.js";
+import { allowWords } from "./support/words.js";
+
+allowWords(/ is not [\da-f-]{36}/); // Another project's object gets no name.
 
 const namesOn = (page) => page.locator('tbody [data-column="Name"]').allTextContents();
 

@@ -5,6 +5,9 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { checkScreen, login, navigate, suite } from "./support/index.js";
 import { click, findByName } from "./support/resources.js";
+import { allowWords } from "./support/words.js";
+
+allowWords(/SMBIOS UUID|sectors of 4096 bytes/);
 
 const descriptor = path.join(import.meta.url.replace("file://", ""), "../../../virt/vmimport/testdata");
 const uuid = "42111142-2222-3333-8444-555555555555";

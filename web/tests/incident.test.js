@@ -173,7 +173,7 @@ suite("a host fails", {}, async (it, { cluster, browser, data }) => {
       await submitDialog(page);
     };
     await replace("incident-replace");
-    await page.getByText(/^2 of 3 servers are back.*only data of: server bare/).waitFor();
+    await page.getByText(/^2 of 3 servers are back.*only data of: .*server bare/).waitFor();
     await checkScreen(page, "incident-replaced");
     for (const server of [db, app]) assert.notEqual(await hostOf(server), "node3");
 

@@ -74,7 +74,7 @@ async function prepare(it, { cluster, browser, data }) {
 }
 
 async function backUp(api, server) {
-  await api("POST", "/cluster/v1/backups", { backup: { server: server.id } });
+  await api("POST", "/cluster/v1/backups", { backup: { name: "saved", server: server.id } });
   return awaitSaved(api, "backups", server.id);
 }
 
@@ -232,6 +232,8 @@ async function disks({ cluster, api, job, scratch }) {
       await user.row(/attached\s*1 GiB.*fast/i).waitFor();
       await awaitStatus(api, server.id, "ACTIVE");
       user.tookAtMost(7);
+      // No other host has that pool, so the server would prevent every drain.
+      await api("POST", `/compute/v2.1/servers/${server.id}/action`, { forceDelete: null });
     },
     addPool,
   );

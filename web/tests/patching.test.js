@@ -8,6 +8,9 @@ import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { checkScreen, eventually, login, navigate, submitDialog, suite } from "./support/index.js";
 import { refused } from "./support/resources.js";
+import { allowWords } from "./support/words.js";
+
+allowWords(/allow-uploads/); // Only root can do either thing that it advises.
 
 const script = fileURLToPath(new URL("../../internal/hostsystem/hostsystemtest/root.sh", import.meta.url));
 const system = (node, ...action) =>

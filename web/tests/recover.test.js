@@ -13,7 +13,9 @@ suite("a disk is damaged", {}, async (it, { cluster, browser, data }) => {
   const replica = async () => (await api("GET", `/cluster/v1/instances/${id}/replica`)).replica;
 
   await it("the server starts from its replica, and the changed disks are discarded", async (t) => {
-    const { volume } = await data.memberApi("POST", "/volume/v3/volumes", { volume: { size: 1 } });
+    const { volume } = await data.memberApi("POST", "/volume/v3/volumes", {
+      volume: { size: 1, name: "data" },
+    });
     await post("os-volume_attachments", { volumeAttachment: { volumeId: volume.id } });
     await post("metadata", { metadata: { "kilonova:replicas": "2" } });
     await eventually("the replica", async () => (await replica())?.state === "current");

@@ -24,6 +24,7 @@ const buttons = Object.entries({
   "--allow-no-ha": "Leave replicas in place",
   "--cold": "Allow cold moves",
   "--discard-writes": "Discard writes and cancel",
+  "--external-network": "External network",
   "--overwrite": "Overwrite this cluster's own servers and volumes",
 });
 

@@ -68,6 +68,10 @@ const otherErrors: [RegExp, string][] = [
     "Limit either the total, or reads and writes.",
   ],
   [/No valid host was found\.(?: There are not enough hosts available\.)?/, "No host can take the server."],
+  [
+    /Volume Type \S+ deletion is not allowed with volumes present with the type\./,
+    "Volumes still have this type.",
+  ],
   [/No more IP addresses available on network (\S+?)\.?$/, "The network $1 has no free address."],
   [
     /Cannot '[^']*' instance (\S+) while it is in vm_state \w+\.?/,

@@ -1,7 +1,6 @@
 // Finds the API's language in what a person reads. Text that is set as code may have it.
 
 import assert from "node:assert/strict";
-import path from "node:path";
 
 const jargon = {
   "a bare ID":
@@ -12,30 +11,19 @@ const jargon = {
   "a program's notation": /`|<target>|\b\d+m\d+s\b/,
 };
 
-/** The suites whose pages are known to have such words, or have not been tried. They only report
- * them, as do the scripts for real guests.
- */
-const reportOnly =
-  `admin backups bmc certificate changes estate find hardware hosts import incident infrastructure jobs network-answers networks overview patching protection quorum recover remedies second-site shutdown sso standbys start switch year zones`.split(
-    /\s+/,
-  );
-const enforced =
-  process.argv[1].endsWith(".test.js") && !reportOnly.includes(path.basename(process.argv[1], ".test.js"));
+const allowed = [];
+
+/** Lets this test file show texts that match a pattern, such as a value that the user has to copy. */
+export const allowWords = (pattern) => allowed.push(pattern);
 
 /** Returns a line for each kind of jargon in the texts. */
 export function findJargon(texts) {
-  return texts.flatMap((text) =>
+  const unexpected = [...new Set(texts)].filter((text) => !allowed.some((pattern) => pattern.test(text)));
+  return unexpected.flatMap((text) =>
     Object.entries(jargon)
       .filter(([, pattern]) => pattern.test(text))
       .map(([kind, pattern]) => `${kind}, "${text.match(pattern)[0]}", in: ${text.trim().slice(0, 200)}`),
   );
-}
-
-function faultsIn(texts) {
-  const found = findJargon([...new Set(texts)]);
-  if (enforced) return found;
-  for (const line of found) console.log(`the UI shows ${line}`);
-  return [];
 }
 
 /** Runs in the page, and returns the pieces of prose that are shown within the elements of a selector. */
@@ -54,14 +42,15 @@ function proseIn(selector) {
 
 /** Fails if the screen has jargon. A name may arrive a moment after its ID, so it looks more than once. */
 export async function checkWords(page, name) {
+  if (page.url().includes("/ui/manual/")) return; // It describes the command line too.
   const read = () => page.evaluate(proseIn, "body");
   for (let left = 50; left > 0 && findJargon(await read()).length > 0; left--) await page.waitForTimeout(100);
-  assert.deepEqual(faultsIn(await read()), [], name);
+  assert.deepEqual(findJargon(await read()), [], name);
 }
 
 /** Adds the jargon in each refusal of a form or an action to the faults. */
 export async function watchRefusals(page, faults) {
-  await page.exposeFunction("reportRefusal", (texts) => faults.push(...faultsIn(texts)));
+  await page.exposeFunction("reportRefusal", (texts) => faults.push(...findJargon(texts)));
   await page.addInitScript(`
     new MutationObserver(() => {
       const texts = (${proseIn})(".form-end [role=alert], .toast.bad");

@@ -125,7 +125,12 @@ function AggregateDialog({ aggregate }: { aggregate?: Aggregate }) {
         label="Metadata"
         name="metadata"
         values={metadataOf(aggregate)}
-        hint="One key=value on each line. With ssd=true, a flavor that has the extra spec aggregate_instance_extra_specs:ssd=true runs only on these hosts."
+        hint={
+          <>
+            One key=value on each line. With ssd=true, a flavor that has the extra spec{" "}
+            <code>aggregate_instance_extra_specs:ssd=true</code> runs only on these hosts.
+          </>
+        }
       />
     </FormDialog>
   );

@@ -16,7 +16,7 @@ import {
   TextField,
   Time,
 } from "../../components";
-import { nameOf, printable } from "../../format";
+import { goDuration, nameOf, printable } from "../../format";
 import { nodeRoute, type Host } from "./nodes";
 
 const statuses: Record<string, string> = {
@@ -141,7 +141,7 @@ export function Bmc({ host }: { host: Host }) {
           ["User", printable(bmc.user)],
           ["System UUID", <code>{bmc.system_uuid}</code>],
           ["Power off", policies.find(({ value }) => value === bmc.power_off)?.label],
-          bmc.power_off !== "never" && ["After a silence of", bmc.delay],
+          bmc.power_off !== "never" && ["After a silence of", goDuration(bmc.delay ?? "")],
         ]}
       />
     </Section>

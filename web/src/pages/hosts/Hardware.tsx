@@ -284,7 +284,12 @@ function OfferDialog({
           name="alias"
           required
           defaultValue={use === "mediated" ? "VGPU" : ""}
-          hint="A flavor asks for devices with the extra spec pci_passthrough:alias=ALIAS:COUNT, or for the alias VGPU with resources:VGPU=COUNT."
+          hint={
+            <>
+              A flavor asks for devices with the extra spec <code>pci_passthrough:alias=ALIAS:COUNT</code>, or
+              for the alias VGPU with <code>resources:VGPU=COUNT</code>.
+            </>
+          }
         />
       )}
     </FormDialog>

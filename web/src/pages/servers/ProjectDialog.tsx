@@ -4,7 +4,7 @@ import { useState } from "react";
 import { api, cluster, identity, withQuery } from "../../api/client";
 import { poll, useGet, useList } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
-import { FormDialog, Loaded, Notice, SelectField } from "../../components";
+import { FormDialog, Loaded, Message, Notice, SelectField } from "../../components";
 import { nameOf, printable } from "../../format";
 import { byName, qualifiedName, useDomains, type Entry } from "../identity/directory";
 import type { Server } from "./server";
@@ -49,7 +49,9 @@ function Effects({ path, transfer }: { path: string; transfer: Transfer }) {
       {refusal && <Notice tone="warn">{printable(refusal)}</Notice>}
       <ul>
         {transfer.notes.map((note) => (
-          <li key={note}>{printable(note)}</li>
+          <li key={note}>
+            <Message text={printable(note)} />
+          </li>
         ))}
       </ul>
     </>

@@ -3,7 +3,7 @@
 import { api, cluster } from "../../api/client";
 import { useGet } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
-import { CheckField, FieldGroup, Loaded, Notice } from "../../components";
+import { CheckField, FieldGroup, Loaded, Message, Notice } from "../../components";
 import { count, printable } from "../../format";
 import { ActionDialog } from "./dialogs";
 import type { Server } from "./server";
@@ -41,12 +41,16 @@ function Copies({ server, allowed }: { server: Server; allowed: (copy: Copy) => 
               required
               value={copy.id}
               label={label(copy)}
-              hint={describe(copy)}
+              hint={describe(copy) && <Message text={describe(copy)} />}
               disabled={!allowed(copy)}
             />
           ))}
           {recovering && <Notice>Copy {recovering} is being checked.</Notice>}
-          {fault && <Notice tone="warn">The last recovery failed: {printable(fault)}</Notice>}
+          {fault && (
+            <Notice tone="warn">
+              The last recovery failed: <Message text={printable(fault)} />
+            </Notice>
+          )}
         </FieldGroup>
       )}
     </Loaded>

@@ -2,7 +2,16 @@ import type { ReactNode } from "react";
 import { Link } from "react-router";
 import { api } from "../../api/client";
 import { useSession } from "../../auth/session";
-import { Button, confirmDelete, openDialog, plainServerStatus, Status, Table, Time } from "../../components";
+import {
+  Button,
+  confirmDelete,
+  Message,
+  openDialog,
+  plainServerStatus,
+  Status,
+  Table,
+  Time,
+} from "../../components";
 import { nameOf, printable } from "../../format";
 import { CloneDialog, RollBackDialog } from "./snapshotDialogs";
 import { serverSnapshotsUrl, type ServerSnapshot } from "./snapshots";
@@ -70,7 +79,9 @@ export function ServerSnapshotTable({ rows, empty, withServer = false }: Props) 
           cell: (s) => (
             <>
               <Status value={s.status} />
-              <div className="muted">{printable(s.fault)}</div>
+              <div className="muted">
+                <Message text={printable(s.fault)} />
+              </div>
             </>
           ),
         },

@@ -3,7 +3,7 @@
 import { cluster } from "../../../api/client";
 import { useGet } from "../../../api/query";
 import type { Schemas } from "../../../api/schemas";
-import { Loaded, Properties, Section, Status, Time } from "../../../components";
+import { Loaded, Message, Properties, Section, Status, Time } from "../../../components";
 import { count, printable } from "../../../format";
 import { HostLink } from "../display";
 import { words, type Server } from "../server";
@@ -167,7 +167,7 @@ function Replica({ asked, asked_third: three, why, replica, third }: Replication
             </>,
           ],
           !!replica.build && ["Progress", <ReplicaProgress build={replica.build} />],
-          !!replica.why && ["Reason", printable(replica.why)],
+          !!replica.why && ["Reason", <Message text={printable(replica.why)} />],
           ["Host", <HostLink name={replica.node} />],
           ["Size", `${replica.disk_gib} GiB`],
           ["Since", <Time value={replica.since} />],

@@ -1,5 +1,5 @@
 import type { Schemas } from "../../../api/schemas";
-import { Badge, Time, type Tone } from "../../../components";
+import { Badge, Message, Time, type Tone } from "../../../components";
 import { printable } from "../../../format";
 
 const results: Record<string, [Tone, string]> = {
@@ -17,8 +17,16 @@ export function ScrubStatus({ scrub: { last, state, percent, error } }: { scrub:
       <Badge tone={tone}>{result}</Badge> {last && <Time value={last.ended} />}{" "}
       {state === "waiting" && <Badge tone="busy">Waiting</Badge>}
       {state === "running" && <Badge tone={error ? "warn" : "busy"}>Scrubbing, {percent} %</Badge>}
-      {last?.note && <div>It found that {printable(last.note)}.</div>}
-      {error && <div>It makes no progress: {printable(error)}</div>}
+      {last?.note && (
+        <div>
+          It found that <Message text={printable(last.note)} />.
+        </div>
+      )}
+      {error && (
+        <div>
+          It makes no progress: <Message text={printable(error)} />
+        </div>
+      )}
     </>
   );
 }

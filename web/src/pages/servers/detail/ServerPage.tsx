@@ -107,7 +107,9 @@ function Notices({ server }: { server: Server }) {
             ?.split("\n")
             .filter((line) => !fault.message.includes(line))
             .map((line, i) => (
-              <p key={i}>{printable(line)}</p>
+              <p key={i}>
+                <Message text={printable(line)} />
+              </p>
             ))}
         </Notice>
       ) : (

@@ -12,6 +12,7 @@ import {
   CheckField,
   FormDialog,
   Loaded,
+  Message,
   openDialog,
   perform,
   Section,
@@ -297,7 +298,9 @@ function LastBackup({ server }: Props) {
             )}{" "}
             {newest?.status === "creating" && <Badge tone="busy">Backing up, {newest.progress} %</Badge>}
             {(newest?.status === "error" || newest?.damaged) && (
-              <div>The newest one cannot be used. {printable(newest.fault)}</div>
+              <div>
+                The newest one cannot be used. <Message text={printable(newest.fault)} />
+              </div>
             )}
           </>
         );
@@ -323,7 +326,9 @@ function Snapshots({ server }: Props) {
             )}{" "}
             {snapshots[0]?.status === "creating" && <Badge tone="busy">Taking one</Badge>}
             {snapshots[0]?.status === "error" && (
-              <div>The newest one failed: {printable(snapshots[0].fault)}</div>
+              <div>
+                The newest one failed: <Message text={printable(snapshots[0].fault)} />
+              </div>
             )}
           </>
         );
