@@ -70,17 +70,18 @@ function Sentence({ event }: { event: ClusterEvent }) {
   const [before, after] = sentenceOf(event);
   // A certificate has no name, but its ID begins with its kind.
   const name = object?.type === "certificate" ? printable(object.id) : object && nameOf(object);
+  const label = object?.name ? name : name && <span className="mono">{name}</span>;
   const gone = result === "succeeded" && /^\w+\.(deleted?|removed?)$/.test(action);
   const page = object && !gone && object.type !== "user" && pageOf(object, isAdmin);
   return (
     <>
       {before}
       {page ? (
-        <Link to={page}>{name}</Link>
+        <Link to={page}>{label}</Link>
       ) : object?.type === "disk_move" ? (
         <Message text={name ?? ""} />
       ) : (
-        name
+        label
       )}
       {after}
     </>
