@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
 	"github.com/kilonova/kilonova/e2e/internal/guest"
@@ -87,6 +88,7 @@ func (f *fixture) run(name string, step func(f *fixture)) {
 // backup is a backup as the API shows it.
 type backup struct {
 	ID, Status, Fault string
+	Created           time.Time
 	ReadBytes         int64 `json:"read_bytes"`
 	UploadedBytes     int64 `json:"uploaded_bytes"`
 

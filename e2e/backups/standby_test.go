@@ -2,6 +2,7 @@ package backups
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -185,7 +186,14 @@ func TestStandby_SwitchAfterACorrectedClock(t *testing.T) {
 	} else {
 		first.Must(err)
 	}
-	second.awaitCopy(first.save())
+	var ahead *backup
+	first.Eventually("the cluster follows its clock", harness.WaitLimit, func() error { // It reads the clocks only now and then.
+		if ahead = first.save(); time.Until(ahead.Created) < time.Minute {
+			return fmt.Errorf("a backup is dated %v", ahead.Created)
+		}
+		return nil
+	})
+	second.awaitCopy(ahead)
 	second.awaitStandby("it reports the clock", func(sb clusterapi.Standby) bool { return strings.Contains(sb.Fault, "clock") })
 	first.Must(first.Via.Daemon.ShiftClock(0))
 	for range 3 {

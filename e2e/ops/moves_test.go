@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -36,6 +37,8 @@ func beganAnew(m *harness.MovingServer, s *harness.Cluster, before guest.Console
 		switch last := now.Last(); {
 		case len(now.Alarms) > 0:
 			return fmt.Errorf("the guest raised alarm: %v", now.Alarms)
+		case last.ID == "":
+			return errors.New("the guest has not booted")
 		case last.ID == before.ID || last.ID != now.ID:
 			return fmt.Errorf("boot %s counts as before", now.ID)
 		case last.Found < before.Count:

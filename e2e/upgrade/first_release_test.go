@@ -66,6 +66,10 @@ func TestUpgrade_FromTheFirstReleaseNeedsAllNodesStopped(t *testing.T) {
 			s.Must(n.WaitReady(s.Ctx))
 		}
 		s.Must(s.WaitEnabled(s.Ctx))
+		s.Eventually("every node has reported its release", harness.MemberLimit, func() error {
+			_, err := s.Nodes[0].Kilonova(s.Ctx, "node", "token", "create")
+			return err
+		})
 		agrees(s)
 	})
 	s.Run("the server boots from its disk and migrates", func(s *harness.Cluster) {
