@@ -5,6 +5,9 @@ import { execFileSync } from "node:child_process";
 import test from "node:test";
 import { checkScreen, connect, launchBrowser, login, readCloud } from "../support/index.js";
 import { User } from "../support/user.js";
+import { allowWords } from "../support/words.js";
+
+allowWords(/kilonova pool set/); // No page has that setting.
 
 const { KILONOVA_CLOUDS, KILONOVA_URL } = process.env;
 const wholeRun = { timeout: 600_000 };

@@ -5,6 +5,9 @@ import { execFileSync, spawnSync } from "node:child_process";
 import path from "node:path";
 import { checkScreen, connect, eventually, login, navigate, suite } from "../support/index.js";
 import { click, findByName } from "../support/resources.js";
+import { allowWords } from "../support/words.js";
+
+allowWords(/SMBIOS UUID/);
 
 const { VSPHERE_HOST, VSPHERE_PASSWORD, VSPHERE_THUMBPRINT, VSPHERE_CONTROL } = process.env;
 const source = (action) => fetch(`${VSPHERE_CONTROL}/${action}`);
