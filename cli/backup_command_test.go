@@ -68,7 +68,7 @@ func TestBackupCommands_FromATargetToARestoreAndAnAdoption(t *testing.T) {
 	c.eventuallyLists(newest, "backup list --kind cluster")
 	c.must("backup target verify nas")
 	c.must("backup target collect nas")
-	c.must("backup delete of-web")
+	c.must("backup delete of-web --purge") // An adoption would find a backup that is kept.
 	c.eventuallyLists("", "backup list --server web")
 
 	c.fails("force", "backup target remove nas")
