@@ -2,13 +2,13 @@ package identity
 
 import (
 	"net/http"
-	"regexp"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
-var credentialID = regexp.MustCompile(`^[0-9a-f]{32}$`)
+var credentialID = lazyregexp.New(`^[0-9a-f]{32}$`)
 
 // BasicAuth accepts an application credential by HTTP basic authentication (RFC 7617), for clients
 // that cannot renew a token. The user name is the credential's ID, and the password its secret,

@@ -14,7 +14,8 @@
 // Config.NoRescope is set.
 //
 // Passwords are stored as argon2id PHC strings. At most two are hashed at a time, with a short
-// queue. An unknown user takes as long to refuse as a wrong password. Failed logins are
+// queue. A node remembers a keyed hash of a right password for five minutes, for its client
+// address. An unknown user takes as long to refuse as a wrong password. Failed logins are
 // rate-limited per user and client address, and per address.
 //
 // A role is assigned to a user or a group on a project, a domain or the system, and may be

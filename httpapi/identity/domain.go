@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // domainRef is a domain as requests and replies name it.
@@ -208,7 +208,7 @@ func decodeDomain(r *http.Request) (*domainInput, error) {
 	return readInput[domainInput](r, "domain", "is_domain", "parent_id", "domain_id")
 }
 
-var hexID = regexp.MustCompile(`^[0-9a-f]{32}$`)
+var hexID = lazyregexp.New(`^[0-9a-f]{32}$`)
 
 func (s *server) createDomain(w http.ResponseWriter, r *http.Request) error {
 	if err := requireAdmin(r, "create_domain"); err != nil {

@@ -1,19 +1,19 @@
 package identity
 
 import (
-	"regexp"
 	"strings"
 	"unicode"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 var (
 	// substitution matches what Keystone replaces in the URL of an endpoint: $(name)s, %(name)s and %%.
-	substitution = regexp.MustCompile(`[$%]\((\w*)\)s|%%`)
+	substitution = lazyregexp.New(`[$%]\((\w*)\)s|%%`)
 
 	// absoluteURL matches a URL with a scheme in which every percent sign starts an escape.
-	absoluteURL = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9+.-]*:(?:[^%]|%[0-9a-fA-F]{2})+$`)
+	absoluteURL = lazyregexp.New(`^[a-zA-Z][a-zA-Z0-9+.-]*:(?:[^%]|%[0-9a-fA-F]{2})+$`)
 )
 
 // urlValues are the values of the substitutions, by name.

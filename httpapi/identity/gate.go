@@ -19,6 +19,7 @@ const (
 	checksOfAddress = 8  // hashed or waiting, for passwords tried from one address
 	checksOfClient  = 4  // the same, for one account from one address
 	hashPatience    = 5 * time.Second
+	rememberFor     = 5 * time.Minute // that a password was right
 )
 
 // errBusy says that the node has more to hash than it can within a moment, whoever asked for it.
@@ -26,11 +27,12 @@ var errBusy = cluster.Errorf(cluster.Unavailable, "Too many authentications are 
 
 // gate decides who may have a password hashed. A hash is slow on purpose, so without it a few hundred wrong passwords would
 // keep everybody else waiting. It bounds the queue for each account as tried from an address, for each address, and as a
-// whole. Whoever sends the same right password many times at once, as scripts do, has it hashed once.
+// whole. Whoever sends the same right password many times, as scripts do, has it hashed once in rememberFor.
 type gate struct {
 	slots  *semaphore.Weighted
 	secret [sha256.Size]byte // what keys of checks are made with; never leaves the process
 	knows  func(client) bool // who has logged in: a flood from their address does not keep them out
+	right  sync.Map          // the checkKey of each check that has succeeded within rememberFor
 
 	mu        sync.Mutex
 	waiting   int // hashed or waiting
@@ -58,8 +60,8 @@ func newGate(knows func(client) bool) *gate {
 	return g
 }
 
-// check compares a password with a user's; u may be nil. It takes as long whether it is right, wrong, or nobody's. Status
-// 429 when this client, or its address, has too many checks under way; code Unavailable when all have.
+// check compares a password with a user's; u may be nil. A first check takes as long whether it is right, wrong, or
+// nobody's. Status 429 when this client, or its address, has too many checks under way; code Unavailable when all have.
 func (g *gate) check(ctx context.Context, who client, u *cluster.User, password string) (bool, error) {
 	p, known, stored := nobody, false, ""
 	if u != nil && u.PasswordHash != "" {
@@ -69,10 +71,19 @@ func (g *gate) check(ctx context.Context, who client, u *cluster.User, password 
 		}
 		p, known, stored = parsed, true, u.PasswordHash
 	}
+	key := g.keyOf(who, stored, password)
+	if _, ok := g.right.Load(key); ok {
+		return true, nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, hashPatience)
 	defer cancel()
-	ok, err := g.share(ctx, who, g.keyOf(who, stored, password), func() bool {
-		return len(password) <= maxPassword && p.matches(password)
+	ok, err := g.share(ctx, who, key, func() bool {
+		ok := len(password) <= maxPassword && p.matches(password)
+		if ok && known && !u.Disabled { // A quick refusal would tell that a disabled user's password was guessed.
+			g.right.Store(key, true)
+			time.AfterFunc(rememberFor, func() { g.right.Delete(key) })
+		}
+		return ok
 	})
 	return ok && known, err
 }
@@ -177,7 +188,7 @@ func (g *gate) pass(ctx context.Context, hash func()) error {
 	return nil
 }
 
-// keyOf hides the password that it is made from: keys outlive the request for a moment.
+// keyOf hides the password that it is made from: keys outlive the request.
 func (g *gate) keyOf(who client, stored, password string) checkKey {
 	mac := hmac.New(sha256.New, g.secret[:])
 	for _, part := range []string{who.account, who.address, stored, password} {

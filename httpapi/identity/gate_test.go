@@ -152,3 +152,32 @@ func TestGate_NobodyWaitsForLong(t *testing.T) {
 		}
 	})
 }
+
+// A right password is not hashed again for a while. That holds for no other password, hash or client.
+func TestGate_ARightPasswordIsRememberedBriefly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hash, _ := HashPassword("secret")
+		changed, _ := HashPassword("new")
+		g, here, u := newGate(newLimiter().knows), client{"demo", "192.0.2.1"}, &cluster.User{PasswordHash: hash}
+		disabled := client{"disabled", here.address}
+		_, _ = g.check(t.Context(), here, u, "secret")
+		_, _ = g.check(t.Context(), here, u, "wrong")
+		_, _ = g.check(t.Context(), disabled, &cluster.User{PasswordHash: hash, Disabled: true}, "secret")
+
+		g.slots.TryAcquire(hashesAtOnce) // From now on, nothing can be hashed.
+		remembered := func(who client, u *cluster.User, password string) bool {
+			_, err := g.check(t.Context(), who, u, password)
+			return err == nil
+		}
+		if !remembered(here, u, "secret") {
+			t.Error("the right password is hashed again")
+		}
+		if remembered(here, u, "wrong") || remembered(here, &cluster.User{PasswordHash: changed}, "secret") ||
+			remembered(client{"demo", "192.0.2.2"}, u, "secret") || remembered(disabled, u, "secret") {
+			t.Error("another check is answered from memory")
+		}
+		if time.Sleep(rememberFor); remembered(here, u, "secret") {
+			t.Error("the password is never forgotten")
+		}
+	})
+}

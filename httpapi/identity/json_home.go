@@ -3,8 +3,9 @@ package identity
 import (
 	"encoding/json"
 	"net/http"
-	"regexp"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 const (
@@ -108,7 +109,7 @@ var homeResources = map[string]map[string]string{
 	},
 }
 
-var templateVariable = regexp.MustCompile(`\{(\w+)\}`)
+var templateVariable = lazyregexp.New(`\{(\w+)\}`)
 
 // orJSONHome answers with the JSON Home document if the client asks for that, and otherwise calls
 // next. The paths in the document start with prefix.

@@ -8,13 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // Authorization is the start of an authorization code flow. The browser opens URL, checks that the
@@ -105,7 +105,7 @@ func (c *call) scopes() []string {
 }
 
 // errorCode matches the error codes of RFC 6749, section 5.2.
-var errorCode = regexp.MustCompile(`^(invalid|unauthorized|unsupported)_[a-z_]{1,20}$`)
+var errorCode = lazyregexp.New(`^(invalid|unauthorized|unsupported)_[a-z_]{1,20}$`)
 
 // exchangeError keeps only the error code of a refusal. Some providers repeat the client secret or
 // the authorization code in the description.
