@@ -3,10 +3,11 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // argument is a place in the usage line of a command, such as SERVER or IMAGE...
@@ -15,7 +16,7 @@ type argument struct {
 	many bool
 }
 
-var argumentNames = regexp.MustCompile(`^[A-Z_]+(\[:PORT\])?(\.\.\.)?$`)
+var argumentNames = lazyregexp.New(`^[A-Z_]+(\[:PORT\])?(\.\.\.)?$`)
 
 // argumentsOf are the arguments in a command's usage line; what flags take is none.
 func argumentsOf(cmd *cobra.Command) []argument {

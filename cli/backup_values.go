@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/internal/usertext"
 )
 
@@ -23,7 +23,7 @@ func ifGiven[T any](cmd *cobra.Command, flag string, value T) *T {
 	return &value
 }
 
-var amountWithUnit = regexp.MustCompile(`^([0-9]+(?:\.[0-9]+)?) *([A-Za-z/]+)$`)
+var amountWithUnit = lazyregexp.New(`^([0-9]+(?:\.[0-9]+)?) *([A-Za-z/]+)$`)
 
 func meansOff(text string) bool {
 	return slices.Contains([]string{"0", "off", "none", "never"}, strings.ToLower(strings.TrimSpace(text)))
@@ -45,8 +45,8 @@ func readAmount(text string, unit func(string) float64) (int64, bool) {
 
 // A term in "m" is clearly in minutes only beside hours or seconds.
 var (
-	termInM        = regexp.MustCompile(`(?i)([0-9.]+) *m(?:[^a-z]|$)`)
-	hoursOrSeconds = regexp.MustCompile(`(?i)[0-9] *[hs]`)
+	termInM        = lazyregexp.New(`(?i)([0-9.]+) *m(?:[^a-z]|$)`)
+	hoursOrSeconds = lazyregexp.New(`(?i)[0-9] *[hs]`)
 )
 
 // period is the value of a flag for a long time, in seconds. 0 is off.

@@ -5,13 +5,13 @@ import (
 	"io"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/internal/usertext"
 )
 
@@ -93,8 +93,8 @@ func readCephMonitors(stdin io.Reader, path string) ([]string, error) {
 
 var (
 	// cephAddressVector is one monitor's addresses: [v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0].
-	cephAddressVector = regexp.MustCompile(`\[\s*(v[12]:[^,\s]+?)\s*(,\s*v[12]:[^,\s]+?\s*)*\]($|[,;\s])`)
-	cephAddress       = regexp.MustCompile(`^(?:v[12]:)?(?:\[([0-9A-Fa-f:.]+)\]|(.*?))(?:/0)?$`)
+	cephAddressVector = lazyregexp.New(`\[\s*(v[12]:[^,\s]+?)\s*(,\s*v[12]:[^,\s]+?\s*)*\]($|[,;\s])`)
+	cephAddress       = lazyregexp.New(`^(?:v[12]:)?(?:\[([0-9A-Fa-f:.]+)\]|(.*?))(?:/0)?$`)
 )
 
 // splitCephMonitors turns a value of "mon host" into one "host" or "host:port" for each monitor. The

@@ -3,18 +3,18 @@ package cli
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // unitInUsage finds the unit of a bare number in the help of a flag.
-var unitInUsage = regexp.MustCompile(`\b(?:in|many|on) (MiB/s|MiB|GiB)\b`)
+var unitInUsage = lazyregexp.New(`\b(?:in|many|on) (MiB/s|MiB|GiB)\b`)
 
 // sizeUnit returns MiB, GiB or MiB/s for a whole number that its help says is in that unit, or else "".
 func sizeUnit(f *pflag.Flag) string {

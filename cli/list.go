@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"io"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // listing describes how a list is printed. Every list goes through it.
@@ -137,7 +138,7 @@ func writeCSV[T any](p printer, columns []column[T], items []T) error {
 	return w.Error()
 }
 
-var formulaStart = regexp.MustCompile(`(^|;)([\s\pZ"]*[-=+@＝＋－＠])`)
+var formulaStart = lazyregexp.New(`(^|;)([\s\pZ"]*[-=+@＝＋－＠])`)
 
 // csvCell writes sizes in bytes. It puts an apostrophe before text that a spreadsheet would run as
 // a formula, since anyone may have chosen a name. In many locales a semicolon also begins a cell.

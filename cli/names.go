@@ -6,15 +6,15 @@ import (
 	"errors"
 	"maps"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // idsInText matches UUIDs, and the IDs of the identity service, which have no dashes.
-var idsInText = regexp.MustCompile(`\b(?:[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{32})\b`)
+var idsInText = lazyregexp.New(`\b(?:[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{32})\b`)
 
 // literalKeys are the columns in which an ID does not refer to another object, or is a user's own text.
 var literalKeys = []string{"id", "name", "description", "properties", "checksum", "fsid", "request_id"}

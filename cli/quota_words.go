@@ -3,13 +3,14 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // novaQuotaError lists each figure of all exceeded quotas together.
-var novaQuotaError = regexp.MustCompile(`Quota exceeded for ([a-z, ]+): Requested ([\d, ]+), but already used ([\d, ]+) of ([\d, ]+) [a-z, ]+`)
+var novaQuotaError = lazyregexp.New(`Quota exceeded for ([a-z, ]+): Requested ([\d, ]+), but already used ([\d, ]+) of ([\d, ]+) [a-z, ]+`)
 
 // plainQuotaError rewrites Nova's quota error with each figure beside its unit. It returns any other
 // message as it is.

@@ -2,11 +2,11 @@ package cli
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // named is what a thing of the cloud is called.
@@ -82,7 +82,7 @@ func pairs(flag string, args []string) (map[string]string, error) {
 	return out, nil
 }
 
-var uuids = regexp.MustCompile(`^[0-9a-fA-F]{8}(-?[0-9a-fA-F]{4}){3}-?[0-9a-fA-F]{12}$`)
+var uuids = lazyregexp.New(`^[0-9a-fA-F]{8}(-?[0-9a-fA-F]{4}){3}-?[0-9a-fA-F]{12}$`)
 
 // isUUID tells whether an argument may be the ID of something: asking for it by ID is then worth a request.
 func isUUID(arg string) bool { return uuids.MatchString(arg) }

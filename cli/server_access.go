@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 
 	"github.com/kilonova/kilonova/internal/catalog"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // sayHowToLogIn says how to reach a new server through its floating IP.
@@ -36,7 +36,7 @@ func (c *cloud) sayHowToLogIn(ctx context.Context, s servers.Server, user string
 }
 
 // plainUser matches a name that a shell and ssh take as it is.
-var plainUser = regexp.MustCompile(`^\w[\w.-]*$`)
+var plainUser = lazyregexp.New(`^\w[\w.-]*$`)
 
 // loginUser returns the account of an image with some properties, or a placeholder.
 func loginUser(properties map[string]any) string {

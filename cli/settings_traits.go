@@ -2,13 +2,14 @@ package cli
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // customTraits are what operators may call traits of their own, as in OpenStack's placement. Ours begin with ownTraits.
-var customTraits = regexp.MustCompile(`^CUSTOM_[A-Z0-9_]{1,248}$`)
+var customTraits = lazyregexp.New(`^CUSTOM_[A-Z0-9_]{1,248}$`)
 
 const (
 	ownTraits = "CUSTOM_KILONOVA_"

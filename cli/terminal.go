@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"strings"
 	"unicode"
 
 	"golang.org/x/term"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // isControl reports whether a terminal would act on a character instead of showing it. That
@@ -40,7 +41,7 @@ func plainLines(s string) string {
 }
 
 // csi matches the escape sequences with which guests set colors and move the cursor (ECMA-48, 5.4).
-var csi = regexp.MustCompile(`\x1b\[[0-?]*[ -/]*[@-~]`)
+var csi = lazyregexp.New(`\x1b\[[0-?]*[ -/]*[@-~]`)
 
 // withoutEscapes makes a guest's console log safe to show on a terminal.
 func withoutEscapes(log string) string {

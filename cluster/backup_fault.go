@@ -3,11 +3,12 @@ package cluster
 import (
 	"net/url"
 	"path"
-	"regexp"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
-var urlInFault = regexp.MustCompile(`https?://[^\s"]*[^\s".,:;]`)
+var urlInFault = lazyregexp.New(`https?://[^\s"]*[^\s".,:;]`)
 
 // backupFault returns the text of a backup's fault. The project's members read it, also in events, so
 // it omits the location of the target. The node's log has the whole error.

@@ -3,8 +3,9 @@ package cluster
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"strconv"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // CustomSize is a server size that no stored flavor has. Its flavor ID spells it out, as in
@@ -17,7 +18,7 @@ type CustomSize struct {
 	Base FlavorID
 }
 
-var customSizeID = regexp.MustCompile(
+var customSizeID = lazyregexp.New(
 	`^custom(?:-([1-9]\d{0,8})c)?(?:-([1-9]\d{0,8})m)?(?:-([1-9]\d{0,8})g)?(?:-of-(.+))?$`)
 
 // ParseCustomSize reads a flavor ID, and reports whether it is that of a custom size.

@@ -3,9 +3,10 @@ package cluster
 import (
 	"cmp"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // PropertyRequireQuiesce is the image property that allows a running server to be captured only if
@@ -93,7 +94,7 @@ var propertyRules, specRules = func() (properties, specs map[string]valueRule) {
 	return properties, specs
 }()
 
-var machineTypeSyntax = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
+var machineTypeSyntax = lazyregexp.New(`^[a-z0-9][a-z0-9._-]{0,63}$`)
 
 func machineTypeName(text string) (string, bool) {
 	return "a machine type such as q35", machineTypeSyntax.MatchString(ParseWord(text))

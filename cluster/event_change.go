@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // This file compares an object before and after a request. Apply stores the result, so any change to
@@ -94,7 +95,7 @@ func changesBetween(before, after []auditedValue) *EventChanges {
 
 // urlCredentials matches the user and the password in a URL. It ends at the last @, because users do not always
 // escape a password.
-var urlCredentials = regexp.MustCompile(`(?s)://.*@`)
+var urlCredentials = lazyregexp.New(`(?s)://.*@`)
 
 // shown returns the text that an event stores for a value, which replaces other or is replaced by it.
 func (v auditedValue) shown(other auditedValue) string {
@@ -116,10 +117,10 @@ func (v auditedValue) shown(other auditedValue) string {
 }
 
 // secretKey matches the keys of metadata and properties whose values may be secrets.
-var secretKey = regexp.MustCompile(`(?i)pass|pwd|secret|token|credential|private|auth|key|psk|cookie|signature|user.?data`)
+var secretKey = lazyregexp.New(`(?i)pass|pwd|secret|token|credential|private|auth|key|psk|cookie|signature|user.?data`)
 
 // settingKey matches the keys of metadata and properties that are settings of the cloud or of a guest's hardware.
-var settingKey = regexp.MustCompile(`^(kilonova:|hw_|os_(type|distro|version)$|availability_zone$)`)
+var settingKey = lazyregexp.New(`^(kilonova:|hw_|os_(type|distro|version)$|availability_zone$)`)
 
 // mayBeSecret reports whether the value of a key in the map with a name is hidden. Users put connection
 // strings and passwords under any key of their own.

@@ -1,10 +1,11 @@
 package cluster
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // keyBootOrder is the image property that lists what a guest's firmware tries, such as "cdrom,disk".
@@ -14,7 +15,7 @@ const keyBootOrder = "kilonova:boot_order"
 
 const maxBootEntries = 16
 
-var bootEntrySyntax = regexp.MustCompile(`^(disk|cdrom|network|(nic|volume)[1-9][0-9]{0,2})$`)
+var bootEntrySyntax = lazyregexp.New(`^(disk|cdrom|network|(nic|volume)[1-9][0-9]{0,2})$`)
 
 func checkBootEntries(text string) *Error {
 	entries := splitWords(text)

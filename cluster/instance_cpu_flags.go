@@ -3,9 +3,10 @@ package cluster
 import (
 	"cmp"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // The image properties and extra specs that change single features of a guest's CPU.
@@ -52,7 +53,7 @@ func splitWords(text string) []string {
 	return strings.Fields(strings.ReplaceAll(ParseWord(text), ",", " "))
 }
 
-var cpuFlagSyntax = regexp.MustCompile(`^([+-]?)([a-z0-9][a-z0-9._-]{0,39})$`)
+var cpuFlagSyntax = lazyregexp.New(`^([+-]?)([a-z0-9][a-z0-9._-]{0,39})$`)
 
 // cpuFlags returns the features that properties or extra specs name, and whether each is on.
 func (r *hardwareReader) cpuFlags(values map[string]string) map[string]bool {

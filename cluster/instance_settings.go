@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // KeyTimeZone is the image property with the IANA time zone of the guest's hardware clock.
@@ -31,7 +32,7 @@ type HardwareSettings struct {
 
 var (
 	topologyParts  = []string{"sockets", "cores", "threads"}
-	topologySyntax = regexp.MustCompile(`^([1-9][0-9]{0,3})x([1-9][0-9]{0,3})x([1-9][0-9]{0,3})$`)
+	topologySyntax = lazyregexp.New(`^([1-9][0-9]{0,3})x([1-9][0-9]{0,3})x([1-9][0-9]{0,3})$`)
 	onOrOff        = map[bool]string{true: "on", false: "off"}
 )
 

@@ -2,10 +2,11 @@ package cluster
 
 import (
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // The limits of one load balancer.
@@ -196,9 +197,9 @@ func (t *tables) checkMonitors(b *LoadBalancer) *Error {
 
 // These texts reach a request line and a header, so they have no spaces or control characters.
 var (
-	monitorPath   = regexp.MustCompile(`^/[!-~]*$`)
-	monitorDomain = regexp.MustCompile(`^[A-Za-z0-9_.-]{0,255}$`)
-	monitorCodes  = regexp.MustCompile(`^(\d{3}( *, *\d{3})*|\d{3}-\d{3})$`)
+	monitorPath   = lazyregexp.New(`^/[!-~]*$`)
+	monitorDomain = lazyregexp.New(`^[A-Za-z0-9_.-]{0,255}$`)
+	monitorCodes  = lazyregexp.New(`^(\d{3}( *, *\d{3})*|\d{3}-\d{3})$`)
 )
 
 // IsHTTP reports whether the monitor sends HTTP requests.

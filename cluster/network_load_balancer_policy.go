@@ -2,8 +2,9 @@ package cluster
 
 import (
 	"iter"
-	"regexp"
 	"slices"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // The actions of L7 policies, and the types and comparisons of their rules, in Octavia's spelling.
@@ -131,8 +132,8 @@ func (b *LoadBalancer) removePolicies(gone map[string]bool) {
 
 // These texts are compared with, or become, a part of an HTTP message.
 var (
-	redirectURL = regexp.MustCompile(`^https?://[A-Za-z0-9\[_][A-Za-z0-9._~:/?#\[\]@!$&'()*+,;=%-]*$`)
-	ruleValue   = regexp.MustCompile(`^[ -~]{1,255}$`)
+	redirectURL = lazyregexp.New(`^https?://[A-Za-z0-9\[_][A-Za-z0-9._~:/?#\[\]@!$&'()*+,;=%-]*$`)
+	ruleValue   = lazyregexp.New(`^[ -~]{1,255}$`)
 )
 
 func checkPolicies(b *LoadBalancer) *Error {

@@ -2,9 +2,10 @@ package cluster
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // This file has the attributes of listeners and pools that only a proxy can honor.
@@ -169,8 +170,8 @@ func (s networkState) claimSecondAddress(b *LoadBalancer) *Error {
 
 var (
 	// fieldName is the name of a header or a cookie: an HTTP token without quotation marks.
-	fieldName  = regexp.MustCompile(`^[A-Za-z0-9!#$%&*+.^_|~-]{1,255}$`)
-	cipherList = regexp.MustCompile(`^[A-Za-z0-9_:+!@=.-]+$`)
+	fieldName  = lazyregexp.New(`^[A-Za-z0-9!#$%&*+.^_|~-]{1,255}$`)
+	cipherList = lazyregexp.New(`^[A-Za-z0-9_:+!@=.-]+$`)
 )
 
 func checkFieldName(what, name string) *Error {

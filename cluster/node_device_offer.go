@@ -3,8 +3,9 @@ package cluster
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // The kinds of the commands for host devices.
@@ -56,7 +57,7 @@ type WithdrawDevices struct {
 func (*OfferDevices) Kind() Kind    { return kindOfferDevices }
 func (*WithdrawDevices) Kind() Kind { return kindWithdrawDevices }
 
-var aliasSyntax = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,47}$`)
+var aliasSyntax = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9_-]{0,47}$`)
 
 // covers reports whether instances can get a device through the offer.
 func (o *DeviceOffer) covers(d *HostDevice) bool {

@@ -1,9 +1,10 @@
 package cluster
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // The limits of a node's inventory.
@@ -123,7 +124,7 @@ func (c *HostCell) HugeMiB() (sum int64) {
 // mediatedCount returns how many mediated devices of a type the device can have.
 func (d *HostDevice) mediatedCount(name string) int { return d.mediatedType(name).Count }
 
-var deviceAddressSyntax = regexp.MustCompile(`^([0-9a-f]{4,8}:[0-9a-f]{2}:[0-9a-f]{2}\.[0-7]|` + USBPrefix + `[0-9]{1,3}-[0-9.]{1,30})$`)
+var deviceAddressSyntax = lazyregexp.New(`^([0-9a-f]{4,8}:[0-9a-f]{2}:[0-9a-f]{2}\.[0-7]|` + USBPrefix + `[0-9]{1,3}-[0-9.]{1,30})$`)
 
 func (h *HostInventory) check() *Error {
 	if err := firstOf(

@@ -2,7 +2,8 @@ package cluster
 
 import (
 	"cmp"
-	"regexp"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // hostInText returns how a message that members may read names a node: by its ID, for which only
@@ -17,7 +18,7 @@ func (t *tables) hostInText(id NodeID) string {
 // HostInText returns how a message that members may read names a node.
 func (v *View) HostInText(id NodeID) string { return tablesOf(v).hostInText(id) }
 
-var possibleID = regexp.MustCompile(`[\w-]+`)
+var possibleID = lazyregexp.New(`[\w-]+`)
 
 // ReplaceHosts returns a message with a text in place of each node's ID. Without a text, that is the node's name.
 func (v *View) ReplaceHosts(message, text string) string {

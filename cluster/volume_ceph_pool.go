@@ -5,12 +5,13 @@ import (
 	"encoding/binary"
 	"iter"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/tidwall/btree"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // The kinds of the commands for Ceph pools.
@@ -111,9 +112,9 @@ func (t *tables) cephPool(idOrName string) (*CephPool, bool) {
 
 // These values become parts of Ceph's configuration, of QEMU's URIs and of command lines.
 var (
-	cephBackendName = regexp.MustCompile(`^[a-z][a-z0-9-]{0,31}$`)
-	cephName        = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$`)
-	cephHost        = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9.-]{0,252}$`)
+	cephBackendName = lazyregexp.New(`^[a-z][a-z0-9-]{0,31}$`)
+	cephName        = lazyregexp.New(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$`)
+	cephHost        = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9.-]{0,252}$`)
 )
 
 // Check returns an Invalid error if a field cannot be used. The error never includes the key.

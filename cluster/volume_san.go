@@ -2,11 +2,12 @@ package cluster
 
 import (
 	"iter"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/tidwall/btree"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // The kinds of the commands for SAN pools.
@@ -23,8 +24,8 @@ const (
 const sanFencePrefix = "san:"
 
 var (
-	sanWWID = regexp.MustCompile(`^[0-9a-z][0-9a-z.-]{7,127}$`)
-	sanKey  = regexp.MustCompile(`^[0-9a-f]{16}$`)
+	sanWWID = lazyregexp.New(`^[0-9a-z][0-9a-z.-]{7,127}$`)
+	sanKey  = lazyregexp.New(`^[0-9a-f]{16}$`)
 )
 
 // PoolLUN is the LUN of a StoragePool of the kind PoolSAN. LVM's metadata on it says which logical

@@ -3,14 +3,15 @@ package cluster
 import (
 	"cmp"
 	"iter"
-	"regexp"
 	"slices"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // SANMetadata is the name of the hold that is a SAN pool's lock. Only its holder changes LVM's metadata.
 const SANMetadata = "metadata"
 
-var sanVolumeName = regexp.MustCompile(`^[0-9A-Za-z][0-9A-Za-z._-]{0,99}$`)
+var sanVolumeName = lazyregexp.New(`^[0-9A-Za-z][0-9A-Za-z._-]{0,99}$`)
 
 // SANMode says what a hold permits, and with that which holds other nodes can have.
 type SANMode string

@@ -3,13 +3,14 @@ package cluster
 import (
 	"iter"
 	"net/netip"
-	"regexp"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 const maxISCSIPortals = 64
 
 // chapText is what open-iscsi stores unchanged in its files.
-var chapText = regexp.MustCompile(`^[!-~]{1,255}$`)
+var chapText = lazyregexp.New(`^[!-~]{1,255}$`)
 
 // ISCSIPortal is an address of an array at which every hypervisor logs in to all targets.
 type ISCSIPortal struct {

@@ -5,12 +5,12 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // TrustedProxies are the addresses of reverse proxies whose X-Forwarded headers a node believes.
@@ -50,7 +50,7 @@ var (
 	// Some proxies, such as Traefik, name the WebSocket's scheme in a handshake.
 	forwardedSchemes = map[string]string{"http": "http", "https": "https", "ws": "http", "wss": "https"}
 	defaultPorts     = map[string]uint64{"http": 80, "https": 443}
-	hostAndPort      = regexp.MustCompile(`^([A-Za-z0-9_.-]{1,253}|\[[0-9A-Fa-f:.]{2,45}\])(:[0-9]{1,5})?$`)
+	hostAndPort      = lazyregexp.New(`^([A-Za-z0-9_.-]{1,253}|\[[0-9A-Fa-f:.]{2,45}\])(:[0-9]{1,5})?$`)
 )
 
 // lastValue returns the value that the nearest proxy added. Earlier ones may be the client's own.

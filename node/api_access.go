@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/kilonova/kilonova/httpapi"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/internal/usertext"
 	"github.com/kilonova/kilonova/node/apicert"
 )
@@ -33,7 +33,7 @@ type APIAccess struct {
 const maxAPINames = 100
 
 // dnsNames matches a DNS name in lower case, whose first label may be a wildcard.
-var dnsNames = regexp.MustCompile(`^(\*\.)?([a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?\.)*[a-z_]([a-z0-9_-]{0,61}[a-z0-9_])?$`)
+var dnsNames = lazyregexp.New(`^(\*\.)?([a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?\.)*[a-z_]([a-z0-9_-]{0,61}[a-z0-9_])?$`)
 
 // listItems returns the values of a list whose entries may hold several.
 func listItems(entries []string) []string {

@@ -9,12 +9,12 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/internal/usertext"
 	"github.com/kilonova/kilonova/node/lead"
 	"github.com/kilonova/kilonova/node/simhost"
@@ -255,7 +255,7 @@ func checkReachable(address string) error {
 }
 
 // names are what host names consist of (RFC 1123), and the underscore that some have.
-var names = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,251}[A-Za-z0-9])?$`)
+var names = lazyregexp.New(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,251}[A-Za-z0-9])?$`)
 
 // checkName refuses names that no host has, or that name every host: they stand in certificates, URLs and listings.
 func checkName(name string) error {

@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/kilonova/kilonova/hostnet/netns"
 	"github.com/kilonova/kilonova/hostnet/spec"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 const (
@@ -205,7 +205,7 @@ func seconds(timeout time.Duration) int64 {
 }
 
 // declaration matches an object in the output of "nft list table".
-var declaration = regexp.MustCompile(`(?m)^\t(chain|set|counter|ct timeout) (\w+) \{`)
+var declaration = lazyregexp.New(`(?m)^\t(chain|set|counter|ct timeout) (\w+) \{`)
 
 // loadRules replaces the rules in one transaction. It keeps the objects that next also has, and
 // with them the timeouts and the counts of existing connections. old is nil if it is unknown.

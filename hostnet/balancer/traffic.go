@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 
 	"github.com/kilonova/kilonova/hostnet/netns"
 	"github.com/kilonova/kilonova/hostnet/spec"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // trafficLife is how long a reading of the counters is reused. A reading walks all tracked
@@ -33,7 +33,7 @@ const (
 func counterName(what string, l spec.Listener) string { return what + "_" + spec.Token(l.ID) }
 
 // counterListing matches a counter in the output of "nft list counters".
-var counterListing = regexp.MustCompile(`counter (\w+) \{\s+packets (\d+) bytes (\d+)`)
+var counterListing = lazyregexp.New(`counter (\w+) \{\s+packets (\d+) bytes (\d+)`)
 
 // trafficReading is the last result of Traffic.
 type trafficReading struct {

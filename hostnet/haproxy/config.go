@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"hash/fnv"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/kilonova/kilonova/hostnet/spec"
 	"github.com/kilonova/kilonova/internal/l7value"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/internal/tlscipher"
 )
 
@@ -222,7 +222,7 @@ func (c *config) policies(l spec.Listener) {
 func rejects(p spec.Policy) bool { return p.URL == "" && p.Pool == "" }
 
 // repetition is the part of a regular expression in which a comma is not text.
-var repetition = regexp.MustCompile(`\{\d+,\d*\}`)
+var repetition = lazyregexp.New(`\{\d+,\d*\}`)
 
 func comparedText(c spec.Condition) string { return l7value.Text(c.Type, c.Compare, c.Value) }
 

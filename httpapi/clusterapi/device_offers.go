@@ -2,7 +2,6 @@ package clusterapi
 
 import (
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -10,6 +9,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // DeviceSelection is the body of a request to offer, withdraw or release devices, below the key "devices".
@@ -83,8 +83,8 @@ func (s *server) changeDevices(build func(*DeviceSelection, *cluster.View) (clus
 }
 
 var (
-	shortPCIAddress = regexp.MustCompile(`^[0-9a-f]{2}:[0-9a-f]{2}\.[0-7]$`)
-	deviceIDSyntax  = regexp.MustCompile(`^[0-9a-f]{4}:[0-9a-f]{4}$`)
+	shortPCIAddress = lazyregexp.New(`^[0-9a-f]{2}:[0-9a-f]{2}\.[0-7]$`)
+	deviceIDSyntax  = lazyregexp.New(`^[0-9a-f]{4}:[0-9a-f]{4}$`)
 )
 
 // choose returns the selected devices.

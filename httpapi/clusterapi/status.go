@@ -2,7 +2,6 @@ package clusterapi
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strconv"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/health"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // Status says what a failure would cost, and which protection is missing. Administrators get that of
@@ -161,7 +161,7 @@ type statusReport struct {
 	checks           []StatusCheck
 }
 
-var plainWord = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]*$`)
+var plainWord = lazyregexp.New(`^[a-zA-Z0-9][a-zA-Z0-9._-]*$`)
 
 // argument returns how a cure names an object: by its name if a shell leaves that alone, or else by its ID.
 func argument(name, id string) string {

@@ -5,12 +5,12 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/internal/usertext"
 )
 
@@ -28,9 +28,9 @@ type NewWebhook struct {
 }
 
 var (
-	discordPath    = regexp.MustCompile(`^/api(/v\d+)?/webhooks/\d{17,}/[\w-]+/?$`)
-	mattermostPath = regexp.MustCompile(`/hooks/[a-z0-9]{26}$`)
-	headerName     = regexp.MustCompile("^[a-zA-Z0-9!#$%&'*+.^_`|~-]+$") // a token of RFC 9110
+	discordPath    = lazyregexp.New(`^/api(/v\d+)?/webhooks/\d{17,}/[\w-]+/?$`)
+	mattermostPath = lazyregexp.New(`/hooks/[a-z0-9]{26}$`)
+	headerName     = lazyregexp.New("^[a-zA-Z0-9!#$%&'*+.^_`|~-]+$") // a token of RFC 9110
 )
 
 // reservedHeaders are set by the sender, or belong to the connection.

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"regexp"
 	"slices"
 	"strconv"
 
@@ -12,13 +11,14 @@ import (
 	"github.com/kilonova/kilonova/httpapi/osapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/schema"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // aggregateUUIDs is the microversion from which on aggregates show their UUID.
 const aggregateUUIDs = version(41)
 
 var (
-	hostnamesOfNodes = regexp.MustCompile(`^[a-zA-Z0-9-._]*$`)
+	hostnamesOfNodes = lazyregexp.New(`^[a-zA-Z0-9-._]*$`)
 
 	schemaNewAggregate = schema.Wrap("aggregate", schema.Record(map[string]*schema.Schema{
 		"name": schemaName, "availability_zone": schemaZone}, "name"))

@@ -2,13 +2,13 @@ package compute
 
 import (
 	"net/http"
-	"regexp"
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/osapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/schema"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // eventNames are the events that other services tell of, and the microversions since which they may.
@@ -24,7 +24,7 @@ var eventNames = []struct {
 const maxEventTag = 255
 
 // uuidText is what JSON schema's format "uuid" takes.
-var uuidText = regexp.MustCompile(`^[0-9a-fA-F]{8}-?([0-9a-fA-F]{4}-?){3}[0-9a-fA-F]{12}$`)
+var uuidText = lazyregexp.New(`^[0-9a-fA-F]{8}-?([0-9a-fA-F]{4}-?){3}[0-9a-fA-F]{12}$`)
 
 // eventSchema is what a microversion takes.
 func eventSchema(v version) *schema.Schema {

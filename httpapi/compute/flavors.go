@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math"
 	"net/http"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/osapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/schema"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 func noFlavor(id string) error { return notFound("Flavor %s could not be found.", id) }
@@ -212,13 +212,13 @@ func flavorSchema(v version) *schema.Schema {
 	known := map[string]*schema.Schema{
 		"name": schemaName,
 		"id": {Types: []string{"string", "number", "null"}, MinLength: 1, MaxLength: 255,
-			Pattern: regexp.MustCompile(`^[a-zA-Z0-9._-]([a-zA-Z0-9. _-]*[a-zA-Z0-9._-])?$`)},
+			Pattern: lazyregexp.New(`^[a-zA-Z0-9._-]([a-zA-Z0-9. _-]*[a-zA-Z0-9._-])?$`)},
 		"ram":                        schemaCount,
 		"vcpus":                      schemaCount,
 		"disk":                       schema.Int(0, math.MaxInt32),
 		"OS-FLV-EXT-DATA:ephemeral":  schema.Int(0, math.MaxInt32),
 		"swap":                       schema.Int(0, math.MaxInt32),
-		"rxtx_factor":                {Types: []string{"string", "number"}, Pattern: regexp.MustCompile(`^[0-9]{1,9}(\.[0-9]{1,9})?$`), Min: new(int64)},
+		"rxtx_factor":                {Types: []string{"string", "number"}, Pattern: lazyregexp.New(`^[0-9]{1,9}(\.[0-9]{1,9})?$`), Min: new(int64)},
 		"os-flavor-access:is_public": schema.Boolean(),
 	}
 	if v >= 55 {

@@ -2,13 +2,13 @@ package compute
 
 import (
 	"encoding/json"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/schema"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/internal/usertext"
 )
 
@@ -18,7 +18,7 @@ var schemaHints = schema.Loose(map[string]*schema.Schema{
 	"different_host":     schemaOneOrMoreUUIDs,
 	"same_host":          schemaOneOrMoreUUIDs,
 	"build_near_host_ip": schema.Text(0, 0).Formatted(formatIP),
-	"cidr":               {Types: []string{"string"}, Pattern: regexp.MustCompile(`^\/[0-9a-f.:]+$`)},
+	"cidr":               {Types: []string{"string"}, Pattern: lazyregexp.New(`^\/[0-9a-f.:]+$`)},
 })
 
 var schemaOneOrMoreUUIDs = &schema.Schema{AnyOf: []*schema.Schema{schemaUUID, schema.ArrayOf(schemaUUID, maxTogether)}}

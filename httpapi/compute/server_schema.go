@@ -3,10 +3,10 @@ package compute
 import (
 	"encoding/json"
 	"math"
-	"regexp"
 
 	"github.com/kilonova/kilonova/httpapi/osapi"
 	"github.com/kilonova/kilonova/httpapi/schema"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 const (
@@ -86,13 +86,13 @@ type nicRequest struct {
 }
 
 var (
-	schemaTag  = &schema.Schema{Types: []string{"string"}, MinLength: 1, MaxLength: maxTagLength, Pattern: regexp.MustCompile(`^[^,/]*$`)}
+	schemaTag  = &schema.Schema{Types: []string{"string"}, MinLength: 1, MaxLength: maxTagLength, Pattern: lazyregexp.New(`^[^,/]*$`)}
 	schemaTags = &schema.Schema{Types: []string{"array"}, Array: &schema.List{Items: schemaTag, Max: maxTags}}
 
 	schemaZone = schema.Text(1, 255).OrNull()
 
-	hostnames     = regexp.MustCompile(`^[a-zA-Z0-9]+[a-zA-Z0-9-]*[a-zA-Z0-9]+$`)
-	fullHostnames = regexp.MustCompile(`^[a-zA-Z0-9._-]*$`)
+	hostnames     = lazyregexp.New(`^[a-zA-Z0-9]+[a-zA-Z0-9-]*[a-zA-Z0-9]+$`)
+	fullHostnames = lazyregexp.New(`^[a-zA-Z0-9._-]*$`)
 )
 
 // createSchema is what POST /servers takes at a microversion.

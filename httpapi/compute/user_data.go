@@ -2,15 +2,16 @@ package compute
 
 import (
 	"bytes"
-	"regexp"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 var (
 	// knownFirstLine matches the comments by which cloud-init and Cloudbase-Init tell the kind of user data.
-	knownFirstLine = regexp.MustCompile(`^(?i)#(!|cloud-|include|part-handler|# *template:|ps1|upstart)`)
+	knownFirstLine = lazyregexp.New(`^(?i)#(!|cloud-|include|part-handler|# *template:|ps1|upstart)`)
 
 	// lateHeader matches a cloud-config whose header follows YAML's markers or comments, or has a space.
-	lateHeader = regexp.MustCompile(`^(?i)((---|%YAML|#).*\n\s*)*# *cloud-config[ \t\r]*(\n|$)`)
+	lateHeader = lazyregexp.New(`^(?i)((---|%YAML|#).*\n\s*)*# *cloud-config[ \t\r]*(\n|$)`)
 )
 
 // decodeUserData refuses a cloud-config that cloud-init would ignore.

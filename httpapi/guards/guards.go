@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +13,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/httpapi/rest/admission"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // Route is the guards of one request.
@@ -64,7 +64,7 @@ var table = sync.OnceValues(func() (map[string]declaration, *chi.Mux) {
 })
 
 // prefix matches the optional version and project ID with which a path begins below its service.
-var prefix = regexp.MustCompile(`^(/v[0-9.]+)?(/[0-9a-f]{32})?(/|$)`)
+var prefix = lazyregexp.New(`^(/v[0-9.]+)?(/[0-9a-f]{32})?(/|$)`)
 
 // Normalize returns a method, and a path or a pattern of a service, as routes.txt writes them.
 func Normalize(service, method, path string) (string, string) {

@@ -4,11 +4,11 @@ import (
 	"encoding/json"
 	"mime"
 	"net/http"
-	"regexp"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // The two forms of a change: {"replace": "/name", "value": ...} and {"op": "replace", "path": "/name", "value": ...}.
@@ -155,7 +155,7 @@ func parseOperation(members map[string]json.RawMessage, old bool) (operation, er
 	return o, nil
 }
 
-var badEscape = regexp.MustCompile(`~[^01]|~$`)
+var badEscape = lazyregexp.New(`~[^01]|~$`)
 
 // parsePointer reads a JSON pointer (RFC 6901) to a member of an image.
 func parsePointer(p string) (string, error) {

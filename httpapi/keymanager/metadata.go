@@ -3,14 +3,14 @@ package keymanager
 import (
 	"maps"
 	"net/http"
-	"regexp"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
-var metadataKey = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
+var metadataKey = lazyregexp.New(`^[A-Za-z0-9_-]+$`)
 
 var errNoMetadataKey = cluster.Errorf(cluster.NotFound, "Secret metadata not found.")
 

@@ -3,12 +3,12 @@ package osapi
 import (
 	"cmp"
 	"net/http"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // VersionHeader requests a microversion, and names the one that a response used.
@@ -17,7 +17,7 @@ const VersionHeader = "OpenStack-API-Version"
 // maxEcho is the number of bytes of a malformed version that an error message repeats.
 const maxEcho = 64
 
-var versionFormat = regexp.MustCompile(`^([1-9][0-9]{0,8})\.(0|[1-9][0-9]{0,8})$`)
+var versionFormat = lazyregexp.New(`^([1-9][0-9]{0,8})\.(0|[1-9][0-9]{0,8})$`)
 
 // Microversion is the minor part of a microversion. Each service has one fixed major part.
 type Microversion int

@@ -3,15 +3,16 @@ package osapi
 import (
 	"context"
 	"net/http"
-	"regexp"
 	"strings"
 
 	"github.com/go-chi/chi/v5"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 type projectKey struct{}
 
-var projectIDFormat = regexp.MustCompile(`^[0-9a-f]{32}$`)
+var projectIDFormat = lazyregexp.New(`^[0-9a-f]{32}$`)
 
 // StripProject is middleware that removes the project ID with which older clients begin a path.
 // The service reads the ID with PathProject and must check that the caller may use it.

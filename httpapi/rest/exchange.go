@@ -7,7 +7,6 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
-	"regexp"
 	"strings"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest/admission"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // The headers that carry request IDs. OpenStack's services differ in case only, which HTTP ignores.
@@ -80,7 +80,7 @@ func Log(r *http.Request) *slog.Logger {
 }
 
 // globalIDs are the request IDs that clients may bring. Anything else is not worth a line in the log.
-var globalIDs = regexp.MustCompile(`^req-[0-9a-fA-F-]{36}$`)
+var globalIDs = lazyregexp.New(`^req-[0-9a-fA-F-]{36}$`)
 
 // RequestID gives each request an ID, tells it in the response, and starts what is remembered of the request. The
 // client's own ID is logged beside ours, never used instead. service is "compute", "identity", ...; below another
@@ -116,7 +116,7 @@ func NewHexID() string {
 	return hex.EncodeToString(b[:])
 }
 
-var uuids = regexp.MustCompile(`^[0-9a-fA-F]{8}-?[0-9a-fA-F]{4}-?[0-9a-fA-F]{4}-?[0-9a-fA-F]{4}-?[0-9a-fA-F]{12}$`)
+var uuids = lazyregexp.New(`^[0-9a-fA-F]{8}-?[0-9a-fA-F]{4}-?[0-9a-fA-F]{4}-?[0-9a-fA-F]{4}-?[0-9a-fA-F]{12}$`)
 
 // IsUUID tells whether s looks like a UUID to OpenStack: case and dashes do not matter.
 func IsUUID(s string) bool { return uuids.MatchString(s) }

@@ -1,18 +1,18 @@
 package rest
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // hiddenHost matches what MessageFor has put in place of a node's ID, with the words that introduce it.
-var hiddenHost = regexp.MustCompile(`(?:(?:\b[Tt]he )?\b(?:[Nn]ode|[Hh]ost) )?\x00`)
+var hiddenHost = lazyregexp.New(`(?:(?:\b[Tt]he )?\b(?:[Nn]ode|[Hh]ost) )?\x00`)
 
 // hostMention matches a word where placement and earlier releases put a host's name: after "node" or "host",
 // and at the start of each of placement's reasons.
-var hostMention = regexp.MustCompile(`((?:\b[Tt]he )?\b(?:[Nn]ode|[Hh]ost) |[.,:] )([\pL\pN_](?:[\pL\pN_.-]*[\pL\pN_])?)`)
+var hostMention = lazyregexp.New(`((?:\b[Tt]he )?\b(?:[Nn]ode|[Hh]ost) |[.,:] )([\pL\pN_](?:[\pL\pN_.-]*[\pL\pN_])?)`)
 
 // MessageFor returns a message of the cluster as its reader may see it. Messages name hosts by their IDs, and
 // only administrators get the names.

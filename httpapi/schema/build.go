@@ -1,6 +1,6 @@
 package schema
 
-import "regexp"
+import "github.com/kilonova/kilonova/internal/lazyregexp"
 
 // Record is an object with these members, of which the required ones must be there, and no others.
 func Record(known map[string]*Schema, required ...string) *Schema {
@@ -19,7 +19,7 @@ func Loose(known map[string]*Schema, required ...string) *Schema {
 
 // Map is an object whose names match a pattern and whose values are all alike.
 func Map(names string, values *Schema) *Schema {
-	return &Schema{Types: []string{"object"}, Object: &Members{Names: regexp.MustCompile(names), Other: values}}
+	return &Schema{Types: []string{"object"}, Object: &Members{Names: lazyregexp.New(names), Other: values}}
 }
 
 // ArrayOf is an array of these items, at most limit of them.
@@ -39,7 +39,7 @@ func Int(min, max int64) *Schema {
 		pattern = `^-?[0-9]*$`
 	}
 	return &Schema{Types: []string{"integer", "string"}, Min: &min, Max: &max, MinLength: 1, MaxLength: 20,
-		Pattern: regexp.MustCompile(pattern)}
+		Pattern: lazyregexp.New(pattern)}
 }
 
 // OrNull also allows null.

@@ -3,11 +3,12 @@ package schema
 import (
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // Schema says what a value may be. The zero Schema allows everything. Members that concern another type than the
@@ -19,7 +20,7 @@ type Schema struct {
 	Array  *List    // what an array may hold
 
 	MinLength, MaxLength int // of a string, in code points; a MaxLength of 0 is no limit
-	Pattern              *regexp.Regexp
+	Pattern              *lazyregexp.Regexp
 	Format               *Format
 	Min, Max             *int64 // of a number
 	Enum                 []any
@@ -33,7 +34,7 @@ type Members struct {
 
 	// Names and Other rule the members that are not Known: Names must match their names, when it is set, and
 	// Other their values. With neither, unknown members are refused, unless Open.
-	Names *regexp.Regexp
+	Names *lazyregexp.Regexp
 	Other *Schema
 	Open  bool
 

@@ -2,11 +2,11 @@ package schema_test
 
 import (
 	"encoding/json"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/kilonova/kilonova/httpapi/schema"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // person is a schema with something of everything.
@@ -16,7 +16,7 @@ var person = schema.Wrap("person", schema.Record(map[string]*schema.Schema{
 	"born":  schema.Text(0, 0).Formatted(&schema.Format{Name: "date", OK: func(s string) bool { return s == "today" }}),
 	"nick":  schema.Text(0, 5).OrNull(),
 	"alive": schema.Boolean(),
-	"code":  {Types: []string{"string"}, Pattern: regexp.MustCompile(`^[a-z]*$`)},
+	"code":  {Types: []string{"string"}, Pattern: lazyregexp.New(`^[a-z]*$`)},
 	"kind":  {Types: []string{"string"}, Enum: []any{"a", "b"}},
 	"pets":  {Types: []string{"array"}, Array: &schema.List{Items: schema.Text(1, 3), Min: 1, Max: 2, Unique: true}},
 	"extra": schema.Map(`^[a-z]+$`, schema.Text(0, 2)),

@@ -3,11 +3,11 @@ package volume
 import (
 	"encoding/json"
 	"net/http"
-	"regexp"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/schema"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // resettable are the statuses that an administrator may set.
@@ -63,7 +63,7 @@ func (c *call) resetStatus(v *cluster.Volume, raw json.RawMessage) error {
 
 var progressSchema = schema.Record(map[string]*schema.Schema{
 	"status":   schema.Text(1, maxText),
-	"progress": {Types: []string{"string", "null"}, Pattern: regexp.MustCompile(`^(100|[0-9]{1,2})%$`)},
+	"progress": {Types: []string{"string", "null"}, Pattern: lazyregexp.New(`^(100|[0-9]{1,2})%$`)},
 }, "status")
 
 // updateSnapshotStatus takes the status and the progress of a snapshot that is being created or deleted.

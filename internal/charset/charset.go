@@ -3,17 +3,18 @@ package charset
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/htmlindex"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // declaration matches the encoding in XML's declaration, a .vmx file and a VMDK descriptor.
-var declaration = regexp.MustCompile(`(?mi)(?:\A\s*<\?xml[^>]*\s|^[ \t]*\.?)encoding\s*=\s*["']?([\w-]+)`)
+var declaration = lazyregexp.New(`(?mi)(?:\A\s*<\?xml[^>]*\s|^[ \t]*\.?)encoding\s*=\s*["']?([\w-]+)`)
 
 // codePages has the names that VMware gives to code pages of Windows, and that the web does not use.
 var codePages = map[string]string{"windows-932": "shift_jis", "windows-936": "gbk", "windows-950": "big5"}

@@ -7,9 +7,10 @@ package dhcpoption
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // NextServer is the code that Encode returns for server-ip-address. It stands for the siaddr field
@@ -70,8 +71,8 @@ func Check(name, value string, ipv6 bool) (code uint16, data []byte, err error) 
 
 var (
 	// almostNumeric is text that dnsmasq takes for a number or for bytes, and then garbles.
-	almostNumeric = regexp.MustCompile(`^([0-9-]*[0-9][0-9-]*[bsi]?|[[:xdigit:]]*(:[[:xdigit:]]*)+)$`)
-	ownAddress    = regexp.MustCompile(`(?i)(^|,) *(0\.0\.0\.0|\[?(fd00|fe80)?::\]?) *(,|$)`)
+	almostNumeric = lazyregexp.New(`^([0-9-]*[0-9][0-9-]*[bsi]?|[[:xdigit:]]*(:[[:xdigit:]]*)+)$`)
+	ownAddress    = lazyregexp.New(`(?i)(^|,) *(0\.0\.0\.0|\[?(fd00|fe80)?::\]?) *(,|$)`)
 )
 
 func find(name string, ipv6 bool) (option, error) {

@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // encoder turns a value that is not blank into an option's data.
@@ -35,8 +36,8 @@ var (
 )
 
 var (
-	quoted   = regexp.MustCompile(`"(\\.|[^"\\])*"`)
-	listItem = regexp.MustCompile(`(` + quoted.String() + `|[^,])*,`)
+	quoted   = lazyregexp.New(`"(\\.|[^"\\])*"`)
+	listItem = lazyregexp.New(`(` + quoted.String() + `|[^,])*,`)
 	escapes  = strings.NewReplacer(`\\`, `\`, `\"`, `"`, `\t`, "\t", `\n`, "\n", `\r`, "\r", `\b`, "\b", `\e`, "\x1b")
 )
 
@@ -74,7 +75,7 @@ func integer(size int) encoder {
 	}
 }
 
-var domainLabel = regexp.MustCompile(`^[A-Za-z0-9_-]{1,63}$`)
+var domainLabel = lazyregexp.New(`^[A-Za-z0-9_-]{1,63}$`)
 
 // domain encodes a name as RFC 1035 does, without compression.
 func domain(value string) (data []byte, err error) {
@@ -157,8 +158,8 @@ func withLength(data []byte) []byte {
 }
 
 var (
-	hexBytes = regexp.MustCompile(`^[0-9A-Fa-f]{1,2}(:[0-9A-Fa-f]{1,2})+$`)
-	number   = regexp.MustCompile(`^(-?[0-9]+)([bsi]?)$`)
+	hexBytes = lazyregexp.New(`^[0-9A-Fa-f]{1,2}(:[0-9A-Fa-f]{1,2})+$`)
+	number   = lazyregexp.New(`^(-?[0-9]+)([bsi]?)$`)
 )
 
 func hexByte(digits string) ([]byte, error) {

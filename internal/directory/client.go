@@ -9,13 +9,14 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // The values of Settings.Schema.
@@ -50,10 +51,10 @@ var (
 	ErrPassword = errors.New("the directory refused the password")
 )
 
-var attributeName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9-]*$`)
+var attributeName = lazyregexp.New(`^[A-Za-z][A-Za-z0-9-]*$`)
 
 // loginPlaceholder matches what other products replace with the login name in a filter.
-var loginPlaceholder = regexp.MustCompile(`%(s|u|uid)\b|%\(\w+\)s|[%$]?\{+ ?\.?(\d|\w*(?i:user|login|name|uid|input|mail|account)\w*) ?\}+`)
+var loginPlaceholder = lazyregexp.New(`%(s|u|uid)\b|%\(\w+\)s|[%$]?\{+ ?\.?(\d|\w*(?i:user|login|name|uid|input|mail|account)\w*) ?\}+`)
 
 // CheckSyntax returns an error if a DN, the attribute or the filter is malformed. They may be empty.
 func (s *Settings) CheckSyntax() error {

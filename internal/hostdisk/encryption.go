@@ -6,16 +6,17 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // keyFile has the key that unlocks an encrypted host's disks without its TPM. It can be a link.
 const keyFile = "/etc/kilonova/recovery-key"
 
 // wellFormedKey is too long to guess, so the pools need no slow derivation of their keys.
-var wellFormedKey = regexp.MustCompile(`^[!-~]{32,200}$`)
+var wellFormedKey = lazyregexp.New(`^[!-~]{32,200}$`)
 
 // RecoveryKey returns the host's recovery key, or "" if it has none. A key that lies on a plain disk is an error.
 func (h *Host) RecoveryKey() (string, error) {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -14,6 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/kilonova/kilonova/internal/durable"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 const minDiskBytes = 1 << 30
@@ -21,7 +21,7 @@ const minDiskBytes = 1 << 30
 // poolLabel is the label of a pool's file system. The installer recognizes a pool by it, or by its mirror's name.
 const poolLabel = "kilonovapool"
 
-var poolName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
+var poolName = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
 // plan is what Format has found out before it writes.
 type plan struct {

@@ -5,13 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/kilonova/kilonova/internal/abandon"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // The uses of a disk. The first that applies is reported.
@@ -52,7 +52,7 @@ type block struct {
 }
 
 // notHardware matches what lsblk calls a disk although it is in memory or belongs to other storage.
-var notHardware = regexp.MustCompile(`^/dev/(zram|ram|nbd|rbd|drbd|zd|fd)\d`)
+var notHardware = lazyregexp.New(`^/dev/(zram|ram|nbd|rbd|drbd|zd|fd)\d`)
 
 // query runs a program that only reads. A dying disk can make it hang beyond any signal.
 func (h *Host) query(ctx context.Context, program string, args ...string) ([]byte, error) {

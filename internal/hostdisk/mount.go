@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 	"strings"
 
 	"github.com/google/uuid"
 
 	"github.com/kilonova/kilonova/internal/durable"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 const (
@@ -35,7 +35,7 @@ TimeoutSec=infinity
 WantedBy=%s.device
 `
 
-var unitUUID = regexp.MustCompile(`(?m)^What=/dev/disk/by-uuid/(.*)$`)
+var unitUUID = lazyregexp.New(`(?m)^What=/dev/disk/by-uuid/(.*)$`)
 
 // MountPoint returns where Format mounts a pool's file system.
 func MountPoint(pool string) string { return mountRoot + "/" + pool }

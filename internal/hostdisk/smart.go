@@ -4,10 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/kilonova/kilonova/internal/abandon"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // The health of a disk.
@@ -67,7 +67,7 @@ var badSectors = map[string]string{
 
 // raidVolume matches the vendor and the model that RAID controllers give their volumes. Some of
 // those pass SMART whatever the state of their disks.
-var raidVolume = regexp.MustCompile(`(?i)^(avago|lsi|broadcom|adaptec|asr\d*|areca|amcc|3ware) |` +
+var raidVolume = lazyregexp.New(`(?i)^(avago|lsi|broadcom|adaptec|asr\d*|areca|amcc|3ware) |` +
 	`logical.volume|raid|perc|dellboss|virtual.disk|\b(mr|smc)\d{4}|ns204i|\bvd\b`)
 
 func isRAIDVolume(b block) bool {

@@ -7,12 +7,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // Host is an operating system.
@@ -48,8 +49,8 @@ type System struct {
 }
 
 var (
-	prettyName = regexp.MustCompile(`(?m)^PRETTY_NAME="?([^"\n]*)`)
-	bootTime   = regexp.MustCompile(`(?m)^btime (\d+)`)
+	prettyName = lazyregexp.New(`(?m)^PRETTY_NAME="?([^"\n]*)`)
+	bootTime   = lazyregexp.New(`(?m)^btime (\d+)`)
 )
 
 // Describe returns the system's state. A failure to list the updates is part of it.
@@ -122,7 +123,7 @@ func (h *Host) read(path string) string {
 	return strings.TrimSpace(string(text))
 }
 
-func (h *Host) find(path string, pattern *regexp.Regexp) string {
+func (h *Host) find(path string, pattern *lazyregexp.Regexp) string {
 	if match := pattern.FindStringSubmatch(h.read(path)); match != nil {
 		return match[1]
 	}

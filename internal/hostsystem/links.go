@@ -5,9 +5,10 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // Link is a NIC, bond, bridge or VLAN of a host.
@@ -22,7 +23,7 @@ type Link struct {
 	Addresses []string `json:"addresses"`
 }
 
-var deviceType = regexp.MustCompile(`(?m)^DEVTYPE=(.*)`)
+var deviceType = lazyregexp.New(`(?m)^DEVTYPE=(.*)`)
 
 // links leaves out Kilonova's own links and those of guests.
 func links() []Link {

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/internal/supportbundle"
 )
 
@@ -16,7 +16,7 @@ import (
 const MaxLogLines = 5000
 
 // syslogLine matches a line of syslog, and captures the program that has written it.
-var syslogLine = regexp.MustCompile(`^[^:]*:\d\d:\S* \S+ ([\w-]+)[\[:]`)
+var syslogLine = lazyregexp.New(`^[^:]*:\d\d:\S* \S+ ([\w-]+)[\[:]`)
 
 // Log returns the last lines of Kilonova and libvirt, or else of the kernel, from the journal or from
 // syslog. Other services stay out, because their logs can hold the host's secrets. The lines are

@@ -3,9 +3,10 @@ package hostsystem
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // Outdated lists what still runs a program or a library that an update has replaced.
@@ -16,11 +17,11 @@ type Outdated struct {
 
 var (
 	// replacedCode matches a line of /proc/PID/maps for executable code whose file is gone.
-	replacedCode = regexp.MustCompile(`(?m)^\S+ r-xp .* /(usr|lib)\S+ \(deleted\)$`)
+	replacedCode = lazyregexp.New(`(?m)^\S+ r-xp .* /(usr|lib)\S+ \(deleted\)$`)
 
 	// These find the ID in the command line of a QEMU and of a load balancer's HAProxy.
-	serverID   = regexp.MustCompile(`\x00-uuid\x00([[:xdigit:]-]{36})\x00`)
-	balancerID = regexp.MustCompile(`\x00-C\x00[^\x00]*([[:xdigit:]-]{36})\x00`)
+	serverID   = lazyregexp.New(`\x00-uuid\x00([[:xdigit:]-]{36})\x00`)
+	balancerID = lazyregexp.New(`\x00-C\x00[^\x00]*([[:xdigit:]-]{36})\x00`)
 )
 
 // outdated reads the memory maps of guests and proxies. Debian's packages of libraries restart

@@ -6,9 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 //go:embed apt.sh
@@ -70,7 +71,7 @@ func (h *Host) pendingUpdates(ctx context.Context) ([]Update, error) {
 }
 
 // installLine matches "Inst libc6 [2.41-12] (2.41-13 Debian-Security:13/stable-security [amd64])".
-var installLine = regexp.MustCompile(`(?m)^Inst (\S+) (?:\[(\S+)\] )?\((\S+) (.*)`)
+var installLine = lazyregexp.New(`(?m)^Inst (\S+) (?:\[(\S+)\] )?\((\S+) (.*)`)
 
 func updatesIn(simulation string) (updates []Update) {
 	for _, m := range installLine.FindAllStringSubmatch(simulation, -1) {

@@ -2,10 +2,11 @@ package l7value
 
 import (
 	"fmt"
-	"regexp"
 	"regexp/syntax"
 	"slices"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // maxInstructions keeps a pattern within the 64 KiB that PCRE2 compiles to. A class takes 33 bytes.
@@ -20,16 +21,16 @@ const (
 )
 
 var (
-	token       = regexp.MustCompile(literalRun + `|` + escape + `|\[\^?\]?(?:` + named + `|\\.|[^\]])*\]|\(\?P?<\w+>|\(\?[imsU-]*\)|` + repeat + `|.`)
-	classMember = regexp.MustCompile(escape + `|` + named + `|.`)
+	token       = lazyregexp.New(literalRun + `|` + escape + `|\[\^?\]?(?:` + named + `|\\.|[^\]])*\]|\(\?P?<\w+>|\(\?[imsU-]*\)|` + repeat + `|.`)
+	classMember = lazyregexp.New(escape + `|` + named + `|.`)
 
-	isRepeat    = regexp.MustCompile(`^(?:` + repeat + `)$`)
-	isEmpty     = regexp.MustCompile(`^(?:[$^]|\\[AbBz]|\(\?[imsU-]*\))$`)
-	isSet       = regexp.MustCompile(`^(?:\\[dDsSwWpPv]|\[:)`)
-	isPOSIX     = regexp.MustCompile(`^\[(?::.*:|\..*\.|=.*=)\]$|^\[.*(?:\[\..*\.|\[=.*=|-\[:.*:)\]$`)
-	isNotByte   = regexp.MustCompile(`^\\(?:x\{0*[1-9a-fA-F][[:xdigit:]]{2,}\}|[4-7][0-7]{2}|[pP]\{\^?[^}^]{3,}\})$`)
-	groupName   = regexp.MustCompile(`^[A-Za-z_]\w{0,31}$`)
-	isOddRepeat = regexp.MustCompile(`^\{(?:,|0\d|\d+,0\d)`)
+	isRepeat    = lazyregexp.New(`^(?:` + repeat + `)$`)
+	isEmpty     = lazyregexp.New(`^(?:[$^]|\\[AbBz]|\(\?[imsU-]*\))$`)
+	isSet       = lazyregexp.New(`^(?:\\[dDsSwWpPv]|\[:)`)
+	isPOSIX     = lazyregexp.New(`^\[(?::.*:|\..*\.|=.*=)\]$|^\[.*(?:\[\..*\.|\[=.*=|-\[:.*:)\]$`)
+	isNotByte   = lazyregexp.New(`^\\(?:x\{0*[1-9a-fA-F][[:xdigit:]]{2,}\}|[4-7][0-7]{2}|[pP]\{\^?[^}^]{3,}\})$`)
+	groupName   = lazyregexp.New(`^[A-Za-z_]\w{0,31}$`)
+	isOddRepeat = lazyregexp.New(`^\{(?:,|0\d|\d+,0\d)`)
 )
 
 // checkRegex accepts an expression that is valid for both RE2 and PCRE2. The API's node need not have

@@ -3,11 +3,12 @@ package rbd
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // The errors that a failed command wraps.
@@ -37,13 +38,13 @@ const maxDetail = 400
 
 var (
 	// pythonErrno is how the program ceph reports an error of librados. Its exit status may then be 1.
-	pythonErrno = regexp.MustCompile(`\[errno (\d+)\]`)
+	pythonErrno = lazyregexp.New(`\[errno (\d+)\]`)
 
 	// radosErrno is how the program rados reports an error. Its exit status is always 1.
-	radosErrno = regexp.MustCompile(`: \((\d+)\) [A-Z]`)
+	radosErrno = lazyregexp.New(`: \((\d+)\) [A-Z]`)
 
 	// logPrefix begins the lines that the libraries log: a time, a thread and a level.
-	logPrefix = regexp.MustCompile(`^\d{4}-\d\d-\d\dT\S+ +[0-9a-f]+ +-?\d+ `)
+	logPrefix = lazyregexp.New(`^\d{4}-\d\d-\d\dT\S+ +[0-9a-f]+ +-?\d+ `)
 )
 
 // explain turns the exit status and the standard error of a program into an error. The status of

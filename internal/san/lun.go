@@ -9,11 +9,12 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // Host finds LUNs. The zero value is this host.
@@ -79,9 +80,9 @@ func (l *LUN) Devices() []string {
 var ErrNoLUN = errors.New("the host does not see the LUN")
 
 var (
-	iscsiSession = regexp.MustCompile(`/session(\d+)/`)
-	fcPort       = regexp.MustCompile(`/(rport-[\d:-]+)/`)
-	nvmeDisk     = regexp.MustCompile(`^nvme\d+n\d+$`)
+	iscsiSession = lazyregexp.New(`/session(\d+)/`)
+	fcPort       = lazyregexp.New(`/(rport-[\d:-]+)/`)
+	nvmeDisk     = lazyregexp.New(`^nvme\d+n\d+$`)
 )
 
 func (h Host) glob(pattern string) []string {

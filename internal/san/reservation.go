@@ -6,9 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 const (
@@ -24,7 +25,7 @@ const (
 	reservationConflict = 24
 )
 
-var listedKey = regexp.MustCompile(`(?m)^\s+0x([0-9a-f]{1,16})\s*$`)
+var listedKey = lazyregexp.New(`(?m)^\s+0x([0-9a-f]{1,16})\s*$`)
 
 // Reservations works on the persistent reservations of a SCSI LUN, over those of its paths that are up.
 // A key is 16 hexadecimal digits.

@@ -1,18 +1,18 @@
 package supportbundle
 
-import "regexp"
+import "github.com/kilonova/kilonova/internal/lazyregexp"
 
 // secrets are patterns with their replacements, which keep JSON valid.
 var secrets = []struct {
-	pattern *regexp.Regexp
+	pattern *lazyregexp.Regexp
 	with    string
 }{
-	{regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*-----|\z)`), "REDACTED"},
-	{regexp.MustCompile(`\bkn1\.[\w-]+`), "kn1.REDACTED"}, // a join token
-	{regexp.MustCompile(`(://[^/\s:@"]*:)[^/\s"]+@`), "${1}REDACTED@"},
-	{regexp.MustCompile(`("qom-type":"secret"[^}]*"data":)"[^"]*"`), `${1}"REDACTED"`}, // in QEMU's command line
-	{regexp.MustCompile(secretName + `(["']?(?:: ?|=))(?:"(?:[^"\\]|\\.)*"|'[^']*')`), `${1}${2}"REDACTED"`},
-	{regexp.MustCompile(secretName + `(: |=)(?:bearer |basic )?[^\s"'\\]+`), "${1}${2}REDACTED"},
+	{lazyregexp.New(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*-----|\z)`), "REDACTED"},
+	{lazyregexp.New(`\bkn1\.[\w-]+`), "kn1.REDACTED"}, // a join token
+	{lazyregexp.New(`(://[^/\s:@"]*:)[^/\s"]+@`), "${1}REDACTED@"},
+	{lazyregexp.New(`("qom-type":"secret"[^}]*"data":)"[^"]*"`), `${1}"REDACTED"`}, // in QEMU's command line
+	{lazyregexp.New(secretName + `(["']?(?:: ?|=))(?:"(?:[^"\\]|\\.)*"|'[^']*')`), `${1}${2}"REDACTED"`},
+	{lazyregexp.New(secretName + `(: |=)(?:bearer |basic )?[^\s"'\\]+`), "${1}${2}REDACTED"},
 }
 
 const secretName = `(?i)(password|passwd|passphrase|secret|secret[_-]key|token|authorization)`

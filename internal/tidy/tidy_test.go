@@ -137,6 +137,7 @@ var layers = map[string][]string{
 	"hostnet":                {},
 	"internal/importjob":     {},
 	"internal/l7value":       {},
+	"internal/lazyregexp":    {},
 	"internal/loopback":      {},
 	"virt/nbd":               {"virt"},
 	"internal/sparse":        {},
@@ -162,7 +163,7 @@ var layers = map[string][]string{
 }
 
 // anyoneMay are leaf packages that every part may import.
-var anyoneMay = []string{"internal/abandon", "internal/backoff", "internal/dhcpoption", "internal/freebind", "internal/guestid", "internal/hostdisk", "internal/hostsystem", "internal/importjob", "internal/l7value", "virt/nbd", "internal/nvram", "internal/reclaim", "internal/release", "internal/tlscipher", "node/loop"}
+var anyoneMay = []string{"internal/abandon", "internal/lazyregexp", "internal/backoff", "internal/dhcpoption", "internal/freebind", "internal/guestid", "internal/hostdisk", "internal/hostsystem", "internal/importjob", "internal/l7value", "virt/nbd", "internal/nvram", "internal/reclaim", "internal/release", "internal/tlscipher", "node/loop"}
 
 // testsMayAlso are imports of tests alone: suites and in-memory twins.
 var testsMayAlso = []string{"internal/hostsystem/hostsystemtest", "virt/vmimport/v2v/v2vtest", "httpapi", "internal/bmc/bmctest", "httpapi/rest/resttest", "virt/virttest", "raftfsm/rafttest", "gossip/gossiptest", "e2e/smallguest", "httpapi/identity", "internal/testenv", "internal/loopback", "internal/cephtest"}

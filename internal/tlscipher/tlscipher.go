@@ -4,9 +4,10 @@ package tlscipher
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // The versions of TLS, in Octavia's spelling.
@@ -24,7 +25,7 @@ var suites13 = strings.Fields(`TLS_AES_128_GCM_SHA256 TLS_AES_256_GCM_SHA384 TLS
 	TLS_AES_128_CCM_SHA256 TLS_AES_128_CCM_8_SHA256`)
 
 // suite12 matches the form of the names of TLS 1.2. Which of them exist depends on OpenSSL's build.
-var suite12 = regexp.MustCompile(`^((ECDHE?|DHE?|EDH|ADH|AECDH|RSA|SRP)-)?((RSA|ECDSA|DSS|PSK)-)?(` +
+var suite12 = lazyregexp.New(`^((ECDHE?|DHE?|EDH|ADH|AECDH|RSA|SRP)-)?((RSA|ECDSA|DSS|PSK)-)?(` +
 	`(AES|ARIA)(128-GCM-SHA256|256-GCM-SHA384)|AES(128|256)-CCM8?|CHACHA20-POLY1305|` +
 	`(AES|CAMELLIA)-?(128|256)(-CBC)?-SHA(256|384)?|(DES-CBC3|SEED|RC4)-SHA)$`)
 

@@ -6,17 +6,18 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // lineEnds repairs the line ends of PEM that comes from Windows or out of JSON.
 var lineEnds = strings.NewReplacer("\r", "\n", `\n`, "\n", `\r`, "\n")
 
-var pemMarker = regexp.MustCompile(`-----(BEGIN|END) [A-Z0-9 #]+-----`)
+var pemMarker = lazyregexp.New(`-----(BEGIN|END) [A-Z0-9 #]+-----`)
 
 // ErrPKCS12 is the error for a PKCS #12 file, whose decoding can take any time.
 var ErrPKCS12 = errors.New("it is a PKCS #12 file: convert it with `openssl pkcs12 -in FILE -nodes`")

@@ -3,10 +3,11 @@ package usertext
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // Day is 24 hours.
@@ -20,7 +21,7 @@ var timeUnits = map[string]time.Duration{
 	"month": 31 * Day, "y": 366 * Day, "year": 366 * Day,
 }
 
-var timeTerm = regexp.MustCompile(`^([0-9]+\.?[0-9]*|\.[0-9]+)(\pL+)`)
+var timeTerm = lazyregexp.New(`^([0-9]+\.?[0-9]*|\.[0-9]+)(\pL+)`)
 
 // Duration reads a length of time, such as 90s, 1h30m, 7d or "2 weeks". "m" is a minute. It takes all that
 // time.ParseDuration takes, except a plus sign, which may mean that much more.
@@ -51,7 +52,7 @@ func Duration(text string) (time.Duration, error) {
 }
 
 // moment matches a date, with an optional time of day and an optional zone.
-var moment = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)(?:[T ](\d\d?:\d\d)(:\d\d(?:\.\d+)?)?)? ?(Z|UTC|GMT|[+-]\d\d(?::?\d\d)?)?$`)
+var moment = lazyregexp.New(`^(\d{4}-\d\d-\d\d)(?:[T ](\d\d?:\d\d)(:\d\d(?:\.\d+)?)?)? ?(Z|UTC|GMT|[+-]\d\d(?::?\d\d)?)?$`)
 
 // Moment reads a date, a date with a time of day, or a Duration before now, which "ago" may follow. Without "Z", "UTC"
 // or an offset, a time is in the zone of now. wholeDay means that the text has only a date.

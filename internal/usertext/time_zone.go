@@ -2,10 +2,11 @@ package usertext
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 	_ "time/tzdata" // for hosts without /usr/share/zoneinfo
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // irregularZoneWords are the words in the names of time zones that are not simply capitalized.
@@ -13,7 +14,7 @@ var irregularZoneWords = strings.Fields(`ACT CET CHAT CST6CDT EET EST EST5EDT GB
 	PRC PST8PDT ROC ROK SU UCT US UTC WET au es of
 	BajaNorte BajaSur ComodRivadavia DeNoronha DumontDUrville EasterIsland McMurdo`)
 
-var zoneWord = regexp.MustCompile(`[a-z0-9]+`)
+var zoneWord = lazyregexp.New(`[a-z0-9]+`)
 
 // TimeZone reads a name from the IANA time zone database, after Trim. The name may be in any case, and
 // have spaces for underscores. Empty text is UTC. The result's String is the name to store.

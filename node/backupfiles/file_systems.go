@@ -2,7 +2,6 @@ package backupfiles
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/node/printable"
 )
 
@@ -22,7 +22,7 @@ type fileSystem struct {
 	entry  clusterapi.BackupFile
 }
 
-var devicePath = regexp.MustCompile(`^/dev(/[\w+][\w+.-]{0,127}){1,2}$`)
+var devicePath = lazyregexp.New(`^/dev(/[\w+][\w+.-]{0,127}){1,2}$`)
 
 // problems say why the devices of these types have no files to show.
 var problems = map[string]string{

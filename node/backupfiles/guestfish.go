@@ -8,13 +8,13 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"regexp"
 	"runtime"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/node/printable"
 )
 
@@ -38,7 +38,7 @@ var (
 	errLongLine = errors.New("the command is too long")
 )
 
-var messagePrefix = regexp.MustCompile(`\*stdin\*:\d+: (libguestfs: error: )?`)
+var messagePrefix = lazyregexp.New(`\*stdin\*:\d+: (libguestfs: error: )?`)
 
 // commandError is the message of a command that has failed. The VM is still usable.
 type commandError string

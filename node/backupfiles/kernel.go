@@ -5,8 +5,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // kernelEnv returns the variables that give supermin a kernel which it can read. On Ubuntu only root
@@ -39,7 +40,7 @@ func isPrivate(path string) bool {
 	return err == nil && info.Mode()&0o004 == 0
 }
 
-var digits = regexp.MustCompile(`\d+`)
+var digits = lazyregexp.New(`\d+`)
 
 // newestKernel returns the highest version that has a kernel and modules, or "".
 func newestKernel(root string) (newest string) {

@@ -3,13 +3,13 @@ package backupfiles
 import (
 	"fmt"
 	"path"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 const (
@@ -36,7 +36,7 @@ func escape(name string) string {
 	return b.String()
 }
 
-var escapedByte = regexp.MustCompile(`\\x[0-9a-fA-F]{2}`)
+var escapedByte = lazyregexp.New(`\\x[0-9a-fA-F]{2}`)
 
 // parsePath reverses escape, and returns a clean absolute path.
 func parsePath(text string) (string, error) {

@@ -2,12 +2,12 @@ package events
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 	"time"
 	"unicode"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // The most characters that a sentence has of a name and of a message. With them, any sentence fits
@@ -94,7 +94,7 @@ var predicates = map[string][2]string{
 }
 
 // clusterByID is how messages name the source of a backup of the cluster's state.
-var clusterByID = regexp.MustCompile(`\bcluster [0-9a-f-]{36}`)
+var clusterByID = lazyregexp.New(`\bcluster [0-9a-f-]{36}`)
 
 // sentence describes an event in one line, in the Markdown that Slack, Mattermost and Discord share.
 func sentence(e *cluster.LogEvent, now time.Time) string {
@@ -159,7 +159,7 @@ func request(verb, object string, failed bool) string {
 }
 
 // mention matches an @ that does not follow a letter or a digit, as it does in an email address.
-var mention = regexp.MustCompile(`\B@|_@`)
+var mention = lazyregexp.New(`\B@|_@`)
 
 // literal returns users' text as a code span, in which no service reads Markdown. Slack and Mattermost
 // read <!channel> and <URL|label> even there, so angle brackets are replaced, and a zero-width space

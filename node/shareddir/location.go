@@ -3,10 +3,10 @@ package shareddir
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // location says where a directory really is, whatever symbolic links and bind mounts lead to it.
@@ -60,7 +60,7 @@ func (l location) overlaps(other location) bool {
 }
 
 // fileServer finds the server in the source of an NFS or an SMB mount.
-var fileServer = regexp.MustCompile(`^(?://([^/]+)/|([^/]+):/)`)
+var fileServer = lazyregexp.New(`^(?://([^/]+)/|([^/]+):/)`)
 
 // DiskOf returns a text that is the same for the directories of one file server, or of one disk of a node.
 // It is empty if dir is no directory.

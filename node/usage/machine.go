@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/prometheus/procfs/blockdevice"
 	"golang.org/x/sys/unix"
 
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/internal/reclaim"
 	"github.com/kilonova/kilonova/virt"
 )
@@ -91,7 +91,7 @@ func (m Machine) disks() []virt.DeviceUsage {
 }
 
 // nvmePath matches the paths of a multipath NVMe disk, whose bytes the disk itself counts too.
-var nvmePath = regexp.MustCompile(`^nvme\d+c\d+n\d+$`)
+var nvmePath = lazyregexp.New(`^nvme\d+c\d+n\d+$`)
 
 // nics returns the hardware NICs. A container has none, so there it returns the interface that
 // has the node's address.

@@ -12,11 +12,11 @@ import (
 	"maps"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/kilonova/kilonova/internal/charset"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // An OVA is a tar archive with an OVF descriptor, an optional manifest, and the files that the
@@ -110,10 +110,10 @@ func (f ovaFiles) text(name string) ([]byte, error) {
 
 var (
 	// manifestLine matches a line such as "SHA256(disk.vmdk)= 5891b5...".
-	manifestLine = regexp.MustCompile(`^([\w-]+)\s*\((.+)\)\s*=\s*([[:xdigit:]]+)$`)
+	manifestLine = lazyregexp.New(`^([\w-]+)\s*\((.+)\)\s*=\s*([[:xdigit:]]+)$`)
 
 	// checksumLine matches what sha256sum prints, which some build scripts put into the manifest.
-	checksumLine = regexp.MustCompile(`^([[:xdigit:]]+) [ *](.+)$`)
+	checksumLine = lazyregexp.New(`^([[:xdigit:]]+) [ *](.+)$`)
 )
 
 var manifestHashes = map[string]func() hash.Hash{

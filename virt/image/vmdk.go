@@ -3,10 +3,11 @@ package image
 import (
 	"bytes"
 	"encoding/binary"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // VMDK, as in VMware's "Virtual Disk Format 5.0". The numbers are little-endian. Only disks that are one file
@@ -102,7 +103,7 @@ func (in *inspection) checkVMDK() {
 }
 
 // vmdkCID matches what follows the key of a content ID.
-var vmdkCID = regexp.MustCompile(`^(?s:.)\s*[+-]?[[:xdigit:]]`)
+var vmdkCID = lazyregexp.New(`^(?s:.)\s*[+-]?[[:xdigit:]]`)
 
 // vmdkFooter returns the copy of the header at the end, which counts instead of the one at the
 // beginning. It returns nil unless both describe the same disk and descriptor. They may differ in
@@ -204,4 +205,4 @@ func isVMDKExtent(line, kind string) bool {
 }
 
 // vmdkPath matches a name with a folder, a drive or one of QEMU's protocols. "Disk (C:)" has none.
-var vmdkPath = regexp.MustCompile(`[/\\]|^[\w+.-]+:\S|^json:`)
+var vmdkPath = lazyregexp.New(`[/\\]|^[\w+.-]+:\S|^json:`)

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -24,7 +24,7 @@ const (
 )
 
 // bridgePattern is what the kernel takes as a device's name, without the characters that need care.
-var bridgePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,14}$`)
+var bridgePattern = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._-]{0,14}$`)
 
 // checkGuest refuses a guest that cannot be built, before anything is made of it.
 func (d *Driver) checkGuest(g virt.Guest) error {
@@ -90,10 +90,10 @@ func checkRoot(r virt.RootDisk) error {
 
 // The IDs of disks become parts of device aliases, and those of made disks the names of files.
 var (
-	diskPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$`)
-	madePattern = regexp.MustCompile(`^(root|rescue|swap|ephemeral[0-9]{0,2})$`)
+	diskPattern = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$`)
+	madePattern = lazyregexp.New(`^(root|rescue|swap|ephemeral[0-9]{0,2})$`)
 	// serialPattern is what libvirt takes as a disk's serial.
-	serialPattern = regexp.MustCompile(`^[A-Za-z0-9_.+ -]{0,64}$`)
+	serialPattern = lazyregexp.New(`^[A-Za-z0-9_.+ -]{0,64}$`)
 )
 
 func checkDisk(d virt.Disk) error {

@@ -3,11 +3,12 @@ package libvirt
 import (
 	"context"
 	"encoding/xml"
-	"regexp"
 	"slices"
 
 	rpc "github.com/digitalocean/go-libvirt"
 	"libvirt.org/go/libvirtxml"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // QEMU shows a guest with several threads in a socket the CPU flag ht, and on AMD cmp_legacy, whatever
@@ -20,7 +21,7 @@ var reportsTopologyFlags = qemuVersion{10, 0, 0}
 
 // checkedCPU matches the CPU of a running guest as libvirt formats it. It is in the cookie of a
 // migration or a save if it differs from the one that was asked for, and otherwise in the definition.
-var checkedCPU = regexp.MustCompile(`(?s)<cpu\smode='custom'[^>/]* check='full'[^>/]*>.*?</cpu>`)
+var checkedCPU = lazyregexp.New(`(?s)<cpu\smode='custom'[^>/]* check='full'[^>/]*>.*?</cpu>`)
 
 // setTopologyFlags gives the flags a policy in each CPU of an XML document that has several threads in a socket.
 func setTopologyFlags(document []byte, policy string, flags ...string) []byte {

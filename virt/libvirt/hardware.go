@@ -2,12 +2,12 @@ package libvirt
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 
 	"libvirt.org/go/libvirtxml"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -41,7 +41,7 @@ func addHardware(dom *libvirtxml.Domain, h cluster.Hardware, p platform) {
 
 // withoutFirmwareDMA matches the machine types from before QEMU 2.5. Their firmware cannot tell QEMU
 // where the generation ID is, so QEMU refuses the device.
-var withoutFirmwareDMA = regexp.MustCompile(`^(isapc|pc-[01]\.\d+|pc-(i440fx|q35)-(1\.\d+|2\.[0-4]))$`)
+var withoutFirmwareDMA = lazyregexp.New(`^(isapc|pc-[01]\.\d+|pc-(i440fx|q35)-(1\.\d+|2\.[0-4]))$`)
 
 // addGenerationID adds the VM generation ID device, which QEMU has only for x86.
 func addGenerationID(dom *libvirtxml.Domain, id string, p platform) {

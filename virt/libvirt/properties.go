@@ -3,11 +3,11 @@ package libvirt
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -50,7 +50,7 @@ var (
 )
 
 // machinePattern is what a machine type may look like: pc, q35, pc-q35-7.2, virt, ...
-var machinePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
+var machinePattern = lazyregexp.New(`^[a-z0-9][a-z0-9._-]{0,63}$`)
 
 // readProperties checks the properties that it knows and ignores the others, as Nova does.
 func readProperties(g virt.Guest) (hardware, error) {

@@ -10,13 +10,13 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
 	rpc "github.com/digitalocean/go-libvirt"
 
 	"github.com/kilonova/kilonova/internal/abandon"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // savedHeader is libvirt's virQEMUSaveHeader. The definition and the cookie follow it, each with a
@@ -55,7 +55,7 @@ func (d *Driver) adaptSaved(ctx context.Context, dom rpc.Domain) error {
 	return nil
 }
 
-var diskElement = regexp.MustCompile(`(?s)<disk\s.*?</disk>`)
+var diskElement = lazyregexp.New(`(?s)<disk\s.*?</disk>`)
 
 // withoutDirectIO is avoidDirectIO for the definition of a saved guest, as libvirt formats it.
 func withoutDirectIO(document []byte) []byte {

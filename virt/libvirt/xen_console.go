@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"regexp"
 	"sync"
 	"time"
 
@@ -15,13 +14,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/virt"
 )
 
 // clientTimeout is how long a console's client may hold up the guest's log before it is dropped.
 const clientTimeout = 5 * time.Second
 
-var terminalPattern = regexp.MustCompile(`^/dev/pts/[0-9]+$`)
+var terminalPattern = lazyregexp.New(`^/dev/pts/[0-9]+$`)
 
 // pvConsoles gives each PVH guest the log and the socket that QEMU gives an HVM guest. xenconsoled
 // offers only a terminal, and buffers 1 MiB of output while nobody reads it.

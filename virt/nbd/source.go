@@ -7,10 +7,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -122,7 +122,7 @@ func (d *Disk) Close() error {
 // rbdURI matches the URIs of Ceph RBD images that this package accepts: a pool, optionally a
 // namespace, an image, optionally a snapshot, a user, and a configuration file in which a backslash
 // escapes the next character.
-var rbdURI = regexp.MustCompile(`^rbd:([\w.-]+)/(?:([\w.-]+)/)?([\w.-]+)(?:@([\w.-]+))?:id=([\w.-]+):conf=(/(?:[^\\:]|\\.)+)$`)
+var rbdURI = lazyregexp.New(`^rbd:([\w.-]+)/(?:([\w.-]+)/)?([\w.-]+)(?:@([\w.-]+))?:id=([\w.-]+):conf=(/(?:[^\\:]|\\.)+)$`)
 
 // IsRBD reports whether a location is the URI of a Ceph RBD image.
 func IsRBD(location string) bool { return rbdURI.MatchString(location) }

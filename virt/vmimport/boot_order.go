@@ -3,9 +3,10 @@ package vmimport
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // bootNext moves the first disk that matches to the end of the machine's boot disks.
@@ -36,7 +37,7 @@ func (m *Machine) readBootKinds(order []string, disk string) {
 	}
 }
 
-var networkBootDevice = regexp.MustCompile(`(?i)^(net|ethernet|interface)`)
+var networkBootDevice = lazyregexp.New(`(?i)^(net|ethernet|interface)`)
 
 // translateNetworkBoot keeps a machine's only NIC ahead of its disks. With several NICs, the readers
 // do not say which one boots, so nameLosses warns instead.

@@ -11,19 +11,19 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/internal/charset"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/virt/image"
 	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 // vmxSetting matches a line that every .vmx file has.
-var vmxSetting = regexp.MustCompile(`(?mi)^[ \t]*(\.encoding|config\.version|virtualHW\.version)[ \t]*=`)
+var vmxSetting = lazyregexp.New(`(?mi)^[ \t]*(\.encoding|config\.version|virtualHW\.version)[ \t]*=`)
 
 // ReadFile describes the machines of an OVA, an XVA, an OVF descriptor, a .vmx file or its folder, a
 // Proxmox configuration file or a libvirt domain's XML. Their disks may lie beside the file, or

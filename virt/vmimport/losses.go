@@ -2,10 +2,10 @@ package vmimport
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // maxPassedOver is how many settings the plan names for one machine.
@@ -30,10 +30,7 @@ func (m *Machine) LeaveMedium(name string) {
 
 // anyOf matches the whole of a name, in any case, with one of the patterns between spaces.
 func anyOf(patterns string) func(name string) bool {
-	compiled := sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?i)^(?:` + strings.Join(strings.Fields(patterns), "|") + `)$`)
-	})
-	return func(name string) bool { return compiled().MatchString(name) }
+	return lazyregexp.New(`(?i)^(?:` + strings.Join(strings.Fields(patterns), "|") + `)$`).MatchString
 }
 
 var isOn, isOff = anyOf("1 true yes on"), anyOf("0 false no off")

@@ -8,9 +8,9 @@ import (
 	"io/fs"
 	"net/url"
 	"path"
-	"regexp"
 	"strings"
 
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/internal/ovf"
 	"github.com/kilonova/kilonova/internal/xmltree"
 )
@@ -146,7 +146,7 @@ func (r *ovfReader) openFile(name string) (Disk, error) {
 	return d, err
 }
 
-var ovfSparseFormat = regexp.MustCompile(`(?i)#streamOptimized|qcow`)
+var ovfSparseFormat = lazyregexp.New(`(?i)#streamOptimized|qcow`)
 
 // compareWithOVF compares a disk with the capacity and the file size that its descriptor gives, each
 // of which may be 0. People raise a capacity to grow a disk, and repack a file without correcting its
@@ -169,7 +169,7 @@ func compareWithOVF(m *Machine, d Disk, capacity, fileBytes int64, format string
 	return nil
 }
 
-var ovfPowerOfTwo = regexp.MustCompile(`^byte\*2\^(\d\d?)$`)
+var ovfPowerOfTwo = lazyregexp.New(`^byte\*2\^(\d\d?)$`)
 
 // ovfUnit returns the bytes in a unit such as "byte * 2^20", or 0 if it is unknown.
 func ovfUnit(text string, absent int64) int64 {

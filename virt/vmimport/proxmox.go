@@ -7,17 +7,18 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 var (
-	proxmoxDrive  = regexp.MustCompile(`^(ide|sata|scsi|virtio)\d{1,2}$`)
-	proxmoxNIC    = regexp.MustCompile(`^net\d{1,2}$`)
-	proxmoxHost   = regexp.MustCompile(`^(hostpci|usb|virtiofs)\d{1,2}$`)
-	proxmoxUnused = regexp.MustCompile(`^unused\d{1,3}$`)
-	proxmoxLine   = regexp.MustCompile(`^([a-z][a-z0-9_-]*):\s*(.*)$`)
+	proxmoxDrive  = lazyregexp.New(`^(ide|sata|scsi|virtio)\d{1,2}$`)
+	proxmoxNIC    = lazyregexp.New(`^net\d{1,2}$`)
+	proxmoxHost   = lazyregexp.New(`^(hostpci|usb|virtiofs)\d{1,2}$`)
+	proxmoxUnused = lazyregexp.New(`^unused\d{1,3}$`)
+	proxmoxLine   = lazyregexp.New(`^([a-z][a-z0-9_-]*):\s*(.*)$`)
 
 	proxmoxSCSI = map[string]Controller{"virtio-scsi-pci": VirtioSCSI, "virtio-scsi-single": VirtioSCSI, "pvscsi": PVSCSI, "megasas": MegaRAID}
 )

@@ -9,9 +9,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/virt/nbd"
 )
 
@@ -19,7 +19,7 @@ import (
 const activateVolume = `PVE::Storage::activate_volumes(PVE::Storage::config(), [@ARGV])`
 
 // volumeOwner finds the ID of a machine in that of its volume.
-var volumeOwner = regexp.MustCompile(`[:/](?:vm|base)-(\d+)-[^/]*$`)
+var volumeOwner = lazyregexp.New(`[:/](?:vm|base)-(\d+)-[^/]*$`)
 
 // ownedByThisHost reports whether a configuration in /etc/pve is not that of another node's machine.
 // own is the folder of this node's machines. For a copy outside the nodes' folders, the volume's name decides.

@@ -4,17 +4,17 @@ import (
 	"cmp"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/internal/xmltree"
 )
 
 var (
-	proxmoxVolumeLine = regexp.MustCompile(`(?m)^[ \t]*(?:ide|sata|scsi|virtio|unused|efidisk|tpmstate)\d+:(.*)$`)
-	proxmoxSize       = regexp.MustCompile(`^(\d+(?:\.\d+)?)(?:([KMGT])(?:IB)?)?$`)
+	proxmoxVolumeLine = lazyregexp.New(`(?m)^[ \t]*(?:ide|sata|scsi|virtio|unused|efidisk|tpmstate)\d+:(.*)$`)
+	proxmoxSize       = lazyregexp.New(`^(\d+(?:\.\d+)?)(?:([KMGT])(?:IB)?)?$`)
 )
 
 // lvmExtent is the unit to which a storage may have rounded up the size of a volume.

@@ -4,9 +4,10 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // This file names the files with data that an import does not copy.
@@ -18,7 +19,7 @@ var (
 	hasNoData = anyOf(`(.*/)?\._.* .*\.(ovf|mf|cert|nvram) .*-(ctk|digest|digest-flat)\.vmdk`)
 
 	// vmdkExtentSuffix ends the name of a file that belongs to a VMDK of another name.
-	vmdkExtentSuffix = regexp.MustCompile(`(?i)-(flat|delta|sesparse|rdmp?|[sf]\d{3,})(\.vmdk)$`)
+	vmdkExtentSuffix = lazyregexp.New(`(?i)-(flat|delta|sesparse|rdmp?|[sf]\d{3,})(\.vmdk)$`)
 )
 
 // leaveData notes a file or a volume with data that is no disk of the machine.

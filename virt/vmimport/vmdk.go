@@ -6,21 +6,21 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/kilonova/kilonova/internal/charset"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 const sectorBytes = 512
 
 var (
-	vmdkExtent = regexp.MustCompile(`(?m)^\s*(?:RW|RDONLY|NOACCESS)\s+(\d{1,12})\s+(\w+)(?:\s+"([^"\r\n]*)")?(?:[ \t]+(\d+))?`)
-	vmdkAccess = regexp.MustCompile(`(?mi)^\s*(?:RW|RDONLY|NOACCESS)\s`)
-	vmdk4K     = regexp.MustCompile(`(?mi)^\s*(?:ddb\.)?logicalSectorSize\s*=\s*"?4096`)
-	vmdkParent = regexp.MustCompile(`(?mi)^\s*parentFileNameHint\s*=\s*"[^"]`)
-	vmdkCipher = regexp.MustCompile(`(?mi)^\s*(?:encryption\.keySafe|encryptionKeys)\s*=`)
+	vmdkExtent = lazyregexp.New(`(?m)^\s*(?:RW|RDONLY|NOACCESS)\s+(\d{1,12})\s+(\w+)(?:\s+"([^"\r\n]*)")?(?:[ \t]+(\d+))?`)
+	vmdkAccess = lazyregexp.New(`(?mi)^\s*(?:RW|RDONLY|NOACCESS)\s`)
+	vmdk4K     = lazyregexp.New(`(?mi)^\s*(?:ddb\.)?logicalSectorSize\s*=\s*"?4096`)
+	vmdkParent = lazyregexp.New(`(?mi)^\s*parentFileNameHint\s*=\s*"[^"]`)
+	vmdkCipher = lazyregexp.New(`(?mi)^\s*(?:encryption\.keySafe|encryptionKeys)\s*=`)
 )
 
 func isVMDKDescriptor(text []byte) bool {

@@ -8,16 +8,17 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 var (
-	vmxLine   = regexp.MustCompile(`^([^\s="]+)\s*=\s*(?:"([^"]*)"|([^"“”'#]*?))\s*(?:#.*)?$`)
-	vmxEscape = regexp.MustCompile(`\|[[:xdigit:]]{2}`)
-	vmxDevice = regexp.MustCompile(`^(scsi|sata|ide|nvme|ethernet|floppy)(\d{1,2})(?::(\d{1,3}))?\.present$`)
+	vmxLine   = lazyregexp.New(`^([^\s="]+)\s*=\s*(?:"([^"]*)"|([^"“”'#]*?))\s*(?:#.*)?$`)
+	vmxEscape = lazyregexp.New(`\|[[:xdigit:]]{2}`)
+	vmxDevice = lazyregexp.New(`^(scsi|sata|ide|nvme|ethernet|floppy)(\d{1,2})(?::(\d{1,3}))?\.present$`)
 
 	vmxControllers = map[string]Controller{
 		"sata": SATA, "ide": IDE, "nvme": NVMe, "pvscsi": PVSCSI, "lsisas1068": LSISAS, "lsilogic": LSIParallel, "buslogic": BusLogic,

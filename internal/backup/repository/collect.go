@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/kilonova/kilonova/internal/backup/store"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 const (
@@ -376,7 +376,7 @@ func (c *collector) deleteChunks(ctx context.Context, dir string, chunks []garba
 
 // tempName matches the names that a directory store gives its temporary files. Anything else under
 // that prefix is somebody else's.
-var tempName = regexp.MustCompile("^" + store.TempPrefix + "[A-Z2-7]{26}$")
+var tempName = lazyregexp.New("^" + store.TempPrefix + "[A-Z2-7]{26}$")
 
 // removeTempFiles removes old temporary files. If a stalled writer still needs one, it fails.
 func (c *collector) removeTempFiles(ctx context.Context) error {

@@ -9,9 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 	"unicode"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // Key is the recovery key of a repository, from which all its other keys are derived. Formatting a
@@ -50,7 +51,7 @@ func (k Key) Text() string {
 }
 
 var (
-	keyStart = regexp.MustCompile(`KNRK[1IL]`)
+	keyStart = lazyregexp.New(`KNRK[1IL]`)
 	// lookalikes are the letters that people type for digits.
 	lookalikes = strings.NewReplacer("O", "0", "I", "1", "L", "1")
 )

@@ -6,12 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/kilonova/kilonova/internal/backup/store"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 const manifestPrefix = "backups/"
@@ -84,7 +84,7 @@ type storedDisk struct {
 	Index     []segment `json:"index"`
 }
 
-var validID = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
+var validID = lazyregexp.New(`^[A-Za-z0-9_-]{1,64}$`)
 
 func checkDisk(name string, size int64) error {
 	switch {
@@ -183,7 +183,7 @@ func (r *Repository) readManifest(ctx context.Context, name string) (*Manifest, 
 }
 
 // attemptName matches the names that a writer gives to manifests.
-var attemptName = regexp.MustCompile(`^` + manifestPrefix + `[A-Za-z0-9_-]{1,64}\.[0-9a-f]{32}$`)
+var attemptName = lazyregexp.New(`^` + manifestPrefix + `[A-Za-z0-9_-]{1,64}\.[0-9a-f]{32}$`)
 
 // Manifest returns the manifest of a backup, or ErrNotFound.
 func (r *Repository) Manifest(ctx context.Context, id string) (*Manifest, error) {

@@ -5,10 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 
 	"github.com/kilonova/kilonova/internal/backup/store"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // A collector publishes tombstones/PROJECT/RANDOM, the fingerprints of the chunks that it may
@@ -22,7 +22,7 @@ const tombstonePrefix = "tombstones/"
 const emptyTombstones = "empty"
 
 // tombstoneName matches the names that a collector gives to its lists.
-var tombstoneName = regexp.MustCompile(`^` + tombstonePrefix + `[0-9a-f]+/[0-9a-f]{32}$`)
+var tombstoneName = lazyregexp.New(`^` + tombstonePrefix + `[0-9a-f]+/[0-9a-f]{32}$`)
 
 func encodeTombstones(chunks []garbage) []byte {
 	var out []byte

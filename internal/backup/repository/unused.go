@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/kilonova/kilonova/internal/backup/store"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // unused/PROJECT has two numbers for each unused chunk: its fingerprint, and the Unix time at which
@@ -16,7 +16,7 @@ import (
 // all times are by the target's clock. The list only delays deletions, and writers ignore it.
 const unusedPrefix = "unused/"
 
-var unusedName = regexp.MustCompile(`^` + unusedPrefix + `[0-9a-f]{32}$`)
+var unusedName = lazyregexp.New(`^` + unusedPrefix + `[0-9a-f]{32}$`)
 
 // dueChunks records a project's unused chunks, and returns those that have waited long enough. With
 // store.ErrFull the result is valid, but the other chunks have not begun to wait.

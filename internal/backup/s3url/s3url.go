@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"strings"
 
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/internal/usertext"
 )
 
@@ -28,7 +28,7 @@ const (
 )
 
 // providerHost captures the bucket, if there is one, and then an endpoint of either kind.
-var providerHost = regexp.MustCompile(`^(?:(.+?)\.)??(?:(` + pathStyleEndpoints + `)|(` + virtualOnlyEndpoints + `))$`)
+var providerHost = lazyregexp.New(`^(?:(.+?)\.)??(?:(` + pathStyleEndpoints + `)|(` + virtualOnlyEndpoints + `))$`)
 
 // Normalize reads a location. Besides the two forms it takes restic's s3:https://HOST/BUCKET,
 // s3://HOST/BUCKET, HOST/BUCKET, and the addresses that well-known providers show for a bucket.
@@ -87,7 +87,7 @@ func withScheme(text string) (*url.URL, error) {
 }
 
 // port matches what follows a host that is called s3.
-var port = regexp.MustCompile(`^[0-9]+/`)
+var port = lazyregexp.New(`^[0-9]+/`)
 
 // Escape returns a stored URL in a form that Normalize leaves at the same location. A URL from
 // version 0.2.0 may end with a space, which is then part of its prefix.

@@ -3,11 +3,12 @@ package schedule
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // This file reads the five fields of crontab(5) as Debian's cron does. It also takes what Kilonova 0.2.0
@@ -35,7 +36,7 @@ var shorthands = map[string]string{
 }
 
 // timeOfDay matches "02:30", after "daily" or days of the week or alone.
-var timeOfDay = regexp.MustCompile(`^(?:@?daily |([a-z,-]+) )?(\d\d?):(\d\d)(?::00)?$`)
+var timeOfDay = lazyregexp.New(`^(?:@?daily |([a-z,-]+) )?(\d\d?):(\d\d)(?::00)?$`)
 
 // cronTimes is a set of clock times. Each set has a bit for each value of its field.
 type cronTimes struct {

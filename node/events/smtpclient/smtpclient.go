@@ -17,10 +17,10 @@ import (
 	"net/textproto"
 	"net/url"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/internal/usertext"
 )
 
@@ -170,7 +170,7 @@ func helloName(conn net.Conn) string {
 }
 
 // enhancedStatus matches a status code of RFC 3463.
-var enhancedStatus = regexp.MustCompile(`^[45]\.\d{1,3}\.\d{1,3}\b`)
+var enhancedStatus = lazyregexp.New(`^[45]\.\d{1,3}\.\d{1,3}\b`)
 
 func (s Server) logIn(c *smtp.Client, host string) error {
 	var auth smtp.Auth

@@ -7,16 +7,16 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/durable"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 	"github.com/kilonova/kilonova/virt/disk"
 )
 
 // baseFormat is what may stand behind the dot of a base image's name.
-var baseFormat = regexp.MustCompile(`^[a-z0-9]{1,8}$`)
+var baseFormat = lazyregexp.New(`^[a-z0-9]{1,8}$`)
 
 // baseMode keeps everybody, guests included, from writing to what many disks lie on.
 const baseMode = 0o444

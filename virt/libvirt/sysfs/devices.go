@@ -6,13 +6,13 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 const (
@@ -195,7 +195,7 @@ func controllerOf(dir string) string {
 	return ""
 }
 
-var rootHub = regexp.MustCompile(`/([^/]+)/usb\d+/`)
+var rootHub = lazyregexp.New(`/([^/]+)/usb\d+/`)
 
 // USBNumbers returns the bus and the number of the device in a USB port. The number changes whenever
 // the device is plugged in.

@@ -4,10 +4,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 const (
@@ -15,7 +16,7 @@ const (
 	switchFiles  = "/dev/nvidia-nvswitch" // and a number, or ctl
 )
 
-var deviceMinor = regexp.MustCompile(`Device Minor:\s*(\d+)`)
+var deviceMinor = lazyregexp.New(`Device Minor:\s*(\d+)`)
 
 // isNVSwitch tells the switches of an HGX board from the chipset's other bridges of their class.
 func (f *function) isNVSwitch() bool {

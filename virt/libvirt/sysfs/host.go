@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // Host is the machine whose sys, proc, dev and run are below Root.
@@ -57,11 +57,11 @@ func cpuList(dir, name string) cluster.CPUSet {
 }
 
 var (
-	memTotal     = regexp.MustCompile(`MemTotal:\s+(\d+) kB`)
-	physicalBits = regexp.MustCompile(`address sizes\s*:\s*(\d+) bits physical`)
+	memTotal     = lazyregexp.New(`MemTotal:\s+(\d+) kB`)
+	physicalBits = lazyregexp.New(`address sizes\s*:\s*(\d+) bits physical`)
 )
 
-func match(pattern *regexp.Regexp, text string) int {
+func match(pattern *lazyregexp.Regexp, text string) int {
 	if m := pattern.FindStringSubmatch(text); m != nil {
 		return number(m[1], 0)
 	}

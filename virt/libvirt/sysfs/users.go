@@ -5,12 +5,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // user is a disk or a network interface of the host.
@@ -21,7 +22,7 @@ type user struct {
 
 // nvmePath matches one path to an NVMe namespace with native multipathing. Only the path is below the
 // PCI device, and only the namespace can be opened.
-var nvmePath = regexp.MustCompile(`^(nvme\d+)c\d+(n\d+)$`)
+var nvmePath = lazyregexp.New(`^(nvme\d+)c\d+(n\d+)$`)
 
 func (h Host) users() (all []user) {
 	for _, link := range h.glob("sys/block/*") {

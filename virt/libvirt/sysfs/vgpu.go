@@ -6,11 +6,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // On Linux 6.8 and later, NVIDIA's cards with SR-IOV have no mediated devices. A virtual function stays
@@ -23,12 +23,12 @@ const (
 )
 
 var (
-	creatableLine = regexp.MustCompile(`(?m)^\s*(\d+)[ \t]*:(.*)$`)
-	maxInstance   = regexp.MustCompile(`max_instance=(\d+)`) // in the description of a mediated type
+	creatableLine = lazyregexp.New(`(?m)^\s*(\d+)[ \t]*:(.*)$`)
+	maxInstance   = lazyregexp.New(`max_instance=(\d+)`) // in the description of a mediated type
 
 	// profileGiB finds the memory in a name such as L40S-4Q. It does not match one of MIG, such as
 	// A100-1-5C, whose number also depends on the card's compute slices.
-	profileGiB = regexp.MustCompile(`^[^-]+(?:-[A-Za-z][^-]*)*-(\d+)[A-Z]$`)
+	profileGiB = lazyregexp.New(`^[^-]+(?:-[A-Za-z][^-]*)*-(\d+)[A-Z]$`)
 )
 
 // IsVGPUFunction reports whether a virtual function becomes a vGPU itself.
