@@ -72,6 +72,8 @@ func diskFileName(m *repository.Manifest, disk string) string {
 		return "cluster.backup"
 	case m.Kind == string(cluster.BackupOfServer) && disk == cluster.BackupFirmwareDisk:
 		return "firmware.json"
+	case disk == cluster.BackupProjectDisk:
+		return "project.json"
 	}
 	return url.PathEscape(disk) + ".raw"
 }

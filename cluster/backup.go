@@ -43,6 +43,7 @@ const (
 const (
 	BackupClusterDisk  = "cluster"  // the only disk of a backup of kind cluster
 	BackupFirmwareDisk = "firmware" // a FirmwareState as JSON; Backup.Stored.Disks omits it
+	BackupProjectDisk  = "project"  // a large SavedProject, which backups share; Backup.Stored.Disks omits it
 )
 
 // Backup is the catalog's entry for one backup. The data is in the target's repository, and outlives

@@ -145,6 +145,11 @@ func EncodeProjectBackup(b *Backup, p *SavedProject) ([]byte, error) {
 	return data, err
 }
 
+// EncodeSavedProject returns the content of BackupProjectDisk, which DecodeSavedProject reads.
+func EncodeSavedProject(p *SavedProject) ([]byte, error) {
+	return json.Marshal(map[string]*SavedProject{"project": p})
+}
+
 // DecodeSavedProject returns the project in a backup's description, or nil if that has none. Errors
 // have the code Invalid.
 func DecodeSavedProject(description []byte) (*SavedProject, error) {

@@ -13,7 +13,8 @@ import (
 
 // content is what an attempt stores: the disks of a source, or a backup from another target.
 type content interface {
-	// write writes the disks, and sets stored.Disks and stored.Quiesced. The project may be nil.
+	// write writes the disks, and sets stored.Disks and stored.Quiesced. It returns the project for the
+	// manifest, which may be nil.
 	write(ctx context.Context, w *repository.Writer, stored *cluster.StoredBackup) (*cluster.SavedProject, error)
 }
 
@@ -91,7 +92,7 @@ func (c *sourceContent) write(ctx context.Context, w *repository.Writer, stored 
 			stored.Disks = append(stored.Disks, cluster.BackupDisk{Name: d.Name, Bytes: d.Size})
 		}
 	}
-	return c.view.DescribeProject(c.backup.Project), nil
+	return c.attempt.descriptions.write(ctx, w, c.view, c.backup)
 }
 
 // writeDisks opens the disks at one moment, uploads them and closes them.

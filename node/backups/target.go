@@ -227,7 +227,7 @@ func (r *Repository) checkLock(ctx context.Context, t *cluster.BackupTarget) err
 	return r.CheckLock(ctx)
 }
 
-// SavedProject returns the project that a backup's manifest describes, or nil if it describes none.
+// SavedProject returns the project that a backup describes, or nil if it describes none.
 func (Targets) SavedProject(ctx context.Context, view *cluster.View, b *cluster.Backup) (*cluster.SavedProject, error) {
 	t, _ := view.BackupTarget(b.Target)
 	r, err := Open(ctx, view, t)
@@ -239,7 +239,13 @@ func (Targets) SavedProject(ctx context.Context, view *cluster.View, b *cluster.
 	if err != nil {
 		return nil, unusableTarget(err)
 	}
-	return cluster.DecodeSavedProject(m.Description)
+	description := []byte(m.Description)
+	if _, shared := m.Disk(cluster.BackupProjectDisk); shared {
+		if description, err = r.ReadJSON(ctx, m, cluster.BackupProjectDisk); err != nil {
+			return nil, unusableTarget(err)
+		}
+	}
+	return cluster.DecodeSavedProject(description)
 }
 
 // checkListing fails unless a listing shows the marker, which was just read. If a host name is wrongly

@@ -259,7 +259,7 @@ func describe(ctx context.Context, view *cluster.View, repo *backups.Repository,
 	}
 	b.Stored.Manifest, b.Stored.Project, b.Stored.Disks = m.ID, cluster.ProjectID(m.Project), nil
 	for _, d := range m.Disks {
-		if d.Name != cluster.BackupFirmwareDisk {
+		if d.Name != cluster.BackupFirmwareDisk && d.Name != cluster.BackupProjectDisk {
 			b.Stored.Disks = append(b.Stored.Disks, cluster.BackupDisk{Name: d.Name, Bytes: d.Size})
 		}
 	}

@@ -1,5 +1,10 @@
 package repository
 
+import (
+	"context"
+	"fmt"
+)
+
 // A manifest may come from another cluster, and a small file can expand to maxRecordBytes.
 const (
 	// listWorkers is the number of manifests that ListExcept reads at a time.
@@ -30,4 +35,24 @@ func listEntries(text []byte) (n int) {
 		}
 	}
 	return n
+}
+
+// ReadJSON returns a disk that holds a JSON text, which has the limits of a manifest.
+func (r *Repository) ReadJSON(ctx context.Context, m *Manifest, disk string) ([]byte, error) {
+	reader, err := r.OpenDisk(ctx, m, disk)
+	if err != nil {
+		return nil, err
+	}
+	defer reader.Close()
+	if reader.Size() > maxRecordBytes {
+		return nil, fmt.Errorf("disk %s is %w: it has more than %d bytes", disk, ErrDamaged, maxRecordBytes)
+	}
+	text := make([]byte, reader.Size())
+	if _, err := reader.ReadAt(text, 0); err != nil {
+		return nil, err
+	}
+	if listEntries(text) > maxListEntries {
+		return nil, fmt.Errorf("disk %s is %w: its lists have more than %d entries", disk, ErrDamaged, maxListEntries)
+	}
+	return text, nil
 }

@@ -1,0 +1,56 @@
+package backups
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+// A run saves a project whose description is large. Only its last backups have that in their manifests, where
+// 0.6.0 looks for it. Each of the others still describes the project when it is the only one left.
+func TestLoop_BackupsOfARunShareALargeProject(t *testing.T) {
+	const volumes, saved = 150, 3 * maxBackups
+	n := newTestNode(t)
+	project := n.Projs["demo"]
+	n.do(&cluster.PutQuota{Quota: cluster.Quota{Project: project, Limits: map[cluster.QuotaName]int64{cluster.QuotaVolumes: -1, cluster.QuotaBackups: -1}}})
+	for i := range volumes {
+		n.do(&cluster.CreateVolume{Volume: cluster.Volume{
+			ID: cluster.VolumeID(fmt.Sprint("v", i)), Name: strings.Repeat("n", 250), Project: project, User: "u1", SizeGiB: 1, Type: cluster.DefaultVolumeType,
+		}})
+	}
+	for i := range saved {
+		n.do(&cluster.CreateBackup{ID: cluster.BackupID(fmt.Sprint("b", i)), Volume: cluster.VolumeID(fmt.Sprint("v", i))})
+	}
+	n.run()
+	var all []*cluster.Backup
+	for i := range saved {
+		all = append(all, n.finished(cluster.BackupID(fmt.Sprint("b", i)), cluster.BackupAvailable, ""))
+	}
+
+	var shared []*cluster.Backup
+	for _, b := range all {
+		m, err := n.repository().Manifest(t.Context(), b.Stored.Manifest)
+		n.check(err)
+		if len(m.Description) < maxRepeatedDescription {
+			shared = append(shared, b)
+		}
+		if p, _ := cluster.DecodeSavedProject(m.Description); p == nil && b == cluster.LatestOf(all).Last() {
+			t.Errorf("the manifest of the last backup, %s, does not describe the project", b.ID)
+		}
+	}
+	if len(shared) < saved-maxBackups {
+		t.Fatalf("only %d of %d manifests are small", len(shared), saved)
+	}
+	kept := shared[len(shared)-1]
+	for _, b := range all {
+		if b != kept {
+			n.delete(b.ID)
+		}
+	}
+	p, err := Targets{}.SavedProject(t.Context(), n.Local(), kept)
+	if err != nil || p == nil || len(p.Volumes) != volumes || len(kept.Stored.Disks) != 1 {
+		t.Errorf("the backup with the disks %v describes its project as %.100v: %v", kept.Stored.Disks, p, err)
+	}
+}
