@@ -19,7 +19,8 @@ const metricsIntro = "Every node serves these metrics in the Prometheus text for
 	"serves the standard `go_*` and `process_*` metrics. A counter or histogram with labels may be absent\n" +
 	"until its first event. See [Monitor the cluster](../operations/monitor.md).\n\n" +
 	"An administrator gets all metrics. Any other role gets only its project's `kilonova_instance_*`, which a node exports\n" +
-	"for its own instances, and `kilonova_backup_schedule_*`. A request without a credential gets 401. Usage counters\n" +
+	"for its own instances, and `kilonova_backup_schedule_*`, `kilonova_project_*` and `kilonova_load_balancer_*`.\n" +
+	"A request without a credential gets 401. Usage counters\n" +
 	"start at 0 when the daemon starts, and those of an instance also when it stops or moves.\n" +
 	"[Usage](usage.md#history) says what the figures include.\n\n"
 
@@ -133,10 +134,14 @@ func TestReference_MetricsPageIsCurrent(t *testing.T) {
 	c.furnish()
 	c.must("server create web --image debian --flavor small --network lan --wait")
 	c.scheduleBackups()
+	c.must("network create private --private")
+	c.must("subnet create private --network private --range 10.10.0.0/24")
+	c.must("load-balancer create shop --subnet private --port 80 --member 10.10.0.9 --monitor tcp")
 	var all map[string]metric
 	waitUntil(t, "the node has reported its pool and its standby", func() bool { // That can follow the server by some seconds.
 		all = c.scrape()
-		return all["kilonova_pool_used_bytes"].kind != "" && all["kilonova_standby_age_seconds"].kind != ""
+		return all["kilonova_pool_used_bytes"].kind != "" && all["kilonova_standby_age_seconds"].kind != "" &&
+			all["kilonova_instance_filesystem_used_bytes"].kind != ""
 	})
 	for _, name := range declaredMetrics(t) {
 		if _, ok := all[name]; !ok {

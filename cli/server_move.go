@@ -2,10 +2,12 @@ package cli
 
 import (
 	"context"
+	"net/http"
 	"slices"
 	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
+	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/instanceactions"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 	"github.com/spf13/cobra"
 
@@ -29,9 +31,7 @@ func newResizeCommand(f *cloudFlags) *cobra.Command {
 			return err
 		}
 		if live {
-			return c.serverActionOn(cmd.Context(), args[0], "resize", "ACTIVE", w, func(ctx context.Context, s *gophercloud.ServiceClient, id string) error {
-				return actOn(ctx, s, id, map[string]any{"liveResize": map[string]any{"flavorRef": to}})
-			})
+			return c.resizeLive(cmd.Context(), args[0], to, w)
 		}
 		w.check = q.ifRunning(c, "Without --live, it is shut down for the resize. Continue?")
 		return c.serverActionOn(cmd.Context(), args[0], "resize", statusMoved, w, func(ctx context.Context, s *gophercloud.ServiceClient, id string) error {
@@ -45,8 +45,8 @@ resize. It then runs with the new flavor and waits for "kilonova server confirm"
 If the cluster allows custom sizes, --vcpus, --ram and --disk change single values. Without --flavor,
 the server keeps its other values and its extra specs.
 
-With --live, the server keeps running on its node and needs no confirmation. It can only grow, and
-the guest must bring the new vCPUs and memory online.`
+With --live, the server keeps running on its node and needs no confirmation. It can only grow. Its
+guest agent brings the new vCPUs and memory online, and --wait warns if that was not confirmed.`
 	cmd.Example = `  kilonova server resize web-1 --flavor large --wait && kilonova server confirm web-1
   kilonova server resize web-1 --ram 8G
   kilonova server resize web-1 --live --vcpus 4 --disk 80 --wait`
@@ -55,6 +55,25 @@ the guest must bring the new vCPUs and memory online.`
 	cmd.Flags().BoolVar(&live, "live", false, "add vCPUs, memory and disk without a restart")
 	w.add(cmd)
 	return cmd
+}
+
+// resizeLive grows a running server, and after waiting for that prints what is left to do in the guest.
+func (c *cloud) resizeLive(ctx context.Context, arg, flavor string, w waitFlags) error {
+	var warning func() string
+	err := c.serverActionOn(ctx, arg, "resize", "ACTIVE", w, func(_ context.Context, s *gophercloud.ServiceClient, id string) error {
+		body := map[string]any{"liveResize": map[string]any{"flavorRef": flavor}}
+		res, err := s.Post(ctx, s.ServiceURL("servers", id, "action"), body, nil, &gophercloud.RequestOpts{OkCodes: []int{http.StatusAccepted}})
+		warning = func() string {
+			return why(ctx, s, id, instanceactions.InstanceAction{RequestID: res.Header.Get("X-Openstack-Request-Id")})
+		}
+		return err
+	})
+	if err == nil && w.wait {
+		if text := warning(); text != "" {
+			c.note("Warning: %s", text)
+		}
+	}
+	return err
 }
 
 func newMigrateCommand(f *cloudFlags) *cobra.Command {

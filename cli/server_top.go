@@ -15,12 +15,8 @@ import (
 var loadColumns = []column[clusterapi.ListedInstance]{
 	{"", "id", func(s clusterapi.ListedInstance) any { return s.ID }},
 	{"Name", "name", func(s clusterapi.ListedInstance) any { return s.Name }},
-	{"CPU %", "cpu_percent", func(s clusterapi.ListedInstance) any {
-		if s.Load.CPU == nil {
-			return nil
-		}
-		return int64(math.Round(*s.Load.CPU * 100))
-	}},
+	{"CPU %", "cpu_percent", func(s clusterapi.ListedInstance) any { return percentOrNil(s.Load.CPU) }},
+	{"CPU wait %", "cpu_wait_percent", func(s clusterapi.ListedInstance) any { return percentOrNil(s.Load.CPUWait) }},
 	{"vCPUs", "vcpus", func(s clusterapi.ListedInstance) any { return s.VCPUs }},
 	{"Memory", "memory", func(s clusterapi.ListedInstance) any {
 		if s.Load.Memory == 0 {
@@ -42,8 +38,23 @@ var loadColumns = []column[clusterapi.ListedInstance]{
 		return math.Round(*s.Load.Latency/10) / 100
 	}},
 	{"Network/s", "network_bytes_per_second", func(s clusterapi.ListedInstance) any { return bytesOrNil(s.Load.Network) }},
+	{"Throttled", "throttled", func(s clusterapi.ListedInstance) any {
+		if s.Load.Throttled == nil {
+			return nil
+		}
+		return *s.Load.Throttled > 0
+	}},
+	{"Replica wait %", "replica_wait_percent", func(s clusterapi.ListedInstance) any { return percentOrNil(s.Load.ReplicaWait) }},
+	{"Full %", "file_system_percent", func(s clusterapi.ListedInstance) any { return percentOrNil(s.Load.FileSystem) }},
 	{"Project", "project", func(s clusterapi.ListedInstance) any { return s.Project.Name }},
 	{"Host", "host", func(s clusterapi.ListedInstance) any { return s.Host }},
+}
+
+func percentOrNil(share *float64) any {
+	if share == nil {
+		return nil
+	}
+	return int64(math.Round(*share * 100))
 }
 
 func bytesOrNil(n *float64) any {
@@ -54,7 +65,7 @@ func bytesOrNil(n *float64) any {
 }
 
 // loadOrders are the values of --by.
-var loadOrders = []string{"cpu", "memory", "disk", "iops", "latency", "network"}
+var loadOrders = []string{"cpu", "memory", "disk", "iops", "latency", "network", "cpu-wait", "replica-wait", "file-system"}
 
 func newServerTopCommand(f *cloudFlags) *cobra.Command {
 	var all bool
@@ -63,7 +74,7 @@ func newServerTopCommand(f *cloudFlags) *cobra.Command {
 		if !slices.Contains(loadOrders, by) {
 			return usagef("--by is %q: want one of %s", by, strings.Join(loadOrders, ", "))
 		}
-		query := url.Values{"status": {"ACTIVE"}, "sort": {by}, "descending": {"true"}, "all_projects": {strconv.FormatBool(all)}}
+		query := url.Values{"status": {"ACTIVE"}, "sort": {strings.ReplaceAll(by, "-", "_")}, "descending": {"true"}, "all_projects": {strconv.FormatBool(all)}}
 		running, err := c.listedInstances(cmd.Context(), query)
 		if err != nil {
 			return err
@@ -71,7 +82,7 @@ func newServerTopCommand(f *cloudFlags) *cobra.Command {
 		return printList(c.out, loadColumns, running)
 	})
 	cmd.Flags().BoolVar(&all, "all", false, "list those of all projects (administrators only)")
-	cmd.Flags().StringVar(&by, "by", "cpu", "what to sort by: cpu, memory, disk, iops, latency or network")
+	cmd.Flags().StringVar(&by, "by", "cpu", "what to sort by: "+strings.Join(loadOrders, ", "))
 	_ = cmd.RegisterFlagCompletionFunc("by", cobra.FixedCompletions(loadOrders, cobra.ShellCompDirectiveNoFileComp)) // the flag exists
 	cmd.Example = "  kilonova server top --all --by disk"
 	return cmd

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"time"
@@ -41,33 +42,70 @@ var weigherTexts = map[string]string{
 }
 
 func newServerWhyCommand(f *cloudFlags) *cobra.Command {
-	cmd := f.command("why SERVER", "Explain why a server is on its node, or on none (administrators only)", cobra.ExactArgs(1),
+	var at string
+	cmd := f.command("why SERVER", "Explain why a server is slow, and why it is on its node", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, c *cloud, args []string) error {
-			server, err := serverResource.find(cmd.Context(), c, args[0])
+			query, err := slownessQuery(at)
 			if err != nil {
 				return err
 			}
-			l, err := c.cluster()
-			if err != nil {
-				return err
-			}
-			var p clusterapi.Placement
-			if err := l.call(cmd.Context(), http.MethodGet, "/instances/"+server.ID+"/placement", nil, &p); err != nil {
-				return doing("explain the placement of server "+args[0], err)
-			}
-			if c.out.json {
-				return printJSON(c.out.to, p)
-			}
-			name := server.Name
-			if project := l.nameLookup(cmd.Context())([]string{server.ID})[server.ID].Project.Name; project != "" {
-				name += " of project " + project
-			}
-			printPlacement(c.out.to, name, server.HypervisorHostname, c.nodeLeft(cmd.Context(), server.ID, p.Chosen), &p)
-			return nil
+			return doing("explain server "+args[0], c.explainServer(cmd.Context(), args[0], query))
 		})
-	cmd.Long = `Shows the scheduler's decision for a server: how many nodes each filter excluded, and the scores of
-the node that won. It also shows where the server would go if it were placed now.`
+	cmd.Long = `Ranks what slowed a server down in the last five minutes, each cause with its figure and its cure.
+A healthy server has none.
+
+Administrators also see its busiest neighbours and, without --at, the scheduler's decision: how many
+nodes each filter excluded, the scores of the node that won, and where the server would go now.`
+	cmd.Example = `  kilonova server why web-1
+  kilonova server why web-1 --at '2027-01-31 03:00'`
+	cmd.Flags().StringVar(&at, "at", "", "look at the hour around a time, or around a duration ago (90m, 2d), within 30 days")
 	return cmd
+}
+
+// explainServer prints the causes and the placement, or the one that it can get: members may not see
+// the placement, and a host that is down has no causes to give.
+func (c *cloud) explainServer(ctx context.Context, arg, query string) error {
+	server, err := serverResource.find(ctx, c, arg)
+	if err != nil {
+		return err
+	}
+	l, err := c.cluster()
+	if err != nil {
+		return err
+	}
+	var why struct {
+		*clusterapi.Placement
+		Slowness *clusterapi.Slowness `json:"slowness"`
+	}
+	if query == "" {
+		if err := l.get(ctx, "/instances/"+server.ID+"/placement", &why.Placement); err != nil && !isHidden(err) {
+			return err
+		}
+	}
+	if why.Slowness, err = l.slowness(ctx, server.ID, query); isHidden(err) {
+		err = errors.New("the node that answered runs an earlier release, which cannot explain a slow server")
+	}
+	if err != nil && why.Placement == nil {
+		return err
+	} else if err != nil {
+		c.note("Warning: the speed of server %s is unknown: %v", server.Name, err)
+	}
+	if c.out.json {
+		return printJSON(c.out.to, why)
+	}
+	if why.Slowness != nil && (why.Placement == nil || server.HypervisorHostname != "") {
+		if printSlowness(c.out.to, server.Name, why.Slowness); why.Placement != nil {
+			printLine(c.out.to, "")
+		}
+	}
+	if p := why.Placement; p != nil {
+		name := server.Name
+		if project := l.nameLookup(ctx)([]string{server.ID})[server.ID].Project.Name; project != "" {
+			name += " of project " + project
+		}
+		printPlacement(c.out.to, name, server.HypervisorHostname, c.nodeLeft(ctx, server.ID, p.Chosen), p)
+	}
+	return nil
 }
 
 // nodeLeft returns the node that a server moved away from by a decision, or "" if it was no move.

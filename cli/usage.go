@@ -96,6 +96,10 @@ func usageTable(to io.Writer, u clusterapi.Usage) error {
 			{"disk_read_iops", "Read IOPS", iops}, {"disk_write_iops", "Write IOPS", iops},
 			{"disk_read_latency", "Read latency", latency}, {"disk_write_latency", "Write latency", latency},
 			{"network_in", "Network in", rate}, {"network_out", "Network out", rate},
+			{"disk_flush_iops", "Flushes/s", iops}, {"disk_flush_latency", "Flush latency", latency},
+			{"cpu_wait", "CPU wait", percent}, {"replica_wait", "Replica wait", percent}, {"memory_pressure", "Host memory pressure", percent},
+			{"cpu_throttled", "At CPU limit", percent}, {"disk_throttled", "At disk limit", percent}, {"network_throttled", "At network limit", percent},
+			{"file_system_used", "Fullest file system", percent},
 		} {
 			values, ok := u.Series[row.series]
 			if !ok {

@@ -153,8 +153,10 @@ func (s instanceState) finish(a *Action, result, details string) {
 	e := &c.Events[len(c.Events)-1]
 	e.Finished, e.Result = s.t.meta.Time, result
 	c.Updated = s.t.meta.Time
-	if result == resultError {
+	if result == resultError || a.Kind == liveResizeTransition.action { // A live resize can succeed with a warning.
 		e.Details = details
+	}
+	if result == resultError {
 		c.Message = resultError // as Nova says it; the details are in the event
 	}
 	s.putAction(&c)

@@ -159,7 +159,7 @@ func (s instanceState) failLiveResize(in *Instance, has GuestSize, reason string
 
 // finishLiveResize takes note that an instance's domain has the new size. A root disk in a volume is
 // extended only now, because that cannot be undone.
-func (s instanceState) finishLiveResize(in *Instance, v *verdict) {
+func (s instanceState) finishLiveResize(in *Instance, v *verdict, warning string) {
 	f := &in.Spec.Flavor
 	if err := s.checkRootExtension(in, f, in.Node); err != nil {
 		why := s.failLiveResize(in, GuestSize{f.VCPUs, f.MemoryMiB}, "the root volume cannot be extended: "+err.Message)
@@ -170,7 +170,14 @@ func (s instanceState) finishLiveResize(in *Instance, v *verdict) {
 	}
 	s.extendRoot(in)
 	in.Mode.GrowsFrom = nil
-	s.event().announceInstance(in, "server.resize_ended", false, "Resized to "+f.Name+" without a restart.")
+	message := "Resized to " + f.Name + " without a restart."
+	if warning != "" {
+		message += " " + warning
+		if in.Op == nil && v.result == resultSuccess {
+			v.why = warning
+		}
+	}
+	s.event().announceInstance(in, "server.resize_ended", false, message)
 }
 
 // outgrowReplica makes an instance's replica stale unless it grows together with the root disk.

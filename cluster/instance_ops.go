@@ -123,6 +123,9 @@ type InstanceReport struct {
 	Detail     string     `json:"detail,omitempty"` // more about Error; without one, why what was asked for went wrong although the power is as wanted
 	Gone       bool       `json:"gone,omitempty"`   // domain and disks of Epoch are removed: clears the tombstone
 	Claim      bool       `json:"claim,omitempty"`  // the node is about to start the guest of Epoch; see WithdrawInstances
+
+	// Warning tells the user what a live resize that ends with this report has left to do in the guest.
+	Warning string `json:"warning,omitempty" since:"19"`
 }
 
 // ForgetInstance completes a deletion whose node does not respond. The user no longer sees the

@@ -56,7 +56,7 @@ func (s instanceState) report(node NodeID, r *InstanceReport) bool {
 	}
 	s.missed(in, r, &v)
 	if c.Mode.GrowsFrom != nil && r.settled() && c.Wanted != WantDeleted {
-		s.finishLiveResize(c, &v)
+		s.finishLiveResize(c, &v, clip(r.Warning, maxText))
 	}
 	switch {
 	case v.advance:

@@ -15,8 +15,8 @@ import (
 )
 
 // metricsHandler registers the metrics of usage, leases, fault tolerance and certificates, and
-// serves all metrics. Anybody but an administrator gets only those of the instances and backup
-// schedules that they may see.
+// serves all metrics. Anybody but an administrator gets only those of the instances and
+// projects that they may see.
 func (n *node) metricsHandler(tokens *identity.Tokens, api clusterapi.Config, recorder *usage.Recorder) http.Handler {
 	n.metrics.MustRegister(recorder.HostMetrics(), &healthCollector{node: n, api: api, readStatus: clusterapi.StatusReader(api)}, n.host.networking)
 	n.exportCertificateExpiries()
@@ -26,7 +26,8 @@ func (n *node) metricsHandler(tokens *identity.Tokens, api clusterapi.Config, re
 			owned.MustRegister(recorder.InstanceMetrics(c.SeesServer))
 		}
 		if n.state.raft.IsLeader() {
-			owned.MustRegister(scheduleCollector{n.state.Local().BackupSchedules(), func(p cluster.ProjectID) bool { return reads && c.Sees(p) }})
+			view, sees := n.state.Local(), func(p cluster.ProjectID) bool { return reads && c.Sees(p) }
+			owned.MustRegister(scheduleCollector{view.BackupSchedules(), sees}, projectCollector{view, sees})
 		}
 		shown := prometheus.Gatherers{owned}
 		if c.Admin() {

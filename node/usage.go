@@ -32,6 +32,10 @@ func (n *node) newUsageRecorder() *usage.Recorder {
 	if guests, ok := n.host.driver.(virt.UsageReporter); ok {
 		cfg.Guests = guests
 	}
+	cfg.Agents, _ = n.host.driver.(virt.FileSystemReporter)
+	if sender := n.host.replicas.sender; sender != nil {
+		cfg.Replicas = sender
+	}
 	if host, ok := n.host.driver.(virt.HostUsageReporter); ok {
 		cfg.Host, cfg.Interval = host, simUsageInterval
 	}

@@ -14,4 +14,8 @@ type Grower interface {
 	//
 	// Unless the error is ErrUnavailable or ErrNotRunning, has is what the guest has afterwards.
 	Grow(ctx context.Context, id cluster.InstanceID, from, to cluster.GuestSize) (has cluster.GuestSize, err error)
+
+	// BringOnline has a guest that has grown use its new vCPUs and memory. Unless it saw them online,
+	// it returns sentences that say so to the guest's user.
+	BringOnline(ctx context.Context, id cluster.InstanceID, from, to cluster.GuestSize) (warning string)
 }

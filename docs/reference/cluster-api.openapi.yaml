@@ -2582,6 +2582,34 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Add the certificates of 2023 to a stopped server; BitLocker then asks for its recovery key unless it was suspended
       x-access: member
+  /instances/{instance}/slowness:
+    get:
+      externalDocs:
+        url: usage.md#causes-of-a-slow-server
+      operationId: getInstancesByInstanceSlowness
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: instance
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: at
+          required: false
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Slowness'
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Explain why a server is slow
+      x-access: reader
   /instances/{instance}/transfer:
     get:
       operationId: getInstancesByInstanceTransfer
@@ -6600,6 +6628,31 @@ components:
         - values
         - trend
       type: object
+    Cause:
+      properties:
+        code:
+          type: string
+        command:
+          type: string
+        cure:
+          type: string
+        figure:
+          type: number
+        message:
+          type: string
+        neighbors:
+          items:
+            $ref: '#/components/schemas/Neighbor'
+          type: array
+        unit:
+          type: string
+      required:
+        - code
+        - figure
+        - unit
+        - message
+        - cure
+      type: object
     Cell:
       properties:
         dedicated_cpus:
@@ -8300,7 +8353,11 @@ components:
       properties:
         cpu:
           type: number
+        cpu_wait:
+          type: number
         disk:
+          type: number
+        file_system:
           type: number
         iops:
           type: number
@@ -8310,6 +8367,10 @@ components:
           format: int64
           type: integer
         network:
+          type: number
+        replica_wait:
+          type: number
+        throttled:
           type: number
         uptime:
           format: int64
@@ -8359,6 +8420,22 @@ components:
       required:
         - name
         - count
+      type: object
+    Neighbor:
+      properties:
+        id:
+          type: string
+        name:
+          type: string
+        project:
+          $ref: '#/components/schemas/Ref'
+        used:
+          type: string
+      required:
+        - project
+        - used
+        - id
+        - name
       type: object
     NetworkGrant:
       properties:
@@ -10510,6 +10587,31 @@ components:
         - step
         - running
         - problem
+      type: object
+    Slowness:
+      properties:
+        causes:
+          items:
+            $ref: '#/components/schemas/Cause'
+          type: array
+        from:
+          format: date-time
+          type: string
+        measured:
+          type: boolean
+        notes:
+          items:
+            type: string
+          type: array
+        to:
+          format: date-time
+          type: string
+      required:
+        - from
+        - to
+        - measured
+        - causes
+        - notes
       type: object
     SoleCopy:
       properties:

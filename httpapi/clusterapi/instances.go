@@ -29,6 +29,11 @@ type Load struct {
 	Network *float64 `json:"network,omitempty"` // bytes received and sent per second
 	IOPS    *float64 `json:"iops,omitempty"`    // reads and writes per second
 	Latency *float64 `json:"latency,omitempty"` // their mean, in microseconds
+
+	CPUWait     *float64 `json:"cpu_wait,omitempty"`     // the share of time that its vCPUs waited for a host CPU
+	Throttled   *float64 `json:"throttled,omitempty"`    // 1 if it was at a limit of its vCPUs, disks or NICs
+	ReplicaWait *float64 `json:"replica_wait,omitempty"` // the share of time that its replica owed an answer
+	FileSystem  *float64 `json:"file_system,omitempty"`  // the used share of its fullest file system
 }
 
 // LoadReader reads the latest samples of the guests of all nodes.

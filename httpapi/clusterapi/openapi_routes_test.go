@@ -150,6 +150,7 @@ var operations = []operation{
 	{"POST /instances/{instance}/transfer", admin, 200, object{"transfer": clusterapi.NewTransfer{}}, transferBody, "Move a server to another project", ""},
 	{"POST /instances/{instance}/scrub", admin, 204, nil, nil, "Compare a server's copies now", ""},
 	{"GET /instances/{instance}/usage?range", reader, 200, nil, usageBody, "Show a server's usage history", "usage.md"},
+	{"GET /instances/{instance}/slowness?at", reader, 200, nil, clusterapi.Slowness{}, "Explain why a server is slow", "usage.md#causes-of-a-slow-server"},
 
 	{"GET /tasks?limit", reader, 200, nil, clusterapi.Tasks{}, "List running and recent tasks", "tasks.md#tasks"},
 	{"GET /incidents", reader, 200, nil, object{"incidents": []clusterapi.Incident{}},

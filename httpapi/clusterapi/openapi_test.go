@@ -281,7 +281,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	e.do("POST /nodes/node-1/drain", `{"cold":true}`)
 	for path := range strings.FieldsSeq(strings.ReplaceAll(`/ /ca /addresses /state /check /cpu-models /settings /nodes /nodes/node-1
 		/nodes/node-1/removal /nodes/node-1/loss /nodes/node-1/usage?range=day /usage /tokens /keys /instances/ID/placement /instances/ID/protection
-		/instances/ID/replica /instances/ID/usage /events?limit=5 /webhooks /ceph-pools /ceph-pools/fast /backup /recovery
+		/instances/ID/replica /instances/ID/usage /instances/ID/slowness /events?limit=5 /webhooks /ceph-pools /ceph-pools/fast /backup /recovery
 		/ceph-pools/fast/space /shared-dir/space /nodes/node-1/disks`, "ID", webID)) {
 		e.do("GET "+path, "")
 	}

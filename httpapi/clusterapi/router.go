@@ -203,6 +203,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		s.clientRoutes(r)
 		r.Get("/addresses", handle(s.listAddresses))
 		r.Get("/instances/{instance}/usage", handle(s.instanceUsage))
+		r.Get("/instances/{instance}/slowness", handle(s.explainSlowness))
 		r.With(rest.WithBodyLimit(maxExecBody)).Post("/instances/{instance}/exec", handle(s.exec))
 		r.Get("/server-options", handle(s.serverOptions))
 		r.Get("/events", s.events)

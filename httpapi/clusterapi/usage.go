@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/go-chi/chi/v5"
 
@@ -33,11 +34,20 @@ type NodeUsage struct {
 	DiskTotal   int64          `json:"disk_total"`
 }
 
+// UsageDetails add to the history of an instance what explains it.
+type UsageDetails struct {
+	Neighbors  map[cluster.InstanceID]Load // the mean CPU, memory and IOPS of the other guests of its host
+	MountPoint string                      // of its fullest file system now; "": unknown
+}
+
 // UsageReader reads the usage that any node has recorded.
 type UsageReader interface {
 	// History returns the history of an instance on a node, or of the node itself if id is empty.
 	// The code is Unavailable if the node does not respond.
 	History(ctx context.Context, node cluster.NodeID, id cluster.InstanceID, span string) (Usage, error)
+
+	// Details asks the host of an instance about some steps of a span.
+	Details(ctx context.Context, in *cluster.Instance, span string, from, to time.Time) (UsageDetails, error)
 
 	// Latest returns the latest sample of each node that responds. The caller does not change it.
 	Latest(ctx context.Context) []NodeUsage

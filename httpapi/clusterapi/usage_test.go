@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/go-chi/chi/v5"
 
@@ -19,6 +20,10 @@ type echoUsage struct{}
 
 func (echoUsage) History(_ context.Context, _ cluster.NodeID, id cluster.InstanceID, span string) (clusterapi.Usage, error) {
 	return clusterapi.Usage{Times: []int64{0}, Series: map[string][]*float64{string(id) + "/" + span: {nil}}}, nil
+}
+
+func (echoUsage) Details(context.Context, *cluster.Instance, string, time.Time, time.Time) (clusterapi.UsageDetails, error) {
+	return clusterapi.UsageDetails{}, nil
 }
 
 func (echoUsage) Latest(context.Context) []clusterapi.NodeUsage { return nil }

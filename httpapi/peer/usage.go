@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 
 	"github.com/go-chi/chi/v5"
 
@@ -53,18 +54,41 @@ type GuestLoad struct {
 	Network *float64 `json:"network,omitempty"` // bytes received and sent per second
 	IOPS    *float64 `json:"iops,omitempty"`    // reads and writes per second
 	Latency *float64 `json:"latency,omitempty"` // their mean, in microseconds
+
+	CPUWait     *float64 `json:"cpu_wait,omitempty"`     // the share of time that its vCPUs waited for a host CPU
+	Throttled   *float64 `json:"throttled,omitempty"`    // 1 if it was at a limit of its vCPUs, disks or NICs
+	ReplicaWait *float64 `json:"replica_wait,omitempty"` // the share of time that its replica owed an answer
+	FileSystem  *float64 `json:"file_system,omitempty"`  // the used share of its fullest file system
+}
+
+// UsageDetails add to the history of an instance what explains it.
+type UsageDetails struct {
+	// Neighbors has the mean CPU, memory and IOPS of the node's other guests in a period.
+	Neighbors map[cluster.InstanceID]GuestLoad `json:"neighbors"`
+
+	MountPoint string `json:"mount_point"` // of the instance's fullest file system now; "": unknown
 }
 
 // GuestLoadStore holds the latest samples of this node's guests.
 type GuestLoadStore interface {
 	// GuestLoads returns the guests that have a recent sample.
 	GuestLoads() map[cluster.InstanceID]GuestLoad
+
+	// Details looks at the steps of a span that begin in [from, to), in Unix seconds.
+	Details(id cluster.InstanceID, span string, from, to int64) (UsageDetails, error)
 }
 
 func (s *server) usageRoutes(r chi.Router) {
 	s.capacityRoutes(r)
 	if s.GuestLoads != nil {
 		r.Get("/v1/usage/guests", func(w http.ResponseWriter, _ *http.Request) { reply(w, s.GuestLoads.GuestLoads()) })
+		r.Get("/v1/usage/details", func(w http.ResponseWriter, r *http.Request) {
+			q := r.URL.Query()
+			from, _ := strconv.ParseInt(q.Get("from"), 10, 64) // a bad period has no steps
+			to, _ := strconv.ParseInt(q.Get("to"), 10, 64)
+			details, err := s.GuestLoads.Details(cluster.InstanceID(q.Get("instance")), q.Get("range"), from, to)
+			s.answer(w, details, err)
+		})
 	}
 	if s.Usage == nil {
 		return
@@ -115,6 +139,14 @@ func (c *Client) LatestUsage(ctx context.Context, node cluster.NodeID) (HostUsag
 func (c *Client) GuestLoads(ctx context.Context, node cluster.NodeID) (map[cluster.InstanceID]GuestLoad, error) {
 	var out map[cluster.InstanceID]GuestLoad
 	err := c.callUsage(ctx, http.MethodGet, node, "/v1/usage/guests", nil, &out)
+	return out, err
+}
+
+// UsageDetails calls GuestLoadStore.Details on a node. It fails on one that runs 0.6.0.
+func (c *Client) UsageDetails(ctx context.Context, node cluster.NodeID, id cluster.InstanceID, span string, from, to int64) (UsageDetails, error) {
+	var out UsageDetails
+	query := url.Values{"instance": {string(id)}, "range": {span}, "from": {fmt.Sprint(from)}, "to": {fmt.Sprint(to)}}
+	err := c.callUsage(ctx, http.MethodGet, node, "/v1/usage/details?"+query.Encode(), nil, &out)
 	return out, err
 }
 

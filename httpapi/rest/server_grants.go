@@ -18,7 +18,7 @@ var grantRoutes = []string{
 	"GET /compute/servers/{server}/ips", "GET /compute/flavors", "GET /compute/flavors/detail", "GET /compute/flavors/{flavor}",
 	"GET /cluster/ca", "GET /cluster/addresses", "GET /cluster/instances", "GET /cluster/instances/{instance}/usage",
 	"GET /cluster/instances/{instance}/protection", "GET /cluster/search", "GET /cluster/names", "GET /cluster/tasks",
-	"GET /cluster/events", "GET /cluster/incidents", "GET /cluster/server-tree",
+	"GET /cluster/events", "GET /cluster/incidents", "GET /cluster/server-tree", "GET /cluster/instances/{instance}/slowness",
 }
 
 // OnlyServers reports whether the caller may read nothing of the project but the granted servers.

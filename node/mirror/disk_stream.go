@@ -173,6 +173,8 @@ func (l *diskStream) name() peer.Copy {
 
 // accept takes the hypervisor's connections through to the replica, one at a time: it has no more than one that is of use.
 func (l *diskStream) accept(ctx context.Context) {
+	l.sender.accepting.Store(l, nil)
+	defer l.sender.accepting.Delete(l)
 	for {
 		near, err := l.listener.Accept()
 		if err != nil {

@@ -84,6 +84,7 @@ type Sender struct {
 
 	untracked sync.Map // the instances for which TrackWrites has failed
 	suspect   sync.Map // those whose last mirror ended by itself while it was copying
+	accepting sync.Map // the *diskStream of each mirrored disk
 }
 
 // work is what is done about one instance.

@@ -39,7 +39,7 @@ func (j *job) refresh(ctx context.Context, a virt.Action, o *outcome) error {
 		if err := j.changeMedia(ctx, g); err != nil {
 			return err
 		}
-		if err := j.grow(ctx); err != nil {
+		if err := j.grow(ctx, o); err != nil {
 			return err
 		}
 	} else if j.in.Wanted == cluster.WantOn && !have.Saved && (j.in.Mode.GrowsFrom != nil || j.in.Mode.FormerMedia != nil) {

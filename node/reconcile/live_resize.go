@@ -10,9 +10,15 @@ import (
 	"github.com/kilonova/kilonova/virt"
 )
 
+// resizeWarning is what the report of a generation says about its live resize.
+type resizeWarning struct {
+	generation uint64
+	text       string
+}
+
 // grow carries out the live resize of a running guest, if it has one. The disk comes last, because it
 // cannot shrink again. A failure ends the resize, and leaves the instance active.
-func (j *job) grow(ctx context.Context) error {
+func (j *job) grow(ctx context.Context, o *outcome) error {
 	was, now := j.in.Mode.GrowsFrom, &j.in.Spec.Flavor
 	if was == nil {
 		return nil
@@ -22,8 +28,15 @@ func (j *job) grow(ctx context.Context) error {
 	if to := (cluster.GuestSize{VCPUs: now.VCPUs, MemoryMiB: now.MemoryMiB}); to != has {
 		err = virt.ErrUnsupported
 		if driver, ok := j.loop.Driver.(virt.Grower); ok {
-			has, err = driver.Grow(ctx, j.id, has, to)
+			from := has
+			if has, err = driver.Grow(ctx, j.id, from, to); err == nil {
+				o.warning = driver.BringOnline(ctx, j.id, from, to)
+			}
 		}
+	}
+	if o.warning != "" && !j.view.AllKnow(cluster.CommandSet19) {
+		j.loop.Log.Warn("failed to bring new vCPUs or memory online, leaving that to the guest", "instance", j.id, "why", o.warning)
+		o.warning = ""
 	}
 	if err == nil {
 		err = j.growRootDisk(ctx)

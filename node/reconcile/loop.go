@@ -164,6 +164,7 @@ type memory struct {
 	forgot        uint64    // the generation whose guest was to go on from its memory, and was booted because that was gone
 	claimed       uint64    // the epoch whose claim was sent, until its guest runs
 	reported      reported
+	resized       resizeWarning
 	crash         crashWait
 	since         int // the first listing that says something about it: see handed
 }

@@ -25,6 +25,7 @@ type outcome struct {
 	stopFailed    bool // its stop was declined, so it stays off if it obeys after all
 	volumesSynced bool // its volumes were seen to, which says nothing of the instance
 	gone          *virt.Stamp
+	warning       string // of a live resize
 	failed        virt.ActionKind
 	err           error
 }
@@ -47,6 +48,9 @@ func (l *Loop) finish(o outcome) {
 		}
 	}
 	m.press(&o, time.Now())
+	if o.warning != "" {
+		m.resized = resizeWarning{o.in.Generation, o.warning}
+	}
 	if o.started || o.goes {
 		if m.half {
 			m.half, m.asked, m.doubted = false, time.Time{}, time.Now().Add(lateAtMost) // who was asked to go off has gone

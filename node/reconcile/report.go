@@ -31,6 +31,9 @@ func (m *memory) excused(r cluster.InstanceReport) cluster.InstanceReport {
 	if m.forgot == r.Generation && r.Power == cluster.PowerRunning {
 		r.Detail = "The guest's saved memory was lost, so it was booted instead."
 	}
+	if m.resized.generation == r.Generation {
+		r.Warning = m.resized.text
+	}
 	return r
 }
 

@@ -6,10 +6,13 @@
 // all nodes' guests for as long as clients ask for them. On each voter, a CapacityRecorder keeps
 // histories of the same kind for the cluster, its nodes, its projects and its pools.
 //
+// Loops of their own ask the guests' agents for their file systems, and look how often the guests
+// wait for their replicas, so that neither can delay a sample.
+//
 // # Guarantees
 //
 // A counter that starts again from zero, or a device that is added or removed, never shows as a
-// spike. A history grows as it fills, to about 22 kB. It is not replicated: it is saved in the
+// spike. A history grows as it fills, to about 41 kB. It is not replicated: it is saved in the
 // data directory after every Interval, and a damaged file is discarded. When an instance is on another
 // node, the Recorder sends the history there and retries until that node has it. It drops the
 // history of a deleted instance once a quorum confirms the deletion.

@@ -38,7 +38,10 @@ type format struct {
 }
 
 var (
-	currentFormat = format{"kilonova usage 3\n", len(spans), seriesCount}
+	currentFormat = format{"kilonova usage 4\n", len(spans), seriesCount}
+
+	// latencyFormat is that of 0.6.0, without the series that explain a slow guest.
+	latencyFormat = format{"kilonova usage 3\n", len(spans), flushIOPS}
 
 	// yearFormat is that of 0.4.0, without IOPS and latency. Capacities need no other.
 	yearFormat = format{"kilonova usage 2\n", len(spans), readIOPS}
@@ -46,7 +49,7 @@ var (
 	// weekFormat is that of 0.3.0 and earlier.
 	weekFormat = format{"kilonova usage 1\n", weekSpan + 1, readIOPS}
 
-	formats = [...]format{currentFormat, yearFormat, weekFormat}
+	formats = [...]format{currentFormat, latencyFormat, yearFormat, weekFormat}
 )
 
 var order = binary.LittleEndian

@@ -80,3 +80,21 @@ func TestEncoding_ReadsAndWritesTheFormatWithoutIOPS(t *testing.T) {
 		t.Error("the history is encoded differently than 0.4.0 did")
 	}
 }
+
+// The file was written by 0.6.0. Its series are read, and can be written for such a node again.
+func TestEncoding_ReadsAndWritesTheFormatWithoutWaits(t *testing.T) {
+	stored, err := os.ReadFile("testdata/usage-0.6.0.bin")
+	if err != nil {
+		t.Fatal(err)
+	}
+	all, err := decodeHistories(stored)
+	if err != nil {
+		t.Fatal(err)
+	}
+	hour := all["vm"][hourSpan].render(spans[hourSpan], seriesCount, epoch.Add(Interval))
+	wantTail(t, plain(hour.Series["disk_write_latency"]), -1, 11, 11)
+	wantTail(t, plain(hour.Series["cpu_wait"]), -1, -1, -1)
+	if string(latencyFormat.encode(all)) != string(stored) {
+		t.Error("the history is encoded differently than 0.6.0 did")
+	}
+}

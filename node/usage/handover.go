@@ -14,7 +14,7 @@ const (
 	followEvery = 2 * time.Second
 
 	// handOverBatch histories fit into one request to a peer.
-	handOverBatch = 40
+	handOverBatch = 24
 )
 
 // followInstances sends histories after their instances, and drops those of deleted ones. It looks

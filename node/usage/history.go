@@ -229,10 +229,10 @@ func (t *timeline) render(sp span, count int, sampled time.Time) peer.UsageHisto
 
 // rounded drops the digits that have no meaning.
 func rounded(series int, f float64) float64 {
-	switch series {
-	case cpu:
+	switch {
+	case series == cpu, series >= cpuWait:
 		return math.Round(f*1e4) / 1e4
-	case readIOPS, writeIOPS:
+	case series == readIOPS, series == writeIOPS, series == flushIOPS:
 		return math.Round(f*100) / 100
 	}
 	return math.Round(f)

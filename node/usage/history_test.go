@@ -62,13 +62,13 @@ func TestHistory_IsBounded(t *testing.T) {
 		}
 		return n
 	}
-	if n := size(steady(1, 0, time.Minute)); n > 160 {
+	if n := size(steady(1, 0, time.Minute)); n > 240 {
 		t.Errorf("a minute takes %d bytes", n)
 	}
 	const end = 53 * week
 	h := steady(1, 0, end)
 	one := histories{cluster.InstanceID(strings.Repeat("i", 255)): h}
-	if n := size(h); n > 22000 || handOverBatch*len(currentFormat.encode(one)) > 1<<20 || capacityPageSize*len(yearFormat.encode(one))*4/3 > 1<<20 {
+	if n := size(h); n > 40000 || handOverBatch*len(currentFormat.encode(one)) > 1<<20 || capacityPageSize*len(yearFormat.encode(one))*4/3 > 1<<20 {
 		t.Errorf("a year takes %d bytes", n)
 	}
 	for span := range spans {

@@ -59,6 +59,9 @@ func (m Machine) HostUsage(context.Context) (virt.HostUsage, error) {
 	// Milliseconds are exact for the kernel's ticks. The sum may wrap around, which differences survive.
 	u.CPUs, u.CPUTime = len(stat.CPU), time.Duration((t.User+t.Nice+t.System+t.IRQ+t.SoftIRQ)*1e3+0.5)*time.Millisecond
 	u.MemoryBytes = u.MemoryTotalBytes - int64(*mem.MemAvailableBytes)
+	if psi, err := proc.PSIStatsForResource("memory"); err == nil && psi.Some != nil { // A kernel may have it turned off.
+		u.MemoryStalled = new(time.Duration(psi.Some.Total) * time.Microsecond)
+	}
 	u.Disks, u.NICs = m.disks(), m.nics()
 	u.DisksUnknown, u.NICsUnknown = len(u.Disks) == 0, len(u.NICs) == 0
 	return u, nil

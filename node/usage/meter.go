@@ -1,6 +1,7 @@
 package usage
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -18,8 +19,10 @@ type meter struct {
 	memoryBytes int64
 	uptime      time.Duration
 	disks, nics deviceMeter
-	previous    sample // without repeated values
-	latest      sample // with them
+	vcpus       vcpuMeter
+	seconds     [seriesCount]float64 // the sums over time of the series that are shares of time
+	previous    sample               // without repeated values
+	latest      sample               // with them
 }
 
 // read takes a reading and returns the rates since the previous one. Rates are unknown for the
@@ -30,6 +33,7 @@ func (m *meter) read(u virt.Usage, now time.Time) sample {
 	}
 	if u.Run != m.run {
 		m.run, m.cpuRead, m.disks.read, m.nics.read = u.Run, time.Time{}, time.Time{}, time.Time{}
+		m.vcpus = vcpuMeter{waited: m.vcpus.waited}
 	}
 	m.uptime = u.Uptime
 	s := unknownSample()
@@ -41,6 +45,7 @@ func (m *meter) read(u virt.Usage, now time.Time) sample {
 		}
 		m.cpuRead, m.cpuTime = now, u.CPUTime
 	}
+	s[cpuWait], s[cpuThrottled] = m.vcpus.advance(u, now)
 	if u.MemoryBytes > 0 {
 		m.memoryBytes, s[memory] = u.MemoryBytes, float64(u.MemoryBytes)
 	}
@@ -49,22 +54,38 @@ func (m *meter) read(u virt.Usage, now time.Time) sample {
 			s[diskRead], s[diskWrite] = float64(d.In)/seconds, float64(d.Out)/seconds
 			setRequests(d.Reads, seconds, &s[readIOPS], &s[readLatency])
 			setRequests(d.Writes, seconds, &s[writeIOPS], &s[writeLatency])
+			setRequests(d.Flushes, seconds, &s[flushIOPS], &s[flushLatency])
+			s[diskThrottled] = throttled(m.disks.limitUsed)
 		}
 	}
 	if !u.NICsUnknown {
 		if d, seconds := m.nics.advance(u.NICs, now); seconds > 0 {
 			s[networkIn], s[networkOut] = float64(d.In)/seconds, float64(d.Out)/seconds
+			s[networkThrottled] = throttled(m.nics.limitUsed)
 		}
 	}
 	measured := s
 	if u.Partial {
-		for _, series := range []int{memory, diskRead, diskWrite, readIOPS, writeIOPS, readLatency, writeLatency} {
+		for _, series := range []int{memory, diskRead, diskWrite, readIOPS, writeIOPS, readLatency, writeLatency, flushIOPS, flushLatency, diskThrottled} {
 			s[series] = m.previous[series]
 		}
 	}
 	m.previous, m.latest = measured, s
 	return s
 }
+
+// record completes the latest sample with figures from other sources, and counts the time that it covers.
+func (m *meter) record(s sample, covers time.Duration) {
+	m.latest = s
+	for _, series := range []int{cpuThrottled, diskThrottled, networkThrottled, replicaWait} {
+		if !math.IsNaN(s[series]) {
+			m.seconds[series] += s[series] * covers.Seconds()
+		}
+	}
+}
+
+// highest returns the highest value that is not NaN, or else NaN.
+func highest(values ...float64) float64 { return slices.MaxFunc(values, cmp.Compare) }
 
 // load returns the latest rates and memory.
 func (m *meter) load() peer.GuestLoad {
@@ -85,6 +106,8 @@ func (m *meter) load() peer.GuestLoad {
 		CPU: known(cpu, s[cpu]), Memory: m.memoryBytes,
 		Disk: known(diskRead, s[diskRead]+s[diskWrite]), Network: known(networkIn, s[networkIn]+s[networkOut]),
 		IOPS: known(readIOPS, s[readIOPS]+s[writeIOPS]), Latency: known(readLatency, waited/timed),
+		CPUWait: known(cpuWait, s[cpuWait]), Throttled: known(cpuThrottled, highest(s[cpuThrottled], s[diskThrottled], s[networkThrottled])),
+		ReplicaWait: known(replicaWait, s[replicaWait]), FileSystem: known(fileSystemUsed, s[fileSystemUsed]),
 	}
 }
 
@@ -99,27 +122,37 @@ func setRequests(r virt.Requests, seconds float64, iops, latency *float64) {
 type deviceMeter struct {
 	read    time.Time // zero: there is no earlier reading
 	devices []virt.DeviceUsage
-	in, out uint64
+	total   virt.DeviceUsage
+
+	limitUsed float64 // the largest share of a limit that one device used between the last two readings
 }
 
 // advance takes a reading. It returns what all devices did since the earlier one and how long that
 // took, or 0 if there is none. A device counts only if it is in both readings and its counters did not fall.
 func (m *deviceMeter) advance(devices []virt.DeviceUsage, now time.Time) (sum virt.DeviceUsage, seconds float64) {
 	if !m.read.IsZero() && now.After(m.read) {
+		seconds, m.limitUsed = now.Sub(m.read).Seconds(), 0
 		for _, d := range devices {
 			i := slices.IndexFunc(m.devices, func(before virt.DeviceUsage) bool { return before.Name == d.Name })
 			if i < 0 || d.In < m.devices[i].In || d.Out < m.devices[i].Out {
 				continue
 			}
-			before := m.devices[i]
-			sum.In, sum.Out = sum.In+d.In-before.In, sum.Out+d.Out-before.Out
-			addRequests(&sum.Reads, before.Reads, d.Reads)
-			addRequests(&sum.Writes, before.Writes, d.Writes)
+			var did virt.DeviceUsage
+			for _, into := range []*virt.DeviceUsage{&did, &sum, &m.total} {
+				addDevice(into, m.devices[i], d)
+			}
+			m.limitUsed = max(m.limitUsed, limitUsed(did, d.Limit, seconds))
 		}
-		m.in, m.out, seconds = m.in+sum.In, m.out+sum.Out, now.Sub(m.read).Seconds()
 	}
 	m.read, m.devices = now, devices
 	return sum, seconds
+}
+
+func addDevice(sum *virt.DeviceUsage, before, after virt.DeviceUsage) {
+	sum.In, sum.Out = sum.In+after.In-before.In, sum.Out+after.Out-before.Out
+	addRequests(&sum.Reads, before.Reads, after.Reads)
+	addRequests(&sum.Writes, before.Writes, after.Writes)
+	addRequests(&sum.Flushes, before.Flushes, after.Flushes)
 }
 
 func addRequests(sum *virt.Requests, before, after virt.Requests) {
@@ -134,8 +167,15 @@ type totals struct {
 	memory                        int64 // bytes, when it was last known
 	read, written, received, sent uint64
 	sampled                       bool // false for a guest that is not running
+
+	disks   virt.DeviceUsage
+	waited  time.Duration // for a host CPU
+	seconds [seriesCount]float64
 }
 
 func (m *meter) totals() totals {
-	return totals{m.cpuTotal, m.memoryBytes, m.disks.in, m.disks.out, m.nics.in, m.nics.out, true}
+	return totals{
+		m.cpuTotal, m.memoryBytes, m.disks.total.In, m.disks.total.Out, m.nics.total.In, m.nics.total.Out, true,
+		m.disks.total, m.vcpus.waited, m.seconds,
+	}
 }

@@ -62,7 +62,7 @@ func TestMeter_GivesIOPSAndTheMeanLatency(t *testing.T) {
 			{Name: "b", Out: n * 500, Reads: requests(10, 5*time.Millisecond)},
 		}}
 	}
-	const busy = `4 1 2000 8000 {"cpu":0,"disk":150,"network":0,"iops":5,"latency":3200}`
+	const busy = `4 1 2000 8000 {"cpu":0,"disk":150,"network":0,"iops":5,"latency":3200,"throttled":0}`
 	var m meter
 	m.read(disks(7), epoch)
 	for i, step := range []struct {
@@ -71,7 +71,7 @@ func TestMeter_GivesIOPSAndTheMeanLatency(t *testing.T) {
 	}{
 		{disks(8), busy},
 		{virt.Usage{CPUs: 1, Partial: true, DisksUnknown: true}, busy},
-		{disks(8), `0 0 NaN NaN {"cpu":0,"disk":0,"network":0,"iops":0}`},
+		{disks(8), `0 0 NaN NaN {"cpu":0,"disk":0,"network":0,"iops":0,"throttled":0}`},
 	} {
 		s := m.read(step.u, epoch.Add(time.Duration(i+1)*10*time.Second))
 		load, err := json.Marshal(m.load())

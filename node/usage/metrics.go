@@ -7,6 +7,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/node/printable"
+	"github.com/kilonova/kilonova/virt"
 )
 
 var (
@@ -17,6 +18,7 @@ var (
 	nodeCPUsDesc     = prometheus.NewDesc("kilonova_node_cpus", "Logical CPUs of the host.", nil, nil)
 	nodeMemoryDesc   = prometheus.NewDesc("kilonova_node_memory_used_bytes", "Memory of the host that is not available to new programs.", nil, nil)
 	nodeMemSizeDesc  = prometheus.NewDesc("kilonova_node_memory_size_bytes", "Memory of the host.", nil, nil)
+	nodeStallDesc    = prometheus.NewDesc("kilonova_node_memory_pressure_seconds_total", "Time in which some process of the host waited for memory.", nil, nil)
 	nodeDiskDesc     = prometheus.NewDesc("kilonova_node_disk_used_bytes", "Used space on the file system of the data directory.", nil, nil)
 	nodeDiskSizeDesc = prometheus.NewDesc("kilonova_node_disk_size_bytes", "Used and available space on the file system of the data directory.", nil, nil)
 	nodeReadDesc     = prometheus.NewDesc("kilonova_node_disk_read_bytes_total", "Bytes read from the host's physical disks.", nil, nil)
@@ -40,6 +42,26 @@ var (
 	replicaDesc  = prometheus.NewDesc("kilonova_instance_replica_missing", "1 if the instance requests a replica and has no current one, otherwise 0.", instanceLabels, nil)
 )
 
+func instanceLabelsAnd(label string) []string { return append(slices.Clone(instanceLabels), label) }
+
+// These explain a slow instance.
+var (
+	cpuWaitDesc = prometheus.NewDesc("kilonova_instance_cpu_wait_seconds_total",
+		"Time that the instance's vCPUs were ready but had no host CPU, summed over all of them.", instanceLabels, nil)
+	throttledDesc = prometheus.NewDesc("kilonova_instance_throttled_seconds_total",
+		"Time in which the instance was at its cpu, disk or network limit.", instanceLabelsAnd("limit"), nil)
+	requestsDesc = prometheus.NewDesc("kilonova_instance_disk_requests_total",
+		"Completed read, write and flush requests of the instance's disks and volumes.", instanceLabelsAnd("operation"), nil)
+	requestTimeDesc = prometheus.NewDesc("kilonova_instance_disk_request_seconds_total",
+		"Duration of those requests. Divide its rate by that of the requests for the latency.", instanceLabelsAnd("operation"), nil)
+	replicaWaitDesc = prometheus.NewDesc("kilonova_instance_replica_wait_seconds_total",
+		"Time in which the instance's replica owed an answer.", instanceLabels, nil)
+	fileSystemUsedDesc = prometheus.NewDesc("kilonova_instance_filesystem_used_bytes",
+		"Used space of the guest's 16 fullest file systems, as its agent reports it.", instanceLabelsAnd("mountpoint"), nil)
+	fileSystemSizeDesc = prometheus.NewDesc("kilonova_instance_filesystem_size_bytes",
+		"Used and available space of those file systems.", instanceLabelsAnd("mountpoint"), nil)
+)
+
 // maxLabelBytes is enough for the 255 characters that a name may have.
 const maxLabelBytes = 4 * 255
 
@@ -53,6 +75,10 @@ func (c collector) Collect(out chan<- prometheus.Metric) { c(out) }
 type emitter struct {
 	out    chan<- prometheus.Metric
 	labels []string
+}
+
+func (e emitter) with(label string) emitter {
+	return emitter{e.out, append(slices.Clone(e.labels), label)}
 }
 
 func (e emitter) gauge(d *prometheus.Desc, v int64) {
@@ -79,6 +105,9 @@ func (r *Recorder) HostMetrics() prometheus.Collector {
 		e.gauge(nodeCPUsDesc, int64(host.reading.CPUs))
 		e.gauge(nodeMemoryDesc, t.memory)
 		e.gauge(nodeMemSizeDesc, host.reading.MemoryTotalBytes)
+		if stalled := host.reading.MemoryStalled; stalled != nil {
+			e.counter(nodeStallDesc, stalled.Seconds())
+		}
 		e.gauge(nodeDiskDesc, host.reading.DiskUsedBytes)
 		e.gauge(nodeDiskSizeDesc, host.reading.DiskTotalBytes)
 		e.counter(nodeReadDesc, float64(t.read))
@@ -120,9 +149,26 @@ func (r *Recorder) InstanceMetrics(visible func(*cluster.Instance) bool) prometh
 				e.counter(writtenDesc, float64(t.written))
 				e.counter(receiveDesc, float64(t.received))
 				e.counter(transmitDesc, float64(t.sent))
+				e.delays(t)
+			}
+			for _, f := range r.fileSystems(in.ID) {
+				e.with(f.MountPoint).gauge(fileSystemUsedDesc, int64(f.UsedBytes))
+				e.with(f.MountPoint).gauge(fileSystemSizeDesc, int64(f.SizeBytes))
 			}
 		}
 	})
+}
+
+func (e emitter) delays(t totals) {
+	e.counter(cpuWaitDesc, t.waited.Seconds())
+	e.counter(replicaWaitDesc, t.seconds[replicaWait])
+	for limit, series := range map[string]int{"cpu": cpuThrottled, "disk": diskThrottled, "network": networkThrottled} {
+		e.with(limit).counter(throttledDesc, t.seconds[series])
+	}
+	for operation, r := range map[string]virt.Requests{"read": t.disks.Reads, "write": t.disks.Writes, "flush": t.disks.Flushes} {
+		e.with(operation).counter(requestsDesc, float64(r.Count))
+		e.with(operation).counter(requestTimeDesc, r.Time.Seconds())
+	}
 }
 
 // guestTotals returns zeros for a guest that was not running at the latest sample, and false if

@@ -61,6 +61,24 @@ func (r *Reader) History(ctx context.Context, node cluster.NodeID, id cluster.In
 	return clusterapi.Usage(h), err
 }
 
+// Details implements clusterapi.UsageReader.
+func (r *Reader) Details(ctx context.Context, in *cluster.Instance, span string, from, to time.Time) (clusterapi.UsageDetails, error) {
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	var d peer.UsageDetails
+	var err error
+	if in.Node == r.local.cfg.Node {
+		d, err = r.local.Details(in.ID, span, from.Unix(), to.Unix())
+	} else {
+		d, err = r.local.cfg.Peers.UsageDetails(ctx, in.Node, in.ID, span, from.Unix(), to.Unix())
+	}
+	out := clusterapi.UsageDetails{MountPoint: d.MountPoint, Neighbors: map[cluster.InstanceID]clusterapi.Load{}}
+	for id, load := range d.Neighbors {
+		out.Neighbors[id] = clusterapi.Load(load)
+	}
+	return out, err
+}
+
 // Latest implements clusterapi.UsageReader. It does not ask nodes that gossip reports as down.
 func (r *Reader) Latest(ctx context.Context) []clusterapi.NodeUsage {
 	r.mu.Lock()

@@ -1,6 +1,7 @@
 package usage
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"math"
@@ -45,6 +46,7 @@ type Peers interface {
 	UsageHistory(ctx context.Context, node cluster.NodeID, id cluster.InstanceID, span string) (peer.UsageHistory, error)
 	LatestUsage(ctx context.Context, node cluster.NodeID) (peer.HostUsage, error)
 	GuestLoads(ctx context.Context, node cluster.NodeID) (map[cluster.InstanceID]peer.GuestLoad, error)
+	UsageDetails(ctx context.Context, node cluster.NodeID, id cluster.InstanceID, span string, from, to int64) (peer.UsageDetails, error)
 	HandOverUsage(ctx context.Context, node cluster.NodeID, histories []byte) error
 }
 
@@ -58,6 +60,9 @@ type Config struct {
 	File     string
 	Interval time.Duration // between samples; it divides Interval
 	Log      *slog.Logger
+
+	Agents   virt.FileSystemReporter // nil: file systems are unknown
+	Replicas Replicas                // nil: no guest is mirrored
 }
 
 // A Recorder samples this node's host and guests, and holds their histories. It implements
@@ -72,6 +77,9 @@ type Recorder struct {
 	guests    map[cluster.InstanceID]*meter
 	guestsAt  time.Time // when guests were last read
 	saved     time.Time // when the whole histories were; zero: that is due
+
+	agents map[cluster.InstanceID]*agent       // of the guests that have one
+	looks  map[cluster.InstanceID]replicaLooks // since the last sample
 }
 
 // hostState is the latest sample of the host.
@@ -95,6 +103,13 @@ func (r *Recorder) Run(ctx context.Context) {
 	wg.Go(func() { r.followInstances(ctx) })
 	wg.Go(func() { r.every(ctx, "host", r.sampleHost) }) // a hung hypervisor must not delay this
 	wg.Go(func() { r.every(ctx, "guests", r.sampleGuests) })
+	if r.cfg.Agents != nil {
+		wg.Go(func() { r.pollAgents(ctx, false) })
+		wg.Go(func() { r.pollAgents(ctx, true) })
+	}
+	if r.cfg.Replicas != nil {
+		wg.Go(func() { r.watchReplicas(ctx) })
+	}
 	for backoff.Sleep(ctx, Interval) {
 		r.save(false)
 	}
@@ -142,6 +157,10 @@ func (r *Recorder) sampleHost(ctx context.Context) error {
 	defer r.mu.Unlock()
 	s := r.host.read(u.Usage, now)
 	s[diskUsed] = float64(u.DiskUsedBytes)
+	if before := r.host.reading.MemoryStalled; before != nil && u.MemoryStalled != nil && now.After(r.host.at) {
+		s[memoryPressure] = min(1, (*u.MemoryStalled-*before).Seconds()/now.Sub(r.host.at).Seconds())
+	}
+	r.host.latest = s
 	r.histories.of("").add(s, now, r.covered(r.host.at, now))
 	r.host.reading, r.host.cpu, r.host.at = u, s[cpu], now
 	return nil
@@ -159,8 +178,10 @@ func (r *Recorder) sampleGuests(ctx context.Context) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	meters, covers := make(map[cluster.InstanceID]*meter, len(all)), r.covered(r.guestsAt, now)
+	agents := map[cluster.InstanceID]*agent{}
 	for id, u := range all {
-		if in, ok := view.Instance(id); !ok || in.Node != r.cfg.Node {
+		in, ok := view.Instance(id)
+		if !ok || in.Node != r.cfg.Node {
 			continue
 		}
 		m := r.guests[id]
@@ -168,9 +189,24 @@ func (r *Recorder) sampleGuests(ctx context.Context) error {
 			m = &meter{}
 		}
 		meters[id] = m
-		r.histories.of(id).add(m.read(u, now), now, covers)
+		u.NICs = withNICLimits(u.NICs, view, in)
+		s := m.read(u, now)
+		if now.Sub(r.host.at) <= maxAge {
+			s[memoryPressure] = r.host.latest[memoryPressure]
+		}
+		if looks := r.looks[id]; looks.all > 0 {
+			s[replicaWait] = float64(looks.waiting) / float64(looks.all)
+		}
+		if u.Agent {
+			agents[id] = cmp.Or(r.agents[id], &agent{})
+			if all := agents[id].current(now); len(all) > 0 {
+				s[fileSystemUsed] = all[0].Fullness()
+			}
+		}
+		m.record(s, covers)
+		r.histories.of(id).add(s, now, covers)
 	}
-	r.guests, r.guestsAt = meters, now
+	r.guests, r.guestsAt, r.agents, r.looks = meters, now, agents, nil
 	return nil
 }
 
@@ -202,8 +238,10 @@ func (r *Recorder) History(id cluster.InstanceID, name string) (peer.UsageHistor
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	out := r.histories.orEmpty(id)[i].render(spans[i], seriesCount, r.now().Add(-r.cfg.Interval))
-	if id != "" {
-		delete(out.Series, seriesNames[diskUsed])
+	for series, name := range seriesNames {
+		if !hasSeries(id != "", series) {
+			delete(out.Series, name)
+		}
 	}
 	return out, nil
 }

@@ -78,6 +78,10 @@ func (f *fixture) LatestUsage(context.Context, cluster.NodeID) (peer.HostUsage, 
 	return f.here.Latest()
 }
 
+func (f *fixture) UsageDetails(context.Context, cluster.NodeID, cluster.InstanceID, string, int64, int64) (peer.UsageDetails, error) {
+	return peer.UsageDetails{}, f.network
+}
+
 func (f *fixture) HandOverUsage(_ context.Context, _ cluster.NodeID, b []byte) error {
 	if f.network != nil {
 		return f.network

@@ -15,12 +15,31 @@ const (
 	writeIOPS
 	readLatency // in microseconds
 	writeLatency
+	flushIOPS // guests only, as are all others but memoryPressure
+	flushLatency
+	cpuWait // a share from 0 to 1, as are all that follow
+	cpuThrottled
+	diskThrottled
+	networkThrottled
+	replicaWait
+	memoryPressure // of the host, also in a guest's history
+	fileSystemUsed
 	seriesCount
 )
 
 var seriesNames = [seriesCount]string{
 	"cpu", "memory", "disk_read", "disk_write", "network_in", "network_out", "disk_used",
 	"disk_read_iops", "disk_write_iops", "disk_read_latency", "disk_write_latency",
+	"disk_flush_iops", "disk_flush_latency", "cpu_wait", "cpu_throttled", "disk_throttled", "network_throttled",
+	"replica_wait", "memory_pressure", "file_system_used",
+}
+
+// hasSeries reports whether the history of a guest or of a host has a series.
+func hasSeries(guest bool, series int) bool {
+	if guest {
+		return series != diskUsed
+	}
+	return series < flushIOPS || series == memoryPressure
 }
 
 // A sample has a value for each series, or NaN where that is unknown.

@@ -110,10 +110,14 @@ func (d *Driver) offerMemory(ctx context.Context, dom rpc.Domain, sizeKiB int64,
 	if err != nil {
 		return 0, err
 	}
+	var onlined time.Time
 	for deadline, nearest := time.Now(), int64(math.MaxInt64); ; {
 		used, err := d.pluggedKiB(ctx, dom)
 		if left := max(sizeKiB-used, used-sizeKiB); left < nearest {
 			deadline, nearest = time.Now().Add(within), left
+		} else if used < sizeKiB && time.Since(onlined) > onlineEvery { // Linux takes no more while about 1 GiB is offline.
+			_, _ = d.agentOf(dom, agentQuerySeconds).onlineMemory(ctx) // without an agent, the guest has to do it
+			onlined = time.Now()
 		}
 		if err != nil || used == sizeKiB || time.Now().After(deadline) {
 			return used, err

@@ -1,6 +1,7 @@
 package libvirt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,31 +70,49 @@ func (d *Driver) GuestUsage(ctx context.Context) (map[cluster.InstanceID]virt.Us
 		if u.Partial = partial; partial {
 			u.DisksUnknown = true
 		}
-		if t, err := d.cpuTime(r.Dom); err == nil { // otherwise QEMU has just exited
-			u.CPUs, u.CPUTime, u.Uptime = v.vcpus(), t, d.uptime(r.Dom)
+		if pid, t, err := d.cpuTime(r.Dom); err == nil { // otherwise QEMU has just exited
+			u.CPUs, u.CPUTime, u.Uptime, u.VCPUs = v.vcpus(), t, d.uptime(r.Dom), vcpuUsage(pid)
 		}
 		all[instanceID(r.Dom.UUID)] = u
 	}
 	return all, nil
 }
 
-// cpuTime returns the CPU time of a domain's whole QEMU process.
-func (d *Driver) cpuTime(dom rpc.Domain) (time.Duration, error) {
+// cpuTime returns the ID and the CPU time of a domain's whole QEMU process.
+func (d *Driver) cpuTime(dom rpc.Domain) (pid int, _ time.Duration, _ error) {
 	text, err := os.ReadFile(d.seen(filepath.Join(qemuRunDir, dom.Name+".pid")))
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	pid, err = strconv.Atoi(strings.TrimSpace(string(text)))
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	process, err := procfs.NewProc(pid)
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	stat, err := process.Stat()
-	return time.Duration(stat.CPUTime()*1e3+0.5) * time.Millisecond, err
+	return pid, time.Duration(stat.CPUTime()*1e3+0.5) * time.Millisecond, err
 }
+
+// vcpuUsage reads the scheduler's statistics of QEMU's threads "CPU 0/KVM", "CPU 0/TCG" and so on.
+// libvirt's own figure would cost a QMP command, and 9.0 has none for emulated guests.
+func vcpuUsage(pid int) (all []virt.VCPUUsage) {
+	threads, _ := procfs.AllThreads(pid) // without them, the figures are unknown
+	for _, thread := range threads {
+		if name, _ := thread.Comm(); !strings.HasPrefix(name, "CPU ") && !strings.HasPrefix(name, "ALL CPUs") {
+			continue
+		}
+		if s, err := thread.Schedstat(); err == nil {
+			all = append(all, virt.VCPUUsage{Thread: thread.PID, Ran: time.Duration(s.RunningNanoseconds), Waited: time.Duration(s.WaitingNanoseconds)})
+		}
+	}
+	return all
+}
+
+// defaultCPUPeriod is the kernel's period of a CPU quota, in microseconds.
+const defaultCPUPeriod = 100_000
 
 // activeRecords lists the active domains without a QMP command.
 func (d *Driver) activeRecords(ctx context.Context) ([]rpc.DomainStatsRecord, error) {
@@ -141,7 +160,14 @@ func usageOf(r rpc.DomainStatsRecord, v domainView, taps procfs.NetDev) virt.Usa
 			names[p.Field] = x
 		}
 	}
-	u := virt.Usage{Run: int64(r.Dom.ID), MemoryBytes: int64(usedKiB(numbers)) << 10}
+	u := virt.Usage{Run: int64(r.Dom.ID), MemoryBytes: int64(usedKiB(numbers)) << 10, Agent: v.agent()}
+	if period := cmp.Or(v.CPUTune.Period, defaultCPUPeriod); v.CPUTune.Quota > 0 && v.CPUTune.Quota < period {
+		u.CPULimit = float64(v.CPUTune.Quota) / float64(period)
+	}
+	limits := map[string]cluster.DiskTuning{}
+	for _, disk := range v.Disks {
+		limits[disk.Target.Dev] = cluster.DiskTuning(disk.IOTune)
+	}
 	requests := func(count, nanoseconds string) virt.Requests {
 		return virt.Requests{Count: numbers[count], Time: time.Duration(numbers[nanoseconds])}
 	}
@@ -151,14 +177,16 @@ func usageOf(r rpc.DomainStatsRecord, v domainView, taps procfs.NetDev) virt.Usa
 		if read, ok := numbers[prefix+rpc.DomainStatsBlockSuffixRdBytes]; ok {
 			u.Disks = append(u.Disks, virt.DeviceUsage{
 				Name: names[prefix+rpc.DomainStatsBlockSuffixName], In: read, Out: numbers[prefix+rpc.DomainStatsBlockSuffixWrBytes],
-				Reads:  requests(prefix+rpc.DomainStatsBlockSuffixRdReqs, prefix+rpc.DomainStatsBlockSuffixRdTimes),
-				Writes: requests(prefix+rpc.DomainStatsBlockSuffixWrReqs, prefix+rpc.DomainStatsBlockSuffixWrTimes),
+				Reads:   requests(prefix+rpc.DomainStatsBlockSuffixRdReqs, prefix+rpc.DomainStatsBlockSuffixRdTimes),
+				Writes:  requests(prefix+rpc.DomainStatsBlockSuffixWrReqs, prefix+rpc.DomainStatsBlockSuffixWrTimes),
+				Flushes: requests(prefix+rpc.DomainStatsBlockSuffixFlReqs, prefix+rpc.DomainStatsBlockSuffixFlTimes),
+				Limit:   limits[names[prefix+rpc.DomainStatsBlockSuffixName]],
 			})
 		}
 	}
 	for _, n := range v.NICs {
 		if tap, ok := taps[n.Target.Dev]; ok { // the guest receives what the host sends into its tap
-			u.NICs = append(u.NICs, virt.DeviceUsage{Name: tap.Name, In: tap.TxBytes, Out: tap.RxBytes})
+			u.NICs = append(u.NICs, virt.DeviceUsage{Name: n.MAC.Address, In: tap.TxBytes, Out: tap.RxBytes})
 		}
 	}
 	u.DisksUnknown, u.NICsUnknown = disks > 0 && len(u.Disks) == 0, len(v.NICs) > 0 && len(u.NICs) == 0

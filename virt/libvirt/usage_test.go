@@ -28,12 +28,14 @@ func statsRecord(fields map[string]any) rpc.DomainStatsRecord {
 // The figures are the guest's: it receives what its tap sends. What libvirt leaves out for a domain
 // that is busy is unknown, not zero.
 func TestUsageOf_TakesTheGuestsSideAndMarksWhatIsMissing(t *testing.T) {
-	v, err := parseView(`<domain><vcpu placement="static">2</vcpu><devices><interface type="ethernet"><target dev="tap1"/></interface></devices></domain>`)
+	v, err := parseView(`<domain><vcpu placement="static">2</vcpu><cputune><quota>25000</quota></cputune><devices>
+		<disk><target dev="vda"/><iotune><total_iops_sec>50</total_iops_sec></iotune></disk>
+		<interface type="ethernet"><mac address="fa:16:3e:00:00:01"/><target dev="tap1"/></interface></devices></domain>`)
 	if err != nil || v.vcpus() != 2 {
 		t.Fatal(v.vcpus(), err)
 	}
 	fields := map[string]any{"balloon.maximum": uint64(1024), "block.count": uint32(1), "block.0.name": "vda"}
-	want := virt.Usage{Run: 7, DisksUnknown: true, NICsUnknown: true}
+	want := virt.Usage{Run: 7, CPULimit: 0.25, DisksUnknown: true, NICsUnknown: true}
 	if got := usageOf(statsRecord(fields), v, nil); !reflect.DeepEqual(got, want) {
 		t.Errorf("a busy guest has %+v, want %+v", got, want)
 	}
@@ -41,9 +43,10 @@ func TestUsageOf_TakesTheGuestsSideAndMarksWhatIsMissing(t *testing.T) {
 	fields["block.0.rd.reqs"], fields["block.0.rd.times"] = uint64(1), uint64(2000)
 	fields["block.0.wr.reqs"], fields["block.0.wr.times"] = uint64(3), uint64(4000)
 	vda := virt.DeviceUsage{Name: "vda", In: 10, Out: 20, Reads: virt.Requests{Count: 1, Time: 2000}, Writes: virt.Requests{Count: 3, Time: 4000}}
+	vda.Limit.TotalOps = 50
 	want = virt.Usage{
-		Run: 7, MemoryBytes: 300 << 10,
-		Disks: []virt.DeviceUsage{vda}, NICs: []virt.DeviceUsage{{Name: "tap1", In: 2, Out: 1}},
+		Run: 7, CPULimit: 0.25, MemoryBytes: 300 << 10,
+		Disks: []virt.DeviceUsage{vda}, NICs: []virt.DeviceUsage{{Name: "fa:16:3e:00:00:01", In: 2, Out: 1}},
 	}
 	if got := usageOf(statsRecord(fields), v, procfs.NetDev{"tap1": {Name: "tap1", RxBytes: 1, TxBytes: 2}}); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)

@@ -30,6 +30,10 @@ type domainView struct {
 		Claim claimRecord
 		Moved movedDisks
 	} `xml:"metadata"`
+	CPUTune struct {
+		Period int64 `xml:"period"`
+		Quota  int64 `xml:"quota"`
+	} `xml:"cputune"`
 	IOThreads   int        `xml:"iothreads"`
 	Cells       []struct{} `xml:"cpu>numa>cell"`
 	Disks       []diskView `xml:"devices>disk"`
@@ -80,6 +84,14 @@ type diskView struct {
 			File string `xml:"file,attr"`
 		} `xml:"source"`
 	} `xml:"backingStore"`
+	IOTune struct { // It converts to cluster.DiskTuning.
+		ReadBytes  int64 `xml:"read_bytes_sec"`
+		WriteBytes int64 `xml:"write_bytes_sec"`
+		TotalBytes int64 `xml:"total_bytes_sec"`
+		ReadOps    int64 `xml:"read_iops_sec"`
+		WriteOps   int64 `xml:"write_iops_sec"`
+		TotalOps   int64 `xml:"total_iops_sec"`
+	} `xml:"iotune"`
 	Serial    string    `xml:"serial"`
 	ReadOnly  *struct{} `xml:"readonly"`
 	Shareable *struct{} `xml:"shareable"`

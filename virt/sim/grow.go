@@ -28,3 +28,8 @@ func (d *Driver) Grow(ctx context.Context, id cluster.InstanceID, from, to clust
 	}
 	return to, nil
 }
+
+// BringOnline implements virt.Grower. A simulated guest does that by itself.
+func (*Driver) BringOnline(context.Context, cluster.InstanceID, cluster.GuestSize, cluster.GuestSize) string {
+	return ""
+}

@@ -85,8 +85,13 @@ func (d *Driver) GuestUsage(ctx context.Context) (map[cluster.InstanceID]virt.Us
 			u := virt.Usage{
 				Run: r.Boots[len(r.Boots)-1].On.UnixNano(), CPUs: r.Machine.VCPUs, MemoryBytes: r.memoryUsed(id, t),
 				CPUTime: time.Duration(float64(r.Machine.VCPUs) * workloadOf(id, cpuResource).until(t) * float64(time.Second)),
+				Agent:   true,
 				Uptime:  time.Duration(t * float64(time.Second)),
 				Disks:   []virt.DeviceUsage{diskUsage("vda", bytes(0), bytes(1))},
+			}
+			ran := u.CPUTime / time.Duration(max(u.CPUs, 1))
+			for thread := range u.CPUs {
+				u.VCPUs = append(u.VCPUs, virt.VCPUUsage{Thread: thread, Ran: ran, Waited: ran / 50})
 			}
 			if len(r.NICs) > 0 {
 				u.NICs = []virt.DeviceUsage{{Name: r.NICs[0].MAC, In: bytes(2), Out: bytes(3)}}
@@ -95,6 +100,12 @@ func (d *Driver) GuestUsage(ctx context.Context) (map[cluster.InstanceID]virt.Us
 		}
 		return all, nil
 	})
+}
+
+// FileSystems implements virt.FileSystemReporter with one file system that is partly full.
+func (d *Driver) FileSystems(_ context.Context, id cluster.InstanceID) ([]virt.FileSystem, error) {
+	const size = 8 << 30
+	return []virt.FileSystem{{MountPoint: "/", UsedBytes: uint64(size * workloadOf(id, memoryResource).mean), SizeBytes: size}}, nil
 }
 
 // hostCounters add up the work of all guests, including those that have stopped.
@@ -113,7 +124,7 @@ func (d *Driver) HostUsage(ctx context.Context) (virt.HostUsage, error) {
 			elapsed = max(0, now.Sub(c.read).Seconds())
 		}
 		c.read = now
-		u := virt.HostUsage{MemoryTotalBytes: host.MemoryMiB << 20, DiskTotalBytes: host.DiskGiB << 30}
+		u := virt.HostUsage{MemoryTotalBytes: host.MemoryMiB << 20, DiskTotalBytes: host.DiskGiB << 30, MemoryStalled: new(time.Duration)}
 		memory, disk, cpus := u.MemoryTotalBytes/50, u.DiskTotalBytes/100, 0.01*float64(host.CPU.Count)
 		for id, r := range d.records {
 			for _, f := range r.Storage.Files {

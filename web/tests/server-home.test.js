@@ -40,6 +40,30 @@ suite("the jobs on a server's page", {}, async (it, { cluster, browser, data }) 
   const snapshotsOf = async (id) =>
     (await api("GET", `/cluster/v1/server-snapshots?server=${id}`)).server_snapshots;
 
+  await it("the summary says what slows a server down, now and in an earlier hour", async (t) => {
+    const { id, page } = await open(t, "slow");
+    await page.getByText(/Nothing that was measured|It has no samples/).waitFor();
+    const earlier = page.getByLabel("Look at an earlier hour");
+    await earlier.fill("2020-01-01T03:00");
+    await page.getByText("within the last 30 days").waitFor();
+
+    // Simulated guests are never slow.
+    const cause = {
+      code: "cpu_wait",
+      message: "Its vCPUs waited for a host CPU 87 % of the time, for 5 min.",
+      cure: "Move it or a busy neighbour to another host.",
+      neighbors: [{ id, name: hostileName, project: { id: "p", name: "shop" }, used: "1.9 CPUs" }],
+    };
+    await page.route("**/slowness?at=*", (route) => {
+      const at = new URL(route.request().url()).searchParams.get("at");
+      return route.fulfill({ json: { from: at, to: at, measured: true, causes: [cause], notes: [] } });
+    });
+    await earlier.fill("2020-01-02T03:00");
+    await page.getByText(cause.message).waitFor();
+    await page.getByText(`Neighbour ${hostileName} of project shop used 1.9 CPUs.`).waitFor();
+    await checkScreen(page, "slow server");
+  });
+
   await it("the summary has usage, an ssh line, notes, and one switch for HA", async (t) => {
     const { id, page, state } = await open(t, "home");
     const [{ addr }] = (await showServer(api, id)).addresses.backend;

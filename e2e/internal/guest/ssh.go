@@ -67,11 +67,20 @@ var sshPrograms = []string{"/usr/sbin/dropbear", "/bin/lsblk", "/sbin/blkid"}
 // has no config drive. Whenever it uses DHCP, it takes its identity, SSH keys and user data from the
 // metadata service. It lets root and SSHUser log in with those keys.
 func BuildSSH(ctx context.Context, cacheDir string, progress func(string)) (Small, error) {
-	paths := slices.Clone(sshPrograms)
-	for _, program := range sshPrograms {
+	programs, err := withLibraries(ctx, sshPrograms...)
+	if err != nil {
+		return Small{}, fmt.Errorf("build SSH guest: %w", err)
+	}
+	return buildVariant(ctx, cacheDir, "ssh", slices.Concat(sshFiles, programs), progress)
+}
+
+// withLibraries reads programs of this machine, and then their libraries.
+func withLibraries(ctx context.Context, programs ...string) (files []ramdiskFile, _ error) {
+	paths := slices.Clone(programs)
+	for _, program := range programs {
 		out, err := exec.CommandContext(ctx, "ldd", program).Output()
 		if err != nil {
-			return Small{}, fmt.Errorf("build SSH guest: list the libraries of %s: %w (make deps installs it)", program, err)
+			return nil, fmt.Errorf("list the libraries of %s: %w (make deps installs it)", program, err)
 		}
 		for _, word := range strings.Fields(string(out)) {
 			if strings.HasPrefix(word, "/") && !slices.Contains(paths, word) {
@@ -79,13 +88,12 @@ func BuildSSH(ctx context.Context, cacheDir string, progress func(string)) (Smal
 			}
 		}
 	}
-	files := slices.Clone(sshFiles)
 	for _, path := range paths {
 		content, err := os.ReadFile(path)
 		if err != nil {
-			return Small{}, fmt.Errorf("build SSH guest: %w", err)
+			return nil, err
 		}
 		files = append(files, ramdiskFile{path, content})
 	}
-	return buildVariant(ctx, cacheDir, "ssh", files, progress)
+	return files, nil
 }

@@ -85,7 +85,10 @@ export function ResizeDialog({ server }: { server: Server }) {
           checked={live}
           disabled={!!obstacle}
           onChange={({ target }) => setWantsLive(target.checked)}
-          hint={obstacle ?? "The guest must bring the new vCPUs and memory online, and grow its file system."}
+          hint={
+            obstacle ??
+            "The guest agent brings the new vCPUs and memory online. Grow the file system yourself."
+          }
         />
       )}
       {!live && (

@@ -14,6 +14,8 @@ interface Graph {
   unit: Unit;
   /** The key of each series, and its label if the graph has several. */
   lines: { key: string; label?: string }[];
+  /** It is shown only if a value is above zero. */
+  optional?: boolean;
 }
 
 export const ranges = [
@@ -77,6 +79,16 @@ const graphs: Graph[] = [
     ],
   },
   { title: "Disk space", unit: size, lines: [{ key: "disk_used" }] },
+  { title: "Flush time", unit: latency, lines: [{ key: "disk_flush_latency" }], optional: true },
+  ...Object.entries({
+    cpu_wait: "Waiting for a processor",
+    replica_wait: "Waiting for the replica",
+    cpu_throttled: "At the processor limit",
+    disk_throttled: "At a storage limit",
+    network_throttled: "At a bandwidth limit",
+    memory_pressure: "Host short of RAM",
+    file_system_used: "Fullest file system",
+  }).map(([key, title]) => ({ title, unit: share, lines: [{ key }], optional: true })),
 ];
 
 const hasSamples = (samples: Samples | undefined) => !!samples?.some((value) => value !== null);
@@ -99,7 +111,11 @@ export function UsageGraphs({ path, totals }: { path: string; totals?: Record<st
           Object.values(usage.series).some(hasSamples) ? (
             <div className="usage-graphs">
               {graphs
-                .filter((graph) => graph.lines.some(({ key }) => key in usage.series))
+                .filter((graph) =>
+                  graph.lines.some(({ key }) =>
+                    graph.optional ? usage.series[key]?.some(Boolean) : key in usage.series,
+                  ),
+                )
                 .map((graph) => (
                   <UsageGraph
                     key={graph.title}
