@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 type backupTarget = clusterapi.BackupTarget
@@ -109,10 +110,10 @@ func (v *verifyInterval) String() string {
 }
 
 func (v *verifyInterval) Set(text string) error {
-	if meansOff(text) {
+	if usertext.MeansOff(text) {
 		text = "0"
 	}
-	days, err := readDays(text)
+	days, err := usertext.Days(text)
 	if err != nil || days < 0 || days > math.MaxUint16 || strings.Contains(text, "+") {
 		return errors.New("give a number of days, such as 90d, or off")
 	}

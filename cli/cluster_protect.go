@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // protectFlags are the flags of "cluster protect".
@@ -86,7 +87,7 @@ func (q *protectFlags) complete(cmd *cobra.Command, l *clusterClient) error {
 		}
 		return nil
 	}
-	hook := &clusterapi.NewWebhook{URL: mailURL(q.mailServer), Mail: &q.mail}
+	hook := &clusterapi.NewWebhook{URL: usertext.MailURL(q.mailServer), Mail: &q.mail}
 	if q.req.Mail = hook; q.passwordFile != "" {
 		if hook.Secret, err = readSecret(cmd.InOrStdin(), q.passwordFile); err != nil {
 			return fmt.Errorf("--mail-password-file: %w", err)

@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"fmt"
-	"math"
 	"strconv"
 	"strings"
 
@@ -39,30 +37,8 @@ func explainSizeUnits(cmd *cobra.Command) {
 	})
 }
 
-// readSize returns a text as a whole number of a unit. A bare number is in that unit already. As in
-// QEMU, G, GB and GiB are all binary. A rate is read as --bandwidth reads it, and is rounded up.
+// readSize returns a size as a whole number of a unit.
 func readSize(text, unit string) (string, error) {
-	if n, err := usertext.Int(text); err == nil {
-		return strconv.FormatInt(n, 10), nil
-	}
-	if unit == "MiB/s" {
-		var rate bandwidth
-		err := rate.Set(text)
-		return fmt.Sprint(int64(math.Ceil(float64(rate) / (1 << 20)))), err
-	}
-	parts := amountWithUnit.FindStringSubmatch(strings.TrimSpace(text))
-	if parts == nil || bytesPer(parts[2]) == 0 {
-		return "", fmt.Errorf("%q is not a size: give a whole number of %s, or a unit as in 512M, 8G or 2T", text, unit)
-	}
-	n, _ := strconv.ParseFloat(parts[1], 64) // The pattern admits only numbers.
-	if n *= bytesPer(parts[2]) / bytesPer(unit); n != math.Trunc(n) {
-		return "", fmt.Errorf("%q is not a whole number of %s", text, unit)
-	}
-	return strconv.FormatFloat(n, 'f', 0, 64), nil
-}
-
-// bytesPer returns 0 for a unit that it does not know.
-func bytesPer(unit string) float64 {
-	prefix := strings.TrimSuffix(strings.TrimSuffix(strings.ToLower(unit), "b"), "i")
-	return map[string]float64{"k": 1 << 10, "m": 1 << 20, "g": 1 << 30, "t": 1 << 40, "p": 1 << 50}[prefix]
+	n, err := usertext.Size(text, unit)
+	return strconv.FormatInt(n, 10), err
 }

@@ -110,7 +110,7 @@ func canonicalForm(f *pflag.Flag) func(string) (string, error) {
 		return withoutPlus(func(text string) (string, error) { return readSize(text, sizeUnit(f)) })
 	case strings.HasPrefix(kind, "int") && strings.HasSuffix(f.Name, "days"):
 		return withoutPlus(func(text string) (string, error) {
-			days, err := readDays(text)
+			days, err := usertext.Days(text)
 			return strconv.FormatInt(days, 10), err
 		})
 	case slices.Contains([]string{"int", "int64", "uint", "uint32", "uint64"}, kind):
@@ -168,16 +168,4 @@ func withoutPlus(canonical func(string) (string, error)) func(string) (string, e
 func canonicalDuration(text string) (string, error) {
 	d, err := usertext.Duration(text)
 	return d.String(), err
-}
-
-// readDays reads a number of days, or a length of time that has whole days.
-func readDays(text string) (int64, error) {
-	if days, err := usertext.Int(text); err == nil {
-		return days, nil
-	}
-	d, err := usertext.Duration(text)
-	if err != nil || d%usertext.Day != 0 {
-		return 0, fmt.Errorf("%q is not a whole number of days, such as 30, 30d or 4w", text)
-	}
-	return int64(d / usertext.Day), nil
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -95,7 +94,7 @@ func newMailAddCommand() *cobra.Command {
 	var envelope clusterapi.WebhookMail
 	var o webhookFlags
 	cmd := clusterCommand("add NAME", "Add a mail destination, and send it a first mail", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		o.hook.Name, o.hook.URL, o.hook.Mail = args[0], mailURL(server), &envelope
+		o.hook.Name, o.hook.URL, o.hook.Mail = args[0], usertext.MailURL(server), &envelope
 		err := o.readFiles(cmd.InOrStdin())
 		if err != nil {
 			return err
@@ -135,20 +134,6 @@ If the first mail fails, the command fails too, but the destination stays and th
 	_ = cmd.MarkFlagRequired("to")
 	cmd.MarkFlagsRequiredTogether("user", "password-file")
 	return cmd
-}
-
-// mailURL turns the value of --server into a URL, which the API checks.
-func mailURL(server string) string {
-	server = usertext.Trim(server)
-	switch ip, err := usertext.Addr(server); {
-	case strings.Contains(server, "://"):
-		return server
-	case err == nil && ip.Is6():
-		return "smtp://[" + ip.String() + "]"
-	case strings.HasSuffix(server, ":465"):
-		return "smtps://" + server
-	}
-	return "smtp://" + server
 }
 
 // awaitFirstMail waits for the leader's first attempt to send mail to a new destination.

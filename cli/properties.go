@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 const ownPrefix = "kilonova:"
@@ -70,8 +71,7 @@ func propertyWarning(kind, key, value string) string {
 	lower := strings.ToLower(strings.TrimSpace(key))
 	warning := "the property " + key + " has no effect on this " + kind + "."
 	if len(known) > 0 {
-		nearest := slices.MinFunc(known, func(a, b string) int { return editDistance(lower, a) - editDistance(lower, b) })
-		if editDistance(lower, nearest) <= maxTypos {
+		if nearest, edits := usertext.Nearest(key, known); edits <= maxTypos {
 			return warning + " Did you mean " + nearest + "?"
 		}
 		warning += " Kilonova's properties are " + strings.Join(known, ", ") + "."
@@ -80,23 +80,4 @@ func propertyWarning(kind, key, value string) string {
 		return warning
 	}
 	return ""
-}
-
-// editDistance is the Levenshtein distance of two texts, in bytes.
-func editDistance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0]++
-		for j := range len(b) {
-			if a[i] != b[j] {
-				diagonal++
-			}
-			diagonal, row[j+1] = row[j+1], min(diagonal, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
 }

@@ -54,3 +54,17 @@ func URL(text string) (*url.URL, error) {
 	u.RawQuery = strings.ReplaceAll(u.RawQuery, " ", "%20")
 	return u, nil
 }
+
+// MailURL turns the value of --server into a URL, which the API checks.
+func MailURL(server string) string {
+	server = Trim(server)
+	switch ip, err := Addr(server); {
+	case strings.Contains(server, "://"):
+		return server
+	case err == nil && ip.Is6():
+		return "smtp://[" + ip.String() + "]"
+	case strings.HasSuffix(server, ":465"):
+		return "smtps://" + server
+	}
+	return "smtp://" + server
+}

@@ -48,7 +48,21 @@ func ReadYAML(path string, duplicates Duplicates, secrets ...string) (map[string
 	return m, nil
 }
 
-func mappingOf(text []byte, duplicates Duplicates, secrets ...string) (map[string]any, error) {
+func mappingOf(text []byte, duplicates Duplicates, secrets ...string) (m map[string]any, err error) {
+	root, err := YAMLMapping(text)
+	if root == nil {
+		return nil, err
+	}
+	if err := checkQuoting(root, secrets); err != nil {
+		return nil, err
+	}
+	keepText(root, duplicates)
+	err = root.Decode(&m)
+	return m, err
+}
+
+// YAMLMapping parses YAML or JSON that holds one mapping, and expands no alias. An empty text gives nil.
+func YAMLMapping(text []byte) (*yaml.Node, error) {
 	if json.Valid(text) {
 		// JSON may escape a slash, which the YAML library refuses.
 		text = []byte(strings.NewReplacer(`\\`, `\\`, `\/`, `/`).Replace(string(text)))
@@ -57,16 +71,8 @@ func mappingOf(text []byte, duplicates Duplicates, secrets ...string) (map[strin
 	for documents := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var doc yaml.Node
 		switch err := documents.Decode(&doc); {
-		case errors.Is(err, io.EOF) && root == nil:
-			return nil, nil
 		case errors.Is(err, io.EOF):
-			if err := checkQuoting(root, secrets); err != nil {
-				return nil, err
-			}
-			keepText(root, duplicates)
-			var m map[string]any
-			err = root.Decode(&m)
-			return m, err
+			return root, nil
 		case err != nil && strings.Contains(err.Error(), "unknown anchor"): // The error would show the value.
 			return nil, errors.New("a value begins with *, but names no anchor: put it in single quotes")
 		case err != nil:
