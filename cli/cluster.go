@@ -21,7 +21,7 @@ func newClusterCommand() *cobra.Command {
 	cmd.AddCommand(newShowCommand(), newSettingsCommand(), newCheckCommand(), newClusterFailoverCommand(), newRotateGossipCommand(), newRotateCACommand(),
 		newClusterBackupCommand(), newConfirmRestoreCommand(), newGrantsCommand(), newCPUModelCommand(), newRollCommand(), newRebalanceCommand())
 	cmd.AddCommand(newClusterShutdownCommand(), newClusterStartCommand(), newClusterVerifyCommand())
-	cmd.AddCommand(newCapacityCommand(), newProtectCommand(), newClusterCertificateCommand())
+	cmd.AddCommand(newCapacityCommand(), newProtectCommand(), newClusterCertificateCommand(), newExportCommand(), newApplyCommand())
 	return cmd
 }
 

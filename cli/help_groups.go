@@ -38,7 +38,7 @@ var jobs = map[string][]job{
 	},
 	"cluster": {
 		{"Inspect", "show check verify capacity cpu-model"},
-		{"Configure", "protect settings grants certificate rotate-ca rotate-gossip-key"},
+		{"Configure", "protect settings export apply grants certificate rotate-ca rotate-gossip-key"},
 		{"Maintain", "roll rebalance failover shutdown start"},
 		{"Recover", "backup confirm-restore"},
 	},

@@ -126,6 +126,7 @@ var exitStatuses = []struct {
 	{exitFailed, "The command failed or was refused."},
 	{exitUsage, "The command line is invalid. Nothing was changed."},
 	{exitNoNode, "This host has not joined a cluster, or was removed from it. The service does not restart the node."},
+	{exitDrift, "`cluster apply --dry-run` has found that the cluster differs from the file."},
 	{exitInterrupted, "The command was interrupted."},
 }
 

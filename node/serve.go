@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/pprof"
@@ -26,6 +27,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/network"
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/httpapi/placementapi"
+	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/volume"
 	"github.com/kilonova/kilonova/internal/importjob"
 	"github.com/kilonova/kilonova/node/backupfiles"
@@ -36,6 +38,7 @@ import (
 	"github.com/kilonova/kilonova/node/imports"
 	"github.com/kilonova/kilonova/node/localguests"
 	"github.com/kilonova/kilonova/node/peernet"
+	"github.com/kilonova/kilonova/node/schedules"
 	"github.com/kilonova/kilonova/node/usage"
 	"github.com/kilonova/kilonova/placement"
 )
@@ -109,7 +112,9 @@ func (n *node) serve() (*servers, error) {
 	jobs := importjobs.New(s.after.ctx, importjobs.Config{Node: n.id.Node, Cluster: n.state, DataDir: n.cfg.DataDir, Log: n.cfg.Log})
 	s.after.begin(jobs.Run)
 	clusterCfg.Importer, clusterCfg.Diagnostics = jobs, n.newDiagnostics(s.after.ctx)
+	clusterCfg.Services = &clusterapi.Services{Expired: schedules.Expired, OnFork: forkedAPI(tokens)}
 	public := n.apiHandler(tokens, clusterCfg, s)
+	clusterCfg.Services.Public = public
 	n.serveAPI(s, public, api)
 	streams := newStreams(n.state.raft)
 	peers := &http.Server{Handler: peer.Router(peer.Services{
@@ -205,6 +210,18 @@ func (n *node) apiHandler(tokens *identity.Tokens, cluster clusterapi.Config, s 
 		KeyManager:   keymanager.Router(n.state, tokens),
 		Placement:    placementapi.Router(n.state, tokens),
 	})
+}
+
+// forkedAPI returns the services that a plan of "kilonova cluster apply" rehearses with.
+func forkedAPI(tokens *identity.Tokens) func(rest.Backend, http.Handler) http.Handler {
+	return func(b rest.Backend, own http.Handler) http.Handler {
+		return httpapi.New(httpapi.Config{
+			Identity: identity.Router(identity.Config{Backend: b, Tokens: tokens}), Compute: compute.Router(compute.Config{Backend: b, Verifier: tokens}),
+			Network: network.Router(network.Config{Backend: b, Verifier: tokens}), Volume: volume.Router(volume.Config{Backend: b, Verifier: tokens}),
+			LoadBalancer: loadbalancer.Router(b, tokens, nil), KeyManager: keymanager.Router(b, tokens), Cluster: own,
+			Log: slog.New(slog.DiscardHandler),
+		})
+	}
 }
 
 // isOurs tells whether an address is this host's or another member's. Those may answer to each other what they do not to everybody.

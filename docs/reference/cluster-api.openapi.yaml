@@ -1758,6 +1758,63 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Resume failover
       x-access: administrator
+  /file:
+    get:
+      externalDocs:
+        url: ../operations/cluster-file.md
+      operationId: getFile
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  file:
+                    type: string
+                required:
+                  - file
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Export the cluster's configuration as YAML
+      x-access: administrator
+  /file/apply:
+    post:
+      externalDocs:
+        url: ../operations/cluster-file.md
+      operationId: postFileApply
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                apply:
+                  $ref: '#/components/schemas/ApplyRequest'
+              required:
+                - apply
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  plan:
+                    $ref: '#/components/schemas/ApplyPlan'
+                required:
+                  - plan
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Make the cluster match a file, or plan that
+      x-access: administrator
   /host-shutdown:
     post:
       operationId: postHostShutdown
@@ -5787,6 +5844,46 @@ components:
       required:
         - id
         - name
+      type: object
+    ApplyPlan:
+      properties:
+        changes:
+          format: int64
+          type: integer
+        deleted_backups:
+          format: int64
+          type: integer
+        steps:
+          items:
+            $ref: '#/components/schemas/Step'
+          type: array
+        unread_secrets:
+          items:
+            type: string
+          type: array
+      required:
+        - steps
+        - changes
+        - deleted_backups
+        - unread_secrets
+      type: object
+    ApplyRequest:
+      properties:
+        delete_backups:
+          format: int64
+          type: integer
+        dry_run:
+          type: boolean
+        file:
+          type: string
+        prune:
+          type: boolean
+        secrets:
+          additionalProperties:
+            type: string
+          type: object
+      required:
+        - file
       type: object
     AwaitedNode:
       properties:
@@ -10960,6 +11057,22 @@ components:
       required:
         - name
         - level
+        - text
+      type: object
+    Step:
+      properties:
+        action:
+          type: string
+        line:
+          format: int64
+          type: integer
+        name:
+          type: string
+        text:
+          type: string
+      required:
+        - name
+        - action
         - text
       type: object
     StorageAlert:

@@ -23,6 +23,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/httpapi/image/fetch"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -210,6 +211,9 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	config.Pools, config.Disks = goodDirectories{}, &fakeDisks{}
 	config.Systems = fakeSystems{}
 	config.SAN = blankSAN{}
+	config.Services = &clusterapi.Services{OnFork: func(_ rest.Backend, own http.Handler) http.Handler {
+		return httpapi.New(httpapi.Config{Cluster: own, Log: config.Log})
+	}}
 	config.Ceph, config.Usage, config.Recoverer = namedCephs{}, echoUsage{}, recoverer{}
 	config.URLs, config.Log = fetch.New(nil, func(netip.Addr) bool { return false }), slog.New(slog.DiscardHandler)
 	r.Mount("/cluster", rest.Service{Name: "cluster", Errors: rest.NovaErrors, Log: config.Log}.Wrap(clusterapi.Router(config)))

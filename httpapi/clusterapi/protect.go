@@ -1,11 +1,17 @@
 package clusterapi
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
+	"go.yaml.in/yaml/v3"
+
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/clusterfile"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
@@ -66,6 +72,9 @@ func (c *backupCall) protectCluster() (any, error) {
 		}
 	}
 	p, err := c.planProtection(req)
+	if err == nil {
+		err = p.rehearse()
+	}
 	switch {
 	case err != nil:
 		return nil, err
@@ -84,8 +93,41 @@ func (c *backupCall) protectCluster() (any, error) {
 	return map[string]any{"plan": p.ProtectPlan}, nil
 }
 
+// rehearse plans the file, and joins the commands of that plan into one, so that all or none take effect.
+func (p *missingProtection) rehearse() error {
+	if p.blocked != nil {
+		maps.DeleteFunc(p.file, func(section string, _ keys) bool { return section != "backup_targets" }) // A dry run still tries the location.
+	}
+	text, err := yaml.Marshal(p.file)
+	if err != nil {
+		return err
+	}
+	file, err := parseFile(text)
+	if err != nil {
+		return err
+	}
+	plan := p.plan(file, clusterfile.Planner{Secrets: p.secrets}, nil, nil)
+	for _, op := range plan.Commands {
+		switch op := op.(type) {
+		case *cluster.CreateBackupTarget:
+			if p.op.Target, op.Target.Repository = op, ""; !p.req.OffSite {
+				op.Target.RecoveryKey = "" // prepareRepository makes the real ones.
+			}
+		case *cluster.PutBackupSchedule:
+			p.op.Schedules = append(p.op.Schedules, *op)
+		case *cluster.PutSettings:
+			p.op.Settings = op
+		case *cluster.CreateWebhook:
+			p.op.Mail = op
+		default:
+			return fmt.Errorf("protect the cluster: the plan has the command %T", op)
+		}
+	}
+	return cmp.Or(plan.Refusal, plan.Mistake())
+}
+
 // commit carries out a plan. If it is refused, a new repository is removed again.
-func (p *protectPlanner) commit() error {
+func (p *missingProtection) commit() error {
 	var added []string
 	for _, step := range p.Steps {
 		if step.Action == stepAdd {
@@ -131,7 +173,7 @@ func (p *protectPlanner) commit() error {
 var definiteRefusals = []cluster.Code{cluster.Conflict, cluster.Invalid, cluster.Stale, cluster.NotFound, cluster.Forbidden, cluster.OverQuota}
 
 // prepareRepository creates the repository of the plan's new target, if it has one. A dry run only checks the location.
-func (p *protectPlanner) prepareRepository() (undo func(context.Context), err error) {
+func (p *missingProtection) prepareRepository() (undo func(context.Context), err error) {
 	if p.op.Target == nil {
 		return nil, nil
 	}

@@ -7,7 +7,7 @@ const offSiteTime = "05:00"
 
 // planOffSite plans a second target with the recovery key of the first, and a schedule that copies
 // the backups to it.
-func (p *protectPlanner) planOffSite() error {
+func (p *missingProtection) planOffSite() error {
 	if req := p.req; req.Dir == "" && req.S3 == nil || req.Mail != nil || req.Survive != "" || len(req.Skip) > 0 {
 		return cluster.Errorf(cluster.Invalid, "An off-site copy needs a directory or a bucket, and is set up apart from the other steps.")
 	}
@@ -37,8 +37,7 @@ func (p *protectPlanner) planOffSite() error {
 		if err := p.view.CheckBackupTarget(to); err != nil {
 			return err
 		}
-		p.op.Target = &cluster.CreateBackupTarget{Target: to}
-		p.target = &p.op.Target.Target
+		p.addTarget(&to, from.Name)
 		p.step(stepTarget, stepAdd, "Copies go to %s, as target %s. It has the recovery key of target %s.", targetLocation(&to), name, from.Name)
 	}
 	for s := range p.view.BackupSchedulesOf("") {
@@ -47,8 +46,9 @@ func (p *protectPlanner) planOffSite() error {
 			return nil
 		}
 	}
-	s := p.addSchedule(stepOffSite, cluster.ScheduledSources{Target: from.ID}, protectServerRetention, p.target)
+	keep := protectServerRetention
+	name = p.addSchedule(stepOffSite, keys{"copy_from": from.Name}, keep, p.target)
 	p.step(stepOffSite, stepAdd, "Schedule %s copies the backups of target %s now and at %s (%s), and keeps %d daily, %d weekly and %d monthly ones.",
-		s.Name, from.Name, s.Calendar, s.TimeZone, s.Keep.Daily, s.Keep.Weekly, s.Keep.Monthly)
+		name, from.Name, p.calendar, p.zone, keep.Daily, keep.Weekly, keep.Monthly)
 	return nil
 }

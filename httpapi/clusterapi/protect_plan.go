@@ -3,13 +3,13 @@ package clusterapi
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/internal/backup/schedule"
 	"github.com/kilonova/kilonova/internal/usertext"
 )
@@ -43,25 +43,32 @@ const (
 	protectRecycleBin = 24 * time.Hour
 )
 
+// keys are those of an object in a cluster's file.
+type keys = map[string]any
+
 var (
 	protectServerRetention = cluster.BackupRetention{Daily: 7, Weekly: 4, Monthly: 6}
 	protectStateRetention  = cluster.BackupRetention{Daily: 14}
 )
 
-// protectPlanner works out which parts of the cluster's protection are missing. It changes nothing
-// that exists, except that a schedule without restore tests gets them.
-type protectPlanner struct {
+// missingProtection works out which parts of the cluster's protection are missing, and writes them as
+// a file for package clusterfile to plan. The file changes nothing that exists, except that a schedule
+// without restore tests gets them.
+type missingProtection struct {
 	*backupCall
 	ProtectPlan
-	req      *ProtectRequest
-	template cluster.BackupSchedule // what the new schedules have in common
-	target   *cluster.BackupTarget  // for the new schedules; nil if there is none
-	op       cluster.ProtectCluster
-	blocked  error // the first reason why the plan cannot be carried out
+	req            *ProtectRequest
+	calendar, zone string                // of the new schedules
+	target         *cluster.BackupTarget // for the new schedules; nil if there is none
+	blocked        error                 // the first reason why the plan cannot be carried out
+
+	file    map[string]keys   // by section
+	secrets map[string]string // by their paths in file
+	op      cluster.ProtectCluster
 }
 
-func (c *backupCall) planProtection(req *ProtectRequest) (*protectPlanner, error) {
-	p := &protectPlanner{backupCall: c, req: req}
+func (c *backupCall) planProtection(req *ProtectRequest) (*missingProtection, error) {
+	p := &missingProtection{backupCall: c, req: req, file: map[string]keys{}, secrets: map[string]string{}}
 	times := protectTime
 	if req.OffSite {
 		times = offSiteTime
@@ -71,9 +78,7 @@ func (c *backupCall) planProtection(req *ProtectRequest) (*protectPlanner, error
 	if err != nil {
 		return nil, cluster.Errorf(cluster.Invalid, "Invalid backup schedule: %v.", err)
 	}
-	p.template = cluster.BackupSchedule{
-		User: c.user, Managed: true, Calendar: times, TimeZone: calendar.Zone().String(), NextRun: cluster.At(calendar.Next(time.Now())),
-	}
+	p.calendar, p.zone = times, calendar.Zone().String()
 	if req.OffSite {
 		return p, p.planOffSite()
 	}
@@ -88,12 +93,12 @@ func (c *backupCall) planProtection(req *ProtectRequest) (*protectPlanner, error
 	return p, p.planMail()
 }
 
-func (p *protectPlanner) step(name, action, format string, args ...any) {
+func (p *missingProtection) step(name, action, format string, args ...any) {
 	p.Steps = append(p.Steps, ProtectStep{name, action, fmt.Sprintf(format, args...)})
 }
 
 // block adds a step that cannot be carried out.
-func (p *protectPlanner) block(name string, code cluster.Code, format string, args ...any) {
+func (p *missingProtection) block(name string, code cluster.Code, format string, args ...any) {
 	p.step(name, stepBlocked, format, args...)
 	if text := p.Steps[len(p.Steps)-1].Text; p.blocked == nil && slices.Contains(optionalSteps, name) {
 		p.blocked = cluster.Errorf(code, "%s Nothing was changed. To set up the rest, skip this step (--skip %s).", text, name)
@@ -103,7 +108,7 @@ func (p *protectPlanner) block(name string, code cluster.Code, format string, ar
 }
 
 // skips adds a skipped step if the request asks for that.
-func (p *protectPlanner) skips(name, consequence string) bool {
+func (p *missingProtection) skips(name, consequence string) bool {
 	skip := slices.Contains(p.req.Skip, name)
 	if skip {
 		p.step(name, stepSkip, "%s", consequence)
@@ -142,7 +147,7 @@ var (
 	ofState       = cluster.ScheduledSources{Cluster: true}
 )
 
-func (p *protectPlanner) planTarget() error {
+func (p *missingProtection) planTarget() error {
 	if p.req.Dir == "" && p.req.S3 == nil {
 		if t, ok := p.view.BackupTarget(""); ok {
 			p.keepTarget(t)
@@ -175,8 +180,7 @@ func (p *protectPlanner) planTarget() error {
 			p.targetName(servers.Target), targetLocation(&wanted))
 		return nil
 	}
-	p.op.Target = &cluster.CreateBackupTarget{Target: wanted}
-	p.target = &p.op.Target.Target
+	p.addTarget(&wanted, "")
 	if servers == nil {
 		p.step(stepTarget, stepAdd, "Backups go to %s, as target %s.", targetLocation(p.target), name)
 	} else {
@@ -186,7 +190,7 @@ func (p *protectPlanner) planTarget() error {
 	return nil
 }
 
-func (p *protectPlanner) keepTarget(t *cluster.BackupTarget) {
+func (p *missingProtection) keepTarget(t *cluster.BackupTarget) {
 	switch p.target = t; {
 	case t.ReadOnly:
 		p.block(stepTarget, cluster.Conflict, "Target %s belongs to another cluster, and is read-only here. Use another location.", t.Name)
@@ -207,56 +211,74 @@ func (c *backupCall) targetName(id string) string {
 	return id
 }
 
-// addSchedule adds a new schedule to the plan. Without a target, the plan is blocked anyway.
-func (p *protectPlanner) addSchedule(name string, of cluster.ScheduledSources, keep cluster.BackupRetention, t *cluster.BackupTarget) *cluster.BackupSchedule {
-	s, others := p.template, slices.Collect(p.view.BackupSchedulesOf(""))
-	s.ID, s.Of, s.Keep = rest.NewUUID(), of, keep
-	s.Name = unusedName(name, func(name string) bool {
+// put adds an object, or a setting, to the file.
+func (p *missingProtection) put(section, name string, value any) {
+	if p.file[section] == nil {
+		p.file[section] = keys{}
+	}
+	p.file[section][name] = value
+}
+
+// secret returns the path under which the file names a secret.
+func (p *missingProtection) secret(value string) string {
+	name := fmt.Sprint(len(p.secrets))
+	p.secrets[name] = value
+	return name
+}
+
+func (p *missingProtection) addTarget(t *cluster.BackupTarget, forCopiesOf string) {
+	target := keys{"dir": t.Dir, "for_copies_of": forCopiesOf}
+	if s := t.S3; s != nil {
+		maps.Copy(target, keys{
+			"s3": s.URL, "region": s.Region, "access_key": s.AccessKey, "secret_key_file": p.secret(s.SecretKey),
+			"virtual_hosted": s.VirtualHosted, "proxy_file": p.secret(s.Proxy), "ca_cert": s.CACert,
+		})
+	}
+	p.target = t
+	p.put("backup_targets", t.Name, target)
+}
+
+// addSchedule completes the keys of a new schedule, and returns its name. Without a target, the plan is blocked anyway.
+func (p *missingProtection) addSchedule(name string, s keys, keep cluster.BackupRetention, t *cluster.BackupTarget) string {
+	others := slices.Collect(p.view.BackupSchedulesOf(""))
+	name = unusedName(name, func(name string) bool {
 		return slices.ContainsFunc(others, func(other *cluster.BackupSchedule) bool { return other.Name == name })
 	})
-	if t != nil {
-		s.Target = t.ID
+	if s["schedule"], s["time_zone"], s["keep"] = p.calendar, p.zone, BackupKeep(keep); t != nil {
+		s["target"] = t.Name
 	}
-	return p.putSchedule(s)
+	p.put("backup_schedules", name, s)
+	return name
 }
 
-// putSchedule returns the schedule in the plan's command. The pointer is valid until the next call.
-func (p *protectPlanner) putSchedule(s cluster.BackupSchedule) *cluster.BackupSchedule {
-	p.op.Schedules = append(p.op.Schedules, cluster.PutBackupSchedule{Schedule: s})
-	return &p.op.Schedules[len(p.op.Schedules)-1].Schedule
-}
-
-func (p *protectPlanner) planBackups() {
-	s := enabledSchedule(p.view, ofAllProjects)
-	exists := s != nil
-	if exists {
-		p.step(stepBackups, stepKeep, "Schedule %s saves all projects to target %s.%s", s.Name, p.targetName(s.Target), p.otherTime(s))
-	} else {
-		s = p.addSchedule("nightly", ofAllProjects, protectServerRetention, p.target)
+func (p *missingProtection) planBackups() {
+	s, name, keep := keys{"all_projects": true}, "", protectServerRetention
+	if old := enabledSchedule(p.view, ofAllProjects); old == nil {
+		name = p.addSchedule("nightly", s, keep, p.target)
 		p.step(stepBackups, stepAdd, "Schedule %s saves all projects at %s (%s), and keeps %d daily, %d weekly and %d monthly backups.",
-			s.Name, s.Calendar, s.TimeZone, s.Keep.Daily, s.Keep.Weekly, s.Keep.Monthly)
-	}
-	switch options := s.Settings(); {
-	case options.TestEvery != 0:
-		p.step(stepTests, stepKeep, "Schedule %s has restore tests.", s.Name)
-	case !p.skips(stepTests, "Nothing shows that servers boot from their backups."):
-		if exists {
-			s = p.putSchedule(*s)
+			name, p.calendar, p.zone, keep.Daily, keep.Weekly, keep.Monthly)
+	} else {
+		p.step(stepBackups, stepKeep, "Schedule %s saves all projects to target %s.%s", old.Name, p.targetName(old.Target), p.otherTime(old))
+		if name = old.Name; old.Settings().TestEvery != 0 {
+			p.step(stepTests, stepKeep, "Schedule %s has restore tests.", name)
+			return
 		}
-		options.TestEvery = protectTestEvery
-		s.Options = &options
+	}
+	if !p.skips(stepTests, "Nothing shows that servers boot from their backups.") {
+		s["test_every"] = protectTestEvery.String()
+		p.put("backup_schedules", name, s)
 		p.step(stepTests, stepAdd, "Once a week, each server is booted from its backup on an isolated network.")
 	}
 }
 
 // otherTime says that a schedule which is kept does not run when a new one would, or returns "".
-func (p *protectPlanner) otherTime(s *cluster.BackupSchedule) string {
+func (p *missingProtection) otherTime(s *cluster.BackupSchedule) string {
 	flags := ""
-	if p.req.Schedule != "" && p.template.Calendar != s.Calendar {
-		flags += " --schedule '" + p.template.Calendar + "'"
+	if p.req.Schedule != "" && p.calendar != s.Calendar {
+		flags += " --schedule '" + p.calendar + "'"
 	}
-	if p.req.TimeZone != "" && p.template.TimeZone != s.TimeZone {
-		flags += " --time-zone " + p.template.TimeZone
+	if p.req.TimeZone != "" && p.zone != s.TimeZone {
+		flags += " --time-zone " + p.zone
 	}
 	if flags == "" {
 		return ""
@@ -267,7 +289,7 @@ func (p *protectPlanner) otherTime(s *cluster.BackupSchedule) string {
 func mayHoldState(t *cluster.BackupTarget) bool { return !t.AddedThroughAPI && !t.ReadOnly }
 
 // planState keeps the rule that administrators cannot read the key of a target that has the state.
-func (p *protectPlanner) planState() {
+func (p *missingProtection) planState() {
 	if s := enabledSchedule(p.view, ofState); s != nil {
 		p.step(stepState, stepKeep, "Schedule %s saves the cluster's state to target %s.%s", s.Name, p.targetName(s.Target), p.otherTime(s))
 		return
@@ -282,9 +304,9 @@ func (p *protectPlanner) planState() {
 	i := slices.IndexFunc(candidates, mayHoldState)
 	switch {
 	case i >= 0:
-		s := p.addSchedule("cluster-state", ofState, protectStateRetention, candidates[i])
+		name := p.addSchedule("cluster-state", keys{"cluster": true}, protectStateRetention, candidates[i])
 		p.step(stepState, stepAdd, "Schedule %s saves the cluster's state to target %s now and at %s, and keeps %d daily backups.",
-			s.Name, candidates[i].Name, s.Calendar, s.Keep.Daily)
+			name, candidates[i].Name, p.calendar, protectStateRetention.Daily)
 	case p.socket && p.target == nil:
 		p.step(stepState, stepAdd, "A schedule saves the cluster's state.")
 	default:
@@ -293,21 +315,17 @@ func (p *protectPlanner) planState() {
 	}
 }
 
-func (p *protectPlanner) planSettings() error {
-	next := p.view.Settings()
-	if err := p.planZones(&next); err != nil {
+func (p *missingProtection) planSettings() error {
+	if err := p.planZones(); err != nil {
 		return err
 	}
-	switch {
-	case next.RecycleBin > 0 || p.DeferredDelete > 0:
-		p.step(stepRecycleBin, stepKeep, "Deleted servers can be restored for %s.", periodText(cmp.Or(next.RecycleBin, p.DeferredDelete)))
+	switch bin := p.view.Settings().RecycleBin; {
+	case bin > 0 || p.DeferredDelete > 0:
+		p.step(stepRecycleBin, stepKeep, "Deleted servers can be restored for %s.", periodText(cmp.Or(bin, p.DeferredDelete)))
 	case !p.skips(stepRecycleBin, "Deleted servers are erased at once."):
-		next.RecycleBin, p.op.Settings = protectRecycleBin, &cluster.PutSettings{}
+		p.put("settings", "recycle_bin", protectRecycleBin.String())
 		p.step(stepRecycleBin, stepAdd, "Deleted servers can be restored for %s. Until then they keep their quota, volumes and ports, "+
 			"and a client that waits for the deletion keeps waiting. `kilonova project set PROJECT --recycle-bin=false` exempts a project.", periodText(protectRecycleBin))
-	}
-	if p.op.Settings != nil {
-		p.op.Settings.Settings = next
 	}
 	return nil
 }
@@ -322,7 +340,7 @@ func alertReceivers(view *cluster.View) (all []*cluster.Webhook) {
 	return all
 }
 
-func (p *protectPlanner) planMail() error {
+func (p *missingProtection) planMail() error {
 	receivers := alertReceivers(p.view)
 	switch {
 	case p.req.Mail == nil && len(receivers) > 0:
@@ -350,7 +368,10 @@ func (p *protectPlanner) planMail() error {
 		}
 	}
 	w.Name = unusedName(cmp.Or(w.Name, "alerts"), func(name string) bool { _, taken := p.view.Webhook(name); return taken })
-	p.op.Mail = &cluster.CreateWebhook{Webhook: w}
+	p.put("mail", w.Name, keys{
+		"server": w.URL, "to": w.Mail.To, "from": w.Mail.From, "user": w.Mail.User, "password_file": p.secret(w.Secret),
+		"actions": w.Actions, "failed_only": w.FailedOnly, "ca_cert": w.CA,
+	})
 	p.step(stepMail, stepAdd, "Failed backups, dead hosts and full disks are mailed to %s.", to)
 	return nil
 }

@@ -12,6 +12,8 @@ func (e *exchanges) exchangeProtection() {
 	e.do("POST /protect", `{"protect":{"dir":"/protected","skip":["state"],"dry_run":true}}`)
 	e.do("PUT /instances/"+webID+"/protection", `{"protection":{"ha":false}}`)
 	e.do("GET /status?limit=5", "")
+	e.do("GET /file", "")
+	e.do("POST /file/apply", `{"apply":{"file":"settings: {placement: pack}","dry_run":true}}`)
 	e.do("PUT /projects/demo/protection", `{"protection":{"ha":false}}`)
 	e.do("POST /snapshot-schedules", `{"snapshot_schedule":{"name":"hourly","project":true,"schedule":"hourly","keep":{"last":3}}}`)
 	e.do("PATCH /snapshot-schedules/hourly", `{"snapshot_schedule":{"enabled":false}}`)

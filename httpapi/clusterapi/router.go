@@ -69,6 +69,8 @@ type Config struct {
 	Certificates CertificateLister // nil: the status does not look at certificates
 
 	Diagnostics Diagnostics // nil: there are no verifications and no support bundles
+
+	Services *Services // nil: no file can be applied
 }
 
 // Members knows what is not in the state: who is there and what part they have in Raft.
@@ -230,8 +232,7 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.Get("/state", handle(s.showState))
 		s.nodeRoutes(r)
 		r.Get("/usage", handle(s.clusterUsage))
-		r.Get("/settings", handle(s.showSettings))
-		r.Put("/settings", handle(s.changeSettings))
+		s.settingsRoutes(r)
 		r.Get("/cpu-models", handle(s.cpuModels))
 		r.Get("/check", handle(s.check))
 		s.networkGrantRoutes(r)
@@ -259,6 +260,12 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		s.serverAccessRoutes(r)
 	})
 	return r
+}
+
+func (s *server) settingsRoutes(r chi.Router) {
+	r.Get("/settings", handle(s.showSettings))
+	r.Put("/settings", handle(s.changeSettings))
+	s.fileRoutes(r)
 }
 
 func (s *server) webhookRoutes(r chi.Router) {

@@ -38,16 +38,19 @@ var survivalTexts = map[string]string{
 }
 
 // planZones says what survives the loss of a zone, and changes that if the request asks for it.
-func (p *protectPlanner) planZones(next *cluster.Settings) error {
-	was := survival(*next)
-	if err := setSurvival(next, p.req.Survive); err != nil {
+func (p *missingProtection) planZones() error {
+	next := p.view.Settings()
+	was := survival(next)
+	if err := setSurvival(&next, p.req.Survive); err != nil {
 		return err
 	}
-	switch now, several := survival(*next), len(p.judge(p.view).Zones()) > 0; {
+	switch now, several := survival(next), len(p.judge(p.view).Zones()) > 0; {
 	case now != was && now == surviveZone && !several:
 		p.block(stepZones, cluster.Conflict, "All hosts are in one availability zone, so no copy could survive its loss.")
 	case now != was:
-		next.NoReserve, p.op.Settings = next.NoReserve && now != surviveZone, &cluster.PutSettings{}
+		if p.put("settings", "survive", now); next.NoReserve && now == surviveZone {
+			p.put("settings", "reserve_nodes", 1)
+		}
 		p.step(stepZones, stepAdd, "%s", survivalTexts[now])
 	case several:
 		p.step(stepZones, stepKeep, "%s", survivalTexts[now])

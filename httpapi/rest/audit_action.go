@@ -70,6 +70,7 @@ var pathRewrites = [][2]string{
 	{"settings", "clusters/settings"},
 	{"certificate", "clusters/certificate"},
 	{"protect", "clusters/protect"},
+	{"file/apply", "clusters/apply"},
 	{"confirm-restore", "clusters/confirm-restore"},
 	{"failover/pause", "clusters/pause_failover"},
 	{"failover/resume", "clusters/resume_failover"},

@@ -35,6 +35,9 @@ func Authenticate(b Backend, v Verifier, errs Errors) func(http.Handler) http.Ha
 }
 
 func authenticate(r *http.Request, b Backend, v Verifier) (*Caller, error) {
+	if isRoots(r) {
+		return rootCaller(r), nil
+	}
 	token := r.Header.Get(TokenHeader)
 	if token == "" {
 		return nil, cluster.Errorf(cluster.Unauthorized, unauthorized)

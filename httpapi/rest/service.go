@@ -38,7 +38,7 @@ func Probes(c *Admission, next http.Handler) http.Handler {
 func (s Service) Wrap(next http.Handler) http.Handler {
 	logged := accessLog(s.Log, s.Observer)(s.Crowd.Admit(s.Errors)(Recover(s.Errors)(next)))
 	return RequestID(s.Name)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		exchangeOf(r).audit = auditTrail{auditor: s.Auditor, local: s.Local}
+		exchangeOf(r).audit = auditTrail{auditor: s.Auditor, local: s.Local || isRoots(r)}
 		logged.ServeHTTP(w, r)
 	}))
 }

@@ -44,3 +44,10 @@ func TakeTurn(r *http.Request, step func() error) error {
 	}
 	return x.reacquireSlot(r.Context())
 }
+
+// StepAside lets the request's admission slot serve others for the rest of the request.
+func StepAside(r *http.Request) {
+	if x := exchangeOf(r); x.slot != nil {
+		x.slot.Aside()
+	}
+}

@@ -23,6 +23,8 @@ var decoders = map[string]string{
 	"internal/backup/repository.ref.UnmarshalText": "FuzzDecodeRecords",
 	"internal/backup/repository.sealer.unseal":     "FuzzUnsealObject",
 
+	"httpapi/clusterfile.Parse": "FuzzParseClusterFile", "httpapi/clusterapi.parseFile": "FuzzParseClusterFile",
+
 	"node/delta.decodeSegment":           "FuzzDecodeFile",
 	"node/delta.fileReader.decodeHeader": "FuzzDecodeFile",
 	"node/delta.fileReader.decodeRecord": "FuzzDecodeFile",

@@ -101,7 +101,8 @@ var layers = map[string][]string{
 	"httpapi/schema":         {"cluster"},
 	"httpapi/compute":        {"cluster", "httpapi/recyclebin", "httpapi/rest", "httpapi/listing", "httpapi/schema", "httpapi/identity", "httpapi/osapi", "httpapi/restore", "httpapi/failover"},
 	"httpapi/network":        {"cluster", "httpapi/rest", "httpapi/listing", "internal/dhcpoption"},
-	"httpapi/clusterapi":     {"cluster", "httpapi/recyclebin", "internal/bmc", "internal/verify", "virt/vmimport", "internal/sparse", "httpapi/rest", "httpapi/listing", "httpapi/osapi", "httpapi/restore", "httpapi/failover", "httpapi/health", "internal/backup/schedule", "internal/backup/s3url", "internal/guestexec"},
+	"httpapi/clusterfile":    {"cluster", "httpapi/recyclebin", "httpapi/rest", "internal/backup/s3url"},
+	"httpapi/clusterapi":     {"cluster", "httpapi/clusterfile", "httpapi/recyclebin", "internal/bmc", "internal/verify", "virt/vmimport", "internal/sparse", "httpapi/rest", "httpapi/listing", "httpapi/osapi", "httpapi/restore", "httpapi/failover", "httpapi/health", "internal/backup/schedule", "internal/backup/s3url", "internal/guestexec"},
 	"httpapi/peer":           {"cluster", "internal/sparse", "internal/guestexec"},
 	"httpapi/consoleproxy":   {"cluster", "httpapi/rest"},
 	"httpapi/volume":         {"cluster", "httpapi/rest", "httpapi/listing", "httpapi/schema", "httpapi/osapi", "httpapi/restore", "httpapi/failover"},
@@ -158,7 +159,7 @@ var layers = map[string][]string{
 	"internal/tidy":          {},
 	"internal/verify":        {},
 	"internal/supportbundle": {},
-	"cli":                    {"cluster", "internal/durable", "internal/supportbundle", "internal/verify", "internal/unpack", "node", "virt/image", "httpapi/clusterapi", "internal/catalog", "cli/cloudconfig", "internal/usertext", "internal/backup", "virt/vmimport", "internal/sparse", "internal/guestexec"},
+	"cli":                    {"cluster", "internal/durable", "internal/supportbundle", "internal/verify", "internal/unpack", "node", "virt/image", "httpapi/clusterapi", "httpapi/clusterfile", "internal/catalog", "cli/cloudconfig", "internal/usertext", "internal/backup", "virt/vmimport", "internal/sparse", "internal/guestexec"},
 	".":                      {"cli"},
 }
 

@@ -168,3 +168,15 @@ func expired(view *cluster.View, s *cluster.BackupSchedule, zone *time.Location,
 	}
 	return ids
 }
+
+// Expired returns the backups or snapshots that a schedule's retention would delete now.
+func Expired(view *cluster.View, s *cluster.BackupSchedule) []cluster.BackupID {
+	calendar, err := schedule.Parse(s.Calendar, s.TimeZone)
+	switch {
+	case err != nil:
+		return nil
+	case s.Snapshots:
+		return expiredSnapshots(view, s, calendar.Zone(), time.Now())
+	}
+	return expired(view, s, calendar.Zone(), time.Now())
+}

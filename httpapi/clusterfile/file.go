@@ -1,0 +1,105 @@
+package clusterfile
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/kilonova/kilonova/internal/usertext"
+)
+
+// MaxSize is the size in bytes of the largest file, also after its aliases are expanded.
+const MaxSize = 16 << 20
+
+// maxMistakes is the number of mistakes after which a file is not read further.
+const maxMistakes = 20
+
+// File is a file whose keys and values are well-formed.
+type File struct {
+	// SecretFiles are the paths that the file names for its secrets.
+	SecretFiles []string
+
+	sections map[string][]pair // the objects, by the key of their section
+}
+
+// Mistake is something that is wrong with a file.
+type Mistake struct {
+	Line int // 0 if it has none, or if Text names it
+	Text string
+}
+
+// Parse reads a file, and checks all that needs no cluster. The File is nil if there are mistakes.
+func Parse(text []byte) (*File, []Mistake) {
+	if len(text) > MaxSize {
+		return nil, []Mistake{{Text: fmt.Sprintf("The file is larger than %d MiB.", MaxSize>>20)}}
+	}
+	root, err := usertext.YAMLMapping(text)
+	switch {
+	case err != nil:
+		return nil, []Mistake{{Text: fmt.Sprintf("The file cannot be read: %v.", err)}}
+	case root == nil:
+		return nil, []Mistake{{Text: "The file is empty."}}
+	case expandedSize(root, map[*yaml.Node]int{}) > MaxSize:
+		return nil, []Mistake{{Text: fmt.Sprintf("The file's aliases expand to more than %d MiB.", MaxSize>>20)}}
+	}
+	f, d, kinds := &File{sections: map[string][]pair{}}, &decoder{}, allKinds()
+	var keys []string
+	for _, k := range kinds {
+		keys = append(keys, k.key)
+	}
+	for _, section := range d.pairs(root, "The file") {
+		i := slices.Index(keys, section.key.Value)
+		if i < 0 {
+			d.fail(section.key, "There is no section %.64q.%s", section.key.Value, suggestion(section.key.Value, keys))
+			continue
+		}
+		objects := []pair{{&yaml.Node{Line: section.key.Line}, section.value}}
+		if !kinds[i].single {
+			objects = d.pairs(section.value, keys[i])
+		}
+		for _, o := range objects {
+			d.value(o.value, reflect.New(kinds[i].typ).Elem(), "", kinds[i].title(o.key.Value))
+		}
+		f.sections[keys[i]] = objects
+	}
+	if len(d.mistakes) > 0 {
+		return nil, d.mistakes
+	}
+	f.SecretFiles = slices.Compact(slices.Sorted(slices.Values(d.unread)))
+	return f, nil
+}
+
+// expandedSize estimates the bytes of a node without aliases. It stops counting above MaxSize.
+func expandedSize(n *yaml.Node, anchors map[*yaml.Node]int) int {
+	if n.Kind == yaml.AliasNode {
+		if size, ok := anchors[n.Alias]; ok {
+			return size
+		}
+		return MaxSize + 1 // The alias is inside its own anchor.
+	}
+	size := len(n.Value) + 1
+	for _, child := range n.Content {
+		if size += expandedSize(child, anchors); size > MaxSize {
+			return size
+		}
+	}
+	if n.Anchor != "" {
+		anchors[n] = size
+	}
+	return size
+}
+
+// suggestion returns a sentence, after a space, with the known name that is nearest to a wrong one.
+func suggestion(wrong string, known []string) string {
+	const longest = 128 // The comparison takes quadratic time.
+	if len(known) == 0 || len(wrong) > longest {
+		return ""
+	}
+	nearest, distance := usertext.Nearest(wrong, known)
+	if distance > max(2, len(wrong)/2) {
+		return fmt.Sprintf(" The nearest name is %q.", nearest)
+	}
+	return fmt.Sprintf(" Did you mean %q?", nearest)
+}

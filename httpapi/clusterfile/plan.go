@@ -1,0 +1,336 @@
+package clusterfile
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
+)
+
+// The values of Step.Action.
+const (
+	Add     = "add"
+	Change  = "change"
+	Delete  = "delete"
+	Keep    = "keep"    // nothing is done, for the reason in Text
+	Blocked = "blocked" // the plan cannot be run
+)
+
+// Step is one part of a plan.
+type Step struct {
+	Name   string `json:"name"`
+	Action string `json:"action"`
+	Text   string `json:"text"`
+	Line   int    `json:"line,omitempty"` // of the file
+}
+
+// Planner plans for one request.
+type Planner struct {
+	Request *http.Request // of an administrator
+	Root    bool          // it came over the local socket
+	View    *cluster.View
+
+	Secrets map[string]string // the contents of those of File.SecretFiles that exist
+	Prune   bool
+
+	Settings SettingsRenderer
+
+	// Rehearsal returns the API's handlers for a fork. They must change nothing outside it.
+	Rehearsal func(rest.Backend) http.Handler
+
+	// Expired returns the backups or snapshots that a schedule's retention does not keep. It may be
+	// nil for a file that changes no retention.
+	Expired func(*cluster.View, *cluster.BackupSchedule) []cluster.BackupID
+}
+
+// Plan is what makes a cluster match a file.
+type Plan struct {
+	Steps []Step
+
+	// DeletedBackups counts the backups and snapshots that the schedules keep now, and not after the plan.
+	DeletedBackups int
+
+	UnreadSecrets []string     // files that do not exist, for secrets that the cluster has and keeps
+	Commands      []cluster.Op // that the handlers proposed in the rehearsal
+	Refusal       error        // the first of a handler, whose step is blocked
+
+	planner *Planner
+	work    []work
+}
+
+// work is what a step does.
+type work struct {
+	name string
+	do   func(*client)
+}
+
+// rehearsal is a plan in the making.
+type rehearsal struct {
+	Plan
+	file     *File
+	kinds    []*kind
+	fork     *fork
+	handlers func() http.Handler
+
+	named   map[[2]string]bool // the file's objects, by section and name
+	failed  map[[2]string]bool // those that are blocked
+	ids     map[[2]string]bool // those that exist, by section and ID
+	listed  map[string]map[string]bool
+	blocked int
+}
+
+// errFollows marks a reference to an object whose own mistake has been reported.
+var errFollows = errors.New("")
+
+// Plan rehearses a file on a fork of the view. It changes nothing.
+func (p *Planner) Plan(f *File) *Plan {
+	state := p.View.Fork()
+	r := &rehearsal{
+		Plan: Plan{Steps: []Step{}, planner: p}, file: f, kinds: allKinds(), fork: &fork{state: state, view: p.View},
+		named: map[[2]string]bool{}, failed: map[[2]string]bool{}, ids: map[[2]string]bool{}, listed: map[string]map[string]bool{},
+	}
+	r.handlers = sync.OnceValue(func() http.Handler { return p.Rehearsal(r.fork) })
+	for _, k := range r.kinds {
+		k.render = p.Settings
+		pending := map[string]pair{}
+		for _, o := range f.sections[k.key] {
+			pending[o.key.Value], r.named[[2]string{k.key, o.key.Value}] = o, true
+		}
+		for _, o := range f.sections[k.key] {
+			r.planInOrder(k, o.key.Value, pending)
+		}
+	}
+	for _, k := range slices.Backward(r.kinds) {
+		if _, inFile := f.sections[k.key]; inFile && p.Prune && !k.single && r.blocked == 0 {
+			r.prune(k)
+		}
+	}
+	r.UnreadSecrets, r.Commands = sorted(r.UnreadSecrets), r.fork.accepted
+	return &r.Plan
+}
+
+// planInOrder plans a pending object after those that it needs.
+func (r *rehearsal) planInOrder(k *kind, name string, pending map[string]pair) {
+	o, ok := pending[name]
+	if !ok || r.blocked >= maxMistakes {
+		return
+	}
+	delete(pending, name)
+	alone := reflect.New(k.typ).Elem()
+	new(decoder).value(o.value, alone, "", "")
+	for _, first := range k.needs(alone) {
+		r.planInOrder(k, first, pending)
+	}
+	r.planObject(k, o)
+}
+
+func (r *rehearsal) block(k *kind, name string, line int, text string) {
+	if r.failed[[2]string{k.key, name}] = true; text != errFollows.Error() {
+		r.Steps = append(r.Steps, Step{k.label(name), Blocked, text, line})
+		r.blocked++
+	}
+}
+
+func (r *rehearsal) planObject(k *kind, o pair) {
+	name, before := o.key.Value, r.fork.view
+	have, id := k.read(before, name)
+	want := reflect.New(k.typ).Elem()
+	if id == "" {
+		have = k.defaults(before)
+	}
+	if want.Set(have); r.planner.Prune {
+		want = pruned(have, k.defaults(before))
+	}
+	d := &decoder{secrets: r.planner.Secrets, checkRef: r.checkRef}
+	if d.secrets == nil {
+		d.secrets = map[string]string{}
+	}
+	d.value(o.value, want, "", "")
+	r.UnreadSecrets, r.ids[[2]string{k.key, id}] = append(r.UnreadSecrets, d.unread...), true
+	asked := differences(have, want, "", "")
+	for _, diff := range asked {
+		if diff.fixed && id != "" {
+			d.fail(o.key, "%s is %s and cannot be changed to %s. Add another %s instead.", diff.path, diff.from, diff.to, k.noun)
+		}
+	}
+	for _, m := range d.mistakes {
+		r.block(k, name, m.Line, m.Text)
+	}
+	if len(d.mistakes) > 0 || id != "" && len(asked) == 0 {
+		return
+	}
+	do := func(c *client) { k.put(c, name, id, have, want) }
+	c := r.try(do)
+	got, newID := k.read(r.fork.view, name)
+	if newID == "" {
+		c.refuse("The cluster would store it under another name. Check the name for spaces.")
+	}
+	if c.err != nil {
+		r.Refusal = cmp.Or(r.Refusal, c.err)
+		r.block(k, name, o.key.Line, c.err.Error())
+		return
+	}
+	r.ids[[2]string{k.key, newID}] = true
+	step := Step{k.label(name), Change, describe(differences(have, got, "", ""), id == ""), o.key.Line}
+	if id == "" {
+		step.Action = Add
+	} else if step.Text == "" {
+		return
+	}
+	step.Text = strings.TrimSpace(strings.Join(slices.Concat([]string{step.Text}, c.notes, r.countExpired(before, id)), " "))
+	if _, existed := k.read(r.planner.View, name); id != "" && existed != id { // An earlier step creates it, with another ID than here.
+		do = func(c *client) {
+			_, id := k.read(c.view(), name)
+			k.put(c, name, id, have, want)
+		}
+	}
+	r.Steps, r.work = append(r.Steps, step), append(r.work, work{step.Name, do})
+}
+
+// errLockedOut blocks a step after which the caller could not make the next request.
+var errLockedOut = cluster.Errorf(cluster.Conflict, "This would end your own access as an administrator. Apply the file as root on a node.")
+
+// try runs a step on the fork.
+func (r *rehearsal) try(do func(*client)) *client {
+	lazy := http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) { r.handlers().ServeHTTP(w, req) })
+	c := &client{r: r.planner.Request, handlers: lazy, backend: r.fork, root: r.planner.Root}
+	if do(c); !c.root {
+		access, err := r.fork.view.CheckLogin(rest.CallerFrom(c.r.Context()).Login, cluster.At(time.Now()))
+		if err != nil || !(&rest.Caller{Roles: access.Roles}).Admin() {
+			c.err, r.blocked = errLockedOut, maxMistakes // All further requests would fail.
+		}
+	}
+	return c
+}
+
+func describe(diffs []difference, added bool) string {
+	var parts []string
+	for _, d := range diffs {
+		if added {
+			parts = append(parts, d.path+": "+d.to)
+		} else {
+			parts = append(parts, d.path+": "+d.from+" -> "+d.to)
+		}
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return strings.Join(parts, "; ") + "."
+}
+
+// countExpired adds up what a change has made expire, if the ID is that of a schedule, and says so.
+func (r *rehearsal) countExpired(before *cluster.View, id string) []string {
+	old, ok := before.BackupSchedule(id)
+	if !ok || r.planner.Expired == nil {
+		return nil
+	}
+	next, _ := r.fork.view.BackupSchedule(id)
+	expired := map[cluster.BackupID]bool{}
+	for _, b := range r.planner.Expired(r.fork.view, next) {
+		expired[b] = true
+	}
+	for _, b := range r.planner.Expired(before, old) {
+		delete(expired, b)
+	}
+	if r.DeletedBackups += len(expired); len(expired) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("The new retention deletes %d of its %s.", len(expired), map[bool]string{false: "backups", true: "snapshots"}[old.Snapshots])}
+}
+
+// checkRef reports a name that no object has at this point of the plan, or whose object the plan deletes.
+func (r *rehearsal) checkRef(section, name string) error {
+	view := r.fork.view
+	k := nodeKind()
+	if i := slices.IndexFunc(r.kinds, func(k *kind) bool { return k.key == section }); i >= 0 {
+		k = r.kinds[i]
+	}
+	_, id := k.read(view, name)
+	switch _, inFile := r.file.sections[section]; {
+	case id == "" && r.failed[[2]string{section, name}]:
+		return errFollows
+	case id == "" && r.named[[2]string{section, name}]:
+		return cluster.Errorf(cluster.Invalid, "%s refers to itself, directly or through others.", k.title(name))
+	case id == "":
+		return cluster.Errorf(cluster.Invalid, "There is no %s %.64q.%s", k.noun, name, suggestion(name, slices.Sorted(maps.Keys(k.names(view)))))
+	case !r.planner.Prune || !inFile || r.named[[2]string{section, name}]:
+		return nil
+	}
+	if r.listed[section] == nil {
+		r.listed[section] = k.names(r.planner.View)
+	}
+	if r.listed[section][name] {
+		return cluster.Errorf(cluster.Invalid, "%s is not in the section %s, so --prune would delete it.", k.title(name), section)
+	}
+	return nil
+}
+
+// prune deletes the objects that a section omits. One that another of them needs can go in a later round.
+func (r *rehearsal) prune(k *kind) {
+	kept := map[string]error{}
+	for names, progress := k.listed(r.fork.view), true; progress; names = slices.Sorted(maps.Keys(kept)) {
+		progress = false
+		clear(kept)
+		for _, name := range names {
+			_, id := k.read(r.fork.view, name)
+			if id == "" || r.ids[[2]string{k.key, id}] {
+				continue
+			}
+			do := func(c *client) { k.remove(c, id) }
+			switch c := r.try(do); {
+			case errors.Is(c.err, errLockedOut):
+				r.block(k, name, 0, "The file omits it. "+c.err.Error())
+				return
+			case c.err != nil:
+				kept[name] = c.err
+			default:
+				r.Steps = append(r.Steps, Step{Name: k.label(name), Action: Delete, Text: cmp.Or(strings.Join(c.notes, " "), "The file omits it.")})
+				r.work, progress = append(r.work, work{k.label(name), do}), true
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(kept)) {
+		r.Steps = append(r.Steps, Step{Name: k.label(name), Action: Keep, Text: "The file omits it, but it cannot be deleted. " + kept[name].Error()})
+	}
+}
+
+// Changes counts the steps that change something.
+func (p *Plan) Changes() int { return len(p.work) }
+
+// Mistake returns the first blocked step as an error, or nil.
+func (p *Plan) Mistake() error {
+	for _, s := range p.Steps {
+		if s.Action == Blocked {
+			return cluster.Errorf(cluster.Invalid, "Nothing was changed, because of line %d (%s): %s", s.Line, s.Name, s.Text)
+		}
+	}
+	return nil
+}
+
+// Run sends the plan's requests to the cluster's handlers, and stops at the first that fails.
+func (p *Plan) Run(handlers http.Handler, backend rest.Backend) error {
+	if err := p.Mistake(); err != nil {
+		return err
+	}
+	for i, w := range p.work {
+		c := &client{r: p.planner.Request, handlers: handlers, backend: backend, root: p.planner.Root}
+		if w.do(c); c.err != nil {
+			failure := &rest.HTTPError{Status: http.StatusConflict, Message: fmt.Sprintf(
+				"%d of %d changes were made, and applying the file again makes the rest. The change to %s failed: %v", i, len(p.work), w.name, c.err)}
+			if refusal := new(rest.HTTPError); errors.As(c.err, &refusal) && refusal.Status >= http.StatusInternalServerError {
+				failure.Status = http.StatusServiceUnavailable
+			}
+			return failure
+		}
+	}
+	return nil
+}
