@@ -103,6 +103,16 @@ suite("administration", { size: 1, flags }, async (it, { cluster, browser, data 
     assert.equal((await settings()).api_address, "");
   });
 
+  await it("the configuration is exported as a file", async (t) => {
+    const page = await login(t, browser, cluster.url, data.admin);
+    await navigate(page, "Settings");
+    const [download] = await Promise.all([page.waitForEvent("download"), click(page, "Export as a file")]);
+    assert.equal(download.suggestedFilename(), "cluster.yaml");
+    const text = fs.readFileSync(await download.path(), "utf8");
+    assert.match(text, /^projects:\n {2}\S/m);
+    assert.equal(text, (await api("GET", "/cluster/v1/file")).file);
+  });
+
   await it("keys are rotated", async (t) => {
     const rotation = async (which) =>
       (await api("GET", "/cluster/v1/keys")).keys.find((k) => k.keys === which);

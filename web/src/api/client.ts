@@ -23,14 +23,22 @@ export async function request(method: string, path: string, options: RequestOpti
   }
 }
 
+/** Has the browser save data as a file. */
+export function save(name: string, data: Blob): void {
+  const link = document.createElement("a");
+  link.download = name;
+  link.href = URL.createObjectURL(data);
+  link.click();
+  URL.revokeObjectURL(link.href);
+}
+
 /** Saves a response as the file that it names. */
 export async function download(path: string): Promise<void> {
   const response = await request("GET", path);
-  const link = document.createElement("a");
-  link.download = /filename="?([^"]+)/.exec(response.headers.get("Content-Disposition") ?? "")?.[1] ?? "";
-  link.href = URL.createObjectURL(await response.blob());
-  link.click();
-  URL.revokeObjectURL(link.href);
+  save(
+    /filename="?([^"]+)/.exec(response.headers.get("Content-Disposition") ?? "")?.[1] ?? "",
+    await response.blob(),
+  );
 }
 
 /** A write that may have taken effect although it failed. The message says what the user can do. */

@@ -1,5 +1,6 @@
 import { Route, Routes } from "react-router";
-import { Page, Tabs } from "../../components";
+import { api, cluster, save } from "../../api/client";
+import { Button, Page, perform, Tabs } from "../../components";
 import { Certificate } from "./Certificate";
 import { ClusterSettings } from "./ClusterSettings";
 import { Directories } from "./Directories";
@@ -18,9 +19,18 @@ const tabs = [
   { path: "/sso", label: "Single sign-on", content: <SingleSignOn /> },
 ];
 
+async function exportFile() {
+  const { file } = await api.get<{ file: string }>(`${cluster}/file`);
+  save("cluster.yaml", new Blob([file], { type: "application/yaml" }));
+}
+
 export default function Settings() {
   return (
-    <Page title="Settings" description="These apply to the whole cluster.">
+    <Page
+      title="Settings"
+      description="These apply to the whole cluster."
+      actions={<Button onClick={() => perform(exportFile)}>Export as a file</Button>}
+    >
       <Tabs label="Settings" tabs={tabs.map(({ path, label }) => ({ label, to: `/settings${path}` }))} />
       <Routes>
         {tabs.map(({ path, content }) => (
