@@ -172,6 +172,7 @@ func measurements() []measurement {
 		{"search", "search, and sorting by load, among 10,000 servers", measureSearch},
 		{"status", "kilonova status among 10,000 servers", measureStatus},
 		{"why", "kilonova server why among 10,000 servers", measureWhy},
+		{"file", "kilonova cluster export and apply with 1,000 projects", measureClusterFile},
 		{"ui", "the web UI with 10,000 servers", measureWebUI},
 		{"failover", "writes after the loss of the leader", measureFailover},
 		{"replace", "node replace of 20 simulated servers", measureNodeReplace},

@@ -1,6 +1,7 @@
 package people
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -52,7 +53,16 @@ func addDirectory(admin *person, d *ldapserver.Server, schema string) {
 	admin.refusal("no such user")(admin.try("", "ldap test corp al*"))
 	admin.must(admin.try(password, "ldap set corp --bind-password-file - --url", dead+","+d.URL()))
 	admin.says("[]", "sso list -o json")
-	if out := admin.does("ldap show corp -o json") + admin.does("events"); strings.Contains(out, password) {
+
+	// The exported file adds the same directory again.
+	file, dir := admin.does("cluster export"), admin.t.TempDir()
+	admin.does("ldap delete corp")
+	admin.refusal("does not exist")(admin.try(file, "cluster apply -"))
+	admin.must("", os.WriteFile(dir+"/secret", []byte(password), 0o600))
+	admin.must(admin.try(strings.Replace(file, "secrets/directories/corp.bind_password", dir+"/secret", 1), "cluster apply -"))
+	admin.says(file, "cluster export")
+	admin.must(admin.try(file, "cluster apply - --dry-run --prune"))
+	if out := file + admin.does("ldap show corp -o json") + admin.does("events"); strings.Contains(out, password) {
 		admin.t.Errorf("the password is shown:\n%s", out)
 	}
 }

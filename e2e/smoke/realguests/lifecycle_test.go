@@ -8,7 +8,7 @@ import (
 	"github.com/kilonova/kilonova/e2e/internal/harness"
 )
 
-// A guest boots on one of three hosts and answers on its serial console. It migrates live without
+// A guest boots on one of three hosts and answers on its serial console. It runs on while a file is applied, migrates live without
 // a reboot or a lost write, and its deletion leaves nothing on any host. No request goes to the
 // guest's own node before the migration.
 func TestGuest_BootsMigratesLiveAndIsDeleted(t *testing.T) {
@@ -24,6 +24,29 @@ func TestGuest_BootsMigratesLiveAndIsDeleted(t *testing.T) {
 	})
 	s.Run("console", func(s *harness.Cluster) {
 		if out := g.On(s).Command("echo $((6 * 7))-from-the-guest"); !strings.Contains(out, "42-from-the-guest") {
+			s.T.Errorf("the guest's shell answered %q", out)
+		}
+	})
+	s.Run("cluster file", func(s *harness.Cluster) {
+		run := func(file string, args ...string) string {
+			cmd := destination.KilonovaOutside(s.Ctx, append([]string{"cluster", "--os-cloud", "kilonova"}, args...)...)
+			cmd.Stdin = strings.NewReader(file)
+			out, err := cmd.CombinedOutput()
+			if err != nil {
+				s.T.Fatalf("%q: %v: %s", args, err, out)
+			}
+			return string(out)
+		}
+		g, before := g.On(s), run("", "export")
+		g.Command("mark=still-$((6 * 7))")
+		run("settings: {placement: pack}\nprojects: {shop: {quotas: {cores: 8}}}\naggregates: {all: {hosts: "+source.Name()+"}}", "apply", "-")
+		if changed := s.Kilonova(source, "cluster", "export"); !strings.Contains(changed, "cores: 8") {
+			s.T.Errorf("another node exports\n%s", changed)
+		}
+		if run(before, "apply", "-", "--prune"); run("", "export") != before {
+			s.T.Errorf("--prune has not restored\n%s", before)
+		}
+		if out := g.Command("echo $mark"); !strings.Contains(out, "still-42") {
 			s.T.Errorf("the guest's shell answered %q", out)
 		}
 	})
