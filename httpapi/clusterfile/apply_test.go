@@ -1,6 +1,7 @@
 package clusterfile_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -109,6 +110,17 @@ func TestApply_ContinuesAfterAFailure(t *testing.T) {
 	}
 }
 
+// The caller goes away while a repository is created. Its target is still added, so the next apply finds no strange one.
+func TestApply_InterruptionEndsBetweenSteps(t *testing.T) {
+	s := newSite(t)
+	req := request{File: stateBackups}
+	s.ctx, s.interrupt = context.WithCancel(t.Context())
+	_, refusal := s.try(req)
+	s.want(refusal, "1 of 2 changes were made")
+	s.ctx = t.Context()
+	s.want(s.dryRun(req), "add backup schedule state", "NOT backup target")
+}
+
 func TestApply_MakesTheUsualEventsAsItsCaller(t *testing.T) {
 	for _, who := range []string{"root", "admin"} {
 		s := newSite(t)
@@ -156,7 +168,7 @@ func TestApply_ShorterRetentionNeedsConsent(t *testing.T) {
 		s.backUp()
 	}
 	req := request{File: "backup_schedules: {state: {keep: {last: 2}}}", DeleteBackups: 2}
-	s.want(s.dryRun(req), "keep.last: 5 -> 2. The new retention deletes 3 of its backups.")
+	s.want(s.dryRun(req), "keep.last: 5 -> 2. The new retention deletes 3 of its backups at the next run.")
 	_, refusal := s.try(req)
 	s.want(refusal, "would delete 3 backups")
 	s.want(s.export(), "last: 5")

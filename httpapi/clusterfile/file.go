@@ -38,7 +38,7 @@ func Parse(text []byte) (*File, []Mistake) {
 	root, err := usertext.YAMLMapping(text)
 	switch {
 	case err != nil:
-		return nil, []Mistake{{Text: fmt.Sprintf("The file cannot be read: %v.", err)}}
+		return nil, []Mistake{{Text: fmt.Sprintf("The file cannot be read: %v. YAML is indented with spaces, and has a space after each key's colon.", err)}}
 	case root == nil:
 		return nil, []Mistake{{Text: "The file is empty."}}
 	case expandedSize(root, map[*yaml.Node]int{}) > MaxSize:

@@ -202,7 +202,7 @@ var errLockedOut = cluster.Errorf(cluster.Conflict, "This would end your own acc
 // try runs a step on the fork.
 func (r *rehearsal) try(do func(*client)) *client {
 	lazy := http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) { r.handlers().ServeHTTP(w, req) })
-	c := &client{r: r.planner.Request, handlers: lazy, backend: r.fork, root: r.planner.Root}
+	c := &client{r: r.planner.Request, handlers: lazy, backend: r.fork, root: r.planner.Root, err: r.planner.Request.Context().Err()}
 	if do(c); !c.root {
 		access, err := r.fork.view.CheckLogin(rest.CallerFrom(c.r.Context()).Login, cluster.At(time.Now()))
 		if err != nil || !(&rest.Caller{Roles: access.Roles}).Admin() {
@@ -244,7 +244,7 @@ func (r *rehearsal) countExpired(before *cluster.View, id string) []string {
 	if r.DeletedBackups += len(expired); len(expired) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("The new retention deletes %d of its %s.", len(expired), map[bool]string{false: "backups", true: "snapshots"}[old.Snapshots])}
+	return []string{fmt.Sprintf("The new retention deletes %d of its %s at the next run.", len(expired), map[bool]string{false: "backups", true: "snapshots"}[old.Snapshots])}
 }
 
 // checkRef reports a name that no object has at this point of the plan, or whose object the plan deletes.
@@ -316,13 +316,14 @@ func (p *Plan) Mistake() error {
 	return nil
 }
 
-// Run sends the plan's requests to the cluster's handlers, and stops at the first that fails.
+// Run sends the plan's requests to the cluster's handlers, and stops at the first that fails. If the
+// caller goes away, it completes the present step, so that no replaced webhook or new repository is left half-made.
 func (p *Plan) Run(handlers http.Handler, backend rest.Backend) error {
 	if err := p.Mistake(); err != nil {
 		return err
 	}
 	for i, w := range p.work {
-		c := &client{r: p.planner.Request, handlers: handlers, backend: backend, root: p.planner.Root}
+		c := &client{r: p.planner.Request, handlers: handlers, backend: backend, root: p.planner.Root, err: p.planner.Request.Context().Err()}
 		if w.do(c); c.err != nil {
 			failure := &rest.HTTPError{Status: http.StatusConflict, Message: fmt.Sprintf(
 				"%d of %d changes were made, and applying the file again makes the rest. The change to %s failed: %v", i, len(p.work), w.name, c.err)}

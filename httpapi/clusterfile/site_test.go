@@ -36,12 +36,15 @@ type site struct {
 	public, socket http.Handler
 	token          string // "" for root on the local socket
 
+	ctx       context.Context // of the requests
+	interrupt func()          // is called when a repository is created
+
 	writes int    // to storage
 	broken string // a directory at which a repository cannot be created
 }
 
 func newSite(t *testing.T) *site {
-	s := &site{Cloud: resttest.NewCloudWith(t, passwordHash()), t: t}
+	s := &site{Cloud: resttest.NewCloudWith(t, passwordHash()), t: t, ctx: t.Context(), interrupt: func() {}}
 	s.Must(&cluster.PutJoinToken{Token: cluster.JoinToken{ID: "two", Hash: cluster.Hash{2}, Uses: 2}})
 	for _, n := range []string{"2", "3"} {
 		node := s.Node
@@ -90,6 +93,7 @@ func (a auditor) Report(e cluster.ReportedEvent) {
 }
 
 func (s *site) Prepare(_ context.Context, _ *cluster.View, t *cluster.BackupTarget, _ bool) (func(context.Context), error) {
+	s.interrupt()
 	if s.writes++; s.broken != "" && t.Dir == s.broken {
 		return nil, cluster.Errorf(cluster.Invalid, "The disk is full.")
 	}
@@ -135,7 +139,7 @@ func (s *site) logIn(user, project string) {
 func (s *site) send(method, path string, body, reply any) string {
 	s.t.Helper()
 	text, _ := json.Marshal(body)
-	r, w, h := httptest.NewRequest(method, path, strings.NewReader(string(text))), httptest.NewRecorder(), s.socket
+	r, w, h := httptest.NewRequestWithContext(s.ctx, method, path, strings.NewReader(string(text))), httptest.NewRecorder(), s.socket
 	if s.token != "" {
 		r.Header.Set(rest.TokenHeader, s.token)
 		h = s.public

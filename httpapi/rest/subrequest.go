@@ -24,19 +24,17 @@ func rootCaller(r *http.Request) *Caller {
 }
 
 // Subrequest has h serve a request of its own, as if the sender of r had sent it too: with the same
-// token, or as root if r came over the local socket. It asks for the latest microversion. body and
-// reply are JSON, and may be nil. A refusal is returned as an *HTTPError.
+// token, or as root if r came over the local socket. It asks for the latest microversion, and runs
+// to its end even if the sender of r has gone. body and reply are JSON, and may be nil. A refusal
+// is returned as an *HTTPError.
 func Subrequest(r *http.Request, h http.Handler, method, path string, body, reply any) error {
-	ctx, cancel := context.WithCancel(context.Background()) // The values of r's context belong to r alone.
-	defer cancel()
-	defer context.AfterFunc(r.Context(), cancel)()
+	ctx := context.Background() // The values of r's context belong to r alone.
 	if exchangeOf(r).audit.local {
 		ctx = context.WithValue(ctx, rootKey{}, true)
 	}
 	var text []byte
-	if err := r.Context().Err(); err != nil {
-		return err
-	} else if body != nil {
+	var err error
+	if body != nil {
 		if text, err = json.Marshal(body); err != nil {
 			return err
 		}
