@@ -158,8 +158,10 @@ func (q *applyFlags) run(cmd *cobra.Command, l *clusterClient, args []string) er
 	if err := q.ask(cmd, l, res.Plan); err != nil {
 		return err
 	}
-	if err := send(false); err != nil {
+	if err := send(false); errors.As(err, new(*apiError)) {
 		return err
+	} else if err != nil {
+		return fmt.Errorf("some changes may have been made, so run the command again: %w", err)
 	}
 	l.out.say("Changes made: %d.", res.Plan.Changes)
 	return l.out.result(res.Plan)

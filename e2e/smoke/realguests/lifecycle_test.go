@@ -38,7 +38,7 @@ func TestGuest_BootsMigratesLiveAndIsDeleted(t *testing.T) {
 			return string(out)
 		}
 		g, before := g.On(s), run("", "export")
-		g.Command("mark=still-$((6 * 7))")
+		counted := g.Report()
 		run("settings: {placement: pack}\nprojects: {shop: {quotas: {cores: 8}}}\naggregates: {all: {hosts: "+source.Name()+"}}", "apply", "-")
 		if changed := s.Kilonova(source, "cluster", "export"); !strings.Contains(changed, "cores: 8") {
 			s.T.Errorf("another node exports\n%s", changed)
@@ -46,9 +46,7 @@ func TestGuest_BootsMigratesLiveAndIsDeleted(t *testing.T) {
 		if run(before, "apply", "-", "--prune"); run("", "export") != before {
 			s.T.Errorf("--prune has not restored\n%s", before)
 		}
-		if out := g.Command("echo $mark"); !strings.Contains(out, "still-42") {
-			s.T.Errorf("the guest's shell answered %q", out)
-		}
+		g.KeepsRunning(counted)
 	})
 	s.Run("live migration", func(s *harness.Cluster) {
 		g := g.On(s)
