@@ -126,7 +126,8 @@ func (q *applyFlags) run(cmd *cobra.Command, l *clusterClient, args []string) er
 	var res struct{ Plan clusterapi.ApplyPlan }
 	send := func(dryRun bool) error {
 		req := q.req
-		req.DryRun, req.DeleteBackups, res.Plan = dryRun, res.Plan.DeletedBackups, clusterapi.ApplyPlan{}
+		req.DryRun, req.Digest, req.DeleteBackups = dryRun, res.Plan.Digest, res.Plan.DeletedBackups
+		res.Plan = clusterapi.ApplyPlan{}
 		return l.call(cmd.Context(), http.MethodPost, "/file/apply", attributes{"apply": req}, &res)
 	}
 	if err := send(true); err != nil {

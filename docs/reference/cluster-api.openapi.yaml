@@ -5853,6 +5853,8 @@ components:
         deleted_backups:
           format: int64
           type: integer
+        digest:
+          type: string
         steps:
           items:
             $ref: '#/components/schemas/Step'
@@ -5866,12 +5868,15 @@ components:
         - changes
         - deleted_backups
         - unread_secrets
+        - digest
       type: object
     ApplyRequest:
       properties:
         delete_backups:
           format: int64
           type: integer
+        digest:
+          type: string
         dry_run:
           type: boolean
         file:

@@ -32,6 +32,8 @@ type ApplyRequest struct {
 	Prune   bool              `json:"prune,omitempty"`
 	DryRun  bool              `json:"dry_run,omitempty"`
 
+	Digest string `json:"digest,omitempty"` // of a dry run's plan; with it, any other plan is refused
+
 	// DeleteBackups is the number of backups and snapshots that the caller agrees to lose to a shorter retention.
 	DeleteBackups int `json:"delete_backups,omitempty"`
 }
@@ -45,6 +47,7 @@ type ApplyPlan struct {
 	Changes        int      `json:"changes"`         // the number of steps that add, change or delete
 	DeletedBackups int      `json:"deleted_backups"` // backups and snapshots that a shorter retention deletes
 	UnreadSecrets  []string `json:"unread_secrets"`  // files that were not sent, whose secrets stay as they are
+	Digest         string   `json:"digest"`
 }
 
 func (s *server) fileRoutes(r chi.Router) {
@@ -88,6 +91,8 @@ func (c *backupCall) applyFile() (any, error) {
 		return nil, plan.Mistake()
 	case req.DryRun, plan.Changes() == 0:
 		rest.SkipAudit(c.r)
+	case req.Digest != "" && req.Digest != plan.Digest():
+		return nil, cluster.Errorf(cluster.Conflict, "Nothing was changed, because the cluster has changed since the plan was shown. Apply the file again.")
 	case plan.DeletedBackups > req.DeleteBackups:
 		return nil, cluster.Errorf(cluster.Conflict, "Nothing was changed, because the new retention would delete %s, and the request agrees to %d.",
 			counted(plan.DeletedBackups, "backup"), req.DeleteBackups)
@@ -98,7 +103,7 @@ func (c *backupCall) applyFile() (any, error) {
 			return nil, err
 		}
 	}
-	return map[string]any{"plan": ApplyPlan{plan.Steps, plan.Changes(), plan.DeletedBackups, append([]string{}, plan.UnreadSecrets...)}}, nil
+	return map[string]any{"plan": ApplyPlan{plan.Steps, plan.Changes(), plan.DeletedBackups, append([]string{}, plan.UnreadSecrets...), plan.Digest()}}, nil
 }
 
 // parseFile reports only a file's first mistake.

@@ -202,6 +202,16 @@ func TestApply_WhatIsOmittedStaysUnlessPruned(t *testing.T) {
 	s.want(s.dryRun(request{File: "projects: {admin: }\nusers: {admin: {default_project: shop}}", Prune: true}), "--prune would delete it")
 }
 
+// Somebody adds a project while the plan waits for its confirmation.
+func TestApply_RunsOnlyThePlanThatWasShown(t *testing.T) {
+	s := newSite(t)
+	req := request{File: "projects: {admin: , demo: }", Prune: true, DryRun: true}
+	req.Digest, req.DryRun = s.apply(req).Digest, false
+	s.apply(request{File: "projects: {new: }"})
+	_, refusal := s.try(req)
+	s.want(refusal+s.export(), "has changed since the plan was shown", "  new: {}", "  other:\n    description")
+}
+
 func TestApply_RootsThingsStayRoots(t *testing.T) {
 	s := newSite(t)
 	s.apply(request{File: "backup_targets: {main: {dir: /main}}\nusers: {other: {system_roles: admin, roles: {other: admin}}}"})

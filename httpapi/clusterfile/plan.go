@@ -2,6 +2,8 @@ package clusterfile
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
@@ -305,6 +307,17 @@ func (r *rehearsal) prune(k *kind) {
 
 // Changes counts the steps that change something.
 func (p *Plan) Changes() int { return len(p.work) }
+
+// Digest is the same for two plans that change the same.
+func (p *Plan) Digest() string {
+	h := sha256.New()
+	for _, s := range p.Steps {
+		if s.Action != Keep {
+			fmt.Fprintf(h, "%q%q%q", s.Name, s.Action, s.Text)
+		}
+	}
+	return hex.EncodeToString(h.Sum(nil))
+}
 
 // Mistake returns the first blocked step as an error, or nil.
 func (p *Plan) Mistake() error {
