@@ -77,9 +77,11 @@ func awaitCause(l *harness.Guest, code, pattern string) {
 // Guests of one host are starved of CPU, throttled, given a slow replica and filled up, while one is
 // healthy and another's agent hangs. A node that is not their host names the right cause first.
 func TestWhy_NamesTheCause(t *testing.T) {
-	s := clusterWithAgents(t, 2, 6*harness.BootLimit+2*whyLimit)
+	s := clusterWithAgents(t, 2, 7*harness.BootLimit+2*whyLimit)
 	small := s.Flavor(harness.SmallFlavor)
 	s.Kilonova(s.Nodes[0], "flavor", "create", "limited", "--id", "limited", "--ram", "128", "--disk", "1", "--property", "quota:disk_total_iops_sec=20")
+	s.Kilonova(s.Nodes[0], "flavor", "create", "narrow", "--id", "narrow", "--ram", "128", "--disk", "1", "--property", "quota:vif_outbound_average=32")
+	narrow := bootQuiet(s, "narrow", "narrow", harness.Object{})
 	healthy, full := bootQuiet(s, "healthy", small, harness.Object{}), bootQuiet(s, "full", small, harness.Object{})
 	starved, hog := bootQuiet(s, "starved", small, harness.Object{}), bootQuiet(s, "hog", small, harness.Object{})
 	throttled := bootQuiet(s, "throttled", "limited", harness.Object{})
@@ -91,8 +93,9 @@ func TestWhy_NamesTheCause(t *testing.T) {
 		write = "(while :; do dd if=/dev/zero of=/disk/load bs=4k count=500 oflag=direct conv=notrunc; done) >/dev/null 2>&1 &"
 	)
 	healthy.Command("agent")
-	full.Command("agent; dd if=/dev/zero of=/disk/all bs=64k; sync")
+	full.Command("dhcp eth0; agent; dd if=/dev/zero of=/disk/all bs=64k; sync")
 	throttled.Command(write)
+	narrow.Command("dhcp eth0; ping -i 0.1 -s 8000 " + full.IP() + " >/dev/null 2>&1 &")
 	s.Must(replica.Host.Roughen(lab.Rough{Least: 20 * time.Millisecond, Most: 20 * time.Millisecond}))
 	mirrored.Command(write)
 	hog.Command("agent; sleep 1; killall -STOP qemu-ga; " + spin)
@@ -101,6 +104,7 @@ func TestWhy_NamesTheCause(t *testing.T) {
 	setNice(starved, 10, "taskset --all-tasks --pid 1 $pid")
 
 	awaitCause(throttled, "disk_limit", `1\. A disk was at its limit 100 % of the time, at (1[7-9]|2\d) IOPS`)
+	awaitCause(narrow, "network_limit", `1\. A NIC was at its bandwidth limit 100 % of the time`)
 	awaitCause(mirrored, "slow_replica", `1\. Its writes waited for its replica, and took \d\d+ ms each.*\n.* is now on `+replica.Name())
 	awaitCause(full, "file_system_full", `1\. Its file system /disk is (99|100) % full`)
 	awaitCause(starved, "cpu_wait", `1\. Its vCPUs waited for a host CPU \d\d+ % of the time.*\n(.*Neighbour.*\n)*.*Neighbour hog of project admin used`)
@@ -117,7 +121,7 @@ func TestWhy_NamesTheCause(t *testing.T) {
 	checkSameFigures(s)
 
 	s.Must(replica.Host.Smooth())
-	s.Remove(s.Nodes[0], hog.ID, starved.ID, throttled.ID, mirrored.ID)
+	s.Remove(s.Nodes[0], hog.ID, starved.ID, narrow.ID, throttled.ID, mirrored.ID)
 	s.Kilonova(s.Nodes[0], "backup", "target", "add", "vault", "--dir", t.TempDir())
 	s.Kilonova(s.Nodes[0], "backup", "create", "--server", "healthy", "--wait")
 	awaitCause(healthy, "backup", `1\. A backup ran for \d+ s`)

@@ -141,5 +141,5 @@ func TestInstances_AreFilteredSortedAndPaged(t *testing.T) {
 			t.Errorf("a member gets %d for %s", status, query)
 		}
 	}
-	a.refused(http.StatusBadRequest, "badRequest", "cpu, created", "GET", "/instances?sort=size", "")
+	a.refused(http.StatusBadRequest, "badRequest", "cpu_wait, created", "GET", "/instances?sort=size", "")
 }

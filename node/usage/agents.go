@@ -20,6 +20,10 @@ const (
 	promptAnswer = time.Second
 	promptCalls  = 3
 
+	// maxDoublings limits how seldom an agent is asked that keeps failing. One that is busy listing
+	// thousands of mounts cannot freeze them for a backup meanwhile.
+	maxDoublings = 5
+
 	// maxAgentAge is how long an answer counts as current. An agent is silent while a backup freezes it.
 	maxAgentAge = 5 * time.Minute
 )
@@ -30,6 +34,7 @@ type agent struct {
 	answered    time.Time
 	due         time.Time
 	slow        bool
+	failures    int // in a row
 }
 
 func (a *agent) current(now time.Time) []virt.FileSystem {
@@ -79,8 +84,9 @@ func (r *Recorder) askAgent(ctx context.Context, id cluster.InstanceID, a *agent
 	defer r.mu.Unlock()
 	a.slow, a.due = err != nil || now.Sub(began) > promptAnswer, now.Add(agentIntervals*r.cfg.Interval)
 	if err != nil {
+		a.due, a.failures = now.Add(agentIntervals*r.cfg.Interval<<min(a.failures, maxDoublings)), a.failures+1
 		r.cfg.Log.Debug("failed to ask the guest agent for file systems, will retry", "instance", id, "err", err)
 		return
 	}
-	a.fileSystems, a.answered = all, now
+	a.fileSystems, a.answered, a.failures = all, now, 0
 }

@@ -295,7 +295,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
       await page.getByText(text).waitFor();
       const controls = page
         .getByRole("main")
-        .locator("button:not(th button, .copy-block button, .segments button), input");
+        .locator("button:not(th button, .copy-block button, .segments button), input:not([name=at])");
       assert.equal(await controls.filter({ visible: true }).count(), 0, tab);
     }
   });

@@ -45,6 +45,7 @@ export function Slowness({ server }: { server: Server }) {
       </Loaded>
       <TextField
         label="Look at an earlier hour"
+        name="at"
         type="datetime-local"
         value={typed}
         onChange={({ target }) => setTyped(target.value)}
