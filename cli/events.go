@@ -21,6 +21,9 @@ import (
 // eventPageSize is how many events one request asks for when all of them are wanted.
 const eventPageSize = 1000
 
+// defaultEvents is how many recent events are shown without --limit.
+const defaultEvents = 50
+
 // eventFlags are the flags of "kilonova events".
 type eventFlags struct {
 	follow, failed                bool
@@ -47,8 +50,8 @@ and "-o json" prints one event on each line.`
 	p.StringVar(&f.until, "until", "", "only events up to a time, the end of a date or a duration ago")
 	p.StringVar(&f.search, "search", "", "only events that have all of these words, also in their old and new values")
 	p.Uint64Var(&f.after, "after", 0, "show all events after the one with this ID")
-	p.IntVar(&f.limit, "limit", 50, "number of recent events to show")
-	p.StringVar(&f.server, "server", "", "only the events of this server, by name or ID")
+	p.IntVar(&f.limit, "limit", defaultEvents, "number of recent events to show")
+	p.StringVar(&f.server, "server", "", "only the history of this server, by name or ID, with its disks, snapshots, backups and addresses")
 	p.StringVar(&f.object, "object", "", "only the events of this object of any type, by name or ID")
 	p.StringVar(&f.project, "project", "", "only the events of this project, by name or ID")
 	p.StringVar(&f.user, "user", "", "only the requests of this user, by name or ID")
@@ -90,10 +93,7 @@ func (f *eventFlags) query() (url.Values, error) {
 	if f.limit < 0 || f.limit > cluster.MaxLogEvents {
 		return nil, usagef("--limit must be between 0 and %d", cluster.MaxLogEvents)
 	}
-	q := url.Values{"object": {cmp.Or(f.server, f.object)}, "project": {f.project}, "user": {f.user}, "action": {strings.Join(f.actions, ",")}}
-	if f.server != "" {
-		q.Set("type", "server")
-	}
+	q := url.Values{"server": {f.server}, "object": {f.object}, "project": {f.project}, "user": {f.user}, "action": {strings.Join(f.actions, ",")}}
 	if f.failed {
 		q.Set("result", "failed")
 	}
@@ -137,7 +137,12 @@ func (f *eventFlags) run(cmd *cobra.Command, l *clusterClient, _ []string) error
 		return err
 	case !f.follow:
 		list := listing[cluster.EventJSON]{columns: eventColumns, extra: eventDetails, whole: true}
-		if l.out.format == asCSV {
+		switch {
+		case f.server != "" && l.out.forPeople():
+			list.columns, list.extra = historyColumns, slices.Concat(eventColumns, eventDetails)
+		case f.server != "" && l.out.format != asCSV:
+			list.columns = slices.Concat(eventColumns, eventStory)
+		case l.out.format == asCSV:
 			// Scripts know project_name as the column after the message.
 			afterMessage := len(eventColumns) - 1
 			name := column[cluster.EventJSON]{"Project name", "project_name", func(e cluster.EventJSON) any { return refName(e.Project) }}
@@ -164,7 +169,8 @@ func recentEvents(cmd *cobra.Command, l *clusterClient, q url.Values, limit int)
 	if err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), path, &page); err != nil {
 		return nil, 0, err
 	}
-	events := page.Events[:min(limit, len(page.Events))]
+	events := append(page.Events, page.Earlier...)
+	events = events[:min(limit, len(events))]
 	slices.Reverse(events)
 	return events, page.LastID, nil
 }
@@ -200,13 +206,19 @@ var eventColumns = []column[cluster.EventJSON]{
 	{"Changes", "changes", func(e cluster.EventJSON) any { return e.Changes.String() }},
 }
 
+// eventStory says in people's words what happened, and why.
+var eventStory = []column[cluster.EventJSON]{
+	{"What happened", "sentence", func(e cluster.EventJSON) any { return e.Sentence }},
+	{"Cause", "cause", func(e cluster.EventJSON) any { return e.Cause }},
+}
+
 // eventDetails complete an export.
-var eventDetails = []column[cluster.EventJSON]{
+var eventDetails = append([]column[cluster.EventJSON]{
 	{"Object type", "object_type", func(e cluster.EventJSON) any { return e.Object.Type }},
 	{"Object ID", "object_id", func(e cluster.EventJSON) any { return e.Object.ID }},
 	{"Source", "source", func(e cluster.EventJSON) any { return e.Source }},
 	{"Request ID", "request_id", func(e cluster.EventJSON) any { return e.RequestID }},
-}
+}, eventStory...)
 
 // eventRow lays out eventColumns with fixed widths, because a stream's later rows are not known.
 const eventRow = "%-6s  %-20s  %-24s  %-9s  %-16s  %-10s  %-10s  %-10s  %-7s  %s"

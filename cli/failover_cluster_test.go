@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -104,7 +105,9 @@ func TestCLI_OutlivesTheFirstNode(t *testing.T) {
 	}
 	waitUntil(t, "the HA-protected server has failed over", func() bool {
 		history := c.list("server history ha")
-		return len(history) > 1 && history[len(history)-1]["result"] == "succeeded"
+		return slices.ContainsFunc(history, func(e map[string]any) bool {
+			return e["sentence"] == "Server ha restarted on another host." && e["cause"] == "the failure of its host"
+		})
 	})
 	c.has(c.one("server show ha"), "host_down", false, "status", "ACTIVE")
 }

@@ -24,7 +24,7 @@ type listFlags struct {
 // addListFlags gives the list flags to a command that prints a list.
 func addListFlags(cmd *cobra.Command) {
 	if !slices.Contains([]string{"list", "history", "assignments", "catalog", "events", "top"}, cmd.Name()) &&
-		!slices.Contains([]string{"kilonova quota show", "kilonova server cdrom show", "kilonova node check", "kilonova node devices", "kilonova node cells"}, cmd.CommandPath()) {
+		!slices.Contains([]string{"kilonova quota show", "kilonova project usage", "kilonova server cdrom show", "kilonova node check", "kilonova node devices", "kilonova node cells"}, cmd.CommandPath()) {
 		return
 	}
 	f := cmd.Flags()

@@ -8,7 +8,7 @@ import (
 
 func newProjectCommand() *cobra.Command {
 	f := &cloudFlags{}
-	cmd := &cobra.Command{Use: "project", Short: "Manage projects (administrators only)"}
+	cmd := &cobra.Command{Use: "project", Short: "Manage projects (administrators only), and show what they used"}
 	f.add(cmd)
 	var domain string
 	create := f.command("create NAME", "Create a project", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
@@ -48,6 +48,6 @@ func newProjectCommand() *cobra.Command {
 	for _, c := range []*cobra.Command{create, set} {
 		c.Flags().String("description", "", "description of the project")
 	}
-	cmd.AddCommand(create, set, projectResource.listCommand(f), projectResource.showCommand(f), projectResource.deleteCommand(f))
+	cmd.AddCommand(create, set, newProjectUsageCommand(f), projectResource.listCommand(f), projectResource.showCommand(f), projectResource.deleteCommand(f))
 	return cmd
 }

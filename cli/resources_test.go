@@ -87,8 +87,8 @@ func TestCLI_ServerSetPortsHistoryAndWhy(t *testing.T) {
 
 	c.must("server stop shop --wait")
 	history := c.list("server history shop")
-	c.has(history[0], "action", "create", "result", "succeeded", "user", "admin")
-	c.has(history[len(history)-1], "action", "stop", "result", "succeeded")
+	c.has(history[0], "action", "server.create", "result", "succeeded", "user", "admin")
+	c.has(history[len(history)-1], "sentence", "Server shop has stopped.", "cause", "a request of admin")
 	if why := c.must("server why shop"); !strings.Contains(why, "the scheduler chose n1") || !strings.Contains(why, "free memory") {
 		t.Errorf("server why:\n%s", why)
 	}
@@ -97,7 +97,8 @@ func TestCLI_ServerSetPortsHistoryAndWhy(t *testing.T) {
 	if why := c.must("server why big"); !strings.Contains(why, "1 excluded: not enough free") || !strings.Contains(why, "n1 short of") {
 		t.Errorf("server why:\n%s", why)
 	}
-	c.has(c.list("server history big")[0], "result", "failed")
+	history = c.list("server history big")
+	c.has(history[len(history)-1], "result", "failed")
 	c.fails("still in use", "server evacuate shop")
 	c.has(c.one("server set shop --state error"), "status", "ERROR")
 }

@@ -312,6 +312,7 @@ func (s backupState) countBackup(b *Backup, times int64) {
 			s.t.backupTotals.Set(k, total)
 		}
 	}
+	s.quota().remeter(string(b.Kind), b.Source.ID)
 	whole := BackupTotal{Backups: 1, GiB: b.SizeGiB}
 	add(key(backupsByTarget, b.Target, string(b.Kind), string(b.Status)), whole)
 	add(key(backupsByProject, string(b.Project)), s.t.addedCharge(b))

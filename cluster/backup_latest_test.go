@@ -66,6 +66,7 @@ func TestLatest_ARetentionKeepsTheLastBackupOfEachDisk(t *testing.T) {
 	run("2")
 	w.do(lostCopy(w.volume("v").File.At()))
 	w.s.volume().unbindVolume(w.volume("v"), "a")
+	w.s.quota().settleMeters()
 	run("3")
 	run("4")
 	w.wantScheduled("a4:available a3:deleting a2:available a1:deleting")

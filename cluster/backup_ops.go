@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"maps"
 	"time"
 )
@@ -303,7 +304,7 @@ func (s backupState) deleteBackup(o *DeleteBackup) ([]string, *Error) {
 	return []string{string(b.ID)}, nil
 }
 
-func (s backupState) announceBackup(b *Backup, action string, failed bool, message string) {
+func (s backupState) announceBackup(b *Backup, action string, failed bool, message string) *LogEvent {
 	e := &LogEvent{
 		Action: action, Failed: failed, Message: message, ObjectType: "backup", Object: string(b.ID), ObjectName: b.Name,
 	}
@@ -311,5 +312,10 @@ func (s backupState) announceBackup(b *Backup, action string, failed bool, messa
 		e.Node = s.node().nodeName(b.Run.Node)
 	}
 	s.event().setEventProject(e, b.Project)
+	s.event().link(e, s.t.serversOf(b)...)
+	if action == "backup.completed" || action == "backup.failed" {
+		s.event().because(e, cmp.Or(s.t.scheduleCause(b.Schedule), s.t.requestOf(b.User)))
+	}
 	s.event().announce(e)
+	return e
 }

@@ -297,7 +297,7 @@ func (s backupState) endRestore(r *BackupRestore, failure, detail string) {
 		message = "The restore to " + destination + " failed: " + detail
 	}
 	if !r.Trial { // A trial has its own result, and is no event in the backup's project.
-		s.announceBackup(&b, "backup.restored", failure != "", message)
+		s.event().link(s.announceBackup(&b, "backup.restored", failure != "", message), r.Server.ID)
 	}
 	s.saveBackup(&b)
 }

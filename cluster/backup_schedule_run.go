@@ -251,7 +251,8 @@ func (s backupState) requestScheduledBackup(b *BackupSchedule, next ScheduledBac
 	for _, earlier := range collect(s.t.findBackups(BackupQuery{Source: next.Source, Schedule: b.ID})) {
 		switch {
 		case earlier.Status == BackupCreating:
-			s.announceSchedule(b, "backup_schedule.skipped", false, "The previous backup of "+earlier.subject()+" is still under way.")
+			s.announceSchedule(b, "backup_schedule.skipped", false, "The previous backup of "+earlier.subject()+" is still under way.",
+				s.t.serversOf(earlier)...)
 			return
 		case earlier.Status == BackupError && earlier.Stored.Manifest == "":
 			s.dropBackup(earlier)
@@ -282,9 +283,10 @@ func (s backupState) failScheduledRun(b *BackupSchedule, fault string) {
 	}
 }
 
-func (s backupState) announceSchedule(b *BackupSchedule, action string, failed bool, message string) {
+func (s backupState) announceSchedule(b *BackupSchedule, action string, failed bool, message string, servers ...InstanceID) {
 	e := &LogEvent{Action: action, Failed: failed, Message: message, ObjectType: "backup_schedule", Object: b.ID, ObjectName: b.Name}
 	s.event().setEventProject(e, b.Project)
+	s.event().link(e, append(servers, b.Of.Server)...)
 	s.event().announce(e)
 }
 

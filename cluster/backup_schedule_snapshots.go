@@ -57,7 +57,7 @@ func (s backupState) requestScheduledSnapshot(b *BackupSchedule, next ScheduledB
 		case earlier.Created >= b.Run.Began && b.Run.Retries > 0, earlier.Name == name:
 			return // The run has taken it already.
 		case earlier.Status == ServerSnapshotCreating:
-			s.announceSchedule(b, "backup_schedule.skipped", false, "The previous snapshot of server "+in.Spec.Name+" is still under way.")
+			s.announceSchedule(b, "backup_schedule.skipped", false, "The previous snapshot of server "+in.Spec.Name+" is still under way.", in.ID)
 			return
 		}
 	}

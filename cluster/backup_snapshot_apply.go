@@ -217,12 +217,17 @@ func (s backupState) failServerSnapshot(n *ServerSnapshot, why, detail string) {
 	s.endScheduledSnapshot(n, fault)
 }
 
-func (s backupState) announceServerSnapshot(n *ServerSnapshot, action string, failed bool, message string) {
+func (s backupState) announceServerSnapshot(n *ServerSnapshot, action string, failed bool, message string) *LogEvent {
 	e := &LogEvent{
 		Action: action, Failed: failed, Message: message, ObjectType: "server_snapshot", Object: n.ID, ObjectName: n.Name,
 	}
 	s.event().setEventProject(e, n.Project)
+	s.event().link(e, n.Server)
+	if action == "server_snapshot.completed" || action == "server_snapshot.failed" {
+		s.event().because(e, s.t.scheduleCause(n.Schedule))
+	}
 	s.event().announce(e)
+	return e
 }
 
 func (s backupState) reportServerSnapshot(o *ReportServerSnapshot) ([]string, *Error) {

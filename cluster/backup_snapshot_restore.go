@@ -230,9 +230,9 @@ func (s backupState) endSnapshotRestore(r *BackupRestore, failure, detail string
 		action, what = "server_snapshot.cloned", "The clone to server "+string(r.Server.ID)
 	}
 	if failure == "" {
-		s.announceServerSnapshot(n, action, false, what+" is complete.")
+		s.event().link(s.announceServerSnapshot(n, action, false, what+" is complete."), r.Server.ID)
 		return
 	}
-	s.announceServerSnapshot(n, action, true, what+" failed: "+cmp.Or(detail, failure))
+	s.event().link(s.announceServerSnapshot(n, action, true, what+" failed: "+cmp.Or(detail, failure)), r.Server.ID)
 	s.noteSnapshotRestore(r, eventText(what+" failed: "+failure, maxBackupFault))
 }

@@ -54,6 +54,9 @@ type LogEvent struct {
 	Object      string    `json:"object,omitempty"`
 	ObjectName  string    `json:"object_name,omitempty"`
 
+	Servers NameList `json:"servers,omitempty" since:"19"` // the IDs of those that it concerns besides Object
+	Cause   string   `json:"cause,omitempty" since:"19"`   // of what the cluster did, such as "the drain of its host"
+
 	Node    string `json:"node,omitempty"` // the name of the node that served the request, or of the host
 	Request string `json:"request,omitempty"`
 	Source  string `json:"source,omitempty"` // the client's IP address
@@ -266,6 +269,10 @@ type EventJSON struct {
 	RequestID string    `json:"request_id,omitempty"`
 
 	Changes *EventChanges `json:"changes,omitempty"`
+
+	Sentence string   `json:"sentence"` // what happened, for people; the package eventtext writes it
+	Cause    string   `json:"cause,omitempty"`
+	Servers  []string `json:"servers,omitempty"`
 }
 
 // EventRef names the user, the project or the object of an event. Only objects have a Type.
@@ -291,6 +298,7 @@ func (e *LogEvent) JSON(admin bool) EventJSON {
 		User:    EventRef{ID: string(e.User), Name: e.UserName},
 		Project: EventRef{ID: string(e.Project), Name: e.ProjectName},
 		Object:  EventRef{Type: e.ObjectType, ID: e.Object, Name: e.ObjectName},
+		Cause:   e.Cause, Servers: e.Servers.Names(),
 	}
 	if admin || !e.Private {
 		j.Message, j.Changes = e.Message, e.Changes

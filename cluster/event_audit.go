@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"slices"
 	"unicode"
 )
 
@@ -87,9 +88,14 @@ func (s eventState) audit(a *Audit, before eventObject, r *Result) bool {
 	case !a.Create:
 		after := s.t.auditedObject(a, a.Object)
 		changes := changesBetween(before.values, after.values)
+		servers := slices.Concat(before.servers, after.servers)
+		for _, id := range r.IDs[:min(len(r.IDs), maxEventServers)] { // such as the server that a restore creates
+			servers = append(servers, InstanceID(id))
+		}
 		if after.found {
 			before = after
 		}
+		before.servers = servers
 		s.addChangeEvent(a, before, changes)
 		return true
 	}
@@ -150,6 +156,7 @@ func (s eventState) auditEvent(a *Audit, o eventObject) *LogEvent {
 	}
 	e.ObjectName = eventText(e.ObjectName, maxName)
 	s.setEventProject(e, project)
+	s.link(e, o.servers...)
 	return e
 }
 

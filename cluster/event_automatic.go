@@ -21,6 +21,7 @@ func (s eventState) logCommand(c *Command, before eventObject, r *Result) (audit
 		audited = s.audit(c.Audit, before, r)
 	}
 	if r.Err == nil {
+		s.mergeFailures()
 		for _, e := range s.announced {
 			s.addEvent(e)
 		}
@@ -50,13 +51,14 @@ func (s eventState) announceImage(img *Image, action, message string) {
 	s.announce(e)
 }
 
-func (s eventState) announceInstance(in *Instance, action string, failed bool, message string) {
+func (s eventState) announceInstance(in *Instance, action string, failed bool, message string) *LogEvent {
 	e := &LogEvent{
 		Action: action, Failed: failed, Message: message, Node: s.node().nodeName(in.Node),
 		ObjectType: "server", Object: string(in.ID), ObjectName: in.Spec.Name,
 	}
 	s.setEventProject(e, in.Project)
 	s.announce(e)
+	return e
 }
 
 // stateActions are the actions of the events that report a server's new state.
@@ -79,7 +81,7 @@ func (s eventState) announceState(in *Instance) {
 	if failed && in.Status.Fault != nil {
 		message = in.Status.Fault.Message
 	}
-	s.announceInstance(in, action, failed, message)
+	s.because(s.announceInstance(in, action, failed, message), s.stateCause(in))
 }
 
 // migrationEnded reports whether a migration with the status has no step left but a confirmation.
@@ -108,9 +110,10 @@ func (s eventState) announceMove(in *Instance, op *Operation, m *Migration) {
 	case op.Kind == OpEvacuate:
 		action = "server.evacuation_ended"
 	}
-	if m.Status == MigrationError || m.Status == MigrationCancelled || m.Status == MigrationReverted {
-		s.announceInstance(in, action, true, cmp.Or(op.Failure, "The migration ended with the status "+m.Status+"."))
-		return
+	failed := m.Status == MigrationError || m.Status == MigrationCancelled || m.Status == MigrationReverted
+	message := "Moved from " + s.t.hostInText(m.From) + " to " + s.t.hostInText(cmp.Or(m.To, in.Node)) + "."
+	if failed {
+		message = cmp.Or(op.Failure, "The migration ended with the status "+m.Status+".")
 	}
-	s.announceInstance(in, action, false, "Moved from "+s.t.hostInText(m.From)+" to "+s.t.hostInText(cmp.Or(m.To, in.Node))+".")
+	s.because(s.announceInstance(in, action, failed, message), s.moveCause(in, op))
 }

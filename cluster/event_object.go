@@ -5,7 +5,8 @@ type eventObject struct {
 	id, name string
 	owner    ProjectID
 	found    bool
-	record   any // a pointer, or nil
+	record   any          // a pointer, or nil
+	servers  []InstanceID // see tables.serversOf
 
 	values []auditedValue // see tables.auditedObject
 }
@@ -45,6 +46,7 @@ func (t *tables) objectTypeNamed(name string) eventObjectType {
 func (t *tables) describeObject(objectType, id string) eventObject {
 	if kind := t.objectTypeNamed(objectType); kind.find != nil && id != "" {
 		if o := kind.find(t, id); o.found {
+			o.servers = t.serversOf(o.record)
 			return o
 		}
 	}

@@ -4,6 +4,9 @@ func (s identityState) putProject(p *Project) {
 	var name string
 	if old, ok := s.t.projects.Set(p.ID, p); ok {
 		name = within(old.Domain, old.Name)
+		if old.Name != p.Name {
+			s.quota().remeterProject(p.ID)
+		}
 	} else {
 		s.network().indexDefaultGroup(p.ID)
 	}

@@ -340,6 +340,7 @@ type InstanceTimes struct {
 	Updated    Time `json:"updated"`
 	Launched   Time `json:"launched,omitempty"`
 	Terminated Time `json:"terminated,omitempty"`
+	Period     Time `json:"period,omitempty" since:"19"` // when it last got another flavor or project
 }
 
 // WaitsForNode reports whether the leader has to place the instance.

@@ -30,6 +30,9 @@ const (
 
 	resultSuccess = "Success"
 	resultError   = "Error"
+
+	// resultSuperseded ends an action that a later one replaces. It is stored as resultError, and makes no event.
+	resultSuperseded = "Superseded"
 )
 
 // signalActions are what signals to a live migration are called.
@@ -45,7 +48,7 @@ type asked struct {
 // begin records that an action on an instance begins. What was still under way is over: nobody waits for it.
 // With an event, its first step begins too.
 func (s instanceState) begin(in *Instance, kind string, by asked, event string) {
-	s.endActions(in, resultError, "superseded by "+kind)
+	s.endActions(in, resultSuperseded, "superseded by "+kind)
 	a := s.newAction(in, kind, by)
 	if event != "" {
 		a.Events = []Event{{Name: event, Node: in.Node, Started: s.t.meta.Time, Number: 1}}
@@ -81,7 +84,7 @@ func (a *Action) open() bool { return len(a.Events) > 0 && a.Events[len(a.Events
 func (s instanceState) beginVolume(in *Instance, v VolumeID, kind string, by asked, event string) {
 	for _, earlier := range s.actionsOf(in.ID) { // it is to go again before it has come
 		if earlier.Volume == v && earlier.open() {
-			s.finish(earlier, resultError, "superseded by "+kind)
+			s.finish(earlier, resultSuperseded, "superseded by "+kind)
 		}
 	}
 	a := s.newAction(in, kind, by)
@@ -148,6 +151,12 @@ func (s instanceState) endActions(in *Instance, result, details string) {
 
 // finish ends the step that an action is at, and with it the action.
 func (s instanceState) finish(a *Action, result, details string) {
+	switch result {
+	case resultError:
+		s.event().announceFailedAction(a, details)
+	case resultSuperseded:
+		result = resultError
+	}
 	c := *a
 	c.Events = slices.Clone(a.Events)
 	e := &c.Events[len(c.Events)-1]
@@ -174,6 +183,7 @@ func (s instanceState) recant(id InstanceID, number int64, why string) {
 	e.Result, e.Details, e.Finished = resultError, why, s.t.meta.Time
 	c.Message, c.Updated = resultError, s.t.meta.Time
 	s.putAction(&c)
+	s.event().announceFailedAction(a, why)
 }
 
 // lastAction gives the newest action of an instance that stands not aside, or nil.

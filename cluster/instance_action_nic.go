@@ -4,7 +4,7 @@ import "slices"
 
 // beginNICAction records that an instance begins to get or to lose a card.
 func (s instanceState) beginNICAction(in *Instance, mac string, t *transition, by By) {
-	s.endNICActions(in.ID, mac, resultError, "superseded by "+t.action) // it is to go again before it has come
+	s.endNICActions(in.ID, mac, resultSuperseded, "superseded by "+t.action) // it is to go again before it has come
 	a := s.newAction(in, t.action, asked{request: by.Request, project: by.Project, user: by.User})
 	a.Card = mac
 	a.Events = []Event{{Name: t.event, Node: in.Node, Started: s.t.meta.Time, Number: 1}}

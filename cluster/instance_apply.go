@@ -19,6 +19,7 @@ func (s instanceState) saveInstance(in *Instance) {
 	in.Revision, in.Times.Updated = s.t.meta.Index, s.t.meta.Time
 	s.abandonNICActions(in)
 	s.event().announceState(in)
+	s.quota().endServerPeriod(in)
 	s.putInstance(in)
 	s.settleFirmware(in)
 	s.volume().followedBy(in)
@@ -250,7 +251,7 @@ func (s instanceState) bury(in *Instance) {
 	s.endActions(in, resultSuccess, "")
 	for _, a := range s.actionsOf(in.ID) {
 		if a.open() && (a.Volume != "" || a.Card != "") {
-			s.finish(a, resultError, "superseded by "+actionDelete)
+			s.finish(a, resultSuperseded, "superseded by "+actionDelete)
 		}
 	}
 	s.network().releasePorts(in)

@@ -153,7 +153,7 @@ func (s instanceState) failLiveResize(in *Instance, has GuestSize, reason string
 	}
 	in.Spec.Flavor, in.Mode.GrowsFrom = *flavor, nil
 	why := clip(outcome+" Cause: "+reason, maxText)
-	s.event().announceInstance(in, "server.resize_ended", true, why)
+	s.event().because(s.event().announceInstance(in, "server.resize_ended", true, why), s.event().stateCause(in))
 	return why
 }
 
@@ -177,7 +177,9 @@ func (s instanceState) finishLiveResize(in *Instance, v *verdict, warning string
 			v.why = warning
 		}
 	}
-	s.event().announceInstance(in, "server.resize_ended", false, message)
+	e := s.event().announceInstance(in, "server.resize_ended", false, message)
+	e.Private = warning == "" // The server's users have to act on a warning.
+	s.event().because(e, s.event().stateCause(in))
 }
 
 // outgrowReplica makes an instance's replica stale unless it grows together with the root disk.

@@ -23,6 +23,7 @@ func (s instanceState) putInstance(in *Instance) {
 	s.account(old, in)
 	s.enlist(old, in)
 	s.quota().accountUser(old, in)
+	s.quota().remeter(UsageOfServer, string(in.ID))
 }
 
 // underWay keeps the indexes of instances with an operation and of those that no node has built yet, and the record of their moves.
@@ -63,6 +64,7 @@ func (s instanceState) dropInstance(in *Instance) {
 	s.account(in, nil)
 	s.enlist(in, nil)
 	s.quota().accountUser(in, nil)
+	s.quota().remeter(UsageOfServer, string(in.ID))
 }
 
 // claim is room that is taken on a node.
@@ -220,7 +222,7 @@ func migrationKey(m *Migration) string { return sortable(uint64(m.Number)) }
 func (s instanceState) putMigration(m *Migration) { s.t.migrations.Set(migrationKey(m), m) }
 
 // forgetDeleted drops the records of instances that are gone for long, and, when there are too many, the oldest of the project that has most: none loses its own for what
-// another one deletes. How long they ran is added to the sums of their days.
+// another one deletes. How long they ran is kept.
 func (s instanceState) forgetDeleted() {
 	now := s.t.meta.Time
 	for {

@@ -119,6 +119,7 @@ func (s networkState) putFloatingIP(f *FloatingIP) {
 		s.t.floatingIPsTo.Set(key(string(target), string(f.ID)), f.ID)
 	}
 	s.quota().use(f.Project, Usage{FloatingIPs: 1})
+	s.quota().remeterFloatingIP(f)
 	s.floatingIPChanged(f)
 }
 
@@ -129,6 +130,7 @@ func (s networkState) dropFloatingIP(f *FloatingIP) {
 		s.t.floatingIPsTo.Delete(key(string(target), string(f.ID)))
 	}
 	s.quota().use(f.Project, Usage{FloatingIPs: -1})
+	s.quota().remeterFloatingIP(f)
 	s.floatingIPChanged(f)
 }
 

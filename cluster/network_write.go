@@ -63,6 +63,7 @@ func (s networkState) putPort(p *Port) {
 		s.membersChanged(g)
 	}
 	s.quota().use(p.Project, Usage{Ports: 1})
+	s.quota().remeterPort(p)
 	s.portChanged(p)
 }
 
@@ -84,5 +85,6 @@ func (s networkState) dropPort(p *Port) {
 		s.membersChanged(g)
 	}
 	s.quota().use(p.Project, Usage{Ports: -1})
+	s.quota().remeterPort(p)
 	s.portChanged(p)
 }

@@ -6,7 +6,11 @@ import (
 )
 
 func (quotaState) settleSteps() []settleStep {
-	return []settleStep{settleAt(stageExpire, quotaState.forgetArchivedUsage)}
+	return []settleStep{
+		settleAt(stageExpire, quotaState.forgetServerPeriods),
+		settleAt(stageExpire, quotaState.forgetArchivedUsage),
+		settleAt(stageExpire, quotaState.forgetUsageLines),
+	}
 }
 
 // checkProjectEmpty covers everything that Usage counts, whichever domain stores it.
@@ -35,6 +39,11 @@ func (s quotaState) dropProjects(gone deletedProjects) {
 	}
 }
 
-func (quotaState) verify(*verifier)                         {}
+func (quotaState) verify(c *verifier) {
+	if !c.saved {
+		c.meters()
+	}
+}
+
 func (quotaState) nodeChanged(nodeChange)                   {}
 func (quotaState) eventObjects() map[string]eventObjectType { return nil }

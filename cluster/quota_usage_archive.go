@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// ArchivedUsage is one day's usage by the instances of a project whose records have been purged.
+// ArchivedUsage is one day's usage by the instances of a project of which neither a record nor a ServerPeriod is left.
 type ArchivedUsage struct {
 	Project ProjectID `json:"project"`
 	Day     Time      `json:"day"`           // its first moment, UTC

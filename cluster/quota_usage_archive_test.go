@@ -9,7 +9,7 @@ import (
 // One project makes and deletes more servers than are remembered, a minute each; another one had a single server, before all of them. That one is still listed, and the
 // minutes of all are counted.
 func TestSpent_HasWhatForgottenInstancesUsed(t *testing.T) {
-	w := newTestCluster(t)
+	w := lastReleaseCluster(t)
 	w.do(&PutProject{Project: Project{ID: "p2", Name: "p2"}})
 	const ran = time.Minute
 	do := func(op Op) {
@@ -55,7 +55,7 @@ func TestSpent_HasWhatForgottenInstancesUsed(t *testing.T) {
 // A server ran from one evening to the morning two days later, and is forgotten after a month: each of the three days has its hours. They are forgotten, too, after
 // more than a year.
 func TestSpent_IsTheDaysThatItWasSpentOn(t *testing.T) {
-	w := newTestCluster(t)
+	w := lastReleaseCluster(t)
 	w.now = At(time.Date(2026, 3, 1, 18, 0, 0, 0, time.UTC)) - Time(2*time.Second)
 	w.active("a")
 	w.now = At(time.Date(2026, 3, 3, 6, 0, 0, 0, time.UTC)) - Time(2*time.Second)
@@ -72,7 +72,7 @@ func TestSpent_IsTheDaysThatItWasSpentOn(t *testing.T) {
 	if got := pass(DeletedMemory + time.Hour); got != "2026-03-01 6h0m0s, 2026-03-02 24h0m0s, 2026-03-03 6h0m0s, " {
 		t.Errorf("got %s", got)
 	}
-	if got := pass(archivedUsageRetention); got != "" {
+	if got := pass(usageRetention); got != "" {
 		t.Errorf("after a year there is %s", got)
 	}
 }

@@ -8,23 +8,19 @@ func archivedUsageKey(x *ArchivedUsage) string {
 
 func (s quotaState) putArchivedUsage(x *ArchivedUsage) { s.t.archivedUsage.Set(archivedUsageKey(x), x) }
 
-// archiveUsage adds what an instance used to the sums of the days that it ran on, before its record goes. What is older than archivedUsageRetention is not kept.
-func (s quotaState) archiveUsage(in *Instance) {
-	if in.Times.Launched == 0 {
-		return
-	}
-	oldest := s.t.meta.Time.Add(-archivedUsageRetention).day()
-	f := &in.Spec.Flavor
-	for from := max(in.Times.Launched, oldest); from < in.Times.Terminated; from = from.day().Add(Day) {
-		ran := min(in.Times.Terminated, from.day().Add(Day)).Sub(from).Milliseconds()
-		x := ArchivedUsage{Project: in.Project, Day: from.day()}
+// addToDays adds a period that is not kept to the sums of its days. What is older than usageRetention is left out.
+func (s quotaState) addToDays(p *ServerPeriod) {
+	oldest := s.t.meta.Time.Add(-usageRetention).day()
+	for from := max(p.From, oldest); from < p.To; from = from.day().Add(Day) {
+		ran := min(p.To, from.day().Add(Day)).Sub(from).Milliseconds()
+		x := ArchivedUsage{Project: p.Project, Day: from.day()}
 		if old, ok := s.t.archivedUsage.Get(archivedUsageKey(&x)); ok {
 			x = *old
 		}
 		x.Ran += ran
-		x.VCPUs += ran * f.VCPUs
-		x.DiskGiB += ran * (f.DiskGiB + f.Ephemeral)
-		x.Memory += ran * f.MemoryMiB / time.Second.Milliseconds()
+		x.VCPUs += ran * p.VCPUs
+		x.DiskGiB += ran * p.DiskGiB
+		x.Memory += ran * p.MemoryMiB / time.Second.Milliseconds()
 		s.putArchivedUsage(&x)
 	}
 }
@@ -33,7 +29,7 @@ func (s quotaState) archiveUsage(in *Instance) {
 func (s quotaState) forgetArchivedUsage() {
 	for {
 		_, x, ok := s.t.archivedUsage.Min()
-		if !ok || s.t.archivedUsage.Len() <= maxArchivedUsage && x.Day.Add(archivedUsageRetention) >= s.t.meta.Time.day() {
+		if !ok || s.t.archivedUsage.Len() <= maxArchivedUsage && x.Day.Add(usageRetention) >= s.t.meta.Time.day() {
 			return
 		}
 		s.t.archivedUsage.Delete(archivedUsageKey(x))

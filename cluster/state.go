@@ -26,6 +26,9 @@ type state struct {
 	// unsettledClaims are the nodes and instances whose claims may be unnecessary now; see releaseHardware.
 	unsettledClaims []string
 
+	// unmetered are the subjects whose usage the present command may have changed; see settleMeters.
+	unmetered []meteredID
+
 	// former are the records that the present command has replaced; see setAsideReleased.
 	former formerRecords
 

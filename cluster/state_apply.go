@@ -11,10 +11,12 @@ func (s *state) Apply(index uint64, commands []Command) ([]Result, error) {
 	s.t.meta.Index = index
 	results := make([]Result, len(commands))
 	for i := range commands {
+		s.unmetered = s.unmetered[:0]
 		r, err := s.applyCommand(&commands[i])
 		if err != nil {
 			return nil, fmt.Errorf("apply entry %d: %w", index, err)
 		}
+		s.quota().settleMeters()
 		results[i] = r
 	}
 	return results, nil

@@ -87,7 +87,7 @@ func TestChecklist_EveryRecordIsKnownToTheHooks(t *testing.T) {
 			c.require(verifyFinds(t, sec, project), "verify", name, "may name a missing project: report its ID in the domain's verify hook")
 			c.require(!outlives(t, sec, project, &DeleteProject{ID: "doomed"}), "project deletion", name,
 				"outlives its project: handle it in the domain's checkProjectEmpty or dropProjects hook")
-			c.require(hasQuota(t, sec, busy.log), "quota", name, "has no quota: add a QuotaName to DefaultQuota, and refuse with OverQuota")
+			c.require(c.exempt["quota: "+name] || hasQuota(t, sec, busy.log), "quota", name, "has no quota: add a QuotaName to DefaultQuota, and refuse with OverQuota")
 		}
 		if node, placed := referringTo(record, NodeID("doomed")); placed {
 			c.require(verifyFinds(t, sec, node), "verify", name, "may name a missing node: report its ID in the domain's verify hook")

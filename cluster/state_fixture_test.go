@@ -16,6 +16,8 @@ type testCluster struct {
 	index uint64
 	now   Time
 	log   []Command // all that apply was given
+
+	clockStands bool // otherwise each command takes a second
 }
 
 const (
@@ -77,7 +79,9 @@ func someFlavor() Flavor {
 func (w *testCluster) apply(c Command) Result {
 	w.t.Helper()
 	w.index++
-	w.now = w.now.Add(time.Second)
+	if !w.clockStands {
+		w.now = w.now.Add(time.Second)
+	}
 	if c.Time == 0 {
 		c.Time = w.now
 	}

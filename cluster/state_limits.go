@@ -59,10 +59,15 @@ const (
 	DeletedMemory = 30 * 24 * time.Hour
 	maxDeleted    = 5000
 
-	// archivedUsageRetention and maxArchivedUsage limit the ArchivedUsage records, of which there
-	// is one for each project and day. The oldest days are dropped first.
-	archivedUsageRetention = 400 * Day
-	maxArchivedUsage       = 131_072
+	// usageRetention is how long usage is kept. maxArchivedUsage limits the ArchivedUsage records, of which
+	// there is one for each project and day. The oldest days are dropped first.
+	usageRetention   = 400 * Day
+	maxArchivedUsage = 131_072
+
+	// maxServerPeriods limits the stored ServerPeriod records, and maxEndedLines the lines that one project's
+	// statement has for subjects that ended in its month.
+	maxServerPeriods = 50_000
+	maxEndedLines    = 2_000
 
 	// tokenMemory is how long an expired join token is kept, so that a node that repeats its enrolment is
 	// told what is wrong.

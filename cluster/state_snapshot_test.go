@@ -38,6 +38,7 @@ func busyTown(t testing.TB) *testCluster {
 	w.do(&ForgetInstance{ID: "formerly"})
 	w.now = w.now.Add(DeletedMemory + time.Hour)
 	w.do(&PutPort{Port: *somePort("alone", "alone")})
+	w.s.quota().addToDays(&ServerPeriod{Project: home, From: w.now.Add(-time.Hour), To: w.now})
 	w.active("a")
 	w.do(&PutServerGrant{Grant: ServerGrant{Server: "a", User: "u2"}})
 	w.do(w.saveFirmware("a", "variables", "keys"))

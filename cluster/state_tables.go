@@ -122,6 +122,8 @@ type meta struct {
 	Rebalancing bool `json:"rebalancing,omitempty"` // see View.Rebalancing
 
 	NetworksClosed bool `json:"networks_closed,omitempty"` // closeNetworkDefaults has nothing to do
+
+	Metered Time `json:"metered,omitempty" since:"19"` // when the meters began; see settleMeters
 }
 
 const sep = "\x00"

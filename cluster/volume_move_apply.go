@@ -220,7 +220,11 @@ func (s volumeState) abandonDiskMove(m DiskMove, as DiskMoveState, why string) {
 
 func (s volumeState) announceDiskMove(m *DiskMove, message string) {
 	if in, ok := s.t.instances.Get(m.Instance); ok {
-		s.event().announceInstance(in, "server.disk_moved", !m.Switched(), message)
+		cause := s.t.requestOf(m.User)
+		if m.Drain != "" {
+			cause = "the drain of the pool " + m.From
+		}
+		s.event().because(s.event().announceInstance(in, "server.disk_moved", !m.Switched(), message), cause)
 	} else if v, ok := s.t.volumes.Get(m.Volume); ok {
 		s.announceVolume(v, "volume.moved", !m.Switched(), message)
 	}

@@ -170,5 +170,6 @@ func (s volumeState) finishVolumeRecovery(o *FinishVolumeRecovery) ([]string, *E
 func (s volumeState) announceVolume(v *Volume, action string, failed bool, message string) {
 	e := &LogEvent{Action: action, Failed: failed, Message: message, ObjectType: "volume", Object: string(v.ID), ObjectName: v.Name}
 	s.event().setEventProject(e, v.Project)
+	s.event().link(e, s.t.serversOf(v)...)
 	s.event().announce(e)
 }

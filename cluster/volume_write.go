@@ -71,6 +71,7 @@ func (s volumeState) putVolume(v *Volume) {
 		s.t.groupVolumes.Set(key(string(v.Group), string(v.ID)), v.ID)
 	}
 	s.quota().store(v.Project, v.charge(), 1)
+	s.quota().remeterVolume(v)
 	s.reserve(v.File.Node, v.space().Add(v.retypeTaken()), 1)
 	s.reserve(v.File.Next.Node, v.space(), 1)
 }
@@ -106,6 +107,7 @@ func (s volumeState) unindexVolume(v *Volume) {
 		s.t.transfers.Delete(string(v.Transfer.ID))
 	}
 	s.quota().store(v.Project, v.charge(), -1)
+	s.quota().remeterVolume(v)
 	s.reserve(v.File.Node, v.space().Add(v.retypeTaken()), -1)
 	s.reserve(v.File.Next.Node, v.space(), -1)
 }

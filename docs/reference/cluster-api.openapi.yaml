@@ -1655,6 +1655,11 @@ paths:
           schema:
             type: string
         - in: query
+          name: server
+          required: false
+          schema:
+            type: string
+        - in: query
           name: object
           required: false
           schema:
@@ -4943,6 +4948,39 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Show the state's hash
       x-access: administrator
+  /statement:
+    get:
+      externalDocs:
+        url: usage.md#monthly-statement
+      operationId: getStatement
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: query
+          name: month
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: project
+          required: false
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  statement:
+                    $ref: '#/components/schemas/Statement'
+                required:
+                  - statement
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show what each project and each server used in a month
+      x-access: reader
   /status:
     get:
       externalDocs:
@@ -7455,6 +7493,8 @@ components:
       properties:
         action:
           type: string
+        cause:
+          type: string
         changes:
           items:
             $ref: '#/components/schemas/EventChange'
@@ -7477,6 +7517,12 @@ components:
             - succeeded
             - failed
           type: string
+        sentence:
+          type: string
+        servers:
+          items:
+            type: string
+          type: array
         source:
           type: string
         time:
@@ -7489,6 +7535,7 @@ components:
         - time
         - action
         - result
+        - sentence
       type: object
     EventChange:
       properties:
@@ -7517,6 +7564,10 @@ components:
       properties:
         dropped:
           type: boolean
+        earlier:
+          items:
+            $ref: '#/components/schemas/Event'
+          type: array
         events:
           items:
             $ref: '#/components/schemas/Event'
@@ -9418,6 +9469,24 @@ components:
       required:
         - project_sites
       type: object
+    ProjectStatement:
+      properties:
+        hours:
+          $ref: '#/components/schemas/UsageHours'
+        id:
+          type: string
+        lines:
+          items:
+            $ref: '#/components/schemas/StatementLine'
+          type: array
+        name:
+          type: string
+      required:
+        - id
+        - name
+        - hours
+        - lines
+      type: object
     ProtectPlan:
       properties:
         mail_id:
@@ -10993,6 +11062,55 @@ components:
         - hash
         - violations
       type: object
+    Statement:
+      properties:
+        final:
+          type: boolean
+        from:
+          format: date-time
+          type: string
+        month:
+          type: string
+        pools:
+          items:
+            type: string
+          type: array
+        projects:
+          items:
+            $ref: '#/components/schemas/ProjectStatement'
+          type: array
+        to:
+          format: date-time
+          type: string
+      required:
+        - month
+        - from
+        - to
+        - final
+        - pools
+        - projects
+      type: object
+    StatementLine:
+      properties:
+        hours:
+          $ref: '#/components/schemas/UsageHours'
+        id:
+          type: string
+        name:
+          type: string
+        type:
+          enum:
+            - server
+            - volume
+            - floating_ip
+            - others
+          type: string
+      required:
+        - type
+        - id
+        - name
+        - hours
+      type: object
     Status:
       properties:
         checks:
@@ -11581,6 +11699,33 @@ components:
         - step
         - times
         - series
+      type: object
+    UsageHours:
+      properties:
+        backup_gib:
+          type: number
+        disk_gib:
+          type: number
+        floating_ips:
+          type: number
+        memory_gib:
+          type: number
+        pools:
+          additionalProperties:
+            type: number
+          type: object
+        replica_gib:
+          type: number
+        vcpus:
+          type: number
+      required:
+        - vcpus
+        - memory_gib
+        - disk_gib
+        - pools
+        - replica_gib
+        - backup_gib
+        - floating_ips
       type: object
     Verification:
       properties:

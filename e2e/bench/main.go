@@ -170,6 +170,7 @@ func measurements() []measurement {
 		{"overload", "creates at multiples of the saturation rate", measureOverload},
 		{"list", "listing servers", measureList},
 		{"search", "search, and sorting by load, among 10,000 servers", measureSearch},
+		{"statement", "a month's statement of 10,000 servers", measureStatement},
 		{"status", "kilonova status among 10,000 servers", measureStatus},
 		{"why", "kilonova server why among 10,000 servers", measureWhy},
 		{"file", "kilonova cluster export and apply with 1,000 projects", measureClusterFile},

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/eventtext"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/internal/usertext"
 )
@@ -31,6 +32,10 @@ type Events struct {
 
 	// Dropped says that events after the ID in the parameter "after" were dropped from the log.
 	Dropped bool `json:"dropped,omitempty"`
+
+	// Earlier continues the last page of one server's history with the requests that the log no longer has.
+	// They come from Nova's actions, and have the ID 0.
+	Earlier []cluster.EventJSON `json:"earlier,omitempty"`
 }
 
 // eventQuery selects events.
@@ -38,6 +43,8 @@ type eventQuery struct {
 	admin   bool
 	project cluster.ProjectID           // "": all events
 	only    map[cluster.InstanceID]bool // see onlyServers
+
+	history *serverHistory // nil: the events of any object
 
 	object, objectType, user, result string
 	actions                          []string     // prefixes; none: all
@@ -61,6 +68,7 @@ func (q *eventQuery) matches(view *cluster.View, e *cluster.LogEvent) bool {
 	begins := func(prefix string) bool { return strings.HasPrefix(e.Action, prefix) }
 	return e.Action == cluster.ActionEventsDropped || (len(q.actions) == 0 || slices.ContainsFunc(q.actions, begins)) &&
 		(q.object == "" || q.object == e.Object || q.object == e.ObjectName || HasShortID(e.Object, q.object)) &&
+		(q.history == nil || q.history.has(e)) &&
 		(q.objectType == "" || q.objectType == e.ObjectType) &&
 		(q.user == "" || q.user == string(e.User) || q.user == e.UserName) &&
 		(q.result == "" || q.result == e.Result()) &&
@@ -73,8 +81,12 @@ func (q *eventQuery) hasWords(view *cluster.View, e *cluster.LogEvent) bool {
 		return true
 	}
 	j := q.render(view, e)
+	if j.Cause != "" { // as the web UI shows it
+		j.Cause = "Cause: " + j.Cause + "."
+	}
 	text := strings.ToLower(strings.Join([]string{
-		j.Action, j.Message, j.Changes.String(), j.User.Name, j.User.ID, j.Project.Name, j.Object.Name, j.Object.ID, j.Node, j.Source, j.RequestID,
+		j.Action, j.Message, strings.ReplaceAll(j.Changes.String(), " -> ", " -> → "), j.User.Name, j.User.ID, j.Project.Name, j.Object.Name, j.Object.ID, j.Node, j.Source, j.RequestID,
+		j.Sentence, j.Cause, j.Result, serverNames(view, e.Project, j.Servers),
 	}, "\n"))
 	return !slices.ContainsFunc(q.words, func(word string) bool { return !strings.Contains(text, word) })
 }
@@ -175,6 +187,9 @@ func (s *server) readEventQuery(r *http.Request) (*eventQuery, *cluster.View, er
 	default:
 		q.project = own
 	}
+	if ref := r.URL.Query().Get("server"); ref != "" && err == nil {
+		q.history = q.historyOf(view, ref)
+	}
 	return q, view, err
 }
 
@@ -234,12 +249,15 @@ func (q *eventQuery) page(view *cluster.View) Events {
 			page.Events = append(page.Events, q.render(view, e))
 		}
 	}
+	if q.history != nil && !q.forward && uint64(len(page.Events)) < q.limit {
+		page.Earlier = q.earlier(view)
+	}
 	return page
 }
 
 // render returns an event as the caller may see it.
 func (q *eventQuery) render(view *cluster.View, e *cluster.LogEvent) cluster.EventJSON {
-	j := e.JSON(q.admin)
+	j := eventtext.JSON(e, q.admin)
 	j.Message = rest.MessageFor(view, q.admin, j.Message)
 	return j
 }

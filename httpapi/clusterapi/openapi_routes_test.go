@@ -116,6 +116,8 @@ var operations = []operation{
 
 	{"GET /search?q&limit", reader, 200, nil, object{"results": []clusterapi.Found{}, "total": 0}, "Find objects by name, address or ID", "search.md#search"},
 	{"GET /server-tree?by&open&q&all_projects&limit", reader, 200, nil, clusterapi.ServerTree{}, "Group servers by host or project", "search.md#tree"},
+	{"GET /statement?month&project", reader, 200, nil, object{"statement": clusterapi.Statement{}},
+		"Show what each project and each server used in a month", "usage.md#monthly-statement"},
 	{"GET /capacity?range&node&project&pool", reader, 200, nil, object{"capacity": clusterapi.Capacity{}},
 		"Show the history and the trends of the cluster, a node, a project or a pool", "usage.md#capacity"},
 	{"GET /names?ids", reader, 200, nil, object{"results": []clusterapi.Found{}}, "Look up the names of objects", "search.md#names"},
@@ -158,7 +160,7 @@ var operations = []operation{
 	{"GET /tasks?limit", reader, 200, nil, clusterapi.Tasks{}, "List running and recent tasks", "tasks.md#tasks"},
 	{"GET /incidents", reader, 200, nil, object{"incidents": []clusterapi.Incident{}},
 		"List the hosts that do not answer, with their servers", "tasks.md#incidents"},
-	{"GET /events?limit&before&after&since&until&q&object&user&project&type&action&result&follow", reader, 200, nil, clusterapi.Events{},
+	{"GET /events?limit&before&after&since&until&q&server&object&user&project&type&action&result&follow", reader, 200, nil, clusterapi.Events{},
 		"List or stream events", "events.md"},
 	{"GET /webhooks", admin, 200, nil, object{"webhooks": []clusterapi.Webhook{}}, "List the webhooks", "events.md#webhooks"},
 	{"POST /webhooks", admin, 201, object{"webhook": clusterapi.NewWebhook{}}, object{"webhook": clusterapi.Webhook{}},
@@ -349,6 +351,7 @@ var schemaNames = map[string]string{
 
 var enums = map[string][]string{
 	"Trend.state":               {"full", "too_little_history", "no_growth", "growing", "distant", "filling"},
+	"StatementLine.type":        {"server", "volume", "floating_ip", "others"},
 	"Capacity.kind":             {"cluster", "node", "project", "pool"},
 	"CapacityResource.unit":     {"count", "bytes", "share"},
 	"Remedy.action":             clusterapi.RemedyActions(),

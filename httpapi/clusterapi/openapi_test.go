@@ -289,7 +289,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 		/ceph-pools/fast/space /shared-dir/space /nodes/node-1/disks`, "ID", webID)) {
 		e.do("GET "+path, "")
 	}
-	for _, path := range []string{"/server-tree", "/capacity?project=demo", "/tasks", "/incidents", "/search?q=web", "/names?ids=" + webID, "/instances?status=BUILD&sort=cpu&descending=true"} {
+	for _, path := range []string{"/server-tree", "/capacity?project=demo", "/statement", "/tasks", "/incidents", "/search?q=web", "/names?ids=" + webID, "/instances?status=BUILD&sort=cpu&descending=true"} {
 		e.do("GET "+path, "")
 	}
 	for _, request := range []string{"POST /nodes/node-1/undrain", "DELETE /tokens/t1", "DELETE /webhooks/chat", "POST /recovery"} {

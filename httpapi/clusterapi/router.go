@@ -295,6 +295,7 @@ func reply(status int, f func(*http.Request) (any, error)) http.HandlerFunc {
 func (s *server) overviewRoutes(r chi.Router) {
 	r.Get("/server-tree", s.scoped(s.serverTree))
 	r.Get("/capacity", s.scoped(s.showCapacity))
+	r.Get("/statement", s.scoped(s.showStatement))
 }
 
 // clientRoutes serve what a user needs to set up the command line.

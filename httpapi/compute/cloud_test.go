@@ -239,7 +239,7 @@ func TestUsage_CountsServersThatAreForgotten(t *testing.T) {
 			}
 		}
 	}
-	if got := string(l.do("demo", "2.40", "GET", path+"&marker="+string(l.server("demo", "later", nil)), nil).want(200).body); got != `{"tenant_usage":{}}` {
+	if got := string(l.do("demo", "2.40", "GET", path+"&marker="+string(id), nil).want(200).body); got != `{"tenant_usage":{}}` {
 		t.Errorf("the next page is %s", got)
 	}
 }

@@ -23,7 +23,7 @@ func (c *call) listActions() error {
 	}
 	all, next := c.history(in), ""
 	if c.Version >= 58 {
-		if err := c.checkQuery("limit", "marker", "changes-since", "changes-before", "kilonova:user_names"); err != nil {
+		if err := c.checkQuery("limit", "marker", "changes-since", "changes-before"); err != nil {
 			return err
 		}
 		if all, next, err = c.pageOfActions(all); err != nil {
@@ -84,9 +84,6 @@ func (c *call) writeAction(j *writer, a *cluster.Action) {
 	j.field("action", a.Kind).field("instance_uuid", string(a.Instance)).field("request_id", a.Request)
 	j.fieldOrNull("user_id", string(a.User)).fieldOrNull("project_id", string(a.Project)).key("start_time").micros(a.Started)
 	j.fieldOrNull("message", c.forCaller(a.Message))
-	if u, ok := c.View.User(a.User); ok && c.R.URL.Query().Has("kilonova:user_names") { // The project's events name the user, too.
-		j.field("kilonova:user_name", u.Name)
-	}
 	if c.Version >= 58 {
 		j.key("updated_at").micros(a.Updated)
 	}

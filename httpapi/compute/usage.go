@@ -3,6 +3,7 @@ package compute
 import (
 	"cmp"
 	"iter"
+	"maps"
 	"math"
 	"net/http"
 	"slices"
@@ -45,25 +46,27 @@ func (c *call) period() (period, error) {
 	if p.start > p.stop {
 		return p, bad("Invalid start time. The start time cannot occur after the end time.")
 	}
+	if p.stop < p.now { // The period has ended, so its usage must not change any more.
+		view, err := rest.ViewPast(c.R, c.Backend, p.stop)
+		if err != nil {
+			return p, err
+		}
+		c.View = view
+	}
 	return p, nil
 }
 
-// end is when a server stopped to be, or now.
-func (p *period) end(in *cluster.Instance) cluster.Time {
-	if in.Times.Terminated != 0 {
-		return in.Times.Terminated
-	}
-	return p.now
+// end is when a server's period ended, or now.
+func (p *period) end(x *cluster.ServerPeriod) cluster.Time { return cmp.Or(x.To, p.now) }
+
+// overlaps tells whether a server's period has some time of this one.
+func (p *period) overlaps(x *cluster.ServerPeriod) bool {
+	return x.From != 0 && x.From < p.stop && p.end(x) > p.start
 }
 
-// within tells whether a server ran at some time of the period.
-func (p *period) within(in *cluster.Instance) bool {
-	return in.Times.Launched != 0 && in.Times.Launched <= p.stop && p.end(in) >= p.start
-}
-
-// hours is how long a server ran in the period.
-func (p *period) hours(in *cluster.Instance) float64 {
-	return max(0, min(p.end(in), p.stop).Sub(max(in.Times.Launched, p.start)).Hours())
+// hours is how much of a server's period is in this one.
+func (p *period) hours(x *cluster.ServerPeriod) float64 {
+	return max(0, min(p.end(x), p.stop).Sub(max(x.From, p.start)).Hours())
 }
 
 // spent is what servers used that ran in the period, and of which the cluster knows no more than the sums of their days. Of a day that is in the period in part, that
@@ -103,27 +106,52 @@ func (c *call) usageCandidates(project cluster.ProjectID, first cluster.Instance
 
 func compareIDs(a, b *cluster.Instance) int { return cmp.Compare(a.ID, b.ID) }
 
-// usageOf finds the servers that ran in the period, those of one project or all, by ID, and cuts a page out of them.
-func (c *call) usageOf(project cluster.ProjectID, p *period) (found []*cluster.Instance, next string, err error) {
+// usageOf finds the periods in which servers had one size in a project, or in any, and cuts a page of servers out of them.
+// They are sorted by server and time.
+func (c *call) usageOf(project cluster.ProjectID, p *period) (found []*cluster.ServerPeriod, next string, err error) {
 	page := rest.Page{Limit: math.MaxInt}
 	if c.Version >= usagePaged {
 		if page, err = rest.ParsePage(c.R, false); err != nil {
 			return nil, "", err
 		}
 	}
-	for _, candidates := range c.usageCandidates(project, cluster.InstanceID(page.Marker)) {
-		before := len(found)
-		for in := range candidates {
-			if len(found)-before > page.Limit { // There are enough for the marker and the page.
-				break
+	first, periods := cluster.InstanceID(page.Marker), map[cluster.InstanceID][]*cluster.ServerPeriod{}
+	sources := []iter.Seq[*cluster.ServerPeriod]{c.View.ServerPeriods(first)}
+	for _, servers := range c.usageCandidates(project, first) {
+		sources = append(sources, lastPeriods(servers))
+	}
+	for _, source := range sources {
+		servers, last := 0, cluster.InstanceID("")
+		for x := range source {
+			if x.Server < first || project != "" && project != x.Project || !p.overlaps(x) {
+				continue
 			}
-			if string(in.ID) >= page.Marker && (project == "" || project == in.Project) && p.within(in) {
-				found = append(found, in)
+			if x.Server != last {
+				if servers > page.Limit { // There are enough for the marker and the page.
+					break
+				}
+				servers, last = servers+1, x.Server
+			}
+			periods[x.Server] = append(periods[x.Server], new(*x))
+		}
+	}
+	ids, next, err := cutPage(slices.Sorted(maps.Keys(periods)), page, func(id cluster.InstanceID) string { return string(id) })
+	for _, id := range ids {
+		found = append(found, periods[id]...)
+	}
+	return found, next, err
+}
+
+// lastPeriods yields the last period of each server. Each is valid until the next.
+func lastPeriods(servers iter.Seq[*cluster.Instance]) iter.Seq[*cluster.ServerPeriod] {
+	return func(yield func(*cluster.ServerPeriod) bool) {
+		var x cluster.ServerPeriod
+		for in := range servers {
+			if x = in.LastPeriod(); !yield(&x) {
+				return
 			}
 		}
 	}
-	slices.SortFunc(found, compareIDs)
-	return cutPage(found, page, instanceID)
 }
 
 func (c *call) listUsage() error {
@@ -138,7 +166,7 @@ func (c *call) listUsage() error {
 	if err != nil {
 		return err
 	}
-	projects := map[cluster.ProjectID][]*cluster.Instance{}
+	projects := map[cluster.ProjectID][]*cluster.ServerPeriod{}
 	for _, in := range all {
 		projects[in.Project] = append(projects[in.Project], in)
 	}
@@ -149,7 +177,7 @@ func (c *call) listUsage() error {
 	var j writer
 	j.open('{').key("tenant_usages").open('[')
 	for id, servers := range sorted(projects) {
-		p.write(&j, id, servers, spent[id])
+		c.writeUsage(&j, &p, id, servers, spent[id])
 	}
 	j.close(']')
 	if next != "" {
@@ -184,7 +212,7 @@ func (c *call) showUsage() error {
 	if len(servers) == 0 && !before || id == "" {
 		j.open('{').close('}')
 	} else {
-		p.write(&j, id, servers, spent)
+		c.writeUsage(&j, &p, id, servers, spent)
 	}
 	if next != "" {
 		c.writeNext(&j, "tenant_usage_links", next)
@@ -193,17 +221,17 @@ func (c *call) showUsage() error {
 	return c.send(http.StatusOK, &j)
 }
 
-// write writes the usage of one project: of servers, and what others used before.
-func (p *period) write(j *writer, id cluster.ProjectID, servers []*cluster.Instance, sum used) {
+// writeUsage writes the usage of one project: of servers, and what others used before.
+func (c *call) writeUsage(j *writer, p *period, id cluster.ProjectID, servers []*cluster.ServerPeriod, sum used) {
 	j.open('{').field("tenant_id", string(id))
-	for _, in := range servers {
-		h, f := p.hours(in), &in.Spec.Flavor
-		sum = sum.plus(used{h, h * float64(f.VCPUs), h * float64(f.MemoryMiB), h * float64(f.DiskGiB+f.Ephemeral)})
+	for _, x := range servers {
+		h := p.hours(x)
+		sum = sum.plus(used{h, h * float64(x.VCPUs), h * float64(x.MemoryMiB), h * float64(x.DiskGiB)})
 	}
 	if p.detailed {
 		j.key("server_usages").open('[')
-		for _, in := range servers {
-			p.writeServer(j, in)
+		for _, x := range servers {
+			c.writeServerUsage(j, p, x)
 		}
 		j.close(']')
 	}
@@ -211,14 +239,14 @@ func (p *period) write(j *writer, id cluster.ProjectID, servers []*cluster.Insta
 	j.key("total_hours").float(sum.hours).key("start").micros(p.start).key("stop").micros(p.stop).close('}')
 }
 
-func (p *period) writeServer(j *writer, in *cluster.Instance) {
-	f := &in.Spec.Flavor
-	state := string(in.Status.VM)
-	if in.Times.Terminated != 0 {
-		state = "terminated"
+// writeServerUsage shows a period that has ended as a terminated server, so that clients count only the last as active.
+func (c *call) writeServerUsage(j *writer, p *period, x *cluster.ServerPeriod) {
+	state := "terminated"
+	if in, ok := c.View.Instance(x.Server); ok && x.To == 0 {
+		state = string(in.Status.VM)
 	}
-	j.open('{').key("hours").float(p.hours(in)).field("flavor", f.Name).field("instance_id", string(in.ID)).field("name", in.Spec.Name)
-	j.field("tenant_id", string(in.Project)).fieldNum("memory_mb", f.MemoryMiB).fieldNum("local_gb", f.DiskGiB+f.Ephemeral)
-	j.fieldNum("vcpus", f.VCPUs).key("started_at").micros(in.Times.Launched).key("ended_at").micros(in.Times.Terminated)
-	j.field("state", state).fieldNum("uptime", int64(p.end(in).Sub(in.Times.Launched).Seconds())).close('}')
+	j.open('{').key("hours").float(p.hours(x)).field("flavor", x.Flavor).field("instance_id", string(x.Server)).field("name", x.Name)
+	j.field("tenant_id", string(x.Project)).fieldNum("memory_mb", x.MemoryMiB).fieldNum("local_gb", x.DiskGiB)
+	j.fieldNum("vcpus", x.VCPUs).key("started_at").micros(x.From).key("ended_at").micros(x.To)
+	j.field("state", state).fieldNum("uptime", int64(p.end(x).Sub(x.From).Seconds())).close('}')
 }

@@ -164,6 +164,17 @@ var bodyActions = func() map[string]string {
 	return all
 }()
 
+// novaActions are the kinds of Nova's actions whose requests have events with another verb.
+var novaActions = map[string]string{
+	"live-migration": "live_migrate", "live_migration_cancel": "abort_migration", "live_migration_force_complete": "force_complete_migration",
+	"change_project": "transfer", "changeDevices": "update_devices", "enrollCertificates": "add_certificate", "rollbackSnapshot": "roll_back",
+}
+
+// ServerActionOf returns the action of an event for the kind of one of Nova's actions.
+func ServerActionOf(kind string) string {
+	return "server." + cmp.Or(novaActions[kind], snakeCase(kind))
+}
+
 // firstMember returns the name of the first member of a JSON object, or "".
 func firstMember(body []byte) string {
 	d := json.NewDecoder(bytes.NewReader(body))

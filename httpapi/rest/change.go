@@ -182,6 +182,24 @@ func Refresh(r *http.Request, b Backend) *cluster.View {
 	return x.view
 }
 
+// ViewPast returns a view whose time has reached t, which must have passed. What the view says of the time before t is
+// then final: no later command is applied earlier, however far the clock of its proposer is behind. An idle cluster
+// is sent an empty command for that. A stale read gets this node's view as it is.
+func ViewPast(r *http.Request, b Backend, t cluster.Time) (*cluster.View, error) {
+	view, err := View(r, b)
+	if err != nil || view.Time() >= t || asksStale(r) || view.StatementsFrom() == 0 {
+		return view, err
+	}
+	x := exchangeOf(r)
+	ctx, done := x.patience(r.Context())
+	defer done()
+	if _, err := b.Propose(ctx, cluster.Command{Time: t, Op: &cluster.RecordEvents{}}); err != nil {
+		return nil, err
+	}
+	x.view = nil
+	return View(r, b)
+}
+
 // Await holds a request until this node's view is as done wants it, or for some time at most; what it reads next is new. Its slot serves others meanwhile. Unavailable
 // without a quorum, in the time that clients are promised.
 func Await(r *http.Request, b Backend, most time.Duration, done func(*cluster.View) bool) error {

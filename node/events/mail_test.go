@@ -72,8 +72,8 @@ func TestMail_SendsAlertsAtMostOnceAMinute(t *testing.T) {
 		if len(mails) != 1 {
 			t.Fatalf("%d mails followed", len(mails))
 		}
-		if _, subject, body := readMail(t, mails[0]); !strings.Contains(subject, `Node "n9" does not answer (and 2`) ||
-			!strings.Contains(body, `Node "n9"`) || !strings.Contains(body, "Further events backup.failed: ") {
+		if _, subject, body := readMail(t, mails[0]); !strings.Contains(subject, `Host "n9" stopped answering (and 2`) ||
+			!strings.Contains(body, `Host "n9"`) || !strings.Contains(body, "Further events backup.failed: ") {
 			t.Errorf("the mail is %s", mails[0])
 		}
 	})

@@ -8,6 +8,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/eventtext"
 )
 
 const (
@@ -45,7 +46,7 @@ func payload(format cluster.WebhookFormat, events []*cluster.LogEvent, now time.
 		}
 		all := make([]cluster.EventJSON, len(events))
 		for i, e := range events {
-			all[i] = e.JSON(true)
+			all[i] = eventtext.JSON(e, true)
 		}
 		fields, n = map[string]any{"events": all, "text": text}, len(events)
 	}

@@ -20,10 +20,10 @@ func TestSentence_NamesWhoDidWhat(t *testing.T) {
 		}
 	}
 	for want, e := range map[string]cluster.LogEvent{
-		"User `al@example.org` asked to reboot server `web-1` in project `shop`.":               server("server.reboot", "al@example.org", false, ""),
-		"⚠️ User `al` failed to attach volume for server `web-1` in project `shop`: `409 Busy`": server("server.attach_volume", "al", true, "409 Busy"),
-		"⚠️ Server `web-1` in project `shop` could not fail over: `No node fits.`":              server("server.failover_ended", "", true, "No node fits."),
-		"Server `web-1` in project `shop` reports: new thing.":                                  server("server.new_thing", "", false, ""),
+		"User `al@example.org` asked to reboot server `web-1` in project `shop`.":                server("server.reboot", "al@example.org", false, ""),
+		"⚠️ User `al` failed to attach a volume to server `web-1` in project `shop`: `409 Busy`": server("server.attach_volume", "al", true, "409 Busy"),
+		"⚠️ Server `web-1` in project `shop` could not restart on another host: `No node fits.`": server("server.failover_ended", "", true, "No node fits."),
+		"Server `web-1` in project `shop` reports: new thing.":                                   server("server.new_thing", "", false, ""),
 		"⚠️ Backup `b` has failed: `Could not save the cluster's state.`": {
 			Time: cluster.At(now), Action: "backup.failed", Failed: true, ObjectType: "backup", ObjectName: "b",
 			Message: "Could not save cluster 7a23d466-b818-43d2-b722-ca9711f43cf4.",

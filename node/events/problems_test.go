@@ -36,7 +36,7 @@ func TestWatchProblems_RecordsWhatLastsOnceForEachObject(t *testing.T) {
 				got = append(got, headline(e, quoted)+": "+e.Message)
 			}
 		}
-		if want := []string{"Cluster has a problem: a See kilonova status.", "Cluster has a problem: a, b See kilonova status."}; !slices.Equal(got, want) {
+		if want := []string{"The cluster has a problem: a See kilonova status.", "The cluster has a problem: a, b See kilonova status."}; !slices.Equal(got, want) {
 			t.Errorf("the alerts are %q", got)
 		}
 	})

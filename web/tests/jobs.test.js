@@ -303,7 +303,7 @@ async function mistakes({ cluster, api, job }) {
     await awaitAction(api, server.id, /roll/);
     user.tookAtMost(3, "Roll back");
     await user.tab("History");
-    await user.row(/rollback snapshot\s*admin/).waitFor();
+    await user.row(/admin asked to roll back to server snapshot/).waitFor();
   });
 
   await job("Schedule backups", async (user, server) => {

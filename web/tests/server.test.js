@@ -45,11 +45,11 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
       assert.equal((await actions())[0].message, null);
       return awaitStatus(cluster.api, id, status);
     };
-    return { id, page, show, act, actions };
+    return { id, page, show, act };
   };
 
   await it("power actions are offered by state", async (t) => {
-    const { page, act, actions } = await open(t, data.member, "power");
+    const { page, act } = await open(t, data.member, "power");
     await act("Stop", "SHUTOFF", {});
     await page.getByRole("button", { name: "Start" }).waitFor();
     await page.getByRole("button", { name: "Actions", exact: true }).click();
@@ -74,12 +74,13 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await act("Leave rescue mode", "ACTIVE");
 
     await openTab(page, "History");
-    const rows = page.getByRole("table", { name: "Actions" }).locator("tbody tr");
-    await rows.first().getByText("unrescue").waitFor();
-    assert.equal(await rows.count(), (await actions()).length);
-    await page.getByRole("table", { name: "Events" }).getByText(data.member.name).first().waitFor();
+    const asked = page.getByRole("row", {
+      name: `${data.member.name} asked to end the rescue mode of server power`,
+    });
+    await asked.waitFor();
+    await page.getByText(`Cause: a request of ${data.member.name}.`).first().waitFor();
     await checkScreen(page, "server-history");
-    await rows.first().getByRole("button").click();
+    await asked.getByRole("button").click();
     await page.getByRole("dialog").getByText("Success").waitFor();
     await checkScreen(page, "server-steps");
   });

@@ -116,10 +116,7 @@ suite("the recycle bin and templates", { size: 1 }, async (it, { cluster, browse
     await submitDialog(page);
     await awaitStatus(api, off.id, "SHUTOFF");
     await openTab(page, "History");
-    await page
-      .getByRole("table", { name: "Actions" })
-      .getByRole("row", { name: /stop shop-member/ })
-      .waitFor();
+    await page.getByRole("row", { name: /shop-member asked to power off server/ }).waitFor();
     await page.goto("/ui/servers?name=power");
     await page.getByLabel("Select all").check();
     await click(page, "Stop");

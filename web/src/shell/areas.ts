@@ -45,6 +45,7 @@ const Templates = lazyPage(() => import("../pages/servers/TemplateList"));
 const RecycleBin = lazyPage(() => import("../pages/servers/RecycleBin"));
 const Settings = lazyPage(() => import("../pages/settings/Settings"));
 const Start = lazyPage(() => import("../pages/start/Start"));
+const Statement = lazyPage(() => import("../pages/statement/StatementPage"));
 const Storage = lazyPage(() => import("../pages/storage/Storage"));
 const VolumeGroups = lazyPage(() => import("../pages/storage/VolumeGroups"));
 const Snapshots = lazyPage(() => import("../pages/volumes/Snapshots"));
@@ -66,6 +67,7 @@ export const areas: Area[] = [
   { path: "", label: "Overview", icon: LayoutDashboard, page: Overview },
   { path: "protection", label: "Protection", under: "", page: Protection },
   { path: "capacity", label: "Capacity", under: "", page: Capacity },
+  { path: "statement", label: "Statement", under: "", page: Statement },
   { path: "servers", label: "Servers", icon: Monitor, page: Servers },
   { path: "templates", label: "Templates", under: "servers", page: Templates },
   { path: "recycle-bin", label: "Recycle bin", under: "servers", page: RecycleBin },

@@ -30,6 +30,7 @@ interface Destination {
 const areaWords: Record<string, string | undefined> = {
   "": "dashboard health problems status",
   capacity: "graphs history trend forecast full load usage month year quota",
+  statement: "monthly usage hours billing showback chargeback invoice csv",
   events: "audit log alerts",
   servers: "vms virtual machines instances guests",
   flavors: "sizes",

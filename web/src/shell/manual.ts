@@ -19,6 +19,7 @@ const pages: [RegExp, string][] = [
   [/^\/recycle-bin/, "operations/protect.md#undo-a-delete"],
   [/^\/protection/, "operations/protect.md"],
   [/^\/capacity/, "reference/usage.md#capacity"],
+  [/^\/statement/, "reference/usage.md#monthly-statement"],
   [/^\/events/, "operations/events.md"],
   [/^\/(start|keys)/, "operations/first-server.md"],
   [/^\/incident/, "operations/host-failure.md"],

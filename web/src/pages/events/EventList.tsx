@@ -1,4 +1,5 @@
 import { useQuery } from "@tanstack/react-query";
+import type { ReactNode } from "react";
 import { Link } from "react-router";
 import { api, cluster, withQuery } from "../../api/client";
 import { anyId, pageOf } from "../../api/names";
@@ -17,7 +18,6 @@ import {
   Time,
 } from "../../components";
 import { count, nameOf, parseTime, printable } from "../../format";
-import { sentenceOf } from "./sentence";
 import { liveKey, useEventStream } from "./stream";
 import "./events.css";
 
@@ -25,7 +25,10 @@ type ClusterEvent = Schemas["Event"];
 
 /** The filters in the URL of the Events page. "from" and "to" are local dates, and the others the API's. */
 export type EventFilter = Partial<
-  Record<"object" | "project" | "user" | "action" | "result" | "before" | "q" | "from" | "to", string>
+  Record<
+    "server" | "object" | "project" | "user" | "action" | "result" | "before" | "q" | "from" | "to",
+    string
+  >
 >;
 
 /** Returns a time of a date as the API takes it. Years that are still being typed count as no date. */
@@ -64,31 +67,39 @@ function Changes({ changes }: { changes: Change[] }) {
   );
 }
 
+/** Splits an event's sentence at the name of its object, or at what it has of a nameless object's ID. */
+function aroundName({ sentence, object }: ClusterEvent): [string, string, string] | undefined {
+  if (!object) return undefined;
+  for (const name of object.name.trim() ? [object.name] : [object.id, object.id.slice(0, 8)]) {
+    const at = sentence.endsWith(` ${name}.`)
+      ? sentence.length - name.length - 1
+      : sentence.indexOf(` ${name} `) + 1;
+    if (name && at > 0)
+      return [printable(sentence.slice(0, at)), printable(name), printable(sentence.slice(at + name.length))];
+  }
+  return undefined;
+}
+
 function Sentence({ event }: { event: ClusterEvent }) {
   const { isAdmin } = useSession();
   const { object, action, result } = event;
-  const [before, after] = sentenceOf(event);
-  // A certificate has no name, but its ID begins with its kind.
-  const name = object?.type === "certificate" ? printable(object.id) : object && nameOf(object);
-  const label = object?.name ? name : name && <span className="mono">{name}</span>;
+  const parts = aroundName(event);
+  if (!object || !parts) return printable(event.sentence);
+  const [before, written, after] = parts;
+  const name = object.name.trim() ? nameOf(object) : written;
+  const label = object.name ? name : <span className="mono">{name}</span>;
   const gone = result === "succeeded" && /^\w+\.(deleted?|removed?)$/.test(action);
-  const page = object && !gone && object.type !== "user" && pageOf(object, isAdmin);
+  const page = !gone && object.type !== "user" && pageOf(object, isAdmin);
   return (
     <>
       {before}
-      {page ? (
-        <Link to={page}>{label}</Link>
-      ) : object?.type === "disk_move" ? (
-        <Message text={name ?? ""} />
-      ) : (
-        label
-      )}
+      {page ? <Link to={page}>{label}</Link> : object.type === "disk_move" ? <Message text={name} /> : label}
       {after}
     </>
   );
 }
 
-function EventDialog({ event }: { event: ClusterEvent }) {
+function EventDialog({ event, children }: { event: ClusterEvent; children?: ReactNode }) {
   const { object, user, project } = event;
   return (
     <InfoDialog title="Event" wide>
@@ -101,6 +112,7 @@ function EventDialog({ event }: { event: ClusterEvent }) {
           ["Time", parseTime(event.time).toLocaleString()],
           ["Action", <code>{printable(event.action)}</code>],
           ["Result", event.result],
+          !!event.cause && ["Cause", printable(event.cause)],
           ["Message", event.message && printable(event.message)],
           ["Object", object && printable(`${(object.type ?? "").replaceAll("_", " ")} ${object.name}`)],
           ["Object ID", object?.id && <code>{printable(object.id)}</code>],
@@ -109,9 +121,10 @@ function EventDialog({ event }: { event: ClusterEvent }) {
           !!event.node && ["Host", event.node],
           !!event.source && ["Client address", event.source],
           ["Request ID", event.request_id && <code>{event.request_id}</code>],
-          ["Event ID", event.id],
+          event.id > 0 && ["Event ID", event.id],
         ]}
       />
+      {children}
     </InfoDialog>
   );
 }
@@ -127,6 +140,7 @@ function Summary({ event, folded, withMessage }: Row & { withMessage: boolean })
   return (
     <div className={event.result === "failed" ? "event-summary failed" : "event-summary"}>
       <Sentence event={event} />{" "}
+      {event.cause && <span className="muted">Cause: {printable(event.cause)}.</span>}
       {!!folded && (
         <Link className="muted" to={withQuery("/events", { action: event.action, user: event.user?.id })}>
           {count(folded, "earlier login")}
@@ -144,11 +158,14 @@ function Summary({ event, folded, withMessage }: Row & { withMessage: boolean })
   );
 }
 
+/** The earlier requests of a server's history have no ID. */
+const keyOf = ({ id, time, action }: ClusterEvent) => String(id || time + action);
+
 /** Shows only the newest successful login of each user, and counts the others. Commands log in very often. */
 function foldLogins(events: ClusterEvent[]): Row[] {
   const logins = new Map<string, Required<Row>>();
   return events.flatMap((event) => {
-    const row: Required<Row> = { id: String(event.id), event, folded: 0 };
+    const row: Required<Row> = { id: keyOf(event), event, folded: 0 };
     const user =
       event.action === "user.login" && event.result === "succeeded" && (event.user ?? event.object)?.id;
     const newest = user && logins.get(user);
@@ -163,31 +180,33 @@ interface EventListProps {
   limit?: number;
   /** Leaves out the messages, the less important columns and the link to older events. */
   compact?: boolean;
+  /** Adds to the dialog of an event. */
+  details?: (event: ClusterEvent) => ReactNode;
 }
 
 /** Lists the newest events that match the filter, and adds new ones as they happen. */
-export function EventList({ filter = {}, limit = 20, compact = false }: EventListProps) {
+export function EventList({ filter = {}, limit = 20, compact = false, details }: EventListProps) {
   const { isAdmin } = useSession();
   const newest = !filter.before;
   const live = useEventStream(newest);
   // A compact list has no older pages, so it reads ahead to make up for what is folded.
   const read = compact ? limit * 5 : limit;
   const rowsOf = (events: ClusterEvent[]): Row[] =>
-    filter.action || filter.q ? events.map((event) => ({ id: String(event.id), event })) : foldLogins(events);
+    filter.action || filter.q ? events.map((event) => ({ id: keyOf(event), event })) : foldLogins(events);
   // The additional event shows whether there is an older page.
   const path = withQuery(`${cluster}/events`, { ...parametersOf(filter), limit: read + 1 });
   const query = useQuery({
     queryKey: [newest ? liveKey : "events", path],
-    queryFn: async ({ signal }) => (await api.get<Schemas["Events"]>(path, { signal })).events,
+    queryFn: ({ signal }) => api.get<Schemas["Events"]>(path, { signal }),
     refetchInterval: live ? poll.slow : poll.normal,
   });
   return (
     <Loaded query={query}>
-      {(events) => (
+      {({ events, earlier = [] }) => (
         <div className="stack event-list">
           <Table
             label="Events"
-            rows={rowsOf(events.slice(0, read)).slice(0, limit)}
+            rows={[...rowsOf(events.slice(0, read)).slice(0, limit), ...rowsOf(earlier)]}
             empty={Object.values(filter).some(Boolean) ? "No events match." : "There are no events yet."}
             columns={[
               { title: "Time", cell: ({ event }) => <Time value={event.time} /> },
@@ -197,7 +216,8 @@ export function EventList({ filter = {}, limit = 20, compact = false }: EventLis
               },
               isAdmin &&
                 !compact &&
-                !filter.object && {
+                !filter.object &&
+                !filter.server && {
                   title: "Project",
                   optional: true,
                   cell: ({ event }) => event.project && nameOf(event.project),
@@ -206,7 +226,11 @@ export function EventList({ filter = {}, limit = 20, compact = false }: EventLis
               {
                 title: "",
                 cell: ({ event }) => (
-                  <Button small variant="quiet" onClick={() => openDialog(<EventDialog event={event} />)}>
+                  <Button
+                    small
+                    variant="quiet"
+                    onClick={() => openDialog(<EventDialog event={event}>{details?.(event)}</EventDialog>)}
+                  >
                     Details
                   </Button>
                 ),

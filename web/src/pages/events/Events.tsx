@@ -3,13 +3,34 @@ import { useSearchParams } from "react-router";
 import { identity } from "../../api/client";
 import { poll, useList } from "../../api/query";
 import { useSession, type Named } from "../../auth/session";
-import { Badge, Button, Notice, Page, perform, SelectField, TextField, type Option } from "../../components";
+import {
+  Badge,
+  Button,
+  Message,
+  Notice,
+  Page,
+  perform,
+  SelectField,
+  TextField,
+  type Option,
+} from "../../components";
 import { nameOf, printable } from "../../format";
 import { exportEvents } from "./csv";
 import { EventList, parametersOf, type EventFilter } from "./EventList";
 import { useEventStream } from "./stream";
 
-const keys = ["object", "project", "user", "action", "result", "before", "q", "from", "to"] as const;
+const keys = [
+  "server",
+  "object",
+  "project",
+  "user",
+  "action",
+  "result",
+  "before",
+  "q",
+  "from",
+  "to",
+] as const;
 
 const actions: Option[] = [
   { value: "server.", label: "Servers" },
@@ -118,6 +139,17 @@ export default function Events() {
         {select("user", "User", optionsOf(users ?? [user]))}
         {isAdmin && select("project", "In project", optionsOf(projects))}
       </div>
+      {filter.server && (
+        <Notice
+          action={
+            <Button small onClick={() => change("server", "")}>
+              Show all objects
+            </Button>
+          }
+        >
+          This is the history of the server <Message text={printable(filter.server)} />.
+        </Notice>
+      )}
       {filter.object && (
         <Notice
           action={

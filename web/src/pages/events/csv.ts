@@ -2,7 +2,7 @@
 
 import { api, cluster, withQuery } from "../../api/client";
 import type { Schemas } from "../../api/schemas";
-import { printable } from "../../format";
+import { downloadCsv } from "../../csv";
 
 type ClusterEvent = Schemas["Event"];
 
@@ -27,24 +27,13 @@ const columns: Record<string, (event: ClusterEvent) => string | undefined> = {
   object_id: (e) => e.object?.id,
   source: (e) => e.source,
   request_id: (e) => e.request_id,
+  sentence: (e) => e.sentence,
+  cause: (e) => e.cause,
 };
-
-/** Puts an apostrophe before what a spreadsheet would run. In many locales a semicolon also begins a cell. */
-function cell(value = ""): string {
-  const text = printable(value).replace(/(^|;)([\s"]*[-=+@＝＋－＠])/gu, "$1'$2");
-  return /[",\s]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
-}
 
 /** Downloads all events that match the parameters, oldest first. */
 export async function exportEvents(parameters: Record<string, string | undefined>): Promise<void> {
   const path = withQuery(`${cluster}/events`, { ...parameters, before: undefined, limit: allEvents });
   const { events } = await api.get<Schemas["Events"]>(path);
-  const rows = events.reverse().map((event) => Object.values(columns).map((of) => cell(of(event))));
-  const lines = [Object.keys(columns), ...rows].map((row) => `${row.join(",")}\r\n`);
-  const link = document.createElement("a");
-  link.download = "events.csv";
-  // Without the byte order mark, Excel does not read UTF-8.
-  link.href = URL.createObjectURL(new Blob(["\ufeff", ...lines], { type: "text/csv" }));
-  link.click();
-  URL.revokeObjectURL(link.href);
+  downloadCsv("events.csv", columns, events.reverse());
 }

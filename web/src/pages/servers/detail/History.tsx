@@ -1,19 +1,9 @@
-// Nova's record of the actions on a server, and the cluster's events about it.
+// A server's events, with the steps that its hosts took for each request.
 
 import { Link } from "react-router";
+import { withQuery } from "../../../api/client";
 import { poll, useGet, useList } from "../../../api/query";
-import {
-  Badge,
-  Button,
-  InfoDialog,
-  Loaded,
-  Message,
-  Notice,
-  openDialog,
-  Section,
-  Table,
-  Time,
-} from "../../../components";
+import { Badge, LinkButton, Loaded, Message, Notice, Section, Table, Time } from "../../../components";
 import { parseTime, printable } from "../../../format";
 import { EventList } from "../../events/EventList";
 import { Dash } from "../display";
@@ -23,7 +13,6 @@ interface ServerAction {
   action: string;
   request_id: string;
   start_time: string;
-  "kilonova:user_name"?: string;
   /** Set if the action failed. */
   message: string | null;
 }
@@ -46,52 +35,26 @@ function useSteps(server: Server, request: string | undefined) {
 }
 
 export function History({ server }: { server: Server }) {
-  const query = useList<ServerAction>(`${actionsPath(server)}?kilonova:user_names`, "instanceActions");
+  const actions = useList<ServerAction>(actionsPath(server), "instanceActions").data;
   return (
-    <>
-      <Section
-        title="Actions"
-        description="What was asked of this server, and the steps that its hosts took."
-      >
-        <Loaded query={query}>
-          {(actions) => (
-            <Table
-              label="Actions"
-              rows={actions.map((action) => ({ ...action, id: action.request_id + action.action }))}
-              empty="No action is recorded."
-              columns={[
-                {
-                  title: "Action",
-                  cell: (a) => (
-                    <>
-                      {words(a.action)} {a.message && <Badge tone="bad">failed</Badge>}
-                    </>
-                  ),
-                },
-                { title: "By", cell: (a) => printable(a["kilonova:user_name"] ?? "") || <Dash /> },
-                { title: "Started", cell: (a) => <Time value={a.start_time} /> },
-                {
-                  title: "Request",
-                  optional: true,
-                  cell: (a) => <span className="mono muted">{a.request_id}</span>,
-                },
-                {
-                  title: "Steps",
-                  cell: (a) => (
-                    <Button small onClick={() => openDialog(<Steps server={server} action={a} />)}>
-                      Show
-                    </Button>
-                  ),
-                },
-              ]}
-            />
-          )}
-        </Loaded>
-      </Section>
-      <Section title="Events" description="Who did what, and what the cluster did by itself.">
-        <EventList filter={{ object: server.id }} />
-      </Section>
-    </>
+    <Section
+      title="History"
+      description="What happened to this server and its disks, snapshots, backups and addresses, and who asked or what caused it."
+      actions={
+        <LinkButton small to={withQuery("/events", { server: server.id })}>
+          Search
+        </LinkButton>
+      }
+    >
+      <EventList
+        filter={{ server: server.id }}
+        limit={50}
+        details={({ request_id: request }) =>
+          request &&
+          actions?.some((a) => a.request_id === request) && <Steps server={server} request={request} />
+        }
+      />
+    </Section>
   );
 }
 
@@ -99,39 +62,37 @@ function duration({ start_time: start, finish_time: end }: Step) {
   return end ? `${((parseTime(end).getTime() - parseTime(start).getTime()) / 1000).toFixed(1)} s` : <Dash />;
 }
 
-function Steps({ server, action }: { server: Server; action: ServerAction }) {
+function Steps({ server, request }: { server: Server; request: string }) {
   return (
-    <InfoDialog title={`Steps of ${words(action.action)}`} wide>
-      <Loaded query={useSteps(server, action.request_id)}>
-        {({ instanceAction: { events } }) => (
-          <Table
-            label="Steps"
-            rows={events.map((step, i) => ({ ...step, id: String(i) }))}
-            empty="The action has no steps."
-            columns={[
-              { title: "Step", cell: (step) => words(step.event) },
-              events.some((step) => step.host) && {
-                title: "Host",
-                optional: true,
-                cell: (step) => step.host,
-              },
-              { title: "Duration", numeric: true, optional: true, cell: duration },
-              {
-                title: "Result",
-                cell: ({ result, details }) => (
-                  <>
-                    <Badge tone={result === "Success" ? "good" : result ? "bad" : "busy"}>
-                      {result ?? "running"}
-                    </Badge>{" "}
-                    {printable(details ?? "")}
-                  </>
-                ),
-              },
-            ]}
-          />
-        )}
-      </Loaded>
-    </InfoDialog>
+    <Loaded query={useSteps(server, request)}>
+      {({ instanceAction: { events } }) => (
+        <Table
+          label="Steps"
+          rows={events.map((step, i) => ({ ...step, id: String(i) }))}
+          empty="The action has no steps."
+          columns={[
+            { title: "Step", cell: (step) => words(step.event) },
+            events.some((step) => step.host) && {
+              title: "Host",
+              optional: true,
+              cell: (step) => step.host,
+            },
+            { title: "Duration", numeric: true, optional: true, cell: duration },
+            {
+              title: "Result",
+              cell: ({ result, details }) => (
+                <>
+                  <Badge tone={result === "Success" ? "good" : result ? "bad" : "busy"}>
+                    {result ?? "running"}
+                  </Badge>{" "}
+                  {printable(details ?? "")}
+                </>
+              ),
+            },
+          ]}
+        />
+      )}
+    </Loaded>
   );
 }
 
