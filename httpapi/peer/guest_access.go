@@ -59,7 +59,10 @@ func (s *server) console101(w http.ResponseWriter, r *http.Request) {
 func join(a, b net.Conn) {
 	var wg sync.WaitGroup
 	pass := func(to net.Conn, from io.Reader) {
-		_, _ = io.Copy(to, from) // either end's going is the end
+		Forward(from, func(piece []byte) error { // either end's going is the end
+			_, err := to.Write(piece)
+			return err
+		})
 		a.Close()
 		b.Close()
 	}

@@ -3,6 +3,7 @@ package peer
 import (
 	"bufio"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"strings"
@@ -34,6 +35,22 @@ func (s *server) takeOver(w http.ResponseWriter, r *http.Request, protocol strin
 		return
 	}
 	carry(near, &early{conn, buffered.Reader})
+}
+
+// firstBuffer is enough for answers, and for an idle guest.
+const firstBuffer = 8 << 10
+
+// Forward passes on what it reads until either side fails or ends. Its buffer grows once it has been full.
+func Forward(from io.Reader, to func(piece []byte) error) {
+	for b := make([]byte, firstBuffer); ; {
+		n, err := from.Read(b)
+		if n > 0 && to(b[:n]) != nil || err != nil {
+			return
+		}
+		if n == len(b) && n < spliceBuffer {
+			b = make([]byte, spliceBuffer)
+		}
+	}
 }
 
 // early is a connection of which something was read already.

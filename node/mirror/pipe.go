@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -14,13 +15,6 @@ import (
 const (
 	stallTimeout = 4 * time.Second
 	stallCheck   = 500 * time.Millisecond
-)
-
-// pipeBuffer is how much is on its way in each direction, in bytes. A direction begins with firstBuffer, which
-// is enough for answers and for an idle guest.
-const (
-	pipeBuffer  = 256 << 10
-	firstBuffer = 8 << 10
 )
 
 // pipe passes bytes on between a hypervisor here and a replica elsewhere, until either ends, or the replica answers nothing.
@@ -148,19 +142,8 @@ func (direct) Close() {}
 
 // pour passes bytes on, and tells of each piece before it does.
 func pour(from net.Conn, tell func(piece []byte), to func(piece []byte) error) {
-	b := make([]byte, firstBuffer)
-	for {
-		n, err := from.Read(b)
-		if n > 0 {
-			if tell(b[:n]); to(b[:n]) != nil {
-				return
-			}
-		}
-		if n == firstBuffer && len(b) == firstBuffer {
-			b = make([]byte, pipeBuffer)
-		}
-		if err != nil {
-			return
-		}
-	}
+	peer.Forward(from, func(piece []byte) error {
+		tell(piece)
+		return to(piece)
+	})
 }

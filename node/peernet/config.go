@@ -141,7 +141,7 @@ func (c *Credentials) dial(ctx context.Context, d *net.Dialer, addr string, prot
 		return nil, fmt.Errorf("dial peer %s: %w", addr, err)
 	}
 	var found cluster.NodeID
-	conn := tls.Client(raw, &tls.Config{
+	conn := tls.Client(&wire{Conn: raw}, &tls.Config{
 		MinVersion:           tls.VersionTLS13,
 		NextProtos:           protos,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { l := c.Leaf(); return &l, nil },
@@ -156,7 +156,7 @@ func (c *Credentials) dial(ctx context.Context, d *net.Dialer, addr string, prot
 		conn.Close()
 		return nil, fmt.Errorf("dial peer %s: it is node %s, not %s", addr, found, node)
 	}
-	return c.keep(conn, found, trust)
+	return c.keep(batched(conn), found, trust)
 }
 
 // keep counts a proved connection among the open ones. A node that was removed between the handshake and this is found

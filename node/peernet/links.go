@@ -2,7 +2,6 @@ package peernet
 
 import (
 	"context"
-	"crypto/tls"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -48,8 +47,8 @@ func (c *Credentials) LinkDialer(data netip.Addr, trust Trust) links.Dialer {
 // carrierOf describes a connection that Credentials.keep has returned.
 func carrierOf(kept net.Conn) links.Carrier {
 	live := kept.(*liveConn)
-	secured := live.Conn.(*tls.Conn)
+	secured := live.Conn.(*batchedConn)
 	return links.Carrier{
-		Conn: live, TCP: secured.NetConn().(*net.TCPConn), Node: live.node, Proto: secured.ConnectionState().NegotiatedProtocol,
+		Conn: live, TCP: secured.wire.Conn.(*net.TCPConn), Node: live.node, Proto: secured.ConnectionState().NegotiatedProtocol,
 	}
 }

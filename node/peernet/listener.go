@@ -165,7 +165,7 @@ func (p *Port) admit(raw net.Conn) {
 		case <-ctx.Done():
 		}
 	})
-	conn := tls.Server(raw, p.config)
+	conn := tls.Server(&wire{Conn: raw}, p.config)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		p.log.Info("rejected connection on the peer port", "from", raw.RemoteAddr().String(), "err", err)
 		raw.Close()
@@ -178,7 +178,7 @@ func (p *Port) admit(raw net.Conn) {
 		out = struct{ net.Conn }{conn} // net/http serves no TLS connection with an ALPN that it does not know
 		time.AfterFunc(joinPatience, cancel)
 	} else {
-		kept, err := p.creds.keep(conn, nodeOf(state), p.trust)
+		kept, err := p.creds.keep(batched(conn), nodeOf(state), p.trust)
 		if err != nil {
 			p.log.Info("rejected connection on the peer port", "from", raw.RemoteAddr().String(), "err", err)
 			return
