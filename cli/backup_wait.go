@@ -48,7 +48,7 @@ func (w *backupWait) until(cmd *cobra.Command, what string, poll func(context.Co
 	}
 	meter := &workMeter{to: cmd.ErrOrStderr(), what: oneLine(what)}
 	defer meter.close()
-	for every, answered := firstPoll/4, time.Now(); ; every = min(every*3/2, slowestPoll) {
+	for every, answered := firstPoll, time.Now(); ; every = min(every*3/2, slowestPoll) {
 		state, err := poll(ctx)
 		var refused *apiError
 		switch {

@@ -88,6 +88,8 @@ type cloud struct {
 	source   string    // where the credentials came from, for messages
 	subject  string    // the kind of object that the command is about, e.g. "network"
 	entered  string    // the project that --project has entered, as it was typed
+
+	waits []func() error // that each runs once it has sent the requests for all its objects
 }
 
 // connect finds the credentials and logs in.
@@ -178,6 +180,12 @@ func (c *cloud) each(ctx context.Context, names []string, act func(ctx context.C
 		if err := act(ctx, name); err != nil {
 			errs = append(errs, err)
 		}
+	}
+	for ; len(c.waits) > 0 && ctx.Err() == nil; c.waits = c.waits[1:] {
+		errs = append(errs, c.waits[0]())
+	}
+	if len(c.waits) > 0 {
+		errs = append(errs, ctx.Err())
 	}
 	return errors.Join(errs...)
 }

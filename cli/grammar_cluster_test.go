@@ -61,6 +61,8 @@ func TestCLI_GrammarTagsAndChangesObjects(t *testing.T) {
 	c.has(c.one("server set db --tag prod --tag a?b --remove-tag old"), "tags", "[a?b prod]")
 	c.must("server stop web-1 --wait")
 	c.contains(c.notes("server stop --tag web --wait"), "Server web-1 is already stopped.", "Stopping server web-2.")
+	c.contains(c.notes("server start --tag web --wait"), "Starting server web-1.\nStarting server web-2.\n") // before either is awaited
+	c.must("server stop --tag web --wait")
 	c.fails("has the tag", "server stop --tag none")
 	for flags, want := range map[string]string{
 		"--status stopped": "web-1 web-2", "--status running": "db", "--status ACTIVE": "db", "--status rebooting": "",

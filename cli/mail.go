@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -82,11 +81,7 @@ func findMailDestination(ctx context.Context, get getter, arg string) (clusterap
 	if err != nil {
 		return clusterapi.Webhook{}, err
 	}
-	w, err := resolve(mailResource.noun, arg, all, func(w clusterapi.Webhook) named { return named{w.ID, w.Name} })
-	if _, unknown := errors.AsType[unknownError](err); unknown { // its text takes the noun for the command
-		err = fmt.Errorf("there is no mail destination %q: `kilonova mail list` shows the available ones", arg)
-	}
-	return w, err
+	return resolve(mailResource.noun, arg, all, func(w clusterapi.Webhook) named { return named{w.ID, w.Name} })
 }
 
 func newMailAddCommand() *cobra.Command {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,8 +17,11 @@ type named struct{ id, name string }
 type unknownError struct{ kind, arg string }
 
 func (e unknownError) Error() string {
-	return fmt.Sprintf("there is no %s %q: `kilonova %s list` shows the available ones", e.kind, e.arg, e.kind)
+	return fmt.Sprintf("there is no %s %q: `kilonova %s list` shows the available ones", e.kind, e.arg, cmp.Or(listedBy[e.kind], e.kind))
 }
+
+// listedBy has the commands of the kinds that are not named like theirs.
+var listedBy = map[string]string{"deleted server": "recycle-bin", "mail destination": "mail"}
 
 // ambiguousError asks the user to choose an object by its ID.
 type ambiguousError struct {

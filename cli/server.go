@@ -236,32 +236,17 @@ func newServerDeleteCommand(f *cloudFlags) *cobra.Command {
 	var w waitFlags
 	var q confirmation
 	var force bool
-	cmd := serverResource.commandForEach(f, "delete", "Delete servers, by name or ID", func(ctx context.Context, c *cloud, found servers.Server, arg string) error {
+	cmd := serverResource.commandForEach(f, "delete", "Delete servers, by name or ID", func(ctx context.Context, c *cloud, found servers.Server, _ string) error {
 		if err := q.ifRunning(c, "Delete it and its local disks?")(found); err != nil {
 			return err
 		}
 		if err := c.started("delete", found, deleteServer(ctx, c, found.ID, force)); err != nil {
 			return err
 		}
-		if c.sayIfKept(ctx, found); !w.wait {
-			return nil
+		if c.sayIfKept(ctx, found); w.wait {
+			c.waits = append(c.waits, func() error { return c.awaitDeletion(ctx, found, w.limit) })
 		}
-		gone := false
-		err := c.wait(ctx, "server "+found.Name, w.limit, func(ctx context.Context) (string, bool, error) {
-			now, err := serverResource.send(ctx, c, http.MethodGet, serverResource.pathOf(found.ID), nil)
-			err = doing("watch server "+arg, err)
-			if gone = isMissing(err); gone {
-				return "deleted", true, nil
-			}
-			if err != nil {
-				return "", false, err
-			}
-			return cmp.Or(now.TaskState, now.Status), now.Status == statusDeleted && now.TaskState == "", nil
-		})
-		if err != nil || !gone {
-			return err
-		}
-		return c.awaitRelease(ctx, found, w.limit)
+		return nil
 	})
 	cmd.Flags().BoolVar(&force, "force", false, "erase the servers at once, and do not keep them in the recycle bin")
 	q.add(cmd)
@@ -269,9 +254,29 @@ func newServerDeleteCommand(f *cloudFlags) *cobra.Command {
 	return cmd
 }
 
+func (c *cloud) awaitDeletion(ctx context.Context, s servers.Server, limit time.Duration) error {
+	gone := false
+	err := c.wait(ctx, "server "+s.Name, limit, func(ctx context.Context) (string, bool, error) {
+		now, err := serverResource.send(ctx, c, http.MethodGet, serverResource.pathOf(s.ID), nil)
+		err = doing("watch server "+s.Name, err)
+		if gone = isMissing(err); gone {
+			return "deleted", true, nil
+		}
+		if err != nil {
+			return "", false, err
+		}
+		return cmp.Or(now.TaskState, now.Status), now.Status == statusDeleted && now.TaskState == "", nil
+	})
+	if err != nil || !gone {
+		return err
+	}
+	return c.awaitRelease(ctx, s, limit)
+}
+
 func newServerPowerCommand(f *cloudFlags, verb, short, becomes string, act func(context.Context, *gophercloud.ServiceClient, string) error) *cobra.Command {
 	var w waitFlags
-	cmd := serverResource.commandForEach(f, verb, short, func(ctx context.Context, c *cloud, found servers.Server, _ string) error {
+	var cmd *cobra.Command
+	cmd = serverResource.commandForEach(f, verb, short, func(ctx context.Context, c *cloud, found servers.Server, _ string) error {
 		s, err := c.compute()
 		if err != nil {
 			return err
@@ -279,7 +284,14 @@ func newServerPowerCommand(f *cloudFlags, verb, short, becomes string, act func(
 		if err := c.started(verb, found, act(ctx, s, found.ID)); err != nil || !w.wait {
 			return err
 		}
-		return c.awaitReplica(ctx, found, verb, w.limit, c.finish(ctx, s, found, becomes, w.limit))
+		wait := func() error {
+			return c.awaitReplica(ctx, found, verb, w.limit, c.finish(ctx, s, found, becomes, w.limit))
+		}
+		if !cmd.Flags().Changed("tag") || verb != "start" && verb != "stop" { // Named servers keep their order, and reboots roll.
+			return wait()
+		}
+		c.waits = append(c.waits, wait)
+		return nil
 	})
 	w.add(cmd)
 	if verb == "reboot" {

@@ -10,7 +10,7 @@ import (
 
 // How often a command asks while it waits: soon at first, then more rarely. Tests ask sooner.
 var (
-	firstPoll   = 200 * time.Millisecond
+	firstPoll   = 50 * time.Millisecond
 	slowestPoll = 2 * time.Second
 )
 
