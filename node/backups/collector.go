@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -155,11 +156,13 @@ func (c *collector) deleteDue(view *cluster.View, t *cluster.BackupTarget) (bool
 // next collection.
 func (c *collector) delete(ctx context.Context, view *cluster.View, t *cluster.BackupTarget) error {
 	r, openErr := openWithin(ctx, view, t, c.timing.open)
+	due := slices.Collect(view.BackupsToDelete(t.ID))
 	if openErr == nil {
 		defer r.Close()
+		r.Repository = r.ForMany(ctx, len(due))
 	}
 	var failed error
-	for b := range view.BackupsToDelete(t.ID) {
+	for _, b := range due {
 		ctx := withinBackup(ctx, b)
 		err := cmp.Or(openErr, failpoint.Hit(ctx, pointDeleting))
 		if err == nil {

@@ -2,6 +2,7 @@ package backups
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,7 +12,7 @@ import (
 // A run saves a project whose description is large. Only its last backups have that in their manifests, where
 // 0.6.0 looks for it. Each of the others still describes the project when it is the only one left.
 func TestLoop_BackupsOfARunShareALargeProject(t *testing.T) {
-	const volumes, saved = 150, 3 * maxBackups
+	const volumes, saved = 150, 8 + maxBackups
 	n := newTestNode(t)
 	project := n.Projs["demo"]
 	n.do(&cluster.PutQuota{Quota: cluster.Quota{Project: project, Limits: map[cluster.QuotaName]int64{cluster.QuotaVolumes: -1, cluster.QuotaBackups: -1}}})
@@ -43,11 +44,17 @@ func TestLoop_BackupsOfARunShareALargeProject(t *testing.T) {
 	if len(shared) < saved-maxBackups {
 		t.Fatalf("only %d of %d manifests are small", len(shared), saved)
 	}
+	n.stop() // The collector then finds many deletions at once.
 	kept := shared[len(shared)-1]
 	for _, b := range all {
 		if b != kept {
-			n.delete(b.ID)
+			n.do(&cluster.DeleteBackup{ID: b.ID})
 		}
+	}
+	n.run()
+	n.await("the others are deleted", func(v *cluster.View) bool { return len(slices.Collect(v.BackupsToDelete("t"))) == 0 })
+	if left := n.manifests(); !slices.Equal(left, []string{kept.Stored.Manifest}) {
+		t.Errorf("the target has the manifests %v", left)
 	}
 	p, err := Targets{}.SavedProject(t.Context(), n.Local(), kept)
 	if err != nil || p == nil || len(p.Volumes) != volumes || len(kept.Stored.Disks) != 1 {

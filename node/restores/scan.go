@@ -163,6 +163,7 @@ func (s *scanner) scan(ctx context.Context, target *cluster.BackupTarget, memory
 	}
 	known, memory.used = manifestsIn(view, target), 0
 	repository.FirstStoredFirst(manifests)
+	repo.Repository = repo.ForMany(ctx, len(manifests))
 	for _, m := range manifests { // Of several attempts at one backup, the newest comes first and wins.
 		if !known[m.ID] && !view.ManifestAbandoned(target.ID, m.ID) {
 			if err := s.adopt(ctx, repo, target, m.ID, memory); err != nil {

@@ -14,8 +14,10 @@ const (
 	// maxWait limits how late a run is after the wall clock has jumped, which timers do not notice.
 	maxWait = time.Minute
 
-	// restAfterWork lets the backups that complete meanwhile share one pass of the retention.
+	// restAfterWork lets the backups that complete meanwhile share one pass of the retention. A pass
+	// reads all backups of its schedule, so one that takes long rests for restFactor times as long, up to retryDelay.
 	restAfterWork = 250 * time.Millisecond
+	restFactor    = 200
 
 	// retryDelay follows a command that failed.
 	retryDelay = 5 * time.Second
@@ -65,7 +67,12 @@ func pass(ctx context.Context, c loop.Replica, view *cluster.View, now time.Time
 			break
 		}
 		worked = true
-		for _, op := range plan(view, s, now) {
+		began := time.Now()
+		ops := plan(view, s, now)
+		if !s.Run.Open {
+			rest = max(rest, min(restFactor*time.Since(began), retryDelay))
+		}
+		for _, op := range ops {
 			_, err := loop.Submit(ctx, c, cluster.Command{Time: cluster.At(now), Op: op})
 			if err == nil {
 				continue

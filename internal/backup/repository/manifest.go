@@ -149,7 +149,9 @@ func idOfManifest(name string) string {
 // It skips the files that other programs leave in the folder.
 func (r *Repository) manifestNames(ctx context.Context, id string) ([]string, error) {
 	prefix := manifestPrefix
-	if id != "" {
+	if names, ok := r.listed[id]; ok {
+		return names, nil
+	} else if id != "" {
 		prefix += id + "."
 	}
 	if r.history != nil {

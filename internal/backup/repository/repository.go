@@ -73,6 +73,8 @@ type Repository struct {
 	history     store.Locker // nil unless the store has Object Lock and the repository is only read; see history.go
 	lockUnknown bool
 	locks       *LockCache // may be nil
+
+	listed map[string][]string // the names of manifests by their IDs; see ForMany
 }
 
 func newRepository(st store.Store, key Key, owner Owner) *Repository {

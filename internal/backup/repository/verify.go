@@ -128,6 +128,7 @@ func (r *Repository) manifests(ctx context.Context, ids []string) (found []*Mani
 	if len(ids) == 0 {
 		return r.List(ctx)
 	}
+	r = r.ForMany(ctx, len(ids))
 	for _, id := range ids {
 		switch m, err := r.Manifest(ctx, id); {
 		case err == nil:
