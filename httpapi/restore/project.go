@@ -54,6 +54,8 @@ type projectRestore struct {
 
 	servers, volumes []*cluster.Backup
 	ports            map[cluster.PortID]cluster.PortID // by the saved one
+	serverIndex      sourceIndex[cluster.InstanceID]
+	volumeIndex      sourceIndex[cluster.VolumeID]
 }
 
 // Project creates a saved project with its networking, and begins the restores of its servers and
@@ -193,16 +195,6 @@ func marked(metadata map[string]string, source string) map[string]string {
 	maps.Copy(all, metadata)
 	all[keyRestoredFrom] = source
 	return all
-}
-
-// findServer returns the saved server itself, or the one that was restored from it.
-func (r *projectRestore) findServer(source string) (*cluster.Instance, bool) {
-	for in := range r.view.InstancesOf(r.project, nil) {
-		if in.Wanted != cluster.WantDeleted && (string(in.ID) == source || in.Spec.Metadata[keyRestoredFrom] == source) {
-			return in, true
-		}
-	}
-	return nil, false
 }
 
 func (r *projectRestore) ensureServer(b *cluster.Backup, refused map[cluster.VolumeID]string) Item {

@@ -30,16 +30,6 @@ func (r *projectRestore) ensureServers() []Item {
 	return items
 }
 
-// findVolume returns the saved volume itself, or the one that was restored from it.
-func (r *projectRestore) findVolume(source string) (*cluster.Volume, bool) {
-	for v := range r.view.VolumesIn(r.project) {
-		if string(v.ID) == source || v.Metadata[keyRestoredFrom] == source {
-			return v, true
-		}
-	}
-	return nil, false
-}
-
 // shareVolumes gives a new server the multiattach volumes that the project has already. refused names,
 // for each saved volume, the server that should have restored it and could not be created.
 func (r *projectRestore) shareVolumes(op *cluster.RestoreServerBackup, b *cluster.Backup, refused map[cluster.VolumeID]string) error {
