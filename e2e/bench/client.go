@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -30,6 +31,8 @@ type client struct {
 	token string
 	user  string // ID of who is logged in
 	where string // ID of the project
+
+	versions string // in place of microversions
 }
 
 // cloudEntry is what a cluster's clouds.yaml says.
@@ -133,7 +136,7 @@ func (c *client) delete(ctx context.Context, path string) error {
 	return err
 }
 
-// send sends JSON, or bytes as they are, and reads the answer into into, unless that is nil.
+// send sends JSON, or bytes as they are, and reads the answer into into, unless that is nil. A *[]byte gets it as it is.
 func (c *client) send(ctx context.Context, method, path string, body, into any) (http.Header, error) {
 	content, kind := []byte(nil), "application/json"
 	switch b := body.(type) {
@@ -152,7 +155,7 @@ func (c *client) send(ctx context.Context, method, path string, body, into any) 
 	}
 	req.Header.Set("Content-Type", kind)
 	req.Header.Set("X-Auth-Token", c.token)
-	req.Header.Set("OpenStack-API-Version", microversions)
+	req.Header.Set("OpenStack-API-Version", cmp.Or(c.versions, microversions))
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return nil, err
@@ -164,6 +167,9 @@ func (c *client) send(ctx context.Context, method, path string, body, into any) 
 	}
 	if resp.StatusCode/100 != 2 {
 		return nil, fmt.Errorf("%s %s: %s: %.300s", method, path, resp.Status, answer)
+	}
+	if raw, ok := into.(*[]byte); ok {
+		*raw, into = answer, nil
 	}
 	if into == nil {
 		return resp.Header, nil

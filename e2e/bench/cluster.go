@@ -21,16 +21,16 @@ type testCluster struct {
 const quietLog = "--log-level=warn"
 
 // newTestCluster makes a cluster and waits until every node votes and accepts servers.
-func newTestCluster(ctx context.Context, o options) (_ *testCluster, err error) {
+func newTestCluster(ctx context.Context, o options, flags ...string) (_ *testCluster, err error) {
 	dir, err := os.MkdirTemp(o.dir, "kilonova-bench-")
 	if err != nil {
 		return nil, err
 	}
-	c, err := localcluster.New(localcluster.Options{Binary: o.binary, Dir: dir, Name: "bench", Loopback: o.loopback, Flags: []string{
+	c, err := localcluster.New(localcluster.Options{Binary: o.binary, Dir: dir, Name: "bench", Loopback: o.loopback, Flags: append([]string{
 		"--bridge", "lan=br0", "--sim-boot-delay", "1ms", quietLog,
 		// Every node stores the cores of every host, so a large ratio stands in for thousands of CPUs.
 		"--sim-vcpus", "400", "--cpu-ratio", "1000", "--sim-memory-mib", "100000000", "--sim-disk-gib", "10000000",
-	}})
+	}, flags...)})
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 const (
@@ -142,30 +144,14 @@ func parseCPU(stat string) (cpuTimes, error) {
 	return t, nil
 }
 
-// cpuOf is how much processor time a process has used.
+// cpuOf is how much processor time a process has used, to the nanosecond.
 func cpuOf(pid int) (time.Duration, error) {
-	text, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "stat"))
-	if err != nil {
-		return 0, err
+	const scheduled = 2 // with the PID, this makes the clock that clock_getcpuclockid(3) returns
+	var used unix.Timespec
+	if err := unix.ClockGettime(int32(^pid<<3|scheduled), &used); err != nil {
+		return 0, fmt.Errorf("read the CPU time of process %d: %w", pid, err)
 	}
-	return parseProcess(string(text))
-}
-
-// parseProcess reads utime and stime from /proc/PID/stat, see proc(5). The program's name, in brackets, may hold anything.
-func parseProcess(stat string) (time.Duration, error) {
-	fields := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
-	if len(fields) < 13 {
-		return 0, fmt.Errorf("read /proc/PID/stat: %q", stat)
-	}
-	user, err := strconv.ParseInt(fields[11], 10, 64)
-	if err != nil {
-		return 0, fmt.Errorf("read /proc/PID/stat: %w", err)
-	}
-	system, err := strconv.ParseInt(fields[12], 10, 64)
-	if err != nil {
-		return 0, fmt.Errorf("read /proc/PID/stat: %w", err)
-	}
-	return time.Duration(user+system) * time.Second / ticksPerSecond, nil
+	return time.Duration(used.Nano()), nil
 }
 
 // rssOf is how many bytes of memory a process has resident.

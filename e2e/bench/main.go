@@ -34,6 +34,10 @@ type options struct {
 	idle     time.Duration // for which that cluster is watched
 	loops    int           // that keep processors busy meanwhile
 
+	seed       uint64 // of the sweep's clouds
+	dimensions string // that the sweep grows
+	match      string // a text in the operations that it times
+
 	resyncMiB   int
 	snapshotMiB int
 	backupMiB   int // of data on the disk that is backed up
@@ -84,6 +88,9 @@ func command(ctx context.Context, args []string) error {
 	flags.IntVar(&o.loops, "busy", 0, "number of busy loops to run during failover")
 	flags.IntVar(&o.backupMiB, "backup-mib", 2000, "MiB of data on the disk that is backed up, at least 100")
 	flags.IntVar(&o.scanDeleted, "scan-deleted", 1440, "number of deleted backups for standby-scan/seaweedfs")
+	flags.Uint64Var(&o.seed, "seed", 1, "seed of the clouds that the sweep generates")
+	flags.StringVar(&o.dimensions, "dimensions", strings.Join(dimensions, ","), "what the sweep grows, each by itself; + joins those that grow together")
+	flags.StringVar(&o.match, "match", "", "time only the sweep's routes and blocks of commands that contain this text")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -179,6 +186,9 @@ func measurements() []measurement {
 		{"replace", "node replace of 20 simulated servers", measureNodeReplace},
 		{"restart", "starting a node with 10,000 instances in its log", measureRestart},
 		{"scale/etcd", "creates, compared with puts into etcd", measureAgainstEtcd},
+		{"commands", "common commands and a nightly backup, among 300 and 3,000 servers", measureCommands},
+		{"sweep/operations", "routes, commands and background work, at ten times the size", measureSweep},
+		{"sweep/pages", "the pages of the web UI, among 1,000 and 10,000 servers", measurePages},
 		{"scale/dry-run", "dry runs at ten times the servers", measureDryRunGrowth},
 		{"scale/lists", "lists at ten times the records", measureListGrowth},
 		{"scale/servers", "a cluster with very many servers", measureManyServers},
@@ -243,6 +253,7 @@ func replicaMeasurements() []measurement {
 		{"replica/links", "the stall of a replicated server's writes when one of two links is cut", measureLinkCuts},
 		{"replica/failover", "from a host's power loss until its server's QEMU runs elsewhere", measureServerFailover},
 		{"replica/crash", "from the kill of an HA server's QEMU until a new one runs", measureCrashRestart},
+		{"replica/cpu", "the daemons' CPU time for a replicated write, and a guest's sequential writes", measureReplicaCPU},
 		{"replica/writes", "writes with a replica, compared with a local disk, on four kinds of devices", measureReplicaWrites},
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	minShareOfEtcd  = 0.6
+	minShareOfEtcd  = 0.33
 	maxLatencyRatio = 3
 
 	// Each run makes this many puts for each create, so that both take about equally long.

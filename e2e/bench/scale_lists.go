@@ -12,7 +12,7 @@ const (
 	maxListGrowth     = 2 // at ten times the records
 	maxPortPageMillis = 3
 
-	// Each list is requested for at least this long, because the kernel counts CPU time in ticks.
+	// Each list is requested for this long, so that the garbage collection for it counts.
 	listDuration = 700 * time.Millisecond
 )
 
