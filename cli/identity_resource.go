@@ -47,7 +47,8 @@ var identityStateColumns = []column[identityRecord]{
 func identityResource(kind string, own []column[identityRecord]) resource[identityRecord] {
 	return resource[identityRecord]{
 		kind: kind, service: (*cloud).identityService, key: kind,
-		named: func(r identityRecord) named { return named{r.ID, r.Name} },
+		nameFilter: map[string]func(string) string{"project": exactName}[kind],
+		named:      func(r identityRecord) named { return named{r.ID, r.Name} },
 		columns: slices.Insert([]column[identityRecord]{
 			{"ID", "id", func(r identityRecord) any { return r.ID }},
 			{"Name", "name", func(r identityRecord) any { return r.Name }},

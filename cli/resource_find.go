@@ -18,7 +18,7 @@ import (
 // find finds an object by its ID, or else by its name, or else by a short ID. See candidates for
 // what a name means.
 func (r resource[T]) find(ctx context.Context, c *cloud, arg string) (found T, err error) {
-	if r.unlisted != nil && r.unlisted(arg) || isUUID(arg) && (r.nameFilter != nil || r.perProject) {
+	if r.unlisted != nil && r.unlisted(arg) || isUUID(arg) && (r.nameFilter != nil || r.perProject || r.namedBy == "ID") {
 		found, err = r.send(ctx, c, http.MethodGet, r.pathOf(arg), nil)
 		if err = doing("find "+r.singular()+" "+arg, err); !isMissing(err) {
 			return found, err

@@ -179,6 +179,9 @@ func (v *View) BackupRestore(id string) (*BackupRestore, bool) {
 	return tablesOf(v).backupRestores.Get(id)
 }
 
+// RestoresAreFull reports whether another restore would be refused until one has ended.
+func (v *View) RestoresAreFull() bool { return tablesOf(v).backupRestores.Len() >= maxRestores }
+
 // BackupRestoresOn yields the restores that a node has to carry out or to clean up.
 func (v *View) BackupRestoresOn(node NodeID) iter.Seq[*BackupRestore] {
 	return resolved(&tablesOf(v).restoresOn, &tablesOf(v).backupRestores, string(node)+sep)

@@ -13,9 +13,12 @@ func (v *View) Fork() *State {
 		freeze(&s.t)
 	}
 	s.forgetFeed() // The original appends to the same arrays.
-	s.t.origin = v
+	s.t.origin = &forkOrigin{v}
 	return &State{s}
 }
+
+// forkOrigin is the view that a fork began as. Each fork has its own, which all its views share.
+type forkOrigin struct{ *View }
 
 // Try applies a command to a fork as its next entry, and returns the refusal or nil. The clock does not advance,
 // so that no work is spent on what has expired since the last real command.
@@ -38,13 +41,14 @@ func (v *View) InstancesDiffering(other *View) (ids iter.Seq[InstanceID], ok boo
 }
 
 func differing[K any](a, b *View, changed func(*View, uint64) (iter.Seq[K], bool)) (iter.Seq[K], bool) {
-	if tablesOf(a).origin == nil && (tablesOf(b).origin != nil || a.Index() < b.Index()) {
+	sameState := tablesOf(a).origin == tablesOf(b).origin
+	if sameState && a.Index() < b.Index() || !sameState && tablesOf(a).origin == nil {
 		a, b = b, a
 	}
-	origin := tablesOf(a).origin
-	if origin == nil {
+	if sameState {
 		return changed(a, b.Index())
 	}
+	origin := tablesOf(a).origin.View
 	own, ok := changed(a, origin.Index())
 	rest, known := differing(origin, b, changed)
 	return func(yield func(K) bool) {

@@ -42,6 +42,15 @@ func TestInstancesDiffering_SpansForks(t *testing.T) {
 			t.Errorf("the views differ in %v, %v", got, ok)
 		}
 	}
+
+	// A plan follows its fork step by step, which must not cost as much as all steps before.
+	before := fork.View()
+	if err := fork.Try(create("next", first)); err != nil {
+		t.Fatal(err)
+	}
+	if ids, _ := before.InstancesDiffering(fork.View()); !slices.Equal(slices.Compact(slices.Sorted(ids)), []InstanceID{"next"}) {
+		t.Errorf("two views of one fork differ in %v", slices.Collect(ids))
+	}
 }
 
 // A fork has no marks in its subnets, and finds the lowest free address all the same.

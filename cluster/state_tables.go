@@ -19,7 +19,7 @@ type tables struct {
 	securityFeed feed[SecurityGroupID]
 	networkFeed  feed[NetworkID]
 	routerFeed   feed[RouterID]
-	origin       *View // that a fork began as; nil: this is no fork
+	origin       *forkOrigin // nil: this is no fork
 
 	nodeTables
 	nodeLinkTables

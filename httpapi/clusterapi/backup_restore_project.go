@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -109,8 +110,12 @@ func (c *backupCall) restoreProjectFrom() (any, error) {
 	if p, ok := c.view.Project(result.Project); ok {
 		out.ProjectName = p.Name
 	}
+	bySource := map[string][]*cluster.Backup{}
+	for _, b := range req.Backups {
+		bySource[b.Source.ID] = append(bySource[b.Source.ID], b)
+	}
 	for _, item := range result.Items {
-		out.Items = append(out.Items, c.describeRestored(item, req.Backups))
+		out.Items = append(out.Items, c.describeRestored(item, slices.Concat(bySource[item.Backup.Source.ID], bySource[item.ID])))
 	}
 	return map[string]any{"project_restore": out}, nil
 }

@@ -39,7 +39,7 @@ type Item struct {
 	Backup  *cluster.Backup
 	ID      string // empty if Waiting or Err is set
 	Existed bool
-	Waiting bool // for a shared volume; a later repetition creates it
+	Waiting bool // for a shared volume, or for other restores to end; a later repetition creates it
 	Err     error
 }
 
@@ -197,10 +197,21 @@ func marked(metadata map[string]string, source string) map[string]string {
 	return all
 }
 
+// mustWait reports whether the cluster takes no further restore now, and notes that.
+func (r *projectRestore) mustWait() bool {
+	full := r.view.RestoresAreFull()
+	if full {
+		r.note("Some servers or volumes wait for other restores. Unless the command waits too, run the restore again when those have ended.")
+	}
+	return full
+}
+
 func (r *projectRestore) ensureServer(b *cluster.Backup, refused map[cluster.VolumeID]string) Item {
 	in, existed := r.findServer(b.Source.ID)
 	if existed && in.Mode.Reclaim != 0 {
 		return Item{Backup: b, Err: cluster.Errorf(cluster.Conflict, "Server %s is deleted, but not yet reclaimed. Restore it, or force its deletion.", in.ID)}
+	} else if !existed && r.mustWait() {
+		return Item{Backup: b, Waiting: true}
 	} else if !existed {
 		if err := r.createServer(b, refused); errors.Is(err, errAwaitsVolume) {
 			return Item{Backup: b, Waiting: true}
@@ -254,6 +265,8 @@ func (r *projectRestore) createServer(b *cluster.Backup, refused map[cluster.Vol
 func (r *projectRestore) ensureVolume(b *cluster.Backup) Item {
 	if v, ok := r.findVolume(b.Source.ID); ok {
 		return Item{Backup: b, ID: string(v.ID), Existed: true}
+	} else if r.mustWait() {
+		return Item{Backup: b, Waiting: true}
 	}
 	op, err := r.planner(b).ToNewVolume("", "")
 	if err == nil {

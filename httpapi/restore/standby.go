@@ -287,6 +287,8 @@ func (p *standbyPass) addServer(id string, b *cluster.Backup) (err error) {
 		return nil // It runs here.
 	case b == nil:
 		return errNoBackup
+	case !exists && p.view.RestoresAreFull():
+		return errPending
 	}
 	_ = p.ensureGroup(b.Saved.Server.Spec.Scheduling.Group) // The copy matters more, and the activation notes the lack.
 	op, planner := p.add(id, b)
