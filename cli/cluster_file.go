@@ -16,7 +16,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/clusterfile"
 )
 
-// exitDrift is the exit code of a dry run that finds something to change.
+// exitDrift is the exit code of a dry run that finds a difference.
 const exitDrift = 4
 
 func newExportCommand() *cobra.Command {
@@ -146,15 +146,15 @@ func (q *applyFlags) run(cmd *cobra.Command, l *clusterClient, args []string) er
 		return err
 	}
 	switch {
-	case res.Plan.Changes == 0:
-		l.out.say("There is nothing to change.")
-		return l.out.result(res.Plan)
-	case q.req.DryRun:
+	case q.req.DryRun && len(res.Plan.Steps) > 0: // An object that cannot be pruned is drift too.
 		l.out.say("This was a dry run. Nothing was changed.")
 		if err := l.out.result(res.Plan); err != nil {
 			return err
 		}
 		return exitStatus{code: exitDrift}
+	case res.Plan.Changes == 0:
+		l.out.say("There is nothing to change.")
+		return l.out.result(res.Plan)
 	}
 	if err := q.ask(cmd, l, res.Plan); err != nil {
 		return err

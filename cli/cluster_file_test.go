@@ -34,4 +34,14 @@ func TestClusterApply_ReportsDriftAndMistakes(t *testing.T) {
 	if out := c.must("cluster export"); !strings.Contains(out, "\n  alice: {}\n") {
 		t.Errorf("the export is\n%s", out)
 	}
+
+	// The section omits a domain that cannot be deleted.
+	if err := errors.Join(os.WriteFile(dir+"/more.yaml", []byte("domains: {corp: }\nprojects: {corp/web: }"), 0o600),
+		os.WriteFile(dir+"/less.yaml", []byte("domains:"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	c.must("cluster apply %s/more.yaml", dir)
+	if out, _, err := c.run("cluster", "apply", dir+"/less.yaml", "--dry-run", "--prune"); exitCode(err) != exitDrift || !strings.Contains(out, "keep") {
+		t.Errorf("a kept object gives %v:\n%s", err, out)
+	}
 }

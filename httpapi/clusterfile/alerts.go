@@ -115,6 +115,9 @@ func putWebhook(c *client, name, id string, have, want webhook) {
 			c.refuse("A webhook has either url or url_file.")
 		}
 	}
+	if stored := want.URL == "" && !want.SecretURL.given; stored && id != "" && (want.Format != have.Format || want.CA != have.CA) {
+		c.refuse("Its format or its CA changes, so the file of its URL is needed.") // The API shows the URL of the format json.
+	}
 	headers, secrets := map[string]string{}, []secret{want.Secret}
 	u, err := url.Parse(address)
 	for header, s := range want.Headers {

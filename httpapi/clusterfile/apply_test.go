@@ -17,7 +17,9 @@ func TestParse_NamesMistakesWithTheirLines(t *testing.T) {
 	for i := range 40 {
 		bomb += fmt.Sprintf("  a%d: &a%[1]d [*a%d, *a%[2]d]\n", i+1, i)
 	}
+	merges := "users: " + strings.Repeat("{<<: ", 17) + "{}" + strings.Repeat("}", 17)
 	for text, want := range map[string]string{
+		merges:                                            `1 Merge keys are nested more than 16 levels deep.`,
 		"project:\n  a: {}":                               `1 There is no section "project". Did you mean "projects"?`,
 		"projects:\n  a:\n    qoutas: {}":                 `3 Project a has no key "qoutas". Did you mean "quotas"?`,
 		"projects:\n  a:\n  a:":                           `3 "a" is already in line 2.`,

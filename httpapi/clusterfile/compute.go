@@ -67,6 +67,9 @@ func getAggregate(v *cluster.View, name string) (aggregate, string) {
 }
 
 func putAggregate(c *client, name, id string, have, want aggregate) {
+	if _, ok := want.Properties[cluster.ZoneKey]; ok {
+		c.refuse("Use the key zone in place of the property %s.", cluster.ZoneKey)
+	}
 	id = c.save("PUT", aggregatesPath, "aggregate", id, object{}, object{"name": name})
 	metadata := object{}
 	for key := range have.Properties {

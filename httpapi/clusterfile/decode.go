@@ -22,7 +22,11 @@ type decoder struct {
 	checkRef func(section, name string) error // reports a name that cannot be used
 
 	unread []string // the paths of secrets without contents
+	merges int      // the merge keys around the present node
 }
+
+// maxMerges limits the nesting of merge keys, because each level copies the keys of those below it.
+const maxMerges = 16
 
 func (d *decoder) fail(n *yaml.Node, format string, args ...any) {
 	if len(d.mistakes) < maxMistakes {
@@ -63,6 +67,12 @@ func (d *decoder) pairs(n *yaml.Node, what string) (all []pair) {
 			lines[key.Value], all = key.Line, append(all, pair{key, value})
 		}
 	}
+	if len(merged) > 0 && d.merges == maxMerges {
+		d.fail(n, "Merge keys are nested more than %d levels deep.", maxMerges)
+		return nil
+	}
+	d.merges++
+	defer func() { d.merges-- }()
 	for _, m := range merged {
 		for _, p := range d.pairs(m, "A merge key") {
 			if lines[p.key.Value] == 0 {
@@ -106,7 +116,7 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, tag reflect.StructTag, wh
 }
 
 func (d *decoder) reference(n *yaml.Node, section string) {
-	if section == "" || d.checkRef == nil {
+	if section == "" || d.checkRef == nil || len(d.mistakes) >= maxMistakes {
 		return
 	}
 	if err := d.checkRef(section, n.Value); err != nil {

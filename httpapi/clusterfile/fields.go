@@ -65,6 +65,11 @@ func entries(m reflect.Value) iter.Seq2[string, reflect.Value] {
 	}
 }
 
+// keysOfBoth returns the keys that either map has, in their order.
+func keysOfBoth[V any](a, b map[string]V) []string {
+	return sorted(slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b)))
+}
+
 // pruned returns an object with the defaults in all keys that --prune resets.
 func pruned(have, defaults reflect.Value) reflect.Value {
 	out := reflect.New(have.Type()).Elem()
@@ -80,7 +85,7 @@ func pruned(have, defaults reflect.Value) reflect.Value {
 // difference is a key whose value differs between two objects.
 type difference struct {
 	path, from, to string
-	fixed          bool
+	rule           string // of its field
 }
 
 // differences compares two values of one type. The result shows no secret.
@@ -97,7 +102,7 @@ func differences(a, b reflect.Value, path string, tag reflect.StructTag) (all []
 		}
 	case t.Kind() == reflect.Map:
 		as, bs := maps.Collect(entries(a)), maps.Collect(entries(b))
-		for _, key := range slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(as)), maps.Keys(bs))))) {
+		for _, key := range keysOfBoth(as, bs) {
 			zero := reflect.Zero(t.Elem())
 			found := differences(cmp.Or(as[key], zero), cmp.Or(bs[key], zero), below(key), tag)
 			if len(found) == 0 && as[key].IsValid() != bs[key].IsValid() && t.Elem().Kind() != reflect.Slice {
@@ -107,7 +112,7 @@ func differences(a, b reflect.Value, path string, tag reflect.StructTag) (all []
 			all = append(all, found...)
 		}
 	case !reflect.DeepEqual(a.Interface(), b.Interface()) && (t.Kind() != reflect.Slice || a.Len()+b.Len() > 0):
-		all = append(all, difference{path, brief(a, tag), brief(b, tag), tag.Get("rule") == "fixed"})
+		all = append(all, difference{path, brief(a, tag), brief(b, tag), tag.Get("rule")})
 	}
 	return all
 }

@@ -67,7 +67,7 @@ func Parse(text []byte) (*File, []Mistake) {
 	if len(d.mistakes) > 0 {
 		return nil, d.mistakes
 	}
-	f.SecretFiles = slices.Compact(slices.Sorted(slices.Values(d.unread)))
+	f.SecretFiles = sorted(d.unread)
 	return f, nil
 }
 

@@ -160,6 +160,11 @@ func putNetwork(c *client, text, id string, have, want network) {
 	for s := range c.view().SubnetsOf(cluster.NetworkID(id)) {
 		_, known := have.Subnets[s.CIDR]
 		if _, stays := want.Subnets[s.CIDR]; known && !stays {
+			for p := range c.view().PortsOf(s.Network) { // The handler would take SLAAC addresses from them.
+				if slices.ContainsFunc(p.FixedIPs, func(ip cluster.FixedIP) bool { return ip.Subnet == s.ID }) {
+					c.refuse("The file omits the subnet %s, in which ports still have addresses.", s.CIDR)
+				}
+			}
 			c.do("DELETE", subnetsPath+"/"+string(s.ID), nil)
 		}
 		ids[s.CIDR] = string(s.ID)

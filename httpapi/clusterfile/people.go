@@ -1,8 +1,6 @@
 package clusterfile
 
 import (
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -115,7 +113,7 @@ func (c *client) putGrants(who string, have, want grants) {
 		})
 	}
 	inEach := func(places, end string, find func(*cluster.View, string) string, have, want map[string][]string) {
-		for _, name := range sorted(slices.AppendSeq(slices.Collect(maps.Keys(have)), maps.Keys(want))) {
+		for _, name := range keysOfBoth(have, want) {
 			change(places+c.id(find, name), end, have[name], want[name])
 		}
 	}

@@ -88,6 +88,8 @@ type rehearsal struct {
 	ids     map[[2]string]bool // those that exist, by section and ID
 	listed  map[string]map[string]bool
 	blocked int
+
+	checks []func() // to run when all objects are planned
 }
 
 // errFollows marks a reference to an object whose own mistake has been reported.
@@ -111,6 +113,9 @@ func (p *Planner) Plan(f *File) *Plan {
 			r.planInOrder(k, o.key.Value, pending)
 		}
 	}
+	for _, check := range r.checks {
+		check()
+	}
 	for _, k := range slices.Backward(r.kinds) {
 		if _, inFile := f.sections[k.key]; inFile && p.Prune && !k.single && r.blocked == 0 {
 			r.prune(k)
@@ -132,7 +137,7 @@ func (r *rehearsal) planInOrder(k *kind, name string, pending map[string]pair) {
 	for _, first := range k.needs(alone) {
 		r.planInOrder(k, first, pending)
 	}
-	r.planObject(k, o)
+	r.planObject(k, o, alone)
 }
 
 func (r *rehearsal) block(k *kind, name string, line int, text string) {
@@ -142,7 +147,8 @@ func (r *rehearsal) block(k *kind, name string, line int, text string) {
 	}
 }
 
-func (r *rehearsal) planObject(k *kind, o pair) {
+// planObject plans an object of the file. alone has only the values that the file gives it.
+func (r *rehearsal) planObject(k *kind, o pair, alone reflect.Value) {
 	name, before := o.key.Value, r.fork.view
 	have, id := k.read(before, name)
 	want := reflect.New(k.typ).Elem()
@@ -160,13 +166,14 @@ func (r *rehearsal) planObject(k *kind, o pair) {
 	r.UnreadSecrets, r.ids[[2]string{k.key, id}] = append(r.UnreadSecrets, d.unread...), true
 	asked := differences(have, want, "", "")
 	for _, diff := range asked {
-		if diff.fixed && id != "" {
+		if diff.rule == "fixed" && id != "" {
 			d.fail(o.key, "%s is %s and cannot be changed to %s. Add another %s instead.", diff.path, diff.from, diff.to, k.noun)
 		}
 	}
 	for _, m := range d.mistakes {
 		r.block(k, name, m.Line, m.Text)
 	}
+	r.checkLater(k, o, want, slices.Concat(asked, differences(reflect.Zero(k.typ), alone, "", "")))
 	if len(d.mistakes) > 0 || id != "" && len(asked) == 0 {
 		return
 	}
@@ -196,6 +203,26 @@ func (r *rehearsal) planObject(k *kind, o pair) {
 		}
 	}
 	r.Steps, r.work = append(r.Steps, step), append(r.work, work{step.Name, do})
+}
+
+// checkLater blocks an object that will lack a switch or an empty value that the file states. A handler
+// takes some of those for "unchanged", and a later object can take a switch such as default away.
+// Only the keys that --prune leaves are checked, because the cluster fills in some of the others.
+func (r *rehearsal) checkLater(k *kind, o pair, want reflect.Value, stated []difference) {
+	stated = slices.DeleteFunc(stated, func(d difference) bool {
+		return d.rule != "stays" || d.to != none && d.to != "true" && d.to != "false"
+	})
+	if len(stated) == 0 {
+		return
+	}
+	r.checks = append(r.checks, func() {
+		got, _ := k.read(r.fork.view, o.key.Value)
+		for _, d := range differences(got, want, "", "") {
+			if r.blocked == 0 && slices.ContainsFunc(stated, func(s difference) bool { return s.path == d.path }) {
+				r.block(k, o.key.Value, o.key.Line, fmt.Sprintf("After the plan, %s would be %s, and not %s.", d.path, d.from, d.to))
+			}
+		}
+	})
 }
 
 // errLockedOut blocks a step after which the caller could not make the next request.

@@ -175,10 +175,18 @@ func projectKind() *kind {
 	})
 }
 
-// removeProject refuses what the handler would delete along with a project, if that is data.
+// removeProject refuses what the handler would delete along with a project, if that is data or is meant to stay.
 func removeProject(c *client, id string) {
 	for range c.view().SecretsOf(cluster.ProjectID(id)) {
 		c.refuse("It still has secrets in the key manager.")
+	}
+	for range c.view().Backups(cluster.BackupQuery{Project: cluster.ProjectID(id), Status: cluster.BackupDeleted}) {
+		c.refuse("It still has deleted backups that can be recovered.")
+	}
+	for s := range c.view().BackupSchedulesOf(cluster.ProjectID(id)) { // Those that the file omits are gone by now.
+		if s.Managed {
+			c.refuse("It still has the schedule %s.", s.Name)
+		}
 	}
 	if c.view().Usage(cluster.ProjectID(id)) != (cluster.Usage{}) { // The handler would wait for those that are being deleted.
 		c.refuse("It still has servers, volumes, images or networks.")

@@ -1,9 +1,7 @@
 package clusterfile
 
 import (
-	"maps"
 	"reflect"
-	"slices"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -123,7 +121,7 @@ func (c *client) putQuotas(id string, have, want quotas) {
 			changes.add(service, string(name), *limit, v.Limit(p, name), v.DefaultLimit(name))
 		}
 	})
-	for _, alias := range slices.AppendSeq(slices.Collect(maps.Keys(have.Devices)), maps.Keys(want.Devices)) {
+	for _, alias := range keysOfBoth(have.Devices, want.Devices) {
 		name := cluster.QuotaDevicePrefix + cluster.QuotaName(alias)
 		changes.add("compute", string(name), want.Devices[alias], v.Limit(p, name), v.DefaultLimit(name))
 	}

@@ -132,6 +132,8 @@ func putTarget(c *client, name, id string, have, want backupTarget) {
 	switch original, _ := v.BackupTarget(want.ForCopiesOf); {
 	case id != "" && changes["for_copies_of"] != nil && (want.ForCopiesOf == "" || original.RecoveryKey != old.RecoveryKey):
 		c.refuse("for_copies_of cannot be changed, because a target keeps its recovery key.")
+	case changes["proxy"] != nil && want.Proxy != "" && want.SecretProxy.given && want.SecretProxy.value != "":
+		c.refuse("A target has either proxy or proxy_file.")
 	case id == "" && want.AddedBy == byRoot && !c.root:
 		c.refuse("Only root can add this target. Apply the file on a node.")
 	case id == "" && want.ForCopiesOf != "" && want.AddedBy != "" && original.AddedThroughAPI != (want.AddedBy == byAdmin):

@@ -1,0 +1,80 @@
+package clusterfile_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+// create sends a POST request, and returns the ID of the new object.
+func (s *site) create(path, member, fields string) string {
+	s.t.Helper()
+	var reply map[string]struct{ ID string }
+	if refusal := s.send("POST", path, json.RawMessage(`{"`+member+`":{`+fields+`}}`), &reply); refusal != "" {
+		s.t.Fatal(refusal)
+	}
+	return reply[member].ID
+}
+
+func TestPrune_KeepsAProjectWithABackupThatCanBeRecovered(t *testing.T) {
+	s := newSite(t)
+	s.apply(request{File: "backup_targets: {main: {dir: /main}}"})
+	s.logIn("demo", "demo")
+	volume := cluster.VolumeID(s.create("/volume/v3/volumes", "volume", `"size":1`))
+	s.Must(&cluster.CreateBackup{ID: "last", Volume: volume})
+	s.backUp()
+	s.Must(&cluster.DeleteBackup{ID: "last", Keep: time.Hour})
+	s.Must(&cluster.DeleteVolume{ID: volume})
+	s.token = ""
+	s.want(s.dryRun(request{File: "projects: {admin: }", Prune: true}), "keep project demo", "deleted backups that can be recovered")
+}
+
+func TestPrune_KeepsTheProjectOfAScheduleThatStays(t *testing.T) {
+	s := newSite(t)
+	s.apply(request{File: "projects: {shop: }\nsnapshot_schedules: {shop/often: {schedule: hourly, keep: {last: 1}}}"})
+	s.want(s.dryRun(request{File: "projects: {admin: }", Prune: true}), "keep project shop", "schedule often")
+	s.want(s.dryRun(request{File: "projects: {admin: }\nsnapshot_schedules:", Prune: true}), "delete project shop")
+}
+
+func TestPrune_TakesNoAddressFromAPort(t *testing.T) {
+	s := newSite(t)
+	s.apply(request{File: `provider_networks: {lan: {physical: lan, subnets: {"2001:db8::/64": {ipv6_mode: slaac}}}}`})
+	s.logIn("admin", "admin")
+	for n := range s.Local().Networks() {
+		s.create("/network/v2.0/ports", "port", fmt.Sprintf(`"network_id":%q`, n.ID))
+	}
+	s.want(s.dryRun(request{File: "provider_networks: {lan: }", Prune: true}), "blocked network lan", "2001:db8::/64")
+}
+
+// The API shows the whole URL of a webhook in the format json.
+func TestApply_RevealsNoStoredURL(t *testing.T) {
+	s := newSite(t)
+	url := map[string]string{"url": "https://hooks.slack.com/services/S3cr3t"}
+	s.apply(request{File: "webhooks: {chat: {url_file: url}}", Secrets: url})
+	s.want(s.dryRun(request{File: "webhooks: {chat: {format: json}}"}), "blocked", "NOT S3cr3t")
+	s.want(s.dryRun(request{File: "webhooks: {chat: {failed_only: true}}"}), "change webhook chat")
+	s.want(s.dryRun(request{File: "webhooks: {chat: {format: json, url_file: url}}", Secrets: url}), "change webhook chat")
+}
+
+func TestApply_RefusesWhatWouldNotTakeEffect(t *testing.T) {
+	s := newSite(t)
+	secrets := map[string]string{"key": "S3cr3t", "proxy": "http://user:S3cr3t@proxy.example.com"}
+	s.apply(request{Secrets: secrets, File: `backup_targets:
+  a: {s3: https://b.example.com, virtual_hosted: true, region: eu, access_key: k, secret_key_file: key}
+  b: {dir: /b}`})
+	for file, want := range map[string]string{
+		"backup_targets: {a: {default: false}}":                                   "default would be true, and not false",
+		"backup_targets: {a: {virtual_hosted: false}}":                            "virtual_hosted would be true, and not false",
+		"backup_targets: {a: {region: }}":                                         "region would be eu, and not (none)",
+		"backup_targets: {b: {default: true}, a: {default: true}}":                "default would be false, and not true",
+		"backup_targets: {a: {default: true}, b: {default: true}}":                "default would be false, and not true",
+		"backup_targets: {a: {proxy: http://example.com, proxy_file: proxy}}":     "either proxy or proxy_file",
+		"aggregates: {rack: {hosts: node-2, properties: {availability_zone: b}}}": "Use the key zone",
+	} {
+		s.want(s.dryRun(request{File: file, Secrets: secrets}), "blocked", want)
+	}
+	s.apply(request{File: "backup_targets: {a: {default: false}, b: {default: true}}"})
+}
