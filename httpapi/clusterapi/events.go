@@ -258,6 +258,10 @@ func (q *eventQuery) page(view *cluster.View) Events {
 // render returns an event as the caller may see it.
 func (q *eventQuery) render(view *cluster.View, e *cluster.LogEvent) cluster.EventJSON {
 	j := eventtext.JSON(e, q.admin)
-	j.Message = rest.MessageFor(view, q.admin, j.Message)
+	if e.User == "" && e.UserName == "" {
+		j.Message = rest.EventMessageFor(view, q.admin, j.Message)
+	} else {
+		j.Message = rest.MessageFor(view, q.admin, j.Message)
+	}
 	return j
 }

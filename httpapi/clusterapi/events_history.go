@@ -61,6 +61,7 @@ func (h *serverHistory) has(e *cluster.LogEvent) bool {
 }
 
 // earlier returns the server's actions from before the events that the log has dropped, newest first.
+// Like a project's log, they begin with the server's move to that project.
 func (q *eventQuery) earlier(view *cluster.View) (events []cluster.EventJSON) {
 	in := q.history.only
 	if in == nil {
@@ -74,6 +75,9 @@ func (q *eventQuery) earlier(view *cluster.View) (events []cluster.EventJSON) {
 		e := &cluster.LogEvent{
 			Time: a.Started, Action: rest.ServerActionOf(a.Kind), Failed: a.Message != "", User: a.User, Request: a.Request,
 			Project: in.Project, ObjectType: "server", Object: string(in.ID), ObjectName: in.Spec.Name,
+		}
+		if e.Action == "server.transfer" && q.project != "" {
+			events = nil
 		}
 		if u, ok := view.User(a.User); ok {
 			e.UserName = u.Name

@@ -64,3 +64,40 @@ func TestHistory_OutlastsTheLog(t *testing.T) {
 	a.wantStory("demo", "server=app&q=stop", "demo asked to stop server app.")
 	a.wantStory("other", "server="+string(id))
 }
+
+// A request fails for a reason that mentions a host. The event has the host's name, which members must not read or find.
+func TestHistory_HidesHostsInFailuresFromMembers(t *testing.T) {
+	a := newAPI(t)
+	id := a.running("demo", "app")
+	a.Must(&cluster.SetPower{ID: id, Wanted: cluster.WantOff, User: a.Users["demo"]})
+	in, _ := a.Local().Instance(id)
+	a.Must(&cluster.ReportInstances{Node: in.Node, Reports: []cluster.InstanceReport{{
+		ID: id, Generation: in.Generation, Epoch: in.Epoch, Power: cluster.PowerShutdown, Detail: "The copy on " + a.Local().HostInText(in.Node) + " is lost.",
+	}}})
+	for token, host := range map[string]string{"demo": "a host", "admin": a.Node.Name} {
+		events := read[clusterapi.Events](a, token, "/events?server=app&result=failed").Events
+		if len(events) != 1 || events[0].Message != "The copy on "+host+" is lost." {
+			t.Errorf("%s reads %+v", token, events)
+		}
+	}
+	a.wantStory("demo", "q="+a.Node.Name)
+}
+
+// A server has moved to another project. Its new members do not learn who had it before, as they do not from the log.
+func TestHistory_BeginsForMembersWithTheMoveToTheirProject(t *testing.T) {
+	a := newAPI(t)
+	id := a.running("demo", "app")
+	a.Must(&cluster.TransferInstance{ID: id, By: cluster.By{Request: "req-2", User: a.Users["admin"]}, Project: a.Projs["other"]})
+	a.report(id, cluster.PowerRunning)
+	for _, at := range []cluster.Time{a.Local().Time(), a.Local().Time().Add(cluster.EventRetention + cluster.Day)} {
+		audit := cluster.Audit{Action: "volume.create", ObjectType: "volume", User: a.Users["other"], Project: a.Projs["other"]}
+		if _, err := a.Propose(t.Context(), cluster.Command{Time: at, Op: &cluster.RecordEvents{Events: []cluster.ReportedEvent{{Audit: audit}}}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for token, want := range map[string]int{"other": 1, "admin": 2} {
+		if earlier := read[clusterapi.Events](a, token, "/events?server=app").Earlier; len(earlier) != want {
+			t.Errorf("%s reads %+v, want %d requests", token, earlier, want)
+		}
+	}
+}

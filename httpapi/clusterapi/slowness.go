@@ -158,7 +158,7 @@ func (q *inquiry) operations(until time.Time) (causes []Cause) {
 		}
 	}
 	for _, a := range slices.Backward(slices.Collect(q.view.Actions(q.in.ID))) {
-		if what := moveActions[a.Kind]; what != "" && len(a.Events) > 0 {
+		if what := moveActions[a.Kind]; what != "" && len(a.Events) > 0 && !q.foundNoHost(a) {
 			add("move", what, "That ends with the move. Move servers when they are not busy.", a.Started, a.Events[len(a.Events)-1].Finished)
 		}
 	}
@@ -168,12 +168,31 @@ func (q *inquiry) operations(until time.Time) (causes []Cause) {
 	}
 	for _, source := range sources {
 		for b := range q.view.Backups(cluster.BackupQuery{Source: source}) {
+			if b.IsCopy() { // It is read from another target, and not from the guest.
+				continue
+			}
 			if b.Times.Finished != 0 || b.Status == cluster.BackupCreating && b.Run.Manifest != "" {
 				add("backup", "A backup", "Schedule its backups for a time when it is not busy.", max(b.Times.Created, b.Times.Data), b.Times.Finished)
 			}
 		}
 	}
 	return causes
+}
+
+// foundNoHost reports whether a move of the period failed before it had a destination.
+func (q *inquiry) foundNoHost(a *cluster.Action) bool {
+	if a.Message == "" || a.Updated < cluster.At(q.from) {
+		return false
+	}
+	for m := range q.view.MigrationsNewestFirst() {
+		if m.Created < a.Started {
+			break
+		}
+		if m.Created == a.Started && m.Instance == a.Instance {
+			return m.To == ""
+		}
+	}
+	return false
 }
 
 // movedSince reports whether a server may have had another host at a time.

@@ -6,8 +6,10 @@ import (
 	"log/slog"
 	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-chi/chi/v5"
@@ -142,4 +144,43 @@ func TestSlowness_LooksAtAnEarlierHour(t *testing.T) {
 			t.Errorf("%s: %d %s", query, status, body)
 		}
 	}
+}
+
+// Neither a migration that found no host nor the copy of a backup to a second target has touched the guest.
+func TestSlowness_BlamesOnlyWorkThatTouchedTheGuest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newProtectedServer(t)
+		a.reconfigure(func(c *clusterapi.Config) { c.Usage = &steadyUsage{figures: figures{"cpu": 0.1, "cpu_wait": 0}} })
+		want := func(codes ...string) {
+			t.Helper()
+			var got []string
+			for _, c := range read[clusterapi.Slowness](a, "demo", "/instances/"+webID+"/slowness").Causes {
+				got = append(got, c.Code)
+			}
+			if !slices.Equal(got, codes) {
+				t.Errorf("the causes are %q, want %q", got, codes)
+			}
+		}
+		first, _ := a.Local().BackupTarget("")
+		a.Must(&cluster.CreateBackupTarget{Target: cluster.BackupTarget{ID: "far", Name: "far", Dir: "/far", RecoveryKey: first.RecoveryKey, Repository: "far", Home: a.Node.ID}})
+		a.Must(&cluster.PutBackupSchedule{Schedule: cluster.BackupSchedule{
+			ID: "copies", Name: "copies", Target: "far", Of: cluster.ScheduledSources{Target: first.ID}, Calendar: "daily", Managed: true,
+		}})
+		a.runSchedule("nightly", "1")
+		a.endBackups("")
+		time.Sleep(10 * time.Minute)
+		a.runSchedule("copies", "1")
+		a.Must(&cluster.StartBackup{ID: "copies1", Node: first.Collector, Manifest: "copies1"})
+		want()
+
+		a.Must(&cluster.BeginMove{ID: webID, Operation: "o1", What: cluster.OpLive})
+		time.Sleep(2 * time.Second)
+		a.Must(&cluster.PlaceMove{ID: webID, Operation: "o1", Explanation: cluster.Explanation{Reasons: []string{"no room"}}})
+		want()
+
+		a.Must(&cluster.CreateBackup{ID: "own", Server: webID})
+		a.Must(&cluster.StartBackup{ID: "own", Node: a.Node.ID, Manifest: "own"})
+		time.Sleep(time.Minute)
+		want("backup")
+	})
 }

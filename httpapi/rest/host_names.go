@@ -12,7 +12,9 @@ var hiddenHost = lazyregexp.New(`(?:(?:\b[Tt]he )?\b(?:[Nn]ode|[Hh]ost) )?\x00`)
 
 // hostMention matches a word where placement and earlier releases put a host's name: after "node" or "host",
 // and at the start of each of placement's reasons.
-var hostMention = lazyregexp.New(`((?:\b[Tt]he )?\b(?:[Nn]ode|[Hh]ost) |[.,:] )([\pL\pN_](?:[\pL\pN_.-]*[\pL\pN_])?)`)
+var hostMention = lazyregexp.New(`((?:\b[Tt]he )?\b(?:[Nn]ode|[Hh]ost) |[.,:] )(` + hostNamePattern + `)`)
+
+const hostNamePattern = `[\pL\pN_](?:[\pL\pN_.-]*[\pL\pN_])?`
 
 // MessageFor returns a message of the cluster as its reader may see it. Messages name hosts by their IDs, and
 // only administrators get the names.
@@ -29,6 +31,22 @@ func MessageFor(view *cluster.View, admin bool, message string) string {
 		}
 		return "a host"
 	})
+}
+
+var possibleHostName = lazyregexp.New(hostNamePattern)
+
+// EventMessageFor is MessageFor for an event that the cluster recorded by itself. Those have the names of hosts in
+// place of their IDs, anywhere in the message.
+func EventMessageFor(view *cluster.View, admin bool, message string) string {
+	if !admin {
+		message = possibleHostName.ReplaceAllStringFunc(withoutHostNames(view, message), func(word string) string {
+			if view.IsHostName(word) {
+				return "\x00"
+			}
+			return word
+		})
+	}
+	return MessageFor(view, admin, message)
 }
 
 func withoutHostNames(view *cluster.View, message string) string {
