@@ -132,7 +132,7 @@ func (c *sweepCloud) perform(ctx context.Context, words []string, spent *cost) (
 
 // command runs the program as an administrator whose current project is the cloud's.
 func (c *sweepCloud) command(ctx context.Context, args []string, spent *cost) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, 4*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()
 	if at := slices.Index(args, "@servers"); at >= 0 {
 		ids, err := c.listIDs(ctx, "/compute/v2.1/servers?tags=bulk")
