@@ -100,7 +100,15 @@ func (r *projectRestoreFlags) run(cmd *cobra.Command, l *clusterClient, args []s
 		if err := l.call(ctx, http.MethodPost, "/backup-targets"+segment(r.target)+"/restore-project", attributes{"project_restore": r.req}, &res); err != nil {
 			return nil, err
 		}
+		notes := result.Notes
 		result = res["project_restore"]
+		for _, note := range result.Notes { // Only the request that creates a server says what it lacks.
+			if !slices.Contains(notes, note) {
+				notes = append(notes, note)
+				printLine(cmd.ErrOrStderr(), "Note: %s", note)
+			}
+		}
+		result.Notes = append([]string{}, notes...)
 		for _, item := range result.Items {
 			if item.Status == "restoring" || item.Status == "waiting" {
 				restoring, started[item.ID] = append(restoring, item), true
@@ -112,9 +120,6 @@ func (r *projectRestoreFlags) run(cmd *cobra.Command, l *clusterClient, args []s
 	pending, err := request(cmd.Context())
 	if err != nil {
 		return err
-	}
-	for _, note := range result.Notes {
-		printLine(cmd.ErrOrStderr(), "Note: %s", note)
 	}
 	if before != nil {
 		printChosenBackups(cmd, l, pending)
@@ -131,7 +136,12 @@ func (r *projectRestoreFlags) run(cmd *cobra.Command, l *clusterClient, args []s
 		pending, err = request(ctx) // It creates nothing twice, and has the results.
 		return workState{text: "starting the servers", percent: -1, done: len(pending) == 0}, err
 	})
-	if err != nil {
+	if slices.ContainsFunc(result.Items, func(i clusterapi.RestoredItem) bool { return i.Status == "waiting" }) {
+		if err == nil {
+			err = r.report(cmd, l, result, started)
+		}
+		return errors.Join(err, errors.New("what is waiting does not begin by itself: run the restore again"))
+	} else if err != nil {
 		return err
 	}
 	return r.report(cmd, l, result, started)

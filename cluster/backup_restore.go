@@ -179,8 +179,18 @@ func (v *View) BackupRestore(id string) (*BackupRestore, bool) {
 	return tablesOf(v).backupRestores.Get(id)
 }
 
-// RestoresAreFull reports whether another restore would be refused until one has ended.
-func (v *View) RestoresAreFull() bool { return tablesOf(v).backupRestores.Len() >= maxRestores }
+// RestoresAreFull reports whether another restore would be refused, but only until one has ended by itself.
+func (v *View) RestoresAreFull() bool {
+	if tablesOf(v).backupRestores.Len() < maxRestores {
+		return false
+	}
+	for r := range values(&tablesOf(v).backupRestores) {
+		if !v.CopiesNothing(r) {
+			return true
+		}
+	}
+	return false
+}
 
 // BackupRestoresOn yields the restores that a node has to carry out or to clean up.
 func (v *View) BackupRestoresOn(node NodeID) iter.Seq[*BackupRestore] {

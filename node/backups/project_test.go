@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 )
@@ -59,5 +60,21 @@ func TestLoop_BackupsOfARunShareALargeProject(t *testing.T) {
 	p, err := Targets{}.SavedProject(t.Context(), n.Local(), kept)
 	if err != nil || p == nil || len(p.Volumes) != volumes || len(kept.Stored.Disks) != 1 {
 		t.Errorf("the backup with the disks %v describes its project as %.100v: %v", kept.Stored.Disks, p, err)
+	}
+}
+
+// A backup that took hours ends together with a short one. Neither may get the other's description.
+func TestDescriptions_AreSharedOnlyByBackupsOfOneMoment(t *testing.T) {
+	n := newTestNode(t)
+	n.do(&cluster.CreateBackup{ID: "b", Server: server})
+	queued, _ := n.Local().Backup("b")
+	var d projectDescriptions
+	b, began := *queued, cluster.At(time.Now())
+	d.recent.Store(b.Project, &sharedDescription{view: n.Local(), moment: began})
+	for after, want := range map[time.Duration]bool{time.Second: true, time.Hour: false, -time.Hour: false} {
+		b.Times.Data = began.Add(after)
+		if _, got := d.find(&b); got != want {
+			t.Errorf("a backup from %v later gets the description: %t", after, got)
+		}
 	}
 }
