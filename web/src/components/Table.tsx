@@ -1,5 +1,6 @@
-import type { ReactNode } from "react";
+import { useState, type ReactNode } from "react";
 import { nameOf } from "../format";
+import { Button } from "./Button";
 import { Menu, type Actions } from "./Menu";
 import { useSorting, type Order, type SortKey } from "./sorting";
 
@@ -58,11 +59,17 @@ function Heading<T>({ column, order }: { column: Column<T>; order: NonNullable<T
   );
 }
 
+/** Drawing thousands of rows takes seconds, so a table that opens with more shows these first. */
+const rowsAtFirst = 200;
+
 export function Table<T extends Row>(props: TableProps<T>) {
   const { label, rows, columns, empty, actions, selection } = props;
   const shown = columns.filter((column) => !!column);
   const { body, sorted, ...own } = useSorting(rows, shown);
   const order = props.order ?? own;
+  const [long, setLong] = useState(rows.length > rowsAtFirst && !selection && !props.order);
+  // Sorting reads its keys from the page, and so needs every row there.
+  const drawn = long && !own.value ? sorted.slice(0, rowsAtFirst) : sorted;
   if (rows.length === 0) return <div className="empty">{empty}</div>;
   const select = (changed: T[], on: boolean) => {
     const ids = new Set(selection?.ids);
@@ -91,7 +98,7 @@ export function Table<T extends Row>(props: TableProps<T>) {
           </tr>
         </thead>
         <tbody ref={body}>
-          {sorted.map((row) => (
+          {drawn.map((row) => (
             <tr key={row.id} data-row={row.id}>
               {selection && <td className="narrow">{checkbox(nameOf(row), [row])}</td>}
               {shown.map((column) => (
@@ -108,6 +115,11 @@ export function Table<T extends Row>(props: TableProps<T>) {
           ))}
         </tbody>
       </table>
+      {drawn.length < rows.length && (
+        <Button small onClick={() => setLong(false)}>
+          Show all {rows.length.toLocaleString("en")} rows
+        </Button>
+      )}
     </div>
   );
 }

@@ -11,6 +11,7 @@ import { TextField, type Option } from "./fields";
 import { Page } from "./layout";
 import { Loaded } from "./Loaded";
 import type { Action } from "./Menu";
+import { natural } from "./sorting";
 
 export interface ApiObject {
   id: string;
@@ -40,7 +41,7 @@ export function usePathId(): string {
 }
 
 export function byName<T extends ApiObject>(objects: T[]): T[] {
-  return objects.toSorted((a, b) => nameOf(a).localeCompare(nameOf(b), "en", { numeric: true }));
+  return objects.toSorted((a, b) => natural.compare(nameOf(a), nameOf(b)));
 }
 
 export function optionsOf<T extends ApiObject>(objects: T[], label: (o: T) => string = nameOf): Option[] {

@@ -12,7 +12,7 @@ export interface Order {
 }
 
 /** Compares the numbers within text by their value, so that web-2 comes before web-10. */
-const natural = new Intl.Collator("en", { numeric: true });
+export const natural = new Intl.Collator("en", { numeric: true });
 
 const quantity = /^(\d[\d,]*(?:\.\d+)?)(?:$| (?:([KMGTP])iB)?)/;
 

@@ -142,6 +142,11 @@ function Items({ items }: { items: Item[] }) {
           Remove the causes of the errors, and restore the project again. That creates only what is missing.
         </Notice>
       )}
+      {items.some(({ status }) => status === "waiting") && (
+        <Notice tone="warn">
+          What is waiting does not begin by itself. Restore the project again when the others are restored.
+        </Notice>
+      )}
       {items.some(({ existed }) => existed) && (
         <Notice tone="warn">
           What existed already was left as it is. To replace its disks, restore its own backup, or restore the

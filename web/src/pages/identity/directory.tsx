@@ -13,6 +13,7 @@ import {
   TextField,
   type Action,
 } from "../../components";
+import { natural } from "../../components/sorting";
 import { nameOf } from "../../format";
 
 export interface Entry extends Named {
@@ -54,7 +55,7 @@ export const nameTaken = (kind: string) =>
   reword({ 409: `Another ${kind} has this name. Choose a different one.` });
 
 export const byName = <T extends Named>(items: T[]) =>
-  items.toSorted((a, b) => a.name.localeCompare(b.name, undefined, { numeric: true }));
+  items.toSorted((a, b) => natural.compare(a.name, b.name));
 
 export const useDomains = () =>
   useList<Named>(`${identity}/domains`, "domains", { every: poll.slow }).data ?? [];

@@ -1,8 +1,6 @@
-import { useState } from "react";
 import { useGet } from "../../api/query";
 import {
   Badge,
-  Button,
   Loaded,
   Menu,
   openDialog,
@@ -25,7 +23,8 @@ import {
 } from "../../components/objects";
 import { useMayChange } from "../../components/projectScope";
 import { useSession } from "../../auth/session";
-import { count, nameOf } from "../../format";
+import { natural } from "../../components/sorting";
+import { nameOf } from "../../format";
 import {
   addressesOf,
   deviceOf,
@@ -43,8 +42,6 @@ import {
   type Subnet,
 } from "./model";
 import { AddSubnetDialog, EditSubnetDialog } from "./networkDialogs";
-
-const portsAtFirst = 100;
 
 export function useNetworkActions(): (net: Network, n: Networking) => Actions {
   const mayChange = useMayChange();
@@ -250,17 +247,12 @@ function roleOf({ device_owner: owner }: Port): string {
 function Ports({ ports, n }: { ports: Port[]; n: Networking }) {
   const mayChange = useMayChange();
   const deleteAction = useDeleteAction("port", "ports");
-  const [limit, setLimit] = useState(portsAtFirst);
   const address = (port: Port) => addressesOf(port)[0] ?? "";
-  const order = new Intl.Collator("en", { numeric: true });
   return (
-    <Section
-      title="Connections"
-      description={ports.length > limit && `The first ${limit} of ${count(ports.length, "connection")}.`}
-    >
+    <Section title="Connections">
       <Table
         label="Connections"
-        rows={ports.toSorted((a, b) => order.compare(address(a), address(b))).slice(0, limit)}
+        rows={ports.toSorted((a, b) => natural.compare(address(a), address(b)))}
         empty="Nothing is connected to this network."
         actions={(port) => [
           !port.device_id &&
@@ -284,7 +276,6 @@ function Ports({ ports, n }: { ports: Port[]; n: Networking }) {
           { title: "Status", optional: true, cell: (port) => <Status value={port.status} /> },
         ]}
       />
-      {ports.length > limit && <Button onClick={() => setLimit(limit * 5)}>Show more</Button>}
     </Section>
   );
 }

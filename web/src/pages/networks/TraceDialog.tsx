@@ -18,6 +18,7 @@ import {
   type Option,
 } from "../../components";
 import { optionsOf } from "../../components/objects";
+import { natural } from "../../components/sorting";
 import { nameOf, printable } from "../../format";
 import { addressesOf, useNetworking, type Networking } from "./model";
 
@@ -45,7 +46,7 @@ function destinations({ ports, servers, balancers, floatingIps }: Networking): O
     return server ? addressesOf(port).map((address) => option(port.id, nameOf(server), address)) : [];
   });
   return [
-    ...ofServers.toSorted((a, b) => a.label.localeCompare(b.label, "en", { numeric: true })),
+    ...ofServers.toSorted((a, b) => natural.compare(a.label, b.label)),
     ...balancers.map((b) => option(b.vip_port_id, `Load balancer ${nameOf(b)}`, b.vip_address)),
     ...floatingIps.map((ip) => option(ip.id, "Floating IP", ip.floating_ip_address)),
   ];

@@ -5,6 +5,7 @@ import { compute, getAll, image, network, volume, withQuery } from "../../api/cl
 import { poll } from "../../api/query";
 import type { Named } from "../../auth/session";
 import type { Option } from "../../components";
+import { natural } from "../../components/sorting";
 import { bytes, GiB, MiB, nameOf } from "../../format";
 import { describeSize, type FlavorSize } from "./server";
 
@@ -50,7 +51,7 @@ export function useLoad<T>(key: unknown[], load: () => Promise<T>, every: number
 }
 
 function byName<T extends Named>(items: T[]): T[] {
-  return items.sort((a, b) => nameOf(a).localeCompare(nameOf(b), undefined, { numeric: true }));
+  return items.sort((a, b) => natural.compare(nameOf(a), nameOf(b)));
 }
 
 export const loadImages = () =>
