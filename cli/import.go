@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
 
@@ -33,6 +32,8 @@ type importSourceFlags struct {
 	user, passwordFile, thumbprint string
 	timeout, wait                  time.Duration
 	tempDir                        string
+
+	settings map[string]serverSettings // by machine ID, once an OpenStack cloud has been read
 }
 
 // importFlags are the flags of the import commands.
@@ -68,7 +69,7 @@ func (q *importFlags) addSource(cmd *cobra.Command) {
 	fl.StringVar(&q.user, "source-user", "", "user name for vSphere, if the URL has none")
 	fl.StringVar(&q.passwordFile, "source-password-file", "", "file with the password for vSphere, or - for standard input (default: ask)")
 	fl.StringVar(&q.thumbprint, "thumbprint", "", "SHA-256 fingerprint of vSphere's certificate, if this machine does not trust its CA")
-	fl.DurationVar(&q.timeout, "source-timeout", 2*time.Minute, "how long one request to vSphere may take")
+	fl.DurationVar(&q.timeout, "source-timeout", 2*time.Minute, "how long one request to vSphere or OpenStack may take")
 	fl.DurationVar(&q.wait, "source-wait", 10*time.Minute, "how long to keep trying while vSphere is busy or silent")
 }
 
@@ -150,7 +151,7 @@ func newImportAction(f *cloudFlags, verb, short string, do func(*importBatch, co
 	fl.StringArrayVar(&q.addresses, "ip", nil, "MAC=ADDRESS: the fixed address of a NIC; may be given more than once")
 	fl.StringArrayVar(&q.nics.names, "nic-name", nil, "MAC=NAME: the name that a NIC has in its guest, if the plan expects another; may be given more than once")
 	fl.BoolVar(&q.nics.newMACs, "new-macs", false, "give the NICs new MAC addresses")
-	fl.StringArrayVar(&q.groups, "security-group", nil, "security group, by name or ID; may be given more than once (default: the group named default)")
+	fl.StringArrayVar(&q.groups, "security-group", nil, "security group, by name or ID; may be given more than once (default: those at an OpenStack source, or the group named default)")
 	fl.BoolVar(&q.noPortSecurity, "no-port-security", false, "let the guests use any address, without security groups")
 	fl.StringArrayVar(&q.properties, "property", nil, "property KEY=VALUE of the servers; may be given more than once")
 	fl.StringVar(&q.diskBus, "disk-bus", "", "bus of all disks: virtio, scsi (virtio-scsi), sata or ide (default: the closest to the source's)")
@@ -179,16 +180,11 @@ func (q *importFlags) withMachines(cmd *cobra.Command, args []string, do func([]
 		all, err = source.Machines(cmd.Context())
 	case "openstack":
 		var source *cloud
-		f := &cloudFlags{cloudName: rest}
-		var creds credentials
-		if creds, err = f.credentials(cmd); err == nil {
-			source, err = f.logIn(cmd, creds) // --project names the destination.
-		}
-		if err != nil || rest == "" {
-			return errors.Join(err, usagef("cannot read the source %s", args[0]))
+		if source, err = connectSource(cmd, rest, q.timeout); err != nil {
+			return err
 		}
 		defer source.close()
-		all, err = source.describeServers(cmd.Context(), q.tempDir)
+		all, q.settings, err = source.describeServers(cmd.Context(), q.tempDir)
 	default:
 		if rest != "" {
 			return usagef("a source cannot begin with %s://: see `%s --help`", scheme, cmd.CommandPath())

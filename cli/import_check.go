@@ -31,7 +31,9 @@ func (p *importPlan) device(i int, volumeID string) attributes {
 
 // serverRequest returns the request for a machine's server, for both the dry run and the real one.
 func (b *importBatch) serverRequest(p *importPlan, nics, devices []attributes) attributes {
-	metadata := map[string]string{importKey: p.key}
+	metadata := map[string]string{}
+	maps.Copy(metadata, p.settings.metadata)
+	metadata[importKey] = p.key
 	maps.Copy(metadata, b.metadata)
 	server := attributes{"name": p.name, "flavorRef": p.flavor, "imageRef": "", "networks": nics, "block_device_mapping_v2": devices, "metadata": metadata}
 	if len(nics) == 0 {
@@ -46,7 +48,9 @@ func (b *importBatch) serverRequest(p *importPlan, nics, devices []attributes) a
 	if b.flags.keyName != "" {
 		server["key_name"] = b.flags.keyName
 	}
-	return attributes{"server": server}
+	request := attributes{"server": server}
+	p.settings.addTo(request)
+	return request
 }
 
 // dryRequest has blank volumes and new ports in place of those that do not exist yet.
@@ -54,8 +58,8 @@ func (b *importBatch) dryRequest(p *importPlan) attributes {
 	var nics, devices []attributes
 	for i, n := range p.nics {
 		nic := attributes{"uuid": n.networkID}
-		if n.address != "" {
-			nic["fixed_ip"] = n.address
+		if len(n.addresses) > 0 {
+			nic["fixed_ip"] = n.addresses[0]
 		}
 		for _, port := range p.ports {
 			if port.Description == p.portDescription(i) && port.Network == n.networkID && port.Device == "" {
@@ -165,7 +169,7 @@ func (b *importBatch) noteNetworkOptions(context.Context) error {
 				p.Warn("--network-map has no entry for %q of NIC %d, but has %q, which no selected machine uses.", n.Network, i+1, slices.Sorted(maps.Keys(unused)))
 			}
 		}
-		if len(p.NICs) > 0 && len(b.groups) == 0 && !b.flags.noPortSecurity {
+		if len(p.NICs) > 0 && len(b.groups) == 0 && !b.flags.noPortSecurity && !b.keepsGroups(p) {
 			p.Warn("On networks with port security it gets the security group default, which may admit only its members. See --security-group.")
 		}
 	}

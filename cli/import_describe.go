@@ -30,7 +30,7 @@ func (p *importPlan) decisions() (lines []string) {
 	for i, n := range p.nics {
 		if len(p.nics) == len(p.NICs) {
 			lines = append(lines, fmt.Sprintf("NIC %d (%s) moves from %q to the network %s, as %s.",
-				i+1, strings.TrimSpace(cmp.Or(p.MACs[i], "new MAC")+" "+n.address), p.NICs[i].Network, n.networkName, p.NICModels[i]))
+				i+1, strings.TrimSpace(cmp.Or(p.MACs[i], "new MAC")+" "+strings.Join(n.addresses, " ")), p.NICs[i].Network, n.networkName, p.NICModels[i]))
 		}
 	}
 	lines = slices.Concat(lines, p.keptFacts(), p.Kept)

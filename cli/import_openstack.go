@@ -31,6 +31,8 @@ import (
 type sourceServer struct {
 	*cloud
 	server     servers.Server
+	details    sourceDetails
+	settings   serverSettings
 	tempDir    string
 	machine    *vmimport.Machine
 	properties map[string]string // of its image or boot volume
@@ -40,25 +42,34 @@ type sourceServer struct {
 const rootOrigin = "the server's root disk"
 
 // describeServers describes the servers of the login's project.
-func (c *cloud) describeServers(ctx context.Context, tempDir string) (all []*vmimport.Machine, err error) {
+func (c *cloud) describeServers(ctx context.Context, tempDir string) (all []*vmimport.Machine, settings map[string]serverSettings, err error) {
 	const embeddedFlavors = "2.47"
 	list := serverResource
 	list.service = func(c *cloud) (*gophercloud.ServiceClient, error) { return atVersion(c.compute, embeddedFlavors)() }
 	found, err := list.list(ctx, c, url.Values{})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
+	groups, err := serverGroups(ctx, atVersion(c.compute, "2.64"), "")
+	if hasStatus(err, http.StatusNotAcceptable) { // That microversion has added their rules.
+		groups, err = serverGroups(ctx, atVersion(c.compute, embeddedFlavors), "")
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	settings = map[string]serverSettings{}
 	for _, server := range found {
 		s := &sourceServer{cloud: c, server: server, tempDir: tempDir, properties: map[string]string{}}
 		s.machine = &vmimport.Machine{
 			ID: "openstack " + server.ID, Name: server.Name, VCPUs: s.size("vcpus"), MemoryMiB: s.size("ram"), Running: server.Status != "SHUTOFF",
 		}
-		if err := errors.Join(s.describeDisks(ctx), s.describeNICs(ctx)); err != nil {
+		err := atVersion(c.compute, embeddedFlavors).call(ctx, http.MethodGet, "servers/"+server.ID, nil, "server", &s.details)
+		if err = cmp.Or(err, s.describeDisks(ctx), s.describeNICs(ctx), s.describeSettings(ctx, groups)); err != nil {
 			s.machine.Refuse("It cannot be read: %v.", explain(err))
 		}
-		all = append(all, s.machine)
+		all, settings[s.machine.ID] = append(all, s.machine), s.settings
 	}
-	return all, nil
+	return all, settings, nil
 }
 
 func (s *sourceServer) size(field string) int64 {
@@ -211,6 +222,9 @@ func (s *sourceServer) describeVolumes(ctx context.Context, version string) erro
 		if v.Encrypted || len(v.Attachments) > 1 {
 			s.machine.Refuse("Volume %s is encrypted or shared with other servers.", cmp.Or(v.Name, v.ID))
 		}
+		if v.Description != "" || len(v.Metadata) > 0 {
+			s.machine.Warn("The description and the metadata of volume %s are not kept.", cmp.Or(v.Name, v.ID))
+		}
 		disk := vmimport.Disk{Name: cmp.Or(v.Name, v.ID), Origin: "volume " + v.ID, Bytes: int64(v.Size) << 30, Version: version + v.ID}
 		s.addDisk(identified(disk, v.VolumeImageMetadata), func(ctx context.Context, name string) (string, error) {
 			var made struct {
@@ -225,10 +239,12 @@ func (s *sourceServer) describeVolumes(ctx context.Context, version string) erro
 }
 
 func (s *sourceServer) describeNICs(ctx context.Context) error {
-	var ports []importPort
-	if err := service(s.cloud.network).call(ctx, http.MethodGet, "ports?device_id="+s.server.ID, nil, "ports", &ports); err != nil {
+	ports, err := readList[neutronPort](ctx, s.cloud.network, "ports", "ports", url.Values{"device_id": {s.server.ID}})
+	if err != nil {
 		return err
 	}
+	s.details.sortPorts(ports)
+	s.settings.ports = ports
 	for _, port := range ports {
 		var n struct{ Name string }
 		if err := service(s.cloud.network).call(ctx, http.MethodGet, "networks/"+port.Network, nil, "network", &n); err != nil {

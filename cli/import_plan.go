@@ -30,6 +30,7 @@ type importBatch struct {
 	plans    []*importPlan
 	groups   []string
 	metadata map[string]string
+	claimed  map[string]bool // network IDs, each with an address that a NIC keeps
 	planOnly bool
 	reports  *importReporter
 }
@@ -47,9 +48,18 @@ type importPlan struct {
 	warm    *warmImport
 
 	conversion importConversion
+	settings   serverSettings
 }
 
-type importNIC struct{ networkID, networkName, address string }
+type importNIC struct {
+	networkID, networkName string
+	addresses              []string
+
+	// These are for a NIC that keeps the security groups of its port in another cloud.
+	filtered  bool
+	ownFilter bool // filtered differs from the network's default
+	groups    []string
+}
 
 type importPort struct {
 	ID, Description string
@@ -84,13 +94,13 @@ func (c *cloud) planImport(ctx context.Context, q *importFlags, machines []*vmim
 	if err := nameNICs(machines, q.nics.names); err != nil {
 		return nil, err
 	}
-	b := &importBatch{cloud: c, flags: q, planOnly: planOnly}
+	b := &importBatch{cloud: c, flags: q, planOnly: planOnly, claimed: map[string]bool{}}
 	for _, m := range machines {
 		m.LimitFirmware(c.isAdmin())
 		name := cmp.Or(q.name, m.Name)
-		b.plans = append(b.plans, &importPlan{Machine: m, Hardware: b.translate(m, controller), name: name, key: shortHash(m.ID, name)})
+		b.plans = append(b.plans, &importPlan{Machine: m, Hardware: b.translate(m, controller), name: name, key: shortHash(m.ID, name), settings: q.settings[m.ID]})
 	}
-	for _, step := range []func(context.Context) error{b.readOptions, b.findEarlierRuns, b.planWarm, b.planConversions, b.chooseFlavors, b.chooseNetworks, b.noteNetworkOptions, b.checkQuotas} {
+	for _, step := range []func(context.Context) error{b.readOptions, b.findEarlierRuns, b.planWarm, b.planConversions, b.chooseFlavors, b.chooseNetworks, b.planSettings, b.noteNetworkOptions, b.checkQuotas} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -285,34 +295,50 @@ func (b *importBatch) chooseNetworks(ctx context.Context) error {
 				p.Warn("NIC %d was on %q, and gets %s like all networks of %q. Map their full names to keep them apart.", i+1, nic.Network, n.Name, nic.ShortNetwork)
 			}
 			mac := p.MACs[i]
-			p.nics = append(p.nics, importNIC{n.ID, n.Name, addresses[mac]})
-			b.checkNIC(p, i+1, n, addresses[mac])
+			if err := b.planNIC(ctx, p, i, n, addresses[mac]); err != nil {
+				return err
+			}
 			if b.flags.nics.newMACs && mac != "" {
 				p.Warn("NIC %d does not keep the MAC address %s. DHCP reservations and guest settings that name it no longer apply.", i+1, mac)
-				mac, p.MACs[i] = "", ""
+				p.MACs[i] = ""
 			}
 			if !b.isAdmin() {
 				p.checkMemberPort(i, n, n.ProjectID == b.projectID(), b.flags.noPortSecurity)
 			}
-			if mac == "" {
-				continue
-			}
-			ports, err := b.listPorts(ctx, url.Values{"mac_address": {mac}})
-			if err != nil {
+			if err := b.claimMAC(ctx, p, i, n.ID, owners); err != nil {
 				return err
 			}
-			for _, port := range ports {
-				if port.Network == n.ID && (port.Description != p.portDescription(i) || port.Device != "") {
-					owners[n.ID+mac] = "port " + port.ID + b.ifInRecycleBin(ctx, port.Device)
-				}
-			}
-			if owner := owners[n.ID+mac]; owner != "" {
-				p.Refuse("The MAC address %s of NIC %d is in use by %s.", mac, i+1, owner)
-			}
-			owners[n.ID+mac] = "machine " + p.name
 		}
 	}
 	return nil
+}
+
+// claimMAC refuses a machine if the MAC address of its NIC has an owner on a network.
+func (b *importBatch) claimMAC(ctx context.Context, p *importPlan, i int, network string, owners map[string]string) error {
+	mac := p.MACs[i]
+	if mac == "" {
+		return nil
+	}
+	ports, err := b.listPorts(ctx, url.Values{"mac_address": {mac}})
+	for _, port := range ports {
+		if port.Network == network && (port.Description != p.portDescription(i) || port.Device != "") {
+			owners[network+mac] = "port " + port.ID + b.ifInRecycleBin(ctx, port.Device)
+		}
+	}
+	if owner := owners[network+mac]; owner != "" {
+		p.Refuse("The MAC address %s of NIC %d is in use by %s.", mac, i+1, owner)
+	}
+	owners[network+mac] = "machine " + p.name
+	return err
+}
+
+// planNIC puts a NIC on a network. address is that of --ip, or empty.
+func (b *importBatch) planNIC(ctx context.Context, p *importPlan, i int, n cloudNetwork, address string) error {
+	nic := importNIC{networkID: n.ID, networkName: n.Name, addresses: strings.Fields(address)}
+	err := b.keepPort(ctx, p, i, n, &nic)
+	p.nics = append(p.nics, nic)
+	b.checkNIC(p, i+1, n, strings.Join(nic.addresses, " "))
+	return err
 }
 
 // checkQuotas refuses the machines for which the project's quotas have no room after those before them.

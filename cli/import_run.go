@@ -78,6 +78,9 @@ func (b *importBatch) createImported(ctx context.Context, p *importPlan) error {
 	if err := p.useStoppedDisks(); err != nil {
 		return err
 	}
+	if err := b.createSettings(ctx, p); err != nil {
+		return err
+	}
 	nics, err := b.createPorts(ctx, p)
 	if err != nil {
 		return err
@@ -141,8 +144,16 @@ func (b *importBatch) createPorts(ctx context.Context, p *importPlan) (nics []at
 		if p.NICs[i].LinkDown {
 			port["admin_state_up"] = false
 		}
-		if n.address != "" {
-			port["fixed_ips"] = []attributes{{"ip_address": n.address}}
+		var fixed []attributes
+		for _, address := range n.addresses {
+			fixed = append(fixed, attributes{"ip_address": address})
+			port["fixed_ips"] = fixed
+		}
+		if b.keepsGroups(p) && n.filtered {
+			port["security_groups"] = n.groups
+		}
+		if b.keepsGroups(p) && n.ownFilter {
+			port["port_security_enabled"] = n.filtered
 		}
 		if b.flags.noPortSecurity {
 			port["port_security_enabled"], port["security_groups"] = false, []string{}
