@@ -55,7 +55,7 @@ func newImportCommand() *cobra.Command {
 	f := &cloudFlags{}
 	cmd := &cobra.Command{Use: "import", Short: "Import virtual machines from VMware, Proxmox, XCP-ng, libvirt or OpenStack"}
 	f.add(cmd)
-	cmd.AddCommand(newImportListCommand(), newImportJobCommand(),
+	cmd.AddCommand(newImportListCommand(), newImportJobCommand(), newImportProjectCommand(f),
 		newImportAction(f, "plan", "Show what an import would do, and what prevents it", (*importBatch).printPlan),
 		newImportAction(f, "run", "Import virtual machines, or continue an interrupted import", (*importBatch).run),
 		newImportAction(f, "discard", "Delete the volumes and ports of unfinished imports", (*importBatch).discard))

@@ -86,8 +86,6 @@ type neutronFloatingIP struct {
 	Target  string `json:"port_id"`
 	Fixed   string `json:"fixed_ip_address"`
 	DNSName string `json:"dns_name"`
-
-	Forwardings []any `json:"port_forwardings"`
 }
 
 // chosen returns the sorted names whose condition holds.

@@ -40,6 +40,7 @@ func connectSource(cmd *cobra.Command, name string, timeout time.Duration) (*clo
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the source openstack://%s: %w", name, err)
 	}
+	source.silence = timeout
 	source.provider.RetryFunc = func(ctx context.Context, method, _ string, _ *gophercloud.RequestOpts, err error, failures uint) error {
 		_, silent := errors.AsType[net.Error](err)
 		passing := silent || errors.Is(err, io.ErrUnexpectedEOF) ||
@@ -82,6 +83,8 @@ type sourceDetails struct {
 	Hostname    string          `json:"OS-EXT-SRV-ATTR:hostname"`
 	Kernel      string          `json:"OS-EXT-SRV-ATTR:kernel_id"`
 	DiskConfig  string          `json:"OS-DCF:diskConfig"`
+	Ramdisk     string          `json:"OS-EXT-SRV-ATTR:ramdisk_id"`
+	ConfigDrive string          `json:"config_drive"`
 	Addresses   json.RawMessage // in the order of its NICs, which a map would lose
 }
 

@@ -3631,6 +3631,40 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Download this node's executable, which is also the client
       x-access: reader
+  /project-imports:
+    post:
+      externalDocs:
+        url: cluster-api.md#imports
+      operationId: postProjectImports
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                project_import:
+                  $ref: '#/components/schemas/NewProjectImport'
+              required:
+                - project_import
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  project_import:
+                    $ref: '#/components/schemas/ProjectImport'
+                required:
+                  - project_import
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Plan or take a step of a project's move from another cloud
+      x-access: administrator
   /project-sites:
     get:
       externalDocs:
@@ -8747,6 +8781,26 @@ components:
         to:
           type: string
       type: object
+    NewProjectImport:
+      properties:
+        as:
+          type: string
+        external_network:
+          type: string
+        networks:
+          additionalProperties:
+            type: string
+          type: object
+        source:
+          type: object
+        step:
+          type: string
+        volume_type:
+          type: string
+      required:
+        - step
+        - source
+      type: object
     NewProjectRestore:
       properties:
         as:
@@ -9387,6 +9441,28 @@ components:
         - moving
         - progress
         - obstacle
+      type: object
+    ProjectImport:
+      properties:
+        copies:
+          additionalProperties:
+            $ref: '#/components/schemas/VolumeImport'
+          type: object
+        notes:
+          items:
+            type: string
+          type: array
+        refusals:
+          items:
+            type: string
+          type: array
+        status:
+          type: string
+      required:
+        - status
+        - notes
+        - refusals
+        - copies
       type: object
     ProjectProtection:
       properties:

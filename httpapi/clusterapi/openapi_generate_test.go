@@ -3,6 +3,7 @@ package clusterapi_test
 import (
 	"cmp"
 	_ "embed"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"reflect"
@@ -189,6 +190,8 @@ func (s schemas) ofType(t reflect.Type) object {
 	switch t {
 	case reflect.TypeFor[time.Time]():
 		return object{"type": "string", "format": "date-time"}
+	case reflect.TypeFor[json.RawMessage]():
+		return object{"type": "object"}
 	case reflect.TypeFor[[]byte]():
 		return object{"type": "string", "format": "byte"}
 	case reflect.TypeFor[clusterapi.RestoreNetwork]():

@@ -274,6 +274,8 @@ var operations = []operation{
 	{"POST /imports", admin, 202, object{"import": clusterapi.ImportOrder{}}, object{"import": clusterapi.ImportJob{}}, "Have this node import from vSphere", ""},
 	{"GET /imports", admin, 200, nil, object{"imports": []clusterapi.ImportJob{}}, "List the running imports and the last 20 others", ""},
 	{"POST /imports/{import}/cancel", admin, 204, nil, nil, "Stop an import; a second request does not wait for its node", ""},
+	{"POST /project-imports", admin, 200, object{"project_import": clusterapi.NewProjectImport{}}, object{"project_import": clusterapi.ProjectImport{}},
+		"Plan or take a step of a project's move from another cloud", "#imports"},
 	{"POST /import-plans", member, 200, object{"import_plan": clusterapi.NewImportPlan{}}, object{"import_plans": []clusterapi.ImportPlan{}},
 		"Translate the machines of an OVF descriptor", "#imports"},
 	{"PUT /volumes/{volume}/import", member, 200, object{"import": clusterapi.VolumeImport{}}, object{"import": clusterapi.VolumeImport{}},

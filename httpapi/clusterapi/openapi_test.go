@@ -356,6 +356,7 @@ func (e *exchanges) exchangeBackups() {
 	for r := range e.Local().BackupRestoresOn(e.Node.ID) {
 		e.Must(&cluster.ReportBackupRestore{ID: r.ID, Node: r.Node, Done: true})
 	}
+	e.do("POST /project-imports", `{"project_import":{"step":"plan","source":{"project":{"id":"far","name":"far"}}}}`)
 	e.do("POST /backup-targets/offsite/restore-project", `{"project_restore":{"project":"demo","drill":true}}`)
 	for r := range e.Local().BackupRestoresOn(e.Node.ID) {
 		e.Must(&cluster.ReportBackupRestore{ID: r.ID, Node: r.Node, Done: true})

@@ -56,6 +56,7 @@ type VolumeImport struct {
 func (s *server) volumeImportRoutes(r chi.Router) {
 	s.importJobRoutes(r.With(s.administrators))
 	r.With(rest.WithBodyLimit(maxDescriptorBytes)).Post("/import-plans", s.forBackups(http.StatusOK, (*backupCall).planImport))
+	r.With(s.administrators, rest.WithBodyLimit(maxProjectImportBytes)).Post("/project-imports", s.forBackups(http.StatusOK, (*backupCall).importProject))
 	r.Put("/volumes/{volume}/import", s.forBackups(http.StatusOK, (*backupCall).updateImport))
 	r.With(rest.WithBodyLimit(maxRangesBytes)).Post("/volumes/{volume}/import/summary", s.forBackups(http.StatusOK, (*backupCall).summarizeImport))
 	r.Put("/volumes/{volume}/import/data", func(w http.ResponseWriter, r *http.Request) {

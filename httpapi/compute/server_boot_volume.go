@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/osapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/httpapi/restore"
 )
 
 // mappingImage finds an image that has no data and names volumes or snapshots instead, as the image
@@ -105,11 +105,11 @@ func (o *order) imageMetadata(d *blockDevice) map[string]string {
 		}
 	case "blank": // A system is installed on it for the hardware that its installer asks for.
 		if d == o.root && o.installer != nil {
-			return o.withImageProperties(hardware(o.imageMetadata(o.installer)))
+			return o.withImageProperties(restore.BootProperties(o.imageMetadata(o.installer)))
 		}
 		for _, other := range o.devices {
 			if d == o.root && other.Source != "blank" && other.Kind == cdromKind && other.laterBootIndex() == 1 {
-				return o.withImageProperties(hardware(o.imageMetadata(other)))
+				return o.withImageProperties(restore.BootProperties(o.imageMetadata(other)))
 			}
 		}
 	}
@@ -151,7 +151,7 @@ func (c *call) volumeBootSource(metadata map[string]string, image *cluster.Image
 	if image != nil {
 		maps.Copy(all, image.Properties)
 	}
-	b := cluster.BootSource{Properties: hardware(all)}
+	b := cluster.BootSource{Properties: restore.BootProperties(all)}
 	if kernel, ramdisk, unusable := c.bootParts(all); kernel != "" && unusable == "" {
 		b.Kernel, b.Ramdisk, b.Properties["kernel_id"] = kernel, ramdisk, string(kernel)
 		if ramdisk != "" {
@@ -173,16 +173,4 @@ func (c *call) rebuildImage(in *cluster.Instance, ref string) (*cluster.Image, c
 		return image, c.volumeBootSource(n.ImageMeta, image), nil
 	}
 	return c.bootImage(ref)
-}
-
-// hardware are the image properties among what a volume remembers of its image that shape a guest.
-func hardware(meta map[string]string) map[string]string {
-	out := map[string]string{}
-	for k, v := range meta {
-		if strings.HasPrefix(k, "hw_") || strings.HasPrefix(k, "os_") || strings.HasPrefix(k, "img_") || k == "architecture" || k == "vm_mode" ||
-			strings.HasPrefix(k, "trait:") {
-			out[k] = v
-		}
-	}
-	return cluster.CanonicalProperties(out)
 }

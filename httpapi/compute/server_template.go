@@ -163,7 +163,7 @@ func (o *order) takeTemplateHardware() error {
 	}
 	b, saved := &o.spec.Boot, &o.template.Template.Boot
 	if b.Volume { // The volume remembers the properties of its image, and not later changes.
-		properties := hardware(o.template.Properties)
+		properties := restore.BootProperties(o.template.Properties)
 		for key, value := range o.template.Properties {
 			if strings.HasPrefix(key, "kilonova:") {
 				properties[key] = value

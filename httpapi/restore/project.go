@@ -48,9 +48,10 @@ type projectRestore struct {
 	request  *ProjectRequest
 	saved    *cluster.SavedProject
 	external *cluster.Network
-	networks map[string]cluster.NetworkID     // that stand for saved ones, by their names or IDs
-	defaults map[cluster.SecurityGroupID]bool // IDs that a standby's groups must not take
-	inPlace  bool                             // into the original project, in the original cluster
+	networks map[string]cluster.NetworkID                // that stand for saved ones, by their names or IDs
+	defaults map[cluster.SecurityGroupID]bool            // IDs that a standby's groups must not take
+	gateways map[cluster.RouterID][]cluster.SavedAddress // the addresses to keep; nil except in an import
+	inPlace  bool                                        // into the original project, in the original cluster
 
 	servers, volumes []*cluster.Backup
 	ports            map[cluster.PortID]cluster.PortID // by the saved one

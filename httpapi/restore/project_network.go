@@ -199,9 +199,7 @@ func (r *projectRestore) ensureRouter(saved cluster.SavedRouter) error {
 		external, ok := r.externalNetwork(was.Gateway.Network)
 		if !ok {
 			r.note("Router %s has no gateway, because this cluster has no matching external network. Name one, and run the restore again.", was.Name)
-		} else if err := r.do(&cluster.PutRouter{
-			Router: *router, Gateway: &cluster.GatewayChange{Network: external.ID, SNAT: r.snat(was, external), NewPort: newPortIdentity()},
-		}); err != nil {
+		} else if err := r.do(&cluster.PutRouter{Router: *router, Gateway: r.gateway(was, external)}); err != nil {
 			return err
 		}
 	}
@@ -217,6 +215,30 @@ func (r *projectRestore) ensureRouter(saved cluster.SavedRouter) error {
 		}
 	}
 	return nil
+}
+
+func (r *projectRestore) gateway(was *cluster.Router, external *cluster.Network) *cluster.GatewayChange {
+	change := &cluster.GatewayChange{Network: external.ID, SNAT: r.snat(was, external), NewPort: newPortIdentity()}
+	for _, saved := range r.gateways[was.ID] {
+		if free := r.freeAddress(external, saved.Address); free != "" {
+			change.FixedIPs = append(change.FixedIPs, cluster.FixedIP{Address: free})
+		} else {
+			r.note("Router %s does not keep its external address %s.", was.Name, saved.Address)
+		}
+	}
+	return change
+}
+
+// freeAddress returns a saved address if the project can have it on an external network, and else "". An import
+// also gets one outside the pools of a network that the operator has named, because two clouds must not share pools.
+func (r *projectRestore) freeAddress(external *cluster.Network, address string) string {
+	named := r.gateways != nil && (r.controls(external) || r.external != nil && r.external.ID == external.ID)
+	for _, ip := range (&Planner{View: r.view}).addresses(external, []cluster.SavedAddress{{Address: address}}, named) {
+		if s, _ := r.view.Subnet(ip.Subnet); ip.Address != s.Gateway {
+			return ip.Address
+		}
+	}
+	return ""
 }
 
 func (r *projectRestore) ensureInterface(router cluster.RouterID, address cluster.FixedIP, identity cluster.PortIdentity) error {
@@ -278,7 +300,9 @@ func (r *projectRestore) ensurePort(saved cluster.SavedPort) (err error) {
 	if err != nil {
 		return err
 	}
-	port.New.ID = id
+	if port.New.ID = id; r.keepsIDs {
+		port.New.DNSName = saved.DNSName
+	}
 	err = r.do(&cluster.PutPort{Port: *port.New, Bare: len(saved.Addresses) == 0})
 	r.noteAddresses("port "+cmp.Or(saved.Name, string(saved.ID)), id, saved)
 	return err
@@ -297,9 +321,7 @@ func (r *projectRestore) ensureFloatingIP(saved *cluster.FloatingIP) error {
 		op := &cluster.PutFloatingIP{MAC: identity.MAC, FloatingIP: cluster.FloatingIP{
 			ID: id, Project: r.project, Description: saved.Description, Tags: saved.Tags, Network: external.ID, Port: identity.ID,
 		}}
-		if free := (&Planner{View: r.view}).addresses(external, []cluster.SavedAddress{{Address: saved.Address}}, false); len(free) > 0 {
-			op.FloatingIP.Address = free[0].Address
-		}
+		op.FloatingIP.Address = r.freeAddress(external, saved.Address)
 		if err := r.do(op); err != nil {
 			return err
 		}

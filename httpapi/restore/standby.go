@@ -290,7 +290,7 @@ func (p *standbyPass) addServer(id string, b *cluster.Backup) (err error) {
 	case !exists && p.view.RestoresAreFull():
 		return errPending
 	}
-	_ = p.ensureGroup(b.Saved.Server.Spec.Scheduling.Group) // The copy matters more, and the activation notes the lack.
+	_ = p.ensureGroup(&p.saved.Catalog, b.Saved.Server.Spec.Scheduling.Group) // The copy matters more, and the activation notes the lack.
 	op, planner := p.add(id, b)
 	if exists {
 		return p.begin(op)

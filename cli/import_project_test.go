@@ -1,0 +1,128 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/gophercloud/gophercloud/v2"
+
+	"github.com/kilonova/kilonova/internal/testenv"
+)
+
+// A project with a router, a load balancer and two servers moves between two clusters. A run that fails in the
+// copy leaves nothing live here, and the next one continues, but copies again what a server may have written.
+func TestImportProject_MovesWithItsIDs(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NeedPrograms(t, "qemu-img", "qemu-nbd")
+	c := startSites(t)
+	for _, site := range []string{"first", "second"} {
+		c.must("network create public --physical lan --vlan 9 --external --os-cloud %s", site)
+		c.must("subnet create public --network public --range 203.0.113.0/24 --no-dhcp --os-cloud %s", site)
+	}
+	c.must("keypair create me --os-cloud first --public-key %s", writeTemp(t, "key.pub", testPublicKey))
+	content := make([]byte, 40<<20)
+	copy(content[39<<20:], "the data")
+	for _, line := range []string{
+		"image create own --disk-format raw --file " + writeTemp(t, "own.raw", string(content)),
+		"network create inside", "subnet create inside --network inside --range 10.0.0.0/24",
+		"router create edge --external-gateway public", "router add-subnet edge inside", "security-group create front",
+		"server create app --image own --flavor small --network inside --security-group front --key-name me --property role=app --wait",
+		"volume create data --image own --size 1 --wait", "volume attach data app --wait", "volume create spare --size 1 --wait",
+		"floating-ip create public --server app", "load-balancer create front --subnet inside --port 80 --member app --url-path /",
+		"server stop web --wait",
+	} {
+		c.must("%s --project shop --os-cloud first", line)
+	}
+	describe := func(site string) (text string) {
+		for _, line := range []string{
+			"server list -c id,name,addresses,flavor", "subnet list --filter name=inside -c id,name", "router list -c id,name", "floating-ip list",
+			"load-balancer list -c id,name,address", "security-group rule list", "volume list --filter name=data -c id,name,status", "image list --filter name=own -c id,status",
+		} {
+			text += c.must("%s -o csv --sort id --project shop --os-cloud %s", line, site)
+		}
+		return text
+	}
+	before := describe("first")
+
+	const move = "import project openstack://first shop --os-cloud second"
+	plan := c.must(move + " --dry-run")
+	if strings.Contains(plan, "Nova's default") {
+		t.Errorf("servers of Kilonova change their machine type:\n%s", plan)
+	}
+	c.contains(plan, "servers: 2", "volumes, with root disks: 4", "router edge, server app", "web stays off", "key pair me is not created")
+	c.fails("give --shutdown", move+" --yes")
+	c.fails("give --yes", move+" --shutdown")
+	c.fails("is not the ID", move+" --skip nothing")
+	c.fails("has refusals", "import project openstack://first shop --os-cloud first --dry-run")
+	if got := c.names("project list --os-cloud second"); strings.Contains(got, "shop") {
+		t.Fatalf("a plan has created the projects %s", got)
+	}
+
+	path := os.Getenv("PATH")
+	broken := t.TempDir() // The command finds a reader of disks that fails, and the nodes their other programs.
+	if err := os.WriteFile(filepath.Join(broken, "qemu-nbd"), []byte("#!/bin/sh\nexit 1\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", broken+":"+path)
+	c.fails("is not complete", move+" --shutdown --yes --temp-dir %s", t.TempDir())
+	t.Setenv("PATH", path)
+	if got := c.must("server list --project shop --os-cloud second -o json") + c.must("floating-ip list --project shop --os-cloud second"); strings.Contains(got, "10.0.0.") {
+		t.Errorf("after a failed copy, this is live: %s", got)
+	}
+	c.must("server start app web --wait --project shop --os-cloud first")
+	c.fails("server app, server web; give --shutdown", move+" --yes")
+	c.must("server stop app web --wait --project shop --os-cloud first")
+	_, notes, err := c.run(strings.Fields(move + " --yes --temp-dir " + t.TempDir())...)
+	if err != nil {
+		t.Fatalf("%v\n%s", err, notes)
+	}
+	c.contains(notes, "has moved", "Replacing volume web")
+	if after := describe("second"); after != before {
+		t.Errorf("the project was\n%s\nand is\n%s", before, after)
+	}
+	app := c.one("server show app --project shop --os-cloud second")
+	c.has(app, "status", "ACTIVE", "key", "me", "image", "own")
+	c.has(c.one("server show web --project shop --os-cloud second"), "status", "SHUTOFF")
+	c.contains(fmt.Sprint(c.send("first", nova, "GET", fmt.Sprint("servers/", app["id"]), nil)), "status:SHUTOFF", "locked:true")
+	router := fmt.Sprint("routers/", c.one("router show edge --project shop --os-cloud first")["id"])
+	c.contains(fmt.Sprint(c.send("first", neutron, "GET", router, nil)), "admin_state_up:false")
+	c.contains(fmt.Sprint(c.send("second", neutron, "GET", router, nil)), "admin_state_up:true", "203.0.113.")
+	c.holds("data --project shop --os-cloud second", "the data")
+	if got := c.names("image list --project shop --os-cloud first"); strings.Contains(got, temporaryImagePrefix) {
+		t.Errorf("the source has the images %s", got)
+	}
+
+	c.must("volume delete spare --wait --project shop --os-cloud second")
+	c.must(move + " --yes")
+	if got := c.names("volume list --project shop --os-cloud second"); strings.Contains(got, "spare") {
+		t.Errorf("a repetition has brought back a deleted volume: %s", got)
+	}
+}
+
+// A list is read through all its pages. One that leads in a circle, or lacks its items, is an error.
+func TestReadList_IsWholeOrAnError(t *testing.T) {
+	source := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		page := attributes{"ports": []attributes{{"id": "after " + r.FormValue("marker")}}}
+		if r.FormValue("marker") == "" || r.URL.Path == "/circle" {
+			page["ports_links"] = []attributes{{"rel": "next", "href": "http://elsewhere/ports?marker=1"}}
+		} else if r.URL.Path == "/cut" {
+			page = nil
+		}
+		_ = json.NewEncoder(w).Encode(page)
+	}))
+	defer source.Close()
+	of := func() (*gophercloud.ServiceClient, error) {
+		return &gophercloud.ServiceClient{ProviderClient: &gophercloud.ProviderClient{}, Endpoint: source.URL + "/"}, nil
+	}
+	for path, want := range map[string]int{"ports": 2, "circle": 0, "cut": 0} {
+		if got, err := readList[neutronPort](t.Context(), of, path, "ports", nil); len(got) != want || (err == nil) != (want > 0) {
+			t.Errorf("%s gives %v and %v", path, got, err)
+		}
+	}
+}

@@ -1,0 +1,222 @@
+package restore
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/osapi"
+	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/guestid"
+)
+
+// This file creates what runs or answers of an imported project, once its source is silent.
+
+func (x *projectImport) start() error {
+	if err := x.checkData(); err != nil && !x.asked.DryRun {
+		return err
+	}
+	if err := x.mark(ImportStart); err != nil {
+		return err
+	}
+	for _, saved := range x.saved.Routers {
+		x.refuse("router", cmp.Or(saved.Router.Name, string(saved.Router.ID)), x.connectRouter(saved))
+	}
+	for i, s := range x.source.Servers {
+		x.refuse("server", s.Spec.Name, x.ensureImportedServer(&x.source.Servers[i]))
+	}
+	for _, b := range x.source.Balancers {
+		x.refuse("load balancer", cmp.Or(b.Name, string(b.ID)), x.ensureBalancer(b))
+	}
+	for _, f := range x.saved.FloatingIPs {
+		x.refuse("floating IP", f.Address, x.ensureFloatingIP(f))
+	}
+	return nil
+}
+
+func (x *projectImport) connectRouter(saved cluster.SavedRouter) error {
+	if err := x.ensureRouter(saved); err != nil {
+		return err
+	}
+	router, _ := x.view.Router(saved.Router.ID)
+	switch {
+	case saved.Router.Gateway.Network != "" && router.Gateway.Network == "":
+		return bad("This cluster has no matching external network. Name one (--external-network).")
+	case router.Down && !saved.Router.Down:
+		next := *router
+		next.Down = false
+		return x.do(&cluster.PutRouter{Router: next})
+	case router.Down:
+		x.note("The router %s is disabled, as at the source.", cmp.Or(router.Name, string(router.ID)))
+	}
+	return nil
+}
+
+// BootProperties returns the image properties that shape a guest, among what a volume remembers of its image.
+func BootProperties(metadata map[string]string) map[string]string {
+	out := map[string]string{}
+	for k, v := range metadata {
+		if strings.HasPrefix(k, "hw_") || strings.HasPrefix(k, "os_") || strings.HasPrefix(k, "img_") || k == "architecture" || k == "vm_mode" ||
+			strings.HasPrefix(k, "trait:") {
+			out[k] = v
+		}
+	}
+	return cluster.CanonicalProperties(out)
+}
+
+// bootSource returns how a server boots from its first volume, as for a new server.
+func (x *projectImport) bootSource(s *SourceServer, root *cluster.Volume) (b cluster.BootSource, err error) {
+	b = cluster.BootSource{Volume: true, ConfigDrv: s.Spec.Boot.ConfigDrv, Hardware: x.view.NewHardwareVersion()}
+	b.Kernel, b.Ramdisk = s.Spec.Boot.Kernel, s.Spec.Boot.Ramdisk
+	for _, id := range []cluster.ImageID{b.Kernel, b.Ramdisk} {
+		img, ok := x.view.Image(id)
+		if id != "" && (!ok || img.Owner != x.project && (img.Visibility != cluster.Public || img.Data == nil)) {
+			return b, bad("It boots with the kernel or ramdisk %.64s. Create a public image with that ID first.", id)
+		}
+	}
+	if b.Properties, err = x.view.WithArchitecture(BootProperties(root.ImageMetadata)); err != nil {
+		return b, err
+	}
+	if b.Layout, err = cluster.NewDiskLayout(b.Properties); err != nil {
+		return b, err
+	}
+	x.view.AddWindowsDrives(b.Layout, b.Properties)
+	return b, cmp.Or(cluster.CheckImageProperties(b.Properties), guestid.Check(b.Properties))
+}
+
+// importedFlavor returns this cluster's flavor if it has the ID and the size of a server's, and else creates that.
+func (x *projectImport) importedFlavor(f cluster.Flavor) (cluster.Flavor, error) {
+	here, exists := x.view.Flavor(f.ID)
+	if exists && here.OpenTo(x.project) && sameSize(here, &f) {
+		if !maps.Equal(here.ExtraSpecs, f.ExtraSpecs) {
+			x.note("The servers of the flavor %s get the extra specs that it has in this cluster.", f.Name)
+		}
+		return *here.Clone(), nil
+	} else if exists && here.OpenTo(x.project) {
+		x.note("The servers of the flavor %s keep their size, although this cluster's flavor with its ID has another.", f.Name)
+	}
+	if err := x.ensureFlavor(f); err != nil {
+		x.note("The flavor %s is not created, so Terraform may plan to resize its servers. %v", f.Name, err)
+	}
+	_, err := cluster.ReadTuning(f.ExtraSpecs)
+	return f, err
+}
+
+func (x *projectImport) ensureImportedServer(s *SourceServer) (err error) {
+	if in, exists := x.view.Instance(s.ID); exists && in.Project == x.project && in.Wanted != cluster.WantDeleted && in.Mode.Reclaim == 0 {
+		for _, id := range in.Ports {
+			x.ports[id] = id
+		}
+		return nil
+	} else if x.view.IDIsTaken(string(s.ID)) {
+		return errIDTaken
+	}
+	var volumes []cluster.NewVolume
+	for i, nv := range s.Volumes {
+		if v, ok := x.view.Volume(nv.Existing); !ok || v.Project != x.project {
+			return bad("Its volume %.64s is not part of the import.", nv.Existing)
+		} else if v.Importing() {
+			x.note("The server %s cannot be checked again while its volumes are being copied.", s.Spec.Name)
+			return nil
+		}
+		a := (&cluster.SavedVolume{Attachment: &nv.Attachment}).NewAttachment(cluster.AttachmentID(rest.NewUUID()))
+		a.Boot, a.FlavorRoot, a.Replaces = i == 0, i == 0 && a.FlavorRoot, ""
+		volumes = append(volumes, cluster.NewVolume{Existing: nv.Existing, Attachment: a})
+	}
+	if len(volumes) == 0 {
+		return bad("It has no disk.")
+	}
+	root, _ := x.view.Volume(volumes[0].Existing)
+	op, err := x.planServer(s, root)
+	if err != nil {
+		return err
+	}
+	op.Items[0].Volumes = volumes
+	if err := x.do(op); err != nil {
+		return err
+	}
+	for _, p := range s.Ports {
+		x.ports[p.ID] = p.ID
+		x.noteAddresses("server "+s.Spec.Name, p.ID, p)
+	}
+	if err := x.ensureImage(&x.saved.Catalog, cluster.ImageID(root.ImageMetadata["image_id"])); err != nil {
+		x.note("The image of server %s is not created. %v", s.Spec.Name, err)
+	}
+	return nil
+}
+
+// planServer has the planner of restores decide what a member may give the server.
+func (x *projectImport) planServer(s *SourceServer, root *cluster.Volume) (_ *cluster.CreateInstances, err error) {
+	saved := s.SavedServer
+	spec := &saved.Spec
+	spec.Image, spec.AdminPass, spec.Files = "", "", nil
+	if spec.Boot, err = x.bootSource(s, root); err != nil {
+		return nil, err
+	}
+	if spec.Flavor, err = x.importedFlavor(spec.Flavor); err != nil {
+		return nil, err
+	}
+	backup := withPorts(&cluster.Backup{Project: x.project, Saved: &cluster.BackupContents{Server: &saved}}, x.remap)
+	planner := &Planner{View: x.view, Backup: backup, Project: x.project, By: x.asked.By, limits: x.projectRestore}
+	planned, err := planner.ToNewServer(ServerChanges{})
+	if err = cmp.Or(err, cluster.ServerKeys.Check(nil, spec.Metadata)); err != nil {
+		return nil, err
+	}
+	if len(planner.dropped) > 0 {
+		x.note("The server %s does not keep %s.", spec.Name, strings.Join(planner.dropped, " and "))
+	}
+	op := &cluster.CreateInstances{
+		Request: x.asked.By.Request, Project: x.project, User: cmp.Or(s.User, x.asked.By.User), Spec: planned.Spec, Stopped: s.Power != cluster.WantOn,
+	}
+	op.Spec.Hostname = cmp.Or(spec.Hostname, osapi.Hostname(spec.Name, "", s.ID))
+	op.Spec.Access, op.Spec.Locked, op.Spec.LockReason = spec.Access, spec.Locked, spec.LockReason
+	op.Spec.Boot.Firmware, op.Spec.Scheduling.OverheadMiB = x.view.ChooseFirmware(&op.Spec), x.view.Settings().GuestOverheadMiB
+	if x.leaveFullGroup(&op.Spec.Scheduling); op.Spec.Scheduling.Group != spec.Scheduling.Group {
+		x.note("The server %s is not in its server group, which has too few hosts here.", spec.Name)
+	}
+	if zone := spec.Scheduling.Zone; zone != "" && op.Spec.Scheduling.Zone == "" {
+		x.note("This cluster has no availability zone %s. Terraform replaces a server whose availability_zone it finds changed.", zone)
+	}
+	for i, port := range planned.Server.Ports {
+		if !s.Ports[i].AutoDelete {
+			planned.Server.Ports[i] = cluster.NewPort{Existing: s.Ports[i].ID}
+		} else if port.New != nil {
+			port.New.ID, port.New.DNSName = s.Ports[i].ID, s.Ports[i].DNSName
+		}
+	}
+	op.Items = []cluster.NewInstance{{ID: s.ID, Name: spec.Name, Hostname: op.Spec.Hostname, Ports: planned.Server.Ports}}
+	return op, nil
+}
+
+// ensureBalancer creates a load balancer on one of the project's own networks.
+func (x *projectImport) ensureBalancer(saved cluster.LoadBalancer) error {
+	if here, exists := x.view.LoadBalancer(saved.ID); exists && here.Project == x.project {
+		x.ports[here.Port] = here.Port
+		return nil
+	}
+	if n, ok := x.view.Network(saved.Network); !ok || n.Project != x.project || n.Type != cluster.NetworkVXLAN {
+		return bad("It is not on a private network of the project, so its address would answer in both clouds.")
+	}
+	if slices.ContainsFunc(saved.Listeners, func(l cluster.BalancerListener) bool { return l.TLS != nil }) {
+		return bad("It terminates TLS, and certificates are not imported.")
+	}
+	b := saved.Clone()
+	b.Project, b.Revision, b.Flavor, b.KeepPort = x.project, 0, "", false
+	for i, m := range b.Members {
+		subnet, own := x.view.Subnet(m.Subnet)
+		if b.Members[i].Server = (cluster.MemberServer{}); !own || subnet.Project != x.project {
+			b.Members[i].Subnet = ""
+		} else if subnet.Network != b.Network && !slices.ContainsFunc(slices.Collect(x.view.RoutersOn(subnet.Network)), func(r *cluster.Router) bool {
+			return slices.ContainsFunc(r.Interfaces, func(i cluster.RouterInterface) bool { return i.Network == b.Network })
+		}) {
+			x.note("The load balancer %s reaches its member %s only once a router connects their subnets.", cmp.Or(b.Name, string(b.ID)), m.Address)
+		}
+	}
+	if err := x.do(&cluster.CreateLoadBalancer{Balancer: *b, MAC: osapi.RandomMAC()}); err != nil {
+		return err
+	}
+	x.ports[b.Port] = b.Port
+	return nil
+}
