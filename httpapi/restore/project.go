@@ -224,6 +224,9 @@ func (r *projectRestore) ensureServer(b *cluster.Backup, refused map[cluster.Vol
 			return Item{Backup: b, Err: cluster.Errorf(cluster.Conflict, "The new server was deleted at once.")}
 		}
 	}
+	if r.bringsCatalog(b) {
+		r.ensureNamedBy(&r.saved.Catalog, in)
+	}
 	for i, saved := range b.Saved.Server.Ports[:min(len(in.Ports), len(b.Saved.Server.Ports))] {
 		r.ports[saved.ID] = in.Ports[i]
 		if !existed {
@@ -243,15 +246,30 @@ func (r *projectRestore) noteAddresses(owner string, id cluster.PortID, saved cl
 	}
 }
 
+// bringsCatalog reports whether a server comes with its group, flavor, image and key pair. What its own cluster
+// lacks of those was deleted on purpose, and a drill leaves nothing behind.
+func (r *projectRestore) bringsCatalog(b *cluster.Backup) bool {
+	return !r.isolated && b.Saved.Cluster != r.view.Authority().ClusterID
+}
+
 func (r *projectRestore) createServer(b *cluster.Backup, refused map[cluster.VolumeID]string) error {
 	if r.isolated { // The server's backup may be older than the project's description.
 		if err := r.ensureNetworksOf(b.Saved.Server.Ports); err != nil {
 			return err
 		}
 	}
+	group := b.Saved.Server.Spec.Scheduling.Group
+	if r.bringsCatalog(b) {
+		_ = r.ensureGroup(&r.saved.Catalog, group) // The server matters more, and a note follows.
+	}
 	op, err := r.planner(withPorts(b, r.remap)).ToNewServer(ServerChanges{})
 	if err != nil {
 		return err
+	}
+	if r.bringsCatalog(b) {
+		if r.leaveFullGroup(&op.Spec.Scheduling); op.Spec.Scheduling.Group != group {
+			r.note("The server %s is not in its server group, which has too few hosts here or could not be created.", op.Server.Name)
+		}
 	}
 	op.Spec.Metadata = marked(op.Spec.Metadata, b.Source.ID)
 	for i, v := range op.Server.Volumes {

@@ -106,3 +106,22 @@ func TestStandby_FetchesAgainWhatAScrubFindsDamaged(t *testing.T) {
 		}
 	}
 }
+
+// A project that is restored in another cluster gets what its server names, as a standby does. A drill does not.
+func TestProject_CreatesWhatItsServersName(t *testing.T) {
+	for _, drill := range []bool{false, true} {
+		s := newSecondSite(t, cluster.CommandVersion)
+		m := s.backupWithCatalog()
+		if err := s.scan(m); err != nil {
+			t.Fatal(err)
+		}
+		b, _ := s.view().Backup(m.Backup.ID)
+		result := s.restoreProject(&ProjectRequest{Backups: []*cluster.Backup{b}, Saved: m.Project, As: "copy", Drill: drill})
+		in, _ := s.firstPort(result.Items[0])
+		_, grouped := s.view().GroupOf(in)
+		_, hasFlavor := s.view().Flavor("s")
+		if _, hasImage := s.view().Image("debian"); grouped == drill || hasFlavor == drill || hasImage == drill {
+			t.Errorf("drill %t: it has the group %t, the flavor %t and the image %t; %q", drill, grouped, hasFlavor, hasImage, result.Notes)
+		}
+	}
+}
