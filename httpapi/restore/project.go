@@ -247,9 +247,9 @@ func (r *projectRestore) noteAddresses(owner string, id cluster.PortID, saved cl
 }
 
 // bringsCatalog reports whether a server comes with its group, flavor, image and key pair. What its own cluster
-// lacks of those was deleted on purpose, and a drill leaves nothing behind.
+// lacks of those was deleted on purpose, and a drill or a copy under another name must leave their IDs to the project.
 func (r *projectRestore) bringsCatalog(b *cluster.Backup) bool {
-	return !r.isolated && b.Saved.Cluster != r.view.Authority().ClusterID
+	return r.project == r.saved.ID && b.Saved.Cluster != r.view.Authority().ClusterID
 }
 
 func (r *projectRestore) createServer(b *cluster.Backup, refused map[cluster.VolumeID]string) error {

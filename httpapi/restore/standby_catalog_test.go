@@ -107,21 +107,23 @@ func TestStandby_FetchesAgainWhatAScrubFindsDamaged(t *testing.T) {
 	}
 }
 
-// A project that is restored in another cluster gets what its server names, as a standby does. A drill does not.
+// A project that is restored in another cluster gets what its server names, as a standby does. A drill or
+// a copy does not, because the project would later find those IDs taken.
 func TestProject_CreatesWhatItsServersName(t *testing.T) {
-	for _, drill := range []bool{false, true} {
+	for _, req := range []ProjectRequest{{}, {As: "copy"}, {Drill: true}} {
 		s := newSecondSite(t, cluster.CommandVersion)
 		m := s.backupWithCatalog()
 		if err := s.scan(m); err != nil {
 			t.Fatal(err)
 		}
 		b, _ := s.view().Backup(m.Backup.ID)
-		result := s.restoreProject(&ProjectRequest{Backups: []*cluster.Backup{b}, Saved: m.Project, As: "copy", Drill: drill})
+		req.Backups, req.Saved = []*cluster.Backup{b}, m.Project
+		result, other := s.restoreProject(&req), req.Drill || req.As != ""
 		in, _ := s.firstPort(result.Items[0])
 		_, grouped := s.view().GroupOf(in)
 		_, hasFlavor := s.view().Flavor("s")
-		if _, hasImage := s.view().Image("debian"); grouped == drill || hasFlavor == drill || hasImage == drill {
-			t.Errorf("drill %t: it has the group %t, the flavor %t and the image %t; %q", drill, grouped, hasFlavor, hasImage, result.Notes)
+		if _, hasImage := s.view().Image("debian"); grouped == other || hasFlavor == other || hasImage == other {
+			t.Errorf("drill %t, as %q: it has the group %t, the flavor %t and the image %t; %q", req.Drill, req.As, grouped, hasFlavor, hasImage, result.Notes)
 		}
 	}
 }
