@@ -27,7 +27,35 @@ import (
 const (
 	lockMoved        = "Moved to Kilonova"
 	lockMovedRunning = "Moved to Kilonova while it ran"
+	lockBefore       = "; it was locked before: " // The reason of that lock follows.
 )
+
+// sourceLock is what the lock of a server at the source says.
+type sourceLock struct {
+	held, ran bool
+	own       bool   // The server had a lock before the move.
+	reason    string // of that lock
+}
+
+func (d *sourceDetails) lock() sourceLock {
+	if !d.Locked || !strings.HasPrefix(d.LockReason, lockMoved) {
+		return sourceLock{held: d.Locked, own: d.Locked, reason: d.LockReason}
+	}
+	move, reason, own := strings.Cut(d.LockReason, lockBefore)
+	return sourceLock{held: true, ran: move == lockMovedRunning, own: own, reason: reason}
+}
+
+// moveReason returns the reason of the lock that takes this one's place, within Nova's limit.
+func (l sourceLock) moveReason(runs bool) string {
+	reason := lockMoved
+	if runs || l.ran {
+		reason = lockMovedRunning
+	}
+	if l.own {
+		reason += lockBefore + l.reason
+	}
+	return fmt.Sprintf("%.255s", reason)
+}
 
 type projectMoveFlags struct {
 	request                      clusterapi.NewProjectImport
@@ -199,6 +227,12 @@ func (m *projectMove) printPlan(p *sourceProject) (refusals []string) {
 		}
 	}
 	printLine(to, "At most %.1f GiB are copied. Each disk passes through a temporary image at the source, while its servers are off.", float64(p.bytes())/(1<<30))
+	if len(p.Servers) > 0 {
+		printLine(to, "The servers are locked at the source, and stay so.")
+	}
+	if m.project.ID == m.source.projectID() {
+		printLine(to, "Warning: members can lift a lock that was set from their own project. Log in to another project of the source, or remove their roles.")
+	}
 	if len(p.live) > 0 {
 		printLine(to, "--shutdown turns these off at the source, and on here: %s.", p.liveNames())
 	}
@@ -240,19 +274,16 @@ func (m *projectMove) move(ctx context.Context, p *sourceProject) (_ *sourceProj
 }
 
 // silence locks the source's servers, so that no member starts them again, and turns off what is on.
+// It also replaces a member's own lock, which that member could lift.
 func (m *projectMove) silence(ctx context.Context, p *sourceProject) error {
 	act := func(id string, body attributes) error {
 		return service(m.source.compute).call(ctx, http.MethodPost, "servers/"+id+"/action", body, "", nil)
 	}
 	for _, s := range p.Servers {
-		id, reason := string(s.ID), lockMoved
-		if p.live[id] != "" {
-			reason, m.wasOn[id] = lockMovedRunning, true
-		}
-		if !p.locked[id] {
-			if err := act(id, attributes{"lock": attributes{"locked_reason": reason}}); err != nil {
-				return doing("lock the source's server "+s.Spec.Name, err)
-			}
+		id := string(s.ID)
+		m.wasOn[id] = p.live[id] != ""
+		if err := act(id, attributes{"lock": attributes{"locked_reason": p.locks[id].moveReason(m.wasOn[id])}}); err != nil {
+			return doing("lock the source's server "+s.Spec.Name, err)
 		}
 		if p.live[id] == "" {
 			continue
@@ -280,15 +311,26 @@ func (m *projectMove) silence(ctx context.Context, p *sourceProject) error {
 
 func (m *projectMove) readSilent(ctx context.Context) (*sourceProject, error) {
 	p, err := m.read(ctx)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case len(p.refusals) > 0:
-		return nil, errors.New(strings.Join(p.refusals, " "))
-	case len(p.live) > 0:
-		return nil, fmt.Errorf("these are on at the source: %s", p.liveNames())
 	}
-	return p, nil
+	return p, p.checkSilent()
+}
+
+// checkSilent refuses a source in which something is on, or a member could start a server.
+func (p *sourceProject) checkSilent() error {
+	switch {
+	case len(p.refusals) > 0:
+		return errors.New(strings.Join(p.refusals, " "))
+	case len(p.live) > 0:
+		return fmt.Errorf("these are on at the source: %s", p.liveNames())
+	}
+	for _, s := range p.Servers {
+		if !p.locks[string(s.ID)].held {
+			return fmt.Errorf("the source's server %s is new or was unlocked", oneLine(s.Spec.Name))
+		}
+	}
+	return nil
 }
 
 func (m *projectMove) checkUnchanged(ctx context.Context, p *sourceProject) error {

@@ -184,12 +184,39 @@ func (r *projectReader) portsOf(ctx context.Context, device string) ([]neutronPo
 func (r *projectReader) readRouters(ctx context.Context) error {
 	r.Gateways = map[cluster.RouterID][]cluster.SavedAddress{}
 	all, err := listOwn[neutronRouter](ctx, r, r.source.network, "routers", "routers")
+	if err != nil {
+		return unlessMissing(err)
+	}
 	for _, from := range all {
 		if err == nil && !r.skips("router", from.Name, from.ID) {
 			err = r.readRouter(ctx, from)
 		}
 	}
-	return unlessMissing(err)
+	return err
+}
+
+func (p *neutronPort) isRouterInterface() bool {
+	return strings.HasPrefix(p.Owner, "network:router_interface") || p.Owner == "network:ha_router_replicated_interface"
+}
+
+// noteOtherRouters names the routers of other projects that serve the networks that move.
+func (r *projectReader) noteOtherRouters(ctx context.Context) error {
+	for _, n := range r.Project.Networks {
+		if n.Type != cluster.NetworkVXLAN {
+			continue
+		}
+		ports, err := readList[neutronPort](ctx, r.source.network, "ports", "ports", url.Values{"network_id": {string(n.ID)}})
+		if err != nil {
+			return err
+		}
+		for _, p := range ports {
+			moves := slices.ContainsFunc(r.Project.Routers, func(saved cluster.SavedRouter) bool { return string(saved.Router.ID) == p.Device })
+			if p.isRouterInterface() && !moves && !r.skipped[p.Device] {
+				r.lose("The network %s loses its router %s, which is another project's.", cmp.Or(n.Name, string(n.ID)), p.Device)
+			}
+		}
+	}
+	return nil
 }
 
 func (r *projectReader) readRouter(ctx context.Context, from neutronRouter) error {
@@ -199,7 +226,7 @@ func (r *projectReader) readRouter(ctx context.Context, from neutronRouter) erro
 	}}
 	if g := from.Gateway; g.Network != "" {
 		if _, err := r.network(ctx, g.Network); err != nil {
-			return fmt.Errorf("router %s: %v", from.label(), err) // It must not pass for a missing extension.
+			return fmt.Errorf("router %s: %w", from.label(), err)
 		}
 		saved.Router.Gateway = cluster.RouterGateway{Network: cluster.NetworkID(g.Network), SNAT: g.SNAT == nil || *g.SNAT}
 		if r.Gateways[saved.Router.ID] = savedAddresses(g.Addresses); from.Enabled {
@@ -208,7 +235,7 @@ func (r *projectReader) readRouter(ctx context.Context, from neutronRouter) erro
 	}
 	ports, err := r.portsOf(ctx, from.ID)
 	for _, p := range ports {
-		if !strings.HasPrefix(p.Owner, "network:router_interface") && p.Owner != "network:ha_router_replicated_interface" {
+		if !p.isRouterInterface() {
 			continue
 		} else if n := r.networks[p.Network]; n == nil || n.Type != cluster.NetworkVXLAN {
 			r.refuse("router", from.Name, from.ID, "also serves the network "+p.Network+", which does not move")

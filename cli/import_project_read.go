@@ -30,8 +30,8 @@ type sourceProject struct {
 	clusterapi.SourceProject
 	disks           map[string]sourceDisk // by volume ID
 	imageBytes      int64
-	live            map[string]string // by ID, the names of the servers that run and the routers that answer
-	locked          map[string]bool   // by server ID
+	live            map[string]string     // by ID, the names of the servers that run and the routers that answer
+	locks           map[string]sourceLock // by server ID
 	notes, refusals []string
 }
 
@@ -85,15 +85,15 @@ func (m *projectMove) reader() *sourceServer {
 }
 
 func (m *projectMove) read(ctx context.Context) (*sourceProject, error) {
-	p := &sourceProject{disks: map[string]sourceDisk{}, live: map[string]string{}, locked: map[string]bool{}}
+	p := &sourceProject{disks: map[string]sourceDisk{}, live: map[string]string{}, locks: map[string]sourceLock{}}
 	p.Project = cluster.SavedProject{ID: cluster.ProjectID(m.project.ID), Name: m.project.Name, Description: m.project.Description}
 	r := &projectReader{
 		sourceProject: p, move: m, source: m.source, id: m.project.ID, networks: map[string]*cluster.Network{},
 		versions: map[string]string{}, volumes: map[string]volumes.Volume{}, ports: map[string]bool{}, skipped: map[string]bool{},
 	}
 	for _, step := range []func(context.Context) error{
-		r.readQuotas, r.readGroups, r.readNetworks, r.readRouters, r.readImages, r.listVolumes, r.readServerGroups, r.readServers,
-		r.readVolumes, r.readBalancers, r.readPorts, r.readFloatingIPs,
+		r.readQuotas, r.readGroups, r.readNetworks, r.readRouters, r.noteOtherRouters, r.readImages, r.listVolumes,
+		r.readServerGroups, r.readServers, r.readVolumes, r.readBalancers, r.readPorts, r.readFloatingIPs,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, fmt.Errorf("read the source: %w", err)
@@ -105,6 +105,7 @@ func (m *projectMove) read(ctx context.Context) (*sourceProject, error) {
 		}
 	}
 	p.lose("These do not move: users, roles, passwords, application credentials, secrets, snapshots and backups of volumes, " +
+		"the project's domain, parent and tags, the availability zones of volumes, " +
 		"key pairs that no server names, sharing with other projects, and whatever other services hold, such as DNS zones.")
 	return p, nil
 }
@@ -269,7 +270,7 @@ func (r *projectReader) readServer(ctx context.Context, id, flavor string) (err 
 		return err
 	}
 	from, d := &s.server, &s.details
-	switch r.locked[id] = d.Locked; {
+	switch r.locks[id] = d.lock(); {
 	case from.Status != "ACTIVE" && from.Status != "SHUTOFF":
 		r.refuse("server", from.Name, id, "is "+from.Status+", and must be running or stopped")
 	case s.size("ephemeral") > 0:
@@ -280,7 +281,7 @@ func (r *projectReader) readServer(ctx context.Context, id, flavor string) (err 
 	server := clusterapi.SourceServer{SavedServer: cluster.SavedServer{
 		ID: cluster.InstanceID(id), User: cluster.UserID(from.UserID), Power: cluster.WantOff, Spec: s.spec(flavor),
 	}}
-	if r.live[id] != "" || d.LockReason == lockMovedRunning || r.move.wasOn[id] || r.move.start {
+	if r.live[id] != "" || r.locks[id].ran || r.move.wasOn[id] || r.move.start {
 		server.Power = cluster.WantOn
 	}
 	if s.size("swap") > 0 {
@@ -311,8 +312,8 @@ func (s *sourceServer) spec(flavor string) cluster.Spec {
 	if from.ServerGroups != nil && len(*from.ServerGroups) > 0 {
 		spec.Scheduling.Group = cluster.GroupID((*from.ServerGroups)[0])
 	}
-	if d.Locked && !strings.HasPrefix(d.LockReason, lockMoved) {
-		spec.Locked, spec.LockReason = "owner", d.LockReason
+	if l := d.lock(); l.own {
+		spec.Locked, spec.LockReason = "owner", l.reason
 	}
 	return spec
 }

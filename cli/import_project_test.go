@@ -12,6 +12,8 @@ import (
 
 	"github.com/gophercloud/gophercloud/v2"
 
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/testenv"
 )
 
@@ -35,10 +37,15 @@ func TestImportProject_MovesWithItsIDs(t *testing.T) {
 		"server create app --image own --flavor small --network inside --security-group front --key-name me --property role=app --wait",
 		"volume create data --image own --size 1 --wait", "volume attach data app --wait", "volume create spare --size 1 --wait",
 		"floating-ip create public --server app", "load-balancer create front --subnet inside --port 80 --member app --url-path /",
-		"server stop web --wait",
+		"server stop web --wait", "network create back", "subnet create back --network back --range 10.0.1.0/24",
 	} {
 		c.must("%s --project shop --os-cloud first", line)
 	}
+	c.must("router create shared --os-cloud first")
+	back := attributes{"subnet_id": c.one("subnet show back --project shop --os-cloud first")["id"]}
+	c.send("first", neutron, "PUT", fmt.Sprint("routers/", c.one("router show shared --os-cloud first")["id"], "/add_router_interface"), back)
+	appPath := fmt.Sprint("servers/", c.one("server show app --project shop --os-cloud first")["id"])
+	c.send("first", nova, "POST", appPath+"/action", attributes{"lock": attributes{"locked_reason": "precious"}})
 	describe := func(site string) (text string) {
 		for _, line := range []string{
 			"server list -c id,name,addresses,flavor", "subnet list --filter name=inside -c id,name", "router list -c id,name", "floating-ip list",
@@ -55,9 +62,12 @@ func TestImportProject_MovesWithItsIDs(t *testing.T) {
 	if strings.Contains(plan, "Nova's default") {
 		t.Errorf("servers of Kilonova change their machine type:\n%s", plan)
 	}
-	c.contains(plan, "servers: 2", "volumes, with root disks: 4", "router edge, server app", "web stays off", "key pair me is not created")
+	c.contains(plan, "servers: 2", "volumes, with root disks: 4", "router edge, server app", "web stays off", "key pair me is not created",
+		"network back loses its router", "locked at the source")
 	c.fails("give --shutdown", move+" --yes")
 	c.fails("give --yes", move+" --shutdown")
+	own, _, _ := c.run(strings.Fields("import project openstack://first admin --os-cloud second --dry-run")...)
+	c.contains(own, "members can lift a lock")
 	c.fails("is not the ID", move+" --skip nothing")
 	c.fails("has refusals", "import project openstack://first shop --os-cloud first --dry-run")
 	if got := c.names("project list --os-cloud second"); strings.Contains(got, "shop") {
@@ -89,7 +99,8 @@ func TestImportProject_MovesWithItsIDs(t *testing.T) {
 	app := c.one("server show app --project shop --os-cloud second")
 	c.has(app, "status", "ACTIVE", "key", "me", "image", "own")
 	c.has(c.one("server show web --project shop --os-cloud second"), "status", "SHUTOFF")
-	c.contains(fmt.Sprint(c.send("first", nova, "GET", fmt.Sprint("servers/", app["id"]), nil)), "status:SHUTOFF", "locked:true")
+	c.contains(fmt.Sprint(c.send("first", nova, "GET", appPath, nil)), "status:SHUTOFF", "locked:true", lockMovedRunning+lockBefore+"precious")
+	c.contains(fmt.Sprint(c.send("second", nova, "GET", appPath, nil)), "locked_reason:precious")
 	router := fmt.Sprint("routers/", c.one("router show edge --project shop --os-cloud first")["id"])
 	c.contains(fmt.Sprint(c.send("first", neutron, "GET", router, nil)), "admin_state_up:false")
 	c.contains(fmt.Sprint(c.send("second", neutron, "GET", router, nil)), "admin_state_up:true", "203.0.113.")
@@ -105,7 +116,19 @@ func TestImportProject_MovesWithItsIDs(t *testing.T) {
 	}
 }
 
-// A list is read through all its pages. One that leads in a circle, or lacks its items, is an error.
+// A server that is created or unlocked after the others were locked could start in both clouds.
+func TestImportProject_NeedsEveryServerLocked(t *testing.T) {
+	p := &sourceProject{locks: map[string]sourceLock{}}
+	p.Servers = []clusterapi.SourceServer{{SavedServer: cluster.SavedServer{ID: "late"}}}
+	for _, held := range []bool{false, true} {
+		p.locks["late"] = sourceLock{held: held}
+		if err := p.checkSilent(); (err == nil) != held {
+			t.Errorf("locked %t: %v", held, err)
+		}
+	}
+}
+
+// A list is read through all its pages. One that leads in a circle, or lacks its items or a page, is an error.
 func TestReadList_IsWholeOrAnError(t *testing.T) {
 	source := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		page := attributes{"ports": []attributes{{"id": "after " + r.FormValue("marker")}}}
@@ -113,6 +136,8 @@ func TestReadList_IsWholeOrAnError(t *testing.T) {
 			page["ports_links"] = []attributes{{"rel": "next", "href": "http://elsewhere/ports?marker=1"}}
 		} else if r.URL.Path == "/cut" {
 			page = nil
+		} else if r.URL.Path == "/gone" {
+			w.WriteHeader(http.StatusNotFound)
 		}
 		_ = json.NewEncoder(w).Encode(page)
 	}))
@@ -120,8 +145,8 @@ func TestReadList_IsWholeOrAnError(t *testing.T) {
 	of := func() (*gophercloud.ServiceClient, error) {
 		return &gophercloud.ServiceClient{ProviderClient: &gophercloud.ProviderClient{}, Endpoint: source.URL + "/"}, nil
 	}
-	for path, want := range map[string]int{"ports": 2, "circle": 0, "cut": 0} {
-		if got, err := readList[neutronPort](t.Context(), of, path, "ports", nil); len(got) != want || (err == nil) != (want > 0) {
+	for path, want := range map[string]int{"ports": 2, "circle": 0, "cut": 0, "gone": 0} {
+		if got, err := readList[neutronPort](t.Context(), of, path, "ports", nil); len(got) != want || (unlessMissing(err) == nil) != (want > 0) {
 			t.Errorf("%s gives %v and %v", path, got, err)
 		}
 	}

@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"testing"
 
 	"github.com/kilonova/kilonova/internal/testenv"
@@ -24,7 +26,7 @@ func (c *cli) send(cloudName string, of func(*cloud) service, method, path strin
 	if body != nil {
 		sent = body
 	}
-	if err := of(login).call(c.t.Context(), method, path, sent, "", &answer); err != nil {
+	if err := of(login).call(c.t.Context(), method, path, sent, "", &answer); err != nil && !errors.Is(err, io.EOF) { // An action may answer nothing.
 		c.t.Fatalf("%s %s: %v", method, path, err)
 	}
 	for _, value := range answer {

@@ -64,7 +64,9 @@ func readList[T any](ctx context.Context, of service, path, key string, query ur
 		if err = of.call(ctx, http.MethodGet, path+"?"+next, nil, "", &page); err == nil {
 			err = json.Unmarshal(page[key], &items)
 		}
-		if err != nil {
+		if err != nil && len(all) > 0 { // A 404 for a deleted marker must not pass for a missing extension.
+			return nil, fmt.Errorf("list %s after %d items: %v", path, len(all), explain(err))
+		} else if err != nil {
 			return nil, doing("list "+path, err)
 		}
 		if all, next = append(all, items...), nextQuery(page, key); next == "" || len(items) == 0 {
