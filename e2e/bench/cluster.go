@@ -22,7 +22,7 @@ const quietLog = "--log-level=warn"
 
 // newTestCluster makes a cluster and waits until every node votes and accepts servers.
 func newTestCluster(ctx context.Context, o options, flags ...string) (_ *testCluster, err error) {
-	dir, err := os.MkdirTemp(o.dir, "kilonova-bench-")
+	dir, err := os.MkdirTemp(o.dir, "kn-") // The path of a simulated replica's socket must fit.
 	if err != nil {
 		return nil, err
 	}

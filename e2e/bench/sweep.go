@@ -132,6 +132,9 @@ func (s *sweep) timeBlock(ctx context.Context, b block) error {
 			c.counter++
 			c.vars["n"] = fmt.Sprint("made-", c.counter)
 			for at, one := range b.steps {
+				if ctx.Err() != nil {
+					return ctx.Err()
+				}
 				began := time.Now()
 				spent, err := s.timeStep(ctx, c, b, one)
 				if took := time.Since(began); took > slowStep {

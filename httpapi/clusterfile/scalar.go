@@ -38,7 +38,7 @@ func readScalar(text string, v reflect.Value, tag reflect.StructTag) error {
 		value, err = readNumber(text, tag.Get("as"), tag.Get("quota") != "")
 	}
 	if err != nil {
-		return fmt.Errorf("%.200s.", err)
+		return cluster.Errorf(cluster.Invalid, "%.200s.", err)
 	}
 	v.Set(reflect.ValueOf(value).Convert(v.Type()))
 	return nil

@@ -36,13 +36,6 @@ type backupTarget struct {
 	Bandwidth   int64          `json:"bandwidth" as:"bandwidth" doc:"A rate such as 50MiB/s or 200Mbit/s."`
 }
 
-func targetID(v *cluster.View, name string) string {
-	if t, ok := v.BackupTarget(name); ok && name != "" {
-		return t.ID
-	}
-	return ""
-}
-
 func targetName(v *cluster.View, id string) string {
 	if t, ok := v.BackupTarget(id); ok && id != "" {
 		return t.Name

@@ -256,4 +256,20 @@ suite("seeing the estate", {}, async (it, { cluster, browser, data }) => {
     await item(page, "many-210").click();
     await page.getByRole("heading", { name: "many-210", level: 1 }).waitFor();
   });
+
+  await it("a long table shows its first rows, and sorts all of them", async (t) => {
+    const ports = Array.from({ length: 210 }, (_, i) => ({
+      name: `port-${i + 1}`,
+      network_id: data.template.networks[0].uuid,
+    }));
+    await api("POST", "/network/v2.0/ports", { ports });
+    const page = await open(t);
+    await page.goto(`/ui/networks/${ports[0].network_id}`);
+    const table = page.getByRole("group", { name: "Connections" });
+    await table.getByRole("button", { name: /^Show all \d+ rows$/ }).waitFor();
+    assert.equal(await table.locator("tbody tr").count(), 200);
+    await checkScreen(page, "long-table");
+    await table.locator("th button").first().click();
+    await eventually("all rows", async () => (await table.locator("tbody tr").count()) >= 210);
+  });
 });
