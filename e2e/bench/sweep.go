@@ -155,9 +155,9 @@ func (s *sweep) timeBlock(ctx context.Context, b block) error {
 	return errors.Join(errs...)
 }
 
-// timeStep takes a step. For one of the long ones, its memory is what the first site's nodes allocate.
+// timeStep takes a step. The memory of long work on all objects is what the nodes allocate.
 func (s *sweep) timeStep(ctx context.Context, c *sweepCloud, b block, one step) (cost, error) {
-	if b.kind != "once" || one.scope == "-" {
+	if b.kind != "once" || one.scope != "all" {
 		return c.run(ctx, one)
 	}
 	before, err := c.allocated(ctx)

@@ -151,7 +151,7 @@ func (c *sweepCloud) command(ctx context.Context, args []string, spent *cost) ([
 		"OS_USER_DOMAIN_NAME=Default", "OS_PROJECT_DOMAIN_NAME=Default"}
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	if err := cmd.Run(); err != nil && (cmd.ProcessState == nil || !judges(args) || cmd.ProcessState.ExitCode() != 1) {
-		return nil, fmt.Errorf("%w: %.400s", err, bytes.TrimSpace(stderr.Bytes()))
+		return nil, fmt.Errorf("%w: %s", err, bytes.TrimSpace(stderr.Bytes()[max(0, stderr.Len()-600):]))
 	}
 	spent.command = cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	spent.memory = float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss << 10)
@@ -161,7 +161,7 @@ func (c *sweepCloud) command(ctx context.Context, args []string, spent *cost) ([
 // judges reports whether a command's exit status is its verdict on the cloud.
 func judges(args []string) bool {
 	line := strings.Join(args, " ")
-	return slices.ContainsFunc([]string{"status", "cluster check", "cluster protect", "backup missing"}, func(name string) bool { return strings.HasPrefix(line, name) })
+	return slices.ContainsFunc([]string{"status", "cluster check", "cluster protect", "backup missing", "standby activate"}, func(name string) bool { return strings.HasPrefix(line, name) })
 }
 
 // listIDs returns the IDs on all pages of a list of servers.
