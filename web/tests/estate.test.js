@@ -262,7 +262,9 @@ suite("seeing the estate", {}, async (it, { cluster, browser, data }) => {
       name: `port-${i + 1}`,
       network_id: data.template.networks[0].uuid,
     }));
-    await api("POST", "/network/v2.0/ports", { ports });
+    for (let i = 0; i < ports.length; i += 70) {
+      await api("POST", "/network/v2.0/ports", { ports: ports.slice(i, i + 70) });
+    }
     const page = await open(t);
     await page.goto(`/ui/networks/${ports[0].network_id}`);
     const table = page.getByRole("group", { name: "Connections" });
