@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack"
@@ -85,11 +84,10 @@ func (f *cloudFlags) command(use, short string, args cobra.PositionalArgs, do cl
 type cloud struct {
 	provider *gophercloud.ProviderClient
 	out      printer
-	notes    io.Writer     // progress and what else is not the result
-	source   string        // where the credentials came from, for messages
-	subject  string        // the kind of object that the command is about, e.g. "network"
-	entered  string        // the project that --project has entered, as it was typed
-	silence  time.Duration // after which a download from the source of an import fails; 0: never
+	notes    io.Writer // progress and what else is not the result
+	source   string    // where the credentials came from, for messages
+	subject  string    // the kind of object that the command is about, e.g. "network"
+	entered  string    // the project that --project has entered, as it was typed
 
 	waits []func() error // that each runs once it has sent the requests for all its objects
 }

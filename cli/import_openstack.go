@@ -3,23 +3,16 @@ package cli
 import (
 	"cmp"
 	"context"
-	"crypto/sha512"
-	"encoding/hex"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/volumes"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
-	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/imagedata"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/guestid"
@@ -179,20 +172,8 @@ func (s *sourceServer) describeRoot(ctx context.Context, image, version string) 
 	if s.size("disk") == 0 {
 		s.machine.Refuse("Its flavor does not give the size of its root disk.")
 	}
-	s.machine.Disks = append(s.machine.Disks, identified(s.rootDisk(version), s.properties))
+	s.machine.Disks = append(s.machine.Disks, identified(s.rootDisk(version).Disk, s.properties))
 	return nil
-}
-
-func (s *sourceServer) rootDisk(version string) vmimport.Disk {
-	root := vmimport.Disk{Name: "root", Origin: rootOrigin, Bytes: s.size("disk") << 30, Version: version}
-	return s.throughImage(root, func(ctx context.Context, name string) (string, error) {
-		var made struct {
-			ID string `json:"image_id"`
-		}
-		body := attributes{"createImage": attributes{"name": name}}
-		err := atVersion(s.compute, "2.47").call(ctx, http.MethodPost, "servers/"+s.server.ID+"/action", body, "", &made)
-		return made.ID, err
-	})
 }
 
 func (s *sourceServer) describeVolumes(ctx context.Context, version string) error {
@@ -229,21 +210,9 @@ func (s *sourceServer) describeVolumes(ctx context.Context, version string) erro
 		if v.Description != "" || len(v.Metadata) > 0 {
 			s.machine.Warn("The description and the metadata of volume %s are not kept.", cmp.Or(v.Name, v.ID))
 		}
-		s.machine.Disks = append(s.machine.Disks, identified(s.volumeDisk(v, version), v.VolumeImageMetadata))
+		s.machine.Disks = append(s.machine.Disks, identified(s.volumeDisk(v, version).Disk, v.VolumeImageMetadata))
 	}
 	return nil
-}
-
-func (s *sourceServer) volumeDisk(v volumes.Volume, version string) vmimport.Disk {
-	disk := vmimport.Disk{Name: cmp.Or(v.Name, v.ID), Origin: "volume " + v.ID, Bytes: int64(v.Size) << 30, Version: version + v.ID}
-	return s.throughImage(disk, func(ctx context.Context, name string) (string, error) {
-		var made struct {
-			ID string `json:"image_id"`
-		}
-		body := attributes{"os-volume_upload_image": attributes{"image_name": name, "force": true, "disk_format": "qcow2"}}
-		err := service(s.volume).call(ctx, http.MethodPost, "volumes/"+v.ID+"/action", body, "os-volume_upload_image", &made)
-		return made.ID, err
-	})
 }
 
 func (s *sourceServer) describeNICs(ctx context.Context) error {
@@ -265,114 +234,4 @@ func (s *sourceServer) describeNICs(ctx context.Context) error {
 	}
 	vmimport.SeparateNetworks(s.machine)
 	return nil
-}
-
-const temporaryImagePrefix = "kilonova-import-"
-
-// throughImage makes a disk readable. save begins to save it to an image with a name, and returns the image's ID.
-func (s *sourceServer) throughImage(disk vmimport.Disk, save func(ctx context.Context, image string) (string, error)) vmimport.Disk {
-	imageName := temporaryImagePrefix + shortHash(s.server.ID, disk.Origin)
-	disk.Open = func(ctx context.Context) (_ *vmimport.Content, err error) {
-		left, err := imageResource.list(ctx, s.cloud, url.Values{"name": {imageName}}) // An interrupted run may have left one.
-		for _, image := range left {
-			err = errors.Join(err, imageResource.delete(ctx, s.cloud, image.ID))
-		}
-		if err != nil {
-			return nil, err
-		}
-		id, err := save(ctx, imageName)
-		if err != nil {
-			return nil, doing("save it to an image at the source", err)
-		}
-		defer func() {
-			bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
-			defer cancel()
-			if err := imageResource.delete(bounded, s.cloud, id); err != nil {
-				s.note("Warning: the temporary image %s is left in the source cloud: %v", imageName, err)
-			}
-		}()
-		return s.download(ctx, id, disk)
-	}
-	return disk
-}
-
-// download waits for an image and opens a temporary copy of it.
-func (s *sourceServer) download(ctx context.Context, id string, disk vmimport.Disk) (content *vmimport.Content, err error) {
-	err = s.withImage(ctx, id, disk.Name, func(file sourceImageFile) error {
-		d, err := vmimport.OpenImage(file.Name(), file.format)
-		if err != nil || d.Bytes > disk.Bytes {
-			return errors.Join(err, fmt.Errorf("the image is not a disk of at most %d bytes", disk.Bytes))
-		}
-		if d.Bytes < disk.Bytes && disk.Origin != rootOrigin { // A flavor gives only the largest size of a root disk.
-			return fmt.Errorf("the image has a disk of %d bytes, but %s has %d", d.Bytes, disk.Origin, disk.Bytes)
-		}
-		content, err = d.Open(ctx) // It keeps the file open.
-		return err
-	})
-	return content, err
-}
-
-// sourceImageFile is a downloaded image that matches its checksum.
-type sourceImageFile struct {
-	*os.File
-	size   int64
-	format string
-}
-
-// stallGuard restarts a timer with each write.
-type stallGuard struct {
-	timer *time.Timer
-	limit time.Duration
-}
-
-func (g stallGuard) Write(data []byte) (int, error) {
-	g.timer.Reset(g.limit)
-	return len(data), nil
-}
-
-// withImage waits for an image, and downloads it to a file that is removed when use returns.
-func (s *sourceServer) withImage(ctx context.Context, id, name string, use func(sourceImageFile) error) error {
-	var image struct {
-		Status    string
-		Size      int64
-		Format    string `json:"disk_format"`
-		Algorithm string `json:"os_hash_algo"`
-		Hash      string `json:"os_hash_value"`
-	}
-	err := s.wait(ctx, "image of "+name, importWait, func(ctx context.Context) (string, bool, error) {
-		err := explain(service(s.image).call(ctx, http.MethodGet, "images/"+id, nil, "", &image))
-		if image.Status == "killed" {
-			err = errors.New("the source could not save the disk to an image")
-		}
-		return image.Status, image.Status == "active", err
-	})
-	images, serviceErr := s.image()
-	if err = errors.Join(err, serviceErr); err != nil {
-		return err
-	}
-	reading, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	body, err := imagedata.Download(reading, images, id).Extract()
-	if err != nil {
-		return doing("download its image", err)
-	}
-	defer body.Close()
-	f, err := os.CreateTemp(s.tempDir, "kilonova-import-")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	defer f.Close()
-	guard := stallGuard{limit: cmp.Or(s.silence, importWait)}
-	guard.timer = time.AfterFunc(guard.limit, func() { cancel(fmt.Errorf("the source has sent nothing for %v", guard.limit)) })
-	bar, sum := newProgress(s.notes, "downloading "+name, image.Size), sha512.New()
-	n, err := io.Copy(io.MultiWriter(f, bar, sum, guard), io.LimitReader(body, image.Size+1))
-	guard.timer.Stop()
-	if bar.close(); err != nil || n != image.Size {
-		return errors.Join(cmp.Or(context.Cause(reading), err), fmt.Errorf("%d of the image's %d bytes were downloaded", n, image.Size))
-	}
-	if image.Algorithm == "sha512" && image.Hash != "" && image.Hash != hex.EncodeToString(sum.Sum(nil)) {
-		return errors.New("the downloaded image does not match its checksum")
-	}
-	return use(sourceImageFile{f, n, image.Format})
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"net/url"
 	"reflect"
 	"slices"
 	"strings"
@@ -16,7 +17,6 @@ import (
 
 	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/volumes"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
-	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/imagedata"
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -32,17 +32,17 @@ const (
 
 // sourceLock is what the lock of a server at the source says.
 type sourceLock struct {
-	held, ran bool
-	own       bool   // The server had a lock before the move.
-	reason    string // of that lock
+	ran    bool
+	own    bool   // The server had a lock before the move.
+	reason string // of that lock
 }
 
 func (d *sourceDetails) lock() sourceLock {
 	if !d.Locked || !strings.HasPrefix(d.LockReason, lockMoved) {
-		return sourceLock{held: d.Locked, own: d.Locked, reason: d.LockReason}
+		return sourceLock{own: d.Locked, reason: d.LockReason}
 	}
 	move, reason, own := strings.Cut(d.LockReason, lockBefore)
-	return sourceLock{held: true, ran: move == lockMovedRunning, own: own, reason: reason}
+	return sourceLock{ran: move == lockMovedRunning, own: own, reason: reason}
 }
 
 // moveReason returns the reason of the lock that takes this one's place, within Nova's limit.
@@ -114,7 +114,7 @@ func newImportProjectCommand(f *cloudFlags) *cobra.Command {
 	fl.StringVar(&q.request.ExternalNetwork, "external-network", "", "network for gateways and floating IPs (default: the one with the same name)")
 	fl.StringArrayVar(&q.networkMap, "network-map", nil, "SOURCE=NETWORK: the network here for one of the source; may be given more than once")
 	fl.StringArrayVar(&q.skip, "skip", nil, "ID of a server, volume, image, router or load balancer to leave behind; may be given more than once")
-	fl.StringVar(&q.tempDir, "temp-dir", "/var/tmp", "folder for one disk or image at a time")
+	fl.StringVar(&q.tempDir, "temp-dir", "/var/tmp", "folder for two disks at a time")
 	fl.DurationVar(&q.timeout, "source-timeout", 2*time.Minute, "how long the source may be silent")
 	fl.DurationVar(&q.shutdownWait, "shutdown-timeout", 10*time.Minute, "how long a server may take to stop")
 	return cmd
@@ -230,9 +230,6 @@ func (m *projectMove) printPlan(p *sourceProject) (refusals []string) {
 	if len(p.Servers) > 0 {
 		printLine(to, "The servers are locked at the source, and stay so.")
 	}
-	if m.project.ID == m.source.projectID() {
-		printLine(to, "Warning: members can lift a lock that was set from their own project. Log in to another project of the source, or remove their roles.")
-	}
 	if len(p.live) > 0 {
 		printLine(to, "--shutdown turns these off at the source, and on here: %s.", p.liveNames())
 	}
@@ -263,7 +260,7 @@ func (m *projectMove) move(ctx context.Context, p *sourceProject) (_ *sourceProj
 	if p, err = m.readSilent(ctx); err != nil {
 		return nil, err
 	}
-	for _, step := range []func(context.Context, *sourceProject) error{m.dropStaleCopies, m.copyImages, m.copyVolumes, m.checkUnchanged, m.startHere} {
+	for _, step := range []func(context.Context, *sourceProject) error{m.dropStaleCopies, m.copyImages, m.copyVolumes, m.checkUnchanged, m.startHere, m.checkOneSided} {
 		if err := step(ctx, p); err != nil {
 			return nil, err
 		}
@@ -314,23 +311,49 @@ func (m *projectMove) readSilent(ctx context.Context) (*sourceProject, error) {
 	if err != nil {
 		return nil, err
 	}
-	return p, p.checkSilent()
+	if len(p.refusals) > 0 {
+		return nil, errors.New(strings.Join(p.refusals, " "))
+	} else if len(p.live) > 0 {
+		return nil, fmt.Errorf("these are on at the source: %s", p.liveNames())
+	}
+	return p, m.checkOff(ctx, p)
 }
 
-// checkSilent refuses a source in which something is on, or a member could start a server.
-func (p *sourceProject) checkSilent() error {
-	switch {
-	case len(p.refusals) > 0:
-		return errors.New(strings.Join(p.refusals, " "))
-	case len(p.live) > 0:
-		return fmt.Errorf("these are on at the source: %s", p.liveNames())
+// checkOff fails if something is on at the source, or a member could start a server there. A whole reading takes
+// long, and this needs only two lists.
+func (m *projectMove) checkOff(ctx context.Context, p *sourceProject) error {
+	// Nova shows who holds a lock only through this filter.
+	query := url.Values{"all_tenants": {"1"}, "project_id": {m.project.ID}, "locked_by": {"admin"}}
+	locked, err := readList[struct {
+		ID, Status string
+		Locked     bool
+		Task       string `json:"OS-EXT-STS:task_state"`
+	}](ctx, m.source.compute, "servers/detail", "servers", query)
+	if err != nil {
+		return err
+	}
+	off := map[string]bool{}
+	for _, s := range locked {
+		off[s.ID] = s.Locked && s.Status == "SHUTOFF" && !isStarting(s.Task)
 	}
 	for _, s := range p.Servers {
-		if !p.locks[string(s.ID)].held {
-			return fmt.Errorf("the source's server %s is new or was unlocked", oneLine(s.Spec.Name))
+		if !off[string(s.ID)] {
+			return fmt.Errorf("the source's server %s is on, or has no administrator's lock", oneLine(s.Spec.Name))
 		}
 	}
-	return nil
+	routers, err := readList[neutronRouter](ctx, m.source.network, "routers", "routers", url.Values{"project_id": {m.project.ID}})
+	for _, r := range routers {
+		if r.Project == m.project.ID && r.Enabled && r.Gateway.Network != "" && !slices.Contains(m.skip, r.ID) {
+			return fmt.Errorf("the source's router %s is enabled", oneLine(r.label()))
+		}
+	}
+	return unlessMissing(err)
+}
+
+func isStarting(task string) bool { return task == "powering-on" || strings.HasPrefix(task, "reboot") }
+
+func (m *projectMove) checkOneSided(ctx context.Context, p *sourceProject) error {
+	return doing("the project has started here, so it must be off at the source", m.checkOff(ctx, p))
 }
 
 func (m *projectMove) checkUnchanged(ctx context.Context, p *sourceProject) error {
@@ -341,7 +364,7 @@ func (m *projectMove) checkUnchanged(ctx context.Context, p *sourceProject) erro
 	return err
 }
 
-// dropStaleCopies deletes the copies whose source has changed or that have failed, and has what is missing created.
+// dropStaleCopies deletes the copies that are unfinished or whose source may have changed, and has what is missing created.
 // Once a server may have run here, a copy may have the newer data.
 func (m *projectMove) dropStaleCopies(ctx context.Context, p *sourceProject) error {
 	for _, saved := range p.Volumes {
@@ -356,44 +379,17 @@ func (m *projectMove) dropStaleCopies(ctx context.Context, p *sourceProject) err
 		if v.TenantID != m.project.ID { // The next step refuses it.
 			continue
 		}
-		if (!begun || have.Source == diskVersion(p.disks[id].Disk)) && int64(v.Size) == saved.SizeGiB && v.Status != "error" {
+		if (!begun || have.Done && have.Source == p.disks[id].version()) && int64(v.Size) == saved.SizeGiB && v.Status != "error" {
 			continue
 		} else if m.state.Status != "prepared" && have.Done || len(v.Attachments) > 0 {
 			return fmt.Errorf("volume %s may have changed in both clouds: delete it here to copy it again, or keep it with --skip for it and its server", id)
 		}
-		m.note("Replacing volume %s, because it has failed or its source has changed.", cmp.Or(v.Name, id))
+		m.note("Replacing volume %s, because it is unfinished or its source has changed.", cmp.Or(v.Name, id))
 		if err := (&importBatch{cloud: m.cloud}).deleteImportVolume(ctx, v); err != nil {
 			return err
 		}
 	}
 	return m.step(ctx, "prepare", p)
-}
-
-func (m *projectMove) copyImages(ctx context.Context, p *sourceProject) error {
-	images, err := m.image()
-	for _, img := range p.Images {
-		if id, name := string(img.ID), cmp.Or(img.Name, string(img.ID)); err == nil && !m.state.Copies[id].Done {
-			err = doing("copy image "+oneLine(name), m.reader().withImage(ctx, id, name, func(file sourceImageFile) error {
-				return imagedata.Upload(ctx, images, id, io.NewSectionReader(file, 0, file.size)).ExtractErr()
-			}))
-		}
-	}
-	return err
-}
-
-func (m *projectMove) copyVolumes(ctx context.Context, p *sourceProject) error {
-	for i, saved := range p.Volumes {
-		id, d := string(saved.ID), p.disks[string(saved.ID)]
-		if m.state.Copies[id].Done {
-			continue
-		}
-		v := volumes.Volume{ID: id, Name: cmp.Or(saved.Name, id), Metadata: map[string]string{importVersionKey: diskVersion(d.Disk)}}
-		m.note("Copying volume %s (%d of %d).", v.Name, i+1, len(p.Volumes))
-		if err := (&importBatch{cloud: m.cloud}).fillVolume(ctx, v, d.Disk, []volumes.Volume{{ID: d.beside}}); err != nil {
-			return fmt.Errorf("copy volume %s: %w", oneLine(v.Name), err)
-		}
-	}
-	return nil
 }
 
 func (m *projectMove) startHere(ctx context.Context, p *sourceProject) error {

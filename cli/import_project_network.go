@@ -303,6 +303,11 @@ func (r *projectReader) readPorts(ctx context.Context) error {
 		case p.Owner == "Octavia":
 			r.refusals = append(r.refusals, fmt.Sprintf("The port %s belongs to a load balancer that the source does not list.", p.label()))
 			continue
+		case p.Device != "" && strings.HasPrefix(p.Owner, "compute:"):
+			if err := r.checkUnlisted(ctx, p.Device); err != nil {
+				return err
+			}
+			fallthrough
 		case p.Device+p.Owner != "":
 			r.lose("The port %s moves without its device, %s.", p.label(), strings.TrimSpace(p.Owner+" "+p.Device))
 		}
@@ -311,6 +316,19 @@ func (r *projectReader) readPorts(ctx context.Context) error {
 		r.Project.Ports = append(r.Project.Ports, saved)
 	}
 	return err
+}
+
+// checkUnlisted fails if a server of the project was missing in the list, from which Nova drops the cells that are down.
+func (r *projectReader) checkUnlisted(ctx context.Context, id string) error {
+	var s struct {
+		Status  string
+		Project string `json:"tenant_id"`
+	}
+	err := doing("read server "+id, service(r.source.compute).call(ctx, http.MethodGet, "servers/"+id, nil, "server", &s))
+	if err == nil && s.Project == r.id && s.Status != "SOFT_DELETED" {
+		return fmt.Errorf("the server %s is missing in the source's list, and has the status %s", id, s.Status)
+	}
+	return unlessMissing(err)
 }
 
 type neutronForwarding struct {

@@ -35,12 +35,7 @@ type sourceProject struct {
 	notes, refusals []string
 }
 
-type sourceDisk struct {
-	vmimport.Disk
-	beside string // the first volume of its server
-}
-
-func sameDisk(a, b sourceDisk) bool { return diskVersion(a.Disk) == diskVersion(b.Disk) }
+func sameDisk(a, b sourceDisk) bool { return a.version() == b.version() }
 
 func (p *sourceProject) liveNames() string {
 	return strings.Join(slices.Sorted(maps.Values(p.live)), ", ")
@@ -98,6 +93,9 @@ func (m *projectMove) read(ctx context.Context) (*sourceProject, error) {
 		if err := step(ctx); err != nil {
 			return nil, fmt.Errorf("read the source: %w", err)
 		}
+	}
+	if len(p.Servers) > 0 && m.project.ID == m.source.projectID() {
+		p.refusals = append(p.refusals, "Members can lift a lock that was set from their own project. Log in to another project of the source, with the role admin.")
 	}
 	for _, id := range m.skip {
 		if !r.skipped[id] {
@@ -275,7 +273,7 @@ func (r *projectReader) readServer(ctx context.Context, id, flavor string) (err 
 		r.refuse("server", from.Name, id, "is "+from.Status+", and must be running or stopped")
 	case s.size("ephemeral") > 0:
 		r.refuse("server", from.Name, id, "has an ephemeral disk, which OpenStack does not give out")
-	case from.Status == "ACTIVE" || from.TaskState == "powering-on" || strings.HasPrefix(from.TaskState, "reboot"):
+	case from.Status == "ACTIVE" || isStarting(from.TaskState):
 		r.live[id] = "server " + from.Name
 	}
 	server := clusterapi.SourceServer{SavedServer: cluster.SavedServer{
@@ -437,7 +435,7 @@ func (r *projectReader) addRootVolume(ctx context.Context, s *sourceServer, imag
 		ID: cluster.VolumeID(id), Name: s.server.Name, SizeGiB: gib, Traits: cluster.VolumeTraits{Bootable: true},
 		ImageMetadata: r.bootMetadata(s.server.Name, cluster.VolumeImageMetadata(img)),
 	})
-	r.disks[id] = sourceDisk{Disk: s.rootDisk(r.versions[s.server.ID])}
+	r.disks[id] = s.rootDisk(r.versions[s.server.ID])
 	r.lose("Each local root disk becomes a volume, for which the quota grows.")
 	for name, more := range map[cluster.QuotaName]int64{cluster.QuotaVolumes: 1, cluster.QuotaGigabytes: gib} {
 		if limit, ok := r.Project.Limits[name]; ok && limit >= 0 {
@@ -449,10 +447,9 @@ func (r *projectReader) addRootVolume(ctx context.Context, s *sourceServer, imag
 
 func (r *projectReader) readVolumes(context.Context) error {
 	for _, id := range slices.Sorted(maps.Keys(r.volumes)) {
-		// Cinder has no version of a volume's content, and any server could have had a detached one.
-		v, version := r.volumes[id], fmt.Sprint(r.versions)
-		if len(v.Attachments) == 1 {
-			version = r.versions[v.Attachments[0].ServerID]
+		v, starts := r.volumes[id], map[string]string{}
+		for _, a := range v.Attachments {
+			starts[a.ServerID] = r.versions[a.ServerID]
 		}
 		switch {
 		case v.Encrypted:
@@ -473,7 +470,9 @@ func (r *projectReader) readVolumes(context.Context) error {
 			ID: cluster.VolumeID(id), Name: v.Name, Description: v.Description, SizeGiB: int64(v.Size), Type: cluster.SavedReference{Name: v.VolumeType},
 			Traits: cluster.VolumeTraits{Bootable: v.Bootable == "true", Multiattach: v.Multiattach}, Metadata: v.Metadata, ImageMetadata: v.VolumeImageMetadata,
 		})
-		r.disks[id] = sourceDisk{r.move.reader().volumeDisk(v, version), r.disks[id].beside}
+		d := r.move.reader().volumeDisk(v, fmt.Sprint(starts))
+		d.beside = r.disks[id].beside
+		r.disks[id] = d
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -12,8 +13,6 @@ import (
 
 	"github.com/gophercloud/gophercloud/v2"
 
-	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/testenv"
 )
 
@@ -66,8 +65,6 @@ func TestImportProject_MovesWithItsIDs(t *testing.T) {
 		"network back loses its router", "locked at the source")
 	c.fails("give --shutdown", move+" --yes")
 	c.fails("give --yes", move+" --shutdown")
-	own, _, _ := c.run(strings.Fields("import project openstack://first admin --os-cloud second --dry-run")...)
-	c.contains(own, "members can lift a lock")
 	c.fails("is not the ID", move+" --skip nothing")
 	c.fails("has refusals", "import project openstack://first shop --os-cloud first --dry-run")
 	if got := c.names("project list --os-cloud second"); strings.Contains(got, "shop") {
@@ -88,11 +85,32 @@ func TestImportProject_MovesWithItsIDs(t *testing.T) {
 	c.must("server start app web --wait --project shop --os-cloud first")
 	c.fails("server app, server web; give --shutdown", move+" --yes")
 	c.must("server stop app web --wait --project shop --os-cloud first")
+
+	// When the last disk is being sent, a server that does not stay attaches the detached volume.
+	c.must("server create visitor --project shop --image debian --flavor small --network lan --wait --os-cloud first")
+	visitor := fmt.Sprint(c.one("server show visitor --project shop --os-cloud first")["id"])
+	root := newRootCommand()
+	root.SetArgs(strings.Fields(move + " --yes --skip " + visitor + " --temp-dir " + t.TempDir()))
+	root.SetOut(io.Discard)
+	root.SetErr(lineHook(func(line string) {
+		if strings.Contains(line, "(4 of 4)") {
+			c.must("volume attach spare visitor --wait --project shop --os-cloud first")
+			c.must("volume detach spare visitor --wait --project shop --os-cloud first")
+		}
+	}))
+	if err := execute(t.Context(), root); err == nil || !strings.Contains(err.Error(), "has changed at the source") {
+		t.Fatalf("a move whose volume was attached meanwhile ends with %v", err)
+	}
+	c.must("server delete visitor --wait --project shop --os-cloud first")
+	c.must("server start web --wait --project shop --os-cloud first")
+	c.must("server stop web --wait --project shop --os-cloud first")
 	_, notes, err := c.run(strings.Fields(move + " --yes --temp-dir " + t.TempDir())...)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, notes)
 	}
-	c.contains(notes, "has moved", "Replacing volume web")
+	if c.contains(notes, "has moved", "Replacing volume web", "Replacing volume spare"); strings.Count(notes, "Copying volume") != 2 {
+		t.Errorf("unchanged disks were copied again:\n%s", notes)
+	}
 	if after := describe("second"); after != before {
 		t.Errorf("the project was\n%s\nand is\n%s", before, after)
 	}
@@ -116,16 +134,12 @@ func TestImportProject_MovesWithItsIDs(t *testing.T) {
 	}
 }
 
-// A server that is created or unlocked after the others were locked could start in both clouds.
-func TestImportProject_NeedsEveryServerLocked(t *testing.T) {
-	p := &sourceProject{locks: map[string]sourceLock{}}
-	p.Servers = []clusterapi.SourceServer{{SavedServer: cluster.SavedServer{ID: "late"}}}
-	for _, held := range []bool{false, true} {
-		p.locks["late"] = sourceLock{held: held}
-		if err := p.checkSilent(); (err == nil) != held {
-			t.Errorf("locked %t: %v", held, err)
-		}
-	}
+// lineHook is told what a command prints.
+type lineHook func(string)
+
+func (h lineHook) Write(line []byte) (int, error) {
+	h(string(line))
+	return len(line), nil
 }
 
 // A list is read through all its pages. One that leads in a circle, or lacks its items or a page, is an error.

@@ -11,10 +11,14 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
+	"github.com/gophercloud/gophercloud/v2/openstack"
+	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/tokens"
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -22,10 +26,13 @@ import (
 
 // This file has what both kinds of import need to read another OpenStack cloud.
 
-// sourceReadAttempts is how often a read is sent to a source that is silent or whose proxy fails.
-const sourceReadAttempts = 4
+// sourceAttempts is how often a request that can be repeated is sent to a source that fails.
+const sourceAttempts = 6
 
-// connectSource logs in to another cloud. timeout limits the wait for each answer.
+// sourcePause is the wait after the first failure. It grows with the square of their number.
+var sourcePause = 250 * time.Millisecond
+
+// connectSource logs in to another cloud. timeout limits the wait for each answer, and for each further byte of it.
 func connectSource(cmd *cobra.Command, name string, timeout time.Duration) (*cloud, error) {
 	if name == "" {
 		return nil, usagef("give the source as openstack://CLOUD, with the cloud's name in clouds.yaml")
@@ -40,18 +47,101 @@ func connectSource(cmd *cobra.Command, name string, timeout time.Duration) (*clo
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the source openstack://%s: %w", name, err)
 	}
-	source.silence = timeout
+	if client := &source.provider.HTTPClient; timeout > 0 {
+		client.Transport = stallTransport{client.Transport, timeout}
+	}
 	source.provider.RetryFunc = func(ctx context.Context, method, _ string, _ *gophercloud.RequestOpts, err error, failures uint) error {
-		_, silent := errors.AsType[net.Error](err)
-		passing := silent || errors.Is(err, io.ErrUnexpectedEOF) ||
-			gophercloud.ResponseCodeIs(err, http.StatusBadGateway) || gophercloud.ResponseCodeIs(err, http.StatusGatewayTimeout)
-		if method != http.MethodGet || !passing || failures >= sourceReadAttempts || ctx.Err() != nil {
+		if method == http.MethodPost {
 			return err
 		}
-		source.note("A request to the source failed, and is repeated: %v", explain(err))
-		return sleep(ctx, time.Duration(failures*failures)*250*time.Millisecond)
+		return source.pauseAfter(ctx, err, failures)
+	}
+	if login, ok := source.provider.GetAuthResult().(interface {
+		ExtractServiceCatalog() (*tokens.ServiceCatalog, error)
+	}); ok {
+		catalog, err := login.ExtractServiceCatalog()
+		source.provider.EndpointLocator = creds.Locator(source.strictLocator(cmd.Context(), catalog))
+		return source, err
 	}
 	return source, nil
+}
+
+// pauseAfter waits before a failed request is repeated. It returns the error if that is final.
+func (c *cloud) pauseAfter(ctx context.Context, err error, failures uint) error {
+	_, silent := errors.AsType[net.Error](err)
+	answer, _ := errors.AsType[gophercloud.ErrUnexpectedResponseCode](err)
+	passing := silent || errors.Is(err, io.ErrUnexpectedEOF) || answer.Actual == http.StatusTooManyRequests || answer.Actual >= http.StatusInternalServerError
+	if !passing || failures >= sourceAttempts || ctx.Err() != nil {
+		return err
+	}
+	c.note("A request to the source failed, and is repeated: %v", explain(err))
+	return sleep(ctx, time.Duration(failures*failures)*sourcePause)
+}
+
+// strictLocator reports a service as absent only if the region has none, and not if it has another interface or
+// version. It asks each service for its versions once.
+func (c *cloud) strictLocator(ctx context.Context, catalog *tokens.ServiceCatalog) gophercloud.EndpointLocator {
+	var found sync.Map
+	return func(o gophercloud.EndpointOpts) (string, error) {
+		if address, ok := found.Load(o.Type); ok {
+			return address.(string), nil
+		}
+		address, err := openstack.V3Endpoint(ctx, c.provider, catalog, o)
+		if err == nil {
+			found.Store(o.Type, address)
+		} else if _, absent := errors.AsType[*gophercloud.ErrEndpointNotFound](err); absent {
+			inRegion := func(e tokens.Endpoint) bool { return o.Region == "" || e.Region == o.Region || e.RegionID == o.Region }
+			for _, entry := range catalog.Entries {
+				if slices.Contains(o.Types(), entry.Type) && slices.ContainsFunc(entry.Endpoints, inRegion) {
+					return "", fmt.Errorf("it is listed, but has no %s endpoint with version %d of its API", o.Availability, o.Version)
+				}
+			}
+		}
+		return address, err
+	}
+}
+
+// stallTransport fails the read of a response that makes no progress.
+type stallTransport struct {
+	next  http.RoundTripper
+	limit time.Duration
+}
+
+// CloseIdleConnections passes the call on, as http.Client does.
+func (t stallTransport) CloseIdleConnections() {
+	(&http.Client{Transport: t.next}).CloseIdleConnections()
+}
+
+// RoundTrip sends a request.
+func (t stallTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	ctx, cancel := context.WithCancel(req.Context())
+	res, err := t.next.RoundTrip(req.WithContext(ctx))
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	res.Body = stallBody{res.Body, t.limit, cancel}
+	return res, nil
+}
+
+type stallBody struct {
+	body   io.ReadCloser
+	limit  time.Duration
+	cancel func()
+}
+
+func (b stallBody) Read(data []byte) (int, error) {
+	timer := time.AfterFunc(b.limit, b.cancel)
+	n, err := b.body.Read(data)
+	if !timer.Stop() {
+		err = fmt.Errorf("the source has sent nothing for %v: %w", b.limit, os.ErrDeadlineExceeded)
+	}
+	return n, err
+}
+
+func (b stallBody) Close() error {
+	defer b.cancel()
+	return b.body.Close()
 }
 
 // readList reads all pages of a list, whose items are below key.
@@ -69,7 +159,7 @@ func readList[T any](ctx context.Context, of service, path, key string, query ur
 		} else if err != nil {
 			return nil, doing("list "+path, err)
 		}
-		if all, next = append(all, items...), nextQuery(page, key); next == "" || len(items) == 0 {
+		if all, next = append(all, items...), nextQuery(page, key); next == "" {
 			return all, nil
 		}
 	}

@@ -26,14 +26,17 @@ func TestImportProject_MovesARealGuest(t *testing.T) {
 	v.says("cat /proc/partitions", "vdb")
 	v.Command("for disk in vda vdb; do echo data-$disk | dd of=/dev/$disk bs=1M seek=900; done; sync")
 
-	clouds := map[string]any{}
+	old.Kilonova(old.Nodes[0], "project", "create", "operators") // Members could lift a lock from their own project.
+	old.Kilonova(old.Nodes[0], "role", "add", "admin", "--user", "admin", "--project", "operators")
+	clouds := map[string]map[string]any{}
 	for name, each := range map[string]*site{"old": old, cloud.CloudName: s} {
-		var file struct{ Clouds map[string]any }
+		var file struct{ Clouds map[string]map[string]any }
 		text, err := os.ReadFile(each.CloudsFile())
 		s.Must(err)
 		s.Must(yaml.Unmarshal(text, &file))
 		clouds[name] = file.Clouds[cloud.CloudName]
 	}
+	clouds["old"]["auth"].(map[string]any)["project_name"] = "operators"
 	text, err := yaml.Marshal(map[string]any{"clouds": clouds})
 	s.Must(err)
 	file := filepath.Join(t.TempDir(), "clouds.yaml")
