@@ -74,7 +74,7 @@ func (p *trial) whole() {
 	if p.failure != "" {
 		check = wentOnOrBegan
 	}
-	if p.failure != "" && p.serverOp.keepsMemory() {
+	if p.failure != "" && p.serverOp.keepsMemory() && p.serverOp.undone != "SHUTOFF" {
 		check = guest.Console.WentOn
 	}
 	p.AwaitReport(check, p.before)

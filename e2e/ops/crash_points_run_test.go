@@ -121,6 +121,9 @@ type trial struct {
 	ended   bool
 	failure string // what the actions say; "": it was done
 	image   string // that was made
+
+	struckOn  string // the node on which its fault was injected
+	bystander bool   // another case killed its node's libvirtd, at any moment of the operation
 }
 
 // runWave runs cases concurrently. It returns those whose crash point was not reached or, for a dry
@@ -242,7 +245,12 @@ func (sc *crashCluster) perform(s *harness.Cluster, trials []*trial) {
 		var open []string
 		waits := false
 		for _, p := range trials {
-			sc.strike(s, p)
+			before := p.struck
+			if sc.strike(s, p); p.struck && !before && p.crashCase.Fault == libvirtd {
+				for _, other := range trials {
+					other.bystander = other.bystander || other != p && !other.ended && other.home == p.struckOn
+				}
+			}
 			if err := p.end(); err != nil {
 				open = append(open, fmt.Sprintf("%s (%s): %v", p.crashCase, p.Name, err))
 			}
@@ -283,6 +291,10 @@ func (p *trial) end() error {
 		return err
 	}
 	v := one.Server
+	if p.bystander && p.serverOp.action == "suspend" && v.Status == "SHUTOFF" {
+		// Memory whose save was not seen to complete may be older than the disks, so the guest boots instead.
+		p.serverOp.undone, p.serverOp.finish = "SHUTOFF", "os-start"
+	}
 	if v.TaskState != "" || v.Status != p.serverOp.done && v.Status != p.serverOp.undone {
 		return fmt.Errorf("it is %s (%s) on %s: %s %s", v.Status, v.TaskState, v.Host, v.Fault.Message, v.Fault.Details)
 	}

@@ -228,7 +228,7 @@ func (sc *crashCluster) strike(s *harness.Cluster, p *trial) {
 		return
 	}
 	s.T.Logf("%s: %s, on %s", p.Name, p.crashCase, at.Name())
-	p.struck, p.ended = true, false
+	p.struck, p.struckOn, p.ended = true, at.Name(), false
 	switch p.crashCase.Fault {
 	case daemon:
 		s.Must(at.Daemon.Kill())
