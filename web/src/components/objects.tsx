@@ -41,7 +41,10 @@ export function usePathId(): string {
 }
 
 export function byName<T extends ApiObject>(objects: T[]): T[] {
-  return objects.toSorted((a, b) => natural.compare(nameOf(a), nameOf(b)));
+  return objects
+    .map((object) => ({ object, name: nameOf(object) }))
+    .sort((a, b) => natural.compare(a.name, b.name))
+    .map(({ object }) => object);
 }
 
 export function optionsOf<T extends ApiObject>(objects: T[], label: (o: T) => string = nameOf): Option[] {

@@ -5,7 +5,7 @@ import { byName, DialogButton, lookUp, ObjectLink } from "../../components/objec
 import { useProjectScope } from "../../components/projectScope";
 import { CreateBalancerDialog } from "./balancerDialogs";
 import { BalancerPage, FloatingIpLink, useBalancerActions } from "./BalancerPage";
-import { useNetworking, type Balancer } from "./model";
+import { useRouting, type Balancer } from "./model";
 
 export default function LoadBalancers() {
   return (
@@ -20,7 +20,7 @@ function BalancerList() {
   const { project } = useSession();
   const scope = useProjectScope();
   const actions = useBalancerActions();
-  const networking = useNetworking(scope.projectId, "balancers");
+  const networking = useRouting(scope.projectId, "balancers");
   return (
     <Page
       title="Load balancers"

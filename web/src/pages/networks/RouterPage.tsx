@@ -28,7 +28,7 @@ import {
   interfacesOf,
   listOf,
   routersUrl,
-  useNetworking,
+  useRouting,
   type Networking,
   type Port,
   type Router,
@@ -73,7 +73,7 @@ export function RouterPage() {
   const { project } = useSession();
   const actions = useRouterActions();
   const query = useGet<{ router: Router }>(`${routersUrl}/${usePathId()}`);
-  const n = useNetworking(query.data?.router.project_id ?? project.id).data;
+  const n = useRouting(query.data?.router.project_id ?? project.id).data;
   return (
     <DetailPage
       kind="Router"
@@ -101,7 +101,7 @@ function Details({ router }: { router: Router }) {
   const host = agents?.[0]?.host;
   const gateway = router.external_gateway_info;
   return (
-    <Loaded query={useNetworking(router.project_id)}>
+    <Loaded query={useRouting(router.project_id)}>
       {(n) => (
         <>
           {router.status === "ERROR" && (

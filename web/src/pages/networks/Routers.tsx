@@ -2,7 +2,7 @@ import { Route, Routes } from "react-router";
 import { Loaded, Page, Status, Table } from "../../components";
 import { byName, DialogButton, Lines, lookUp, ObjectLink } from "../../components/objects";
 import { useProjectScope } from "../../components/projectScope";
-import { interfacesOf, useNetworking, type Router } from "./model";
+import { interfacesOf, useRouting, type Router } from "./model";
 import { CreateRouterDialog } from "./routerDialogs";
 import { Gateway, RouterPage, useRouterActions } from "./RouterPage";
 
@@ -31,7 +31,7 @@ function RouterList() {
         </>
       }
     >
-      <Loaded query={useNetworking(scope.projectId, "routers")}>
+      <Loaded query={useRouting(scope.projectId, "routers")}>
         {(n) => (
           <Table
             label="Routers"

@@ -5,6 +5,7 @@ import {
   CheckField,
   FieldGroup,
   FormDialog,
+  Loaded,
   SelectField,
   TextField,
   type FormValues,
@@ -21,7 +22,15 @@ import {
   type Pool,
 } from "./balancerParts";
 import { CertificateFields, withCertificate } from "./certificates";
-import { balancersUrl, deviceOf, subnetLabel, usableSubnets, type Balancer, type Networking } from "./model";
+import {
+  balancersUrl,
+  deviceOf,
+  subnetLabel,
+  usableSubnets,
+  useNetworking,
+  type Balancer,
+  type Networking,
+} from "./model";
 import "./balancer.css";
 
 export const protocolNames: Record<string, string> = {
@@ -280,6 +289,7 @@ export function CreateBalancerDialog({ n, projectId }: { n: Networking; projectI
   const navigate = useNavigate();
   const subnets = optionsOf(usableSubnets(n, projectId), (subnet) => subnetLabel(subnet, n));
   const [subnetId, setSubnetId] = useState(subnets[0]?.value);
+  const withServers = useNetworking(projectId);
   const submit = async (v: FormValues) => {
     const { loadbalancer } = await withCertificate(v, (certificate) =>
       api.post<{ loadbalancer: Balancer }>(balancersUrl, {
@@ -293,7 +303,13 @@ export function CreateBalancerDialog({ n, projectId }: { n: Networking; projectI
     await navigate(`/load-balancers/${loadbalancer.id}`);
   };
   return (
-    <FormDialog title="Create load balancer" submitLabel="Create" wide onSubmit={submit} disabled={!subnetId}>
+    <FormDialog
+      title="Create load balancer"
+      submitLabel="Create"
+      wide
+      onSubmit={submit}
+      disabled={!subnetId || !withServers.data}
+    >
       {subnetId ? (
         <>
           <div className="field-row">
@@ -305,7 +321,7 @@ export function CreateBalancerDialog({ n, projectId }: { n: Networking; projectI
               onChange={({ target }) => setSubnetId(target.value)}
             />
           </div>
-          <ListenerFields n={n} subnetId={subnetId} />
+          <Loaded query={withServers}>{(all) => <ListenerFields n={all} subnetId={subnetId} />}</Loaded>
         </>
       ) : (
         <p>A load balancer needs a subnet. Create a network first.</p>

@@ -132,33 +132,25 @@ export function usePorts(filter: Record<string, string | undefined>) {
   return useList<Port>(withQuery(`${portsUrl}?${portFields}`, filter), "ports", { every: poll.slow });
 }
 
+type Shown = "routers" | "floatingIps" | "balancers";
+
 /**
- * Reads the network objects of one project, or of all projects if none is given. A page names the list
- * that it shows, so that a failure is not shown as that list being empty.
+ * Reads the network objects of one project, or of all projects if none is given, without the servers and
+ * with only the routers' interfaces as ports. A page names the list that it shows, so that a failure is not
+ * shown as that list being empty.
  */
-export function useNetworking(
-  projectId: string | undefined,
-  shown?: "routers" | "floatingIps" | "balancers",
-) {
-  const { isAdmin, project } = useSession();
+export function useRouting(projectId: string | undefined, shown?: Shown) {
   const filter = { project_id: projectId };
-  const allProjects = isAdmin && projectId !== project.id;
-  const bin = { status: "SOFT_DELETED", limit: 1000, all_projects: allProjects ? "true" : undefined };
-  const deleted = useList<ApiObject>(withQuery(`${cluster}/instances`, bin), "instances", {
-    every: poll.slow,
-  });
   const query = together(
     useList<Network>(networksUrl, "networks"),
     useList<Subnet>(subnetsUrl, "subnets"),
     useList<Router>(withQuery(routersUrl, filter), "routers"),
-    usePorts(filter),
+    usePorts({ ...filter, device_owner: "network:router_interface" }),
     useList<FloatingIp>(withQuery(floatingIpsUrl, filter), "floatingips"),
     useList<Balancer>(withQuery(balancersUrl, filter), "loadbalancers"),
-    useServerNames(allProjects),
   );
   if (!query.data) return { ...query, data: undefined };
-  const [networks, subnets, routers, ports, floatingIps, balancers, names] = query.data;
-  const servers = new Map(names.map((server) => [server.id, server]));
+  const [networks, subnets, routers, ports, floatingIps, balancers] = query.data;
   const data: Networking = {
     networks,
     subnets,
@@ -166,10 +158,30 @@ export function useNetworking(
     ports,
     floatingIps,
     balancers,
-    servers,
-    deleted: deleted.data ?? [],
+    servers: new Map(),
+    deleted: [],
   };
   return { ...query, data: query.error && shown && data[shown].length === 0 ? undefined : data };
+}
+
+/** Is like useRouting, but also reads all ports and the servers' names, which takes long among thousands. */
+export function useNetworking(projectId: string | undefined, shown?: Shown) {
+  const { isAdmin, project } = useSession();
+  const allProjects = isAdmin && projectId !== project.id;
+  const bin = { status: "SOFT_DELETED", limit: 1000, all_projects: allProjects ? "true" : undefined };
+  const deleted = useList<ApiObject>(withQuery(`${cluster}/instances`, bin), "instances", {
+    every: poll.slow,
+  });
+  const query = together(
+    useRouting(projectId, shown),
+    usePorts({ project_id: projectId }),
+    useServerNames(allProjects),
+  );
+  if (!query.data) return { ...query, data: undefined };
+  const [routing, ports, names] = query.data;
+  const servers = new Map(names.map((server) => [server.id, server]));
+  const data: Networking = { ...routing, ports, servers, deleted: deleted.data ?? [] };
+  return { ...query, data };
 }
 
 export interface Device {
@@ -178,10 +190,10 @@ export interface Device {
 }
 
 function serverOf(id: string, n: Networking): ApiObject {
-  const deleted = n.deleted.find((server) => server.id === id);
-  return (
-    n.servers.get(id) ?? { id, name: deleted ? `${nameOf(deleted)} (in the recycle bin)` : "Unknown server" }
-  );
+  const server = n.servers.get(id);
+  if (server) return server;
+  const deleted = n.deleted.find((other) => other.id === id);
+  return { id, name: deleted ? `${nameOf(deleted)} (in the recycle bin)` : "Unknown server" };
 }
 
 /** Returns what uses a port. */

@@ -8,7 +8,7 @@ import {
   routersUrl,
   subnetLabel,
   usableSubnets,
-  useNetworking,
+  useRouting,
   type Networking,
   type Router,
 } from "./model";
@@ -52,7 +52,7 @@ function gatewayFrom(v: FormValues) {
 /** With connect set, the form proposes the first subnet that has no router. */
 export function CreateRouterDialog({ name, connect }: { name?: string; connect?: boolean }) {
   const { project } = useSession();
-  const networking = useNetworking(project.id);
+  const networking = useRouting(project.id);
   const submit = (v: FormValues) =>
     api.post(routersUrl, {
       router: {

@@ -10,7 +10,7 @@ import { nameOf } from "../../format";
 import { schedulesUrl, type Schedule } from "../backups/backup";
 import { useFlavors, useKeyPairs } from "../compute/lists";
 import { useImages } from "../images/image";
-import { useNetworking } from "../networks/model";
+import { useRouting } from "../networks/model";
 import { usePhysicalNetworks } from "../networks/networkDialogs";
 import { useSecurityGroups } from "../networks/securityRules";
 import { useQuota } from "../servers/create/quota";
@@ -42,7 +42,7 @@ export default function Start() {
   const physical = usePhysicalNetworks();
   const reserve = useGet<Reply<"getCheck">>(isAdmin && `${cluster}/check`).data?.reserve;
   const query = together(
-    useNetworking(project.id),
+    useRouting(project.id),
     useImages(poll.fast),
     useFlavors(),
     useKeyPairs(),
