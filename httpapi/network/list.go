@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/kilonova/kilonova/cluster"
 )
 
@@ -149,17 +151,21 @@ func pick(body any, fields []string) (any, error) {
 	if fields = withoutEmpty(fields); len(fields) == 0 {
 		return body, nil
 	}
-	all, err := members(body)
+	all, err := json.Marshal(body)
 	if err != nil {
 		return nil, err
 	}
-	some := map[string]json.RawMessage{}
-	for _, f := range fields {
-		if v, ok := all[f]; ok {
-			some[f] = v
+	some := append(make(json.RawMessage, 0, len(all)), '{')
+	for name, value := range gjson.ParseBytes(all).ForEach {
+		if !slices.Contains(fields, name.Str) {
+			continue
 		}
+		if len(some) > 1 {
+			some = append(some, ',')
+		}
+		some = append(append(append(some, name.Raw...), ':'), value.Raw...)
 	}
-	return some, nil
+	return append(some, '}'), nil
 }
 
 // members returns the attributes of a body as JSON.

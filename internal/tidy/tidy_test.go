@@ -225,6 +225,7 @@ var owners = map[string][]string{
 	"github.com/go-ldap/ldap":             {"internal/directory"},
 	"github.com/bougou/go-ipmi":           {"internal/bmc"},
 	"github.com/tidwall/btree":            {"cluster"},
+	"github.com/tidwall/gjson":            {"httpapi/network"},
 	"github.com/fxamacker/cbor":           {"cluster"},
 	"github.com/spf13/cobra":              {"cli"},
 	"github.com/coder/websocket":          {"httpapi/consoleproxy", "node/localguests", "cli", "e2e"}, // the proxy, and our own clients of it
