@@ -262,7 +262,7 @@ func (d *dirStore) List(ctx context.Context, prefix string, each func(Object) er
 	} else if err != nil {
 		return err
 	}
-	// A read that was abandoned may still be running, and ReadDir panics if Close overtakes it.
+	// A read that was abandoned may still be running, and it panics if Close overtakes it.
 	var reading sync.Mutex
 	defer func() {
 		go func() {
@@ -302,22 +302,17 @@ func (d *dirStore) List(ctx context.Context, prefix string, each func(Object) er
 // subdirectory ends with a slash. Hidden files, lost+found and names such as @eaDir and #recycle
 // belong to the file system, a NAS or its users, and are left out.
 func readPage(f *os.File, dir, start string) (page []Object, more bool, err error) {
-	entries, err := f.ReadDir(listPage)
+	names, err := f.Readdirnames(listPage)
 	if err == io.EOF {
 		return nil, false, nil
 	} else if err != nil {
 		return nil, false, err
 	}
-	for _, e := range entries {
-		name := e.Name()
+	for _, name := range names {
 		if !strings.HasPrefix(name, start) || strings.ContainsAny(name[:1], ".@#") || name == "lost+found" {
 			continue
 		}
-		if e.IsDir() {
-			page = append(page, Object{Name: dir + name + "/"})
-			continue
-		}
-		info, err := e.Info()
+		info, err := os.Lstat(filepath.Join(f.Name(), name))
 		if errors.Is(err, fs.ErrNotExist) {
 			// The file was deleted, or the directory was unmounted and the list would be incomplete.
 			if _, err := os.Stat(f.Name()); err != nil {
@@ -326,6 +321,9 @@ func readPage(f *os.File, dir, start string) (page []Object, more bool, err erro
 			continue
 		} else if err != nil {
 			return nil, false, err
+		}
+		if info.IsDir() {
+			name += "/"
 		}
 		page = append(page, Object{Name: dir + name, Size: info.Size(), Modified: info.ModTime()})
 	}
