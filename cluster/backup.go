@@ -282,6 +282,7 @@ func (s backupState) putBackup(b *Backup) {
 
 func (s backupState) dropBackup(b *Backup) {
 	s.t.backups.Delete(b.ID)
+	clear(s.soundRestores)
 	for _, k := range b.listKeys() {
 		s.t.backupLists.Delete(k)
 	}

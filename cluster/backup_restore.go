@@ -25,7 +25,7 @@ const (
 	kindForgetBackup        Kind = 405
 )
 
-// maxRestores limits the restores in progress, because every command checks them all.
+// maxRestores limits the restores in progress, because every command passes over them all.
 const maxRestores = 512
 
 // BackupRestore is a restore in progress, or an abandoned one whose node has yet to clean up.
@@ -212,6 +212,7 @@ func (s backupState) putBackupRestore(r *BackupRestore) {
 
 func (s backupState) dropBackupRestore(r *BackupRestore) {
 	s.t.backupRestores.Delete(r.ID)
+	delete(s.soundRestores, r.ID)
 	s.t.restoresOn.Delete(key(string(r.Node), r.ID))
 	s.volume().reserve(r.Node, r.space(), -1)
 }
@@ -401,6 +402,9 @@ func (s backupState) settleRestores() {
 		return
 	}
 	for _, r := range collect(values(&s.t.backupRestores)) {
+		if s.soundRestores[r.ID] {
+			continue
+		}
 		if r.Abandoned {
 			if !s.node().hasNode(r.Node) {
 				s.dropBackupRestore(r)
@@ -409,8 +413,14 @@ func (s backupState) settleRestores() {
 			s.settleOverlays(r)
 		} else if why := s.t.restoreObstacle(r); why != "" {
 			s.abandonRestore(r, why, "")
-		} else if r.Node == "" {
-			s.followPlacement(r)
+		} else {
+			// Rollbacks and clones have more premises, whose changes nothing notes.
+			if current, _ := s.t.backupRestores.Get(r.ID); current == r && !r.FromSnapshot && r.Replica.Of == "" {
+				s.soundRestores[r.ID] = true
+			}
+			if r.Node == "" {
+				s.followPlacement(r)
+			}
 		}
 	}
 }

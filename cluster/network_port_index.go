@@ -5,6 +5,7 @@ import "iter"
 func networkOfPort(p *Port) string { return string(p.Network) }
 func projectOfPort(p *Port) string { return string(p.Project) }
 func deviceOfPort(p *Port) string  { return p.Device }
+func nameOfPort(p *Port) string    { return p.Name }
 func macOfPort(p *Port) string     { return p.MAC }
 
 // portOrder sorts the ports of each group by ID.
@@ -64,6 +65,13 @@ func (t *tables) macTaken(p *Port) bool {
 //go:noinline
 func (v *View) PortsIn(project ProjectID) iter.Seq[*Port] {
 	return tablesOf(v).portsIn.from(&Port{Project: project})
+}
+
+// PortsNamed yields the ports with a name, which must not be empty, by ID.
+//
+//go:noinline
+func (v *View) PortsNamed(name string) iter.Seq[*Port] {
+	return tablesOf(v).portsByName.from(&Port{Name: name})
 }
 
 // PortsFrom yields the ports whose ID is first or sorts after it, by ID.

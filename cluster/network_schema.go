@@ -24,6 +24,7 @@ type networkTables struct {
 	portOfDevice index[Port]               // by device and ID; without those that have none
 	portsIn      index[Port]               // by project and ID
 	addresses    btree.Map[string, PortID] // subnet, address in 16-byte form
+	portsByName  index[Port]               // by name and ID; without those that have none
 	portsByMAC   index[Port]               // by MAC and ID
 	vnis         btree.Map[string, string] // VNI -> the ID of its network or router
 }
@@ -57,6 +58,7 @@ func (networkTables) tables() []tableDef {
 		ordered("ports of projects", func(t *tables) *index[Port] { return &t.portsIn }, portOrder(projectOfPort)),
 		ordered("ports of devices", func(t *tables) *index[Port] { return &t.portOfDevice }, portOrder(deviceOfPort)),
 		derived("addresses", func(t *tables) *btree.Map[string, PortID] { return &t.addresses }),
+		ordered("names of ports", func(t *tables) *index[Port] { return &t.portsByName }, portOrder(nameOfPort)),
 		ordered("MACs", func(t *tables) *index[Port] { return &t.portsByMAC }, portOrder(macOfPort)),
 		derived("VNIs", func(t *tables) *btree.Map[string, string] { return &t.vnis }),
 	}

@@ -57,6 +57,9 @@ func (s networkState) putPort(p *Port) {
 	for _, ip := range p.FixedIPs {
 		s.t.addresses.Set(addressKey(ip.Subnet, ip.Address), p.ID)
 	}
+	if p.Name != "" {
+		s.t.portsByName.Set(p)
+	}
 	s.t.portsByMAC.Set(p)
 	for _, g := range s.shared.securityGroups(p) {
 		s.t.portsWith.Set(&groupPort{g, p})
@@ -78,6 +81,9 @@ func (s networkState) dropPort(p *Port) {
 	for _, ip := range p.FixedIPs {
 		s.t.addresses.Delete(addressKey(ip.Subnet, ip.Address))
 		s.addressFreed(ip)
+	}
+	if p.Name != "" {
+		s.t.portsByName.Delete(p)
 	}
 	s.t.portsByMAC.Delete(p)
 	for _, g := range s.shared.securityGroups(p) {

@@ -23,6 +23,10 @@ type state struct {
 	// unsettledServers are instances whose snapshots the present command may affect; see settleServerSnapshots.
 	unsettledServers []InstanceID
 
+	// soundRestores are the restores that settleRestores found without an obstacle, and whose premises have not
+	// been written since. Like pools, it only saves work.
+	soundRestores map[string]bool
+
 	// unsettledClaims are the nodes and instances whose claims may be unnecessary now; see releaseHardware.
 	unsettledClaims []string
 
@@ -39,7 +43,7 @@ type state struct {
 }
 
 func newState() *state {
-	s := &state{pools: make(map[SubnetID]*subnetPools)}
+	s := &state{pools: make(map[SubnetID]*subnetPools), soundRestores: map[string]bool{}}
 	for _, create := range schema.create {
 		create(&s.t)
 	}

@@ -15,8 +15,16 @@ func attachmentAgeKey(p ProjectID, v *Volume, a *Attachment) string {
 	return key(bornKey(p, a.At, string(a.ID)), string(v.ID))
 }
 
-// indexForLists adds a volume to the indexes from which attachments and messages are listed.
+func volumeNameKey(p ProjectID, v *Volume) string {
+	return key(string(p), v.Name, bornKey("", v.Times.Created, string(v.ID)))
+}
+
+// indexForLists adds a volume to the indexes from which names, attachments and messages are listed.
 func (t *tables) indexForLists(v *Volume) {
+	if v.Name != "" {
+		t.volumesNamed.Set(volumeNameKey(v.Project, v), v.ID)
+		t.volumesNamed.Set(volumeNameKey("", v), v.ID)
+	}
 	if v.Fault != "" {
 		t.faultyVolumes.Set(key(string(v.Project), string(v.ID)), v.ID)
 	}
@@ -29,6 +37,10 @@ func (t *tables) indexForLists(v *Volume) {
 }
 
 func (t *tables) unindexForLists(v *Volume) {
+	if v.Name != "" {
+		t.volumesNamed.Delete(volumeNameKey(v.Project, v))
+		t.volumesNamed.Delete(volumeNameKey("", v))
+	}
 	if v.Fault != "" {
 		t.faultyVolumes.Delete(key(string(v.Project), string(v.ID)))
 	}
@@ -84,6 +96,11 @@ func (v *View) AttachmentsIn(p ProjectID, first *Attachment) iter.Seq[VolumeAtta
 func (v *View) SnapshotsFrom(p ProjectID, first *VolumeSnapshot) iter.Seq[*VolumeSnapshot] {
 	start := bornKey(p, first.Times.Created, string(first.ID))
 	return resolvedSince(&tablesOf(v).snapshotsIn, &tablesOf(v).snapshots, string(p)+sep, start)
+}
+
+// VolumesNamed is VolumesIn for the volumes with a name, which must not be empty.
+func (v *View) VolumesNamed(p ProjectID, name string) iter.Seq[*Volume] {
+	return resolved(&tablesOf(v).volumesNamed, &tablesOf(v).volumes, key(string(p), name, ""))
 }
 
 // FaultyVolumes yields the volumes that have a Fault: those of a project, or all if p is empty.

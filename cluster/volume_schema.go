@@ -54,6 +54,7 @@ type volumeTables struct {
 
 	attachments     btree.Map[string, attachmentRef] // ID, volume
 	attachmentsIn   btree.Map[string, attachmentRef] // as volumesIn, and then the volume
+	volumesNamed    btree.Map[string, VolumeID]      // project or "", name, newest first
 	faultyVolumes   btree.Map[string, VolumeID]      // project, ID
 	faultySnapshots btree.Map[string, SnapshotID]    // project, ID
 }
@@ -144,6 +145,7 @@ func (volumeTables) tables() []tableDef {
 		derived("volumes by transfer", func(t *tables) *btree.Map[string, VolumeID] { return &t.transfers }),
 		derived("attachments of projects", func(t *tables) *btree.Map[string, attachmentRef] { return &t.attachmentsIn }),
 		derived("attachments by ID", func(t *tables) *btree.Map[string, attachmentRef] { return &t.attachments }),
+		derived("volumes by name", func(t *tables) *btree.Map[string, VolumeID] { return &t.volumesNamed }),
 		derived("volumes with a fault", func(t *tables) *btree.Map[string, VolumeID] { return &t.faultyVolumes }),
 		derived("snapshots with a fault", func(t *tables) *btree.Map[string, SnapshotID] { return &t.faultySnapshots }),
 	}

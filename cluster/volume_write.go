@@ -28,6 +28,7 @@ func (s volumeState) putVolume(v *Volume) {
 	if had {
 		s.unindexVolume(old)
 		s.former.noteVolume(old, v)
+		delete(s.soundRestores, old.Restore)
 	}
 	s.instance().touch(v)
 	s.backup().touchBackupsOfVolume(v)
@@ -77,7 +78,9 @@ func (s volumeState) putVolume(v *Volume) {
 }
 
 func (s volumeState) dropVolume(v *Volume) {
-	s.t.volumes.Delete(v.ID)
+	if stored, ok := s.t.volumes.Delete(v.ID); ok {
+		delete(s.soundRestores, stored.Restore)
+	}
 	s.t.volumeNotes.Delete(string(v.ID))
 	s.unindexVolume(v)
 	s.settleVolumeGroup(v.Group)

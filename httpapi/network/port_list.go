@@ -38,6 +38,8 @@ func portCandidates(v *cluster.View, c *rest.Caller, q url.Values) iter.Seq[*clu
 	switch {
 	case len(q["device_id"]) == 1 && q.Get("device_id") != "": // Ports without a device are in no index.
 		return slices.Values(sortedByID(slices.Collect(portsOfDevice(v, q.Get("device_id")))))
+	case len(q["name"]) == 1 && q.Get("name") != "" && marker == "": // A marker may have another name.
+		return v.PortsNamed(q.Get("name"))
 	case len(q["network_id"]) == 1:
 		return v.PortsOf(cluster.NetworkID(q.Get("network_id")))
 	case len(q["id"]) > 0:

@@ -206,11 +206,8 @@ func (c *call) replyVolumes(detailed bool) error {
 	if marker, ok := c.View.Volume(cluster.VolumeID(c.indexMarker())); ok {
 		volumes = c.View.VolumesFrom(c.scope(), marker)
 	}
-	if q := c.listQuery(); q.Get("name") != "" { // Clients find a volume by its name, and describing all others would take long.
-		all, name, marker := volumes, q.Get("name"), cluster.VolumeID(q.Get("marker"))
-		volumes = func(yield func(*cluster.Volume) bool) {
-			all(func(v *cluster.Volume) bool { return v.Name != name && v.ID != marker || yield(v) })
-		}
+	if q := c.listQuery(); q.Get("name") != "" && q.Get("marker") == "" { // A marker may have another name.
+		volumes = c.View.VolumesNamed(c.scope(), q.Get("name"))
 	}
 	return listPage(c, "volumes", volumes, func(v *cluster.Volume) item {
 		show := func() any { return c.summary(v) }
