@@ -216,6 +216,7 @@ func measurements() []measurement {
 		{"first-writes", "the bytes that QEMU writes for a guest's first writes over its base image", measureFirstWrites},
 		{"io-modes", "a guest's writes with io_uring, compared with native AIO", measureIOModes},
 		{"import", "imports of disks, compared with qemu-img", measureImport},
+		{"import-project", "the disks of a project from another cloud, compared with a plain download", measureProjectImport},
 		{"import-warm", "what a warm import sends and reads after the shutdown", measureWarmImport},
 		{"copy", "cold migration, compared with a plain TCP stream", measureCopy},
 		{"backups", "backups and restores, compared with zstd and qemu-img", measureBackups},
