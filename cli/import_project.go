@@ -219,7 +219,7 @@ func (m *projectMove) printPlan(p *sourceProject) (refusals []string) {
 		count int
 	}{
 		{"servers", len(p.Servers)}, {"volumes, with root disks", len(p.Volumes)}, {"images", len(p.Images)}, {"subnets", len(saved.Subnets)},
-		{"routers", len(saved.Routers)}, {"floating IPs", len(saved.FloatingIPs)}, {"load balancers", len(p.Balancers)},
+		{"routers", len(saved.Routers)}, {"floating IPs", len(saved.FloatingIPs)}, {"load balancers", len(saved.Balancers)},
 		{"security groups", len(saved.Groups)}, {"server groups", len(saved.Catalog.ServerGroups)},
 	} {
 		if row.count > 0 {

@@ -119,12 +119,28 @@ func (r *projectReader) readBalancers(ctx context.Context) error {
 		case n == nil || n.Type != cluster.NetworkVXLAN:
 			r.refuse("load balancer", o.Name, o.ID, "is on a network that does not move, where it answers until it is deleted")
 		default:
-			r.Balancers = append(r.Balancers, one.b)
+			err = cmp.Or(err, doing("load balancer "+oneLine(o.label()), one.save(ctx)))
 		}
 		if o.Flavor+o.VIPPolicy != "" || len(o.MoreVIPs) > 0 {
 			r.lose("The load balancer %s loses its flavor, QoS policy and further addresses.", o.label())
 		}
 	}
+	return err
+}
+
+// save adds the load balancer to the project, with the port of its virtual IP.
+func (r *balancerReader) save(ctx context.Context) error {
+	var from neutronPort
+	if err := service(r.source.network).call(ctx, http.MethodGet, "ports/"+string(r.b.Port), nil, "port", &from); err != nil {
+		return err
+	}
+	port, err := r.savePort(ctx, from)
+	// Octavia disables the port of an amphora's address, and gives it a group of its own project.
+	port.Down, r.b.KeepPort = false, from.Name != "octavia-lb-"+string(r.b.ID)
+	port.SecurityGroups = slices.DeleteFunc(port.SecurityGroups, func(ref cluster.SavedReference) bool {
+		return !slices.ContainsFunc(r.Project.Groups, func(g *cluster.SecurityGroup) bool { return string(g.ID) == ref.ID })
+	})
+	r.Project.Balancers = append(r.Project.Balancers, cluster.SavedBalancer{Balancer: r.b, Port: port})
 	return err
 }
 

@@ -33,7 +33,7 @@ func listOwn[T interface{ record() neutronRecord }](ctx context.Context, r *proj
 	return all, err
 }
 
-// groupID returns the ID that a security group has here. That of the default one follows from the project's.
+// groupID returns the ID of a security group in a cluster.SavedProject; see its DefaultGroup.
 func (r *projectReader) groupID(id string) cluster.SecurityGroupID {
 	if id != "" && id == r.defaultGroup {
 		return cluster.DefaultSecurityGroupID(r.Project.ID)
@@ -48,7 +48,7 @@ func (r *projectReader) readGroups(ctx context.Context) error {
 	}
 	if i := slices.IndexFunc(all, func(g neutronGroup) bool { return g.Name == cluster.DefaultGroup }); i >= 0 {
 		if r.defaultGroup = all[i].ID; string(r.groupID(all[i].ID)) != all[i].ID {
-			r.lose("The security group default keeps its rules, but gets the ID %s.", r.groupID(all[i].ID))
+			r.Project.DefaultGroup = cluster.SecurityGroupID(all[i].ID)
 		}
 	}
 	saved := &r.Project

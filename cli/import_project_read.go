@@ -282,6 +282,9 @@ func (r *projectReader) readServer(ctx context.Context, id, flavor string) (err 
 	if r.live[id] != "" || r.locks[id].ran || r.move.wasOn[id] || r.move.start {
 		server.Power = cluster.WantOn
 	}
+	if server.Spec.Locked != "" {
+		r.lose("Only an administrator can unlock the server %s here.", from.Name)
+	}
 	if s.size("swap") > 0 {
 		r.lose("The server %s gets a new, empty swap disk.", from.Name)
 	}
@@ -311,7 +314,7 @@ func (s *sourceServer) spec(flavor string) cluster.Spec {
 		spec.Scheduling.Group = cluster.GroupID((*from.ServerGroups)[0])
 	}
 	if l := d.lock(); l.own {
-		spec.Locked, spec.LockReason = "owner", l.reason
+		spec.Locked, spec.LockReason = "admin", l.reason // A server does not show whose lock it has.
 	}
 	return spec
 }
@@ -459,9 +462,6 @@ func (r *projectReader) readVolumes(context.Context) error {
 		case slices.ContainsFunc(v.Attachments, func(a volumes.Attachment) bool { _, moves := r.versions[a.ServerID]; return !moves }):
 			r.refuse("volume", v.Name, id, "is attached to a server that does not move")
 		}
-		if v.SnapshotID != "" || v.SourceVolID != "" {
-			r.lose("The volume %s no longer shows what it was made from, so Terraform may plan to replace it.", cmp.Or(v.Name, id))
-		}
 		if readOnly, _ := strconv.ParseBool(v.Metadata["readonly"]); readOnly {
 			r.lose("The volume %s becomes writable.", cmp.Or(v.Name, id))
 		}
@@ -469,6 +469,7 @@ func (r *projectReader) readVolumes(context.Context) error {
 		r.Volumes = append(r.Volumes, cluster.SavedVolume{
 			ID: cluster.VolumeID(id), Name: v.Name, Description: v.Description, SizeGiB: int64(v.Size), Type: cluster.SavedReference{Name: v.VolumeType},
 			Traits: cluster.VolumeTraits{Bootable: v.Bootable == "true", Multiattach: v.Multiattach}, Metadata: v.Metadata, ImageMetadata: v.VolumeImageMetadata,
+			Origin: cluster.VolumeOrigin{Snapshot: cluster.SnapshotID(v.SnapshotID), Volume: cluster.VolumeID(v.SourceVolID)},
 		})
 		d := r.move.reader().volumeDisk(v, fmt.Sprint(starts))
 		d.beside = r.disks[id].beside

@@ -119,6 +119,7 @@ func TestImportProject_MovesWithItsIDs(t *testing.T) {
 	c.has(c.one("server show web --project shop --os-cloud second"), "status", "SHUTOFF")
 	c.contains(fmt.Sprint(c.send("first", nova, "GET", appPath, nil)), "status:SHUTOFF", "locked:true", lockMovedRunning+lockBefore+"precious")
 	c.contains(fmt.Sprint(c.send("second", nova, "GET", appPath, nil)), "locked_reason:precious")
+	c.contains(fmt.Sprint(c.send("second", nova, "GET", "servers?all_tenants=1&locked_by=admin", nil)), "name:app")
 	router := fmt.Sprint("routers/", c.one("router show edge --project shop --os-cloud first")["id"])
 	c.contains(fmt.Sprint(c.send("first", neutron, "GET", router, nil)), "admin_state_up:false")
 	c.contains(fmt.Sprint(c.send("second", neutron, "GET", router, nil)), "admin_state_up:true", "203.0.113.")

@@ -33,6 +33,7 @@ func (p *SavedProject) checkConsistent() *Error {
 		checkDistinct("port", p.Ports, func(port SavedPort) string { return string(port.ID) }),
 		checkDistinct("router", p.Routers, func(r SavedRouter) string { return string(r.Router.ID) }),
 		checkDistinct("floating IP", p.FloatingIPs, func(f *FloatingIP) string { return string(f.ID) }),
+		checkDistinct("load balancer", p.Balancers, func(b SavedBalancer) string { return string(b.Balancer.ID) }),
 		checkDistinct("security group", p.Groups, func(g *SecurityGroup) string { return string(g.ID) }),
 		checkDistinct("address group", p.AddressGroups, func(g *AddressGroup) string { return string(g.ID) }),
 	)

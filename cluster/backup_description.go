@@ -195,7 +195,7 @@ func (t *tables) describeSavedPort(p *Port) SavedPort {
 	for _, id := range p.SecurityGroups() {
 		group, _ := lookup(&t.securityGroups, id)
 		ref := SavedReference{string(id), group.Name}
-		if id == DefaultSecurityGroupID(p.Project) { // It has a record only once it is changed.
+		if id == t.defaultGroupID(p.Project) { // It has a record only once it is changed.
 			ref.Name = "default"
 		}
 		saved.SecurityGroups = append(saved.SecurityGroups, ref)

@@ -43,7 +43,14 @@ type SavedProject struct {
 	Groups        []*SecurityGroup     `json:"security_groups,omitempty"`
 	Rules         []*SecurityGroupRule `json:"security_group_rules,omitempty"`
 	AddressGroups []*AddressGroup      `json:"address_groups,omitempty"`
-	LoadBalancers []SavedReference     `json:"load_balancers,omitempty"` // only named, not saved
+	LoadBalancers []SavedReference     `json:"load_balancers,omitempty"` // all of them
+
+	// Balancers are those that do not terminate TLS, which needs secrets.
+	Balancers []SavedBalancer `json:"balancers,omitempty" since:"19"`
+
+	// DefaultGroup is Project.DefaultGroup. Groups and Rules have the ID that follows from the project's in its
+	// place, because 0.6.0 knows a default group only by that.
+	DefaultGroup SecurityGroupID `json:"default_group,omitempty" since:"19"`
 
 	Catalog SavedCatalog `json:"catalog,omitzero"`
 }
@@ -52,6 +59,12 @@ type SavedProject struct {
 type SavedRouter struct {
 	Router    *Router   `json:"router"`
 	Addresses []FixedIP `json:"addresses,omitempty"`
+}
+
+// SavedBalancer is a load balancer with the port of its virtual IP.
+type SavedBalancer struct {
+	Balancer LoadBalancer `json:"balancer"`
+	Port     SavedPort    `json:"port"`
 }
 
 // DescribeProject returns the description of a project, or nil if there is no such project.
@@ -84,11 +97,14 @@ func (v *View) DescribeProject(id ProjectID) *SavedProject {
 			p.Outliving = append(p.Outliving, SavedReference{string(vol.ID), vol.Name})
 		}
 	}
-	for g := range v.SecurityGroupsOf(id) {
-		p.Groups, p.Rules = append(p.Groups, g), append(p.Rules, v.SecurityGroupRules(g)...)
-	}
+	p.describeGroups(v, project)
 	for b := range v.LoadBalancersOf(id) {
 		p.LoadBalancers = append(p.LoadBalancers, SavedReference{string(b.ID), b.Name})
+		if port, ok := t.ports.Get(b.Port); ok && !b.TerminatesTLS() {
+			saved := SavedBalancer{*b, t.describeSavedPort(port)}
+			saved.Balancer.Node, saved.Balancer.Failed, saved.Balancer.Fault = "", nil, ""
+			p.Balancers = append(p.Balancers, saved)
+		}
 	}
 	p.AddressGroups = chosen(&t.addressGroups, func(g *AddressGroup) bool { return g.Project == id })
 	p.describeNetworks(v)
@@ -102,6 +118,24 @@ func (t *tables) isRetired(v *Volume) bool {
 		in, _ := lookup(&t.instances, a.Instance)
 		return in.Mode.Reclaim == 0 && !t.hasSuccessor(in)
 	})
+}
+
+func (p *SavedProject) describeGroups(v *View, project *Project) {
+	p.DefaultGroup = project.DefaultGroup
+	savedID := func(id SecurityGroupID) SecurityGroupID {
+		if id != "" && id == p.DefaultGroup {
+			return DefaultSecurityGroupID(p.ID)
+		}
+		return id
+	}
+	for g := range v.SecurityGroupsOf(p.ID) {
+		group := *g
+		group.ID, p.Groups = savedID(g.ID), append(p.Groups, &group)
+		for _, r := range v.SecurityGroupRules(g) {
+			rule := *r
+			rule.Group, rule.RemoteGroup, p.Rules = group.ID, savedID(r.RemoteGroup), append(p.Rules, &rule)
+		}
+	}
 }
 
 func (p *SavedProject) describeNetworks(v *View) {

@@ -157,7 +157,7 @@ func (standbyTables) commands() []commandDef {
 		op(kindDeleteStandby, "DeleteStandby", transactional(backupState.deleteStandby)).
 			guards(commandSet17, keepsCopies, noServer),
 		op(kindDescribeStandby, "DescribeStandby", backupState.describeStandby).
-			guards(commandSet17, keepsCopies, noServer),
+			guards(commandSet17, keepsCopies, ignoresLock),
 		op(kindReportStandby, "ReportStandby", backupState.reportStandby).
 			guards(commandSet17, keepsCopies, noServer),
 		op(kindAddStandbyMember, "AddStandbyMember", transactional(backupState.addStandbyMember)).

@@ -20,6 +20,10 @@ type Project struct {
 	Options     map[string]any    `json:"options,omitempty"`
 	Extra       map[string]string `json:"extra,omitempty"`      // further properties set by clients
 	Attributes  Attributes        `json:"attributes,omitempty"` // those that are not strings
+
+	// DefaultGroup is the ID that the default security group had in the cloud from which the project came. If it is
+	// empty, that ID follows from the project's. PutProject sets it only in a project that exists, and never clears it.
+	DefaultGroup SecurityGroupID `json:"default_group,omitempty" since:"19"`
 }
 
 // User is an account that can authenticate.

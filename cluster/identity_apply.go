@@ -20,9 +20,18 @@ func (s identityState) saveProject(o *PutProject) ([]string, *Error) {
 			return nil, err
 		}
 	}
+	regroups := exists && p.DefaultGroup != "" && p.DefaultGroup != old.DefaultGroupID()
+	if !regroups {
+		p.DefaultGroup = old.DefaultGroup
+	} else if err := s.network().retireDefaultGroup(old, p.DefaultGroup); err != nil {
+		return nil, err
+	}
 	p.Revision = s.t.meta.Index
 	s.putProject(&p)
-	if !exists {
+	if regroups {
+		s.network().indexDefaultGroup(&p)
+	}
+	if !exists || regroups {
 		s.network().closeDefaultGroup(p.ID)
 	}
 	if exists && old.HA() && !p.HA() && s.t.allKnow(CommandSet19) {

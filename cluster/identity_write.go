@@ -8,7 +8,7 @@ func (s identityState) putProject(p *Project) {
 			s.quota().remeterProject(p.ID)
 		}
 	} else {
-		s.network().indexDefaultGroup(p.ID)
+		s.network().indexDefaultGroup(p)
 	}
 	reindex(&s.t.projectByName, name, within(p.Domain, p.Name), p.ID)
 }

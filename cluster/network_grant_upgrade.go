@@ -45,7 +45,7 @@ func (s networkState) keep(kind GrantKind, object string, more ...string) {
 // tools that manage them would undo any change.
 func (s networkState) keepOpenIngress(project ProjectID) {
 	s.keepDefault(project)
-	group := DefaultSecurityGroupID(project)
+	group := s.t.defaultGroupID(project)
 	for _, initial := range firstRules(group, 0, Ingress) {
 		old, ok := s.t.securityRules.Get(initial.ID)
 		if !ok || old.RemoteGroup != "" {

@@ -80,11 +80,11 @@ func (s networkState) dropProjects(gone deletedProjects) {
 	for _, p := range gone.all {
 		s.dropSecurityGroups(p.ID)
 		s.dropAddressGroups(p.ID)
-		s.dropNetworkLogs(func(l *NetworkLog) bool { return l.Project == p.ID || l.Group == DefaultSecurityGroupID(p.ID) })
+		s.dropNetworkLogs(func(l *NetworkLog) bool { return l.Project == p.ID || l.Group == p.DefaultGroupID() })
 		for _, policy := range s.t.qosPoliciesOf(p.ID) {
 			s.t.qosPolicies.Delete(policy.ID)
 		}
-		for _, id := range defaultSecurityIDs(p.ID) {
+		for _, id := range defaultSecurityIDs(p) {
 			s.t.defaultsOf.Delete(id)
 		}
 	}

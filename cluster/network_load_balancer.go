@@ -166,6 +166,11 @@ func (b *LoadBalancer) Clone() *LoadBalancer {
 	return &c
 }
 
+// TerminatesTLS reports whether a listener has certificates.
+func (b *LoadBalancer) TerminatesTLS() bool {
+	return slices.ContainsFunc(b.Listeners, func(l BalancerListener) bool { return l.TLS != nil })
+}
+
 // HasFailed reports whether a member fails its health checks.
 func (b *LoadBalancer) HasFailed(member string) bool {
 	_, found := slices.BinarySearch(b.Failed, member)
@@ -217,7 +222,8 @@ func (p *BalancerParts) MembersOf(pool string) iter.Seq[BalancerMember] {
 
 // all returns the listeners, the pools, the members, the monitors, the policies and the rules, in
 // that order.
-func (p *BalancerParts) all() []*BalancerPart {
+// All returns what the parts of every kind have in common, in place.
+func (p *BalancerParts) All() []*BalancerPart {
 	all := appendParts(appendParts(appendParts(nil, p.Listeners), p.Pools), p.Members)
 	return appendParts(appendParts(appendParts(all, p.Monitors), p.Policies), p.Rules)
 }
@@ -292,7 +298,7 @@ func (s networkState) putLoadBalancer(b *LoadBalancer) {
 	s.t.loadBalancersOn.Set(key(string(b.Network), string(b.ID)), b.ID)
 	s.t.loadBalancersOf.Set(key(string(b.Project), string(b.ID)), b.ID)
 	s.t.loadBalancersAt.Set(key(string(b.Node), string(b.ID)), b.ID)
-	for _, p := range b.all() {
+	for _, p := range b.All() {
 		s.t.loadBalancersWith.Set(p.ID, b.ID)
 	}
 	s.networkChanged(b.Network)
@@ -303,7 +309,7 @@ func (s networkState) dropLoadBalancer(b *LoadBalancer) {
 	s.t.loadBalancersOn.Delete(key(string(b.Network), string(b.ID)))
 	s.t.loadBalancersOf.Delete(key(string(b.Project), string(b.ID)))
 	s.t.loadBalancersAt.Delete(key(string(b.Node), string(b.ID)))
-	for _, p := range b.all() {
+	for _, p := range b.All() {
 		s.t.loadBalancersWith.Delete(p.ID)
 	}
 	s.networkChanged(b.Network)
@@ -344,7 +350,7 @@ func (v *View) LoadBalancersOf(id ProjectID) iter.Seq[*LoadBalancer] {
 
 func (t *tables) describeBalancerPart(id string) eventObject {
 	if b, ok := named(&t.loadBalancersWith, &t.loadBalancers, id); ok {
-		for _, part := range b.BalancerParts.all() {
+		for _, part := range b.BalancerParts.All() {
 			if part.ID == id {
 				return eventObject{id: id, name: part.Name, owner: b.Project, found: true}
 			}

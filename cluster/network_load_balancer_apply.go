@@ -9,6 +9,8 @@ type CreateLoadBalancer struct {
 	Balancer LoadBalancer `json:"balancer"`
 	MAC      string       `json:"mac,omitempty"`
 
+	Groups []SecurityGroupID `json:"groups,omitempty" since:"19"` // of the port that it creates
+
 	VIPPolicy *QoSPolicyID `json:"vip_policy,omitempty"` // if set, its port gets this QoS policy, or none
 }
 
@@ -74,7 +76,7 @@ func (s networkState) createLoadBalancer(o *CreateLoadBalancer) ([]string, *Erro
 	if b.KeepPort {
 		err = s.adoptBalancerPort(b)
 	} else {
-		err = s.makeBalancerPort(b, o.MAC)
+		err = s.makeBalancerPort(b, o.MAC, o.Groups)
 	}
 	if err := firstOf(err, s.t.checkBalancer(b, subnet), s.checkBalancerQuota(nil, b), s.t.checkProxyAvailable(nil, b),
 		s.t.checkVIPPolicy(b, o.VIPPolicy)); err != nil {
@@ -95,13 +97,16 @@ func (s networkState) saveLoadBalancer(b *LoadBalancer) {
 }
 
 // makeBalancerPort creates the port of a new load balancer, and sets its Address.
-func (s networkState) makeBalancerPort(b *LoadBalancer, mac string) *Error {
+func (s networkState) makeBalancerPort(b *LoadBalancer, mac string, groups []SecurityGroupID) *Error {
 	network, _ := lookup(&s.t.networks, b.Network)
 	p := &Port{
 		ID: b.Port, Project: b.Project, Network: b.Network, Name: "octavia-lb-" + string(b.ID), MAC: mac,
 		FixedIPs: []FixedIP{{Subnet: b.Subnet, Address: b.Address}},
 		Device:   balancerDevicePrefix + string(b.ID), DeviceOwner: ownerLoadBalancer,
-		PortSecurity: network.PortSecurity, NoGroups: network.PortSecurity,
+		PortSecurity: network.PortSecurity || len(groups) > 0,
+	}
+	if p.PortSecurity {
+		p.SetSecurityGroups(groups)
 	}
 	_, exists := s.t.ports.Get(p.ID)
 	if err := firstOf(checkPort(p), revised("Port", string(p.ID), 0, 0, exists)); err != nil {
@@ -178,7 +183,7 @@ func (s networkState) changeLoadBalancer(o *ChangeLoadBalancer) ([]string, *Erro
 	s.setVIPPolicy(b, o.VIPPolicy)
 	b.Failed = b.Monitored(b.Failed)
 	s.saveLoadBalancer(b)
-	for _, p := range o.Put.all() {
+	for _, p := range o.Put.All() {
 		if p.Revision == 0 {
 			return []string{p.ID}, nil
 		}
@@ -219,7 +224,7 @@ func (s networkState) putBalancerParts(b *LoadBalancer, put *BalancerParts) *Err
 		return err
 	}
 	seen := map[string]bool{}
-	for _, p := range put.all() {
+	for _, p := range put.All() {
 		if _, taken := s.t.loadBalancersWith.Get(p.ID); seen[p.ID] || taken && p.Revision == 0 {
 			return Errorf(Conflict, "The ID %.64s is already in use.", p.ID)
 		}

@@ -41,7 +41,7 @@ func (t *tables) checkBalancer(b *LoadBalancer, subnet *Subnet) *Error {
 	); err != nil {
 		return err
 	}
-	for _, p := range b.all() {
+	for _, p := range b.All() {
 		if err := p.check(); err != nil {
 			return err
 		}

@@ -139,7 +139,7 @@ func TestChangeLoadBalancer_JudgesEachPartByItsOwnRevision(t *testing.T) {
 		t.Errorf("the result names %v", r.IDs)
 	}
 	w.do(&ChangeLoadBalancer{ID: "web", Remove: []string{"web-pool"}})
-	if b := w.balancer("web"); len(b.all()) != 1 || b.Listeners[0].Pool != "" {
+	if b := w.balancer("web"); len(b.All()) != 1 || b.Listeners[0].Pool != "" {
 		t.Errorf("what is left is %+v", b.BalancerParts)
 	}
 	if seen.Listeners[0].Pool == "" || len(seen.Members) != 2 {

@@ -21,7 +21,7 @@ func (c *verifier) loadBalancers() {
 			c.fail("load balancer %s has flavor %s, which does not exist", b.ID, b.Flavor)
 		}
 		c.balancerParts(b)
-		parts += len(b.all())
+		parts += len(b.All())
 	}
 	for f := range values(&t.balancerFlavors) {
 		if _, ok := t.balancerProfiles.Get(f.Profile); !ok {

@@ -30,7 +30,7 @@ func (s networkState) saveRBACPolicy(o *PutRBACPolicy) ([]string, *Error) {
 		}
 		s.dropRBACPolicies(old.Object, string(old.Action), string(old.Target))
 	}
-	if owner, _ := s.t.ownerOf(p.Type, p.Object); p.Object == string(DefaultSecurityGroupID(owner)) {
+	if owner, _ := s.t.ownerOf(p.Type, p.Object); p.Object == string(s.t.defaultGroupID(owner)) {
 		s.keepDefault(owner)
 	}
 	p.Revision = s.t.meta.Index
@@ -87,7 +87,7 @@ func (t *tables) ownerOf(kind NetworkResource, object string) (ProjectID, bool) 
 			return g.Project, true
 		}
 		for p := range values(&t.projects) {
-			if string(DefaultSecurityGroupID(p.ID)) == object {
+			if string(p.DefaultGroupID()) == object {
 				return p.ID, true
 			}
 		}

@@ -8,12 +8,12 @@ import (
 // hasSecurityGroup tells whether a group is a project's own. Its default group is, whether it is kept or not.
 func (t *tables) hasSecurityGroup(p ProjectID, id SecurityGroupID) bool {
 	g, ok := t.securityGroups.Get(id)
-	return ok && g.Project == p || !ok && id == DefaultSecurityGroupID(p)
+	return ok && g.Project == p || !ok && id == t.defaultGroupID(p)
 }
 
 // keepDefault begins to keep a project's default group, if it is not kept yet.
 func (s networkState) keepDefault(p ProjectID) {
-	g, rules := DefaultSecurityGroup(p)
+	g, rules := s.t.defaultGroup(p)
 	if _, kept := s.t.securityGroups.Get(g.ID); kept {
 		return
 	}
@@ -37,7 +37,7 @@ func (s networkState) touchSecurityGroup(id SecurityGroupID) {
 func (s networkState) saveSecurityGroup(o *PutSecurityGroup) ([]string, *Error) {
 	g := o.Group
 	old, exists := lookup(&s.t.securityGroups, g.ID)
-	isDefault := g.ID == DefaultSecurityGroupID(g.Project)
+	isDefault := g.ID == s.t.defaultGroupID(g.Project)
 	if err := firstOf(
 		checkID("Security group", g.ID),
 		checkText("The security group's name", g.Name),
@@ -84,7 +84,7 @@ func (s networkState) checkNewSecurityGroup(p ProjectID) *Error {
 
 // countSecurityGroups tells how many groups a project has, and how many rules they have. The default group counts.
 func (t *tables) countSecurityGroups(p ProjectID) (groups, rules int64) {
-	byDefault, itsRules := DefaultSecurityGroup(p)
+	byDefault, itsRules := t.defaultGroup(p)
 	if _, kept := t.securityGroups.Get(byDefault.ID); !kept {
 		groups, rules = 1, int64(len(itsRules))
 	}
@@ -127,7 +127,7 @@ func (s networkState) deleteSecurityGroup(o *DeleteSecurityGroup) ([]string, *Er
 		}
 	}
 	s.dropSecurityGroup(g)
-	if g.ID == DefaultSecurityGroupID(g.Project) {
+	if g.ID == s.t.defaultGroupID(g.Project) {
 		s.closeDefaultGroup(g.Project)
 	}
 	return []string{string(o.ID)}, nil
@@ -172,7 +172,7 @@ func (s networkState) createSecurityRule(o *CreateSecurityGroupRule) ([]string, 
 			return nil, Errorf(Conflict, "Security group rule already exists. Rule id is %s.", other.ID).WithReason("SecurityGroupRuleExists")
 		}
 	}
-	if r.Group == DefaultSecurityGroupID(o.Project) {
+	if r.Group == s.t.defaultGroupID(o.Project) {
 		s.keepDefault(o.Project)
 	}
 	r.Created = s.t.meta.Time
@@ -263,8 +263,8 @@ const (
 
 // rulesOfGroup gives the rules of a project's group, the default one's even if it is not kept.
 func (t *tables) rulesOfGroup(p ProjectID, id SecurityGroupID) []*SecurityGroupRule {
-	if _, kept := t.securityGroups.Get(id); !kept && id == DefaultSecurityGroupID(p) {
-		_, rules := DefaultSecurityGroup(p)
+	if _, kept := t.securityGroups.Get(id); !kept && id == t.defaultGroupID(p) {
+		_, rules := t.defaultGroup(p)
 		return rules
 	}
 	return collect(resolved(&t.rulesOf, &t.securityRules, string(id)+sep))
@@ -273,7 +273,7 @@ func (t *tables) rulesOfGroup(p ProjectID, id SecurityGroupID) []*SecurityGroupR
 func (s networkState) deleteSecurityRule(o *DeleteSecurityGroupRule) ([]string, *Error) {
 	_, kept := s.t.securityRules.Get(o.ID)
 	if !kept {
-		first := s.t.rulesOfGroup(o.Project, DefaultSecurityGroupID(o.Project))
+		first := s.t.rulesOfGroup(o.Project, s.t.defaultGroupID(o.Project))
 		if !slices.ContainsFunc(first, func(r *SecurityGroupRule) bool { return r.ID == o.ID }) || s.identity().checkProjectIs(o.Project) != nil {
 			return nil, Errorf(NotFound, "Security group rule %s does not exist", o.ID).WithReason("SecurityGroupRuleNotFound")
 		}

@@ -15,7 +15,7 @@ func (v *View) SecurityGroupOf(p ProjectID, id SecurityGroupID) (*SecurityGroup,
 	if g, kept := tablesOf(v).securityGroups.Get(id); kept {
 		return g, true
 	}
-	g, _ := DefaultSecurityGroup(p)
+	g, _ := tablesOf(v).defaultGroup(p)
 	return g, true
 }
 
@@ -24,7 +24,7 @@ func (v *View) SecurityGroupOf(p ProjectID, id SecurityGroupID) (*SecurityGroup,
 //go:noinline
 func (v *View) SecurityGroupsOf(p ProjectID) iter.Seq[*SecurityGroup] {
 	return func(yield func(*SecurityGroup) bool) {
-		first, _ := v.SecurityGroupOf(p, DefaultSecurityGroupID(p))
+		first, _ := v.SecurityGroupOf(p, v.DefaultGroupID(p))
 		if !yield(first) {
 			return
 		}
@@ -82,7 +82,7 @@ func (v *View) UnchangedDefaultGroup(id string) (*SecurityGroup, bool) {
 	if !ok {
 		return nil, false
 	}
-	g, _ := DefaultSecurityGroup(p)
+	g, _ := tablesOf(v).defaultGroup(p)
 	if _, stored := v.SecurityGroup(g.ID); stored {
 		return nil, false
 	}
@@ -90,10 +90,10 @@ func (v *View) UnchangedDefaultGroup(id string) (*SecurityGroup, bool) {
 }
 
 // defaultSecurityIDs returns the IDs of a project's default group and of its initial rules.
-func defaultSecurityIDs(p ProjectID) []string {
-	g, rules := DefaultSecurityGroup(p)
-	ids := []string{string(g.ID)}
-	for _, r := range rules {
+func defaultSecurityIDs(p *Project) []string {
+	group := p.DefaultGroupID()
+	ids := []string{string(group)}
+	for _, r := range firstRules(group, 0, Egress, Ingress) {
 		ids = append(ids, string(r.ID))
 	}
 	return ids

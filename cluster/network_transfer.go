@@ -58,7 +58,7 @@ func (s networkState) transferPort(x *transfer, p *Port) *Error {
 func (t *tables) groupOrDefault(p ProjectID, id SecurityGroupID) *SecurityGroup {
 	g, ok := t.securityGroups.Get(id)
 	if !ok {
-		g, _ = DefaultSecurityGroup(p)
+		g, _ = t.defaultGroup(p)
 	}
 	return g
 }
@@ -94,7 +94,7 @@ func (t *tables) matchingGroup(x *transfer, id SecurityGroupID) (SecurityGroupID
 	}
 	g := t.groupOrDefault(x.from.ID, id)
 	candidates := collect(resolved(&t.groupsOwned, &t.securityGroups, string(x.to.ID)+sep))
-	for _, other := range append(candidates, t.groupOrDefault(x.to.ID, DefaultSecurityGroupID(x.to.ID))) {
+	for _, other := range append(candidates, t.groupOrDefault(x.to.ID, t.defaultGroupID(x.to.ID))) {
 		// The last case is that of a copy whose server returns to its first project.
 		named := other.Name == g.Name || other.Name == x.copyName(g) || strings.TrimSuffix(g.Name, " from "+x.to.Name) == other.Name
 		if !named || other.Stateless != g.Stateless {

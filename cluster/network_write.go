@@ -45,6 +45,11 @@ func (s networkState) dropSubnet(n *Subnet) {
 
 // putPort stores a port. Whoever replaces one gives the same network.
 func (s networkState) putPort(p *Port) {
+	if p.PortSecurity && !p.NoGroups && len(p.Groups) == 0 { // That stands for the ID which follows from the project's.
+		if project, ok := s.t.projects.Get(p.Project); ok && project.DefaultGroup != "" {
+			p.Groups = []SecurityGroupID{project.DefaultGroup}
+		}
+	}
 	if old, ok := s.t.ports.Get(p.ID); ok {
 		s.dropPort(old)
 	}

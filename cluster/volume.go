@@ -54,7 +54,7 @@ type Volume struct {
 
 	Takeovers uint64 `json:"takeovers,omitempty"` // as Instance.Takeovers
 
-	// Origin is what a standby's volume was made from at the first site. It is only shown; see MadeFrom.
+	// Origin is what the volume was made from at another site or cloud. It is only shown; see MadeFrom.
 	Origin VolumeOrigin `json:"origin,omitzero"`
 
 	Timeline Timeline `json:"timeline,omitempty"`

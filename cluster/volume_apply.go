@@ -19,6 +19,10 @@ func invalidVolume(format string, args ...any) *Error {
 func (s volumeState) createVolume(o *CreateVolume) ([]string, *Error) {
 	v, err := s.makeVolume(&o.Volume)
 	if err == nil {
+		v.Origin = o.Origin
+		err = firstOf(checkOptionalID("Snapshot", v.Origin.Snapshot), checkOptionalID("Volume", v.Origin.Volume))
+	}
+	if err == nil {
 		err = s.assignPoolOwner(v, nil)
 	}
 	if err != nil {

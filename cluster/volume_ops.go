@@ -5,7 +5,8 @@ package cluster
 // Volume, and the Secret of an encrypted volume. Apply derives the rest. It is refused with
 // OverQuota beyond the project's limits.
 type CreateVolume struct {
-	Volume Volume `json:"volume"`
+	Volume Volume       `json:"volume"`
+	Origin VolumeOrigin `json:"origin,omitzero" since:"19"` // of an imported volume
 }
 
 // UpdateVolume changes what a user, or with Status an administrator, may change at any time. A nil field stays as it is.

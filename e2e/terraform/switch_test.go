@@ -44,6 +44,20 @@ func (s *site) run(args ...string) string {
 // switchFrom moves the project of a standby from the other site to this one.
 func (s *site) switchFrom(other *site, standby string) {
 	s.T.Helper()
+	s.Eventually("the standby is ready", 5*time.Minute, func() error {
+		var got struct{ Standby clusterapi.Standby }
+		err := s.Get(s.Ctx, s.Nodes[0], "/cluster/v1/standbys/"+standby, &got)
+		if err == nil && got.Standby.Status != "ready" {
+			err = fmt.Errorf("it is %+v", got.Standby)
+		}
+		return err
+	})
+	s.runWith(other, "standby", "switch", standby, "--from", other.name)
+}
+
+// runWith runs a command at this site that knows the other by its name.
+func (s *site) runWith(other *site, args ...string) {
+	s.T.Helper()
 	clouds := map[string]any{}
 	for _, each := range []*site{s, other} {
 		var file struct{ Clouds map[string]any }
@@ -56,18 +70,10 @@ func (s *site) switchFrom(other *site, standby string) {
 	s.Must(err)
 	file := filepath.Join(s.T.TempDir(), "clouds.yaml")
 	s.Must(os.WriteFile(file, text, 0o600))
-	s.Eventually("the standby is ready", 5*time.Minute, func() error {
-		var got struct{ Standby clusterapi.Standby }
-		err := s.Get(s.Ctx, s.Nodes[0], "/cluster/v1/standbys/"+standby, &got)
-		if err == nil && got.Standby.Status != "ready" {
-			err = fmt.Errorf("it is %+v", got.Standby)
-		}
-		return err
-	})
-	cmd := s.Nodes[0].KilonovaOutside(s.Ctx, "standby", "switch", standby, "--from", other.name, "--os-cloud", s.name)
+	cmd := s.Nodes[0].KilonovaOutside(s.Ctx, append(args, "--os-cloud", s.name)...)
 	cmd.Env = append(cmd.Env, "OS_CLIENT_CONFIG_FILE="+file)
 	out, err := cmd.CombinedOutput()
-	s.T.Logf("the switch to the %s site says:\n%s", s.name, out)
+	s.T.Logf("%s at the site %s says:\n%s", args[:2], s.name, out)
 	s.Must(err)
 }
 
@@ -101,6 +107,13 @@ func TestSwitch_LeavesNothingToPlan(t *testing.T) {
 	user, _ := second.Administrator()
 	second.run("role", "add", "member", "--user", user, "--project", "shop")
 	checkPlan(second, "shop")
+	first.Eventually("the floating IPs have targets only at the second site", 5*time.Minute, func() error {
+		left, moved := first.run("floating-ip", "list"), second.run("floating-ip", "list", "--project", "shop")
+		if strings.Contains(left, "192.168.10.") || strings.Count(moved, "192.168.10.") != 2 {
+			return fmt.Errorf("they are\n%s\nand\n%s", left, moved)
+		}
+		return nil
+	})
 	first.switchFrom(second, "admin")
 	checkPlan(first, "admin")
 }

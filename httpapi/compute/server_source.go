@@ -158,7 +158,7 @@ func (o *order) chooseGroups() error {
 			o.groups = append(o.groups, g.ID)
 		}
 	}
-	if len(o.groups) == 1 && o.groups[0] == cluster.DefaultSecurityGroupID(project) {
+	if len(o.groups) == 1 && o.groups[0] == o.View.DefaultGroupID(project) {
 		return nil // as if nobody had chosen
 	}
 	for _, n := range o.nics {

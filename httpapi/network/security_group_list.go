@@ -71,7 +71,7 @@ func (s *groupScope) lookUp(ids ...string) []*cluster.SecurityGroup {
 
 // unstored returns the caller's default group if it was never changed, and so is in no table.
 func (s *groupScope) unstored() []*cluster.SecurityGroup {
-	if g, ok := s.view.UnchangedDefaultGroup(string(cluster.DefaultSecurityGroupID(s.caller.ProjectID()))); ok {
+	if g, ok := s.view.UnchangedDefaultGroup(string(s.view.DefaultGroupID(s.caller.ProjectID()))); ok {
 		return []*cluster.SecurityGroup{g}
 	}
 	return nil

@@ -39,6 +39,11 @@ func (b *builder) remove(kind, name string, op cluster.Op) error {
 }
 
 func (b *builder) removeNetworking() error {
+	for lb := range b.view.LoadBalancersOf(b.project) {
+		if err := b.remove("load balancer", lb.Name, &cluster.DeleteLoadBalancer{ID: lb.ID, Cascade: true}); err != nil {
+			return err
+		}
+	}
 	for r := range b.view.Routers() {
 		if r.Project != b.project {
 			continue

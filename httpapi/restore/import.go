@@ -18,11 +18,10 @@ type SourceProject struct {
 	// the images of other projects.
 	Project cluster.SavedProject `json:"project"`
 
-	Servers   []SourceServer                              `json:"servers"`
-	Volumes   []cluster.SavedVolume                       `json:"volumes"`
-	Images    []cluster.Image                             `json:"images"`
-	Balancers []cluster.LoadBalancer                      `json:"load_balancers"`
-	Gateways  map[cluster.RouterID][]cluster.SavedAddress `json:"gateways"`
+	Servers  []SourceServer                              `json:"servers"`
+	Volumes  []cluster.SavedVolume                       `json:"volumes"`
+	Images   []cluster.Image                             `json:"images"`
+	Gateways map[cluster.RouterID][]cluster.SavedAddress `json:"gateways"`
 }
 
 // SourceServer is a server whose disks are all volumes. The first is the one that it boots from.
@@ -228,7 +227,11 @@ func (x *projectImport) checkIDs() {
 	}
 	for _, g := range x.saved.Groups {
 		id, _ := x.groupID(g.ID)
-		check("security group", string(g.ID), id == g.ID)
+		if g.ID == cluster.DefaultSecurityGroupID(x.project) {
+			check("security group", g.Name, id == cmp.Or(x.saved.DefaultGroup, g.ID))
+		} else {
+			check("security group", string(g.ID), id == g.ID)
+		}
 	}
 	for _, saved := range x.saved.Routers {
 		router, ok := x.view.Router(saved.Router.ID)
@@ -280,7 +283,7 @@ func (x *projectImport) ensureEmptyVolume(saved *cluster.SavedVolume) error {
 		x.note("Volumes of the type %s get the type %s. Terraform replaces a volume whose volume_type it finds changed.", saved.Type.Name, t.Name)
 	}
 	v.ID = saved.ID
-	return x.do(&cluster.CreateVolume{Volume: *v})
+	return x.do(&cluster.CreateVolume{Volume: *v, Origin: saved.Origin})
 }
 
 // checkData refuses to go on while a volume or an image lacks its data.

@@ -3,7 +3,6 @@ package restore
 import (
 	"cmp"
 	"maps"
-	"slices"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -27,8 +26,12 @@ func (x *projectImport) start() error {
 	for i, s := range x.source.Servers {
 		x.refuse("server", s.Spec.Name, x.ensureImportedServer(&x.source.Servers[i]))
 	}
-	for _, b := range x.source.Balancers {
-		x.refuse("load balancer", cmp.Or(b.Name, string(b.ID)), x.ensureBalancer(b))
+	for _, saved := range x.saved.Balancers {
+		b, err := &saved.Balancer, x.ensureBalancer(saved)
+		if id, _ := x.balancerID(b.ID); err == nil && (id != b.ID || x.ports[b.Port] != b.Port) {
+			err = errIDTaken
+		}
+		x.refuse("load balancer", cmp.Or(b.Name, string(b.ID)), err)
 	}
 	for _, f := range x.saved.FloatingIPs {
 		x.refuse("floating IP", f.Address, x.ensureFloatingIP(f))
@@ -86,9 +89,15 @@ func (x *projectImport) bootSource(s *SourceServer, root *cluster.Volume) (b clu
 	return b, cmp.Or(cluster.CheckImageProperties(b.Properties), guestid.Check(b.Properties))
 }
 
-// importedFlavor returns this cluster's flavor if it has the ID and the size of a server's, and else creates that.
+// importedFlavor returns this cluster's flavor if it has the ID or name and the size of a server's, and else creates that.
 func (x *projectImport) importedFlavor(f cluster.Flavor) (cluster.Flavor, error) {
 	here, exists := x.view.Flavor(f.ID)
+	for other := range x.view.Flavors() {
+		if !exists && other.Name == f.Name && other.OpenTo(x.project) && sameSize(other, &f) { // No second flavor can have the name.
+			x.note("The servers of the flavor %s get this cluster's flavor of that name, which has another ID.", f.Name)
+			here, exists = other, true
+		}
+	}
 	if exists && here.OpenTo(x.project) && sameSize(here, &f) {
 		if !maps.Equal(here.ExtraSpecs, f.ExtraSpecs) {
 			x.note("The servers of the flavor %s get the extra specs that it has in this cluster.", f.Name)
@@ -188,35 +197,4 @@ func (x *projectImport) planServer(s *SourceServer, root *cluster.Volume) (_ *cl
 	}
 	op.Items = []cluster.NewInstance{{ID: s.ID, Name: spec.Name, Hostname: op.Spec.Hostname, Ports: planned.Server.Ports}}
 	return op, nil
-}
-
-// ensureBalancer creates a load balancer on one of the project's own networks.
-func (x *projectImport) ensureBalancer(saved cluster.LoadBalancer) error {
-	if here, exists := x.view.LoadBalancer(saved.ID); exists && here.Project == x.project {
-		x.ports[here.Port] = here.Port
-		return nil
-	}
-	if n, ok := x.view.Network(saved.Network); !ok || n.Project != x.project || n.Type != cluster.NetworkVXLAN {
-		return bad("It is not on a private network of the project, so its address would answer in both clouds.")
-	}
-	if slices.ContainsFunc(saved.Listeners, func(l cluster.BalancerListener) bool { return l.TLS != nil }) {
-		return bad("It terminates TLS, and certificates are not imported.")
-	}
-	b := saved.Clone()
-	b.Project, b.Revision, b.Flavor, b.KeepPort = x.project, 0, "", false
-	for i, m := range b.Members {
-		subnet, own := x.view.Subnet(m.Subnet)
-		if b.Members[i].Server = (cluster.MemberServer{}); !own || subnet.Project != x.project {
-			b.Members[i].Subnet = ""
-		} else if subnet.Network != b.Network && !slices.ContainsFunc(slices.Collect(x.view.RoutersOn(subnet.Network)), func(r *cluster.Router) bool {
-			return slices.ContainsFunc(r.Interfaces, func(i cluster.RouterInterface) bool { return i.Network == b.Network })
-		}) {
-			x.note("The load balancer %s reaches its member %s only once a router connects their subnets.", cmp.Or(b.Name, string(b.ID)), m.Address)
-		}
-	}
-	if err := x.do(&cluster.CreateLoadBalancer{Balancer: *b, MAC: osapi.RandomMAC()}); err != nil {
-		return err
-	}
-	x.ports[b.Port] = b.Port
-	return nil
 }

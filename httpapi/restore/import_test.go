@@ -60,6 +60,10 @@ func TestImport_RefusesWhatIsNotItsOwn(t *testing.T) {
 		"more than one port":       func(p *SourceProject) { p.Project.Ports = p.Servers[0].Ports },
 		"an empty entry":           func(p *SourceProject) { p.Project.Networks = append(p.Project.Networks, nil) },
 		"not part of the import":   func(p *SourceProject) { p.Servers[0].Volumes[0].Existing = "other" },
+		"security group default cannot": func(p *SourceProject) {
+			p.Project.DefaultGroup = cluster.DefaultSecurityGroupID("blue")
+			p.Project.Groups = []*cluster.SecurityGroup{{ID: cluster.DefaultSecurityGroupID("far"), Name: cluster.DefaultGroup}}
+		},
 		"has its ID": func(p *SourceProject) {
 			p.Project.Networks = append(p.Project.Networks, &cluster.Network{ID: "blue-net", Project: "far", Type: cluster.NetworkVXLAN})
 		},
@@ -70,5 +74,56 @@ func TestImport_RefusesWhatIsNotItsOwn(t *testing.T) {
 		if _, refusals := s.importProject(source, ImportComplete, true); !strings.Contains(refusals, want) {
 			t.Errorf("want a refusal with %q, got %q", want, refusals)
 		}
+	}
+}
+
+// The default group keeps Neutron's ID, for the ports that name none too, and at a second site.
+func TestImport_KeepsTheDefaultGroupsID(t *testing.T) {
+	s := newSecondSite(t, cluster.CommandVersion)
+	source, derived := s.sourceProject(), cluster.DefaultSecurityGroupID("far")
+	source.Project.DefaultGroup, source.Project.Groups = "neutron", []*cluster.SecurityGroup{{ID: derived, Name: cluster.DefaultGroup}}
+	source.Project.Rules = []*cluster.SecurityGroupRule{{ID: "rule", Group: derived, RemoteGroup: derived, Direction: cluster.Ingress, EtherType: "IPv4"}}
+	for range 2 {
+		if _, refusals := s.importProject(source, ImportComplete, true); refusals != "" {
+			t.Fatal(refusals)
+		}
+	}
+	p, _ := s.view().Project("far")
+	s.must(&cluster.PutProject{Project: cluster.Project{ID: "far", Name: "renamed", Revision: p.Revision}},
+		&cluster.PutPort{Port: cluster.Port{ID: "new", Project: "far", Network: "inside", MAC: "fa:16:3e:00:01:01", PortSecurity: true}})
+	port, _ := s.view().Port("new")
+	rule, _ := s.view().SecurityGroupRule("rule")
+	if groups, rules := s.view().SecurityGroupCount("far"); groups != 1 || rules != 1 || rule.RemoteGroup != "neutron" || port.SecurityGroups()[0] != "neutron" {
+		t.Errorf("the project has %d groups and %d rules, with %+v and the port %+v", groups, rules, rule, port)
+	}
+	if saved := s.view().DescribeProject("far"); saved.DefaultGroup != "neutron" || saved.Groups[0].ID != derived || saved.Rules[0].RemoteGroup != derived {
+		t.Errorf("a site on 0.6.0 cannot read %+v", saved)
+	}
+
+	s = newSecondSite(t, cluster.CommandVersion)
+	m := s.serverBackup()
+	m.Project.DefaultGroup = "neutron"
+	eth0 := &m.Backup.Saved.Server.Ports[0]
+	eth0.PortSecurity, eth0.SecurityGroups = true, []cluster.SavedReference{{ID: "neutron", Name: cluster.DefaultGroup}}
+	s.follow(m)
+	s.wantStarted(s.activate(cluster.NetworkMapping{}))
+	if port, _ := s.view().Port("eth0"); port.SecurityGroups()[0] != "neutron" {
+		t.Errorf("the standby's port is %+v", port)
+	}
+}
+
+func TestImport_KeepsWhatTerraformCompares(t *testing.T) {
+	s := newSecondSite(t, cluster.CommandVersion)
+	source := s.sourceProject()
+	source.Volumes[0].Origin.Snapshot = "gone"
+	flavor := source.Servers[0].Spec.Flavor
+	flavor.ID, flavor.ExtraSpecs = "same-name", nil
+	s.must(&cluster.PutFlavor{Flavor: flavor})
+	if _, refusals := s.importProject(source, ImportComplete, true); refusals != "" {
+		t.Fatal(refusals)
+	}
+	in, _ := s.view().Instance("web")
+	if v, _ := s.view().Volume("data"); v.MadeFrom().Snapshot != "gone" || in.Spec.Flavor.ID != "same-name" {
+		t.Errorf("the volume was made from %+v, and the server has the flavor %s", v.MadeFrom(), in.Spec.Flavor.ID)
 	}
 }

@@ -76,15 +76,13 @@ func Project(view *cluster.View, commit Commit, req *ProjectRequest) (*ProjectRe
 	for _, b := range r.volumes {
 		result.Items = append(result.Items, r.ensureVolume(b))
 	}
+	r.ensureBalancers()
 	for _, f := range r.saved.FloatingIPs {
 		if r.isolated {
 			break
 		} else if err := r.ensureFloatingIP(f); err != nil {
 			r.note("The floating IP %s is not complete. %v", f.Address, err)
 		}
-	}
-	for _, b := range r.saved.LoadBalancers {
-		r.note("The load balancer %s is not part of a backup.", cmp.Or(b.Name, b.ID))
 	}
 	result.Notes = r.notes
 	return result, nil

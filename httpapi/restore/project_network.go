@@ -13,8 +13,8 @@ import (
 
 // groupID is idOf for a security group.
 func (r *projectRestore) groupID(saved cluster.SecurityGroupID) (cluster.SecurityGroupID, bool) {
-	if saved == cluster.DefaultSecurityGroupID(r.saved.ID) {
-		return cluster.DefaultSecurityGroupID(r.project), true
+	if saved == cluster.DefaultSecurityGroupID(r.saved.ID) || saved != "" && saved == r.saved.DefaultGroup {
+		return r.view.DefaultGroupID(r.project), true
 	} else if r.defaults[saved] {
 		saved = cluster.SecurityGroupID(derivedID(r.seed, string(saved)))
 	}
@@ -25,7 +25,21 @@ func (r *projectRestore) addressGroupID(saved cluster.AddressGroupID) (cluster.A
 	return idOf(&r.builder, saved, r.view.AddressGroup, func(g *cluster.AddressGroup) cluster.ProjectID { return g.Project })
 }
 
+// keepDefaultGroupID gives the project's default group the ID that it had in the cloud from which it was imported.
+func (r *projectRestore) keepDefaultGroupID() {
+	p, ok := r.view.Project(r.project)
+	if !ok || !r.keepsIDs || r.saved.DefaultGroup == "" || r.saved.DefaultGroup == p.DefaultGroupID() {
+		return
+	}
+	next := *p
+	next.DefaultGroup = r.saved.DefaultGroup
+	if err := r.do(&cluster.PutProject{Project: next}); err != nil {
+		r.note("The security group default does not get its ID %.64s. %v", next.DefaultGroup, err)
+	}
+}
+
 func (r *projectRestore) ensureGroups() error {
+	r.keepDefaultGroupID()
 	for _, saved := range r.saved.AddressGroups {
 		if id, exists := r.addressGroupID(saved.ID); !exists {
 			g := *saved
@@ -58,7 +72,7 @@ func (r *projectRestore) ensureGroups() error {
 func (r *projectRestore) ensureRules(saved *cluster.SecurityGroup) error {
 	id, _ := r.groupID(saved.ID)
 	g, ok := r.view.SecurityGroupOf(r.project, id)
-	if !ok || id == saved.ID && r.inPlace {
+	if !ok || r.inPlace && (id == saved.ID || g.Name == cluster.DefaultGroup) {
 		return nil
 	}
 	for port := range r.view.PortsWithGroup(id) {

@@ -72,6 +72,7 @@ func AdvanceStandby(view *cluster.View, commit Commit, sb *cluster.Standby, now 
 		report.Notes = slices.DeleteFunc(p.notes, func(note string) bool { return slices.Contains(sb.Activation.Notes, note) })
 	} else {
 		p.follow()
+		p.silenceBalancers()
 		p.expire()
 	}
 	report.Problems = cluster.StoredProblems(p.problems)
@@ -244,7 +245,33 @@ func (p *standbyPass) freeFloatingIPs(m *cluster.StandbyMember) error {
 	if !ok || m.Original || p.standby.Activating() {
 		return nil
 	}
-	for _, port := range in.Ports {
+	return p.disassociate(in.Ports...)
+}
+
+// silenceBalancers is freeFloatingIPs for the load balancers that the other site has too, once no server runs here.
+func (p *standbyPass) silenceBalancers() {
+	if len(p.saved.Balancers) == 0 {
+		return
+	}
+	copied := false
+	for in := range p.view.InstancesOf(p.project, nil) {
+		if in.RunsHere() && in.Wanted == cluster.WantOn {
+			return
+		}
+		m, ok := p.member(serverKey(string(in.ID)))
+		copied = copied || ok && !m.Original
+	}
+	for _, saved := range p.saved.Balancers {
+		if b, ok := p.view.LoadBalancer(saved.Balancer.ID); ok && b.Project == p.project && copied && p.standby.Activated == 0 {
+			if err := p.disassociate(b.Port); err != nil {
+				p.problems = append(p.problems, cluster.StandbyProblem{Reason: "A load balancer keeps its floating IP here. " + err.Error()})
+			}
+		}
+	}
+}
+
+func (p *standbyPass) disassociate(ports ...cluster.PortID) error {
+	for _, port := range ports {
 		for _, f := range slices.Collect(p.view.FloatingIPsTo(port)) {
 			if next := *f; f.Target == port {
 				next.Target, next.FixedAddress = "", ""

@@ -271,7 +271,7 @@ func (p *standbyPass) release(servers []*cluster.StandbyMember, last bool) {
 		}
 	}
 	if last = last && len(p.pending) == 0 && p.selected(""); last {
-		p.releaseRest()
+		p.releaseRest(r)
 	}
 	p.ensureCatalog(servers)
 	r.view = p.view
@@ -315,8 +315,8 @@ func (p *standbyPass) releaseServer(r *projectRestore, m *cluster.StandbyMember)
 	return p.do(op)
 }
 
-// releaseRest activates the volumes that no server has, and gives the project its quota.
-func (p *standbyPass) releaseRest() {
+// releaseRest activates the volumes that no server has, and gives the project its load balancers and its quota.
+func (p *standbyPass) releaseRest(r *projectRestore) {
 	for _, v := range p.saved.Volumes {
 		m, ok := p.member(volumeKey(v.ID))
 		if !ok {
@@ -334,13 +334,12 @@ func (p *standbyPass) releaseRest() {
 		}
 		p.record(m.Kind, v, err)
 	}
+	if r.view = p.view; p.standby.Activated == 0 {
+		r.updateBalancers()
+	}
+	r.ensureBalancers()
 	if p.standby.Activated == 0 {
 		p.takeQuota(p.saved.Limits)
-	}
-	for _, b := range p.saved.LoadBalancers {
-		if _, exists := p.view.LoadBalancer(cluster.LoadBalancerID(b.ID)); !exists {
-			p.note("The load balancer %s is not part of a backup.", cmp.Or(b.Name, b.ID))
-		}
 	}
 }
 

@@ -104,7 +104,7 @@ func (r *projectRestore) snat(saved *cluster.Router, external *cluster.Network) 
 func defaultGroups(view *cluster.View) map[cluster.SecurityGroupID]bool {
 	ids := map[cluster.SecurityGroupID]bool{}
 	for p := range view.Projects() {
-		ids[cluster.DefaultSecurityGroupID(p.ID)] = true
+		ids[p.DefaultGroupID()] = true
 	}
 	return ids
 }

@@ -82,6 +82,9 @@ func savedProject(ctx context.Context, view *cluster.View, b *cluster.Backup) (*
 	}
 	if saved != nil {
 		saved.Replaced = nil // A standby only leaves them out.
+		if !view.AllKnow(cluster.CommandSet19) {
+			saved.Balancers, saved.DefaultGroup = nil, ""
+		}
 	}
 	return saved, err
 }

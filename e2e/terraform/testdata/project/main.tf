@@ -134,3 +134,34 @@ resource "openstack_blockstorage_volume_v3" "archive" {
   name = "archive"
   size = 1
 }
+
+resource "openstack_lb_loadbalancer_v2" "front" {
+  name               = "front"
+  vip_subnet_id      = openstack_networking_subnet_v2.inside.id
+  security_group_ids = [openstack_networking_secgroup_v2.web.id]
+}
+
+resource "openstack_lb_listener_v2" "https" {
+  loadbalancer_id = openstack_lb_loadbalancer_v2.front.id
+  protocol        = "TCP"
+  protocol_port   = 443
+}
+
+resource "openstack_lb_pool_v2" "https" {
+  listener_id = openstack_lb_listener_v2.https.id
+  protocol    = "TCP"
+  lb_method   = "ROUND_ROBIN"
+}
+
+resource "openstack_lb_member_v2" "web" {
+  pool_id       = openstack_lb_pool_v2.https.id
+  subnet_id     = openstack_networking_subnet_v2.inside.id
+  address       = openstack_compute_instance_v2.web.access_ip_v4
+  protocol_port = 443
+}
+
+resource "openstack_networking_floatingip_v2" "front" {
+  pool       = "public"
+  port_id    = openstack_lb_loadbalancer_v2.front.vip_port_id
+  depends_on = [openstack_networking_router_interface_v2.inside]
+}

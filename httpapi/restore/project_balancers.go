@@ -1,0 +1,170 @@
+package restore
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+// This file creates a saved project's load balancers, for restores, standbys and imports.
+
+// ensureBalancers creates the load balancers that the project lacks, and notes those that it cannot.
+func (r *projectRestore) ensureBalancers() {
+	described := map[string]bool{}
+	for _, saved := range r.saved.Balancers {
+		b := &saved.Balancer
+		described[string(b.ID)] = true
+		if err := r.ensureBalancer(saved); err != nil {
+			r.note("The load balancer %s was not created. %v", cmp.Or(b.Name, string(b.ID)), err)
+		}
+	}
+	for _, b := range r.saved.LoadBalancers {
+		if _, exists := r.balancerID(cluster.LoadBalancerID(b.ID)); !exists && !described[b.ID] {
+			r.note("The load balancer %s is not part of a backup, because it terminates TLS or a site ran version 0.6.0.", cmp.Or(b.Name, b.ID))
+		}
+	}
+}
+
+func (r *projectRestore) balancerID(saved cluster.LoadBalancerID) (cluster.LoadBalancerID, bool) {
+	return idOf(&r.builder, saved, r.view.LoadBalancer, func(b *cluster.LoadBalancer) cluster.ProjectID { return b.Project })
+}
+
+// ensureBalancer creates a load balancer on one of the project's own private networks.
+func (r *projectRestore) ensureBalancer(saved cluster.SavedBalancer) error {
+	was := &saved.Balancer
+	id, exists := r.balancerID(was.ID)
+	if here, _ := r.view.LoadBalancer(id); exists && here.Project == r.project {
+		r.ports[was.Port] = here.Port
+		return nil
+	}
+	b := &cluster.LoadBalancer{
+		ID: id, Project: r.project, BalancerAttributes: was.BalancerAttributes, Provider: was.Provider, Address: was.Address, KeepPort: was.KeepPort,
+	}
+	b.Network, _ = r.networkID(was.Network)
+	b.Subnet, _ = r.subnetID(was.Subnet)
+	n, ok := r.view.Network(b.Network)
+	if _, mapped := r.mapped(saved.Port.Network); !ok || mapped || n.Project != r.project || n.Type != cluster.NetworkVXLAN {
+		return bad("It is not on a private network of the project, so its address could answer in two places.")
+	} else if was.TerminatesTLS() {
+		return bad("It terminates TLS, and its certificates are not copied.")
+	}
+	if f, ok := r.view.BalancerFlavor(was.Flavor); ok && !f.Disabled {
+		b.Flavor = f.ID
+	} else if was.Flavor != "" {
+		r.note("The load balancer %s loses its flavor, which this cluster does not offer.", cmp.Or(b.Name, string(was.ID)))
+	}
+	b.BalancerParts = r.balancerParts(was, b.Network)
+	op := &cluster.CreateLoadBalancer{Balancer: *b}
+	if err := r.chooseBalancerPort(op, saved.Port); err != nil {
+		return err
+	} else if err := r.do(op); err != nil {
+		return err
+	}
+	r.ports[was.Port] = op.Balancer.Port
+	return nil
+}
+
+// chooseBalancerPort creates the port that a user had supplied, or else describes the one that op creates.
+func (r *projectRestore) chooseBalancerPort(op *cluster.CreateLoadBalancer, saved cluster.SavedPort) error {
+	b := &op.Balancer
+	b.Port, _ = idOf(&r.builder, saved.ID, r.view.Port, func(p *cluster.Port) cluster.ProjectID { return p.Project })
+	if b.KeepPort {
+		return r.ensurePort(saved)
+	}
+	if op.MAC = saved.MAC; op.MAC == "" || r.view.MACInUse(b.Network, op.MAC) {
+		op.MAC = newPortIdentity().MAC
+	}
+	r.remap(&saved)
+	planner := &Planner{View: r.view, Backup: &cluster.Backup{}, Project: r.project}
+	for _, ref := range saved.SecurityGroups {
+		id, err := planner.securityGroup(ref)
+		if err != nil {
+			return err
+		}
+		op.Groups = append(op.Groups, id)
+	}
+	return nil
+}
+
+// balancerParts returns the parts of a saved load balancer as new ones, for a load balancer on a network.
+func (r *projectRestore) balancerParts(saved *cluster.LoadBalancer, network cluster.NetworkID) cluster.BalancerParts {
+	b := saved.Clone()
+	var ids []*string
+	for _, p := range b.All() {
+		p.Revision, ids = 0, append(ids, &p.ID)
+	}
+	for i := range b.Listeners {
+		ids = append(ids, &b.Listeners[i].Pool)
+	}
+	for i := range b.Monitors {
+		ids = append(ids, &b.Monitors[i].Pool)
+	}
+	for i := range b.Policies {
+		ids = append(ids, &b.Policies[i].Listener, &b.Policies[i].Pool)
+	}
+	for i := range b.Rules {
+		ids = append(ids, &b.Rules[i].Policy)
+	}
+	for i := range b.Members {
+		m := &b.Members[i]
+		ids, m.Server = append(ids, &m.Pool), r.memberServer(m)
+		m.Subnet, _ = r.subnetID(m.Subnet)
+		if subnet, ok := r.view.Subnet(m.Subnet); !ok || subnet.Project != r.project {
+			m.Subnet = ""
+		} else if !r.connects(subnet.Network, network) {
+			r.note("The load balancer %s reaches its member %s only once a router connects their subnets.", cmp.Or(b.Name, string(b.ID)), m.Address)
+		}
+	}
+	for _, id := range ids {
+		if *id != "" {
+			*id = r.partID(*id)
+		}
+	}
+	return b.BalancerParts
+}
+
+// memberServer returns the project's server that stands for a saved member's, if that has the member's address.
+func (r *projectRestore) memberServer(m *cluster.BalancerMember) (server cluster.MemberServer) {
+	if port, ok := r.view.Port(cmp.Or(r.ports[m.Server.Port], m.Server.Port)); ok && port.Project == r.project && port.Device != "" {
+		server, _ = r.view.MemberServer(cluster.InstanceID(port.Device), m.Address)
+	}
+	return server
+}
+
+// connects reports whether two networks are the same, or share a router.
+func (r *projectRestore) connects(a, b cluster.NetworkID) bool {
+	return a == b || slices.ContainsFunc(slices.Collect(r.view.RoutersOn(a)), func(router *cluster.Router) bool {
+		return slices.ContainsFunc(router.Interfaces, func(i cluster.RouterInterface) bool { return i.Network == b })
+	})
+}
+
+// updateBalancers gives the load balancers that a returning project left here what they have at the other site.
+func (r *projectRestore) updateBalancers() {
+	for _, saved := range r.saved.Balancers {
+		was := &saved.Balancer
+		here, ok := r.view.LoadBalancer(was.ID)
+		if !ok || here.Project != r.project || was.TerminatesTLS() {
+			continue
+		}
+		op := &cluster.ChangeLoadBalancer{ID: here.ID, Attributes: &was.BalancerAttributes, Put: r.balancerParts(was, here.Network)}
+		wanted, positions := map[string]*cluster.BalancerPart{}, map[string]int{}
+		for _, p := range op.Put.All() {
+			wanted[p.ID] = p
+		}
+		for _, p := range here.All() {
+			if next, stays := wanted[p.ID]; stays {
+				next.Revision = p.Revision
+			} else {
+				op.Remove = append(op.Remove, p.ID)
+			}
+		}
+		for i, p := range op.Put.Policies {
+			positions[p.Listener]++
+			op.Put.Policies[i].MoveTo = positions[p.Listener]
+		}
+		if err := r.do(op); err != nil {
+			r.note("The load balancer %s lacks the other site's changes. %v", cmp.Or(here.Name, string(here.ID)), err)
+		}
+	}
+}
