@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 )
@@ -136,7 +137,8 @@ func (r *balancerReader) save(ctx context.Context) error {
 	}
 	port, err := r.savePort(ctx, from)
 	// Octavia disables the port of an amphora's address, and gives it a group of its own project.
-	port.Down, r.b.KeepPort = false, from.Name != "octavia-lb-"+string(r.b.ID)
+	// Each provider names the ports that it creates after their load balancers.
+	port.Down, r.b.KeepPort = false, !strings.HasSuffix(from.Name, string(r.b.ID))
 	port.SecurityGroups = slices.DeleteFunc(port.SecurityGroups, func(ref cluster.SavedReference) bool {
 		return !slices.ContainsFunc(r.Project.Groups, func(g *cluster.SecurityGroup) bool { return string(g.ID) == ref.ID })
 	})
