@@ -17,7 +17,6 @@ import {
   editAction,
   Lines,
   ObjectLink,
-  together,
   useDeleteAction,
   usePathId,
 } from "../../components/objects";
@@ -35,7 +34,6 @@ import {
   subnetsUrl,
   usedBy,
   useNetworking,
-  usePorts,
   type Network,
   type Networking,
   type Port,
@@ -115,14 +113,14 @@ function useConnections(net: Network) {
   const { isAdmin, project } = useSession();
   // The ports of a shared or external network belong to many projects.
   const owner = net.shared || net["router:external"] ? undefined : net.project_id;
-  return together(useNetworking(isAdmin ? owner : project.id), usePorts({ network_id: net.id }));
+  return useNetworking(isAdmin ? owner : project.id, undefined, net.id);
 }
 
 function NetworkMenu({ net }: { net: Network }) {
   const actions = useNetworkActions();
-  const [n, ports = []] = useConnections(net).data ?? [];
+  const n = useConnections(net).data;
   return (
-    <Menu label="Actions" actions={n ? actions(net, { ...n, ports }) : []}>
+    <Menu label="Actions" actions={n ? actions(net, n) : []}>
       Actions
     </Menu>
   );
@@ -152,10 +150,10 @@ function Details({ net }: { net: Network }) {
         />
       </Section>
       <Loaded query={query}>
-        {([n, ports]) => (
+        {(n) => (
           <>
-            {!net["kilonova:unmanaged"] && <Subnets net={net} n={{ ...n, ports }} />}
-            <Ports ports={ports} n={n} />
+            {!net["kilonova:unmanaged"] && <Subnets net={net} n={n} />}
+            <Ports n={n} />
           </>
         )}
       </Loaded>
@@ -244,7 +242,7 @@ function roleOf({ device_owner: owner }: Port): string {
   return owner.startsWith("compute:") ? "Server" : Object.hasOwn(roles, owner) ? String(roles[owner]) : owner;
 }
 
-function Ports({ ports, n }: { ports: Port[]; n: Networking }) {
+function Ports({ n }: { n: Networking }) {
   const mayChange = useMayChange();
   const deleteAction = useDeleteAction("port", "ports");
   const address = (port: Port) => addressesOf(port)[0] ?? "";
@@ -252,7 +250,7 @@ function Ports({ ports, n }: { ports: Port[]; n: Networking }) {
     <Section title="Connections">
       <Table
         label="Connections"
-        rows={ports.toSorted((a, b) => natural.compare(address(a), address(b)))}
+        rows={n.ports.toSorted((a, b) => natural.compare(address(a), address(b)))}
         empty="Nothing is connected to this network."
         actions={(port) => [
           !port.device_id &&

@@ -164,8 +164,11 @@ export function useRouting(projectId: string | undefined, shown?: Shown) {
   return { ...query, data: query.error && shown && data[shown].length === 0 ? undefined : data };
 }
 
-/** Is like useRouting, but also reads all ports and the servers' names, which takes long among thousands. */
-export function useNetworking(projectId: string | undefined, shown?: Shown) {
+/**
+ * Is like useRouting, but also reads the servers' names and the ports, which takes long among thousands.
+ * The ports are those of the project, or those of a network if one is given.
+ */
+export function useNetworking(projectId: string | undefined, shown?: Shown, networkId?: string) {
   const { isAdmin, project } = useSession();
   const allProjects = isAdmin && projectId !== project.id;
   const bin = { status: "SOFT_DELETED", limit: 1000, all_projects: allProjects ? "true" : undefined };
@@ -174,7 +177,7 @@ export function useNetworking(projectId: string | undefined, shown?: Shown) {
   });
   const query = together(
     useRouting(projectId, shown),
-    usePorts({ project_id: projectId }),
+    usePorts(networkId ? { network_id: networkId } : { project_id: projectId }),
     useServerNames(allProjects),
   );
   if (!query.data) return { ...query, data: undefined };
