@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -242,11 +243,32 @@ func (r *projectReader) readRouter(ctx context.Context, from neutronRouter) erro
 		}
 		saved.Router.Interfaces = append(saved.Router.Interfaces, cluster.RouterInterface{Port: cluster.PortID(p.ID), Network: cluster.NetworkID(p.Network)})
 		for _, a := range p.Addresses {
-			saved.Addresses = append(saved.Addresses, cluster.FixedIP{Subnet: cluster.SubnetID(a.Subnet), Address: a.Address})
+			saved.Addresses = append(saved.Addresses, cluster.FixedIP{Subnet: cluster.SubnetID(a.Subnet), Address: r.routerAddress(a)})
 		}
 	}
 	r.Project.Routers = append(r.Project.Routers, saved)
 	return err
+}
+
+// routerAddress returns the address that a router's interface has here. Neutron's default gateway in IPv6 is the first
+// address of the range, which no port can have here. The gateway moves to the next one, and the pool gives that up.
+func (p *sourceProject) routerAddress(a neutronAddress) string {
+	for _, s := range p.Project.Subnets {
+		cidr, err := netip.ParsePrefix(s.CIDR)
+		if string(s.ID) != a.Subnet || err != nil || !cidr.Addr().Is6() || cidr.Bits() > 126 || a.Address != s.Gateway || a.Address != cidr.Addr().String() {
+			continue
+		}
+		s.Gateway = cluster.DefaultGateway(cidr)
+		s.Pools = slices.DeleteFunc(s.Pools, func(pool cluster.AddressPool) bool { return pool.End == s.Gateway })
+		for i, pool := range s.Pools {
+			if pool.Start == s.Gateway {
+				s.Pools[i].Start = cidr.Addr().Next().Next().String()
+			}
+		}
+		p.lose("The subnet %s gets the gateway %s in place of %s.", cmp.Or(s.Name, string(s.ID)), s.Gateway, a.Address)
+		return s.Gateway
+	}
+	return a.Address
 }
 
 func (r *projectReader) savePort(ctx context.Context, p neutronPort) (cluster.SavedPort, error) {

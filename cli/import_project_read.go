@@ -462,6 +462,9 @@ func (r *projectReader) readVolumes(context.Context) error {
 		case slices.ContainsFunc(v.Attachments, func(a volumes.Attachment) bool { _, moves := r.versions[a.ServerID]; return !moves }):
 			r.refuse("volume", v.Name, id, "is attached to a server that does not move")
 		}
+		if len(v.Attachments) > 0 && !r.move.fromKilonova {
+			r.lose("Check that the source has enable_force_upload = true in cinder.conf. Without it, the copy of attached volumes fails after the shutdown.")
+		}
 		if readOnly, _ := strconv.ParseBool(v.Metadata["readonly"]); readOnly {
 			r.lose("The volume %s becomes writable.", cmp.Or(v.Name, id))
 		}

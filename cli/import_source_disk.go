@@ -13,10 +13,12 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/volumes"
+	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 
 	"github.com/kilonova/kilonova/virt/vmimport"
 )
@@ -52,6 +54,9 @@ func (s *sourceServer) rootDisk(version string) sourceDisk {
 		var made struct {
 			ID string `json:"image_id"`
 		}
+		if err := from.awaitSnapshot(ctx, &s.server); err != nil {
+			return "", err
+		}
 		body := attributes{"createImage": attributes{"name": name}}
 		err := atVersion(from.compute, "2.47").call(ctx, http.MethodPost, "servers/"+s.server.ID+"/action", body, "", &made)
 		return made.ID, err
@@ -68,6 +73,9 @@ func (s *sourceServer) volumeDisk(v volumes.Volume, version string) sourceDisk {
 		}
 		body := attributes{"os-volume_upload_image": attributes{"image_name": name, "force": true, "disk_format": "qcow2"}}
 		err := service(from.volume).call(ctx, http.MethodPost, "volumes/"+v.ID+"/action", body, "os-volume_upload_image", &made)
+		if err = explain(err); len(v.Attachments) > 0 && hasStatus(err, http.StatusBadRequest) { // Cinder's message does not name the setting.
+			err = fmt.Errorf("%w; for an attached volume, the source needs enable_force_upload = true in cinder.conf", err)
+		}
 		return made.ID, err
 	}
 	return s.throughImage(d)
@@ -134,6 +142,20 @@ func (s *sourceServer) awaitUpload(ctx context.Context, d *sourceDisk, seen time
 		}
 		if d.updated = v.UpdatedAt; time.Since(seen.Round(0)) > unwatchedLimit { // The monotonic clock stops in a suspend.
 			d.updated = time.Time{}
+		}
+		return "", true, err
+	})
+}
+
+// awaitSnapshot waits until Nova has ended a server's snapshot. That of an interrupted run outlasts its deleted image.
+func (c *cloud) awaitSnapshot(ctx context.Context, server *servers.Server) error {
+	return c.wait(ctx, "the source's server "+server.Name, importWait, func(ctx context.Context) (string, bool, error) {
+		var now struct {
+			Task string `json:"OS-EXT-STS:task_state"`
+		}
+		err := explain(service(c.compute).call(ctx, http.MethodGet, "servers/"+server.ID, nil, "server", &now))
+		if strings.HasPrefix(now.Task, "image_") {
+			return "ending an earlier snapshot", false, err
 		}
 		return "", true, err
 	})

@@ -189,6 +189,12 @@ func (x *projectImport) prepareNetworking() error {
 	if x.saved = whole; err != nil {
 		return err
 	}
+	for _, was := range whole.Networks {
+		if n, ok := x.view.Network(was.ID); ok && was.Type == cluster.NetworkVXLAN && n.MTU < was.MTU {
+			x.note("The network %s gets the MTU %d in place of %d, which does not fit this cluster's tunnels. Change it in guests that do not use DHCP.",
+				cmp.Or(was.Name, string(was.ID)), n.MTU, was.MTU)
+		}
+	}
 	ports := slices.Clone(whole.Ports)
 	for _, s := range x.source.Servers {
 		ports = append(ports, slices.DeleteFunc(slices.Clone(s.Ports), func(p cluster.SavedPort) bool { return p.AutoDelete })...)

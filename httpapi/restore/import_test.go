@@ -127,3 +127,17 @@ func TestImport_KeepsWhatTerraformCompares(t *testing.T) {
 		t.Errorf("the volume was made from %+v, and the server has the flavor %s", v.MadeFrom(), in.Spec.Flavor.ID)
 	}
 }
+
+// OpenStack's tunnels leave 1450 bytes, which is more than encrypted ones do.
+func TestImport_NamesASmallerMTU(t *testing.T) {
+	for mtu, named := range map[int]bool{1280: false, 9000: true} {
+		s := newSecondSite(t, cluster.CommandVersion)
+		source := s.sourceProject()
+		for _, n := range source.Project.Networks {
+			n.MTU = mtu
+		}
+		if notes, refusals := s.importProject(source, ImportPrepare, true); refusals != "" || strings.Contains(notes, "gets the MTU") != named {
+			t.Errorf("with the MTU %d, the import says %q and %q", mtu, notes, refusals)
+		}
+	}
+}
