@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
 
@@ -81,6 +82,11 @@ func TestImportProject_MovesWithItsIDs(t *testing.T) {
 	t.Setenv("PATH", path)
 	if got := c.must("server list --project shop --os-cloud second -o json") + c.must("floating-ip list --project shop --os-cloud second"); strings.Contains(got, "10.0.0.") {
 		t.Errorf("after a failed copy, this is live: %s", got)
+	}
+	for begin := time.Now(); time.Since(begin) < time.Minute; time.Sleep(50 * time.Millisecond) { // A snapshot may outlast the failed run.
+		if !strings.Contains(fmt.Sprint(c.send("first", nova, "GET", "servers/detail?all_tenants=1", nil)), "task_state:image_") {
+			break
+		}
 	}
 	c.must("server start app web --wait --project shop --os-cloud first")
 	c.fails("server app, server web; give --shutdown", move+" --yes")
