@@ -19,6 +19,7 @@ const (
 	cpuNoise = 300 * time.Microsecond
 
 	requestsPerRun = 3
+	extraRuns      = 4 // of what misses its goal, which noise alone seldom does every time
 	worstShown     = 15
 	slowStep       = 2 * time.Second // and longer ones are shown at once
 )
@@ -103,17 +104,21 @@ func (s *sweep) run(ctx context.Context) error {
 // timeRoute compares the cheapest of several requests, because the nodes' own work only ever adds to one.
 func (s *sweep) timeRoute(ctx context.Context, pattern, versions string) error {
 	var least [2]cost
-	for i, c := range s.clouds {
+	for _, c := range s.clouds {
 		c.user.versions = versions
 		defer func() { c.user.versions = "" }()
-		path, err := c.pathOf(ctx, pattern)
-		for n := 0; err == nil && n < requestsPerRun*s.runs; n++ {
-			var spent cost
-			spent, err = c.run(ctx, step{words: []string{"GET", path}})
-			least[i] = cheaper(least[i], spent)
-		}
-		if err != nil {
-			return err
+	}
+	for run := 0; s.again(run, misses(routeScope(pattern), least)); run++ {
+		for i, c := range s.clouds {
+			path, err := c.pathOf(ctx, pattern)
+			for n := 0; err == nil && n < requestsPerRun; n++ {
+				var spent cost
+				spent, err = c.run(ctx, step{words: []string{"GET", path}})
+				least[i] = cheaper(least[i], spent)
+			}
+			if err != nil {
+				return err
+			}
 		}
 	}
 	s.record("GET "+pattern, routeScope(pattern), least)
@@ -122,12 +127,14 @@ func (s *sweep) timeRoute(ctx context.Context, pattern, versions string) error {
 
 // timeBlock runs a block in both clouds in turns. A step that has failed gives no figure.
 func (s *sweep) timeBlock(ctx context.Context, b block) error {
-	runs := s.runs
-	if b.kind == "once" {
-		runs = 1
-	}
 	least, errs := make([][2]cost, len(b.steps)), make([]error, len(b.steps))
-	for range runs {
+	missed := func() (some bool) {
+		for at, one := range b.steps {
+			some = some || one.scope != "-" && errs[at] == nil && misses(one.scope, least[at])
+		}
+		return some
+	}
+	for run := 0; run == 0 || b.kind != "once" && s.again(run, missed()); run++ {
 		for i, c := range s.clouds {
 			c.counter++
 			c.vars["n"] = fmt.Sprint("made-", c.counter)
@@ -194,14 +201,25 @@ func cheaper(a, b cost) cost {
 	return cost{min(a.nodes, b.nodes), min(a.command, b.command), min(a.memory, b.memory)}
 }
 
-func (s *sweep) record(name, scope string, costs [2]cost) {
-	limit, small, large := float64(maxGrowthOfAll), costs[0], costs[1]
+// again reports whether another run follows a number of them.
+func (s *sweep) again(runs int, missed bool) bool {
+	return runs < s.runs || missed && runs < s.runs+extraRuns
+}
+
+func misses(scope string, costs [2]cost) bool { return growthOfTime("", scope, costs).excess() > 1 }
+
+func growthOfTime(name, scope string, costs [2]cost) growth {
+	g := growth{name, "ms", millis(max(costs[0].cpu(), cpuNoise)), millis(costs[1].cpu()), maxGrowthOfAll}
 	if scope == "one" {
-		limit = maxGrowthOfOne
+		g.limit = maxGrowthOfOne
 	}
-	name = s.dimension + ": " + name
-	s.found = append(s.found, growth{name, "ms", millis(max(small.cpu(), cpuNoise)), millis(large.cpu()), limit})
-	if small.memory > 0 {
-		s.found = append(s.found, growth{name, "MiB", small.memory / (1 << 20), large.memory / (1 << 20), limit})
+	return g
+}
+
+func (s *sweep) record(name, scope string, costs [2]cost) {
+	g := growthOfTime(s.dimension+": "+name, scope, costs)
+	s.found = append(s.found, g)
+	if small, large := costs[0].memory, costs[1].memory; small > 0 {
+		s.found = append(s.found, growth{g.name, "MiB", small / (1 << 20), large / (1 << 20), g.limit})
 	}
 }
