@@ -105,6 +105,9 @@ var comparisons = map[string]func(value, wanted string) bool{
 
 // named is is for names, with Keystone's inexact comparisons.
 func (f filter) named(field, value string) bool {
+	if !f.is(field, value) {
+		return false
+	}
 	for name := range f.q {
 		comparison, ok := strings.CutPrefix(name, field+"__")
 		if compare := comparisons[strings.TrimPrefix(comparison, "i")]; ok && compare != nil &&
@@ -112,7 +115,7 @@ func (f filter) named(field, value string) bool {
 			return false
 		}
 	}
-	return f.is(field, value)
+	return true
 }
 
 // flag is is for booleans: anything but 0 and false is true, as Keystone reads them.
