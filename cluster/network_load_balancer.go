@@ -220,9 +220,8 @@ func (p *BalancerParts) MembersOf(pool string) iter.Seq[BalancerMember] {
 	return partsWhere(p.Members, func(m *BalancerMember) bool { return m.Pool == pool })
 }
 
-// all returns the listeners, the pools, the members, the monitors, the policies and the rules, in
-// that order.
-// All returns what the parts of every kind have in common, in place.
+// All returns what the listeners, the pools, the members, the monitors, the policies and the rules have in
+// common, in that order and in place.
 func (p *BalancerParts) All() []*BalancerPart {
 	all := appendParts(appendParts(appendParts(nil, p.Listeners), p.Pools), p.Members)
 	return appendParts(appendParts(appendParts(all, p.Monitors), p.Policies), p.Rules)
