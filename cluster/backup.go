@@ -265,7 +265,7 @@ func (b *Backup) workKeys() []string {
 
 func (s backupState) putBackup(b *Backup) {
 	if old, had := s.t.backups.Get(b.ID); had {
-		s.dropBackup(old)
+		s.unlistBackup(old)
 	}
 	s.countBackup(b, 1)
 	s.t.backups.Set(b.ID, b)
@@ -281,8 +281,12 @@ func (s backupState) putBackup(b *Backup) {
 }
 
 func (s backupState) dropBackup(b *Backup) {
+	s.unlistBackup(b)
+	s.touchAllRestores()
+}
+
+func (s backupState) unlistBackup(b *Backup) {
 	s.t.backups.Delete(b.ID)
-	clear(s.soundRestores)
 	for _, k := range b.listKeys() {
 		s.t.backupLists.Delete(k)
 	}

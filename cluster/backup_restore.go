@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"iter"
+	"maps"
 	"slices"
 
 	"github.com/tidwall/btree"
@@ -206,13 +207,13 @@ func (s backupState) putBackupRestore(r *BackupRestore) {
 		s.dropBackupRestore(old)
 	}
 	s.t.backupRestores.Set(r.ID, r)
+	s.touchRestore(r.ID)
 	s.t.restoresOn.Set(key(string(r.Node), r.ID), r.ID)
 	s.volume().reserve(r.Node, r.space(), 1)
 }
 
 func (s backupState) dropBackupRestore(r *BackupRestore) {
 	s.t.backupRestores.Delete(r.ID)
-	delete(s.soundRestores, r.ID)
 	s.t.restoresOn.Delete(key(string(r.Node), r.ID))
 	s.volume().reserve(r.Node, r.space(), -1)
 }
@@ -398,13 +399,19 @@ func (s backupState) abandonRestore(old *BackupRestore, why, detail string) {
 // settleRestores runs after each command. It abandons the restores whose premises the command has
 // changed, so that no other command needs to know of restores.
 func (s backupState) settleRestores() {
+	maps.DeleteFunc(s.unsettledRestores, func(id string, _ bool) bool {
+		_, ok := s.t.backupRestores.Get(id)
+		return !ok
+	})
 	if s.t.backupRestores.Len() == 0 {
 		return
 	}
 	for _, r := range collect(values(&s.t.backupRestores)) {
-		if s.soundRestores[r.ID] {
+		// The other kinds have premises whose changes nothing notes.
+		if plain := !r.Abandoned && r.Overlay == nil && !r.FromSnapshot && r.Replica.Of == ""; plain && !s.unsettledRestores[r.ID] {
 			continue
 		}
+		delete(s.unsettledRestores, r.ID)
 		if r.Abandoned {
 			if !s.node().hasNode(r.Node) {
 				s.dropBackupRestore(r)
@@ -413,15 +420,22 @@ func (s backupState) settleRestores() {
 			s.settleOverlays(r)
 		} else if why := s.t.restoreObstacle(r); why != "" {
 			s.abandonRestore(r, why, "")
-		} else {
-			// Rollbacks and clones have more premises, whose changes nothing notes.
-			if current, _ := s.t.backupRestores.Get(r.ID); current == r && !r.FromSnapshot && r.Replica.Of == "" {
-				s.soundRestores[r.ID] = true
-			}
-			if r.Node == "" {
-				s.followPlacement(r)
-			}
+		} else if r.Node == "" {
+			s.followPlacement(r)
 		}
+	}
+}
+
+// touchRestore notes a change of a restore, or of its server or a volume. The ID may be empty.
+func (s backupState) touchRestore(id string) {
+	if id != "" {
+		s.unsettledRestores[id] = true
+	}
+}
+
+func (s backupState) touchAllRestores() {
+	for r := range values(&s.t.backupRestores) {
+		s.touchRestore(r.ID)
 	}
 }
 

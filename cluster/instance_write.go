@@ -10,7 +10,7 @@ func (s instanceState) putInstance(in *Instance) {
 	old, had := s.t.instances.Set(in.ID, in)
 	if had {
 		s.former.noteInstance(old)
-		delete(s.soundRestores, old.Mode.Restore)
+		s.backup().touchRestore(old.Mode.Restore)
 	}
 	if had && old.Node != in.Node {
 		s.t.byNode.Delete(old)
@@ -56,7 +56,7 @@ func (s instanceState) dropInstance(in *Instance) {
 	s.t.feed.note(s.t.meta.Index, in.ID)
 	stored, _ := s.t.instances.Delete(in.ID)
 	if stored != nil {
-		delete(s.soundRestores, stored.Mode.Restore)
+		s.backup().touchRestore(stored.Mode.Restore)
 		s.indexInstance(stored, nil)
 		s.t.byNode.Delete(stored)
 	}

@@ -2,7 +2,7 @@ package cluster
 
 func (s nodeState) putNode(n *Node) {
 	s.t.nodeFeed.note(s.t.meta.Index, n.ID)
-	clear(s.soundRestores)
+	s.backup().touchAllRestores()
 	var name, address string
 	if old, ok := s.t.nodes.Set(n.ID, n); ok {
 		name, address = old.Name, old.Address
@@ -28,7 +28,7 @@ func (s nodeState) putNode(n *Node) {
 func (s nodeState) dropNode(n *Node) {
 	s.t.nodeFeed.note(s.t.meta.Index, n.ID)
 	s.t.nodes.Delete(n.ID)
-	clear(s.soundRestores)
+	s.backup().touchAllRestores()
 	s.t.hostsByZone.Delete(key(n.Zone, string(n.ID)))
 	s.t.floorNodes.Delete(n.ID)
 	s.t.olderNodes.Delete(n.ID)
@@ -46,7 +46,7 @@ func (s nodeState) putRotation(r *Rotation) { s.t.rotations.Set(r.Keys, r) }
 
 func (s nodeState) putRemoval(r removal) {
 	s.t.removed.Set(r.Node, r)
-	clear(s.soundRestores)
+	s.backup().touchAllRestores()
 }
 
 func (s nodeState) putJoinToken(j *JoinToken) { s.t.joinTokens.Set(j.ID, j) }

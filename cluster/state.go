@@ -23,9 +23,8 @@ type state struct {
 	// unsettledServers are instances whose snapshots the present command may affect; see settleServerSnapshots.
 	unsettledServers []InstanceID
 
-	// soundRestores are the restores that settleRestores found without an obstacle, and whose premises have not
-	// been written since. Like pools, it only saves work.
-	soundRestores map[string]bool
+	// unsettledRestores are those whose premises were written since settleRestores last looked at them.
+	unsettledRestores map[string]bool
 
 	// unsettledClaims are the nodes and instances whose claims may be unnecessary now; see releaseHardware.
 	unsettledClaims []string
@@ -43,7 +42,7 @@ type state struct {
 }
 
 func newState() *state {
-	s := &state{pools: make(map[SubnetID]*subnetPools), soundRestores: map[string]bool{}}
+	s := &state{pools: make(map[SubnetID]*subnetPools), unsettledRestores: map[string]bool{}}
 	for _, create := range schema.create {
 		create(&s.t)
 	}

@@ -8,7 +8,7 @@ import "iter"
 //
 //go:noinline
 func (v *View) Fork() *State {
-	s := &state{t: *tablesOf(v), pools: make(map[SubnetID]*subnetPools), soundRestores: map[string]bool{}}
+	s := &state{t: *tablesOf(v), pools: make(map[SubnetID]*subnetPools), unsettledRestores: map[string]bool{}}
 	for _, freeze := range schema.freeze {
 		freeze(&s.t)
 	}

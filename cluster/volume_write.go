@@ -28,7 +28,7 @@ func (s volumeState) putVolume(v *Volume) {
 	if had {
 		s.unindexVolume(old)
 		s.former.noteVolume(old, v)
-		delete(s.soundRestores, old.Restore)
+		s.backup().touchRestore(old.Restore)
 	}
 	s.instance().touch(v)
 	s.backup().touchBackupsOfVolume(v)
@@ -79,7 +79,7 @@ func (s volumeState) putVolume(v *Volume) {
 
 func (s volumeState) dropVolume(v *Volume) {
 	if stored, ok := s.t.volumes.Delete(v.ID); ok {
-		delete(s.soundRestores, stored.Restore)
+		s.backup().touchRestore(stored.Restore)
 	}
 	s.t.volumeNotes.Delete(string(v.ID))
 	s.unindexVolume(v)
