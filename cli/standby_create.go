@@ -162,10 +162,16 @@ var takeoverWait = 25 * time.Second
 func (c *standbyCreation) awaitCopies(s standby) (standby, error) {
 	id, busyAt, idle := s.ID, time.Now(), false
 	err := c.wait.until(c.cmd, "standby "+s.ProjectName, func(ctx context.Context) (_ workState, err error) {
+		const text = "copying its servers and volumes"
+		// The list is much cheaper, because it does not try an activation.
+		all, err := standbyResource.list(ctx, c.here.get, nil)
+		if err != nil || slices.ContainsFunc(all, func(x standby) bool { return x.ID == id && isCopying(x) }) {
+			busyAt = time.Now()
+			return workState{text: text, percent: -1}, err
+		}
 		if s, err = standbyResource.find(ctx, c.here.get, id); err != nil {
 			return workState{}, err
 		}
-		copies := slices.ContainsFunc(s.Members, func(m clusterapi.StandbyMember) bool { return m.Status == "filling" })
 		known := len(s.Problems) > 0 || s.Status != "filling"
 		if !known && s.Overwrite && len(s.Members) == 0 {
 			if busy, err := c.preparesOverwrite(ctx, s); err != nil || !busy {
@@ -174,7 +180,7 @@ func (c *standbyCreation) awaitCopies(s standby) (standby, error) {
 			}
 		}
 		busyAt = time.Now()
-		return workState{text: "copying its servers and volumes", percent: -1, done: known && !copies}, nil
+		return workState{text: text, percent: -1, done: known && !isCopying(s)}, nil
 	})
 	switch {
 	case err != nil:
@@ -188,6 +194,10 @@ func (c *standbyCreation) awaitCopies(s standby) (standby, error) {
 		printLine(c.cmd.ErrOrStderr(), "Note: %s", problemText(p))
 	}
 	return s, nil
+}
+
+func isCopying(s standby) bool {
+	return slices.ContainsFunc(s.Members, func(m clusterapi.StandbyMember) bool { return m.Status == "filling" })
 }
 
 // withdrawOverwrite ends a call that has found no takeover. Its consent would cover one that comes just afterwards.

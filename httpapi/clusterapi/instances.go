@@ -133,7 +133,15 @@ func (l *instanceList) matches() (matches []*cluster.Instance, err error) {
 		rank, _ := text.rank(l.view, new(describeInstance(in)))
 		return rank != noMatch
 	}
-	for in := range l.view.InstancesOf(project, nil) {
+	candidates := l.view.InstancesOf(project, nil)
+	// A whole ID finds only its server. Commands ask so for each server that they wait for.
+	if in, ok := l.view.Instance(cluster.InstanceID(text)); ok {
+		if project != "" && in.Project != project {
+			return nil, nil
+		}
+		candidates = slices.Values([]*cluster.Instance{in})
+	}
+	for in := range candidates {
 		switch shown := osapi.ServerStatus(in); {
 		case !l.seesServer(in):
 		case status == "" && shown == osapi.VMStatuses[cluster.VMSoftDeleted], status != "" && status != shown:

@@ -143,3 +143,19 @@ func TestInstances_AreFilteredSortedAndPaged(t *testing.T) {
 	}
 	a.refused(http.StatusBadRequest, "badRequest", "cpu_wait, created", "GET", "/instances?sort=size", "")
 }
+
+// A server is named after another's ID. That ID finds only its own server, and only in a project that is listed.
+func TestInstances_AWholeIDFindsOnlyItsServer(t *testing.T) {
+	a := newAPI(t)
+	id := string(a.running("demo", "app"))
+	a.running("demo", id)
+	for _, c := range []struct {
+		token, query string
+		want         int
+	}{{"demo", "", 1}, {"other", "", 0}, {"admin", "", 0}, {"admin", "&all_projects=true", 1}, {"demo", "&tag=none", 0}} {
+		got := read[clusterapi.Instances](a, c.token, "/instances?q="+id+c.query).Instances
+		if len(got) != c.want || len(got) == 1 && got[0].ID != id {
+			t.Errorf("%s with %q finds %+v, want %d servers with that ID", c.token, c.query, got, c.want)
+		}
+	}
+}
