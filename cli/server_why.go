@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"time"
@@ -82,9 +81,7 @@ func (c *cloud) explainServer(ctx context.Context, arg, query string) error {
 			return err
 		}
 	}
-	if why.Slowness, err = l.slowness(ctx, server.ID, query); isHidden(err) {
-		err = errors.New("the node that answered runs an earlier release, which cannot explain a slow server")
-	}
+	why.Slowness, err = l.slowness(ctx, server.ID, query)
 	if err != nil && why.Placement == nil {
 		return err
 	} else if err != nil {

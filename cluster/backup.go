@@ -128,7 +128,7 @@ type BackupTimes struct {
 	Verified Time `json:"verified,omitempty"` // when it was last verified, whatever the result
 
 	// Lead is how far the times of another cluster's backup were in the future when this one first saw it.
-	Lead time.Duration `json:"lead,omitempty" since:"19"`
+	Lead time.Duration `json:"lead,omitempty"`
 }
 
 // Bytes returns the size of all disks together. Until the backup is complete, it is an estimate.

@@ -15,20 +15,17 @@ import (
 const BackupDeleted BackupStatus = "deleted"
 
 // KeepsDeleted returns how long a backup that somebody deletes can be recovered.
-func (v *View) KeepsDeleted(p BackupTargetPolicy) time.Duration {
-	if p.KeepDeleted == 0 && !p.KeepNone && v.AllKnow(CommandSet19) {
+func (p BackupTargetPolicy) KeepsDeleted() time.Duration {
+	if p.KeepDeleted == 0 && !p.KeepNone {
 		return 7 * Day
 	}
 	return p.KeepDeleted
 }
 
 // BackupDeletion returns the command with which a person deletes a backup.
-func (v *View) BackupDeletion(b *Backup, admin bool) *DeleteBackup {
-	if !v.AllKnow(CommandSet19) {
-		return &DeleteBackup{ID: b.ID, ByMember: !admin}
-	}
+func (v *View) BackupDeletion(b *Backup) *DeleteBackup {
 	target, _ := lookup(&tablesOf(v).backupTargets, b.Target)
-	return &DeleteBackup{ID: b.ID, Keep: v.KeepsDeleted(target.Policy)}
+	return &DeleteBackup{ID: b.ID, Keep: target.Policy.KeepsDeleted()}
 }
 
 // RecoverBackup undoes the deletion of a backup.

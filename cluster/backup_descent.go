@@ -219,7 +219,7 @@ func (s backupState) pinLastBackups(in *Instance) {
 // has abandoned data only if this one has too. The latest backup of each disk stays while that disk exists, and
 // the last one before a fork for forkRetention.
 func (t *tables) mayPrune(b *Backup) bool {
-	if b.Protection.Pinned || t.allKnow(CommandSet19) && t.hasLatestData(b) {
+	if b.Protection.Pinned || t.allKnow(commandSet19) && t.hasLatestData(b) {
 		return false
 	}
 	var next *Backup

@@ -41,7 +41,7 @@ func (t *tables) grantedSpecs(project ProjectID, present *Instance, saved map[st
 // because another cluster writes to the backup's target.
 func (t *tables) limitsRestore(b *Backup) bool {
 	target, _ := lookup(&t.backupTargets, b.Target)
-	return target.ReadOnly && t.allKnow(CommandSet19)
+	return target.ReadOnly && t.allKnow(commandSet19)
 }
 
 func (t *tables) grantsSpec(project ProjectID, present *Instance, key, value string) bool {

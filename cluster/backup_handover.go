@@ -10,7 +10,7 @@ import (
 // This file carries a handover through at the site that gives a project up. Each state is announced on the
 // target, which is all that the other site can read. backup_handover_notice.go has that site's half.
 
-// The kinds of the commands for handovers. They need CommandSet19.
+// The kinds of the commands for handovers. They need commandSet19.
 const (
 	kindBeginHandover   Kind = 994
 	kindAdvanceHandover Kind = 995

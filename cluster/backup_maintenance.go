@@ -43,7 +43,7 @@ type ReportBackupTarget struct {
 	Fault    string `json:"fault,omitempty"`
 	Adopted  bool   `json:"adopted,omitempty"`
 	Disk     string `json:"disk,omitempty"`
-	DataDisk bool   `json:"data_disk,omitempty" since:"19"`
+	DataDisk bool   `json:"data_disk,omitempty"`
 
 	// Verified and Collected are the times at which a run began, or 0.
 	Verified  Time `json:"verified,omitempty"`

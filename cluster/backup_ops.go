@@ -69,9 +69,9 @@ type DeleteBackup struct {
 	Purge bool `json:"purge,omitempty"`
 
 	// Keep is how long the backup can be recovered if its target's policy names no time. A retention sets none.
-	Keep time.Duration `json:"keep,omitempty" since:"19"`
+	Keep time.Duration `json:"keep,omitempty"`
 
-	// ByMember keeps the backup of an administrator's schedule for a week. CommandSet19 has Keep instead.
+	// ByMember keeps the backup of an administrator's schedule for a week. Only logs before set 19 have it.
 	ByMember bool `json:"by_member,omitempty"`
 }
 

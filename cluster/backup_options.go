@@ -18,7 +18,7 @@ type BackupTargetPolicy struct {
 	// KeepDeleted is how long a deleted backup can be recovered, also one that a retention has deleted.
 	// 0 stands for the default, unless KeepNone is set. See KeepsDeleted.
 	KeepDeleted time.Duration `json:"keep_deleted,omitempty"`
-	KeepNone    bool          `json:"keep_none,omitempty" since:"19"`
+	KeepNone    bool          `json:"keep_none,omitempty"`
 
 	// ObjectLock locks the objects of each protected backup in the bucket.
 	ObjectLock bool `json:"object_lock,omitempty"`
@@ -27,7 +27,7 @@ type BackupTargetPolicy struct {
 	Bandwidth int64 `json:"bandwidth,omitempty"`
 
 	// IgnoreTakeovers keeps the cluster that writes to the target from stopping servers here.
-	IgnoreTakeovers bool `json:"ignore_takeovers,omitempty" since:"19"`
+	IgnoreTakeovers bool `json:"ignore_takeovers,omitempty"`
 }
 
 // ScheduleOptions are further settings of a schedule.

@@ -32,7 +32,7 @@ type SavedProject struct {
 
 	// Replaced are the servers whose place a restored one has taken. Nothing starts them unless it names them,
 	// and their volumes count as those of a server in the recycle bin.
-	Replaced []SavedReference `json:"replaced,omitempty" since:"19"`
+	Replaced []SavedReference `json:"replaced,omitempty"`
 
 	// Networks are the project's own, and those that its ports, routers and floating IPs use.
 	Networks      []*Network           `json:"networks,omitempty"`
@@ -46,11 +46,11 @@ type SavedProject struct {
 	LoadBalancers []SavedReference     `json:"load_balancers,omitempty"` // all of them
 
 	// Balancers are those that do not terminate TLS, which needs secrets.
-	Balancers []SavedBalancer `json:"balancers,omitempty" since:"19"`
+	Balancers []SavedBalancer `json:"balancers,omitempty"`
 
 	// DefaultGroup is Project.DefaultGroup. Groups and Rules have the ID that follows from the project's in its
 	// place, because 0.6.0 knows a default group only by that.
-	DefaultGroup SecurityGroupID `json:"default_group,omitempty" since:"19"`
+	DefaultGroup SecurityGroupID `json:"default_group,omitempty"`
 
 	Catalog SavedCatalog `json:"catalog,omitzero"`
 }

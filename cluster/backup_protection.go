@@ -42,7 +42,7 @@ type BackupProtection struct {
 	LockedUntil Time `json:"locked_until,omitempty"`
 
 	// Pinned says that it was the last backup of disks that an evacuation has recreated. No retention deletes it.
-	Pinned bool `json:"pinned,omitempty" since:"19"`
+	Pinned bool `json:"pinned,omitempty"`
 
 	// Recovered says that the backup was deleted and recovered. No retention deletes it again. A member
 	// gets that only for a backup that counts towards the quotas.

@@ -71,7 +71,7 @@ func (s backupState) checkBackupGigabytes(p ProjectID, more int64) *Error {
 // checkDeletedGigabytes refuses a manual backup while the project's deleted ones exceed its quota by
 // themselves. They are not charged, so a member could otherwise fill a target by creating and deleting.
 func (s backupState) checkDeletedGigabytes(b *Backup) *Error {
-	if !b.charged() || b.Schedule != "" || !s.t.allKnow(CommandSet19) {
+	if !b.charged() || b.Schedule != "" || !s.t.allKnow(commandSet19) {
 		return nil
 	}
 	var kept int64

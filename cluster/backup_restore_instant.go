@@ -25,7 +25,7 @@ type CancelRestore struct {
 	Server InstanceID `json:"server"`
 
 	// KeepWrites refuses the command if the server has started from its backup.
-	KeepWrites bool `json:"keep_writes,omitempty" since:"19"`
+	KeepWrites bool `json:"keep_writes,omitempty"`
 }
 
 // Kind implements Op.

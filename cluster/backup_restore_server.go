@@ -15,7 +15,7 @@ type RestoreServerBackup struct {
 	Spec Spec `json:"spec"`
 
 	// Server has a new volume for each of the backup's, in the same order, and no node. Since
-	// CommandSet19, an existing volume can stand for a saved multiattach one, and keeps its data.
+	// commandSet19, an existing volume can stand for a saved multiattach one, and keeps its data.
 	Server NewInstance `json:"server"`
 
 	// Root, if set, is a new volume that takes the place of the server's own root disk. Apply chooses
@@ -200,7 +200,7 @@ func (s backupState) restoreAsNewServer(b *Backup, o *RestoreServerBackup) ([]st
 	}
 	var shared []RestoredVolume
 	for i, nv := range o.Server.Volumes {
-		if saved := &b.Saved.Volumes[i]; nv.New == nil && nv.Existing != "" && saved.Traits.Multiattach && s.t.allKnow(CommandSet19) {
+		if saved := &b.Saved.Volumes[i]; nv.New == nil && nv.Existing != "" && saved.Traits.Multiattach && s.t.allKnow(commandSet19) {
 			shared = append(shared, RestoredVolume{Disk: string(saved.ID), Volume: nv.Existing})
 		} else if err := checkNewRestoredVolume(b, b.Saved.Volumes[i].ID, nv); err != nil {
 			return nil, err

@@ -21,7 +21,7 @@ type CloneServer struct {
 
 	// Take begins a temporary snapshot, which is the one that is cloned. The new server exists at
 	// once. Its restore waits until the snapshot is available, and fails with it.
-	Take *CreateServerSnapshot `json:"take,omitempty" since:"19"`
+	Take *CreateServerSnapshot `json:"take,omitempty"`
 }
 
 // Kind implements Op.

@@ -66,7 +66,7 @@ type Standby struct {
 	// activation creates its networking.
 	Saved       *SavedProject `json:"saved,omitempty"`
 	Described   Time          `json:"described,omitempty"`
-	DescribedBy string        `json:"described_by,omitempty" since:"19"`
+	DescribedBy string        `json:"described_by,omitempty"`
 
 	Fault    string           `json:"fault,omitempty"` // why the target cannot be read
 	Problems []StandbyProblem `json:"problems,omitempty"`
@@ -75,8 +75,8 @@ type Standby struct {
 	Activated  Time               `json:"activated,omitempty"`  // when one of the whole project first ended
 
 	// Handover is what the target says of the other site's last one. For Received, see HasReceived.
-	Handover HandoverNotice `json:"handover,omitzero" since:"19"`
-	Received []string       `json:"received,omitempty" since:"19"`
+	Handover HandoverNotice `json:"handover,omitzero"`
+	Received []string       `json:"received,omitempty"`
 }
 
 // NetworkMapping names this cluster's networks that stand for those which a project does not own.
@@ -119,7 +119,7 @@ type DescribeStandby struct {
 	Data  Time          `json:"data,omitempty"`  // the moment of the backup that has Saved
 	Fault string        `json:"fault,omitempty"`
 
-	Cluster string `json:"cluster,omitempty" since:"19"` // that took that backup
+	Cluster string `json:"cluster,omitempty"` // that took that backup
 
 	// Activation is the number of the activation for which the scan was made, or 0.
 	Activation uint64 `json:"activation,omitempty"`
@@ -181,11 +181,11 @@ func (standbyTables) commands() []commandDef {
 		op(kindReportStandbyScrub, "ReportStandbyScrub", backupState.reportStandbyScrub).
 			guards(commandSet18, keepsCopies, noServer),
 		op(kindBeginHandover, "BeginHandover", backupState.beginHandover).
-			guards(CommandSet19, keepsCopies, ignoresLock),
+			guards(commandSet19, keepsCopies, ignoresLock),
 		op(kindAdvanceHandover, "AdvanceHandover", backupState.advanceHandover).
-			guards(CommandSet19, keepsCopies, ignoresLock),
+			guards(commandSet19, keepsCopies, ignoresLock),
 		op(kindNoticeHandover, "NoticeHandover", backupState.noticeHandover).
-			guards(CommandSet19, keepsCopies, ignoresLock),
+			guards(commandSet19, keepsCopies, ignoresLock),
 	}
 }
 

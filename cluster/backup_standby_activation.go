@@ -26,7 +26,7 @@ type StandbyActivation struct {
 
 	// Handover is the code of the other site's handover. Only those are activated that have exactly its last
 	// backups, and have been compared with them.
-	Handover string `json:"handover,omitempty" since:"19"`
+	Handover string `json:"handover,omitempty"`
 
 	// Apply sets the rest.
 	Number   uint64        `json:"number,omitempty"` // the log index at which it began
@@ -381,7 +381,7 @@ func (s backupState) reclaim(old *Instance, by By) *Error {
 		_, err = s.instance().setPower(&SetPower{ID: in.ID, Request: by.Request, User: by.User, Project: by.Project, Wanted: WantOn})
 	}
 	if err == nil && in.Takeovers > old.Takeovers {
-		if s.t.allKnow(CommandSet19) {
+		if s.t.allKnow(commandSet19) {
 			s.reclaimLooseVolumes(in.Project)
 		}
 		_ = s.announceTakeover(in.ID) // Its next scheduled backup says the same.

@@ -25,7 +25,7 @@ type StandbyMember struct {
 	Backup BackupID        `json:"backup,omitempty"`
 	Data   Time            `json:"data,omitempty"`
 	Saved  *BackupContents `json:"saved,omitempty"`
-	Lead   time.Duration   `json:"lead,omitempty" since:"19"` // see BackupTimes
+	Lead   time.Duration   `json:"lead,omitempty"` // see BackupTimes
 
 	// Original means that it still has the data that this cluster's own guest wrote.
 	Original bool `json:"original,omitempty"`

@@ -16,7 +16,7 @@ type StandbyUpdate struct {
 	Number  uint64          `json:"number"` // the log index at which it began
 	Backup  BackupID        `json:"backup"`
 	Data    Time            `json:"data"`
-	Lead    time.Duration   `json:"lead,omitempty" since:"19"`
+	Lead    time.Duration   `json:"lead,omitempty"`
 	Saved   *BackupContents `json:"saved"`
 	Stored  StoredBackup    `json:"stored"`
 	Volumes []VolumeID      `json:"volumes,omitempty"`

@@ -68,7 +68,7 @@ func (v *View) IsNews(n TakeoverNotice) bool {
 func (t *tables) outranked(n TakeoverNotice) (*Instance, bool) {
 	in, ok := t.instances.Get(n.Server)
 	return in, ok && in.Project == n.Project && n.Takeovers > in.Takeovers && !in.IsStandby() && in.Wanted != WantDeleted &&
-		(!t.allKnow(CommandSet19) || t.mayRunElsewhere(in))
+		(!t.allKnow(commandSet19) || t.mayRunElsewhere(in))
 }
 
 // mayRunElsewhere reports whether another cluster can have a server's disks. A claim for any other server
@@ -87,7 +87,7 @@ func (t *tables) mayRunElsewhere(in *Instance) bool {
 
 // markBackedUp records that a backup of a server has been completed.
 func (s backupState) markBackedUp(b *Backup) {
-	if old, ok := s.t.instances.Get(InstanceID(b.Source.ID)); ok && !old.BackedUp && !b.IsCopy() && s.t.allKnow(CommandSet19) {
+	if old, ok := s.t.instances.Get(InstanceID(b.Source.ID)); ok && !old.BackedUp && !b.IsCopy() && s.t.allKnow(commandSet19) {
 		in := old.Clone()
 		in.BackedUp = true
 		s.instance().saveInstance(in)
@@ -96,7 +96,7 @@ func (s backupState) markBackedUp(b *Backup) {
 
 // ignoreTakeoversFrom stops accepting takeovers from a target.
 func (s backupState) ignoreTakeoversFrom(target string) {
-	if old, ok := s.t.backupTargets.Get(target); ok && old.ReadOnly && s.t.allKnow(CommandSet19) {
+	if old, ok := s.t.backupTargets.Get(target); ok && old.ReadOnly && s.t.allKnow(commandSet19) {
 		t := *old
 		t.Policy.IgnoreTakeovers = true
 		s.saveBackupTarget(t)

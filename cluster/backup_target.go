@@ -91,7 +91,7 @@ type BackupTargetHealth struct {
 	// Disk identifies the disk or the file server of a directory, as the collector has last seen it.
 	// DataDisk says that the collector's data directory is on that disk too.
 	Disk     string `json:"disk,omitempty"`
-	DataDisk bool   `json:"data_disk,omitempty" since:"19"`
+	DataDisk bool   `json:"data_disk,omitempty"`
 
 	CollectFault string `json:"collect_fault,omitempty"` // why the last garbage collection failed
 

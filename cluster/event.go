@@ -54,8 +54,8 @@ type LogEvent struct {
 	Object      string    `json:"object,omitempty"`
 	ObjectName  string    `json:"object_name,omitempty"`
 
-	Servers NameList `json:"servers,omitempty" since:"19"` // the IDs of those that it concerns besides Object
-	Cause   string   `json:"cause,omitempty" since:"19"`   // of what the cluster did, such as "the drain of its host"
+	Servers NameList `json:"servers,omitempty"` // the IDs of those that it concerns besides Object
+	Cause   string   `json:"cause,omitempty"`   // of what the cluster did, such as "the drain of its host"
 
 	Node    string `json:"node,omitempty"` // the name of the node that served the request, or of the host
 	Request string `json:"request,omitempty"`

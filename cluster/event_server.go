@@ -55,7 +55,7 @@ func (t *tables) serversOf(record any) (ids []InstanceID) {
 // link adds servers to an event. It takes only those of the event's project, whose members may know of them.
 func (s eventState) link(e *LogEvent, ids ...InstanceID) {
 	for _, id := range ids {
-		if id == "" || string(id) == e.Object || e.Servers.Has(string(id)) || !s.t.allKnow(CommandSet19) {
+		if id == "" || string(id) == e.Object || e.Servers.Has(string(id)) || !s.t.allKnow(commandSet19) {
 			continue
 		}
 		in, ok := s.t.instances.Get(id)
@@ -70,7 +70,7 @@ func (s eventState) link(e *LogEvent, ids ...InstanceID) {
 
 // because sets the cause of an event.
 func (s eventState) because(e *LogEvent, cause string) {
-	if s.t.allKnow(CommandSet19) {
+	if s.t.allKnow(commandSet19) {
 		e.Cause = eventText(cause, maxText)
 	}
 }
@@ -149,7 +149,7 @@ func (s eventState) moveCause(in *Instance, op *Operation) string {
 // as they may read the action's.
 func (s eventState) announceFailedAction(a *Action, why string) {
 	in, ok := s.t.instances.Get(a.Instance)
-	if !ok || !s.t.allKnow(CommandSet19) {
+	if !ok || !s.t.allKnow(commandSet19) {
 		return
 	}
 	e := s.announceInstance(in, actionFailed, true, why)

@@ -23,7 +23,7 @@ type Project struct {
 
 	// DefaultGroup is the ID that the default security group had in the cloud from which the project came. If it is
 	// empty, that ID follows from the project's. PutProject sets it only in a project that exists, and never clears it.
-	DefaultGroup SecurityGroupID `json:"default_group,omitempty" since:"19"`
+	DefaultGroup SecurityGroupID `json:"default_group,omitempty"`
 }
 
 // User is an account that can authenticate.

@@ -34,7 +34,7 @@ func (s identityState) saveProject(o *PutProject) ([]string, *Error) {
 	if !exists || regroups {
 		s.network().closeDefaultGroup(p.ID)
 	}
-	if exists && old.HA() && !p.HA() && s.t.allKnow(CommandSet19) {
+	if exists && old.HA() && !p.HA() && s.t.allKnow(commandSet19) {
 		s.volume().touchCopiesIn(p.ID)
 	}
 	return []string{string(p.ID)}, nil

@@ -53,8 +53,8 @@ type Instance struct {
 
 	Timeline Timeline `json:"timeline,omitempty"` // of its own disks
 
-	Activated Time `json:"activated,omitempty"`            // when this cluster last took it over
-	BackedUp  bool `json:"backed_up,omitempty" since:"19"` // at any time, so another cluster may have a standby of it
+	Activated Time `json:"activated,omitempty"` // when this cluster last took it over
+	BackedUp  bool `json:"backed_up,omitempty"` // at any time, so another cluster may have a standby of it
 }
 
 // Epochs holds an instance's epochs other than its current one.
@@ -340,7 +340,7 @@ type InstanceTimes struct {
 	Updated    Time `json:"updated"`
 	Launched   Time `json:"launched,omitempty"`
 	Terminated Time `json:"terminated,omitempty"`
-	Period     Time `json:"period,omitempty" since:"19"` // when it last got another flavor or project
+	Period     Time `json:"period,omitempty"` // when it last got another flavor or project
 }
 
 // WaitsForNode reports whether the leader has to place the instance.

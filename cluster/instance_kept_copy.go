@@ -255,7 +255,7 @@ func (v *View) CheckEvacuation(in *Instance) *Error { return tablesOf(v).checkEv
 
 func (t *tables) checkEvacuation(in *Instance) *Error {
 	kept := in.Copies.Kept
-	if t.allKnow(CommandSet19) { // Those that an earlier evacuation has left have none of the present data.
+	if t.allKnow(commandSet19) { // Those that an earlier evacuation has left have none of the present data.
 		kept = slices.DeleteFunc(slices.Clone(kept), func(c KeptCopy) bool { return t.copyStanding(in, &c).descent == abandoned })
 	}
 	if len(kept) == 0 || in.CurrentReplica() != nil || in.betweenNodes() || t.tied(in) == "" || t.hasAllVolumes(in) {
@@ -272,7 +272,7 @@ func (i *Instance) hasOwnData() bool {
 
 // keepsFormerDisks reports whether an evacuation that recreates the instance's disks pins those on its node.
 func (t *tables) keepsFormerDisks(in *Instance) bool {
-	return in.hasOwnData() && !in.RunsFromBackup() && t.allKnow(CommandSet19)
+	return in.hasOwnData() && !in.RunsFromBackup() && t.allKnow(commandSet19)
 }
 
 // CheckEvacuationKeepsDisks refuses an evacuation that may recreate the disks of an instance which is not

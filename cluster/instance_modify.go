@@ -130,7 +130,7 @@ func (s instanceState) softDelete(in *Instance, reclaim Time, by asked) {
 	in.Mode.Reclaim, in.Wanted = reclaim, WantOff
 	in.Generation++
 	in.Status.VM, in.Status.Task, in.Status.Note = VMSoftDeleted, TaskNone, ""
-	if off(in.Status.Power) && s.t.allKnow(CommandSet19) { // Its node has nothing to do, and so reports nothing.
+	if off(in.Status.Power) && s.t.allKnow(commandSet19) { // Its node has nothing to do, and so reports nothing.
 		s.endActions(in, resultSuccess, "")
 	}
 	s.saveInstance(in)

@@ -50,7 +50,7 @@ func (s instanceState) revert(in *Instance) {
 	there, was := in.Resources(), *in
 	if !in.Spec.Boot.Volume {
 		in.Timeline = s.t.fork(in, s.t.dataAtSource(in, in.Op))
-		if s.t.allKnow(CommandSet19) {
+		if s.t.allKnow(commandSet19) {
 			in.renewGenerationID()
 		}
 	}

@@ -21,10 +21,10 @@ type CreateInstances struct {
 	Installer ImageID `json:"installer,omitempty"`
 
 	// Drivers is the ISO image in the second drive, which the layout must have.
-	Drivers ImageID `json:"drivers,omitempty" since:"19"`
+	Drivers ImageID `json:"drivers,omitempty"`
 
 	// FloatingIPs are created for the items' ports. If one is refused, nothing is created.
-	FloatingIPs []PutFloatingIP `json:"floating_ips,omitempty" since:"19"`
+	FloatingIPs []PutFloatingIP `json:"floating_ips,omitempty"`
 }
 
 // NewInstance is one instance of CreateInstances.
@@ -125,7 +125,7 @@ type InstanceReport struct {
 	Claim      bool       `json:"claim,omitempty"`  // the node is about to start the guest of Epoch; see WithdrawInstances
 
 	// Warning tells the user what a live resize that ends with this report has left to do in the guest.
-	Warning string `json:"warning,omitempty" since:"19"`
+	Warning string `json:"warning,omitempty"`
 }
 
 // ForgetInstance completes a deletion whose node does not respond. The user no longer sees the

@@ -59,7 +59,7 @@ type ScrubProgress struct {
 	Findings []ScrubFinding `json:"findings,omitempty"` // the first of each kind for each copy
 
 	// Unbroken means that all of it was read from these same files. Otherwise a copy may have joined midway.
-	Unbroken bool `json:"unbroken,omitempty" since:"19"`
+	Unbroken bool `json:"unbroken,omitempty"`
 }
 
 // ScrubFinding is a place at which a copy is wrong.

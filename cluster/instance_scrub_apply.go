@@ -161,7 +161,7 @@ func (s instanceState) describeFindings(in *Instance, all []ScrubFinding) string
 	var parts []string
 	for _, f := range all {
 		what, where := "the copies differ", fmt.Sprintf("at offset %d", f.Offset)
-		if f.Kind == FindingOutvoted && f.Node == in.Node && s.t.allKnow(CommandSet19) {
+		if f.Kind == FindingOutvoted && f.Node == in.Node && s.t.allKnow(commandSet19) {
 			what = "the server's own copy differs from the replica and from the third copy, which is made from the replica,"
 		} else if f.Kind != FindingUndecided {
 			what = fmt.Sprintf("the copy on %s is %s", s.t.hostInText(f.Node), f.Kind)

@@ -96,7 +96,7 @@ func (t *tables) asksThird(in *Instance) bool { return in.Spec.AsksThird() && t.
 func (v *View) MayPlaceThird(in *Instance) bool { return tablesOf(v).mayPlaceThird(in) }
 
 func (t *tables) mayPlaceThird(in *Instance) bool {
-	if op := in.Op; op != nil && op.Kind == OpLive && op.Step == StepPlacing && t.allKnow(CommandSet19) {
+	if op := in.Op; op != nil && op.Kind == OpLive && op.Step == StepPlacing && t.allKnow(commandSet19) {
 		idle := *in // A live migration sends the replica to its destination first.
 		idle.Op = nil
 		in = &idle

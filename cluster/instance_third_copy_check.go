@@ -21,7 +21,7 @@ func (i *Instance) comparedAs(r *Replica, position int) bool {
 // checksCopies reports whether the instance's copies wait for those scrubs. After a rollback they cannot be
 // scrubbed until the guest starts, and the snapshot has the same data.
 func (t *tables) checksCopies(in *Instance) bool {
-	return in.CurrentReplica() != nil && !in.Replica.Restored && t.allKnow(CommandSet19)
+	return in.CurrentReplica() != nil && !in.Replica.Restored && t.allKnow(commandSet19)
 }
 
 func (t *tables) thirdIsUnchecked(in *Instance) bool {

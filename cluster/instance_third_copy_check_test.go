@@ -53,16 +53,16 @@ func TestThird_TheLastCopyIsPromotedUnchecked(t *testing.T) {
 	}
 }
 
-// Apply has refused the start of an outvoted primary before CommandSet19, and old logs must replay.
+// Apply has refused the start of an outvoted primary before commandSet19, and old logs must replay.
 func TestThird_OutvotesThePrimaryOnlyBeforeTheUpgrade(t *testing.T) {
 	w := threeCopies(t)
-	w.setCommands(CommandSet19 - 1)
+	w.setCommands(commandSet19 - 1)
 	w.thirdMay(true, true, false)
 	w.scrubFinds(ScrubFinding{Kind: FindingOutvoted, Node: first, Disk: "root"})
 	if got := w.s.View().Primary(w.instance("a")); got.Condition != CopyDamaged {
 		t.Errorf("before the upgrade, the primary is %+v", got)
 	}
-	w.setCommands(CommandSet19)
+	w.setCommands(commandSet19)
 	for _, c := range w.s.View().Copies(w.instance("a")) {
 		if c.Condition != CopyDisputed {
 			t.Errorf("after the upgrade, a copy is %+v", c)

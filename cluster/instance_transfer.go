@@ -50,7 +50,7 @@ func (v *View) TransferNotes(in *Instance, to *Project) []string {
 	if g, ok := t.groups.Get(in.Spec.Scheduling.Group); ok {
 		notes = append(notes, fmt.Sprintf("It leaves the server group %s.", g.Name))
 	}
-	if len(collect(v.ServerGrants(in.ID))) > 0 && t.allKnow(CommandSet19) {
+	if len(collect(v.ServerGrants(in.ID))) > 0 {
 		notes = append(notes, "Its own operators lose their access.")
 	}
 	return notes
@@ -98,7 +98,7 @@ func (s instanceState) transferInstance(o *TransferInstance) ([]string, *Error) 
 		s.backup().transferDescriptions(x, in)
 		s.volume().transferDiskMoves(x)
 	}
-	if s.t.allKnow(CommandSet19) {
+	if s.t.allKnow(commandSet19) {
 		s.identity().dropGrantsOn(in.ID)
 	}
 	s.note(in, transferTransition.action, o.By)

@@ -28,7 +28,7 @@ type TunnelEncryption struct {
 	Exposed  bool        `json:"exposed,omitempty"`  // a node that knows the newest key was removed
 
 	// Trial says that the key serves only the probes of a cluster whose encryption is pending.
-	Trial bool `json:"trial,omitempty" since:"19"`
+	Trial bool `json:"trial,omitempty"`
 }
 
 // TunnelKey is the secret from which each pair of nodes derives its own keys.

@@ -10,7 +10,7 @@ func (v *View) TunnelEncryptionPending() bool { return tablesOf(v).encryptionPen
 // encryptionPending takes any step outside a trial as a choice, because only the setting causes one.
 func (t *tables) encryptionPending() bool {
 	e, settings := t.encryption(), t.chosen().Tunnel
-	return !settings.Encrypt && !settings.Plain && (e.Step == 0 || e.Trial) && t.allKnow(CommandSet19)
+	return !settings.Encrypt && !settings.Plain && (e.Step == 0 || e.Trial) && t.allKnow(commandSet19)
 }
 
 // EncryptionTrial says what keeps pending encryption from being turned on.

@@ -10,7 +10,7 @@ import (
 func TestEncryptionTrial_PassesOnlyIfNoTrafficWouldBeCut(t *testing.T) {
 	w := newTestCluster(t)
 	w.enrol("n2", "192.0.2.2")
-	w.knows("n2", CommandSet19-1)
+	w.knows("n2", commandSet19-1)
 	w.confirmEncryption(first)
 	w.refuse(w.nextEncryptionStep(), Stale, "No step")
 	w.confirmEncryption("n2")

@@ -77,7 +77,7 @@ type networkGrantTables struct {
 func (networkGrantTables) commands() []commandDef {
 	return []commandDef{
 		op(kindRevokeKeptGrants, "RevokeKeptGrants", networkState.revokeKeptGrants).
-			guards(CommandSet19, keepsCopies, noServer),
+			guards(commandSet19, keepsCopies, noServer),
 	}
 }
 

@@ -19,7 +19,7 @@ func newClusterOfSet18(t *testing.T) (w *testCluster, upgrade func()) {
 	return w, func() {
 		n, _ := w.s.View().Node(first)
 		n = n.Clone()
-		n.Commands = CommandSet19
+		n.Commands = commandSet19
 		w.do(&UpdateNode{Node: *n})
 	}
 }

@@ -8,7 +8,7 @@ import (
 // closeNetworkDefaults converts a cluster that was created before command set 19, once all of its
 // nodes have that set. The defaults close, and whatever is open at that moment gets a kept grant.
 func (s networkState) closeNetworkDefaults() {
-	if s.t.meta.NetworksClosed || s.t.authority == nil || !s.t.allKnow(CommandSet19) {
+	if s.t.meta.NetworksClosed || s.t.authority == nil || !s.t.allKnow(commandSet19) {
 		return
 	}
 	s.t.meta.NetworksClosed = true

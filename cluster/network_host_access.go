@@ -17,7 +17,7 @@ const APIPort = 8774
 // HostAccess says what guests may reach of the hosts. A port with GrantReachHosts may reach more.
 type HostAccess struct {
 	// Addresses are those of all nodes, sorted. Guests may ping them and answer them, and open only
-	// the connections below. It is empty until all nodes have CommandSet19.
+	// the connections below.
 	Addresses []netip.Addr
 
 	// Ports are the open TCP ports, sorted: that of the API, and those of the catalog's public endpoints.
@@ -32,9 +32,6 @@ func (h HostAccess) IsHost(a netip.Addr) bool {
 
 // HostAccess returns what guests may reach of the hosts. Its cost grows with the number of nodes.
 func (v *View) HostAccess() HostAccess {
-	if !v.AllKnow(CommandSet19) {
-		return HostAccess{}
-	}
 	texts := []string{v.Settings().APIAddress}
 	for n := range v.Nodes() {
 		texts = append(append(texts, n.Address, n.TunnelAddress()), n.Host.Network.Addresses...)

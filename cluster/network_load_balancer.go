@@ -130,7 +130,7 @@ type BalancerMember struct {
 	MonitorAddress string   `json:"monitor_address,omitempty"` // empty: Address
 	MonitorPort    int      `json:"monitor_port,omitempty"`    // 0: Port
 
-	Server MemberServer `json:"server,omitzero" since:"19"` // if it was given as a server
+	Server MemberServer `json:"server,omitzero"` // if it was given as a server
 
 	// These are the two addresses as the user wrote them, if that differs. They are only shown, and
 	// need command set 15.

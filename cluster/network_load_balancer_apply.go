@@ -9,7 +9,7 @@ type CreateLoadBalancer struct {
 	Balancer LoadBalancer `json:"balancer"`
 	MAC      string       `json:"mac,omitempty"`
 
-	Groups []SecurityGroupID `json:"groups,omitempty" since:"19"` // of the port that it creates
+	Groups []SecurityGroupID `json:"groups,omitempty"` // of the port that it creates
 
 	VIPPolicy *QoSPolicyID `json:"vip_policy,omitempty"` // if set, its port gets this QoS policy, or none
 }

@@ -5,8 +5,8 @@ import "slices"
 // MemberServer ties a member that was given as a server to the port that has its address. The member is
 // removed before another server can get that address. A successor that takes over the port inherits it.
 type MemberServer struct {
-	ID   InstanceID `json:"id" since:"19"`
-	Port PortID     `json:"port" since:"19"`
+	ID   InstanceID `json:"id"`
+	Port PortID     `json:"port"`
 }
 
 // MemberServer finds the port on which a server has an address.

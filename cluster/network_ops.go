@@ -5,7 +5,7 @@ type PutNetwork struct {
 	Network Network `json:"network"`
 
 	// Subnet is created with the network. If it is refused, so is the network.
-	Subnet *PutSubnet `json:"subnet,omitempty" since:"19"`
+	Subnet *PutSubnet `json:"subnet,omitempty"`
 }
 
 // DeleteNetwork removes a network and its subnets. Conflict while it has ports.
@@ -21,7 +21,7 @@ type PutSubnet struct {
 	// Request applies to a new subnet that has a Pool and no CIDR.
 	Request SubnetRequest `json:"request,omitzero"`
 
-	Grants GrantChanges `json:"grants,omitempty" since:"19"`
+	Grants GrantChanges `json:"grants,omitempty"`
 }
 
 // DeleteSubnet removes a subnet. Conflict while a port has an address on it, unless that is autoconfigured.
@@ -40,7 +40,7 @@ type PutPort struct {
 	Port Port `json:"port"`
 	Bare bool `json:"bare,omitempty"`
 
-	Grants GrantChanges `json:"grants,omitempty" since:"19"`
+	Grants GrantChanges `json:"grants,omitempty"`
 }
 
 // DeletePort removes a port and frees its addresses. Removing one that an instance uses takes it off the instance.

@@ -28,7 +28,7 @@ type PutRouter struct {
 	Gateway *GatewayChange `json:"gateway,omitempty"` // nil leaves the gateway as it is
 
 	// Interface is added afterwards. If it is refused, so is the router.
-	Interface *AddRouterInterface `json:"interface,omitempty" since:"19"`
+	Interface *AddRouterInterface `json:"interface,omitempty"`
 }
 
 // GatewayChange sets a router's external gateway, or removes it if Network is empty.

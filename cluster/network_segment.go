@@ -54,11 +54,11 @@ type HostNetwork struct {
 
 	// ESPProbePassed says that the node has the key of a trial, and that every other node answers its
 	// encrypted probes of ESPProbeMTU bytes. That is 0 while no tunnel is in use.
-	ESPProbePassed bool `json:"esp_probe_passed,omitempty" since:"19"`
-	ESPProbeMTU    int  `json:"esp_probe_mtu,omitempty" since:"19"`
+	ESPProbePassed bool `json:"esp_probe_passed,omitempty"`
+	ESPProbeMTU    int  `json:"esp_probe_mtu,omitempty"`
 
 	// Addresses are those of all its interfaces, sorted. See View.HostAccess.
-	Addresses []string `json:"addresses,omitempty" since:"19"`
+	Addresses []string `json:"addresses,omitempty"`
 }
 
 // Reaches reports whether the node can attach ports to a network.

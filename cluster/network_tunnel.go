@@ -20,7 +20,7 @@ type TunnelSettings struct {
 	KeyLifetime time.Duration `json:"key_lifetime,omitempty"`
 
 	// Plain says that an administrator chose plain text. See View.TunnelEncryptionPending.
-	Plain bool `json:"plain,omitempty" since:"19"`
+	Plain bool `json:"plain,omitempty"`
 }
 
 // WithDefaults returns the values that are in effect.

@@ -31,7 +31,7 @@ type Node struct {
 	Roll     *NodeRoll         `json:"roll,omitempty"`    // shared between copies: replace it, never write into it
 	Offers   []DeviceOffer     `json:"offers,omitempty"`  // sorted by address
 
-	DeviceData []DeviceData `json:"device_data,omitempty" since:"19"`
+	DeviceData []DeviceData `json:"device_data,omitempty"`
 }
 
 // VoterPreference lets an operator pin whether a node may vote.
@@ -125,7 +125,7 @@ type HostFacts struct {
 	Plain     string `json:"plain,omitempty"`
 
 	// UnlockProblem says, in words, why an encrypted host may not boot unattended.
-	UnlockProblem string `json:"unlock_problem,omitempty" since:"19"`
+	UnlockProblem string `json:"unlock_problem,omitempty"`
 
 	// Reflinks says that local volumes can be copied with reflinks while in use.
 	Reflinks bool `json:"reflinks,omitempty"`

@@ -35,7 +35,7 @@ func (s nodeState) initCluster(o *InitCluster) ([]string, *Error) {
 	}
 	project.Revision, user.Revision = index, index
 	s.identity().putProject(&project)
-	s.t.meta.NetworksClosed = node.Commands >= CommandSet19
+	s.t.meta.NetworksClosed = node.Commands >= commandSet19
 	if o.NeutronDefaults {
 		s.startWithNeutronDefaults(project.ID)
 	}

@@ -39,7 +39,7 @@ func (n *Node) DeviceProject(d *HostDevice) ProjectID {
 }
 
 // recordDeviceData gives the storage devices of a claim to a project. It needs no gate, because no node reports a
-// device as storage before all have CommandSet19.
+// device as storage before all have commandSet19.
 func (s nodeState) recordDeviceData(c *HardwareClaim, project ProjectID) {
 	for _, claimed := range c.Devices {
 		old, _ := lookup(&s.t.nodes, c.Node)

@@ -56,7 +56,7 @@ type HostDevice struct {
 	Network bool   `json:"network,omitempty"`
 
 	// Storage means that the device or one of its companions can keep a guest's data. See DeviceData.
-	Storage bool `json:"storage,omitempty" since:"19"`
+	Storage bool `json:"storage,omitempty"`
 
 	Controller string `json:"controller,omitempty"` // the PCI function that a USB device is connected to
 

@@ -90,12 +90,12 @@ type Settings struct {
 	// that all HA instances can fail over. An instance that would use that capacity is not placed.
 	// 0 stands for the default of one node, unless NoReserve is set. See Reserve.
 	ReserveNodes int  `json:"reserve_nodes,omitempty"`
-	NoReserve    bool `json:"no_reserve,omitempty" since:"19"`
+	NoReserve    bool `json:"no_reserve,omitempty"`
 
 	// By default, the copies of each disk prefer different availability zones. SurviveZone also makes
 	// the reserve cover the loss of any one zone, and with SurviveHost copies ignore zones.
 	SurviveZone bool `json:"survive_zone,omitempty"`
-	SurviveHost bool `json:"survive_host,omitempty" since:"19"`
+	SurviveHost bool `json:"survive_host,omitempty"`
 
 	// GuestOverheadMiB is the memory that each new instance reserves on its node besides its flavor's.
 	// A change leaves existing instances as they are, so it overcommits no node.
@@ -128,7 +128,7 @@ type Settings struct {
 	RecycleBin time.Duration `json:"recycle_bin,omitempty"`
 
 	// PlainVolumeKeys accepts encrypted volumes on nodes' disks although a node stores their keys in plain text.
-	PlainVolumeKeys bool `json:"plain_volume_keys,omitempty" since:"19"`
+	PlainVolumeKeys bool `json:"plain_volume_keys,omitempty"`
 
 	// Former is the longest Dead of earlier settings whose leases may still be valid, or 0.
 	Former time.Duration `json:"former,omitempty"`

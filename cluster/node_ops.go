@@ -17,8 +17,8 @@ type InitCluster struct {
 	ShortLease bool `json:"short_lease,omitempty"` // sets Lease.Freeze to NewClusterFreeze
 
 	// TunnelSecret is the first secret of encrypted tunnels. PlainTunnels turns their encryption off.
-	TunnelSecret []byte `json:"tunnel_secret,omitempty" since:"19"`
-	PlainTunnels bool   `json:"plain_tunnels,omitempty" since:"19"`
+	TunnelSecret []byte `json:"tunnel_secret,omitempty"`
+	PlainTunnels bool   `json:"plain_tunnels,omitempty"`
 }
 
 // PutAuthority replaces the cluster's CA and keys. It is refused with Stale unless

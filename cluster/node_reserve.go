@@ -13,9 +13,6 @@ func (s Settings) Reserve() int {
 // node for the quorum.
 func (v *View) ReservedNodes() int {
 	t, hosts := tablesOf(v), 0
-	if !t.allKnow(CommandSet19) { // An operator could not yet turn the default off.
-		return t.chosen().ReserveNodes
-	}
 	for n := range v.Hypervisors() {
 		if n.Lost == nil && !n.Service.Disabled {
 			hosts++

@@ -52,7 +52,7 @@ type RollOptions struct {
 	Restores bool `json:"restores,omitempty"`
 
 	// MovesReplicas takes the replicas of running servers off a node before its reboot.
-	MovesReplicas bool `json:"moves_replicas,omitempty" since:"19"`
+	MovesReplicas bool `json:"moves_replicas,omitempty"`
 }
 
 // Includes reports whether a node has a turn in the roll.

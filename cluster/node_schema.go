@@ -68,7 +68,7 @@ func (nodeTables) commands() []commandDef {
 		op(kindWithdrawDevices, "WithdrawDevices", nodeState.withdrawDevices).
 			guards(commandSet15, keepsCopies, noServer),
 		op(kindReleaseDevices, "ReleaseDevices", nodeState.releaseDevices).
-			guards(CommandSet19, keepsCopies, noServer),
+			guards(commandSet19, keepsCopies, noServer),
 		op(kindControlRebalancing, "ControlRebalancing", nodeState.controlRebalancing).
 			guards(commandSet15, keepsCopies, noServer),
 		op(kindRebalance, "Rebalance", transactional(nodeState.rebalance)).

@@ -7,7 +7,7 @@ func (v *View) SpreadsCopies() bool { return tablesOf(v).spreadsCopies() }
 
 func (t *tables) spreadsCopies() bool {
 	s := t.chosen()
-	return s.SurviveZone || !s.SurviveHost && t.mayHaveZones() && t.allKnow(CommandSet19)
+	return s.SurviveZone || !s.SurviveHost && t.mayHaveZones() && t.allKnow(commandSet19)
 }
 
 // mayHaveZones reports whether the hosts can be in several zones, without a look at each of them.

@@ -215,7 +215,7 @@ func (t *tables) read(of meteredID) []meter {
 // settleMeters runs after every command, also after a refused one.
 func (s quotaState) settleMeters() {
 	if s.t.meta.Metered == 0 {
-		if s.t.meta.Time == 0 || s.t.nodes.Len() == 0 || !s.t.allKnow(CommandSet19) {
+		if s.t.meta.Time == 0 || s.t.nodes.Len() == 0 || !s.t.allKnow(commandSet19) {
 			return
 		}
 		s.t.meta.Metered, s.unmetered = s.t.meta.Time, s.t.meterable()

@@ -388,7 +388,7 @@ func TestStatement_BeginsWithTheUpgrade(t *testing.T) {
 	if w.now = w.now.Add(Day); w.s.View().StatementsFrom() != 0 || w.s.t.meters.Len() != 0 {
 		t.Fatal("usage is metered beside the last release")
 	}
-	w.knows(first, CommandSet19)
+	w.knows(first, commandSet19)
 	v := w.s.View()
 	lines := v.Statement(home, w.now.Month(), w.now.Add(time.Second))
 	if v.StatementsFrom() != w.now || len(lines) != 1 || lines[0].Used.VCPUs != 2000 || w.instance("a").LastPeriod().From != launched {

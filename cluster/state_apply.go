@@ -63,7 +63,7 @@ func (s *state) applyCommand(c *Command) (Result, error) {
 // advanceTime sets the state's time for a command. A proposer's clock that is behind neither turns it back nor
 // stops it, so the times in the records keep the order of the log after a clock was corrected.
 func (s *state) advanceTime(proposed Time) {
-	if proposed != 0 && proposed < s.t.meta.Time && s.t.allKnow(CommandSet19) {
+	if proposed != 0 && proposed < s.t.meta.Time && s.t.allKnow(commandSet19) {
 		s.t.meta.Time++
 	}
 	s.t.meta.Time = max(s.t.meta.Time, proposed)

@@ -152,7 +152,7 @@ func cannotUse(pool VolumeBackend) string { return "the node cannot use the pool
 func (t *tables) disputeVerdict(in *Instance, node NodeID, epoch uint64) CopyCondition {
 	sides, findings := cmp.Or(in.Copies.Dispute, in.dispute()).Sides, slices.Clone(in.Scrub().Last.Findings)
 	for i, f := range findings {
-		if f.Kind == FindingOutvoted && f.Node == sides[0].Node && t.allKnow(CommandSet19) {
+		if f.Kind == FindingOutvoted && f.Node == sides[0].Node && t.allKnow(commandSet19) {
 			findings[i] = ScrubFinding{Kind: FindingUndecided}
 		}
 	}

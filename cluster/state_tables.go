@@ -123,7 +123,7 @@ type meta struct {
 
 	NetworksClosed bool `json:"networks_closed,omitempty"` // closeNetworkDefaults has nothing to do
 
-	Metered Time `json:"metered,omitempty" since:"19"` // when the meters began; see settleMeters
+	Metered Time `json:"metered,omitempty"` // when the meters began; see settleMeters
 }
 
 const sep = "\x00"

@@ -4,10 +4,10 @@ package cluster
 // Node.Commands. All that one release changes in Apply shares one set: new kinds and fields, and
 // what Apply accepts or stores. Proposers and Apply use such a change only when AllKnow reports
 // that every node has the set; otherwise older nodes would stop or diverge.
-const CommandVersion = CommandSet19
+const CommandVersion = CommandSet20
 
-// CommandSet19 gates everything that 0.7.0 changes in Apply.
-const CommandSet19 uint32 = 19
+// CommandSet20 gates everything that 0.8.0 changes in Apply.
+const CommandSet20 uint32 = 20
 
 // Only Apply checks the sets up to MinCommandVersion, so that it replays a log as its release applied it.
 const (
@@ -21,4 +21,5 @@ const (
 	commandSet16 uint32 = 16 // 0.4.0
 	commandSet17 uint32 = 17 // 0.5.0
 	commandSet18 uint32 = 18 // 0.6.0
+	commandSet19 uint32 = 19 // 0.7.0
 )

@@ -7,7 +7,7 @@ import (
 
 // CheckVersion returns Conflict if some node could not read an op, and would stop at it. That is so
 // if the node lacks the gate of the op's kind, or the version of a field that is set. A field that
-// is newer than its command gives its version in a tag, such as `since:"19"`.
+// is newer than its command gives its version in a tag, such as `since:"20"`.
 //
 // Every command passes this check before it enters the log, and applyOp checks the gate again.
 func (v *View) CheckVersion(op Op) error {

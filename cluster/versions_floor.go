@@ -2,7 +2,7 @@ package cluster
 
 // MinCommandVersion is the oldest command set that this build runs beside: that of the last release. The stored
 // data of every earlier one still opens.
-const MinCommandVersion uint32 = 18
+const MinCommandVersion uint32 = 19
 
 // NodesBelowFloor returns the nodes whose records have a command set before MinCommandVersion.
 func (v *View) NodesBelowFloor() (all []*Node) {

@@ -64,7 +64,7 @@ func (t *tables) wantsCopy(v *Volume) bool {
 // copy would miss those writes.
 func (t *tables) projectAsksCopy(v *Volume) bool {
 	p, ok := t.projects.Get(v.Project)
-	return ok && p.HA() && v.Metadata[KeyReplicas] == "" && v.Restore == "" && !v.Backend().ClusterWide() && t.allKnow(CommandSet19)
+	return ok && p.HA() && v.Metadata[KeyReplicas] == "" && v.Restore == "" && !v.Backend().ClusterWide() && t.allKnow(commandSet19)
 }
 
 // HA reports whether the project has the property KeyHA. Its new servers then get HA, and its

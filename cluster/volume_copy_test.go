@@ -409,10 +409,10 @@ func TestVolumeCopy_IsTheDefaultInAProjectWithHA(t *testing.T) {
 		t.Error("a volume that declines a copy gets one")
 	}
 	w.do(&UpdateVolume{ID: "v", Metadata: &map[string]string{}})
-	if w.knows("n3", CommandSet19-1); wants() {
+	if w.knows("n3", commandSet19-1); wants() {
 		t.Error("it gets a copy before all nodes are upgraded")
 	}
-	w.knows("n3", CommandSet19)
+	w.knows("n3", commandSet19)
 	w.copies("n2")
 	w.do(&LoseNode{Node: first, By: operator})
 	w.at("v", "n2", "")

@@ -3,7 +3,7 @@ package cluster
 // ExposesVolumeKeys reports whether encrypted volumes in a backend lie beside their keys, and no
 // administrator has accepted that. Every node stores all keys, so one that is not encrypted reveals them.
 func (v *View) ExposesVolumeKeys(b VolumeBackend) bool {
-	if b.ClusterWide() || v.Settings().PlainVolumeKeys || !v.AllKnow(CommandSet19) {
+	if b.ClusterWide() || v.Settings().PlainVolumeKeys {
 		return false
 	}
 	for n := range v.Nodes() {

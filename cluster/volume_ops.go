@@ -6,7 +6,7 @@ package cluster
 // OverQuota beyond the project's limits.
 type CreateVolume struct {
 	Volume Volume       `json:"volume"`
-	Origin VolumeOrigin `json:"origin,omitzero" since:"19"` // of an imported volume
+	Origin VolumeOrigin `json:"origin,omitzero"` // of an imported volume
 }
 
 // UpdateVolume changes what a user, or with Status an administrator, may change at any time. A nil field stays as it is.
@@ -52,7 +52,7 @@ type AttachVolume struct {
 
 	// New is created first, as in CreateVolume, and has the ID Volume. It must have no source. If it
 	// cannot be attached, it is not created.
-	New *Volume `json:"new,omitempty" since:"19"`
+	New *Volume `json:"new,omitempty"`
 }
 
 // DetachVolume detaches a volume from an instance. The attachment is deleted when the instance's

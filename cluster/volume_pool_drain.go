@@ -63,7 +63,7 @@ func (t *tables) poolDrained(b VolumeBackend, node NodeID) bool {
 // drainedOnlyOn reports whether a pool has a drain for one node. Copies then go to other nodes.
 func (t *tables) drainedOnlyOn(b VolumeBackend, node NodeID) bool {
 	_, ok := t.drainedPools.Get(key(b.name, string(node)))
-	return ok && (b.named() || t.allKnow(CommandSet19))
+	return ok && (b.named() || t.allKnow(commandSet19))
 }
 
 // ReplicaInDrainedPool reports whether a replica must leave its node for the drain of a pool there.

@@ -33,7 +33,7 @@ type nodePool struct {
 func (v *View) NodePools(node NodeID) NodePools { return tablesOf(v).nodePools(node) }
 
 func (t *tables) nodePools(node NodeID) (all NodePools) {
-	if t.drainedPools.Len() > 0 && t.allKnow(CommandSet19) {
+	if t.drainedPools.Len() > 0 && t.allKnow(commandSet19) {
 		all.defaultDraining = t.poolDrained(DefaultBackend(), "")
 		all.defaultDrainingHere = t.drainedOnlyOn(DefaultBackend(), node)
 	}
@@ -188,7 +188,7 @@ func (t *tables) poolFreeGiB(b VolumeBackend, node NodeID) int64 {
 
 func (t *tables) poolDrains(b VolumeBackend) bool {
 	p, ok := t.storagePools.Get(b.name)
-	return ok && p.Draining || t.poolDrained(b, "") && t.allKnow(CommandSet19)
+	return ok && p.Draining || t.poolDrained(b, "") && t.allKnow(commandSet19)
 }
 
 // CheckPoolSpace returns the error with which Apply would refuse gib more in a pool on a node. It

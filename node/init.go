@@ -113,10 +113,9 @@ func (c *Config) bootstrapState(cfg raftfsm.Config, f founder) ([][]byte, error)
 	}
 	op := first.Op.(*cluster.InitCluster)
 	op.GuestOverheadMiB = c.Capacity.GuestOverheadMiB
-	if f.node.Commands >= cluster.CommandSet19 {
-		if op.PlainTunnels = c.PlainTunnels; !c.PlainTunnels {
-			op.TunnelSecret = randomBytes(cluster.TunnelSecretLength)
-		}
+	op.PlainTunnels = c.PlainTunnels
+	if !c.PlainTunnels {
+		op.TunnelSecret = randomBytes(cluster.TunnelSecretLength)
 	}
 	return op.Authority.GossipKeys, raftfsm.Bootstrap(cfg, first)
 }

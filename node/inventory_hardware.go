@@ -38,9 +38,6 @@ func (i *inventory) addHardware(ctx context.Context, view *cluster.View, n, have
 		problem = fmt.Sprintf("running guests cannot be moved off the dedicated CPUs: %v", err)
 	}
 	found.Devices = reportedDevices(found.Devices, have.Offers)
-	for i := range found.Devices {
-		found.Devices[i].Storage = found.Devices[i].Storage && view.AllKnow(cluster.CommandSet19)
-	}
 	n.Host.Inventory = divideCPUs(found, shared, wanted, n.Capacity.ReservedMemoryMiB)
 	n.Capacity.ReservedVCPUs = int64(len(all) - len(shared))
 	for _, cell := range found.Cells {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/netip"
-	"sync"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -128,9 +127,6 @@ func (n *node) balancerTraffic(ctx context.Context, at cluster.NodeID, id cluste
 }
 
 func (w *networking) run(ctx context.Context) {
-	var upgrade sync.WaitGroup
-	defer upgrade.Wait()
-	upgrade.Go(func() { w.reportAfterUpgrade(ctx, cluster.CommandSet19) })
 	if w.loop != nil {
 		w.loop.Run(ctx)
 	} else if w.without.Ready {
@@ -145,23 +141,6 @@ func (w *networking) confirmEncryption(ctx context.Context) {
 		if next := view.TunnelEncryption().Step; next != step {
 			step = next
 			w.factsChanged()
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// reportAfterUpgrade has the facts reported as soon as every node can store those that a
-// version of the command set has added, and not only with the next inventory.
-func (w *networking) reportAfterUpgrade(ctx context.Context, version uint32) {
-	for {
-		view, changed := w.latest()
-		if view.Authority() != nil && view.AllKnow(version) {
-			w.factsChanged()
-			return
 		}
 		select {
 		case <-changed:

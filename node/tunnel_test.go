@@ -44,17 +44,6 @@ func TestInit_EncryptsTunnels(t *testing.T) {
 	}
 }
 
-func TestUpgrade_TurnsTunnelEncryptionOn(t *testing.T) {
-	l := newLAN(t)
-	older := l.config(1)
-	older.commands = cluster.CommandSet19 - 1
-	if _, err := Init(older); err != nil {
-		t.Fatal(err)
-	}
-	n1 := l.run(l.config(1))
-	l.until("encryption is on", func() bool { return n1.encryptionIs("private networks are encrypted between nodes") })
-}
-
 func (r *running) replicatedState(t *testing.T) *cluster.View {
 	t.Helper()
 	_, state, err := cluster.ReadBackup(bytes.NewReader(r.backup(t)))

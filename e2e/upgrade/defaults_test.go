@@ -13,11 +13,11 @@ import (
 )
 
 // Three nodes of 0.6.0 have default settings, so a guest behind a router is open, reaches a host and
-// asks the hosts' DNS server. It keeps all that through the upgrade and loses no packet. A new server
-// on the same network is closed, and one command closes the old one.
+// asks the hosts' DNS server. It keeps all that through the upgrades to 0.7.0 and to this build, and
+// loses no packet. A new server on the same network is closed, and one command closes the old one.
 func TestUpgrade_KeepsOpenPortsOpenAndClosesNewOnes(t *testing.T) {
 	t.Parallel()
-	today := harness.NeedHosts(t)
+	today, between := harness.NeedHosts(t), buildRelease(t, "0.7.0")
 	s := harness.NewCluster(t, cloud.Options{Nodes: 3, Outside: true, Binary: buildRelease(t, "0.6.0")})
 	lan, private := s.CreateClosedCloudResources(harness.BuildSSH(t)), s.NewPrivateNetwork("private", "10.0.0.0/24")
 	s.NewKeyPair("me")
@@ -49,11 +49,13 @@ func TestUpgrade_KeepsOpenPortsOpenAndClosesNewOnes(t *testing.T) {
 	defer connection.Close()
 	peer.Command("ping -i 0.1 old >/pings 2>&1 &")
 
-	for _, n := range s.Nodes {
-		s.Must(n.Daemon.Stop(harness.StopGrace))
-		n.Binary = today
-		s.Must(n.Start(s.Ctx))
-		s.Must(s.WaitEnabled(s.Ctx))
+	for _, binary := range []string{between, today} {
+		for _, n := range s.Nodes {
+			s.Must(n.Daemon.Stop(harness.StopGrace))
+			n.Binary = binary
+			s.Must(n.Start(s.Ctx))
+			s.Must(s.WaitEnabled(s.Ctx))
+		}
 	}
 	s.Eventually("the status names the open ports", harness.MemberLimit, func() error {
 		if out, _ := s.Nodes[0].Kilonova(s.Ctx, "status"); !strings.Contains(out, "revoke-kept open-ingress") {

@@ -98,6 +98,6 @@ func (c *backupCall) cancelRestore() (any, error) {
 		return nil, err
 	}
 	// The server may start before the command is applied.
-	_, err = c.change(&cluster.CancelRestore{Server: in.ID, KeepWrites: !discard && c.view.AllKnow(cluster.CommandSet19)})
+	_, err = c.change(&cluster.CancelRestore{Server: in.ID, KeepWrites: !discard})
 	return nil, err
 }

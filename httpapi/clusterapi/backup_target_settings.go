@@ -95,8 +95,8 @@ type BackupTargetPolicy struct {
 	IgnoreTakeovers    bool  `json:"ignore_takeovers"`     // the cluster that writes to the target cannot stop servers here
 }
 
-func describePolicy(view *cluster.View, p cluster.BackupTargetPolicy) BackupTargetPolicy {
-	return BackupTargetPolicy{int64(view.KeepsDeleted(p) / time.Second), p.ObjectLock, p.Bandwidth, p.IgnoreTakeovers}
+func describePolicy(p cluster.BackupTargetPolicy) BackupTargetPolicy {
+	return BackupTargetPolicy{int64(p.KeepsDeleted() / time.Second), p.ObjectLock, p.Bandwidth, p.IgnoreTakeovers}
 }
 
 // policyOver returns the policy that results from changing p.

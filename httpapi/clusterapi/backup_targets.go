@@ -117,7 +117,7 @@ func (c *backupCall) describeTarget(t *cluster.BackupTarget) BackupTarget {
 		Status: "available", Fault: h.Fault, StoredBytes: h.StoredBytes,
 		Verifying: h.VerifyRequested != 0, Collecting: h.CollectRequested != 0, CollectFault: h.CollectFault,
 		LastVerified: optionalTime(h.LastVerified), LastCollected: optionalTime(h.LastCollected), Created: t.Created.Std(),
-		RepositoryID: t.Repository, ReadOnly: t.ReadOnly, BackupTargetPolicy: describePolicy(c.view, t.Policy),
+		RepositoryID: t.Repository, ReadOnly: t.ReadOnly, BackupTargetPolicy: describePolicy(t.Policy),
 	}
 	out.VerifyDays, out.VerifyFault, out.WaitingBytes = t.VerifyInterval(), c.view.VerifyFault(t), h.WaitingBytes
 	out.LockFault, out.Adopted = c.view.LockFault(t), h.IsAdopted()

@@ -317,7 +317,7 @@ func (c *backupCall) deleteBackup() (any, error) {
 		err = cluster.Errorf(cluster.Forbidden, "Only administrators can delete the copy of a backup.")
 	}
 	if err == nil {
-		op := c.view.BackupDeletion(b, c.admin)
+		op := c.view.BackupDeletion(b)
 		op.Force, op.Purge = force, purge
 		_, err = c.change(op)
 	}

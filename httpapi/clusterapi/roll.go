@@ -162,6 +162,6 @@ func (s *server) rollOptions(req NewRoll, view *cluster.View) (o cluster.RollOpt
 	if !o.Reboot && (!o.Update || o.NoReboot) {
 		return o, nil
 	}
-	o.MovesReplicas = !req.AllowNoHA && view.AllKnow(cluster.CommandSet19)
+	o.MovesReplicas = !req.AllowNoHA
 	return o, s.checkRoll(view, o, req.AllowNoHA)
 }

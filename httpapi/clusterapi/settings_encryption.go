@@ -71,17 +71,12 @@ func (r *statusReport) checkTunnels() {
 }
 
 // changeEncryption applies the requested changes of the encryption to tunnel settings.
-func (s *Settings) changeEncryption(view *cluster.View, next *cluster.TunnelSettings) (err error) {
-	present := next.WithDefaults()
+func (s *Settings) changeEncryption(next *cluster.TunnelSettings) (err error) {
 	if s.TunnelEncryption != "" {
 		if next.Encrypt, err = usertext.Bool(s.TunnelEncryption); err != nil {
 			return cluster.Errorf(cluster.Invalid, "tunnel_encryption is %.40q: want on or off", s.TunnelEncryption)
 		}
-		upgraded := view.AllKnow(cluster.CommandSet19)
-		if !next.Encrypt && !present.Encrypt && !upgraded {
-			return cluster.Errorf(cluster.Conflict, "The tunnels are not encrypted, but that cannot be stored as your choice until all nodes are upgraded.")
-		}
-		next.Plain = !next.Encrypt && upgraded
+		next.Plain = !next.Encrypt
 	}
 	if s.TunnelKeyLifetime != "" {
 		if next.KeyLifetime, err = time.ParseDuration(s.TunnelKeyLifetime); err != nil || next.KeyLifetime < cluster.MinTunnelKeyLifetime {

@@ -40,7 +40,7 @@ func (s *Settings) changeTunnel(v *cluster.View) (cluster.TunnelSettings, error)
 				s.VNIRange, cluster.FirstVNI, cluster.LastVNI)
 		}
 	}
-	if err := s.changeEncryption(v, &next); err != nil {
+	if err := s.changeEncryption(&next); err != nil {
 		return next, err
 	}
 	if next.WithDefaults() == present.WithDefaults() {

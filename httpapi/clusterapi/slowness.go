@@ -106,7 +106,7 @@ func (s *server) explainSlowness(r *http.Request) (any, error) {
 		return nil, err
 	}
 	q.steps, q.step = stepsOf(usage, q.from, q.to), time.Duration(usage.Step)*time.Second
-	out.Measured, out.Notes = len(q.steps) > 0, q.unchecked(usage)
+	out.Measured, out.Notes = len(q.steps) > 0, q.unchecked()
 	if out.Measured {
 		out.Causes = append(append(out.Causes, q.measuredCauses()...), q.operations(out.To)...)
 		slices.SortStableFunc(out.Causes, func(a, b Cause) int { return cmp.Compare(b.weight, a.weight) })
@@ -116,13 +116,9 @@ func (s *server) explainSlowness(r *http.Request) (any, error) {
 }
 
 // unchecked says which causes could have gone unnoticed.
-func (q *inquiry) unchecked(usage Usage) []string {
-	_, upgraded := usage.Series["cpu_wait"]
-	switch {
-	case len(q.steps) == 0:
+func (q *inquiry) unchecked() []string {
+	if len(q.steps) == 0 {
 		return []string{"It has no samples in this period: it did not run, or has only just started."}
-	case !upgraded:
-		return []string{"Its host runs an earlier release, which measures only CPU use and disk latency."}
 	}
 	notes := []string{}
 	for _, n := range [][2]string{

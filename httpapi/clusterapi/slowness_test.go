@@ -105,7 +105,7 @@ func TestSlowness_RanksCauses(t *testing.T) {
 			t.Errorf("%v: want %q with %q, got %s", c.figures, c.want, c.says, body)
 		}
 	}
-	for says, f := range map[string]figures{"earlier release": {"cpu": 0.1}, `"measured":false`: nil, "no guest agent": {"cpu": 0, "cpu_wait": 0}} {
+	for says, f := range map[string]figures{"Waiting for a CPU was not measured": {"cpu": 0.1}, `"measured":false`: nil, "no guest agent": {"cpu": 0, "cpu_wait": 0}} {
 		usage.figures = f
 		if _, body := a.slowness("demo", ""); !strings.Contains(body, says) {
 			t.Errorf("%v: want %q in %s", f, says, body)

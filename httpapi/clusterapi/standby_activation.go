@@ -88,8 +88,6 @@ func (c *backupCall) activateStandby() (any, error) {
 		a.NotBefore = cluster.At(*asked.NotBefore)
 	}
 	switch {
-	case a.Handover != "" && !c.view.AllKnow(cluster.CommandSet19):
-		return nil, cluster.Errorf(cluster.Conflict, "This cluster cannot take a handover until all its nodes are upgraded.")
 	case asked.DryRun:
 		out := describeStandby(c.view, sb)
 		out.setTrial(restore.CheckActivation(c.view, sb, a))

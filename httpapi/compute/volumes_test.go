@@ -322,9 +322,6 @@ func TestVolumes_AreCreatedAndAttachedOrNeither(t *testing.T) {
 	l.act("demo", "2.1", id, object{"lock": nil}).want(202)
 	add(object{"size": 1}).fails(409, "is locked")
 	l.act("demo", "2.1", id, object{"unlock": nil}).want(202)
-	l.setHost(cluster.CommandSet19 - 1)
-	add(object{"size": 1}).fails(409, "until all nodes are upgraded")
-	l.setHost(cluster.CommandVersion)
 	if a := l.do("demo", "", "GET", "/os-volumes", nil).want(200); a.count("volumes") != 0 {
 		t.Fatalf("the refusals have left %s", a.body)
 	}

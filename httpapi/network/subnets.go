@@ -193,7 +193,7 @@ func readNewSubnet(r *http.Request, v *cluster.View, c *rest.Caller, a attribute
 	if err := cmp.Or(err, chooseRange(v, c, a, put), applyIPv6Modes(a, n), applySubnet(a, n)); err != nil {
 		return err
 	}
-	if c.Admin() && !a.has(routable) && n.Pool == "" && ipVersion(n.CIDR) == 6 && v.AllKnow(cluster.CommandSet19) {
+	if c.Admin() && !a.has(routable) && n.Pool == "" && ipVersion(n.CIDR) == 6 {
 		put.Grants[cluster.GrantRoutable] = true
 	}
 	if n.CIDR == "" {

@@ -142,7 +142,7 @@ func (c *Client) GuestLoads(ctx context.Context, node cluster.NodeID) (map[clust
 	return out, err
 }
 
-// UsageDetails calls GuestLoadStore.Details on a node. It fails on one that runs 0.6.0.
+// UsageDetails calls GuestLoadStore.Details on a node.
 func (c *Client) UsageDetails(ctx context.Context, node cluster.NodeID, id cluster.InstanceID, span string, from, to int64) (UsageDetails, error) {
 	var out UsageDetails
 	query := url.Values{"instance": {string(id)}, "range": {span}, "from": {fmt.Sprint(from)}, "to": {fmt.Sprint(to)}}

@@ -189,7 +189,7 @@ func (c *call) deleteBackup() error {
 			return err
 		}
 	}
-	return c.then(c.View.BackupDeletion(b, c.Caller.Admin()), http.StatusAccepted)
+	return c.then(c.View.BackupDeletion(b), http.StatusAccepted)
 }
 
 func (c *call) actOnBackup() error {
@@ -208,7 +208,7 @@ func (c *call) actOnBackup() error {
 		if err := c.admin("volume_extension:backup_admin_actions:force_delete"); err != nil {
 			return err
 		}
-		op := c.View.BackupDeletion(b, true)
+		op := c.View.BackupDeletion(b)
 		op.Force = true
 		return c.then(op, http.StatusAccepted)
 	}

@@ -132,7 +132,7 @@ func (c *collector) probe(ctx context.Context, view *cluster.View, t *cluster.Ba
 	report := cluster.ReportBackupTarget{Checked: true, Disk: t.Health.Disk, DataDisk: t.Health.DataDisk}
 	if err == nil {
 		report.Disk = shareddir.DiskOf(c.cfg.Node, t.Dir)
-		report.DataDisk = report.Disk != "" && report.Disk == shareddir.DiskOf(c.cfg.Node, c.cfg.DataDir) && view.AllKnow(cluster.CommandSet19)
+		report.DataDisk = report.Disk != "" && report.Disk == shareddir.DiskOf(c.cfg.Node, c.cfg.DataDir)
 	}
 	sameFault := (err != nil) == (t.Health.Fault != "") && (err == nil || c.describe(view, err) == t.Health.Fault)
 	if sameFault && report.Disk == t.Health.Disk && report.DataDisk == t.Health.DataDisk || ctx.Err() != nil {

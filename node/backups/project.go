@@ -63,11 +63,7 @@ func (d *projectDescriptions) find(b *cluster.Backup) ([]byte, bool) {
 }
 
 // isFollowed reports whether another backup of the project is about to be taken to the same target.
-// A node on 0.6.0 could not restore the project from a shared description, so it also waits for those.
 func isFollowed(view *cluster.View, b *cluster.Backup) bool {
-	if !view.AllKnow(cluster.CommandSet19) {
-		return false
-	}
 	for newest := range view.Backups(cluster.BackupQuery{Project: b.Project, Target: b.Target}) {
 		if newest.ID == b.ID {
 			return false

@@ -29,9 +29,7 @@ type DNS struct {
 // resolverFor returns the router that asks its external network's DNS servers for a network's guests.
 // Without one, useHost says whether the host's own servers answer them.
 func (d *DNS) resolverFor(view *cluster.View, id cluster.NetworkID) (router *cluster.Router, useHost bool) {
-	allowed := d.HostResolver == nil || *d.HostResolver
-	// Until all nodes are upgraded, there are no grants, and a router's node may not answer.
-	if allowed && (d.HostResolver != nil || !view.AllKnow(cluster.CommandSet19)) {
+	if d.HostResolver != nil && *d.HostResolver {
 		return nil, true
 	}
 	useHost = hasHostDNS(view, id)
@@ -44,7 +42,7 @@ func (d *DNS) resolverFor(view *cluster.View, id cluster.NetworkID) (router *clu
 		}
 		useHost = useHost || hasHostDNS(view, r.Gateway.Network)
 	}
-	return nil, allowed && useHost
+	return nil, useHost && d.HostResolver == nil
 }
 
 func hasHostDNS(view *cluster.View, id cluster.NetworkID) bool {

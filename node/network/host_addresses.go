@@ -45,8 +45,8 @@ func (l *Loop) protectHost() (faults []string) {
 }
 
 // hostAddresses returns the addresses for the node's record. That stands in until they have been read.
-func (l *Loop) hostAddresses(view *cluster.View, self *cluster.Node) []string {
-	if addresses := l.addresses.Load(); addresses != nil && view.AllKnow(cluster.CommandSet19) {
+func (l *Loop) hostAddresses(self *cluster.Node) []string {
+	if addresses := l.addresses.Load(); addresses != nil {
 		return *addresses
 	}
 	return self.Host.Network.Addresses

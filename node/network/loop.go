@@ -221,7 +221,7 @@ func (l *Loop) Facts() cluster.HostNetwork {
 		if tunnel.address != l.Tunnel.Bind {
 			facts.Tunnel = tunnel.address.String()
 		}
-		facts.Addresses = l.hostAddresses(view, self)
+		facts.Addresses = l.hostAddresses(self)
 		facts.EncryptionStep, facts.EncryptionEpoch = self.Host.Network.EncryptionStep, self.Host.Network.EncryptionEpoch
 		l.encryption.report(&facts)
 	}

@@ -17,7 +17,7 @@ import (
 // hostsChanged updates what guests may reach of the hosts, and reports whether that has changed.
 func (p *planner) hostsChanged(view *cluster.View, nodesChanged bool) bool {
 	var inputs strings.Builder
-	fmt.Fprint(&inputs, view.AllKnow(cluster.CommandSet19), view.Settings().APIAddress)
+	fmt.Fprint(&inputs, view.Settings().APIAddress)
 	for e := range view.Endpoints() {
 		fmt.Fprint(&inputs, " ", e.ID, e.Revision)
 	}

@@ -123,9 +123,6 @@ func (p *planner) updateClaims(view *cluster.View, networks set[cluster.NetworkI
 
 // routablePrefixes returns the IPv6 prefixes that a router lets out.
 func (p *planner) routablePrefixes(view *cluster.View, r *cluster.Router) (prefixes []netip.Prefix) {
-	if !view.AllKnow(cluster.CommandSet19) { // The grants do not exist yet.
-		return []netip.Prefix{netip.PrefixFrom(netip.IPv6Unspecified(), 0)}
-	}
 	for _, c := range p.claims[r.ID] {
 		if c.routable && c.prefix.Addr().Is6() {
 			prefixes = append(prefixes, c.prefix)

@@ -34,10 +34,6 @@ func (j *job) grow(ctx context.Context, o *outcome) error {
 			}
 		}
 	}
-	if o.warning != "" && !j.view.AllKnow(cluster.CommandSet19) {
-		j.loop.Log.Warn("failed to bring new vCPUs or memory online, leaving that to the guest", "instance", j.id, "why", o.warning)
-		o.warning = ""
-	}
 	if err == nil {
 		err = j.growRootDisk(ctx)
 	}

@@ -108,9 +108,6 @@ func (s *scanner) lookForActivations(ctx context.Context, view *cluster.View) {
 // before it. A new notice causes another scan, so that one has listed all the backups that the notice names.
 func (s *scanner) readHandovers(ctx context.Context, began *cluster.View, target *cluster.BackupTarget) error {
 	view, _ := s.cfg.Cluster.Latest()
-	if !view.AllKnow(cluster.CommandSet19) {
-		return nil
-	}
 	repo, err := backups.Open(ctx, view, target)
 	if err != nil {
 		return err

@@ -255,9 +255,7 @@ func describe(ctx context.Context, view *cluster.View, repo *backups.Repository,
 		server.Spec.Boot.Hardware = min(server.Spec.Boot.Hardware, view.NewHardwareVersion())
 		server.Spec.Scheduling.OverheadMiB = view.Settings().GuestOverheadMiB
 	}
-	if b.Times.Lead = 0; view.AllKnow(cluster.CommandSet19) {
-		b.Times.Lead = max(0, b.Times.Data.Sub(cluster.At(time.Now())))
-	}
+	b.Times.Lead = max(0, b.Times.Data.Sub(cluster.At(time.Now())))
 	b.Stored.Manifest, b.Stored.Project, b.Stored.Disks = m.ID, cluster.ProjectID(m.Project), nil
 	for _, d := range m.Disks {
 		if d.Name != cluster.BackupFirmwareDisk && d.Name != cluster.BackupProjectDisk {

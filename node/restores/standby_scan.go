@@ -48,9 +48,7 @@ func (s *scanner) describeStandbys(ctx context.Context, began *cluster.View, tar
 			if newest, op.Data = b.ID, b.Times.Data; newest != read[sb.ID] || before != 0 {
 				op.Saved, err = savedProject(ctx, view, b)
 			}
-			if view.AllKnow(cluster.CommandSet19) {
-				op.Cluster = b.Saved.Cluster
-			}
+			op.Cluster = b.Saved.Cluster
 		} else if err == nil && now.Saved != nil && before == 0 {
 			err = errors.New("it has no backup of the project")
 		}
@@ -82,9 +80,6 @@ func savedProject(ctx context.Context, view *cluster.View, b *cluster.Backup) (*
 	}
 	if saved != nil {
 		saved.Replaced = nil // A standby only leaves them out.
-		if !view.AllKnow(cluster.CommandSet19) {
-			saved.Balancers, saved.DefaultGroup = nil, ""
-		}
 	}
 	return saved, err
 }

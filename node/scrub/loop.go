@@ -121,7 +121,7 @@ func (s *Scrubber) advance(ctx context.Context, view *cluster.View, in *cluster.
 	same := cluster.SameFiles(c.Copies, copies)
 	c.Unbroken = c.Unbroken && same
 	if c.Disk == "" || detached || len(c.Findings) > 0 && !same || !c.Unbroken && view.AwaitsComparison(in) {
-		c.ScrubProgress = cluster.ScrubProgress{Unbroken: view.AllKnow(cluster.CommandSet19)}
+		c.ScrubProgress = cluster.ScrubProgress{Unbroken: true}
 	}
 	c.Copies = copies
 	report, steps := &cluster.ReportScrub{ID: in.ID}, 0

@@ -32,9 +32,7 @@ type Encryption struct {
 // Observe fills in the facts of a node's record, and stores its recovery key if the state has another.
 func (e Encryption) Observe(ctx context.Context, view *cluster.View, n *cluster.Node) error {
 	dataDir := resolve(ctx, e.DataDir)
-	if n.Host.UnlockProblem = ""; view.AllKnow(cluster.CommandSet19) {
-		n.Host.UnlockProblem = printable.Text(e.Host.UnlockProblem(dataDir), 200)
-	}
+	n.Host.UnlockProblem = printable.Text(e.Host.UnlockProblem(dataDir), 200)
 	if n.Host.Encrypted, n.Host.Plain = false, ""; !e.Host.IsEncrypted(dataDir) {
 		return nil
 	}

@@ -81,8 +81,8 @@ func TestEncoding_ReadsAndWritesTheFormatWithoutIOPS(t *testing.T) {
 	}
 }
 
-// The file was written by 0.6.0. Its series are read, and can be written for such a node again.
-func TestEncoding_ReadsAndWritesTheFormatWithoutWaits(t *testing.T) {
+// The file was written by 0.6.0. Its series are read, and the later ones are unknown.
+func TestEncoding_ReadsTheFormatWithoutWaits(t *testing.T) {
 	stored, err := os.ReadFile("testdata/usage-0.6.0.bin")
 	if err != nil {
 		t.Fatal(err)
@@ -94,7 +94,4 @@ func TestEncoding_ReadsAndWritesTheFormatWithoutWaits(t *testing.T) {
 	hour := all["vm"][hourSpan].render(spans[hourSpan], seriesCount, epoch.Add(Interval))
 	wantTail(t, plain(hour.Series["disk_write_latency"]), -1, 11, 11)
 	wantTail(t, plain(hour.Series["cpu_wait"]), -1, -1, -1)
-	if string(latencyFormat.encode(all)) != string(stored) {
-		t.Error("the history is encoded differently than 0.6.0 did")
-	}
 }

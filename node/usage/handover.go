@@ -103,18 +103,10 @@ func (r *Recorder) handOver(ctx context.Context, node cluster.NodeID, ids []clus
 		for _, id := range part {
 			batch[id] = r.histories.of(id)
 		}
-		var encodings [len(formats)][]byte
-		for i, f := range formats {
-			encodings[i] = f.encode(batch)
-		}
+		encoded := currentFormat.encode(batch)
 		r.mu.Unlock()
 		limited, cancel := context.WithTimeout(ctx, peerTimeout)
-		var err error
-		for _, b := range encodings { // A node that is not upgraded yet refuses the newer formats.
-			if err = r.cfg.Peers.HandOverUsage(limited, node, b); cluster.CodeOf(err) != cluster.Invalid {
-				break
-			}
-		}
+		err := r.cfg.Peers.HandOverUsage(limited, node, encoded)
 		cancel()
 		if err != nil {
 			return err

@@ -125,8 +125,7 @@ func (t *tracer) isRoutable(r *cluster.Router) bool {
 		}
 	}
 	grant, ok := t.view.NetworkGrant(cluster.GrantRoutedPrefixes, string(r.ID))
-	return !t.view.AllKnow(cluster.CommandSet19) ||
-		ok && slices.ContainsFunc(grant.Values, func(prefix string) bool { return contains(prefix, t.source) })
+	return ok && slices.ContainsFunc(grant.Values, func(prefix string) bool { return contains(prefix, t.source) })
 }
 
 // routerRoute returns a router's route to an address. Of two routes with one prefix, a subnet wins
