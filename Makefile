@@ -81,8 +81,8 @@ test: ## run the gate: lint, unit tests, simulated nodes, a real guest (root)
 	@$(SUITE) gate
 
 # These targets enter a release of Debian themselves, so they stay outside HOSTS.
-test-release test-changed soak test-readme: SHELL := /bin/bash
-test-release test-changed soak test-readme: .SHELLFLAGS := -euo pipefail -c
+test-release test-changed soak unproved test-readme: SHELL := /bin/bash
+test-release test-changed soak unproved test-readme: .SHELLFLAGS := -euo pipefail -c
 RUNNER = $(BUILD) -o bin/runner ./e2e/internal/runner && $(WITH_GO) exec bin/runner \
 	-hosts $(or $(HOSTS),debian13) -tests '$(value TESTS)' $(if $(LANES),-lanes $(LANES)) $(if $(LIST),-list)
 
@@ -95,8 +95,12 @@ test-changed: deps ## run the slow tests of what changed since the commit SINCE,
 	@$(RUNNER) -since '$(SINCE)' -minutes $(or $(MINUTES),30) changed
 
 .PHONY: soak
-soak: deps ## run a sample of the tests that the release check leaves out, with a new seed, for MINUTES=60 (root)
+soak: deps ## run the unproved tests, and then a sample of the others, with a new seed, for MINUTES=60 (root)
 	@$(RUNNER) -seed $(or $(SEED),0) -minutes $(or $(MINUTES),60) soak
+
+.PHONY: unproved
+unproved: ## list the slow tests that have not passed since the last release, and fail if there is one
+	@$(RUNNER) unproved
 
 .PHONY: test-unit
 test-unit: ## run the tests that need neither root nor libvirt

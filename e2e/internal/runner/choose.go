@@ -16,9 +16,6 @@ import (
 // olderHosts is the other supported release, on which the soak repeats the release check.
 const olderHosts = "debian12"
 
-// overdueAfter is the age of its last run at which a row that fits into no soak is taken anyway.
-const overdueAfter = 7 * 24 * time.Hour
-
 // estimate returns the time that jobs take: first those that run alone, then the others in lanes.
 func estimate(jobs []*job, lanes int) time.Duration {
 	var alone, shared, longest time.Duration
@@ -58,10 +55,12 @@ func (r *runner) named(jobs []*job) ([]*job, error) {
 	return jobs, nil
 }
 
+func (r *runner) limit() time.Duration { return time.Duration(r.minutes) * time.Minute }
+
 // fit takes jobs in their order while they fit into -minutes.
 func (r *runner) fit(jobs []*job) (chosen, left []*job) {
 	for _, j := range jobs {
-		if estimate(append(chosen, j), r.lanes) <= time.Duration(r.minutes)*time.Minute {
+		if estimate(append(chosen, j), r.lanes) <= r.limit() {
 			chosen = append(chosen, j)
 		} else {
 			left = append(left, j)
@@ -140,15 +139,15 @@ func (r *runner) chooseChanged() ([]*job, error) {
 	return chosen, nil
 }
 
-// chooseSoak takes the failed rows first, then those of every soak, then those whose subjects changed
-// since their last run, and then those that have not run for longest. It adds one overdue long row.
+// chooseSoak takes the failed rows first, then the unproved ones, then those of every soak, then those
+// whose subjects changed since their last run, and then those that have not run for longest.
 func (r *runner) chooseSoak(newSeed uint64) ([]*job, error) {
 	jobs := r.jobs(plan.Soak)
-	for _, j := range r.jobs(plan.Release) {
-		if j.last.Failed || j.name == r.tests {
+	for _, j := range r.jobs(plan.Gate, plan.Release) {
+		if j.last.Failed || j.name == r.tests || !r.proof.proved[j.name] {
 			jobs = append(jobs, j)
 		}
-		if !j.Has("hosts") && j.hosts != olderHosts {
+		if j.Tier == plan.Release && !j.Has("hosts") && j.hosts != olderHosts {
 			older := r.newJob(j.Row, olderHosts)
 			older.name += " on " + olderHosts
 			jobs = append(jobs, older)
@@ -164,14 +163,16 @@ func (r *runner) chooseSoak(newSeed uint64) ([]*job, error) {
 		switch {
 		case j.last.Failed:
 			j.reason, j.next.Seed = "it failed", cmp.Or(r.seed, j.last.Seed)
+		case j.name == j.Name() && !r.proof.proved[j.name]:
+			j.reason, class[j] = "it has not passed since the last release", 1
 		case j.Has("always"):
-			j.reason, class[j] = "every soak runs it", 1
+			j.reason, class[j] = "every soak runs it", 2
 		case j.last.Ended.IsZero():
-			j.reason, class[j] = "it has never run", 3
+			j.reason, class[j] = "it has never run on this machine", 4
 		case j.last.SubjectKey != j.next.SubjectKey:
-			j.reason, class[j] = "its subject changed", 2
+			j.reason, class[j] = "its subject changed", 3
 		default:
-			j.reason, class[j] = "it last ran on "+j.last.Ended.Format(time.DateOnly), 3
+			j.reason, class[j] = "it last ran on "+j.last.Ended.Format(time.DateOnly), 4
 		}
 		j.last.Key = "" // The soak runs a row again even if it has passed.
 	}
@@ -182,28 +183,8 @@ func (r *runner) chooseSoak(newSeed uint64) ([]*job, error) {
 	rand.New(rand.NewPCG(cmp.Or(r.seed, newSeed), 0)).Shuffle(len(jobs), func(a, b int) { jobs[a], jobs[b] = jobs[b], jobs[a] })
 	slices.SortStableFunc(jobs, func(a, b *job) int { return cmp.Or(class[a]-class[b], a.last.Ended.Compare(b.last.Ended)) })
 	chosen, left := r.fit(jobs)
-	always := slices.DeleteFunc(slices.Clone(chosen), func(j *job) bool { return !j.Has("always") })
-	long := func(j *job) bool { return estimate(append(always, j), r.lanes) > time.Duration(r.minutes)*time.Minute }
-	if j := mostOverdue(left, long); j != nil {
-		j.extra, j.reason = true, j.reason+"; it runs last, beyond MINUTES"
-		chosen, left = append(chosen, j), slices.DeleteFunc(left, func(other *job) bool { return other == j })
-	}
+	r.timed = true
 	fmt.Fprintf(r.out, "The seed is %d. %d rows are left for later soaks.\n", cmp.Or(r.seed, newSeed), len(left))
-	r.printChoice("Of those, failed or too long for MINUTES", slices.DeleteFunc(left, func(j *job) bool { return !j.last.Failed && !long(j) }))
+	r.printChoice("Of those, failed or too long for MINUTES", slices.DeleteFunc(left, func(j *job) bool { return !j.last.Failed && j.Time <= r.limit() }))
 	return chosen, nil
-}
-
-// mostOverdue returns the first long job that has failed, or else the one that has waited longest, or nil.
-// Changed subjects do not count, or the rows of busy subjects would keep the others from ever running.
-func mostOverdue(jobs []*job, long func(*job) bool) (oldest *job) {
-	for _, j := range jobs {
-		switch {
-		case !long(j):
-		case j.last.Failed:
-			return j
-		case time.Since(j.last.Ended) > overdueAfter && (oldest == nil || j.last.Ended.Before(oldest.last.Ended)):
-			oldest = j
-		}
-	}
-	return oldest
 }

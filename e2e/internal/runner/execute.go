@@ -91,7 +91,7 @@ func (r *runner) prepare(ctx context.Context, jobs []*job) error {
 }
 
 // runAll runs the jobs that have not passed: first those that need the machine alone, and then the
-// others in lanes, the longest first, and at last the extra one. A failed test does not stop it.
+// others in lanes, the longest first. A failed test does not stop it.
 func (r *runner) runAll(ctx context.Context, jobs []*job) error {
 	jobs = slices.DeleteFunc(slices.Clone(jobs), (*job).passed)
 	fmt.Fprintf(r.out, "%d of them have to run, in about %.0f minutes once compiled. The logs are in %s.\n",
@@ -101,22 +101,26 @@ func (r *runner) runAll(ctx context.Context, jobs []*job) error {
 	}
 	slices.SortStableFunc(jobs, func(a, b *job) int { return cmp.Compare(b.Time, a.Time) })
 	var printing sync.Mutex
-	for _, phase := range []struct{ alone, extra bool }{{true, false}, {false, false}, {true, true}, {false, true}} {
+	began := time.Now()
+	for _, alone := range []bool{true, false} {
 		var group errgroup.Group
-		if group.SetLimit(r.lanes); phase.alone {
+		if group.SetLimit(r.lanes); alone {
 			group.SetLimit(1)
 		}
 		for _, j := range jobs {
-			if j.Has("alone") != phase.alone || j.extra != phase.extra {
+			if j.Has("alone") != alone {
 				continue
 			}
 			group.Go(func() error {
-				if err := r.runOne(ctx, j); err != nil {
-					return err
+				j.postponed = r.tooLate(j, time.Since(began))
+				if !j.postponed {
+					if err := r.runOne(ctx, j); err != nil {
+						return err
+					}
 				}
 				printing.Lock()
 				defer printing.Unlock()
-				fmt.Fprintf(r.out, "%s  %-4s %7s  %s\n", j.last.Ended.Format(time.TimeOnly), j.status(), j.last.Took, j.name)
+				r.printProgress(j)
 				return nil
 			})
 		}
@@ -125,6 +129,11 @@ func (r *runner) runAll(ctx context.Context, jobs []*job) error {
 		}
 	}
 	return nil
+}
+
+// tooLate reports whether a job that starts now would end after the soak's time.
+func (r *runner) tooLate(j *job, spent time.Duration) bool {
+	return r.timed && spent.Truncate(time.Minute)+j.Time > r.limit()
 }
 
 // argv returns the command line of a job.
@@ -190,5 +199,5 @@ func (r *runner) runOne(ctx context.Context, j *job) error {
 	if err != nil {
 		fmt.Fprintln(log, err)
 	}
-	return j.record(err != nil, began)
+	return errors.Join(j.record(err != nil, began), r.proof.record(j))
 }

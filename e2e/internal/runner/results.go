@@ -21,7 +21,8 @@ type job struct {
 	hosts  string
 	file   string // the path of its result and its log, without their extensions
 	reason string // why it was chosen or left out
-	extra  bool   // It runs last, beyond the time limit.
+
+	postponed bool // The soak's time was up before it could start.
 
 	next result // the inputs of a run now
 	last result // the stored result, which is zero if there is none
@@ -91,6 +92,19 @@ func (r *runner) printChoice(title string, jobs []*job) {
 		}
 	}
 	w.Flush()
+}
+
+// printProgress prints a line for a job whose turn has ended.
+func (r *runner) printProgress(j *job) {
+	if j.postponed {
+		fmt.Fprintf(r.out, "%s is left for a later soak, because the time is up.\n", j.name)
+		return
+	}
+	note := ""
+	if why := r.proof.obstacle(j); why != "" && j.passed() && j.Tier != "" {
+		note = " (not recorded: " + why + ")"
+	}
+	fmt.Fprintf(r.out, "%s  %-4s %7s  %s%s\n", j.last.Ended.Format(time.TimeOnly), j.status(), j.last.Took, j.name, note)
 }
 
 // printResults prints the table, and returns an error unless every job has passed.

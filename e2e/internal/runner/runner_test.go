@@ -114,10 +114,25 @@ func enterExample(t *testing.T) {
 	} {
 		write(t, name, text)
 	}
-	for _, args := range []string{"init", "add .", "-c user.name=test -c user.email=test@example.org -c commit.gpgsign=false commit -m first"} {
-		_, err := git(strings.Fields(args)...)
-		must(t, err)
-	}
+	mustGit(t, "init")
+	commit(t)
+	mustGit(t, "tag released")
+	commit(t)
+}
+
+func mustGit(t *testing.T, args string) string {
+	t.Helper()
+	out, err := git(strings.Fields(args)...)
+	must(t, err)
+	return out
+}
+
+// commit commits the working tree, and returns the new commit as the record names it.
+func commit(t *testing.T) string {
+	t.Helper()
+	mustGit(t, "add .")
+	mustGit(t, "-c user.name=test -c user.email=test@example.org -c commit.gpgsign=false commit --allow-empty -m next")
+	return mustGit(t, "rev-parse HEAD")[:commitDigits]
 }
 
 // expect runs the runner, checks which tests it ran and whether it succeeded, and returns its output.
@@ -127,7 +142,7 @@ func expect(t *testing.T, args, wantRan string, wantOK bool) string {
 	calls := filepath.Join(os.Getenv("RELEASE_DIR"), "calls")
 	write(t, calls, "")
 	var out strings.Builder
-	err := run(t.Context(), strings.Fields("-lanes 1 "+args), &out, func() error { return nil })
+	err := run(t.Context(), strings.Fields("-lanes 1 -release released "+args), &out, func() error { return nil })
 	fmt.Fprintln(&out, err)
 	text, _ := os.ReadFile(calls)
 	ran := strings.Join(slices.Sorted(strings.FieldsSeq(strings.ReplaceAll(string(text), ":1\n", "\n"))), " ")
@@ -203,38 +218,28 @@ func TestChanged_RunsTheChangedSubjectsAndNamesWhatItLeaves(t *testing.T) {
 // Each soak has time for one row.
 func TestSoak_TakesFailedThenChangedThenOldestRows(t *testing.T) {
 	enterExample(t)
+	expect(t, "release", "Disk Net", true)
 	expect(t, "-seed 2 -tests Long soak", "Long:2", true)
 	expect(t, "-seed 3 soak", "Rare:3", true)
 	expect(t, "-seed 4 soak", "Long:4", true)
 	write(t, "disk.go", "new")
+	commit(t)
 	t.Setenv("FAILS", "Long")
 	if out := expect(t, "-seed 5 soak", "Long:5", false); !strings.Contains(out, "SEED=5 TESTS='e2e/a Long'") {
 		t.Errorf("the output does not say how to replay the failure:\n%s", out)
 	}
 	write(t, "net/net.go", "new")
+	commit(t)
 	t.Setenv("FAILS", "")
 	expect(t, "soak", "Long:5", true)
 	expect(t, "-seed 6 soak", "Rare:6", true)
 }
 
-// Neither row fits into a soak of 15 minutes. Each soak takes one of them until none is overdue.
-func TestSoak_TakesOneOverdueRowBeyondItsLimit(t *testing.T) {
+// Neither of the soak's rows fits into 15 minutes. The soak names them and keeps to its time.
+func TestSoak_NamesTheRowsThatAreTooLong(t *testing.T) {
 	enterExample(t)
-	expect(t, "-seed 2 -tests Long soak", "Long:2", true)
-	write(t, "disk.go", "new")
-	t.Setenv("FAILS", "Rare")
-	expect(t, "-seed 3 -minutes 15 soak", "Rare:3", false)
-	t.Setenv("FAILS", "")
-	expect(t, "-minutes 15 soak", "Rare:3", true)
-	expect(t, "-seed 5 -minutes 15 soak", "", true)
-}
-
-func TestMostOverdue_IsTheOldestLongRow(t *testing.T) {
-	var jobs []*job
-	for _, days := range []int{1, 8, 30, 60} {
-		jobs = append(jobs, &job{last: result{Ended: time.Now().AddDate(0, 0, -days)}})
-	}
-	if got := mostOverdue(jobs, func(j *job) bool { return j != jobs[3] }); got != jobs[2] {
-		t.Errorf("got the row %d, want 2", slices.Index(jobs, got))
+	expect(t, "release", "Disk Net", true)
+	if out := expect(t, "-minutes 15 soak", "", true); !strings.Contains(out, "too long for MINUTES: 2 rows") {
+		t.Errorf("the long rows are not named:\n%s", out)
 	}
 }

@@ -46,9 +46,10 @@ func git(args ...string) (string, error) {
 	return string(out), nil
 }
 
-// paths splits and sorts what Git prints with -z.
+// paths splits and sorts what Git prints with -z. It leaves out the record, on which no row depends.
 func paths(list string) []string {
-	return slices.Compact(slices.Sorted(strings.FieldsFuncSeq(list, func(r rune) bool { return r == 0 })))
+	all := slices.Compact(slices.Sorted(strings.FieldsFuncSeq(list, func(r rune) bool { return r == 0 })))
+	return slices.DeleteFunc(all, func(name string) bool { return name == proofFile })
 }
 
 func readTree(p *plan.Plan) (*tree, error) {

@@ -19,7 +19,7 @@ const File = "e2e/tests.txt"
 
 // The tiers say which command runs a row.
 const (
-	gate    = "gate"
+	Gate    = "gate"
 	Release = "release"
 	Soak    = "soak"
 )
@@ -110,7 +110,7 @@ func Load(root string) (*Plan, error) {
 }
 
 func (p *Plan) addRow(folder, f []string) error {
-	if len(folder) == 0 || len(f) < 4 || !slices.Contains([]string{gate, Release, Soak}, f[0]) {
+	if len(folder) == 0 || len(f) < 4 || !slices.Contains([]string{Gate, Release, Soak}, f[0]) {
 		return errors.New(`expected "gate|release|soak TIME SUBJECTS TESTS" below a "folder" line`)
 	}
 	took, err := time.ParseDuration(f[1])
