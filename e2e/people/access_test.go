@@ -9,7 +9,7 @@ import (
 )
 
 // An administrator creates servers in a project that is not theirs, gives a colleague one of them, and
-// moves it to another project.
+// moves it to another project, which ends that access.
 func TestAccess_OperatorOfOneServer(t *testing.T) {
 	admin := newAdmin(t)
 	image := filepath.Join(t.TempDir(), "disk.raw")
@@ -42,6 +42,9 @@ func TestAccess_OperatorOfOneServer(t *testing.T) {
 	admin.refusal("quota for cores is 0 and must be 1")(admin.try("", "server move-project granted admin --project shop"))
 	admin.does("quota set admin --cores 1")
 	admin.says("Moved server granted to project admin", "server move-project granted admin --project shop")
+	dana.refusal(unauthorized)(dana.try("", "server list"))
+	admin.refusal("no role")(dana.logIn("dana", password, "--project", "admin"))
+	admin.does("server operator add granted --user dana")
 	admin.must(dana.logIn("dana", password, "--project", "admin"))
 	dana.does("server reboot granted --hard --wait")
 	admin.does("server operator remove granted --user dana")

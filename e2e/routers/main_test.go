@@ -2,6 +2,7 @@ package routers
 
 import (
 	"fmt"
+	"net/http"
 	"net/netip"
 	"testing"
 	"time"
@@ -120,6 +121,9 @@ func (s *site) newTenant(name string, number int) *tenant {
 	t.group = t.NewTestGroup()
 	t.front = t.NewNetwork("192.168.1.0/24", fmt.Sprintf("2001:db8:%d:1::/64", number))
 	t.back = t.NewNetwork("192.168.2.0/24", fmt.Sprintf("2001:db8:%d:2::/64", number))
+	for _, n := range []simnet.Network{t.front, t.back} { // A member's IPv6 prefix leaves only with this grant.
+		s.api.Admin(http.MethodPut, "/network/v2.0/subnets/"+n.Subnets[1], simnet.Object{"subnet": simnet.Object{"kilonova:routable": true}}, nil)
+	}
 	t.router = t.NewRouter(t.front, t.back)
 	guest := func(role string, n simnet.Network, subnet, i int) *simnet.Guest {
 		addresses := []simnet.Object{{"ip_address": fmt.Sprintf("192.168.%d.%d", subnet, 11+i)}, {"subnet_id": n.Subnets[1]}}
