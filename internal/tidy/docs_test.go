@@ -1,6 +1,7 @@
 package tidy
 
 import (
+	"fmt"
 	"os"
 	"regexp"
 	"strings"
@@ -25,6 +26,25 @@ func TestDocs_StayWithinTheirWordBudget(t *testing.T) {
 		t.Errorf("the README and the %d pages of the manual have %d words, and the limit is %d: move details to a page for look-up",
 			len(links), words, maxManualWords)
 	}
+}
+
+// A list gets renumbered, and a reference from elsewhere then silently means another step. So only
+// the section that has the list may name the numbers of its items.
+func TestDocs_NameStepNumbersOnlyBesideTheirList(t *testing.T) {
+	heading := regexp.MustCompile(`(?m)^#+ `)
+	reference := regexp.MustCompile(`(?i)\b(?:step|point)s?\s+(?:\d+(?:,|\s+and|\s+or|\s+to)\s+)*(\d+)\b`)
+	var problems []string
+	for name, text := range textFiles(t, isMarkdown) {
+		for _, section := range heading.Split(codeBlock.ReplaceAllStringFunc(text, blank), -1) {
+			title, _, _ := strings.Cut(section, "\n")
+			for _, m := range reference.FindAllStringSubmatch(section, -1) {
+				if !strings.Contains(section, "\n"+m[1]+". ") {
+					problems = append(problems, fmt.Sprintf("%s, %q: %s", name, title, m[0]))
+				}
+			}
+		}
+	}
+	reportAll(t, problems, "These sections have no such item. Refer to the step by a link or a name.")
 }
 
 // The comment of package node is the map of its subpackages, so a new one must be added to it.

@@ -54,6 +54,8 @@ var examples = []struct {
 	}, []string{"a.go:2: is full", "a.go:2: Its host is down", "a.go:2: the text of a value", "a.tsx:1: pool is full", "a.tsx:1: Its host"}},
 	{"TestDocs_EveryPackageAndExportedNameHasOne", tree{"a.go": "func F() {}; type T int"},
 		[]string{"F has no comment", "T has no comment", "the package has no comment"}},
+	{"TestDocs_NameStepNumbersOnlyBesideTheirList", tree{"a.md": "# Create\n1. a\n2. b\n\nSkip step 3.\n## Join\nTake steps 1 and 2."},
+		[]string{`"Create": step 3`, `"Join": steps 1 and 2`}},
 	{"TestDocs_NodeListsItsPackages", tree{"node/doc.go": "//   - loop: retries", "node/scrub/a.go": ""},
 		[]string{"does not list node/scrub"}},
 	{"TestDocs_StayWithinTheirWordBudget", tree{
