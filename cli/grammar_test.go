@@ -164,7 +164,7 @@ func exampleCalls(example string) (calls [][]string) {
 		inCall := false
 		for _, word := range shellWord.FindAllString(line, -1) {
 			switch {
-			case word == "#", word == "|", word == "&&", word == "<", word == ">":
+			case word == "#", word == "|", word == "&&", word[0] == '<', word[0] == '>':
 				inCall = false
 			case inCall:
 				calls[len(calls)-1] = append(calls[len(calls)-1], strings.Trim(word, `"'`))
