@@ -56,7 +56,9 @@ func TestUpgrade_DataDirectoriesOfEveryFormatAreOpened(t *testing.T) {
 				return fmt.Sprint(f.servers()) == fmt.Sprint(map[string]string{"runs": "ACTIVE", "stopped": "SHUTOFF", made: "ACTIVE"})
 			})
 			var log struct{ Events []cluster.EventJSON }
-			if f.get("/cluster/v1/events?action=flavor.delete", &log); version >= 13 && len(log.Events) != 15 {
+			f.get("/cluster/v1/events?action=flavor.delete", &log)
+			log.Events = slices.DeleteFunc(log.Events, func(e cluster.EventJSON) bool { return e.Object.Name != "scratch" })
+			if version >= 13 && len(log.Events) != 15 {
 				t.Errorf("%d of the 15 events of deleted flavors are left", len(log.Events))
 			}
 			log.Events = nil
@@ -69,6 +71,9 @@ func TestUpgrade_DataDirectoriesOfEveryFormatAreOpened(t *testing.T) {
 			}
 			if version >= 18 { // Those of the project depot.
 				creates += 2
+			}
+			if version >= 19 { // Those of the projects mill and ferry, and the guest of a verification.
+				creates += 5
 			}
 			f.get("/cluster/v1/events?action=server.create", &log)
 			log.Events = slices.DeleteFunc(log.Events, func(e cluster.EventJSON) bool { return e.Action != "server.create" })
@@ -141,6 +146,9 @@ func restoreBackup(t *testing.T, version uint32) {
 	}
 	if version >= 18 { // The project depot has two.
 		instances += 2
+	}
+	if version >= 19 { // The projects mill and ferry have four.
+		instances += 4
 	}
 	if head.Commands != version || head.Instances != instances {
 		t.Errorf("the backup's header is %+v", head)
@@ -320,8 +328,15 @@ func (f *fixture) holds(version uint32) {
 		f.activatesStandby()
 	}
 	if version >= 18 {
-		f.holdsLogTail()
+		f.holdsLogTail(version)
 		f.keepsPortOpen()
+	}
+	if version >= 19 {
+		f.holdsAccess()
+		f.holdsUsage()
+		f.holdsPinnedBackup()
+		f.holdsHandover()
+		f.removesMemberWithItsServer()
 	}
 }
 
@@ -348,12 +363,13 @@ func (f *fixture) removesSecondNode(version uint32) {
 }
 
 // holdsLogTail looks for what only the entries after the newest snapshot have, and checks the state that they leave.
-func (f *fixture) holdsLogTail() {
+func (f *fixture) holdsLogTail(version uint32) {
 	f.t.Helper()
+	rounds := 1000 * (version - 17) // Each fixture continues the count of the one before.
 	var churn struct {
 		Servers []struct{ Metadata map[string]string }
 	}
-	if f.get("/compute/v2.1/servers/detail?all_tenants=1&name=churn", &churn); len(churn.Servers) != 1 || churn.Servers[0].Metadata["round"] != "1000" {
+	if f.get("/compute/v2.1/servers/detail?all_tenants=1&name=churn", &churn); len(churn.Servers) != 1 || churn.Servers[0].Metadata["round"] != fmt.Sprint(rounds) {
 		f.t.Errorf("the server that the log changes is %+v", churn.Servers)
 	}
 	var list struct{ Ports []struct{ Name string } }
@@ -364,7 +380,7 @@ func (f *fixture) holdsLogTail() {
 			names = append(names, p.Name)
 		}
 	}
-	if !slices.Equal(names, []string{"tail-999"}) {
+	if !slices.Equal(names, []string{fmt.Sprint("tail-", rounds-1)}) {
 		f.t.Errorf("the log leaves the ports %v, want only its last", names)
 	}
 	var res struct{ State clusterapi.State }
