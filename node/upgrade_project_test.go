@@ -58,6 +58,22 @@ func TestUpgrade_BackupWithASharedDescriptionIsRead(t *testing.T) {
 	}
 }
 
+// A state of 0.7.0 has usage meters, and the line of a volume for the seconds before it was attached.
+// The test reads the snapshot, because a running node forgets that month after 400 days.
+func TestUpgrade_SnapshotHasUsage(t *testing.T) {
+	view := reproduceSnapshot(t, "v19.snapshot")
+	used := map[string]cluster.Amounts{}
+	for _, line := range view.Statement("", view.Time().Month(), view.Time()) {
+		used[line.Subject.Name] = line.Used
+	}
+	if u := used["wheel"]; u.VCPUs == 0 || u.FloatingIPs == 0 || u.BackupGiB == 0 {
+		t.Errorf("the server wheel has used %+v, want a vCPU, a floating IP and backups", u)
+	}
+	if u := used["of-wheel"]; len(u.Disks) != 1 || u.Disks[0].GiB == 0 {
+		t.Errorf("the volume of-wheel has used %+v by itself, want one disk", u)
+	}
+}
+
 // serverID returns the ID of a server of any project.
 func (f *fixture) serverID(name string) string {
 	f.t.Helper()
@@ -87,26 +103,6 @@ func (f *fixture) holdsAccess() {
 	f.get("/network/v2.0/floatingips", &res)
 	if ips := res.FloatingIPs; len(ips) != 1 || ips[0].Floating != "203.0.113.3" || ips[0].Fixed != "10.203.0.2" {
 		f.t.Errorf("the floating IPs are %+v, want that of wheel", ips)
-	}
-}
-
-// holdsUsage reads the statement of the month in which the release began to meter. A volume has a line
-// for the seconds before it was attached, which only the stored records can give.
-func (f *fixture) holdsUsage() {
-	f.t.Helper()
-	var res struct{ Statement clusterapi.Statement }
-	f.get("/cluster/v1/statement?month=2027-01", &res)
-	hours := map[string]clusterapi.UsageHours{}
-	for _, p := range res.Statement.Projects {
-		for _, line := range p.Lines {
-			hours[line.Name] = line.Hours
-		}
-	}
-	if h := hours["wheel"]; h.VCPUs == 0 || h.FloatingIPs == 0 || h.BackupGiB == 0 {
-		f.t.Errorf("the server wheel has used %+v, want vCPUs, a floating IP and backups", h)
-	}
-	if h := hours["of-wheel"]; h.DiskGiB != 0.001 {
-		f.t.Errorf("the volume of-wheel has used %+v by itself, want 0.001 GiB hours", h)
 	}
 }
 

@@ -333,7 +333,6 @@ func (f *fixture) holds(version uint32) {
 	}
 	if version >= 19 {
 		f.holdsAccess()
-		f.holdsUsage()
 		f.holdsPinnedBackup()
 		f.holdsHandover()
 		f.removesMemberWithItsServer()
