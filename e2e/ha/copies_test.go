@@ -54,11 +54,12 @@ func TestCopies_OutlastADisputeAndAWrongRelease(t *testing.T) {
 	writeMarker(d.Guest, "vda", scrubMarker)
 	replica, third := d.AwaitThird()
 	d.flip(d.home)
-	d.scrubs(false, "the copy on "+d.home.Name()+" is outvoted")
+	const differs = "own copy differs from the replica"
+	d.scrubs(false, differs)
 	migratesLive(d.Guest, replica)
 	d.AwaitThird()
-	d.scrubs(false, "is outvoted")
-	if check, err := d.Via.Kilonova(d.Ctx, "cluster", "check"); err == nil || !strings.Contains(fmt.Sprint(check, err), "is outvoted") {
+	d.scrubs(false, differs)
+	if check, err := d.Via.Kilonova(d.Ctx, "cluster", "check"); err == nil || !strings.Contains(fmt.Sprint(check, err), differs) {
 		t.Errorf("the check says %s (%v)", check, err)
 	}
 	good := d.copyOn(third, "outdated")
