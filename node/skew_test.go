@@ -44,23 +44,21 @@ func (l *lan) restartWith(r *running, commands uint32) *running {
 	return l.run(cfg)
 }
 
-// The nodes of a cluster are upgraded one after the other. A new command is refused until the last one has been, and
+// The nodes of a cluster are upgraded one after the other. The new command set is not used until the last one has been, and
 // what was acknowledged meanwhile is there.
-func TestUpgrade_NewCommandsWaitForTheLastNode(t *testing.T) {
+func TestUpgrade_TheNewCommandSetWaitsForTheLastNode(t *testing.T) {
 	l := newLAN(t)
 	all := l.lastRelease()
 	w := l.writes(all[1])
-	waits := func() bool {
-		body := map[string]any{"devices": clusterapi.DeviceSelection{Node: "n1", Addresses: []string{"41:00.0"}}}
-		err := all[1].ask(http.MethodPost, "/devices/release", body, nil)
-		return err != nil && strings.Contains(err.Error(), "all nodes are upgraded")
-	}
+	isOpen := func() bool { return all[1].replicatedState(t).AllKnow(cluster.CommandVersion) }
 	for i := range all {
-		l.until("the new command is refused", waits)
+		if isOpen() {
+			t.Fatalf("the new command set is in use after %d upgrades", i)
+		}
 		all[i] = l.restartWith(all[i], 0)
 		l.until("the node is back", func() bool { return all[i].votersUp(3) })
 	}
-	l.until("the new command reaches the log", func() bool { return !waits() })
+	l.until("the new command set is in use", isOpen)
 	made := w.end()
 	if len(made) == 0 {
 		t.Fatal("nothing was acknowledged meanwhile, so this proves nothing")

@@ -45,6 +45,9 @@ func TestUpgrade_DataDirectoriesOfEveryFormatAreOpened(t *testing.T) {
 				f.removesSecondNode(version)
 			}
 			f.holds(version)
+			if version == 18 { // Its release did not encrypt tunnels by default.
+				l.until("encryption is on", func() bool { return n.encryptionIs("private networks are encrypted between nodes") })
+			}
 			made := f.writesOn()
 			if err := n.stop(); err != nil {
 				t.Fatal(err)

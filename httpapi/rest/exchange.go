@@ -37,6 +37,8 @@ type exchange struct {
 	digest  cluster.Hash  // of the body, once decoded
 	changes int           // how many were proposed
 
+	refusedAt *cluster.View // names the hosts in the refusal of a change that has read no view
+
 	waited time.Duration // for the cluster, and for a slot
 
 	admission *Admission      // that let the request in; nil: none did
