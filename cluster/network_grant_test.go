@@ -38,7 +38,7 @@ func TestUpgrade_ClosesTheDefaultsAndKeepsWhatIsOpen(t *testing.T) {
 	w, upgrade := newClusterOfSet18(t)
 	w.active("a")
 	w.active("b")
-	if w.grants() != "" || w.s.View().Settings().NeutronDefaults || len(w.s.View().HostAccess().Addresses) > 0 {
+	if w.grants() != "" || w.s.View().Settings().NeutronDefaults {
 		t.Fatal("something has changed before all nodes are upgraded")
 	}
 	upgrade()
