@@ -79,7 +79,7 @@ func SkipAudit(r *http.Request) { exchangeOf(r).audit.skipped = true }
 func Propose(ctx context.Context, b Backend, c cluster.Command) (cluster.Result, error) {
 	x, ok := ctx.Value(exchangeKey{}).(*exchange)
 	if ok {
-		x.audit.proposed = true
+		x.audit.proposed, x.proposedAt = true, b.Local()
 	}
 	caller, _ := ctx.Value(callerKey{}).(*Caller)
 	if err := checkGuards(b.Local(), caller, &c); err != nil {

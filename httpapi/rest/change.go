@@ -73,8 +73,6 @@ func Change(r *http.Request, b Backend, op cluster.Op) (cluster.Result, error) {
 	}
 	if err == nil {
 		x.view = b.Local() // Propose promises that this holds the change
-	} else {
-		x.refusedAt = b.Local()
 	}
 	return res, err
 }

@@ -37,7 +37,7 @@ func fail(w http.ResponseWriter, r *http.Request, err error, overrides map[clust
 	f := explain(err, overrides)
 	x := exchangeOf(r)
 	if x.audit.message = f.message; x.caller != nil || x.audit.local {
-		f.message = MessageFor(cmp.Or(x.view, x.refusedAt), x.caller == nil || x.caller.Admin(), f.message)
+		f.message = MessageFor(cmp.Or(x.view, x.proposedAt), x.caller == nil || x.caller.Admin(), f.message)
 	}
 	if f.refusal.Cause != "" {
 		w.Header().Set(causeHeader, string(f.refusal.Cause))

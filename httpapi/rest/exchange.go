@@ -37,7 +37,7 @@ type exchange struct {
 	digest  cluster.Hash  // of the body, once decoded
 	changes int           // how many were proposed
 
-	refusedAt *cluster.View // names the hosts in the refusal of a change that has read no view
+	proposedAt *cluster.View // names the hosts in a refusal, if the request has taken no view
 
 	waited time.Duration // for the cluster, and for a slot
 
