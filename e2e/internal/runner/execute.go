@@ -161,6 +161,7 @@ func (r *runner) argv(j *job) []string {
 
 var (
 	testPass      = regexp.MustCompile(`(?m)^--- PASS: `)
+	testSkip      = regexp.MustCompile(`(?m)^--- SKIP: `)
 	testFailure   = regexp.MustCompile(`(?m)^(--- FAIL|panic:|WARNING: DATA RACE)`)
 	detectorCrash = regexp.MustCompile(`(?m)^ThreadSanitizer: CHECK failed`)
 )
@@ -193,7 +194,7 @@ func (r *runner) runOne(ctx context.Context, j *job) error {
 	if file := r.tree.editedInput(j.Row); err == nil && file != "" {
 		return fmt.Errorf("%s was edited during the run, so the rows that depend on it have no result", file)
 	}
-	if err == nil && !j.Has("make") && !logged(testPass) {
+	if err == nil && (!j.Has("make") || logged(testSkip)) && !logged(testPass) {
 		err = errors.New("every test of the row was skipped")
 	}
 	if err != nil {

@@ -63,6 +63,17 @@ func TestProof_NeedsCommittedInputs(t *testing.T) {
 	expectUnproved(t, "Disk Net Long Rare")
 }
 
+// A test of the row is deleted, and that is not committed. The row's pass says nothing about that test.
+func TestProof_NeedsTheCommittedTests(t *testing.T) {
+	enterExample(t)
+	write(t, plan.File, strings.Replace(exampleTable, "disks Disk", "disks Disk*", 1))
+	write(t, "e2e/a/more_test.go", "package a\nfunc TestDiskFails() {}")
+	commit(t)
+	must(t, os.Remove("e2e/a/more_test.go"))
+	expect(t, "release", "Disk Net", true)
+	expectUnproved(t, "Disk* Long Rare")
+}
+
 // A pass on the other release of Debian says nothing about the row's own.
 func TestProof_NeedsTheRowsOwnHosts(t *testing.T) {
 	var p proof

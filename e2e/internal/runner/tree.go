@@ -118,6 +118,9 @@ func (t *tree) changedSince(commit string) (changed []part, err error) {
 				changed = append(changed, p)
 			}
 		}
+		if old != "" {
+			changed = append(changed, slices.DeleteFunc(before, func(p part) bool { return slices.Contains(t.parts, p) })...)
+		}
 	}
 	return changed, nil
 }
