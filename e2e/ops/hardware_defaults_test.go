@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"context"
 	"net/http"
 	"regexp"
 	"strings"
@@ -32,25 +31,6 @@ func generationID(l *harness.Guest) string {
 	return id
 }
 
-// showCPUsOnFailure logs where the guest's vCPUs are when the test fails, because a guest that
-// hangs early in its boot prints nothing.
-func showCPUsOnFailure(l *harness.Guest) {
-	l.T.Cleanup(func() {
-		if !l.T.Failed() {
-			return
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		for _, n := range l.Nodes {
-			out, _ := n.Host.Run(ctx, "sh", "-c", `for what in status 'registers -a' 'lapic 0' 'lapic 1' irq; do
-				virsh qemu-monitor-command --hmp "$0" "info $what" | grep -vE '^(FPR|[XYZ]MM)'; done`, l.ID)
-			if strings.TrimSpace(out) != "" {
-				l.T.Logf("the vCPUs of the guest on %s:\n%s", n.Name(), out)
-			}
-		}
-	})
-}
-
 // checkDefaults checks the root disk and the NIC of a new server with two vCPUs.
 func checkDefaults(l *harness.Guest) {
 	l.T.Helper()
@@ -79,7 +59,6 @@ func TestHardware_DefaultsOfANewServer(t *testing.T) {
 		"flavor": harness.Object{"id": "two", "name": "two", "ram": 160, "vcpus": 2, "disk": 1},
 	}}, nil, http.StatusOK))
 	l := bootWith(s, s.ImageID(harness.GuestImage))
-	showCPUsOnFailure(l)
 	first, boot := generationID(l), awaitBoot(l, "")
 	l.Command("echo kept >/disk/mark && sync")
 

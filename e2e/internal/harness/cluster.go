@@ -141,6 +141,7 @@ func (s *Cluster) showLogs() {
 		lines := strings.Split(strings.TrimSpace(log), "\n")
 		s.T.Logf("the end of the log of %s:\n%s", n.Name(), strings.Join(lines[max(0, len(lines)-logLines):], "\n"))
 		s.showQEMULogs(n)
+		s.showCPUs(n)
 	}
 }
 
@@ -151,6 +152,23 @@ func (s *Cluster) showQEMULogs(n *cloud.Node) {
 	log, _ := n.Host.Run(ctx, "sh", "-c", `grep -shv -e '\\$' -e '^-' -e 'starting up' /var/log/libvirt/qemu/*.log | tail -n 20`)
 	if log != "" {
 		s.T.Logf("the end of QEMU's logs on %s:\n%s", n.Name(), log)
+	}
+}
+
+// showCPUs prints where the vCPUs of the node's guests are, if a guest has several. One that hangs
+// early in its boot prints nothing itself.
+func (s *Cluster) showCPUs(n *cloud.Node) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	out, _ := n.Host.Run(ctx, "sh", "-c", `for guest in $(virsh list --uuid); do
+		[ "$(virsh vcpucount --live --active $guest)" -gt 1 ] || continue
+		echo $guest
+		for what in status 'registers -a' 'lapic 0' 'lapic 1' irq; do
+			virsh qemu-monitor-command --hmp $guest "info $what" | grep -vE '^(FPR|[XYZ]MM)'
+		done
+	done 2>/dev/null`)
+	if strings.TrimSpace(out) != "" {
+		s.T.Logf("the vCPUs of the guests on %s:\n%s", n.Name(), out)
 	}
 }
 
