@@ -107,6 +107,9 @@ type StoredBackup struct {
 	Damaged         bool `json:"damaged,omitempty"` // according to the last verification
 	VerifyRequested bool `json:"verify_requested,omitempty"`
 
+	// DescriptionDamaged says that the last verification found only the shared description of its project damaged.
+	DescriptionDamaged bool `json:"description_damaged,omitempty" since:"20"`
+
 	// Unreadable is the time of the last verification if that could not read the backup, and else 0.
 	Unreadable Time `json:"unreadable,omitempty"`
 

@@ -71,6 +71,8 @@ type ReportBackupVerified struct {
 	Node   NodeID   `json:"node"`
 	Damage string   `json:"damage,omitempty"`
 
+	DescriptionDamaged bool `json:"description_damaged,omitempty" since:"20"` // see StoredBackup
+
 	// Unreadable says why the verification has no result.
 	Unreadable string `json:"unreadable,omitempty"`
 }
@@ -250,7 +252,7 @@ func (s backupState) reportBackupVerified(o *ReportBackupVerified) ([]string, *E
 		return s.recordUnreadable(&b, o.Unreadable)
 	}
 	b.Stored.VerifyRequested, b.Stored.Damaged, b.Times.Verified = false, o.Damage != "", s.t.meta.Time
-	b.Stored.Unreadable = 0
+	b.Stored.Unreadable, b.Stored.DescriptionDamaged = 0, o.DescriptionDamaged
 	if old.Stored.Damaged && !b.Stored.Damaged && s.t.allKnow(commandSet16) {
 		b.Protection.Locked, b.Protection.LockedUntil = false, 0 // The chunks that were stored again have no lock.
 	}
@@ -262,8 +264,20 @@ func (s backupState) reportBackupVerified(o *ReportBackupVerified) ([]string, *E
 			s.announceBackup(&b, "backup.damaged", true, b.Fault)
 			s.verifyRelated(&b)
 		}
+	case b.Stored.DescriptionDamaged:
+		if old.Stored.Damaged && b.Status == BackupError {
+			b.Status = BackupAvailable
+		}
+		b.Fault = "The description of its project is damaged. Its disks can be restored, but a restore of the project needs another backup's description."
+		if !old.Stored.DescriptionDamaged {
+			s.changeBackupHealth(b.Target, func(h *BackupTargetHealth) { h.LastDamage = s.t.meta.Time })
+			s.announceBackup(&b, "backup.damaged", true, b.Fault)
+		}
 	case old.Stored.Damaged && b.Status == BackupError: // A later backup stored the chunks again.
 		b.Status, b.Fault = BackupAvailable, ""
+		s.announceBackup(&b, "backup.verified", false, "The backup is intact again.")
+	case old.Stored.DescriptionDamaged:
+		b.Fault = ""
 		s.announceBackup(&b, "backup.verified", false, "The backup is intact again.")
 	case old.Stored.VerifyRequested:
 		s.announceBackup(&b, "backup.verified", false, "")

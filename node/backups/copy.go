@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backup/repository"
@@ -31,6 +32,9 @@ func (c *backupCopy) write(ctx context.Context, w *repository.Writer, stored *cl
 	m, err := from.Manifest(ctx, original.Stored.Manifest)
 	if err != nil {
 		return nil, err
+	}
+	if original.Stored.DescriptionDamaged {
+		m.Disks = slices.DeleteFunc(m.Disks, func(d repository.Disk) bool { return d.Name == cluster.BackupProjectDisk })
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -2,6 +2,8 @@ package backups
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -61,6 +63,34 @@ func TestLoop_BackupsOfARunShareALargeProject(t *testing.T) {
 	if err != nil || p == nil || len(p.Volumes) != volumes || len(kept.Stored.Disks) != 1 {
 		t.Errorf("the backup with the disks %v describes its project as %.100v: %v", kept.Stored.Disks, p, err)
 	}
+	n.survivesADamagedDescription(kept)
+}
+
+// survivesADamagedDescription damages the only data of a backup of an empty volume, which is its description.
+// The backup stays available, says what it lacks, and is still copied to a second target.
+func (n *testNode) survivesADamagedDescription(b *cluster.Backup) {
+	chunks, _ := filepath.Glob(n.dir + "/chunks/*/*/*")
+	for _, path := range chunks {
+		n.check(os.WriteFile(path, []byte("damaged"), 0o600))
+	}
+	n.maintain(cluster.MaintainBackupTarget{Verify: true})
+	n.finished(b.ID, cluster.BackupAvailable, "description of its project is damaged")
+	if _, err := (Targets{}).SavedProject(n.t.Context(), n.Local(), b); err == nil || n.lastEvent("backup.damaged").Object != string(b.ID) {
+		n.t.Errorf("reading the description gives %v, or no event names the backup", err)
+	}
+	second := cluster.BackupTarget{ID: "u", Name: "second", Dir: n.t.TempDir(), Home: n.Node.ID, RecoveryKey: n.target().RecoveryKey}
+	_, err := Targets{}.Prepare(n.t.Context(), n.Local(), &second, false)
+	n.check(err)
+	n.do(&cluster.CreateBackupTarget{Target: second})
+	n.do(&cluster.PutBackupSchedule{Schedule: cluster.BackupSchedule{
+		ID: "s", Name: "s", Target: "u", Of: cluster.ScheduledSources{Target: "t"}, Calendar: "daily", Managed: true,
+	}})
+	n.do(&cluster.BeginScheduledRun{ID: "s"})
+	s, _ := n.Local().BackupSchedule("s")
+	n.do(&cluster.AdvanceScheduledRun{ID: "s", Revision: s.Revision, Number: 1, Done: true,
+		Backups: []cluster.ScheduledBackup{{ID: "copy", Kind: b.Kind, Source: string(b.ID)}}})
+	n.finished("copy", cluster.BackupAvailable, "")
+	n.stop()
 }
 
 // A backup that took hours ends together with a short one. Neither may get the other's description.

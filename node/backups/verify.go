@@ -43,7 +43,7 @@ func roundOf(t *cluster.BackupTarget, now time.Time) cluster.Time {
 // not be read is due again sooner, because the fault may have passed.
 func needsVerification(b *cluster.Backup, round cluster.Time, now time.Time) bool {
 	last := max(b.Times.Verified, b.Stored.Unreadable)
-	faulty := b.Stored.Damaged || b.Stored.Unreadable != 0
+	faulty := b.Stored.Damaged || b.Stored.DescriptionDamaged || b.Stored.Unreadable != 0
 	return b.Verifiable() && (last == 0 || last < round || faulty && now.Sub(last.Std()) > day/2)
 }
 
@@ -59,6 +59,9 @@ func (c *collector) verify(ctx context.Context, view *cluster.View, t *cluster.B
 	now := time.Now()
 	round := roundOf(t, now)
 	options := repository.VerifyOptions{Round: round.Std()}
+	if view.AllKnow(cluster.CommandSet20) {
+		options.Dispensable = cluster.BackupProjectDisk
+	}
 	due := slices.Collect(view.BackupsToVerify(t.ID))
 	if slices.ContainsFunc(due, doubted) {
 		options.Round = time.Time{}
@@ -131,6 +134,10 @@ func (c *collector) reportVerified(ctx context.Context, view *cluster.View, t *c
 			report.Unreadable = summary(unreadable) + c.describe(view, unreadable)
 		case damage != nil:
 			report.Damage = printable.Text(damage.Error(), maxErrorBytes)
+		}
+		if partial := problemOf(v.Partial, b); partial != nil {
+			c.cfg.Log.Warn("found a damaged description of a project, the backup's disks stay available", "backup", b.ID, "err", partial)
+			report.DescriptionDamaged = true
 		}
 		switch err := loop.Commit(ctx, c.cfg.Cluster, report); {
 		case loop.Superseded(err):

@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,9 @@ type VerifyOptions struct {
 	IDs      []string       // the backups to verify; all if empty
 	Progress func(Progress) // optional; called often and never concurrently
 
+	// Dispensable names a disk without which a backup can be restored. Its damage is reported in Partial.
+	Dispensable string
+
 	// Round, unless it is zero, is the start of a series of verifications that read each chunk once
 	// between them. The repository's owner records what they have read, and only looks those chunks up.
 	Round time.Time
@@ -45,6 +49,8 @@ type VerifyReport struct {
 	// Damaged has the first fault of each backup that cannot be restored whole. It wraps ErrDamaged,
 	// ErrNewerFormat or, for a backup that was asked for by ID, ErrNotFound.
 	Damaged []Problem
+	// Partial has those of Intact whose dispensable disk is damaged, with its first fault.
+	Partial []Problem
 	// Archived has the other backups that cannot be read whole. Their faults wrap store.ErrArchived.
 	Archived      []Problem
 	Chunks        int64 // that were read
@@ -61,6 +67,7 @@ type verifier struct {
 	meter   meter
 	read    atomic.Int64 // chunks
 	round   time.Time
+	spare   string                     // the dispensable disk
 	lists   map[string]*verifiedChunks // by project directory; empty without a round
 
 	mu     sync.Mutex
@@ -74,7 +81,7 @@ type verifier struct {
 // with their content stores them again, which also repairs the older backups. Damage is reported in the
 // result; an error means that the verification could not be completed.
 func (r *Repository) Verify(ctx context.Context, o VerifyOptions) (VerifyReport, error) {
-	v := &verifier{Repository: r, meter: meter{report: o.Progress}, round: o.Round,
+	v := &verifier{Repository: r, meter: meter{report: o.Progress}, round: o.Round, spare: o.Dispensable,
 		lists: map[string]*verifiedChunks{}, seen: map[[16]byte]bool{}, faults: map[ref]error{}}
 	if r.owner.Token != "" {
 		err := r.CheckOwner(ctx)
@@ -158,6 +165,7 @@ func (v *verifier) checkBackup(ctx context.Context, p *project, m *Manifest) (fa
 	if err := v.loadVerified(ctx, p); err != nil {
 		return nil, err
 	}
+	var partial error
 	for _, d := range m.Disks {
 		for _, s := range d.index {
 			entries, err := p.readSegment(ctx, s, d.Size)
@@ -171,10 +179,15 @@ func (v *verifier) checkBackup(ctx context.Context, p *project, m *Manifest) (fa
 			for i := 0; err == nil && i < len(entries); i++ {
 				err = v.faults[entries[i].chunk]
 			}
-			if fault == nil && err != nil {
+			if d.Name == v.spare && errors.Is(err, ErrDamaged) {
+				partial = cmp.Or(partial, err)
+			} else if fault == nil && err != nil {
 				fault = fmt.Errorf("disk %s: %w", d.Name, err)
 			}
 		}
+	}
+	if fault == nil && partial != nil {
+		v.report.Partial = append(v.report.Partial, Problem{m.ID, partial})
 	}
 	return fault, nil
 }
