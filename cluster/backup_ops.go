@@ -68,7 +68,7 @@ type DeleteBackup struct {
 	// Purge leaves no time to recover the backup, which may be deleted already.
 	Purge bool `json:"purge,omitempty"`
 
-	// Keep is how long the backup can be recovered if its target's policy names no time. A retention sets none.
+	// Keep is how long the backup can be recovered if its target's policy names no time. Ordinary expiry sets none.
 	Keep time.Duration `json:"keep,omitempty"`
 
 	// ByMember keeps the backup of an administrator's schedule for a week. Only logs before set 19 have it.

@@ -50,6 +50,9 @@ type BackupSchedule struct {
 	NextRun Time         `json:"next_run,omitempty"` // 0 if it is disabled
 	Run     ScheduledRun `json:"run,omitzero"`       // the last one
 
+	// Shortened is when its retention last became shorter. The backups from before then can be recovered after they expire.
+	Shortened Time `json:"shortened,omitempty" since:"20"`
+
 	// Unpruned counts the events since the retention was last applied that may have expired a backup.
 	Unpruned uint64 `json:"unpruned,omitempty"`
 
@@ -83,6 +86,12 @@ type BackupRetention struct {
 
 	Hourly int `json:"hourly,omitempty"`
 	Yearly int `json:"yearly,omitempty"`
+}
+
+// shorterThan reports whether a retention may expire a backup that another keeps. An empty one keeps all.
+func (r BackupRetention) shorterThan(o BackupRetention) bool {
+	return r != BackupRetention{} && (o == BackupRetention{} || r.Last < o.Last || r.Hourly < o.Hourly || r.Daily < o.Daily ||
+		r.Weekly < o.Weekly || r.Monthly < o.Monthly || r.Yearly < o.Yearly)
 }
 
 // PutBackupSchedule creates a schedule, or replaces its settings if Revision is the stored one.
@@ -272,7 +281,10 @@ func (s backupState) saveBackupSchedule(o *PutBackupSchedule) ([]string, *Error)
 		}
 	}
 	b.Revision, b.Created = s.t.meta.Index, firstTime(old.Created, s.t.meta.Time)
-	b.Run, b.Unpruned, b.LastTest = old.Run, old.Unpruned, old.LastTest
+	b.Run, b.Unpruned, b.LastTest, b.Shortened = old.Run, old.Unpruned, old.LastTest, old.Shortened
+	if exists && (b.Keep.shorterThan(old.Keep) || b.TimeZone != old.TimeZone) && s.t.allKnow(CommandSet20) {
+		b.Shortened = s.t.meta.Time
+	}
 	switch {
 	case b.Disabled:
 		b.NextRun, b.Run.RetryAt = 0, 0

@@ -325,7 +325,12 @@ func (s backupState) pruneScheduledBackups(o *PruneScheduledBackups) ([]string, 
 		if b.Snapshots {
 			s.pruneScheduledSnapshot(b, string(id))
 		} else if expired, ok := s.t.backups.Get(id); ok && expired.Schedule == b.ID && !expired.Protection.Recovered && s.t.mayPrune(expired) {
-			_, _ = s.deleteBackup(&DeleteBackup{ID: id}) // the next pass tries a refused one again
+			deletion := &DeleteBackup{ID: id}
+			if b.Shortened != 0 && expired.Times.Created <= b.Shortened { // To shorten a retention is to delete backups by hand.
+				target, _ := lookup(&s.t.backupTargets, expired.Target)
+				deletion.Keep = target.Policy.KeepsDeleted()
+			}
+			_, _ = s.deleteBackup(deletion) // the next pass tries a refused one again
 		}
 	}
 	if o.Unpruned == b.Unpruned {

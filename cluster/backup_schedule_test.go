@@ -136,6 +136,26 @@ func TestPruneScheduledBackups_SparesTheNewestAndManualOnes(t *testing.T) {
 	}
 }
 
+// A member shortens the retention and runs the schedule. The earlier backups can be recovered, and those
+// that are taken afterwards expire as usual.
+func TestPruneScheduledBackups_KeepsWhatAShorterRetentionDeletes(t *testing.T) {
+	w := newTestCluster(t)
+	w.active("a")
+	w.do(someBackupTarget("t"))
+	w.do(someBackupSchedule(ScheduledSources{Server: "a"}))
+	w.do(w.startBackup(w.runSchedule("1").Backups[0].ID))
+	shorter := *w.backupSchedule()
+	shorter.Keep = BackupRetention{Last: 1}
+	w.do(&PutBackupSchedule{Schedule: shorter})
+	for _, suffix := range []string{"2", "3"} {
+		w.do(w.startBackup(w.runSchedule(suffix).Backups[0].ID))
+	}
+	w.do(&PruneScheduledBackups{ID: "s", Revision: w.backupSchedule().Revision, Backups: []BackupID{"a2", "a1"}})
+	w.wantScheduled("a3:available a2:deleting")
+	w.do(&RecoverBackup{ID: "a1"})
+	w.wantScheduled("a3:available a2:deleting a1:available")
+}
+
 func TestBackupSchedule_FollowsItsProjectAndTarget(t *testing.T) {
 	w := newTestCluster(t)
 	w.active("a")
