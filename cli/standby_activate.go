@@ -193,7 +193,7 @@ The code of their handover ends first, so that the other site can no longer use 
 For a failback, use "kilonova standby create --overwrite" instead.`
 	cmd.Example = "  kilonova standby reclaim shop"
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "confirm that the servers do not run at the other site")
-	cmd.Flags().BoolVar(&req.Force, "force", false, "reclaim although the handover cannot be withdrawn on its target")
+	cmd.Flags().BoolVar(&req.Force, "force", false, "reclaim although it is unknown whether the other site uses the handover")
 	cmd.Flags().StringArrayVar(&req.Servers, "server", nil, "reclaim only this server, by name or ID (repeatable)")
 	return cmd
 }

@@ -51,8 +51,8 @@ func newStandbyWhereCommand() *cobra.Command {
 		return siteResource.printList(l, all)
 	})
 	cmd.Long = `Show where each project with a standby, a handover or a takeover runs, as far as this cluster knows: here, elsewhere,
-split between the sites, handing_over, activating, or handed_over. One that is handed_over runs at neither site until
-it is activated or reclaimed.`
+split between the sites, handing_over, activating, or handed_over. One that is handed_over waits to be activated or
+reclaimed. While the other site's target cannot be read, it may be running there, and the summary says so.`
 	cmd.Example = "  kilonova standby where shop"
 	return cmd
 }

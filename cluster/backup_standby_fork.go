@@ -92,8 +92,12 @@ func (t *tables) highestTakeovers(id string) uint64 {
 	if m, ok := t.standbyMembers.Get(id); ok && m.Saved != nil && m.Saved.Server != nil && m.Kind == BackupOfVolume {
 		sources = append(sources, string(m.Saved.Server.ID))
 	}
+	project := cmp.Or(in.Project, v.Project)
+	if in.Mode.TakenOver != "" && t.allKnow(CommandSet20) { // The other site may have it in another project.
+		project = ""
+	}
 	for _, source := range sources {
-		for b := range t.findBackups(BackupQuery{Source: source, Project: cmp.Or(in.Project, v.Project)}) {
+		for b := range t.findBackups(BackupQuery{Source: source, Project: project}) {
 			most = max(most, b.Saved.takeoversOf(id))
 		}
 	}

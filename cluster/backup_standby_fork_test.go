@@ -210,6 +210,18 @@ func TestFork_ANoticeStopsOnlyAServerThatHasHadABackup(t *testing.T) {
 	}
 }
 
+// One of the sites has moved the server to another project. It is still the same server.
+func TestFork_ANoticeStopsAServerThatHasChangedItsProject(t *testing.T) {
+	for commands, want := range map[uint32]Power{commandSet19: WantOn, CommandSet20: WantOff} {
+		w := backedUpServer(t)
+		w.setCommands(commands)
+		w.do(&NoticeTakeovers{Notices: []TakeoverNotice{{"a", "former", 1}}})
+		if got := w.instance("a").Wanted; got != want {
+			t.Errorf("with command set %d, the server is wanted %s", commands, got)
+		}
+	}
+}
+
 // The volume of a server in the recycle bin leaves the project's description with it, so a standby keeps both at one backup.
 func TestDescribeProject_LeavesOutTheVolumesOfTheRecycleBin(t *testing.T) {
 	w := backedUpServer(t)

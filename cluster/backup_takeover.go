@@ -64,10 +64,11 @@ func (v *View) IsNews(n TakeoverNotice) bool {
 	return ok && n.Takeovers > in.Mode.Takeover.Theirs
 }
 
-// outranked returns this cluster's own server if another cluster has a higher count of it.
+// outranked returns this cluster's own server if another cluster has a higher count of it. Either site may
+// have moved the server to another project.
 func (t *tables) outranked(n TakeoverNotice) (*Instance, bool) {
 	in, ok := t.instances.Get(n.Server)
-	return in, ok && in.Project == n.Project && n.Takeovers > in.Takeovers && !in.IsStandby() && in.Wanted != WantDeleted &&
+	return in, ok && (in.Project == n.Project || t.allKnow(CommandSet20)) && n.Takeovers > in.Takeovers && !in.IsStandby() && in.Wanted != WantDeleted &&
 		(!t.allKnow(commandSet19) || t.mayRunElsewhere(in))
 }
 

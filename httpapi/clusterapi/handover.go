@@ -26,7 +26,7 @@ type HandOver struct {
 	StandbyTarget string `json:"standby_target,omitempty"`
 	MaxAgeSeconds int64  `json:"max_age_seconds,omitempty"` // of that standby, if it is new
 
-	Force bool `json:"force,omitempty"` // reclaims although the handover cannot be withdrawn on its target
+	Force bool `json:"force,omitempty"` // reclaims although it is unknown whether the other site uses the handover
 }
 
 // HandedOver is the response to a HandOver. The cluster carries a handover through, and a repeated request only
@@ -201,8 +201,9 @@ func (c *backupCall) withdraw(h *cluster.Handover, force bool) (err error) {
 		return nil
 	}
 	if h, err = c.awaitHandover(h.Asked.Project, func(h *cluster.Handover) bool { return !h.Offered }); err == nil && h.Offered {
-		err = cluster.Errorf(cluster.Conflict, "The servers stay off, because the handover cannot be withdrawn on the target %s. The other site "+
-			"could still use its code, and would then start older data. Try again, or make sure that nobody does and use force (--force).", target.Name)
+		err = cluster.Errorf(cluster.Conflict, "The servers stay off, because the handover cannot be withdrawn on the target %s, or the other "+
+			"site's target cannot be read. That site may run them already, or start them later. Try again, or make sure that it does not and "+
+			"use force (--force).", target.Name)
 	}
 	return err
 }

@@ -40,6 +40,11 @@ func describeSite(view *cluster.View, project *cluster.Project) ProjectSite {
 	out := ProjectSite{
 		ProjectID: string(project.ID), ProjectName: project.Name, State: string(site.State), Summary: siteSummaries[site.State], KeptOff: []string{},
 	}
+	for t := range view.BackupTargets() {
+		if site.State == cluster.HandedOver && len(site.KeptOff) > 0 && t.ReadOnly && t.Health.Fault != "" {
+			out.Summary = "It was handed over. Whether the other site runs it is unknown, because the target " + t.Name + " cannot be read."
+		}
+	}
 	for _, in := range site.KeptOff {
 		out.KeptOff, out.Forked = append(out.KeptOff, string(in.ID)), out.Forked || !in.Mode.Takeover.HandedOver
 	}

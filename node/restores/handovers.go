@@ -1,6 +1,7 @@
 package restores
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -76,8 +77,11 @@ func (s *scanner) writeHandovers(ctx context.Context, id string) error {
 			failure = repo.WriteHandovers(ctx, data)
 		}
 	}
-	if failure == nil && slices.ContainsFunc(reports, func(op *cluster.AdvanceHandover) bool { return op.Announced == cluster.HandoverWithdrawn }) {
-		s.lookForActivations(ctx, view)
+	var unread error
+	if withdraws := func(op *cluster.AdvanceHandover) bool { return precedesReclaim(view, op) }; failure == nil && slices.ContainsFunc(reports, withdraws) {
+		if unread = s.lookForActivations(ctx, view); unread != nil {
+			reports = slices.DeleteFunc(reports, withdraws)
+		}
 	}
 	for _, op := range reports {
 		if failure != nil {
@@ -89,19 +93,30 @@ func (s *scanner) writeHandovers(ctx context.Context, id string) error {
 			return err
 		}
 	}
-	return failure
+	return cmp.Or(failure, unread)
+}
+
+// precedesReclaim reports whether a report of a withdrawal would let servers start that were handed over.
+func precedesReclaim(view *cluster.View, op *cluster.AdvanceHandover) bool {
+	return op.Announced == cluster.HandoverWithdrawn && slices.ContainsFunc(view.SiteOf(op.Project).KeptOff, view.AwaitsActivation)
 }
 
 // lookForActivations reads the other sites' takeovers after a withdrawal, because one may have used the code
-// just before. A target that does not answer is skipped, so that a reclaim works while its site is down.
-func (s *scanner) lookForActivations(ctx context.Context, view *cluster.View) {
+// before. While a target cannot be read, that is unknown, and the withdrawal is not complete.
+func (s *scanner) lookForActivations(ctx context.Context, view *cluster.View) error {
 	ctx, cancel := context.WithTimeout(ctx, activationLookTime)
 	defer cancel()
 	for target := range view.BackupTargets() {
-		if target.ReadOnly {
-			_ = s.readTakeovers(ctx, target) // Its scans report the failure.
+		if !target.ReadOnly {
+			continue
+		} else if target.Policy.IgnoreTakeovers {
+			return fmt.Errorf("the takeovers on target %s are ignored, so they are unknown", target.Name)
+		}
+		if err := s.readTakeovers(ctx, target); err != nil {
+			return fmt.Errorf("read the takeovers on target %s: %w", target.Name, err)
 		}
 	}
+	return nil
 }
 
 // readHandovers tells the standbys of a target of their projects' handovers, after a scan. began is the view

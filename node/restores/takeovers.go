@@ -1,13 +1,17 @@
 package restores
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/internal/backup/repository"
 	"github.com/kilonova/kilonova/node/backups"
 	"github.com/kilonova/kilonova/node/loop"
 )
@@ -48,10 +52,13 @@ func (s *scanner) readTakeovers(ctx context.Context, target *cluster.BackupTarge
 
 func listedTakeovers(ctx context.Context, repo *backups.Repository) (all []cluster.TakeoverNotice, err error) {
 	data, err := repo.Takeovers(ctx)
-	if json.Unmarshal(data, &all) != nil {
+	if err != nil || len(data) == 0 {
 		return nil, err
 	}
-	return all, err
+	if err := json.Unmarshal(data, &all); err != nil {
+		return nil, fmt.Errorf("the list of takeovers is %w: %w", repository.ErrDamaged, err)
+	}
+	return all, nil
 }
 
 // watchTakeovers reads a target's takeovers until ctx ends. Its scans report the same failures.
@@ -97,7 +104,7 @@ func writeTakeovers(ctx context.Context, view *cluster.View, target *cluster.Bac
 		return err
 	}
 	defer repo.Close()
-	if present, err := listedTakeovers(ctx, repo); err != nil || slices.Equal(present, list) {
+	if present, err := listedTakeovers(ctx, repo); !errors.Is(err, repository.ErrDamaged) && (err != nil || slices.Equal(present, list)) {
 		return err
 	}
 	data, err := json.Marshal(list)
@@ -113,10 +120,11 @@ func (s *scanner) scanAfterOutage(ctx context.Context, target *cluster.BackupTar
 	if outage == 0 {
 		return s.scan(ctx, target, memory)
 	}
-	if err := s.readTakeovers(ctx, target); err != nil {
-		return err
+	unread := s.readTakeovers(ctx, target)
+	if unread != nil && !errors.Is(unread, repository.ErrDamaged) { // A damaged list must not hide the backups.
+		return unread
 	}
-	if err := s.scan(ctx, target, memory); err != nil {
+	if err := cmp.Or(s.scan(ctx, target, memory), unread); err != nil {
 		return err
 	}
 	if err := loop.Propose(ctx, s.cfg.Cluster, &cluster.EndTakeoverWait{Target: target.ID, Index: outage}); !loop.Superseded(err) {

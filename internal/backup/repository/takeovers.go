@@ -19,8 +19,8 @@ func (r *Repository) WriteTakeovers(ctx context.Context, list []byte) error {
 	return r.writeList(ctx, takeoversName, list)
 }
 
-// Takeovers returns what WriteTakeovers has stored. A list that is missing or damaged is empty, because
-// the owner's next backups say the same.
+// Takeovers returns what WriteTakeovers has stored. A list that is missing is empty. One that is damaged
+// gives ErrDamaged, because it may name any server.
 func (r *Repository) Takeovers(ctx context.Context) ([]byte, error) {
 	return r.readList(ctx, takeoversName)
 }
@@ -33,7 +33,11 @@ func (r *Repository) WriteHandovers(ctx context.Context, list []byte) error {
 // Handovers returns what WriteHandovers has stored. A list that is missing or damaged is empty, so that no
 // handover can be activated.
 func (r *Repository) Handovers(ctx context.Context) ([]byte, error) {
-	return r.readList(ctx, handoversName)
+	list, err := r.readList(ctx, handoversName)
+	if errors.Is(err, ErrDamaged) {
+		return nil, nil
+	}
+	return list, err
 }
 
 func (r *Repository) writeList(ctx context.Context, name string, list []byte) error {
@@ -45,7 +49,7 @@ func (r *Repository) writeList(ctx context.Context, name string, list []byte) er
 
 func (r *Repository) readList(ctx context.Context, name string) ([]byte, error) {
 	list, err := r.getRecord(ctx, name)
-	if errors.Is(err, store.ErrNotFound) || errors.Is(err, ErrDamaged) {
+	if errors.Is(err, store.ErrNotFound) {
 		return nil, nil
 	}
 	return list, err
