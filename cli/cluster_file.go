@@ -159,9 +159,8 @@ func (q *applyFlags) run(cmd *cobra.Command, l *clusterClient, args []string) er
 	if err := q.ask(cmd, l, res.Plan); err != nil {
 		return err
 	}
-	if err := send(false); errors.As(err, new(*apiError)) {
-		return err
-	} else if err != nil {
+	// Even a refusal may answer a repeated request, after a node has failed in the middle of the first.
+	if err := send(false); err != nil {
 		return fmt.Errorf("some changes may have been made, so run the command again: %w", err)
 	}
 	l.out.say("Changes made: %d.", res.Plan.Changes)

@@ -21,6 +21,10 @@ const (
 	slowProbeTimeout = 15 * time.Second
 )
 
+// maxRepeatedBytes limits the body of a request that goes to another node after the first one has failed
+// with it. A larger one may be why that node failed, and must not end the quorum.
+const maxRepeatedBytes = 1 << 20
+
 // failoverTransport sends a request to another node when the current one refuses the connection,
 // stops responding or has no quorum. It abandons a node only for one that responds, so it never
 // ends a request that had nowhere else to go.
@@ -58,6 +62,7 @@ func (t *failoverTransport) RoundTrip(req *http.Request) (*http.Response, error)
 		}
 		uncertain = uncertain || a.sent.Load() && !isRead(req) && !isLogin(req)
 		again, repeatable := rewound(req)
+		repeatable = repeatable && !(err != nil && a.sent.Load() && req.ContentLength > maxRepeatedBytes)
 		if !repeatable || !a.moved.Load() && !t.leave(req.Context(), a.route, tried, err != nil) {
 			if err != nil && uncertain {
 				printLine(t.notes, "A node failed after it received this request, so the outcome is unknown.")

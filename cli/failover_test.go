@@ -102,6 +102,17 @@ func TestFailover_DoesNotRepeatWhatMustBeSentOnce(t *testing.T) {
 	}
 }
 
+// A node dies of a large request. The next one would die too, and with it the quorum.
+func TestFailover_DoesNotRepeatALargeRequestThatANodeDiedOf(t *testing.T) {
+	var asked atomic.Bool
+	second := fakeNode(t, func(_ http.ResponseWriter, r *http.Request) { asked.CompareAndSwap(false, r.Method == http.MethodPost) })
+	first := fakeNode(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
+	l := &clusterClient{base: first.URL, http: failoverClient(t, first, second.URL)}
+	if err := l.call(t.Context(), http.MethodPost, "/file/apply", attributes{"file": strings.Repeat("a", 2<<20)}, nil); err == nil || asked.Load() {
+		t.Errorf("error %v, and the second node was asked: %t", err, asked.Load())
+	}
+}
+
 // Another machine has taken over a listed address. Its certificate does not name that address.
 func TestFailover_SendsNothingToAHostThatDoesNotVerify(t *testing.T) {
 	var asked atomic.Bool

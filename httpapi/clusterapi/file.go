@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/go-chi/chi/v5"
 
@@ -71,6 +72,14 @@ func (c *backupCall) applyFile() (any, error) {
 	if err := c.requireUnrestrictedAdmin(); err != nil { // Even a plan tells whether a secret is right.
 		return nil, err
 	}
+	if !c.applyingFile.TryLock() {
+		return nil, &rest.HTTPError{
+			Status: http.StatusTooManyRequests, Code: cluster.Unavailable, RetryAfter: time.Second,
+			Message: "This node is working on another file. Nothing was done; try again later.",
+		}
+	}
+	defer c.applyingFile.Unlock()
+	c.view = c.Backend.Local() // The other file may have been finished since the request began.
 	body, err := rest.DecodeStrict[struct {
 		Apply ApplyRequest `json:"apply"`
 	}](c.r)
@@ -92,7 +101,7 @@ func (c *backupCall) applyFile() (any, error) {
 	case req.DryRun, plan.Changes() == 0:
 		rest.SkipAudit(c.r)
 	case req.Digest != "" && req.Digest != plan.Digest():
-		return nil, cluster.Errorf(cluster.Conflict, "Nothing was changed, because the cluster has changed since the plan was shown. Apply the file again.")
+		return nil, cluster.Errorf(cluster.Conflict, "The cluster has changed since the plan was shown, so this request has stopped. Apply the file again.")
 	case plan.DeletedBackups > req.DeleteBackups:
 		return nil, cluster.Errorf(cluster.Conflict, "Nothing was changed, because the new retention would delete %s, and the request agrees to %d.",
 			counted(plan.DeletedBackups, "backup"), req.DeleteBackups)

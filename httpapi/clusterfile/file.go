@@ -1,9 +1,11 @@
 package clusterfile
 
 import (
+	"bytes"
 	"fmt"
 	"reflect"
 	"slices"
+	"unicode"
 
 	"go.yaml.in/yaml/v3"
 
@@ -12,6 +14,10 @@ import (
 
 // MaxSize is the size in bytes of the largest file, also after its aliases are expanded.
 const MaxSize = 16 << 20
+
+// maxWords limits the words of a file, and its values after its aliases are expanded. A value takes
+// hundreds of bytes while the file is read, so MaxSize alone would admit gigabytes.
+const maxWords = 500_000
 
 // maxMistakes is the number of mistakes after which a file is not read further.
 const maxMistakes = 20
@@ -35,14 +41,19 @@ func Parse(text []byte) (*File, []Mistake) {
 	if len(text) > MaxSize {
 		return nil, []Mistake{{Text: fmt.Sprintf("The file is larger than %d MiB.", MaxSize>>20)}}
 	}
+	if countWords(text) > maxWords {
+		return nil, []Mistake{{Text: fmt.Sprintf("The file has more than %d words.", maxWords)}}
+	}
 	root, err := usertext.YAMLMapping(text)
 	switch {
 	case err != nil:
 		return nil, []Mistake{{Text: fmt.Sprintf("The file cannot be read: %v. YAML is indented with spaces, and has a space after each key's colon.", err)}}
 	case root == nil:
 		return nil, []Mistake{{Text: "The file is empty."}}
-	case expandedSize(root, map[*yaml.Node]int{}) > MaxSize:
+	case expandedSize(root, map[*yaml.Node]int{}, func(n *yaml.Node) int { return len(n.Value) + 1 }) > MaxSize:
 		return nil, []Mistake{{Text: fmt.Sprintf("The file's aliases expand to more than %d MiB.", MaxSize>>20)}}
+	case expandedSize(root, map[*yaml.Node]int{}, func(*yaml.Node) int { return 1 }) > maxWords:
+		return nil, []Mistake{{Text: fmt.Sprintf("The file has more than %d values once its aliases are expanded.", maxWords)}}
 	}
 	f, d, kinds := &File{sections: map[string][]pair{}}, &decoder{}, allKinds()
 	var keys []string
@@ -71,17 +82,25 @@ func Parse(text []byte) (*File, []Mistake) {
 	return f, nil
 }
 
-// expandedSize estimates the bytes of a node without aliases. It stops counting above MaxSize.
-func expandedSize(n *yaml.Node, anchors map[*yaml.Node]int) int {
+// countWords counts the words and the opening brackets of a text. YAML makes at most three nodes of each.
+func countWords(text []byte) (words int) {
+	for range bytes.FieldsFuncSeq(text, func(r rune) bool { return unicode.IsSpace(r) || r == ',' }) {
+		words++
+	}
+	return words + bytes.Count(text, []byte("[")) + bytes.Count(text, []byte("{"))
+}
+
+// expandedSize sums up the sizes of a node and its children without aliases. It stops counting above MaxSize.
+func expandedSize(n *yaml.Node, anchors map[*yaml.Node]int, sizeOf func(*yaml.Node) int) int {
 	if n.Kind == yaml.AliasNode {
 		if size, ok := anchors[n.Alias]; ok {
 			return size
 		}
 		return MaxSize + 1 // The alias is inside its own anchor.
 	}
-	size := len(n.Value) + 1
+	size := sizeOf(n)
 	for _, child := range n.Content {
-		if size += expandedSize(child, anchors); size > MaxSize {
+		if size += expandedSize(child, anchors, sizeOf); size > MaxSize {
 			return size
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -40,6 +42,7 @@ const (
 type Admission struct {
 	control *admission.Control
 	known   *recent.Map[[sha256.Size]byte, admission.Client] // by token
+	unsent  unsentReplies
 }
 
 // NewAdmission returns an Admission with the default limits.
@@ -72,7 +75,9 @@ func (c *Admission) Admit(errs Errors) func(http.Handler) http.Handler {
 				next.ServeHTTP(w, r)
 				return
 			}
-			next.ServeHTTP(&releasingWriter{ResponseWriter: w, x: x}, r)
+			out := &releasingWriter{ResponseWriter: w, x: x, request: r, errs: errs, release: func() {}}
+			defer func() { out.release() }()
+			next.ServeHTTP(out, r)
 		})
 	}
 }
@@ -200,10 +205,15 @@ func (x *exchange) reacquireSlot(ctx context.Context) error {
 }
 
 // releasingWriter releases a request's slot when its reply begins, because from then on the client
-// determines how long the request takes.
+// determines how long the request takes. It refuses a large reply to a read while too many are unsent.
 type releasingWriter struct {
 	http.ResponseWriter
-	x *exchange
+	x       *exchange
+	request *http.Request
+	errs    Errors
+
+	release func() // stops counting the reply as unsent
+	refusal error  // that was sent in place of the reply
 }
 
 // WriteHeader begins the reply.
@@ -211,12 +221,27 @@ func (w *releasingWriter) WriteHeader(status int) {
 	if status >= http.StatusOK || status == http.StatusSwitchingProtocols {
 		w.x.slot.Leave()
 	}
+	size, _ := strconv.Atoi(w.Header().Get("Content-Length"))
+	isBuffered := strings.HasPrefix(w.Header().Get("Content-Type"), "application/json") // A download is streamed.
+	if size > smallReply && isBuffered && w.request.Method == http.MethodGet {
+		release, err := w.x.admission.unsent.hold(w.x.admission.client(w.request), size)
+		if err != nil {
+			w.x.shed, w.refusal = true, err
+			w.Header().Del("Content-Length")
+			w.errs.Fail(w.ResponseWriter, w.request, rejection(err))
+			return
+		}
+		w.release = release
+	}
 	w.ResponseWriter.WriteHeader(status)
 }
 
 // Write begins the reply, too.
 func (w *releasingWriter) Write(b []byte) (int, error) {
 	w.x.slot.Leave()
+	if w.refusal != nil {
+		return 0, w.refusal
+	}
 	return w.ResponseWriter.Write(b)
 }
 
