@@ -150,13 +150,18 @@ func (r *projectRestoreFlags) run(cmd *cobra.Command, l *clusterClient, args []s
 // report waits for the servers that this command has started, and prints what it has done to each item.
 func (r *projectRestoreFlags) report(cmd *cobra.Command, l *clusterClient, result clusterapi.ProjectRestore, started map[string]bool) error {
 	var failures []error
+	failed := 0
 	for i, item := range result.Items {
 		result.Items[i].Existed = item.Existed && !started[item.ID] // The repeated requests have found what the first created.
 		if item.Status == "error" {
+			failed++
 			failures = append(failures, fmt.Errorf("restore %s %s: %s", item.Kind, item.Name, item.Fault))
 		} else if item.Kind == "server" && started[item.ID] {
 			failures = append(failures, r.wait.untilIdle(cmd, l, item.ID))
 		}
+	}
+	if failed > 0 {
+		failures = append(failures, fmt.Errorf("the project is incomplete: %d of %d items failed", failed, len(result.Items)))
 	}
 	if slices.ContainsFunc(result.Items, func(i clusterapi.RestoredItem) bool { return i.Existed && i.Status != "error" }) {
 		printLine(cmd.ErrOrStderr(), "Note: what existed already was left as it is. To replace its disks, use \"kilonova backup restore\", "+

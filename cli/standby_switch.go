@@ -79,7 +79,10 @@ func (s *siteSwitch) run(cmd *cobra.Command, l *clusterClient, args []string) (e
 	if err := s.handOver(forward, backward); err != nil {
 		return err
 	}
-	if s.standby, err = l.activate(cmd, s.standby.ID, s.req, &s.wait); err != nil {
+	s.standby, err = l.activate(cmd, s.standby.ID, s.req, &s.wait)
+	if a := s.standby.Activation; err != nil && a != nil && len(a.Started) > 0 {
+		return errors.Join(err, errors.New("the servers that were activated run here; remove the causes, and run the command again"))
+	} else if err != nil {
 		return errors.Join(err, s.describeOtherSite())
 	}
 	if !s.noReverse {

@@ -36,9 +36,9 @@ type ProjectRestore struct {
 	Notes       []string       `json:"notes"` // what differs from the original
 }
 
-// RestoredItem is a server or a volume of a ProjectRestore.
+// RestoredItem is a server or a volume of a ProjectRestore, or anything else of the project that could not be restored.
 type RestoredItem struct {
-	Kind   string `json:"kind"` // "server" or "volume"
+	Kind   string `json:"kind"` // "server" or "volume"; with the status "error" also another, such as "floating IP"
 	Name   string `json:"name"`
 	ID     string `json:"id"`     // empty if it waits or was refused
 	Status string `json:"status"` // "waiting", "restoring", "restored", "unchanged" or "error"
@@ -115,6 +115,10 @@ func (c *backupCall) restoreProjectFrom() (any, error) {
 		bySource[b.Source.ID] = append(bySource[b.Source.ID], b)
 	}
 	for _, item := range result.Items {
+		if item.Backup == nil {
+			out.Items = append(out.Items, RestoredItem{Kind: item.Kind, Name: item.Name, Status: "error", Fault: item.Err.Error()})
+			continue
+		}
 		out.Items = append(out.Items, c.describeRestored(item, slices.Concat(bySource[item.Backup.Source.ID], bySource[item.ID])))
 	}
 	return map[string]any{"project_restore": out}, nil
@@ -124,6 +128,11 @@ func (c *backupCall) planProjectRestore(target *cluster.BackupTarget, asked *New
 	req = &restore.ProjectRequest{As: asked.As, Drill: asked.Drill, By: c.by(c.r), Silent: c.silentNodes()}
 	if req.Backups, err = c.backupsOfProject(target, asked); err != nil {
 		return nil, err
+	}
+	for b := range c.view.Backups(cluster.BackupQuery{Target: target.ID, Project: req.Backups[0].Project, Status: cluster.BackupError}) {
+		if b.Stored.Damaged {
+			req.Damaged = append(req.Damaged, b)
+		}
 	}
 	if target.ReadOnly && !asked.Drill && !asked.Confirm {
 		return nil, cluster.Errorf(cluster.Conflict, "Servers that still run in the cluster that writes to %s would run twice. "+

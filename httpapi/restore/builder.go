@@ -36,6 +36,7 @@ type builder struct {
 	notes []string // what differs from the original
 
 	withheld []string // the notes about rights that a standby lacks
+	failed   []Item   // what is missing or differs, and no documented limit explains
 }
 
 func (b *builder) do(op cluster.Op) error {
@@ -49,6 +50,13 @@ func (b *builder) do(op cluster.Op) error {
 func (b *builder) note(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(b.notes, text) {
 		b.notes = append(b.notes, text)
+	}
+}
+
+// fail records a failed item, unless err is nil.
+func (b *builder) fail(kind, name string, err error) {
+	if err != nil {
+		b.failed = append(b.failed, Item{Kind: kind, Name: name, Err: err})
 	}
 }
 
@@ -81,6 +89,18 @@ func (b *builder) networkID(saved cluster.NetworkID) (cluster.NetworkID, bool) {
 
 func (b *builder) subnetID(saved cluster.SubnetID) (cluster.SubnetID, bool) {
 	return idOf(b, saved, b.view.Subnet, func(s *cluster.Subnet) cluster.ProjectID { return s.Project })
+}
+
+func (b *builder) portID(saved cluster.PortID) (cluster.PortID, bool) {
+	return idOf(b, saved, b.view.Port, func(p *cluster.Port) cluster.ProjectID { return p.Project })
+}
+
+func (b *builder) routerID(saved cluster.RouterID) (cluster.RouterID, bool) {
+	return idOf(b, saved, b.view.Router, func(r *cluster.Router) cluster.ProjectID { return r.Project })
+}
+
+func (b *builder) floatingIPID(saved cluster.FloatingIPID) (cluster.FloatingIPID, bool) {
+	return idOf(b, saved, b.view.FloatingIP, func(f *cluster.FloatingIP) cluster.ProjectID { return f.Project })
 }
 
 func newPortIdentity() cluster.PortIdentity {

@@ -46,7 +46,7 @@ func (x *projectImport) connectRouter(saved cluster.SavedRouter) error {
 	router, _ := x.view.Router(saved.Router.ID)
 	switch {
 	case saved.Router.Gateway.Network != "" && router.Gateway.Network == "":
-		return bad("This cluster has no matching external network. Name one (--external-network).")
+		return errNoExternalNetwork
 	case router.Down && !saved.Router.Down:
 		next := *router
 		next.Down = false

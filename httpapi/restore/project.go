@@ -18,7 +18,8 @@ const keyRestoredFrom = "restored_from"
 // ProjectRequest asks for the restore of a whole project.
 type ProjectRequest struct {
 	Backups  []*cluster.Backup            // of the project on one target, newest first; all can be restored
-	Saved    *cluster.SavedProject        // from the last of them
+	Damaged  []*cluster.Backup            // the others there, which cannot
+	Saved    *cluster.SavedProject        // from the last of Backups
 	As       string                       // the name of a new project; empty keeps the saved name and ID
 	Drill    bool                         // connects nothing to the outside
 	External *cluster.Network             // for gateways and floating IPs; may be nil
@@ -34,9 +35,11 @@ type ProjectResult struct {
 	Notes   []string // what differs from the original
 }
 
-// Item is a server or a volume of a project.
+// Item is a server or a volume of a project, or anything else of it that could not be restored.
 type Item struct {
-	Backup  *cluster.Backup
+	Backup     *cluster.Backup // nil if it has none
+	Kind, Name string          // of an item without a backup
+
 	ID      string // empty if Waiting or Err is set
 	Existed bool
 	Waiting bool // for a shared volume, or for other restores to end; a later repetition creates it
@@ -54,6 +57,7 @@ type projectRestore struct {
 	inPlace  bool                                        // into the original project, in the original cluster
 
 	servers, volumes []*cluster.Backup
+	unsaved          []unsaved
 	ports            map[cluster.PortID]cluster.PortID // by the saved one
 	serverIndex      sourceIndex[cluster.InstanceID]
 	volumeIndex      sourceIndex[cluster.VolumeID]
@@ -76,15 +80,14 @@ func Project(view *cluster.View, commit Commit, req *ProjectRequest) (*ProjectRe
 	for _, b := range r.volumes {
 		result.Items = append(result.Items, r.ensureVolume(b))
 	}
+	r.failUnsaved()
 	r.ensureBalancers()
 	for _, f := range r.saved.FloatingIPs {
-		if r.isolated {
-			break
-		} else if err := r.ensureFloatingIP(f); err != nil {
-			r.note("The floating IP %s is not complete. %v", f.Address, err)
+		if !r.isolated {
+			r.fail("floating IP", f.Address, r.ensureFloatingIP(f))
 		}
 	}
-	result.Notes = r.notes
+	result.Items, result.Notes = append(result.Items, r.failed...), r.notes
 	return result, nil
 }
 
@@ -102,9 +105,7 @@ func (r *projectRestore) ensureNetworking() error {
 		}
 	}
 	for _, p := range r.saved.Ports {
-		if err := r.ensurePort(p); err != nil {
-			r.note("The port %s was not created. %v", cmp.Or(p.Name, string(p.ID)), err)
-		}
+		r.fail("port", cmp.Or(p.Name, string(p.ID)), r.ensurePort(p))
 	}
 	return nil
 }
@@ -127,7 +128,7 @@ func (r *projectRestore) chooseBackups() {
 		if b := own(s.ID).Server(s.ID); b != nil {
 			r.servers = append(r.servers, b)
 		} else {
-			r.note("The server %s has no backup on this target.", cmp.Or(s.Name, s.ID))
+			r.unsaved = append(r.unsaved, unsaved{cluster.BackupOfServer, s, r.whyUnsaved(s.ID)})
 		}
 	}
 	all, withServer := cluster.LatestOf(r.request.Backups), cluster.LatestOf(r.servers)
@@ -142,10 +143,12 @@ func (r *projectRestore) chooseBackups() {
 			used, r.volumes = alone, append(r.volumes, alone)
 		}
 		switch {
+		case used == nil && slices.ContainsFunc(r.servers, func(b *cluster.Backup) bool { return slices.Contains(b.Excluded, v.ID) }):
+			r.note("The volume %s is not restored, because the backups of its server exclude it.", name)
 		case latest == nil:
-			r.note("The volume %s has no backup on this target.", name)
+			r.unsaved = append(r.unsaved, unsaved{cluster.BackupOfVolume, v, r.whyUnsaved(v.ID)})
 		case used == nil:
-			r.note("The volume %s is not restored, because it is only in an older backup of a server: %s.", name, latest.ID)
+			r.unsaved = append(r.unsaved, unsaved{cluster.BackupOfVolume, v, bad("It is only in an older backup of a server: %s.", latest.ID)})
 		case latest.HasLaterVolume(v.ID, used):
 			r.note("The volume %s has its data of %s. Backup %s has newer data of it.", name, used.DataTime().Std().UTC().Format(time.RFC3339), latest.ID)
 		}

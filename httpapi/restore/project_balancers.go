@@ -2,6 +2,7 @@ package restore
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -9,14 +10,18 @@ import (
 
 // This file creates a saved project's load balancers, for restores, standbys and imports.
 
-// ensureBalancers creates the load balancers that the project lacks, and notes those that it cannot.
+var errBalancerNotPrivate = bad("It is not on a private network of the project, so its address could answer in two places.")
+
+// ensureBalancers creates the load balancers that the project lacks, and notes those that no restore brings.
 func (r *projectRestore) ensureBalancers() {
 	described := map[string]bool{}
 	for _, saved := range r.saved.Balancers {
 		b := &saved.Balancer
 		described[string(b.ID)] = true
-		if err := r.ensureBalancer(saved); err != nil {
+		if err := r.ensureBalancer(saved); errors.Is(err, errBalancerNotPrivate) {
 			r.note("The load balancer %s was not created. %v", cmp.Or(b.Name, string(b.ID)), err)
+		} else {
+			r.fail("load balancer", cmp.Or(b.Name, string(b.ID)), err)
 		}
 	}
 	for _, b := range r.saved.LoadBalancers {
@@ -45,7 +50,7 @@ func (r *projectRestore) ensureBalancer(saved cluster.SavedBalancer) error {
 	b.Subnet, _ = r.subnetID(was.Subnet)
 	n, ok := r.view.Network(b.Network)
 	if _, mapped := r.mapped(saved.Port.Network); !ok || mapped || n.Project != r.project || n.Type != cluster.NetworkVXLAN {
-		return bad("It is not on a private network of the project, so its address could answer in two places.")
+		return errBalancerNotPrivate
 	} else if was.TerminatesTLS() {
 		return bad("It terminates TLS, and its certificates are not copied.")
 	}
@@ -68,7 +73,7 @@ func (r *projectRestore) ensureBalancer(saved cluster.SavedBalancer) error {
 // chooseBalancerPort creates the port that a user had supplied, or else describes the one that op creates.
 func (r *projectRestore) chooseBalancerPort(op *cluster.CreateLoadBalancer, saved cluster.SavedPort) error {
 	b := &op.Balancer
-	b.Port, _ = idOf(&r.builder, saved.ID, r.view.Port, func(p *cluster.Port) cluster.ProjectID { return p.Project })
+	b.Port, _ = r.portID(saved.ID)
 	if b.KeepPort {
 		return r.ensurePort(saved)
 	}
@@ -164,7 +169,7 @@ func (r *projectRestore) updateBalancers() {
 			op.Put.Policies[i].MoveTo = positions[p.Listener]
 		}
 		if err := r.do(op); err != nil {
-			r.note("The load balancer %s lacks the other site's changes. %v", cmp.Or(here.Name, string(here.ID)), err)
+			r.fail("load balancer", cmp.Or(here.Name, string(here.ID)), bad("It lacks the other site's changes. %v", err))
 		}
 	}
 }

@@ -11,6 +11,8 @@ import (
 
 // This file creates a saved project's security groups, networks and routers.
 
+var errNoExternalNetwork = bad("This cluster has no matching external network. Name one (--external-network).")
+
 // groupID is idOf for a security group.
 func (r *projectRestore) groupID(saved cluster.SecurityGroupID) (cluster.SecurityGroupID, bool) {
 	if saved == cluster.DefaultSecurityGroupID(r.saved.ID) || saved != "" && saved == r.saved.DefaultGroup {
@@ -76,7 +78,7 @@ func (r *projectRestore) ensureRules(saved *cluster.SecurityGroup) error {
 		return nil
 	}
 	for port := range r.view.PortsWithGroup(id) {
-		if in, ok := r.view.Instance(cluster.InstanceID(port.Device)); !r.keepsIDs || ok && !in.IsStandby() && in.Mode.TakenOver == "" {
+		if in, ok := r.view.Instance(cluster.InstanceID(port.Device)); !r.keepsIDs || ok && in.RunsHere() {
 			return nil
 		}
 	}
@@ -187,7 +189,7 @@ func (r *projectRestore) mapped(saved cluster.SavedReference) (*cluster.Network,
 
 func (r *projectRestore) ensureRouter(saved cluster.SavedRouter) error {
 	was := saved.Router
-	id, exists := idOf(&r.builder, was.ID, r.view.Router, func(x *cluster.Router) cluster.ProjectID { return x.Project })
+	id, exists := r.routerID(was.ID)
 	if !exists {
 		router := cluster.Router{ID: id, Project: r.project, Name: was.Name, Description: was.Description, Down: was.Down, Tags: was.Tags}
 		if err := r.do(&cluster.PutRouter{Router: router}); err != nil {
@@ -212,7 +214,7 @@ func (r *projectRestore) ensureRouter(saved cluster.SavedRouter) error {
 	if router, _ := r.view.Router(id); was.Gateway.Network != "" && router.Gateway.Network == "" && !r.isolated {
 		external, ok := r.externalNetwork(was.Gateway.Network)
 		if !ok {
-			r.note("Router %s has no gateway, because this cluster has no matching external network. Name one, and run the restore again.", was.Name)
+			r.fail("router", cmp.Or(was.Name, string(was.ID)), errNoExternalNetwork)
 		} else if err := r.do(&cluster.PutRouter{Router: *router, Gateway: r.gateway(was, external)}); err != nil {
 			return err
 		}
@@ -300,7 +302,7 @@ func (r *projectRestore) remap(p *cluster.SavedPort) {
 
 // ensurePort creates a port that no device had, such as one that holds a virtual address.
 func (r *projectRestore) ensurePort(saved cluster.SavedPort) (err error) {
-	id, exists := idOf(&r.builder, saved.ID, r.view.Port, func(p *cluster.Port) cluster.ProjectID { return p.Project })
+	id, exists := r.portID(saved.ID)
 	if r.ports[saved.ID] = id; exists {
 		return nil
 	}
@@ -325,11 +327,11 @@ func (r *projectRestore) ensurePort(saved cluster.SavedPort) (err error) {
 // ensureFloatingIP creates a floating IP, with its saved address if that is free, and points it at the
 // ports that stand for its targets.
 func (r *projectRestore) ensureFloatingIP(saved *cluster.FloatingIP) error {
-	id, exists := idOf(&r.builder, saved.ID, r.view.FloatingIP, func(f *cluster.FloatingIP) cluster.ProjectID { return f.Project })
+	id, exists := r.floatingIPID(saved.ID)
 	if !exists {
 		external, ok := r.externalNetwork(saved.Network)
 		if !ok {
-			return bad("This cluster has no matching external network.")
+			return errNoExternalNetwork
 		}
 		identity := newPortIdentity()
 		op := &cluster.PutFloatingIP{MAC: identity.MAC, FloatingIP: cluster.FloatingIP{

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -60,10 +61,13 @@ func TestProject_FromAReadOnlyTargetHasAMembersRights(t *testing.T) {
 	if _, taken := s.view().AddressTaken("blue-net-v4", "10.0.0.9"); taken {
 		t.Error("the project has a port on another project's network")
 	}
+	if !slices.ContainsFunc(result.Items, func(i Item) bool { return i.Kind == "port" && i.Name == "vip" && i.Err != nil }) {
+		t.Errorf("that port is no failed item among %v", result.Items)
+	}
 	if s.view().Limit("shop", cluster.QuotaInstances) != 3 {
 		t.Error("the backup has raised the project's quota")
 	}
-	for _, word := range []string{"port security", "SNAT", "pci_passthrough:alias", "port vip"} {
+	for _, word := range []string{"port security", "SNAT", "pci_passthrough:alias"} {
 		if !strings.Contains(fmt.Sprint(result.Notes), word) {
 			t.Errorf("the notes %q lack %q", result.Notes, word)
 		}

@@ -238,8 +238,8 @@ func (p *standbyPass) followServer(id string) error {
 	return p.begin(update)
 }
 
-// freeFloatingIPs disassociates the floating IPs of this cluster's own server once it is a copy, because the other
-// site may answer for them on the same network. Its activation associates them again.
+// freeFloatingIPs ends the floating IPs and port forwardings of this cluster's own server once it is a copy, because
+// the other site may answer for them on the same network. Its activation brings them back.
 func (p *standbyPass) freeFloatingIPs(m *cluster.StandbyMember) error {
 	in, ok := p.view.Instance(cluster.InstanceID(m.ID))
 	if !ok || m.Original || p.standby.Activating() {
@@ -276,6 +276,13 @@ func (p *standbyPass) disassociate(ports ...cluster.PortID) error {
 			if next := *f; f.Target == port {
 				next.Target, next.FixedAddress = "", ""
 				if err := p.do(&cluster.PutFloatingIP{FloatingIP: next}); err != nil {
+					return err
+				}
+			}
+			for _, x := range f.Forwardings {
+				if x.Target != port {
+					continue
+				} else if err := p.do(&cluster.DeletePortForwarding{FloatingIP: f.ID, ID: x.ID}); err != nil {
 					return err
 				}
 			}

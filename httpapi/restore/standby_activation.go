@@ -249,6 +249,16 @@ func (p *standbyPass) noteLaterVolumes(m *cluster.StandbyMember) {
 // activates what none of them has. A check releases all at once.
 func (p *standbyPass) release(servers []*cluster.StandbyMember, last bool) {
 	r := p.networking()
+	defer p.takeResults(r)
+	former := p.newEqualizer(r)
+	if former != nil && len(p.standby.Activation.Released) == 0 {
+		if len(p.saved.Servers) > 0 && !slices.ContainsFunc(servers, func(m *cluster.StandbyMember) bool { return p.checkReleasable(m) == nil }) {
+			former = nil // Nothing will start, and this site's own servers may yet be reclaimed.
+		} else if former.beforeServers(); len(r.failed) > 0 {
+			p.problems = append(p.problems, cluster.StandbyProblem{Reason: "No server starts while the project's networking here could be more open than at the other site."})
+			return
+		}
+	}
 	if err := r.ensureNetworking(); err != nil {
 		p.problems = append(p.problems, cluster.StandbyProblem{Reason: fmt.Sprintf("The project's networks cannot be created: %v", err)})
 		return
@@ -275,11 +285,21 @@ func (p *standbyPass) release(servers []*cluster.StandbyMember, last bool) {
 	}
 	p.ensureCatalog(servers)
 	r.view = p.view
+	if former != nil && last {
+		former.afterServers()
+	}
 	r.ensureFloatingIPs(last)
+}
+
+// takeResults adds the notes and failures of the project's networking to those of the pass.
+func (p *standbyPass) takeResults(r *projectRestore) {
 	for _, note := range r.notes {
 		p.note("%s", note)
 	}
 	p.withheld = append(p.withheld, r.withheld...)
+	for _, item := range r.failed {
+		p.problems = append(p.problems, cluster.StandbyProblem{Reason: fmt.Sprintf("The %s %s: %v", item.Kind, item.Name, item.Err)})
+	}
 }
 
 // networking returns what creates the project's networks, as in a restore of it.
@@ -347,25 +367,30 @@ func (p *standbyPass) releaseRest(r *projectRestore) {
 // keeps its network and addresses, and gets the saved filters as far as the standby may choose them.
 func (r *projectRestore) ensureServerPort(saved cluster.SavedPort, server string) error {
 	r.remap(&saved)
-	planner := &Planner{View: r.view, Backup: &cluster.Backup{Project: r.project}, Project: r.project, Admin: true}
 	if old, ok := r.view.Port(saved.ID); ok {
 		if old.Project != r.project || old.Device != "" && old.Device != server {
 			return cluster.Errorf(cluster.Conflict, "Its port %s is in use in this cluster.", saved.ID)
 		}
-		port := old.Clone()
-		port.Name, port.Down, port.Description, port.Tags = saved.Name, saved.Down, saved.Description, saved.Tags
-		r.takeFilters(port, &saved)
-		port.SetSecurityGroups(nil)
-		if err := planner.chooseGroups(port, &saved, nil); err != nil || reflect.DeepEqual(port, old) {
-			return err
-		}
-		return r.do(&cluster.PutPort{Port: *port})
+		return r.updatePort(old, &saved)
 	}
 	port, err := r.standbyPort(saved)
 	if err != nil {
 		return err
 	}
 	port.ID, port.DNSName = saved.ID, saved.DNSName
+	return r.do(&cluster.PutPort{Port: *port})
+}
+
+// updatePort gives a port the attributes and filters of a saved one that was remapped.
+func (r *projectRestore) updatePort(old *cluster.Port, saved *cluster.SavedPort) error {
+	port := old.Clone()
+	port.Name, port.Down, port.Description, port.Tags = saved.Name, saved.Down, saved.Description, saved.Tags
+	r.takeFilters(port, saved)
+	port.SetSecurityGroups(nil)
+	planner := &Planner{View: r.view, Backup: &cluster.Backup{Project: r.project}, Project: r.project, Admin: true}
+	if err := planner.chooseGroups(port, saved, nil); err != nil || reflect.DeepEqual(port, old) {
+		return err
+	}
 	return r.do(&cluster.PutPort{Port: *port})
 }
 
@@ -379,9 +404,7 @@ func (r *projectRestore) ensureFloatingIPs(all bool) {
 	}
 	for _, f := range r.saved.FloatingIPs {
 		if all || active[f.Target] || slices.ContainsFunc(f.Forwardings, func(x cluster.PortForwarding) bool { return active[x.Target] }) {
-			if err := r.ensureFloatingIP(f); err != nil {
-				r.note("The floating IP %s is not complete. %v", f.Address, err)
-			}
+			r.fail("floating IP", f.Address, r.ensureFloatingIP(f))
 		}
 	}
 }

@@ -282,7 +282,8 @@ suite("backups", { size: 1 }, async (it, { cluster, browser, data }) => {
       const result = page.getByRole("dialog", { name: "Restore of shop-drill" });
       await row(result, "web-2").getByText("restored").waitFor();
       await row(result, "ledger").getByText("restored").waitFor();
-      await result.getByText("The server unsaved has no backup on this target.").waitFor();
+      await row(result, "unsaved").getByText("It has no backup on this target.").waitFor();
+      await result.getByText(/The project is incomplete: \d+ of \d+ items failed/).waitFor();
       await checkScreen(page, "restore-project-result");
       await click(page, "Close");
       await choose(page, "Actions for vault", "Restore a project");

@@ -135,7 +135,7 @@ func (w *world) isOfUnbuiltServer(d *disk) bool {
 
 // namedBackup finds the backups that "restore-project" leaves to its user: those with a volume that the newest backup
 // of its server lacks, or has older data of.
-var namedBackup = regexp.MustCompile(`Note: The volume .*?[Bb]ackup (?:of a server: )?([0-9a-f-]{36})`)
+var namedBackup = regexp.MustCompile(`(?:Note: The|restore) volume .*?[Bb]ackup (?:of a server: )?([0-9a-f-]{36})`)
 
 // loseCluster destroys all hosts and the shared pool, and restores the project on a new cluster as
 // docs/operations/disaster-recovery.md says. If there are off-site copies, the first target is lost too. That ends the run.

@@ -134,12 +134,14 @@ const tones = {
 const shownStatus = ({ existed, status }: Item) => (existed && status === "restored" ? "unchanged" : status);
 
 function Items({ items }: { items: Item[] }) {
-  const rows = items.map((item) => ({ id: item.id || item.backup_id, item }));
+  const rows = items.map((item, i) => ({ id: String(i), item }));
+  const failed = items.filter(({ status }) => status === "error").length;
   return (
     <>
-      {items.some(({ status }) => status === "error") && (
+      {failed > 0 && (
         <Notice tone="warn">
-          Remove the causes of the errors, and restore the project again. That creates only what is missing.
+          The project is incomplete: {failed} of {items.length} items failed. Remove the causes, and restore
+          the project again. That creates only what is missing.
         </Notice>
       )}
       {items.some(({ status }) => status === "waiting") && (
@@ -163,7 +165,7 @@ function Items({ items }: { items: Item[] }) {
             cell: ({ item }) => (
               <>
                 {item.id ? <ObjectLink area={`${item.kind}s`} object={item} /> : printable(item.name)}{" "}
-                {item.kind === "volume" && <span className="muted">volume</span>}
+                {item.kind !== "server" && <span className="muted">{item.kind}</span>}
               </>
             ),
           },
