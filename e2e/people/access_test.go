@@ -43,7 +43,7 @@ func TestAccess_OperatorOfOneServer(t *testing.T) {
 	admin.does("quota set admin --cores 1")
 	admin.says("Moved server granted to project admin", "server move-project granted admin --project shop")
 	dana.refusal(unauthorized)(dana.try("", "server list"))
-	admin.refusal("no role")(dana.logIn("dana", password, "--project", "admin"))
+	admin.refusal(unauthorized)(dana.logIn("dana", password, "--project", "admin"))
 	admin.does("server operator add granted --user dana")
 	admin.must(dana.logIn("dana", password, "--project", "admin"))
 	dana.does("server reboot granted --hard --wait")
