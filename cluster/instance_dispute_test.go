@@ -57,6 +57,9 @@ func TestDispute_KeepsEverySideUntilAnOperatorChooses(t *testing.T) {
 			w.keeps(c.want...)
 			w.scrubFinds()
 			w.differs(true)
+			if in := w.instance("a"); in.Scrub().Last.Note != in.DisputeNote() {
+				t.Errorf("the later scrub says %q", in.Scrub().Last.Note)
+			}
 			w.refuse(&DetachVolume{Volume: "v", Instance: "a"}, Conflict, "server recover")
 			w.do(&RecoverInstance{ID: "a"})
 			w.differs(false)

@@ -100,11 +100,15 @@ func (p *ScrubProgress) valid() bool {
 // third copy is written from the replica, and repeats its faults.
 func (s instanceState) endScrub(in *Instance, p ScrubProgress) {
 	again, disputed := len(in.Scrub().Last.Findings) > 0, s.t.disputed(in)
+	note := s.describeFindings(in, p.Findings)
 	if disputed && len(p.Findings) == 0 { // These may all be copies of one side.
-		p.Findings = in.Scrub().Last.Findings
+		p.Findings, note = in.Scrub().Last.Findings, in.Scrub().Last.Note
+		if !s.t.allKnow(CommandSet20) { // That calls the former primary outvoted once the instance has moved.
+			note = s.describeFindings(in, p.Findings)
+		}
 	}
 	in.Copies.Scrub = &Scrub{Last: ScrubOutcome{Ended: s.t.meta.Time, Result: ScrubClean, Copies: p.Copies,
-		Findings: p.Findings, Note: s.describeFindings(in, p.Findings), Unbroken: p.Unbroken}}
+		Findings: p.Findings, Note: note, Unbroken: p.Unbroken}}
 	last := &in.Copies.Scrub.Last
 	wrong := func(c ScrubCopy) bool {
 		return slices.ContainsFunc(p.Findings, func(f ScrubFinding) bool { return f.Node == c.Node || f.Kind == FindingUndecided })
