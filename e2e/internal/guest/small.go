@@ -22,7 +22,11 @@ const emulated = "mitigations=off nokaslr init_on_alloc=0 noreplace-smp cryptomg
 //
 // On a busy machine the kernel would give up the TSC for the ACPI timer, which wraps every 4.7 seconds.
 // With that timer, the clock of Linux 6.12 can stop for good after QEMU has stalled for longer.
-const CommandLine = "console=ttyS0 quiet panic=1 net.ifnames=0 tsc=reliable " + emulated
+//
+// The kernel sets up the PCI devices on one CPU, and the guest's program starts the others. While one
+// emulated CPU changes the memory map, QEMU 10.0 can misdirect another's write to its interrupt
+// controller. That CPU then never ends its timer interrupt, and gets no further one.
+const CommandLine = "console=ttyS0 quiet panic=1 net.ifnames=0 tsc=reliable maxcpus=1 " + emulated
 
 // These keys of a server's metadata change what its small guest does. Any value turns them on.
 const (

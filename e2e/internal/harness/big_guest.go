@@ -16,10 +16,6 @@ const (
 	BiggerFlavor = "bigger"
 )
 
-// bigCommandLine keeps the timers periodic. With several emulated CPUs, Linux 6.12 was seen to wait for
-// ever for the single interrupt that it had asked for.
-const bigCommandLine = guest.CommandLine + " nohz=off highres=off"
-
 // NamedCPU are the flags of a node whose guests have a CPU that libvirt checks, as it does under KVM.
 var NamedCPU = []string{"--cpu-mode", "custom", "--cpu-model", "qemu64"}
 
@@ -44,7 +40,7 @@ func (s *Cluster) CreateBigGuest(small guest.Small, name string) Object {
 	}
 	server := s.PlainServer(name)
 	server["imageRef"] = image("ami", small.RootDisk, Object{
-		"kernel_id": image("aki", small.Kernel, Object{}), "ramdisk_id": image("ari", small.Ramdisk, Object{}), "os_command_line": bigCommandLine,
+		"kernel_id": image("aki", small.Kernel, Object{}), "ramdisk_id": image("ari", small.Ramdisk, Object{}), "os_command_line": guest.CommandLine,
 		"hw_firmware_type": "uefi", "hw_tpm_version": "2.0", "hw_cpu_sockets": "1", "hw_cpu_cores": "2",
 	})
 	lan := server["networks"].([]any)[0]

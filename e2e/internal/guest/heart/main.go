@@ -44,6 +44,7 @@ func main() {
 		fmt.Println("mount what the kernel tells:", err)
 		os.Exit(1) // The kernel says that process 1 is gone.
 	}
+	startCPUs()
 	slowMonitor()
 	out, err := os.OpenFile(consoleTTY, os.O_WRONLY|syscall.O_NOCTTY, 0)
 	if err != nil {

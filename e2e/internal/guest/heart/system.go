@@ -132,3 +132,14 @@ func slowMonitor() {
 	}
 	_ = os.WriteFile("/proc/"+strconv.Itoa(monitor)+"/timerslack_ns", []byte("20000000"), 0) // It only saves time.
 }
+
+// startCPUs starts the CPUs that the kernel's command line has left off. It comes before the drivers,
+// which give a device a queue for each running CPU.
+func startCPUs() {
+	switches, _ := filepath.Glob("/sys/devices/system/cpu/cpu[1-9]*/online")
+	for _, path := range switches {
+		if err := os.WriteFile(path, []byte("1"), 0); err != nil {
+			fmt.Println("start a CPU:", err)
+		}
+	}
+}
