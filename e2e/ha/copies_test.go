@@ -41,8 +41,8 @@ func stopGuest(g *harness.Guest) {
 }
 
 // A byte flips in the primary of three copies, a scrub finds it, and the server migrates before anybody
-// has chosen. Both good copies stay. Later two moves each release the only good copy, and the server
-// continues from where that was set aside.
+// has chosen. Both good copies stay. Later two moves each leave the only good copy behind, and the
+// server continues from where that was set aside or pinned.
 func TestCopies_OutlastADisputeAndAWrongRelease(t *testing.T) {
 	testenv.OnlyLong(t)
 	t.Parallel()
@@ -82,15 +82,18 @@ func TestCopies_OutlastADisputeAndAWrongRelease(t *testing.T) {
 	stopGuest(d.Guest)
 	s.Must(os.Truncate(d.root(s.Nodes[1]), 0))
 	s.Must(os.Truncate(d.volumeFile(s.Nodes[1]), 0))
-	d.recoversFromSetAside(d.home)
+	d.recoversFrom(d.home, "set-aside")
 
 	asksReplicas(d.Guest, "2")
 	d.replica = d.AwaitReplica("")
 	d.flip(d.home)
 	migratesLive(d.Guest, bystander(d.Guest))
-	d.AwaitReplica("") // It is made from the wrong copy, and the only right one is released.
+	d.AwaitReplica("") // It is made from the wrong copy. The migration has compared that with the right one.
 	stopGuest(d.Guest)
-	d.recoversFromSetAside(d.replica)
+	if !d.copyOn(d.replica, "outdated").Pinned {
+		t.Errorf("the right copy is not pinned:\n%s", d.Kilonova(d.Via, "server", "recover", d.ID))
+	}
+	d.recoversFrom(d.replica, "outdated")
 
 	s.Remove(d.Via, d.ID)
 	s.Kilonova(d.Via, "volume", "delete", d.volume)
@@ -104,10 +107,10 @@ func TestCopies_OutlastADisputeAndAWrongRelease(t *testing.T) {
 	})
 }
 
-func (d *damaged) recoversFromSetAside(on *cloud.Node) {
+func (d *damaged) recoversFrom(on *cloud.Node, state string) {
 	d.T.Helper()
 	d.T.Log(d.Kilonova(d.Via, "server", "recover", d.ID))
-	d.Kilonova(d.Via, "server", "recover", d.ID, "--from", d.copyOn(on, "set-aside").ID, "--wait")
+	d.Kilonova(d.Via, "server", "recover", d.ID, "--from", d.copyOn(on, state).ID, "--wait")
 	d.Guest = d.AwaitBooted(d.ID)
 	for _, device := range d.devices() {
 		wantMarker(d.Guest, device, scrubMarker)
