@@ -58,6 +58,7 @@ func (l *clusterClient) remove(ctx context.Context, to io.Writer, node string, f
 // removalText says what becomes of what a node has when it is removed by force; "" when it has nothing.
 func removalText(node string, r *clusterapi.Removal) string {
 	var b strings.Builder
+	withID := func(r clusterapi.Ref) string { return fmt.Sprintf("%s (%s)", oneLine(r.Name), r.ID) }
 	list := func(title string, all []clusterapi.AffectedInstance) {
 		if len(all) == 0 {
 			return
@@ -74,6 +75,7 @@ func removalText(node string, r *clusterapi.Removal) string {
 	list("Servers that will fail over from "+node+":", r.Failover)
 	list("Servers that will be lost with "+node+" and enter the ERROR state:", r.Lost)
 	list("Servers on other nodes that will lose their current replica:", r.ReplicasLost)
+	list("Servers that will lose disks which only "+node+" has:", r.LastCopies)
 	if len(r.Volumes) > 0 {
 		fmt.Fprintf(&b, "Volumes that will be lost with %s, including their snapshots:%s\n", node, indented(r.Volumes))
 	}
@@ -81,11 +83,13 @@ func removalText(node string, r *clusterapi.Removal) string {
 		fmt.Fprintf(&b, "Volume snapshots that will be lost with %s, unless a drain moves them first:%s\n", node, indented(r.Snapshots))
 	}
 	if len(r.Images) > 0 {
-		names := namesOf(r.Images, func(i clusterapi.Ref) string { return fmt.Sprintf("%s (%s)", oneLine(i.Name), i.ID) })
-		fmt.Fprintf(&b, "Templates and images that will be lost with those snapshots:%s\n", indented(names))
+		fmt.Fprintf(&b, "Templates and images that will be lost with %s:%s\n", node, indented(namesOf(r.Images, withID)))
 	}
 	if len(r.ServerSnapshots) > 0 {
 		fmt.Fprintf(&b, "Snapshots of servers that will be lost with %s:%s\n", node, indented(r.ServerSnapshots))
+	}
+	if len(r.Refetched) > 0 {
+		fmt.Fprintf(&b, "Copies that their standbys will fetch again:%s\n", indented(namesOf(r.Refetched, withID)))
 	}
 	return b.String()
 }

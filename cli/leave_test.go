@@ -16,6 +16,8 @@ func TestRemovalText_NamesWhatIsLost(t *testing.T) {
 		Lost:         []clusterapi.AffectedInstance{{ID: "i2", Name: "db", Why: "its root disk is on its node alone"}},
 		ReplicasLost: []clusterapi.AffectedInstance{{ID: "i3", Name: "mail"}},
 		Volumes:      []string{"v1", "v2"},
+		LastCopies:   []clusterapi.AffectedInstance{{ID: "i4", Name: "wiki"}},
+		Refetched:    []clusterapi.Ref{{ID: "i5", Name: "far"}},
 	})
 	const want = `Servers that will fail over from n1:
   web (i1)
@@ -23,9 +25,13 @@ Servers that will be lost with n1 and enter the ERROR state:
   db (i2): its root disk is on its node alone
 Servers on other nodes that will lose their current replica:
   mail (i3)
+Servers that will lose disks which only n1 has:
+  wiki (i4)
 Volumes that will be lost with n1, including their snapshots:
   v1
   v2
+Copies that their standbys will fetch again:
+  far (i5)
 `
 	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)

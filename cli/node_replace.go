@@ -116,6 +116,9 @@ func (r *replaceFlags) showPlan(l *clusterClient, plan clusterapi.Replacement) e
 			printLine(l.text, "%s keeps the newer data of these volumes, which have survived: %s.", s.Name, joinRefs(s.KeptVolumes))
 		}
 	}
+	if len(plan.Refetched) > 0 {
+		printLine(l.text, "Standbys fetch their copies of these again: %s.", joinRefs(plan.Refetched))
+	}
 	switch {
 	case len(plan.Remains) > 0:
 		printLine(l.text, "The node stays in the cluster, because it has the only data of: %s.", joinRemains(plan.Remains))

@@ -81,6 +81,9 @@ func showStandby(cmd *cobra.Command, l *clusterClient, args []string) error {
 	for _, p := range s.Obstacles {
 		printLine(l.text, "An activation would fail: %s", problemText(p))
 	}
+	for _, note := range s.ChangedAddresses {
+		printLine(l.text, "An activation would change an address: %s", note)
+	}
 	return err
 }
 

@@ -30,6 +30,9 @@ type SavedProject struct {
 	// Outliving are the other volumes, which will outlive their servers in the recycle bin. A standby ignores them.
 	Outliving []SavedReference `json:"outliving,omitempty"`
 
+	// MovedDisks are the volumes that were once their servers' own disks.
+	MovedDisks []SavedMovedDisk `json:"moved_disks,omitempty" since:"20"`
+
 	// Replaced are the servers whose place a restored one has taken. Nothing starts them unless it names them,
 	// and their volumes count as those of a server in the recycle bin.
 	Replaced []SavedReference `json:"replaced,omitempty"`
@@ -53,6 +56,26 @@ type SavedProject struct {
 	DefaultGroup SecurityGroupID `json:"default_group,omitempty"`
 
 	Catalog SavedCatalog `json:"catalog,omitzero"`
+}
+
+// SavedMovedDisk is a volume that has taken the place of a server's own disk.
+type SavedMovedDisk struct {
+	Volume string `json:"volume"`
+	Server string `json:"server"`
+	Disk   string `json:"disk"` // as Attachment.Replaces
+}
+
+// SavedAsOwnDisk reports whether the backup of a volume's server is from before a move, and has the volume's data as
+// a disk of the server.
+func (p *SavedProject) SavedAsOwnDisk(volume string, servers SavedData) bool {
+	return slices.ContainsFunc(p.MovedDisks, func(d SavedMovedDisk) bool {
+		b := servers.Server(d.Server)
+		if d.Volume != volume || b == nil {
+			return false
+		}
+		_, has := b.Disk(d.Disk)
+		return has
+	})
 }
 
 // SavedRouter is a router with the addresses of its interfaces.
@@ -93,6 +116,9 @@ func (v *View) DescribeProject(id ProjectID) *SavedProject {
 		case held:
 		case !t.isRetired(vol):
 			p.Volumes = append(p.Volumes, SavedReference{string(vol.ID), vol.Name})
+			if disk := vol.Replaces(); disk != "" {
+				p.MovedDisks = append(p.MovedDisks, SavedMovedDisk{string(vol.ID), string(vol.Attachments[0].Instance), disk})
+			}
 		case slices.ContainsFunc(vol.Attachments, func(a Attachment) bool { return !a.DeleteOnTermination }):
 			p.Outliving = append(p.Outliving, SavedReference{string(vol.ID), vol.Name})
 		}

@@ -122,6 +122,9 @@ func (s backupState) chooseRestoreNode(v *Volume, o *RestoreVolumeBackup) (NodeI
 
 // markRestored adds a volume to a restore, and stores the volume.
 func (s backupState) markRestored(r *BackupRestore, v *Volume, d RestoredVolume) {
+	if d.New && s.t.allKnow(CommandSet20) { // A dead node may have a standby's earlier copy.
+		v.File.Given = max(v.File.Given, s.t.lastGiven(string(v.ID)))
+	}
 	backend := v.Backend()
 	d.Volume, d.Place, d.Lost = v.ID, v.newPlace(), v.Status == VolumeError
 	d.SizeGiB = v.SizeGiB

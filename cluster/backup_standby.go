@@ -219,10 +219,14 @@ func (t *tables) standby(id string) (*Standby, bool) {
 
 // StandbyBackups returns the backups that other clusters have made of a standby's project, for LatestOf. With a
 // time other than 0, it leaves out later ones.
-func (v *View) StandbyBackups(sb *Standby, before Time) (all []*Backup) {
-	for b := range v.Backups(BackupQuery{Target: sb.Target, Project: sb.Project}) {
+func (v *View) StandbyBackups(sb *Standby, before Time) []*Backup {
+	return tablesOf(v).standbyBackups(sb, before)
+}
+
+func (t *tables) standbyBackups(sb *Standby, before Time) (all []*Backup) {
+	for b := range t.findBackups(BackupQuery{Target: sb.Target, Project: sb.Project}) {
 		usable := (b.Status == BackupAvailable || b.Status == BackupRestoring) && b.Source.Snapshot == ""
-		if usable && b.checkConsistent() == nil && b.Saved.Cluster != v.Authority().ClusterID && (before == 0 || b.DataTime() <= before) {
+		if usable && b.checkConsistent() == nil && b.Saved.Cluster != t.clusterID() && (before == 0 || b.DataTime() <= before) {
 			all = append(all, b)
 		}
 	}

@@ -224,6 +224,7 @@ func (s backupState) releaseServer(m *StandbyMember, o *ReleaseStandbyMember, by
 	in.Epoch = in.newEpoch()
 	in.Mode, in.Status = Mode{Restored: in.Epochs.Disk}, Status{VM: VMStopped, Power: PowerShutdown}
 	in.Takeovers, in.Crashes, in.Platform.Slots = takeovers, nil, s.t.restoredSlots(m.Saved, in, nil)
+	in.Times.Launched = cmp.Or(in.Times.Launched, s.t.meta.Time)
 	in.Generation++
 	in.renewGenerationID()
 	if in.Timeline = s.t.continueFrom(in, m.Saved.serverTimeline(m.Data)); in.Timeline != nil {

@@ -69,6 +69,9 @@ type AddStandbyMember struct {
 // DropStandbyMember deletes a copy. A server or a volume that was not overwritten is only released.
 type DropStandbyMember struct {
 	ID string `json:"id"`
+
+	// Leaves drops the whole StandbyCopy on that node instead. It is Stale unless that may be fetched again now.
+	Leaves NodeID `json:"leaves,omitempty" since:"20"`
 }
 
 // Kind implements Op.
@@ -246,20 +249,6 @@ func (s backupState) newMember(sb *Standby, kind BackupKind, id, name string, or
 	return nil
 }
 
-// checkNoLeftovers refuses an ID under which a node has yet to delete files.
-func (t *tables) checkNoLeftovers(id string) *Error {
-	left := len(chosen(&t.orphanedFiles, func(f *OrphanedFile) bool { return string(f.Volume) == id })) > 0 ||
-		len(chosen(&t.backupRestores, func(r *BackupRestore) bool { return string(r.Server.ID) == id })) > 0
-	for n := range values(&t.nodes) {
-		_, pending := t.tombstones.Get(nodeKey(n.ID, InstanceID(id)))
-		left = left || pending
-	}
-	if left {
-		return Errorf(Stale, "An earlier copy is still being deleted.")
-	}
-	return nil
-}
-
 func (s backupState) fillServer(sb *Standby, b *Backup, o *AddStandbyMember) *Error {
 	create := *o.Server
 	create.Restore, create.Project, create.Server.ID, create.Server.Ports, create.Root = o.Restore, sb.Project, InstanceID(o.ID), nil, nil
@@ -290,6 +279,12 @@ func (s backupState) fillServer(sb *Standby, b *Backup, o *AddStandbyMember) *Er
 	s.instance().forgetDeletedInstance(create.Server.ID)
 	if _, err := s.restoreAsNewServer(&part, &create); err != nil {
 		return err
+	}
+	if last := s.t.lastGiven(o.ID); last > 0 {
+		made, _ := s.t.instances.Get(create.Server.ID)
+		in := made.Clone()
+		in.Epochs.Given = last
+		s.instance().saveInstance(in)
 	}
 	for _, saved := range contents.Volumes {
 		if err := s.newMember(sb, BackupOfVolume, string(saved.ID), saved.Name, false); err != nil {
@@ -410,7 +405,11 @@ func (s backupState) equate(id string, backup BackupID, times BackupTimes, saved
 	s.instance().endActions(in, resultSuccess, "")
 	s.instance().dropReplica(in)
 	in.Status, in.Mode.Guard = Status{VM: VMStopped, Power: PowerShutdown}, 0
-	in.Times.Launched = cmp.Or(in.Times.Launched, s.t.meta.Time)
+	if s.t.allKnow(CommandSet20) { // It uses only its disks until its activation.
+		in.Times.Launched = 0
+	} else {
+		in.Times.Launched = cmp.Or(in.Times.Launched, s.t.meta.Time)
+	}
 	s.instance().saveInstance(in)
 }
 
@@ -427,6 +426,9 @@ func (s backupState) dropStandbyMember(o *DropStandbyMember) ([]string, *Error) 
 	m, ok := s.t.standbyMembers.Get(o.ID)
 	if !ok {
 		return nil, missing("Standby member", clip(o.ID, maxName))
+	}
+	if o.Leaves != "" {
+		return []string{m.ID}, s.dropForRefetch(m.ID, o.Leaves)
 	}
 	if m.With != "" || slices.ContainsFunc(m.Parts(), func(id string) bool { return id != m.ID }) && m.Update.Committed {
 		return nil, Errorf(Stale, "It is being updated.")
@@ -446,11 +448,21 @@ func (s backupState) discardMember(m *StandbyMember) *Error {
 			return nil
 		}
 		_, err := s.instance().deleteInstance(&DeleteInstance{ID: in.ID, Request: "req-" + m.Standby, User: in.User, Project: in.Project})
+		if left, ok := s.t.instances.Get(in.ID); ok && err == nil && !s.t.awaitsDeletionOn(left.Node) {
+			s.instance().bury(left)
+		}
 		return err
 	}
 	old, ok := s.t.volumes.Get(VolumeID(m.ID))
 	if !ok || m.Kind != BackupOfVolume {
 		return nil
+	}
+	if !m.Original && s.t.allKnow(CommandSet20) { // Its server has not run with it, so nothing waits for that.
+		s.detachMember(old.ID)
+		if old, _ = s.t.volumes.Get(old.ID); !old.Backend().ClusterWide() && !s.t.awaitsDeletionOn(old.File.Node) {
+			s.volume().leaveOnDeadNode(old.Clone(), "Its host is confirmed dead.")
+			old, _ = s.t.volumes.Get(old.ID)
+		}
 	}
 	v := old.Clone()
 	if v.Restore == m.Standby {

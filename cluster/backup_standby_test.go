@@ -25,13 +25,7 @@ func standbyTown(t *testing.T) *testCluster {
 	w.importForeign("far-1", 1, 0)
 	w.do(&PutStandby{ID: "sb", Project: home, Target: "t", MaxAge: time.Hour})
 	w.do(&DescribeStandby{ID: "sb", Data: 1, Saved: &SavedProject{ID: home, Servers: []SavedReference{{ID: "far"}}, Volumes: []SavedReference{{ID: "far-data"}}}})
-	server := create("far", "").Items[0]
-	server.Volumes = []NewVolume{{New: &someVolume("far-data").Volume, Attachment: Attachment{ID: "first"}}}
-	server.Volumes[0].New.SizeGiB = 1
-	w.do(&AddStandbyMember{Standby: "sb", ID: "far", Restore: RestoreRequest{ID: "fill", Backup: "far-1", By: By{User: root}},
-		Server: &RestoreServerBackup{Spec: w.backup("far-1").Saved.Server.Spec, Server: server}})
-	in, _ := w.s.View().Instance("far")
-	w.do(&PlaceInstance{ID: "far", Node: first, Generation: in.Generation, Epoch: in.Epoch})
+	w.fetchFar("fill", first)
 	w.do(&ReportBackupRestore{ID: "fill", Node: first, Done: true})
 	return w
 }

@@ -328,6 +328,9 @@ func (s backupState) updateBackupTarget(o *UpdateBackupTarget) ([]string, *Error
 	if t.S3 == nil || old.S3 == nil || t.S3.URL != old.S3.URL {
 		s.forgetLocks(t.ID)
 	}
+	if old.ReadOnly && !t.ReadOnly && s.t.allKnow(CommandSet20) {
+		s.quota().remeterReadOnlyTargets()
+	}
 	if o.Default {
 		s.clearDefaultBackupTarget()
 	}

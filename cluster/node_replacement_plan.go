@@ -74,7 +74,7 @@ func (t *tables) planReplacement(n *Node) (plan ReplacementPlan) {
 		i := slices.IndexFunc(earlier.Servers, func(one ServerReturn) bool { return one.Server == in.ID && one.State == ReturnDone })
 		switch {
 		case in.Wanted == WantDeleted || in.Mode.Reclaim != 0 || in.Mode.away():
-		case in.IsStandby() && t.allKnow(commandSet18): // Its standby copies it again once the node is removed.
+		case in.IsStandby() && t.allKnow(commandSet18): // See StandbyCopy.
 		case in.Node == n.ID || failedBefore:
 			plan.Servers = append(plan.Servers, t.planReturn(in))
 		case i >= 0 && n.Lost != nil && n.Lost.At <= earlier.Began: // The operator has accepted its loss before.
@@ -179,6 +179,9 @@ func (v *View) RemainsOn(r *NodeReplacement) []SoleCopy {
 	return nil
 }
 
+// SoleCopiesOn returns what has data that would be lost with a node.
+func (v *View) SoleCopiesOn(n *Node) []SoleCopy { return tablesOf(v).remainsOn(n, nil) }
+
 // remainsOn lists what would be lost with a node. It leaves out the disks of the servers that are back or are
 // expected back, because the operator has accepted that loss.
 func (t *tables) remainsOn(n *Node, servers []ServerReturn) (all []SoleCopy) {
@@ -222,7 +225,11 @@ func (t *tables) remainsOn(n *Node, servers []ServerReturn) (all []SoleCopy) {
 			all = append(all, SoleCopy{"image", string(img.ID), img.Name})
 		}
 	}
+	copies := t.standbyCopiesOn(n.ID)
 	return slices.DeleteFunc(all, func(c SoleCopy) bool { // A standby fetches its copies again.
+		if one, ok := copies.Of(c.ID); ok && t.allKnow(CommandSet20) {
+			return one.Lost == ""
+		}
 		m, held := t.standbyMembers.Get(c.ID)
 		return held && !m.Original && t.allKnow(commandSet18)
 	})

@@ -205,11 +205,26 @@ func (t *tables) read(of meteredID) []meter {
 		}
 	}
 	for b := range resolved(&t.backupLists, &t.backups, key(backupsBySource, of.id, "")) {
-		if string(b.Kind) == of.kind && b.Project != "" && b.Stored.Manifest != "" && b.Status != BackupDeleting {
+		if string(b.Kind) == of.kind && b.Project != "" && b.Stored.Manifest != "" && b.Status != BackupDeleting && t.metersTarget(b.Target) {
 			r.add(b.Project, b.Source.Name, Amounts{BackupGiB: b.SizeGiB})
 		}
 	}
 	return slices.DeleteFunc(r.meters, func(m meter) bool { return m.Amounts.equal(Amounts{}) })
+}
+
+// metersTarget reports whether the backups on a target count. Those on a read-only one count in the cluster that writes them.
+func (t *tables) metersTarget(id string) bool {
+	target, ok := t.backupTargets.Get(id)
+	return !ok || !target.ReadOnly || !t.allKnow(CommandSet20)
+}
+
+// remeterReadOnlyTargets is for a command that may change what metersTarget says.
+func (s quotaState) remeterReadOnlyTargets() {
+	for b := range values(&s.t.backups) {
+		if target, ok := s.t.backupTargets.Get(b.Target); ok && target.ReadOnly {
+			s.remeter(string(b.Kind), b.Source.ID)
+		}
+	}
 }
 
 // settleMeters runs after every command, also after a refused one.

@@ -37,7 +37,8 @@ func (s quotaState) putServerPeriod(p *ServerPeriod) {
 	s.t.serverPeriodEnds.Set(p.endKey(), p)
 }
 
-// endServerPeriod stores the period that ends if an instance is about to get another flavor or project.
+// endServerPeriod stores the period that ends if an instance is about to get another flavor or project,
+// or to become the copy of a standby.
 func (s quotaState) endServerPeriod(in *Instance) {
 	old, ok := s.t.instances.Get(in.ID)
 	if !ok || old.Times.Launched == 0 || s.t.meta.Metered == 0 {
@@ -45,10 +46,13 @@ func (s quotaState) endServerPeriod(in *Instance) {
 	}
 	in.Times.Period = old.Times.Period
 	was, is := old.LastPeriod(), in.LastPeriod()
-	if is.Name, is.From = was.Name, was.From; is != was {
+	if is.Name, is.From = was.Name, was.From; is != was || in.Times.Launched == 0 {
 		ended := was
 		ended.To, in.Times.Period = s.t.meta.Time, s.t.meta.Time
 		s.keepServerPeriod(&ended)
+	}
+	if in.Times.Launched == 0 {
+		in.Times.Period = 0
 	}
 }
 

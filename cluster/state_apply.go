@@ -12,9 +12,13 @@ func (s *state) Apply(index uint64, commands []Command) ([]Result, error) {
 	results := make([]Result, len(commands))
 	for i := range commands {
 		s.unmetered = s.unmetered[:0]
+		upgraded := s.t.allKnow(CommandSet20)
 		r, err := s.applyCommand(&commands[i])
 		if err != nil {
 			return nil, fmt.Errorf("apply entry %d: %w", index, err)
+		}
+		if upgraded != s.t.allKnow(CommandSet20) {
+			s.quota().remeterReadOnlyTargets()
 		}
 		s.quota().settleMeters()
 		results[i] = r

@@ -114,6 +114,18 @@ func ForInstance(v *cluster.View, in *cluster.Instance) Request {
 	return withoutVolumes(v, in).withVolumes(v, v.VolumeNeeds(in.ID)).withMachineType(in, false)
 }
 
+// ForStandbyCopy makes the request of a standby's server that is to be fetched to another node with its volumes.
+// An affinity group follows its first member, and the copy of a dead node leaves a group that has no node left.
+func ForStandbyCopy(v *cluster.View, in *cluster.Instance, volumes cluster.VolumeNeeds) Request {
+	next := *in
+	if g, ok := v.GroupOf(in); ok && (g.Policy == cluster.Affinity || v.DeclaredDead(in.Node)) {
+		next.Spec.Scheduling.Group = ""
+	}
+	r := withoutVolumes(v, &next).withVolumes(v, volumes)
+	r.Avoid = append(r.Avoid, in.Node)
+	return r
+}
+
 // withoutVolumes is ForInstance as if the instance had no volumes.
 func withoutVolumes(v *cluster.View, in *cluster.Instance) Request {
 	var networks []cluster.NetworkID

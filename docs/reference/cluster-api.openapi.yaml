@@ -9834,12 +9834,22 @@ components:
           items:
             $ref: '#/components/schemas/Ref'
           type: array
+        last_copies:
+          description: Servers that are not on the node, and would lose disks that only it has, such as those from before an evacuation.
+          items:
+            $ref: '#/components/schemas/AffectedInstance'
+          type: array
         lost:
           description: Servers that would enter `ERROR`.
           items:
             $ref: '#/components/schemas/AffectedInstance'
           type: array
         lost_volumes:
+          items:
+            $ref: '#/components/schemas/Ref'
+          type: array
+        refetched:
+          description: Servers and volumes that their standbys would fetch again.
           items:
             $ref: '#/components/schemas/Ref'
           type: array
@@ -9872,6 +9882,8 @@ components:
         - server_snapshots
         - images
         - lost_volumes
+        - last_copies
+        - refetched
       type: object
     Replacement:
       properties:
@@ -9887,6 +9899,10 @@ components:
           type: string
         plan:
           type: string
+        refetched:
+          items:
+            $ref: '#/components/schemas/Ref'
+          type: array
         remains:
           items:
             $ref: '#/components/schemas/SoleCopy'
@@ -10944,6 +10960,10 @@ components:
         age_seconds:
           format: int64
           type: integer
+        changed_addresses:
+          items:
+            type: string
+          type: array
         data_at:
           format: date-time
           nullable: true

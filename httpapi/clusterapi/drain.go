@@ -89,6 +89,9 @@ func (s *server) drainOf(view *cluster.View, node cluster.NodeID) *Drain {
 		name(in, why)
 	}
 	for in := range view.InstancesOn(node) {
+		if in.IsStandby() {
+			continue
+		}
 		d.Left++
 		kind, why := view.WayOut(in)
 		switch {
@@ -120,6 +123,7 @@ func (s *server) drainOf(view *cluster.View, node cluster.NodeID) *Drain {
 			held(in, "its migration or resize to another node is waiting for the user's confirmation")
 		}
 	}
+	s.drainStandbys(d, view, node, down)
 	s.drainVolumes(d, view, node, down)
 	s.drainProtection(d, view, node)
 	drainServerSnapshots(d, view, node)
@@ -151,6 +155,28 @@ func (d *Drain) name(objectType, id, why string) {
 	if d.held[id] = true; len(d.Blockers) < maxHeld {
 		d.BlockerTypes[id] = objectType
 		d.Blockers = append(d.Blockers, id+": "+why)
+	}
+}
+
+// drainStandbys counts the copies of standbys, which are fetched again on other nodes.
+func (s *server) drainStandbys(d *Drain, view *cluster.View, node cluster.NodeID, down bool) {
+	for _, c := range view.StandbyCopiesOn(node) {
+		why := c.Stays
+		if n, _ := view.Node(node); down && !n.DeadForGood() {
+			why = hostIsDown
+		} else if why == "" && s.Drains != nil {
+			why = s.Drains.NoPlaceForStandbyCopy(c)
+		}
+		for _, m := range c.Members {
+			left, stuck := &d.Left, &d.Stuck
+			if m.Kind == cluster.BackupOfVolume {
+				left, stuck = &d.Volumes, &d.VolumesStuck
+			}
+			if *left++; why != "" {
+				*stuck++
+				d.name(string(m.Kind), m.ID, why)
+			}
+		}
 	}
 }
 
@@ -211,7 +237,7 @@ func (s *server) drainVolumes(d *Drain, view *cluster.View, node cluster.NodeID,
 		d.name(objectType, id, why)
 	}
 	for v := range view.VolumesOn(node) {
-		if v.Backend().ClusterWide() || len(v.Attachments) > 0 || v.File.Remove {
+		if _, standby := view.StandbyMember(string(v.ID)); standby || v.Backend().ClusterWide() || len(v.Attachments) > 0 || v.File.Remove {
 			continue
 		}
 		if d.Volumes++; down {

@@ -18,6 +18,9 @@ type DrainPlanner interface {
 	// Recovers reports whether an instance is about to get back protection that it lacks. If it has lost
 	// its replica and cannot get another, why has the reason.
 	Recovers(in *cluster.Instance) (pending bool, why string)
+
+	// NoPlaceForStandbyCopy says why no other node can take a standby's copy, or "" if one can.
+	NoPlaceForStandbyCopy(c *cluster.StandbyCopy) (why string)
 }
 
 // DrainPlan is what a drain would do, below the key "drain_plan".

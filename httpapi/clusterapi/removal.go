@@ -20,9 +20,14 @@ type Removal struct {
 
 	ServerSnapshots []string `json:"server_snapshots"` // snapshots of servers that have files here, by ID
 
-	Images []Ref `json:"images"` // templates, and images of servers on volumes, that need one of Snapshots
+	Images []Ref `json:"images"` // whose data is here alone, or that need one of Snapshots
 
 	LostVolumes []Ref `json:"lost_volumes"` // Volumes, with their names
+
+	// LastCopies are the servers that are not on the node, and have disks there that exist nowhere else.
+	LastCopies []AffectedInstance `json:"last_copies"`
+
+	Refetched []Ref `json:"refetched"` // servers and volumes that their standbys fetch again
 }
 
 // AffectedInstance is an instance that the removal of a node affects.
@@ -38,12 +43,17 @@ func (s *server) removal(r *http.Request) (any, error) {
 		return nil, err
 	}
 	out := Removal{Failover: []AffectedInstance{}, Lost: []AffectedInstance{}, ReplicasLost: []AffectedInstance{}, Volumes: []string{}, Snapshots: []string{}}
-	out.LostVolumes = []Ref{}
+	copies := view.StandbyCopiesOn(n.ID)
+	out.LostVolumes, out.Images, out.LastCopies, out.Refetched = []Ref{}, []Ref{}, []AffectedInstance{}, refetched(copies)
+	isRefetched := func(id string) bool { c, ok := copies.Of(id); return ok && c.Lost == "" }
 	for in := range view.InstancesOn(n.ID) {
-		if in.Wanted == cluster.WantDeleted {
+		if in.Wanted == cluster.WantDeleted || isRefetched(string(in.ID)) {
 			continue
 		}
 		goesOn, why := view.Outlives(in)
+		if c, ok := copies.Of(string(in.ID)); ok {
+			why = c.Lost
+		}
 		if why = view.ReplaceHosts(why, ""); goesOn {
 			out.Failover = append(out.Failover, AffectedInstance{in.ID, in.Spec.Name, why})
 		} else {
@@ -54,13 +64,13 @@ func (s *server) removal(r *http.Request) (any, error) {
 		out.ReplicasLost = append(out.ReplicasLost, AffectedInstance{in.ID, in.Spec.Name, ""})
 	}
 	for v := range view.VolumesOn(n.ID) {
-		if !v.Backend().ClusterWide() && !v.File.Remove && !view.VolumeOutlives(v) {
-			out.Volumes, out.LostVolumes = append(out.Volumes, string(v.ID)), append(out.LostVolumes, Ref{string(v.ID), v.Name})
+		if !v.Backend().ClusterWide() && !v.File.Remove && !view.VolumeOutlives(v) && !isRefetched(string(v.ID)) {
+			out.loseVolume(Ref{string(v.ID), v.Name})
 		}
 	}
-	out.Images = []Ref{}
+	out.addLastCopies(view, n)
 	for snapshot := range view.SnapshotsOn(n.ID) {
-		if !snapshot.OnOneNode() {
+		if !snapshot.OnOneNode() || snapshot.File.Remove {
 			continue
 		}
 		out.Snapshots = append(out.Snapshots, string(snapshot.ID))
@@ -78,6 +88,41 @@ func (s *server) removal(r *http.Request) (any, error) {
 		}
 	}
 	return map[string]any{"removal": out}, nil
+}
+
+func (r *Removal) loseVolume(v Ref) {
+	if !slices.Contains(r.Volumes, v.ID) {
+		r.Volumes, r.LostVolumes = append(r.Volumes, v.ID), append(r.LostVolumes, v)
+	}
+}
+
+// addLastCopies adds the data that only a node has of images, and of servers and volumes that are elsewhere.
+func (r *Removal) addLastCopies(view *cluster.View, n *cluster.Node) {
+	for _, c := range view.SoleCopiesOn(n) {
+		in, isServer := view.Instance(cluster.InstanceID(c.ID))
+		v, isVolume := view.Volume(cluster.VolumeID(c.ID))
+		switch {
+		case c.Type == "server" && isServer && in.Node != n.ID:
+			r.LastCopies = append(r.LastCopies, AffectedInstance{ID: in.ID, Name: c.Name})
+		case c.Type == "volume" && isVolume && v.File.Node != n.ID:
+			r.loseVolume(Ref{c.ID, c.Name})
+		case c.Type == "image":
+			r.Images = append(r.Images, Ref{c.ID, c.Name})
+		}
+	}
+}
+
+// refetched lists the servers and volumes that their standbys would fetch again after the loss of their node.
+func refetched(copies cluster.StandbyCopies) []Ref {
+	all := []Ref{}
+	for _, c := range copies {
+		for _, m := range c.Members {
+			if c.Lost == "" {
+				all = append(all, Ref{m.ID, m.Name})
+			}
+		}
+	}
+	return all
 }
 
 func (s *server) removeNode(r *http.Request) (any, error) {

@@ -97,3 +97,18 @@ func TestRemoveNode_TheLastThatIsUpStays(t *testing.T) {
 	a.members[other] = clusterapi.Member{Up: true}
 	a.want(http.StatusNoContent, "DELETE", "/nodes/node-1", "", nil)
 }
+
+// A server of a dead host is restored elsewhere. Its newer disks are still on that host, and go with it.
+func TestRemoval_NamesTheFormerDisksOfAServer(t *testing.T) {
+	a := newProtectedServer(t)
+	backup := a.saveServer(webID)
+	a.Must(&cluster.LoseNode{Node: a.Node.ID, By: cluster.By{User: a.Users["admin"], Request: "req-1"}})
+	a.Must(&cluster.ReplaceServer{Restore: cluster.RestoreRequest{ID: "r", Backup: backup}, Lost: &cluster.LostHost{}})
+	a.finishRestore(webID, "host2")
+	a.reportRunning(webID)
+	var res struct{ Removal clusterapi.Removal }
+	a.want(http.StatusOK, "GET", "/nodes/node-1/removal", "", &res)
+	if r := res.Removal; len(r.LastCopies) != 1 || r.LastCopies[0].ID != webID || len(r.Lost) != 0 {
+		t.Errorf("the removal is %+v", r)
+	}
+}

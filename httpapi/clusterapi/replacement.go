@@ -28,6 +28,8 @@ type Replacement struct {
 	Servers []ReturningServer `json:"servers"` // in start order
 	Remains []SoleCopy        `json:"remains"` // what keeps the node in the cluster
 
+	Refetched []Ref `json:"refetched,omitempty"` // servers and volumes on the node that their standbys fetch again
+
 	Removed    bool   `json:"removed"`
 	NotRemoved string `json:"not_removed,omitempty"` // why the node has stayed in the cluster
 }
@@ -166,7 +168,7 @@ func renderReplacement(view *cluster.View, r *cluster.NodeReplacement) Replaceme
 	n, exists := view.Node(r.Node)
 	out := Replacement{
 		Node: Ref{string(r.Node), r.Name}, Status: "running", Ended: optionalTime(r.Ended), Removed: !exists,
-		Servers: []ReturningServer{}, Remains: []SoleCopy{},
+		Servers: []ReturningServer{}, Remains: []SoleCopy{}, Refetched: refetched(view.StandbyCopiesOn(r.Node)),
 	}
 	if r.Ended != 0 {
 		out.Status = "ended"

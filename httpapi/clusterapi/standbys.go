@@ -57,10 +57,13 @@ type Standby struct {
 	Activation *StandbyActivation `json:"activation"`
 
 	Notes []string `json:"notes,omitempty"` // what an activation would do differently from the first site; absent in a list
+
+	// ChangedAddresses are those of the notes that name an address which an activation would not keep.
+	ChangedAddresses []string `json:"changed_addresses,omitempty"`
 }
 
 func (s *Standby) setTrial(trial restore.Trial) {
-	s.Obstacles, s.Notes = describeProblems(trial.Problems), trial.Notes
+	s.Obstacles, s.Notes, s.ChangedAddresses = describeProblems(trial.Problems), trial.Notes, trial.Addresses
 }
 
 // Standbys is the response to a request for all standbys.

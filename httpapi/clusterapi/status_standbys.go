@@ -90,6 +90,9 @@ func (r *statusReport) checkStandbys() {
 		if problems := trial.Problems; len(problems) > 0 {
 			r.add(checkStandby, levelProblem, show, "An activation of %s would meet %s. %s", project.Name, counted(len(problems), "problem"), problems[0])
 		}
+		if n := len(trial.Addresses); n > 0 {
+			r.add(checkStandby, levelGap, show, "An activation of %s would not keep %d of its addresses. %s", project.Name, n, trial.Addresses[0])
+		}
 		if n := len(trial.Withheld); n > 0 {
 			r.add(checkStandby, levelGap, show, "An activation of %s would leave out %s. %s", project.Name, counted(n, "saved setting"), trial.Withheld[0])
 		}

@@ -35,8 +35,9 @@ type builder struct {
 	tag   string   // of each network; may be empty
 	notes []string // what differs from the original
 
-	withheld []string // the notes about rights that a standby lacks
-	failed   []Item   // what is missing or differs, and no documented limit explains
+	withheld  []string // the notes about rights that a standby lacks
+	addresses []string // the notes about saved addresses that are not kept
+	failed    []Item   // what is missing or differs, and no documented limit explains
 }
 
 func (b *builder) do(op cluster.Op) error {
@@ -50,6 +51,14 @@ func (b *builder) do(op cluster.Op) error {
 func (b *builder) note(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(b.notes, text) {
 		b.notes = append(b.notes, text)
+	}
+}
+
+// loseAddress notes a saved address that something does not get.
+func (b *builder) loseAddress(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(b.addresses, text) {
+		b.addresses = append(b.addresses, text)
+		b.note("%s", text)
 	}
 }
 

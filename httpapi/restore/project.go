@@ -145,6 +145,8 @@ func (r *projectRestore) chooseBackups() {
 		switch {
 		case used == nil && slices.ContainsFunc(r.servers, func(b *cluster.Backup) bool { return slices.Contains(b.Excluded, v.ID) }):
 			r.note("The volume %s is not restored, because the backups of its server exclude it.", name)
+		case used == nil && r.saved.SavedAsOwnDisk(v.ID, withServer):
+			r.note("The volume %s returns as a disk of its server, whose backup is from before the disk was moved.", name)
 		case latest == nil:
 			r.unsaved = append(r.unsaved, unsaved{cluster.BackupOfVolume, v, r.whyUnsaved(v.ID)})
 		case used == nil:
@@ -242,7 +244,7 @@ func (r *projectRestore) noteAddresses(owner string, id cluster.PortID, saved cl
 	port, exists := r.view.Port(id)
 	for _, a := range saved.Addresses {
 		if exists && !slices.ContainsFunc(port.FixedIPs, func(ip cluster.FixedIP) bool { return ip.Address == a.Address }) {
-			r.note("The %s did not get its address %s back.", owner, a.Address)
+			r.loseAddress("The %s does not get its address %s back.", owner, a.Address)
 		}
 	}
 }

@@ -344,7 +344,11 @@ func (r *projectRestore) ensureFloatingIP(saved *cluster.FloatingIP) error {
 	}
 	f, _ := r.view.FloatingIP(id)
 	if f.Address != saved.Address {
-		r.note("The floating IP %s is now %s.", saved.Address, f.Address)
+		note := r.note // A network with another range is a matter of course.
+		if n, ok := r.view.Network(f.Network); ok && len((&Planner{View: r.view}).addresses(n, []cluster.SavedAddress{{Address: saved.Address}}, false)) > 0 {
+			note = r.loseAddress
+		}
+		note("The floating IP %s is now %s.", saved.Address, f.Address)
 	}
 	if target, ok := r.ports[saved.Target]; ok && (f.Target == "" || r.keepsIDs && f.Target != target) && len(f.Forwardings) == 0 {
 		next := *f

@@ -41,7 +41,7 @@ type standbyPass struct {
 	latest   cluster.SavedData
 	chosen   map[memberKey]*cluster.Backup
 	owner    map[string]string // the server in whose backup a volume is
-	excluded map[string]bool   // the volumes that those backups leave out
+	excluded map[string]bool   // the volumes that those backups leave out, or have as a server's own disk
 
 	pending  map[string]bool // what is on its way to its chosen backup
 	problems []cluster.StandbyProblem
@@ -117,6 +117,7 @@ func (p *standbyPass) choose() {
 	}
 	for _, v := range p.saved.Volumes {
 		p.chosen[volumeKey(v.ID)] = p.latest.Volume(v.ID)
+		p.excluded[v.ID] = p.excluded[v.ID] || p.saved.SavedAsOwnDisk(v.ID, p.latest)
 	}
 	withServer := cluster.LatestOf(ofServers)
 	for _, b := range ofServers {

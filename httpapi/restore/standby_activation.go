@@ -27,6 +27,10 @@ type Trial struct {
 	Problems []cluster.StandbyProblem // what would fail
 	Notes    []string                 // what would differ from the first site
 	Withheld []string                 // those of the notes that are about missing rights
+
+	// Addresses are those of the notes that are about the addresses of ports, and about floating IPs that the
+	// range of their network here would allow.
+	Addresses []string
 }
 
 // CheckActivation tries to activate a standby's present copies.
@@ -55,7 +59,7 @@ func CheckActivation(view *cluster.View, sb *cluster.Standby, asked cluster.Stan
 			p.problems = append(p.problems, m.Problem(cmp.Or(m.Fault, "Its disks are being written.")))
 		}
 	}
-	return Trial{cluster.StoredProblems(p.problems), p.notes, p.withheld}
+	return Trial{cluster.StoredProblems(p.problems), p.notes, p.withheld, p.addresses}
 }
 
 // activate takes the steps of an activation that are due, and reports whether it has ended.
@@ -296,7 +300,7 @@ func (p *standbyPass) takeResults(r *projectRestore) {
 	for _, note := range r.notes {
 		p.note("%s", note)
 	}
-	p.withheld = append(p.withheld, r.withheld...)
+	p.withheld, p.addresses = append(p.withheld, r.withheld...), append(p.addresses, r.addresses...)
 	for _, item := range r.failed {
 		p.problems = append(p.problems, cluster.StandbyProblem{Reason: fmt.Sprintf("The %s %s: %v", item.Kind, item.Name, item.Err)})
 	}
@@ -305,7 +309,8 @@ func (p *standbyPass) takeResults(r *projectRestore) {
 // networking returns what creates the project's networks, as in a restore of it.
 func (p *standbyPass) networking() *projectRestore {
 	r := &projectRestore{builder: p.builder, saved: p.saved, ports: map[cluster.PortID]cluster.PortID{}}
-	r.notes, r.withheld, r.networks, r.defaults = nil, nil, map[string]cluster.NetworkID{}, defaultGroups(p.view)
+	r.notes, r.withheld, r.addresses = nil, nil, nil
+	r.networks, r.defaults = map[string]cluster.NetworkID{}, defaultGroups(p.view)
 	r.commit = func(op cluster.Op) (*cluster.View, error) {
 		err := p.do(op)
 		return p.view, err

@@ -129,7 +129,7 @@ func (l *Leader) send(ctx context.Context, view *cluster.View, in *cluster.Insta
 func (l *Leader) nextMove(view *cluster.View, in *cluster.Instance) cluster.OperationKind {
 	kind, _ := view.WayOut(in)
 	n, ok := view.Node(in.Node)
-	if kind == "" || !ok || !n.Emptied() && !in.KeepsHostUp() {
+	if kind == "" || in.IsStandby() || !ok || !n.Emptied() && !in.KeepsHostUp() {
 		return ""
 	}
 	if l.drains[in.ID].mayCold != n.Service.DrainCold {

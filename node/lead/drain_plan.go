@@ -38,6 +38,7 @@ func (c *Chooser) PlanDrain(view *cluster.View, n *cluster.Node, o cluster.Drain
 			for in := range view.InstancesOn(other.ID) {
 				p.moveServer(in)
 			}
+			p.refetchCopies(view.StandbyCopiesOn(other.ID))
 		}
 	}
 	p.steps = nil
@@ -51,7 +52,7 @@ func (c *Chooser) PlanDrain(view *cluster.View, n *cluster.Node, o cluster.Drain
 	for _, in := range servers {
 		if down {
 			p.add("server", in, "", "its host is down", "")
-		} else if !o.Reboot || in.KeepsHostUp() {
+		} else if !in.IsStandby() && (!o.Reboot || in.KeepsHostUp()) {
 			p.moveServer(in)
 		}
 	}
@@ -61,7 +62,9 @@ func (c *Chooser) PlanDrain(view *cluster.View, n *cluster.Node, o cluster.Drain
 		}
 	}
 	if !o.Reboot && !down {
-		p.moveVolumes()
+		copies := view.StandbyCopiesOn(n.ID)
+		p.refetchCopies(copies)
+		p.moveVolumes(copies)
 	}
 	if !o.KeepReplicas {
 		p.checkFailover(NewChooser(1, func() *cluster.View { return view }, c.hints, nil))
@@ -175,7 +178,7 @@ func (p *drainPlan) report(in *cluster.Instance, state cluster.ReplicaState) {
 }
 
 // moveVolumes places the detached volumes, the second copies of such, and the snapshots. Their claims are never released.
-func (p *drainPlan) moveVolumes() {
+func (p *drainPlan) moveVolumes(standbys cluster.StandbyCopies) {
 	place := func(kind, id string, v *cluster.Volume, stays string, problem cluster.DrainProblem) {
 		step := cluster.DrainStep{Kind: kind, ID: id, Name: cmp.Or(v.Name, id), Note: stays}
 		if stays == "" {
@@ -187,8 +190,8 @@ func (p *drainPlan) moveVolumes() {
 		p.steps = append(p.steps, step)
 	}
 	for v := range p.before.VolumesOn(p.node) {
-		switch {
-		case v.Backend().ClusterWide() || len(v.Attachments) > 0 || v.File.Remove:
+		switch _, refetched := standbys.Of(string(v.ID)); {
+		case refetched || v.Backend().ClusterWide() || len(v.Attachments) > 0 || v.File.Remove:
 		case !v.Leaves():
 			place("volume", string(v.ID), v, "it is "+string(v.Status), "")
 		default:

@@ -67,6 +67,7 @@ type Leader struct {
 	withdrawn       time.Time // when withdrawUnclaimed did
 	drainTurns      turns
 	relocationTurns turns
+	refetches       refetches
 	drains          map[cluster.InstanceID]drainTry
 	useless         map[cluster.InstanceID]uselessReplica
 	thirds          thirdHistory
@@ -126,6 +127,7 @@ func (l *Leader) Run(ctx context.Context) {
 		l.thirdCopies(ctx, view)
 		l.copyVolumes(ctx, view)
 		l.drain(ctx, view)
+		l.refetchStandbys(ctx, view)
 		l.drainPools(ctx, view)
 		l.reclaim(ctx, view)
 		l.retries.tidy()

@@ -80,6 +80,9 @@ func savedProject(ctx context.Context, view *cluster.View, b *cluster.Backup) (*
 	}
 	if saved != nil {
 		saved.Replaced = nil // A standby only leaves them out.
+		if !view.AllKnow(cluster.CommandSet20) {
+			saved.MovedDisks = nil
+		}
 	}
 	return saved, err
 }

@@ -221,6 +221,8 @@ Removal:
   failover: Servers that would restart elsewhere. One with a `why` needs `confirm-dead` first.
   lost: Servers that would enter `ERROR`.
   replicas_lost: Servers on other nodes that would lose their replica.
+  last_copies: Servers that are not on the node, and would lose disks that only it has, such as those from before an evacuation.
+  refetched: Servers and volumes that their standbys would fetch again.
   volumes: The IDs of volumes that would be lost.
   snapshots: The IDs of volume snapshots that would be lost.
   server_snapshots: The IDs of server snapshots that would be lost.
