@@ -55,7 +55,7 @@ func (r *statusReport) checkFindings() {
 			continue
 		}
 		lacking[kind.Subject] = true
-		r.add(kind.Subject, string(kind.Level), kind.Hint, "").naming(kind.Code, kind.Of, kind.Title+": ", "."+r.obstacleTo(kind, objects[0]), objects)
+		r.add(kind.Subject, string(kind.Level), kind.Hint, "").naming(kind.Code, kind.Of, kind.Heading(len(objects)), "."+r.obstacleTo(kind, objects[0]), objects)
 	}
 	if n := t.hostLoss[health.FailsOver].count; n > 0 && !lacking["failover"] {
 		r.add("failover", levelOK, "", "%s would fail over.", counted(n, "server"))

@@ -79,6 +79,7 @@ func TestStatus_AServerIsAsProtectedAsItsLeastProtectedDisk(t *testing.T) {
 		t.Errorf("the status is %+v", s)
 	}
 	a.saysAs("demo", 200, "GET /backup-coverage", "", `"missing":1`)
+	a.saysAs("demo", 200, "GET /status", "", "A volume is in no backup yet on the server ")
 
 	a.runSchedule("nightly", "2")
 	a.endBackups("")
@@ -242,4 +243,22 @@ func TestStatus_AnExpiredCertificateIsAProblem(t *testing.T) {
 	if len(found) != 1 || found[0].Level != "problem" || !strings.HasPrefix(found[0].Text, "The old one expired on") {
 		t.Errorf("the findings are %+v", found)
 	}
+}
+
+// A backup is restored as a new server. The restore of its project would leave that out until it has a backup itself.
+func TestStatus_ARestoredServerNeedsItsOwnBackup(t *testing.T) {
+	a := newProtectedServer(t)
+	a.as("demo", 202, "POST /backups/"+string(a.saveServer(webID))+"/restore", `{"restore":{"name":"copy"}}`)
+	var restored cluster.InstanceID
+	for in := range a.Local().Instances() {
+		if in.ID != webID {
+			restored = in.ID
+		}
+	}
+	a.finishRestore(restored, a.Node.ID)
+	a.reportRunning(restored)
+	a.codes("no_backup")
+	a.saysAs("demo", 200, "GET /status", "", `"action":"back_up"`)
+	a.saveServer(restored)
+	a.codes("")
 }

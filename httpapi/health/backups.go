@@ -23,6 +23,7 @@ func (j *Judge) addBackups(d *Disk, source string, backups []*cluster.Backup, ti
 	if newest.DataTime() >= d.LastBackup {
 		d.LastBackup, d.backupHost = newest.DataTime(), j.hostOfTarget(newest.Target)
 	}
+	d.ownBackup = d.ownBackup || slices.ContainsFunc(backups, func(b *cluster.Backup) bool { return b.Source.ID == source })
 	backups = slices.DeleteFunc(slices.Clone(backups), func(b *cluster.Backup) bool { return b.Source.ID != source || j.hostOfTarget(b.Target) != "" })
 	if len(backups) > 0 {
 		d.onTarget = max(d.onTarget, j.restorableUntil(backups[0], timeline))

@@ -51,6 +51,7 @@ type Disk struct {
 
 	HostLoss Loss
 
+	ownBackup  bool           // one of its backups is not inherited from another server
 	onTarget   cluster.Time   // see restorableUntil
 	backupHost cluster.NodeID // that LastBackup is lost with; see hostOfTarget
 }

@@ -19,12 +19,23 @@ const (
 
 // Kind is one way in which a server or a volume can lack protection.
 type Kind struct {
-	Code    string // for programs; those of volumes begin with "volume_"
+	Code    string // for programs; those of volumes begin with "volume_", and those about a server's volume with "has_"
 	Of      string // "server" or "volume"
 	Subject string
 	Level   Level
-	Title   string // precedes the names of those that have it
+	Title   string
 	Hint    string // a command that helps where a person has to choose; SERVER or VOLUME stands for one of them
+}
+
+// Heading returns what precedes the names of the n servers or volumes that have the finding.
+func (k *Kind) Heading(n int) string {
+	switch {
+	case !strings.HasPrefix(k.Code, "has_"):
+		return k.Title + ": "
+	case n == 1:
+		return k.Title + " on the server "
+	}
+	return k.Title + " on the servers "
 }
 
 // Finding is a Kind that applies to one server or volume.
@@ -181,6 +192,8 @@ func (j *Judge) findBackupGap(r *Report, in *cluster.Instance, hasBackups bool) 
 		r.add(unscheduled, "")
 	case left != "":
 		r.add(excluded, left)
+	case slices.ContainsFunc(r.Disks, func(d Disk) bool { return !d.Disposable && d.LastBackup != 0 && !d.ownBackup }):
+		r.add(firstBackup, "it has only backups of another server, from which a restore of the project does not bring it back")
 	case r.LastBackup == 0 && hasBackups:
 		r.add(unsaved, lacking(func(d Disk) bool { return d.LastBackup == 0 }))
 	case r.LastBackup == 0 && j.View.AbandonedBackup(in) != nil:
