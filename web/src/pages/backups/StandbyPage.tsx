@@ -6,6 +6,7 @@ import { DetailPage, ObjectLink, usePathId } from "../../components/objects";
 import { bytes, duration, nameOf, printable } from "../../format";
 import { SiteState } from "./SiteState";
 import { projectOf, standbysPath, standbysUrl, type Standby } from "./standby";
+import { ChangedAddresses } from "./standbyDialogs";
 import { actionsOf, Age, StandbyStatus } from "./Standbys";
 
 function Problems({ title, problems }: { title: string; problems: Schemas["StandbyProblem"][] }) {
@@ -79,6 +80,7 @@ function Details({ standby }: { standby: Standby }) {
       <Problems title="Problems" problems={standby.problems} />
       <Problems title="What the last activation has left out" problems={activation?.problems ?? []} />
       <Problems title="What an activation would lack" problems={standby.obstacles} />
+      <ChangedAddresses notes={standby.changed_addresses} />
       <Properties
         items={[
           ["Project", <ObjectLink area="projects" object={projectOf(standby)} />],

@@ -1,17 +1,19 @@
 import { useState } from "react";
 import { api } from "../../api/client";
+import { useGet } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
 import {
   CheckField,
   FieldGroup,
   FormDialog,
   Loaded,
+  Notice,
   SelectField,
   TextField,
   type FormValues,
 } from "../../components";
 import { optionsOf } from "../../components/objects";
-import { nameOf } from "../../format";
+import { nameOf, printable } from "../../format";
 import { useTargets } from "./backup";
 import { NetworkFields, networksOf } from "./NetworkFields";
 import { fromUnits, inUnits } from "./period";
@@ -91,7 +93,22 @@ const moments = [
   { value: "before", label: "An earlier time", hint: "The disks first step back, as after ransomware." },
 ];
 
+export function ChangedAddresses({ notes = [] }: { notes: string[] | undefined }) {
+  if (notes.length === 0) return null;
+  return (
+    <Notice tone="warn">
+      <strong>Addresses that an activation would change</strong>
+      <ul>
+        {notes.map((note) => (
+          <li key={note}>{printable(note)}</li>
+        ))}
+      </ul>
+    </Notice>
+  );
+}
+
 export function ActivateDialog({ standby }: { standby: Standby }) {
+  const trial = useGet<{ standby: Standby }>(`${standbysUrl}/${standby.id}`);
   const [moment, setMoment] = useState(standby.site.offer ? "handover" : "newest");
   const activate = (v: FormValues) => {
     const activation: Schemas["NewStandbyActivation"] = {
@@ -111,7 +128,8 @@ export function ActivateDialog({ standby }: { standby: Standby }) {
       success="The activation has begun."
       onSubmit={activate}
     >
-      <p>The servers start here with their own IDs and addresses, and no longer follow the first site.</p>
+      <p>The servers start here with their own IDs, and no longer follow the first site.</p>
+      <ChangedAddresses notes={trial.data?.standby.changed_addresses} />
       <FieldGroup label="Start from">
         {moments.map(({ value, ...labels }) => (
           <CheckField

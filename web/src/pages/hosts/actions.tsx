@@ -173,7 +173,7 @@ function RemoveDialog({ host }: { host: Host }) {
   const [named, setNamed] = useState(false);
   const query = useGet<Reply<"getNodesByNodeRemoval">>(`${nodeRoute(host.id)}/removal`);
   const affected = (r: Removal) =>
-    r.failover.length + r.lost.length + r.replicas_lost.length + r.volumes.length + r.images.length;
+    [r.failover, r.lost, r.last_copies, r.replicas_lost, r.volumes, r.images, r.refetched].flat().length;
   return (
     <FormDialog
       title={`Remove ${nameOf(host)}`}
@@ -201,6 +201,11 @@ function RemoveDialog({ host }: { host: Host }) {
           <>
             <Consequence items={removal.lost} noun="server" text="would be lost and enter ERROR" />
             <Consequence
+              items={removal.last_copies}
+              noun="server"
+              text="would lose disks that are only here"
+            />
+            <Consequence
               items={removal.lost_volumes}
               noun="volume"
               text="would be lost, with all snapshots"
@@ -208,6 +213,7 @@ function RemoveDialog({ host }: { host: Host }) {
             <Consequence items={removal.images} noun="image" text="would be lost, including templates" />
             <Consequence items={removal.failover} noun="server" text="would restart on other hosts" />
             <Consequence items={removal.replicas_lost} noun="server" text="would need a new replica" />
+            {removal.refetched.length > 0 && <p>Standbys would fetch their copies on this host again.</p>}
             {affected(removal) === 0 && <p>No server or volume is affected.</p>}
           </>
         )}

@@ -132,6 +132,7 @@ export function ReplaceDialog({ host }: { host: string }) {
           },
         ]}
       />
+      {plan.refetched && <p>Standbys fetch their copies on this host again.</p>}
       {plan.remains.length > 0 ? (
         <p>The host stays in the cluster, because it has the only data of: {remains(plan)}.</p>
       ) : (
