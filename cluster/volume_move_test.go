@@ -285,3 +285,13 @@ func TestBackup_ExcludesSwapThatHasMoved(t *testing.T) {
 		t.Errorf("the backup has the volumes %+v, and is restored as %+v: %v", b.Saved.Volumes, plan.Boot, err)
 	}
 }
+
+// The project's description says which disk a volume has replaced, because an earlier backup has only that disk.
+func TestDescribeProject_NamesMovedDisks(t *testing.T) {
+	w := withDisksToMove(t, nil)
+	w.moveDisks(w.toPool("ssd", RootDiskID))
+	moved := w.s.View().DescribeProject(home).MovedDisks
+	if len(moved) != 1 || moved[0].Server != "a" || moved[0].Disk != RootDiskID || w.volume(moved[0].Volume).Replaces() != RootDiskID {
+		t.Errorf("the moved disks are %+v", moved)
+	}
+}
