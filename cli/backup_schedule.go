@@ -45,6 +45,7 @@ var scheduleDetails = []column[backupSchedule]{
 	{"Target", "target_id", func(s backupSchedule) any { return s.TargetID }},
 	{"Protect", "protect_seconds", func(s backupSchedule) any { return periodOf(s.ProtectSeconds) }},
 	{"Test every", "test_every_seconds", func(s backupSchedule) any { return periodOf(s.TestEverySeconds) }},
+	{"Expire orphaned", "expire_orphaned_seconds", func(s backupSchedule) any { return periodOf(s.ExpireOrphanedSeconds) }},
 	{"Exclude", "exclude", func(s backupSchedule) any { return *cmp.Or(s.Exclude, new([]string)) }},
 	{"Skip freeze", "skip_freeze", func(s backupSchedule) any { return *cmp.Or(s.SkipFreeze, new(bool)) }},
 	{"Managed", "managed", func(s backupSchedule) any { return s.Managed }},
@@ -97,6 +98,7 @@ type scheduleFlags struct {
 	keep map[string]*int
 
 	protect, testEvery period
+	expireOrphaned     period
 	exclude            []string
 	skipFreeze         bool
 
@@ -125,6 +127,7 @@ func (s *scheduleFlags) add(cmd *cobra.Command, defaultSchedule string) {
 	f.StringVar(&s.req.TargetID, "target", "", "target to write to (a new schedule has the default target)")
 	f.Var(&s.protect, "protect", "let nobody delete each new backup for this long, such as 30d, or off")
 	f.Var(&s.testEvery, "test-every", "boot the servers' new backups on isolated networks this often, such as 7d, or off (administrators only)")
+	f.Var(&s.expireOrphaned, "expire-orphaned", "delete all backups of a deleted server or volume once its last one is this old, such as 90d, or off")
 	f.StringArrayVar(&s.exclude, "exclude", nil, `leave out this volume, or swap; may be given more than once, and "" clears the list`)
 	f.BoolVar(&s.skipFreeze, "skip-freeze", false, "do not freeze the guests' file systems, so that each backup is like a power cut; =false undoes it")
 }
@@ -136,7 +139,7 @@ func (s *scheduleFlags) addForSet(cmd *cobra.Command) {
 	cmd.Flags().Bool("enable", false, "run at the set times again")
 	cmd.MarkFlagsMutuallyExclusive("enable", "disable")
 	all := []string{"name", "server", "tag", "schedule", "time-zone", "target", "keep-last", "keep-daily", "keep-weekly", "keep-monthly",
-		"keep-hourly", "keep-yearly", "protect", "test-every", "exclude", "skip-freeze", "enable", "disable"}
+		"keep-hourly", "keep-yearly", "protect", "test-every", "expire-orphaned", "exclude", "skip-freeze", "enable", "disable"}
 	cmd.MarkFlagsOneRequired(slices.DeleteFunc(all, func(name string) bool { return cmd.Flags().Lookup(name) == nil })...)
 }
 
@@ -158,6 +161,7 @@ func (s *scheduleFlags) send(cmd *cobra.Command, l *clusterClient, method, path 
 		}
 	}
 	s.req.ProtectSeconds, s.req.TestEverySeconds = ifGiven(cmd, "protect", int64(s.protect)), ifGiven(cmd, "test-every", int64(s.testEvery))
+	s.req.ExpireOrphanedSeconds = ifGiven(cmd, "expire-orphaned", int64(s.expireOrphaned))
 	s.req.Exclude = ifGiven(cmd, "exclude", slices.DeleteFunc(s.exclude, func(name string) bool { return name == "" }))
 	s.req.SkipFreeze = ifGiven(cmd, "skip-freeze", s.skipFreeze)
 	for flag, enables := range map[string]bool{"enable": true, "disable": false} {
@@ -180,8 +184,9 @@ includes the projects that are created later. With --copy-from, the schedule ins
 of one target to another, which was added with --for-copies-of.
 
 A backup is kept if any of the --keep flags keeps it. Hours, days and so on without a backup do not
-count. Without a --keep flag, all backups are kept, which only administrators may choose. The --keep
-flags of a member's schedule must add up to between 1 and 100.`
+count, except for a deleted server or volume, whose backups thin out to the last one. Without a --keep
+flag, all backups are kept, which only administrators may choose. The --keep flags of a member's
+schedule must add up to between 1 and 100.`
 	cmd.Example = `  kilonova backup schedule create nightly --project shop --schedule "30 2 * * *" --keep-daily 7 --keep-weekly 4
   kilonova backup schedule create databases --tag db --project shop --schedule hourly --keep-last 24
   kilonova backup schedule create everything --all-projects --schedule 02:30 --keep-daily 7

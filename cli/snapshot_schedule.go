@@ -16,7 +16,7 @@ var snapshotScheduleResource = clusterResource[backupSchedule]{
 	noun: "snapshot schedule", arg: "SNAPSHOT_SCHEDULE", key: "snapshot_schedule", listQuery: "all_projects=true",
 	columns: scheduleColumns, whole: true, name: scheduleResource.name,
 	details: append(slices.DeleteFunc(slices.Clone(scheduleDetails), func(c column[backupSchedule]) bool {
-		return slices.Contains([]string{"target_id", "protect_seconds", "test_every_seconds", "exclude", "skip_freeze"}, c.key)
+		return slices.Contains([]string{"target_id", "protect_seconds", "test_every_seconds", "expire_orphaned_seconds", "exclude", "skip_freeze"}, c.key)
 	}), column[backupSchedule]{"Warning", "warning", func(s backupSchedule) any { return s.Warning }}),
 }
 

@@ -38,6 +38,9 @@ type ScheduleOptions struct {
 
 	// SkipFreeze leaves the file systems of guests unfrozen, unless an image requires the freeze.
 	SkipFreeze bool `json:"skip_freeze,omitempty"`
+
+	// ExpireOrphaned deletes all backups of a deleted server or volume once its last one is this old. 0 keeps that one.
+	ExpireOrphaned time.Duration `json:"expire_orphaned,omitempty" since:"20"`
 }
 
 // Settings returns the schedule's options, which are zero if it has none.
@@ -84,6 +87,7 @@ func (t *tables) checkScheduleOptions(b *BackupSchedule) *Error {
 		t.checkProtectionGate(b.NeedsProtectionCommands()),
 		checkProtection("The protection", o.Protect),
 		checkProtection("The time between restore tests", o.TestEvery),
+		checkProtection("The age at which orphaned backups expire", o.ExpireOrphaned),
 		checkExcluded(o.Exclude),
 		checkAmount("The number of hourly backups to keep", int64(b.Keep.Hourly), 0, maxBackupsKept),
 		checkAmount("The number of yearly backups to keep", int64(b.Keep.Yearly), 0, maxBackupsKept),

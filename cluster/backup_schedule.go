@@ -53,6 +53,9 @@ type BackupSchedule struct {
 	// Shortened is when its retention last became shorter. The backups from before then can be recovered after they expire.
 	Shortened Time `json:"shortened,omitempty" since:"20"`
 
+	// RecentRuns are the times at which its last Keep.Last runs began, the earliest first.
+	RecentRuns []Time `json:"recent_runs,omitempty" since:"20"`
+
 	// Unpruned counts the events since the retention was last applied that may have expired a backup.
 	Unpruned uint64 `json:"unpruned,omitempty"`
 
@@ -281,7 +284,7 @@ func (s backupState) saveBackupSchedule(o *PutBackupSchedule) ([]string, *Error)
 		}
 	}
 	b.Revision, b.Created = s.t.meta.Index, firstTime(old.Created, s.t.meta.Time)
-	b.Run, b.Unpruned, b.LastTest, b.Shortened = old.Run, old.Unpruned, old.LastTest, old.Shortened
+	b.Run, b.Unpruned, b.LastTest, b.Shortened, b.RecentRuns = old.Run, old.Unpruned, old.LastTest, old.Shortened, old.RecentRuns
 	if exists && (b.Keep.shorterThan(old.Keep) || b.TimeZone != old.TimeZone) && s.t.allKnow(CommandSet20) {
 		b.Shortened = s.t.meta.Time
 	}

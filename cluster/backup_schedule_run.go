@@ -66,8 +66,8 @@ type ScheduledBackup struct {
 
 // PruneScheduledBackups deletes backups that a schedule's retention does not keep. It is Stale unless
 // Revision is the schedule's. It skips a backup that the schedule did not make, that cannot be
-// deleted now, or that no newer backup of the schedule supersedes; see mayPrune. For a schedule
-// of snapshots, Backups has the IDs of snapshots.
+// deleted now, or that no newer backup of the schedule supersedes; see mayPrune and
+// mayExpireOrphan. For a schedule of snapshots, Backups has the IDs of snapshots.
 type PruneScheduledBackups struct {
 	ID       string     `json:"id"`
 	Revision uint64     `json:"revision"`
@@ -195,6 +195,9 @@ func (s backupState) beginScheduledRun(o *BeginScheduledRun) ([]string, *Error) 
 	b.Run = ScheduledRun{Number: b.Run.Number + 1, Began: s.t.meta.Time, Open: true, Tests: b.testsAreDue(s.t.meta.Time)}
 	if b.Run.Tests {
 		b.LastTest = s.t.meta.Time
+	}
+	if s.t.allKnow(CommandSet20) {
+		b.recordRun()
 	}
 	for _, failed := range collect(resolved(&s.t.backupLists, &s.t.backups, key(failedBackups, b.ID, ""))) {
 		s.dropBackup(failed)
@@ -324,13 +327,8 @@ func (s backupState) pruneScheduledBackups(o *PruneScheduledBackups) ([]string, 
 	for _, id := range o.Backups {
 		if b.Snapshots {
 			s.pruneScheduledSnapshot(b, string(id))
-		} else if expired, ok := s.t.backups.Get(id); ok && expired.Schedule == b.ID && !expired.Protection.Recovered && s.t.mayPrune(expired) {
-			deletion := &DeleteBackup{ID: id}
-			if b.Shortened != 0 && expired.Times.Created <= b.Shortened { // To shorten a retention is to delete backups by hand.
-				target, _ := lookup(&s.t.backupTargets, expired.Target)
-				deletion.Keep = target.Policy.KeepsDeleted()
-			}
-			_, _ = s.deleteBackup(deletion) // the next pass tries a refused one again
+		} else if expired, ok := s.t.backups.Get(id); ok && expired.Schedule == b.ID && !expired.Protection.Recovered {
+			s.pruneScheduledBackup(b, expired)
 		}
 	}
 	if o.Unpruned == b.Unpruned {
@@ -338,4 +336,19 @@ func (s backupState) pruneScheduledBackups(o *PruneScheduledBackups) ([]string, 
 		s.putBackupSchedule(b)
 	}
 	return []string{b.ID}, nil
+}
+
+// pruneScheduledBackup deletes a backup if that is allowed. It can be recovered if it expires because somebody
+// has shortened the retention or deleted its source.
+func (s backupState) pruneScheduledBackup(b *BackupSchedule, expired *Backup) {
+	orphaned := s.t.isOrphaned(expired)
+	if !s.t.mayPrune(expired) && (!orphaned || !s.t.mayExpireOrphan(b, expired)) {
+		return
+	}
+	deletion := &DeleteBackup{ID: expired.ID}
+	if orphaned || b.Shortened != 0 && expired.Times.Created <= b.Shortened {
+		target, _ := lookup(&s.t.backupTargets, expired.Target)
+		deletion.Keep = target.Policy.KeepsDeleted()
+	}
+	_, _ = s.deleteBackup(deletion) // the next pass tries a refused one again
 }

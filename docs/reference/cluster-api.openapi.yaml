@@ -6348,6 +6348,10 @@ components:
           items:
             type: string
           type: array
+        expire_orphaned_seconds:
+          description: All backups of a deleted server or volume are deleted once its last one is this old. 0 keeps that one.
+          format: int64
+          type: integer
         id:
           type: string
         keep:
@@ -6443,6 +6447,9 @@ components:
           items:
             type: string
           type: array
+        expire_orphaned_seconds:
+          format: int64
+          type: integer
         keep:
           additionalProperties:
             format: int64

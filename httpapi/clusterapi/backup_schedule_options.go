@@ -17,6 +17,9 @@ type BackupScheduleOptions struct {
 	TestEverySeconds *int64    `json:"test_every_seconds,omitempty"` // between runs with restore tests; for administrators
 	Exclude          *[]string `json:"exclude,omitempty"`            // volumes, and "swap"
 	SkipFreeze       *bool     `json:"skip_freeze,omitempty"`        // the file systems of guests are not frozen
+
+	// ExpireOrphanedSeconds deletes all backups of a deleted server or volume once its last one is this old.
+	ExpireOrphanedSeconds *int64 `json:"expire_orphaned_seconds,omitempty"`
 }
 
 func describeScheduleOptions(s *cluster.BackupSchedule) BackupScheduleOptions {
@@ -26,6 +29,9 @@ func describeScheduleOptions(s *cluster.BackupSchedule) BackupScheduleOptions {
 	}
 	if o.TestEvery != 0 {
 		out.TestEverySeconds = new(int64(o.TestEvery / time.Second))
+	}
+	if o.ExpireOrphaned != 0 {
+		out.ExpireOrphanedSeconds = new(int64(o.ExpireOrphaned / time.Second))
 	}
 	if len(o.Exclude) > 0 {
 		out.Exclude = &o.Exclude
@@ -49,13 +55,18 @@ func (c *backupCall) editScheduleOptions(s *cluster.BackupSchedule, req *BackupS
 			return cmp.Or[error](err, cluster.Errorf(cluster.Forbidden, "Only administrators can set up restore tests."))
 		}
 	}
+	if req.ExpireOrphanedSeconds != nil {
+		if o.ExpireOrphaned, err = duration("The age at which orphaned backups expire", *req.ExpireOrphanedSeconds); err != nil {
+			return err
+		}
+	}
 	if req.Exclude != nil {
 		if o.Exclude, err = c.excludedDisks(*req.Exclude, s.Project); err != nil {
 			return err
 		}
 	}
 	o.SkipFreeze = *cmp.Or(req.SkipFreeze, &o.SkipFreeze)
-	if s.Options = nil; o.SkipFreeze || o.Protect != 0 || o.TestEvery != 0 || len(o.Exclude) > 0 {
+	if s.Options = nil; o.SkipFreeze || o.Protect != 0 || o.TestEvery != 0 || o.ExpireOrphaned != 0 || len(o.Exclude) > 0 {
 		s.Options = &o
 	}
 	return nil

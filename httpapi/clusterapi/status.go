@@ -114,6 +114,7 @@ func (s *server) status(read *scopedRead, members map[cluster.NodeID]Member, pro
 	r.checkFindings()
 	zones := r.checkZones(servers, volumes)
 	r.checkSchedules()
+	r.checkOrphanedBackups()
 	if r.admin {
 		r.checkSites()
 		r.checkForks()

@@ -92,6 +92,32 @@ func (r *statusReport) checkSchedules() {
 	}
 }
 
+// checkOrphanedBackups counts the backups of deleted servers and volumes, which no row of the status has.
+func (r *statusReport) checkOrphanedBackups() {
+	orphaned := map[string]bool{} // by source
+	backups, sources := 0, 0
+	for b := range r.view.Backups(cluster.BackupQuery{Project: r.project}) {
+		if !b.Verifiable() || !r.sees(b.Project) {
+			continue
+		}
+		is, seen := orphaned[b.Source.ID]
+		if !seen {
+			is = r.view.BackupOrphaned(b)
+			orphaned[b.Source.ID] = is
+		}
+		if is {
+			backups++
+		}
+		if is && !seen {
+			sources++
+		}
+	}
+	if backups > 0 {
+		r.add(stepBackups, levelOK, "kilonova backup schedule set SCHEDULE --expire-orphaned PERIOD",
+			"Deleted servers and volumes (%d) still have %s.", sources, counted(backups, "backup")).Code = "orphaned_backups"
+	}
+}
+
 // checkCluster adds what only administrators see.
 func (r *statusReport) checkCluster() {
 	r.checkHosts()

@@ -201,3 +201,21 @@ func TestStatus_CountsNoBackupOfAnotherCluster(t *testing.T) {
 		t.Errorf("the server is %+v", web)
 	}
 }
+
+// A server's backup is counted only once the server has left the recycle bin, and only for its project.
+func TestStatus_CountsOrphanedBackups(t *testing.T) {
+	a := newServerOnThreeHosts(t)
+	a.protectServers()
+	a.runNightly("")
+	a.binWeb()
+	if c := a.check("admin", "orphaned_backups"); c.Text != "" {
+		t.Errorf("with the server in the recycle bin, the status says %q", c.Text)
+	}
+	a.Must(&cluster.DeleteInstance{ID: webID, Request: "req-3"})
+	a.Must(&cluster.ReportInstances{Node: a.Node.ID, Reports: []cluster.InstanceReport{{ID: webID, Epoch: 1, Gone: true}}})
+	for token, want := range map[string]bool{"admin": true, "demo": true, "other": false} {
+		if c := a.check(token, "orphaned_backups"); strings.Contains(c.Text, "(1) still have 1 backup.") != want {
+			t.Errorf("%s gets %q", token, c.Text)
+		}
+	}
+}

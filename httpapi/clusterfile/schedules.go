@@ -11,11 +11,11 @@ import (
 // snapshotSchedule also has what backup schedules share with it. One named PROJECT/NAME is for that project.
 type snapshotSchedule struct {
 	AllProjects bool      `json:"all_projects" rule:"fixed"`
-	Tag         string    `json:"tag" doc:"Only the project's servers that have this tag."`
+	Tag         string    `json:"tag" export:"always" doc:"Only the project's servers that have this tag."`
 	Schedule    string    `json:"schedule" rule:"stays" doc:"A time such as 02:30 or sun 02:30, hourly, daily, weekly, monthly, or five cron fields."`
 	TimeZone    string    `json:"time_zone"`
-	Keep        retention `json:"keep"`
-	Disabled    bool      `json:"disabled"`
+	Keep        retention `json:"keep" export:"always"`
+	Disabled    bool      `json:"disabled" export:"always"`
 }
 
 // retention converts to cluster.BackupRetention.
@@ -35,8 +35,10 @@ type backupSchedule struct {
 	Target     string        `json:"target" ref:"backup_targets" rule:"stays"`
 	Protect    time.Duration `json:"protect" as:"period" doc:"How long nobody can delete each new backup."`
 	TestEvery  time.Duration `json:"test_every" as:"period" doc:"The time between restore tests."`
-	Exclude    []string      `json:"exclude" doc:"Volumes, and swap."`
-	SkipFreeze bool          `json:"skip_freeze"`
+	Exclude    []string      `json:"exclude" export:"always" doc:"Volumes, and swap."`
+	SkipFreeze bool          `json:"skip_freeze" export:"always"`
+
+	ExpireOrphaned time.Duration `json:"expire_orphaned" export:"always" as:"period" doc:"The age at which even the last backup of a deleted server or volume expires."`
 }
 
 func scheduleKind(snapshots bool) *kind {
@@ -98,7 +100,7 @@ func getSchedule(v *cluster.View, name string, snapshots bool) (backupSchedule, 
 	o := s.Settings()
 	out := backupSchedule{
 		s.Of.Cluster, targetName(v, s.Of.Target), snapshotSchedule{s.Of.AllProjects, s.Of.Tag, s.Calendar, s.TimeZone, retention(s.Keep), s.Disabled},
-		targetName(v, s.Target), o.Protect, o.TestEvery, nil, o.SkipFreeze,
+		targetName(v, s.Target), o.Protect, o.TestEvery, nil, o.SkipFreeze, o.ExpireOrphaned,
 	}
 	for _, id := range o.Exclude {
 		if volume, ok := v.Volume(cluster.VolumeID(id)); ok {
@@ -123,7 +125,7 @@ func volumeName(v *cluster.View, in cluster.ProjectID, volume *cluster.Volume) s
 func (c *client) scheduleFields(text, id string, have, want backupSchedule) (fields, initial object) {
 	changes := changed(have, want)
 	fields = changes.pick("all_projects cluster copy_from tag schedule time_zone keep disabled target exclude skip_freeze")
-	for key, d := range changes.pick("protect=protect_seconds test_every=test_every_seconds") {
+	for key, d := range changes.pick("protect=protect_seconds test_every=test_every_seconds expire_orphaned=expire_orphaned_seconds") {
 		fields[key] = d.(time.Duration) / time.Second
 	}
 	initial = object{"name": text}

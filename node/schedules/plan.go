@@ -44,7 +44,7 @@ func plan(view *cluster.View, s *cluster.BackupSchedule, now time.Time) []cluste
 	}
 	switch {
 	case s.Run.Open:
-		return requests(view, s, zone)
+		return requests(view, s, zone, now)
 	case s.NextRun != 0 && s.NextRun <= cluster.At(now):
 		begin := &cluster.BeginScheduledRun{ID: s.ID, Revision: s.Revision, Due: s.NextRun}
 		if err == nil {
@@ -67,11 +67,11 @@ func plan(view *cluster.View, s *cluster.BackupSchedule, now time.Time) []cluste
 }
 
 // requests returns the commands that finish an open run.
-func requests(view *cluster.View, s *cluster.BackupSchedule, zone *time.Location) []cluster.Op {
+func requests(view *cluster.View, s *cluster.BackupSchedule, zone *time.Location, now time.Time) []cluster.Op {
 	const longestPrefix = 200 // characters, which leaves room for the time
 	name := fmt.Sprintf("%.*s-%s", longestPrefix, s.Name, s.Run.Began.Std().In(zone).Format("20060102-150405"))
 	var ops []cluster.Op
-	for pending, after := pendingSources(view, s, zone), s.Run.After; ; {
+	for pending, after := pendingSources(view, s, zone, now), s.Run.After; ; {
 		batch := pending[:min(len(pending), cluster.MaxScheduledBatch)]
 		pending = pending[len(batch):]
 		for i := range batch {
@@ -100,7 +100,7 @@ func seriesOf(b *cluster.Backup) series {
 
 // pendingSources returns what an open run has yet to save. A schedule that copies a target leaves out
 // the backups that its retention would delete at once.
-func pendingSources(view *cluster.View, s *cluster.BackupSchedule, zone *time.Location) []cluster.ScheduledBackup {
+func pendingSources(view *cluster.View, s *cluster.BackupSchedule, zone *time.Location, now time.Time) []cluster.ScheduledBackup {
 	pending := view.PendingSources(s)
 	if s.Of.Target == "" {
 		return pending
@@ -118,19 +118,32 @@ func pendingSources(view *cluster.View, s *cluster.BackupSchedule, zone *time.Lo
 			}
 		}
 		slices.SortStableFunc(backups, func(a, b *cluster.Backup) int { return cmp.Compare(b.Times.Created, a.Times.Created) })
-		for _, i := range schedule.Retention(s.Keep).Expired(createdTimes(backups), zone) {
-			unwanted[string(backups[i].ID)] = true
+		for _, b := range notKept(view, s, backups, zone, now) {
+			unwanted[string(b.ID)] = true
 		}
 	}
 	return slices.DeleteFunc(pending, func(p cluster.ScheduledBackup) bool { return unwanted[p.Source] })
 }
 
-func createdTimes(backups []*cluster.Backup) []time.Time {
+// notKept returns the backups of one series that a schedule's retention does not keep. backups has the newest
+// first. The series of a deleted source thins out to its last backup, which stays unless the schedule expires it.
+func notKept(view *cluster.View, s *cluster.BackupSchedule, backups []*cluster.Backup, zone *time.Location, now time.Time) (all []*cluster.Backup) {
+	keep, maxAge := schedule.Retention(s.Keep), time.Duration(0)
+	if len(backups) > 0 && view.BackupOrphaned(backups[0]) {
+		last := backups[0].Times.Created
+		keep, maxAge = keep.After(last.Std(), now, s.RunsAfter(last), zone), s.Settings().ExpireOrphaned
+	}
 	created := make([]time.Time, len(backups))
 	for i, b := range backups {
 		created[i] = b.Times.Created.Std()
 	}
-	return created
+	if maxAge != 0 && now.Sub(created[0]) >= maxAge {
+		return backups
+	}
+	for _, i := range keep.Expired(created, zone) {
+		all = append(all, backups[i])
+	}
+	return all
 }
 
 // deletions returns the commands that delete the given backups and end a pass of the retention.
@@ -156,9 +169,9 @@ func expired(view *cluster.View, s *cluster.BackupSchedule, zone *time.Location,
 	}
 	var ids []cluster.BackupID
 	collect := func(backups []*cluster.Backup, status cluster.BackupStatus) {
-		for _, i := range schedule.Retention(s.Keep).Expired(createdTimes(backups), zone) {
-			if backups[i].Status == status && !backups[i].Protected() {
-				ids = append(ids, backups[i].ID)
+		for _, b := range notKept(view, s, backups, zone, now) {
+			if b.Status == status && !b.Protected() {
+				ids = append(ids, b.ID)
 			}
 		}
 	}

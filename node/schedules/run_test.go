@@ -246,3 +246,61 @@ func TestPass_CopiesOnlyWhatTheRetentionKeeps(t *testing.T) {
 		}
 	}
 }
+
+// available returns the days of a source's available backups on a target, the newest first.
+func (c *testCloud) available(source, target string) string {
+	var days []int
+	for b := range c.Local().Backups(cluster.BackupQuery{Source: source, Target: target, Status: cluster.BackupAvailable}) {
+		days = append(days, b.Times.Created.Std().Day())
+	}
+	return fmt.Sprint(days)
+}
+
+func (c *testCloud) days(t *testing.T, n int) {
+	for range n {
+		c.settle(t)
+		c.finish("")
+		c.settle(t)
+		c.now = c.now.Add(24 * time.Hour)
+	}
+}
+
+// A volume is deleted after three nights. Each further night takes one backup from its series, until the last is left.
+func TestPass_ThinsOutTheBackupsOfADeletedSource(t *testing.T) {
+	for _, keep := range []cluster.BackupRetention{{Last: 3}, {Daily: 3}} {
+		c := newTestCloud(t, 2, keep)
+		c.days(t, 3)
+		c.Must(&cluster.DeleteVolume{ID: "v0"})
+		for _, want := range []string{"[3 2]", "[3]", "[3]", "[3]"} {
+			if c.days(t, 1); c.available("v0", "t") != want {
+				t.Fatalf("%+v leaves the days %s, want %s", keep, c.available("v0", "t"), want)
+			}
+		}
+		recoverable := slices.Collect(c.Local().Backups(cluster.BackupQuery{Status: cluster.BackupDeleted}))
+		if got := c.available("v1", "t"); got != "[7 6 5]" || len(recoverable) != 2 {
+			t.Errorf("%+v leaves the other volume the days %s, and %d backups can be recovered", keep, got, len(recoverable))
+		}
+	}
+}
+
+// A schedule that copies a target expires orphaned backups. It does not copy the original again, which stays.
+func TestPass_ExpiresTheLastBackupOfADeletedSourceOnRequest(t *testing.T) {
+	c := newTestCloud(t, 2, cluster.BackupRetention{Last: 1})
+	c.days(t, 1)
+	c.Must(&cluster.CreateBackupTarget{Target: cluster.BackupTarget{ID: "u", Name: "u", Dir: "/u", RecoveryKey: "k", Repository: "r2", Home: c.Node.ID}})
+	c.Must(&cluster.PutBackupSchedule{Schedule: cluster.BackupSchedule{
+		ID: "copy", Name: "copy", Target: "u", Of: cluster.ScheduledSources{Target: "t"}, Calendar: "daily",
+		Options: &cluster.ScheduleOptions{ExpireOrphaned: 60 * time.Hour}, Managed: true, NextRun: cluster.At(c.now),
+	}})
+	c.Must(&cluster.DeleteBackupSchedule{ID: "s"})
+	c.Must(&cluster.DeleteVolume{ID: "v0"})
+	for day, want := range []string{"[1]", "[1]", "[]", "[]"} {
+		c.days(t, 1)
+		if got := c.available("v0", "u"); got != want || c.available("v0", "t") != "[1]" || c.available("v1", "u") != "[1]" {
+			t.Fatalf("after day %d the copies are %s, want %s", day, got, want)
+		}
+	}
+	if n := len(slices.Collect(c.Local().Backups(cluster.BackupQuery{Source: "v0", Status: cluster.BackupDeleted}))); n != 1 {
+		t.Errorf("%d copies were deleted", n)
+	}
+}

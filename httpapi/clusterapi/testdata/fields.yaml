@@ -369,6 +369,7 @@ BackupSchedule:
   protect_seconds: The protection of each backup. 0 clears it.
   exclude: What each backup leaves out. `[]` clears it.
   test_every_seconds: The time between runs with restore tests, which only administrators set. 0 clears it.
+  expire_orphaned_seconds: All backups of a deleted server or volume are deleted once its last one is this old. 0 keeps that one.
   skip_freeze: The file systems of guests are not frozen, unless an image requires it.
   enabled: The default is true.
   managed: An administrator created it. Members get 403 when they change or run it.

@@ -44,3 +44,24 @@ func (r Retention) Expired(created []time.Time, zone *time.Location) []int {
 	}
 	return expired
 }
+
+// After returns what is left of a retention for a source that gets no more backups. Each period that
+// has begun between its last backup and now, and each of the runs since, counts as if it had one.
+func (r Retention) After(last, now time.Time, runs int, zone *time.Location) Retention {
+	if r == (Retention{}) {
+		return r
+	}
+	last, now = last.In(zone), now.In(zone)
+	date := func(t time.Time) time.Time { return time.Date(t.Year(), t.Month(), t.Day(), 0, 0, 0, 0, time.UTC) }
+	days, years := int(date(now).Sub(date(last)).Hours())/24, now.Year()-last.Year()
+	sinceMonday := (int(last.Weekday()) + 6) % 7
+	left := func(kept, passed int) int { return max(0, kept-max(0, passed)) }
+	return Retention{
+		Last:    max(1, left(r.Last, runs)),
+		Hourly:  left(r.Hourly, int(now.Sub(last).Hours())),
+		Daily:   left(r.Daily, days),
+		Weekly:  left(r.Weekly, (sinceMonday+days)/7),
+		Monthly: left(r.Monthly, 12*years+int(now.Month()-last.Month())),
+		Yearly:  left(r.Yearly, years),
+	}
+}

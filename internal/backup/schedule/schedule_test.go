@@ -149,3 +149,22 @@ func TestRetention_KeepsHoursAndYears(t *testing.T) {
 		t.Errorf("the expired backups are %s", got)
 	}
 }
+
+// The last backup is from Friday, 30 October 2026. Three days later, a new week and a new month have begun.
+func TestRetention_AfterCountsThePeriodsThatHavePassed(t *testing.T) {
+	last := time.Date(2026, 10, 30, 23, 0, 0, 0, time.UTC)
+	keep := Retention{Last: 5, Hourly: 60, Daily: 7, Weekly: 4, Monthly: 6, Yearly: 2}
+	for hours, want := range map[time.Duration]Retention{
+		-48:   {Last: 3, Hourly: 60, Daily: 7, Weekly: 4, Monthly: 6, Yearly: 2},
+		48:    {Last: 3, Hourly: 12, Daily: 5, Weekly: 4, Monthly: 5, Yearly: 2},
+		49:    {Last: 3, Hourly: 11, Daily: 4, Weekly: 3, Monthly: 5, Yearly: 2},
+		20000: {Last: 3},
+	} {
+		if got := keep.After(last, last.Add(hours*time.Hour), 2, time.UTC); got != want {
+			t.Errorf("after %d hours: got %+v, want %+v", hours, got, want)
+		}
+	}
+	if got := (Retention{}).After(last, last.AddDate(1, 0, 0), 2, time.UTC); got != (Retention{}) {
+		t.Errorf("a retention that keeps all becomes %+v", got)
+	}
+}
