@@ -66,17 +66,47 @@ func (p *subnetPools) isReserved(a netip.Addr) bool {
 
 // freeAddress gives the lowest free address of the first pool that has one.
 func (s networkState) freeAddress(n *Subnet) (netip.Addr, bool) {
-	p := s.poolsOf(n)
+	p, others := s.poolsOf(n), s.overlapping(n.Network)
 	for i := range p.pools {
 		pool := &p.pools[i]
 		a := s.t.firstGap(n.ID, p, pool)
-		if a.IsValid() && !pool.end.Less(a) {
+		if pool.next = pool.end; pool.has(a) { // The next search is then short.
 			pool.next = a
+		}
+		for pool.has(a) && s.t.takenIn(others, a.String()) { // The mark stays, because only this subnet's ports lower it.
+			a = s.t.firstGap(n.ID, p, &addressPool{end: pool.end, next: a.Next()})
+		}
+		if pool.has(a) {
 			return a, true
 		}
-		pool.next = pool.end // so that the next search is short
 	}
 	return netip.Addr{}, false
+}
+
+func (p *addressPool) has(a netip.Addr) bool {
+	return a.IsValid() && !a.Less(p.start) && !p.end.Less(a)
+}
+
+// overlapping returns the subnets that may share addresses with a network's own. They are those of its
+// project's other flat networks on the same physical network; see sharesAddresses.
+func (s networkState) overlapping(id NetworkID) (all []*Subnet) {
+	home, ok := s.t.networks.Get(id)
+	if !ok || home.Type != NetworkFlat || !s.t.allKnow(CommandSet20) {
+		return nil
+	}
+	for n := range values(&s.t.networks) {
+		if n.Type == NetworkFlat && n.Project == home.Project && n.Physical == home.Physical && n.ID != id {
+			all = append(all, s.subnetsOf(n.ID)...)
+		}
+	}
+	return all
+}
+
+func (t *tables) takenIn(subnets []*Subnet, address string) bool {
+	return slices.ContainsFunc(subnets, func(n *Subnet) bool {
+		_, taken := t.addresses.Get(addressKey(n.ID, address))
+		return taken
+	})
 }
 
 // SubnetsWithFreeAddress returns the subnets of a network that can give out an address: those of
@@ -86,8 +116,7 @@ func (v *View) SubnetsWithFreeAddress(id NetworkID) []*Subnet {
 	for n := range v.SubnetsOf(id) {
 		p := parsePools(n)
 		free := n.Autoconfigured() || slices.ContainsFunc(p.pools, func(pool addressPool) bool {
-			a := tablesOf(v).firstGap(n.ID, p, &pool)
-			return a.IsValid() && !pool.end.Less(a)
+			return pool.has(tablesOf(v).firstGap(n.ID, p, &pool))
 		})
 		if free && p.cidr.Addr().Is4() {
 			ipv4 = append(ipv4, n)
@@ -176,8 +205,9 @@ func (s networkState) addressFreed(ip FixedIP) {
 
 // claimAddresses works out the addresses of a port and takes them, so that the next choice sees them. On
 // refusal nothing is taken. The port is stored by putPort afterwards. With fill, a port that asks for none gets one of
-// each IP version, and every port gets its autoconfigured addresses.
-func (s networkState) claimAddresses(p *Port, fill bool) *Error {
+// each IP version, and every port gets its autoconfigured addresses. It keeps one that it had even if an
+// overlapping subnet has that too, as releases before 0.8.0 allowed.
+func (s networkState) claimAddresses(p *Port, fill bool, had []FixedIP) *Error {
 	var claimed []FixedIP
 	give := func(n *Subnet, a netip.Addr) {
 		ip := FixedIP{Subnet: n.ID, Address: a.String()}
@@ -187,6 +217,11 @@ func (s networkState) claimAddresses(p *Port, fill bool) *Error {
 	err := s.chooseAddresses(p, fill, give)
 	if err == nil && fill {
 		err = s.giveAllEUI64(p, give)
+	}
+	for _, ip := range claimed {
+		if err == nil && !slices.Contains(had, ip) && s.t.takenIn(s.overlapping(p.Network), ip.Address) {
+			err = addressInUse(p.Network, ip.Address)
+		}
 	}
 	if err != nil {
 		for _, ip := range claimed {
@@ -303,10 +338,13 @@ func (s networkState) checkFixedIP(network NetworkID, n *Subnet, address string)
 			WithReason("InvalidIpForSubnet")
 	}
 	if _, taken := s.t.addresses.Get(addressKey(n.ID, address)); taken {
-		return netip.Addr{}, Errorf(Conflict, "Unable to complete operation for network %s. The IP address %s is in use.", network, address).
-			WithReason("IpAddressInUse")
+		return netip.Addr{}, addressInUse(network, address)
 	}
 	return a, nil
+}
+
+func addressInUse(network NetworkID, address string) *Error {
+	return Errorf(Conflict, "Unable to complete operation for network %s. The IP address %s is in use.", network, address).WithReason("IpAddressInUse")
 }
 
 // inSubnet tells whether an address lies in a subnet's range.

@@ -213,8 +213,8 @@ func (s networkState) checkNewSubnet(n *Subnet) *Error {
 
 // sharesAddresses tells whether a new subnet, which checkSubnet accepted, has addresses of another on the same wire:
 // of its network, or of another project's network on the same provider network. Such networks are one segment, where
-// whoever may choose a range could otherwise take the gateway's address, or that of somebody else's guest. What a
-// project does to itself is its own affair. A private network or a VLAN is a segment of its own.
+// whoever may choose a range could otherwise take the gateway's address, or that of somebody else's guest. One
+// project's networks may overlap, and their ports get different addresses. A private network or a VLAN is a segment of its own.
 func (t *tables) sharesAddresses(n *Subnet) bool {
 	cidr := netip.MustParsePrefix(n.CIDR)
 	home, ok := t.networks.Get(n.Network)

@@ -61,7 +61,7 @@ func (s networkState) makePort(p *Port, bare bool) *Error {
 	); err != nil {
 		return err
 	}
-	if err := s.claimAddresses(p, !bare); err != nil {
+	if err := s.claimAddresses(p, !bare, nil); err != nil {
 		return err
 	}
 	p.Revision, p.Created, p.Updated = s.t.meta.Index, s.t.meta.Time, s.t.meta.Time
@@ -105,7 +105,7 @@ func (s networkState) replacePort(old, p *Port) *Error {
 	}
 	s.keepEUI64(old, p)
 	s.dropPort(old) // its addresses may be asked for again
-	if err := s.claimAddresses(p, false); err != nil {
+	if err := s.claimAddresses(p, false, old.FixedIPs); err != nil {
 		s.putPort(old)
 		return err
 	}

@@ -41,7 +41,7 @@ func (s networkState) makeServicePort(p *Port) *Error {
 	if err := firstOf(checkPort(p), revised("Port", string(p.ID), 0, 0, exists), s.checkMACFree(p)); err != nil {
 		return err
 	}
-	if err := s.claimAddresses(p, len(p.FixedIPs) == 0); err != nil {
+	if err := s.claimAddresses(p, len(p.FixedIPs) == 0, nil); err != nil {
 		return err
 	}
 	p.Revision, p.Created, p.Updated = s.t.meta.Index, s.t.meta.Time, s.t.meta.Time
@@ -54,7 +54,7 @@ func (s networkState) readdressServicePort(old *Port, ips []FixedIP) *Error {
 	p := old.Clone()
 	p.FixedIPs = ips
 	s.dropPort(old)
-	if err := s.claimAddresses(p, false); err != nil {
+	if err := s.claimAddresses(p, false, old.FixedIPs); err != nil {
 		return err
 	}
 	p.Revision, p.Updated = s.t.meta.Index, s.t.meta.Time

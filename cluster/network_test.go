@@ -318,3 +318,41 @@ func TestPutNetwork_StaysSharedWhileOthersUseIt(t *testing.T) {
 	w.do(&DeletePort{ID: "theirs"})
 	w.do(share(false))
 }
+
+// A project has two flat networks with one range on one physical network. Their ports get different addresses,
+// and a port that an earlier release gave a duplicate can still be changed.
+func TestPutPort_SharesNoAddressOnOnePhysicalNetwork(t *testing.T) {
+	w := newTestCluster(t)
+	for _, id := range []string{"a", "b"} {
+		w.do(&PutNetwork{Network: Network{ID: NetworkID(id), Project: home, Physical: "lan"}})
+		w.do(&PutSubnet{Subnet: Subnet{ID: SubnetID(id), Project: home, Network: NetworkID(id), CIDR: "10.60.1.0/24",
+			Pools: []AddressPool{{"10.60.1.2", "10.60.1.4"}}}})
+	}
+	ports := 0
+	port := func(network NetworkID, ips ...FixedIP) *PutPort {
+		ports++
+		return &PutPort{Port: Port{ID: PortID(fmt.Sprint("p", ports)), Project: home, Network: network, MAC: fmt.Sprintf("fa:16:3e:00:60:%02x", ports), FixedIPs: ips}}
+	}
+	gets := func(network NetworkID, want string) *Port {
+		t.Helper()
+		op := port(network)
+		w.do(op)
+		p, _ := w.s.View().Port(op.Port.ID)
+		if got := p.FixedIPs[0].Address; got != want {
+			t.Fatalf("a port on network %s gets %s, want %s", network, got, want)
+		}
+		return p
+	}
+	w.setCommands(commandSet19)
+	gets("a", "10.60.1.2")
+	duplicate := gets("b", "10.60.1.2")
+	w.setCommands(CommandSet20)
+	w.do(&PutPort{Port: *duplicate.Clone()})
+
+	freed := gets("a", "10.60.1.3")
+	w.refuse(port("b", FixedIP{Address: "10.60.1.3"}), Conflict, "in use")
+	gets("b", "10.60.1.4")
+	w.refuse(port("a"), NoRoom, "No more")
+	w.do(&DeletePort{ID: freed.ID})
+	gets("b", "10.60.1.3")
+}
