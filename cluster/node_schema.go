@@ -59,6 +59,8 @@ func (nodeTables) commands() []commandDef {
 			guards(ungated, keepsCopies, ignoresLock),
 		op(kindUpdateNode, "UpdateNode", nodeState.updateNode).
 			guards(ungated, keepsCopies, ignoresLock),
+		op(kindLockFile, "LockFile", nodeState.lockFile).
+			guards(CommandSet20, keepsCopies, noServer),
 		op(kindControlRoll, "ControlRoll", nodeState.controlRoll).
 			guards(commandSet15, keepsCopies, noServer),
 		op(kindAdvanceRoll, "AdvanceRoll", nodeState.advanceRoll).

@@ -123,6 +123,8 @@ type meta struct {
 
 	NetworksClosed bool `json:"networks_closed,omitempty"` // closeNetworkDefaults has nothing to do
 
+	FileLock FileLock `json:"file_lock,omitzero"`
+
 	Metered Time `json:"metered,omitempty"` // when the meters began; see settleMeters
 }
 

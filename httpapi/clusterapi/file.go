@@ -79,7 +79,6 @@ func (c *backupCall) applyFile() (any, error) {
 		}
 	}
 	defer c.applyingFile.Unlock()
-	c.view = c.Backend.Local() // The other file may have been finished since the request began.
 	body, err := rest.DecodeStrict[struct {
 		Apply ApplyRequest `json:"apply"`
 	}](c.r)
@@ -93,6 +92,12 @@ func (c *backupCall) applyFile() (any, error) {
 	file, err := parseFile([]byte(req.File))
 	if err != nil {
 		return nil, err
+	}
+	c.view = c.Backend.Local() // Another file may have been finished since the request began.
+	if !req.DryRun {
+		if c.view, err = c.awaitFileLock(); err != nil {
+			return nil, err
+		}
 	}
 	plan := c.plan(file, clusterfile.Planner{Secrets: req.Secrets, Prune: req.Prune, Expired: c.Services.Expired}, c.Services, c.Repositories)
 	switch {
@@ -108,7 +113,10 @@ func (c *backupCall) applyFile() (any, error) {
 	default:
 		rest.AuditDetail(c.r, "The file differs in "+counted(plan.Changes(), "object")+".")
 		rest.StepAside(c.r) // The requests of the plan take admission slots of their own.
-		if err := plan.Run(c.withCluster(c.Services.Public, c.Config), c.Backend); err != nil {
+		run := func(ctx context.Context) error {
+			return plan.Run(ctx, c.withCluster(c.Services.Public, c.Config), c.Backend)
+		}
+		if err := c.withFileLock(run); err != nil {
 			return nil, err
 		}
 	}

@@ -132,7 +132,7 @@ type server struct {
 	tickets *recent.Map[string, *ticket] // of download links
 
 	readingPackage sync.Mutex // held while the package of an upgrade is in memory
-	applyingFile   sync.Mutex // held while a cluster file is
+	applyingFile   sync.Mutex // held while a cluster file is; see also cluster.FileLock
 }
 
 // Router serves the API to callers with a token. Most routes are for administrators only. It

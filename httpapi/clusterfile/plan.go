@@ -2,6 +2,7 @@ package clusterfile
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -356,14 +357,14 @@ func (p *Plan) Mistake() error {
 	return nil
 }
 
-// Run sends the plan's requests to the cluster's handlers, and stops at the first that fails. If the
-// caller goes away, it completes the present step, so that no replaced webhook or new repository is left half-made.
-func (p *Plan) Run(handlers http.Handler, backend rest.Backend) error {
+// Run sends the plan's requests to the cluster's handlers, and stops at the first that fails. If ctx
+// ends, it completes the present step, so that no replaced webhook or new repository is left half-made.
+func (p *Plan) Run(ctx context.Context, handlers http.Handler, backend rest.Backend) error {
 	if err := p.Mistake(); err != nil {
 		return err
 	}
 	for i, w := range p.work {
-		c := &client{r: p.planner.Request, handlers: handlers, backend: backend, root: p.planner.Root, err: p.planner.Request.Context().Err()}
+		c := &client{r: p.planner.Request, handlers: handlers, backend: backend, root: p.planner.Root, err: context.Cause(ctx)}
 		if w.do(c); c.err != nil {
 			failure := &rest.HTTPError{Status: http.StatusConflict, Message: fmt.Sprintf(
 				"%d of %d changes were made, and applying the file again makes the rest. The change to %s failed: %v", i, len(p.work), w.name, c.err)}
