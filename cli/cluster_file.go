@@ -35,7 +35,8 @@ func newExportCommand() *cobra.Command {
 	})
 	cmd.Long = `Prints the settings, projects, users, flavors, pools, provider networks, backup targets, schedules and
 alerts as a file for "kilonova cluster apply". Objects are in the order of their names. The file has no
-defaults and no IDs, and in place of each secret it has the path of a file.`
+IDs, and in place of each secret it has the path of a file. Of the defaults it states those that protect,
+so that a dry run finds weakened protection.`
 	cmd.Example = `  kilonova cluster export > site.yaml
   kilonova cluster export --schema > site.schema.json`
 	schema, export := cmd.Flags().Bool("schema", false, "print the file's JSON Schema for editors instead, which needs no cluster"), cmd.RunE

@@ -31,7 +31,7 @@ func TestClusterApply_ReportsDriftAndMistakes(t *testing.T) {
 	dryRun("/site.yaml", exitDrift, "user alice")
 	c.must("cluster apply %s/site.yaml", dir)
 	dryRun("/site.yaml", 0, "nothing to change")
-	if out := c.must("cluster export"); !strings.Contains(out, "\n  alice: {}\n") {
+	if out := c.must("cluster export"); !strings.Contains(out, "\n  alice:\n    exact_roles: true\n") {
 		t.Errorf("the export is\n%s", out)
 	}
 

@@ -6531,7 +6531,7 @@ components:
           description: The cluster that writes to the target [cannot stop servers here](../operations/second-site.md#after-an-attack).
           type: boolean
         keep_deleted_seconds:
-          description: How long a deleted backup can be [recovered](../operations/backups.md#protect-backups). The default is 7 days, and 0 keeps none.
+          description: How long a deleted backup can be [recovered](../operations/backups.md#protect-backups). The default is 7 days, and 0 keeps none. In a request, -1 restores the default.
           format: int64
           type: integer
         last_collected:

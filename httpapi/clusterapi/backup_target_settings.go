@@ -103,7 +103,11 @@ func describePolicy(p cluster.BackupTargetPolicy) BackupTargetPolicy {
 func (r *BackupTargetRequest) policyOver(p cluster.BackupTargetPolicy) (_ cluster.BackupTargetPolicy, err error) {
 	p.ObjectLock, p.Bandwidth = *cmp.Or(r.ObjectLock, &p.ObjectLock), *cmp.Or(r.BandwidthLimit, &p.Bandwidth)
 	p.IgnoreTakeovers = *cmp.Or(r.IgnoreTakeovers, &p.IgnoreTakeovers)
-	if r.KeepDeletedSeconds != nil {
+	switch {
+	case r.KeepDeletedSeconds == nil:
+	case *r.KeepDeletedSeconds == -1:
+		p.KeepDeleted, p.KeepNone = 0, false
+	default:
 		p.KeepDeleted, err = duration("The time to keep deleted backups", *r.KeepDeletedSeconds)
 		p.KeepNone = p.KeepDeleted == 0
 	}

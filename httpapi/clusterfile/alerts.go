@@ -14,8 +14,8 @@ const webhooksPath = "/cluster/v1/webhooks"
 
 // receiver is what mail destinations and webhooks have in common.
 type receiver struct {
-	Actions    []string `json:"actions" doc:"Only the events whose actions begin with one of these."`
-	FailedOnly bool     `json:"failed_only"`
+	Actions    []string `json:"actions" export:"always" doc:"Only the events whose actions begin with one of these."`
+	FailedOnly bool     `json:"failed_only" export:"always"`
 	CA         string   `json:"ca_cert" as:"pem" doc:"The CA certificates in PEM format."`
 }
 

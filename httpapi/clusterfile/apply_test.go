@@ -213,7 +213,7 @@ func TestApply_RunsOnlyThePlanThatWasShown(t *testing.T) {
 	req.Digest, req.DryRun = s.apply(req).Digest, false
 	s.apply(request{File: "projects: {new: }"})
 	_, refusal := s.try(req)
-	s.want(refusal+s.export(), "has changed since the plan was shown", "  new: {}", "  other:\n    description")
+	s.want(refusal+s.export(), "has changed since the plan was shown", "  new:\n", "  other:\n    description")
 }
 
 func TestApply_RootsThingsStayRoots(t *testing.T) {

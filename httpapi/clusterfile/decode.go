@@ -25,6 +25,9 @@ type decoder struct {
 	merges int      // the merge keys around the present node
 }
 
+// defaultWord is the value of a key whose default no other value stands for.
+const defaultWord = "default"
+
 // maxMerges limits the nesting of merge keys, because each level copies the keys of those below it.
 const maxMerges = 16
 
@@ -101,7 +104,7 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, tag reflect.StructTag, wh
 		d.secret(n, v.Addr().Interface().(*secret), what)
 	case isNull(n) && (v.Kind() != reflect.String || tag.Get("of") != "" || tag.Get("as") == "duration"):
 		d.fail(n, "%s has no value.", what)
-	case isNull(n):
+	case isNull(n), v.Kind() == reflect.Pointer && n.Value == defaultWord:
 		v.SetZero()
 	case v.Kind() == reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))

@@ -15,7 +15,7 @@ import (
 	"github.com/kilonova/kilonova/internal/usertext"
 )
 
-const exportHeader = "# The configuration of a Kilonova cluster, for `kilonova cluster apply`. It has no defaults and no secrets.\n"
+const exportHeader = "# The configuration of a Kilonova cluster, for `kilonova cluster apply`. It has no secrets, and only the defaults that protect.\n"
 
 // Export returns the file of a cluster. Equal configurations give equal texts.
 func Export(view *cluster.View, render SettingsRenderer) (string, error) {
@@ -58,16 +58,21 @@ func (k *kind) listed(view *cluster.View) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// encode returns the node of a value, without the keys that have their defaults. path is that of its secret.
+// encode returns the node of a value, without the keys that have their defaults and need not be stated. path is that of its secret.
 func encode(v, defaults reflect.Value, tag reflect.StructTag, path string) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.MappingNode}
 	switch {
 	case isSecret(v.Type()):
 		return textNode(strings.TrimSuffix(path, "_file"))
+	case tag.Get("export") == "exact":
+		return &yaml.Node{Kind: yaml.ScalarNode, Value: "true"}
+	case v.Kind() == reflect.Pointer && v.IsNil():
+		return textNode(defaultWord)
 	case v.Kind() == reflect.Struct:
 		for _, f := range fieldsOf(v.Type()) {
 			value, usual := v.FieldByIndex(f.index), defaults.FieldByIndex(f.index)
-			if f.tag.Get("rule") != "unexported" && len(differences(value, usual, "", "")) > 0 {
+			stated := f.tag.Get("export") != "" || tag.Get("export") != "" && v.IsZero() // An empty mapping would state nothing.
+			if stated || f.tag.Get("rule") != "unexported" && len(differences(value, usual, "", "")) > 0 {
 				n.Content = append(n.Content, textNode(f.key), encode(value, usual, f.tag, path+"."+f.key))
 			}
 		}

@@ -21,6 +21,10 @@ import (
 //	rule  "stays": --prune leaves it as it is; "fixed": nothing can change it; "unexported": see secret
 //	doc   what editors show
 //
+// The tag export is "always" for a key that an export states even with its default, because another value
+// protects less and a check for drift must find it. It is "exact" for a key that only tells how to read
+// the others; see exactRoles.
+//
 // The tags as, of and ref of a list or a map are about its items.
 type field struct {
 	key   string
@@ -98,7 +102,9 @@ func differences(a, b reflect.Value, path string, tag reflect.StructTag) (all []
 		}
 	case t.Kind() == reflect.Struct:
 		for _, f := range fieldsOf(t) {
-			all = append(all, differences(a.FieldByIndex(f.index), b.FieldByIndex(f.index), below(f.key), f.tag)...)
+			if f.tag.Get("export") != "exact" {
+				all = append(all, differences(a.FieldByIndex(f.index), b.FieldByIndex(f.index), below(f.key), f.tag)...)
+			}
 		}
 	case t.Kind() == reflect.Map:
 		as, bs := maps.Collect(entries(a)), maps.Collect(entries(b))

@@ -78,3 +78,30 @@ func TestApply_RefusesWhatWouldNotTakeEffect(t *testing.T) {
 	}
 	s.apply(request{File: "backup_targets: {a: {default: false}, b: {default: true}}"})
 }
+
+// Somebody weakens the protection after an export. A dry run without --prune finds it, and the export undoes it.
+func TestExport_FindsWeakenedProtection(t *testing.T) {
+	s := newSite(t)
+	s.apply(request{File: `{projects: {shop: }, groups: {admins: {system_roles: admin}}, users: {alice: {roles: {shop: member}}},
+		backup_targets: {main: {dir: /main}}, backup_schedules: {shop/all: {schedule: daily}}, webhooks: {alerts: {url: "https://example.com"}}}`})
+	export := s.export()
+	for change, want := range map[string]string{
+		"settings: {reserve_nodes: 0}":                        "reserve_nodes: 0 -> 1",
+		"projects: {shop: {recycle_bin: false}}":              "recycle_bin: false -> true",
+		"users: {alice: {roles: {admin: admin}}}":             "roles.admin: [admin] -> []",
+		"users: {alice: {system_roles: admin}}":               "system_roles: [admin] -> []",
+		"users: {alice: {groups: admins}}":                    "groups: [admins] -> []",
+		"backup_targets: {main: {keep_deleted: off}}":         "keep_deleted: off -> (default)",
+		"backup_schedules: {shop/all: {disabled: true}}":      "disabled: true -> false",
+		"backup_schedules: {shop/all: {keep: {last: 1}}}":     "keep.last: 1 -> 0",
+		"backup_schedules: {shop/all: {tag: db}}":             "tag: db -> (none)",
+		"backup_schedules: {shop/all: {expire_orphaned: 1d}}": "expire_orphaned: 1d -> off",
+		"webhooks: {alerts: {actions: [image]}}":              "actions: [image] -> []",
+	} {
+		s.apply(request{File: change})
+		s.want(s.dryRun(request{File: export}), want)
+		if s.apply(request{File: export}); s.export() != export {
+			t.Fatalf("after %s, the export leaves\n%s", change, s.export())
+		}
+	}
+}

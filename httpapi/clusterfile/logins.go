@@ -14,6 +14,7 @@ type loginSource struct {
 	Disabled    bool                  `json:"disabled" rule:"stays"`
 	CA          string                `json:"ca_cert" as:"pem" doc:"The CA certificates in PEM format."`
 	Groups      map[string]groupRoles `json:"groups" doc:"The roles that the members of each group get."`
+	exactRoles
 }
 
 type groupRoles struct {
@@ -21,7 +22,7 @@ type groupRoles struct {
 }
 
 func getLoginSource(v *cluster.View, p *cluster.IdentityProvider) loginSource {
-	out := loginSource{p.DisplayName, p.Disabled, storedPEM(p.CA), map[string]groupRoles{}}
+	out := loginSource{p.DisplayName, p.Disabled, storedPEM(p.CA), map[string]groupRoles{}, exactRoles{}}
 	for _, m := range p.Mappings {
 		if out.Groups[m.Group].Roles == nil {
 			out.Groups[m.Group] = groupRoles{map[string][]string{}}

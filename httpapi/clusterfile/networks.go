@@ -24,11 +24,11 @@ type network struct {
 	Physical     string            `json:"physical" rule:"fixed" doc:"The physical network, as in the nodes' setting bridge."`
 	VLAN         int64             `json:"vlan" rule:"fixed"`
 	Description  string            `json:"description"`
-	Shared       bool              `json:"shared"`
-	External     bool              `json:"external"`
+	Shared       bool              `json:"shared" export:"always"`
+	External     bool              `json:"external" export:"always"`
 	Default      bool              `json:"default" doc:"Automatically created networks are connected to this external one."`
 	Unmanaged    bool              `json:"unmanaged" rule:"fixed" doc:"It has no subnets, and guests get their addresses elsewhere."`
-	PortSecurity bool              `json:"port_security"`
+	PortSecurity bool              `json:"port_security" export:"always"`
 	Disabled     bool              `json:"disabled"`
 	MTU          int64             `json:"mtu" rule:"stays"`
 	DNSDomain    string            `json:"dns_domain"`

@@ -1,6 +1,7 @@
 package clusterfile
 
 import (
+	"reflect"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -8,7 +9,7 @@ import (
 
 type role struct {
 	Description string   `json:"description"`
-	Implies     []string `json:"implies" ref:"roles"`
+	Implies     []string `json:"implies" export:"always" ref:"roles"`
 }
 
 // roleName returns DOMAIN/NAME for a role that is for one domain.
@@ -67,8 +68,27 @@ func roleKind() *kind {
 	})
 }
 
+// exactRoles lets a file say that an object has no other roles than it lists. Otherwise a role in a project
+// that the file does not name would stay, and a check for drift would miss it.
+type exactRoles struct {
+	ExactRoles bool `json:"exact_roles" export:"exact" doc:"The roles and groups that are not listed here are removed."`
+}
+
+// clearRoles empties the roles and groups of want if the file's own values for the object have exact_roles.
+func clearRoles(want, alone reflect.Value) {
+	if exact := alone.FieldByName("ExactRoles"); !exact.IsValid() || !exact.Bool() {
+		return
+	}
+	for _, f := range fieldsOf(want.Type()) {
+		if f.tag.Get("ref") == "roles" || f.key == "groups" {
+			want.FieldByIndex(f.index).SetZero()
+		}
+	}
+}
+
 // grants are the roles of a user or a group.
 type grants struct {
+	exactRoles
 	Roles                map[string][]string `json:"roles" keys:"projects" ref:"roles" doc:"The roles in each project."`
 	SystemRoles          []string            `json:"system_roles" ref:"roles"`
 	DomainRoles          map[string][]string `json:"domain_roles" keys:"domains" ref:"roles"`

@@ -159,6 +159,7 @@ func (r *rehearsal) planObject(k *kind, o pair, alone reflect.Value) {
 	if want.Set(have); r.planner.Prune {
 		want = pruned(have, k.defaults(before))
 	}
+	clearRoles(want, alone)
 	d := &decoder{secrets: r.planner.Secrets, checkRef: r.checkRef}
 	if d.secrets == nil {
 		d.secrets = map[string]string{}

@@ -115,7 +115,7 @@ type project struct {
 	Disabled    bool     `json:"disabled"`
 	Tags        []string `json:"tags"`
 	HA          bool     `json:"ha" doc:"New servers get HA."`
-	RecycleBin  bool     `json:"recycle_bin" doc:"With false, deleted servers are erased at once."`
+	RecycleBin  bool     `json:"recycle_bin" export:"always" doc:"With false, deleted servers are erased at once."`
 
 	Flavors           []string `json:"flavors" ref:"flavors" doc:"The private flavors that it may use."`
 	VolumeTypes       []string `json:"volume_types" ref:"volume_types" doc:"The private volume types that it may use."`

@@ -178,7 +178,7 @@ func (g generator) addBackups(f keys) {
 	}
 	f["backup_schedules"] = g.some(keys{
 		"state":    schedule(keys{}, keys{"cluster": true, "target": "main"}),
-		"nightly":  schedule(keys{"protect": "30d", "test_every": "7d", "skip_freeze": true}, keys{"all_projects": true, "target": g.one("main", "bucket")}),
+		"nightly":  schedule(keys{"protect": "30d", "test_every": "7d", "expire_orphaned": "90d", "skip_freeze": true}, keys{"all_projects": true, "target": g.one("main", "bucket")}),
 		"off-site": schedule(keys{}, keys{"copy_from": "main", "target": "copies"}),
 		"shop/db":  schedule(keys{"tag": "db", "exclude": []string{"swap"}}, keys{"target": "bucket"}),
 	}, nil)
@@ -206,11 +206,30 @@ func (s *site) wantExport(config keys) string {
 		s.t.Fatal(err)
 	}
 	for _, section := range names(exported) {
+		dropStatedDefaults(exported[section])
 		if got, want := toYAML(exported[section]), toYAML(config[section]); got != want {
 			s.t.Errorf("the section %s is\n%s\nwant\n%s", section, got, want)
 		}
 	}
 	return text
+}
+
+// statedDefaults are in every export, and in no generated configuration.
+var statedDefaults = keys{
+	"survive": "auto", "reserve_nodes": 1, "lease_expiry": "freeze", "cold_start_wait": "5min", "scrub_days": "30d", "plain_volume_keys": "refuse",
+	"network_defaults": "neutron", "replica_sync": "write", "recycle_bin": true, "implies": "[]", "exact_roles": true, "shared": false, "external": false,
+	"port_security": true, "actions": "[]", "failed_only": false, "verify_every": "30d", "keep_deleted": "default", "tag": "", "disabled": false,
+	"exclude": "[]", "skip_freeze": false, "expire_orphaned": "off",
+}
+
+func dropStatedDefaults(v any) {
+	m, _ := v.(keys)
+	for key, value := range m {
+		if usual, ok := statedDefaults[key]; ok && fmt.Sprint(usual) == fmt.Sprint(value) {
+			delete(m, key)
+		}
+		dropStatedDefaults(value)
+	}
 }
 
 func toYAML(v any) string {

@@ -19,24 +19,24 @@ type settings struct {
 	CustomSizes      bool   `json:"custom_sizes" doc:"Members may ask for sizes that no flavor has."`
 	CustomDiskGiB    int64  `json:"custom_max_disk_gib" as:"GiB"`
 
-	Survive       string `json:"survive" of:"auto host zone" doc:"The loss that copies of disks and the reserve are placed for."`
-	ReserveNodes  int64  `json:"reserve_nodes" doc:"The number of failed hosts to reserve capacity for."`
+	Survive       string `json:"survive" export:"always" of:"auto host zone" doc:"The loss that copies of disks and the reserve are placed for."`
+	ReserveNodes  int64  `json:"reserve_nodes" export:"always" doc:"The number of failed hosts to reserve capacity for."`
 	Restarts      int64  `json:"restarts" doc:"The number of servers that fail over at the same time."`
-	LeaseExpiry   string `json:"lease_expiry" of:"freeze poweroff"`
-	ColdStartWait string `json:"cold_start_wait" as:"duration"`
+	LeaseExpiry   string `json:"lease_expiry" export:"always" of:"freeze poweroff"`
+	ColdStartWait string `json:"cold_start_wait" export:"always" as:"duration"`
 	leaseTimes
 
 	RecycleBin        string `json:"recycle_bin" as:"duration" doc:"How long deleted servers can be restored."`
 	ReplicaBuilds     int64  `json:"replica_builds"`
 	ReplicaBuildMiBps int64  `json:"replica_build_mibps" as:"MiB/s"`
-	ScrubDays         int64  `json:"scrub_days" as:"days"`
+	ScrubDays         int64  `json:"scrub_days" export:"always" as:"days"`
 	ScrubMiBps        int64  `json:"scrub_mibps" as:"MiB/s"`
-	PlainVolumeKeys   string `json:"plain_volume_keys" of:"refuse allow"`
+	PlainVolumeKeys   string `json:"plain_volume_keys" export:"always" of:"refuse allow"`
 
-	NetworkDefaults   string `json:"network_defaults" of:"neutron flat"`
+	NetworkDefaults   string `json:"network_defaults" export:"always" of:"neutron flat"`
 	TunnelPort        int64  `json:"tunnel_port"`
 	VNIRange          string `json:"vni_range" doc:"FIRST-LAST"`
-	TunnelEncryption  string `json:"tunnel_encryption" of:"on off"`
+	TunnelEncryption  string `json:"tunnel_encryption" export:"always" of:"on off"`
 	TunnelKeyLifetime string `json:"tunnel_key_lifetime" as:"duration"`
 }
 

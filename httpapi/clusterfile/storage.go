@@ -14,7 +14,7 @@ type pool struct {
 	HostDirs    map[string]string `json:"host_dirs" keys:"hosts" as:"path" rule:"stays" doc:"The directories of single hosts."`
 	SharedDir   string            `json:"shared_dir" as:"path" rule:"fixed" doc:"A directory that all hosts mount."`
 	SAN         string            `json:"san" rule:"fixed" doc:"The WWID of a LUN. Only kilonova pool add formats one."`
-	ReplicaSync string            `json:"replica_sync" of:"write flush"`
+	ReplicaSync string            `json:"replica_sync" export:"always" of:"write flush"`
 }
 
 const poolsPath = "/cluster/v1/storage-pools"

@@ -30,8 +30,8 @@ type backupTarget struct {
 	AddedBy     string `json:"added_by" of:"root admin" rule:"fixed" doc:"Who may read its recovery key. Only root's targets hold the cluster's state."`
 	ForCopiesOf string `json:"for_copies_of" ref:"backup_targets" rule:"stays" doc:"The target whose recovery key it gets."`
 
-	VerifyEvery int64          `json:"verify_every" as:"days"`
-	KeepDeleted *time.Duration `json:"keep_deleted" as:"period" rule:"stays" doc:"How long deleted and expired backups can be recovered."`
+	VerifyEvery int64          `json:"verify_every" export:"always" as:"days"`
+	KeepDeleted *time.Duration `json:"keep_deleted" export:"always" as:"period" rule:"stays" doc:"How long deleted and expired backups can be recovered. With default, only deleted ones can, for 7d."`
 	ObjectLock  bool           `json:"object_lock" rule:"stays"`
 	Bandwidth   int64          `json:"bandwidth" as:"bandwidth" doc:"A rate such as 50MiB/s or 200Mbit/s."`
 }
@@ -118,7 +118,7 @@ func putTarget(c *client, name, id string, have, want backupTarget) {
 		fields["default"] = true
 	}
 	if changes["keep_deleted"] != nil {
-		fields["keep_deleted_seconds"] = *want.KeepDeleted / time.Second
+		fields["keep_deleted_seconds"] = *cmp.Or(want.KeepDeleted, new(-time.Second)) / time.Second // -1 is the default.
 	}
 	v := c.view()
 	old, _ := v.BackupTarget(id)

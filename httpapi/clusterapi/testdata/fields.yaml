@@ -299,7 +299,7 @@ BackupTarget:
   verify_days: The interval of automatic verification, up to 3650, or 0 for off. The default is 30, and 0 for a
     read-only target.
   ignore_takeovers: The cluster that writes to the target [cannot stop servers here](../operations/second-site.md#after-an-attack).
-  keep_deleted_seconds: How long a deleted backup can be [recovered](../operations/backups.md#protect-backups). The default is 7 days, and 0 keeps none.
+  keep_deleted_seconds: How long a deleted backup can be [recovered](../operations/backups.md#protect-backups). The default is 7 days, and 0 keeps none. In a request, -1 restores the default.
   object_lock: Protected backups are locked in the bucket.
   lock_fault: Why a protected backup is not locked.
   bandwidth_limit: Bytes per second for each node, at least 131072, or 0 for none.
