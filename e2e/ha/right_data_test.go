@@ -100,18 +100,14 @@ func TestRightData_TheLastBackupOfALostVolumeStays(t *testing.T) {
 	d := &damaged{Guest: s.BootGuest("db", s.Nodes[0]), home: s.Nodes[0]}
 	s.Kilonova(d.Via, "backup", "target", "add", "disk", "--dir", t.TempDir())
 	s.Kilonova(d.Via, "backup", "schedule", "create", "often", "--server", d.ID, "--keep-last", "2")
-	p := &pooled{d.Guest, t.TempDir()}
-	p.run(d.home, "mkfs.xfs", "-q", "-d", "file,size=8g,name="+filepath.Join(p.images, d.home.Name()))
-	p.mount(d.home)
-	s.Kilonova(d.Via, "pool", "add", "fast", "--dir", poolPath(d.home), "--node", d.home.Name())
-	d.volume = s.MakeVolume("data", harness.Object{"volume_type": "fast"})
+	d.volume = s.MakeVolume("data", nil)
 	d.Attach(d.volume)
 	writeMarker(d.Guest, d.devices()[1], "saved")
 	s.Kilonova(d.Via, "backup", "schedule", "run", "often")
 	last := availableBackups(d.Guest)[0].ID
 
 	stopGuest(d.Guest)
-	p.run(d.home, "find", poolPath(d.home), "-name", "disk", "-delete")
+	s.Must(os.Remove(d.volumeFile(d.home)))
 	s.Eventually("the volume names its backup", harness.ActLimit, func() error {
 		if out, err := d.Via.Kilonova(s.Ctx, "volume", "show", "data"); err != nil || !strings.Contains(out, last) {
 			return fmt.Errorf("it shows %s (%v)", out, err)

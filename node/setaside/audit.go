@@ -12,8 +12,8 @@ import (
 	"github.com/kilonova/kilonova/node/loop"
 )
 
-// This file compares the named pools of this node with the state. Their disks can fail or be replaced while
-// the node keeps running.
+// This file compares the local pools of this node with the state. Their files can vanish, and their disks can
+// fail or be replaced, while the node keeps running.
 
 // clockMargin allows for the difference between this node's clock and that of the state.
 const clockMargin = time.Minute
@@ -27,7 +27,7 @@ type expected struct {
 
 func (s *Store) expectedVolumes(view *cluster.View) (all []expected) {
 	add := func(v *cluster.Volume, place uint64, complete bool) {
-		if !v.Backend().ClusterWide() && !v.Backend().Default() && v.File.SizeGiB > 0 && !v.File.Remove {
+		if !v.Backend().ClusterWide() && v.File.SizeGiB > 0 && !v.File.Remove {
 			all = append(all, expected{v, cluster.ReplicaVolume{ID: v.ID, Place: place, Storage: v.Traits.Storage}, complete})
 		}
 	}
@@ -81,9 +81,7 @@ func (s *Store) findMissing(view *cluster.View) map[cluster.ReportLostCopy]uint6
 func (s *Store) audit(ctx context.Context, view *cluster.View) {
 	var missing map[cluster.ReportLostCopy]uint64
 	err := bounded(ctx, func(context.Context) error {
-		if len(s.directories(view)) > 1 {
-			missing = s.findMissing(view)
-		}
+		missing = s.findMissing(view)
 		return nil
 	})
 	if err != nil {

@@ -282,3 +282,26 @@ func TestDelete_KeepsTheRecordThatAnotherDiskNeeds(t *testing.T) {
 	}
 	m.after(0, true)
 }
+
+// The file of a detached volume in the default pool vanishes. Neither the source's released file nor a
+// single look causes a report.
+func TestAudit_ReportsAMissingFileOfTheDefaultPool(t *testing.T) {
+	m := newMove(t)
+	look := func(lost bool) {
+		t.Helper()
+		m.source.audit(t.Context(), m.Local())
+		if m.destination.audit(t.Context(), m.Local()); m.volume().Lost() != lost {
+			t.Fatalf("the volume is %s: %q", m.volume().Status, m.volume().Fault)
+		}
+	}
+	m.setAside()
+	look(false)
+	look(false)
+	m.must(os.Remove(m.current))
+	look(false)
+	m.write(m.current)
+	look(false)
+	m.must(os.Remove(m.current))
+	look(false)
+	look(true)
+}
