@@ -314,6 +314,15 @@ func TestFindQEMU_FindsOnlyAGuestWithTheVolume(t *testing.T) {
 	}
 }
 
+// A process whose command line cannot be read may be a guest with the volume.
+func TestFindQEMU_FailsForAProcessThatCannotBeRead(t *testing.T) {
+	s := newSite(t)
+	s.writeProc("1/cmdline/unreadable", "")
+	if got, err := findQEMU(s.agent.proc, []cluster.VolumeID{"volume"}); err == nil {
+		t.Errorf("got %q without an error", got)
+	}
+}
+
 func FuzzParseOrphanedSenders(f *testing.F) {
 	f.Add(orphanToOSD)
 	f.Fuzz(func(t *testing.T, table string) { parseOrphanedSenders(table) })

@@ -14,6 +14,8 @@ import (
 	"strconv"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/kilonova/kilonova/cluster"
 )
 
@@ -36,9 +38,14 @@ func findQEMU(proc string, volumes []cluster.VolumeID) (pid string, err error) {
 		return "", fmt.Errorf("list processes: %w", err)
 	}
 	for _, e := range entries {
+		if _, err := strconv.Atoi(e.Name()); err != nil {
+			continue
+		}
 		line, err := os.ReadFile(filepath.Join(proc, e.Name(), "cmdline"))
-		if err != nil {
-			continue // It has ended, or is no process.
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ESRCH) {
+			continue // It has ended.
+		} else if err != nil {
+			return "", fmt.Errorf("read the command line of process %s: %w", e.Name(), err)
 		}
 		program, args, _ := bytes.Cut(line, []byte{0})
 		if name := filepath.Base(string(program)); name != "kvm" && name != "qemu-kvm" && !strings.HasPrefix(name, "qemu-system-") {

@@ -56,7 +56,10 @@ func (g *Guard) checkStopped(ctx context.Context, view *cluster.View, in *cluste
 	if _, err := g.mirrored(ctx, in.ID); !errors.Is(err, virt.ErrNotRunning) {
 		return err // An earlier start has succeeded after all.
 	}
-	changed := g.findChange(in, files)
+	changed, err := g.findChange(in, files)
+	if err != nil {
+		return err
+	}
 	if built && !starts && in.Op == nil {
 		g.MarkStopped(in) // The server may be reported as stopped already.
 	}
@@ -107,7 +110,10 @@ func (g *Guard) BeforeChange(ctx context.Context, id cluster.InstanceID, grows c
 	if err != nil {
 		return err
 	}
-	why := g.findChange(in, files)
+	why, err := g.findChange(in, files)
+	if err != nil {
+		return err
+	}
 	if why == "" {
 		return g.forgetMark(id, virt.DiskID(grows))
 	}

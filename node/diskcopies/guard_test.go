@@ -129,6 +129,24 @@ func TestBeforeUse_RefusesADamagedDisk(t *testing.T) {
 	}
 }
 
+// Without the record of a stopped guest's disks, a change to them cannot be ruled out. A failed read is
+// tried again, and a damaged record counts as a change.
+func TestBeforeUse_RefusesWhileTheMarksAreUnknown(t *testing.T) {
+	p := newPair(t)
+	p.power(cluster.PowerShutdown)
+	marks := p.primary.marksFile("a")
+	p.must(os.MkdirAll(marks, 0o700))
+	if err := p.primary.BeforeUse(t.Context(), p.in(), true, true); err == nil || p.in().Copies.Damage != nil {
+		t.Errorf("with unreadable marks, the start gives %v, and the damage is %+v", err, p.in().Copies.Damage)
+	}
+	p.must(os.RemoveAll(marks))
+	p.write(marks, "{")
+	err := p.primary.BeforeUse(t.Context(), p.in(), true, true)
+	if d := p.in().Copies.Damage; err == nil || d == nil || !d.Changed {
+		t.Errorf("with damaged marks, the start gives %v, and the damage is %+v", err, d)
+	}
+}
+
 // What a guest writes before its host crashes is no change by somebody else.
 func TestBeforeUse_ForgetsTheMarksAtAStart(t *testing.T) {
 	p := newPair(t)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -57,25 +58,34 @@ func (g *Guard) marksFile(id cluster.InstanceID) string {
 	return filepath.Join(g.Dir, marksDir, filepath.Base(string(id)))
 }
 
-func (g *Guard) readMarks(id cluster.InstanceID) map[virt.DiskID]mark {
-	var marks map[virt.DiskID]mark
-	if text, err := os.ReadFile(g.marksFile(id)); err != nil || json.Unmarshal(text, &marks) != nil {
-		return nil
+// readMarks returns errBadMarks for a file that does not parse.
+func (g *Guard) readMarks(id cluster.InstanceID) (marks map[virt.DiskID]mark, err error) {
+	switch text, err := os.ReadFile(g.marksFile(id)); {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return nil, fmt.Errorf("read the record of the stopped guest's disks: %w", err)
+	case json.Unmarshal(text, &marks) != nil:
+		return nil, errBadMarks
 	}
-	return marks
+	return marks, nil
 }
 
+var errBadMarks = errors.New("the record of the stopped guest's disks is damaged")
+
 // findChange describes a file that has changed since its guest stopped, or returns "".
-func (g *Guard) findChange(in *cluster.Instance, files []file) string {
+func (g *Guard) findChange(in *cluster.Instance, files []file) (string, error) {
 	g.marks.Lock()
 	defer g.marks.Unlock()
-	marks := g.readMarks(in.ID)
+	marks, err := g.readMarks(in.ID)
+	if errors.Is(err, errBadMarks) { // No retry would help, and the operator can accept a change.
+		return "its disks may have been changed while the server was off, because their record is damaged", nil
+	}
 	for _, f := range files {
 		if was, now := marks[f.id], markOf(in, f); was.Disk == now.Disk && was.File != now.File {
-			return f.name() + " was changed while the server was off"
+			return f.name() + " was changed while the server was off", nil
 		}
 	}
-	return ""
+	return "", err
 }
 
 // MarkStopped implements reconcile.Disks.
@@ -99,7 +109,11 @@ func (g *Guard) writeMarks(view *cluster.View, in *cluster.Instance) error {
 	if err != nil {
 		return err
 	}
-	before, marks := g.readMarks(in.ID), map[virt.DiskID]mark{}
+	before, err := g.readMarks(in.ID)
+	if err != nil {
+		return err
+	}
+	marks := map[virt.DiskID]mark{}
 	maps.Copy(marks, before) // A volume that is busy keeps its mark.
 	for _, f := range files {
 		m := markOf(in, f)
@@ -126,9 +140,9 @@ func (g *Guard) writeMarks(view *cluster.View, in *cluster.Instance) error {
 func (g *Guard) forgetMark(id cluster.InstanceID, disk virt.DiskID) error {
 	g.marks.Lock()
 	defer g.marks.Unlock()
-	marks := g.readMarks(id)
+	marks, err := g.readMarks(id)
 	if _, ok := marks[disk]; !ok {
-		return nil
+		return err
 	}
 	delete(marks, disk)
 	return g.storeMarks(id, marks)

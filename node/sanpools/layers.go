@@ -56,8 +56,10 @@ func (f *Frozen) freeze(ctx context.Context, s *seized, name string, chain []*sa
 	}
 	p, top := f.pool, chain[0]
 	readers, writers := p.users(top.Name, s.use)
-	open := p.IsOpen(top.Name)
+	open, err := p.mapper.IsOpen(top.Name)
 	switch {
+	case err != nil:
+		return unavailable("it is unknown whether the logical volume %s is open: %v", top.Name, err)
 	case writers > 0:
 		return unavailable("a guest or an import is opening the logical volume %s", top.Name)
 	case readers > 0, open && s.before == cluster.SANRead:
@@ -96,7 +98,7 @@ func (f *Frozen) freeze(ctx context.Context, s *seized, name string, chain []*sa
 // Finish lets guests and other nodes use the volume again, and lets all read Content until Release.
 func (f *Frozen) Finish(ctx context.Context) error {
 	p, frozen := f.pool, filepath.Base(f.Content[0])
-	if f.Switch != nil && p.IsOpen(frozen) && !p.IsOpen(filepath.Base(f.Switch.Path)) {
+	if f.Switch != nil && p.mayBeOpen(frozen) && !p.IsOpen(filepath.Base(f.Switch.Path)) {
 		return unavailable("the guest has not switched to the new layer of the logical volume %s", frozen)
 	}
 	f.top.before = cluster.SANRead

@@ -200,7 +200,7 @@ func (p *Pool) isFrozen(all san.Layers, name string) bool {
 	}
 	children := all.Children()
 	child := onlyChild(children, all[name])
-	return len(children[name]) > 0 && (child == nil || len(children[child.Name]) > 0 || !p.IsOpen(name))
+	return len(children[name]) > 0 && (child == nil || len(children[child.Name]) > 0 || !p.mayBeOpen(name))
 }
 
 // CheckIdle returns an error while anything that this node has begun may still write to the LUN.

@@ -96,14 +96,15 @@ func (p *Pool) mayMerge(children map[string][]*san.Volume, layer *san.Volume, gu
 	})
 }
 
-// userOf returns the volume whose guest has a layer's parent open, if one has. It fails if several have.
+// userOf returns the volume whose guest has a layer's parent open, if one has. It fails if several have,
+// or if that is unknown.
 func (p *Pool) userOf(children map[string][]*san.Volume, layer *san.Volume) (user cluster.VolumeID, ok bool) {
-	if !p.IsOpen(layer.Parent) {
-		return "", true
+	if open, err := p.mapper.IsOpen(layer.Parent); !open || err != nil {
+		return "", err == nil
 	}
 	users := tops(children, layer)
 	if len(children[layer.Name]) > 0 { // Otherwise the guest may have only the parent open.
-		users = slices.DeleteFunc(users, func(v *san.Volume) bool { return !p.IsOpen(v.Name) })
+		users = slices.DeleteFunc(users, func(v *san.Volume) bool { return !p.mayBeOpen(v.Name) })
 	}
 	if len(users) != 1 || len(users[0].Names) != 1 {
 		return "", false
@@ -205,7 +206,7 @@ func (p *Pool) seizeChildren(ctx context.Context, all san.Layers, layer *san.Vol
 	children := all.Children()
 	user, ok := p.userOf(children, layer)
 	if !ok {
-		return "", nil, unavailable("several guests read the logical volume %s", layer.Parent)
+		return "", nil, unavailable("several guests may be reading the logical volume %s", layer.Parent)
 	}
 	var taken []func()
 	leave = func() {

@@ -224,7 +224,7 @@ func (p *Pool) Grow(ctx context.Context, name string, confirm Confirm, size func
 	switch have, _, err := disk.Inspect(p.Path(top.Name)); {
 	case err != nil || have >= bytes:
 		return p.explain(err)
-	case p.IsOpen(top.Name):
+	case p.mayBeOpen(top.Name):
 		return ErrGuestMustGrow
 	}
 	return disk.GrowLayer(ctx, p.Path(top.Name), san.RoundUp(bytes))
@@ -256,7 +256,13 @@ func (p *Pool) extend(ctx context.Context, lun *san.LUN, v *san.Volume, size int
 	return p.mapUpTo(lun, v, bytes)
 }
 
-// IsOpen reports whether a process of this node has a logical volume open.
+// mayBeOpen is like IsOpen, but is also true if the device mapper does not answer.
+func (p *Pool) mayBeOpen(name string) bool {
+	open, err := p.mapper.IsOpen(name)
+	return open || err != nil
+}
+
+// IsOpen reports whether a process of this node is known to have a logical volume open.
 func (p *Pool) IsOpen(name string) bool {
 	open, _ := p.mapper.IsOpen(name) // Without a device mapper, none has.
 	return open

@@ -175,7 +175,10 @@ func (s *Store) checkGuest(ctx context.Context, view *cluster.View, id cluster.I
 	if !ok {
 		return nil
 	}
-	failed, _ := keeper.FailedDisks(ctx, id, false) // It fails for a guest that is off.
+	failed, err := keeper.FailedDisks(ctx, id, false)
+	if err != nil && !errors.Is(err, virt.ErrNotRunning) && !errors.Is(err, virt.ErrNotFound) {
+		return fmt.Errorf("read the guest's I/O errors: %w", err)
+	}
 	for _, which := range disks {
 		if v, ok := view.Volume(cluster.VolumeID(which)); slices.Contains(failed, which) && (!ok || !v.Traits.ReadOnly) {
 			return fmt.Errorf("the guest has had an I/O error on disk %s", which)

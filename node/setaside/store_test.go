@@ -19,6 +19,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/httpapi/rest/resttest"
+	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
 )
 
@@ -304,4 +305,32 @@ func TestAudit_ReportsAMissingFileOfTheDefaultPool(t *testing.T) {
 	m.must(os.Remove(m.current))
 	look(false)
 	look(true)
+}
+
+// silentHypervisor fails every question about a guest's disks.
+type silentHypervisor struct {
+	virt.DiskKeeper
+	err error
+}
+
+func (h silentHypervisor) OwnDisks(cluster.InstanceID) (map[uint64][]virt.DiskID, error) {
+	return nil, h.err
+}
+
+func (h silentHypervisor) FailedDisks(context.Context, cluster.InstanceID, bool) ([]virt.DiskID, error) {
+	return nil, h.err
+}
+
+// A guest whose I/O errors cannot be read proves nothing. One that is off has none.
+func TestCheckGuest_FailsWhileTheErrorsAreUnknown(t *testing.T) {
+	m := newMove(t)
+	m.Must(&cluster.CreateInstances{Request: "r2", Project: m.Projs["demo"], User: m.Users["demo"],
+		Spec:  cluster.Spec{Flavor: cluster.Flavor{ID: "1", Name: "f", VCPUs: 1, MemoryMiB: 64}},
+		Items: []cluster.NewInstance{{ID: "b", Name: "b", Hostname: "b", Node: m.Node.ID, Explanation: &cluster.Explanation{}}}})
+	for answer, passes := range map[error]bool{virt.ErrUnavailable: false, virt.ErrNotRunning: true, virt.ErrNotFound: true} {
+		m.source.Driver = silentHypervisor{err: answer}
+		if err := m.source.checkGuest(t.Context(), m.Local(), "b", virt.DiskRoot); (err == nil) != passes {
+			t.Errorf("%v: the check gives %v", answer, err)
+		}
+	}
 }
