@@ -6348,6 +6348,10 @@ components:
           items:
             type: string
           type: array
+        expire_orphaned_seconds:
+          description: All backups of a deleted server or volume are deleted once its last one is this old. 0 keeps that one.
+          format: int64
+          type: integer
         id:
           type: string
         keep:
@@ -6443,6 +6447,9 @@ components:
           items:
             type: string
           type: array
+        expire_orphaned_seconds:
+          format: int64
+          type: integer
         keep:
           additionalProperties:
             format: int64
@@ -6524,7 +6531,7 @@ components:
           description: The cluster that writes to the target [cannot stop servers here](../operations/second-site.md#after-an-attack).
           type: boolean
         keep_deleted_seconds:
-          description: How long a deleted backup can be [recovered](../operations/backups.md#protect-backups). The default is 7 days, and 0 keeps none.
+          description: How long a deleted backup can be [recovered](../operations/backups.md#protect-backups). The default is 7 days, and 0 keeps none. In a request, -1 restores the default.
           format: int64
           type: integer
         last_collected:

@@ -19,6 +19,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/httpapi/rest/resttest"
+	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
 )
 
@@ -281,4 +282,55 @@ func TestDelete_KeepsTheRecordThatAnotherDiskNeeds(t *testing.T) {
 		t.Errorf("the answer is %v", err)
 	}
 	m.after(0, true)
+}
+
+// The file of a detached volume in the default pool vanishes. Neither the source's released file nor a
+// single look causes a report.
+func TestAudit_ReportsAMissingFileOfTheDefaultPool(t *testing.T) {
+	m := newMove(t)
+	look := func(lost bool) {
+		t.Helper()
+		m.source.audit(t.Context(), m.Local())
+		if m.destination.audit(t.Context(), m.Local()); m.volume().Lost() != lost {
+			t.Fatalf("the volume is %s: %q", m.volume().Status, m.volume().Fault)
+		}
+	}
+	m.setAside()
+	look(false)
+	look(false)
+	m.must(os.Remove(m.current))
+	look(false)
+	m.write(m.current)
+	look(false)
+	m.must(os.Remove(m.current))
+	look(false)
+	look(true)
+}
+
+// silentHypervisor fails every question about a guest's disks.
+type silentHypervisor struct {
+	virt.DiskKeeper
+	err error
+}
+
+func (h silentHypervisor) OwnDisks(cluster.InstanceID) (map[uint64][]virt.DiskID, error) {
+	return nil, h.err
+}
+
+func (h silentHypervisor) FailedDisks(context.Context, cluster.InstanceID, bool) ([]virt.DiskID, error) {
+	return nil, h.err
+}
+
+// A guest whose I/O errors cannot be read proves nothing. One that is off has none.
+func TestCheckGuest_FailsWhileTheErrorsAreUnknown(t *testing.T) {
+	m := newMove(t)
+	m.Must(&cluster.CreateInstances{Request: "r2", Project: m.Projs["demo"], User: m.Users["demo"],
+		Spec:  cluster.Spec{Flavor: cluster.Flavor{ID: "1", Name: "f", VCPUs: 1, MemoryMiB: 64}},
+		Items: []cluster.NewInstance{{ID: "b", Name: "b", Hostname: "b", Node: m.Node.ID, Explanation: &cluster.Explanation{}}}})
+	for answer, passes := range map[error]bool{virt.ErrUnavailable: false, virt.ErrNotRunning: true, virt.ErrNotFound: true} {
+		m.source.Driver = silentHypervisor{err: answer}
+		if err := m.source.checkGuest(t.Context(), m.Local(), "b", virt.DiskRoot); (err == nil) != passes {
+			t.Errorf("%v: the check gives %v", answer, err)
+		}
+	}
 }
