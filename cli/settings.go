@@ -72,7 +72,7 @@ func (s *settings) addFlags(cmd *cobra.Command) {
 	s.addTunnelFlags(f)
 	h := &s.cfg.Hypervisor
 	f.StringVar(&h.Driver, "driver", h.Driver, "hypervisor driver: libvirt, or sim for a simulated one")
-	f.StringVar(&h.VirtType, "virt-type", h.VirtType, "virtualization type: auto, kvm, qemu or xen; auto uses KVM if a test shows that it works")
+	f.StringVar(&h.VirtType, "virt-type", h.VirtType, "virtualization type: auto, kvm, qemu or xen; auto takes servers only while a test shows that KVM works, and qemu emulates them")
 	f.StringVar(&h.CPUMode, "cpu-mode", h.CPUMode, "CPU of guests: auto, host-model, host-passthrough, custom or maximum; auto is custom with --cpu-model, else host-model with KVM and maximum without")
 	f.StringVar(&h.CPUModel, "cpu-model", "", "named CPU model of guests, e.g. Haswell-noTSX; \"kilonova cluster cpu-model\" prints the best one that all hosts have")
 	f.StringVar(&h.DedicatedCPUs, "cpu-dedicated-set", "", "CPUs that only servers with hw:cpu_policy=dedicated get, e.g. 4-15,20-31; other servers share the rest")

@@ -28,6 +28,7 @@ func TestInstaller_EncryptsTheDisks(t *testing.T) {
 	if stored := h.value(t, "the cluster has the recovery key", `await 900 kilonova node recovery-key host1`); stored != key {
 		t.Errorf("the cluster has the key %q, and the console has shown %q", stored, key)
 	}
+	h.step(t, "the node emulates its guests", askForEmulation)
 	// The guest agent logs each script, so the marker is in none of them.
 	h.step(t, "a guest is suspended", `
 		await 600 sh -c 'kilonova pool show fast | grep "host1 .*GiB"'

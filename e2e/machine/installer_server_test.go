@@ -40,6 +40,7 @@ func TestInstaller_FitsAUsualServer(t *testing.T) {
 		h.awaitConsole(t, text)
 	}
 	h.awaitConsole(t, "web UI is at https://"+h.address+":8774/ui/")
+	h.step(t, "the node emulates its guests", askForEmulation)
 	const working = `set -x
 		grep '\[integrity\]' /sys/kernel/security/lockdown
 		ip address show br0.20 | grep ' 192.0.2.11/24 '

@@ -16,6 +16,9 @@ import (
 const (
 	isoEnv       = "KILONOVA_ISO" // names the installer's image
 	rootPassword = "correct horse"
+
+	// askForEmulation makes a host take servers even if its machine is too slow for the probe of KVM.
+	askForEmulation = `await 900 systemctl is-active kilonova; set_virt_type qemu`
 )
 
 // One host with a BIOS installs from a CD and creates a cluster. Another with UEFI installs from a USB
@@ -33,6 +36,7 @@ func TestInstaller_TwoUnattendedHostsFormACluster(t *testing.T) {
 		"-drive", "if=none,id=medium,format=raw,readonly=on,file="+iso, "-device", "qemu-xhci", "-device", "usb-storage,drive=medium,bootindex=2")...)
 	host2.awaitConsole(t, "web UI is at https://"+host2.address+":8774/ui/")
 
+	stepOnAll(t, []*host{host1, host2}, "the node emulates its guests", askForEmulation)
 	stepOnAll(t, []*host{host1, host2}, "it is set up", `set -x
 		systemctl is-system-running --wait || { systemctl --failed; false; }
 		xfs_info $data | grep reflink=1

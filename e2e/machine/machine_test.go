@@ -138,7 +138,7 @@ func formCluster(t *testing.T, host1, host2 *host) {
 
 	host1.step(t, "a cluster is created", `kilonova node init --bind `+host1.address+` --shared-dir $shared`+nodeSettings)
 	join := host1.step(t, "there is a join token", `await 300 kilonova node token create | grep -o 'kn1[^ ]*'`)
-	t.Log(host2.step(t, "it lacks nothing to join", `kilonova node check `+host1.address+` --bind `+host2.address+` --bridge lan=br0`))
+	t.Log(host2.step(t, "it lacks nothing to join", `kilonova node check `+host1.address+` --bind `+host2.address+` --bridge lan=br0 --virt-type qemu`))
 	host2.step(t, "it has joined", `kilonova node join `+host1.address+` --token `+join+` --bind `+host2.address+` --shared-dir $shared`+nodeSettings)
 	stepOnAll(t, both, "the node has KVM and shared volumes", `
 		await 600 shows $name '"status": "enabled"'

@@ -4,65 +4,45 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 
 	rpc "github.com/digitalocean/go-libvirt"
 
-	"github.com/kilonova/kilonova/internal/durable"
 	"github.com/kilonova/kilonova/virt"
 )
 
-// kvmMarker is a file in the data directory that says that Auto has chosen KVM on this host.
-const kvmMarker = "kvm-works"
-
 // kvmState is what the driver has concluded from KVM probes.
 type kvmState struct {
-	marked   atomic.Bool // kvmMarker exists
-	searched atomic.Bool // the domains were searched for one that uses KVM, and none does
+	emulated atomic.Pointer[bool] // the result of hasOnlyEmulatedDomains
 	warned   sync.Once
 	failed   atomic.Bool // the latest probe failed
 }
 
-// accelerator resolves Auto. A host on which KVM has worked never falls back to emulation: its
-// guests would become many times slower and less isolated at their next start.
+// accelerator resolves Auto, which never begins to emulate, because QEMU does not treat emulation as
+// a security boundary. Guests that are emulated already can still be restarted and moved away, and
+// checkKVM keeps new ones from joining them.
 func (d *Driver) accelerator(ctx context.Context) (VirtType, error) {
 	if d.cfg.VirtType != Auto {
 		return d.cfg.VirtType, nil
 	}
 	switch err := d.prober.Usable(ctx); {
 	case err == nil:
-		d.markKVM()
 		return KVM, nil
 	case ctx.Err() != nil: // it was cut short, and says nothing about KVM
 		return "", fmt.Errorf("probe KVM: %w", err)
 	}
-	if had, err := d.hadKVM(ctx); err != nil || had {
+	if emulated, err := d.hasOnlyEmulatedDomains(ctx); err != nil || !emulated {
 		return KVM, err
 	}
 	return QEMU, nil
 }
 
-func (d *Driver) markKVM() {
-	if d.caps.kvm.marked.Swap(true) {
-		return
-	}
-	if err := durable.Replace(filepath.Join(d.cfg.DataDir, kvmMarker), nil); err != nil {
-		d.log.Warn("failed to record that KVM works, will try again at the next start", "err", err)
-	}
-}
-
-// hadKVM reports whether KVM has worked on this host. Earlier releases wrote no marker, so a domain
-// that uses KVM counts too.
-func (d *Driver) hadKVM(ctx context.Context) (bool, error) {
-	state := &d.caps.kvm
-	if state.marked.Load() || state.searched.Load() {
-		return state.marked.Load(), nil
-	}
-	if there, err := exists(filepath.Join(d.cfg.DataDir, kvmMarker)); err != nil || there {
-		state.marked.Store(there)
-		return there, err
+// hasOnlyEmulatedDomains reports whether this cluster has domains here, and none uses KVM. It
+// remembers its first answer, because a rebuild leaves a guest without a domain for a moment.
+func (d *Driver) hasOnlyEmulatedDomains(ctx context.Context) (bool, error) {
+	if known := d.caps.kvm.emulated.Load(); known != nil {
+		return *known, nil
 	}
 	domains, err := ask(ctx, d.rpc, "list domains", func(l *rpc.Libvirt) ([]rpc.Domain, error) {
 		domains, _, err := l.ConnectListAllDomains(1, 0)
@@ -71,27 +51,30 @@ func (d *Driver) hadKVM(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	types := map[VirtType]bool{}
 	for _, dom := range domains {
 		v, err := d.look(ctx, dom, 0)
 		if err != nil && !errors.Is(err, virt.ErrNotFound) {
 			return false, err
 		}
-		if id := instanceID(dom.UUID); v.Type == string(KVM) && d.ours(dom, v.stamp(id), id) == nil {
-			d.markKVM()
-			return true, nil
+		if id := instanceID(dom.UUID); err == nil && d.ours(dom, v.stamp(id), id) == nil {
+			types[VirtType(v.Type)] = true
 		}
 	}
-	state.searched.Store(true)
-	return false, nil
+	emulated := types[QEMU] && !types[KVM]
+	d.caps.kvm.emulated.Store(&emulated)
+	return emulated, nil
 }
 
-// checkKVM fails while Auto stays with KVM although its probe fails. The node then takes no new
-// instances and shows the reason.
+// checkKVM fails while the probe of Auto does. The node then takes no new instances and shows the reason.
 func (d *Driver) checkKVM(ctx context.Context, p platform) error {
-	if d.cfg.VirtType != Auto || p.domainType != string(KVM) || d.kvmProved(ctx, p) {
+	if d.cfg.VirtType != Auto || p.domainType == mockDomain || d.kvmProved(ctx, p) {
 		return nil
 	}
-	return fmt.Errorf("KVM has worked on this host, so guests are not emulated unless --virt-type is qemu; the probe is repeated: %w", d.prober.Usable(ctx))
+	if err := d.prober.Usable(ctx); err != nil {
+		return fmt.Errorf("KVM does not work on this host, and guests are emulated only with --virt-type qemu; the probe is repeated: %w", err)
+	}
+	return nil
 }
 
 // kvmProved tells whether guests run with KVM and KVM was seen to run one. An operator may ask for KVM unproved;
@@ -102,7 +85,7 @@ func (d *Driver) kvmProved(ctx context.Context, p platform) bool {
 	}
 	state, err := &d.caps.kvm, d.prober.Usable(ctx)
 	if err != nil {
-		state.warned.Do(func() { d.log.Warn(probeFailure(d.cfg.VirtType, p), "err", err) })
+		state.warned.Do(func() { d.log.Warn(probeFailure(d.cfg.VirtType), "err", err) })
 	}
 	if failedBefore := state.failed.Swap(err != nil); failedBefore && err == nil {
 		d.log.Info("KVM probe succeeded, guests that start from now on use KVM")
@@ -110,12 +93,9 @@ func (d *Driver) kvmProved(ctx context.Context, p platform) bool {
 	return err == nil && p.domainType == string(KVM)
 }
 
-func probeFailure(configured VirtType, p platform) string {
-	switch {
-	case configured == KVM:
+func probeFailure(configured VirtType) string {
+	if configured == KVM {
 		return "KVM probe failed, using KVM as configured and will probe again"
-	case p.domainType == string(KVM):
-		return "KVM probe failed on a host where it has worked, accepting no new instances until a later probe succeeds"
 	}
-	return "KVM probe failed, emulating guests until a later probe succeeds"
+	return "KVM probe failed, accepting no new instances until a later probe succeeds"
 }

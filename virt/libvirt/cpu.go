@@ -30,9 +30,6 @@ func CheckCPU(ctx context.Context, cfg Config) error {
 	}
 	d := &Driver{cfg: cfg, log: cfg.Log, rpc: newLink(cfg.Socket, cfg.URI, cfg.CallTimeout, cfg.Log), prober: NewProber()}
 	defer d.rpc.close()
-	if cfg.VirtType == Auto && d.prober.Usable(ctx) == nil {
-		d.cfg.VirtType = KVM // without the marker file
-	}
 	p, err := d.platform(ctx)
 	if err == nil {
 		_, _, err = d.describePlatform(ctx, p)

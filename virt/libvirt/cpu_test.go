@@ -98,22 +98,28 @@ func TestProber_RepeatsAFailedProbe(t *testing.T) {
 	})
 }
 
-// KVM has worked on a host, and its probe fails after a restart of the daemon. Guests stay with KVM,
-// and the host says why it takes no new ones.
-func TestAccelerator_NeverFallsBackWhereKVMHasWorked(t *testing.T) {
-	dir := t.TempDir()
-	daemon := func(probe error) *Driver {
-		return &Driver{cfg: Config{VirtType: Auto, DataDir: dir}, log: slog.New(slog.DiscardHandler),
-			prober: &Prober{test: func(context.Context) error { return probe }}}
-	}
+// The probe fails on a host that was not asked to emulate. The host takes no new guests and says why,
+// and only guests that are emulated already stay so.
+func TestAccelerator_NeverBeginsToEmulate(t *testing.T) {
 	broken := errors.New("no such device")
-	for _, probe := range []error{nil, broken} {
-		d := daemon(probe)
-		if got, err := d.accelerator(t.Context()); got != KVM || err != nil {
-			t.Errorf("with the probe's error %v: %s, %v", probe, got, err)
-		}
-		if err := d.checkKVM(t.Context(), platform{domainType: string(KVM)}); !errors.Is(err, probe) {
-			t.Errorf("with the probe's error %v the host reports %v", probe, err)
+	for _, c := range []struct {
+		configured VirtType
+		probe      error
+		emulated   bool
+		want       VirtType
+		trouble    error
+	}{
+		{Auto, nil, true, KVM, nil},
+		{Auto, broken, false, KVM, broken},
+		{Auto, broken, true, QEMU, broken},
+		{QEMU, broken, false, QEMU, nil},
+	} {
+		d := &Driver{cfg: Config{VirtType: c.configured}, log: slog.New(slog.DiscardHandler),
+			prober: &Prober{test: func(context.Context) error { return c.probe }}}
+		d.caps.kvm.emulated.Store(&c.emulated)
+		got, err := d.accelerator(t.Context())
+		if trouble := d.checkKVM(t.Context(), platform{domainType: string(got)}); got != c.want || err != nil || !errors.Is(trouble, c.trouble) {
+			t.Errorf("%+v: got %s, %v, and the host reports %v", c, got, err, trouble)
 		}
 	}
 }

@@ -34,7 +34,7 @@ const (
 // VirtType says which accelerator guests run with.
 type VirtType string
 
-// The accelerators. Auto takes KVM if it is proved to work on this host, else QEMU's own emulation.
+// The accelerators. Auto is KVM once a probe shows that it works, and QEMU is emulation.
 const (
 	Auto VirtType = "auto"
 	KVM  VirtType = "kvm"

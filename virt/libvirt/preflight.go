@@ -30,7 +30,7 @@ func CheckHost(ctx context.Context, cfg Config, report func(check string, requir
 	}
 	ready, err := checkReadiness(ctx, cfg)
 	if report("libvirt", true, err); err == nil {
-		report("KVM", cfg.VirtType == KVM, ready.KVM)
+		report("KVM", cfg.VirtType != QEMU, ready.KVM)
 		report("live migration", false, ready.Mirrors)
 		report("libvirt-guests", true, CheckGuestsAtBoot())
 	}
@@ -44,7 +44,7 @@ func CheckHost(ctx context.Context, cfg Config, report func(check string, requir
 
 // readiness says what a host's hypervisor lacks. Each field is empty if nothing is wrong.
 type readiness struct {
-	KVM     error // why guests would be emulated
+	KVM     error // why guests cannot use KVM
 	Mirrors error // why a live migration cannot copy disks
 }
 
