@@ -100,7 +100,7 @@ func (c *cloud) planImport(ctx context.Context, q *importFlags, machines []*vmim
 		name := cmp.Or(q.name, m.Name)
 		b.plans = append(b.plans, &importPlan{Machine: m, Hardware: b.translate(m, controller), name: name, key: shortHash(m.ID, name), settings: q.settings[m.ID]})
 	}
-	for _, step := range []func(context.Context) error{b.readOptions, b.findEarlierRuns, b.planWarm, b.planConversions, b.chooseFlavors, b.chooseNetworks, b.planSettings, b.noteNetworkOptions, b.checkQuotas} {
+	for _, step := range []func(context.Context) error{b.readOptions, b.findEarlierRuns, b.planWarm, b.planConversions, b.chooseFlavors, b.chooseNetworks, b.planSettings, b.noteNetworkOptions, b.checkAutostart, b.checkQuotas} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -174,6 +174,20 @@ func (b *importBatch) listPorts(ctx context.Context, filter url.Values) (ports [
 // runs is among them, so that it is checked before its downtime.
 func (b *importBatch) pending() []*importPlan {
 	return slices.DeleteFunc(slices.Clone(b.plans), func(p *importPlan) bool { return p.server != nil || !p.Importable() })
+}
+
+// checkAutostart keeps a copy from starting while a reboot of the source's host would start the original too.
+func (b *importBatch) checkAutostart(context.Context) error {
+	for _, p := range b.plans {
+		switch {
+		case p.server != nil || p.Autostart == "":
+		case b.flags.noStart:
+			p.Warn("It starts with its present host (%s). Turn that off before you start the server, or it can run twice.", p.Autostart)
+		default:
+			p.Refuse("It starts with its present host (%s), so it could run twice. Turn that off, or import it stopped (--no-start).", p.Autostart)
+		}
+	}
+	return nil
 }
 
 func (b *importBatch) chooseFlavors(ctx context.Context) error {

@@ -154,3 +154,14 @@ func TestFirstPass_TriesEveryDiskBeforeItCopies(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A reboot of the source's host would start the machine beside its copy, so only a stopped copy is made.
+func TestImportPlan_StartsNoCopyOfAMachineWithAutostart(t *testing.T) {
+	for _, noStart := range []bool{false, true} {
+		p := &importPlan{Machine: &vmimport.Machine{Autostart: "onboot"}}
+		b := &importBatch{flags: &importFlags{noStart: noStart}, plans: []*importPlan{p}}
+		if err := b.checkAutostart(t.Context()); err != nil || p.Importable() != noStart || len(p.Refusals)+len(p.Warnings) != 1 {
+			t.Errorf("with noStart %t, it has the refusals %q and the warnings %q: %v", noStart, p.Refusals, p.Warnings, err)
+		}
+	}
+}

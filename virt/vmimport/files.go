@@ -80,6 +80,7 @@ func ReadFile(ctx context.Context, path string, diskDirs []string) ([]*Machine, 
 	m, err := parseLibvirt(text, func(name, format string) (Disk, error) { return openDisk(dirs.find, name, format) })
 	if err == nil {
 		m.findLibvirtFirmware(ctx, text, dirs)
+		m.findLibvirtAutostart()
 		m.Live = newLiveLibvirt(m, text, dirs)
 	}
 	return []*Machine{m}, err

@@ -24,6 +24,10 @@ type Machine struct {
 	Windows               bool
 	Running               bool // or suspended
 
+	// Autostart names the setting by which the machine starts with its host. It is empty if there is
+	// none, or if the source does not say.
+	Autostart string
+
 	Platform
 
 	Disks []Disk // the boot disk is the first

@@ -78,6 +78,9 @@ func parseProxmox(text []byte, path string, open func(proxmoxVolume) (Disk, erro
 		Running: s["vmstate"] != "" || s["lock"] == "suspended" || proxmoxRuns(path, vmid),
 	}
 	m.SecureBoot = m.UEFI && proxmoxOptions(s["efidisk0"], "file")["pre-enrolled-keys"] == "1"
+	if isOn(s["onboot"]) {
+		m.Autostart = "Proxmox's onboot"
+	}
 	if s["rootfs"] != "" {
 		m.Refuse("It is a container.")
 	}

@@ -12,11 +12,11 @@ import (
 // The settings and their options that are read or harmless.
 var (
 	knownProxmox = anyOf(`name description meta digest parent lock vmstate arch bios boot bootdisk cores sockets smp vcpus memory
-		ostype scsihw efidisk0 localtime tablet hotplug keyboard migrate_.* vmstatestorage`)
+		ostype scsihw efidisk0 localtime tablet hotplug keyboard migrate_.* vmstatestorage onboot`)
 	proxmoxWithOptions = anyOf(`(ide|sata|scsi|virtio|net)\d{1,2} smbios1 machine tpmstate0`)
 	knownProxmoxOption = anyOf(`file volume size format media serial wwn cache aio iothread discard
 		model macaddr bridge tag link_down uuid base64 type`)
-	proxmoxDefault = anyOf(`(numa|onboot|balloon|protection|template|agent|firewall|ssd|ro)=0 (acpi|kvm|backup)=1 version=v2.0`)
+	proxmoxDefault = anyOf(`(numa|balloon|protection|template|agent|firewall|ssd|ro)=0 (acpi|kvm|backup)=1 version=v2.0`)
 )
 
 // proxmoxValues has the valid values of the settings whose default would otherwise hide a typing error.

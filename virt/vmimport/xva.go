@@ -111,6 +111,9 @@ func xenMachine(vm xenRecord) *Machine {
 		Running:  vm.text("power_state") == "Suspended",
 		Platform: Platform{Chipset: I440FX, UUID: vm.text("uuid"), Serial: newXenRecord(vm["bios_strings"]).text("system-serial-number")},
 	}
+	if isOn(newXenRecord(vm["other_config"]).text("auto_poweron")) {
+		m.Autostart = "auto_poweron in other-config"
+	}
 	if len(newXenRecord(vm["NVRAM"])) > 0 {
 		m.UEFIVariables = xvaDescriptor
 	}

@@ -120,8 +120,10 @@ func (s *Source) machines(ctx context.Context) (all []*vmimport.Machine, err err
 	for _, dc := range datacenters {
 		var vms []mo.VirtualMachine
 		var networks []mo.Network
+		var hosts []mo.HostSystem
 		ancestors, err := mo.Ancestors(ctx, s.client, s.client.ServiceContent.PropertyCollector, dc.Self)
-		err = errors.Join(err, s.list(ctx, dc.Self, "VirtualMachine", machineProperties, &vms), s.list(ctx, dc.Self, "Network", []string{"name"}, &networks))
+		err = errors.Join(err, s.list(ctx, dc.Self, "VirtualMachine", machineProperties, &vms), s.list(ctx, dc.Self, "Network", []string{"name"}, &networks),
+			s.list(ctx, dc.Self, "HostSystem", []string{"config.autoStart"}, &hosts))
 		if err != nil {
 			return nil, err
 		}
@@ -134,12 +136,30 @@ func (s *Source) machines(ctx context.Context) (all []*vmimport.Machine, err err
 			d.networks[n.Self.Value] = unescape(n.Name)
 		}
 		for _, vm := range vms {
-			all = append(all, d.machine(vm))
+			m := d.machine(vm)
+			if startsWithHost(vm.Self, hosts) {
+				m.Autostart = "the host's autostart list"
+			}
+			all = append(all, m)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b *vmimport.Machine) int { return cmp.Compare(a.Name, b.Name) })
 	vmimport.SeparateNetworks(all...)
 	return all, nil
+}
+
+// startsWithHost reports whether a machine is in the list that a host powers on at its boot.
+func startsWithHost(vm types.ManagedObjectReference, hosts []mo.HostSystem) bool {
+	return slices.ContainsFunc(hosts, func(h mo.HostSystem) bool {
+		if h.Config == nil || h.Config.AutoStart == nil {
+			return false
+		}
+		start := h.Config.AutoStart
+		enabled := start.Defaults != nil && start.Defaults.Enabled != nil && *start.Defaults.Enabled
+		return enabled && slices.ContainsFunc(start.PowerInfo, func(p types.AutoStartPowerInfo) bool {
+			return p.Key == vm && strings.EqualFold(p.StartAction, string(types.AutoStartActionPowerOn))
+		})
+	})
 }
 
 // unescape decodes the three characters that vSphere escapes in names.
