@@ -80,7 +80,7 @@ func (s instanceState) transferInstance(o *TransferInstance) ([]string, *Error) 
 	in.Generation++ // Its ports have other security groups, and its domain names the project.
 	checked := s.t.allKnow(commandSet17)
 	if checked {
-		if err := s.checkNewOwner(x); err != nil {
+		if err := firstOf(s.checkNewOwner(x), s.checkConfigDrive(x)); err != nil {
 			return nil, err
 		}
 		in.Spec, in.GuestPassword = in.Spec.ForNewOwner(), ""

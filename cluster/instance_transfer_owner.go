@@ -76,12 +76,23 @@ func (s instanceState) checkNewOwner(x *transfer) *Error {
 	return nil
 }
 
+// checkConfigDrive refuses a guest that could still read the former project's secrets from its config
+// drive. The drive is written again at each start.
+func (s instanceState) checkConfigDrive(x *transfer) *Error {
+	in := x.server
+	stopped := in.Status.VM == VMStopped || in.Status.VM == VMOffloaded
+	if stopped || !in.Spec.HasConfigDrive() || len(in.Spec.UserData)+len(in.Spec.Files) == 0 || !s.t.allKnow(CommandSet20) {
+		return nil
+	}
+	return x.refuse("its config drive has the user data or the injected files of its present project. Stop it first.")
+}
+
 // ownerTransferNotes names what a server loses, and what it keeps although no member could ask for it.
 func (t *tables) ownerTransferNotes(x *transfer) (notes []string) {
 	spec := &x.server.Spec
 	if data := spec.OwnerData(); data != "" {
 		notes = append(notes, fmt.Sprintf("It loses these for good, also in its snapshots and backups: %s. Keys and passwords that are "+
-			"already on its disks stay there, and a config drive keeps its contents until the server is stopped and started.", data))
+			"already on its disks stay there.", data))
 	}
 	if spec.Scheduling.Hints["same_host"]+spec.Scheduling.Hints["different_host"] != "" {
 		notes = append(notes, "Its scheduler hints no longer name other servers.")

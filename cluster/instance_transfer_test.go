@@ -90,3 +90,21 @@ func TestTransferInstance_DropsItsOperators(t *testing.T) {
 		t.Errorf("its operators are %v", left)
 	}
 }
+
+// A running guest could read the former project's user data from its config drive, so it moves only once it is stopped.
+func TestTransferInstance_LeavesNoUserDataInAConfigDrive(t *testing.T) {
+	w := newTestCluster(t)
+	w.addBlue()
+	for name, noDrive := range map[string]bool{"a": false, "no-drive": true} {
+		o := create(name, first)
+		o.Spec.UserData, o.Spec.NoDrive = []byte("secret"), noDrive
+		w.do(o)
+		w.reports(name, power(PowerRunning))
+	}
+	w.do(&TransferInstance{ID: "no-drive", Project: "blue"})
+	move := &TransferInstance{ID: "a", Project: "blue"}
+	w.refuse(move, Conflict, "Stop it first")
+	w.do(&SetPower{ID: "a", Wanted: WantOff})
+	w.says("a", PowerShutdown)
+	w.do(move)
+}

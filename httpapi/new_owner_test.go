@@ -47,6 +47,13 @@ func (c *ownedServer) server(id string) *cluster.Instance {
 	return in
 }
 
+// stop shuts the server down, which a move needs because of its user data.
+func (c *ownedServer) stop() {
+	c.expect("demo", "POST /compute/v2.1/servers/"+string(c.id)+"/action", `{"os-stop":null}`, 202, "")
+	in := c.server(string(c.id))
+	c.Must(&cluster.ReportInstances{Node: c.Node.ID, Reports: []cluster.InstanceReport{{ID: c.id, Generation: in.Generation, Epoch: in.Epoch, Power: cluster.PowerShutdown}}})
+}
+
 // made sends a request for a clone or a restore, and returns the new server.
 func (c *ownedServer) made(token, request, body, words string) *cluster.Instance {
 	c.t.Helper()
@@ -70,6 +77,7 @@ func (c *ownedServer) changeImage(change func(*cluster.Image)) {
 // A move is refused for what a creation in the project would be, and its preview says the same.
 func TestTransfer_IsCheckedLikeACreation(t *testing.T) {
 	c := newOwnedServer(t)
+	c.stop()
 	path, other := "/cluster/v1/instances/"+string(c.id)+"/transfer", c.Projs["other"]
 	refused := func(status int, words string) {
 		t.Helper()
@@ -99,6 +107,7 @@ func TestTransfer_IsCheckedLikeACreation(t *testing.T) {
 // project's key or user data, and all are on the new network.
 func TestTransfer_LeavesTheKeyAndUserDataBehind(t *testing.T) {
 	c := newOwnedServer(t)
+	c.stop()
 	c.expect("admin", "POST /cluster/v1/instances/"+string(c.id)+"/transfer", `{"transfer":{"project":"other","network":"theirs"}}`, 200, "key pair red")
 	check := func(in *cluster.Instance) {
 		t.Helper()
