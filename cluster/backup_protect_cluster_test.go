@@ -9,7 +9,7 @@ func (w *testCluster) someProtection() *ProtectCluster {
 	settings.ReserveNodes = 1
 	return &ProtectCluster{
 		Target: someBackupTarget("t"), Schedules: []PutBackupSchedule{*state}, Settings: &PutSettings{Settings: settings},
-		Mail: &CreateWebhook{Webhook{ID: "hook", Name: "chat", URL: "https://example.org/"}},
+		Mail: &CreateWebhook{Webhook: Webhook{ID: "hook", Name: "chat", URL: "https://example.org/"}},
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 
 // fillEventTables leaves a webhook, an event and a record of dropped events.
 func (w *testCluster) fillEventTables() {
-	w.do(&CreateWebhook{Webhook{ID: "hook", Name: "chat", URL: "https://example.org/"}})
+	w.do(&CreateWebhook{Webhook: Webhook{ID: "hook", Name: "chat", URL: "https://example.org/"}})
 	w.now = w.now.Add(EventRetention + Day)
 	w.do(&RecordEvents{Events: []ReportedEvent{{Audit: Audit{Action: "node.down"}}}})
 }
@@ -103,7 +103,7 @@ func TestEvents_WaitForTheUpgradeOfEveryNode(t *testing.T) {
 	w.active("a")
 	w.enrol("n2", "192.0.2.2")
 	w.refuse(&RecordEvents{}, Conflict, "upgraded")
-	w.refuse(&CreateWebhook{Webhook{ID: "hook", Name: "chat", URL: "https://example.org/"}}, Conflict, "upgraded")
+	w.refuse(&CreateWebhook{Webhook: Webhook{ID: "hook", Name: "chat", URL: "https://example.org/"}}, Conflict, "upgraded")
 	w.wantEvents(0)
 }
 
@@ -161,9 +161,9 @@ func TestWebhooks_KeepTheirCursor(t *testing.T) {
 	w := newTestCluster(t)
 	w.active("a")
 	hook := Webhook{ID: "hook", Name: "chat", URL: "https://example.org/"}
-	w.do(&CreateWebhook{hook})
-	w.refuse(&CreateWebhook{Webhook{ID: "other", Name: "chat", URL: hook.URL}}, Conflict, "exists")
-	w.refuse(&CreateWebhook{Webhook{ID: "other", Name: "x", URL: hook.URL, Actions: []string{""}}}, Invalid, "empty")
+	w.do(&CreateWebhook{Webhook: hook})
+	w.refuse(&CreateWebhook{Webhook: Webhook{ID: "other", Name: "chat", URL: hook.URL}}, Conflict, "exists")
+	w.refuse(&CreateWebhook{Webhook: Webhook{ID: "other", Name: "x", URL: hook.URL, Actions: []string{""}}}, Invalid, "empty")
 	w.active("b")
 	for _, step := range []struct{ to, want uint64 }{{0, 1}, {99, 2}, {1, 2}} {
 		w.do(&AdvanceWebhook{ID: "hook", Cursor: step.to})
@@ -191,5 +191,18 @@ func TestEncoding_OfAnAuditIsFixed(t *testing.T) {
 	}
 	if again, err := decodeCommand(golden); err != nil || !reflect.DeepEqual(again, c) {
 		t.Errorf("decoded as %+v: %v", again, err)
+	}
+}
+
+// A webhook is replaced while an alert is undelivered. A refused replacement leaves the old one.
+func TestWebhooks_AReplacementGetsTheUndeliveredEvents(t *testing.T) {
+	w := newTestCluster(t)
+	w.do(&CreateWebhook{Webhook: Webhook{ID: "old", Name: "chat", URL: "https://example.org/"}})
+	cursor := existing(w.s.View().Webhook("chat")).Cursor
+	w.do(&RecordEvents{Events: []ReportedEvent{{Failed: true, Audit: Audit{Action: "node.down"}}}})
+	w.refuse(&CreateWebhook{Webhook: Webhook{ID: "new", Name: "chat"}, Replace: true}, Invalid, "empty")
+	w.do(&CreateWebhook{Webhook: Webhook{ID: "new", Name: "chat", URL: "https://example.com/"}, Replace: true})
+	if all := collect(w.s.View().Webhooks()); len(all) != 1 || all[0].ID != "new" || all[0].Cursor != cursor || cursor == w.s.View().LastEventID() {
+		t.Errorf("there are %d webhooks, and the first is %+v, want the cursor %d", len(all), all[0], cursor)
 	}
 }

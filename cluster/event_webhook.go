@@ -106,6 +106,10 @@ func (w *Webhook) Wants(e *LogEvent) bool {
 // CreateWebhook adds a webhook, which receives the events from this command on.
 type CreateWebhook struct {
 	Webhook Webhook `json:"webhook"`
+
+	// Replace deletes the webhook with the same name, if there is one. The new one then also
+	// receives the events that were not delivered to that one.
+	Replace bool `json:"replace,omitempty" since:"20"`
 }
 
 // DeleteWebhook removes a webhook.
@@ -183,16 +187,22 @@ func (s eventState) createWebhook(o *CreateWebhook) ([]string, *Error) {
 	if err := checkWebhook(&w); err != nil {
 		return nil, err
 	}
+	old, replaces := s.t.webhook(w.Name)
+	replaces = replaces && o.Replace && old.Name == w.Name
 	for _, taken := range []string{w.ID, w.Name} {
-		if _, ok := s.t.webhook(taken); ok {
+		if _, ok := s.t.webhook(taken); ok && (!replaces || taken == w.ID) {
 			return nil, Errorf(Conflict, "The webhook %s exists already.", taken)
 		}
 	}
-	if s.t.webhooks.Len() >= maxWebhooks {
+	if s.t.webhooks.Len() >= maxWebhooks && !replaces {
 		return nil, Errorf(Conflict, "A cluster can have at most %d webhooks.", maxWebhooks)
 	}
 	w.Created, w.Cursor, w.LastError = s.t.meta.Time, s.t.lastEventID(), ""
 	w.Skipped, w.Skipping = 0, false
+	if replaces {
+		w.Cursor = old.Cursor
+		s.t.webhooks.Delete(old.ID)
+	}
 	s.putWebhook(&w)
 	return []string{w.ID}, nil
 }

@@ -9015,6 +9015,8 @@ components:
           $ref: '#/components/schemas/WebhookMail'
         name:
           type: string
+        replace:
+          type: boolean
         secret:
           type: string
         url:

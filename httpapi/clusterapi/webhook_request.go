@@ -25,6 +25,9 @@ type NewWebhook struct {
 	Headers    map[string]string `json:"headers,omitempty"`
 	CACert     string            `json:"ca_cert,omitempty"` // replaces the leader's trust store
 	Mail       *WebhookMail      `json:"mail,omitempty"`    // for an smtp or smtps URL
+
+	// Replace takes the place of the webhook with the same name, and its undelivered events.
+	Replace bool `json:"replace,omitempty"`
 }
 
 var (

@@ -89,7 +89,7 @@ func (s *server) createWebhook(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	res, err := rest.Change(r, s.Backend, &cluster.CreateWebhook{Webhook: hook})
+	res, err := rest.Change(r, s.Backend, &cluster.CreateWebhook{Webhook: hook, Replace: req.Replace})
 	if err != nil {
 		return nil, err
 	}

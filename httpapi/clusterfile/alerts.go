@@ -25,15 +25,12 @@ func receiverKind(key, noun, doc string, mail bool) *kind {
 	}}
 }
 
-// replaceReceiver deletes and creates, because no request changes a webhook. The secrets that the
-// cluster has stored go only to the receiver that they were given for.
+// replaceReceiver creates or replaces a webhook in one request. The secrets that the cluster has
+// stored go only to the receiver that they were given for.
 func (c *client) replaceReceiver(name, id string, want receiver, fields object, secrets ...secret) {
 	fields["name"], fields["actions"], fields["failed_only"], fields["ca_cert"] = name, want.Actions, want.FailedOnly, want.CA
 	old, existed := c.view().Webhook(id)
-	if existed {
-		c.note("It is replaced, so events that it has not received yet are not sent.")
-		c.do("DELETE", webhooksPath+"/"+id, nil)
-	}
+	fields["replace"] = existed
 	c.do("POST", webhooksPath, object{"webhook": fields})
 	next, created := c.view().Webhook(name)
 	stored := slices.ContainsFunc(secrets, func(s secret) bool { return !s.given && s.value != "" })

@@ -235,8 +235,10 @@ func TestApply_StoredSecretsGoOnlyToTheirReceiver(t *testing.T) {
 	s := newSite(t)
 	s.apply(request{File: "webhooks: {a: {url: https://example.com, header_files: {x-key: key}}}", Secrets: map[string]string{"key": "S3cr3t"}})
 	s.want(s.dryRun(request{File: "webhooks: {a: {url: https://example.org}}"}), "blocked", "the files of its secrets are needed")
+	before, _ := s.Local().Webhook("a")
+	s.Must(&cluster.RecordEvents{Events: []cluster.ReportedEvent{{Failed: true, Audit: cluster.Audit{Action: "node.down"}}}})
 	s.apply(request{File: "webhooks: {a: {failed_only: true}}"})
-	if w, _ := s.Local().Webhook("a"); !w.FailedOnly || w.Headers["X-Key"] != "S3cr3t" {
+	if w, _ := s.Local().Webhook("a"); !w.FailedOnly || w.Headers["X-Key"] != "S3cr3t" || w.Cursor != before.Cursor {
 		t.Errorf("the webhook is %+v", w)
 	}
 	moved := request{File: "webhooks: {a: {url: https://example.org, header_files: {x-key: key}}}", Secrets: map[string]string{"key": "S3cr3t"}}

@@ -357,7 +357,7 @@ func (p *Plan) Mistake() error {
 }
 
 // Run sends the plan's requests to the cluster's handlers, and stops at the first that fails. If the
-// caller goes away, it completes the present step, so that no replaced webhook or new repository is left half-made.
+// caller goes away, it completes the present step, so that no new repository is left half-made.
 func (p *Plan) Run(handlers http.Handler, backend rest.Backend) error {
 	if err := p.Mistake(); err != nil {
 		return err
