@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -50,7 +51,7 @@ with "kilonova backup end-drill".`
 	f := cmd.Flags()
 	f.StringVar(&r.target, "target", "", "target that has the backups")
 	f.BoolVar(&r.req.Drill, "drill", false, "restore on isolated networks, without gateways and floating IPs")
-	f.BoolVarP(&r.req.Confirm, "yes", "y", false, "confirm that the servers are off in the cluster that writes to a read-only target")
+	f.BoolVarP(&r.req.Confirm, "yes", "y", false, "confirm that the servers are off in the other cluster that has saved them")
 	f.StringVar(&r.req.As, "as", "", "name of a new project to restore into (default: the saved name)")
 	r.mapping.addFlags(cmd)
 	f.StringVar(&r.before, "before", "", "use only backups from before this local time, such as 2026-12-24 or '2026-12-24 18:00'")
@@ -78,6 +79,19 @@ func printChosenBackups(cmd *cobra.Command, l *clusterClient, items []clusterapi
 	}
 }
 
+// post sends the request. It asks whether the originals are off if the cluster needs to know that.
+func (r *projectRestoreFlags) post(ctx context.Context, cmd *cobra.Command, l *clusterClient) (clusterapi.ProjectRestore, error) {
+	var res map[string]clusterapi.ProjectRestore
+	err := l.call(ctx, http.MethodPost, "/backup-targets"+segment(r.target)+"/restore-project", attributes{"project_restore": r.req}, &res)
+	if refused, ok := errors.AsType[*apiError](err); ok && refused.cause == cluster.CauseMayRunTwice && !r.req.Confirm {
+		if err = confirmOff(cmd, l, false, "the other site"); err == nil {
+			r.req.Confirm = true
+			return r.post(ctx, cmd, l)
+		}
+	}
+	return res["project_restore"], err
+}
+
 func (r *projectRestoreFlags) run(cmd *cobra.Command, l *clusterClient, args []string) error {
 	r.req.Project, r.req.ExternalNetwork = args[0], r.mapping.external
 	before, err := readBefore(cmd.ErrOrStderr(), r.before, time.Now())
@@ -87,21 +101,15 @@ func (r *projectRestoreFlags) run(cmd *cobra.Command, l *clusterClient, args []s
 	if r.req.Networks, err = r.mapping.networks(); err != nil {
 		return err
 	}
-	if target, err := targetResource.find(cmd.Context(), l.get, r.target); err == nil && target.ReadOnly && !r.req.Drill { // The request reports an error.
-		if err := confirmOff(cmd, l, r.req.Confirm, "the other site"); err != nil {
-			return err
-		}
-		r.req.Confirm = true
-	}
 	var result clusterapi.ProjectRestore
 	started := map[string]bool{} // The servers of an earlier run may be doing anything by now.
 	request := func(ctx context.Context) (restoring []clusterapi.RestoredItem, err error) {
-		var res map[string]clusterapi.ProjectRestore
-		if err := l.call(ctx, http.MethodPost, "/backup-targets"+segment(r.target)+"/restore-project", attributes{"project_restore": r.req}, &res); err != nil {
+		notes := result.Notes
+		next, err := r.post(ctx, cmd, l)
+		if err != nil {
 			return nil, err
 		}
-		notes := result.Notes
-		result = res["project_restore"]
+		result = next
 		for _, note := range result.Notes { // Only the request that creates a server says what it lacks.
 			if !slices.Contains(notes, note) {
 				notes = append(notes, note)

@@ -256,7 +256,7 @@ func (s backupState) advanceHandover(o *AdvanceHandover) ([]string, *Error) {
 		s.announceHandover(&h, true, "The handover has failed, so the servers that it has stopped start again. "+h.Fault)
 		if len(h.Stopped) > 0 { // An operator who has seen them off may have activated them at the other site.
 			h.Failed = s.t.meta.Time
-			s.beginTakeoverWait()
+			s.beginTakeoverWait(false)
 		}
 	}
 	if h.State == old.State && h.Announced == old.Announced && len(h.Stopped) == len(old.Stopped) {

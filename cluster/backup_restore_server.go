@@ -22,6 +22,9 @@ type RestoreServerBackup struct {
 	// its size, and of its attachment only the ID counts.
 	Root *NewVolume `json:"root,omitempty"`
 
+	// TakeOver has the original stopped, if it is in the cluster from which the target was adopted.
+	TakeOver bool `json:"take_over,omitempty" since:"20"`
+
 	// Unprivileged leaves out the saved images that the project cannot use, and the granted CPU
 	// features that Spec does not have too.
 	Unprivileged bool `json:"unprivileged,omitempty"`
@@ -230,6 +233,9 @@ func (s backupState) restoreAsNewServer(b *Backup, o *RestoreServerBackup) ([]st
 	in.Platform.Slots = s.t.restoredSlots(b.Saved, in, append(shared, r.Volumes...))
 	if b.Kind == BackupOfServer && s.t.allKnow(commandSet16) {
 		in.RestoredFrom = b.ID
+	}
+	if o.TakeOver {
+		in.TookOver = s.t.takeoverByRestore(b)
 	}
 	in.Mode.Restore = r.ID
 	s.instance().saveInstance(in)

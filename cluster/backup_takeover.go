@@ -1,15 +1,13 @@
 package cluster
 
-import (
-	"cmp"
-	"slices"
-)
+import "cmp"
 
 // This file lets a cluster learn that another one has taken its servers over, before they run twice.
 //
 // A first backup takes as long as its disks are large. So each cluster also keeps a short list of its
 // takeovers on its own targets. After an outage, a cluster reads the other sites' targets before it
-// starts a server of which they may have a standby.
+// starts a server of which they may have a standby. That includes its own targets, because another
+// cluster may have adopted them.
 
 // The kinds of these commands.
 const (
@@ -24,7 +22,7 @@ type TakeoverNotice struct {
 	Takeovers uint64     `json:"takeovers"`
 }
 
-// UnreadTarget says that a read-only target has not been read since an outage of this cluster.
+// UnreadTarget says that a target has not been read since an outage of this cluster.
 type UnreadTarget struct {
 	Index   uint64 `json:"index,omitempty"` // of the entry that recorded the outage; 0: it has been read
 	Since   Time   `json:"since,omitempty"`
@@ -48,14 +46,31 @@ type EndTakeoverWait struct {
 func (*NoticeTakeovers) Kind() Kind { return kindNoticeTakeovers }
 func (*EndTakeoverWait) Kind() Kind { return kindEndTakeoverWait }
 
-// TakeoverNotices returns what this cluster has to tell other sites, in the order of the servers' IDs.
+// TakeoverNotices returns what this cluster has to tell other sites, in the order of its own servers' IDs.
 func (v *View) TakeoverNotices() (all []TakeoverNotice) {
 	for in := range values(&tablesOf(v).instances) {
-		if in.Takeovers > 0 && !in.IsStandby() && in.Mode.TakenOver == "" && in.Wanted != WantDeleted {
+		if in.IsStandby() || in.Mode.TakenOver != "" || in.Wanted == WantDeleted {
+			continue
+		}
+		if in.Takeovers > 0 {
 			all = append(all, TakeoverNotice{in.ID, in.Project, in.Takeovers})
+		}
+		if in.TookOver != nil {
+			all = append(all, *in.TookOver)
 		}
 	}
 	return all
+}
+
+// takeoverByRestore returns the notice that stops the original of a server that is restored from an
+// adopted target. It is nil if the original is this cluster's, or if its cluster still owns the target.
+func (t *tables) takeoverByRestore(b *Backup) *TakeoverNotice {
+	target, _ := lookup(&t.backupTargets, b.Target)
+	id := b.Saved.Server.ID
+	if _, here := t.instances.Get(id); here || target.ReadOnly || !t.isForeign(b) {
+		return nil
+	}
+	return &TakeoverNotice{id, b.Project, max(b.Saved.Server.Takeovers, t.highestTakeovers(string(id))) + 1}
 }
 
 // IsNews reports whether a notice tells this cluster of a takeover that it does not know.
@@ -154,12 +169,16 @@ func (s backupState) outrankNotice(in *Instance) {
 	}
 }
 
-// beginTakeoverWait is called when the whole cluster has been down.
-func (s backupState) beginTakeoverWait() {
+// beginTakeoverWait makes servers wait for the targets that other clusters write to. After an outage
+// of the whole cluster, that may be true of any target.
+func (s backupState) beginTakeoverWait(outage bool) {
 	if !s.t.allKnow(commandSet18) {
 		return
 	}
-	for _, old := range chosen(&s.t.backupTargets, func(t *BackupTarget) bool { return t.ReadOnly && !t.Policy.IgnoreTakeovers }) {
+	mayHaveNews := func(t *BackupTarget) bool {
+		return !t.Policy.IgnoreTakeovers && (t.ReadOnly || s.t.allKnow(CommandSet20) && (outage || t.Health.IsAdopted()))
+	}
+	for _, old := range chosen(&s.t.backupTargets, mayHaveNews) {
 		t := *old
 		t.Unread = UnreadTarget{Index: s.t.meta.Index, Since: s.t.meta.Time}
 		s.saveBackupTarget(t)
@@ -185,14 +204,19 @@ func (s backupState) endTakeoverWait(o *EndTakeoverWait) ([]string, *Error) {
 }
 
 // AwaitsTakeoverCheck reports whether a server must not start yet, because another site may have
-// taken it over during an outage. That takes a backup from before the outage.
+// taken it over during an outage. That takes a backup from before the outage, which a site that
+// has adopted a target has found on that one.
 func (v *View) AwaitsTakeoverCheck(in *Instance) bool {
 	t := tablesOf(v)
 	for target := range values(&t.backupTargets) {
-		if u := target.Unread; u.Index != 0 && !u.Overdue {
-			return slices.ContainsFunc(collect(t.findBackups(BackupQuery{Source: string(in.ID)})), func(b *Backup) bool {
-				return b.Saved != nil && !t.isForeign(b) && b.DataTime() <= u.Since
-			})
+		u := target.Unread
+		if u.Index == 0 || u.Overdue {
+			continue
+		}
+		for b := range t.findBackups(BackupQuery{Source: string(in.ID)}) {
+			if b.Saved != nil && !t.isForeign(b) && b.DataTime() <= u.Since && (target.ReadOnly || b.Target == target.ID) {
+				return true
+			}
 		}
 	}
 	return false

@@ -21,7 +21,8 @@ const (
 	CausePoolSpace       Cause = "pool_space"
 	CauseVolumeState     Cause = "volume_state"
 	CauseProjectNotEmpty Cause = "project_not_empty"
-	CauseImportType      Cause = "import_type" // an import cannot write to this volume, but could to a new local one
+	CauseImportType      Cause = "import_type"   // an import cannot write to this volume, but could to a new local one
+	CauseMayRunTwice     Cause = "may_run_twice" // nobody has confirmed that another cluster's servers are off
 
 	CauseNoQuorum     Cause = "no_quorum"
 	CausePreparing    Cause = "preparing"     // the disk of a replica is not ready yet

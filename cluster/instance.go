@@ -51,6 +51,9 @@ type Instance struct {
 
 	Takeovers uint64 `json:"takeovers,omitempty"` // how often a standby of it was activated, in any cluster
 
+	// TookOver names the server of another cluster in whose place it was restored. Clones share it.
+	TookOver *TakeoverNotice `json:"took_over,omitempty" since:"20"`
+
 	Timeline Timeline `json:"timeline,omitempty"` // of its own disks
 
 	Activated Time `json:"activated,omitempty"` // when this cluster last took it over

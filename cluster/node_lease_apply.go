@@ -10,7 +10,7 @@ func (s nodeState) beginTerm(o *BeginTerm) ([]string, *Error) {
 		s.event().announceNode("node.became_leader", o.Leader, false, "")
 		if o.Cold {
 			s.beginColdStart(o.Leader)
-			s.backup().beginTakeoverWait()
+			s.backup().beginTakeoverWait(true)
 		}
 	}
 	s.t.meta.Term = o.Term

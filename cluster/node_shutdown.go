@@ -146,7 +146,7 @@ func (s nodeState) endShutdownOnReturn() {
 	}
 	s.event().announceNode("node.ended_shutdown", d.Nodes[first].Node, false, "The hosts have returned, so the servers start again.")
 	s.beginColdStart("")
-	s.backup().beginTakeoverWait()
+	s.backup().beginTakeoverWait(true)
 	s.t.meta.Shutdown = nil
 	s.instance().startHalted(d, By{Request: "req-" + d.ID, User: d.By.User, Project: d.By.Project})
 }

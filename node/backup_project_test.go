@@ -206,3 +206,28 @@ func TestRestoreProject_NamesWhatHadNoBackupYet(t *testing.T) {
 		t.Errorf("the result is %+v", got)
 	}
 }
+
+// A second cluster adopts the target and restores the project, while the first one is down. The
+// restore needs a confirmation, and the first cluster keeps its own server off when it returns.
+func TestRestoreProject_FromAnAdoptedTargetStopsTheOriginals(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NeedPrograms(t, "qemu-img", "qemu-nbd")
+	l := newLAN(t)
+	r := l.restorer(l.first())
+	network := r.neutron("networks", "network", `"name":"inside","provider:network_type":"vxlan"`).ID
+	r.neutron("subnets", "subnet", fmt.Sprintf(`"network_id":%q,"ip_version":4,"cidr":"10.9.0.0/24"`, network))
+	server, volume := r.server(`"networks":[{"uuid":"`+network+`"}]`), r.volume(`"size":1`)
+	r.save("volume", volume)
+	r.save("server", server)
+	r.at.stop()
+	s := r.secondSite(fmt.Sprintf(`"dir":%q`, r.target), 2)
+	s.send("PATCH", "/cluster/v1/backup-targets/t", `{"backup_target":{"adopt":true}}`, nil, 200)
+	s.send("POST", "/cluster/v1/backup-targets/t/restore-project", `{"project_restore":{"project":"admin","as":"shop"}}`, nil, 409)
+	s.restoreProject(`"project":"admin","as":"shop"`)
+
+	r.at = l.run(l.config(1))
+	l.until("the first cluster leads", func() bool { return r.at.votersUp(1) })
+	r.administrator = newAdministrator(t, r.at, r.at)
+	r.becomes(server, "SHUTOFF")
+	r.act(server, `{"os-start":null}`, 409)
+}

@@ -22,7 +22,7 @@ type NewProjectRestore struct {
 	ExternalNetwork string     `json:"external_network,omitempty"` // a name or ID, for gateways and floating IPs
 	Before          *time.Time `json:"before,omitempty"`           // leaves out later backups
 
-	// Confirm says that the originals are off. A real restore from a read-only target needs it.
+	// Confirm says that the originals are off. A real restore from another cluster's backups needs it.
 	Confirm bool `json:"confirm,omitempty"`
 
 	Networks map[string]string `json:"networks,omitempty"` // from saved names or IDs to those here
@@ -134,9 +134,9 @@ func (c *backupCall) planProjectRestore(target *cluster.BackupTarget, asked *New
 			req.Damaged = append(req.Damaged, b)
 		}
 	}
-	if target.ReadOnly && !asked.Drill && !asked.Confirm {
-		return nil, cluster.Errorf(cluster.Conflict, "Servers that still run in the cluster that writes to %s would run twice. "+
-			"Confirm that they are off, or restore as a drill.", target.Name)
+	if !asked.Drill && !asked.Confirm && (target.ReadOnly || slices.ContainsFunc(req.Backups, c.view.ForeignBackup)) {
+		return nil, cluster.Errorf(cluster.Conflict, "Servers that still run in the cluster that has saved them on %s would run twice. "+
+			"Confirm that they are off, or restore as a drill.", target.Name).Because(cluster.CauseMayRunTwice)
 	}
 	req.By.User = cmp.Or(req.By.User, socketUser)
 	if asked.ExternalNetwork != "" {

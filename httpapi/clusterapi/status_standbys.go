@@ -33,8 +33,8 @@ func (r *statusReport) checkForks() {
 	for t := range r.view.BackupTargets() {
 		switch show := "kilonova backup target show " + argument(t.Name, t.ID); {
 		case t.Unread.Overdue:
-			r.add(checkStandby, levelProblem, show, "The target %s of another site has not been read since this cluster was down. "+
-				"Servers that were activated there may run twice.", t.Name)
+			r.add(checkStandby, levelProblem, show, "The target %s has not been read since this cluster was down. "+
+				"Servers that another site has taken over may run twice.", t.Name)
 		case t.Unread.Index != 0:
 			level := levelGap
 			if r.now.Sub(t.Unread.Since.Std()) > usualTakeoverCheck {

@@ -273,6 +273,7 @@ func (r *projectRestore) createServer(b *cluster.Backup, refused map[cluster.Vol
 		}
 	}
 	op.Spec.Metadata = marked(op.Spec.Metadata, b.Source.ID)
+	op.TakeOver = !r.request.Drill && r.view.AllKnow(cluster.CommandSet20)
 	for i, v := range op.Server.Volumes {
 		v.New.Metadata = marked(v.New.Metadata, string(b.Saved.Volumes[i].ID))
 	}

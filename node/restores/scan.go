@@ -83,6 +83,9 @@ func (s *scanner) pass(ctx context.Context, view *cluster.View, wg *sync.WaitGro
 			wg.Go(func() { s.watchTakeovers(own, t) })
 		} else {
 			wg.Go(func() { s.announceTakeovers(own, t) })
+			if settings.unread != 0 {
+				wg.Go(func() { s.limitWait(own, t) })
+			}
 		}
 	}
 }

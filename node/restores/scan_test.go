@@ -7,11 +7,14 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest/resttest"
 	"github.com/kilonova/kilonova/internal/backup/repository"
 	"github.com/kilonova/kilonova/internal/backup/store"
+	"github.com/kilonova/kilonova/node/backups"
 )
 
 // foreignTarget is a directory that another cluster writes, and that a scanner reads.
@@ -32,7 +35,8 @@ func newForeignTarget(t *testing.T) *foreignTarget {
 	t.Cleanup(func() { _ = st.Close() })
 	f.repo, err = repository.Init(t.Context(), st, key, repository.Owner{Cluster: "other", Token: "token"})
 	f.check(err)
-	f.target = &cluster.BackupTarget{ID: "t", Name: "t", Dir: dir, RecoveryKey: key.Text(), Repository: f.repo.ID(), Home: f.cloud.Node.ID, ReadOnly: true}
+	f.target = &cluster.BackupTarget{ID: "t", Name: "t", Dir: dir, RecoveryKey: key.Text(), Repository: f.repo.ID(), Home: f.cloud.Node.ID, ReadOnly: true,
+		OwnerToken: "own"}
 	f.cloud.Must(&cluster.CreateBackupTarget{Target: *f.target})
 	return f
 }
@@ -97,4 +101,45 @@ func TestScan_LimitsTheRecordsOfAnotherCluster(t *testing.T) {
 	if n, err := f.scan(t.Context()); n != 3 || err != nil {
 		t.Errorf("after deletions, the catalog has %d backups: %v", n, err)
 	}
+}
+
+// The cluster returns from an outage, during which another has adopted its target. The wait ends only
+// after the backups there have been read. For a target that is still its own, it ends at once.
+func TestScanAfterOutage_ReadsATargetThatWasAdopted(t *testing.T) {
+	for adopted, want := range map[bool]int64{false: 0, true: 1} {
+		f := newForeignTarget(t)
+		f.write("theirs", "v")
+		f.cloud.Must(&cluster.UpdateBackupTarget{ID: "t", Writable: true})
+		f.cloud.Must(&cluster.BeginTerm{Term: "after-outage", Leader: f.cloud.Node.ID, Cold: true})
+		target, _ := f.cloud.Local().BackupTarget("t")
+		if !adopted {
+			repo, err := backups.Open(t.Context(), f.cloud.Local(), target)
+			f.check(err)
+			f.check(repo.Adopt(t.Context()))
+			repo.Close()
+		}
+		s := &scanner{cfg: Config{Cluster: f.cloud, Log: slog.New(slog.DiscardHandler)}}
+		f.check(s.scanAfterOutage(t.Context(), target, target.Unread.Index, f.memory))
+		after, _ := f.cloud.Local().BackupTarget("t")
+		got := f.cloud.Local().BackupTotal("t", cluster.BackupOfVolume, cluster.BackupAvailable).Backups
+		if target.Unread.Index == 0 || after.Unread.Index != 0 || got != want {
+			t.Errorf("adopted %t: the wait went from %+v to %+v, with %d backups read", adopted, target.Unread, after.Unread, got)
+		}
+	}
+}
+
+// The cluster's own target does not answer after an outage. Servers wait for it only for a while.
+func TestLimitWait_StartsTheServersWithoutTheOwnTarget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := resttest.NewCloud(t)
+		c.Must(&cluster.CreateBackupTarget{Target: cluster.BackupTarget{ID: "t", Name: "t", Dir: "/absent", RecoveryKey: repository.NewKey().Text(),
+			Repository: "r", OwnerToken: "own", Home: c.Node.ID}})
+		c.Must(&cluster.BeginTerm{Term: "after-outage", Leader: c.Node.ID, Cold: true})
+		target, _ := c.Local().BackupTarget("t")
+		began := time.Now()
+		(&scanner{cfg: Config{Cluster: c}}).limitWait(t.Context(), target)
+		if after, _ := c.Local().BackupTarget("t"); !after.Unread.Overdue || time.Since(began) < ownTargetWait {
+			t.Errorf("after %s, the wait is %+v", time.Since(began), after.Unread)
+		}
+	})
 }

@@ -22,6 +22,10 @@ const (
 	announceEvery = time.Second
 	noticeEvery   = 10 * time.Second
 
+	// ownTargetWait is how long servers wait after an outage for a target that nobody is known to have
+	// adopted. It has a limit, because the target may be served by one of them.
+	ownTargetWait = 30 * time.Second
+
 	noticesAtOnce = 256     // in one command
 	maxTakeovers  = 1 << 32 // A reclaim must be able to exceed the count.
 )
@@ -73,8 +77,8 @@ func (s *scanner) announceTakeovers(ctx context.Context, target *cluster.BackupT
 	var written []cluster.TakeoverNotice
 	for known, failures := false, 0; backoff.Sleep(ctx, announceEvery); {
 		view, changed := s.cfg.Cluster.Latest()
-		if hasOtherSite(view) {
-			if list := view.TakeoverNotices(); !known || !slices.Equal(list, written) {
+		if list := view.TakeoverNotices(); len(list)+len(written) > 0 || hasOtherSite(view) {
+			if !known || !slices.Equal(list, written) {
 				err := writeTakeovers(ctx, view, target, list)
 				if written, known = list, err == nil; err != nil {
 					if failures++; failures == 1 && ctx.Err() == nil {
@@ -120,6 +124,13 @@ func (s *scanner) scanAfterOutage(ctx context.Context, target *cluster.BackupTar
 	if outage == 0 {
 		return s.scan(ctx, target, memory)
 	}
+	if !target.ReadOnly {
+		if err := s.checkOwner(ctx, target); err == nil { // The end of the wait causes another scan.
+			return s.endWait(ctx, &cluster.EndTakeoverWait{Target: target.ID, Index: outage})
+		} else if !errors.Is(err, repository.ErrNotOwner) {
+			return err
+		}
+	}
 	unread := s.readTakeovers(ctx, target)
 	if unread != nil && !errors.Is(unread, repository.ErrDamaged) { // A damaged list must not hide the backups.
 		return unread
@@ -127,8 +138,31 @@ func (s *scanner) scanAfterOutage(ctx context.Context, target *cluster.BackupTar
 	if err := cmp.Or(s.scan(ctx, target, memory), unread); err != nil {
 		return err
 	}
-	if err := loop.Propose(ctx, s.cfg.Cluster, &cluster.EndTakeoverWait{Target: target.ID, Index: outage}); !loop.Superseded(err) {
+	return s.endWait(ctx, &cluster.EndTakeoverWait{Target: target.ID, Index: outage})
+}
+
+func (s *scanner) checkOwner(ctx context.Context, target *cluster.BackupTarget) error {
+	view, _ := s.cfg.Cluster.Latest()
+	repo, err := backups.Open(ctx, view, target)
+	if err != nil {
+		return err
+	}
+	defer repo.Close()
+	return repo.CheckOwner(ctx)
+}
+
+func (s *scanner) endWait(ctx context.Context, op *cluster.EndTakeoverWait) error {
+	if err := loop.Propose(ctx, s.cfg.Cluster, op); !loop.Superseded(err) {
 		return err
 	}
 	return nil
+}
+
+// limitWait lets the servers start that wait for one of this cluster's own targets, unless ctx ends first.
+func (s *scanner) limitWait(ctx context.Context, target *cluster.BackupTarget) {
+	for pause := ownTargetWait; backoff.Sleep(ctx, pause); pause = announceEvery {
+		if s.endWait(ctx, &cluster.EndTakeoverWait{Target: target.ID, Index: target.Unread.Index, Overdue: true}) == nil {
+			return
+		}
+	}
 }

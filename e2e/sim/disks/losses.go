@@ -168,7 +168,7 @@ func loseCluster(s *step) bool {
 	for range 3 { // The adopted backups appear within moments, and the command creates only what is missing.
 		time.Sleep(5 * time.Second)
 		var err error
-		if said, err = w.client.run("backup restore-project admin --target vault --as shop --os-cloud " + site.name); err == nil {
+		if said, err = w.client.run("backup restore-project admin --target vault --as shop --yes --os-cloud " + site.name); err == nil {
 			break
 		}
 	}
