@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"fmt"
 	"net/http"
 	"os"
@@ -267,4 +268,42 @@ func TestStandby_FailsBackThroughAnAdoptedTarget(t *testing.T) {
 	r.becomes(server, "ACTIVE")
 	r.holds(volume, "in-use", data)
 	l.until("the floating IP is back", func() bool { return answers(r) })
+}
+
+// A site hands its project over, and then stops writing to its target, so it could not withdraw the code
+// there. The other site refuses the code until the first renews the handover again.
+func TestStandby_TakesOnlyAHandoverThatIsRenewed(t *testing.T) {
+	testenv.Slow(t)
+	testenv.NeedPrograms(t, "qemu-img", "qemu-nbd")
+	l := newLAN(t)
+	r := l.restorer(l.first())
+	network := r.neutron("networks", "network", `"name":"inside","provider:network_type":"vxlan"`).ID
+	r.neutron("subnets", "subnet", fmt.Sprintf(`"network_id":%q,"ip_version":4,"cidr":"10.9.0.0/24"`, network))
+	server := r.server(`"networks":[{"uuid":"` + network + `"}]`)
+	b := r.save("server", server)
+	s := r.secondSite(fmt.Sprintf(`"dir":%q`, r.target), 1)
+	s.follow(server + " ready " + b)
+	var res map[string]clusterapi.HandedOver
+	l.until("the handover is complete", func() bool {
+		r.send("POST", "/cluster/v1/projects/admin/hand-over", `{"hand_over":{}}`, &res, 202)
+		return res["hand_over"].Status == "complete"
+	})
+	list, before := filepath.Join(r.target, "handovers"), []byte(nil)
+	for range 3 { // The first may still be the list of the state before.
+		l.until("the handover is renewed", func() bool {
+			now, _ := os.ReadFile(list)
+			defer func() { before = now }()
+			return !bytes.Equal(now, before)
+		})
+	}
+	code := fmt.Sprintf(`,"handover":%q`, res["hand_over"].Code)
+
+	r.at.stop()
+	if a := s.activate(code).Activation; len(a.Started) > 0 || !strings.Contains(fmt.Sprint(a.Problems), "no longer renews") {
+		t.Fatalf("without a renewal, the activation is %+v", a)
+	}
+	l.run(l.config(1))
+	if a := s.activate(code).Activation; len(a.Started) != 1 {
+		t.Errorf("with a renewal, the activation is %+v", a)
+	}
 }

@@ -31,13 +31,21 @@ const activationLookTime = 5 * time.Second
 
 // announceHandovers keeps the list on one of this cluster's targets up to date, until ctx ends.
 func (s *scanner) announceHandovers(ctx context.Context, target *cluster.BackupTarget) {
+	announced, written := time.Now(), time.Now()
 	for failed := false; backoff.Sleep(ctx, activateEvery); {
 		view, changed := s.cfg.Cluster.Latest()
 		all := slices.DeleteFunc(slices.Collect(view.Handovers()), func(h *cluster.Handover) bool { return h.Asked.Target != target.ID })
-		if !slices.ContainsFunc(all, func(h *cluster.Handover) bool { return h.Announced != h.State }) {
-			backoff.SleepOrWake(ctx, time.Hour, changed)
+		pause := time.Hour
+		if slices.ContainsFunc(all, func(h *cluster.Handover) bool { return h.Announced != h.State }) {
+			announced, pause = time.Now(), 0
+		} else if slices.ContainsFunc(all, func(h *cluster.Handover) bool { return needsRenewal(view, h) }) {
+			pause = time.Until(written.Add(min(handoverEvery+written.Sub(announced)/10, maxRenewalPause)))
+		}
+		if pause > 0 {
+			backoff.SleepOrWake(ctx, pause, changed)
 			continue
 		}
+		written = time.Now()
 		err := s.writeHandovers(store.WithRetryFor(ctx, announceOutage), target.ID)
 		if err != nil && ctx.Err() == nil && !failed {
 			s.cfg.Log.Warn("failed to list this cluster's handovers on backup target, will retry", "target", target, "err", err)
@@ -59,13 +67,17 @@ func (s *scanner) writeHandovers(ctx context.Context, id string) error {
 	if !ok {
 		return nil
 	}
-	var list []cluster.HandoverNotice
+	var list []listedHandover
 	var reports []*cluster.AdvanceHandover
 	for h := range view.Handovers() {
 		if h.Asked.Target != id {
 			continue
 		}
-		if list = append(list, h.Notice()); h.Announced != h.State {
+		entry := listedHandover{HandoverNotice: h.Notice()}
+		if needsRenewal(view, h) {
+			entry.Renewal = time.Now().UTC().Format(time.RFC3339Nano)
+		}
+		if list = append(list, entry); h.Announced != h.State {
 			reports = append(reports, &cluster.AdvanceHandover{Project: h.Asked.Project, Code: h.Asked.Code, Announced: h.State})
 		}
 	}
@@ -128,7 +140,7 @@ func (s *scanner) readHandovers(ctx context.Context, began *cluster.View, target
 		return err
 	}
 	defer repo.Close()
-	var list []cluster.HandoverNotice
+	var list []listedHandover
 	data, err := repo.Handovers(ctx)
 	if err != nil {
 		return err
@@ -139,12 +151,14 @@ func (s *scanner) readHandovers(ctx context.Context, began *cluster.View, target
 		if sb.Target != target.ID || !sb.Follows() {
 			continue
 		}
-		op := &cluster.NoticeHandover{ID: sb.ID}
-		if i := slices.IndexFunc(list, func(n cluster.HandoverNotice) bool { return n.Project == sb.Project }); i >= 0 {
-			op.Notice = list[i]
+		var entry listedHandover
+		if i := slices.IndexFunc(list, func(n listedHandover) bool { return n.Project == sb.Project }); i >= 0 {
+			entry = list[i]
 		}
+		op := &cluster.NoticeHandover{ID: sb.ID, Notice: entry.HandoverNotice}
+		stands := awaitsLastBackups(sb) && s.renewals.observe(sb, entry.Renewal)
 		if n, a := &op.Notice, sb.Activation; sameJSON(n, sb.Handover) {
-			if !sb.Activating() || a.Handover != n.Code || a.Saved != nil || len(n.Backups) == 0 {
+			if !stands || a.Handover != n.Code || len(n.Backups) == 0 {
 				continue
 			}
 			b, ok := view.Backup(n.Backups[0])
@@ -166,7 +180,7 @@ func (s *scanner) readHandovers(ctx context.Context, began *cluster.View, target
 // awaitsHandover reports whether a standby of a target is being activated from a handover.
 func awaitsHandover(view *cluster.View, target string) bool {
 	return slices.ContainsFunc(slices.Collect(view.Standbys()), func(sb *cluster.Standby) bool {
-		return sb.Target == target && sb.Activating() && sb.Activation.Handover != "" && sb.Activation.Saved == nil
+		return sb.Target == target && awaitsLastBackups(sb)
 	})
 }
 

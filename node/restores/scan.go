@@ -25,6 +25,8 @@ const rescanEvery = time.Minute
 type scanner struct {
 	cfg   Config
 	scans map[string]scan // by the ID of the target
+
+	renewals renewals
 }
 
 type scan struct {

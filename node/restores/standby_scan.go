@@ -2,6 +2,7 @@ package restores
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -39,7 +40,7 @@ func (s *scanner) describeStandbys(ctx context.Context, began *cluster.View, tar
 		if !ok || sb.Target != target || !sb.Follows() {
 			continue
 		}
-		op, before, err := &cluster.DescribeStandby{ID: sb.ID}, cluster.Time(0), failure
+		op, before, err := &cluster.DescribeStandby{ID: sb.ID}, cluster.Time(0), cmp.Or(failure, s.renewals.check(sb))
 		if sb.Activating() && !sb.Activation.Scanned {
 			op.Activation, before = sb.Activation.Number, sb.Activation.Before
 		}
