@@ -27,7 +27,7 @@ type poolMonitors struct {
 
 // openDirectories returns the monitors of the shared directory and of the named pools.
 func (n *node) openDirectories(files *volume.Store, outdated func(context.Context, string, time.Time) error) (*shareddir.Monitor, *shareddir.Pools) {
-	shared := shareddir.New(shareddir.Config{Dir: n.cfg.SharedDir, Store: files, Cluster: n.state, Log: n.cfg.Log})
+	shared := shareddir.New(shareddir.Config{Dir: n.cfg.SharedDir, Store: files, Cluster: n.state, Log: n.cfg.Log, AllowLocal: n.cfg.Hypervisor.Simulated()})
 	return shared, shareddir.NewPools(shareddir.PoolsConfig{
 		Node: n.id.Node, ClusterID: n.id.ClusterID, DataDir: n.dir.path, Simulated: n.cfg.Hypervisor.Simulated(),
 		Cluster: n.state, Shared: shared, Peers: n.transport.bulk, Outdated: outdated, Log: n.cfg.Log,

@@ -84,7 +84,13 @@ func (m *Monitor) mark(ctx context.Context) (*cluster.View, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errUndecided, err)
 	}
-	return view, m.watch(ctx, func() error { return m.cfg.Store.MarkShare(view.SharedDirID(), !view.HasSharedDir()) })
+	first := !view.HasSharedDir()
+	if first && !m.cfg.AllowLocal {
+		if err := m.watch(ctx, m.cfg.Store.CheckNetworked); err != nil {
+			return nil, err
+		}
+	}
+	return view, m.watch(ctx, func() error { return m.cfg.Store.MarkShare(view.SharedDirID(), first) })
 }
 
 // record proposes the directory as the cluster's. In a cluster that was upgraded, a node may have

@@ -45,6 +45,9 @@ type Config struct {
 	Cluster Cluster
 	Log     *slog.Logger
 
+	// AllowLocal lets any directory become the cluster's first, as simulated hosts on one machine need.
+	AllowLocal bool
+
 	pool        cluster.PoolDirectory                            // zero for the built-in shared directory
 	remembered  string                                           // the file with the pool's last stamp; empty if it has none
 	outdated    func(ctx context.Context, since time.Time) error // see PoolsConfig

@@ -33,9 +33,15 @@ type testNode struct {
 
 func start(t *testing.T, c *resttest.Cloud, dir string) testNode {
 	t.Helper()
+	return startWith(t, c, dir, true)
+}
+
+func startWith(t *testing.T, c *resttest.Cloud, dir string, allowLocal bool) testNode {
+	t.Helper()
 	store, err := volume.OpenUnchecked(t.TempDir(), dir, "c1")
 	must(t, err)
-	m := New(Config{Dir: dir, Store: store, Cluster: c, Log: slog.New(slog.DiscardHandler), every: 10 * time.Millisecond, hung: 300 * time.Millisecond})
+	m := New(Config{Dir: dir, Store: store, Cluster: c, Log: slog.New(slog.DiscardHandler), AllowLocal: allowLocal,
+		every: 10 * time.Millisecond, hung: 300 * time.Millisecond})
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	wg.Go(func() { m.Run(ctx) })
@@ -154,4 +160,15 @@ func TestMonitor_MeasuresOnlyAUsableDirectory(t *testing.T) {
 	if _, _, ok := n.Space(); ok {
 		t.Error("an empty mount point was measured")
 	}
+}
+
+// The cluster's first host has not mounted the file system, and no table lists it. The mount point
+// stays empty until an operator says that the local directory is the right one.
+func TestMonitor_MarksALocalDirectoryOnlyWhenAsked(t *testing.T) {
+	dir := t.TempDir()
+	n := startWith(t, resttest.NewCloud(t), dir, false)
+	n.await("is not on NFS or CephFS")
+	wantEmpty(t, dir)
+	must(t, os.WriteFile(filepath.Join(dir, volume.LocalFile), nil, 0o600))
+	n.await("")
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/google/uuid"
@@ -82,6 +83,27 @@ func (s *Store) MarkShare(id string, first bool) error {
 		return s.share.failed("write "+idFile, err)
 	}
 	return nil
+}
+
+// LocalFile is the file by which an operator lets a directory on a local file system become the shared
+// directory, as on a host that exports it.
+const LocalFile = "kilonova-local"
+
+// networkFileSystems are those that several hosts can mount, by their numbers in statfs(2).
+var networkFileSystems = []uint32{unix.NFS_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC, unix.FUSE_SUPER_MAGIC}
+
+// CheckNetworked refuses a new shared directory on a local file system, because an empty mount point
+// looks the same. It accepts one that has LocalFile or the cluster's marker.
+func (s *Store) CheckNetworked() error {
+	var st unix.Statfs_t
+	if err := unix.Statfs(s.share.dir, &st); err != nil {
+		return s.share.failed("find the file system", err)
+	}
+	_, err := os.Lstat(filepath.Join(s.share.dir, LocalFile))
+	if err == nil || slices.Contains(networkFileSystems, uint32(st.Type)) || s.share.trouble() == nil {
+		return nil
+	}
+	return fmt.Errorf("%s is not on NFS or CephFS: is its file system mounted? If the other hosts do share it, create the file %s in it", s.share, LocalFile)
 }
 
 func (s *share) checkMounted() error {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/e2e/internal/lab"
+	"github.com/kilonova/kilonova/virt/volume"
 )
 
 const (
@@ -134,6 +135,9 @@ func (c *Cloud) makeHosts(ctx context.Context) error {
 
 func (c *Cloud) initFirst(ctx context.Context) error {
 	first := c.Nodes[0]
+	if err := c.allowLocalSharedDir(); err != nil {
+		return err
+	}
 	if err := first.start(first.initArgs()); err != nil {
 		return err
 	}
@@ -147,6 +151,18 @@ func (c *Cloud) initFirst(ctx context.Context) error {
 		return err
 	}
 	return c.clearGuestOverhead(ctx, first)
+}
+
+// allowLocalSharedDir lets the hosts share a directory of this machine. One that only the hosts have is left alone.
+func (c *Cloud) allowLocalSharedDir() error {
+	i := slices.Index(c.opts.Flags, "--shared-dir")
+	if i < 0 || c.opts.Driver != driverLibvirt {
+		return nil
+	}
+	if err := os.WriteFile(filepath.Join(c.opts.Flags[i+1], volume.LocalFile), nil, 0o600); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
 }
 
 // clearGuestOverhead makes a cluster on a large test machine count memory as one on a small machine does.
