@@ -9022,6 +9022,8 @@ components:
           $ref: '#/components/schemas/WebhookMail'
         name:
           type: string
+        replace:
+          type: boolean
         secret:
           type: string
         url:

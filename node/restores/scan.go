@@ -25,6 +25,8 @@ const rescanEvery = time.Minute
 type scanner struct {
 	cfg   Config
 	scans map[string]scan // by the ID of the target
+
+	renewals renewals
 }
 
 type scan struct {
@@ -83,6 +85,9 @@ func (s *scanner) pass(ctx context.Context, view *cluster.View, wg *sync.WaitGro
 			wg.Go(func() { s.watchTakeovers(own, t) })
 		} else {
 			wg.Go(func() { s.announceTakeovers(own, t) })
+			if settings.unread != 0 {
+				wg.Go(func() { s.limitWait(own, t) })
+			}
 		}
 	}
 }
