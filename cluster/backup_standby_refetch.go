@@ -10,6 +10,9 @@ import (
 // This file says what becomes of a standby's copies when their node is drained, replaced or removed. A copy
 // never moves. It is dropped once its backup has been verified, and its standby then fetches it to another node.
 
+// verifiedFor is how long the verification of a backup lets a copy be dropped.
+const verifiedFor = time.Hour
+
 // StandbyCopy is what a node has of a standby's server with its volumes, or of a volume alone.
 type StandbyCopy struct {
 	Members []*StandbyMember // a server comes first
@@ -50,10 +53,18 @@ func (t *tables) standbyCopiesOn(node NodeID) (all StandbyCopies) {
 		if len(copies) == 0 {
 			continue
 		}
-		latest := LatestOf(t.standbyBackups(sb, 0))
+		backups := t.standbyBackups(sb, 0)
+		latest := LatestOf(backups)
+		verified := LatestOf(slices.DeleteFunc(slices.Clone(backups), func(b *Backup) bool {
+			return b.Times.Verified == 0 || t.meta.Time.Sub(b.Times.Verified) > verifiedFor
+		}))
+		waits := !t.isDead(node) && t.awaitsCopy(sb, node, latest)
 		for _, c := range copies {
 			for _, m := range c.Members {
-				t.judgeRefetch(c, sb, m, latest)
+				t.judgeRefetch(c, sb, m, latest, verified)
+			}
+			if waits && c.Members[0].Backup != "" {
+				c.Stays = cmp.Or(c.Stays, "its standby has to fetch another copy first")
 			}
 			c.Stays = cmp.Or(c.Lost, c.Stays)
 		}
@@ -97,12 +108,29 @@ func (t *tables) groupMembers(sb *Standby, node NodeID) (all StandbyCopies) {
 	return all
 }
 
-// judgeRefetch adds to a copy what keeps one of its members from being fetched again.
-func (t *tables) judgeRefetch(c *StandbyCopy, sb *Standby, m *StandbyMember, latest SavedData) {
+// awaitsCopy reports whether a standby lacks a copy that its target has, other than on a node. If that
+// one does not come, neither would the next.
+func (t *tables) awaitsCopy(sb *Standby, node NodeID, latest SavedData) bool {
+	lacks := func(r SavedReference) bool {
+		in, ok := t.instances.Get(InstanceID(r.ID))
+		return latest.Server(r.ID) != nil && (!ok || in.Wanted == WantDeleted)
+	}
+	return sb.Saved != nil && slices.ContainsFunc(sb.Saved.Servers, lacks) ||
+		slices.ContainsFunc(t.standbyMembersOf(sb.ID), func(m *StandbyMember) bool {
+			return m.Backup == "" && !m.Original && m.Missing == 0 && t.standbyHost(m) != node
+		})
+}
+
+// judgeRefetch adds to a copy what keeps one of its members from being fetched again. Any recent
+// verification of its disk counts, because a newer backup may always arrive before one has ended, and
+// the standby reads what that adds.
+func (t *tables) judgeRefetch(c *StandbyCopy, sb *Standby, m *StandbyMember, latest, verified SavedData) {
 	b, lost, stays := latest.latest[savedDisk{m.Kind, m.ID}], "", ""
 	switch {
 	case m.Original:
 		lost = "it still has this cluster's own data"
+	case t.hasLocalData(m):
+		lost = "it has snapshots, volumes or former disks that its standby cannot fetch again: delete those"
 	case m.Backup == "": // It has no complete data to lose.
 	case sb.Activated != 0:
 		lost = "its standby was activated without it: activate it too, or delete the standby"
@@ -114,7 +142,7 @@ func (t *tables) judgeRefetch(c *StandbyCopy, sb *Standby, m *StandbyMember, lat
 		lost = "the target has no backup that is as new as the standby's copy"
 	case b.Stored.Unreadable != 0:
 		lost = fmt.Sprintf("its backup could not be read: run `kilonova backup verify %s`", b.ID)
-	case b.Times.Verified == 0 && !slices.Contains(c.Unverified, b):
+	case verified.latest[savedDisk{m.Kind, m.ID}] == nil && !slices.Contains(c.Unverified, b):
 		c.Unverified = append(c.Unverified, b)
 	}
 	switch {
@@ -122,8 +150,6 @@ func (t *tables) judgeRefetch(c *StandbyCopy, sb *Standby, m *StandbyMember, lat
 		stays = "a standby's copy cannot leave until all nodes are upgraded"
 	case sb.Activating():
 		stays = "its standby is being activated"
-	case t.hasLocalData(m):
-		stays = "it has snapshots, volumes or former disks that its standby cannot fetch again: delete those"
 	}
 	c.Lost, c.Stays = cmp.Or(c.Lost, lost), cmp.Or(c.Stays, stays)
 }

@@ -32,10 +32,31 @@ func TestStandbyCopy_IsDroppedOnlyAfterItsBackupWasRead(t *testing.T) {
 	w.verified("far-1")
 	w.draining(first, false)
 	w.refuse(drop, Stale, "in the meantime")
+	w.now = w.now.Add(2 * verifiedFor)
 	w.draining(first, true)
+	w.refuse(drop, Stale, "in the meantime")
+	w.verified("far-1")
 	w.do(drop)
 	if w.instance("far").Wanted != WantDeleted || !w.volume("far-data").File.Remove {
 		t.Errorf("the server is %+v, and the volume is %+v", w.instance("far"), w.volume("far-data"))
+	}
+}
+
+// The standby lacks the copy of another server. The drain takes no further one until that has come.
+func TestStandbyCopy_StaysWhileAnotherIsMissing(t *testing.T) {
+	w := standbyTown(t)
+	w.verified("far-1")
+	w.draining(first, true)
+	far, _ := w.s.t.backups.Get("far-1")
+	other, saved, server := *far, *far.Saved, *far.Saved.Server
+	server.ID, saved.Server, saved.Volumes = "other", &server, nil
+	other.ID, other.Source.ID, other.Saved = "other-1", "other", &saved
+	w.s.backup().putBackup(&other)
+	w.do(&DescribeStandby{ID: "sb", Data: At(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)), Saved: &SavedProject{
+		ID: home, Servers: []SavedReference{{ID: "far"}, {ID: "other"}}, Volumes: []SavedReference{{ID: "far-data"}},
+	}})
+	if c := w.s.View().StandbyCopiesOn(first)[0]; c.Lost != "" || !strings.Contains(c.Stays, "another copy first") {
+		t.Errorf("the copy is %+v", c)
 	}
 }
 
