@@ -67,7 +67,7 @@ func (v *View) TakeoverNotices() (all []TakeoverNotice) {
 func (t *tables) takeoverByRestore(b *Backup) *TakeoverNotice {
 	target, _ := lookup(&t.backupTargets, b.Target)
 	id := b.Saved.Server.ID
-	if _, here := t.instances.Get(id); here || target.ReadOnly || !t.isForeign(b) {
+	if in, here := t.instances.Get(id); here && !in.IsStandby() || target.ReadOnly || !t.isForeign(b) {
 		return nil
 	}
 	return &TakeoverNotice{id, b.Project, max(b.Saved.Server.Takeovers, t.highestTakeovers(string(id))) + 1}

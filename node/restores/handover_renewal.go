@@ -17,6 +17,9 @@ const (
 	// because the servers of a switch are off until the other site has seen one.
 	maxRenewalPause = 10 * time.Second
 
+	// renewFor ends the renewals at a site that never learns of the activation.
+	renewFor = 7 * cluster.Day
+
 	// renewalTimeout is how long an activation waits for a renewal.
 	renewalTimeout = 3 * maxRenewalPause
 )

@@ -38,7 +38,7 @@ func (s *scanner) announceHandovers(ctx context.Context, target *cluster.BackupT
 		pause := time.Hour
 		if slices.ContainsFunc(all, func(h *cluster.Handover) bool { return h.Announced != h.State }) {
 			announced, pause = time.Now(), 0
-		} else if slices.ContainsFunc(all, func(h *cluster.Handover) bool { return needsRenewal(view, h) }) {
+		} else if renews := func(h *cluster.Handover) bool { return needsRenewal(view, h) }; time.Since(announced) < renewFor && slices.ContainsFunc(all, renews) {
 			pause = time.Until(written.Add(min(handoverEvery+written.Sub(announced)/10, maxRenewalPause)))
 		}
 		if pause > 0 {
