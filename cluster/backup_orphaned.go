@@ -18,11 +18,13 @@ func (t *tables) isOrphaned(b *Backup) bool {
 		return false
 	}
 	all := slices.DeleteFunc(collect(t.findBackups(BackupQuery{Source: id})), func(b *Backup) bool { return b.Saved == nil })
-	if !slices.ContainsFunc(all, t.isForeign) {
+	// A restored state has another ID, and lacks the servers that were created after its backup.
+	elsewhere := func(b *Backup) bool { return t.isForeign(b) || b.Saved.Cluster != t.clusterID() }
+	if !slices.ContainsFunc(all, elsewhere) {
 		return true
 	}
 	last := LatestOf(all).Last() // Only the cluster that had the source last knows whether it is deleted.
-	return last != nil && !t.isForeign(last)
+	return last != nil && !elsewhere(last)
 }
 
 // mayExpireOrphan reports whether a schedule may delete an orphaned backup although no newer one supersedes it.
