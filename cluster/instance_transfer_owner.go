@@ -80,7 +80,7 @@ func (s instanceState) checkNewOwner(x *transfer) *Error {
 // drive. The drive is written again at each start.
 func (s instanceState) checkConfigDrive(x *transfer) *Error {
 	in := x.server
-	stopped := in.Status.VM == VMStopped || in.Status.VM == VMOffloaded
+	stopped := in.Status.VM == VMStopped && in.Status.Task != TaskPoweringOn || in.Status.VM == VMOffloaded
 	if stopped || !in.Spec.HasConfigDrive() || len(in.Spec.UserData)+len(in.Spec.Files) == 0 || !s.t.allKnow(CommandSet20) {
 		return nil
 	}

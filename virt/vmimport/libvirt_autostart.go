@@ -2,6 +2,8 @@ package vmimport
 
 import (
 	"bytes"
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,7 +18,10 @@ var libvirtSettings = "/etc/libvirt"
 func (m *Machine) findLibvirtAutostart() {
 	for _, driver := range []string{"qemu", "libxl"} {
 		link := filepath.Join(libvirtSettings, driver, "autostart", filepath.Base(m.Name)+".xml")
-		if _, err := os.Stat(link); err != nil {
+		if _, err := os.Stat(link); errors.Is(err, fs.ErrPermission) { // The XML may just as well be another host's.
+			m.Warn("Only root can see whether libvirt starts it with this host. Turn its autostart off, or it can run twice.")
+			return
+		} else if err != nil {
 			continue
 		}
 		if text, err := os.ReadFile(link); err != nil || bytes.Contains(text, []byte(strings.TrimPrefix(m.ID, "libvirt "))) {
