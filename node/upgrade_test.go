@@ -45,7 +45,7 @@ func TestUpgrade_DataDirectoriesOfEveryFormatAreOpened(t *testing.T) {
 				f.removesSecondNode(version)
 			}
 			f.holds(version)
-			if version == 18 { // Its release did not encrypt tunnels by default.
+			if version == 10 { // It has no private network, whose MTU would hold the encryption back.
 				l.until("encryption is on", func() bool { return n.encryptionIs("private networks are encrypted between nodes") })
 			}
 			made := f.writesOn()

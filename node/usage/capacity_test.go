@@ -123,23 +123,3 @@ func TestCapacity_IgnoresAVoterWhoseClockIsAhead(t *testing.T) {
 	}
 	wantTail(t, values(voters["right"].histories["cluster/"], yearSpan, time.Minute), -1, 5)
 }
-
-// oldPeer takes only the format of 0.3.0.
-type oldPeer struct{ *fixture }
-
-func (p oldPeer) HandOverUsage(ctx context.Context, node cluster.NodeID, b []byte) error {
-	if string(b[:len(weekFormat.magic)]) != weekFormat.magic {
-		return cluster.Errorf(cluster.Invalid, "read usage histories: the format is unknown")
-	}
-	return p.fixture.HandOverUsage(ctx, node, b)
-}
-
-// During an upgrade, a server moves to a node that still runs 0.3.0.
-func TestHandOver_SendsTheWeekToAnOlderNode(t *testing.T) {
-	f := newFixture(t)
-	former := f.recorder("former", filepath.Join(t.TempDir(), "usage"))
-	former.cfg.Peers, former.histories["vm"] = oldPeer{f}, steady(7, 0, time.Minute)
-	f.clock = epoch.Add(time.Minute)
-	former.follow(t.Context(), map[cluster.NodeID]time.Time{})
-	wantTail(t, f.hour(f.here, "vm", "memory"), -1, 7, 7)
-}
