@@ -34,6 +34,7 @@ func (p *SavedProject) checkConsistent() *Error {
 		checkDistinct("router", p.Routers, func(r SavedRouter) string { return string(r.Router.ID) }),
 		checkDistinct("floating IP", p.FloatingIPs, func(f *FloatingIP) string { return string(f.ID) }),
 		checkDistinct("load balancer", p.Balancers, func(b SavedBalancer) string { return string(b.Balancer.ID) }),
+		checkDistinct("trunk", p.Trunks, func(x *Trunk) string { return string(x.ID) }),
 		checkDistinct("security group", p.Groups, func(g *SecurityGroup) string { return string(g.ID) }),
 		checkDistinct("address group", p.AddressGroups, func(g *AddressGroup) string { return string(g.ID) }),
 	)

@@ -19,6 +19,8 @@ func (t *tables) isTrialProject(id ProjectID) bool {
 // SavedProject describes a project's networking when one of its backups was taken, well enough to create
 // it again in another cluster. It is in the backup's manifest, and not in the catalog.
 type SavedProject struct {
+	Version int `json:"version,omitempty" since:"20"` // 0: it lacks Trunks and Omitted
+
 	ID          ProjectID           `json:"id"`
 	Name        string              `json:"name"`
 	Description string              `json:"description,omitempty"`
@@ -40,7 +42,8 @@ type SavedProject struct {
 	// Networks are the project's own, and those that its ports, routers and floating IPs use.
 	Networks      []*Network           `json:"networks,omitempty"`
 	Subnets       []*Subnet            `json:"subnets,omitempty"`
-	Ports         []SavedPort          `json:"ports,omitempty"` // that no device has
+	Ports         []SavedPort          `json:"ports,omitempty"` // that no device has, and the subports of Trunks
+	Trunks        []*Trunk             `json:"trunks,omitempty" since:"20"`
 	Routers       []SavedRouter        `json:"routers,omitempty"`
 	FloatingIPs   []*FloatingIP        `json:"floating_ips,omitempty"`
 	Groups        []*SecurityGroup     `json:"security_groups,omitempty"`
@@ -56,6 +59,12 @@ type SavedProject struct {
 	DefaultGroup SecurityGroupID `json:"default_group,omitempty"`
 
 	Catalog SavedCatalog `json:"catalog,omitzero"`
+
+	// Omitted are the kinds of the project's networking and secrets that no description has, in the plural.
+	Omitted []string `json:"omitted,omitempty" since:"20"`
+
+	// Complete says that the project came from another site with all that it had there. So whatever it lacks was deleted.
+	Complete bool `json:"complete,omitempty" since:"20"`
 }
 
 // SavedMovedDisk is a volume that has taken the place of a server's own disk.
@@ -97,7 +106,7 @@ func (v *View) DescribeProject(id ProjectID) *SavedProject {
 	if !ok {
 		return nil
 	}
-	p := &SavedProject{ID: id, Name: project.Name, Description: project.Description, Limits: map[QuotaName]int64{}}
+	p := &SavedProject{Version: 1, ID: id, Name: project.Name, Description: project.Description, Limits: map[QuotaName]int64{}}
 	for name := range DefaultQuota {
 		p.Limits[name] = v.Limit(id, name)
 	}
@@ -134,7 +143,28 @@ func (v *View) DescribeProject(id ProjectID) *SavedProject {
 	}
 	p.AddressGroups = chosen(&t.addressGroups, func(g *AddressGroup) bool { return g.Project == id })
 	p.describeNetworks(v)
+	p.Trunks, p.Omitted = chosen(&t.trunks, func(x *Trunk) bool { return x.Project == id }), t.omittedKinds(id)
+	if sb, ok := t.standby(string(id)); ok {
+		p.Complete = sb.Complete
+	}
 	return p
+}
+
+func (t *tables) omittedKinds(id ProjectID) (kinds []string) {
+	for kind, count := range map[string]int{
+		"address scopes": len(chosen(&t.addressScopes, func(s *AddressScope) bool { return s.Project == id })),
+		"network logs":   len(chosen(&t.networkLogs, func(l *NetworkLog) bool { return l.Project == id })),
+		"QoS policies":   len(chosen(&t.qosPolicies, func(p *QoSPolicy) bool { return p.Project == id })),
+		"RBAC policies":  len(chosen(&t.rbacPolicies, func(p *RBACPolicy) bool { return p.Project == id })),
+		"secrets":        len(slices.Collect(prefixed(&t.secretsOf, string(id)+sep))),
+		"subnet pools":   len(chosen(&t.subnetPools, func(p *SubnetPool) bool { return p.Project == id })),
+	} {
+		if count > 0 {
+			kinds = append(kinds, kind)
+		}
+	}
+	slices.Sort(kinds)
+	return kinds
 }
 
 // isRetired reports whether only servers that were replaced or are in the recycle bin have a volume. A standby
@@ -167,7 +197,7 @@ func (p *SavedProject) describeGroups(v *View, project *Project) {
 func (p *SavedProject) describeNetworks(v *View) {
 	t, used := tablesOf(v), map[NetworkID]bool{}
 	for port := range v.PortsIn(p.ID) {
-		if used[port.Network] = true; port.Device == "" {
+		if used[port.Network] = true; port.Device == "" || port.DeviceOwner == OwnerSubport {
 			p.Ports = append(p.Ports, t.describeSavedPort(port))
 		}
 	}
@@ -232,6 +262,6 @@ func DecodeSavedProject(description []byte) (*SavedProject, error) {
 
 func (p *SavedProject) hasEmptyEntry() bool {
 	return slices.Contains(p.Networks, nil) || slices.Contains(p.Subnets, nil) || slices.Contains(p.FloatingIPs, nil) ||
-		slices.Contains(p.Groups, nil) || slices.Contains(p.Rules, nil) || slices.Contains(p.AddressGroups, nil) ||
+		slices.Contains(p.Groups, nil) || slices.Contains(p.Rules, nil) || slices.Contains(p.AddressGroups, nil) || slices.Contains(p.Trunks, nil) ||
 		slices.ContainsFunc(p.Routers, func(r SavedRouter) bool { return r.Router == nil })
 }

@@ -73,6 +73,7 @@ type Standby struct {
 
 	Activation *StandbyActivation `json:"activation,omitempty"` // the last one
 	Activated  Time               `json:"activated,omitempty"`  // when one of the whole project first ended
+	Complete   bool               `json:"complete,omitempty"`   // one of the whole project has ended without a problem
 
 	// Handover is what the target says of the other site's last one. For Received, see HasReceived.
 	Handover HandoverNotice `json:"handover,omitzero"`
@@ -293,6 +294,7 @@ func (s backupState) saveStandby(o *PutStandby) ([]string, *Error) {
 	default:
 		if sb = *old; sb.Activated != 0 {
 			sb.Activated, sb.Activation, sb.Problems, sb.Handover, sb.Received = 0, nil, nil, HandoverNotice{}, nil
+			sb.Complete = false
 		}
 	}
 	sb.Target, sb.MaxAge, sb.Overwrite, sb.Mapping = o.Target, o.MaxAge, o.Overwrite, o.Mapping

@@ -93,6 +93,11 @@ func firstRules(id SecurityGroupID, now Time, open ...Direction) []*SecurityGrou
 	return rules
 }
 
+// IsInitial reports whether a rule is one that its group began with.
+func (r *SecurityGroupRule) IsInitial() bool {
+	return slices.ContainsFunc(firstRules(r.Group, 0, Egress, Ingress), func(first *SecurityGroupRule) bool { return first.ID == r.ID })
+}
+
 // SecurityGroups returns the port's security groups. A port without port security has none.
 func (p *Port) SecurityGroups() []SecurityGroupID {
 	switch {

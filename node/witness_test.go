@@ -30,10 +30,15 @@ func newAdministrator(t *testing.T, first, at *running) *administrator {
 	if err := yaml.Unmarshal(first.file(t, cloudsFile), &c); err != nil {
 		t.Fatal(err)
 	}
-	a := &administrator{t: t, http: http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}}
 	auth := c.Clouds[CloudName].Auth
+	return logIn(t, at, auth.Username, auth.Password, auth.Project)
+}
+
+func logIn(t *testing.T, at *running, user, password, project string) *administrator {
+	t.Helper()
+	a := &administrator{t: t, http: http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}}
 	body := fmt.Sprintf(`{"auth":{"identity":{"methods":["password"],"password":{"user":{"name":%q,"domain":{"id":"default"},"password":%q}}},
-		"scope":{"project":{"name":%q,"domain":{"id":"default"}}}}}`, auth.Username, auth.Password, auth.Project)
+		"scope":{"project":{"name":%q,"domain":{"id":"default"}}}}}`, user, password, project)
 	res, err := a.http.Post("https://"+at.cfg.at(APIPort)+"/identity/v3/auth/tokens", "application/json", strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)

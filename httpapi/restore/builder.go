@@ -64,7 +64,7 @@ func (b *builder) loseAddress(format string, args ...any) {
 
 // fail records a failed item, unless err is nil.
 func (b *builder) fail(kind, name string, err error) {
-	if err != nil {
+	if err != nil && !slices.ContainsFunc(b.failed, func(i Item) bool { return i.Kind == kind && i.Name == name && i.Err.Error() == err.Error() }) {
 		b.failed = append(b.failed, Item{Kind: kind, Name: name, Err: err})
 	}
 }
@@ -135,18 +135,20 @@ func (b *builder) ensureNetwork(saved *cluster.Network) error {
 	if exists {
 		return nil
 	}
-	mtu := b.view.PrivateMTU()
-	if saved.MTU != 0 {
-		mtu = min(mtu, saved.MTU)
+	n := cluster.Network{ID: id, Project: b.project, Type: cluster.NetworkVXLAN, MTU: b.view.PrivateMTU(), Unmanaged: saved.Unmanaged}
+	if b.takeNetwork(&n, saved); b.tag != "" {
+		n.Tags = []string{b.tag}
 	}
-	tags := saved.Tags
-	if b.tag != "" {
-		tags = []string{b.tag}
+	return b.do(&cluster.PutNetwork{Network: n})
+}
+
+// takeNetwork gives a private network the settings of a saved one that a member could choose.
+func (b *builder) takeNetwork(n, saved *cluster.Network) {
+	n.Name, n.Description, n.Tags, n.Down = saved.Name, saved.Description, saved.Tags, saved.Down
+	n.PortSecurity, n.DNSDomain, n.ZoneHints = saved.PortSecurity, saved.DNSDomain, saved.ZoneHints
+	if saved.MTU != 0 && saved.MTU != n.MTU {
+		n.MTU = min(b.view.PrivateMTU(), saved.MTU)
 	}
-	return b.do(&cluster.PutNetwork{Network: cluster.Network{
-		ID: id, Project: b.project, Name: saved.Name, Description: saved.Description, Type: cluster.NetworkVXLAN, MTU: mtu,
-		Down: saved.Down, PortSecurity: saved.PortSecurity, Tags: tags, DNSDomain: saved.DNSDomain, Unmanaged: saved.Unmanaged,
-	}})
 }
 
 // ensureSubnet creates a saved subnet on the network that ensureNetwork has made.

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -82,13 +83,18 @@ func Import(view *cluster.View, commit Commit, req *ImportRequest) (notes, refus
 	r.external, _ = view.Network(req.Mapping.External)
 	r.gateways = map[cluster.RouterID][]cluster.SavedAddress{}
 	maps.Copy(r.gateways, req.Source.Gateways)
+	r.origin, r.attached = "at the source", map[cluster.PortID]bool{}
 	x := &projectImport{projectRestore: r, asked: req, source: req.Source}
 	steps := []func() error{x.check, x.prepare, x.start, x.complete}[:req.Step+1]
 	if ImportProgress(view, saved.ID) == ImportComplete {
 		steps = []func() error{x.check, x.addKeyPairs}
 	}
 	for _, step := range steps {
-		if err := step(); err != nil {
+		err := step()
+		for _, item := range x.failed {
+			x.refuse(item.Kind, item.Name, item.Err)
+		}
+		if err != nil && !errors.Is(err, errStillOpen) {
 			x.refusals = append(x.refusals, err.Error())
 		}
 		if len(x.refusals) > 0 {
@@ -105,7 +111,7 @@ func (x *projectImport) refuse(kind, name string, err error) {
 	}
 }
 
-// check refuses a description whose parts do not agree, and keeps mapped networks from being created.
+// check refuses a description whose parts do not agree. It then completes it, and keeps mapped networks from being created.
 func (x *projectImport) check() error {
 	saved := x.saved
 	saved.Servers, saved.Volumes, saved.Outliving = nil, nil, nil
@@ -123,7 +129,14 @@ func (x *projectImport) check() error {
 	if err != nil {
 		return fmt.Errorf("The source's answers do not agree with each other: %w", err) //lint:ignore ST1005 It is shown to users.
 	}
-	saved.Networks = slices.Clone(saved.Networks)
+	saved.Complete, saved.Omitted, saved.Networks = true, nil, slices.Clone(saved.Networks)
+	for _, s := range x.source.Servers {
+		saved.Ports = slices.Concat(saved.Ports, slices.DeleteFunc(slices.Clone(s.Ports), func(p cluster.SavedPort) bool { return p.AutoDelete }))
+	}
+	saved.LoadBalancers = nil
+	for _, b := range saved.Balancers {
+		saved.LoadBalancers = append(saved.LoadBalancers, cluster.SavedReference{ID: string(b.Balancer.ID)})
+	}
 	for i, n := range saved.Networks {
 		if _, ok := x.mapped(cluster.SavedReference{ID: string(n.ID), Name: n.Name}); ok {
 			saved.Networks[i] = &cluster.Network{ID: n.ID, Name: n.Name}
@@ -175,32 +188,14 @@ func (x *projectImport) prepare() error {
 
 var errIDTaken = cluster.Errorf(cluster.Conflict, "Something else in this cluster has its ID.")
 
-// prepareNetworking creates all networking except what would answer on an external network.
+// prepareNetworking makes the project equal to its description without what would answer on an external network.
 func (x *projectImport) prepareNetworking() error {
 	whole, silent := x.saved, *x.saved
-	silent.Routers, silent.Ports = nil, nil
+	silent.Routers, silent.FloatingIPs, silent.Balancers, silent.LoadBalancers, silent.Trunks = nil, nil, nil, nil, nil
 	for _, saved := range whole.Routers {
 		router := *saved.Router
 		router.Gateway, router.Routes = cluster.RouterGateway{}, nil
 		silent.Routers = append(silent.Routers, cluster.SavedRouter{Router: &router, Addresses: saved.Addresses})
-	}
-	x.saved = &silent
-	err := x.ensureNetworking()
-	if x.saved = whole; err != nil {
-		return err
-	}
-	for _, was := range whole.Networks {
-		if n, ok := x.view.Network(was.ID); ok && was.Type == cluster.NetworkVXLAN && n.MTU < was.MTU {
-			x.note("The network %s gets the MTU %d in place of %d, which does not fit this cluster's tunnels. Change it in guests that do not use DHCP.",
-				cmp.Or(was.Name, string(was.ID)), n.MTU, was.MTU)
-		}
-	}
-	ports := slices.Clone(whole.Ports)
-	for _, s := range x.source.Servers {
-		ports = append(ports, slices.DeleteFunc(slices.Clone(s.Ports), func(p cluster.SavedPort) bool { return p.AutoDelete })...)
-	}
-	for _, p := range ports {
-		x.refuse("port", cmp.Or(p.Name, string(p.ID)), x.ensurePort(p))
 	}
 	// Those that keep their addresses come first, or the others could take them.
 	for _, keeps := range []bool{true, false} {
@@ -208,8 +203,21 @@ func (x *projectImport) prepareNetworking() error {
 			if external, ok := x.externalNetwork(saved.Network); keeps == (ok && x.freeAddress(external, saved.Address) != "") {
 				f := *saved
 				f.Target, f.Forwardings = "", nil
-				x.refuse("floating IP", f.Address, x.ensureFloatingIP(&f))
+				silent.FloatingIPs = append(silent.FloatingIPs, &f)
 			}
+		}
+	}
+	if x.saved = &silent; ImportProgress(x.view, x.project) == ImportPrepare {
+		x.scope = removesResources
+	}
+	err := x.equalize(func() bool { return true })
+	if x.saved = whole; err != nil {
+		return err
+	}
+	for _, was := range whole.Networks {
+		if n, ok := x.view.Network(was.ID); ok && was.Type == cluster.NetworkVXLAN && n.MTU < was.MTU {
+			x.note("The network %s gets the MTU %d in place of %d, which does not fit this cluster's tunnels. Change it in guests that do not use DHCP.",
+				cmp.Or(was.Name, string(was.ID)), n.MTU, was.MTU)
 		}
 	}
 	x.checkIDs()

@@ -21,40 +21,24 @@ func (x *projectImport) start() error {
 		return err
 	}
 	for _, saved := range x.saved.Routers {
-		x.refuse("router", cmp.Or(saved.Router.Name, string(saved.Router.ID)), x.connectRouter(saved))
-	}
-	for i, s := range x.source.Servers {
-		x.refuse("server", s.Spec.Name, x.ensureImportedServer(&x.source.Servers[i]))
-	}
-	for _, saved := range x.saved.Balancers {
-		b, err := &saved.Balancer, x.ensureBalancer(saved)
-		if id, _ := x.balancerID(b.ID); err == nil && (id != b.ID || x.ports[b.Port] != b.Port) {
-			err = errIDTaken
+		if router := saved.Router; router.Down {
+			x.note("The router %s is disabled, as at the source.", cmp.Or(router.Name, string(router.ID)))
 		}
-		x.refuse("load balancer", cmp.Or(b.Name, string(b.ID)), err)
 	}
-	for _, f := range x.saved.FloatingIPs {
-		x.refuse("floating IP", f.Address, x.ensureFloatingIP(f))
-	}
-	return nil
-}
-
-func (x *projectImport) connectRouter(saved cluster.SavedRouter) error {
-	if err := x.ensureRouter(saved); err != nil {
-		return err
-	}
-	router, _ := x.view.Router(saved.Router.ID)
-	switch {
-	case saved.Router.Gateway.Network != "" && router.Gateway.Network == "":
-		return errNoExternalNetwork
-	case router.Down && !saved.Router.Down:
-		next := *router
-		next.Down = false
-		return x.do(&cluster.PutRouter{Router: next})
-	case router.Down:
-		x.note("The router %s is disabled, as at the source.", cmp.Or(router.Name, string(router.ID)))
-	}
-	return nil
+	x.scope = removesResources
+	return x.equalize(func() bool {
+		for i, s := range x.source.Servers {
+			x.refuse("server", s.Spec.Name, x.ensureImportedServer(&x.source.Servers[i]))
+		}
+		for _, saved := range x.saved.Balancers {
+			b, err := &saved.Balancer, x.ensureBalancer(saved)
+			if id, _ := x.balancerID(b.ID); err == nil && (id != b.ID || x.ports[b.Port] != b.Port) {
+				err = errIDTaken
+			}
+			x.refuse("load balancer", cmp.Or(b.Name, string(b.ID)), err)
+		}
+		return len(x.refusals) == 0
+	})
 }
 
 // BootProperties returns the image properties that shape a guest, among what a volume remembers of its image.

@@ -48,6 +48,7 @@ type Item struct {
 
 type projectRestore struct {
 	builder
+	comparison
 	request  *ProjectRequest
 	saved    *cluster.SavedProject
 	external *cluster.Network
@@ -58,13 +59,14 @@ type projectRestore struct {
 
 	servers, volumes []*cluster.Backup
 	unsaved          []unsaved
+	waits            bool                              // a later repetition creates further servers
 	ports            map[cluster.PortID]cluster.PortID // by the saved one
 	serverIndex      sourceIndex[cluster.InstanceID]
 	volumeIndex      sourceIndex[cluster.VolumeID]
 }
 
-// Project creates a saved project with its networking, and begins the restores of its servers and
-// volumes. It skips what exists, so it can be repeated after a failure.
+// Project gives a project its saved networking, and begins the restores of the servers and volumes that it lacks.
+// It can be repeated after a failure.
 func Project(view *cluster.View, commit Commit, req *ProjectRequest) (*ProjectResult, error) {
 	r := &projectRestore{request: req, saved: req.Saved, external: req.External, ports: map[cluster.PortID]cluster.PortID{}}
 	r.view, r.commit, r.isolated, r.networks = view, commit, req.Drill, req.Networks
@@ -73,19 +75,30 @@ func Project(view *cluster.View, commit Commit, req *ProjectRequest) (*ProjectRe
 	if err := r.ensureOwnProject(); err != nil {
 		return nil, err
 	}
-	if err := r.ensureNetworking(); err != nil {
-		return nil, err
+	if r.origin, r.attached = "in the backup", map[cluster.PortID]bool{}; !req.Drill {
+		r.scope = changesSettings
 	}
-	result := &ProjectResult{Project: r.project, Items: r.ensureServers()}
-	for _, b := range r.volumes {
-		result.Items = append(result.Items, r.ensureVolume(b))
-	}
-	r.failUnsaved()
-	r.ensureBalancers()
-	for _, f := range r.saved.FloatingIPs {
-		if !r.isolated {
-			r.fail("floating IP", f.Address, r.ensureFloatingIP(f))
+	for _, b := range r.servers {
+		if in, ok := r.findServer(b.Source.ID); ok {
+			r.mapPorts(b, in)
 		}
+		for _, port := range b.Saved.Server.Ports {
+			r.attached[port.ID] = true
+		}
+	}
+	result := &ProjectResult{Project: r.project}
+	err := r.equalize(func() bool {
+		result.Items = r.ensureServers()
+		r.waits = slices.ContainsFunc(result.Items, func(item Item) bool { return item.Waiting })
+		for _, b := range r.volumes {
+			result.Items = append(result.Items, r.ensureVolume(b))
+		}
+		r.failUnsaved()
+		r.listAdded()
+		return true
+	})
+	if err != nil {
+		return nil, err
 	}
 	result.Items, result.Notes = append(result.Items, r.failed...), r.notes
 	return result, nil
@@ -104,9 +117,7 @@ func (r *projectRestore) ensureNetworking() error {
 			return fmt.Errorf("create router %s: %w", router.Router.Name, err)
 		}
 	}
-	for _, p := range r.saved.Ports {
-		r.fail("port", cmp.Or(p.Name, string(p.ID)), r.ensurePort(p))
-	}
+	r.ensurePorts()
 	return nil
 }
 
@@ -230,13 +241,24 @@ func (r *projectRestore) ensureServer(b *cluster.Backup, refused map[cluster.Vol
 	if r.bringsCatalog(b) {
 		r.ensureNamedBy(&r.saved.Catalog, in)
 	}
-	for i, saved := range b.Saved.Server.Ports[:min(len(in.Ports), len(b.Saved.Server.Ports))] {
-		r.ports[saved.ID] = in.Ports[i]
+	r.mapPorts(b, in)
+	for _, saved := range b.Saved.Server.Ports {
 		if !existed {
-			r.noteAddresses("server "+in.Spec.Name, in.Ports[i], saved)
+			r.noteAddresses("server "+in.Spec.Name, r.ports[saved.ID], saved)
 		}
 	}
 	return Item{Backup: b, ID: string(in.ID), Existed: existed}
+}
+
+// mapPorts records the ports of a server that stand for its saved ones. An original server may have lost some.
+func (r *projectRestore) mapPorts(b *cluster.Backup, in *cluster.Instance) {
+	for i, saved := range b.Saved.Server.Ports {
+		if slices.Contains(in.Ports, saved.ID) {
+			r.ports[saved.ID] = saved.ID
+		} else if i < len(in.Ports) && string(in.ID) != b.Source.ID {
+			r.ports[saved.ID] = in.Ports[i]
+		}
+	}
 }
 
 // noteAddresses notes the saved addresses that a new port did not get.

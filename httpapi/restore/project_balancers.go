@@ -12,7 +12,7 @@ import (
 
 var errBalancerNotPrivate = bad("It is not on a private network of the project, so its address could answer in two places.")
 
-// ensureBalancers creates the load balancers that the project lacks, and notes those that no restore brings.
+// ensureBalancers creates or changes the saved load balancers, and notes those that no restore brings.
 func (r *projectRestore) ensureBalancers() {
 	described := map[string]bool{}
 	for _, saved := range r.saved.Balancers {
@@ -41,7 +41,7 @@ func (r *projectRestore) ensureBalancer(saved cluster.SavedBalancer) error {
 	id, exists := r.balancerID(was.ID)
 	if here, _ := r.view.LoadBalancer(id); exists && here.Project == r.project {
 		r.ports[was.Port] = here.Port
-		return nil
+		return r.changeBalancer(here, saved)
 	}
 	b := &cluster.LoadBalancer{
 		ID: id, Project: r.project, BalancerAttributes: was.BalancerAttributes, Provider: was.Provider, Address: was.Address, KeepPort: was.KeepPort,
@@ -59,7 +59,7 @@ func (r *projectRestore) ensureBalancer(saved cluster.SavedBalancer) error {
 	} else if was.Flavor != "" {
 		r.note("The load balancer %s loses its flavor, which this cluster does not offer.", cmp.Or(b.Name, string(was.ID)))
 	}
-	b.BalancerParts = r.balancerParts(was, b.Network)
+	b.BalancerParts = r.balancerParts(was, b)
 	op := &cluster.CreateLoadBalancer{Balancer: *b}
 	if err := r.chooseBalancerPort(op, saved.Port); err != nil {
 		return err
@@ -92,8 +92,8 @@ func (r *projectRestore) chooseBalancerPort(op *cluster.CreateLoadBalancer, save
 	return nil
 }
 
-// balancerParts returns the parts of a saved load balancer as new ones, for a load balancer on a network.
-func (r *projectRestore) balancerParts(saved *cluster.LoadBalancer, network cluster.NetworkID) cluster.BalancerParts {
+// balancerParts returns the parts of a saved load balancer as new ones, for the one that stands for it.
+func (r *projectRestore) balancerParts(saved, here *cluster.LoadBalancer) cluster.BalancerParts {
 	b := saved.Clone()
 	var ids []*string
 	for _, p := range b.All() {
@@ -114,15 +114,18 @@ func (r *projectRestore) balancerParts(saved *cluster.LoadBalancer, network clus
 	for i := range b.Members {
 		m := &b.Members[i]
 		ids, m.Server = append(ids, &m.Pool), r.memberServer(m)
+		if _, stays := r.view.Subnet(m.Subnet); stays && r.inPlace && here.ID == saved.ID {
+			continue
+		}
 		m.Subnet, _ = r.subnetID(m.Subnet)
 		if subnet, ok := r.view.Subnet(m.Subnet); !ok || subnet.Project != r.project {
 			m.Subnet = ""
-		} else if !r.connects(subnet.Network, network) {
+		} else if !r.connects(subnet.Network, here.Network) {
 			r.note("The load balancer %s reaches its member %s only once a router connects their subnets.", cmp.Or(b.Name, string(b.ID)), m.Address)
 		}
 	}
 	for _, id := range ids {
-		if *id != "" {
+		if *id != "" && here.ID != saved.ID {
 			*id = r.partID(*id)
 		}
 	}
@@ -144,32 +147,39 @@ func (r *projectRestore) connects(a, b cluster.NetworkID) bool {
 	})
 }
 
-// updateBalancers gives the load balancers that a returning project left here what they have at the other site.
-func (r *projectRestore) updateBalancers() {
-	for _, saved := range r.saved.Balancers {
-		was := &saved.Balancer
-		here, ok := r.view.LoadBalancer(was.ID)
-		if !ok || here.Project != r.project || was.TerminatesTLS() {
-			continue
-		}
-		op := &cluster.ChangeLoadBalancer{ID: here.ID, Attributes: &was.BalancerAttributes, Put: r.balancerParts(was, here.Network)}
-		wanted, positions := map[string]*cluster.BalancerPart{}, map[string]int{}
-		for _, p := range op.Put.All() {
-			wanted[p.ID] = p
-		}
-		for _, p := range here.All() {
-			if next, stays := wanted[p.ID]; stays {
-				next.Revision = p.Revision
-			} else {
-				op.Remove = append(op.Remove, p.ID)
-			}
-		}
-		for i, p := range op.Put.Policies {
-			positions[p.Listener]++
-			op.Put.Policies[i].MoveTo = positions[p.Listener]
-		}
-		if err := r.do(op); err != nil {
-			r.fail("load balancer", cmp.Or(here.Name, string(here.ID)), bad("It lacks the other site's changes. %v", err))
+// changeBalancer gives a load balancer its saved settings and parts.
+func (r *projectRestore) changeBalancer(here *cluster.LoadBalancer, saved cluster.SavedBalancer) error {
+	was, it := &saved.Balancer, named("load balancer", here.Name, here.ID)
+	if r.scope < changesSettings || was.TerminatesTLS() {
+		return nil
+	}
+	r.used[it.id] = r.used[string(here.Network)]
+	op := &cluster.ChangeLoadBalancer{ID: here.ID, Attributes: &was.BalancerAttributes, Put: r.balancerParts(was, here)}
+	wanted, positions := map[string]*cluster.BalancerPart{}, map[string]int{}
+	for _, p := range op.Put.All() {
+		wanted[p.ID] = p
+	}
+	for _, p := range here.All() {
+		if next, stays := wanted[p.ID]; stays {
+			next.Revision = p.Revision
+		} else if r.removes(it, "the part "+cmp.Or(p.Name, p.ID)) {
+			op.Remove = append(op.Remove, p.ID)
 		}
 	}
+	for i, p := range op.Put.Policies {
+		positions[p.Listener]++
+		op.Put.Policies[i].MoveTo = positions[p.Listener]
+	}
+	change(r, it, (*cluster.View).LoadBalancer, nil, op)
+	old, ok := r.view.Port(here.Port)
+	if r.remap(&saved.Port); !ok {
+		return nil
+	}
+	port := old.Clone()
+	port.SetSecurityGroups(nil)
+	err := (&Planner{View: r.view, Backup: &cluster.Backup{}, Project: r.project}).chooseGroups(port, &saved.Port, nil)
+	if r.used[string(port.ID)] = r.used[it.id]; err == nil && !slices.Equal(port.SecurityGroups(), old.SecurityGroups()) {
+		change(r, named("port", port.Name, port.ID), (*cluster.View).Port, port, &cluster.PutPort{Port: *port})
+	}
+	return err
 }

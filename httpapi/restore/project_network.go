@@ -2,7 +2,6 @@ package restore
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -66,62 +65,6 @@ func (r *projectRestore) ensureGroups() error {
 		}
 	}
 	return nil
-}
-
-// ensureRules gives a group exactly its saved rules. It leaves an original group alone, and one that a
-// port uses, whose rules somebody may have changed on purpose. For a standby, only the ports of servers
-// that run here count.
-func (r *projectRestore) ensureRules(saved *cluster.SecurityGroup) error {
-	id, _ := r.groupID(saved.ID)
-	g, ok := r.view.SecurityGroupOf(r.project, id)
-	if !ok || r.inPlace && (id == saved.ID || g.Name == cluster.DefaultGroup) {
-		return nil
-	}
-	for port := range r.view.PortsWithGroup(id) {
-		if in, ok := r.view.Instance(cluster.InstanceID(port.Device)); !r.keepsIDs || ok && in.RunsHere() {
-			return nil
-		}
-	}
-	var missing []cluster.SecurityGroupRule
-	for _, rule := range r.saved.Rules {
-		if rule.Group != saved.ID {
-			continue
-		}
-		if wanted, ok := r.rule(*rule); ok {
-			missing = append(missing, wanted)
-		} else {
-			r.note("Security group %s lacks a rule that named a group of another project.", saved.Name)
-		}
-	}
-	for _, present := range r.view.SecurityGroupRules(g) {
-		if i := slices.IndexFunc(missing, func(m cluster.SecurityGroupRule) bool {
-			return m.ID == present.ID && m.RemoteGroup == present.RemoteGroup // An open default group has the IDs of a closed one.
-		}); i >= 0 {
-			missing = slices.Delete(missing, i, i+1)
-		} else if err := r.do(&cluster.DeleteSecurityGroupRule{Project: r.project, ID: present.ID}); err != nil {
-			return err
-		}
-	}
-	for _, rule := range missing {
-		// The upgrade to 0.7.0 can make an initial rule equal to one that a user had added.
-		err := r.do(&cluster.CreateSecurityGroupRule{Project: r.project, Rule: rule})
-		if e, ok := errors.AsType[*cluster.Error](err); err != nil && (!ok || e.Reason != "SecurityGroupRuleExists") {
-			return err
-		}
-	}
-	return nil
-}
-
-// rule returns a saved rule with its new references, or false if one of them does not exist.
-func (r *projectRestore) rule(rule cluster.SecurityGroupRule) (_ cluster.SecurityGroupRule, ok bool) {
-	rule.ID = cluster.SecurityGroupRuleID(r.partID(string(rule.ID)))
-	rule.Group, ok = r.groupID(rule.Group)
-	if rule.RemoteGroup != "" {
-		rule.RemoteGroup, ok = r.groupID(rule.RemoteGroup)
-	} else if rule.RemoteAddressGroup != "" {
-		rule.RemoteAddressGroup, ok = r.addressGroupID(rule.RemoteAddressGroup)
-	}
-	return rule, ok
 }
 
 // ensureNetworks creates the project's private networks. A drill also gets private ones in place of the
@@ -196,31 +139,27 @@ func (r *projectRestore) ensureRouter(saved cluster.SavedRouter) error {
 			return err
 		}
 	}
-	original := id == was.ID && !r.keepsIDs
+	router, _ := r.view.Router(id)
+	it := named("router", was.Name, id)
 	for i, address := range saved.Addresses {
 		identity := newPortIdentity()
 		if r.keepsIDs && len(saved.Addresses) == len(was.Interfaces) { // Terraform knows an interface by its port.
 			identity.ID = was.Interfaces[i].Port
 		}
-		if subnet, _ := r.subnetID(address.Subnet); original && subnet == address.Subnet {
-			continue
-		} else if err := r.ensureInterface(id, address, identity); err != nil {
+		if err := r.ensureInterface(it, string(was.ID), address, identity); err != nil {
 			return err
 		}
 	}
-	if original { // The original gets only the subnets that had to be created again.
-		return nil
-	}
-	if router, _ := r.view.Router(id); was.Gateway.Network != "" && router.Gateway.Network == "" && !r.isolated {
+	if was.Gateway.Network != "" && router.Gateway.Network == "" && !r.isolated && r.adds(it, string(was.ID), "its gateway") {
 		external, ok := r.externalNetwork(was.Gateway.Network)
-		if !ok {
-			r.fail("router", cmp.Or(was.Name, string(was.ID)), errNoExternalNetwork)
+		if router, _ = r.view.Router(id); !ok {
+			r.fail(it.kind, it.name, errNoExternalNetwork)
 		} else if err := r.do(&cluster.PutRouter{Router: *router, Gateway: r.gateway(was, external)}); err != nil {
 			return err
 		}
 	}
 	for _, route := range was.Routes {
-		if router, _ := r.view.Router(id); slices.Contains(router.Routes, route) {
+		if slices.Contains(router.Routes, route) || !r.adds(it, string(was.ID), "the route to "+route.Destination) {
 			continue
 		}
 		err := r.do(&cluster.ChangeRoutes{Router: id, Add: []cluster.Route{route}})
@@ -231,6 +170,15 @@ func (r *projectRestore) ensureRouter(saved cluster.SavedRouter) error {
 		}
 	}
 	return nil
+}
+
+// adds reports whether a resource gets a saved part that it lacks. A restore adds none to an original that servers use.
+func (r *projectRestore) adds(it resource, savedID, part string) bool {
+	if r.keepsIDs || it.id != savedID || !r.used[it.id] {
+		return true
+	}
+	r.leave(it, "lacks "+part)
+	return false
 }
 
 func (r *projectRestore) gateway(was *cluster.Router, external *cluster.Network) *cluster.GatewayChange {
@@ -257,7 +205,13 @@ func (r *projectRestore) freeAddress(external *cluster.Network, address string) 
 	return ""
 }
 
-func (r *projectRestore) ensureInterface(router cluster.RouterID, address cluster.FixedIP, identity cluster.PortIdentity) error {
+func (r *projectRestore) ensureInterface(it resource, savedRouter string, address cluster.FixedIP, identity cluster.PortIdentity) error {
+	router := cluster.RouterID(it.id)
+	if port, taken := r.view.AddressTaken(address.Subnet, address.Address); taken {
+		if p, ok := r.view.Port(port); ok && p.Device == it.id {
+			return nil
+		}
+	}
 	id, exists := r.subnetID(address.Subnet)
 	if !exists {
 		r.note("No router has the address %s, because its network is not the project's own.", address.Address)
@@ -266,6 +220,11 @@ func (r *projectRestore) ensureInterface(router cluster.RouterID, address cluste
 	subnet, _ := r.view.Subnet(id)
 	port, taken := r.view.AddressTaken(id, address.Address)
 	if p, ok := r.view.Port(port); taken && ok && p.Device != "" {
+		if p.Device != it.id && r.scope > createsMissing {
+			r.fail(it.kind, it.name, bad("It lacks the interface %s, because something else has that address.", address.Address))
+		}
+		return nil
+	} else if id == address.Subnet && !r.adds(it, savedRouter, "the interface "+address.Address) { // No server uses a subnet that was created again.
 		return nil
 	}
 	if address.Address == subnet.Gateway {
@@ -300,13 +259,22 @@ func (r *projectRestore) remap(p *cluster.SavedPort) {
 	p.SecurityGroups = groups
 }
 
-// ensurePort creates a port that no device had, such as one that holds a virtual address.
+func (r *projectRestore) ensurePorts() {
+	for _, p := range r.saved.Ports {
+		r.fail("port", cmp.Or(p.Name, string(p.ID)), r.ensurePort(p))
+	}
+}
+
+// ensurePort creates or changes a port that no device had, such as one that holds a virtual address.
 func (r *projectRestore) ensurePort(saved cluster.SavedPort) (err error) {
 	id, exists := r.portID(saved.ID)
+	r.remap(&saved)
 	if r.ports[saved.ID] = id; exists {
+		if old, _ := r.view.Port(id); old.Device == "" || old.DeviceOwner == cluster.OwnerSubport {
+			return r.changePort(old, &saved)
+		}
 		return nil
 	}
-	r.remap(&saved)
 	var port cluster.NewPort
 	if r.limited {
 		port.New, err = r.standbyPort(saved)
@@ -316,12 +284,47 @@ func (r *projectRestore) ensurePort(saved cluster.SavedPort) (err error) {
 	if err != nil {
 		return err
 	}
-	if port.New.ID = id; r.keepsIDs {
-		port.New.DNSName = saved.DNSName
-	}
+	port.New.ID, port.New.DNSName = id, saved.DNSName
 	err = r.do(&cluster.PutPort{Port: *port.New, Bare: len(saved.Addresses) == 0})
 	r.noteAddresses("port "+cmp.Or(saved.Name, string(saved.ID)), id, saved)
 	return err
+}
+
+// changePort gives a port the settings of a saved one that was remapped.
+func (r *projectRestore) changePort(old *cluster.Port, saved *cluster.SavedPort) error {
+	if r.scope < changesSettings {
+		return nil
+	}
+	next, err := r.withSettings(old, saved)
+	if err == nil {
+		change(r, named("port", saved.Name, old.ID), (*cluster.View).Port, next, &cluster.PutPort{Port: *next})
+	}
+	return err
+}
+
+// withSettings returns a port with the settings of a saved one that was remapped. On the project's own networks, it
+// also has the saved addresses if all of them are free.
+func (r *projectRestore) withSettings(old *cluster.Port, saved *cluster.SavedPort) (*cluster.Port, error) {
+	port := old.Clone()
+	port.Name, port.Down, port.Description, port.Tags, port.DHCPOptions = saved.Name, saved.Down, saved.Description, saved.Tags, saved.DHCPOptions
+	port.DNSName = saved.DNSName
+	planner := &Planner{View: r.view, Backup: &cluster.Backup{Project: r.project}, Project: r.project, Admin: true}
+	if n, _ := r.view.Network(port.Network); n.Project == r.project {
+		var fixed []cluster.FixedIP
+		for _, a := range saved.Addresses {
+			if i := slices.IndexFunc(old.FixedIPs, func(ip cluster.FixedIP) bool { return ip.Address == a.Address }); i >= 0 {
+				fixed = append(fixed, old.FixedIPs[i])
+			} else {
+				fixed = append(fixed, planner.addresses(n, []cluster.SavedAddress{a}, true)...)
+			}
+		}
+		if len(fixed) == len(saved.Addresses) && !slices.ContainsFunc(fixed, func(ip cluster.FixedIP) bool { return ip.Address == "" }) {
+			port.FixedIPs = fixed
+		}
+	}
+	r.takeFilters(port, saved)
+	port.SetSecurityGroups(nil)
+	return port, planner.chooseGroups(port, saved, nil)
 }
 
 // ensureFloatingIP creates a floating IP, with its saved address if that is free, and points it at the
@@ -350,14 +353,20 @@ func (r *projectRestore) ensureFloatingIP(saved *cluster.FloatingIP) error {
 		}
 		note("The floating IP %s is now %s.", saved.Address, f.Address)
 	}
-	if target, ok := r.ports[saved.Target]; ok && (f.Target == "" || r.keepsIDs && f.Target != target) && len(f.Forwardings) == 0 {
+	it := named("floating IP", f.Address, id)
+	adds := func(target cluster.PortID, part string) bool {
+		r.used[it.id] = r.used[it.id] || r.used[string(target)] && !r.keepsIDs && id == saved.ID
+		return !r.unequal[it.id] && r.adds(it, string(saved.ID), part)
+	}
+	if target, ok := r.ports[saved.Target]; ok && f.Target == "" && adds(target, "its association with "+saved.FixedAddress) {
 		next := *f
 		next.Target, next.FixedAddress = target, saved.FixedAddress
 		return r.do(&cluster.PutFloatingIP{FloatingIP: next})
 	}
 	for _, x := range saved.Forwardings {
 		target, ok := r.ports[x.Target]
-		if !ok || slices.ContainsFunc(f.Forwardings, func(o cluster.PortForwarding) bool { return o.Protocol == x.Protocol && o.External == x.External }) {
+		if !ok || slices.ContainsFunc(f.Forwardings, func(o cluster.PortForwarding) bool { return o.Protocol == x.Protocol && o.External == x.External }) ||
+			!adds(target, fmt.Sprintf("the forwarding from the %s port %d", x.Protocol, x.External.First)) {
 			continue
 		}
 		x.ID, x.Target = r.partID(x.ID), target

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
 )
@@ -32,6 +33,29 @@ func (r *projectRestore) failUnsaved() {
 			r.note("The %s %s exists, and is left as it is. %v", u.kind, name, u.why)
 		} else {
 			r.fail(string(u.kind), name, u.why)
+		}
+	}
+}
+
+// listAdded notes the servers and volumes that the project has got since its description.
+func (r *projectRestore) listAdded() {
+	here, saved := r.view.DescribeProject(r.project), map[string]bool{}
+	if here == nil || r.scope == createsMissing {
+		return
+	}
+	for _, ref := range slices.Concat(r.saved.Servers, r.saved.Replaced, r.saved.Volumes, r.saved.Outliving) {
+		saved[ref.ID] = true
+	}
+	for _, s := range here.Servers {
+		if in, _ := r.view.Instance(cluster.InstanceID(s.ID)); !saved[s.ID] && !saved[in.Spec.Metadata[keyRestoredFrom]] {
+			r.note("The server %s stays, although it does not exist in the backup.", cmp.Or(s.Name, s.ID))
+		}
+	}
+	for _, ref := range here.Volumes {
+		v, _ := r.view.Volume(cluster.VolumeID(ref.ID))
+		isOwnDisk := slices.ContainsFunc(v.Attachments, func(a cluster.Attachment) bool { return a.Boot || a.Replaces != "" })
+		if !saved[ref.ID] && v.Metadata[keyRestoredFrom] == "" && !isOwnDisk {
+			r.note("The volume %s stays, although it does not exist in the backup.", cmp.Or(ref.Name, ref.ID))
 		}
 	}
 }

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -252,21 +253,34 @@ func (p *standbyPass) noteLaterVolumes(m *cluster.StandbyMember) {
 // release activates servers of the lowest start order that starts. With last, and once no server is left, it also
 // activates what none of them has. A check releases all at once.
 func (p *standbyPass) release(servers []*cluster.StandbyMember, last bool) {
-	r := p.networking()
-	defer p.takeResults(r)
-	former := p.newEqualizer(r)
-	if former != nil && len(p.standby.Activation.Released) == 0 {
-		if len(p.saved.Servers) > 0 && !slices.ContainsFunc(servers, func(m *cluster.StandbyMember) bool { return p.checkReleasable(m) == nil }) {
-			former = nil // Nothing will start, and this site's own servers may yet be reclaimed.
-		} else if former.beforeServers(); len(r.failed) > 0 {
-			p.problems = append(p.problems, cluster.StandbyProblem{Reason: "No server starts while the project's networking here could be more open than at the other site."})
-			return
-		}
-	}
-	if err := r.ensureNetworking(); err != nil {
-		p.problems = append(p.problems, cluster.StandbyProblem{Reason: fmt.Sprintf("The project's networks cannot be created: %v", err)})
+	if p.standby.Complete && len(servers) == 0 { // The project is this site's, and whatever it lacks was deleted here.
+		p.ensureCatalog(nil)
 		return
 	}
+	r := p.networking(servers)
+	defer p.takeResults(r)
+	all := false
+	err := r.equalize(func() bool {
+		p.releaseServers(r, servers)
+		if all = last && len(p.pending) == 0 && p.selected(""); all {
+			p.releaseVolumes()
+		}
+		p.ensureCatalog(servers)
+		r.view = p.view
+		p.connectServers(r, all)
+		return all
+	})
+	switch {
+	case errors.Is(err, errStillOpen):
+		p.problems = append(p.problems, cluster.StandbyProblem{Reason: "No server starts while the project's networking here could be more open than at the other site."})
+	case err != nil:
+		p.problems = append(p.problems, cluster.StandbyProblem{Reason: fmt.Sprintf("The project's networks cannot be created: %v", err)})
+	case all && p.standby.Activated == 0:
+		p.takeQuota(p.saved.Limits)
+	}
+}
+
+func (p *standbyPass) releaseServers(r *projectRestore, servers []*cluster.StandbyMember) {
 	limit := cluster.Unordered
 	for _, m := range servers {
 		order := p.orderOf(m)
@@ -284,15 +298,6 @@ func (p *standbyPass) release(servers []*cluster.StandbyMember, last bool) {
 			limit = order
 		}
 	}
-	if last = last && len(p.pending) == 0 && p.selected(""); last {
-		p.releaseRest(r)
-	}
-	p.ensureCatalog(servers)
-	r.view = p.view
-	if former != nil && last {
-		former.afterServers()
-	}
-	r.ensureFloatingIPs(last)
 }
 
 // takeResults adds the notes and failures of the project's networking to those of the pass.
@@ -306,8 +311,8 @@ func (p *standbyPass) takeResults(r *projectRestore) {
 	}
 }
 
-// networking returns what creates the project's networks, as in a restore of it.
-func (p *standbyPass) networking() *projectRestore {
+// networking returns what makes the project equal to its description, for a pass that releases some servers.
+func (p *standbyPass) networking(servers []*cluster.StandbyMember) *projectRestore {
 	r := &projectRestore{builder: p.builder, saved: p.saved, ports: map[cluster.PortID]cluster.PortID{}}
 	r.notes, r.withheld, r.addresses = nil, nil, nil
 	r.networks, r.defaults = map[string]cluster.NetworkID{}, defaultGroups(p.view)
@@ -320,6 +325,27 @@ func (p *standbyPass) networking() *projectRestore {
 		if n, ok := p.view.Network(mapping.External); ok {
 			r.external = n
 		}
+	}
+	r.origin, r.started, r.attached = "at the other site", p.standby.Activation.Released, map[cluster.PortID]bool{}
+	for _, m := range p.view.StandbyMembers(p.standby.ID) {
+		if m.Saved != nil && m.Saved.Server != nil {
+			for _, port := range m.Saved.Server.Ports {
+				r.attached[port.ID] = true
+			}
+		}
+	}
+	switch {
+	case p.standby.Complete: // A server that was left out needs only its networks, groups and floating IPs.
+		needed := *p.saved
+		needed.Routers, needed.Ports, r.saved = nil, nil, &needed
+	case p.standby.Activated != 0: // This site's settings are the newer ones.
+	case len(r.started) == 0 && len(p.saved.Servers) > 0 &&
+		!slices.ContainsFunc(servers, func(m *cluster.StandbyMember) bool { return p.checkReleasable(m) == nil }):
+		// Nothing will start, and this site's own servers may yet be reclaimed.
+	case p.before() != 0:
+		r.scope = removesParts
+	default:
+		r.scope = removesResources
 	}
 	return r
 }
@@ -340,8 +366,8 @@ func (p *standbyPass) releaseServer(r *projectRestore, m *cluster.StandbyMember)
 	return p.do(op)
 }
 
-// releaseRest activates the volumes that no server has, and gives the project its load balancers and its quota.
-func (p *standbyPass) releaseRest(r *projectRestore) {
+// releaseVolumes activates the volumes that no server has.
+func (p *standbyPass) releaseVolumes() {
 	for _, v := range p.saved.Volumes {
 		m, ok := p.member(volumeKey(v.ID))
 		if !ok {
@@ -359,24 +385,21 @@ func (p *standbyPass) releaseRest(r *projectRestore) {
 		}
 		p.record(m.Kind, v, err)
 	}
-	if r.view = p.view; p.standby.Activated == 0 {
-		r.updateBalancers()
-	}
-	r.ensureBalancers()
-	if p.standby.Activated == 0 {
-		p.takeQuota(p.saved.Limits)
-	}
 }
 
 // ensureServerPort creates a port of a standby's server under its saved ID. One that this cluster's own server had
-// keeps its network and addresses, and gets the saved filters as far as the standby may choose them.
+// keeps its network, and gets the saved settings as far as the standby may choose them.
 func (r *projectRestore) ensureServerPort(saved cluster.SavedPort, server string) error {
 	r.remap(&saved)
 	if old, ok := r.view.Port(saved.ID); ok {
 		if old.Project != r.project || old.Device != "" && old.Device != server {
 			return cluster.Errorf(cluster.Conflict, "Its port %s is in use in this cluster.", saved.ID)
 		}
-		return r.updatePort(old, &saved)
+		port, err := r.withSettings(old, &saved)
+		if err != nil || reflect.DeepEqual(port, old) {
+			return err
+		}
+		return r.do(&cluster.PutPort{Port: *port})
 	}
 	port, err := r.standbyPort(saved)
 	if err != nil {
@@ -386,29 +409,21 @@ func (r *projectRestore) ensureServerPort(saved cluster.SavedPort, server string
 	return r.do(&cluster.PutPort{Port: *port})
 }
 
-// updatePort gives a port the attributes and filters of a saved one that was remapped.
-func (r *projectRestore) updatePort(old *cluster.Port, saved *cluster.SavedPort) error {
-	port := old.Clone()
-	port.Name, port.Down, port.Description, port.Tags = saved.Name, saved.Down, saved.Description, saved.Tags
-	r.takeFilters(port, saved)
-	port.SetSecurityGroups(nil)
-	planner := &Planner{View: r.view, Backup: &cluster.Backup{Project: r.project}, Project: r.project, Admin: true}
-	if err := planner.chooseGroups(port, saved, nil); err != nil || reflect.DeepEqual(port, old) {
-		return err
+// connectServers records the ports that are active here. Unless all the rest follows, it creates the floating IPs of
+// the servers that the activation has started or names.
+func (p *standbyPass) connectServers(r *projectRestore, all bool) {
+	sb, ok := p.view.Standby(p.standby.ID)
+	if !ok || sb.Activation == nil {
+		return
 	}
-	return r.do(&cluster.PutPort{Port: *port})
-}
-
-// ensureFloatingIPs creates the floating IPs of the ports that are active here, or with all every one.
-func (r *projectRestore) ensureFloatingIPs(all bool) {
-	active := map[cluster.PortID]bool{}
+	started, due := slices.Concat(sb.Activation.Released, sb.Activation.Servers), map[cluster.PortID]bool{}
 	for port := range r.view.PortsIn(r.project) {
 		if in, ok := r.view.Instance(cluster.InstanceID(port.Device)); ok && in.Takeovers > 0 && !in.IsStandby() || port.Device == "" {
-			r.ports[port.ID], active[port.ID] = port.ID, ok
+			r.ports[port.ID], due[port.ID] = port.ID, ok && slices.Contains(started, in.ID)
 		}
 	}
 	for _, f := range r.saved.FloatingIPs {
-		if all || active[f.Target] || slices.ContainsFunc(f.Forwardings, func(x cluster.PortForwarding) bool { return active[x.Target] }) {
+		if !all && (due[f.Target] || slices.ContainsFunc(f.Forwardings, func(x cluster.PortForwarding) bool { return due[x.Target] })) {
 			r.fail("floating IP", f.Address, r.ensureFloatingIP(f))
 		}
 	}

@@ -84,7 +84,7 @@ func (r *projectRestore) limitedPort(saved cluster.SavedPort, groups []string) (
 // takeFilters gives a port the saved port security and address pairs, where the standby may choose them.
 func (r *projectRestore) takeFilters(port *cluster.Port, saved *cluster.SavedPort) {
 	switch n, _ := r.view.Network(port.Network); {
-	case r.controls(n):
+	case !r.limited || r.controls(n):
 		port.PortSecurity, port.AddressPairs = saved.PortSecurity, saved.AddressPairs
 	case port.PortSecurity != saved.PortSecurity || !slices.Equal(port.AddressPairs, saved.AddressPairs):
 		r.withholdOn(n, fmt.Sprintf("The port %s does not get its saved port security and address pairs", saved.ID))

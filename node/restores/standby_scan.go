@@ -82,7 +82,7 @@ func savedProject(ctx context.Context, view *cluster.View, b *cluster.Backup) (*
 	if saved != nil {
 		saved.Replaced = nil // A standby only leaves them out.
 		if !view.AllKnow(cluster.CommandSet20) {
-			saved.MovedDisks = nil
+			saved.Version, saved.MovedDisks, saved.Trunks, saved.Omitted, saved.Complete = 0, nil, nil, nil, false
 		}
 	}
 	return saved, err

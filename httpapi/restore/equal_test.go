@@ -79,9 +79,7 @@ func (s *secondSite) leaveBehind(p *cluster.SavedProject) {
 	s.t.Helper()
 	r := &projectRestore{saved: p, ports: map[cluster.PortID]cluster.PortID{}}
 	r.builder = builder{view: s.view(), commit: s.commit, project: "shop", keepsIDs: true}
-	err := r.ensureNetworking()
-	r.ensureBalancers()
-	if r.ensureFloatingIPs(true); err != nil || len(r.failed) > 0 {
+	if err := r.equalize(func() bool { return true }); err != nil || len(r.failed) > 0 {
 		s.t.Fatalf("the former project was not created: %v %v", err, r.failed)
 	}
 }
