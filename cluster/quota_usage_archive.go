@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"iter"
 	"time"
 )
@@ -20,6 +21,20 @@ const Day = 24 * time.Hour
 
 // day is the first moment of the day that a time is in.
 func (t Time) day() Time { return t - t%Time(Day) }
+
+// UsageKeptSince returns the first day whose usage is still complete, or 0 if none can have been dropped.
+func (v *View) UsageKeptSince() Time {
+	t := tablesOf(v)
+	var since Time
+	// A restore renews the authority, but not the time at which metering began.
+	if oldest, born := t.meta.Time.Add(-usageRetention).day(), v.Authority().Created; min(born, cmp.Or(t.meta.Metered, born)) < oldest {
+		since = oldest
+	}
+	if _, x, ok := t.archivedUsage.Min(); ok && t.archivedUsage.Len() >= maxArchivedUsage {
+		since = max(since, x.Day.Add(Day))
+	}
+	return since
+}
 
 // ArchivedUsage yields the archived usage of the days between two times, in order. An empty p
 // selects all projects.

@@ -76,3 +76,24 @@ func TestSpent_IsTheDaysThatItWasSpentOn(t *testing.T) {
 		t.Errorf("after a year there is %s", got)
 	}
 }
+
+// Usage is complete from the cluster's first day, until days are dropped for their age or their number.
+func TestUsageKeptSince_FollowsWhatIsDropped(t *testing.T) {
+	w := newTestCluster(t)
+	if since := w.s.View().UsageKeptSince(); since != 0 {
+		t.Errorf("a new cluster keeps usage since %v", since.Std())
+	}
+	born := w.now.day()
+	w.now = born.Add(usageRetention + 2*Day)
+	w.do(&RecordEvents{})
+	if since := w.s.View().UsageKeptSince(); since != born.Add(2*Day) {
+		t.Errorf("an old cluster keeps usage since %v", since.Std())
+	}
+	for i := range maxArchivedUsage + 1 {
+		w.s.quota().putArchivedUsage(&ArchivedUsage{Project: ProjectID(fmt.Sprint(i)), Day: born.Add(time.Duration(10+i%2) * Day)})
+	}
+	w.do(&RecordEvents{})
+	if since := w.s.View().UsageKeptSince(); since != born.Add(11*Day) {
+		t.Errorf("a full archive keeps usage since %v", since.Std())
+	}
+}

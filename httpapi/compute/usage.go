@@ -25,8 +25,8 @@ type period struct {
 	detailed         bool
 }
 
-// period reads start, end and detailed from the query.
-func (c *call) period() (period, error) {
+// period reads start, end and detailed from a query for the usage of a project, or of all.
+func (c *call) period(project cluster.ProjectID) (period, error) {
 	q := c.R.URL.Query()
 	p := period{now: cluster.At(c.Now()), detailed: q.Get("detailed") == "1"}
 	p.start, p.stop = p.now.Add(-usageSpan), p.now
@@ -53,7 +53,26 @@ func (c *call) period() (period, error) {
 		}
 		c.View = view
 	}
+	start, stop := p.nearestExact(c.View, project)
+	if min(stop, p.now) != p.stop || start != p.start && q.Get("start") != "" {
+		const layout = "2006-01-02T15:04:05.999999"
+		return p, bad("The usage of this range is no longer known exactly. The nearest range that is known has start=%s and end=%s.",
+			start.Std().UTC().Format(layout), stop.Std().UTC().Format(layout))
+	}
+	p.start = start
 	return p, nil
+}
+
+// nearestExact returns the period without the days that were dropped, and with the whole of each day of which only sums are left.
+func (p *period) nearestExact(view *cluster.View, project cluster.ProjectID) (start, stop cluster.Time) {
+	start, stop = max(p.start, view.UsageKeptSince()), p.stop
+	if stop < start {
+		stop = start.Add(cluster.Day)
+	}
+	for x := range view.ArchivedUsage(project, start, stop) {
+		start, stop = min(start, x.Day), max(stop, x.Day.Add(cluster.Day))
+	}
+	return start, stop
 }
 
 // end is when a server's period ended, or now.
@@ -69,19 +88,17 @@ func (p *period) hours(x *cluster.ServerPeriod) float64 {
 	return max(0, min(p.end(x), p.stop).Sub(max(x.From, p.start)).Hours())
 }
 
-// spent is what servers used that ran in the period, and of which the cluster knows no more than the sums of their days. Of a day that is in the period in part, that
-// part is counted. Only the first page has it: clients add up pages.
+// spent is what servers used that ran in the period, and of which the cluster knows no more than the sums of their days.
+// Only the first page has it: clients add up pages.
 func (c *call) spent(project cluster.ProjectID, p *period) map[cluster.ProjectID]used {
 	sums := map[cluster.ProjectID]used{}
 	if c.Version >= usagePaged && c.R.URL.Query().Get("marker") != "" {
 		return sums
 	}
 	for x := range c.View.ArchivedUsage(project, p.start, p.stop) {
-		over := min(x.Day.Add(cluster.Day), p.now) // today's sum is of what has been of today
-		part := min(over, p.stop).Sub(max(x.Day, p.start)).Hours() / over.Sub(x.Day).Hours()
-		hours := part / float64(time.Hour.Milliseconds())
-		sums[x.Project] = sums[x.Project].plus(used{float64(x.Ran) * hours, float64(x.VCPUs) * hours,
-			float64(x.Memory) * part / time.Hour.Seconds(), float64(x.DiskGiB) * hours})
+		hour := float64(time.Hour.Milliseconds())
+		sums[x.Project] = sums[x.Project].plus(used{float64(x.Ran) / hour, float64(x.VCPUs) / hour,
+			float64(x.Memory) / time.Hour.Seconds(), float64(x.DiskGiB) / hour})
 	}
 	return sums
 }
@@ -158,7 +175,7 @@ func (c *call) listUsage() error {
 	if err := c.checkQuery("start", "end", "detailed", "limit", "marker"); err != nil {
 		return err
 	}
-	p, err := c.period()
+	p, err := c.period("")
 	if err != nil {
 		return err
 	}
@@ -197,7 +214,7 @@ func (c *call) showUsage() error {
 			return err
 		}
 	}
-	p, err := c.period()
+	p, err := c.period(id)
 	if err != nil {
 		return err
 	}
@@ -224,6 +241,9 @@ func (c *call) showUsage() error {
 // writeUsage writes the usage of one project: of servers, and what others used before.
 func (c *call) writeUsage(j *writer, p *period, id cluster.ProjectID, servers []*cluster.ServerPeriod, sum used) {
 	j.open('{').field("tenant_id", string(id))
+	if sum.hours > 0 && p.detailed {
+		j.key("kilonova:unlisted_hours").float(sum.hours)
+	}
 	for _, x := range servers {
 		h := p.hours(x)
 		sum = sum.plus(used{h, h * float64(x.VCPUs), h * float64(x.MemoryMiB), h * float64(x.DiskGiB)})

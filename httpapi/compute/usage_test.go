@@ -52,3 +52,34 @@ func TestUsage_CountsEachSizeAndProjectForItsOwnTime(t *testing.T) {
 		want("other", 11*time.Hour, "5 h of 16, 80")
 	}
 }
+
+// A server changes its project every minute, until only the sums of its first days are left. A range that cuts such a
+// day is refused, and the range that the refusal names has the totals that it had. Days that were dropped are refused too.
+func TestUsage_RefusesWhatIsNoLongerExact(t *testing.T) {
+	l := newLab(t)
+	id := l.server("demo", "s", object{"networks": "none"})
+	day := time.Now().UTC().Truncate(cluster.Day).Add(cluster.Day)
+	text := func(later time.Duration) string { return day.Add(later).Format("2006-01-02T15:04:05") }
+	at := func(later time.Duration, op cluster.Op) {
+		t.Helper()
+		if _, err := l.Propose(t.Context(), cluster.Command{Time: cluster.At(day.Add(later)), Op: op}); err != nil {
+			t.Fatal(err)
+		}
+		l.ahead = time.Until(day.Add(later))
+	}
+	path := "/os-simple-tenant-usage/" + string(l.Projs["demo"]) + "?"
+	span := func(from, to time.Duration) string { return "start=" + text(from) + "&end=" + text(to) }
+	for minute := range 50_000 + 60 {
+		at(time.Duration(minute)*time.Minute, &cluster.TransferInstance{ID: id, Project: l.Projs[[]string{"other", "demo"}[minute%2]]})
+	}
+	nearest := "start=" + text(0) + " and end=" + text(cluster.Day) + "."
+	l.do("demo", "", "GET", path+span(0, time.Hour), nil).fails(400, nearest)
+	l.do("admin", "", "GET", "/os-simple-tenant-usage?"+span(time.Hour, cluster.Day), nil).fails(400, nearest)
+	l.do("demo", "", "GET", path+span(25*time.Hour, 26*time.Hour), nil).want(200)
+	a := l.do("demo", "", "GET", path+span(0, cluster.Day), nil).want(200)
+	if got := fmt.Sprintf("%.6g %.1f", a.at("tenant_usage", "total_hours"), a.at("tenant_usage", "kilonova:unlisted_hours")); got != "12 0.5" {
+		t.Errorf("the day's total and unlisted hours are %s", got)
+	}
+	at(402*cluster.Day, &cluster.RecordEvents{})
+	l.do("demo", "", "GET", path+span(0, 3*cluster.Day), nil).fails(400, "start="+text(2*cluster.Day)+" and")
+}
