@@ -104,8 +104,9 @@ func newPoolAddCommand() *cobra.Command {
 	cmd.Long = `Adds a pool, and a volume type with the same name. Repeat it with --dir to give more nodes the
 pool; their paths may differ. For a Ceph pool, use "kilonova ceph add".
 
-The directory must exist, with its file system mounted. Each node checks it first, and nothing
-changes unless all of them accept it.
+The directory must exist, with its file system mounted. A local one that is not itself a mount point
+needs the file kilonova-local in it. Each node checks it first, and nothing changes unless
+all of them accept it.
 
 --device formats an empty disk of one node with XFS and mounts it; two devices become a mirror. A disk
 with any signature is refused. Repeat an interrupted command to finish it.

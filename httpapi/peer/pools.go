@@ -18,6 +18,9 @@ type PoolProbe struct {
 	Pool string `json:"pool"`
 	Path string `json:"path"`
 	ID   string `json:"id"` // of the temporary file that the node writes
+
+	// Alone is set if no other node has to see the directory, which would show that it is mounted.
+	Alone bool `json:"alone,omitempty"`
 }
 
 // PoolProber checks directories on this node.

@@ -41,7 +41,7 @@ func (p *Pools) AddPool(ctx context.Context, op *cluster.AddStoragePool, nodes [
 	var all, extra []*candidate // The offers of extra only test that their nodes can write.
 	for i, n := range nodes {
 		d, _ := pool.DirectoryOn(n.ID)
-		c := &candidate{node: n, PoolProbe: peer.PoolProbe{Pool: op.Name, Path: d.Path, ID: d.ID}}
+		c := &candidate{node: n, PoolProbe: peer.PoolProbe{Pool: op.Name, Path: d.Path, ID: d.ID, Alone: !shared || len(nodes) == 1}}
 		if all = append(all, c); shared && i > 0 {
 			c.ID, extra = uuid.NewString(), append(extra, c)
 		}

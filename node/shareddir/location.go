@@ -11,10 +11,11 @@ import (
 
 // location says where a directory really is, whatever symbolic links and bind mounts lead to it.
 type location struct {
-	path   string // without symbolic links
-	device string // of its file system, as MAJOR:MINOR
-	inside string // its path from the root of that file system
-	source string // what is mounted, such as a device or SERVER:/EXPORT
+	path    string // without symbolic links
+	device  string // of its file system, as MAJOR:MINOR
+	inside  string // its path from the root of that file system
+	source  string // what is mounted, such as a device or SERVER:/EXPORT
+	mounted bool   // it is the mount point itself
 }
 
 func locate(dir string) (location, error) {
@@ -38,7 +39,7 @@ func locateIn(table, path string) location {
 			continue
 		}
 		if point := mountEscapes.Replace(fields[pointField]); within(path, point) && len(point) >= longest {
-			found.device, longest = fields[deviceField], len(point)
+			found.device, found.mounted, longest = fields[deviceField], point == path, len(point)
 			found.inside = filepath.Join(mountEscapes.Replace(fields[rootField]), strings.TrimPrefix(path, point))
 			if _, rest, _ := strings.Cut(line, " - "); len(strings.Fields(rest)) > 1 {
 				found.source = strings.Fields(rest)[1]

@@ -126,6 +126,27 @@ func TestAddPool_RefusalsLeaveNoFile(t *testing.T) {
 	}
 }
 
+// A real host is asked for a pool in what may be an empty mount point, which no other node has to see.
+func TestAddPool_RefusesAnEmptyMountPoint(t *testing.T) {
+	h := newPoolHost(t)
+	h.cfg.Simulated, h.cloud.Node.Host.Traits = false, []string{cluster.TraitGuestsAsRoot}
+	h.cloud.Must(&cluster.UpdateNode{Node: h.cloud.Node})
+	for name, kind := range map[string]cluster.PoolKind{"fast": cluster.PoolDir, "nas": cluster.PoolSharedDir} {
+		if err := h.add(name, kind, h.dir(name)); cluster.CodeOf(err) != cluster.Invalid || !strings.Contains(err.Error(), "nothing is mounted") {
+			t.Fatalf("%s: got %v", name, err)
+		}
+		must(t, os.WriteFile(filepath.Join(h.dir(name), volume.LocalFile), nil, 0o600))
+		must(t, h.add(name, kind, h.dir(name)))
+	}
+	h.other = h.dir("exported")
+	must(t, h.add("both", cluster.PoolSharedDir, h.other))
+
+	const table = "1 0 8:1 / / rw - ext4 /dev/sda1 rw\n2 1 8:17 / /srv rw - xfs /dev/sdb1 rw\n"
+	if !locateIn(table, "/srv").mounted || locateIn(table, "/srv/nvme").mounted {
+		t.Error("a mount point is not told from a directory below it")
+	}
+}
+
 // A pool's disk is unmounted, and then another pool's is mounted in its place. Nothing is written there.
 // The pool recovers with its own disk, and that can be used again once the pool is removed.
 func TestPools_UseOnlyTheirOwnDisks(t *testing.T) {

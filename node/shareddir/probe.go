@@ -46,6 +46,9 @@ func (p *Pools) ProbePool(ctx context.Context, q peer.PoolProbe) ([]string, erro
 			if err = p.checkPath(view, q.Path); err == nil {
 				err = store.CheckUnused()
 			}
+			if err == nil && q.Alone && !p.cfg.Simulated {
+				err = checkMounted(store, q.Path)
+			}
 		case stepOffer:
 			if err = store.Offer(q.ID); ctx.Err() != nil { // The caller has given up.
 				err = errors.Join(context.Cause(ctx), store.Withdraw(q.ID))
@@ -89,6 +92,15 @@ func (p *Pools) checkPath(view *cluster.View, dir string) error {
 		return checkGuestAccess(self.Host, dir, at.path)
 	}
 	return nil
+}
+
+// checkMounted refuses a directory that may be an empty mount point, unless an operator has confirmed it.
+func checkMounted(store *volume.Store, dir string) error {
+	at, err := locate(dir)
+	if err != nil || at.mounted || store.CheckNetworked() == nil {
+		return err
+	}
+	return fmt.Errorf("nothing is mounted at %s: mount the pool's file system there, or create the file %s in it to use it as it is", dir, volume.LocalFile)
 }
 
 // overlap names a directory of this node that overlaps a location, or returns "". It does not touch

@@ -85,8 +85,8 @@ func (s *Store) MarkShare(id string, first bool) error {
 	return nil
 }
 
-// LocalFile is the file by which an operator lets a directory on a local file system become the shared
-// directory, as on a host that exports it.
+// LocalFile is the file by which an operator confirms that a directory on a local file system is no empty
+// mount point, as on a host that exports the shared directory.
 const LocalFile = "kilonova-local"
 
 // networkFileSystems are those that several hosts can mount, by their numbers in statfs(2).
