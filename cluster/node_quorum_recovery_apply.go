@@ -26,7 +26,7 @@ func (s nodeState) recoverCluster(o *RecoverCluster) ([]string, *Error) {
 		}
 	}
 	unheard := func(id NodeID) bool { return s.expelled(id) || slices.Contains(o.Silent, id) }
-	s.doubtCopies(unheard)
+	s.doubtCopies(unheard, o.Silent)
 	s.doubtReplicas(unheard)
 	s.volume().fenceUnknown(unheard)
 	s.instance().assumeClaimed()
@@ -39,13 +39,14 @@ const placesLost = 1 << 20
 
 // doubtCopies heeds that the log with which the cluster goes on may lack the last entries of the former one. In those, a guest on a node that was not heard may have been given a volume: its
 // copy elsewhere is old as far as anybody can know. And a node may have files in places that the state knows nothing of: none of them is given again.
-func (s nodeState) doubtCopies(unheard func(NodeID) bool) {
+func (s nodeState) doubtCopies(unheard func(NodeID) bool, silent []NodeID) {
 	for _, old := range collect(values(&s.t.volumes)) {
 		if old.Backend().ClusterWide() && !s.t.allKnow(commandSet11) { // a retype gives shared volumes places, too
 			continue
 		}
 		v := old.Clone()
 		v.File.Given += placesLost
+		s.volume().markUnchecked(v, old, silent)
 		c := &v.File.Copy
 		if unheard(v.File.Node) || unheard(c.Next.Node) {
 			s.volume().leaveNextCopy(v)

@@ -103,6 +103,8 @@ type VolumeFile struct {
 	// own file, so neither a guest that still has the previous one open nor a node's late work on
 	// that one can affect it.
 	Edition uint64 `json:"edition,omitempty"`
+
+	Unchecked UncheckedFile `json:"unchecked,omitzero" since:"20"`
 }
 
 // VolumeTraits holds a volume's attributes other than its size and type.

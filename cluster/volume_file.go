@@ -90,9 +90,16 @@ func (s volumeState) eraseFile(v *Volume) {
 	}
 }
 
+// renameFile follows a lost change that has given a volume's file another name. The caller stores the volume.
+func (s volumeState) renameFile(v *Volume, place, edition uint64) {
+	s.setFile(v, VolumePlace{v.File.Node, place}, v.File.SizeGiB, fromSameData)
+	v.File.Edition = edition
+	v.Generation++
+}
+
 // dropFile puts a volume in error whose file is gone.
 func (s volumeState) dropFile(v *Volume, edition uint64, why string) {
-	v.File, v.Upload, v.Status, v.Fault = VolumeFile{Given: v.File.Given, Edition: edition}, nil, VolumeError, why
+	v.File, v.Upload, v.Status, v.Fault = VolumeFile{Given: v.File.Given, Edition: edition, Unchecked: v.File.Unchecked}, nil, VolumeError, why
 	s.setFile(v, VolumePlace{}, 0, fromNothing)
 }
 

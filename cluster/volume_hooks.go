@@ -32,6 +32,7 @@ func (s volumeState) nodeChanged(c nodeChange) {
 		s.touchCopies(n.ID)
 	case nodeRemoved:
 		s.endDiskMovesOn(n.ID)
+		s.forgetUncheckedOn(n.ID)
 	case nodeLeaving:
 		s.removeVolumesFrom(n)
 		s.leavePools(n.ID)

@@ -137,6 +137,7 @@ type ReportVolumes struct {
 	Snapshots   []SnapshotReport   `json:"snapshots,omitempty"`
 	Attachments []AttachmentReport `json:"attachments,omitempty"`
 	Cleared     []ClearedPlace     `json:"cleared,omitempty"`
+	Checked     []CheckedFile      `json:"checked,omitempty" since:"20"`
 }
 
 // ClearedPlace reports that a node has removed an OrphanedFile.

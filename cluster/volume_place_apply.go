@@ -353,6 +353,7 @@ func (s volumeState) skipLostPlaces() {
 		if old.Backend().ClusterWide() {
 			v := old.Clone()
 			v.File.Given = max(v.File.Given+placesLost, uint64(max(s.t.meta.Time, 0)/Time(time.Millisecond)))
+			s.markUnchecked(v, old, nil)
 			v.Revision = s.t.meta.Index
 			s.putVolume(v)
 		}

@@ -4,7 +4,7 @@ func (s volumeState) reportVolumes(o *ReportVolumes) ([]string, *Error) {
 	if _, ok := s.t.nodes.Get(o.Node); !ok {
 		return nil, missing("Node", string(o.Node))
 	}
-	n := len(o.Volumes) + len(o.Snapshots) + len(o.Attachments) + len(o.Cleared)
+	n := len(o.Volumes) + len(o.Snapshots) + len(o.Attachments) + len(o.Cleared) + len(o.Checked)
 	if err := checkAmount("The number of reports", int64(n), 0, maxReports); err != nil {
 		return nil, err
 	}
@@ -19,6 +19,9 @@ func (s volumeState) reportVolumes(o *ReportVolumes) ([]string, *Error) {
 	}
 	for i := range o.Cleared {
 		s.cleared(o.Node, &o.Cleared[i])
+	}
+	for i := range o.Checked {
+		s.fileChecked(o.Node, &o.Checked[i])
 	}
 	return nil, nil
 }

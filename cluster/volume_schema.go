@@ -43,6 +43,7 @@ type volumeTables struct {
 	multiattach   btree.Map[string, VolumeID]      // ID
 
 	formerLossMarks btree.Map[string, VolumeID] // ID; see convertLossMarks
+	unchecked       btree.Map[string, VolumeID] // ID; see UncheckedFile
 	snapshots       btree.Map[SnapshotID, *VolumeSnapshot]
 	snapshotsIn     btree.Map[string, SnapshotID] // as volumesIn
 	snapshotsOn     btree.Map[string, SnapshotID] // node, ID
@@ -136,6 +137,7 @@ func (volumeTables) tables() []tableDef {
 		derived("unsettled attachments", func(t *tables) *btree.Map[string, VolumeID] { return &t.moving }),
 		derived("replicated volumes of instances", func(t *tables) *btree.Map[string, VolumeID] { return &t.asking }),
 		derived("volumes with a former mark of loss", func(t *tables) *btree.Map[string, VolumeID] { return &t.formerLossMarks }),
+		derived("volumes with an unchecked file", func(t *tables) *btree.Map[string, VolumeID] { return &t.unchecked }),
 		derived("multiattach volumes", func(t *tables) *btree.Map[string, VolumeID] { return &t.multiattach }),
 		derived("snapshots of projects", func(t *tables) *btree.Map[string, SnapshotID] { return &t.snapshotsIn }),
 		derived("snapshots on nodes", func(t *tables) *btree.Map[string, SnapshotID] { return &t.snapshotsOn }),

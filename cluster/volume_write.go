@@ -53,6 +53,9 @@ func (s volumeState) putVolume(v *Volume) {
 	if v.Traits.Multiattach {
 		s.t.multiattach.Set(string(v.ID), v.ID)
 	}
+	if v.File.Unchecked != (UncheckedFile{}) {
+		s.t.unchecked.Set(string(v.ID), v.ID)
+	}
 	if v.hasFormerLossMark() || v.hasFormerRemovalMark() {
 		s.t.formerLossMarks.Set(string(v.ID), v.ID)
 	}
@@ -95,6 +98,7 @@ func (s volumeState) unindexVolume(v *Volume) {
 	s.t.groupVolumes.Delete(key(string(v.Group), string(v.ID)))
 	s.t.multiattach.Delete(string(v.ID))
 	s.t.formerLossMarks.Delete(string(v.ID))
+	s.t.unchecked.Delete(string(v.ID))
 	s.t.unindexForLists(v)
 	s.t.volumesTo.Delete(key(string(v.File.Next.Node), string(v.ID)))
 	for _, to := range []NodeID{v.File.Copy.Node, v.File.Copy.Next.Node} {

@@ -38,6 +38,9 @@ type Backend interface {
 	// Remove deletes the volume or snapshot with the given name. A missing one is not an error.
 	Remove(ctx context.Context, name string, owner Ownership) error
 
+	// List returns the name and the edition of each complete volume. It may list snapshots too.
+	List(ctx context.Context) ([]Ref, error)
+
 	// FindDamage opens a volume that may be in use, and returns what is wrong with it, or "". An error
 	// says nothing about the volume.
 	FindDamage(ctx context.Context, v Ref, bytes int64) (string, error)

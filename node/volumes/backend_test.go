@@ -170,6 +170,9 @@ func testReimage(s subject) {
 	s.must(s.b.Create(s.Context(), next, s.image("new"), mib))
 	s.want(next, "new", mib)
 	s.wantMissing(old)
+	if all, err := s.b.List(s.Context()); err != nil || len(all) != 1 || all[0].Name != "v" || all[0].Edition != 1 {
+		s.Errorf("the backend lists %+v, %v", all, err)
+	}
 }
 
 func testRemove(s subject) {

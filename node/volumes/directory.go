@@ -77,6 +77,15 @@ func (d *directory) Remove(ctx context.Context, name string, owner Ownership) er
 	return storeError(d.store.Remove(ctx, name, d.shared, storeOwnership(owner)))
 }
 
+// List implements Backend.
+func (d *directory) List(context.Context) (all []Ref, err error) {
+	files, err := d.store.List(d.shared)
+	for _, f := range files {
+		all = append(all, Ref{Name: f.ID, Edition: f.Edition})
+	}
+	return all, storeError(err)
+}
+
 // FindDamage implements Backend.
 func (d *directory) FindDamage(ctx context.Context, v Ref, bytes int64) (string, error) {
 	path, err := d.store.Path(d.file(v))

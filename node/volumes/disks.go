@@ -39,6 +39,8 @@ func (l *Loop) Disks(view *cluster.View, in *cluster.Instance, node cluster.Node
 			return nil, fmt.Errorf("boot volume %s could not be created: %s", v.ID, v.Fault)
 		case !here || v.File.SizeGiB == 0 || a.State == cluster.Attaching && (view.VolumeCopied(v.ID) || view.VolumeAwaitsGroupSnapshot(v.ID)):
 			return nil, cluster.Errorf(cluster.Unavailable, "volume %s is not ready on this node yet", v.ID)
+		case v.File.Unchecked.Through != 0:
+			return nil, cluster.Errorf(cluster.Unavailable, "the pool of volume %s has not been checked for newer data yet", v.ID)
 		case awaitsExtension(v, a, in):
 			return nil, cluster.Errorf(cluster.Unavailable, "root volume %s is still being extended", v.ID)
 		}

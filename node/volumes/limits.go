@@ -46,6 +46,12 @@ func demandOf(view *cluster.View, self cluster.NodeID, what task) demand {
 				slots = poolOf(r.Backend())
 			}
 		}
+	case checkPool:
+		for _, b := range view.Pools() {
+			if b.Name() == what.id {
+				slots = poolOf(b)
+			}
+		}
 	case createSnapshot, createSnapshotGroup, removeSnapshot, revertVolume, moveSnapshot:
 		for _, n := range snapshotsOf(view, what) {
 			slots, sizeGiB = slots.and(poolOf(n.Backend())), sizeGiB+n.SizeGiB

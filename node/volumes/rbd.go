@@ -49,6 +49,19 @@ func imageOf(v Ref) string {
 	return imagePrefix + v.Name + editionInfix + strconv.FormatUint(v.Edition, 10)
 }
 
+// refsOf is the reverse of imageOf for names with a prefix. It leaves out other names, and temporary ones.
+func refsOf(names []string, prefix string) (all []Ref) {
+	for _, full := range names {
+		rest, ours := strings.CutPrefix(full, prefix)
+		name, suffix, _ := strings.Cut(rest, editionInfix)
+		edition, _ := strconv.ParseUint(suffix, 10, 64)
+		if ref := (Ref{Name: name, Edition: edition}); ours && !strings.Contains(name, ".") && imageOf(ref) == imagePrefix+rest {
+			all = append(all, ref)
+		}
+	}
+	return all
+}
+
 // temporaryName returns a name that no other attempt uses, so that a process of an earlier attempt
 // cannot write to it. The names sort by time.
 func temporaryName() string {
@@ -123,6 +136,12 @@ func (b *rbdBackend) ensure(ctx context.Context, v Ref, bytes int64, fill func(t
 // Create implements Backend. A source in the same pool is cloned.
 func (b *rbdBackend) Create(ctx context.Context, v Ref, from Source, bytes int64) error {
 	return b.ensure(ctx, v, bytes, func(temp string) error { return b.fill(ctx, temp, v.Secret, from, bytes) })
+}
+
+// List implements Backend.
+func (b *rbdBackend) List(ctx context.Context) ([]Ref, error) {
+	images, err := b.client.List(ctx)
+	return refsOf(images, imagePrefix), b.explain(err)
 }
 
 // FindDamage implements Backend.

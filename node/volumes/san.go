@@ -125,6 +125,12 @@ func (b *sanBackend) removeMatching(ctx context.Context, name string, owner Owne
 	return err
 }
 
+// List implements Backend.
+func (b *sanBackend) List(ctx context.Context) ([]Ref, error) {
+	all, err := b.pool.List(ctx)
+	return refsOf(all.Names(), ""), err
+}
+
 // FindDamage implements Backend. It reads the LUN's metadata, and maps nothing that a guest may have.
 func (b *sanBackend) FindDamage(ctx context.Context, v Ref, _ int64) (string, error) {
 	all, err := b.pool.List(ctx)

@@ -3,6 +3,7 @@ package volumes
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/node/failpoint"
@@ -28,6 +29,7 @@ const (
 	removeSnapshot      taskKind = "remove snapshot"
 	moveSnapshot        taskKind = "take snapshot"
 	revertVolume        taskKind = "revert volume" // the task of the snapshot, on its node
+	checkPool           taskKind = "check pool"    // for data that is newer than the state
 )
 
 // doneMessages are the log messages for tasks that succeeded.
@@ -51,7 +53,7 @@ var doneMessages = map[taskKind]string{
 // makes it another task.
 type task struct {
 	kind       taskKind
-	id         string // of a volume or snapshot; of removeObsoleteCopy: its directory
+	id         string // of a volume or snapshot; of removeObsoleteCopy: its directory; of checkPool: its name
 	generation uint64
 }
 
@@ -76,6 +78,11 @@ func dueTasks(view *cluster.View, self cluster.NodeID, now cluster.Time) []task 
 	}
 	for r := range view.OrphanedFiles(self) {
 		all = append(all, task{kind: removeObsoleteCopy, id: r.Folder()})
+	}
+	for _, pool := range view.FilesToCheck(self) {
+		if what := (task{kind: checkPool, id: pool.Name()}); !slices.Contains(all, what) {
+			all = slices.Insert(all, 0, what)
+		}
 	}
 	for n := range view.SnapshotsComing(self) {
 		if view.SnapshotMayCome(n) {
@@ -138,7 +145,7 @@ func dueSnapshot(view *cluster.View, n *cluster.VolumeSnapshot) taskKind {
 // failed returns the report that the task has failed.
 func (e task) failed(why string) cluster.ReportVolumes {
 	switch e.kind {
-	case removeObsoleteCopy:
+	case removeObsoleteCopy, checkPool:
 		return cluster.ReportVolumes{} // nobody waits for it
 	case createSnapshot, createSnapshotGroup, removeSnapshot, revertVolume, moveSnapshot:
 		return cluster.ReportVolumes{Snapshots: []cluster.SnapshotReport{{ID: cluster.SnapshotID(e.id), Generation: e.generation, Error: why}}}
@@ -180,6 +187,8 @@ func (l *Loop) runTask(ctx context.Context, what task) error {
 		return l.replicate(ctx, view, what)
 	case removeObsoleteCopy:
 		return l.removeObsolete(ctx, view, what.id)
+	case checkPool:
+		return l.checkPool(ctx, view, what.id)
 	}
 	vol, ok := view.Volume(cluster.VolumeID(what.id))
 	if !ok || vol.File.Node != l.cfg.Node || vol.Generation != what.generation || dueVolume(view, vol) != what.kind {

@@ -181,6 +181,9 @@ func (l *Loop) removeObsolete(ctx context.Context, view *cluster.View, folder st
 		return nil
 	}
 	if vol, ok := view.Volume(all[at].Volume); ok {
+		if vol.File.Unchecked.At.Node == l.cfg.Node {
+			return cluster.Errorf(cluster.Unavailable, "%s has not been checked for newer data yet", folder)
+		}
 		ctx = withinVolume(ctx, view, vol)
 	}
 	b, err := l.cfg.Backends.named(all[at].Backend().Name())

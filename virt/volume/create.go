@@ -7,8 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 
 	"github.com/kilonova/kilonova/virt/disk"
 )
@@ -59,16 +57,15 @@ func (s *Store) removeFormer(v Volume) error {
 		return err
 	}
 	dir := filepath.Dir(path)
-	entries, err := os.ReadDir(dir) // Editions can be far apart.
+	editions, err := editionsIn(dir) // They can be far apart.
 	if err != nil {
 		return err
 	}
-	for _, e := range entries {
-		edition, _ := strconv.ParseUint(strings.TrimPrefix(e.Name(), diskFile+"."), 10, 64)
-		if edition >= v.Edition || e.Name() != (Volume{Edition: edition}).file() {
+	for _, edition := range editions {
+		if edition >= v.Edition {
 			continue
 		}
-		if err := os.Remove(filepath.Join(dir, e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := os.Remove(filepath.Join(dir, Volume{Edition: edition}.file())); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}

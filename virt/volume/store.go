@@ -176,6 +176,38 @@ func (s *Store) Size(ctx context.Context, v Volume) (int64, error) {
 	return info.Size(), nil
 }
 
+// List returns the ID and the edition of each volume's file in the local or the shared directory.
+func (s *Store) List(shared bool) (all []Volume, err error) {
+	some, err := s.dir(diskFile, shared) // Any name will do.
+	if err != nil {
+		return nil, err
+	}
+	parent := filepath.Dir(some)
+	entries, err := os.ReadDir(parent)
+	for _, e := range entries {
+		editions, failed := editionsIn(filepath.Join(parent, e.Name()))
+		if e.IsDir() && !errors.Is(failed, fs.ErrNotExist) { // Another volume may just have been deleted.
+			err = errors.Join(err, failed)
+		}
+		for _, edition := range editions {
+			all = append(all, Volume{ID: e.Name(), Shared: shared, Edition: edition})
+		}
+	}
+	return all, err
+}
+
+// editionsIn lists the files in a volume's directory.
+func editionsIn(dir string) (all []uint64, err error) {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		edition, _ := strconv.ParseUint(strings.TrimPrefix(e.Name(), diskFile+"."), 10, 64)
+		if e.Name() == (Volume{Edition: edition}).file() {
+			all = append(all, edition)
+		}
+	}
+	return all, err
+}
+
 // Remove deletes the files of a volume or of a snapshot. What is not there is not an error.
 func (s *Store) Remove(ctx context.Context, id string, shared bool, by Ownership) error {
 	dir, err := s.dir(id, shared)
