@@ -28,6 +28,7 @@ const (
 	kindActivateStandby      Kind = 988
 	kindReleaseStandbyMember Kind = 989
 	kindHandOverServers      Kind = 990
+	kindFreeStandbyPort      Kind = 997
 )
 
 const (
@@ -173,6 +174,8 @@ func (standbyTables) commands() []commandDef {
 			guards(commandSet17, keepsCopies, ignoresLock),
 		op(kindReleaseStandbyMember, "ReleaseStandbyMember", transactional(backupState.releaseStandbyMember)).
 			guards(commandSet17, keepsCopies, ignoresLock),
+		op(kindFreeStandbyPort, "FreeStandbyPort", backupState.freeStandbyPort).
+			guards(CommandSet20, keepsCopies, ignoresLock),
 		op(kindHandOverServers, "HandOverServers", transactional(backupState.handOverServers)).
 			guards(commandSet17, keepsCopies, ignoresLock),
 		op(kindNoticeTakeovers, "NoticeTakeovers", backupState.noticeTakeovers).

@@ -23,7 +23,7 @@ type restorer struct {
 func (r *restorer) send(method, path, body string, out any, want int) {
 	r.t.Helper()
 	if status := r.call(r.at, method, path, "application/json", []byte(body), out); status != want {
-		r.t.Fatalf("%s %s %s: %d instead of %d", method, path, body, status, want)
+		r.t.Fatalf("%s %s %s: %d instead of %d; the last refusal is %v", method, path, body, status, want, r.refusal.Load())
 	}
 }
 

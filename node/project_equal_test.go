@@ -103,21 +103,27 @@ func (want reading) differences(got reading, same func(got, want any) bool) map[
 	return all
 }
 
-// readsAs waits until the project reads as it did. excused may allow a difference of a resource.
-func (p *tenant) readsAs(step string, want reading, newIDs bool, excused func(name string, o object, added bool) bool) {
+func (want reading) replace(old, now string) {
+	for _, o := range want {
+		text, _ := json.Marshal(o.fields)
+		_ = json.Unmarshal([]byte(strings.ReplaceAll(string(text), old, now)), &o.fields)
+		tidy(o.fields, nil)
+	}
+}
+
+// readsAs waits until the project reads as it did, apart from deleted resources that may stay.
+func (p *tenant) readsAs(step string, want reading, newIDs bool, mayStay func(object) bool) {
 	p.t.Helper()
 	p.settle()
 	var faults []string
-	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(200 * time.Millisecond) {
+	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(200 * time.Millisecond) {
 		got := p.reading(newIDs)
 		faults = nil
 		for name, lines := range want.differences(got, reflect.DeepEqual) {
-			if !excused(name, want[name], false) {
-				faults = append(faults, name+": "+strings.Join(lines, "; "))
-			}
+			faults = append(faults, name+": "+strings.Join(lines, "; "))
 		}
 		for name, o := range got {
-			if want[name].kind == nil && !excused(name, o, true) {
+			if want[name].kind == nil && !mayStay(o) {
 				faults = append(faults, name+": it was deleted, and is here")
 			}
 		}
@@ -178,7 +184,22 @@ func (p *tenant) activate(step, fields string, want reading) {
 	if p.t.Log(strings.Join(a.Notes, "\n")); len(a.Problems) > 0 {
 		p.t.Fatalf("%s has the problems %+v", step, a.Problems)
 	}
-	p.readsAs(step, want, false, func(name string, o object, added bool) bool { return false })
+	// No data is deleted, so the user deletes the servers and volumes that the notes list. What those used stays too.
+	notes := strings.Join(a.Notes, "\n")
+	for _, o := range slices.Backward(p.read()) {
+		if strings.Contains(notes, fmt.Sprintf("The %s %s stays as it is", o.kind.key, o.text("name"))) && want[o.kind.key+" "+o.label()].kind == nil {
+			p.lan.until("it is deleted", func() bool { return p.call(p.at, "DELETE", o.url, "", nil, nil) == 404 })
+		}
+	}
+	if step != "the activation" { // A gateway of this site may have the address of a new floating IP.
+		for _, moved := range regexp.MustCompile(`floating IP (\S+) is now (\S+)\.`).FindAllStringSubmatch(notes, -1) {
+			want.replace(`"`+moved[1]+`"`, `"moved `+moved[2]+`"`)
+		}
+		want.replace(`"moved `, `"`)
+	}
+	p.readsAs(step, want, false, func(o object) bool {
+		return o.label() != "" && regexp.MustCompile(o.label()+`( \d+)? stays, although`).MatchString(notes)
+	})
 }
 
 // takeOver switches the project to this site, which has its standby.
@@ -199,7 +220,7 @@ func (p *tenant) awaitsSwitch() {
 	p.lan.until("the former site has a standby", func() bool {
 		var res struct{ Standby clusterapi.Standby }
 		p.operator.call(p.at, "GET", "/cluster/v1/standbys/shop", "", nil, &res)
-		return res.Standby.Status != "" && res.Standby.Status != "active"
+		return res.Standby.Status != "" && res.Standby.Activation == nil
 	})
 }
 
@@ -214,6 +235,7 @@ func TestProject_ReadsTheSameWhereverItGoes(t *testing.T) {
 			var made struct{ Project struct{ ID string } }
 			site := l.site(1)
 			site.send("POST", "/identity/v3/projects", `{"project":{"name":"shop"}}`, &made, 201)
+			site.send("PUT", "/volume/v3/os-quota-sets/"+made.Project.ID, `{"quota_set":{"backups":-1}}`, nil, 200)
 			first := site.join(made.Project.ID, d)
 			first.image = first.upload(first.at, noise(1<<10))
 			first.build()
@@ -253,7 +275,7 @@ func (p *tenant) restoreElsewhere(site *restorer) (backups int) {
 	if _, failed := site.restoreShop("far"); failed != fmt.Sprintf("server x%dx\n", p.labels) {
 		p.t.Fatalf("the server x%dx has no backup, and the restore's failed items are %q", p.labels, failed)
 	}
-	site.join(p.project, p.dice).readsAs("the restore", want, true, func(string, object, bool) bool { return false })
+	site.join(p.project, p.dice).readsAs("the restore", want, true, func(object) bool { return false })
 	p.lan.must(site.at.stop())
 	return backups
 }

@@ -144,7 +144,7 @@ func networkKinds() []projectKind {
 	}, {
 		route: "/network/floatingips", key: "floatingip",
 		add: func(p *tenant) string {
-			return with(`"floating_network_id":%q,"floating_ip_address":"203.0.113.%d"`, p.external, 40+p.next()%200)
+			return with(`"floating_network_id":%q`, p.external)
 		},
 		change: func(p *tenant, o object) string {
 			return pick(p, `"port_id":null`, with(`"port_id":%q`, p.some("port").id()))

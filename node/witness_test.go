@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"go.yaml.in/yaml/v3"
@@ -22,6 +23,8 @@ type administrator struct {
 	t     *testing.T
 	token string
 	http  http.Client
+
+	refusal atomic.Value // the body of the last answer that was no success
 }
 
 func newAdministrator(t *testing.T, first, at *running) *administrator {
@@ -70,6 +73,9 @@ func (a *administrator) call(at *running, method, path, contentType string, body
 	b, err := io.ReadAll(res.Body)
 	if err != nil {
 		a.t.Fatal(err)
+	}
+	if res.StatusCode/100 != 2 {
+		a.refusal.Store(string(b))
 	}
 	if _, isError := out.(*neutronError); isError || out != nil && res.StatusCode/100 == 2 {
 		if err := json.Unmarshal(b, out); err != nil {

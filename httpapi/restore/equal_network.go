@@ -198,7 +198,8 @@ func (r *projectRestore) changeRouters(here *cluster.SavedProject) {
 // changeRouter leaves what leads to other networks than the project's own, because another site could not have
 // that. So does a gateway, unless the description shows that its site could have one.
 func (r *projectRestore) changeRouter(it resource, present, saved cluster.SavedRouter, inside func(address string) bool) {
-	router, was := present.Router, saved.Router
+	was := saved.Router
+	router, _ := r.view.Router(present.Router.ID)
 	op := &cluster.PutRouter{Router: *router.Clone()}
 	next := &op.Router
 	next.Name, next.Description, next.Down, next.Tags = was.Name, was.Description, was.Down, was.Tags

@@ -197,15 +197,10 @@ func (x *projectImport) prepareNetworking() error {
 		router.Gateway, router.Routes = cluster.RouterGateway{}, nil
 		silent.Routers = append(silent.Routers, cluster.SavedRouter{Router: &router, Addresses: saved.Addresses})
 	}
-	// Those that keep their addresses come first, or the others could take them.
-	for _, keeps := range []bool{true, false} {
-		for _, saved := range whole.FloatingIPs {
-			if external, ok := x.externalNetwork(saved.Network); keeps == (ok && x.freeAddress(external, saved.Address) != "") {
-				f := *saved
-				f.Target, f.Forwardings = "", nil
-				silent.FloatingIPs = append(silent.FloatingIPs, &f)
-			}
-		}
+	for _, saved := range whole.FloatingIPs {
+		f := *saved
+		f.Target, f.Forwardings = "", nil
+		silent.FloatingIPs = append(silent.FloatingIPs, &f)
 	}
 	if x.saved = &silent; ImportProgress(x.view, x.project) == ImportPrepare {
 		x.scope = removesResources

@@ -94,7 +94,7 @@ func Project(view *cluster.View, commit Commit, req *ProjectRequest) (*ProjectRe
 			result.Items = append(result.Items, r.ensureVolume(b))
 		}
 		r.failUnsaved()
-		r.listAdded()
+		r.listUndescribed()
 		return true
 	})
 	if err != nil {
@@ -111,6 +111,11 @@ func (r *projectRestore) ensureNetworking() error {
 	}
 	if err := r.ensureNetworks(); err != nil {
 		return err
+	}
+	for _, f := range r.saved.FloatingIPs { // A gateway or another of them could take the address.
+		if external, ok := r.externalNetwork(f.Network); ok && r.scope > createsMissing && r.freeAddress(external, f.Address) != "" {
+			_, _ = r.allocateFloatingIP(f) // ensureFloatingIP tries again, and records a failure.
+		}
 	}
 	for _, router := range r.saved.Routers {
 		if err := r.ensureRouter(router); err != nil {

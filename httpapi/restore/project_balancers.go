@@ -176,9 +176,8 @@ func (r *projectRestore) changeBalancer(here *cluster.LoadBalancer, saved cluste
 		return nil
 	}
 	port := old.Clone()
-	port.SetSecurityGroups(nil)
-	err := (&Planner{View: r.view, Backup: &cluster.Backup{}, Project: r.project}).chooseGroups(port, &saved.Port, nil)
-	if r.used[string(port.ID)] = r.used[it.id]; err == nil && !slices.Equal(port.SecurityGroups(), old.SecurityGroups()) {
+	err := r.takeGroups(port, old, &saved.Port)
+	if r.used[string(port.ID)] = r.used[it.id]; err == nil {
 		change(r, named("port", port.Name, port.ID), (*cluster.View).Port, port, &cluster.PutPort{Port: *port})
 	}
 	return err

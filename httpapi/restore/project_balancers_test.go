@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -86,11 +85,8 @@ func TestStandby_SilencesAndUpdatesAFormerLoadBalancer(t *testing.T) {
 	s := newSecondSite(t, cluster.CommandVersion)
 	m := s.serverBackup()
 	addBalancer(m.Project)
-	former := &projectRestore{saved: m.Project, ports: map[cluster.PortID]cluster.PortID{}}
-	former.builder = builder{view: s.view(), commit: s.commit, project: "shop", keepsIDs: true}
-	if err := cmp.Or(former.ensureNetworking(), former.ensureBalancer(m.Project.Balancers[0]), former.ensureFloatingIP(m.Project.FloatingIPs[1])); err != nil {
-		t.Fatal(err)
-	} else if f, _ := s.view().FloatingIP("front-ip"); f.Target == "" {
+	s.leaveBehind(m.Project)
+	if f, _ := s.view().FloatingIP("front-ip"); f.Target == "" {
 		t.Fatal("the floating IP has no target")
 	}
 	m = s.serverBackup()

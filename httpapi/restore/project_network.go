@@ -308,14 +308,13 @@ func (r *projectRestore) withSettings(old *cluster.Port, saved *cluster.SavedPor
 	port := old.Clone()
 	port.Name, port.Down, port.Description, port.Tags, port.DHCPOptions = saved.Name, saved.Down, saved.Description, saved.Tags, saved.DHCPOptions
 	port.DNSName = saved.DNSName
-	planner := &Planner{View: r.view, Backup: &cluster.Backup{Project: r.project}, Project: r.project, Admin: true}
 	if n, _ := r.view.Network(port.Network); n.Project == r.project {
 		var fixed []cluster.FixedIP
 		for _, a := range saved.Addresses {
 			if i := slices.IndexFunc(old.FixedIPs, func(ip cluster.FixedIP) bool { return ip.Address == a.Address }); i >= 0 {
 				fixed = append(fixed, old.FixedIPs[i])
 			} else {
-				fixed = append(fixed, planner.addresses(n, []cluster.SavedAddress{a}, true)...)
+				fixed = append(fixed, (&Planner{View: r.view}).addresses(n, []cluster.SavedAddress{a}, true)...)
 			}
 		}
 		if len(fixed) == len(saved.Addresses) && !slices.ContainsFunc(fixed, func(ip cluster.FixedIP) bool { return ip.Address == "" }) {
@@ -323,18 +322,26 @@ func (r *projectRestore) withSettings(old *cluster.Port, saved *cluster.SavedPor
 		}
 	}
 	r.takeFilters(port, saved)
-	port.SetSecurityGroups(nil)
-	return port, planner.chooseGroups(port, saved, nil)
+	return port, r.takeGroups(port, old, saved)
 }
 
-// ensureFloatingIP creates a floating IP, with its saved address if that is free, and points it at the
-// ports that stand for its targets.
-func (r *projectRestore) ensureFloatingIP(saved *cluster.FloatingIP) error {
+// takeGroups gives a changed port the groups of a saved one. It keeps its own if it may not lose its port security.
+func (r *projectRestore) takeGroups(port, old *cluster.Port, saved *cluster.SavedPort) error {
+	port.SetSecurityGroups(nil)
+	err := (&Planner{View: r.view, Backup: &cluster.Backup{}, Project: r.project}).chooseGroups(port, saved, nil)
+	if port.PortSecurity == old.PortSecurity && (!saved.PortSecurity || slices.Equal(port.SecurityGroups(), old.SecurityGroups())) {
+		port.Groups, port.NoGroups = old.Groups, old.NoGroups
+	}
+	return err
+}
+
+// allocateFloatingIP returns the floating IP that stands for a saved one. A new one has the saved address if that is free.
+func (r *projectRestore) allocateFloatingIP(saved *cluster.FloatingIP) (*cluster.FloatingIP, error) {
 	id, exists := r.floatingIPID(saved.ID)
 	if !exists {
 		external, ok := r.externalNetwork(saved.Network)
 		if !ok {
-			return errNoExternalNetwork
+			return nil, errNoExternalNetwork
 		}
 		identity := newPortIdentity()
 		op := &cluster.PutFloatingIP{MAC: identity.MAC, FloatingIP: cluster.FloatingIP{
@@ -342,10 +349,20 @@ func (r *projectRestore) ensureFloatingIP(saved *cluster.FloatingIP) error {
 		}}
 		op.FloatingIP.Address = r.freeAddress(external, saved.Address)
 		if err := r.do(op); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	f, _ := r.view.FloatingIP(id)
+	return f, nil
+}
+
+// ensureFloatingIP creates a floating IP, and points it at the ports that stand for its targets.
+func (r *projectRestore) ensureFloatingIP(saved *cluster.FloatingIP) error {
+	f, err := r.allocateFloatingIP(saved)
+	if err != nil {
+		return err
+	}
+	id := f.ID
 	if f.Address != saved.Address {
 		note := r.note // A network with another range is a matter of course.
 		if n, ok := r.view.Network(f.Network); ok && len((&Planner{View: r.view}).addresses(n, []cluster.SavedAddress{{Address: saved.Address}}, false)) > 0 {

@@ -37,8 +37,8 @@ func (r *projectRestore) failUnsaved() {
 	}
 }
 
-// listAdded notes the servers and volumes that the project has got since its description.
-func (r *projectRestore) listAdded() {
+// listUndescribed notes the servers and volumes that the project has here, and its description lacks.
+func (r *projectRestore) listUndescribed() {
 	here, saved := r.view.DescribeProject(r.project), map[string]bool{}
 	if here == nil || r.scope == createsMissing {
 		return
@@ -48,14 +48,14 @@ func (r *projectRestore) listAdded() {
 	}
 	for _, s := range here.Servers {
 		if in, _ := r.view.Instance(cluster.InstanceID(s.ID)); !saved[s.ID] && !saved[in.Spec.Metadata[keyRestoredFrom]] {
-			r.note("The server %s stays, although it does not exist in the backup.", cmp.Or(s.Name, s.ID))
+			r.note("The server %s stays as it is, although it does not exist %s.", cmp.Or(s.Name, s.ID), r.origin)
 		}
 	}
 	for _, ref := range here.Volumes {
 		v, _ := r.view.Volume(cluster.VolumeID(ref.ID))
 		isOwnDisk := slices.ContainsFunc(v.Attachments, func(a cluster.Attachment) bool { return a.Boot || a.Replaces != "" })
 		if !saved[ref.ID] && v.Metadata[keyRestoredFrom] == "" && !isOwnDisk {
-			r.note("The volume %s stays, although it does not exist in the backup.", cmp.Or(ref.Name, ref.ID))
+			r.note("The volume %s stays as it is, although it does not exist %s.", cmp.Or(ref.Name, ref.ID), r.origin)
 		}
 	}
 }

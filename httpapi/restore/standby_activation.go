@@ -259,6 +259,7 @@ func (p *standbyPass) release(servers []*cluster.StandbyMember, last bool) {
 	}
 	r := p.networking(servers)
 	defer p.takeResults(r)
+	p.freePorts(r)
 	all := false
 	err := r.equalize(func() bool {
 		p.releaseServers(r, servers)
@@ -266,7 +267,9 @@ func (p *standbyPass) release(servers []*cluster.StandbyMember, last bool) {
 			p.releaseVolumes()
 		}
 		p.ensureCatalog(servers)
-		r.view = p.view
+		if r.view = p.view; all {
+			r.listUndescribed()
+		}
 		p.connectServers(r, all)
 		return all
 	})
@@ -327,13 +330,6 @@ func (p *standbyPass) networking(servers []*cluster.StandbyMember) *projectResto
 		}
 	}
 	r.origin, r.started, r.attached = "at the other site", p.standby.Activation.Released, map[cluster.PortID]bool{}
-	for _, m := range p.view.StandbyMembers(p.standby.ID) {
-		if m.Saved != nil && m.Saved.Server != nil {
-			for _, port := range m.Saved.Server.Ports {
-				r.attached[port.ID] = true
-			}
-		}
-	}
 	switch {
 	case p.standby.Complete: // A server that was left out needs only its networks, groups and floating IPs.
 		needed := *p.saved

@@ -76,7 +76,7 @@ func TestStandby_APanicIsItsOwnFault(t *testing.T) {
 		t.Errorf("the trial finds %v", problems)
 	}
 	s.must(&cluster.ActivateStandby{ID: "sb", Activation: asked(cluster.NetworkMapping{})})
-	if err := AdvanceStandby(s.view(), s.commit, s.standby(), s.now); err == nil || !strings.Contains(err.Error(), "equalNetworks") {
+	if err := AdvanceStandby(s.view(), s.commit, s.standby(), s.now); err == nil || !strings.Contains(err.Error(), "changeNetworks") {
 		t.Errorf("the error for the log is %v", err)
 	}
 	if h := s.view().StandbyHealth(s.standby(), s.now); h.State != cluster.StandbyDegraded || !strings.Contains(h.Fault, "internal error") {
