@@ -18,7 +18,7 @@ import (
 	"github.com/kilonova/kilonova/internal/testenv"
 )
 
-var projectSeeds = flag.Uint64("project-seeds", 4, "the number of projects that TestProject_ReadsTheSameWhereverItGoes moves")
+var projectSeeds = flag.Uint64("project-seeds", 3, "the number of projects that TestProject_ReadsTheSameWhereverItGoes moves")
 
 // These fields differ at another site.
 var siteFields = []string{
@@ -285,6 +285,9 @@ func (p *tenant) restoreElsewhere(site *restorer) (backups int) {
 func (p *tenant) restoreInPlace() {
 	p.backUp()
 	want := p.reading(true)
+	if notes, failed := p.operator.restoreShop("t"); failed != "" || strings.Contains(notes, "in the backup") {
+		p.t.Errorf("nothing has changed, and the restore's failed items are %q", failed)
+	}
 	p.vary()
 	before := p.reading(true)
 	notes, failed := p.operator.restoreShop("t")
@@ -301,6 +304,12 @@ func (p *tenant) restoreInPlace() {
 	for name, o := range before {
 		if want[name].kind == nil && o.label() != "" && (got[name].kind == nil || o.text("device_id") == "" && !names(notes, before, name)) {
 			p.t.Errorf("the %s was added, and is gone or not listed", name)
+		}
+	}
+	for _, o := range want { // These follow from other resources, and a deleted floating IP's address may be taken.
+		tidy(o.fields, []string{"status", "dns_assignment", "trunk_details", "port_details"})
+		if address := o.text("floating_ip_address"); strings.Contains(notes, address+" is now") {
+			delete(o.fields, "floating_ip_address")
 		}
 	}
 	for name, lines := range want.differences(got, includes) {

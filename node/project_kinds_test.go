@@ -111,7 +111,7 @@ func networkKinds() []projectKind {
 			return pick(p, `"name":"NAME"`, with(`"dns_domain":"d%d.example."`, p.next()), `"mtu":1300`)
 		},
 	}, {
-		route: "/network/subnets", key: "subnet",
+		route: "/network/subnets", key: "subnet", owner: "network_id",
 		add: func(p *tenant) string {
 			return with(`"network_id":%q,"ip_version":4,"cidr":"10.%d.0.0/24"`, p.some("network").id(), p.next())
 		},

@@ -211,3 +211,38 @@ func TestStandby_FailsWithoutItsGatewayAndFloatingIP(t *testing.T) {
 		t.Errorf("the problems are %s", problems)
 	}
 }
+
+// A forwarding is deleted after an activation that lacked nothing. A repetition, such as for a key pair, leaves it closed.
+func TestStandby_ARepeatedActivationReopensNothing(t *testing.T) {
+	s, p := newSecondSite(t, cluster.CommandVersion), shopProject()
+	p.Version = 1
+	f, ssh := p.FloatingIPs[0], cluster.PortRange{First: 22, Last: 22}
+	f.Target, f.FixedAddress = "", ""
+	f.Forwardings = []cluster.PortForwarding{{ID: "ssh", Protocol: "tcp", External: ssh, Internal: ssh, Target: "eth0", FixedAddress: "10.9.0.5"}}
+	s.activateWith(p)
+	s.must(&cluster.DeletePortForwarding{FloatingIP: f.ID, ID: "ssh"})
+	s.activate(cluster.NetworkMapping{})
+	if now, _ := s.view().FloatingIP(f.ID); len(now.Forwardings) > 0 {
+		t.Errorf("the floating IP is %+v", now)
+	}
+}
+
+// The source closes an address and gives a port another group between two runs of an import.
+func TestImport_ARepetitionTakesTheSourcesChanges(t *testing.T) {
+	s := newSecondSite(t, cluster.CommandVersion)
+	source := s.sourceProject()
+	p := &source.Project
+	p.AddressGroups = []*cluster.AddressGroup{{ID: "office", Addresses: []string{"192.0.2.1/32", "192.0.2.2/32"}}}
+	p.Groups = []*cluster.SecurityGroup{{ID: "open", Name: "open"}, {ID: "tight", Name: "tight"}}
+	p.Ports[0].PortSecurity, p.Ports[0].SecurityGroups = true, []cluster.SavedReference{{ID: "open"}}
+	s.importProject(source, ImportPrepare, true)
+	p.AddressGroups[0].Addresses, p.Groups, p.Ports[0].SecurityGroups = []string{"192.0.2.1/32"}, p.Groups[1:], []cluster.SavedReference{{ID: "tight"}}
+	if _, refusals := s.importProject(source, ImportComplete, true); refusals != "" {
+		t.Fatal(refusals)
+	}
+	port, _ := s.view().Port("vip")
+	office, _ := s.view().AddressGroup("office")
+	if _, stays := s.view().SecurityGroup("open"); stays || len(office.Addresses) != 1 || port.SecurityGroups()[0] != "tight" {
+		t.Errorf("the group stays: %t; the addresses are %v, and the port is %+v", stays, office.Addresses, port)
+	}
+}
