@@ -28,6 +28,7 @@ type site struct {
 	other *site
 
 	targetIsCut bool
+	linkIsCut   bool                   // it cannot read the other's target
 	consentEnds time.Time              // until when an --overwrite covers a takeover that the site notices
 	repository  *repository.Repository // of its own target, opened without the cluster
 	backedUp    map[string][]content   // by the ID of a manifest
@@ -39,11 +40,10 @@ type sitePair struct {
 	project string // the ID of the project that scripts call shop
 	ledger  *ledger
 
-	linkIsCut bool
-	injected  atomic.Int64 // counts faults and repairs
-	marks     map[string]mark
-	handover  *handover     // the last one that has completed
-	command   chan struct{} // closed once the last command has ended
+	injected atomic.Int64 // counts faults and repairs
+	marks    map[string]mark
+	handover *handover     // the last one that has completed
+	command  chan struct{} // closed once the last command has ended
 }
 
 // A mark is a moment that a script has named.
@@ -95,7 +95,7 @@ func (p *sitePair) create(first, second *world) {
 		s.client.insist(fmt.Sprintf("backup target add %s --read-only --dir %s --recovery-key-file %s --data-dir %s",
 			s.other.name, s.mountOf(s.other), s.other.keyFile(), s.host.config().DataDir))
 	}
-	p.a.client.insist("image create os --file " + image)
+	p.a.client.insist("image create os --public --file " + image)
 	project, _ := p.a.view().ProjectNamed("admin")
 	p.project = string(project.ID)
 }
@@ -136,13 +136,15 @@ func (s *site) recoveryKey() string {
 	return target.RecoveryKey
 }
 
-// connect makes each target appear at the sites that reach it. A cut link leaves each site its own
-// target. The operator always reaches both sites.
+// reaches reports whether the site can use the target of a site. A cut link leaves it its own.
+func (s *site) reaches(owner *site) bool { return !owner.targetIsCut && (s == owner || !s.linkIsCut) }
+
+// connect makes each target appear at the sites that reach it. The operator always reaches both sites.
 func (p *sitePair) connect() {
 	for _, s := range p.sites() {
 		for _, owner := range p.sites() {
 			_, err := os.Lstat(s.mountOf(owner))
-			switch reaches := !owner.targetIsCut && (s == owner || !p.linkIsCut); {
+			switch reaches := s.reaches(owner); {
 			case reaches && err != nil:
 				s.must(os.Symlink(owner.targetDir(), s.mountOf(owner)))
 			case !reaches && err == nil:

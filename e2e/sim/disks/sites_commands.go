@@ -35,10 +35,12 @@ func (c siteCommand) values(flag string) (all []string) {
 	return all
 }
 
-// servers returns those that --server names, or else all.
+// servers returns those that --server names, or else all that the command concerns.
 func (c siteCommand) servers() []*siteServer {
 	names := c.values("--server")
-	return slices.DeleteFunc(slices.Clone(c.ledger.servers), func(v *siteServer) bool { return names != nil && !slices.Contains(names, v.name) })
+	return slices.DeleteFunc(slices.Clone(c.ledger.servers), func(v *siteServer) bool {
+		return names != nil && !slices.Contains(names, v.name) || c.leavesOut(v)
+	})
 }
 
 // send runs the command with IDs and times in place of the script's names.
@@ -71,6 +73,8 @@ func (c siteCommand) run() (string, error) {
 		return c.replace()
 	case c.is("server create"), c.is("volume create"), c.is("volume attach"):
 		return c.addDisk()
+	case c.is("server move-project"):
+		return c.moveProject()
 	case c.is("hand over"):
 		return c.handOver()
 	case c.is("activate the handover"):
@@ -112,12 +116,13 @@ func (c siteCommand) addDisk() (string, error) {
 		l.ids[name], l.disks[id] = id, &disk{name: name + "/root"}
 		l.servers = append(l.servers, &siteServer{
 			name: name, id: id, disks: []*disk{l.disks[id]}, home: c.at, original: map[*site]bool{c.at: true}, givenUp: map[*site]bool{},
+			projects: map[*site]string{},
 		})
 	case c.is("volume create"):
 		id := string(volumeNamed(c.at.view(), name).ID)
 		l.ids[name], l.disks[id] = id, &disk{name: name}
 	default:
-		v := l.servers[slices.IndexFunc(l.servers, func(v *siteServer) bool { return v.name == c.words[3] })]
+		v := l.serverNamed(c.words[3])
 		v.disks = append(v.disks, l.disks[l.ids[name]])
 	}
 	return out, nil
@@ -144,6 +149,7 @@ func (c siteCommand) arrivals() (all []*siteServer) {
 }
 
 // activate gives nothing up: the other site's writes must stay. If it fails, each server may have arrived or not.
+// That is also true of one that has changed its project, because the standby learns of that only from a later backup.
 func (c siteCommand) activate() (string, error) {
 	var arrivals []*siteServer
 	promiseSaved := c.expectSaved()
@@ -152,7 +158,7 @@ func (c siteCommand) activate() (string, error) {
 	out, err := c.send()
 	c.ledger.update(func() {
 		for _, v := range arrivals {
-			if v.original[c.at] = true; err != nil {
+			if v.original[c.at] = true; err != nil || len(v.projects) > 0 {
 				continue
 			}
 			v.home, v.givenUp[c.at] = c.at, false
@@ -195,8 +201,8 @@ func (c siteCommand) switchHere() (string, error) {
 }
 
 // reclaim does nothing to a server whose takeover the site has not noticed yet, so only one that it
-// starts is known to be back. One that was handed over starts even then, and stops again once the site
-// can read of the takeover.
+// starts is known to be back. With --force, one that was handed over starts even then, and stops again
+// once the site can read of the takeover.
 func (c siteCommand) reclaim() (string, error) {
 	var off, unsure []*siteServer
 	c.ledger.update(func() {
@@ -217,6 +223,7 @@ func (c siteCommand) reclaim() (string, error) {
 		return out, err
 	}
 	time.Sleep(5 * time.Second)
+	c.checkNotReclaimedUnread(off)
 	c.ledger.update(func() {
 		for _, v := range off {
 			if c.at.runs(v) {

@@ -20,7 +20,9 @@ func generateSiteSteps(p *sitePair) {
 	g := &siteGenerator{sitePair: p, random: rand.New(rand.NewPCG(p.a.job.Seed, 2))}
 	g.createProject()
 	kinds := []func(){g.switchSites, g.switchSites, g.backUp, g.backUp, g.repair}
-	for _, kind := range []func(){g.activate, g.stepBack, g.disaster, g.reclaim, g.giveUp, g.changePower, g.fault, g.setClock, g.handOver} {
+	for _, kind := range []func(){
+		g.activate, g.stepBack, g.disaster, g.reclaim, g.giveUp, g.changePower, g.fault, g.setClock, g.handOver, g.moveProject,
+	} {
 		if g.oneIn(3) {
 			continue // A run with few kinds of step goes deeper.
 		}
@@ -133,7 +135,10 @@ func (g *siteGenerator) reclaim() {
 			g.at(at.other, "server stop %s --wait", v.name)
 		}
 	}
-	g.at(at, "standby reclaim shop --yes%s", flag)
+	if g.oneIn(4) {
+		g.take("fault cut-link " + pick(g.random, g.sites()).name)
+	}
+	g.at(at, "standby reclaim %s --yes%s", one.projectAt(at), flag)
 }
 
 func (g *siteGenerator) giveUp() {
@@ -153,7 +158,7 @@ func (g *siteGenerator) changePower() {
 
 func (g *siteGenerator) fault() {
 	name := pick(g.random, g.sites()).name
-	g.take(pick(g.random, []string{"fault cut-link", "fault cut-target " + name, "fault power-cut " + name}))
+	g.take(pick(g.random, []string{"fault cut-link", "fault cut-link " + name, "fault cut-target " + name, "fault power-cut " + name}))
 }
 
 // setClock puts a site's clock ahead or corrects it. A repair of the other faults leaves it as it is.
@@ -167,7 +172,7 @@ func (g *siteGenerator) setClock() {
 
 // repair ends all other faults.
 func (g *siteGenerator) repair() {
-	if g.linkIsCut {
+	if g.a.linkIsCut || g.b.linkIsCut {
 		g.take("repair link")
 	}
 	wasOff := slices.ContainsFunc(g.sites(), func(s *site) bool { return s.host.off })

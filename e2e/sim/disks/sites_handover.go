@@ -17,6 +17,9 @@ type handover struct {
 	from    *site
 	servers []*siteServer
 	last    map[*disk]*record // the last flushed writes at that time
+
+	// usedUnread is the count of faults and repairs when its code was used, if its site could not read of that.
+	usedUnread int64
 }
 
 // handOver begins a handover, and waits for a minute at most. It may stop the servers even if it fails.
@@ -24,7 +27,7 @@ func (c siteCommand) handOver() (string, error) {
 	h := &handover{from: c.at, last: map[*disk]*record{}}
 	c.ledger.update(func() {
 		for _, v := range c.ledger.servers {
-			if v.home == c.at {
+			if v.home == c.at && v.projectAt(c.at) == "shop" {
 				v.home, h.servers = nil, append(h.servers, v)
 			}
 		}
@@ -65,6 +68,9 @@ func (c siteCommand) activateHandover() (string, error) {
 		}
 		arrivals = c.arrivals()
 	})
+	if injected := c.injected.Load(); len(arrivals) > 0 && !h.from.reaches(c.at) {
+		h.usedUnread = injected
+	}
 	c.words = strings.Fields("standby activate shop --yes --timeout 1m --handover " + h.code)
 	out, err := c.send()
 	l.update(func() {
@@ -86,13 +92,36 @@ func (c siteCommand) activateHandover() (string, error) {
 	return out, err
 }
 
-// handOver often withdraws the handover before its code is used.
+// checkNotReclaimedUnread fails the run if a reclaim without --force has started a server, although the site
+// has not been able to read the other's target since that used the code.
+func (c siteCommand) checkNotReclaimedUnread(wereOff []*siteServer) {
+	h := c.handover
+	if h == nil || h.from != c.at || h.usedUnread == 0 || h.usedUnread != c.injected.Load() || slices.Contains(c.words, "--force") {
+		return
+	}
+	for _, v := range wereOff {
+		if slices.Contains(h.servers, v) && c.at.runs(v) && c.at.other.runs(v) {
+			c.report(&violation{checkTwice, v.name + " was reclaimed at " + c.at.name + ", which cannot read the other's target"})
+		}
+	}
+}
+
+// handOver often reclaims the project before or after the code is used, and often cuts one site's link first.
 func (g *siteGenerator) handOver() {
 	_, to, _ := g.choose()
-	g.interruptible(to.other, "hand over")
-	if g.oneIn(2) {
-		g.interruptible(to.other, "standby reclaim shop --yes"+pick(g.random, []string{"", "", " --server db"}))
+	reclaim := func() {
+		g.interruptible(to.other, "standby reclaim shop --yes"+pick(g.random, []string{"", "", " --server db", " --force"}))
 		g.take("sleep " + pick(g.random, []string{"1ms", "5s", "40s"}))
 	}
+	g.interruptible(to.other, "hand over")
+	if g.oneIn(2) {
+		g.take("fault cut-link " + pick(g.random, []*site{to.other, to.other, to}).name)
+	}
+	if g.oneIn(2) {
+		reclaim()
+	}
 	g.interruptible(to, "activate the handover")
+	if g.oneIn(3) {
+		reclaim()
+	}
 }

@@ -30,7 +30,7 @@ func (c siteCommand) backUpAndPromise() (string, error) {
 // arrived, which must then have its last backup unless a fault or the operator has prevented that.
 func (c siteCommand) expectSaved() func(*siteServer) {
 	from, injected, saved := c.at.other, c.injected.Load(), map[*siteServer]map[siteDisk]*record{}
-	if !c.linkIsCut && !from.targetIsCut && c.values("--before") == nil && !slices.Contains(c.words, "--now") {
+	if c.at.reaches(from) && c.values("--before") == nil && !slices.Contains(c.words, "--now") {
 		c.ledger.update(func() {
 			for _, v := range c.servers() {
 				if v.home == from {
@@ -53,7 +53,7 @@ func (c siteCommand) expectSaved() func(*siteServer) {
 // all its writes, so the ledger keeps the disks and changes only their IDs.
 func (c siteCommand) replace() (string, error) {
 	l, name := c.ledger, c.words[1]
-	v := l.servers[slices.IndexFunc(l.servers, func(v *siteServer) bool { return v.name == name })]
+	v := l.serverNamed(name)
 	for _, line := range []string{"server pause " + name + " --wait", "back up", "server power-off " + name + " --wait"} {
 		if out, err := c.commandAt(c.at, "%s", line).run(); err != nil {
 			return out, err

@@ -48,6 +48,8 @@ type siteServer struct {
 	original map[*site]bool // the site has run it, and has neither handed it over nor given it up since
 	givenUp  map[*site]bool // the operator allows the site's copy to be overwritten
 
+	projects map[*site]string // the project to which a site has last moved it
+
 	saved map[siteDisk]*record // what the last backups since its last move must have
 }
 
@@ -80,6 +82,10 @@ func (l *ledger) update(change func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	change()
+}
+
+func (l *ledger) serverNamed(name string) *siteServer {
+	return l.servers[slices.IndexFunc(l.servers, func(v *siteServer) bool { return v.name == name })]
 }
 
 // runGuests lets the site's guests write one after the other, so that two can share a volume.

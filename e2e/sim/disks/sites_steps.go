@@ -12,7 +12,9 @@ import (
 //
 //	a: COMMAND          any command line at a site, "back up" or "replace SERVER"; it may end with & or !
 //	a: hand over, a: activate the handover
+//	a: server move-project SERVER other, or back to shop
 //	fault cut-link      each site reaches only its own target
+//	fault cut-link a    only that site cannot read the other's target
 //	fault cut-target a  no site reaches that target
 //	fault power-cut a
 //	fault clock-ahead a DURATION, repair clock a
@@ -67,7 +69,7 @@ func (p *sitePair) expect(words []string) {
 		}
 		return
 	}
-	v := p.ledger.servers[slices.IndexFunc(p.ledger.servers, func(v *siteServer) bool { return v.name == words[2] })]
+	v := p.ledger.serverNamed(words[2])
 	if words[0] == "runs" {
 		if !s.runs(v) {
 			p.report(&violation{checkDeadEnd, v.name + " does not run at " + s.name})
@@ -116,7 +118,11 @@ func (p *sitePair) inject(words []string) {
 	at := func() *site { return p.siteNamed(words[2]) }
 	switch kind := words[0] + " " + words[1]; kind {
 	case "fault cut-link", "repair link":
-		p.linkIsCut = words[0] == "fault"
+		for _, s := range p.sites() {
+			if words[2] == "" || s == at() {
+				s.linkIsCut = words[0] == "fault"
+			}
+		}
 	case "fault cut-target", "repair target":
 		at().targetIsCut = words[0] == "fault"
 	case "fault power-cut":
@@ -167,7 +173,9 @@ func (s *site) flipByteOf(name string) {
 // site, which is the one where the operator last put it.
 func (p *sitePair) settle() {
 	p.a.trace("the faults end")
-	p.linkIsCut, p.a.targetIsCut, p.b.targetIsCut = false, false, false
+	for _, s := range p.sites() {
+		s.linkIsCut, s.targetIsCut = false, false
+	}
 	p.connect()
 	if a, b := p.a.host.start(), p.b.host.start(); a || b {
 		time.Sleep(20 * time.Second)
@@ -201,7 +209,7 @@ func (p *sitePair) start(v *siteServer) *violation {
 	for _, line := range lines {
 		for _, s := range sites {
 			if line != "" {
-				out, _ := p.commandAt(s, line, v.name).run()
+				out, _ := p.commandAt(s, strings.Replace(line, "shop", v.projectAt(s), 1), v.name).run()
 				said += fmt.Sprintf("\n%s: %s", s.name, out)
 			}
 			if s.runs(v) && p.readsAll(s, v) {
