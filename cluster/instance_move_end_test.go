@@ -38,3 +38,24 @@ func TestRevert_ReturnsToTheSourcesFileOfAStrandedVolume(t *testing.T) {
 		})
 	}
 }
+
+// The destination's pool fails before the server has started there, and its node reports the failure. The
+// move is reverted, and does not wait for the volume's file in that pool.
+func TestMove_AFailureAtTheDestinationReturnsToTheSourcesFile(t *testing.T) {
+	w := newTestCluster(t)
+	w.enrol("n2", "192.0.2.2")
+	w.active("a")
+	w.sizedPool("ssd", 50, "", first, "n2")
+	w.hasSized("v", "ssd", 1)
+	source := w.volume("v").File.At()
+	w.do(&BeginMove{ID: "a", By: operator, Operation: "o1", What: OpMigrate})
+	w.do(&PlaceMove{ID: "a", Operation: "o1", Node: "n2"})
+	w.says("a", PowerShutdown)
+	w.steps(AdvanceOperation{Done: true})
+	w.poolFails("n2")
+	in, _ := w.s.View().Instance("a")
+	w.do(&ReportInstances{Node: "n2", Reports: []InstanceReport{{ID: "a", Generation: in.Generation, Epoch: in.Epoch, Error: "no pool"}}})
+	if v := w.volume("v"); v.File.At() != source || v.Lost() {
+		t.Errorf("the volume is %+v", v)
+	}
+}

@@ -89,6 +89,9 @@ func (s instanceState) cancelOperation(in *Instance, why, status string) {
 	switch op.Step {
 	case StepFinishing:
 		if op.Kind != OpEvacuate {
+			if s.t.allKnow(CommandSet20) {
+				s.volume().resumeStrandedFiles(in)
+			}
 			s.revert(in)
 			return
 		}

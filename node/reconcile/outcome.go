@@ -117,7 +117,8 @@ func (l *Loop) observe(o outcome) {
 // failed decides whether to try again. What the hypervisor or the cluster could not answer says nothing about
 // the instance, and is tried for ever; what it refused is tried a few times and then told to the user.
 func (l *Loop) failed(o outcome, m *memory) {
-	unsure := errors.Is(o.err, virt.ErrUnavailable) || cluster.CodeOf(o.err) == cluster.Unavailable
+	pool, blocked := l.poolBlockingMove(o)
+	unsure := errors.Is(o.err, virt.ErrUnavailable) || cluster.CodeOf(o.err) == cluster.Unavailable && !blocked
 	m.attempts++
 	m.unready = errors.As(o.err, new(unready))
 	wait := backoff.Policy{Min: retryAfter, Max: retryAtMost}.After(m.attempts)
@@ -162,8 +163,22 @@ func (l *Loop) failed(o outcome, m *memory) {
 	why := fmt.Sprintf("Build of instance %s aborted: the hypervisor could not %s it.", o.id, o.failed)
 	if lost := new(virt.HardwareError); errors.As(o.err, &lost) {
 		why = "The server cannot start, because " + lost.Reason + ". Stop and start it to claim other hardware."
+	} else if blocked {
+		why = "The move cannot finish, because the host cannot use the pool " + pool.Name() + "."
 	}
 	l.outbox.put(cluster.InstanceReport{
 		ID: o.id, Generation: o.in.Generation, Epoch: o.in.Epoch, Power: cluster.PowerNoState, Error: why, Detail: o.err.Error(),
 	})
+}
+
+// poolBlockingMove returns the failed pool for which the last step of a resize or a cold migration is waiting. That
+// step must fail instead, because the server can neither fail over nor be recovered until the move has ended.
+func (l *Loop) poolBlockingMove(o outcome) (cluster.VolumeBackend, bool) {
+	if o.in == nil || cluster.CodeOf(o.err) != cluster.Unavailable || on(l.observed[o.id]) {
+		return cluster.VolumeBackend{}, false
+	}
+	view, _ := l.Cluster.Latest()
+	task := o.in.Status.Task
+	pool, failed := view.FailedPool(o.in)
+	return pool, failed && (task == cluster.TaskResizeFinish || task == cluster.TaskResizeRevert)
 }
