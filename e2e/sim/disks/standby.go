@@ -65,7 +65,9 @@ func createStandby(s *step) bool {
 		return false
 	}
 	site := s.w.createSecondSite(in.Project)
-	s.w.client.insist(site.local("standby create " + string(in.Project) + " --target vault --as shop"))
+	create := site.local("standby create " + string(in.Project) + " --target vault --as shop")
+	s.w.client.insist(create + " --no-wait")
+	_, _ = s.w.client.run(create) // A later step's fault may hit the first copy, which must then catch up.
 	s.w.second.Store(site)
 	return true
 }
@@ -137,6 +139,7 @@ func (w *world) checkStandby() {
 	}
 	_ = os.Symlink(backupDir, siteTarget) // It exists unless a fault has removed it.
 	site.copyVolumeTypes()
+	w.backUpReturned(site)
 	for deadline := time.Now().Add(catchUp); w.standbyLag(site) != ""; time.Sleep(2 * time.Second) {
 		if time.Now().After(deadline) {
 			w.report(&violation{checkStandbyLags, w.standbyLag(site)})
@@ -156,6 +159,20 @@ func (w *world) checkStandby() {
 	}
 }
 
+// backUpReturned saves the servers that may have been replaced or in the recycle bin, and run again. A standby
+// follows no backup of such a server until a later one lists it in its project.
+func (w *world) backUpReturned(site *secondSite) {
+	for _, in := range servers(w.view()) {
+		w.mu.Lock()
+		returned := w.history.effects[actionNamed("backup restore {backup} --take-place").name()] ||
+			w.history.of(in.Spec.Name)[actionNamed("server delete").name()]
+		w.mu.Unlock()
+		if returned && w.lackedBackup(site, in) != nil {
+			w.operate(fmt.Sprintf("kilonova backup create --server %s --name returned-%d", in.ID, in.Number))
+		}
+	}
+}
+
 // servers returns the servers of the standby that have a copy.
 func (s *secondSite) servers() []*cluster.StandbyMember {
 	view := s.view()
@@ -167,20 +184,27 @@ func (s *secondSite) servers() []*cluster.StandbyMember {
 
 // standbyLag names a server whose copy is not that of its newest backup, or returns "".
 func (w *world) standbyLag(site *secondSite) string {
-	view := w.view()
-	for _, in := range servers(view) {
-		for b := range view.Backups(cluster.BackupQuery{Source: string(in.ID), Status: cluster.BackupAvailable}) {
-			if b.IsCopy() {
-				continue
-			}
-			if m, ok := site.view().StandbyMember(string(in.ID)); !ok || m.Data < b.Times.Data || site.view().StandbyBusy(m) {
-				sb, _ := site.view().Standby(site.project)
-				return fmt.Sprintf("%s lacks backup %s: %s", in.Spec.Name, b.Name, site.view().StandbyHealth(sb, 0).Fault)
-			}
-			break
+	for _, in := range servers(w.view()) {
+		if b := w.lackedBackup(site, in); b != nil {
+			sb, _ := site.view().Standby(site.project)
+			return fmt.Sprintf("%s lacks backup %s: %s", in.Spec.Name, b.Name, site.view().StandbyHealth(sb, cluster.At(time.Now())).Fault)
 		}
 	}
 	return ""
+}
+
+// lackedBackup returns a server's newest backup, unless the second site has a copy of it.
+func (w *world) lackedBackup(site *secondSite, in *cluster.Instance) *cluster.Backup {
+	for b := range w.view().Backups(cluster.BackupQuery{Source: string(in.ID), Status: cluster.BackupAvailable}) {
+		if b.IsCopy() {
+			continue
+		}
+		if m, ok := site.view().StandbyMember(string(in.ID)); !ok || m.Data < b.Times.Data || site.view().StandbyBusy(m) {
+			return b
+		}
+		break
+	}
+	return nil
 }
 
 // compare waits until an activated server runs, and compares what its guest reads with its backup.
