@@ -63,7 +63,8 @@
 // The run fails if a flushed write is at neither site, if a switch loses a write, if a step back keeps a later one, or
 // if a server runs at both sites after each has read the other's backups. A backup is enough for the writes of a copy
 // that the operator has abandoned by name. An activation with a handover's code promises as much as a switch, even if
-// the handover was withdrawn (sites_handover.go).
+// the handover was withdrawn (sites_handover.go). The link may be cut for one site alone, whose reclaim must then not
+// start what the other has activated. Either site may move a server to another project (sites_projects.go).
 //
 // # Scripts
 //
