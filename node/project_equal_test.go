@@ -25,6 +25,7 @@ var siteFields = []string{
 	"created", "updated", "created_at", "updated_at", "OS-SRV-USG:launched_at", "attached_at", "revision_number", // times and counters
 	"links", "hostId", "host_name", "user_id", // the site's addresses, hosts and users
 	"external_fixed_ips", // of a router's gateway
+	"device",             // of an attachment, because a guest that starts names its disks without gaps
 }
 
 // These also differ after a restore, which gives new IDs.
@@ -315,7 +316,8 @@ func (p *tenant) restoreInPlace() {
 	for name, lines := range want.differences(got, includes) {
 		o := before[name]
 		stayed := o.kind != nil && (o.kind.key == "server" || o.kind.key == "volume" || o.text("device_id") != "")
-		if !stayed && !names(failed, want, name) && !names(failed, want, want[name].text("device_id")) {
+		needs := []string{name, want[name].text("device_id"), want[name].text("port_id"), want[name].text("internal_port_id")}
+		if !stayed && !slices.ContainsFunc(needs, func(name string) bool { return names(failed, want, name) }) {
 			p.t.Errorf("the %s is no failed item: %s", name, strings.Join(lines, "; "))
 		}
 	}

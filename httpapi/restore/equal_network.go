@@ -43,6 +43,7 @@ func (r *projectRestore) changeGroups(here *cluster.SavedProject) {
 		return v.SecurityGroupOf(r.project, id)
 	}
 	for _, g := range slices.Collect(r.view.SecurityGroupsOf(r.project)) {
+		g, _ = find(r.view, g.ID) // It loses its rules that name a deleted group.
 		if it, saved, next := named("security group", g.Name, g.ID), groups[g.ID], *g; saved != nil {
 			next.Name, next.Description, next.Tags, next.Stateless = saved.Name, saved.Description, saved.Tags, saved.Stateless
 			change(r, it, find, &next, &cluster.PutSecurityGroup{Group: next})

@@ -247,6 +247,9 @@ func (r *projectRestore) ensureServer(b *cluster.Backup, refused map[cluster.Vol
 		r.ensureNamedBy(&r.saved.Catalog, in)
 	}
 	r.mapPorts(b, in)
+	if existed {
+		r.failLostParts(b, in)
+	}
 	for _, saved := range b.Saved.Server.Ports {
 		if !existed {
 			r.noteAddresses("server "+in.Spec.Name, r.ports[saved.ID], saved)

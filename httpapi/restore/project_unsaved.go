@@ -37,6 +37,23 @@ func (r *projectRestore) failUnsaved() {
 	}
 }
 
+// failLostParts records a failed item for each saved port or volume that an existing server has lost, because nothing brings those.
+func (r *projectRestore) failLostParts(b *cluster.Backup, in *cluster.Instance) {
+	why := bad("The server %s has it in the backup %s. That server exists, and stays as it is.", in.Spec.Name, b.ID)
+	for _, saved := range b.Saved.Server.Ports {
+		if !slices.Contains(in.Ports, r.ports[saved.ID]) {
+			r.fail("port", cmp.Or(saved.Name, string(saved.ID)), why)
+		}
+	}
+	for i, saved := range b.Saved.Volumes {
+		_, exists := r.findVolume(string(saved.ID))
+		_, replaced := r.view.ReplacedVolume(in.ID, &b.Saved.Volumes[i])
+		if !exists && !replaced && slices.ContainsFunc(r.saved.Volumes, func(v cluster.SavedReference) bool { return v.ID == string(saved.ID) }) {
+			r.fail("volume", cmp.Or(saved.Name, string(saved.ID)), why)
+		}
+	}
+}
+
 // listUndescribed notes the servers and volumes that the project has here, and its description lacks.
 func (r *projectRestore) listUndescribed() {
 	here, saved := r.view.DescribeProject(r.project), map[string]bool{}
