@@ -150,6 +150,19 @@ func (v *View) DescribeProject(id ProjectID) *SavedProject {
 	return p
 }
 
+// hasNetworkingOf reports whether this cluster has the floating IPs, trunks and private load balancers of a description.
+func (t *tables) hasNetworkingOf(p *SavedProject) bool {
+	return p != nil && p.Version > 0 &&
+		!slices.ContainsFunc(p.FloatingIPs, func(f *FloatingIP) bool { _, ok := t.floatingIPs.Get(f.ID); return !ok }) &&
+		!slices.ContainsFunc(p.Trunks, func(x *Trunk) bool { _, ok := t.trunks.Get(x.ID); return !ok }) &&
+		!slices.ContainsFunc(p.Balancers, func(b SavedBalancer) bool {
+			_, ok := t.loadBalancers.Get(b.Balancer.ID)
+			return !ok && slices.ContainsFunc(p.Networks, func(n *Network) bool {
+				return n.ID == b.Balancer.Network && n.Project == p.ID && n.Type == NetworkVXLAN
+			})
+		})
+}
+
 func (t *tables) omittedKinds(id ProjectID) (kinds []string) {
 	for kind, count := range map[string]int{
 		"address scopes": len(chosen(&t.addressScopes, func(s *AddressScope) bool { return s.Project == id })),

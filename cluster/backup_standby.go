@@ -74,7 +74,8 @@ type Standby struct {
 
 	Activation *StandbyActivation `json:"activation,omitempty"` // the last one
 	Activated  Time               `json:"activated,omitempty"`  // when one of the whole project first ended
-	Complete   bool               `json:"complete,omitempty"`   // one of the whole project has ended without a problem
+	Settled    bool               `json:"settled,omitempty"`    // one of the whole project has ended without a problem
+	Complete   bool               `json:"complete,omitempty"`   // see SavedProject.Complete
 
 	// Handover is what the target says of the other site's last one. For Received, see HasReceived.
 	Handover HandoverNotice `json:"handover,omitzero"`
@@ -297,7 +298,7 @@ func (s backupState) saveStandby(o *PutStandby) ([]string, *Error) {
 	default:
 		if sb = *old; sb.Activated != 0 {
 			sb.Activated, sb.Activation, sb.Problems, sb.Handover, sb.Received = 0, nil, nil, HandoverNotice{}, nil
-			sb.Complete = false
+			sb.Settled, sb.Complete = false, false
 		}
 	}
 	sb.Target, sb.MaxAge, sb.Overwrite, sb.Mapping = o.Target, o.MaxAge, o.Overwrite, o.Mapping

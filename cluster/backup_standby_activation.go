@@ -130,7 +130,9 @@ func (s backupState) advanceActivation(sb *Standby, o *ReportStandby) {
 	}
 	if a.Ended, a.Saved = s.t.meta.Time, nil; len(a.Servers) == 0 && (len(a.Released) > 0 || len(sb.Problems) == 0) {
 		sb.Activated = cmp.Or(sb.Activated, a.Ended)
-		sb.Complete = sb.Complete || len(sb.Problems) == 0 && sb.Saved != nil && sb.Saved.Version > 0
+		if len(sb.Problems) == 0 && !sb.Settled && s.t.allKnow(CommandSet20) {
+			sb.Settled, sb.Complete = true, s.t.hasNetworkingOf(sb.Saved)
+		}
 	}
 	if s.t.allKnow(commandSet18) { // The next pass replaces those of the standby.
 		a.Problems = sb.Problems

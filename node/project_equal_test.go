@@ -199,7 +199,8 @@ func (p *tenant) activate(step, fields string, want reading) {
 		want.replace(`"moved `, `"`)
 	}
 	p.readsAs(step, want, false, func(o object) bool {
-		return o.label() != "" && regexp.MustCompile(o.label()+`( \d+)? stays, although`).MatchString(notes)
+		label := labelPattern.FindString(o.parent) // of a subnet's network
+		return o.label() != "" && regexp.MustCompile(`(`+o.label()+`|`+cmp.Or(label, o.label())+`)( \d+)? stays, although`).MatchString(notes)
 	})
 }
 
@@ -309,6 +310,9 @@ func (p *tenant) restoreInPlace() {
 	}
 	for _, o := range want { // These follow from other resources, and a deleted floating IP's address may be taken.
 		tidy(o.fields, []string{"status", "dns_assignment", "trunk_details", "port_details"})
+		if o.kind.key == "server" {
+			delete(o.fields, "security_groups") // It has only their names.
+		}
 		if address := o.text("floating_ip_address"); strings.Contains(notes, address+" is now") {
 			delete(o.fields, "floating_ip_address")
 		}

@@ -108,7 +108,11 @@ func networkKinds() []projectKind {
 		route: "/network/networks", key: "network",
 		add: func(p *tenant) string { return `"admin_state_up":true` },
 		change: func(p *tenant, o object) string {
-			return pick(p, `"name":"NAME"`, with(`"dns_domain":"d%d.example."`, p.next()), `"mtu":1300`)
+			mtu := `"mtu":1300`
+			if slices.ContainsFunc(p.objects["trunk"], func(x object) bool { return p.byID(x.text("port_id")).text("network_id") == o.id() }) {
+				mtu = "" // No trunk can be created whose subports have a larger one than its parent.
+			}
+			return pick(p, `"name":"NAME"`, with(`"dns_domain":"d%d.example."`, p.next()), mtu)
 		},
 	}, {
 		route: "/network/subnets", key: "subnet", owner: "network_id",

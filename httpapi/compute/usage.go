@@ -54,6 +54,9 @@ func (c *call) period(project cluster.ProjectID) (period, error) {
 		c.View = view
 	}
 	start, stop := p.nearestExact(c.View, project)
+	if stop.Sub(p.stop) == time.Second { // Horizon ends a day at 23:59:59.
+		p.stop = min(stop, p.now)
+	}
 	if min(stop, p.now) != p.stop || start != p.start && q.Get("start") != "" {
 		const layout = "2006-01-02T15:04:05.999999"
 		return p, bad("The usage of this range is no longer known exactly. The nearest range that is known has start=%s and end=%s.",

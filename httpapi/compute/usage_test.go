@@ -76,7 +76,7 @@ func TestUsage_RefusesWhatIsNoLongerExact(t *testing.T) {
 	l.do("demo", "", "GET", path+span(0, time.Hour), nil).fails(400, nearest)
 	l.do("admin", "", "GET", "/os-simple-tenant-usage?"+span(time.Hour, cluster.Day), nil).fails(400, nearest)
 	l.do("demo", "", "GET", path+span(25*time.Hour, 26*time.Hour), nil).want(200)
-	a := l.do("demo", "", "GET", path+span(0, cluster.Day), nil).want(200)
+	a := l.do("demo", "", "GET", path+span(0, cluster.Day-time.Second), nil).want(200)
 	if got := fmt.Sprintf("%.6g %.1f", a.at("tenant_usage", "total_hours"), a.at("tenant_usage", "kilonova:unlisted_hours")); got != "12 0.5" {
 		t.Errorf("the day's total and unlisted hours are %s", got)
 	}

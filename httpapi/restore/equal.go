@@ -20,7 +20,7 @@ type scope int
 const (
 	createsMissing  scope = iota // for a drill, and where the project's settings are newer than the description
 	changesSettings              // for a restore, which keeps and lists what was added since
-	removesParts                 // such as rules and routes; for a description of an earlier time or of a part of the project
+	removesParts                 // such as rules and routes; for an import, and a description of an earlier time or of a part of the project
 	removesResources
 )
 
@@ -36,9 +36,10 @@ type comparison struct {
 	// they stay as they are, and each difference is a failed item.
 	used map[string]bool
 
-	unequal map[string]bool // the IDs of what has a failed item for a difference
-	refused bool            // a change was tried, and failed
-	final   bool            // the servers have their ports, so what stays now stays for good
+	allocated map[cluster.FloatingIPID]bool // by this call
+	unequal   map[string]bool               // the IDs of what has a failed item for a difference
+	refused   bool                          // a change was tried, and failed
+	final     bool                          // the servers have their ports, so what stays now stays for good
 }
 
 var errStillOpen = errors.New("the project's networking here could be more open than its description")
@@ -47,11 +48,18 @@ var errStillOpen = errors.New("the project's networking here could be more open 
 // the networking. servers then creates or starts servers and volumes, and reports whether none is left for a later call.
 // It deletes no data. Whatever is then missing or differs is a failed item, or a note if a documented limit explains it.
 func (r *projectRestore) equalize(servers func() (all bool)) error {
+	r.allocated = map[cluster.FloatingIPID]bool{}
 	r.used, r.unequal, r.refused, r.final = map[string]bool{}, map[string]bool{}, false, false
 	for _, in := range r.view.SiteOf(r.project).Here {
 		if !slices.Contains(r.started, in.ID) {
 			r.scope = min(r.scope, removesParts)
-			r.markUsed(in)
+			r.markUsed(r.view.PortsWithSubports(in)...)
+		}
+	}
+	for b := range r.view.LoadBalancersOf(r.project) { // Those of a standby or an import serve only once all servers are here.
+		if port, ok := r.view.Port(b.Port); ok && r.used[string(b.Network)] && !r.keepsIDs {
+			r.used[string(b.ID)] = true
+			r.markUsed(port)
 		}
 	}
 	r.changeNetworking()
@@ -69,7 +77,9 @@ func (r *projectRestore) equalize(servers func() (all bool)) error {
 	r.ensurePorts()
 	r.ensureBalancers()
 	r.changeNetworking()
-	r.ensureTrunks()
+	for _, x := range r.saved.Trunks {
+		r.ensureTrunk(x)
+	}
 	for _, f := range r.saved.FloatingIPs {
 		if !r.isolated {
 			r.fail("floating IP", f.Address, r.ensureFloatingIP(f))
@@ -81,10 +91,12 @@ func (r *projectRestore) equalize(servers func() (all bool)) error {
 	return nil
 }
 
+func (r *projectRestore) isImport() bool { return r.gateways != nil }
+
 func (r *projectRestore) staysOpen() bool { return r.refused && r.scope >= removesParts }
 
-func (r *projectRestore) markUsed(in *cluster.Instance) {
-	for _, port := range r.view.PortsWithSubports(in) {
+func (r *projectRestore) markUsed(ports ...*cluster.Port) {
+	for _, port := range ports {
 		r.used[string(port.ID)], r.used[string(port.Network)] = true, true
 		if trunk, ok := r.view.TrunkOf(port.ID); ok {
 			r.used[string(trunk.ID)] = true
@@ -116,10 +128,12 @@ func named[ID ~string](kind, name string, id ID) resource {
 
 // leave records a difference of something that servers use. how continues the sentence "It ...".
 func (r *projectRestore) leave(it resource, how string) {
-	if r.scope > createsMissing {
-		r.unequal[it.id] = true
-		r.fail(it.kind, it.name, bad("It %s. It stays as it is, because servers that run here use it.", how))
+	if r.scope == createsMissing {
+		r.note("The %s %s %s. It stays as it is.", it.kind, it.name, how)
+		return
 	}
+	r.unequal[it.id] = true
+	r.fail(it.kind, it.name, bad("It %s. It stays as it is, because servers that run here use it.", how))
 }
 
 func (r *projectRestore) refuseChange(it resource, err error) {

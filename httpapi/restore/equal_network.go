@@ -204,6 +204,9 @@ func (r *projectRestore) changeRouter(it resource, present, saved cluster.SavedR
 	op := &cluster.PutRouter{Router: *router.Clone()}
 	next := &op.Router
 	next.Name, next.Description, next.Down, next.Tags = was.Name, was.Description, was.Down, was.Tags
+	if r.isImport() { // An earlier run may have disabled the source's router.
+		next.Down = was.Down && router.Down
+	}
 	switch {
 	case router.Gateway.Network == "" || was.Gateway.Network != "":
 	case r.scope >= removesParts && !r.saved.Complete && !slices.ContainsFunc(r.saved.Networks, func(n *cluster.Network) bool { return n.External }):
@@ -222,6 +225,15 @@ func (r *projectRestore) changeRouter(it resource, present, saved cluster.SavedR
 			return id == address.Subnet && a.Address == address.Address
 		}) {
 			r.remove(it, "the interface "+address.Address, &cluster.RemoveRouterInterface{Router: router.ID, Subnet: address.Subnet})
+		}
+	}
+	router, _ = r.view.Router(router.ID)
+	for _, i := range router.Interfaces { // Terraform knows an interface by its port, so ensureRouter creates it again.
+		isSaved := slices.ContainsFunc(was.Interfaces, func(o cluster.RouterInterface) bool { return o.Port == i.Port })
+		if !isSaved && r.scope == removesResources && !r.final && r.isPrivate(i.Network) && len(saved.Addresses) == len(was.Interfaces) {
+			if err := r.do(&cluster.RemoveRouterInterface{Router: router.ID, Port: i.Port}); err != nil {
+				r.note("The interface %s of the router %s has another ID %s. %v", i.Port, it.name, r.origin, err)
+			}
 		}
 	}
 }

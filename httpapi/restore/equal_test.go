@@ -215,7 +215,6 @@ func TestStandby_FailsWithoutItsGatewayAndFloatingIP(t *testing.T) {
 // A forwarding is deleted after an activation that lacked nothing. A repetition, such as for a key pair, leaves it closed.
 func TestStandby_ARepeatedActivationReopensNothing(t *testing.T) {
 	s, p := newSecondSite(t, cluster.CommandVersion), shopProject()
-	p.Version = 1
 	f, ssh := p.FloatingIPs[0], cluster.PortRange{First: 22, Last: 22}
 	f.Target, f.FixedAddress = "", ""
 	f.Forwardings = []cluster.PortForwarding{{ID: "ssh", Protocol: "tcp", External: ssh, Internal: ssh, Target: "eth0", FixedAddress: "10.9.0.5"}}
@@ -227,7 +226,7 @@ func TestStandby_ARepeatedActivationReopensNothing(t *testing.T) {
 	}
 }
 
-// The source closes an address and gives a port another group between two runs of an import.
+// The source closes an address and gives a port another group between two runs of an import. The first has disabled its router.
 func TestImport_ARepetitionTakesTheSourcesChanges(t *testing.T) {
 	s := newSecondSite(t, cluster.CommandVersion)
 	source := s.sourceProject()
@@ -236,13 +235,14 @@ func TestImport_ARepetitionTakesTheSourcesChanges(t *testing.T) {
 	p.Groups = []*cluster.SecurityGroup{{ID: "open", Name: "open"}, {ID: "tight", Name: "tight"}}
 	p.Ports[0].PortSecurity, p.Ports[0].SecurityGroups = true, []cluster.SavedReference{{ID: "open"}}
 	s.importProject(source, ImportPrepare, true)
+	p.Routers[0].Router.Down = true
 	p.AddressGroups[0].Addresses, p.Groups, p.Ports[0].SecurityGroups = []string{"192.0.2.1/32"}, p.Groups[1:], []cluster.SavedReference{{ID: "tight"}}
 	if _, refusals := s.importProject(source, ImportComplete, true); refusals != "" {
 		t.Fatal(refusals)
 	}
 	port, _ := s.view().Port("vip")
 	office, _ := s.view().AddressGroup("office")
-	if _, stays := s.view().SecurityGroup("open"); stays || len(office.Addresses) != 1 || port.SecurityGroups()[0] != "tight" {
-		t.Errorf("the group stays: %t; the addresses are %v, and the port is %+v", stays, office.Addresses, port)
+	if router, _ := s.view().Router("edge"); router.Down || len(office.Addresses) != 1 || port.SecurityGroups()[0] != "tight" {
+		t.Errorf("the router is %+v, the addresses are %v, and the port is %+v", router, office.Addresses, port)
 	}
 }

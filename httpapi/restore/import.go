@@ -203,7 +203,7 @@ func (x *projectImport) prepareNetworking() error {
 		silent.FloatingIPs = append(silent.FloatingIPs, &f)
 	}
 	if x.saved = &silent; ImportProgress(x.view, x.project) == ImportPrepare {
-		x.scope = removesResources
+		x.scope = removesParts
 	}
 	err := x.equalize(func() bool { return true })
 	if x.saved = whole; err != nil {

@@ -21,11 +21,11 @@ func (x *projectImport) start() error {
 		return err
 	}
 	for _, saved := range x.saved.Routers {
-		if router := saved.Router; router.Down {
+		if router, ok := x.view.Router(saved.Router.ID); ok && router.Down && saved.Router.Down {
 			x.note("The router %s is disabled, as at the source.", cmp.Or(router.Name, string(router.ID)))
 		}
 	}
-	x.scope = removesResources
+	x.scope = removesParts
 	return x.equalize(func() bool {
 		for i, s := range x.source.Servers {
 			x.refuse("server", s.Spec.Name, x.ensureImportedServer(&x.source.Servers[i]))

@@ -153,8 +153,10 @@ func (r *projectRestore) changeBalancer(here *cluster.LoadBalancer, saved cluste
 	if r.scope < changesSettings || was.TerminatesTLS() {
 		return nil
 	}
-	r.used[it.id] = r.used[string(here.Network)]
 	op := &cluster.ChangeLoadBalancer{ID: here.ID, Attributes: &was.BalancerAttributes, Put: r.balancerParts(was, here)}
+	if here = r.linkMembers(here, op.Put.Members); here == nil {
+		return nil
+	}
 	wanted, positions := map[string]*cluster.BalancerPart{}, map[string]int{}
 	for _, p := range op.Put.All() {
 		wanted[p.ID] = p
@@ -177,8 +179,26 @@ func (r *projectRestore) changeBalancer(here *cluster.LoadBalancer, saved cluste
 	}
 	port := old.Clone()
 	err := r.takeGroups(port, old, &saved.Port)
-	if r.used[string(port.ID)] = r.used[it.id]; err == nil {
+	if err == nil {
 		change(r, named("port", port.Name, port.ID), (*cluster.View).Port, port, &cluster.PutPort{Port: *port})
 	}
 	return err
+}
+
+// linkMembers ties the members of a load balancer to their servers, which a later run of a restore may have created.
+// It returns the load balancer as it is then.
+func (r *projectRestore) linkMembers(here *cluster.LoadBalancer, wanted []cluster.BalancerMember) *cluster.LoadBalancer {
+	op := &cluster.ChangeLoadBalancer{ID: here.ID}
+	for _, m := range here.Members {
+		i := slices.IndexFunc(wanted, func(w cluster.BalancerMember) bool { return w.ID == m.ID && w.Address == m.Address })
+		if i >= 0 && m.Server != wanted[i].Server && m.Server.ID == "" {
+			m.Server = wanted[i].Server
+			op.Put.Members = append(op.Put.Members, m)
+		}
+	}
+	if len(op.Put.Members) > 0 {
+		r.fail("load balancer", cmp.Or(here.Name, string(here.ID)), r.do(op))
+	}
+	here, _ = r.view.LoadBalancer(here.ID)
+	return here
 }

@@ -196,7 +196,7 @@ func (r *projectRestore) gateway(was *cluster.Router, external *cluster.Network)
 // freeAddress returns a saved address if the project can have it on an external network, and else "". An import
 // also gets one outside the pools of a network that the operator has named, because two clouds must not share pools.
 func (r *projectRestore) freeAddress(external *cluster.Network, address string) string {
-	named := r.gateways != nil && (r.controls(external) || r.external != nil && r.external.ID == external.ID)
+	named := r.isImport() && (r.controls(external) || r.external != nil && r.external.ID == external.ID)
 	for _, ip := range (&Planner{View: r.view}).addresses(external, []cluster.SavedAddress{{Address: address}}, named) {
 		if s, _ := r.view.Subnet(ip.Subnet); ip.Address != s.Gateway {
 			return ip.Address
@@ -351,6 +351,7 @@ func (r *projectRestore) allocateFloatingIP(saved *cluster.FloatingIP) (*cluster
 		if err := r.do(op); err != nil {
 			return nil, err
 		}
+		r.allocated[id] = true
 	}
 	f, _ := r.view.FloatingIP(id)
 	return f, nil
@@ -371,11 +372,16 @@ func (r *projectRestore) ensureFloatingIP(saved *cluster.FloatingIP) error {
 		note("The floating IP %s is now %s.", saved.Address, f.Address)
 	}
 	it := named("floating IP", f.Address, id)
-	adds := func(target cluster.PortID, part string) bool {
-		r.used[it.id] = r.used[it.id] || r.used[string(target)] && !r.keepsIDs && id == saved.ID
-		return !r.unequal[it.id] && r.adds(it, string(saved.ID), part)
+	// Somebody may have closed the path to a server that was here before. That server's first floating IP is a new one.
+	adds := func(target, savedTarget cluster.PortID, part string) bool {
+		isOriginal := !r.keepsIDs && target == savedTarget
+		if r.used[string(target)] && !r.isImport() && !r.unequal[it.id] && (isOriginal || !r.allocated[id]) {
+			r.leave(it, "lacks "+part)
+			return false
+		}
+		return !r.unequal[it.id]
 	}
-	if target, ok := r.ports[saved.Target]; ok && f.Target == "" && adds(target, "its association with "+saved.FixedAddress) {
+	if target, ok := r.ports[saved.Target]; ok && f.Target == "" && adds(target, saved.Target, "its association with "+saved.FixedAddress) {
 		next := *f
 		next.Target, next.FixedAddress = target, saved.FixedAddress
 		return r.do(&cluster.PutFloatingIP{FloatingIP: next})
@@ -383,7 +389,7 @@ func (r *projectRestore) ensureFloatingIP(saved *cluster.FloatingIP) error {
 	for _, x := range saved.Forwardings {
 		target, ok := r.ports[x.Target]
 		if !ok || slices.ContainsFunc(f.Forwardings, func(o cluster.PortForwarding) bool { return o.Protocol == x.Protocol && o.External == x.External }) ||
-			!adds(target, fmt.Sprintf("the forwarding from the %s port %d", x.Protocol, x.External.First)) {
+			!adds(target, x.Target, fmt.Sprintf("the forwarding from the %s port %d", x.Protocol, x.External.First)) {
 			continue
 		}
 		x.ID, x.Target = r.partID(x.ID), target

@@ -20,7 +20,7 @@ func (r *projectRestore) ensureRules(saved *cluster.SecurityGroup) error {
 	}
 	it, extra := named("security group", g.Name, id), slices.Clone(r.view.SecurityGroupRules(g))
 	for port := range r.view.PortsWithGroup(id) {
-		r.used[it.id] = r.used[it.id] || port.Project != r.project
+		r.used[it.id] = r.used[it.id] || port.Project != r.project && !r.keepsIDs
 	}
 	var missing []cluster.SecurityGroupRule
 	for _, rule := range r.saved.Rules {

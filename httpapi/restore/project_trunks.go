@@ -56,23 +56,21 @@ func (r *projectRestore) changeTrunks(here []*cluster.Trunk) {
 	}
 }
 
-func (r *projectRestore) ensureTrunks() {
-	for _, saved := range r.saved.Trunks {
-		id, exists := r.trunkID(saved.ID)
-		it, next := named("trunk", saved.Name, id), *saved
-		next.ID, next.Project, next.Revision, next.Parent, next.Subports = id, r.project, 0, r.portFor(saved.Parent), r.subportsOf(saved)
-		switch x, _ := r.view.Trunk(id); {
-		case r.lacksPort(next.Parent) || slices.ContainsFunc(next.Subports, func(sub cluster.Subport) bool { return r.lacksPort(sub.Port) }):
-			if !r.waits {
-				r.fail(it.kind, it.name, bad("The project lacks one of its ports."))
-			}
-		case exists:
-			missing := slices.DeleteFunc(next.Subports, func(sub cluster.Subport) bool { return slices.Contains(x.Subports, sub) })
-			next.Subports = slices.Concat(x.Subports, missing)
-			r.putTrunk(it, next)
-		default:
-			r.fail(it.kind, it.name, r.do(&cluster.PutTrunk{Trunk: next}))
+func (r *projectRestore) ensureTrunk(saved *cluster.Trunk) {
+	id, exists := r.trunkID(saved.ID)
+	it, next := named("trunk", saved.Name, id), *saved
+	next.ID, next.Project, next.Revision, next.Parent, next.Subports = id, r.project, 0, r.portFor(saved.Parent), r.subportsOf(saved)
+	switch x, _ := r.view.Trunk(id); {
+	case r.lacksPort(next.Parent) || slices.ContainsFunc(next.Subports, func(sub cluster.Subport) bool { return r.lacksPort(sub.Port) }):
+		if !r.waits {
+			r.fail(it.kind, it.name, bad("The project lacks one of its ports."))
 		}
+	case exists:
+		missing := slices.DeleteFunc(next.Subports, func(sub cluster.Subport) bool { return slices.Contains(x.Subports, sub) })
+		next.Subports = slices.Concat(x.Subports, missing)
+		r.putTrunk(it, next)
+	default:
+		r.fail(it.kind, it.name, r.do(&cluster.PutTrunk{Trunk: next}))
 	}
 }
 

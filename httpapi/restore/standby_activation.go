@@ -253,7 +253,7 @@ func (p *standbyPass) noteLaterVolumes(m *cluster.StandbyMember) {
 // release activates servers of the lowest start order that starts. With last, and once no server is left, it also
 // activates what none of them has. A check releases all at once.
 func (p *standbyPass) release(servers []*cluster.StandbyMember, last bool) {
-	if p.standby.Complete && len(servers) == 0 { // The project is this site's, and whatever it lacks was deleted here.
+	if p.standby.Settled && len(servers) == 0 { // The project is this site's, and whatever it lacks was deleted here.
 		p.ensureCatalog(nil)
 		return
 	}
@@ -331,7 +331,7 @@ func (p *standbyPass) networking(servers []*cluster.StandbyMember) *projectResto
 	}
 	r.origin, r.started, r.attached = "at the other site", p.standby.Activation.Released, map[cluster.PortID]bool{}
 	switch {
-	case p.standby.Complete: // A server that was left out needs only its networks, groups and floating IPs.
+	case p.standby.Settled: // A server that was left out needs only its networks, groups and floating IPs.
 		needed := *p.saved
 		needed.Routers, needed.Ports, r.saved = nil, nil, &needed
 	case p.standby.Activated != 0: // This site's settings are the newer ones.
@@ -405,7 +405,7 @@ func (r *projectRestore) ensureServerPort(saved cluster.SavedPort, server string
 	return r.do(&cluster.PutPort{Port: *port})
 }
 
-// connectServers records the ports that are active here. Unless all the rest follows, it creates the floating IPs of
+// connectServers records the ports that are active here. Unless all the rest follows, it creates the trunks and floating IPs of
 // the servers that the activation has started or names.
 func (p *standbyPass) connectServers(r *projectRestore, all bool) {
 	sb, ok := p.view.Standby(p.standby.ID)
@@ -418,8 +418,16 @@ func (p *standbyPass) connectServers(r *projectRestore, all bool) {
 			r.ports[port.ID], due[port.ID] = port.ID, ok && slices.Contains(started, in.ID)
 		}
 	}
+	if all {
+		return
+	}
+	for _, x := range r.saved.Trunks {
+		if due[x.Parent] {
+			r.ensureTrunk(x)
+		}
+	}
 	for _, f := range r.saved.FloatingIPs {
-		if !all && (due[f.Target] || slices.ContainsFunc(f.Forwardings, func(x cluster.PortForwarding) bool { return due[x.Target] })) {
+		if due[f.Target] || slices.ContainsFunc(f.Forwardings, func(x cluster.PortForwarding) bool { return due[x.Target] }) {
 			r.fail("floating IP", f.Address, r.ensureFloatingIP(f))
 		}
 	}

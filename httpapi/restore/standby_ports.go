@@ -49,7 +49,11 @@ func (p *standbyPass) freePorts(r *projectRestore) {
 		}
 		if r.attached[port.ID] || slices.ContainsFunc(port.FixedIPs, func(ip cluster.FixedIP) bool { return addresses[address{string(port.Network), ip.Address}] }) {
 			name := cmp.Or(port.Name, string(port.ID))
-			r.fail("port", name, r.do(&cluster.FreeStandbyPort{Standby: p.standby.ID, Port: port.ID}))
+			err := r.do(&cluster.FreeStandbyPort{Standby: p.standby.ID, Port: port.ID})
+			if err == nil && !r.attached[port.ID] {
+				err = r.do(&cluster.DeletePort{ID: port.ID})
+			}
+			r.fail("port", name, err)
 			r.note("The server %s loses the port %s, because the other site uses that or its address otherwise.", in.Spec.Name, name)
 		}
 	}

@@ -180,5 +180,5 @@ func (l *Loop) poolBlockingMove(o outcome) (cluster.VolumeBackend, bool) {
 	view, _ := l.Cluster.Latest()
 	task := o.in.Status.Task
 	pool, failed := view.FailedPool(o.in)
-	return pool, failed && (task == cluster.TaskResizeFinish || task == cluster.TaskResizeRevert)
+	return pool, failed && view.AllKnow(cluster.CommandSet20) && (task == cluster.TaskResizeFinish || task == cluster.TaskResizeRevert)
 }
