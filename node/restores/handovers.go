@@ -145,7 +145,7 @@ func (s *scanner) readHandovers(ctx context.Context, began *cluster.View, target
 	if err != nil {
 		return err
 	} else if json.Unmarshal(data, &list) != nil {
-		list = nil
+		list = nil // No code is accepted without its entry, so nothing starts.
 	}
 	for sb := range began.Standbys() {
 		if sb.Target != target.ID || !sb.Follows() {

@@ -116,7 +116,7 @@ func (s *scanner) run(ctx context.Context, t *cluster.BackupTarget, settings tar
 			if err == nil {
 				err = s.readHandovers(ctx, began, t)
 			}
-			s.describeStandbys(ctx, began, t.ID, err, described)
+			s.describeStandbys(ctx, began, t.ID, err, memory.unread(), described)
 			if pause = min(pause, standbyScanEvery); awaitsHandover(began, t.ID) {
 				pause = handoverEvery
 			}
@@ -158,15 +158,17 @@ func (s *scanner) scan(ctx context.Context, target *cluster.BackupTarget, memory
 	if view, err = s.cfg.Cluster.Read(ctx); err != nil {
 		return err
 	}
-	maps.DeleteFunc(memory.refused, func(id string, _ refusal) bool { return !listed[id] })
 	for _, p := range unreadable {
-		memory.refuse(p.ID)
+		memory.refuse(p.ID, p.Err)
 		s.cfg.Log.Warn("failed to read manifest on backup target, skipping it", "target", target, "manifest", p.ID, "err", p.Err)
 	}
 	if err := s.reportMissing(ctx, view, repo, target, listed); err != nil {
 		return err
 	}
 	known, memory.used = manifestsIn(view, target), 0
+	maps.DeleteFunc(memory.refused, func(id string, _ refusal) bool {
+		return !listed[id] || known[id] || view.ManifestAbandoned(target.ID, id)
+	})
 	repository.FirstStoredFirst(manifests)
 	repo.Repository = repo.ForMany(ctx, len(manifests))
 	for _, m := range manifests { // Of several attempts at one backup, the newest comes first and wins.
@@ -211,7 +213,7 @@ func (s *scanner) adopt(ctx context.Context, repo *backups.Repository, target *c
 	case errors.Is(err, repository.ErrNotFound):
 		return nil
 	case cluster.CodeOf(err) == cluster.Invalid:
-		memory.refuse(manifest)
+		memory.refuse(manifest, err)
 		s.cfg.Log.Warn("failed to read description of backup, skipping it", "target", target, "manifest", manifest, "err", err)
 		return nil
 	case err != nil:
@@ -224,8 +226,9 @@ func (s *scanner) adopt(ctx context.Context, repo *backups.Repository, target *c
 	err = loop.Propose(ctx, s.cfg.Cluster, &cluster.ImportBackup{Target: target.ID, Backup: *b})
 	if err == nil {
 		memory.used += size
+		delete(memory.refused, manifest)
 	} else if err = s.unlessRefused(err); err == nil {
-		memory.refuse(manifest)
+		memory.refuse(manifest, nil)
 	}
 	return err
 }

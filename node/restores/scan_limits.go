@@ -3,6 +3,8 @@ package restores
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -32,6 +34,7 @@ type scanMemory struct {
 type refusal struct {
 	count int
 	until time.Time
+	err   error // why it could not be read; nil if the catalog has refused it
 }
 
 func newScanMemory(settings targetSettings, locks *repository.LockCache) *scanMemory {
@@ -44,9 +47,20 @@ func newScanMemory(settings targetSettings, locks *repository.LockCache) *scanMe
 
 func (m *scanMemory) skips(manifest string) bool { return time.Now().Before(m.refused[manifest].until) }
 
-func (m *scanMemory) refuse(manifest string) {
+func (m *scanMemory) refuse(manifest string, readErr error) {
 	count := m.refused[manifest].count + 1
-	m.refused[manifest] = refusal{count, time.Now().Add(refusalDelay.After(count))}
+	m.refused[manifest] = refusal{count, time.Now().Add(refusalDelay.After(count)), readErr}
+}
+
+// unread returns an error while the target has a backup that could not be read. It may be the newest
+// of any project, or show a takeover.
+func (m *scanMemory) unread() error {
+	for _, id := range slices.Sorted(maps.Keys(m.refused)) {
+		if err := m.refused[id].err; err != nil {
+			return fmt.Errorf("backup %s cannot be read, so repair or delete it at the site that wrote it: %w", id, err)
+		}
+	}
+	return nil
 }
 
 // charge returns the size of a new record, or an error if the target's records would exceed the limit with it.

@@ -3,8 +3,11 @@ package restores
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -125,6 +128,61 @@ func TestScanAfterOutage_ReadsATargetThatWasAdopted(t *testing.T) {
 		if target.Unread.Index == 0 || after.Unread.Index != 0 || got != want {
 			t.Errorf("adopted %t: the wait went from %+v to %+v, with %d backups read", adopted, target.Unread, after.Unread, got)
 		}
+	}
+}
+
+// damage overwrites the manifest of a backup, and returns a function that repairs it.
+func (f *foreignTarget) damage(id string) (repair func()) {
+	paths, _ := filepath.Glob(filepath.Join(f.target.Dir, "backups", id+"*"))
+	good, err := os.ReadFile(paths[0])
+	f.check(err)
+	f.check(os.WriteFile(paths[0], []byte("damaged"), 0o600))
+	return func() {
+		f.check(os.WriteFile(paths[0], good, 0o600))
+		f.memory.refused[id] = refusal{err: f.memory.refused[id].err} // Its delay is over.
+	}
+}
+
+// A damaged manifest may show a takeover, so servers wait after an outage until it has been read.
+func TestScanAfterOutage_WaitsForADamagedManifest(t *testing.T) {
+	f := newForeignTarget(t)
+	f.write("theirs", "v")
+	repair := f.damage("theirs")
+	f.cloud.Must(&cluster.BeginTerm{Term: "after-outage", Leader: f.cloud.Node.ID, Cold: true})
+	target, _ := f.cloud.Local().BackupTarget("t")
+	s := &scanner{cfg: Config{Cluster: f.cloud, Log: slog.New(slog.DiscardHandler)}}
+	for range 2 { // The second scan skips the manifest.
+		if err := s.scanAfterOutage(t.Context(), target, target.Unread.Index, f.memory); !errors.Is(err, repository.ErrDamaged) {
+			t.Fatalf("the error is %v", err)
+		}
+	}
+	repair()
+	f.check(s.scanAfterOutage(t.Context(), target, target.Unread.Index, f.memory))
+	if after, _ := f.cloud.Local().BackupTarget("t"); after.Unread.Index != 0 {
+		t.Errorf("the wait is %+v", after.Unread)
+	}
+}
+
+// A damaged manifest may be a standby's newest backup. That is a fault of the standby, and a note of its activation.
+func TestDescribeStandbys_ReportsADamagedManifest(t *testing.T) {
+	f := newForeignTarget(t)
+	f.write("theirs", "v")
+	f.damage("theirs")
+	f.cloud.Must(&cluster.PutStandby{ID: "s", Project: f.cloud.Projs["demo"], Target: "t", MaxAge: time.Hour})
+	describe := func() *cluster.Standby {
+		_, err := f.scan(t.Context())
+		s := &scanner{cfg: Config{Cluster: f.cloud}}
+		s.describeStandbys(t.Context(), f.cloud.Local(), "t", err, f.memory.unread(), map[string]cluster.BackupID{})
+		sb, _ := f.cloud.Local().Standby("s")
+		return sb
+	}
+	if sb := describe(); !strings.Contains(sb.Fault, "backup theirs cannot be read") {
+		t.Errorf("the fault is %q", sb.Fault)
+	}
+	f.cloud.Must(&cluster.DescribeStandby{ID: "s", Data: 1, Saved: &cluster.SavedProject{ID: f.cloud.Projs["demo"], Name: "demo"}})
+	f.cloud.Must(&cluster.ActivateStandby{ID: "s", Activation: cluster.StandbyActivation{Before: 1}})
+	if sb := describe(); sb.Fault != "" || !sb.Activation.Scanned || len(sb.Activation.Notes) != 1 {
+		t.Errorf("the fault is %q, and the activation is %+v", sb.Fault, sb.Activation)
 	}
 }
 

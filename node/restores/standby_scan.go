@@ -33,7 +33,8 @@ func standbysOn(view *cluster.View, target string) (text string) {
 
 // describeStandbys reports a scan that has just ended to the standbys of its target, with the project in their newest
 // backups. began is the view before the scan. read has the backup that was last read for each standby.
-func (s *scanner) describeStandbys(ctx context.Context, began *cluster.View, target string, failure error, read map[string]cluster.BackupID) {
+// unread is about a backup that the scan has skipped. The standbys say so, and follow the other backups.
+func (s *scanner) describeStandbys(ctx context.Context, began *cluster.View, target string, failure, unread error, read map[string]cluster.BackupID) {
 	view, _ := s.cfg.Cluster.Latest()
 	for sb := range began.Standbys() {
 		now, ok := view.Standby(sb.ID)
@@ -56,7 +57,17 @@ func (s *scanner) describeStandbys(ctx context.Context, began *cluster.View, tar
 		if before == 0 && op.Saved != nil && (now.IsDescribedAfter(op.Cluster, op.Data) || sameJSON(op.Saved, now.Saved)) {
 			op.Saved = nil
 		}
-		if err == nil && (op.Saved != nil || op.Activation != 0 || now.Fault != "") {
+		if err == nil && unread != nil {
+			if text := printable.Text(fmt.Sprintf("The standby may lack newer data: %v", unread), maxErrorBytes); !sb.Activating() {
+				op.Fault = text
+			} else if op.Activation != 0 { // A fault would keep the activation from using the other backups.
+				note := &cluster.ReportStandby{ID: sb.ID, Activation: op.Activation, Problems: now.Problems, Notes: []string{text}}
+				if err = loop.Commit(ctx, s.cfg.Cluster, note); loop.Superseded(err) {
+					continue
+				}
+			}
+		}
+		if err == nil && (op.Saved != nil || op.Activation != 0 || (now.Fault == "") != (op.Fault == "")) {
 			if err = loop.Commit(ctx, s.cfg.Cluster, op); loop.Superseded(err) {
 				continue
 			}

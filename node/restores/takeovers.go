@@ -135,7 +135,7 @@ func (s *scanner) scanAfterOutage(ctx context.Context, target *cluster.BackupTar
 	if unread != nil && !errors.Is(unread, repository.ErrDamaged) { // A damaged list must not hide the backups.
 		return unread
 	}
-	if err := cmp.Or(s.scan(ctx, target, memory), unread); err != nil {
+	if err := cmp.Or(s.scan(ctx, target, memory), unread, memory.unread()); err != nil {
 		return err
 	}
 	return s.endWait(ctx, &cluster.EndTakeoverWait{Target: target.ID, Index: outage})
