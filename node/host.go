@@ -1,7 +1,9 @@
 package node
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -47,12 +49,14 @@ func startOfInit() string {
 	return ""
 }
 
-func (d *dataDir) lastIncarnation() string {
+// lastIncarnation returns "" at the first start. A file that cannot be read is an error, because a
+// supposed reboot would start the guests that have shut themselves down.
+func (d *dataDir) lastIncarnation() (string, error) {
 	b, err := os.ReadFile(d.file(incarnationFile))
-	if err != nil {
-		return "" // the first start: there is nothing to resume
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", fmt.Errorf("find out whether the host has rebooted: %w", err)
 	}
-	return string(b)
+	return string(b), nil
 }
 
 // watchdogs is where the kernel lists them (Documentation/ABI/testing/sysfs-class-watchdog).
@@ -69,5 +73,5 @@ func hasWatchdog(dir string) bool {
 // when the last guarded guest has gone.
 func disarms(watchdog string) bool {
 	b, err := os.ReadFile(filepath.Join(watchdog, "nowayout"))
-	return err != nil || strings.TrimSpace(string(b)) != "1" // a driver that does not say is one of before that file
+	return errors.Is(err, fs.ErrNotExist) || err == nil && strings.TrimSpace(string(b)) != "1" // a driver that does not say is one of before that file
 }

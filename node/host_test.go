@@ -36,3 +36,25 @@ func TestHasWatchdog_OnlyWhereItCanBeDisarmed(t *testing.T) {
 		}
 	}
 }
+
+// The record of the last boot is missing at the first start. One that cannot be read is no sign of a reboot.
+func TestLastIncarnation_FailsForAnUnreadableFile(t *testing.T) {
+	d := &dataDir{path: t.TempDir()}
+	if last, err := d.lastIncarnation(); last != "" || err != nil {
+		t.Errorf("the first start gives %q and %v", last, err)
+	}
+	if err := os.Mkdir(d.file(incarnationFile), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := d.lastIncarnation(); err == nil {
+		t.Error("an unreadable file counts as a missing one")
+	}
+}
+
+// A watchdog is not armed unless it is known that it can be disarmed.
+func TestDisarms_IsFalseIfThatCannotBeRead(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.Mkdir(filepath.Join(dir, "nowayout"), 0o700); err != nil || disarms(dir) {
+		t.Errorf("the watchdog can be disarmed, or the test has failed: %v", err)
+	}
+}

@@ -244,7 +244,10 @@ func (n *node) openHost() error {
 	h := &host{}
 	n.host = h
 	boot := n.cfg.boot()
-	var err error
+	lastBoot, err := n.dir.lastIncarnation()
+	if err != nil {
+		return err
+	}
 	if h.store, err = chunk.OpenStore(n.dir.path); err != nil {
 		return fmt.Errorf("open the image store: %w", err)
 	}
@@ -280,12 +283,12 @@ func (n *node) openHost() error {
 	h.networking = n.openNetworking()
 	firmwareFiles, _ := h.driver.(virt.FirmwareFiles)
 	h.firmware = firmware.New(firmware.Config{Node: n.id.Node, Cluster: n.state, Driver: firmwareFiles, Log: n.cfg.Log})
-	h.power = n.newPowerAgent(h.driver, boot)
+	h.power = n.newPowerAgent(h.driver, boot, lastBoot)
 	h.loop = reconcile.New(reconcile.Config{
 		Node: n.id.Node, Cluster: h.firmware, Driver: h.driver, Power: h.power, Log: n.cfg.Log,
 		Network: h.networking.guests(), Replicas: h.replicas.gate(), Lease: n.guestLease(h.lease), Images: h.images, Volumes: h.volumes,
 		Disks: h.replicas.disks(), Busy: h.busy, Starts: min(max(2, runtime.NumCPU()), maxStarts), Grace: n.cfg.Hypervisor.Shutdown,
-		Incarnation: boot, LastKnown: n.dir.lastIncarnation(), BeforeRemoveDisks: h.replicas.receiver.KeepOldDisks,
+		Incarnation: boot, LastKnown: lastBoot, BeforeRemoveDisks: h.replicas.receiver.KeepOldDisks,
 		ReleaseDisks: h.setAside.ReleaseDisks, Changed: h.volumes.GuestsChanged, Fitted: h.volumes.VolumeHotplugged,
 		Settled: func() {
 			if err := durable.Replace(n.dir.file(incarnationFile), []byte(boot)); err != nil {

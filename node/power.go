@@ -14,10 +14,10 @@ import (
 // powerFile records the guests that are to start again after a shutdown, in the data directory.
 const powerFile = "power.json"
 
-func (n *node) newPowerAgent(driver power.Hypervisor, boot string) *power.Agent {
+func (n *node) newPowerAgent(driver power.Hypervisor, boot, lastBoot string) *power.Agent {
 	cfg := power.Config{
 		Node: n.id.Node, ClusterID: n.id.ClusterID, Cluster: n.state, Driver: driver, Ask: n.transport.client.PowerStatus,
-		File: n.dir.file(powerFile), Boot: boot, LastBoot: cmp.Or(n.dir.lastIncarnation(), boot), Timeout: n.cfg.Hypervisor.Shutdown, Log: n.cfg.Log,
+		File: n.dir.file(powerFile), Boot: boot, LastBoot: cmp.Or(lastBoot, boot), Timeout: n.cfg.Hypervisor.Shutdown, Log: n.cfg.Log,
 	}
 	if !n.cfg.Witness { // A witness may be at another site, where nobody would switch it on again.
 		cfg.PowerOff = n.powerOffHost

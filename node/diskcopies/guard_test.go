@@ -257,6 +257,18 @@ func TestBeforeWrite_RefusesADamagedReplica(t *testing.T) {
 	}
 }
 
+// The check of a replica fails without a result. The guest does not start with that replica.
+func TestBeforeWrite_RefusesAReplicaThatCannotBeChecked(t *testing.T) {
+	p := newPair(t)
+	p.power(cluster.PowerShutdown)
+	p.Must(&cluster.SetPower{ID: "a", Wanted: cluster.WantOn})
+	p.must(os.Remove(p.copy))
+	p.must(os.Symlink(p.copy, p.copy))
+	if err := p.replica.checkReplica(t.Context(), p.Local(), p.in(), virt.DiskRoot); err == nil {
+		t.Error("the replica has passed its check")
+	}
+}
+
 // A start that no command has asked for, as after a reboot of the host, does not use a bad disk either.
 func TestBeforeUse_RefusesABadDiskThatHasNoOtherCopy(t *testing.T) {
 	p := newPair(t)

@@ -209,7 +209,12 @@ func (g *Guard) checkReplica(ctx context.Context, view *cluster.View, in *cluste
 	}
 	bounded, cancel := context.WithTimeout(ctx, replicaCheckTimeout)
 	defer cancel()
-	found, _ := findDamage(bounded, files) // A failover checks it again, without a time limit.
+	found, err := findDamage(bounded, files)
+	// The check of a large disk always runs out of time, and a refusal would cost it its replica at each
+	// start. A failover checks it again, without a time limit.
+	if err != nil && bounded.Err() == nil {
+		return err
+	}
 	why := found.note
 	if f := files[0]; why == "" && marksReplica(marks, in.Replica) && !slices.Contains(marks, f.path+fingerprint(f.path)) {
 		why = f.name() + " was changed while the server was off"

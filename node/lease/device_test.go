@@ -177,3 +177,14 @@ func TestDevice_ReportsARaisedTimeout(t *testing.T) {
 		t.Errorf("the device has read %q", got)
 	}
 }
+
+// The file that says whether the watchdog is fed cannot be read, so the node does not count on it.
+func TestUnfed_IsTrueIfUnknown(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.Symlink(unfedFile, filepath.Join(dir, unfedFile)); err != nil {
+		t.Fatal(err)
+	}
+	if !(&Store{dir: dir}).Unfed() {
+		t.Error("the watchdog counts as fed")
+	}
+}

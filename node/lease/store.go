@@ -134,9 +134,10 @@ func (b *Store) noteDevice(unfed bool) error {
 }
 
 // Unfed tells whether the hardware's watchdog did not let itself be fed when that was last tried.
+// It returns true if that is unknown.
 func (b *Store) Unfed() bool {
 	_, err := os.Stat(filepath.Join(b.dir, unfedFile))
-	return err == nil
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // Lock is for the watchdog: there is one at most. The lock goes with its process. ok is false when another has it.
