@@ -165,6 +165,8 @@ func (l *clusterClient) printNodeProblems(ctx context.Context, to io.Writer) err
 			printLine(to, "%s: %s", n.Name, lack)
 		}
 	}
-	l.printUnfencedPools(ctx, to, res.Nodes)
+	if err := l.printUnfencedPools(ctx, to, res.Nodes); err != nil {
+		return err
+	}
 	return l.printMissingOverhead(ctx, to, res.Nodes)
 }

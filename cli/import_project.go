@@ -120,11 +120,21 @@ func newImportProjectCommand(f *cloudFlags) *cobra.Command {
 	return cmd
 }
 
-func (m *projectMove) run(cmd *cobra.Command) error {
+// isKilonova recognizes Kilonova by its provider of routers. Every Neutron serves that path or refuses
+// it, while a proxy may answer anything to a path of Kilonova's own API.
+func isKilonova(ctx context.Context, network service) (bool, error) {
+	type provider struct{ Name string }
+	all, err := readList[provider](ctx, network, "service-providers", "service_providers", nil)
+	if isHidden(err) {
+		return false, nil
+	}
+	return slices.Contains(all, provider{"kilonova"}), err
+}
+
+func (m *projectMove) run(cmd *cobra.Command) (err error) {
 	ctx := cmd.Context()
-	if l, err := m.source.cluster(); err == nil {
-		var answer struct{ Nodes []any }
-		m.fromKilonova = l.get(ctx, "/nodes", &answer) == nil && len(answer.Nodes) > 0
+	if m.fromKilonova, err = isKilonova(ctx, m.source.network); err != nil {
+		return err
 	}
 	p, err := m.read(ctx)
 	if err == nil {

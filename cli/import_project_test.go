@@ -149,6 +149,22 @@ func (h lineHook) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
+// A source that fails to say what it is does not pass for Nova, whose servers would get other hardware.
+func TestIsKilonova_FailsWithoutAnAnswer(t *testing.T) {
+	for status, fails := range map[int]bool{200: false, 403: false, 404: false, 500: true, 503: true} {
+		source := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(status)
+			_, _ = io.WriteString(w, `{"service_providers": [{"name": "kilonova"}]}`)
+		}))
+		got, err := isKilonova(t.Context(), func() (*gophercloud.ServiceClient, error) {
+			return &gophercloud.ServiceClient{ProviderClient: &gophercloud.ProviderClient{}, Endpoint: source.URL + "/"}, nil
+		})
+		if source.Close(); got != (status == http.StatusOK) || (err != nil) != fails {
+			t.Errorf("status %d gives %t and %v", status, got, err)
+		}
+	}
+}
+
 // A list is read through all its pages. One that leads in a circle, or lacks its items or a page, is an error.
 func TestReadList_IsWholeOrAnError(t *testing.T) {
 	source := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

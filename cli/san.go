@@ -184,11 +184,13 @@ func printLUN(to io.Writer, lun *clusterapi.StoragePoolLUN) {
 }
 
 // printUnfencedPools names the hosts whose servers in a SAN pool would not fail over by themselves.
-func (l *clusterClient) printUnfencedPools(ctx context.Context, to io.Writer, nodes []clusterapi.Node) {
+func (l *clusterClient) printUnfencedPools(ctx context.Context, to io.Writer, nodes []clusterapi.Node) error {
 	var got struct {
 		Pools []clusterapi.StoragePool `json:"storage_pools"`
 	}
-	_ = l.call(ctx, http.MethodGet, "/storage-pools", nil, &got) // An earlier release has no pools.
+	if err := l.call(ctx, http.MethodGet, "/storage-pools", nil, &got); err != nil {
+		return unlessMissing(err) // An earlier release has no pools.
+	}
 	for _, p := range got.Pools {
 		for _, n := range nodes {
 			if p.LUN != nil && p.LUN.NoFence != "" && n.BMC == nil && n.Role != "witness" {
@@ -196,4 +198,5 @@ func (l *clusterClient) printUnfencedPools(ctx context.Context, to io.Writer, no
 			}
 		}
 	}
+	return nil
 }

@@ -154,6 +154,8 @@ func (s *siteSwitch) handOver(forward, backward sharedTarget) error {
 		req.StandbyTarget, req.MaxAgeSeconds = backward.reader.ID, s.standby.MaxAgeSeconds
 		if old, err := standbyResource.find(ctx, s.there.get, project); err == nil {
 			req.MaxAgeSeconds = old.MaxAgeSeconds
+		} else if !isMissing(err) {
+			return fmt.Errorf("read the project's standby at %s: %w", s.from, err)
 		}
 		maxAge := time.Duration(req.MaxAgeSeconds) * time.Second
 		s.feed = &standbySchedule{at: s.here, project: project, target: &backward.writer, maxAge: maxAge, every: min(backupIntervalFor(maxAge), 5*time.Minute)}
