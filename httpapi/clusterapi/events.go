@@ -221,7 +221,9 @@ func (s *server) events(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case err != nil:
 	case !q.follow:
-		rest.Reply(w, http.StatusOK, q.page(view))
+		if err = rest.AdmitList(r, int(q.limit)); err == nil {
+			rest.Reply(w, http.StatusOK, q.page(view))
+		}
 	default:
 		if !q.forward && q.since == 0 {
 			q.after = view.LastEventID()

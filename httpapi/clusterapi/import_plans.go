@@ -55,9 +55,14 @@ func (c *backupCall) planImport() (any, error) {
 		return nil, err
 	}
 	rest.SkipAudit(c.r)
-	machines, err := vmimport.DescribeOVF([]byte(body.Plan.Descriptor))
-	if err != nil {
-		return nil, cluster.Errorf(cluster.Invalid, "The descriptor cannot be read: %.200v.", err)
+	var machines []*vmimport.Machine
+	if err := rest.TakeTurn(c.r, func() (err error) { // Its tree can take thirty times the memory of its text.
+		if machines, err = vmimport.DescribeOVF([]byte(body.Plan.Descriptor)); err != nil {
+			return cluster.Errorf(cluster.Invalid, "The descriptor cannot be read: %.200v.", err)
+		}
+		return nil
+	}); err != nil {
+		return nil, err
 	}
 	var plans []ImportPlan
 	for _, m := range machines {

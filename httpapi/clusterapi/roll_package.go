@@ -1,6 +1,7 @@
 package clusterapi
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"io"
@@ -32,8 +33,12 @@ func (s *server) rollPackage(w http.ResponseWriter, r *http.Request) {
 			return nil, err
 		}
 		defer s.readingPackage.Unlock()
-		data, err := io.ReadAll(body)
-		if err != nil || len(data) == 0 {
+		size := r.ContentLength
+		if size < 0 {
+			size = hostsystem.MaxPackageBytes
+		}
+		data := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead)) // A buffer that grows would hold the package twice.
+		if n, err := data.ReadFrom(body); err != nil || n == 0 {
 			return nil, errBadPackage
 		}
 		_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
@@ -42,7 +47,7 @@ func (s *server) rollPackage(w http.ResponseWriter, r *http.Request) {
 		if err != nil {
 			return nil, err
 		}
-		if options.Package, err = s.stagePackage(r.Context(), view, options, data); err != nil {
+		if options.Package, err = s.stagePackage(r.Context(), view, options, data.Bytes()); err != nil {
 			return nil, err
 		}
 		if _, err := rest.Change(r, s.Backend, &cluster.ControlRoll{Action: cluster.RollStart, Options: options}); err != nil {

@@ -3,6 +3,7 @@ package clusterfile_test
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -103,5 +104,17 @@ func TestExport_FindsWeakenedProtection(t *testing.T) {
 		if s.apply(request{File: export}); s.export() != export {
 			t.Fatalf("after %s, the export leaves\n%s", change, s.export())
 		}
+	}
+}
+
+// A rehearsal keeps all that it creates in memory, so it ends after 20,000 changes.
+func TestApply_RefusesTooManyChanges(t *testing.T) {
+	s := newSite(t)
+	file := []byte("flavors:\n")
+	for i := range 20_005 {
+		file = fmt.Appendf(file, "  f%d: {vcpus: 1, ram: 64}\n", i)
+	}
+	if _, refusal := s.try(request{File: string(file)}); !strings.Contains(refusal, "more than 20000 changes") {
+		t.Errorf("the refusal is %.200q", refusal)
 	}
 }

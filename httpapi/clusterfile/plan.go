@@ -28,6 +28,9 @@ const (
 	Blocked = "blocked" // the plan cannot be run
 )
 
+// maxCommands limits the commands of a plan, whose results are all in memory during its rehearsal.
+const maxCommands = 20_000
+
 // Step is one part of a plan.
 type Step struct {
 	Name   string `json:"name"`
@@ -138,7 +141,10 @@ func (r *rehearsal) planInOrder(k *kind, name string, pending map[string]pair) {
 	for _, first := range k.needs(alone) {
 		r.planInOrder(k, first, pending)
 	}
-	r.planObject(k, o, alone)
+	if r.planObject(k, o, alone); len(r.fork.accepted) > maxCommands && r.blocked < maxMistakes {
+		r.block(k, name, o.key.Line, fmt.Sprintf("The file makes more than %d changes. Apply the part before this line first.", maxCommands))
+		r.blocked = maxMistakes
+	}
 }
 
 func (r *rehearsal) block(k *kind, name string, line int, text string) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/listing"
+	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // records describes a table for listRecords.
@@ -81,12 +82,14 @@ func listRecords[T any](r *http.Request, name string, table records[T]) (any, er
 	if err != nil {
 		return nil, err
 	}
-	mayMatch, seen := table.quickTest(q), false
-	var badKey error
+	mayMatch, seen, rendered := table.quickTest(q), false, 0
+	var badKey, refused error
 	list := listing.Spec[T, *item]{Records: table.all, ID: table.id, Item: func(record T) (*item, bool) {
-		if !mayMatch(record) && table.id(record) != query.Marker || !table.sees(record) {
+		if refused != nil || !mayMatch(record) && table.id(record) != query.Marker || !table.sees(record) {
 			return nil, false
 		}
+		refused = rest.AdmitList(r, rendered) // A full page may read one more, so this one is not counted yet.
+		rendered++
 		i := table.item(record)
 		if !seen { // The check may have to encode the item, so only the first one pays for it.
 			seen, badKey = true, checkSortKeys(keys, i.has)
@@ -103,7 +106,7 @@ func listRecords[T any](r *http.Request, name string, table records[T]) (any, er
 	if !seen {
 		badKey = checkSortKeys(keys, func(key string) bool { return hasAttribute(name, key) })
 	}
-	if err := cmp.Or(badKey, err); err != nil {
+	if err := cmp.Or(refused, badKey, err); err != nil {
 		return nil, err
 	}
 	bodies := make([]any, len(page.Items))

@@ -40,11 +40,8 @@ func (s *server) hostSystemRoutes(r chi.Router) {
 			answer(w, "", err)
 			return
 		}
-		var version string
-		data, err := io.ReadAll(body)
-		if err == nil {
-			version, err = s.System.Stage(r.Context(), chi.URLParam(r, "roll"), data, fromRoot)
-		}
+		version, err := s.System.Stage(r.Context(), chi.URLParam(r, "roll"), body, fromRoot)
+		_, _ = io.Copy(io.Discard, body)
 		answer(w, version, err)
 	})
 }

@@ -42,7 +42,8 @@ const (
 type Admission struct {
 	control *admission.Control
 	known   *recent.Map[[sha256.Size]byte, admission.Client] // by token
-	unsent  unsentReplies
+	unsent  memoryBudget
+	bodies  memoryBudget
 }
 
 // NewAdmission returns an Admission with the default limits.
@@ -71,8 +72,14 @@ func (c *Admission) Admit(errs Errors) func(http.Handler) http.Handler {
 				return
 			}
 			defer func() { x.slot.Leave() }() // Readmit may replace the slot.
-			if class == admission.Bytes {     // while a client takes them, the node reads them
+			defer x.dropBody()
+			if class == admission.Bytes { // while a client takes them, the node reads them
 				next.ServeHTTP(w, r)
+				return
+			}
+			if r.Method != http.MethodGet && c.unsent.exceeded(c.client(r)) { // Its reply could not be refused.
+				x.shed = true
+				errs.Fail(w, r, rejection(admission.ErrLane))
 				return
 			}
 			out := &releasingWriter{ResponseWriter: w, x: x, request: r, errs: errs, release: func() {}}
@@ -223,7 +230,11 @@ func (w *releasingWriter) WriteHeader(status int) {
 	}
 	size, _ := strconv.Atoi(w.Header().Get("Content-Length"))
 	isBuffered := strings.HasPrefix(w.Header().Get("Content-Type"), "application/json") // A download is streamed.
-	if size > smallReply && isBuffered && w.request.Method == http.MethodGet {
+	switch {
+	case size <= smallMessage || !isBuffered:
+	case w.request.Method != http.MethodGet:
+		w.release = w.x.admission.unsent.holdAnyway(w.x.admission.client(w.request), size)
+	default:
 		release, err := w.x.admission.unsent.hold(w.x.admission.client(w.request), size)
 		if err != nil {
 			w.x.shed, w.refusal = true, err

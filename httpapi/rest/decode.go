@@ -33,6 +33,13 @@ const (
 
 	// maxDepth is how deep arrays and objects of a body may nest.
 	maxDepth = 64
+
+	// These estimate the memory of a decoded body. An item of an array can be a large struct, even if
+	// it is written as {} or 0.
+	memoryPerByte   = 3
+	memoryPerMember = 128
+	memoryPerItem   = 2 << 10
+	maxBodyMemory   = 192 << 20
 )
 
 // errMalformed is a body that is not one JSON value. Each service has its own words for it, so shapes look for it.
@@ -90,15 +97,21 @@ func readBody(r *http.Request) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	depth, memory := measure(body)
 	switch trimmed := bytes.TrimSpace(body); {
 	case len(trimmed) == 0, string(trimmed) == "null":
 		return nil, cluster.Errorf(cluster.Invalid, "None is not of type 'object'")
 	case !utf8.Valid(body):
 		return nil, errMalformed
-	case depth(body) > maxDepth:
+	case depth > maxDepth:
 		return nil, cluster.Errorf(cluster.Invalid, "Request body nests deeper than %d levels.", maxDepth)
 	case !json.Valid(body):
 		return nil, errMalformed
+	case memory > maxBodyMemory:
+		return nil, cluster.Errorf(cluster.TooLarge, "The request body has too many values.")
+	}
+	if err := exchangeOf(r).holdBody(r, memory); err != nil {
+		return nil, err
 	}
 	if strings.HasSuffix(r.URL.Path, "/action") {
 		exchangeOf(r).audit.verb = firstMember(body)
@@ -114,6 +127,14 @@ func ReadBytes(r *http.Request, limit int64) ([]byte, error) {
 	if r.ContentLength > limit {
 		x.hearOut(r)
 		return nil, tooLarge
+	}
+	size := r.ContentLength
+	if size < 0 {
+		size = limit
+	}
+	if err := x.holdBody(r, memoryPerByte*int(size)); err != nil {
+		x.hearOut(r)
+		return nil, err
 	}
 	body, err := x.readAll(r.Context(), io.LimitReader(r.Body, limit+1))
 	if err == nil && int64(len(body)) <= limit {
@@ -158,9 +179,10 @@ func checkMediaType(contentType string) error {
 	return &HTTPError{Status: http.StatusUnsupportedMediaType, Code: cluster.Invalid, Message: "Unsupported Content-Type"}
 }
 
-// depth is how deep brackets nest in what may or may not be JSON. It neither recurses nor allocates.
-func depth(body []byte) int {
-	deepest, now, inString := 0, 0, false
+// measure returns how deep brackets nest in what may or may not be JSON, and estimates its memory once it
+// is decoded. It neither recurses nor allocates.
+func measure(body []byte) (deepest, memory int) {
+	values, members, now, inString := 0, 0, 0, false
 	for i := 0; i < len(body); i++ {
 		switch c := body[i]; {
 		case inString && c == '\\':
@@ -170,12 +192,20 @@ func depth(body []byte) int {
 		case inString:
 		case c == '{' || c == '[':
 			now++
+			values++
 			deepest = max(deepest, now)
+		case c == ',':
+			values++
+		case c == ':':
+			members++
 		case c == '}' || c == ']':
 			now--
+			if i > 0 && (body[i-1] == '{' || body[i-1] == '[') { // It is empty.
+				values--
+			}
 		}
 	}
-	return deepest
+	return deepest, len(body)*memoryPerByte + members*memoryPerMember + (values-members)*memoryPerItem
 }
 
 // unmarshal parses a body that is valid JSON.

@@ -181,8 +181,8 @@ func FuzzDecode(f *testing.F) {
 		if errStrict == nil && (errLenient != nil || !reflect.DeepEqual(strict, lenient)) {
 			t.Errorf("%q: strictly %+v, else %+v %v", body, strict, lenient, errLenient)
 		}
-		if json.Valid([]byte(body)) && depth([]byte(body)) < 0 {
-			t.Errorf("%q has a depth below zero", body)
+		if depth, memory := measure([]byte(body)); json.Valid([]byte(body)) && (depth < 0 || memory < len(body)) {
+			t.Errorf("%q has a depth below zero, or takes less memory than its text", body)
 		}
 	})
 }

@@ -46,6 +46,8 @@ type exchange struct {
 	class     admission.Class // of slot
 	shed      bool            // it was sent away
 
+	releaseBody func() // stops counting the memory of the body; nil: it is not counted
+
 	request *http.Request // as accessLog saw it; nil outside accessLog
 	audit   auditTrail
 }

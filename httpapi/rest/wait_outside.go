@@ -45,9 +45,20 @@ func TakeTurn(r *http.Request, step func() error) error {
 	return x.reacquireSlot(r.Context())
 }
 
-// StepAside lets the request's admission slot serve others for the rest of the request.
+// AdmitList lets a request build a list with a number of items. A node builds and encodes only one list
+// of more than MaxPage at a time, in the turns of TakeTurn. The request must wait for nothing afterwards.
+func AdmitList(r *http.Request, items int) error {
+	if items <= MaxPage {
+		return nil
+	}
+	return Readmit(r, admission.CPU)
+}
+
+// StepAside lets the request's admission slot serve others for the rest of the request. Its body no
+// longer counts against its client, so the caller must limit how many such requests run.
 func StepAside(r *http.Request) {
 	if x := exchangeOf(r); x.slot != nil {
 		x.slot.Aside()
+		x.dropBody()
 	}
 }

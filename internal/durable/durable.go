@@ -5,20 +5,25 @@
 package durable
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 )
 
 // Replace gives a file new content as a whole, or leaves it as it was. It is for its owner alone (mode 0600).
-func Replace(path string, content []byte) error {
+func Replace(path string, content []byte) error { return ReplaceFrom(path, bytes.NewReader(content)) }
+
+// ReplaceFrom is Replace for content that is too large to be held in memory.
+func ReplaceFrom(path string, content io.Reader) error {
 	tmp, err := os.CreateTemp(filepath.Dir(path), ".new-*") // mode 0600
 	if err != nil {
 		return err
 	}
 	defer os.Remove(tmp.Name())
-	_, err = tmp.Write(content)
+	_, err = io.Copy(tmp, content)
 	if err := errors.Join(err, tmp.Sync(), tmp.Close()); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}

@@ -1,6 +1,7 @@
 package hostsystem
 
 import (
+	"bytes"
 	"bufio"
 	"io"
 	"os"
@@ -136,16 +137,16 @@ func TestStage_KeepsOnlyWhatCanBeInstalled(t *testing.T) {
 		"older than the installed 1.0": build("kilonova", "1.0~dev.5"),
 		"Depends: qemu":                build("kilonova", "3", "Depends: qemu"),
 	} {
-		if _, err := h.Stage(t.Context(), "bad", data, true); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := h.Stage(t.Context(), "bad", bytes.NewReader(data), true); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
 	h.Consent = h.Root + "/allow"
-	if _, err := h.Stage(t.Context(), "good", good, false); err == nil || !strings.Contains(err.Error(), h.Consent) {
+	if _, err := h.Stage(t.Context(), "good", bytes.NewReader(good), false); err == nil || !strings.Contains(err.Error(), h.Consent) {
 		t.Errorf("without root's consent: %v", err)
 	}
 	must(t, os.WriteFile(h.Consent, nil, 0o600))
-	version, err := h.Stage(t.Context(), "good", good, false)
+	version, err := h.Stage(t.Context(), "good", bytes.NewReader(good), false)
 	if kept, _ := filepath.Glob(h.Staging + "/*"); err != nil || version != "1.1" || len(kept) != 1 {
 		t.Fatalf("got %q, %v, and the files %v", version, err, kept)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -38,7 +39,7 @@ func (h *Host) CheckConsent(fromRoot bool) error {
 }
 
 // Stage keeps a package of Kilonova if this host consents and can install it, and returns its version.
-func (h *Host) Stage(ctx context.Context, id string, data []byte, fromRoot bool) (version string, err error) {
+func (h *Host) Stage(ctx context.Context, id string, data io.Reader, fromRoot bool) (version string, err error) {
 	if err := h.CheckConsent(fromRoot); err != nil {
 		return "", err
 	}
@@ -51,7 +52,7 @@ func (h *Host) Stage(ctx context.Context, id string, data []byte, fromRoot bool)
 	if err := os.MkdirAll(h.Staging, 0o700); err != nil {
 		return "", err
 	}
-	if err := durable.Replace(h.Staged(id), data); err != nil {
+	if err := durable.ReplaceFrom(h.Staged(id), data); err != nil {
 		return "", err
 	}
 	if version, err = h.checkPackage(ctx, h.Staged(id)); err != nil {
