@@ -1,8 +1,8 @@
 package hostsystem
 
 import (
-	"bytes"
 	"bufio"
+	"bytes"
 	"io"
 	"os"
 	"os/exec"
