@@ -223,14 +223,22 @@ suite("backups", { size: 1 }, async (it, { cluster, browser, data }) => {
       await submitDialog(page, { Name: "nightly", When: "30 2 * * *" });
       assert.equal((await showSchedule("nightly")).protect_seconds ?? 0, 0);
 
+      const expiry = "Days until orphaned backups expire";
+      await act(page, "nightly", "Edit", { [expiry]: 90 });
+      await row(page, "Orphaned backups expire after 90 days").waitFor();
+      await act(page, "nightly", "Edit", { [expiry]: "" });
+      assert.equal((await showSchedule("nightly")).expire_orphaned_seconds, undefined);
+
       // An edit changes only what the user does, even if the form cannot show a setting exactly.
       for (const seconds of [0, 1000]) {
         await api("PATCH", "/cluster/v1/backup-schedules/nightly", {
-          backup_schedule: { protect_seconds: seconds },
+          backup_schedule: { protect_seconds: seconds, expire_orphaned_seconds: seconds },
         });
         await page.reload();
         await act(page, "nightly", "Edit", {});
-        assert.equal((await showSchedule("nightly")).protect_seconds ?? 0, seconds);
+        const saved = await showSchedule("nightly");
+        assert.equal(saved.protect_seconds ?? 0, seconds);
+        assert.equal(saved.expire_orphaned_seconds ?? 0, seconds);
       }
       await choose(page, "Actions for nightly", "Edit");
       assert.equal(await page.getByLabel("Days between restore tests").count(), 0);

@@ -132,6 +132,21 @@ function RestoreTestField({ seconds }: { seconds?: number }) {
   );
 }
 
+function ExpiryField({ seconds }: { seconds?: number }) {
+  return (
+    <TextField
+      label="Days until orphaned backups expire"
+      name="expire_orphaned"
+      type="number"
+      step="any"
+      min={0}
+      placeholder="Never"
+      defaultValue={seconds ? inUnits(seconds, day) : ""}
+      hint="All backups of a deleted server or volume are deleted once its last one is this old. Otherwise that one stays."
+    />
+  );
+}
+
 interface Props {
   kind: ScheduleKind;
   /** The schedule to edit. */
@@ -158,7 +173,8 @@ export function ScheduleDialog({ kind, schedule, only }: Props) {
   const [exclude, setExclude] = useState<string[]>();
   const backups = kind === "backup";
   const readsDisks = backups && of !== "cluster" && of !== "copy_from";
-  const mayTest = backups && isAdmin && of !== "cluster";
+  const mayExpire = backups && of !== "cluster";
+  const mayTest = mayExpire && isAdmin;
   const sourceOf = (v: FormValues) =>
     only
       ? { server: only.id }
@@ -175,6 +191,9 @@ export function ScheduleDialog({ kind, schedule, only }: Props) {
         protect_seconds: backups ? protectionOf(v, schedule?.protect_seconds) : undefined,
         test_every_seconds: mayTest
           ? fromUnits(v.number("test_every"), day, schedule?.test_every_seconds)
+          : undefined,
+        expire_orphaned_seconds: mayExpire
+          ? fromUnits(v.number("expire_orphaned"), day, schedule?.expire_orphaned_seconds)
           : undefined,
         exclude,
         skip_freeze: readsDisks ? v.checked("skip_freeze") : undefined,
@@ -219,6 +238,7 @@ export function ScheduleDialog({ kind, schedule, only }: Props) {
       )}
       <Times when={shown.schedule} zone={schedule?.time_zone} />
       <Retention kind={kind} keep={shown.keep} managed={schedule?.managed ?? isAdmin} />
+      {mayExpire && <ExpiryField seconds={schedule?.expire_orphaned_seconds} />}
       {backups && <ProtectionField seconds={schedule?.protect_seconds} />}
       {mayTest && <RestoreTestField seconds={schedule?.test_every_seconds} />}
       {readsDisks && (

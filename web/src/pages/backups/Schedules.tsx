@@ -37,10 +37,16 @@ function retentionOf({ keep }: Schedule): string {
 }
 
 function settingsOf(schedule: Schedule): string[] {
-  const { protect_seconds: protect, test_every_seconds: test, exclude } = schedule;
+  const {
+    protect_seconds: protect,
+    test_every_seconds: test,
+    expire_orphaned_seconds: expiry,
+    exclude,
+  } = schedule;
   return [
     protect && `Protected for ${periodText(protect)}`,
     test && `Restore test every ${periodText(test)}`,
+    expiry && `Orphaned backups expire after ${periodText(expiry)}`,
     exclude?.length && `${count(exclude.length, "disk")} excluded`,
     schedule.skip_freeze && "No freeze",
   ].filter((text) => typeof text === "string");
