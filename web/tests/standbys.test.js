@@ -77,14 +77,18 @@ suite("standbys", { size: 1 }, async (it, { cluster, browser, data }) => {
       await checkScreen(page, "standbys");
     });
 
-    await it("the standby and the Protection page say which network an activation would lack", async (t) => {
+    await it("the standby and the Protection page say that an activation would lack a network", async (t) => {
       const page = await openStandby(t);
       await row(page, hostileName).getByText("ready").waitFor();
-      await page.getByRole("listitem").filter({ hasText: "public" }).first().waitFor();
+      await page
+        .getByRole("listitem")
+        .filter({ hasText: /edge.*no matching external network/ })
+        .first()
+        .waitFor();
       await checkScreen(page, "standby");
       const list = await findings(page);
       await list.getByText(/The standby of shop is \d+ minutes? old/).waitFor();
-      await list.getByText(/An activation of shop would meet .*public/).waitFor();
+      await list.getByText(/An activation of shop would meet .*no matching external network/).waitFor();
       await checkScreen(page, "protection with a standby");
     });
 
