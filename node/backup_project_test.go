@@ -2,6 +2,9 @@ package node
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -230,4 +233,24 @@ func TestRestoreProject_FromAnAdoptedTargetStopsTheOriginals(t *testing.T) {
 	r.administrator = newAdministrator(t, r.at, r.at)
 	r.becomes(server, "SHUTOFF")
 	r.act(server, `{"os-start":null}`, 409)
+}
+
+// The newest backup's manifest is damaged before a second cluster reads the target.
+func TestRestoreProject_NamesABackupThatCannotBeRead(t *testing.T) {
+	testenv.NeedPrograms(t, "qemu-img", "qemu-nbd")
+	l := newLAN(t)
+	r := l.restorer(l.first())
+	volume, manifests := r.volume(`"size":1`), filepath.Join(r.target, "backups", "*")
+	r.save("volume", volume)
+	older, _ := filepath.Glob(manifests)
+	r.save("volume", volume)
+	all, _ := filepath.Glob(manifests)
+	newest := slices.DeleteFunc(all, func(path string) bool { return slices.Contains(older, path) })[0]
+	l.must(os.WriteFile(newest, []byte("damaged"), 0o600))
+	var res map[string]clusterapi.ProjectRestore
+	r.secondSite(fmt.Sprintf(`"dir":%q`, r.target), 1).send("POST", "/cluster/v1/backup-targets/t/restore-project",
+		`{"project_restore":{"project":"admin","drill":true}}`, &res, 202)
+	if notes := fmt.Sprint(res["project_restore"].Notes); !strings.Contains(notes, "may lack newer data") {
+		t.Errorf("the notes are %s", notes)
+	}
 }

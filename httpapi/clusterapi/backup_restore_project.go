@@ -56,6 +56,7 @@ type RestoredItem struct {
 // savedProjects is a BackupRepositories that reads the description of a project from a backup.
 type savedProjects interface {
 	SavedProject(ctx context.Context, view *cluster.View, b *cluster.Backup) (*cluster.SavedProject, error)
+	Unreadable(ctx context.Context, view *cluster.View, target *cluster.BackupTarget) ([]string, error)
 }
 
 // commitTimeout limits one of the many commands of a project's restore.
@@ -156,6 +157,9 @@ func (c *backupCall) planProjectRestore(target *cluster.BackupTarget, asked *New
 		return nil, cluster.Errorf(cluster.Unsupported, "This node does not support backup targets.")
 	}
 	err = c.reachTarget(target, false, func(ctx context.Context) (err error) {
+		if req.Unreadable, err = reader.Unreadable(ctx, c.view, target); err != nil {
+			return err
+		}
 		req.Saved, err = reader.SavedProject(ctx, c.view, cmp.Or(cluster.LatestOf(req.Backups).Last(), req.Backups[0]))
 		return err
 	})

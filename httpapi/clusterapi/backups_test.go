@@ -53,6 +53,10 @@ func (r repositories) Try(_ context.Context, _ *cluster.View, t *cluster.BackupT
 }
 
 // SavedProject describes the project as it is now.
+func (repositories) Unreadable(context.Context, *cluster.View, *cluster.BackupTarget) ([]string, error) {
+	return nil, nil
+}
+
 func (repositories) SavedProject(_ context.Context, view *cluster.View, b *cluster.Backup) (*cluster.SavedProject, error) {
 	return view.DescribeProject(b.Project), nil
 }

@@ -168,8 +168,7 @@ func change[ID ~string, T any](r *projectRestore, it resource, find func(*cluste
 // removes reports whether to remove a part that the description lacks, such as "the route to 10.0.0.0/8".
 func (r *projectRestore) removes(it resource, part string) bool {
 	switch {
-	case r.scope == createsMissing:
-	case r.scope == changesSettings:
+	case r.scope <= changesSettings:
 		r.note("The %s %s keeps %s, which does not exist %s.", it.kind, it.name, part, r.origin)
 	case r.used[it.id]:
 		r.leave(it, "has "+part+", which does not exist "+r.origin)

@@ -119,7 +119,7 @@ func (r *projectRestore) changeFloatingIPs(here []*cluster.FloatingIP) {
 		next := *f
 		next.Description, next.Tags = saved.Description, saved.Tags
 		if f.Target != "" && (saved.Target == "" && r.removes(it, "its association with "+f.FixedAddress) ||
-			saved.Target != "" && (f.Target != r.portFor(saved.Target) || f.FixedAddress != saved.FixedAddress)) {
+			saved.Target != "" && (f.Target != r.portFor(saved.Target) || f.FixedAddress != cmp.Or(saved.FixedAddress, f.FixedAddress))) {
 			next.Target, next.FixedAddress = "", ""
 		}
 		change(r, it, (*cluster.View).FloatingIP, &next, &cluster.PutFloatingIP{FloatingIP: next})

@@ -17,15 +17,16 @@ const keyRestoredFrom = "restored_from"
 
 // ProjectRequest asks for the restore of a whole project.
 type ProjectRequest struct {
-	Backups  []*cluster.Backup            // of the project on one target, newest first; all can be restored
-	Damaged  []*cluster.Backup            // the others there, which cannot
-	Saved    *cluster.SavedProject        // from the last of Backups
-	As       string                       // the name of a new project; empty keeps the saved name and ID
-	Drill    bool                         // connects nothing to the outside
-	External *cluster.Network             // for gateways and floating IPs; may be nil
-	Networks map[string]cluster.NetworkID // that stand for saved ones, by their names or IDs
-	By       cluster.By
-	Silent   []cluster.NodeID // that no volume is restored on
+	Backups    []*cluster.Backup            // of the project on one target, newest first; all can be restored
+	Damaged    []*cluster.Backup            // the others there, which cannot
+	Unreadable []string                     // the manifests there of which not even the project is known
+	Saved      *cluster.SavedProject        // from the last of Backups
+	As         string                       // the name of a new project; empty keeps the saved name and ID
+	Drill      bool                         // connects nothing to the outside
+	External   *cluster.Network             // for gateways and floating IPs; may be nil
+	Networks   map[string]cluster.NetworkID // that stand for saved ones, by their names or IDs
+	By         cluster.By
+	Silent     []cluster.NodeID // that no volume is restored on
 }
 
 // ProjectResult is what the restore of a project has begun.
@@ -72,6 +73,9 @@ func Project(view *cluster.View, commit Commit, req *ProjectRequest) (*ProjectRe
 	r.view, r.commit, r.isolated, r.networks = view, commit, req.Drill, req.Networks
 	r.limited = onReadOnlyTarget(view, req.Backups[0])
 	r.chooseBackups()
+	if n := len(req.Unreadable); n > 0 {
+		r.note("The project may lack newer data, because the target has backups that cannot be read: %d, such as %.64s.", n, req.Unreadable[0])
+	}
 	if err := r.ensureOwnProject(); err != nil {
 		return nil, err
 	}

@@ -381,7 +381,7 @@ func (r *projectRestore) ensureFloatingIP(saved *cluster.FloatingIP) error {
 		}
 		return !r.unequal[it.id]
 	}
-	if target, ok := r.ports[saved.Target]; ok && f.Target == "" && adds(target, saved.Target, "its association with "+saved.FixedAddress) {
+	if target, ok := r.ports[saved.Target]; ok && f.Target == "" && adds(target, saved.Target, "its association with "+cmp.Or(saved.FixedAddress, string(target))) {
 		next := *f
 		next.Target, next.FixedAddress = target, saved.FixedAddress
 		return r.do(&cluster.PutFloatingIP{FloatingIP: next})

@@ -125,18 +125,6 @@ func (s *scanner) run(ctx context.Context, t *cluster.BackupTarget, settings tar
 	}
 }
 
-// manifestsIn returns the IDs of the manifests that the catalog has for a target.
-func manifestsIn(view *cluster.View, target *cluster.BackupTarget) map[string]bool {
-	known := map[string]bool{}
-	for b := range view.Backups(cluster.BackupQuery{Target: target.ID}) {
-		known[b.Stored.Manifest], known[b.Run.Manifest] = true, true
-	}
-	for b := range view.Backups(cluster.BackupQuery{Target: target.ID, Status: cluster.BackupDeleted}) {
-		known[b.Stored.Manifest] = true
-	}
-	return known
-}
-
 // scan adds the backups that only the target has to the catalog, and reports those of other clusters
 // that only the catalog has.
 func (s *scanner) scan(ctx context.Context, target *cluster.BackupTarget, memory *scanMemory) error {
@@ -147,7 +135,7 @@ func (s *scanner) scan(ctx context.Context, target *cluster.BackupTarget, memory
 	}
 	defer repo.Close()
 	repo.UseLockCache(memory.locks)
-	listed, known := map[string]bool{}, manifestsIn(view, target)
+	listed, known := map[string]bool{}, backups.ManifestsIn(view, target)
 	manifests, unreadable, err := repo.ListExcept(ctx, func(id string) bool {
 		listed[id] = true
 		return known[id] || memory.skips(id)
@@ -165,7 +153,7 @@ func (s *scanner) scan(ctx context.Context, target *cluster.BackupTarget, memory
 	if err := s.reportMissing(ctx, view, repo, target, listed); err != nil {
 		return err
 	}
-	known, memory.used = manifestsIn(view, target), 0
+	known, memory.used = backups.ManifestsIn(view, target), 0
 	maps.DeleteFunc(memory.refused, func(id string, _ refusal) bool {
 		return !listed[id] || known[id] || view.ManifestAbandoned(target.ID, id)
 	})
