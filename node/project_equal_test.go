@@ -297,7 +297,7 @@ func (p *tenant) restoreInPlace() {
 	got := p.reading(true)
 	names := func(text string, all reading, name string) bool {
 		for o := all[name]; o.kind != nil; o = all[o.parent] {
-			if word := cmp.Or(o.text("floating_ip_address"), o.label(), o.text("name")); word != "" && strings.Contains(text, word) {
+			if word := cmp.Or(o.text("floating_ip_address"), o.label(), o.text("name"), o.text("fixed_ips", 0, "ip_address")); word != "" && strings.Contains(text, word) {
 				return true
 			}
 		}
@@ -308,13 +308,10 @@ func (p *tenant) restoreInPlace() {
 			p.t.Errorf("the %s was added, and is gone or not listed", name)
 		}
 	}
-	for _, o := range want { // These follow from other resources, and a deleted floating IP's address may be taken.
+	for _, o := range want { // These follow from other resources.
 		tidy(o.fields, []string{"status", "dns_assignment", "trunk_details", "port_details"})
 		if o.kind.key == "server" {
-			delete(o.fields, "security_groups") // It has only their names.
-		}
-		if address := o.text("floating_ip_address"); strings.Contains(notes, address+" is now") {
-			delete(o.fields, "floating_ip_address")
+			tidy(o.fields, []string{"security_groups", "addresses"}) // They have the names of groups and networks.
 		}
 	}
 	for name, lines := range want.differences(got, includes) {
@@ -322,6 +319,9 @@ func (p *tenant) restoreInPlace() {
 		stayed := o.kind != nil && (o.kind.key == "server" || o.kind.key == "volume" || o.text("device_id") != "")
 		needs := []string{name, want[name].text("device_id"), want[name].text("port_id"), want[name].text("internal_port_id")}
 		if !stayed && !slices.ContainsFunc(needs, func(name string) bool { return names(failed, want, name) }) {
+			if len(lines) == 1 && strings.HasPrefix(lines[0], "floating_ip_address") && strings.Contains(notes, want[name].text("floating_ip_address")+" is now") {
+				continue // A deleted floating IP's address was taken.
+			}
 			p.t.Errorf("the %s is no failed item: %s", name, strings.Join(lines, "; "))
 		}
 	}

@@ -371,7 +371,7 @@ func (r *projectRestore) ensureFloatingIP(saved *cluster.FloatingIP) error {
 		}
 		note("The floating IP %s is now %s.", saved.Address, f.Address)
 	}
-	it := named("floating IP", f.Address, id)
+	it := named("floating IP", saved.Address, id)
 	// Somebody may have closed the path to a server that was here before. That server's first floating IP is a new one.
 	adds := func(target, savedTarget cluster.PortID, part string) bool {
 		isOriginal := !r.keepsIDs && target == savedTarget

@@ -42,7 +42,11 @@ func (r *projectRestore) failLostParts(b *cluster.Backup, in *cluster.Instance) 
 	why := bad("The server %s has it in the backup %s. That server exists, and stays as it is.", in.Spec.Name, b.ID)
 	for _, saved := range b.Saved.Server.Ports {
 		if !slices.Contains(in.Ports, r.ports[saved.ID]) {
-			r.fail("port", cmp.Or(saved.Name, string(saved.ID)), why)
+			name := saved.Name
+			for _, a := range saved.Addresses {
+				name = cmp.Or(name, a.Address)
+			}
+			r.fail("port", cmp.Or(name, string(saved.ID)), why)
 		}
 	}
 	for i, saved := range b.Saved.Volumes {
