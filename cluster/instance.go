@@ -33,6 +33,9 @@ type Instance struct {
 
 	Third *Replica `json:"third,omitempty"` // the copy of Replica on a third node; nil: none
 
+	Lapse        Lapse        `json:"lapse,omitzero" since:"20"`
+	FailedBuilds FailedBuilds `json:"failed_builds,omitzero" since:"20"`
+
 	Platform InstancePlatform `json:"platform,omitzero"`
 	Held     HeldHardware     `json:"held,omitzero"` // counts only while it has a node
 

@@ -19,6 +19,7 @@ func (s instanceState) saveInstance(in *Instance) {
 	in.Revision, in.Times.Updated = s.t.meta.Index, s.t.meta.Time
 	s.abandonNICActions(in)
 	s.event().announceState(in)
+	s.followProtection(in)
 	s.quota().endServerPeriod(in)
 	s.putInstance(in)
 	s.settleFirmware(in)

@@ -117,6 +117,9 @@ func (s instanceState) reportReplica(o *ReportReplica) ([]string, *Error) {
 			"The replica of instance %s has been replaced or is being resynchronized", o.ID)
 	}
 	in := old.Clone()
+	if r.State == ReplicaBuilding && o.State == ReplicaStale && s.t.allKnow(CommandSet20) {
+		s.failBuild(in, o.Note)
+	}
 	s.setReplica(in, o.State, o.Note)
 	if o.State == ReplicaBuilding {
 		in.Replica.Round++

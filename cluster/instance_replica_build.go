@@ -52,7 +52,7 @@ type ReportReplicaBuild struct {
 	Replica  uint64        `json:"replica"` // Replica.Epoch
 	Progress BuildProgress `json:"progress,omitzero"`
 
-	// Failure, if set, only becomes an event. The node then reports the replica as stale.
+	// Failure, if set, only becomes an event. It is in the logs of 0.7.0 and earlier releases.
 	Failure string `json:"failure,omitempty"`
 }
 
@@ -71,10 +71,13 @@ func (s instanceState) reportReplicaBuild(o *ReportReplicaBuild) ([]string, *Err
 		return nil, Errorf(Invalid, "The progress of the replica of instance %s is out of range", o.ID)
 	}
 	if o.Failure != "" {
-		s.event().announceInstance(old, "server.replica_failed", true, clip("The replica will be built again. Cause: "+o.Failure, maxText))
+		s.announceFailedBuild(old, o.Failure)
 		return []string{string(o.ID)}, nil
 	}
 	in, r := old.Clone(), *old.Replica
+	if in.Lapse.Since != 0 && o.Progress.Left < r.Build.Progress.Left {
+		in.Lapse.Progress = s.t.meta.Time
+	}
 	r.Build.Started, r.Build.Progress = true, o.Progress
 	in.Replica, in.Revision = &r, s.t.meta.Index
 	s.putInstance(in) // Progress is no update of the server that its users would see.

@@ -174,7 +174,7 @@ func (r *statusReport) renderFindings(row statusRow) []StatusCheck {
 	all := []StatusCheck{}
 	for _, f := range row.Findings {
 		text, detail := f.Title, f.Detail
-		if f.Kind == health.CannotFailOver {
+		if f.Kind == health.CannotFailOver || f.Kind == health.HAStalled {
 			detail = row.Failover.Why(r.view, row.server, r.admin)
 		}
 		if detail != "" {

@@ -14,6 +14,7 @@ var predicates = map[string][2]string{
 	"server.deleted":               {"is deleted"},
 	"server.error":                 {"has failed"},
 	"server.replica_failed":        {"could not get its replica"},
+	"server.unprotected":           {"was without protection"},
 	"server.scrub_failed":          {"could not be scrubbed"},
 	"server.copies_differ":         {"has copies that differ"},
 	"server.action_failed":         {"could not do what was asked"},

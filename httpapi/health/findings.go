@@ -4,9 +4,13 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 )
+
+// stallLimit is how long HA may be pending without any progress.
+const stallLimit = 5 * time.Minute
 
 // Level says how serious a finding is.
 type Level string
@@ -72,6 +76,9 @@ var (
 	InError        = kind("server_error", "servers", Problem, "In the state ERROR", showServer)
 	CannotFailOver = kind("cannot_fail_over", "failover", Problem, "HA is on, but would not work", showServer)
 	needsReplica   = kind("needs_replica", "failover", Problem, "HA is on, but a replica is missing", "")
+	unconfirmed    = kind("awaits_confirmation", "failover", Problem, "HA is off until a resize or a migration is confirmed", "kilonova server confirm SERVER")
+	HAStalled      = kind("failover_stalled", "failover", Problem, "The setup of HA has made no progress for five minutes", "kilonova cluster check")
+	buildFailed    = kind("replica_failed", "replicas", Problem, "The replica could not be built, and is tried again until the cause is removed", "kilonova cluster check")
 	copyFailed     = kind("volume_copy_failed", "volumes", Problem, "The replica of a volume could not be made", "kilonova cluster check")
 	haPending      = kind("failover_pending", "failover", Gap, "HA is still being set up", "")
 	noFailover     = kind("no_failover", "failover", Gap, "No failover", "")
@@ -130,19 +137,28 @@ func (j *Judge) findServerFaults(r *Report, in *cluster.Instance) {
 	case in.Status.VM == cluster.VMError:
 		r.add(InError, "")
 	}
+	keepsFailing := in.FailedBuilds.Count >= 2 && in.Node != ""
+	if keepsFailing {
+		r.add(buildFailed, in.FailedBuilds.Last)
+	}
 	switch f := r.Failover; {
 	case in.Node == "" || f.State == Protected: // A shelved server has no host to lose.
 	case f.State == Off:
 		r.add(noFailover, "")
+	case f.State == Pending && keepsFailing:
+	case f.State == Pending && in.Lapse.Since != 0 && j.Now.Sub(in.Lapse.Progress.Std()) > stallLimit:
+		r.add(HAStalled, "")
 	case f.State == Pending:
 		r.add(haPending, "")
 	case f.NeedsReplica:
 		r.add(needsReplica, "")
+	case f.Obstacle == Pinned && in.Status.VM == cluster.VMResized:
+		r.add(unconfirmed, "")
 	default:
 		r.add(CannotFailOver, "")
 	}
 	lacksSecond := !in.HA() && j.View.AsksReplica(in) && in.CurrentReplica() == nil
-	if in.Node != "" && (lacksSecond || j.View.AsksThird(in) && in.CurrentReplica() != nil && in.CurrentThird() == nil) {
+	if in.Node != "" && !keepsFailing && (lacksSecond || j.View.AsksThird(in) && in.CurrentReplica() != nil && in.CurrentThird() == nil) {
 		r.add(noReplica, "")
 	}
 }

@@ -58,9 +58,7 @@ func (c *replicaLink) begin(ctx context.Context) bool {
 		case notRunning(err), isPreparing(err), errors.Is(err, errQueued), c.awaitsSaving(ctx, err, true):
 			failing = time.Time{}
 		case !c.resumesStopped(err) && time.Since(failing) > beginWithin:
-			why := because("replication could not be started: %v", err)
-			c.announce(ctx, string(why))
-			c.giveUp(ctx, why)
+			c.giveUp(ctx, because("replication could not be started: %v", err))
 			return false
 		default:
 			c.log.Info("failed to start replication, will retry", "err", err)

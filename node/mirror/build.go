@@ -13,7 +13,7 @@ import (
 
 const (
 	reportEvery = 5 * time.Second
-	stallLimit  = 10 * time.Minute // a build that has its turn makes no progress
+	stallLimit  = 5 * time.Minute // a build that has its turn makes no progress
 
 	// leastProgress is more than the guest's writes in flight usually add to what is left.
 	leastProgress = 4 << 20
@@ -107,7 +107,6 @@ func (c *replicaLink) observe(ctx context.Context, left int64) error {
 		b.idle += since
 	}
 	if b.looked = now; b.idle > c.stallLimit() {
-		c.announce(ctx, errStalled.Error())
 		return errStalled
 	}
 	_, in := c.latest()
@@ -141,11 +140,6 @@ func (c *replicaLink) stallLimit() time.Duration {
 		return max(stallLimit, time.Duration(4*leastProgress/speed)*time.Second)
 	}
 	return stallLimit
-}
-
-// announce makes an event of a build that has failed.
-func (c *replicaLink) announce(ctx context.Context, why string) {
-	c.reportBuild(ctx, &cluster.ReportReplicaBuild{Failure: cluster.OneLine(why)})
 }
 
 // reportBuild does not wait long, because the worker also watches the guest's writes.
