@@ -2,6 +2,7 @@ package clusterapi_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -36,10 +37,12 @@ func TestStatus_ABuildThatFailsTwiceIsAProblem(t *testing.T) {
 }
 
 func TestStatus_HAWithoutProgressIsAProblem(t *testing.T) {
-	a := newProtectedServer(t)
-	op := &cluster.UpdateInstance{ID: webID, Metadata: &map[string]string{cluster.KeyHA: "true", cluster.KeyReplicas: "2"}}
-	if _, err := a.Propose(t.Context(), cluster.Command{Time: cluster.At(time.Now().Add(-6 * time.Minute)), Op: op}); err != nil {
-		t.Fatal(err)
-	}
-	a.codes("failover_stalled no_backup")
+	synctest.Test(t, func(t *testing.T) {
+		a := newProtectedServer(t)
+		a.as("demo", 200, "PUT /instances/web/protection", `{"protection":{"ha":true}}`)
+		time.Sleep(4 * time.Minute)
+		a.codes("failover_pending no_backup")
+		time.Sleep(2 * time.Minute)
+		a.codes("failover_stalled no_backup")
+	})
 }
