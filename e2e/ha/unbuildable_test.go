@@ -5,9 +5,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/kilonova/kilonova/e2e/internal/cloud"
-	"github.com/kilonova/kilonova/e2e/internal/harness"
 )
 
 // No other host can write to the pool of a guest that gets HA. Its status has a problem until one can, and its
