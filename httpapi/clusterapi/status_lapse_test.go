@@ -30,7 +30,7 @@ func TestStatus_ABuildThatFailsTwiceIsAProblem(t *testing.T) {
 	if s := a.codes("replica_failed no_backup"); s.OK {
 		t.Errorf("the status is %+v", s)
 	}
-	a.saysAs("admin", 200, "GET /status", "", "the disk is read-only")
+	a.saysAs("admin", 200, "GET /status", "", "The cause for web: the disk is read-only.")
 	a.buildReplica(cluster.ReplicaCurrent, "")
 	a.Must(&cluster.ProtectInstances{Node: a.Node.ID, Guards: []cluster.Protection{{ID: webID, Epoch: 1}}})
 	a.codes("no_backup")
@@ -44,5 +44,6 @@ func TestStatus_HAWithoutProgressIsAProblem(t *testing.T) {
 		a.codes("failover_pending no_backup")
 		time.Sleep(2 * time.Minute)
 		a.codes("failover_stalled no_backup")
+		a.saysAs("admin", 200, "GET /status", "", "The cause for web: its root disk is only on its node")
 	})
 }

@@ -131,6 +131,11 @@ func (r *statusReport) checkSharedStorage(rows []statusRow, objectType, code str
 func (r *statusReport) obstacleTo(kind *health.Kind, server Ref) string {
 	placer, forecasts := r.Placer.(health.ZonePlacer)
 	in, ok := r.view.Instance(cluster.InstanceID(server.ID))
+	if ok && r.admin && kind == health.BuildFailed {
+		return fmt.Sprintf(" The cause for %s: %s.", server.Name, strings.TrimSuffix(r.view.ReplaceHosts(in.FailedBuilds.Last, ""), "."))
+	} else if ok && r.admin && kind == health.HAStalled {
+		return fmt.Sprintf(" The cause for %s: %s.", server.Name, r.judge.Failover(in).Why(r.view, in, true))
+	}
 	if kind != health.StillOneZone || !r.admin || !forecasts || !ok || in.Replica == nil || in.UsableThird() != nil && in.Third.Third.Replaces {
 		return ""
 	}

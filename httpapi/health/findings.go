@@ -78,7 +78,7 @@ var (
 	needsReplica   = kind("needs_replica", "failover", Problem, "HA is on, but a replica is missing", "")
 	unconfirmed    = kind("awaits_confirmation", "failover", Problem, "HA is off until a resize or a migration is confirmed", "kilonova server confirm SERVER")
 	HAStalled      = kind("failover_stalled", "failover", Problem, "The setup of HA has made no progress for five minutes", "kilonova cluster check")
-	buildFailed    = kind("replica_failed", "replicas", Problem, "The replica could not be built, and is tried again until the cause is removed", "kilonova cluster check")
+	BuildFailed    = kind("replica_failed", "replicas", Problem, "The replica could not be built, and is tried again until the cause is removed", "kilonova cluster check")
 	copyFailed     = kind("volume_copy_failed", "volumes", Problem, "The replica of a volume could not be made", "kilonova cluster check")
 	haPending      = kind("failover_pending", "failover", Gap, "HA is still being set up", "")
 	noFailover     = kind("no_failover", "failover", Gap, "No failover", "")
@@ -139,7 +139,7 @@ func (j *Judge) findServerFaults(r *Report, in *cluster.Instance) {
 	}
 	keepsFailing := in.FailedBuilds.Count >= 2 && in.Node != ""
 	if keepsFailing {
-		r.add(buildFailed, in.FailedBuilds.Last)
+		r.add(BuildFailed, in.FailedBuilds.Last)
 	}
 	switch f := r.Failover; {
 	case in.Node == "" || f.State == Protected: // A shelved server has no host to lose.
