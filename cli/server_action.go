@@ -182,7 +182,8 @@ func actOn(ctx context.Context, s *gophercloud.ServiceClient, id string, body ma
 }
 
 const revertHelp = `Reverts the resize or migration of servers. A server's own disks return to their state from before the
-move, and its volumes keep their writes.
+move, and its volumes keep their writes. A server with a replica keeps all its data, and only returns
+to its former size and node.
 
 A volume also returns to that state if its file at the destination is lost, its pool there has failed, or
 that host is confirmed dead. That file is set aside for "kilonova volume recover".`

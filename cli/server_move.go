@@ -40,7 +40,7 @@ func newResizeCommand(f *cloudFlags) *cobra.Command {
 	})
 	cmd.Long = `Changes the flavor of a server, on the same node or another one. The server is shut down during the
 resize. It then runs with the new flavor and waits for "kilonova server confirm" or
-"kilonova server revert". Its old disk is kept until then.
+"kilonova server revert". Its old disk is kept until then, unless the server has a replica.
 
 If the cluster allows custom sizes, --vcpus, --ram and --disk change single values. Without --flavor,
 the server keeps its other values and its extra specs.

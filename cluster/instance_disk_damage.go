@@ -79,7 +79,7 @@ func (s instanceState) reportDiskDamage(o *ReportDiskDamage) ([]string, *Error) 
 	if o.Unmirrored && in.CurrentReplica() != nil {
 		s.setReplica(in, ReplicaStale, "a disk error has interrupted the mirror")
 	}
-	if !d.Changed && in.HA() && in.CurrentReplica() != nil && s.t.stays(in) == "" && in.Mode.Await == "" && in.Mode.Restore == "" {
+	if arrives := in.Arrived() && in.Op.Step == StepFinishing; !d.Changed && (in.HA() || arrives) && in.CurrentReplica() != nil && s.t.stays(in) == "" && in.Mode.Await == "" && in.Mode.Restore == "" {
 		s.restartElsewhere(in, By{}, true)
 		return []string{string(o.ID)}, nil
 	}
@@ -102,7 +102,7 @@ func (s instanceState) loseDamagedVolume(in *Instance, id VolumeID, why string) 
 }
 
 func (s instanceState) reportReplicaDamage(in *Instance, o *ReportDiskDamage) ([]string, *Error) {
-	if r := in.CurrentReplica(); r == nil || r.Node != o.Node || r.Epoch != o.Replica || in.Op != nil {
+	if r := in.CurrentReplica(); r == nil || r.Node != o.Node || r.Epoch != o.Replica || in.withoutWait().Op != nil {
 		return nil, Errorf(Stale, "Instance %s, or its replica, was changed in the meantime", o.ID)
 	}
 	s.outdateDamaged(in, o.Node, o.Note)
@@ -128,7 +128,7 @@ func (s instanceState) outdateDamaged(in *Instance, node NodeID, why string) {
 
 // betweenNodes reports whether the other end of the instance's move may have its guest or its disks.
 func (i *Instance) betweenNodes() bool {
-	if i.Op == nil {
+	if i.Op == nil || i.Arrived() {
 		return false
 	}
 	switch i.Op.Step {
@@ -193,7 +193,7 @@ func (s instanceState) outdateReplicasOf(v *Volume, state ReplicaState) {
 	for _, a := range v.Attachments {
 		old, _ := lookup(&s.t.instances, a.Instance)
 		_, copied := old.Replica.Copy(v.ID)
-		if copied && v.File.LostAt != 0 && old.Op == nil && (old.Replica.State == state || old.Replica.State == ReplicaBuilding) {
+		if copied && v.File.LostAt != 0 && old.withoutWait().Op == nil && (old.Replica.State == state || old.Replica.State == ReplicaBuilding) {
 			in := old.Clone()
 			why := "volume " + string(v.ID) + " is a copy of a lost file"
 			if in.Third != nil && in.Third.State != ReplicaStale { // It was written from the replica.

@@ -88,7 +88,8 @@ func (i *Instance) FirmwareEpoch() uint64 {
 // root disk that it left.
 func (i *Instance) revertible() bool {
 	op := i.Op
-	return op != nil && (op.Kind == OpResize || op.Kind == OpMigrate) && i.Epoch == op.Move.Epoch && !i.Spec.Boot.Volume
+	return op != nil && (op.Kind == OpResize || op.Kind == OpMigrate) && i.Epoch == op.Move.Epoch && !i.Spec.Boot.Volume &&
+		!op.Move.InPlace && !i.Arrived()
 }
 
 func (s instanceState) putFirmware(r *firmwareRecord) { s.t.firmware.Set(r.Instance, r) }

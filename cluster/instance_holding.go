@@ -16,6 +16,9 @@ func (v *View) Holdings(in *Instance) []Holding {
 		return Holding{node, in.Spec.sizeAs(f), claim, source}
 	}
 	if other, _ := in.held(); other != "" {
+		if _, size, ok := in.heldWithoutDisks(in.Spec.sizeAs); ok {
+			return []Holding{{Node: other, Size: size, Source: true}, holding(in.Node, &in.Spec.Flavor, in.Held.Epoch, false)}
+		}
 		m := in.Op.Move
 		return []Holding{holding(m.From, &m.Was, in.Op.WasHeld.Epoch, true), holding(m.To, &m.Flavor, m.Epoch, false)}
 	}

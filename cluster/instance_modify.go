@@ -152,7 +152,7 @@ func (s instanceState) resetInstance(o *ResetInstance) ([]string, *Error) {
 	case old.Op != nil && old.Op.Step == StepAsking:
 		return nil, Errorf(Conflict,
 			"Instance %s was being migrated, and the destination has not yet reported whether the guest arrived", o.ID)
-	case old.Op != nil && old.Op.Step == StepWaiting && s.t.isDead(old.Node): // its disks at the source would go
+	case old.Op != nil && old.Op.Step == StepWaiting && !old.Arrived() && s.t.isDead(old.Node): // its disks at the source would go
 		return nil, Errorf(Conflict,
 			"Instance %s was moved to a node that is dead: revert the move or remove "+
 				"the node to return to its previous disks", o.ID)

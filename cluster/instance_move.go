@@ -25,6 +25,9 @@ func (s instanceState) beginMove(o *BeginMove) ([]string, *Error) {
 			old, err = lost, s.t.checkStartsFrom(lost, root)
 		}
 	}
+	if waits, ok := s.t.instances.Get(o.ID); ok && o.What == OpEvacuate && waits.Arrived() && waits.Status.VM == VMResized {
+		old, err = waits, nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -176,12 +179,9 @@ func (s instanceState) placeMove(o *PlaceMove) ([]string, *Error) {
 		s.saveInstance(in)
 		return []string{string(in.ID)}, nil
 	}
-	m.Swap = s.t.swapNode(in) == o.Node
-	if err := s.acceptsMove(in, o.Node, replica); err != nil {
+	if err := s.claimDestination(in, o.Node, replica); err != nil {
 		return nil, err
 	}
-	m.To, m.Epoch = o.Node, in.newEpoch()
-	s.claimHardware(in, &m.Flavor, m.To, m.Epoch)
 	in.Placement = &o.Explanation
 	switch {
 	case in.Op.Kind == OpEvacuate:
@@ -189,15 +189,35 @@ func (s instanceState) placeMove(o *PlaceMove) ([]string, *Error) {
 	case in.Op.Kind == OpLive:
 		s.step(in, StepMigrating)
 	case in.Wanted == WantOff && in.Status.Power == PowerShutdown:
-		in.Status.Task = TaskResizeMoving
-		s.step(in, StepCopying)
+		in.setMoveTask(TaskResizeMoving)
+		s.afterStop(in)
 	default:
-		in.Status.Task = TaskResizeMoving
+		in.setMoveTask(TaskResizeMoving)
 		in.Generation++ // a report that it was off before says nothing about whether it is now
 		s.step(in, StepStopping)
 	}
 	s.saveInstance(in)
 	return []string{string(in.ID)}, nil
+}
+
+// claimDestination gives a move the node, unless that cannot take the instance. failover is the replica there from which
+// an evacuation goes on.
+func (s instanceState) claimDestination(in *Instance, node NodeID, failover *Replica) *Error {
+	m := in.Op.Move
+	if back, held := in.held(); back != "" { // What was kept for a revert counts as free.
+		s.allocate(back, Resources{}.Sub(held))
+		defer s.allocate(back, held)
+	}
+	if node == in.Node && s.t.mayResizeInPlace(in) {
+		return s.placeInPlace(in)
+	}
+	m.Swap = s.t.swapNode(in) == node
+	if err := s.acceptsMove(in, node, failover); err != nil {
+		return err
+	}
+	m.To, m.Epoch = node, in.newEpoch()
+	s.claimHardware(in, &m.Flavor, m.To, m.Epoch)
+	return nil
 }
 
 // takeIn makes an evacuated instance its new node's, with the replica's disks if there is one. answers: its old node is heard of, and has to clear first.
@@ -306,25 +326,9 @@ func (s instanceState) advance(in *Instance) {
 			s.stoppedToCapture(in)
 			return
 		}
-		s.beginCopying(in)
+		s.afterStop(in)
 	case StepCopying:
-		if err := s.checkRootExtension(in, &op.Move.Flavor, op.Move.To); err != nil && op.Kind == OpResize {
-			s.failOperation(in, clip("The root volume cannot be extended: "+err.Message, maxText))
-			return
-		}
-		was := *in
-		if s.t.allKnow(commandSet18) {
-			in.Op.Move.Left = TimelinePoint{Time: s.t.meta.Time, Index: s.t.meta.Index}
-		}
-		s.arriveWithDisks(in)
-		if op.Kind == OpResize {
-			s.extendRoot(in)
-		}
-		s.node().protectNext(in, &was)
-		in.Generation++
-		in.Status.Task = TaskResizeFinish
-		s.step(in, StepFinishing)
-		s.beginEvent(in, "compute_finish_resize")
+		s.finishMove(in)
 	case StepFinishing:
 		s.endActions(in, resultSuccess, "")
 		in.Status.Task = TaskNone
@@ -332,15 +336,9 @@ func (s instanceState) advance(in *Instance) {
 			s.settleMove(in, MigrationCompleted)
 			return
 		}
-		in.Status.VM = VMResized
-		s.step(in, StepWaiting)
+		s.awaitConfirmation(in)
 	case StepReverting:
-		status := MigrationReverted
-		if op.Failure != "" {
-			status = MigrationError
-			s.endActions(in, resultError, op.Failure)
-		}
-		s.settleMove(in, status)
+		s.settleRevert(in)
 	case StepMigrating, StepAsking:
 		if op.Move.To == "" { // it went to a node that was removed, and what it left is here
 			s.failOperation(in, destinationRemoved)

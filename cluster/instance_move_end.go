@@ -12,7 +12,11 @@ func (s instanceState) endMove(o *EndMove) ([]string, *Error) {
 	if old.Op == nil || old.Op.Step != StepWaiting || o.Operation != "" && old.Op.ID != o.Operation {
 		return nil, Errorf(Conflict, "Instance %s has not been resized.", o.ID)
 	}
-	if _, there := s.t.nodes.Get(old.Op.Move.From); there && o.Revert {
+	if old.Arrived() && o.Revert {
+		if err := s.t.checkWayBack(old); err != nil {
+			return nil, err
+		}
+	} else if _, there := s.t.nodes.Get(old.Op.Move.From); there && o.Revert {
 		s.volume().resumeStrandedFiles(old)
 		if err := s.volume().volumesReach(old, old.Op.Move.From, nil); err != nil { // one that was attached since
 			return nil, err
@@ -20,9 +24,14 @@ func (s instanceState) endMove(o *EndMove) ([]string, *Error) {
 	}
 	in := old.Clone()
 	s.began(in, t, o.By)
-	if o.Revert {
+	switch {
+	case in.Arrived() && o.Revert:
+		s.moveBack(in)
+	case in.Arrived():
+		s.settleMove(in, MigrationConfirmed)
+	case o.Revert:
 		s.revert(in)
-	} else {
+	default:
 		m := in.Op.Move
 		s.keepSource(in, in.Op)
 		s.settleMove(in, MigrationConfirmed)

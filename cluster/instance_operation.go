@@ -37,6 +37,7 @@ type OperationStep string
 const (
 	StepPlacing   OperationStep = "placing"   // leader: finds the destination
 	StepStopping  OperationStep = "stopping"  // source: powers the guest off
+	StepSyncing   OperationStep = "syncing"   // source: checks that the stopped guest's disks equal their replica
 	StepCopying   OperationStep = "copying"   // destination: fetches images and disks
 	StepFinishing OperationStep = "finishing" // destination, where the instance is by now: builds, and starts what ran
 	StepWaiting   OperationStep = "waiting"   // user: confirms or reverts
@@ -70,6 +71,19 @@ type Move struct {
 	// Swap means that the destination holds the instance's current replica, and uses its files as the
 	// disks.
 	Swap bool `json:"swap,omitempty"`
+
+	// Equal means that the disks of the stopped guest were found to equal the replica of a swap.
+	Equal bool `json:"equal,omitempty"`
+
+	// InPlace means that a resize keeps the instance's node, epoch and disks.
+	InPlace bool `json:"in_place,omitempty"`
+
+	// Origin is the source of a move that has left no disks there. From, WasEpoch and WasDisk then describe
+	// the destination. See Instance.Arrived.
+	Origin NodeID `json:"origin,omitempty"`
+
+	// Back is the destination of a move that reverts such a move.
+	Back NodeID `json:"back,omitempty"`
 
 	// SourceRuns means that an evacuation leaves a living node because of its disks. The guest may run there
 	// until that node has removed it, or is confirmed as dead.
@@ -151,7 +165,7 @@ func migrationStatus(kind OperationKind, step OperationStep) string {
 	switch step {
 	case StepPlacing, StepStopping, StepAsking:
 		return "pre-migrating"
-	case StepCopying:
+	case StepSyncing, StepCopying:
 		return "migrating"
 	case StepFinishing:
 		return "post-migrating"
@@ -170,7 +184,7 @@ func (i *Instance) Executor() NodeID {
 	switch i.Op.Step {
 	case StepCopying, StepAsking:
 		return i.Op.Move.To
-	case StepStopping, StepFinishing, StepReverting, StepMigrating, StepCapturing:
+	case StepStopping, StepSyncing, StepFinishing, StepReverting, StepMigrating, StepCapturing:
 		return i.Node
 	}
 	return ""
@@ -184,9 +198,12 @@ func (i *Instance) Desired() (wanted Power, hold bool) {
 		return i.Wanted, i.Mode.Await != "" || i.Refused() || i.Mode.Restore != "" || i.stoppedByDamage() && i.Status.Task == TaskNone
 	}
 	switch i.Op.Step {
-	case StepStopping, StepCopying:
+	case StepStopping, StepSyncing, StepCopying:
 		return WantOff, false
 	case StepPlacing:
+		if i.Op.Failure != "" { // Its guest could not be started here, and goes back.
+			return WantOff, false
+		}
 		// The operator's word is that the node is dead. If it comes back, it does not start what is about to be built elsewhere.
 		return i.Wanted, i.Op.Kind == OpEvacuate
 	case StepMigrating, StepAsking:
@@ -203,6 +220,9 @@ func (i *Instance) Desired() (wanted Power, hold bool) {
 func (i *Instance) held() (NodeID, Resources) {
 	if i.Op == nil || i.Op.Move == nil || i.Wanted == WantDeleted {
 		return "", Resources{}
+	}
+	if node, r, ok := i.heldWithoutDisks(i.Spec.resourcesAs); ok {
+		return node, r
 	}
 	m := i.Op.Move
 	switch i.Op.Step {

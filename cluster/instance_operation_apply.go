@@ -17,6 +17,9 @@ func (s instanceState) advanceOperation(o *AdvanceOperation) ([]string, *Error) 
 		in.Status.Progress = o.Progress.percent()
 	}
 	switch {
+	case o.Done && in.Op.Step == StepSyncing:
+		in.Op.Move.Equal = o.Equal && in.CurrentReplica() != nil
+		s.beginCopying(in)
 	case o.Done:
 		s.advance(in)
 	case in.Op.Step == StepAsking && (o.Cancelled || o.Error != ""):
@@ -84,6 +87,10 @@ func (s instanceState) cancelOperation(in *Instance, why, status string) {
 		s.uncaptured(in)
 		return
 	}
+	if in.Arrived() {
+		s.stayAtDestination(in, status)
+		return
+	}
 	m := op.Move
 	s.abandonSwap(in)
 	switch op.Step {
@@ -122,11 +129,14 @@ func (s instanceState) cancelOperation(in *Instance, why, status string) {
 		in.Status.Fault = &Fault{Code: faultCode, Message: why, Created: s.t.meta.Time}
 		return
 	}
+	if m.Back != "" && !in.Mode.Error {
+		in.Status.VM = in.resting()
+	}
 	switch {
 	case in.Wanted != WantOn:
-	case op.Step == StepCopying:
+	case op.Step == StepSyncing, op.Step == StepCopying:
 		s.powerOnAgain(in)
-	case op.Step == StepStopping:
+	case op.Step == StepStopping, m.Back != "":
 		s.keepOn(in)
 	}
 }
@@ -160,14 +170,17 @@ func (s instanceState) recordMove(in *Instance, op *Operation, status string, us
 	m := op.Move
 	r := Migration{
 		ID: op.ID, Number: op.Number, Instance: in.ID, Project: project, User: user, Kind: op.Kind, Status: status, Step: op.Step,
-		From: m.From, To: m.To, OldFlavor: m.Was.ID, NewFlavor: m.Flavor.ID, Created: op.Began, Updated: s.t.meta.Time, Progress: m.Progress,
+		From: cmp.Or(m.Origin, m.From), To: m.To, OldFlavor: m.Was.ID, NewFlavor: m.Flavor.ID, Created: op.Began, Updated: s.t.meta.Time, Progress: m.Progress,
 	}
 	if old, ok := s.t.migrations.Get(migrationKey(&r)); ok {
 		r.User, r.Project = old.User, old.Project
 		r.From = cmp.Or(r.From, old.From)
+		if m.Back != "" { // The record is of the move that is being reverted.
+			r.From, r.To, r.OldFlavor, r.NewFlavor, r.Step = old.From, old.To, old.OldFlavor, old.NewFlavor, StepReverting
+		}
 	}
 	if status == "" {
-		r.Status = migrationStatus(op.Kind, op.Step)
+		r.Status = migrationStatus(op.Kind, r.Step)
 	}
 	s.event().announceMove(in, op, &r)
 	s.putMigration(&r)
@@ -182,14 +195,18 @@ const destinationRemoved = "The destination was removed from the cluster."
 func (s instanceState) withdrawOperations(node NodeID) {
 	var touched []*Instance
 	for id := range values(&s.t.operations) {
-		if in, ok := s.t.instances.Get(id); ok && in.Op.Move != nil && (in.Op.Move.From == node || in.Op.Move.To == node) {
-			touched = append(touched, in)
+		if in, ok := s.t.instances.Get(id); ok && in.Op.Move != nil {
+			if back, _ := in.wayBack(); back == node || in.Op.Move.From == node || in.Op.Move.To == node {
+				touched = append(touched, in)
+			}
 		}
 	}
 	for _, old := range touched {
 		in := old.Clone()
 		m := in.Op.Move
 		switch {
+		case m.From != node && m.To != node:
+			s.withdrawWayBack(in)
 		case in.Op.Step == StepMigrating || in.Op.Step == StepAsking:
 			s.withdrawFlight(in, node)
 		case in.Node == node && m.From != node && in.Op.Kind != OpEvacuate: // what it was is at its source still
@@ -255,9 +272,9 @@ func (s instanceState) entombEverywhere(in *Instance) {
 	s.dropThird(in)
 	through := max(in.Epoch, in.Epochs.Given)
 	here := in.Resources()
-	switch node, r := in.held(); node {
-	case "":
-	case in.Node:
+	switch node, r := in.held(); {
+	case node == "", in.Arrived(), in.Op.Step == StepPlacing, in.Op.Move.InPlace: // The move has nothing there.
+	case node == in.Node:
 		here = here.Add(r)
 	default:
 		s.entomb(in, node, through, 0, r)

@@ -231,7 +231,7 @@ func (s instanceState) setAsideOfVolume(old, v *Volume) {
 		note += ", and was reported as lost"
 	}
 	s.setAsideVolume(old.File.Node, old.copyAt(old.File.Place), cmp.Or(old.wrongSince(), s.t.meta.Time), note)
-	if c := old.File.Copy; c.Node != "" {
+	if c := old.File.Copy; c.Node != "" && (old.Join != JoinCopied || !s.t.mirrored(v)) { // Otherwise it is the replica's file now.
 		file := old.copyAt(c.Place)
 		file.SizeGiB = c.SizeGiB
 		s.setAsideVolume(c.Node, file, cmp.Or(c.Old, s.t.meta.Time), "it was the volume's second copy")

@@ -29,6 +29,7 @@ type Replica struct {
 	Repair ReplicaRepair `json:"repair,omitzero"`
 
 	Changes  uint64 `json:"changes,omitempty"`  // counts the changes of Volumes under the running guest
+	Moves    uint64 `json:"moves,omitempty"`    // counts the disks that have moved to another pool with it
 	Changing bool   `json:"changing,omitempty"` // it has not been current since the last of them
 
 	// Behind means that it has missed writes, so that further ones make it inconsistent until it is
@@ -36,8 +37,8 @@ type Replica struct {
 	Behind   bool   `json:"behind,omitempty"`
 	Recovers uint64 `json:"recovers,omitempty"` // see Instance.RecoversFrom
 
-	// Restored means that a rollback wrote it and the disks from one snapshot, and that no guest has
-	// been started on them yet. The guest from before the rollback may still be running.
+	// Restored means that it equals the disks, because a rollback wrote both from one snapshot or a stopped guest
+	// has swapped, and that their node has not recorded that yet. The guest from before a rollback may still be running.
 	Restored bool `json:"restored,omitempty"`
 
 	Build   ReplicaBuild `json:"build,omitzero"`
@@ -153,7 +154,7 @@ func (r *Replica) Anew() bool {
 func (v *View) SpareReplica(in *Instance) bool { return tablesOf(v).spareReplica(in) }
 
 func (t *tables) spareReplica(in *Instance) bool {
-	return in.Replica != nil && in.Replica.State == ReplicaStale && in.Op == nil && in.RecoversFrom() == 0 && (!t.asksReplica(in) || in.Mode.away() || t.barred(in))
+	return in.Replica != nil && in.Replica.State == ReplicaStale && in.withoutWait().Op == nil && in.RecoversFrom() == 0 && (!t.asksReplica(in) || in.Mode.away() || t.barred(in))
 }
 
 // RoomGiB returns the disk space that the replica reserves on its node, including its volumes.

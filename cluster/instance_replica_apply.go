@@ -162,7 +162,7 @@ func (s instanceState) ageReplica(in *Instance) {
 		s.setReplica(in, ReplicaStale, "the guest's saved memory is only on its node")
 	case r.Repair.Unstarted && (in.Wanted != WantOn || !in.finishesFailover()):
 		s.setReplica(in, ReplicaStale, "the server was not started after its failover")
-	case r.State == ReplicaBuilding && in.Op == nil && s.t.lostVolumeOf(in) != nil:
+	case r.State == ReplicaBuilding && in.withoutWait().Op == nil && s.t.lostVolumeOf(in) != nil:
 		s.setReplica(in, ReplicaStale, "a volume of the server is lost")
 	case r.Of != in.Epoch:
 		s.setReplica(in, ReplicaStale, "the server's disks were replaced")

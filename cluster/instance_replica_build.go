@@ -87,6 +87,7 @@ func (s instanceState) reportReplicaBuild(o *ReportReplicaBuild) ([]string, *Err
 // DisksAtRest reports whether the instance is stopped, and nothing is about to start it or to change
 // its disks.
 func (i *Instance) DisksAtRest() bool {
+	i = i.withoutWait()
 	return i.rests() && i.Status.VM == VMStopped && i.Mode.Await == "" && i.RecoversFrom() == 0
 }
 
@@ -102,7 +103,7 @@ func (t *tables) uncopied(in *Instance) string {
 	if why := t.lacks(in, FeatureReplicas); why != "" {
 		return why
 	}
-	switch why := in.uncopied(); {
+	switch why := in.withoutWait().uncopied(); {
 	case why != notRunningNote || !t.allKnow(commandSet16):
 		return why
 	case in.DisksAtRest():

@@ -8,7 +8,7 @@ import "slices"
 func (s instanceState) followVolumes(old *Instance, why string) (ok bool) {
 	r := *old.Replica
 	if !s.t.allKnow(commandSet15) || !r.Whole || r.Round == 0 || r.State != ReplicaCurrent && !r.Changing ||
-		r.Restored || old.uncopied() != "" || !s.t.mirrors(old) || s.t.barred(old) {
+		r.Restored || s.t.switchesDisk(old.ID) || old.withoutWait().uncopied() != "" || !s.t.mirrors(old) || s.t.barred(old) {
 		return false
 	}
 	kept, dropped := s.t.splitCopies(old)
@@ -32,7 +32,8 @@ func (s instanceState) followVolumes(old *Instance, why string) (ok bool) {
 	}
 	for _, v := range added {
 		v = v.Clone()
-		r.Volumes = append(r.Volumes, ReplicaVolume{ID: v.ID, Place: v.newPlace(), SizeGiB: v.File.SizeGiB, Slot: r.freeSlot(), New: true, Storage: v.Traits.Storage})
+		r.Volumes = append(r.Volumes, ReplicaVolume{ID: v.ID, Place: v.newPlace(), SizeGiB: v.File.SizeGiB, Slot: r.freeSlot(), New: true,
+			Copied: v.joinsFrom(r.Node), Storage: v.Traits.Storage})
 		v.Revision = s.t.meta.Index
 		s.volume().putVolume(v)
 	}
@@ -85,7 +86,7 @@ func (r *Replica) endChanges() {
 	}
 	r.Changing, r.Volumes = false, slices.Clone(r.Volumes)
 	for i := range r.Volumes {
-		r.Volumes[i].New = false
+		r.Volumes[i].New, r.Volumes[i].Copied = false, false
 	}
 }
 
@@ -94,7 +95,7 @@ func (r *Replica) endChanges() {
 func (v *View) ReplicaAwaitsVolume(in *Instance) bool { return tablesOf(v).awaitsVolume(in) }
 
 func (t *tables) awaitsVolume(in *Instance) bool {
-	return in.Replica != nil && in.Replica.Changing && t.misses(in) != "" || t.awaitsGrowth(in)
+	return in.Replica != nil && in.Replica.Changing && t.misses(in) != "" || t.awaitsGrowth(in) || t.switchesDisk(in.ID)
 }
 
 // mirrorsDuringOp reports whether the instance's operation leaves its mirrors running.

@@ -8,7 +8,10 @@ import "slices"
 func (s instanceState) growReplica(in *Instance) bool {
 	old := in.Replica
 	if !s.t.allKnow(commandSet16) || !old.Whole || old.Round == 0 || old.State != ReplicaCurrent && !old.Growing ||
-		old.Restored || !s.t.mirrors(in) || s.t.uncopied(in) != "" {
+		!s.t.mirrors(in) {
+		return false
+	}
+	if resizes := in.Arrived() && in.Op.Step == StepFinishing; !resizes && (old.Restored || s.t.uncopied(in) != "") {
 		return false
 	}
 	r := *old
@@ -27,6 +30,7 @@ func (s instanceState) growReplica(in *Instance) bool {
 	s.setReplica(in, ReplicaBuilding, "a disk is being extended") // The kept copy has the old sizes.
 	next := in.Replica
 	next.Growing, next.DiskGiB, next.Volumes, next.Changes = true, r.DiskGiB, r.Volumes, r.Changes+1
+	next.Restored = old.Restored
 	return true
 }
 

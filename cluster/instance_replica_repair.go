@@ -38,11 +38,17 @@ const (
 	RepairBegun    RepairStep = "begun"    // sets Pending and clears Unstarted, before the guest starts
 	RepairMerged   RepairStep = "merged"   // clears Former
 	RepairDone     RepairStep = "done"     // clears Pending
+
+	RepairStopped RepairStep = "stopped" // clears Replica.Restored, after the node has recorded a clean stop
 )
 
 // reportRepair applies a ReportReplica that has a step. It changes neither the state nor the round.
 func (s instanceState) reportRepair(old *Instance, o *ReportReplica) ([]string, *Error) {
-	if err := oneOf("The step of a repair", o.Repair, RepairRecorded, RepairBegun, RepairMerged, RepairDone); err != nil {
+	steps := []RepairStep{RepairRecorded, RepairBegun, RepairMerged, RepairDone}
+	if s.t.allKnow(CommandSet20) {
+		steps = append(steps, RepairStopped)
+	}
+	if err := oneOf("The step of a repair", o.Repair, steps...); err != nil {
 		return nil, err
 	}
 	r := *old.Replica
@@ -56,6 +62,8 @@ func (s instanceState) reportRepair(old *Instance, o *ReportReplica) ([]string, 
 		valid, repair.Former = valid && !repair.Unstarted, 0
 	case RepairDone:
 		valid, repair.Pending = valid && repair.Former == 0, false
+	case RepairStopped:
+		r.Restored = false
 	}
 	if !valid {
 		return nil, Errorf(Stale, "The repair of the replica of instance %s is at another step", o.ID)

@@ -20,8 +20,7 @@ func (t *tables) swapNode(in *Instance) NodeID {
 	if _, pending := t.tombstones.Get(nodeKey(r.Node, in.ID)); pending || in.CopiesDiffer() || t.replicaIsUnchecked(in) {
 		return ""
 	}
-	// A paused guest is not resumed by its migration, so its destination never takes over the files.
-	if in.Op.Kind == OpLive && in.Wanted != WantOn {
+	if in.Op.Kind == OpLive && in.Wanted != WantOn && !t.allKnow(CommandSet20) {
 		return ""
 	}
 	return r.Node
@@ -33,13 +32,19 @@ func (i *Instance) usesNode(node NodeID) bool {
 }
 
 // mirrorsDuringMove reports whether the instance's operation leaves its mirrors running: a move that
-// has no destination yet, or a swap until the guest has stopped on the source.
+// has no destination yet, a swap for as long as the replica has all writes, and a move that leaves no disks behind.
 func (t *tables) mirrorsDuringMove(in *Instance) bool {
 	op := in.Op
 	if op == nil || op.Move == nil || op.Kind == OpEvacuate || !t.allKnow(commandSet15) {
 		return false
 	}
-	return op.Step == StepPlacing || in.Swaps() && (op.Step == StepStopping || op.Step == StepMigrating)
+	switch op.Step {
+	case StepStopping, StepSyncing, StepMigrating:
+		return in.Swaps() || op.Move.InPlace
+	case StepCopying:
+		return op.Move.Equal
+	}
+	return op.Step == StepPlacing || in.Arrived()
 }
 
 // acceptsMove checks that a node can take a moving instance. In a swap, the space that the replica
@@ -48,6 +53,8 @@ func (s instanceState) acceptsMove(in *Instance, node NodeID, failover *Replica)
 	room, accepts := in.Spec.resourcesAs(&in.Op.Move.Flavor), s.accepts
 	if failover != nil {
 		room.DiskGiB -= failover.DiskGiB // it has that already, and that of its volumes
+	}
+	if failover != nil || in.Op.Move.Back != "" {
 		accepts = s.keepsOn
 	}
 	if in.Op.Move.Swap {
@@ -113,30 +120,40 @@ func (s instanceState) arriveWithDisks(in *Instance) {
 func (s instanceState) completeMigration(in *Instance) {
 	m := in.Op.Move
 	swapped := in.Swaps() && in.Op.Step == StepMigrating
-	var volumes []ReplicaVolume
-	for _, v := range s.volume().volumesOf(in.ID) {
-		if in.takesAlong(v) {
-			former, _ := in.Replica.Copy(v.ID) // The destination's mirrors use its socket.
-			volumes = append(volumes, ReplicaVolume{ID: v.ID, Place: v.File.Place, SizeGiB: v.File.SizeGiB, Slot: former.Slot, Storage: v.Traits.Storage})
-		}
-	}
+	r := s.sourceAsReplica(in)
 	s.arriveWithDisks(in)
 	s.keepSource(in, in.Op)
 	s.settleMove(in, MigrationCompleted)
-	room := in.Resources()
 	if !swapped {
-		s.leaveSource(in, m, room)
+		s.leaveSource(in, m, in.Resources())
 		return
 	}
-	for _, c := range volumes {
+	r.State, r.Behind = ReplicaBuilding, s.t.allKnow(commandSet16)
+	s.adoptSource(in, m, r, in.Resources())
+}
+
+// sourceAsReplica describes the files that an instance is about to leave in a swap.
+func (s instanceState) sourceAsReplica(in *Instance) *Replica {
+	m := in.Op.Move
+	r := &Replica{Node: m.From, Epoch: m.WasDisk, Since: s.t.meta.Time, Note: "the server swapped roles with its replica", Whole: true, Round: 2}
+	for _, v := range s.volume().volumesOf(in.ID) {
+		if in.takesAlong(v) {
+			former, _ := in.Replica.Copy(v.ID) // The destination's mirrors use its socket.
+			r.Volumes = append(r.Volumes, ReplicaVolume{ID: v.ID, Place: v.File.Place, SizeGiB: v.File.SizeGiB, Slot: former.Slot, Storage: v.Traits.Storage})
+		}
+	}
+	return r
+}
+
+// adoptSource makes those files the replica of the instance, which has arrived. room is what it took on the source.
+func (s instanceState) adoptSource(in *Instance, m *Move, r *Replica, room Resources) {
+	for _, c := range r.Volumes {
 		if file, ok := s.t.orphanedFiles.Get(orphanedFileKey(&OrphanedFile{Volume: c.ID, Node: m.From, Place: c.Place})); ok {
 			s.volume().dropOrphanedFile(file)
 		}
 	}
-	in.Replica = &Replica{Node: m.From, Epoch: m.WasDisk, Of: in.Epoch, DiskGiB: room.DiskGiB, State: ReplicaBuilding,
-		Since: s.t.meta.Time, Note: "the server swapped roles with its replica", Whole: true, Round: 2, Volumes: volumes,
-		Behind: s.t.allKnow(commandSet16)}
-	room.DiskGiB = 0
+	r.Of, r.DiskGiB, room.DiskGiB = in.Epoch, room.DiskGiB, 0
+	in.Replica = r
 	s.entomb(in, m.From, m.WasEpoch, 0, room)
 }
 

@@ -15,6 +15,9 @@ type ReplicaVolume struct {
 	Slot    int      `json:"slot,omitempty"` // see Replica.SlotOf
 	New     bool     `json:"new,omitempty"`  // it was added under the running guest, and is being filled
 
+	// Copied means that the second copy of a New volume is on the replica's node, and lacks only what the guest has written.
+	Copied bool `json:"copied,omitempty"`
+
 	Storage PoolRef `json:"storage,omitempty"` // as VolumeTraits.Storage
 }
 
@@ -119,7 +122,7 @@ func (t *tables) uncopiedVolume(in *Instance) string {
 func (t *tables) misses(in *Instance) string {
 	n := 0
 	for v := range t.local(in.ID) {
-		if in.rests() && t.partedFrom(v, in) {
+		if v.AwaitsCopy() || in.rests() && t.partedFrom(v, in) {
 			continue
 		}
 		c, ok := in.Replica.Copy(v.ID)

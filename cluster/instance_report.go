@@ -62,7 +62,7 @@ func (s instanceState) report(node NodeID, r *InstanceReport) bool {
 	case v.advance:
 		s.advance(c)
 	case in.Op != nil && v.result != "":
-		s.failOperation(c, v.why)
+		s.failStep(c, v.why)
 	case v.result != "":
 		s.endActions(c, v.result, v.why)
 	}

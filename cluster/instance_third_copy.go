@@ -96,9 +96,12 @@ func (t *tables) asksThird(in *Instance) bool { return in.Spec.AsksThird() && t.
 func (v *View) MayPlaceThird(in *Instance) bool { return tablesOf(v).mayPlaceThird(in) }
 
 func (t *tables) mayPlaceThird(in *Instance) bool {
-	if op := in.Op; op != nil && op.Kind == OpLive && op.Step == StepPlacing && t.allKnow(commandSet19) {
-		idle := *in // A live migration sends the replica to its destination first.
+	if t.sendsReplicaAhead(in) {
+		idle := *in
 		idle.Op = nil
+		if in.Op.Kind != OpLive {
+			idle.Status.VM, idle.Status.Task = in.resting(), TaskNone
+		}
 		in = &idle
 	}
 	r := in.CurrentReplica()
@@ -106,9 +109,20 @@ func (t *tables) mayPlaceThird(in *Instance) bool {
 		!t.isDead(r.Node) && t.misses(in) == "" && !t.parted(in) && !t.sparesFormerReplica(in)
 }
 
+// sendsReplicaAhead reports whether the instance's move may send the replica to its destination first.
+func (t *tables) sendsReplicaAhead(in *Instance) bool {
+	switch op := in.Op; {
+	case op == nil || op.Step != StepPlacing || op.Kind == OpEvacuate || op.Failure != "":
+		return false
+	case op.Kind == OpLive:
+		return t.allKnow(commandSet19)
+	}
+	return t.allKnow(CommandSet20)
+}
+
 func (t *tables) mayPromoteThird(in *Instance) bool {
 	c := in.CurrentThird()
-	return c != nil && !t.isDead(c.Node) && (in.Op == nil || in.Op.Move == nil || in.Op.Step == StepPlacing)
+	return c != nil && !t.isDead(c.Node) && (in.Op == nil || in.Op.Move == nil || in.Op.Step == StepPlacing || in.withoutWait().Op == nil)
 }
 
 // promoteThird exchanges the replica and a current third copy. The former replica's node can then

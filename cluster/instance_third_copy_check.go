@@ -69,7 +69,7 @@ func (t *tables) sparesFormerReplica(in *Instance) bool {
 		(t.replicaIsUnchecked(in) || t.disputed(in))
 }
 
-// comparesDuringMove reports whether a live migration waits for a scrub of the copy that it will swap with.
+// comparesDuringMove reports whether a move waits for a scrub of the copy that it will swap with.
 func (t *tables) comparesDuringMove(in *Instance) bool {
-	return in.Op != nil && in.Op.Kind == OpLive && in.Op.Step == StepPlacing && (t.thirdIsUnchecked(in) || t.replicaIsUnchecked(in))
+	return (t.sendsReplicaAhead(in) || in.Arrived() && in.Op.Step == StepWaiting) && (t.thirdIsUnchecked(in) || t.replicaIsUnchecked(in))
 }

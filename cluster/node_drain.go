@@ -1,5 +1,7 @@
 package cluster
 
+import "cmp"
+
 // Drained reports whether the instance is being moved because its node is draining.
 func (i *Instance) Drained() bool { return i.Op != nil && i.Op.Move != nil && i.Op.Move.Drain }
 
@@ -84,10 +86,10 @@ func (i *Instance) OnItsWay() bool {
 	return i.Op != nil && i.Op.Move != nil && (i.Op.Step != StepWaiting || i.Op.Move.Drain)
 }
 
-// Leftover reports whether the instance has moved off the node, and its old disks stay there only
+// Leftover reports whether the instance has moved off the node, which keeps what a revert needs
 // until the move is confirmed.
 func (i *Instance) Leftover(node NodeID) bool {
-	return i.Op != nil && i.Op.Move != nil && i.Op.Step == StepWaiting && i.Op.Move.From == node && i.Node != node
+	return i.Op != nil && i.Op.Move != nil && i.Op.Step == StepWaiting && cmp.Or(i.Op.Move.Origin, i.Op.Move.From) == node && i.Node != node
 }
 
 // CameBack returns the reason if the instance's latest action was a migration that failed, for

@@ -199,7 +199,7 @@ func (t *tables) tied(in *Instance) string {
 		return "its saved memory is only on its node"
 	}
 	for v := range resolved(&t.volumesOf, &t.volumes, string(in.ID)+sep) {
-		if _, copied := in.CurrentReplica().Copy(v.ID); !v.Backend().ClusterWide() && !copied {
+		if _, copied := in.CurrentReplica().Copy(v.ID); !v.Backend().ClusterWide() && !copied && !v.AwaitsCopy() {
 			return fmt.Sprintf("its volume %s is only on its node", v.ID) + t.uselessCopy(in)
 		}
 	}

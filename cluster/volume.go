@@ -58,6 +58,8 @@ type Volume struct {
 	Origin VolumeOrigin `json:"origin,omitzero"`
 
 	Timeline Timeline `json:"timeline,omitempty"`
+
+	Join JoinStage `json:"join,omitempty" since:"20"`
 }
 
 // VolumeOrigin names the snapshot or the volume that a volume was made from, which may be gone.
@@ -270,7 +272,7 @@ func (v *Volume) flow() VolumeStatus {
 		return VolumeExtending
 	case state(Detaching):
 		return VolumeDetaching
-	case state(Attaching):
+	case state(Attaching), v.Join != "" && len(v.Attachments) > 0:
 		return VolumeAttaching
 	case len(v.Attachments) > 0:
 		return VolumeInUse

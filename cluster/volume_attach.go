@@ -68,6 +68,7 @@ func (s volumeState) attachExisting(o *AttachVolume) ([]string, *Error) {
 			return nil, err
 		}
 	}
+	s.beginJoin(c, in)
 	in.Generation++ // its domain gets another disk
 	s.t.meta.AttachmentCount++
 	s.instance().beginVolume(in, v.ID, actionAttachVolume, o.By.asked(), eventAttachVolume)

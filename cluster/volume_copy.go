@@ -55,7 +55,7 @@ const (
 func (v *View) WantsCopy(vol *Volume) bool { return tablesOf(v).wantsCopy(vol) }
 
 func (t *tables) wantsCopy(v *Volume) bool {
-	asks := v.AsksCopy() || v.Shelved() || t.projectAsksCopy(v)
+	asks := v.AsksCopy() || v.Shelved() || t.projectAsksCopy(v) || v.Join == JoinCopying || v.Join == JoinCopied
 	return asks && v.Uncopied() == "" && !v.Importing() && !v.File.Remove && v.File.Node != "" && v.File.SizeGiB > 0
 }
 
@@ -88,7 +88,7 @@ func (v *View) MayCopyVolume(vol *Volume, now Time) bool {
 
 // mayCopyVolume asks last what takes a look at all volumes of a node.
 func (t *tables) mayCopyVolume(v *Volume, now Time) bool {
-	return t.wantsCopy(v) && !t.isLost(v) && t.unreplicable(v) == "" && t.lacksCopy(v, now) && !t.copyComes(v) && !t.outOfReach(v.File.Node, v) && !t.written(v) && t.unread(v)
+	return t.wantsCopy(v) && v.Join == "" && !t.isLost(v) && t.unreplicable(v) == "" && t.lacksCopy(v, now) && !t.copyComes(v) && !t.outOfReach(v.File.Node, v) && !t.written(v) && t.unread(v)
 }
 
 // lacksCopy tells whether the copy of a volume is of no use, or its node is away for good, or for long, or is being emptied, or is in the wrong zone.

@@ -191,7 +191,7 @@ func (s volumeState) settleCopies() {
 		last := len(s.copied) - 1
 		old, ok := s.t.volumes.Get(s.copied[last])
 		s.copied = s.copied[:last]
-		if !ok || !old.copied() {
+		if !ok || s.settleJoin(old) || !old.copied() {
 			continue
 		}
 		v, f, past := old.Clone(), &old.File, s.t.writtenPast(old)
@@ -207,7 +207,7 @@ func (s volumeState) settleCopies() {
 			s.leaveCopiesOn(v, f.Node)
 		case f.Next.Node != "" && old.copiedTo(f.Next.Node):
 			s.leaveCopiesOn(v, f.Next.Node)
-		case f.Copy.Next.Node != "" && (past || s.t.copyHolds(old) && !s.t.volumeCopyStrays(old)):
+		case f.Copy.Next.Node != "" && (past || !old.AwaitsCopy() && s.t.copyHolds(old) && !s.t.volumeCopyStrays(old)):
 			s.leaveNextCopy(v)
 		case past && f.Copy.Serves():
 			v.File.Copy.Old = max(1, s.t.meta.Time)
@@ -233,6 +233,9 @@ func (v *Volume) copiedTo(node NodeID) bool {
 // writtenPast tells whether a guest may write to the file of a volume, and so past its copy. One that is being deleted, or that is off and is to lose the volume, does no more than
 // before.
 func (t *tables) writtenPast(v *Volume) bool {
+	if v.AwaitsCopy() {
+		return false
+	}
 	for i := range v.Attachments {
 		a := &v.Attachments[i]
 		in, ok := t.instances.Get(a.Instance)
@@ -313,7 +316,7 @@ func (s volumeState) touchCopiesIn(p ProjectID) {
 }
 
 func (s volumeState) touchCopy(v *Volume) {
-	if v.copied() {
+	if v.copied() || v.Join != "" {
 		s.copied = append(s.copied, v.ID)
 	}
 }

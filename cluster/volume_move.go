@@ -58,6 +58,8 @@ type DiskMoveRun struct {
 	Place   uint64 `json:"place,omitempty"`   // of the target
 	Edition uint64 `json:"edition,omitempty"` // of both
 
+	Replica ReplicaMove `json:"replica,omitzero"`
+
 	Error string `json:"error,omitempty"` // as the node reported it; only for administrators
 }
 
@@ -142,6 +144,12 @@ type ReportDiskMove struct {
 	TotalBytes  int64         `json:"total_bytes,omitempty"`
 	Error       string        `json:"error,omitempty"`
 	Cleaned     bool          `json:"cleaned,omitempty"` // ends DiskMoveCleaning; State is ignored
+
+	// Unmirrors, with DiskMoveCopying, is all that the report says: the disk's mirror has to end for the copy.
+	Unmirrors bool `json:"unmirrors,omitempty" since:"20"`
+
+	// InSync, with DiskMoveDone, means that the server's disks equalled their replica at the switch.
+	InSync bool `json:"in_sync,omitempty" since:"20"`
 }
 
 // Kind implements Op.
@@ -171,6 +179,8 @@ func (diskMoveTables) commands() []commandDef {
 			guards(commandSet16, keepsCopies, obeysLock),
 		op(kindReportDiskMove, "ReportDiskMove", volumeState.reportDiskMove).
 			guards(commandSet16, reportedByHost, ignoresLock),
+		op(kindReportReplicaMove, "ReportReplicaMove", volumeState.reportReplicaMove).
+			guards(CommandSet20, reportedByHost, ignoresLock),
 		op(kindDrainPool, "DrainPool", volumeState.drainPool).
 			guards(commandSet16, keepsCopies, noServer),
 		op(kindEndPoolDrain, "EndPoolDrain", volumeState.endPoolDrain).
@@ -196,6 +206,11 @@ func (v *View) DiskMoves() iter.Seq[*DiskMove] { return values(&tablesOf(v).disk
 // DiskMovesOn yields the moves that a node has to copy, to switch or to clean up after.
 func (v *View) DiskMovesOn(node NodeID) iter.Seq[*DiskMove] {
 	return resolved(&tablesOf(v).diskMovesOn, &tablesOf(v).diskMoves, string(node)+sep)
+}
+
+// PendingDiskMoves yields the moves whose outcome is still open.
+func (v *View) PendingDiskMoves() iter.Seq[*DiskMove] {
+	return resolved(&tablesOf(v).pendingDiskMoves, &tablesOf(v).diskMoves, "")
 }
 
 // MovingDisk returns the move of an instance that is copying or switching.
@@ -248,6 +263,9 @@ func (s volumeState) putDiskMove(m *DiskMove) {
 func (s volumeState) reserveForMove(m *DiskMove, sign int64) {
 	if m.Pending() {
 		s.reserve(m.Run.Node, SpaceIn(m.Backend(), m.SizeGiB), sign)
+		if r := m.Run.Replica; r.Place != 0 {
+			s.reserve(r.Node, SpaceIn(m.Backend(), m.SizeGiB), sign)
+		}
 	} else if m.State == DiskMoveCleaning {
 		s.reserve(m.Run.Node, SpaceIn(DefaultBackend(), m.SizeGiB), sign)
 	}

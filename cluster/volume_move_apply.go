@@ -66,7 +66,9 @@ func (s volumeState) startDiskMove(m DiskMove) {
 		return
 	}
 	m.Run.Place = 1
-	if !m.Own() {
+	if m.Own() {
+		s.beginReplicaMove(&m, nil)
+	} else {
 		old, ok := s.t.volumes.Get(m.Volume)
 		err := missingVolume(m.Volume)
 		if ok {
@@ -87,13 +89,14 @@ func (s volumeState) startDiskMove(m DiskMove) {
 			return
 		}
 		m.Run.Source, m.Run.Place, m.Run.Edition = v.File.Place, v.newPlace(), v.File.Edition
+		s.beginReplicaMove(&m, v)
 		v.File.Node, v.Move, v.MigrationStatus, v.Fault = m.Run.Node, m.ID, migrationRunning, ""
 		v.Status = v.flow()
 		s.saveVolume(v)
 	}
 	m.State = DiskMoveCopying
 	s.putDiskMove(&m)
-	s.updateMovedServer(&m, m.Run.Live)
+	s.updateMovedServer(&m, m.Run.Live && m.Run.Replica.Node == "")
 }
 
 // updateMovedServer stores the server of a move again, so that what waits for it takes another look.
@@ -137,6 +140,10 @@ func (s volumeState) reportDiskMove(o *ReportDiskMove) ([]string, *Error) {
 	case o.State == DiskMoveFailed:
 		m.Run.Error = eventText(o.Error, maxText)
 		s.abandonDiskMove(m, DiskMoveFailed, "the host could not copy the data")
+	case o.State == DiskMoveCopying && o.Unmirrors:
+		s.leaveReplicaMove(&m)
+		s.putDiskMove(&m)
+		s.updateMovedServer(&m, true)
 	case o.State == DiskMoveCopying:
 		m.TotalBytes = max(0, o.TotalBytes)
 		m.CopiedBytes = max(0, min(o.CopiedBytes, m.TotalBytes))
@@ -144,8 +151,9 @@ func (s volumeState) reportDiskMove(o *ReportDiskMove) ([]string, *Error) {
 	case o.State == DiskMoveSwitching && m.Run.Live:
 		m.State = DiskMoveSwitching
 		s.putDiskMove(&m)
+		s.beforeSwitch(&m)
 	case o.State == DiskMoveDone && (m.State == DiskMoveSwitching || !m.Run.Live):
-		s.switchDisk(m)
+		s.switchDisk(m, o.InSync)
 	default:
 		return nil, Errorf(Invalid, "Disk move %s cannot go from %s to %.20q.", m.ID, m.State, string(o.State))
 	}
@@ -153,8 +161,12 @@ func (s volumeState) reportDiskMove(o *ReportDiskMove) ([]string, *Error) {
 }
 
 // switchDisk makes the target the disk. Nothing may refuse that: the guest is waiting, paused.
-func (s volumeState) switchDisk(m DiskMove) {
-	s.updateMovedServer(&m, true) // The kept copy describes the disks from before the switch.
+func (s volumeState) switchDisk(m DiskMove, inSync bool) {
+	keeps := inSync && m.Run.Replica.Ready && s.t.followsMove(&m)
+	if !keeps {
+		s.leaveReplicaMove(&m)
+	}
+	s.updateMovedServer(&m, !keeps) // The kept copy describes the disks from before the switch.
 	if m.Own() {
 		s.replaceOwnDisk(&m)
 	} else {
@@ -169,6 +181,9 @@ func (s volumeState) switchDisk(m DiskMove) {
 		s.takeMovedType(v, &m)
 		s.saveVolume(v)
 		s.giveOld(v)
+	}
+	if keeps {
+		s.switchReplica(&m)
 	}
 	s.completeDiskMove(m)
 }
@@ -196,6 +211,7 @@ func (s volumeState) abandonDiskMove(m DiskMove, as DiskMoveState, why string) {
 		ended := *old
 		ended.State, ended.Fault, ended.Finished = as, eventText(why, maxText), s.t.meta.Time
 		ended.Run.Error = m.Run.Error
+		s.leaveReplicaMove(&ended)
 		s.putDiskMove(&ended)
 		if as == DiskMoveFailed {
 			s.announceDiskMove(&ended, fmt.Sprintf("The disk %s stays in the pool %s: %s", ended.Disk, ended.From, cmp.Or(m.Run.Error, why)))
@@ -245,6 +261,12 @@ func (s volumeState) settleDiskMoves() {
 		}
 		if why != "" {
 			s.abandonDiskMove(*m, DiskMoveFailed, why)
+		} else if alone := *m; m.Run.Replica.Node != "" && !s.t.followsMove(m) {
+			s.leaveReplicaMove(&alone)
+			s.putDiskMove(&alone)
+			if m.State == DiskMoveSwitching {
+				s.updateMovedServer(&alone, true)
+			}
 		}
 	}
 }

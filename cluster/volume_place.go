@@ -108,6 +108,9 @@ func (t *tables) unread(v *Volume) bool {
 
 // written tells whether a guest on the node of a volume's file may write to it, as far as anybody can know.
 func (t *tables) written(v *Volume) bool {
+	if v.AwaitsCopy() {
+		return false
+	}
 	for i := range v.Attachments {
 		id := v.Attachments[i].Instance
 		in, ok := t.instances.Get(id)
@@ -160,7 +163,7 @@ func (i *Instance) volumesAt() NodeID {
 	}
 	if i.Op != nil && i.Op.Move != nil && i.Op.Move.To != "" {
 		switch i.Op.Step {
-		case StepStopping, StepCopying, StepMigrating, StepAsking:
+		case StepStopping, StepSyncing, StepCopying, StepMigrating, StepAsking:
 			return i.Op.Move.To
 		}
 	}

@@ -269,6 +269,7 @@ func (n *node) openHost() error {
 		Driver: h.driver, Images: h.images, Publisher: h.publisher, Sources: n.transport.bulk, Log: n.cfg.Log,
 		Replicating:  func(id cluster.VolumeID) bool { return h.replicas.makes("", id) },
 		BeforeRemove: h.replicas.beforeRemoveVolume, BeforeGrow: h.replicas.beforeChange, GrowReplicated: h.replicas.growDisk,
+		Replicas: &h.replicas,
 		SetAside: h.setAside,
 	})
 	h.setAside.Volumes = h.volumes

@@ -167,6 +167,27 @@ func (r *replicas) TrackWrites(ctx context.Context, in *cluster.Instance) error 
 	return r.sender.TrackWrites(ctx, in)
 }
 
+// SyncStopped implements operate.Replicas.
+func (r *replicas) SyncStopped(ctx context.Context, in *cluster.Instance) bool {
+	return r.sender != nil && r.sender.SyncStopped(ctx, in)
+}
+
+// BeginSwitch implements volumes.Replicas.
+func (r *replicas) BeginSwitch(id cluster.InstanceID) (end func()) {
+	if r.sender == nil {
+		return func() {}
+	}
+	return r.sender.BeginSwitch(id)
+}
+
+// AfterSwitch implements volumes.Replicas.
+func (r *replicas) AfterSwitch(ctx context.Context, id cluster.InstanceID) error {
+	if r.sender == nil {
+		return nil
+	}
+	return r.sender.AfterSwitch(ctx, id)
+}
+
 // CutSwap implements mirror.Swaps.
 func (h *host) CutSwap(id cluster.InstanceID) { h.operations.loop.CutSwap(id) }
 

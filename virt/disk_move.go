@@ -33,6 +33,13 @@ type DiskMover interface {
 	RemoveMovedDisk(ctx context.Context, id cluster.InstanceID, epoch uint64, disk DiskID) error
 }
 
+// MirroredMover is an optional interface of a DiskMover that can keep a disk's mirror during its copy. PivotDisk
+// then ends all mirrors of the guest, and WriteTracker.TrackWrites can start them again before EndDiskMove.
+type MirroredMover interface {
+	// PivotedInSync reports whether the mirrors' targets had every write when PivotDisk ended the mirrors.
+	PivotedInSync(id cluster.InstanceID) bool
+}
+
 // DiskMove describes the move of one disk.
 type DiskMove struct {
 	ID   string
@@ -45,6 +52,10 @@ type DiskMove struct {
 	// Create replaces the target with an empty one of exactly the given size. A block device
 	// gets the size Bytes instead, because QEMU cannot extend it.
 	Create func(ctx context.Context, bytes int64) error
+
+	// Unmirror, unless it is nil, asks to keep the disk's mirror during the copy. It is called before the
+	// mirror is ended after all. See MirroredMover.
+	Unmirror func(ctx context.Context) error
 
 	// Progress is called whenever the copy has advanced. The total grows as the guest writes.
 	Progress func(done, total int64)

@@ -133,6 +133,13 @@ type ReplicaDisk struct {
 	Path  string   // of a volume: absolute path of its file, which is raw, and which MakeReplica does not make
 }
 
+// MirrorJoiner is an optional interface of Mirrors for volumes that join a replica.
+type MirrorJoiner interface {
+	// MirrorUnwritten starts a mirror that copies nothing, unless the guest has written to the disk since it
+	// got it. The guest pauses briefly. After an error the mirror may be running.
+	MirrorUnwritten(ctx context.Context, id cluster.InstanceID, disk DiskID, socket string) (started bool, err error)
+}
+
 // MirrorEnder is an optional interface of Mirrors for volumes that leave a replica.
 type MirrorEnder interface {
 	// EndDiskMirror is Mirrors.EndMirror for one disk. It may fail while the mirror is still ending,

@@ -176,11 +176,14 @@ func (c *backupCall) moveDisks() (any, error) {
 func replicaWarning(view *cluster.View, m *cluster.DiskMove) string {
 	in, ok := view.Instance(m.Instance)
 	switch from, _ := view.Pool(m.From); {
-	case !ok || !view.AsksReplica(in) && !in.Spec.AsksReplica() || from.ClusterWide() && m.Backend().ClusterWide():
+	case !ok || !view.AsksReplica(in) && !in.Spec.AsksReplica() || from.ClusterWide() && m.Backend().ClusterWide(),
+		m.Run.Replica.Node != "":
 		return ""
 	case in.Replica != nil && !nodeReaches(view, in.Replica.Node, m.Backend()):
 		return "The host of the replica lacks the pool " + m.To.Pool + ". Server " + in.Spec.Name +
 			" cannot fail over until it runs with a new replica, and a recovery from the old one needs the pool on that host."
+	case m.State == cluster.DiskMoveQueued && !from.ClusterWide() && in.CurrentReplica() != nil:
+		return ""
 	case m.Run.Live:
 		return "Server " + in.Spec.Name + " cannot fail over until its disks have moved and any replica that it needs has been rebuilt."
 	}

@@ -66,7 +66,11 @@ func evacuateServer(c *call, in *cluster.Instance, raw json.RawMessage) error {
 		}
 		destination = to.ID
 	}
-	if err := c.inState(in, "evacuate", canEvacuate); err != nil { // whatever its node was doing, and a lock does not matter
+	states := canEvacuate
+	if in.Arrived() { // It has no old disks to which a revert could take it.
+		states = append([]cluster.VMState{cluster.VMResized}, states...)
+	}
+	if err := c.inState(in, "evacuate", states); err != nil { // whatever its node was doing, and a lock does not matter
 		return err
 	}
 	if from, ok := c.View.Node(in.Node); ok && c.first() { // the first one made in.Node another

@@ -25,7 +25,7 @@ import (
 
 // maxCatchUpCopy is the most data of one disk that is copied before a catch-up where the file system has
 // no reflinks. A catch-up takes seconds, and the server has no current replica while it waits.
-const maxCatchUpCopy = 2 << 30
+const maxCatchUpCopy = 256 << 20
 
 // copyWait is how long a peer's request waits for a copy before it is told to ask again.
 const copyWait = 3 * time.Second

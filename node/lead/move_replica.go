@@ -10,8 +10,8 @@ import (
 	"github.com/kilonova/kilonova/placement"
 )
 
-// This file keeps the replica of a server that migrates live. Only a swap does that, so the replica goes to the
-// destination first, by way of a third copy. The migration waits in cluster.StepPlacing meanwhile.
+// This file keeps the replica of a server that changes its node. Only a swap does that, so the replica goes to the
+// destination first, by way of a third copy. The move waits in cluster.StepPlacing meanwhile.
 
 // clearsWithin is how long a swap waits for the replica's node to remove what an earlier move has left there.
 const clearsWithin = time.Minute
@@ -22,23 +22,29 @@ type replicaAhead struct {
 	node      cluster.NodeID
 }
 
-// maySwap reports whether an instance migrates live, and has a replica that can go ahead of it.
+// maySwap reports whether a moving instance has a replica that can go ahead of it.
 func (l *Leader) maySwap(view *cluster.View, in *cluster.Instance) bool {
-	return in.Op.Kind == cluster.OpLive && view.MayPlaceThird(in) && !view.Primary(in).Suspect() && !l.away(view, in.Replica.Node)
+	return view.MayPlaceThird(in) && !view.Primary(in).Suspect() && !l.away(view, in.Replica.Node)
 }
 
-// awaitsReplica reports whether a live migration has to wait for its replica. It promotes the copy that has gone ahead.
+// awaitsReplica reports whether a move has to wait for its replica. It promotes the copy that has gone ahead.
 func (l *Leader) awaitsReplica(ctx context.Context, view *cluster.View, in *cluster.Instance) bool {
-	if in.Op.Kind == cluster.OpLive && isBeingCompared(view, in, func(id cluster.NodeID) bool { return l.away(view, id) }) {
+	if in.Op.Kind == cluster.OpEvacuate {
+		return false
+	}
+	if isBeingCompared(view, in, func(id cluster.NodeID) bool { return l.away(view, id) }) {
 		return true
 	}
 	if !l.maySwap(view, in) {
-		return in.Op.Kind == cluster.OpLive && in.Wanted == cluster.WantOn && l.catchesUp(view, in)
+		if in.CurrentReplica() != nil {
+			return isClearing(view, in)
+		}
+		up := in.Status.Power == cluster.PowerRunning || in.Status.Power == cluster.PowerPaused
+		return up && in.Op.Failure == "" && l.catchesUp(view, in)
 	}
 	c := in.UsableThird()
 	if c == nil || l.away(view, c.Node) || !c.Third.Replaces && c.Node != l.sentAhead[in.ID].node {
-		t, pending := view.Tombstone(in.Replica.Node, in.ID)
-		return pending && time.Since(t.Created.Std()).Abs() < clearsWithin
+		return isClearing(view, in)
 	}
 	if view.MayPromoteThird(in) {
 		l.attempt(ctx, newTask("promote third copy", "instance", in.ID), func() error {
@@ -46,6 +52,11 @@ func (l *Leader) awaitsReplica(ctx context.Context, view *cluster.View, in *clus
 		})
 	}
 	return failedComparison(view, in) == ""
+}
+
+func isClearing(view *cluster.View, in *cluster.Instance) bool {
+	t, pending := view.Tombstone(in.Replica.Node, in.ID)
+	return pending && time.Since(t.Created.Std()).Abs() < clearsWithin
 }
 
 // failedComparison says why the scrub that a new copy waits for has failed, or returns "".
@@ -72,7 +83,7 @@ func (l *Leader) followingReplica(view *cluster.View, in *cluster.Instance) *clu
 	return in
 }
 
-// sendReplicaAhead begins a copy on the destination of a live migration. The migration fails if that is refused, or if
+// sendReplicaAhead begins a copy on the destination of a move. The move fails if that is refused, or if
 // an earlier copy has come to nothing.
 func (l *Leader) sendReplicaAhead(ctx context.Context, in *cluster.Instance, to cluster.NodeID) error {
 	fail := func(why string) error {
@@ -104,7 +115,7 @@ func (l *Leader) sendReplicaAhead(ctx context.Context, in *cluster.Instance, to 
 func (c *Chooser) Recovers(in *cluster.Instance) (pending bool, why string) {
 	view, hints := c.view(), c.hints()
 	away := func(id cluster.NodeID) bool { return view.DeclaredDead(id) || hints[id].Silent }
-	if away(in.Node) || in.Wanted == cluster.WantDeleted || view.Shutdown() != nil || in.Op != nil && in.Op.Step == cluster.StepWaiting {
+	if away(in.Node) || in.Wanted == cluster.WantDeleted || view.Shutdown() != nil || in.Op != nil && in.Op.Step == cluster.StepWaiting && !in.Arrived() {
 		return false, ""
 	}
 	r, third := in.Replica, in.UsableThird()

@@ -75,7 +75,7 @@ func (l *Leader) placeMove(ctx context.Context, view *cluster.View, in *cluster.
 	l.attempt(ctx, newTask("find a migration destination", "instance", in.ID), func() error {
 		op, release := l.Chooser.placeMove(l.followingReplica(view, in))
 		defer release()
-		if op.Node != "" && l.maySwap(view, in) && op.Node != in.Replica.Node {
+		if op.Node != "" && op.Node != in.Node && l.maySwap(view, in) && op.Node != in.Replica.Node {
 			return l.sendReplicaAhead(ctx, in, op.Node)
 		}
 		op.Answers = in.Op.Kind == cluster.OpEvacuate && !l.Hints()[in.Op.Move.From].Silent
@@ -178,6 +178,13 @@ func (c *Chooser) placeMove(in *cluster.Instance) (op *cluster.PlaceMove, releas
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	view, m := c.refresh(), in.Op.Move
+	if n, ok := view.Node(m.Back); ok { // It has kept the capacity.
+		return &cluster.PlaceMove{ID: in.ID, Operation: in.Op.ID, Node: n.ID,
+			Explanation: cluster.Explanation{At: cluster.At(time.Now()), Node: n.ID, NodeName: n.Name}}, func() {}
+	}
+	if requests, decisions := c.decideInPlace(view, in); decisions != nil {
+		return &cluster.PlaceMove{ID: in.ID, Operation: in.Op.ID, Node: in.Node, Explanation: decisions[0].Explanation}, c.releaser(requests, decisions)
+	}
 	requests := []placement.Request{placement.ForMove(view, in, &m.Flavor, []cluster.NodeID{m.From}, m.Host, m.Forced)}
 	if view.SwapNode(in) != "" {
 		requests[0] = requests[0].PreferringReplica(view, in)

@@ -75,7 +75,7 @@ func (k *Sender) awaitLink(ctx context.Context, in *cluster.Instance) *replicaLi
 	defer cancel()
 	for {
 		c := k.linkOf(in.ID)
-		due := (c == nil || c.in.Replica.Epoch != in.Replica.Epoch) && (in.Replica.Restored || k.recordedStop(in) != "")
+		due := (c == nil || !c.isOf(in.Replica)) && (in.Replica.Restored || k.recordedStop(in) != "")
 		if !due || !backoff.Sleep(ctx, partEvery) {
 			return c
 		}

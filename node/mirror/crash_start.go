@@ -110,7 +110,7 @@ func (k *Sender) takeLink(ctx context.Context, in *cluster.Instance) *replicaLin
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout+endsWithin) // The worker may be dialing a dead host.
 	defer cancel()
 	for {
-		if c := k.linkOf(in.ID); c != nil && c.in.Epoch == in.Epoch && c.in.Replica.Epoch == in.Replica.Epoch && c.take(ctx) {
+		if c := k.linkOf(in.ID); c != nil && c.in.Epoch == in.Epoch && c.isOf(in.Replica) && c.take(ctx) {
 			return c
 		}
 		if !backoff.Sleep(ctx, partEvery) {

@@ -27,6 +27,7 @@ type optional struct {
 	former    formerPeers
 	reclaimer virt.SpaceReclaimer
 	jobs      virt.JobWatcher
+	joiner    virt.MirrorJoiner
 }
 
 func resolve(driver virt.Mirrors, peers Peers) optional {
@@ -35,7 +36,7 @@ func resolve(driver virt.Mirrors, peers Peers) optional {
 		as[virt.MirrorPacer](driver, nil), as[virt.StoppedSender](driver, nil), as[virt.Resyncer](driver, nil),
 		as[virt.WriteRecorder](driver, nil), as[virt.ReplicaForwarder](driver, nil), as[virt.AheadSender](driver, nil),
 		as[virt.FlushFollower](driver, nil), as[preparingPeers](peers, nil), as[formerPeers](peers, nil), as[virt.SpaceReclaimer](driver, nil),
-		as[virt.JobWatcher](driver, nil),
+		as[virt.JobWatcher](driver, nil), as[virt.MirrorJoiner](driver, nil),
 	}
 }
 

@@ -48,10 +48,16 @@ func growsTo(view *cluster.View, in *cluster.Instance, disk virt.DiskID) int64 {
 	return 0
 }
 
-// growing reports whether a mirror may be missing only because its disk is being extended.
+// growing reports whether a mirror may be missing only because a disk is being extended or switched.
 func (c *replicaLink) growing() bool {
 	view, in := c.latest()
-	return view.ReplicaAwaitsGrowth(in)
+	return view.ReplicaAwaitsGrowth(in) || c.switches()
+}
+
+// grows reports whether the link's replica is building only because its disks are being extended.
+func (c *replicaLink) grows(now *cluster.Instance) bool {
+	r := now.Replica
+	return r.Growing && !r.Behind && r.Epoch == c.in.Replica.Epoch
 }
 
 func (c *replicaLink) grow(ctx context.Context, disk virt.DiskID, bytes int64, resize func() error) error {
@@ -88,7 +94,9 @@ func (c *replicaLink) grow(ctx context.Context, disk virt.DiskID, bytes int64, r
 
 // growStopped extends a disk that equals its replica. The replica's node extends its own when it is opened.
 func (c *replicaLink) growStopped(ctx context.Context, resize func() error) error {
-	if _, in := c.latest(); in.Replica.Behind || !c.untouched(ctx) {
+	view, in := c.latest()
+	c.markRestored(ctx, view)
+	if in.Replica.Behind || !c.untouched(ctx) {
 		return errors.New("the server was not stopped cleanly")
 	}
 	c.left = ""

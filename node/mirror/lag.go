@@ -85,7 +85,7 @@ func (c *replicaLink) awaitsNode() bool {
 func (c *replicaLink) follow() {
 	view, _ := c.sender.Cluster.Latest()
 	in, ok := view.Instance(c.in.ID)
-	if !ok || in.Replica == nil || in.Replica.Epoch != c.in.Replica.Epoch {
+	if !ok || in.Replica == nil || !c.isOf(in.Replica) {
 		return
 	}
 	if in.Replica.Round > c.now.Replica.Round || in.Replica.Changes > c.now.Replica.Changes {

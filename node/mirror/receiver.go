@@ -56,6 +56,7 @@ type Receiver struct {
 
 	watchers   map[*watcher]bool // of the open streams
 	forwarders map[cluster.InstanceID]*forwarder
+	poolCopies map[string]*poolCopy // by the ID of the move
 	queue      cluster.BuildQueue
 }
 
@@ -81,7 +82,7 @@ type session struct {
 func NewReceiver(c ReceiverConfig) *Receiver {
 	return &Receiver{ReceiverConfig: c, can: resolve(c.Driver, c.Peers), taken: map[part]*session{}, preparing: map[peer.Copy]*preparation{},
 		handedOver: map[cluster.InstanceID]cluster.OperationID{},
-		watchers:   map[*watcher]bool{}, forwarders: map[cluster.InstanceID]*forwarder{}}
+		watchers:   map[*watcher]bool{}, forwarders: map[cluster.InstanceID]*forwarder{}, poolCopies: map[string]*poolCopy{}}
 }
 
 // Run ends the connections that the state does not allow any more, and all of them when ctx ends.
@@ -90,6 +91,9 @@ func (r *Receiver) Run(ctx context.Context) {
 	defer sweep.Wait()
 	if r.can.resyncer != nil {
 		sweep.Go(func() { r.sweepOldCopies(ctx, r.can.resyncer) })
+	}
+	if driver, able := r.Driver.(virt.DiskMover); able {
+		sweep.Go(func() { r.removeMovedDisks(ctx, driver) })
 	}
 	for ctx.Err() == nil {
 		view, changed := r.Cluster.Latest()
@@ -100,6 +104,7 @@ func (r *Receiver) Run(ctx context.Context) {
 			return !ok || r.keeps(view, in, s.epoch, s.asker) == nil
 		})
 		r.followThirds()
+		r.followMoves()
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -111,6 +116,7 @@ func (r *Receiver) Run(ctx context.Context) {
 	r.end(func(part, *session) bool { return true })
 	r.endPreparations()
 	r.followThirds()
+	r.followMoves()
 	r.workers.Wait()
 }
 
@@ -161,7 +167,7 @@ func (r *Receiver) Busy(id cluster.InstanceID) bool {
 
 // Makes tells whether the copy of a volume is being made here.
 func (r *Receiver) Makes(id cluster.VolumeID) bool {
-	return r.makes(func(p part) bool { return p.disk == virt.DiskID(id) })
+	return r.makes(func(p part) bool { return p.disk == virt.DiskID(id) }) || r.copiesToPool(id)
 }
 
 func (r *Receiver) makes(which func(part) bool) bool {
@@ -188,6 +194,7 @@ func (r *Receiver) Take(ctx context.Context, c peer.Copy) (net.Conn, error) {
 		return nil, err
 	}
 	defer r.leave(part{c.Instance, diskOf(c)}, s, true)
+	r.endPoolCopies(ctx, c.Instance) // The file that is asked for may have been the target of one.
 	conn, err := r.take(ctx, c, s)
 	if err != nil {
 		return nil, r.refusal(c, err)
@@ -279,6 +286,11 @@ func (r *Receiver) take(ctx context.Context, c peer.Copy, s *session) (net.Conn,
 	view, in, err := r.allowed(ctx, c)
 	if err != nil {
 		return nil, err
+	}
+	if v, _ := in.Replica.Copy(cluster.VolumeID(c.Disk)); v.Copied && !c.Anew {
+		if err := r.linkCopy(ctx, c, s); err != nil {
+			return nil, err
+		}
 	}
 	disk, err := r.disk(ctx, view, in, c)
 	if err != nil {

@@ -21,6 +21,7 @@ const (
 // the mirror is in place, and the guest runs, it is not current. So does one that the records of recent writes can repair. Any other is given up, for what the guest writes goes to its own disk alone at first. So is one that is still being
 // filled: the word that it is current may be on its way.
 func (k *Sender) BeforeStart(ctx context.Context, in *cluster.Instance) (start func(context.Context) error, err error) {
+	k.awaitArrival(ctx, in.ID)
 	view, err := k.Cluster.Read(ctx)
 	if err != nil {
 		return nil, err
@@ -41,10 +42,30 @@ func (k *Sender) BeforeStart(ctx context.Context, in *cluster.Instance) (start f
 	return nil, k.say(ctx, now, cluster.ReplicaStale, "the guest was restarted")
 }
 
+// awaitArrival gives the node that a guest has just swapped with a few seconds to remove its domain. It serves the
+// replica only after that.
+func (k *Sender) awaitArrival(ctx context.Context, id cluster.InstanceID) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	for {
+		view, changed := k.Cluster.Latest()
+		in, ok := view.Instance(id)
+		if !ok || !in.Arrived() || !k.counts(in) {
+			return
+		}
+		if _, waits := view.Tombstone(in.Replica.Node, id); !waits || !backoff.SleepOrWake(ctx, dialTimeout, changed) {
+			return
+		}
+	}
+}
+
 // prepareClean is BeforeStart after a clean stop. It returns no function if there was none.
 func (k *Sender) prepareClean(ctx context.Context, view *cluster.View, in, now *cluster.Instance) (func(context.Context) error, error) {
-	if c := k.awaitLink(ctx, now); k.GoOn && c != nil && c.equals(now) && c.take(ctx) {
+	if c := k.awaitLink(ctx, now); k.GoOn && c != nil && (c.equals(now) || c.grows(now)) && c.take(ctx) {
 		defer c.leave()
+		if !c.equals(now) && !c.build.equal {
+			return nil, nil
+		}
 		if in.Epoch == now.Epoch { // The domain is not the one from before a rollback.
 			c.markRestored(ctx, view)
 		}
@@ -105,7 +126,12 @@ func (k *Sender) lay(c *replicaLink) (forget func()) {
 // equals tells whether the cable is that of the replica that an instance has now, and that is current. A rescued guest's disks are written to by another.
 func (c *replicaLink) equals(now *cluster.Instance) bool {
 	r := now.Replica
-	return r.State == cluster.ReplicaCurrent && r.Round > 0 && r.Epoch == c.in.Replica.Epoch && now.Mode.Rescue == nil
+	return r.State == cluster.ReplicaCurrent && r.Round > 0 && c.isOf(r) && now.Mode.Rescue == nil
+}
+
+// isOf reports whether the link was made for a replica with its present files.
+func (c *replicaLink) isOf(r *cluster.Replica) bool {
+	return r.Epoch == c.in.Replica.Epoch && r.Moves == c.in.Replica.Moves
 }
 
 // take waits until the worker does nothing about the replica, which it does as long as nothing is wrong with it. Who is given true calls leave.

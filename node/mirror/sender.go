@@ -84,12 +84,14 @@ type Sender struct {
 
 	untracked sync.Map // the instances for which TrackWrites has failed
 	suspect   sync.Map // those whose last mirror ended by itself while it was copying
+	switching sync.Map // see BeginSwitch
 	accepting sync.Map // the *diskStream of each mirrored disk
 }
 
 // work is what is done about one instance.
 type work struct {
 	replica uint64 // its epoch
+	moves   uint64 // see cluster.Replica.Moves
 	mirrors bool   // else the guest is let go on without it
 	cancel  context.CancelFunc
 	done    chan struct{}
@@ -139,7 +141,7 @@ func (k *Sender) pass(ctx context.Context, view *cluster.View, all *sync.WaitGro
 		in := wanted[id]
 		now, ours := view.Instance(id)
 		ours = ours && k.concerns(now)
-		if !ours || w.mirrors && (in == nil || in.Replica.Epoch != w.replica || !view.Mirrors(in)) {
+		if !ours || w.mirrors && (in == nil || in.Replica.Epoch != w.replica || in.Replica.Moves != w.moves || !view.Mirrors(in)) {
 			w.cancel() // a guest that is let go on gets there, before anything else is begun with it, also when its replica is gone from the state
 		}
 		select {
@@ -159,7 +161,7 @@ func (k *Sender) pass(ctx context.Context, view *cluster.View, all *sync.WaitGro
 		if k.under[id] != nil || !view.Mirrors(in) && k.released[id] == in.Replica.Epoch {
 			continue
 		}
-		w := &work{replica: in.Replica.Epoch, mirrors: view.Mirrors(in)}
+		w := &work{replica: in.Replica.Epoch, moves: in.Replica.Moves, mirrors: view.Mirrors(in)}
 		k.begin(ctx, all, id, w, func(own context.Context) bool {
 			if w.mirrors {
 				k.mirror(own, ctx, in)

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"net"
+	"slices"
 	"sync"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -41,6 +42,32 @@ func (r *Receiver) forgetHandOvers() {
 			delete(r.handedOver, id)
 		}
 	}
+}
+
+// SyncStopped reports whether the disks of a guest that is off equal their current replica. After anything but a
+// clean stop, it first repairs them from the replica.
+func (k *Sender) SyncStopped(ctx context.Context, in *cluster.Instance) bool {
+	if !k.GoOn || in.CurrentReplica() == nil {
+		return false
+	}
+	c := k.takeLink(ctx, in)
+	if c == nil {
+		return false
+	}
+	defer c.leave()
+	view, _ := k.Cluster.Latest()
+	c.follow()
+	c.markRestored(ctx, view)
+	switch {
+	case c.failed || !c.equals(in) || !slices.Equal(c.sockets(), k.sockets(in)):
+		return false
+	case c.parts(ctx):
+		return c.untouched(ctx)
+	case k.recorder() == nil:
+		return false
+	}
+	_, err := k.recentWrites(ctx, in)
+	return err == nil && c.fetchRecent(ctx) == nil
 }
 
 // TrackWrites starts the mirrors of a guest that has arrived in a swap and has not run yet. Its

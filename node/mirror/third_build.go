@@ -8,7 +8,6 @@ import (
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/virt"
 	files "github.com/kilonova/kilonova/virt/disk"
-	"github.com/kilonova/kilonova/virt/nbd"
 )
 
 // This file fills a third copy, and lets it catch up.
@@ -83,13 +82,11 @@ func (f *forwarder) compareAll(ctx context.Context) error {
 	}
 	for _, d := range f.disks {
 		for len(d.unread) > 0 {
-			considered := min(len(d.unread), stepRanges)
-			step, rest := nbd.Split(d.unread[:considered], stepBytes)
+			step, rest := nextStep(d.unread)
 			if err := f.paced(ctx, d, step); err != nil {
 				return err
 			}
-			d.unread = d.unread[considered-len(rest):]
-			copy(d.unread, rest) // The step may have ended within a range.
+			d.unread = rest()
 			f.reportProgress(ctx)
 		}
 	}

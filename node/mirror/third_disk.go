@@ -6,13 +6,12 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/httpapi/peer"
-	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/virt"
 )
 
-// forwardedDisk copies one disk of a replica to its third copy. It always sends what the replica has at
-// that moment, and one step at a time, so no step can undo a later one.
+// forwardedDisk copies one disk of a replica to its third copy.
 type forwardedDisk struct {
+	copier
 	f  *forwarder
 	id virt.DiskID
 
@@ -21,21 +20,6 @@ type forwardedDisk struct {
 	// Owned by the forwarder's run.
 	created, listed bool
 	unread          []virt.Extent // what a full comparison has left
-
-	turn   chan struct{} // holds a token of who uses the fields below
-	link   *thirdLink    // nil: not connected
-	closed bool
-}
-
-// thirdLink is a copier with its streams to the third copy's node.
-type thirdLink struct {
-	virt.ReplicaCopier
-	pair
-}
-
-func (l *thirdLink) close() {
-	l.pair.close()
-	l.Close()
 }
 
 func (d *forwardedDisk) name() peer.Copy {
@@ -83,48 +67,10 @@ func (d *forwardedDisk) patch(ctx context.Context, ranges []virt.Extent) error {
 	return d.use(ctx, nil, func(c virt.ReplicaCopier) error { return c.Patch(ranges) })
 }
 
-// forward sends writes that wait for the third copy. It reconnects if it has to, for a short time.
-func (d *forwardedDisk) forward(ctx context.Context, replica net.Conn, ranges []virt.Extent) error {
-	ctx, cancel := context.WithTimeout(ctx, forwardWithin)
-	defer cancel()
-	for pause := time.Duration(0); ; pause = restartGrace {
-		err := d.use(ctx, replica, func(c virt.ReplicaCopier) error { return c.Copy(ranges) })
-		if err == nil || !backoff.Sleep(ctx, pause) {
-			return err
-		}
-	}
-}
-
-// use calls do with the disk's copier, which the end of ctx interrupts. A new copier reads through the
-// given stream of the replica, or through any if that is nil.
-func (d *forwardedDisk) use(ctx context.Context, replica net.Conn, do func(virt.ReplicaCopier) error) (err error) {
-	select {
-	case d.turn <- struct{}{}:
-		defer func() { <-d.turn }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	if d.closed {
-		return net.ErrClosed
-	}
-	if d.link == nil {
-		if d.link, err = d.connect(ctx, replica); err != nil {
-			return err
-		}
-	}
-	stop := context.AfterFunc(ctx, d.link.close)
-	err = do(d.link.ReplicaCopier)
-	if !stop() || err != nil {
-		d.link.close()
-		d.link = nil
-	}
-	return err
-}
-
-func (d *forwardedDisk) connect(ctx context.Context, replica net.Conn) (_ *thirdLink, err error) {
+func (d *forwardedDisk) connect(ctx context.Context, replica net.Conn) (_ *copierLink, err error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	r, l := d.f.receiver, &thirdLink{}
+	r, l := d.f.receiver, &copierLink{}
 	if l.pair, err = r.can.dialPair(ctx, r.Peers, d.f.in.Third.Node, d.name()); err != nil {
 		return nil, err
 	}
@@ -139,13 +85,4 @@ func (d *forwardedDisk) connect(ctx context.Context, replica net.Conn) (_ *third
 		return nil, err
 	}
 	return l, nil
-}
-
-// close returns when nothing is sent any more.
-func (d *forwardedDisk) close() {
-	d.turn <- struct{}{}
-	defer func() { <-d.turn }()
-	if d.closed = true; d.link != nil {
-		d.link.close()
-	}
 }

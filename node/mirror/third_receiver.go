@@ -45,8 +45,13 @@ func (w *watcher) Written(ctx context.Context, ranges []virt.Extent) error {
 		r.mu.Unlock()
 		return fmt.Errorf("replica %d of instance %s is no longer in use", w.epoch, w.part.instance)
 	}
-	f := r.forwarderOf(in)
+	f, p := r.forwarderOf(in), r.poolCopyOf(view, in.ID)
 	r.mu.Unlock()
+	if p != nil && p.move.Disk == string(w.part.disk) {
+		if err := p.written(ctx, w.conn, ranges); err != nil {
+			return err
+		}
+	}
 	if f == nil {
 		return nil
 	}
@@ -63,6 +68,11 @@ func (w *watcher) Ended(unanswered []virt.Extent) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.watchers, w)
+	for _, p := range r.poolCopies {
+		if w.part == (part{p.in.ID, virt.DiskID(p.move.Disk)}) {
+			p.mark(unanswered)
+		}
+	}
 	if f := r.forwarders[w.part.instance]; f != nil && f.in.Replica.Epoch == w.epoch && f.has(w.part.disk) {
 		f.mark(f.disk(w.part.disk), unanswered)
 	}
@@ -88,7 +98,9 @@ func (r *Receiver) forwarderOf(in *cluster.Instance) *forwarder {
 	f = &forwarder{receiver: r, in: in, log: r.Log.With("instance", in.ID, "on", c.Node), stop: stop, done: make(chan struct{}),
 		round: c.Round, holds: true, inherited: true}
 	for _, id := range disksOf(in) {
-		f.disks = append(f.disks, &forwardedDisk{f: f, id: id, turn: make(chan struct{}, 1)})
+		d := &forwardedDisk{f: f, id: id}
+		d.copier = newCopier(d.connect)
+		f.disks = append(f.disks, d)
 	}
 	r.forwarders[in.ID] = f
 	r.workers.Go(func() { f.run(ctx) })

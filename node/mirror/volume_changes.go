@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/virt"
 )
@@ -34,7 +35,7 @@ func (c *replicaLink) followVolumes(ctx context.Context) error {
 	}
 	bounded, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	switch err := c.startMirrors(bounded, c.change.added); {
+	switch err := c.startAdded(bounded); {
 	case err == nil:
 		for _, l := range c.change.added {
 			l.rests()
@@ -53,10 +54,70 @@ func (c *replicaLink) followVolumes(ctx context.Context) error {
 	}
 }
 
+// startAdded starts the mirrors of new volumes. One that was copied ahead is sent again only if the guest has written to it.
+func (c *replicaLink) startAdded(ctx context.Context) error {
+	var unfilled []*diskStream
+	for _, l := range c.change.added {
+		if v, _ := c.now.Replica.Copy(cluster.VolumeID(l.disk)); v.Copied && c.sender.can.joiner != nil && !l.triedCopy {
+			if err := l.joinFromCopy(ctx); err != nil {
+				return errors.Join(errInPart, err)
+			}
+		}
+		if !l.joined {
+			unfilled = append(unfilled, l)
+		}
+	}
+	if len(unfilled) == 0 {
+		return nil
+	}
+	return c.startMirrors(ctx, unfilled)
+}
+
+// joinFromCopy starts a mirror on the volume's second copy if it can. After an error it may have done so.
+func (l *diskStream) joinFromCopy(ctx context.Context) error {
+	l.triedCopy = true
+	conn, err := l.dial(ctx, false)
+	if err != nil {
+		l.log.Info("failed to open the second copy of a new volume, its mirror will copy it", "err", err)
+		return nil
+	}
+	l.standBy(conn)
+	defer l.standBy(nil)
+	l.joined, err = l.sender.can.joiner.MirrorUnwritten(ctx, l.in.ID, l.disk, l.path)
+	return err
+}
+
+// linkingVolumes is an optional interface of Volumes.
+type linkingVolumes interface {
+	// LinkSecondCopy makes a volume's second copy its copy in a replica, unless that has been created.
+	LinkSecondCopy(ctx context.Context, v *cluster.Volume, c cluster.ReplicaVolume) error
+}
+
+// linkCopy gives a volume that was copied ahead its file in the replica.
+func (r *Receiver) linkCopy(ctx context.Context, c peer.Copy, s *session) error {
+	r.setBusy(s, true) // As in take, this comes before the question.
+	defer r.setBusy(s, false)
+	view, in, err := r.allowed(ctx, c)
+	if err != nil {
+		return err
+	}
+	copied, _ := in.Replica.Copy(cluster.VolumeID(c.Disk))
+	volumes, able := r.Volumes.(linkingVolumes)
+	if v, ok := view.Volume(copied.ID); ok && able && v.File.Copy.Node == r.Node {
+		return volumes.LinkSecondCopy(ctx, v, copied)
+	}
+	return nil
+}
+
 func (c *replicaLink) adjustStreams(ctx context.Context) error {
 	wanted := c.sender.sockets(c.now)
 	for _, l := range c.change.added {
-		l.close()
+		if l.joined { // Its mirror runs already.
+			c.streams = append(c.streams, l)
+			c.open.Go(func() { l.watch(ctx) })
+		} else {
+			l.close()
+		}
 	}
 	c.change.added = nil
 	c.streams = slices.DeleteFunc(c.streams, func(l *diskStream) bool {

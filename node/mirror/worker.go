@@ -131,6 +131,9 @@ func (c *replicaLink) keep(ctx context.Context) (action, reason) {
 		if (act == actCheckpoint || act == actFill) && c.sender.GoOn && err == nil && c.files == nil {
 			c.files, _ = c.marks(ctx) // or the next start copies all
 		}
+		if act == actWait && notRunning(err) {
+			c.recordRestored(ctx)
+		}
 		if act == actFill {
 			act, why = c.fill(ctx, states, err)
 		}

@@ -16,6 +16,7 @@ const (
 	pointCopyDone       = "operate/copying/done"         // all are, and nobody knows yet
 	pointCopyAdvanced   = "operate/copying/advanced"     // the state has it
 	pointCopyBlock      = "operate/copying/block"        // at the source, before a block is sent
+	pointSyncDone       = "operate/syncing/advanced"
 	pointCaptureBegun   = "operate/capturing/confirmed"
 	pointCaptureCopied  = "operate/capturing/after-capture" // the disk is in a file
 	pointCaptureStored  = "operate/capturing/after-import"  // and in the image store
@@ -51,7 +52,7 @@ func Points() []string {
 // advanced are the places after the state has the end of a step.
 var advanced = map[cluster.OperationStep]string{
 	cluster.StepCopying: pointCopyAdvanced, cluster.StepCapturing: pointCaptureDone, cluster.StepMigrating: pointMigrateDone,
-	cluster.StepAsking: pointAskDone,
+	cluster.StepAsking: pointAskDone, cluster.StepSyncing: pointSyncDone,
 }
 
 // within gives the places their scope: the instance that they are come by for.

@@ -26,6 +26,7 @@ const (
 
 // atOnce bounds the workers of each step that this package carries out.
 var atOnce = map[cluster.OperationStep]int{
+	cluster.StepSyncing:   questionsAtOnce,
 	cluster.StepCopying:   copiesAtOnce,
 	cluster.StepMigrating: migrationsAtOnce,
 	cluster.StepCapturing: capturesAtOnce,

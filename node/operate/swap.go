@@ -19,6 +19,9 @@ type Replicas interface {
 
 	// TrackWrites records what a guest that has arrived writes from now on. It must not have run yet.
 	TrackWrites(ctx context.Context, in *cluster.Instance) error
+
+	// SyncStopped reports whether the disks of a guest that is off equal their current replica.
+	SyncStopped(ctx context.Context, in *cluster.Instance) bool
 }
 
 // copyLinker is an optional interface of Files.
@@ -48,7 +51,7 @@ func linkReplica(ctx context.Context, driver any, files Files, view *cluster.Vie
 			err = volumes.LinkCopy(ctx, v, c)
 		} else if id != virt.DiskSwap || in.Spec.LocalDisks(&m.Was).SwapMiB == in.Spec.LocalDisks(&m.Flavor).SwapMiB {
 			least := int64(0)
-			if in.Op.Kind == cluster.OpResize {
+			if in.Op.Kind == cluster.OpResize && !m.Equal { // Otherwise both copies grow before the start.
 				least = leastBytes(id, in)
 			}
 			err = disks.LinkReplica(ctx, in.ID, virt.ReplicaDisk{ID: id, Epoch: in.Replica.Epoch}, m.Epoch, least)

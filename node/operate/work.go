@@ -80,6 +80,7 @@ type work struct {
 	// Of run alone.
 	stored *cluster.ImageData // of a capture: what is in the image store here already
 	anew   bool               // the guest has arrived, and is started anew: what it had in memory does not fit its disks
+	equal  bool               // see cluster.Move.Equal
 }
 
 func newWork(l *Loop, key workKey, in *cluster.Instance) *work {
@@ -138,7 +139,7 @@ func (w *work) run(ctx context.Context) {
 		w.log.Info("operation step interrupted or no longer assigned to this node", "err", err)
 		return
 	}
-	end := cluster.AdvanceOperation{Done: err == nil, Anew: err == nil && w.anew}
+	end := cluster.AdvanceOperation{Done: err == nil, Anew: err == nil && w.anew, Equal: w.equal}
 	if err != nil {
 		w.log.Warn("operation step did not succeed, reporting the error to the cluster", "err", err)
 		end.Error = err.Error()
@@ -194,6 +195,9 @@ func (w *work) once(ctx context.Context) error {
 		return err
 	}
 	switch w.key.step {
+	case cluster.StepSyncing:
+		w.equal = w.Replicas != nil && w.Replicas.SyncStopped(ctx, in)
+		return nil
 	case cluster.StepCopying:
 		return w.copy(ctx, view, in)
 	case cluster.StepCapturing:

@@ -55,6 +55,8 @@ type Config struct {
 	// before a stopped instance's disk moves. It may be nil.
 	BeforeGrow func(context.Context, cluster.InstanceID, cluster.VolumeID) error
 
+	Replicas Replicas // nil: no replica follows the move of a disk
+
 	// GrowReplicated calls resize, and extends the volume's copy in the instance's replica too. It may be nil.
 	GrowReplicated func(ctx context.Context, id cluster.InstanceID, disk virt.DiskID, bytes int64, resize func() error) error
 }

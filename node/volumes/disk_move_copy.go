@@ -50,7 +50,11 @@ func (w *diskMove) copy(ctx context.Context, view *cluster.View, m *cluster.Disk
 	var watchers sync.WaitGroup
 	watchers.Go(func() { c.awaitEnd(copying); cancel(errSuperseded) })
 	watchers.Go(func() { c.reportProgress(copying) })
+	inSync := !m.Run.Live && c.stoppedInSync(copying) // That may repair the disk.
 	err := c.untilCopied(copying)
+	if err == nil && c.stall.Stop() {
+		c.awaitReplica(copying)
+	}
 	cause := context.Cause(copying)
 	cancel(nil)
 	watchers.Wait()
@@ -66,7 +70,7 @@ func (w *diskMove) copy(ctx context.Context, view *cluster.View, m *cluster.Disk
 	if m.Run.Live {
 		return w.commit(ctx, cluster.ReportDiskMove{State: cluster.DiskMoveSwitching})
 	}
-	return w.commit(ctx, cluster.ReportDiskMove{State: cluster.DiskMoveDone})
+	return w.commit(ctx, cluster.ReportDiskMove{State: cluster.DiskMoveDone, InSync: inSync && c.stoppedInSync(ctx)})
 }
 
 func (c *diskCopy) wanted(view *cluster.View) bool {
@@ -148,7 +152,7 @@ func (c *diskCopy) attempt(ctx context.Context) error {
 		})
 	}
 	return c.driver.CopyDisk(ctx, m.Instance, virt.DiskMove{ID: m.ID, Disk: virt.DiskID(m.Disk), To: target,
-		Bytes: m.SizeGiB * bytesPerGiB, BytesPerSecond: m.BytesPerSecond, Create: create, Progress: c.advanced})
+		Bytes: m.SizeGiB * bytesPerGiB, BytesPerSecond: m.BytesPerSecond, Create: create, Unmirror: c.unmirror(), Progress: c.advanced})
 }
 
 // write runs a function that creates the target, and that may hang with its pool. The target is not

@@ -43,6 +43,8 @@ type diskMove struct {
 	instance cluster.InstanceID
 	refusals int       // of the pivot
 	stuck    time.Time // since when the pivot has failed
+
+	endSwitch func() // see Replicas.BeginSwitch; nil: that was not called, or is over
 }
 
 // moveDisks runs this node's disk moves until ctx ends, one at a time for each server.
@@ -147,6 +149,9 @@ func (w *diskMove) pivot(ctx context.Context) error {
 	if err := failpoint.Hit(ctx, pointMoveSwitching); err != nil {
 		return err
 	}
+	if r := w.loop.cfg.Replicas; r != nil && w.endSwitch == nil {
+		w.endSwitch = r.BeginSwitch(w.instance)
+	}
 	if err := w.driver.PivotDisk(ctx, w.instance); err != nil {
 		if !w.givesUp(err, time.Now()) {
 			return err
@@ -156,7 +161,7 @@ func (w *diskMove) pivot(ctx context.Context) error {
 	if err := failpoint.Hit(ctx, pointMovePivoted); err != nil {
 		return err
 	}
-	if err := w.commit(ctx, cluster.ReportDiskMove{State: cluster.DiskMoveDone}); err != nil {
+	if err := w.commit(ctx, cluster.ReportDiskMove{State: cluster.DiskMoveDone, InSync: w.pivotedInSync()}); err != nil {
 		return err
 	}
 	if err := failpoint.Hit(ctx, pointMoveCommitted); err != nil {
@@ -180,6 +185,15 @@ func (w *diskMove) givesUp(err error, now time.Time) bool {
 func (w *diskMove) end(ctx context.Context, switched bool) error {
 	if w.instance == "" {
 		return nil
+	}
+	if w.endSwitch != nil {
+		if switched && w.pivotedInSync() {
+			if err := w.loop.cfg.Replicas.AfterSwitch(ctx, w.instance); err != nil {
+				return err
+			}
+		}
+		w.endSwitch()
+		w.endSwitch = nil
 	}
 	return w.driver.EndDiskMove(ctx, w.instance, switched)
 }

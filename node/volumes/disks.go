@@ -27,7 +27,7 @@ func (l *Loop) Disks(view *cluster.View, in *cluster.Instance, node cluster.Node
 		ref, here := refOnNode(view, v, in, node)
 		if overlaid {
 			ref = refAt(v, place)
-		} else if (!here || waiting) && a.State == cluster.Attaching && !a.Boot && in.Status.VM != cluster.VMBuilding {
+		} else if (!here || waiting || v.AwaitsCopy()) && a.State == cluster.Attaching && !a.Boot && in.Status.VM != cluster.VMBuilding {
 			waiting = in.Spec.Boot.Layout != nil
 			continue // it gets it when the file has come, and is none the worse for it until then
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"os"
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -96,6 +97,25 @@ func (l *Loop) LinkCopy(ctx context.Context, vol *cluster.Volume, one cluster.Re
 		return err
 	}
 	return disk.Link(from, to.Path)
+}
+
+// LinkSecondCopy makes a volume's second copy on this node its copy in a replica, unless that has a file.
+func (l *Loop) LinkSecondCopy(ctx context.Context, vol *cluster.Volume, one cluster.ReplicaVolume) error {
+	to, err := l.CopyPath(vol, one)
+	if err != nil {
+		return err
+	}
+	if _, err := os.Stat(to); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	from, err := l.pathIn(one.Backend(), refAt(vol, vol.File.Copy.Place))
+	if err != nil {
+		return err
+	}
+	if err := l.MakeCopy(ctx, vol, one); err != nil { // It creates the directory.
+		return err
+	}
+	return disk.Link(from, to)
 }
 
 func (l *Loop) reset(ctx context.Context, vol *cluster.Volume, place uint64, sizeGiB int64) error {

@@ -94,6 +94,9 @@ func (d *Driver) marked(ctx context.Context, dom rpc.Domain) (bool, error) {
 		if strings.HasPrefix(n.Name, backupNodePrefix) || strings.HasPrefix(n.Name, recordNodePrefix) { // Their filters have such bitmaps, too.
 			continue
 		}
+		if strings.HasPrefix(n.Name, "#") { // So has that of a block copy, which libvirt leaves to QEMU to name.
+			continue
+		}
 		for _, b := range n.Bitmaps {
 			if b.Name == "" && !b.Recording && b.Count > 0 {
 				return true, nil

@@ -226,7 +226,7 @@ func (m *diskMove) start(ctx context.Context, want virt.DiskMove) error {
 		return err
 	}
 	allow() // The record keeps new ones away.
-	if err := d.unmirror(ctx, m.id, want.Disk); err != nil {
+	if err := m.makeWay(ctx, want); err != nil {
 		return err
 	}
 	if err := want.Create(ctx, int64(size)); err != nil {

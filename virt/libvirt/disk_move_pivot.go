@@ -34,6 +34,9 @@ func (d *Driver) PivotDisk(ctx context.Context, id cluster.InstanceID) error {
 	if err == nil {
 		err = m.pivot(ctx)
 	}
+	if err == nil && m.Mirrored {
+		err = m.removeSwitches(ctx)
+	}
 	if err == nil {
 		err = m.becomeVolume(ctx)
 	}
@@ -81,6 +84,11 @@ func (m *diskMove) pivot(ctx context.Context) error {
 	}
 	if err := call("suspend domain", func(l *rpc.Libvirt) error { return l.DomainSuspend(m.dom) }); err != nil {
 		return unavailableIfHeld(err)
+	}
+	if m.Mirrored {
+		if err := m.endMirrors(ctx); err != nil {
+			return unavailableIfHeld(err)
+		}
 	}
 	var refusal error
 	for deadline := time.Now().Add(readyTimeout); ; {

@@ -32,6 +32,9 @@ type moveRecord struct {
 	Synchronous bool `json:"synchronous,omitempty"` // the guest's writes may wait for the target
 	Switching   bool `json:"switching,omitempty"`   // the guest must not run until the move has ended
 	Resume      bool `json:"resume,omitempty"`      // it was running before
+
+	Mirrored bool `json:"mirrored,omitempty"` // the copy is below the disk's switch
+	InSync   bool `json:"in_sync,omitempty"`  // see PivotedInSync
 }
 
 var errDiskMoving = fmt.Errorf("one of the server's disks is moving to another pool: %w", virt.ErrUnavailable)

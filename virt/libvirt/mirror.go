@@ -142,7 +142,7 @@ type mirroring struct {
 }
 
 func (d *Driver) beginMirror(ctx context.Context, dom rpc.Domain, m mirroring) error {
-	if err := d.store.checkNotMoving(instanceID(dom.UUID), m.disk); err != nil {
+	if err := d.store.checkNotMoving(instanceID(dom.UUID), m.disk); err != nil && !d.resumesMirrors(dom, m.sync) {
 		return err
 	}
 	d.profiles.Delete(mirroredDisk{instanceID(dom.UUID), m.disk})

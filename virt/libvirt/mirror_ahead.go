@@ -80,6 +80,8 @@ func (d *Driver) setQuorum(ctx context.Context, dom rpc.Domain, disk virt.DiskID
 		return err
 	case !g.has(aheadSwitch) || !hasBlockNode(nodes, nodeOf(mirrorFilter, disk)):
 		return virt.ErrUnsupported
+	case d.movesBelow(dom, disk):
+		return nil
 	case on:
 		d.log.Info("sending writes ahead, because the replica is slow or syncs at flushes", "domain", dom.Name, "disk", disk)
 		return g.insertQuorum(ctx)
@@ -186,7 +188,7 @@ func (g aheadGraph) removeQuorum(ctx context.Context) error {
 
 // removeSwitch removes the switch of a disk whose mirror has ended. Below a backup it stays until the next call.
 func (g aheadGraph) removeSwitch(ctx context.Context) error {
-	if !g.has(aheadSwitch) || hasBlockNode(g.nodes, nodeOf(mirrorFilter, g.disk)) {
+	if !g.has(aheadSwitch) || hasBlockNode(g.nodes, nodeOf(mirrorFilter, g.disk)) || g.driver.movesBelow(g.dom, g.disk) {
 		return nil
 	}
 	err := (&recordGraph{driver: g.driver, dom: g.dom, disk: g.disk}).withDevice(ctx, func(connect func(string) error) error {

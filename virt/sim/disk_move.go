@@ -33,6 +33,9 @@ type diskMove struct {
 	Mirrored bool `json:"mirrored,omitempty"` // until the guest goes off
 	Pivoted  bool `json:"pivoted,omitempty"`
 	Resume   bool `json:"resume,omitempty"`
+
+	Replicated bool `json:"replicated,omitempty"` // the disk keeps its mirror until the pivot
+	InSync     bool `json:"in_sync,omitempty"`
 }
 
 // CopyDisk implements virt.DiskMover. With a speed limit, it takes as long as a full disk would.
@@ -48,7 +51,9 @@ func (d *Driver) CopyDisk(ctx context.Context, id cluster.InstanceID, m virt.Dis
 			return none, fmt.Errorf("%w: a simulated guest cannot write to Ceph", virt.ErrUnsupported)
 		}
 		r.Move = diskMove{ID: m.ID, Disk: m.Disk, To: volumeOf(m.To), Bytes: m.Bytes, Mirrored: true}
-		r.unmirror(m.Disk)
+		if r.Move.Replicated = m.Unmirror != nil; !r.Move.Replicated {
+			r.unmirror(m.Disk)
+		}
 		d.diskChanged(id, m.Disk, "moved")
 		return none, d.put(id, r)
 	})
@@ -75,6 +80,12 @@ func (d *Driver) PivotDisk(ctx context.Context, id cluster.InstanceID) error {
 		return err
 	}
 	defer release()
+	inSync := false
+	if d.moveOf(id).Replicated {
+		if inSync, err = d.CatchUp(ctx, id); err != nil {
+			return err
+		}
+	}
 	return d.change(ctx, OpPivotDisk, id, func(r *record, now time.Time) (bool, error) {
 		switch {
 		case !r.Move.Mirrored || !r.up():
@@ -85,12 +96,24 @@ func (d *Driver) PivotDisk(ctx context.Context, id cluster.InstanceID) error {
 			return false, nil
 		}
 		r.Move.Pivoted, r.Move.Resume, r.NeedsBuild = true, r.Power == virt.PowerRunning, true
+		if r.Move.Replicated {
+			r.Move.InSync, r.Mirrors = inSync && r.synced(r.Move.Disk), nil
+		}
 		if r.Move.Resume {
 			r.Power = virt.PowerPaused
 			r.halt(now)
 		}
 		return true, d.pivot(id, &r.Storage, r.Move)
 	})
+}
+
+// PivotedInSync implements virt.MirroredMover.
+func (d *Driver) PivotedInSync(id cluster.InstanceID) bool { return d.moveOf(id).InSync }
+
+func (d *Driver) moveOf(id cluster.InstanceID) diskMove {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.records[id].Move
 }
 
 // pivot writes a disk's data to its target, which takes its place.

@@ -159,6 +159,7 @@ func (d *Driver) write(id cluster.InstanceID, disk virt.DiskID, o *openDisk, w p
 		}
 		m.sendAhead(w)
 	}
+	o.changed = true
 	if err := o.write(w.Data, w.Offset, volatile); err != nil {
 		return err
 	}

@@ -14,13 +14,32 @@ import (
 )
 
 var (
-	_ virt.Mirrors     = (*Driver)(nil)
-	_ virt.MirrorEnder = (*Driver)(nil)
+	_ virt.Mirrors      = (*Driver)(nil)
+	_ virt.MirrorEnder  = (*Driver)(nil)
+	_ virt.MirrorJoiner = (*Driver)(nil)
 )
 
 // Mirror begins to copy disks of a running guest.
 func (d *Driver) Mirror(ctx context.Context, id cluster.InstanceID, sockets map[virt.DiskID]string) error {
 	return d.mirrorDisks(ctx, id, sockets, true)
+}
+
+// MirrorUnwritten implements virt.MirrorJoiner.
+func (d *Driver) MirrorUnwritten(ctx context.Context, id cluster.InstanceID, disk virt.DiskID, socket string) (bool, error) {
+	release, err := d.holdWrites(ctx, id)
+	if err != nil {
+		return false, err
+	}
+	defer release()
+	unwritten, err := locked(d, OpMirror, func() (bool, error) {
+		o := d.open[id][disk]
+		return o != nil && !o.changed, nil
+	})
+	if !unwritten {
+		return false, err
+	}
+	err = d.mirrorDisk(ctx, id, disk, socket, false)
+	return err == nil, err
 }
 
 // mirrorDisks starts mirrors, which with full also copy what the disks have.

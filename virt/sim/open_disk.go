@@ -33,6 +33,7 @@ type openDisk struct {
 	notes    notes   // of an own disk: what its file has
 	failed   bool    // the guest has had an I/O error
 	written  bool    // since the file was last synced
+	changed  bool    // the guest has written to it
 }
 
 // openFile returns a disk that fails every request if the file cannot be opened.

@@ -25,7 +25,7 @@ func (d *Driver) Refusers(_ context.Context, _ cluster.InstanceID, disks []virt.
 
 // TrackWrites implements virt.WriteTracker.
 func (d *Driver) TrackWrites(ctx context.Context, id cluster.InstanceID, sockets map[virt.DiskID]string) error {
-	if h, _ := d.Look(id); h.Domain.Power == virt.PowerRunning {
+	if h, _ := d.Look(id); h.Domain.Power == virt.PowerRunning && !d.moveOf(id).Pivoted {
 		return fmt.Errorf("track the writes of %s: %w", id, errIsOn)
 	}
 	return d.mirrorDisks(ctx, id, sockets, false)

@@ -142,7 +142,8 @@ const move: Lifecycle[] = [
     states: "resized",
     danger: true,
     body: { revertResize: null },
-    warning: "It returns to its old flavor and host. What it has written to its local disks since is lost.",
+    warning:
+      "It returns to its old flavor and host. Unless it has a replica, what it has written to its local disks since is lost.",
   },
   {
     label: "Move to project",

@@ -124,7 +124,7 @@ function Notices({ server }: { server: Server }) {
         ))}
       {server.status === "VERIFY_RESIZE" && (
         <Notice>
-          The server was resized or moved. Its old disks are kept until the change is confirmed or reverted.
+          The server was resized or moved. It waits until you confirm or revert the change.
         </Notice>
       )}
       {server.status === "SOFT_DELETED" && (

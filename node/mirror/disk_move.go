@@ -1,0 +1,80 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/virt"
+)
+
+// This file has the primary's part in the switch of a disk that moves to another pool; see cluster.ReplicaMove.
+
+// BeginSwitch is called before the mirrors of a guest are ended for the switch of a disk. Until end is called,
+// a missing mirror does not make the replica stale.
+func (k *Sender) BeginSwitch(id cluster.InstanceID) (end func()) {
+	k.switching.Store(id, nil)
+	return func() { k.switching.Delete(id) }
+}
+
+// AfterSwitch starts the mirrors of a guest that has been paused since they ended, on the replica's new disks. If that
+// fails, it makes the replica stale. The guest must not resume after an error.
+func (k *Sender) AfterSwitch(ctx context.Context, id cluster.InstanceID) error {
+	view, err := k.Cluster.Read(ctx)
+	if err != nil {
+		return err
+	}
+	in, ok := view.Instance(id)
+	if !ok || !k.counts(in) {
+		return nil
+	}
+	if err = k.continueMirrors(ctx, in); err != nil {
+		err = k.say(ctx, in, cluster.ReplicaStale, because("the mirrors could not be started after a disk had moved: %v", err))
+	}
+	if cluster.CodeOf(err) == cluster.Stale { // The caller learns that from the state.
+		return nil
+	}
+	return err
+}
+
+func (k *Sender) continueMirrors(ctx context.Context, in *cluster.Instance) error {
+	ctx, cancel := context.WithTimeout(ctx, holdBack)
+	defer cancel()
+	c := k.takeLink(ctx, in)
+	if c == nil {
+		return errors.New("the replica is not in sync")
+	}
+	defer c.leave()
+	if err := c.answers(ctx); err != nil {
+		return err
+	}
+	return k.can.TrackWrites(ctx, in.ID, c.startSockets(nil))
+}
+
+// switches reports whether the link's mirrors may be missing only because a disk is being switched.
+func (c *replicaLink) switches() bool {
+	_, is := c.sender.switching.Load(c.in.ID)
+	return is
+}
+
+// removeMovedDisks deletes, until ctx ends, the own disks of replicas that have become volumes.
+func (r *Receiver) removeMovedDisks(ctx context.Context, driver virt.DiskMover) {
+	for removed := map[string]bool{}; backoff.Sleep(ctx, sweepEvery); {
+		view, _ := r.Cluster.Latest()
+		before := removed
+		removed = map[string]bool{}
+		for m := range view.DiskMoves() {
+			if !m.Own() || !m.Switched() || m.Run.Replica.Node != r.Node {
+				continue
+			}
+			if in, ok := view.Instance(m.Instance); !before[m.ID] && ok && len(in.Copies.Kept) > 0 && in.CurrentReplica() == nil {
+				continue // A kept copy may need it.
+			}
+			disk := virt.DiskID(m.Disk)
+			removed[m.ID] = before[m.ID] || r.release(ctx, m.Instance, disk, func() error {
+				return driver.RemoveMovedDisk(ctx, m.Instance, m.Run.Replica.Epoch, disk)
+			}) == nil
+		}
+	}
+}
