@@ -59,7 +59,7 @@ func TestSwap_AColdMigrationCopiesIfTheReplicaFellBehind(t *testing.T) {
 			w.replicaIs(ReplicaBuilding)
 		}
 		w.says("a", PowerShutdown)
-		if in := w.instance("a"); in.Op.Step != StepCopying || in.Swaps() == behind {
+		if in := w.instance("a"); (in.Op.Step == StepCopying) != behind || in.Swaps() == behind {
 			t.Errorf("behind: %v; the move is at step %s and swaps: %v", behind, in.Op.Step, in.Swaps())
 		}
 	}
@@ -112,6 +112,7 @@ func TestSwap_VolumesGoAlongToANodeWithoutRoom(t *testing.T) {
 			exhaust(w)
 			w.do(&BeginMove{ID: "a", By: operator, Operation: "o1", What: OpMigrate})
 			w.do(&PlaceMove{ID: "a", Operation: "o1", Node: "n2"})
+			w.advance("a", AdvanceOperation{Done: true, Equal: true})
 			w.advance("a", AdvanceOperation{Done: true})
 			for v := range w.s.View().VolumesOf("a") {
 				if w.instance("a").Node != "n2" || v.File.Node != "n2" {

@@ -241,10 +241,10 @@ func bootVolume(s *step) *cluster.Volume {
 }
 
 // revertedDisks returns a server's own root disk, and the volumes that a fault has taken from the destination
-// of its move. Every other volume keeps its writes.
+// of its move. Every other volume keeps its writes, and so do all disks of a server with a replica.
 func revertedDisks(s *step) (all []*disk) {
 	in := s.server()
-	if in == nil {
+	if in == nil || in.Spec.AsksReplica() || in.Arrived() {
 		return nil
 	}
 	if bootVolume(s) == nil {
