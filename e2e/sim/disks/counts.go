@@ -36,6 +36,9 @@ const (
 	countMirrored      = "servers whose loss had to keep a mirrored disk"
 	countLostShown     = "lost disks that the status showed"
 	countProtected     = "moves that had to keep a replica"
+	countHeldCuts      = "hosts that were cut during an operation"
+	countSurvivedCuts  = "cuts that a server had to survive"
+	countLapse         = "milliseconds without protection"
 	countUnsynced      = "files that lost unsynced writes"
 )
 

@@ -57,6 +57,14 @@
 // loss of the cluster and "backup restore-project". Guests must then read the records. Findings other than those
 // above are not checked, and neither is a forecast that is too gloomy.
 //
+// # A cut at each step
+//
+// cuts_test.go lists planned operations on an HA server, such as a resize. A step of one is a committed command
+// that changes the server, a volume or a move of disks. After the chosen step no daemon may propose a command for 3 s,
+// in which the guest writes. The run then reads the status and destroys the server's host or the replica's (cuts.go).
+// The server must return by itself with every flushed write, unless that host had its guest and the status had
+// warned. A run without a cut measures the time without protection, with disks that take 8 s to copy (lapses.go).
+//
 // # Two sites
 //
 // The model of a run with two sites (sites.go) knows only what the guests have flushed and what the operator has typed.

@@ -192,7 +192,11 @@ func (h *host) Boot() string { return fmt.Sprintf("boot-%d", h.boots.Load()) }
 
 func (h *host) Uptime() time.Duration { return time.Hour + time.Since(h.w.began) }
 
-func (h *host) ClockLead() time.Duration { return time.Duration(h.clockLead.Load()) }
+// ClockLead is called before each proposal, so it is also where a cut holds commands back.
+func (h *host) ClockLead() time.Duration {
+	h.w.watch.Load().awaitRelease()
+	return time.Duration(h.clockLead.Load())
+}
 
 // lastingDriver stays open when the daemon ends, as libvirtd does.
 type lastingDriver struct {
@@ -247,6 +251,7 @@ func (h *host) Opened(view func() *cluster.View) {
 
 func (h *host) Proposed(op cluster.Op, err error) {
 	h.w.client.proposed(op, err)
+	h.w.watch.Load().proposed(op)
 	if site := h.w.second.Load(); site != nil && site.host == h {
 		site.proposed(op, err)
 	}

@@ -46,6 +46,7 @@ const (
 	checkBackup      check = "an available backup lacks a flushed write"
 	checkStatus      check = "the status has promised too much"
 	checkHidden      check = "the status hides a problem"
+	checkNoReturn    check = "a server does not return by itself"
 	checkKey         check = "a volume is opened with the wrong key"
 	checkRefused     check = "a command that must succeed has failed"
 	checkTwice       check = "a guest runs twice"

@@ -64,7 +64,9 @@ func (a *action) isFault() bool  { return strings.HasPrefix(a.line, "fault ") }
 func (a *action) isRepair() bool { return strings.HasPrefix(a.line, "repair ") }
 func (a *action) isStatus() bool { return strings.HasPrefix(a.line, "status ") }
 
-var allActions = sync.OnceValue(func() []*action { return slices.Concat(operations(), faults(), statusSteps(), zoneSteps()) })
+var allActions = sync.OnceValue(func() []*action {
+	return slices.Concat(operations(), faults(), statusSteps(), zoneSteps(), cutSteps())
+})
 
 // actionNamed returns the first action whose name starts so, or nil.
 func actionNamed(prefix string) *action {

@@ -69,6 +69,7 @@ type world struct {
 	newest                atomic.Pointer[cluster.View]
 	repositories          sync.Map // by their directories, the targets that have been read
 	steps                 stepCounts
+	watch                 atomic.Pointer[stepWatch] // nil unless the steps of an operation are counted
 	surroundings
 
 	mu      sync.Mutex // guards what follows

@@ -1,0 +1,128 @@
+package disks
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// A plannedOperation is something that is done to the HA server x1 while no fault is present.
+type plannedOperation struct {
+	name   string
+	create string   // the step that creates the server, if not createSmall
+	before []string // the steps that lead to it, once the server has its data
+	line   string
+
+	// maxLapse is how long it may leave the server without protection, with large and slow disks.
+	maxLapse time.Duration
+
+	// failsWith matches the failures of its cuts that are known and not fixed yet.
+	failsWith string
+}
+
+const (
+	resize  = "kilonova server resize x1 --flavor large --yes --wait"
+	migrate = "kilonova server migrate x1 --yes --wait"
+	confirm = "kilonova server confirm x1 --wait"
+	revert  = "kilonova server revert x1 --wait"
+	live    = "kilonova server migrate x1 --live --wait"
+	attach  = "kilonova volume attach x2 x1 --wait"
+	detach  = "kilonova volume detach x2 x1 --wait"
+
+	createSmall  = "kilonova server create x1 --image os --flavor small --network none --ha --wait"
+	createMedium = "status and create x1 with the disk of the flavor large"
+)
+
+var plannedOperations = []plannedOperation{
+	{name: "resize-memory", create: createMedium, line: resize, maxLapse: time.Minute},
+	{name: "confirm-memory", create: createMedium, before: []string{resize}, line: confirm, maxLapse: time.Minute},
+	{name: "revert-memory", create: createMedium, before: []string{resize}, line: revert, maxLapse: time.Minute},
+	{name: "resize-disk", line: resize, maxLapse: time.Minute},
+	{name: "confirm-disk", before: []string{resize}, line: confirm, maxLapse: time.Minute},
+	{name: "revert-disk", before: []string{resize}, line: revert, maxLapse: time.Minute},
+	{name: "migrate", line: migrate, maxLapse: time.Minute},
+	{name: "confirm-migration", before: []string{migrate}, line: confirm, maxLapse: time.Minute},
+	{name: "revert-migration", before: []string{migrate}, line: revert, maxLapse: time.Minute},
+	{name: "attach", before: []string{detach}, line: attach, maxLapse: 30 * time.Second},
+	{name: "detach", line: detach, maxLapse: 5 * time.Second},
+	{name: "move-disks", line: "kilonova server move-disks x1 --pool fast --allow-no-ha --limit 200", maxLapse: time.Minute},
+	{name: "live", line: live, maxLapse: 5 * time.Second},
+	{name: "live-paused", before: []string{"kilonova server pause x1 --wait"}, line: live, maxLapse: time.Minute},
+	{name: "restart-daemons", line: "status and restart the daemons of x1", maxLapse: 10 * time.Second},
+}
+
+// script returns the steps that prepare the operation, and then the last one, which runs it.
+func (o plannedOperation) script(large bool, last string) []string {
+	steps := []string{cmp.Or(o.create, createSmall) + " !"}
+	if o.line == attach || o.line == detach {
+		steps = append(steps, "kilonova volume create x2 --size 1 --pool fast --property kilonova:replicas=2 --wait !", attach+" !")
+	}
+	steps = append(steps, "sleep 4s")
+	if large {
+		steps = append(steps, "status and enlarge the data of x1 !")
+	}
+	for _, line := range o.before {
+		steps = append(steps, line+" !")
+	}
+	return slices.Concat(steps, []string{"fault slow-copies", last + " " + o.line + " !"})
+}
+
+// No operation leaves an HA server without protection for longer than its limit.
+func TestPlanned_LapsesAreShort(t *testing.T) {
+	r := newRunner(t)
+	for _, o := range plannedOperations {
+		t.Run(o.name, func(t *testing.T) {
+			t.Parallel()
+			res := r.run(job{Script: o.script(true, "status and measure x1 during")})
+			if res.Broken != nil {
+				t.Fatal(res.Broken)
+			}
+			lapse := time.Duration(res.Counts[countLapse]) * time.Millisecond
+			t.Logf("%s: %.1f s without protection, of %v allowed", o.name, lapse.Seconds(), o.maxLapse)
+			if lapse > o.maxLapse {
+				t.Error("the server was without protection for too long")
+			}
+		})
+	}
+}
+
+// The host of an HA server, or that of its replica, is destroyed at each step of each operation. The server
+// returns by itself with every flushed write, unless that host had its guest and the status had warned.
+func TestPlanned_SurviveACutAtEachStep(t *testing.T) {
+	r := newRunner(t)
+	for _, o := range plannedOperations {
+		for _, role := range []string{"primary", "replica"} {
+			t.Run(o.name+"/"+role, func(t *testing.T) {
+				t.Parallel()
+				const maxSteps = 50
+				for number, last := 1, false; number <= maxSteps && !last; number++ {
+					t.Run(fmt.Sprint(number), func(t *testing.T) {
+						last = o.cut(t, r, role, number)
+						if !last && number == maxSteps {
+							t.Error("the operation has further steps")
+						}
+					})
+				}
+			})
+		}
+	}
+}
+
+// cut runs one case, and reports whether no later step can be reached.
+func (o plannedOperation) cut(t *testing.T, r runner, role string, number int) (last bool) {
+	script := o.script(false, fmt.Sprintf("status and cut the %s host of x1 at step %d of", role, number))
+	res := r.run(job{Script: script})
+	switch {
+	case res.Broken == nil:
+		t.Logf("it had to survive: %t, after %v", res.Counts[countSurvivedCuts] > 0, res.Virtual)
+	case o.failsWith != "" && regexp.MustCompile("(?s)"+o.failsWith).MatchString(res.Broken.Error()):
+		t.Log(res.Broken)
+	default:
+		t.Errorf("%v\nits steps are:\n%s", res.Broken, strings.Join(script, "\n"))
+	}
+	return res.Counts[countHeldCuts] == 0
+}
