@@ -85,6 +85,7 @@ func TestSnapshotCopy_ASwapCopiesNothing(t *testing.T) {
 		w.do(&BeginMove{ID: "a", By: operator, Operation: "o1", What: kind})
 		w.do(&PlaceMove{ID: "a", Operation: "o1", Node: "n2"})
 		if w.advance("a", AdvanceOperation{Done: true}); kind == OpMigrate {
+			w.advance("a", AdvanceOperation{Done: true, Equal: true})
 			w.advance("a", AdvanceOperation{Done: true})
 			w.says("a", PowerRunning)
 			w.do(&EndMove{ID: "a", By: operator, Operation: "o1"})

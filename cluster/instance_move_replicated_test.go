@@ -150,8 +150,8 @@ func TestAttach_TheGuestWaitsForTheVolumesCopy(t *testing.T) {
 		w.has("x")
 		w.do(&DetachVolume{Volume: "x", Instance: "a"})
 		w.guestSays("x", "a", func(r *AttachmentReport) { r.Detached = true })
+		w.followed()
 		w.clear("n2")
-		w.placedAgain()
 		w.do(attach("x", "a"))
 		volume := func() *Volume { v, _ := w.s.View().Volume("x"); return v }
 		if v := volume(); !v.AwaitsCopy() || v.File.Copy.Next.Node != "n2" || w.s.View().Stays(w.instance("a")) != "" {
@@ -183,15 +183,6 @@ func (w *testCluster) followed() {
 	in := w.instance("a")
 	r := in.Replica
 	w.do(&ReportReplica{Node: in.Node, ID: "a", Epoch: in.Epoch, Replica: r.Epoch, Round: r.Round, Changes: r.Changes, State: ReplicaCurrent})
-}
-
-// placedAgain gives the instance a new current replica on n2.
-func (w *testCluster) placedAgain() {
-	w.t.Helper()
-	in := w.instance("a")
-	w.replicaIs(ReplicaStale)
-	w.do(&PlaceReplica{ID: "a", Epoch: in.Epoch, Was: in.Replica.Epoch, Node: "n2", Whole: true})
-	w.replicaIs(ReplicaCurrent)
 }
 
 // The replica takes its new file only if both nodes have proved their part.
