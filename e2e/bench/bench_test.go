@@ -10,10 +10,12 @@ import (
 
 func TestCommand_RefusesWhatItCannotDo(t *testing.T) {
 	for want, args := range map[string][]string{
-		"unknown argument":  {"five"},
-		"must be above 0":   {"--kills", "0"},
-		`no figure "speed"`: {"--only", "idle,speed"},
-		"find the kilonova": {"--kilonova", "testdata/absent"},
+		"unknown argument":    {"five"},
+		"must be above 0":     {"--kills", "0"},
+		`no figure "speed"`:   {"--only", "idle,speed"},
+		`above 0, not "0"`:    {"--gap-gib", "1,0"},
+		`no operation "melt"`: {"--gap-operations", "reboot,melt"},
+		"find the kilonova":   {"--kilonova", "testdata/absent"},
 	} {
 		if err := command(context.Background(), args); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("command(%v) = %v, want an error about %q", args, err, want)

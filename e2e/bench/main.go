@@ -42,6 +42,9 @@ type options struct {
 	snapshotMiB int
 	backupMiB   int // of data on the disk that is backed up
 	scanDeleted int // deleted backups in the bucket of standby-scan/seaweedfs
+
+	gapGiB        []int // the sizes of the data in replica/gaps
+	gapOperations []gapOperation
 }
 
 func main() {
@@ -91,6 +94,8 @@ func command(ctx context.Context, args []string) error {
 	flags.Uint64Var(&o.seed, "seed", 1, "seed of the clouds that the sweep generates")
 	flags.StringVar(&o.dimensions, "dimensions", strings.Join(dimensions, ","), "what the sweep grows, each by itself; + joins those that grow together")
 	flags.StringVar(&o.match, "match", "", "time only the sweep's routes and blocks of commands that contain this text")
+	gapGiB := flags.String("gap-gib", "1,8", "comma-separated GiB of data for replica/gaps, which needs 8 times as much space")
+	gapOperations := flags.String("gap-operations", strings.Join(gapOperationNames(), ","), "comma-separated operations of replica/gaps")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -104,7 +109,7 @@ func command(ctx context.Context, args []string) error {
 		return errors.New("--backup-mib must be at least 100, and --guests at least 8")
 	}
 	chosen, err := choose(o.only)
-	if err != nil {
+	if err := errors.Join(err, o.chooseGaps(*gapGiB, *gapOperations)); err != nil {
 		return err
 	}
 	if o.binary, err = filepath.Abs(o.binary); err != nil {
@@ -243,6 +248,7 @@ func measurements() []measurement {
 func replicaMeasurements() []measurement {
 	return []measurement{
 		{"replica/events", "what restarts, migrations and failures cost a replicated server", measureReplicaEvents},
+		{"replica/gaps", "how long each operation leaves an HA server without protection", measureProtectionGaps},
 		{"replica/build", "a guest's writes while its replica is built or compared", measureReplicaBuild},
 		{"replica/first-build", "the first build for an idle guest, compared with qemu-img", measureFirstBuild},
 		{"replica/trim", "the space of three copies after a guest has trimmed half of its data", measureTrim},

@@ -68,7 +68,7 @@ func measureReplicaEvents(ctx context.Context, b *bench) error {
 
 // newFilled boots a server with that much data, and a new flavor of that name. It has no replica yet.
 func (t *labCluster) newFilled(ctx context.Context, name string, dataMiB int) (*replicated, error) {
-	flavor, err := t.flavor(ctx, name, map[string]any{"ram": replicaMemoryMiB, "vcpus": 1, "disk": 4})
+	flavor, err := t.flavor(ctx, name, map[string]any{"ram": replicaMemoryMiB, "vcpus": 1, "disk": max(4, 2+dataMiB>>10)})
 	if err != nil {
 		return nil, err
 	}

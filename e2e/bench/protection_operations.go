@@ -1,0 +1,172 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/kilonova/kilonova/e2e/internal/cloud"
+)
+
+// confirmationWait is how long a resize or a cold migration waits for its confirmation or revert.
+const confirmationWait = 20 * time.Second
+
+type haStep func(*haServer, context.Context) error
+
+// gapOperation is one row of replica/gaps. Each row can run without the others.
+type gapOperation struct {
+	name    string
+	prepare haStep // is not measured; if it is nil, the server starts without a volume
+	do      haStep
+}
+
+// gapOperations lists move-disks last, because it turns the root disk into a volume.
+func gapOperations() []gapOperation {
+	return []gapOperation{
+		{"resize-confirm", nil, resizeStep(32, 0, "confirmResize")},
+		{"resize-revert", nil, resizeStep(32, 0, "revertResize")},
+		{"resize-disk", nil, resizeStep(0, 1, "confirmResize")},
+		{"migrate-confirm", nil, coldMigrationStep("confirmResize")},
+		{"migrate-revert", nil, coldMigrationStep("revertResize")},
+		{"attach-empty", (*haServer).newVolume, (*haServer).attach},
+		{"detach-empty", inOrder((*haServer).newVolume, (*haServer).attach), (*haServer).detach},
+		{"attach-full", inOrder((*haServer).attachFull, (*haServer).detach), (*haServer).attach},
+		{"detach-full", (*haServer).attachFull, (*haServer).detach},
+		{"live-migrate", nil, (*haServer).migrateToReplica},
+		{"live-migrate-paused", nil, inOrder(actionStep("pause", nil, "PAUSED"), (*haServer).migrateToReplica, actionStep("unpause", nil, "ACTIVE"))},
+		{"live-migrate-third", nil, func(s *haServer, ctx context.Context) error { return s.migrateTo(ctx, s.third()) }},
+		{"restart-primary", nil, func(s *haServer, ctx context.Context) error { return restartDaemon(ctx, s.home) }},
+		{"restart-replica", nil, func(s *haServer, ctx context.Context) error { return restartDaemon(ctx, s.replica) }},
+		{"reboot", nil, actionStep("reboot", map[string]any{"type": "HARD"}, "ACTIVE")},
+		{"stop-start", nil, inOrder(actionStep("os-stop", nil, "SHUTOFF"), actionStep("os-start", nil, "ACTIVE"))},
+		{"grow-disk", nil, (*haServer).growDisk},
+		{"snapshot", nil, (*haServer).snapshotAndDelete},
+		{"move-disks", inOrder((*haServer).detach, (*haServer).addPool), (*haServer).moveDisks},
+	}
+}
+
+func gapOperationNames() (names []string) {
+	for _, op := range gapOperations() {
+		names = append(names, op.name)
+	}
+	return names
+}
+
+func inOrder(steps ...haStep) haStep {
+	return func(s *haServer, ctx context.Context) error {
+		for _, step := range steps {
+			if err := step(s, ctx); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+func actionStep(name string, body any, status string) haStep {
+	return func(s *haServer, ctx context.Context) error {
+		if err := s.act(ctx, s.id, map[string]any{name: body}); err != nil {
+			return err
+		}
+		return s.awaitStatus(ctx, status)
+	}
+}
+
+// decisionStep lets the guest write while the server waits, and then confirms or reverts.
+func decisionStep(decision string) haStep {
+	wait := func(s *haServer, ctx context.Context) error {
+		return errors.Join(sleep(ctx, confirmationWait), s.awaitWrites(ctx))
+	}
+	return inOrder(wait, actionStep(decision, nil, "ACTIVE"))
+}
+
+func coldMigrationStep(decision string) haStep {
+	return inOrder(actionStep("migrate", nil, "VERIFY_RESIZE"), decisionStep(decision))
+}
+
+func resizeStep(moreMemoryMiB, moreDiskGiB int, decision string) haStep {
+	return func(s *haServer, ctx context.Context) error {
+		flavor, err := s.largerFlavor(ctx, moreMemoryMiB, moreDiskGiB)
+		if err != nil {
+			return err
+		}
+		return inOrder(actionStep("resize", flavor, "VERIFY_RESIZE"), decisionStep(decision))(s, ctx)
+	}
+}
+
+// largerFlavor creates a flavor, and returns the body of a resize to it.
+func (s *haServer) largerFlavor(ctx context.Context, moreMemoryMiB, moreDiskGiB int) (map[string]any, error) {
+	size := s.shown.Flavor
+	id, err := s.flavor(ctx, rand.Text(), map[string]any{"ram": size.RAM + moreMemoryMiB, "vcpus": 1, "disk": size.Disk + moreDiskGiB})
+	return map[string]any{"flavorRef": id}, err
+}
+
+func (s *haServer) growDisk(ctx context.Context) error {
+	before := s.shown.Flavor.Disk
+	flavor, err := s.largerFlavor(ctx, 0, 1)
+	if err == nil {
+		err = actionStep("liveResize", flavor, "ACTIVE")(s, ctx)
+	}
+	if err == nil && s.shown.Flavor.Disk == before {
+		err = errors.New("the disk has not grown")
+	}
+	return err
+}
+
+func (s *haServer) migrateToReplica(ctx context.Context) error { return s.migrateTo(ctx, s.replica) }
+
+func (s *haServer) migrateTo(ctx context.Context, to *cloud.Node) error {
+	err := actionStep("os-migrateLive", map[string]any{"host": to.Name(), "block_migration": "auto"}, s.shown.Status)(s, ctx)
+	if err == nil && s.home != to {
+		err = fmt.Errorf("the server is on %s instead of %s", s.home.Name(), to.Name())
+	}
+	return err
+}
+
+func restartDaemon(ctx context.Context, n *cloud.Node) error {
+	return errors.Join(n.Daemon.Stop(time.Minute), n.StartDaemon(), n.WaitReady(ctx))
+}
+
+func (s *haServer) snapshotAndDelete(ctx context.Context) error {
+	taken := &snapshotted{replicated: s.replicated}
+	if err := taken.snapshot(ctx); err != nil {
+		return err
+	}
+	path := snapshotsPath + "/" + taken.ids[0]
+	if err := s.admin.delete(ctx, path); err != nil {
+		return err
+	}
+	return pollUntil(ctx, "the snapshot is deleted", func() (bool, error) {
+		err := s.admin.get(ctx, path, nil)
+		if err != nil && strings.Contains(err.Error(), "404 Not Found") {
+			return true, nil
+		}
+		return false, err
+	})
+}
+
+// addPool gives each node a directory of its own for the pool "second".
+func (s *haServer) addPool(ctx context.Context) error {
+	for _, n := range s.cloud.Nodes {
+		dir, err := os.MkdirTemp(s.pools, n.Name())
+		if err != nil {
+			return err
+		}
+		if err := os.Chmod(dir, 0o755); err != nil {
+			return err
+		}
+		if _, err := n.Kilonova(ctx, "pool", "add", "second", "--dir", dir, "--node", n.Name()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *haServer) moveDisks(ctx context.Context) error {
+	_, err := s.moveDisk(ctx, s.id, "second")
+	return err
+}

@@ -1,0 +1,153 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/kilonova/kilonova/e2e/internal/cloud"
+)
+
+// haServer is the server of replica/gaps. It has at most one volume attached.
+type haServer struct {
+	*replicated
+	dataGiB int
+	pools   string // holds the directories of the second pool
+
+	volume         string // the one that was created last
+	attached, full bool   // describe that volume
+
+	shown struct { // by the last awaitStatus
+		testServer
+		Flavor struct{ RAM, Disk int }
+	}
+}
+
+// newHAServer boots an HA server with that much data. Only its first replica is built without a speed limit.
+func (t *labCluster) newHAServer(ctx context.Context, dataGiB int, pools string) (*haServer, error) {
+	const path = "/cluster/v1/settings"
+	var usual struct {
+		Settings struct {
+			MiBps int `json:"replica_build_mibps"`
+		}
+	}
+	limit := func(mibps int) error {
+		return t.admin.put(ctx, path, map[string]any{"settings": map[string]int{"replica_build_mibps": mibps}})
+	}
+	r, err := t.newFilled(ctx, "protected", dataGiB<<10)
+	if err != nil {
+		return nil, err
+	}
+	err = errors.Join(t.admin.get(ctx, path, &usual), limit(0), r.protect(ctx), r.enableHA(ctx))
+	return &haServer{replicated: r, dataGiB: dataGiB, pools: pools}, errors.Join(err, limit(usual.Settings.MiBps))
+}
+
+// pollUntil calls reached until it returns true or an error.
+func pollUntil(ctx context.Context, what string, reached func() (bool, error)) error {
+	ctx, cancel := context.WithTimeout(ctx, replicaTimeout)
+	defer cancel()
+	for {
+		ok, err := reached()
+		if ok && err == nil {
+			return nil
+		}
+		if err := errors.Join(err, sleep(ctx, 2*protectionPoll)); err != nil {
+			return fmt.Errorf("wait until %s: %w", what, err)
+		}
+	}
+}
+
+// awaitStatus waits until the server has a status and no task, and updates its node.
+func (s *haServer) awaitStatus(ctx context.Context, status string) error {
+	return pollUntil(ctx, "the server is "+status, func() (reached bool, err error) {
+		if err := s.admin.get(ctx, "/compute/v2.1/servers/"+s.id, &struct{ Server any }{&s.shown}); err != nil {
+			return false, err
+		}
+		if s.shown.Status == "ERROR" {
+			return false, errors.New(s.shown.Fault.Message)
+		}
+		s.home, err = s.node(s.shown.Host)
+		return s.shown.Status == status && s.shown.Task == nil, err
+	})
+}
+
+// awaitWrites waits until the guest reports another synced write.
+func (s *haServer) awaitWrites(ctx context.Context) error {
+	before, err := heard(s.home, s.id)
+	if err != nil {
+		return err
+	}
+	return pollUntil(ctx, "the guest writes", func() (bool, error) {
+		now, err := heard(s.home, s.id)
+		return now.Count != before.Count, err
+	})
+}
+
+// third returns the node that has neither the server nor its replica.
+func (s *haServer) third() *cloud.Node {
+	return s.cloud.Nodes[slices.IndexFunc(s.cloud.Nodes, func(n *cloud.Node) bool { return n != s.home && n != s.replica })]
+}
+
+// newVolume detaches the present volume, and creates an empty one.
+func (s *haServer) newVolume(ctx context.Context) error {
+	if err := s.detach(ctx); err != nil {
+		return err
+	}
+	var made struct{ Volume struct{ ID string } }
+	if err := s.admin.post(ctx, "/volume/v3/volumes", map[string]any{"volume": map[string]any{"size": s.dataGiB}}, &made); err != nil {
+		return err
+	}
+	s.volume, s.full = made.Volume.ID, false
+	return s.awaitVolume(ctx, "available")
+}
+
+// attachFull attaches a volume that is full of data. The guest fills a new one from its root disk.
+// With direct I/O, its emulated CPU does not touch the data.
+func (s *haServer) attachFull(ctx context.Context) error {
+	if s.full {
+		return s.attach(ctx)
+	}
+	err := inOrder((*haServer).newVolume, (*haServer).attach)(s, ctx)
+	if err == nil {
+		err = s.awaitCurrent(ctx)
+	}
+	const pieceMiB = 256
+	for at := 0; at < s.dataGiB<<10 && err == nil; at += pieceMiB {
+		_, err = s.run(ctx, fmt.Sprintf("until [ -b /dev/vdb ]; do sleep 1; done; "+
+			"dd if=/dev/vda of=/dev/vdb bs=1M skip=%d seek=%d count=%d iflag=direct oflag=direct conv=fsync", 1024+at, at, pieceMiB))
+	}
+	s.full = err == nil
+	return err
+}
+
+func (s *haServer) attach(ctx context.Context) error {
+	if s.attached {
+		return nil
+	}
+	body := map[string]any{"volumeAttachment": map[string]any{"volumeId": s.volume}}
+	if err := s.admin.post(ctx, "/compute/v2.1/servers/"+s.id+"/os-volume_attachments", body, nil); err != nil {
+		return err
+	}
+	s.attached = true
+	return s.awaitVolume(ctx, "in-use")
+}
+
+func (s *haServer) detach(ctx context.Context) error {
+	if !s.attached {
+		return nil
+	}
+	if err := s.admin.delete(ctx, "/compute/v2.1/servers/"+s.id+"/os-volume_attachments/"+s.volume); err != nil {
+		return err
+	}
+	s.attached = false
+	return s.awaitVolume(ctx, "available")
+}
+
+func (s *haServer) awaitVolume(ctx context.Context, status string) error {
+	return pollUntil(ctx, "the volume is "+status, func() (bool, error) {
+		var shown struct{ Volume volumeState }
+		err := s.admin.get(ctx, "/volume/v3/volumes/"+s.volume, &shown)
+		return shown.Volume.Status == status, err
+	})
+}
