@@ -11,6 +11,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -50,7 +51,7 @@ func (c *cloud) serverProblem(ctx context.Context, s servers.Server) string {
 	switch {
 	case s.Status == statusDeleted && (problem != "" || s.VmState == "error"):
 		return strings.TrimSuffix("`kilonova recycle-bin restore "+s.ID+"` must first take it out of the recycle bin; "+problem, "; ")
-	case s.Status == statusMoved && problem != "":
+	case s.Status == statusMoved && problem != "" && s.Metadata[cluster.KeyReplicas] == "":
 		return "`kilonova server revert " + s.ID + "` returns it to its disks from before the move; " + problem
 	case s.Status != "ERROR":
 		return problem

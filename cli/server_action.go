@@ -97,9 +97,6 @@ func (c *cloud) serverActionOn(ctx context.Context, arg, what, becomes string, w
 			return err
 		}
 	}
-	if becomes == statusMoved || what == "live-migrate" && found.Status == "PAUSED" {
-		c.warnOfReplica(ctx, found, becomes == statusMoved)
-	}
 	if err := c.started(what, found, act(ctx, s, found.ID)); err != nil || !w.wait {
 		if err == nil && becomes == statusMoved {
 			c.out.say(`It will then wait for "kilonova server confirm" or "kilonova server revert".`)

@@ -142,19 +142,6 @@ func newUnshelveCommand(f *cloudFlags) *cobra.Command {
 // unshelveVersion is the microversion in which a node can be named.
 const unshelveVersion = "2.91"
 
-// warnOfReplica says before a move that a server will be without its replica, if it has one.
-func (c *cloud) warnOfReplica(ctx context.Context, s servers.Server, cold bool) {
-	var p clusterapi.Protection
-	if l, err := c.cluster(); err != nil || l.get(ctx, "/instances/"+s.ID+"/protection", &p) != nil || p.Replica == "off" {
-		return
-	}
-	until := "unpause it"
-	if cold {
-		until = "confirm or revert"
-	}
-	c.note("Warning: server %s has no current replica until you %s, and the replica has been rebuilt.", s.Name, until)
-}
-
 // awaitReplica waits, after an action that has ended a move without the error err, until the server is protected again.
 func (c *cloud) awaitReplica(ctx context.Context, s servers.Server, action string, limit time.Duration, err error) error {
 	if err != nil || !slices.Contains([]string{"live-migrate", "confirm", "revert"}, action) {

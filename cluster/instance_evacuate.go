@@ -24,6 +24,9 @@ func (s instanceState) evacuate(in *Instance, t *transition, o *BeginMove) {
 	case op.Step == StepFinishing && op.Kind != OpEvacuate && op.Move.From != in.Node && s.node().hasNode(op.Move.From): // there are its disks yet
 		s.began(in, t, o.By)
 		s.volume().resumeFiles(in)
+		if op.Move.Back != "" {
+			op.Failure = "The node that the instance was returning to was declared dead."
+		}
 		s.revert(in)
 		return
 	default:

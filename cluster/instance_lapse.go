@@ -14,7 +14,7 @@ const recordedLapse = 10 * time.Second
 type Lapse struct {
 	Since    Time   `json:"since"`
 	Cause    string `json:"cause"`    // of its beginning, as a clause that members may read
-	Progress Time   `json:"progress"` // when it began, or a build last came closer to its end
+	Progress Time   `json:"progress"` // when it began, its cause changed, or a build last came closer to its end
 }
 
 // FailedBuilds counts the builds of an instance's replica that have failed since one was current.
@@ -52,7 +52,11 @@ func (s instanceState) followProtection(in *Instance) {
 	switch why, now := s.t.whyUnprotected(in), s.t.meta.Time; {
 	case why != "" && in.Lapse.Since == 0:
 		in.Lapse = Lapse{Since: now, Cause: why, Progress: now}
-	case why == "" && in.Lapse.Since != 0:
+	case why != "":
+		if old, ok := s.t.instances.Get(in.ID); ok && (old.Status.VM != in.Status.VM || s.t.whyUnprotected(old) != why) {
+			in.Lapse.Progress = now
+		}
+	case in.Lapse.Since != 0:
 		if length := now.Sub(in.Lapse.Since); length > recordedLapse {
 			s.event().announceInstance(in, "server.unprotected", false,
 				fmt.Sprintf("It could not have failed over for %v, because %s.", length.Round(time.Second), in.Lapse.Cause))

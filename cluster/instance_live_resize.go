@@ -160,7 +160,8 @@ func (s instanceState) failLiveResize(in *Instance, has GuestSize, reason string
 // finishLiveResize takes note that an instance's domain has the new size. A root disk in a volume is
 // extended only now, because that cannot be undone.
 func (s instanceState) finishLiveResize(in *Instance, v *verdict, warning string) {
-	if in.Op != nil && (in.Op.Kind == OpResize || in.Op.Kind == OpMigrate) && s.t.allKnow(CommandSet20) {
+	moves := in.Op != nil && (in.Op.Kind == OpResize || in.Op.Kind == OpMigrate)
+	if (moves || in.Mode.GrowsFrom.ID == in.Spec.Flavor.ID) && s.t.allKnow(CommandSet20) {
 		in.Mode.GrowsFrom = nil // The move has extended the root disk, and has its own event.
 		return
 	}

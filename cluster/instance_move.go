@@ -25,7 +25,7 @@ func (s instanceState) beginMove(o *BeginMove) ([]string, *Error) {
 			old, err = lost, s.t.checkStartsFrom(lost, root)
 		}
 	}
-	if waits, ok := s.t.instances.Get(o.ID); ok && o.What == OpEvacuate && waits.Arrived() && waits.Status.VM == VMResized {
+	if waits, ok := s.t.instances.Get(o.ID); ok && o.What == OpEvacuate && waits.KeepsNoOldDisks() && waits.Status.VM == VMResized {
 		old, err = waits, nil
 	}
 	if err != nil {
@@ -188,7 +188,10 @@ func (s instanceState) placeMove(o *PlaceMove) ([]string, *Error) {
 		s.takeIn(in, replica, o.Answers)
 	case in.Op.Kind == OpLive:
 		s.step(in, StepMigrating)
-	case in.Wanted == WantOff && in.Status.Power == PowerShutdown:
+	case in.Op.Failure != "" && m.InPlace: // A stop would need the domain that could not be built.
+		in.Boot++
+		s.afterStop(in)
+	case in.Wanted == WantOff && in.Status.Power == PowerShutdown, in.Op.Failure != "" && in.copyCounts() && in.Replica.Restored:
 		in.setMoveTask(TaskResizeMoving)
 		s.afterStop(in)
 	default:

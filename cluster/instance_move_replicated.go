@@ -9,6 +9,11 @@ import "slices"
 // Arrived reports whether the instance is at the end of such a move, and has left no disks behind.
 func (i *Instance) Arrived() bool { return i.Op != nil && i.Op.Move != nil && i.Op.Move.Origin != "" }
 
+// KeepsNoOldDisks reports whether the instance has Arrived, or is on its way back from there.
+func (i *Instance) KeepsNoOldDisks() bool {
+	return i.Arrived() || i.Op != nil && i.Op.Move != nil && i.Op.Move.Back != ""
+}
+
 // withoutWait returns the instance as it would be after a confirmation, if it has Arrived and only waits for that.
 func (i *Instance) withoutWait() *Instance {
 	if !i.Arrived() || i.Op.Step != StepWaiting {
@@ -199,11 +204,13 @@ func (s instanceState) moveBack(in *Instance) {
 	s.step(in, StepPlacing)
 }
 
-// checkWayBack refuses the revert of an instance that has Arrived if one of its two nodes is down.
+// checkWayBack refuses the revert of an instance that has Arrived if one of its two nodes is down, or a disk is damaged.
 func (t *tables) checkWayBack(in *Instance) *Error {
 	switch {
 	case t.isDead(in.Node):
 		return Errorf(Conflict, "The host of instance %s is down. A failover or an evacuation confirms its move.", in.ID)
+	case in.judgeReports().Wrong():
+		return Errorf(Conflict, "Instance %s cannot be moved back. %s", in.ID, damagedDisk)
 	case t.isDead(in.Op.Move.Origin):
 		return Errorf(Conflict, "The host that instance %s came from is down. Wait for it, or confirm the move.", in.ID)
 	}

@@ -66,6 +66,21 @@ func TestResize_InPlaceKeepsTheReplicaThroughItsRevert(t *testing.T) {
 	}
 }
 
+func TestResize_ASizeThatCannotBeBuiltIsTakenBack(t *testing.T) {
+	w := replicatedPair(t)
+	before := w.instance("a")
+	w.do(&BeginMove{ID: "a", By: operator, Operation: "o1", What: OpResize, Flavor: withMoreMemory(before)})
+	w.do(&PlaceMove{ID: "a", Operation: "o1", Node: first})
+	w.says("a", PowerShutdown)
+	in := w.instance("a")
+	w.do(&ReportInstances{Node: first, Reports: []InstanceReport{{ID: "a", Generation: in.Generation, Epoch: in.Epoch, Error: "too large"}}})
+	w.do(&PlaceMove{ID: "a", Operation: "o1", Node: first})
+	w.says("a", PowerRunning)
+	if in := w.is("back", "a", first, VMActive, "", ""); in.Spec.Flavor.ID != before.Spec.Flavor.ID {
+		t.Errorf("it has the flavor %s", in.Spec.Flavor.ID)
+	}
+}
+
 func TestResize_ARevertKeepsARootDiskThatHasGrown(t *testing.T) {
 	w := replicatedPair(t)
 	was, f := w.instance("a").Spec.Flavor, withMoreMemory(w.instance("a"))
@@ -123,7 +138,10 @@ func TestMigration_AGuestThatCannotStartGoesBack(t *testing.T) {
 	w.swapsCold()
 	in := w.instance("a")
 	w.do(&ReportInstances{Node: "n2", Reports: []InstanceReport{{ID: "a", Generation: in.Generation, Epoch: in.Epoch, Error: "no such CPU"}}})
-	w.swapsCold()
+	w.do(&PlaceMove{ID: "a", Operation: "o1", Node: first})
+	w.is("without a report from the destination", "a", "n2", VMActive, TaskResizeRevert, StepSyncing)
+	w.advance("a", AdvanceOperation{Done: true})
+	w.advance("a", AdvanceOperation{Done: true})
 	w.says("a", PowerRunning)
 	w.is("back", "a", first, VMActive, "", "")
 	if why := w.s.View().lastAction("a").Message; why == "" {

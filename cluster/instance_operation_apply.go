@@ -170,11 +170,14 @@ func (s instanceState) recordMove(in *Instance, op *Operation, status string, us
 	m := op.Move
 	r := Migration{
 		ID: op.ID, Number: op.Number, Instance: in.ID, Project: project, User: user, Kind: op.Kind, Status: status, Step: op.Step,
-		From: cmp.Or(m.Origin, m.From), To: m.To, OldFlavor: m.Was.ID, NewFlavor: m.Flavor.ID, Created: op.Began, Updated: s.t.meta.Time, Progress: m.Progress,
+		From: m.From, To: m.To, OldFlavor: m.Was.ID, NewFlavor: m.Flavor.ID, Created: op.Began, Updated: s.t.meta.Time, Progress: m.Progress,
 	}
 	if old, ok := s.t.migrations.Get(migrationKey(&r)); ok {
 		r.User, r.Project = old.User, old.Project
 		r.From = cmp.Or(r.From, old.From)
+		if m.Origin != "" {
+			r.From = old.From
+		}
 		if m.Back != "" { // The record is of the move that is being reverted.
 			r.From, r.To, r.OldFlavor, r.NewFlavor, r.Step = old.From, old.To, old.OldFlavor, old.NewFlavor, StepReverting
 		}

@@ -117,7 +117,7 @@ func (s instanceState) reportReplica(o *ReportReplica) ([]string, *Error) {
 			"The replica of instance %s has been replaced or is being resynchronized", o.ID)
 	}
 	in := old.Clone()
-	if r.State == ReplicaBuilding && o.State == ReplicaStale && s.t.allKnow(CommandSet20) {
+	if r.State == ReplicaBuilding && o.State == ReplicaStale && in.Status.Task == TaskNone && s.t.allKnow(CommandSet20) { // A restart is no failure.
 		s.failBuild(in, o.Note)
 	}
 	s.setReplica(in, o.State, o.Note)

@@ -21,11 +21,23 @@ func (t *tables) takesVolumes(in *Instance) bool {
 		in.withoutWait().uncopied() == ""
 }
 
+// waitsBehind reports whether an earlier volume of the instance awaits its copy. Guests get their volumes in order.
+func (t *tables) waitsBehind(v *Volume, in *Instance) bool {
+	for other := range t.local(in.ID) {
+		if other.ID == v.ID {
+			break
+		} else if other.AwaitsCopy() {
+			return true
+		}
+	}
+	return false
+}
+
 // beginJoin is for a volume that has just been given to an instance.
 func (s volumeState) beginJoin(v *Volume, in *Instance) {
 	switch {
 	case !s.t.allKnow(CommandSet20) || v.Backend().ClusterWide() || v.Uncopied() != "" || !s.t.takesVolumes(in):
-	case v.File.SizeGiB == 0 && v.Source == nil:
+	case v.File.SizeGiB == 0 && v.Source == nil && !s.t.waitsBehind(v, in):
 		v.Join = JoinMirroring
 	default:
 		v.Join = JoinCopying
@@ -51,7 +63,7 @@ func (s volumeState) settleJoin(old *Volume) bool {
 		v.Join = ""
 	case !old.AwaitsCopy() || old.File.Node != in.Node || old.File.SizeGiB == 0:
 		return false
-	case !s.copyAhead(v, in.Replica.Node, a.At):
+	case !s.copyAhead(v, in.Replica.Node, a.At), !v.AwaitsCopy() && s.t.waitsBehind(v, in):
 		return false
 	}
 	v.proceed()

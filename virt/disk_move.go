@@ -36,8 +36,8 @@ type DiskMover interface {
 // MirroredMover is an optional interface of a DiskMover that can keep a disk's mirror during its copy. PivotDisk
 // then ends all mirrors of the guest, and WriteTracker.TrackWrites can start them again before EndDiskMove.
 type MirroredMover interface {
-	// PivotedInSync reports whether the mirrors' targets had every write when PivotDisk ended the mirrors.
-	PivotedInSync(id cluster.InstanceID) bool
+	// MirrorsInSync returns how many mirrors PivotDisk has ended, or 0 unless their targets had every write.
+	MirrorsInSync(id cluster.InstanceID) int
 }
 
 // DiskMove describes the move of one disk.

@@ -67,7 +67,7 @@ func evacuateServer(c *call, in *cluster.Instance, raw json.RawMessage) error {
 		destination = to.ID
 	}
 	states := canEvacuate
-	if in.Arrived() { // It has no old disks to which a revert could take it.
+	if in.KeepsNoOldDisks() { // No revert could take it off its host.
 		states = append([]cluster.VMState{cluster.VMResized}, states...)
 	}
 	if err := c.inState(in, "evacuate", states); err != nil { // whatever its node was doing, and a lock does not matter

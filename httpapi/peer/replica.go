@@ -19,6 +19,7 @@ type Copy struct {
 	Epoch    uint64         // of the replica
 	Disk     string         // which of its disks; "": the root disk
 	Anew     bool           // what it held is worth nothing: it begins empty
+	Link     bool           // it is to be the second copy of its volume; see cluster.ReplicaVolume.Copied
 	Compare  bool           // the stream is for virt.Resyncer.ServeDifferences, beside the one that is open
 	Asker    cluster.NodeID // as its certificate says; "" in what a Client is given
 }
@@ -54,7 +55,7 @@ func copyOf(r *http.Request) (Copy, error) {
 		return Copy{}, cluster.Errorf(cluster.Invalid, "the replica epoch must be a number")
 	}
 	query := r.URL.Query()
-	return Copy{Instance: instanceOf(r), Epoch: epoch, Disk: query.Get("disk"), Anew: query.Has("anew"), Compare: query.Has("compare"), Asker: asker(r)}, nil
+	return Copy{Instance: instanceOf(r), Epoch: epoch, Disk: query.Get("disk"), Anew: query.Has("anew"), Link: query.Has("link"), Compare: query.Has("compare"), Asker: asker(r)}, nil
 }
 
 func replicaPath(which Copy, action string) string {
@@ -64,6 +65,9 @@ func replicaPath(which Copy, action string) string {
 	}
 	if which.Anew {
 		query.Set("anew", "")
+	}
+	if which.Link {
+		query.Set("link", "")
 	}
 	if which.Compare {
 		query.Set("compare", "")

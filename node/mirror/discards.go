@@ -14,7 +14,11 @@ const reclaimEvery = 5 * time.Second
 // reclaim is the worker's step that frees those blocks in a current replica and its disks; see virt.SpaceReclaimer.
 func (c *replicaLink) reclaim(ctx context.Context) (action, reason) {
 	driver := c.sender.can.reclaimer
-	if _, in := c.latest(); driver == nil || c.sender.recorder() == nil || in.Op != nil || time.Now().Before(c.nextReclaim) || !c.mayDrain() {
+	view, in := c.latest()
+	if _, moves := view.MovingDisk(in.ID); moves { // The copy of a disk would keep what is freed behind the hypervisor.
+		return actWait, ""
+	}
+	if driver == nil || c.sender.recorder() == nil || in.Op != nil || time.Now().Before(c.nextReclaim) || !c.mayDrain() {
 		return actWait, ""
 	}
 	ctx, cancel := c.whileAnswering(ctx)

@@ -26,7 +26,7 @@ func (k *Sender) AfterSwitch(ctx context.Context, id cluster.InstanceID) error {
 		return err
 	}
 	in, ok := view.Instance(id)
-	if !ok || !k.counts(in) {
+	if !ok || !k.counts(in) || !view.Mirrors(in) || in.Replica.Build.Full { // It was not kept.
 		return nil
 	}
 	if err = k.continueMirrors(ctx, in); err != nil {

@@ -24,6 +24,7 @@ type poolCopy struct {
 	in       *cluster.Instance
 	move     *cluster.DiskMove
 	stop     context.CancelFunc
+	begun    chan struct{} // closed when the state has given the copy to this daemon
 	done     chan struct{} // closed when the new file is closed, and the state no longer counts on it unless it was stopped
 
 	mu     sync.Mutex
@@ -31,8 +32,6 @@ type poolCopy struct {
 	holds  bool                    // a write is acknowledged only after the new file has it
 	failed context.CancelCauseFunc // ends the copy with a report
 }
-
-var errCopyInherited = errors.New("its node has restarted during the copy")
 
 // poolCopyOf returns the copy that a disk move in the view needs of this node, and starts it if necessary. It returns
 // nil if there is none. The caller holds the lock.
@@ -47,12 +46,8 @@ func (r *Receiver) poolCopyOf(view *cluster.View, id cluster.InstanceID) *poolCo
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	copying, fail := context.WithCancelCause(ctx)
-	p := &poolCopy{receiver: r, in: in, move: m, stop: stop, done: make(chan struct{}), failed: fail, holds: m.Run.Replica.Begun}
+	p := &poolCopy{receiver: r, in: in, move: m, stop: stop, done: make(chan struct{}), failed: fail, begun: make(chan struct{})}
 	p.copier = newCopier(p.connect)
-	if p.holds { // Nobody knows which writes the new file lacks.
-		p.closed = true
-		fail(errCopyInherited)
-	}
 	r.poolCopies[m.ID] = p
 	r.workers.Go(func() {
 		p.run(ctx, copying)
@@ -125,12 +120,15 @@ func (p *poolCopy) report(ctx context.Context, r cluster.ReportReplicaMove) erro
 
 // fill creates the new file, copies the disk to it, and reports it as ready.
 func (p *poolCopy) fill(ctx context.Context) error {
-	if ctx.Err() != nil || p.receiver.can.forwarder == nil {
-		return virt.ErrUnsupported // The cause of an earlier failure stays.
+	if p.receiver.can.forwarder == nil {
+		return virt.ErrUnsupported
 	}
-	if err := p.report(ctx, cluster.ReportReplicaMove{}); err != nil {
+	if err := p.report(ctx, cluster.ReportReplicaMove{}); loop.Superseded(err) {
+		return errors.New("its node has restarted during the copy")
+	} else if err != nil {
 		return err
 	}
+	close(p.begun)
 	if err := p.receiver.Volumes.MakeCopy(ctx, p.volume(), p.move.ReplicaCopy()); err != nil {
 		return err
 	}
@@ -222,7 +220,16 @@ func (p *poolCopy) connect(ctx context.Context, replica net.Conn) (*copierLink, 
 }
 
 // written is called before writes to the replica's disk are acknowledged. After an error they must not be.
-func (p *poolCopy) written(ctx context.Context, replica net.Conn, ranges []virt.Extent) error {
+func (p *poolCopy) written(ctx context.Context, view *cluster.View, replica net.Conn, ranges []virt.Extent) error {
+	if m, _ := view.DiskMove(p.move.ID); m.Run.Replica.Begun { // An earlier daemon may have begun it, and have reported it as ready.
+		select {
+		case <-p.begun:
+		case <-p.done:
+			return p.awaitEnd(ctx)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 	if !p.mark(ranges) {
 		return nil
 	}
@@ -231,6 +238,11 @@ func (p *poolCopy) written(ctx context.Context, replica net.Conn, ranges []virt.
 		return err
 	}
 	p.failed(err)
+	return p.awaitEnd(ctx)
+}
+
+// awaitEnd returns nil when the state no longer counts on the new file.
+func (p *poolCopy) awaitEnd(ctx context.Context) error {
 	select {
 	case <-p.done:
 	case <-ctx.Done():

@@ -287,7 +287,7 @@ func (r *Receiver) take(ctx context.Context, c peer.Copy, s *session) (net.Conn,
 	if err != nil {
 		return nil, err
 	}
-	if v, _ := in.Replica.Copy(cluster.VolumeID(c.Disk)); v.Copied && !c.Anew {
+	if c.Link {
 		if err := r.linkCopy(ctx, c, s); err != nil {
 			return nil, err
 		}

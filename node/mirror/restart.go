@@ -30,6 +30,9 @@ func (k *Sender) BeforeStart(ctx context.Context, in *cluster.Instance) (start f
 	if !ok || now.Wanted == cluster.WantDeleted || now.Wanted == cluster.WantOff { // what its replica has of volumes may be their own copies by now, which are said to have all
 		return nil, cluster.Errorf(cluster.Stale, "instance %s is being deleted or stopped", in.ID)
 	}
+	if wanted, _ := now.Desired(); wanted == cluster.WantOff {
+		return nil, cluster.Errorf(cluster.Stale, "instance %s is being moved", in.ID)
+	}
 	if !k.counts(now) {
 		return nil, nil
 	}

@@ -48,7 +48,7 @@ func (w *watcher) Written(ctx context.Context, ranges []virt.Extent) error {
 	f, p := r.forwarderOf(in), r.poolCopyOf(view, in.ID)
 	r.mu.Unlock()
 	if p != nil && p.move.Disk == string(w.part.disk) {
-		if err := p.written(ctx, w.conn, ranges); err != nil {
+		if err := p.written(ctx, view, w.conn, ranges); err != nil {
 			return err
 		}
 	}

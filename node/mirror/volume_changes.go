@@ -35,13 +35,21 @@ func (c *replicaLink) followVolumes(ctx context.Context) error {
 	}
 	bounded, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	switch err := c.startAdded(bounded); {
-	case err == nil:
-		for _, l := range c.change.added {
-			l.rests()
-			c.open.Go(func() { l.watch(ctx) })
+	for _, l := range slices.Clone(c.change.added) {
+		if joined, err := l.joinFromCopy(bounded); err != nil {
+			return err
+		} else if joined {
+			c.admit(ctx, l)
 		}
-		c.streams, c.change.added, c.files = append(c.streams, c.change.added...), nil, nil
+	}
+	if len(c.change.added) == 0 {
+		return nil
+	}
+	switch err := c.startMirrors(bounded, c.change.added); {
+	case err == nil:
+		for _, l := range slices.Clone(c.change.added) {
+			c.admit(ctx, l)
+		}
 		return nil
 	case isPreparing(err), c.awaitsSaving(ctx, err, false): // Reading all disks would leave the other streams unwatched.
 		c.change.since = time.Now()
@@ -54,42 +62,37 @@ func (c *replicaLink) followVolumes(ctx context.Context) error {
 	}
 }
 
-// startAdded starts the mirrors of new volumes. One that was copied ahead is sent again only if the guest has written to it.
-func (c *replicaLink) startAdded(ctx context.Context) error {
-	var unfilled []*diskStream
-	for _, l := range c.change.added {
-		if v, _ := c.now.Replica.Copy(cluster.VolumeID(l.disk)); v.Copied && c.sender.can.joiner != nil && !l.triedCopy {
-			if err := l.joinFromCopy(ctx); err != nil {
-				return errors.Join(errInPart, err)
-			}
-		}
-		if !l.joined {
-			unfilled = append(unfilled, l)
-		}
-	}
-	if len(unfilled) == 0 {
-		return nil
-	}
-	return c.startMirrors(ctx, unfilled)
+// admit makes the stream of a new volume, whose mirror has started, one like the others.
+func (c *replicaLink) admit(ctx context.Context, l *diskStream) {
+	l.rests()
+	c.open.Go(func() { l.watch(ctx) })
+	c.change.added = slices.DeleteFunc(c.change.added, func(one *diskStream) bool { return one == l })
+	c.streams, c.files = append(c.streams, l), nil
 }
 
-// joinFromCopy starts a mirror on the volume's second copy if it can. After an error it may have done so.
-func (l *diskStream) joinFromCopy(ctx context.Context) error {
+// joinFromCopy starts a mirror on the second copy of a volume that was copied ahead, unless the guest has written to the
+// volume. After an error it may have done so.
+func (l *diskStream) joinFromCopy(ctx context.Context) (bool, error) {
+	if v, _ := l.now.Replica.Copy(cluster.VolumeID(l.disk)); !v.Copied || l.sender.can.joiner == nil || l.triedCopy {
+		return false, nil
+	}
 	l.triedCopy = true
-	conn, err := l.dial(ctx, false)
+	name := l.name()
+	name.Link = true
+	conn, err := l.sender.Peers.Replica(ctx, l.in.Replica.Node, name)
 	if err != nil {
 		l.log.Info("failed to open the second copy of a new volume, its mirror will copy it", "err", err)
-		return nil
+		return false, nil
 	}
+	l.opened.Store(true)
 	l.standBy(conn)
 	defer l.standBy(nil)
-	l.joined, err = l.sender.can.joiner.MirrorUnwritten(ctx, l.in.ID, l.disk, l.path)
-	return err
+	return l.sender.can.joiner.MirrorUnwritten(ctx, l.in.ID, l.disk, l.path)
 }
 
 // linkingVolumes is an optional interface of Volumes.
 type linkingVolumes interface {
-	// LinkSecondCopy makes a volume's second copy its copy in a replica, unless that has been created.
+	// LinkSecondCopy makes a volume's second copy its copy in a replica. It fails if that has another file.
 	LinkSecondCopy(ctx context.Context, v *cluster.Volume, c cluster.ReplicaVolume) error
 }
 
@@ -103,21 +106,16 @@ func (r *Receiver) linkCopy(ctx context.Context, c peer.Copy, s *session) error 
 	}
 	copied, _ := in.Replica.Copy(cluster.VolumeID(c.Disk))
 	volumes, able := r.Volumes.(linkingVolumes)
-	if v, ok := view.Volume(copied.ID); ok && able && v.File.Copy.Node == r.Node {
+	if v, ok := view.Volume(copied.ID); ok && able && copied.Copied && v.File.Copy.Node == r.Node {
 		return volumes.LinkSecondCopy(ctx, v, copied)
 	}
-	return nil
+	return cluster.Errorf(cluster.NotFound, "Volume %.40s has no second copy on this node.", c.Disk)
 }
 
 func (c *replicaLink) adjustStreams(ctx context.Context) error {
 	wanted := c.sender.sockets(c.now)
 	for _, l := range c.change.added {
-		if l.joined { // Its mirror runs already.
-			c.streams = append(c.streams, l)
-			c.open.Go(func() { l.watch(ctx) })
-		} else {
-			l.close()
-		}
+		l.close()
 	}
 	c.change.added = nil
 	c.streams = slices.DeleteFunc(c.streams, func(l *diskStream) bool {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
+	"github.com/kilonova/kilonova/node/setaside"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -43,8 +44,11 @@ func (c *diskCopy) stoppedInSync(ctx context.Context) bool {
 	return ok && c.record.Run.Replica.Node != "" && c.loop.cfg.Replicas != nil && c.loop.cfg.Replicas.SyncStopped(ctx, in)
 }
 
-// pivotedInSync reports whether the mirrors of the paused guest can be started again without a copy.
+// pivotedInSync reports whether the mirrors of all the replica's disks can be started again without a copy.
 func (w *diskMove) pivotedInSync() bool {
 	driver, able := w.driver.(virt.MirroredMover)
-	return able && w.loop.cfg.Replicas != nil && driver.PivotedInSync(w.instance)
+	view, _ := w.loop.cfg.Cluster.Latest()
+	in, ok := view.Instance(w.instance)
+	return able && ok && w.loop.cfg.Replicas != nil && in.Replica != nil &&
+		driver.MirrorsInSync(w.instance) == len(setaside.OwnDisksOf(in))+len(in.Replica.Volumes)
 }

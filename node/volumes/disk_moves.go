@@ -45,6 +45,7 @@ type diskMove struct {
 	stuck    time.Time // since when the pivot has failed
 
 	endSwitch func() // see Replicas.BeginSwitch; nil: that was not called, or is over
+	inSync    bool   // see cluster.ReportDiskMove
 }
 
 // moveDisks runs this node's disk moves until ctx ends, one at a time for each server.
@@ -161,7 +162,8 @@ func (w *diskMove) pivot(ctx context.Context) error {
 	if err := failpoint.Hit(ctx, pointMovePivoted); err != nil {
 		return err
 	}
-	if err := w.commit(ctx, cluster.ReportDiskMove{State: cluster.DiskMoveDone, InSync: w.pivotedInSync()}); err != nil {
+	w.inSync = w.inSync || w.pivotedInSync()
+	if err := w.commit(ctx, cluster.ReportDiskMove{State: cluster.DiskMoveDone, InSync: w.inSync}); err != nil {
 		return err
 	}
 	if err := failpoint.Hit(ctx, pointMoveCommitted); err != nil {
@@ -187,7 +189,7 @@ func (w *diskMove) end(ctx context.Context, switched bool) error {
 		return nil
 	}
 	if w.endSwitch != nil {
-		if switched && w.pivotedInSync() {
+		if switched && w.inSync {
 			if err := w.loop.cfg.Replicas.AfterSwitch(ctx, w.instance); err != nil {
 				return err
 			}

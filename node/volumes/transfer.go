@@ -99,17 +99,18 @@ func (l *Loop) LinkCopy(ctx context.Context, vol *cluster.Volume, one cluster.Re
 	return disk.Link(from, to.Path)
 }
 
-// LinkSecondCopy makes a volume's second copy on this node its copy in a replica, unless that has a file.
+// LinkSecondCopy makes a volume's second copy on this node its copy in a replica. It fails if that has another file.
 func (l *Loop) LinkSecondCopy(ctx context.Context, vol *cluster.Volume, one cluster.ReplicaVolume) error {
-	to, err := l.CopyPath(vol, one)
-	if err != nil {
+	to, toErr := l.CopyPath(vol, one)
+	from, fromErr := l.pathIn(one.Backend(), refAt(vol, vol.File.Copy.Place))
+	second, err := os.Stat(from)
+	if err = errors.Join(toErr, fromErr, err); err != nil {
 		return err
 	}
-	if _, err := os.Stat(to); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	from, err := l.pathIn(one.Backend(), refAt(vol, vol.File.Copy.Place))
-	if err != nil {
+	switch present, err := os.Stat(to); {
+	case err == nil && !os.SameFile(present, second):
+		return errors.New("the replica has another file of the volume")
+	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
 	if err := l.MakeCopy(ctx, vol, one); err != nil { // It creates the directory.

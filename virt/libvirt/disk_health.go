@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
-	"slices"
 	"strings"
 
 	rpc "github.com/digitalocean/go-libvirt"
@@ -96,41 +94,24 @@ func (d *Driver) FailedDisks(ctx context.Context, id cluster.InstanceID, thoroug
 // failedDisks reads QEMU's counts of the errors that it has passed on to the guest. After ENOSPC, QEMU
 // pauses the guest instead, and it counts a guest's malformed requests separately.
 func (d *Driver) failedDisks(ctx context.Context, dom rpc.Domain) (failed []virt.DiskID, err error) {
-	all, err := d.blockStats(ctx, dom)
-	for _, disk := range slices.Sorted(maps.Keys(all)) {
-		if s := all[disk]; s.FailedReads+s.FailedWrites+s.FailedFlushes > 0 {
-			failed = append(failed, disk)
-		}
-	}
-	return failed, err
-}
-
-// blockStats counts the requests to a disk since its guest got it.
-type blockStats struct {
-	Writes         int64 `json:"wr_operations"`
-	Discards       int64 `json:"unmap_operations"`
-	FailedReads    int64 `json:"failed_rd_operations"`
-	FailedWrites   int64 `json:"failed_wr_operations"`
-	FailedDiscards int64 `json:"failed_unmap_operations"`
-	FailedFlushes  int64 `json:"failed_flush_operations"`
-}
-
-func (d *Driver) blockStats(ctx context.Context, dom rpc.Domain) (map[virt.DiskID]blockStats, error) {
 	var disks []struct {
-		Device string     `json:"qdev"`
-		Stats  blockStats `json:"stats"`
+		Device string `json:"qdev"`
+		Stats  struct {
+			Reads   int64 `json:"failed_rd_operations"`
+			Writes  int64 `json:"failed_wr_operations"`
+			Flushes int64 `json:"failed_flush_operations"`
+		} `json:"stats"`
 	}
 	moved, err := d.movedDisks(ctx, dom)
 	if err != nil {
 		return nil, err
 	}
 	err = d.qmp(ctx, dom, "query-blockstats", nil, &disks)
-	all := map[virt.DiskID]blockStats{}
 	for _, one := range disks {
-		alias, _, _ := strings.Cut(strings.TrimPrefix(one.Device, peripherals+"/"), "/")
-		if id := moved.diskOf(alias); id != "" {
-			all[id] = one.Stats
+		if one.Stats.Reads+one.Stats.Writes+one.Stats.Flushes > 0 {
+			alias, _, _ := strings.Cut(strings.TrimPrefix(one.Device, peripherals+"/"), "/")
+			failed = append(failed, moved.diskOf(alias))
 		}
 	}
-	return all, err
+	return failed, err
 }

@@ -48,7 +48,7 @@ func (m *diskMove) makeWay(ctx context.Context, want virt.DiskMove) error {
 // movesBelow reports whether a disk may have a block copy below its switch.
 func (d *Driver) movesBelow(dom rpc.Domain, disk virt.DiskID) bool {
 	r, err := d.store.moveOf(instanceID(dom.UUID))
-	return err != nil || r.Mirrored && r.Disk == disk
+	return err != nil || r.Mirrored && !r.Pivoted && r.Disk == disk
 }
 
 // endMirrors ends all mirrors of the paused guest, whose disks are about to get other names and sockets.
@@ -61,7 +61,9 @@ func (m *diskMove) endMirrors(ctx context.Context) error {
 	defer done()
 	states, err := d.mirrorStates(ctx, m.dom)
 	if err == nil && states[m.Disk] == virt.MirrorReady {
-		if m.InSync, err = d.catchUp(ctx, m.dom); err == nil {
+		var all bool
+		if all, err = d.catchUp(ctx, m.dom); all {
+			m.InSync = len(states)
 			err = m.at.saveMove(m.moveRecord)
 		}
 	}
@@ -76,21 +78,21 @@ func (m *diskMove) endMirrors(ctx context.Context) error {
 
 // removeSwitches follows the pivot, while the disk still has its former name.
 func (m *diskMove) removeSwitches(ctx context.Context) error {
-	m.Mirrored = false
+	m.Pivoted = true
 	if err := m.at.saveMove(m.moveRecord); err != nil {
 		return err
 	}
 	return m.driver.removeFilters(ctx, m.dom, everyDisk)
 }
 
-// PivotedInSync implements virt.MirroredMover.
-func (d *Driver) PivotedInSync(id cluster.InstanceID) bool {
-	r, err := d.store.moveOf(id)
-	return err == nil && r.InSync
+// MirrorsInSync implements virt.MirroredMover.
+func (d *Driver) MirrorsInSync(id cluster.InstanceID) int {
+	r, _ := d.store.moveOf(id) // A record that cannot be read proves none.
+	return r.InSync
 }
 
 // resumesMirrors reports whether a mirror that is about to start continues one that a completed pivot has ended.
 func (d *Driver) resumesMirrors(dom rpc.Domain, sync string) bool {
 	r, err := d.store.moveOf(instanceID(dom.UUID))
-	return err == nil && sync == syncNothing && r.InSync && !r.Mirrored
+	return err == nil && sync == syncNothing && r.Pivoted
 }

@@ -85,7 +85,7 @@ func (m *diskMove) pivot(ctx context.Context) error {
 	if err := call("suspend domain", func(l *rpc.Libvirt) error { return l.DomainSuspend(m.dom) }); err != nil {
 		return unavailableIfHeld(err)
 	}
-	if m.Mirrored {
+	if m.Mirrored && !m.Pivoted {
 		if err := m.endMirrors(ctx); err != nil {
 			return unavailableIfHeld(err)
 		}
@@ -135,13 +135,19 @@ func (m *diskMove) targetOpen(ctx context.Context) (bool, error) {
 	var devices []struct{ Inserted blockNode }
 	err := m.driver.qmp(ctx, m.dom, "query-block", nil, &devices)
 	for _, device := range devices {
-		var encrypted struct{ File struct{ Filename string } }
-		_ = json.Unmarshal([]byte(strings.TrimPrefix(device.Inserted.File, "json:")), &encrypted) // Most names are paths.
-		if device.Inserted.opens(m.Target) || encrypted.File.Filename == m.Target {
+		var options any
+		_ = json.Unmarshal([]byte(strings.TrimPrefix(device.Inserted.File, "json:")), &options) // Most names are paths.
+		if device.Inserted.opens(m.Target) || namesFile(options, m.Target) {
 			return true, nil
 		}
 	}
 	return false, err
+}
+
+// namesFile reports whether the options of a block node lead to a file, below any number of filters and formats.
+func namesFile(options any, path string) bool {
+	node, ok := options.(map[string]any)
+	return ok && (node["filename"] == path || namesFile(node["file"], path))
 }
 
 // cancel ends the job by force, and waits until it is gone. libvirt's own abort would first have a

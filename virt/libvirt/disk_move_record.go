@@ -34,7 +34,8 @@ type moveRecord struct {
 	Resume      bool `json:"resume,omitempty"`      // it was running before
 
 	Mirrored bool `json:"mirrored,omitempty"` // the copy is below the disk's switch
-	InSync   bool `json:"in_sync,omitempty"`  // see PivotedInSync
+	InSync   int  `json:"in_sync,omitempty"`  // see MirrorsInSync
+	Pivoted  bool `json:"pivoted,omitempty"`  // the copy of a Mirrored disk has ended in its pivot
 }
 
 var errDiskMoving = fmt.Errorf("one of the server's disks is moving to another pool: %w", virt.ErrUnavailable)

@@ -113,6 +113,7 @@ type background struct {
 	lifetime context.Context
 	cancel   context.CancelFunc
 	profiles sync.Map // *dataProfile by mirroredDisk, during a first copy
+	plugged  sync.Map // the result of contentOf by mirroredDisk; see notePlugged
 	wg       sync.WaitGroup
 	once     sync.Once
 	records  *writerecord.Store

@@ -118,6 +118,9 @@ func (d *Driver) attachDisk(ctx context.Context, id cluster.InstanceID, disk vir
 	}
 	has, live := f.live.disk(disk.ID)
 	was, defined := f.defined.disk(disk.ID)
+	if f.on && !live && disk.Path != "" && !disk.Block && !disk.Shared {
+		d.notePlugged(ctx, id, disk)
+	}
 	layers, release, err := d.openLayersIf(ctx, f.on && !live, id, disk)
 	if err != nil {
 		return err

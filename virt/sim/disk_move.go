@@ -35,7 +35,7 @@ type diskMove struct {
 	Resume   bool `json:"resume,omitempty"`
 
 	Replicated bool `json:"replicated,omitempty"` // the disk keeps its mirror until the pivot
-	InSync     bool `json:"in_sync,omitempty"`
+	InSync     int  `json:"in_sync,omitempty"`
 }
 
 // CopyDisk implements virt.DiskMover. With a speed limit, it takes as long as a full disk would.
@@ -97,7 +97,10 @@ func (d *Driver) PivotDisk(ctx context.Context, id cluster.InstanceID) error {
 		}
 		r.Move.Pivoted, r.Move.Resume, r.NeedsBuild = true, r.Power == virt.PowerRunning, true
 		if r.Move.Replicated {
-			r.Move.InSync, r.Mirrors = inSync && r.synced(r.Move.Disk), nil
+			if inSync {
+				r.Move.InSync = len(r.Mirrors)
+			}
+			r.Mirrors = nil
 		}
 		if r.Move.Resume {
 			r.Power = virt.PowerPaused
@@ -107,8 +110,8 @@ func (d *Driver) PivotDisk(ctx context.Context, id cluster.InstanceID) error {
 	})
 }
 
-// PivotedInSync implements virt.MirroredMover.
-func (d *Driver) PivotedInSync(id cluster.InstanceID) bool { return d.moveOf(id).InSync }
+// MirrorsInSync implements virt.MirroredMover.
+func (d *Driver) MirrorsInSync(id cluster.InstanceID) int { return d.moveOf(id).InSync }
 
 func (d *Driver) moveOf(id cluster.InstanceID) diskMove {
 	d.mu.Lock()
