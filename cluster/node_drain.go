@@ -122,7 +122,7 @@ func (v *View) lastAction(id InstanceID) (last *Action) {
 	return last
 }
 
-// DrainOptions says which drain is planned.
+// DrainOptions says what a drain moves, and how.
 type DrainOptions struct {
 	Cold         bool // see ServiceState.DrainCold
 	Reboot       bool // it is a roll's, which moves only running servers and their replicas

@@ -1,7 +1,6 @@
 package clusterapi
 
 import (
-	"cmp"
 	"maps"
 	"net/http"
 	"slices"
@@ -71,83 +70,86 @@ func (s *server) drain(on bool) func(*http.Request) (any, error) {
 	}
 }
 
-const hostIsDown = "its host is down"
-
 // How many instances are named that cannot leave a node, and whose copies are to.
 const (
 	maxHeld   = 50
 	maxCopied = 1000
 )
 
-// drainOf looks how far a node is drained.
-func (s *server) drainOf(view *cluster.View, node cluster.NodeID) *Drain {
-	d := &Drain{Blockers: []string{}, ReplicaInstances: []cluster.InstanceID{}, BlockerTypes: map[string]string{}, held: map[string]bool{}}
-	down := !s.Members.Members()[node].Up
-	name := func(in *cluster.Instance, why string) { d.name("server", string(in.ID), why) }
-	held := func(in *cluster.Instance, why string) {
-		d.Stuck++
-		name(in, why)
+// drainOf says how far a node is drained. It also counts what a roll's drain leaves in place, because the node is not
+// empty without that.
+func (s *server) drainOf(view *cluster.View, n *cluster.Node) *Drain {
+	d := &Drain{Blockers: []string{}, ReplicaInstances: []cluster.InstanceID{}, BlockerTypes: map[string]string{},
+		Cold: n.Service.DrainCold, held: map[string]bool{}}
+	conditions := cluster.DrainConditions{
+		Down:     !s.Members.Members()[n.ID].Up,
+		Obstacle: func(it cluster.DrainItem) string { return s.obstacle(view, it) },
 	}
-	for in := range view.InstancesOn(node) {
-		if in.IsStandby() {
-			continue
-		}
-		d.Left++
-		kind, why := view.WayOut(in)
-		switch {
-		case in.OnItsWay():
-			d.Moving++
-		case down:
-			held(in, hostIsDown)
-		case kind == "":
-			held(in, why)
-			if in.Busy() {
-				d.Busy++
-			}
-		default:
-			if why := view.CameBack(in.ID); why != "" && !view.MayDrainCold(in) {
-				held(in, why+" (will retry)")
-			} else if err := view.Fork().Try(&cluster.BeginMove{ID: in.ID, Operation: "check", What: kind, Drain: true}); err != nil {
-				held(in, err.Error())
-			}
-		}
+	for _, it := range view.DrainItems(n.ID, cluster.DrainOptions{Cold: d.Cold}, conditions) {
+		d.count(it)
 	}
-	for in := range view.UnderWay() {
-		if !in.Leftover(node) {
-			continue
-		}
-		d.Left++
-		if in.OnItsWay() {
-			d.Moving++
-		} else {
-			held(in, "its migration or resize to another node is waiting for the user's confirmation")
-		}
-	}
-	s.drainStandbys(d, view, node, down)
-	s.drainVolumes(d, view, node, down)
-	s.drainProtection(d, view, node)
-	drainServerSnapshots(d, view, node)
-	for in := range view.InstancesWithReplica() {
-		if !view.CopyLeaves(in, node) {
-			continue
-		}
-		d.Replicas++
-		if len(d.ReplicaInstances) < maxCopied {
-			d.ReplicaInstances = append(d.ReplicaInstances, in.ID)
-		}
-		why := view.CopyStays(in)
-		if why == "" && view.MayMoveReplica(in) {
-			why = s.Placer.NoPlaceForCopy(in)
-		}
-		if why != "" {
-			d.ReplicasStuck++
-			name(in, "its replica cannot be moved: "+why)
-		}
-	}
+	s.drainProtection(d, view, n.ID)
+	drainServerSnapshots(d, view, n.ID)
 	for i, line := range d.Blockers {
 		d.Blockers[i] = view.ReplaceHosts(line, "")
 	}
 	return d
+}
+
+// obstacle says why the move of an item would be refused or find no node now, without reserving anything.
+func (s *server) obstacle(view *cluster.View, it cluster.DrainItem) (why string) {
+	switch it.Kind {
+	case cluster.DrainServer:
+		if err := view.Fork().Try(&cluster.BeginMove{ID: it.Server.ID, Operation: "check", What: it.Move, Drain: true}); err != nil {
+			return err.Error()
+		}
+	case cluster.DrainReplica:
+		return s.Placer.NoPlaceForCopy(it.Server)
+	case cluster.DrainStandby:
+		if s.Drains != nil {
+			return s.Drains.NoPlaceForStandbyCopy(it.Standby)
+		}
+	case cluster.DrainSnapshot:
+		if why = s.Placer.NoPlaceForVolume(view.SnapshotAsVolume(it.Snapshot)); why != "" {
+			return "this snapshot cannot be moved: " + why
+		}
+	case cluster.DrainVolume, cluster.DrainVolumeReplica:
+		if it.Kind == cluster.DrainVolumeReplica || !it.Volume.File.Copy.Serves() { // A volume can swap with its replica.
+			return s.Placer.NoPlaceForVolume(it.Volume)
+		}
+	}
+	return ""
+}
+
+// count adds an item to the numbers, and to the blockers if it is stuck.
+func (d *Drain) count(it cluster.DrainItem) {
+	add := func(left, stuck *int, objectType, prefix string) {
+		if *left++; it.Why != "" {
+			*stuck++
+			d.name(objectType, it.ID, prefix+it.Why)
+		}
+	}
+	switch it.Kind {
+	case cluster.DrainServer:
+		if add(&d.Left, &d.Stuck, "server", ""); it.Moving {
+			d.Moving++
+		} else if it.Busy {
+			d.Busy++
+		}
+	case cluster.DrainReplica:
+		add(&d.Replicas, &d.ReplicasStuck, "server", "its replica cannot be moved: ")
+		if len(d.ReplicaInstances) < maxCopied {
+			d.ReplicaInstances = append(d.ReplicaInstances, it.Server.ID)
+		}
+	case cluster.DrainStandby:
+		for _, m := range it.Standby.Members {
+			d.count(cluster.DrainItem{Kind: string(m.Kind), ID: m.ID, Why: it.Why})
+		}
+	case cluster.DrainVolumeReplica:
+		add(&d.Volumes, &d.VolumesStuck, "volume", "the replica of this volume cannot be moved: ")
+	default:
+		add(&d.Volumes, &d.VolumesStuck, it.Kind, "")
+	}
 }
 
 // name names something that cannot leave.
@@ -155,28 +157,6 @@ func (d *Drain) name(objectType, id, why string) {
 	if d.held[id] = true; len(d.Blockers) < maxHeld {
 		d.BlockerTypes[id] = objectType
 		d.Blockers = append(d.Blockers, id+": "+why)
-	}
-}
-
-// drainStandbys counts the copies of standbys, which are fetched again on other nodes.
-func (s *server) drainStandbys(d *Drain, view *cluster.View, node cluster.NodeID, down bool) {
-	for _, c := range view.StandbyCopiesOn(node) {
-		why := c.Stays
-		if n, _ := view.Node(node); down && !n.DeadForGood() {
-			why = hostIsDown
-		} else if why == "" && s.Drains != nil {
-			why = s.Drains.NoPlaceForStandbyCopy(c)
-		}
-		for _, m := range c.Members {
-			left, stuck := &d.Left, &d.Stuck
-			if m.Kind == cluster.BackupOfVolume {
-				left, stuck = &d.Volumes, &d.VolumesStuck
-			}
-			if *left++; why != "" {
-				*stuck++
-				d.name(string(m.Kind), m.ID, why)
-			}
-		}
 	}
 }
 
@@ -211,86 +191,4 @@ func (s *server) drainProtection(d *Drain, view *cluster.View, node cluster.Node
 			d.name("server", string(id), "it has no current replica: "+why)
 		}
 	}
-}
-
-// volumeStays says why a detached volume cannot leave its node; "": it is leaving, or will by itself.
-func (s *server) volumeStays(view *cluster.View, v *cluster.Volume) string {
-	switch why := view.VolumeStays(v); {
-	case !v.Leaves() && v.Status != cluster.VolumeReverting: // That ends by itself.
-		return "this volume is " + string(v.Status)
-	case why != "":
-		return why
-	case v.Fault != "" && v.File.Progress == 0:
-		return v.Fault + " (will retry)"
-	case v.File.Next.Node != "":
-		return view.PoolIsAway(v.File.Next.Node, v.Backend())
-	case v.File.Copy.Serves():
-		return ""
-	}
-	return s.Placer.NoPlaceForVolume(v)
-}
-
-// drainVolumes counts what is left of volumes that go with no instance.
-func (s *server) drainVolumes(d *Drain, view *cluster.View, node cluster.NodeID, down bool) {
-	held := func(objectType, id, why string) {
-		d.VolumesStuck++
-		d.name(objectType, id, why)
-	}
-	for v := range view.VolumesOn(node) {
-		if _, standby := view.StandbyMember(string(v.ID)); standby || v.Backend().ClusterWide() || len(v.Attachments) > 0 || v.File.Remove {
-			continue
-		}
-		if d.Volumes++; down {
-			held("volume", string(v.ID), hostIsDown)
-		} else if why := s.volumeStays(view, v); why != "" {
-			held("volume", string(v.ID), why)
-		}
-	}
-	for v := range view.VolumesCopiedTo(node) {
-		if v.File.Copy.Node != node || !v.File.Copy.Serves() {
-			continue
-		}
-		if d.Volumes++; view.VolumeCopyComes(v) { // elsewhere
-			continue
-		}
-		if why := cmp.Or(view.VolumeStays(v), s.Placer.NoPlaceForVolume(v)); why != "" {
-			held("volume", string(v.ID), "the replica of this volume cannot be moved: "+why)
-		}
-	}
-	for n := range view.SnapshotsOn(node) {
-		if n.Backend().ClusterWide() || n.File.Remove {
-			continue
-		}
-		if d.Volumes++; down {
-			held("volume_snapshot", string(n.ID), hostIsDown)
-		} else if view.SnapshotAwaitsVolume(n) && d.holds(view, n.Volume) {
-			held("volume_snapshot", string(n.ID), "this snapshot waits for its volume, which cannot move")
-		} else if why := cmp.Or(view.PoolIsAway(node, n.Backend()), s.snapshotStays(view, n)); why != "" {
-			held("volume_snapshot", string(n.ID), why)
-		}
-	}
-}
-
-// holds reports whether a volume is stuck, or a server that has it.
-func (d *Drain) holds(view *cluster.View, id cluster.VolumeID) bool {
-	v, ok := view.Volume(id)
-	return d.held[string(id)] || ok && slices.ContainsFunc(v.Attachments, func(a cluster.Attachment) bool { return d.held[string(a.Instance)] })
-}
-
-// snapshotStays says why a local snapshot cannot leave its node; "": it is leaving, or will by itself.
-func (s *server) snapshotStays(view *cluster.View, n *cluster.VolumeSnapshot) string {
-	switch {
-	case n.Status == cluster.SnapshotCreating, n.Status == cluster.SnapshotRestoring:
-		return ""
-	case !n.Movable():
-		return "this snapshot failed and has no data: delete it"
-	case n.Fault != "":
-		return n.Fault + " (will retry)"
-	case n.File.Next != "", view.SnapshotAwaitsVolume(n):
-		return ""
-	}
-	if why := s.Placer.NoPlaceForVolume(view.SnapshotAsVolume(n)); why != "" {
-		return "this snapshot cannot be moved: " + why
-	}
-	return ""
 }

@@ -245,8 +245,7 @@ func (s *server) renderWith(view *cluster.View, n *cluster.Node, m Member, witho
 		out.Lost = &Loss{n.Lost.At.Std(), n.Lost.Confirmed}
 	}
 	if n.Service.Draining {
-		out.Drain = s.drainOf(view, n.ID)
-		out.Drain.Cold = n.Service.DrainCold
+		out.Drain = s.drainOf(view, n)
 	}
 	return out
 }

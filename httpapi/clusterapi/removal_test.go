@@ -43,6 +43,20 @@ func TestDrain_CountsTheCopies(t *testing.T) {
 	}
 }
 
+// The replica on a drained node has become stale, and no node can take the next one. The drain says so instead of waiting.
+func TestDrain_NamesAStaleReplicaThatCannotBeReplaced(t *testing.T) {
+	a, _ := mirrored(t)
+	in, _ := a.Local().Instance("i1")
+	a.Must(&cluster.ReportReplica{Node: in.Node, ID: in.ID, Epoch: in.Epoch, Replica: in.Replica.Epoch, State: cluster.ReplicaStale})
+	a.crowded = "no other node can take it: n9 is full"
+	var n struct{ Node clusterapi.Node }
+	a.want(http.StatusNoContent, "POST", "/nodes/node-0/drain", "", nil)
+	a.want(http.StatusOK, "GET", "/nodes/node-0", "", &n)
+	if d := n.Node.Drain; d.Replicas != 1 || d.ReplicasStuck != 1 {
+		t.Errorf("the drain is %+v", d)
+	}
+}
+
 // An instance that is just being built cannot leave a node before that has ended, by itself: that is told apart from what waits for somebody.
 func TestDrain_TellsBusyFromStuck(t *testing.T) {
 	a := newAPI(t)

@@ -128,7 +128,7 @@ func (l *taskList) addDrains(s *server) {
 		if !n.Service.Draining {
 			continue
 		}
-		if d := s.drainOf(l.view, n.ID); !d.Done() {
+		if d := s.drainOf(l.view, n); !d.Done() {
 			l.add(Task{
 				ID: string(n.ID), Action: "drain", Object: l.object("node", string(n.ID), n.Name, ""), Started: n.Updated.Std(),
 				Message: fmt.Sprintf("Left to move: servers %d, replicas %d, volumes %d.", d.Left, d.Replicas, d.Volumes),

@@ -2,12 +2,14 @@ package lead
 
 import (
 	"context"
-	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/node/loop"
+	"github.com/kilonova/kilonova/placement"
 )
 
 // How a node is drained: how often the leader looks, how many instances leave one node at the same time, and how soon one is tried
@@ -29,22 +31,17 @@ type drainTry struct {
 	live    bool // it was a live migration
 }
 
-// drain takes the instances off the nodes that are drained: those that run live, those that are off cold. If the operator
-// allows it, a cold move follows each live migration that fails. It looks at every node, so
-// not at each change.
+// drain begins the moves that are due on the nodes that are drained. It looks at every node, so not at
+// each change. Replicas and the copies of standbys also leave for other reasons, and have their own loops.
 func (l *Leader) drain(ctx context.Context, view *cluster.View) {
 	if view.Shutdown() != nil || !l.drainTurns.beginScan(view, isLeaving) {
 		return
 	}
 	now := time.Now()
 	for n := range view.Nodes() {
-		if n.Service.Draining && !l.Hints()[n.ID].Silent {
+		if n.Service.Draining {
 			latest, _ := l.Cluster.Latest() // with what has begun to leave other nodes
-			l.drainNode(ctx, latest, n.ID)
-			if n.Emptied() {
-				l.drainVolumes(ctx, view, n.ID)
-				l.drainSnapshots(ctx, view, n.ID)
-			}
+			l.drainNode(ctx, latest, n)
 		}
 	}
 	for id, try := range l.drains {
@@ -59,80 +56,103 @@ func isLeaving(in *cluster.Instance) bool {
 	return in.Op != nil && in.Op.Move != nil && !in.Leftover(in.Op.Move.From)
 }
 
-// drainNode begins the moves that are due. Affinity groups go first, member by member, and nothing else leaves meanwhile: it might take the room that the first has found for all.
-func (l *Leader) drainNode(ctx context.Context, view *cluster.View, node cluster.NodeID) {
-	moving := 0
-	for in := range view.UnderWay() {
-		if isLeaving(in) && in.Op.Move.From == node {
-			l.drainTurns.take(in)
-			moving++
+// drainNode lets only a few items of each kind move at a time. One that is refused holds up no other.
+func (l *Leader) drainNode(ctx context.Context, view *cluster.View, n *cluster.Node) {
+	options := cluster.DrainOptions{Cold: n.Service.DrainCold, Reboot: !n.Emptied(), KeepReplicas: true}
+	items := view.DrainItems(n.ID, options, cluster.DrainConditions{Down: l.Hints()[n.ID].Silent})
+	free := map[string]int{cluster.DrainServer: drainAtOnce, cluster.DrainVolume: volumesAtOnce, cluster.DrainSnapshot: volumesAtOnce}
+	for _, it := range items {
+		if it.Moving && (it.Server == nil || isLeaving(it.Server)) {
+			l.takeTurn(it, free)
 		}
 	}
-	members, busy := affinityOn(view, node)
-	if busy || moving < drainAtOnce && slices.ContainsFunc(members, func(in *cluster.Instance) bool { return l.send(ctx, view, in) }) {
-		return
-	}
-	for in := range view.InstancesOn(node) {
-		if moving >= drainAtOnce || ctx.Err() != nil {
+	for _, it := range items {
+		if ctx.Err() != nil {
 			return
 		}
-		if l.send(ctx, view, in) {
-			moving++
-		}
-	}
-}
-
-// affinityOn lists the members of affinity groups that are on a node, first those whose group has others elsewhere, and tells whether one of these groups has a member on its way.
-// One that waits for room after its node's death is not: it follows wherever the others go.
-func affinityOn(view *cluster.View, node cluster.NodeID) (members []*cluster.Instance, busy bool) {
-	var whole []*cluster.Instance
-	seen := map[cluster.GroupID]bool{}
-	for in := range view.InstancesOn(node) {
-		g, ok := view.GroupOf(in)
-		if !ok || g.Policy != cluster.Affinity || seen[g.ID] {
+		if !it.Due || free[it.Kind] <= 0 {
 			continue
 		}
-		seen[g.ID] = true
-		var here []*cluster.Instance
-		apart := false
-		for m := range view.GroupMembers(g.ID) {
-			busy = busy || m.Drained() || m.OnItsWay() && m.Op.Step != cluster.StepPlacing
-			apart = apart || m.Node != node && m.Node != ""
-			if m.Node == node {
-				here = append(here, m)
+		if it.Server != nil {
+			if it.Move = l.pacedMove(view, it, options.Cold); it.Move == "" {
+				continue
 			}
 		}
-		if apart {
-			members = append(members, here...)
-		} else {
-			whole = append(whole, here...)
+		l.attempt(ctx, newTask("begin a move off a draining node", it.Kind, it.ID), func() error {
+			_, err := l.Chooser.beginLeaving(view, it, func(op cluster.Op) error { return l.propose(ctx, op) })
+			if err == nil || loop.Unknown(err) {
+				if l.takeTurn(it, free); it.Alone {
+					free[it.Kind] = 0
+				}
+			}
+			return err
+		})
+	}
+}
+
+func (l *Leader) takeTurn(it cluster.DrainItem, free map[string]int) {
+	if free[it.Kind]--; it.Server != nil {
+		l.drainTurns.take(it.Server)
+	}
+}
+
+// beginLeaving proposes the move of a server, a volume, a volume's replica or a snapshot that is due, to
+// the cluster or to a fork. It returns the destination, except for a server, which gets it from placeMove.
+func (c *Chooser) beginLeaving(view *cluster.View, it cluster.DrainItem, propose func(cluster.Op) error) (cluster.NodeID, error) {
+	switch it.Kind {
+	case cluster.DrainServer:
+		return "", propose(&cluster.BeginMove{ID: it.Server.ID, Operation: cluster.OperationID(uuid.NewString()), What: it.Move, Drain: true,
+			By: cluster.By{Request: "req-" + uuid.NewString()}}) // nobody's own: its owner did not ask for it
+	case cluster.DrainVolume:
+		return c.moveVolume(view, it.Volume, propose)
+	case cluster.DrainVolumeReplica:
+		return c.copyVolume(view, it.Volume, propose)
+	}
+	return c.moveSnapshot(view, it.Snapshot, propose)
+}
+
+// moveVolume sends a volume to a node without a copy of it, or else to the node of its replica.
+func (c *Chooser) moveVolume(view *cluster.View, v *cluster.Volume, propose func(cluster.Op) error) (cluster.NodeID, error) {
+	to, why, release := c.placeVolume(placement.ForVolume(v).PreferringOutside(view.ZoneToAvoid(v.File.Copy.Node)))
+	defer release()
+	if to == "" && v.File.Copy.Serves() {
+		to = v.File.Copy.Node
+	}
+	if to == "" {
+		return "", noOtherNodeError(why)
+	}
+	return to, propose(&cluster.MoveVolume{ID: v.ID, Node: to})
+}
+
+// moveSnapshot sends a snapshot to the node of its volume, or else to any that has capacity.
+func (c *Chooser) moveSnapshot(view *cluster.View, n *cluster.VolumeSnapshot, propose func(cluster.Op) error) (cluster.NodeID, error) {
+	if home := view.SnapshotHome(n); home != "" && !c.hints()[home].Silent {
+		if err := propose(&cluster.MoveSnapshot{ID: n.ID, Node: home}); cluster.CodeOf(err) != cluster.NoRoom {
+			return home, err
 		}
 	}
-	return append(members, whole...), busy
+	to, why, release := c.placeVolume(placement.ForVolume(view.SnapshotAsVolume(n)))
+	defer release()
+	if to == "" {
+		return "", noOtherNodeError(why)
+	}
+	return to, propose(&cluster.MoveSnapshot{ID: n.ID, Node: to})
 }
 
-// send begins to move an instance off its node, if it can leave and its turn has come, and tells whether it has.
-func (l *Leader) send(ctx context.Context, view *cluster.View, in *cluster.Instance) bool {
-	kind := l.nextMove(view, in)
-	if kind == "" {
-		return false
-	}
-	l.attempt(ctx, newTask("move instance off a draining node", "instance", in.ID), func() error {
-		return l.propose(ctx, &cluster.BeginMove{ID: in.ID, Operation: cluster.OperationID(uuid.NewString()), What: kind, Drain: true,
-			By: cluster.By{Request: "req-" + uuid.NewString()}}) // nobody's own: its owner did not ask for it
-	})
-	l.drainTurns.take(in)
-	return true
+// noOtherNodeError has the reasons why placement has found no node.
+type noOtherNodeError string
+
+func (e noOtherNodeError) Error() string { return noOtherNode(string(e)) }
+
+func noOtherNode(reasons ...string) string {
+	return "no other node can take it: " + strings.Join(reasons, ", ")
 }
 
-// nextMove returns the kind of move that is due for an instance, or "", and counts it as begun.
-func (l *Leader) nextMove(view *cluster.View, in *cluster.Instance) cluster.OperationKind {
-	kind, _ := view.WayOut(in)
-	n, ok := view.Node(in.Node)
-	if kind == "" || in.IsStandby() || !ok || !n.Emptied() && !in.KeepsHostUp() {
-		return ""
-	}
-	if l.drains[in.ID].mayCold != n.Service.DrainCold {
+// pacedMove returns the kind of move for a server that is due and counts it as begun, or returns "" during
+// the pause after a failure. If the operator allows it, a cold move follows a failed live one at once.
+func (l *Leader) pacedMove(view *cluster.View, it cluster.DrainItem, cold bool) cluster.OperationKind {
+	in, kind := it.Server, it.Move
+	if l.drains[in.ID].mayCold != cold {
 		delete(l.drains, in.ID) // the operator has just changed the drain, and should not wait for a retry
 	}
 	if kind == cluster.OpLive && l.drains[in.ID].live && view.MayDrainCold(in) {
@@ -141,7 +161,7 @@ func (l *Leader) nextMove(view *cluster.View, in *cluster.Instance) cluster.Oper
 		return ""
 	}
 	try := l.drains[in.ID]
-	try.mayCold, try.live = n.Service.DrainCold, kind == cluster.OpLive
+	try.mayCold, try.live = cold, kind == cluster.OpLive
 	l.drains[in.ID] = try
 	return kind
 }

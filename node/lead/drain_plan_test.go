@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -132,4 +133,53 @@ func TestChooser_AvoidsADrainedDefaultPool(t *testing.T) {
 			t.Errorf("a server goes to %q: %v", item.Node, item.Explanation.Reasons)
 		}
 	}
+}
+
+// The only other node has the replica of a detached volume. The drain swaps the two, and the plan says so.
+func TestPlanDrain_SwapsAVolumeWithItsReplica(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := twoNodes(t, true)
+		b.freeVolume(asksCopy)
+		b.leadMoves(5*time.Second, Lifecycle{}, nil)
+		b.doubled("v")
+		want := []string{"server>" + string(otherNode) + "!", "volume>" + string(otherNode) + "!", "volume_replica>!unprotected"}
+		if got := b.planned(cluster.DrainOptions{}); !slices.Equal(got, want) {
+			t.Errorf("the plan is %q, want %q", got, want)
+		}
+		b.setDraining(soleNode, true)
+		b.leadMoves(time.Minute, Lifecycle{}, nil)
+		if f := b.fileOf("v"); f.Node != otherNode || f.Copy.Node != soleNode {
+			t.Errorf("its file is %+v", f)
+		}
+	})
+}
+
+// A snapshot goes where its volume goes, although another node is emptier by then. If the volume fits nowhere, both stay.
+func TestPlanDrain_KeepsASnapshotWithItsVolume(t *testing.T) {
+	b := twoNodes(t, true)
+	b.enrolThird()
+	b.freeVolumeOf("v", 30, nil)
+	b.must(&cluster.CreateVolumeSnapshot{Snapshot: cluster.VolumeSnapshot{ID: "s", Volume: "v", Project: "p1", User: "u1"}})
+	b.must(&cluster.ReportVolumes{Node: soleNode, Snapshots: []cluster.SnapshotReport{{ID: "s", Generation: 1, Format: "raw"}}})
+	got := b.planned(cluster.DrainOptions{})
+	if len(got) != 3 || got[1] == "volume>!" || strings.TrimPrefix(got[1], "volume") != strings.TrimPrefix(got[2], "volume_snapshot") {
+		t.Errorf("the plan is %q", got)
+	}
+	b.shrink(otherNode, 20)
+	b.shrink(thirdNode, 20)
+	if got := b.planned(cluster.DrainOptions{}); !slices.Equal(got[1:], []string{"volume>!no_capacity", "volume_snapshot>!"}) {
+		t.Errorf("without capacity, the plan is %q", got)
+	}
+}
+
+// A drain has begun to move a server. A second plan follows that move to its end.
+func TestPlanDrain_FinishesTheMovesThatHaveBegun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := twoNodes(t, true)
+		b.setDraining(soleNode, true)
+		b.leadMoves(5*time.Second, Lifecycle{}, nil)
+		if got := b.planned(cluster.DrainOptions{}); !b.mover().Drained() || !slices.Equal(got, []string{"server>" + string(otherNode) + "!"}) {
+			t.Errorf("the plan is %q", got)
+		}
+	})
 }

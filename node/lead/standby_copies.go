@@ -1,7 +1,6 @@
 package lead
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -93,23 +92,4 @@ func (c *Chooser) placeStandbyCopy(one *cluster.StandbyCopy) (to cluster.NodeID,
 		why = noOtherNode(decisions[0].Explanation.Reasons...)
 	}
 	return to, why, c.releaser(requests, decisions)
-}
-
-// refetchCopies plans the copies of standbys. Their claims are never released.
-func (p *drainPlan) refetchCopies(copies cluster.StandbyCopies) {
-	for _, c := range copies {
-		step := cluster.DrainStep{Note: c.Stays}
-		if c.Stays == "" {
-			if step.To, step.Note, _ = p.placeStandbyCopy(c); step.To == "" {
-				step.Problem = cluster.DrainNoCapacity
-			} else {
-				step.Note = "its standby fetches it again, and lacks it meanwhile"
-			}
-		}
-		for _, m := range c.Members {
-			step.Kind, step.ID, step.Name = string(m.Kind), m.ID, cmp.Or(m.Name, m.ID)
-			p.steps = append(p.steps, step)
-			step.Problem = "" // The first member has it.
-		}
-	}
 }

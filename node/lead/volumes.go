@@ -2,7 +2,6 @@ package lead
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"time"
 
@@ -12,39 +11,6 @@ import (
 
 // volumesAtOnce is how many volumes that nobody has leave a drained node at the same time.
 const volumesAtOnce = 2
-
-// drainVolumes takes the volumes that no instance has off a drained node. Those of instances go with them.
-func (l *Leader) drainVolumes(ctx context.Context, view *cluster.View, node cluster.NodeID) {
-	moving := 0
-	for v := range view.VolumesOn(node) {
-		if present(view, v.File.Next.Node) {
-			moving++
-		}
-	}
-	for v := range view.VolumesOn(node) {
-		if moving >= volumesAtOnce || ctx.Err() != nil {
-			return
-		}
-		if !v.Leaves() || present(view, v.File.Next.Node) { // one whose next node was lost goes to another
-			continue
-		}
-		l.attempt(ctx, newTask("move volume off a draining node", "volume", v.ID), func() error {
-			to, why, release := l.Chooser.placeVolume(placement.ForVolume(v).PreferringOutside(view.ZoneToAvoid(v.File.Copy.Node)))
-			defer release()
-			if to == "" && v.File.Copy.Serves() {
-				to = v.File.Copy.Node
-			}
-			if to == "" {
-				return fmt.Errorf("%w: %s", errNoCapacity, why)
-			}
-			err := l.propose(ctx, &cluster.MoveVolume{ID: v.ID, Node: to})
-			if err == nil { // what is refused, or waits, holds up no other
-				moving++
-			}
-			return err
-		})
-	}
-}
 
 // copyVolumes finds places for the copies of volumes that ask for one and that no guest writes to, also for those that are to leave a drained node: a few at a time from each node. It looks at
 // every volume, so not at each change.
@@ -76,28 +42,34 @@ func (l *Leader) copyVolumes(ctx context.Context, view *cluster.View) {
 			continue
 		}
 		l.attempt(ctx, place(), func() error {
-			request := placement.ForVolume(v).PreferringOutside(view.ZoneToAvoid(v.File.Node))
-			if strays {
-				request = request.OnlyOutside(view.ZoneToAvoid(v.File.Node))
-			}
-			to, why, release := l.Chooser.placeVolume(request)
-			defer release()
-			if to == "" && !v.File.Copy.Serves() {
-				to = v.File.Copy.Node // which has no room for two, perhaps, and needs none: the old one goes
-			}
-			if to == "" && (!strays || view.ZoneToAvoid(v.File.Copy.By) != view.ZoneToAvoid(v.File.Node)) {
-				to = v.File.Copy.By // no other is left
-			}
-			if to == "" {
-				return fmt.Errorf("%w: %s", errNoCapacity, why)
-			}
-			err := l.propose(ctx, &cluster.CopyVolume{ID: v.ID, Node: to})
+			_, err := l.Chooser.copyVolume(view, v, func(op cluster.Op) error { return l.propose(ctx, op) })
 			if err == nil {
 				under[v.File.Node]++
 			}
 			return err
 		})
 	}
+}
+
+// copyVolume chooses the node of a volume's next replica, and proposes it.
+func (c *Chooser) copyVolume(view *cluster.View, v *cluster.Volume, propose func(cluster.Op) error) (cluster.NodeID, error) {
+	strays := view.VolumeCopyStrays(v)
+	request := placement.ForVolume(v).PreferringOutside(view.ZoneToAvoid(v.File.Node))
+	if strays {
+		request = request.OnlyOutside(view.ZoneToAvoid(v.File.Node))
+	}
+	to, why, release := c.placeVolume(request)
+	defer release()
+	if to == "" && !v.File.Copy.Serves() {
+		to = v.File.Copy.Node // which has no room for two, perhaps, and needs none: the old one goes
+	}
+	if to == "" && (!strays || view.ZoneToAvoid(v.File.Copy.By) != view.ZoneToAvoid(v.File.Node)) {
+		to = v.File.Copy.By // no other is left
+	}
+	if to == "" {
+		return "", noOtherNodeError(why)
+	}
+	return to, propose(&cluster.CopyVolume{ID: v.ID, Node: to})
 }
 
 // placeVolume chooses a node for a volume's file that has neither that nor its copy. Without one, why says so.
