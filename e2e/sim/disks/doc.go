@@ -41,6 +41,7 @@
 //   - An evacuation keeps every write if another host's files have followed the guest (mirrors.go).
 //   - A command that does not name a server's HA, replica, zone or schedule leaves them as they were. Without a fault,
 //     a move that waits returns with as many copies in as many zones as before (protection.go).
+//   - A drain that has the cluster to itself moves what its plan has said, and nothing else. Many seeds end with one (drains.go).
 //   - No guest runs twice, and only a multi-attach volume has two writers. An encrypted one is opened with its own key.
 //   - A standby at a second site catches up, and starts without its target. Each of its servers then has
 //     exactly the disks of one backup (standby.go).

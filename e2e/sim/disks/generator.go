@@ -69,6 +69,7 @@ func pick[T any](random *rand.Rand, all []T) (one T) {
 }
 
 func (g *generator) run() {
+	g.w.take(drainAtEnd)
 	zones := g.w.job.Seed%4 == 0
 	if zones {
 		g.w.take("status and form zones")

@@ -20,6 +20,7 @@ func statusSteps() []*action {
 	return []*action{
 		{line: "status audit", do: func(s *step) bool { return s.w.auditStatus() }},
 		{line: "status and lose host {host}", when: func(c *choice) bool { return !c.host.gone && mayLoseHost(c) }, do: loseHost},
+		{line: drainAtEnd, do: func(*step) bool { return true }},
 		{line: "status and lose the cluster", when: hasBackups, do: loseCluster},
 	}
 }

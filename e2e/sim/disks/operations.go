@@ -162,9 +162,9 @@ func copyOperations() []*action {
 
 func hostOperations() []*action {
 	return []*action{
-		{line: "kilonova node drain {host} --no-wait", causes: "SetNodeService"},
-		{line: "kilonova node drain {host} --cold", causes: "SetNodeService"},
-		{line: "kilonova node drain {host} --force --no-wait", causes: "SetNodeService"},
+		{line: "kilonova node drain {host} --no-wait", causes: "SetNodeService", do: drainAsPlanned},
+		{line: "kilonova node drain {host} --cold", causes: "SetNodeService", do: drainAsPlanned},
+		{line: "kilonova node drain {host} --force --no-wait", causes: "SetNodeService", do: drainAsPlanned},
 		{line: "kilonova node undrain {host}", causes: "SetNodeService", when: isDrained, weight: exit,
 			after: after("node drain")},
 		{line: "kilonova node confirm-dead {host} --yes", causes: "LoseNode", when: isOff, weight: 4, do: confirmDead},

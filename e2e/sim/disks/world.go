@@ -115,6 +115,7 @@ func Work() {
 		w.take(line)
 	}
 	w.settle()
+	w.drainFullestHost()
 	w.finish(nil)
 }
 
