@@ -53,7 +53,7 @@ func (l *Leader) drain(ctx context.Context, view *cluster.View) {
 
 // isLeaving reports whether an instance counts among those that move off their node.
 func isLeaving(in *cluster.Instance) bool {
-	return in.Op != nil && in.Op.Move != nil && !in.Leftover(in.Op.Move.From)
+	return in.Op != nil && in.Op.Move != nil && !in.Leftover(in.Op.Move.From) && !in.Arrived()
 }
 
 // drainNode lets only a few items of each kind move at a time. One that is refused holds up no other.

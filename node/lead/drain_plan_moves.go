@@ -41,8 +41,6 @@ func (p *drainPlan) moveServer(it cluster.DrainItem) error {
 	switch r := was.CurrentReplica(); {
 	case in.Node == p.node:
 		return errors.New(cmp.Or(p.fork.View().CameBack(in.ID), "its move is being reverted"))
-	case r != nil && kind == cluster.OpMigrate:
-		p.add(it, in.Node, "it moves cold, and has no current replica until that has been rebuilt", "")
 	case r != nil && p.before.SharesZone(was, in.Node) && !p.before.SharesZone(was, r.Node) && !p.KeepReplicas:
 		p.add(it, in.Node, "it stays in its zone, and has no copy in another until its replica has moved back", cluster.DrainUnprotected)
 	default:

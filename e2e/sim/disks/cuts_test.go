@@ -3,7 +3,6 @@ package disks
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -16,12 +15,6 @@ type plannedOperation struct {
 	create string   // the step that creates the server, if not createSmall
 	before []string // the steps that lead to it, once the server has its data
 	line   string
-
-	// maxLapse is how long it may leave the server without protection, with large and slow disks.
-	maxLapse time.Duration
-
-	// failsWith matches the failures of its cuts that are known and not fixed yet.
-	failsWith string
 }
 
 const (
@@ -37,22 +30,25 @@ const (
 	createMedium = "status and create x1 with the disk of the flavor large"
 )
 
+// maxLapse is how long an operation may leave the server without protection, with large and slow disks.
+const maxLapse = 5 * time.Second
+
 var plannedOperations = []plannedOperation{
-	{name: "resize-memory", create: createMedium, line: resize, maxLapse: time.Minute},
-	{name: "confirm-memory", create: createMedium, before: []string{resize}, line: confirm, maxLapse: time.Minute},
-	{name: "revert-memory", create: createMedium, before: []string{resize}, line: revert, maxLapse: time.Minute},
-	{name: "resize-disk", line: resize, maxLapse: time.Minute},
-	{name: "confirm-disk", before: []string{resize}, line: confirm, maxLapse: time.Minute},
-	{name: "revert-disk", before: []string{resize}, line: revert, maxLapse: time.Minute},
-	{name: "migrate", line: migrate, maxLapse: time.Minute},
-	{name: "confirm-migration", before: []string{migrate}, line: confirm, maxLapse: time.Minute},
-	{name: "revert-migration", before: []string{migrate}, line: revert, maxLapse: time.Minute},
-	{name: "attach", before: []string{detach}, line: attach, maxLapse: 30 * time.Second},
-	{name: "detach", line: detach, maxLapse: 5 * time.Second},
-	{name: "move-disks", line: "kilonova server move-disks x1 --pool fast --allow-no-ha --limit 200", maxLapse: time.Minute},
-	{name: "live", line: live, maxLapse: 5 * time.Second},
-	{name: "live-paused", before: []string{"kilonova server pause x1 --wait"}, line: live, maxLapse: time.Minute},
-	{name: "restart-daemons", line: "status and restart the daemons of x1", maxLapse: 10 * time.Second},
+	{name: "resize-memory", create: createMedium, line: resize},
+	{name: "confirm-memory", create: createMedium, before: []string{resize}, line: confirm},
+	{name: "revert-memory", create: createMedium, before: []string{resize}, line: revert},
+	{name: "resize-disk", line: resize},
+	{name: "confirm-disk", before: []string{resize}, line: confirm},
+	{name: "revert-disk", before: []string{resize}, line: revert},
+	{name: "migrate", line: migrate},
+	{name: "confirm-migration", before: []string{migrate}, line: confirm},
+	{name: "revert-migration", before: []string{migrate}, line: revert},
+	{name: "attach", before: []string{detach}, line: attach},
+	{name: "detach", line: detach},
+	{name: "move-disks", line: "kilonova server move-disks x1 --pool fast --limit 200"},
+	{name: "live", line: live},
+	{name: "live-paused", before: []string{"kilonova server pause x1 --wait"}, line: live},
+	{name: "restart-daemons", line: "status and restart the daemons of x1"},
 }
 
 // script returns the steps that prepare the operation, and then the last one, which runs it.
@@ -71,7 +67,7 @@ func (o plannedOperation) script(large bool, last string) []string {
 	return slices.Concat(steps, []string{"fault slow-copies", last + " " + o.line + " !"})
 }
 
-// No operation leaves an HA server without protection for longer than its limit.
+// No operation leaves an HA server without protection for longer than maxLapse.
 func TestPlanned_LapsesAreShort(t *testing.T) {
 	r := newRunner(t)
 	for _, o := range plannedOperations {
@@ -82,8 +78,8 @@ func TestPlanned_LapsesAreShort(t *testing.T) {
 				t.Fatal(res.Broken)
 			}
 			lapse := time.Duration(res.Counts[countLapse]) * time.Millisecond
-			t.Logf("%s: %.1f s without protection, of %v allowed", o.name, lapse.Seconds(), o.maxLapse)
-			if lapse > o.maxLapse {
+			t.Logf("%s: %.1f s without protection, of %v allowed", o.name, lapse.Seconds(), maxLapse)
+			if lapse > maxLapse {
 				t.Error("the server was without protection for too long")
 			}
 		})
@@ -119,8 +115,6 @@ func (o plannedOperation) cut(t *testing.T, r runner, role string, number int) (
 	switch {
 	case res.Broken == nil:
 		t.Logf("it had to survive: %t, after %v", res.Counts[countSurvivedCuts] > 0, res.Virtual)
-	case o.failsWith != "" && regexp.MustCompile("(?s)"+o.failsWith).MatchString(res.Broken.Error()):
-		t.Log(res.Broken)
 	default:
 		t.Errorf("%v\nits steps are:\n%s", res.Broken, strings.Join(script, "\n"))
 	}
