@@ -28,7 +28,6 @@ func (p *drainPlan) moveServer(it cluster.DrainItem) error {
 		}
 	}
 	in := p.latest(it)
-	kind := in.Op.Kind
 	for in.Op != nil {
 		step := in.Op.Step
 		if err := p.finishStep(in); err != nil {
@@ -58,7 +57,8 @@ func (p *drainPlan) finishStep(in *cluster.Instance) error {
 		return p.fork.Try(&cluster.EndMove{ID: in.ID, Operation: in.Op.ID})
 	}
 	if in.Op.Step != cluster.StepPlacing {
-		return p.fork.Try(&cluster.AdvanceOperation{Node: in.Executor(), ID: in.ID, Operation: in.Op.ID, Step: in.Op.Step, Done: true})
+		return p.fork.Try(&cluster.AdvanceOperation{Node: in.Executor(), ID: in.ID, Operation: in.Op.ID, Step: in.Op.Step, Done: true,
+			Equal: in.Op.Step == cluster.StepSyncing})
 	}
 	undescribed := in.Clone()
 	undescribed.Op.Kind = cluster.OpMigrate // A live migration would compare the guest's CPU.
