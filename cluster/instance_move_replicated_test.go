@@ -175,6 +175,7 @@ func TestAttach_TheGuestWaitsForTheVolumesCopy(t *testing.T) {
 		if v := volume(); !v.AwaitsCopy() || v.File.Copy.Next.Node != "n2" || w.s.View().Stays(w.instance("a")) != "" {
 			t.Fatalf("the volume is %+v, and the server stays because %q", v, w.s.View().Stays(w.instance("a")))
 		}
+		w.do(w.doubled("x")) // Its report may come after the host has died.
 		if hostDies {
 			w.do(&LoseNode{Node: first, Term: "t1"})
 			w.do(&PlaceMove{ID: "a", Operation: w.instance("a").Op.ID, Node: "n2"})
@@ -183,7 +184,7 @@ func TestAttach_TheGuestWaitsForTheVolumesCopy(t *testing.T) {
 			}
 			continue
 		}
-		w.do(w.doubled("x"))
+		w.guestSays("x", "a", func(r *AttachmentReport) { r.Joins = true })
 		w.guestSays("x", "a", func(r *AttachmentReport) { r.Attached = true })
 		if c, _ := w.instance("a").Replica.Copy("x"); !c.Copied || volume().Status != VolumeAttaching {
 			t.Fatalf("the replica has %+v, and the volume is %s", c, volume().Status)

@@ -240,6 +240,9 @@ func (s instanceState) beginRecovery(in *Instance, number uint64) *Error {
 			place.SizeGiB = had.SizeGiB
 			r.Volumes = append(r.Volumes, place)
 		} else if v, _ := s.t.volumes.Get(place.ID); v.Replaces() != "" { // The copy has it as one of its own disks.
+			if place.SizeGiB == 0 && s.t.allKnow(CommandSet20) { // Its file has gone with its node.
+				place.SizeGiB = v.SizeGiB
+			}
 			r.Volumes = append(r.Volumes, place)
 		}
 	}

@@ -152,11 +152,12 @@ func (t *tables) planReturn(in *Instance) ServerReturn {
 }
 
 // newestLiveCopy returns the latest ancestor among the kept copies that can be used. It leaves out
-// pinned ones, which an operator has passed over.
+// pinned ones, which an operator has passed over, and those in a pool that has failed.
 func (t *tables) newestLiveCopy(in *Instance) (newest KeptCopy, ok bool) {
 	for _, c := range in.Copies.Kept {
 		judged := t.judgeKept(in, &c)
 		usable := judged.Condition == CopyOutdated && !judged.Abandoned && !c.Pinned && c.Node != in.Node && !t.isDead(c.Node)
+		usable = usable && !(t.allKnow(CommandSet20) && slices.ContainsFunc(c.Volumes, func(v ReplicaVolume) bool { return t.poolFailed(c.Node, v.Backend()) }))
 		if usable && (!ok || t.copyStanding(in, &c).compare(t.copyStanding(in, &newest)) <= 0) {
 			newest, ok = c, true
 		}

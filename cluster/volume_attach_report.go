@@ -18,6 +18,10 @@ func (s volumeState) attachmentSaid(node NodeID, r *AttachmentReport) {
 	}
 	why := clip(r.Error, maxText)
 	switch {
+	case a.State == Attaching && r.Joins:
+		if stage := s.t.nextJoin(v, in); stage != "" {
+			s.setJoin(v, in, stage)
+		}
 	case a.State == Attaching && r.Attached:
 		s.setAttachment(v, in, Attached, "")
 		s.instance().endVolumeAction(in, v.ID, resultSuccess, "")

@@ -44,7 +44,8 @@ func (s volumeState) beginJoin(v *Volume, in *Instance) {
 	}
 }
 
-// settleJoin takes a volume to its next stage. It reports whether it has stored the volume.
+// settleJoin begins the copy of a volume that awaits it, and ends a join that is complete or of no use. It reports
+// whether it has stored the volume.
 func (s volumeState) settleJoin(old *Volume) bool {
 	if old.Join == "" {
 		return false
@@ -54,46 +55,65 @@ func (s volumeState) settleJoin(old *Volume) bool {
 		a = old.Attachments[0]
 	}
 	in, ok := s.t.instances.Get(a.Instance)
-	v := old.Clone()
 	switch {
 	case ok && old.AwaitsCopy() && in.givenUp(): // The failover must not wait for it.
 		s.failAttachment(old, in, "The server's host failed before the guest had the volume.")
-		return true
 	case !ok || a.State == Detaching || !s.t.takesVolumes(in), a.State == Attached && !in.Replica.Changing && s.t.mirrored(old):
-		v.Join = ""
-	case !old.AwaitsCopy() || old.File.Node != in.Node || old.File.SizeGiB == 0:
+		s.setJoin(old, in, "")
+		s.instance().ageTouched()
+	case old.AwaitsCopy() && old.File.Node == in.Node && old.File.SizeGiB > 0:
+		return s.copyAhead(old, in.Replica.Node, a.At)
+	default:
 		return false
-	case !s.copyAhead(v, in.Replica.Node, a.At), !v.AwaitsCopy() && s.t.waitsBehind(v, in):
-		return false
-	}
-	v.proceed()
-	s.saveVolume(v)
-	if ok && old.AwaitsCopy() && !v.AwaitsCopy() {
-		s.changeDomain(in)
 	}
 	return true
 }
 
-// copyAhead has a node make the second copy of a volume that has waited since a time, or ends the wait. It reports
-// whether it has changed the volume.
-func (s volumeState) copyAhead(v *Volume, node NodeID, since Time) bool {
-	c := &v.File.Copy
-	switch {
-	case c.Node == node && c.Serves() && c.SizeGiB == v.File.SizeGiB:
-		v.Join = JoinCopied
-	case c.Failed >= since:
-		v.Join = JoinMirroring
-	case c.Next.Node == node, c.Node == node && c.Serves(): // It is being made or extended.
+// setJoin stores a volume at another stage, and gives it to the guest if it has waited. in may be nil.
+func (s volumeState) setJoin(old *Volume, in *Instance, stage JoinStage) {
+	v := old.Clone()
+	v.Join = stage
+	v.proceed()
+	s.saveVolume(v)
+	if in != nil && old.AwaitsCopy() {
+		s.changeDomain(in)
+	}
+}
+
+// copyAhead has a node make the second copy of a volume that has waited since a time, unless that has been tried. It
+// reports whether it has stored the volume.
+func (s volumeState) copyAhead(old *Volume, node NodeID, since Time) bool {
+	if c := old.File.Copy; c.Node == node && c.Serves() || c.Next.Node == node || c.Failed >= since {
 		return false
-	case s.acceptsSpace(node, SpaceIn(v.Backend(), 2*v.takenGiB())) != nil: // The replica reserves its own space for it.
-		v.Join = JoinMirroring
-	default:
+	}
+	v := old.Clone()
+	c := &v.File.Copy
+	if err := s.acceptsSpace(node, SpaceIn(v.Backend(), 2*v.takenGiB())); err != nil { // The replica reserves its own space for it.
+		c.Failed, c.Why, c.By = s.t.meta.Time, clip(err.Message, maxText), node
+	} else {
 		s.leaveNextCopy(v)
 		s.makeWay(v, node)
 		c.Next, c.Failed = VolumePlace{node, v.newPlace()}, 0
 		v.Generation++
 	}
+	s.saveVolume(v)
 	return true
+}
+
+// MayJoin reports whether the wait for a volume's copy is over. Only the instance's node gives the volume to the guest,
+// with AttachmentReport.Joins. A copy also ends when that node has died, and the failover must then still be possible.
+func (v *View) MayJoin(vol *Volume, in *Instance) bool { return tablesOf(v).nextJoin(vol, in) != "" }
+
+// nextJoin returns the stage at which a volume that awaits its copy goes on, or "" if it still waits.
+func (t *tables) nextJoin(v *Volume, in *Instance) JoinStage {
+	switch c := v.File.Copy; {
+	case !v.AwaitsCopy() || in.Replica == nil || t.waitsBehind(v, in) || v.File.Node != in.Node:
+	case c.Node == in.Replica.Node && c.Serves() && c.SizeGiB == v.File.SizeGiB:
+		return JoinCopied
+	case c.Failed >= v.Attachments[0].At:
+		return JoinMirroring
+	}
+	return ""
 }
 
 // joinsFrom reports whether the second copy is on a node, and can become the volume's copy in a replica there.

@@ -181,6 +181,8 @@ type AttachmentReport struct {
 	Detached bool       `json:"detached,omitempty"` // the guest does not have it
 	Error    string     `json:"error,omitempty"`    // it could not be attached, or the guest does not let go of it
 
+	Joins bool `json:"joins,omitempty" since:"20"` // see View.MayJoin
+
 	// Generation is the volume's generation in the view that the node acted on. The report is
 	// ignored if that is obsolete. It is 0 from builds before command set 10.
 	Generation uint64 `json:"generation,omitempty"`

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -26,12 +27,13 @@ type gapOperation struct {
 
 // gapOperations lists move-disks last, because it turns the root disk into a volume.
 func gapOperations() []gapOperation {
+	migrate := actionStep("migrate", nil, "VERIFY_RESIZE")
 	return []gapOperation{
-		{"resize-confirm", nil, resizeStep(32, 0, "confirmResize")},
-		{"resize-revert", nil, resizeStep(32, 0, "revertResize")},
-		{"resize-disk", nil, resizeStep(0, 1, "confirmResize")},
-		{"migrate-confirm", nil, coldMigrationStep("confirmResize")},
-		{"migrate-revert", nil, coldMigrationStep("revertResize")},
+		{"resize-confirm", nil, inOrder(resizeStep(32, 0), decisionStep("confirmResize"))},
+		{"resize-revert", resizeStep(32, 0), decisionStep("revertResize")},
+		{"resize-disk", nil, inOrder(resizeStep(0, 1), decisionStep("confirmResize"))},
+		{"migrate-confirm", nil, inOrder(migrate, decisionStep("confirmResize"))},
+		{"migrate-revert", migrate, decisionStep("revertResize")},
 		{"attach-empty", (*haServer).newVolume, (*haServer).attach},
 		{"detach-empty", inOrder((*haServer).newVolume, (*haServer).attach), (*haServer).detach},
 		{"attach-full", inOrder((*haServer).attachFull, (*haServer).detach), (*haServer).attach},
@@ -84,17 +86,13 @@ func decisionStep(decision string) haStep {
 	return inOrder(wait, actionStep(decision, nil, "ACTIVE"))
 }
 
-func coldMigrationStep(decision string) haStep {
-	return inOrder(actionStep("migrate", nil, "VERIFY_RESIZE"), decisionStep(decision))
-}
-
-func resizeStep(moreMemoryMiB, moreDiskGiB int, decision string) haStep {
+func resizeStep(moreMemoryMiB, moreDiskGiB int) haStep {
 	return func(s *haServer, ctx context.Context) error {
 		flavor, err := s.largerFlavor(ctx, moreMemoryMiB, moreDiskGiB)
 		if err != nil {
 			return err
 		}
-		return inOrder(actionStep("resize", flavor, "VERIFY_RESIZE"), decisionStep(decision))(s, ctx)
+		return actionStep("resize", flavor, "VERIFY_RESIZE")(s, ctx)
 	}
 }
 
@@ -156,7 +154,7 @@ func (s *haServer) addPool(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := os.Chmod(dir, 0o755); err != nil {
+		if err := errors.Join(os.Chmod(dir, 0o755), os.WriteFile(filepath.Join(dir, "kilonova-local"), nil, 0o644)); err != nil {
 			return err
 		}
 		if _, err := n.Kilonova(ctx, "pool", "add", "second", "--dir", dir, "--node", n.Name()); err != nil {

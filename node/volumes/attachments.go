@@ -173,6 +173,8 @@ func attachments(view *cluster.View, in *cluster.Instance, d virt.Domain, exists
 			if view.Primary(v).Wrong() {
 				r.Error = v.Fault // which says all
 			}
+		case view.MayJoin(v, in):
+			r.Joins = true
 		case !current:
 			continue
 		case a.State == cluster.Attaching && has[string(v.ID)]:

@@ -37,7 +37,9 @@ func demandOf(view *cluster.View, self cluster.NodeID, what task) demand {
 	switch what.kind {
 	case replicateVolume: // It ends by itself when no data arrives any more.
 		if v, ok := view.Volume(cluster.VolumeID(what.id)); ok {
-			slots = poolOf(v.Backend())
+			if slots = poolOf(v.Backend()); v.AwaitsCopy() { // A guest waits for it, so it does not queue behind other copies.
+				return demand{pool: slots}
+			}
 		}
 		return demand{pool: slots.and(replicaPool)}
 	case removeObsoleteCopy:
