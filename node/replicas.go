@@ -172,6 +172,14 @@ func (r *replicas) SyncStopped(ctx context.Context, in *cluster.Instance) bool {
 	return r.sender != nil && r.sender.SyncStopped(ctx, in)
 }
 
+// RestartMirror implements volumes.Replicas.
+func (r *replicas) RestartMirror(ctx context.Context, id cluster.InstanceID, disk virt.DiskID, restart func(socket string) error) (bool, error) {
+	if r.sender == nil {
+		return false, nil
+	}
+	return r.sender.RestartMirror(ctx, id, disk, restart)
+}
+
 // BeginSwitch implements volumes.Replicas.
 func (r *replicas) BeginSwitch(id cluster.InstanceID) (end func()) {
 	if r.sender == nil {

@@ -40,6 +40,16 @@ type MirroredMover interface {
 	MirrorsInSync(id cluster.InstanceID) int
 }
 
+// MovedMirror is the caller's side of the mirror of a disk that a MirroredMover moves.
+type MovedMirror interface {
+	// Restart calls restart, which ends the mirror and starts it again on a socket while the guest is paused. If it
+	// reports false without an error, it has not called that, and the mirror may be ended.
+	Restart(ctx context.Context, restart func(socket string) error) (bool, error)
+
+	// GiveUp returns nil when the mirror may be ended.
+	GiveUp(ctx context.Context) error
+}
+
 // DiskMove describes the move of one disk.
 type DiskMove struct {
 	ID   string
@@ -53,9 +63,7 @@ type DiskMove struct {
 	// gets the size Bytes instead, because QEMU cannot extend it.
 	Create func(ctx context.Context, bytes int64) error
 
-	// Unmirror, unless it is nil, asks to keep the disk's mirror during the copy. It is called before the
-	// mirror is ended after all. See MirroredMover.
-	Unmirror func(ctx context.Context) error
+	Mirror MovedMirror // nil: the disk's mirror may be ended
 
 	// Progress is called whenever the copy has advanced. The total grows as the guest writes.
 	Progress func(done, total int64)

@@ -3,13 +3,46 @@ package mirror
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/virt"
 )
 
-// This file has the primary's part in the switch of a disk that moves to another pool; see cluster.ReplicaMove.
+// This file has the primary's part in the move of a disk to another pool; see cluster.ReplicaMove.
+
+// RestartMirror calls restart, which ends the mirror of a disk and starts it again on the socket while the guest is paused.
+// The replica is building meanwhile, and stale if that fails. It reports false if it has not called restart.
+func (k *Sender) RestartMirror(ctx context.Context, id cluster.InstanceID, disk virt.DiskID, restart func(socket string) error) (bool, error) {
+	view, _ := k.Cluster.Latest()
+	in, ok := view.Instance(id)
+	if !ok || !k.counts(in) {
+		return false, nil
+	}
+	c := k.takeLink(ctx, in)
+	if c == nil {
+		return false, nil
+	}
+	defer k.BeginSwitch(id)()
+	c.follow()
+	i, err := slices.Index(c.disks(), disk), c.say(ctx, cluster.ReplicaBuilding, mirrorRestarts)
+	streams := slices.Clone(c.streams)
+	if c.leave(); i < 0 || err != nil { // If the replica's node fails now, the worker has to release the guest.
+		return false, nil
+	}
+	streams[i].standBy(nil)
+	streams[i].rests()
+	if err = restart(streams[i].path); err != nil {
+		// The guest has resumed, and an abandoned call may yet start a mirror that lacks its writes.
+		why := because("the mirror could not be started again for the move of a disk: %v", err)
+		for said := false; !said && ctx.Err() == nil; backoff.Sleep(ctx, partEvery) {
+			refusal := k.say(ctx, in, cluster.ReplicaStale, why)
+			said = refusal == nil || cluster.CodeOf(refusal) == cluster.Stale
+		}
+	}
+	return true, err
+}
 
 // BeginSwitch is called before the mirrors of a guest are ended for the switch of a disk. Until end is called,
 // a missing mirror does not make the replica stale.

@@ -45,13 +45,14 @@ func phaseOf(r *cluster.Replica) phase {
 type reason string
 
 const (
-	restarting    reason = "the guest is restarting" // the only one with which a replica misses no write
-	startedAlone  reason = "the guest started while the replica's node was unreachable"
-	startedOwing  reason = "the guest's last writes before its start are being compared"
-	startFailed   reason = "the guest could not be started with its replica"
-	notResponding reason = "the replica's node is not responding"
-	writeRefused  reason = "the hypervisor could not write to the replica"
-	mirrorEnded   reason = "the hypervisor stopped mirroring"
+	restarting     reason = "the guest is restarting" // with this and the next, a replica misses no write
+	mirrorRestarts reason = "a disk begins to move to another pool"
+	startedAlone   reason = "the guest started while the replica's node was unreachable"
+	startedOwing   reason = "the guest's last writes before its start are being compared"
+	startFailed    reason = "the guest could not be started with its replica"
+	notResponding  reason = "the replica's node is not responding"
+	writeRefused   reason = "the hypervisor could not write to the replica"
+	mirrorEnded    reason = "the hypervisor stopped mirroring"
 )
 
 func because(format string, args ...any) reason { return reason(fmt.Sprintf(format, args...)) }

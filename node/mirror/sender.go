@@ -331,7 +331,7 @@ func (k *Sender) say(ctx context.Context, in *cluster.Instance, s cluster.Replic
 	bounded, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	err := loop.Propose(bounded, k.Cluster, &cluster.ReportReplica{
-		InOrder: note == restarting,
+		InOrder: note == restarting || note == mirrorRestarts,
 		Node:    k.Node, ID: in.ID, Epoch: in.Epoch, Replica: in.Replica.Epoch,
 		Round: in.Replica.Round, Changes: in.Replica.Changes, State: s, Note: cluster.OneLine(string(note))})
 	if err != nil {

@@ -152,7 +152,7 @@ func (c *diskCopy) attempt(ctx context.Context) error {
 		})
 	}
 	return c.driver.CopyDisk(ctx, m.Instance, virt.DiskMove{ID: m.ID, Disk: virt.DiskID(m.Disk), To: target,
-		Bytes: m.SizeGiB * bytesPerGiB, BytesPerSecond: m.BytesPerSecond, Create: create, Unmirror: c.unmirror(), Progress: c.advanced})
+		Bytes: m.SizeGiB * bytesPerGiB, BytesPerSecond: m.BytesPerSecond, Create: create, Mirror: c.mirror(), Progress: c.advanced})
 }
 
 // write runs a function that creates the target, and that may hang with its pool. The target is not

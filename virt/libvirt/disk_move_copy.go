@@ -226,9 +226,6 @@ func (m *diskMove) start(ctx context.Context, want virt.DiskMove) error {
 		return err
 	}
 	allow() // The record keeps new ones away.
-	if err := m.makeWay(ctx, want); err != nil {
-		return err
-	}
 	if err := want.Create(ctx, int64(size)); err != nil {
 		return err
 	}
@@ -248,7 +245,7 @@ func (m *diskMove) start(ctx context.Context, want virt.DiskMove) error {
 	if err := d.activateDisks(ctx, m.dom); err != nil {
 		return err
 	}
-	return m.blockCopy(ctx, want)
+	return m.startCopy(ctx, want)
 }
 
 func (m *diskMove) blockCopy(ctx context.Context, want virt.DiskMove) error {

@@ -3,6 +3,7 @@ package libvirt
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	rpc "github.com/digitalocean/go-libvirt"
 
@@ -10,8 +11,8 @@ import (
 	"github.com/kilonova/kilonova/virt"
 )
 
-// QEMU allows one job on a block node. A mirror that started on a switch leaves the disk's own node to
-// libvirt's block copy:
+// QEMU allows one job on a block node, and starts one only on a node that has no other above it. So the guest is
+// paused while its mirror ends, libvirt's block copy starts, and the mirror starts again on a switch above that:
 //
 //	the mirror's filter ──► switch ──► the block copy's filter ──► the disk
 //
@@ -20,29 +21,55 @@ import (
 
 var _ virt.MirroredMover = (*Driver)(nil)
 
-// makeWay prepares a disk for its block copy, and ends its mirror unless that can stay.
-func (m *diskMove) makeWay(ctx context.Context, want virt.DiskMove) error {
+// startCopy starts the block copy of a disk, and ends its mirror unless that can run above it.
+func (m *diskMove) startCopy(ctx context.Context, want virt.DiskMove) error {
 	d := m.driver
-	if want.Unmirror == nil {
-		return d.unmirror(ctx, m.id, want.Disk)
+	if want.Mirror != nil {
+		kept, err := d.hasNode(ctx, m.dom, aheadNode(aheadSwitch, want.Disk))
+		if kept {
+			kept, err = want.Mirror.Restart(ctx, func(socket string) error { return m.copyBelowMirror(ctx, want, socket) })
+		} else if err == nil {
+			err = want.Mirror.GiveUp(ctx)
+		}
+		if kept || err != nil {
+			return err
+		}
 	}
+	if err := d.unmirror(ctx, m.id, want.Disk); err != nil {
+		return err
+	}
+	return m.blockCopy(ctx, want)
+}
+
+func (m *diskMove) copyBelowMirror(ctx context.Context, want virt.DiskMove, socket string) error {
+	d, only := m.driver, func(one virt.DiskID) bool { return one == want.Disk }
 	done, err := d.mirrorEnds.take(ctx, m.id)
 	if err != nil {
 		return err
 	}
-	nodes, err := d.namedNodes(ctx, m.dom)
-	g := aheadGraph{d, m.dom, want.Disk, nodes}
-	if m.Mirrored = err == nil && g.has(aheadSwitch); m.Mirrored {
-		err = errors.Join(g.removeQuorum(ctx), m.at.saveMove(m.moveRecord))
-	}
-	done()
-	if err != nil || m.Mirrored {
+	defer done()
+	if err := d.removeFilters(ctx, m.dom, only); err != nil {
 		return err
 	}
-	if err := want.Unmirror(ctx); err != nil {
-		return err
-	}
-	return d.unmirror(ctx, m.id, want.Disk)
+	return d.whilePaused(ctx, m.id, m.dom, func() error {
+		if err := d.awaitInSync(ctx, m.dom, want.Disk); err != nil {
+			return fmt.Errorf("%w: %w", virt.ErrUnavailable, err) // The next attempt does without the mirror.
+		}
+		if err := d.cancelPaused(ctx, m.dom, only); err != nil {
+			return err
+		}
+		if err := d.removeFilters(ctx, m.dom, only); err != nil {
+			return err
+		}
+		m.Mirrored = true
+		if err := m.at.saveMove(m.moveRecord); err != nil {
+			return err
+		}
+		if err := m.blockCopy(ctx, want); err != nil {
+			return err
+		}
+		return d.continueMirror(ctx, m.dom, want.Disk, socket)
+	})
 }
 
 // movesBelow reports whether a disk may have a block copy below its switch.
@@ -91,8 +118,8 @@ func (d *Driver) MirrorsInSync(id cluster.InstanceID) int {
 	return r.InSync
 }
 
-// resumesMirrors reports whether a mirror that is about to start continues one that a completed pivot has ended.
+// resumesMirrors reports whether a mirror that is about to start continues one that a move has ended.
 func (d *Driver) resumesMirrors(dom rpc.Domain, sync string) bool {
 	r, err := d.store.moveOf(instanceID(dom.UUID))
-	return err == nil && sync == syncNothing && r.Pivoted
+	return err == nil && sync == syncNothing && r.Mirrored
 }

@@ -124,7 +124,7 @@ func (g aheadGraph) base(ctx context.Context) (string, error) {
 // that may have I/O threads: that crashes when a throttle filter is opened on a node in such a thread.
 func (d *Driver) addSwitch(ctx context.Context, dom rpc.Domain, disk virt.DiskID, device blockDevice) (string, error) {
 	g := aheadGraph{driver: d, dom: dom, disk: disk}
-	if device.keySecret != "" || device.readOnly || !strings.HasPrefix(device.node, "libvirt-") {
+	if device.keySecret != "" || device.readOnly || !strings.HasPrefix(device.node, "libvirt-") && !d.movesBelow(dom, disk) {
 		return device.node, nil
 	}
 	if v, err := d.versionOf(ctx, dom); err != nil || v.number() >= ioThreadsSince.number() {

@@ -40,7 +40,14 @@ type diskMove struct {
 
 // CopyDisk implements virt.DiskMover. With a speed limit, it takes as long as a full disk would.
 func (d *Driver) CopyDisk(ctx context.Context, id cluster.InstanceID, m virt.DiskMove) error {
-	_, err := locked(d, OpCopyDisk, func() (none struct{}, err error) {
+	var kept bool
+	var err error
+	if m.Mirror != nil {
+		if kept, err = m.Mirror.Restart(ctx, func(string) error { return nil }); err != nil {
+			return err
+		}
+	}
+	_, err = locked(d, OpCopyDisk, func() (none struct{}, err error) {
 		r := d.records[id]
 		switch {
 		case !r.up():
@@ -51,7 +58,7 @@ func (d *Driver) CopyDisk(ctx context.Context, id cluster.InstanceID, m virt.Dis
 			return none, fmt.Errorf("%w: a simulated guest cannot write to Ceph", virt.ErrUnsupported)
 		}
 		r.Move = diskMove{ID: m.ID, Disk: m.Disk, To: volumeOf(m.To), Bytes: m.Bytes, Mirrored: true}
-		if r.Move.Replicated = m.Unmirror != nil; !r.Move.Replicated {
+		if r.Move.Replicated = kept; !r.Move.Replicated {
 			r.unmirror(m.Disk)
 		}
 		d.diskChanged(id, m.Disk, "moved")
