@@ -98,11 +98,13 @@ func (d *Driver) beginMirrors(ctx context.Context, dom rpc.Domain, sockets map[v
 		return nil
 	}
 	// With a backup's filter in place, blockDevices would name the filter instead of the disk.
-	allow, err := d.excludeBackups(ctx, instanceID(dom.UUID), "a new replica of the server's disks was started")
-	if err != nil {
-		return err
+	if !d.resumesMirrors(dom, sync) { // A move keeps backups away by itself.
+		allow, err := d.excludeBackups(ctx, instanceID(dom.UUID), "a new replica of the server's disks was started")
+		if err != nil {
+			return err
+		}
+		defer allow()
 	}
-	defer allow()
 	if err := errors.Join(d.activateDisks(ctx, dom), d.removeFilters(ctx, dom, func(one virt.DiskID) bool { return slices.Contains(missing, one) })); err != nil {
 		return err
 	}
