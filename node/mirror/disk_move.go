@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
@@ -24,7 +25,8 @@ func (k *Sender) RestartMirror(ctx context.Context, id cluster.InstanceID, disk 
 	if c == nil {
 		return false, nil
 	}
-	defer k.BeginSwitch(id)()
+	end := k.BeginSwitch(id)
+	defer end()
 	c.follow()
 	i, err := slices.Index(c.disks(), disk), c.say(ctx, cluster.ReplicaBuilding, mirrorRestarts)
 	streams := slices.Clone(c.streams)
@@ -40,8 +42,15 @@ func (k *Sender) RestartMirror(ctx context.Context, id cluster.InstanceID, disk 
 			refusal := k.say(ctx, in, cluster.ReplicaStale, why)
 			said = refusal == nil || cluster.CodeOf(refusal) == cluster.Stale
 		}
+		return true, err
 	}
-	return true, err
+	end()
+	for began := time.Now(); time.Since(began) < holdBack && backoff.Sleep(ctx, partEvery); { // The caller's copy would delay this.
+		if _, now := c.latest(); now.CurrentReplica() != nil {
+			break
+		}
+	}
+	return true, nil
 }
 
 // BeginSwitch is called before the mirrors of a guest are ended for the switch of a disk. Until end is called,

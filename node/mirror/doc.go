@@ -32,7 +32,8 @@
 // mirrors released, in any order.
 //
 // When a volume is attached, detached, extended or copied, the state changes the replica's volumes
-// and makes it building. Only the mirrors of those volumes end or start (volume_changes.go).
+// and makes it building. Only the mirrors of those volumes end or start (volume_changes.go). A disk that
+// moves to another pool keeps its mirror (disk_move.go), and the Receiver copies the replica's file (pool_copy.go).
 //
 // # Builds
 //

@@ -177,6 +177,11 @@ func (m *diskMove) copy(ctx context.Context, want virt.DiskMove) error {
 	if err == nil && want.To.Secret != nil {
 		err = m.keepHoles(ctx, want)
 	}
+	if err == nil && m.Mirrored {
+		if j, err = m.liveJob(ctx); err == nil {
+			err = m.setSpeed(ctx, j, want.BytesPerSecond)
+		}
+	}
 	if err == nil {
 		j, err = m.firstPass(ctx, want.Progress)
 	}
@@ -266,8 +271,8 @@ func (m *diskMove) blockCopy(ctx context.Context, want virt.DiskMove) error {
 	if speed > 0 { // QEMU copies a whole buffer before it obeys the limit.
 		buffer = min(max(speed/mib, 1), 16) * mib
 	}
-	if want.To.Secret != nil {
-		speed = mib // until keepHoles
+	if want.To.Secret != nil || m.Mirrored {
+		speed = mib // until keepHoles, or until the mirror is in place, whose every step would wait for the copy
 	}
 	params := []rpc.TypedParam{
 		{Field: rpc.DomainBlockCopyBandwidth, Value: *rpc.NewTypedParamValueUllong(uint64(speed))},
