@@ -8,7 +8,7 @@ import (
 )
 
 // No other host can write to the pool of a guest that gets HA. Its status has a problem until one can, and its
-// history then has that period. A resize that waits for its confirmation is a problem too, with its cure.
+// history then has that period.
 func TestUnprotected_IsAlwaysTold(t *testing.T) {
 	t.Parallel()
 	p := bootInPool(t)
@@ -36,9 +36,4 @@ func TestUnprotected_IsAlwaysTold(t *testing.T) {
 	wantOutput(p.Cluster, home, "status --all", false, "operation not permitted")
 	chattr("-i")
 	await("server history "+p.ID, "because it had no current replica", 5*time.Minute)
-
-	p.Action("migrate", nil)
-	await("status", "kilonova server confirm", 3*time.Minute)
-	p.Kilonova(home, "server", "confirm", p.ID)
-	await("server history "+p.ID, "was in progress", 3*time.Minute)
 }

@@ -12,6 +12,7 @@ const DiskMovesPath = "/cluster/v1/disk-moves"
 type DiskMove struct {
 	ID, Disk, To, Status, Fault string
 	Volume                      string `json:"volume_id"`
+	Copied                      int64  `json:"copied_bytes"`
 }
 
 // DiskMoves is the response at DiskMovesPath.
