@@ -87,12 +87,17 @@ func (d *Driver) AttachDisk(ctx context.Context, id cluster.InstanceID, disk vir
 	return nil
 }
 
-func (d *Driver) attachDisk(ctx context.Context, id cluster.InstanceID, disk virt.Disk) error {
-	if err := checkDisk(disk); err != nil {
-		return err
-	}
-	if disk.Make.SizeMiB > 0 {
+func checkAttachable(disk virt.Disk) error {
+	err := checkDisk(disk)
+	if err == nil && disk.Make.SizeMiB > 0 {
 		return errors.New("only an existing disk can be attached, not one that the driver creates")
+	}
+	return err
+}
+
+func (d *Driver) attachDisk(ctx context.Context, id cluster.InstanceID, disk virt.Disk) error {
+	if err := checkAttachable(disk); err != nil {
+		return err
 	}
 	f, err := d.fitCleared(ctx, id)
 	if err != nil {
