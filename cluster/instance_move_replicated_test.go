@@ -166,6 +166,7 @@ func TestAttach_TheGuestWaitsForTheVolumesCopy(t *testing.T) {
 	for _, hostDies := range []bool{false, true} {
 		w := replicatedPair(t)
 		w.has("x")
+		w.followed()
 		w.do(&DetachVolume{Volume: "x", Instance: "a"})
 		w.guestSays("x", "a", func(r *AttachmentReport) { r.Detached = true })
 		w.followed()
