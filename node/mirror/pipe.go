@@ -28,6 +28,7 @@ type pipe struct {
 	mu      sync.Mutex
 	backlog virt.Backlog
 	owed    time.Time // since when an answer is waited for, and none has come; zero: none is
+	greeted bool      // the replica has sent something
 
 	due chan struct{} // holds a token when an answer has become due
 }
@@ -53,13 +54,22 @@ func (p *pipe) owe() {
 func (p *pipe) answered(piece []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.owed = time.Time{}
+	p.owed, p.greeted = time.Time{}, true
 	if p.backlog.Answered(piece) {
 		p.owe()
 	}
 }
 
-func (p *pipe) stalls() bool { return p.waits(stallTimeout) }
+// stalls allows more time for the greeting, before which the replica's node may have to open the disk.
+func (p *pipe) stalls() bool {
+	p.mu.Lock()
+	limit := stallTimeout
+	if !p.greeted {
+		limit = dialTimeout
+	}
+	p.mu.Unlock()
+	return p.waits(limit)
+}
 
 // waits reports whether an answer has been due for longer than limit.
 func (p *pipe) waits(limit time.Duration) bool {
@@ -71,6 +81,9 @@ func (p *pipe) waits(limit time.Duration) bool {
 // run closes both when it returns.
 func (p *pipe) run() {
 	p.began, p.due = time.Now(), make(chan struct{}, 1)
+	p.mu.Lock()
+	p.owe() // An NBD server speaks first, so the hypervisor waits before it has asked anything.
+	p.mu.Unlock()
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	var once sync.Once

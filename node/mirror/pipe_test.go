@@ -48,3 +48,18 @@ func TestPipe_EndsWhenTheLastOfSeveralRequestsIsNotAnswered(t *testing.T) {
 		})
 	}
 }
+
+// A replica's host that dies between the connection and its greeting must not keep the guest waiting.
+func TestPipe_EndsWithoutAGreeting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		guest, near := net.Pipe()
+		far, _ := net.Pipe()
+		hangUp := time.AfterFunc(time.Minute, func() { guest.Close() })
+		defer hangUp.Stop()
+		began := time.Now()
+		(&pipe{near: near, far: far, backlog: &byteForByte{}, heard: func([]byte) {}}).run()
+		if took := time.Since(began); took < dialTimeout || took > dialTimeout+2*stallCheck {
+			t.Errorf("the connection ended after %v", took)
+		}
+	})
+}
