@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/kilonova/kilonova/internal/testenv"
 )
 
 // A plannedOperation is something that is done to the HA server x1 while no fault is present.
@@ -69,6 +71,7 @@ func (o plannedOperation) script(large bool, last string) []string {
 
 // No operation leaves an HA server without protection for longer than maxLapse.
 func TestPlanned_LapsesAreShort(t *testing.T) {
+	testenv.OnlyLong(t)
 	r := newRunner(t)
 	for _, o := range plannedOperations {
 		t.Run(o.name, func(t *testing.T) {
@@ -89,6 +92,7 @@ func TestPlanned_LapsesAreShort(t *testing.T) {
 // The host of an HA server, or that of its replica, is destroyed at each step of each operation. The server
 // returns by itself with every flushed write, unless that host had its guest and the status had warned.
 func TestPlanned_SurviveACutAtEachStep(t *testing.T) {
+	testenv.OnlyLong(t)
 	r := newRunner(t)
 	for _, o := range plannedOperations {
 		for _, role := range []string{"primary", "replica"} {
