@@ -244,11 +244,6 @@ func (w *world) giveUpDestroyed(in *cluster.Instance, p *patient) bool {
 				w.operate(fmt.Sprintf("kilonova server recover %s --discard %d --yes", in.ID, c.Number))
 			}
 		}
-		for v := range w.view().VolumesOf(in.ID) { // So does a copy with the last data of a volume.
-			if !deleted && v.Status == cluster.VolumeError && w.isOwed(w.model.volume(view, v)) {
-				w.operate(w.recovery("volume", string(v.ID), 1))
-			}
-		}
 		return time.Since(p.since) < patience
 	}
 	if !p.evacuated && view.HostIsLost(in) {
