@@ -123,9 +123,7 @@ function Notices({ server }: { server: Server }) {
           </Notice>
         ))}
       {server.status === "VERIFY_RESIZE" && (
-        <Notice>
-          The server was resized or moved. It waits until you confirm or revert the change.
-        </Notice>
+        <Notice>The server was resized or moved. It waits until you confirm or revert the change.</Notice>
       )}
       {server.status === "SOFT_DELETED" && (
         <Notice>
