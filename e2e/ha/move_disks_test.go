@@ -89,7 +89,7 @@ func TestMoveDisks_Commands(t *testing.T) {
 }
 
 // A real guest with a replica moves all its own disks. It keeps its data and its devices through a
-// recovery from the replica that it had before, a rollback to an earlier snapshot, and a resize.
+// recovery from the replica that has moved with them, a rollback to an earlier snapshot, and a resize.
 func TestMoveDisks_KeepsReplicasAndSnapshots(t *testing.T) {
 	testenv.OnlyLong(t)
 	t.Parallel()
@@ -132,7 +132,7 @@ func TestMoveDisks_KeepsReplicasAndSnapshots(t *testing.T) {
 	l.Action("os-stop", nil)
 	l.AwaitStatus("SHUTOFF")
 	wantOutput(s, l.Via, "server move-disks web --pool slow --disk root", true, "done")
-	s.Kilonova(s.Nodes[0], "server", "recover", "web", "--from", "1", "--yes")
+	s.Kilonova(s.Nodes[0], "server", "recover", "web", "--from", "replica", "--yes")
 	bootsWith("late")
 
 	l.AwaitReplica("")
