@@ -185,11 +185,14 @@ func (m *Monitor) publish(id string, trouble error) {
 	}
 }
 
+// callGrace is how long after its start a call to the file system is waited for by a Monitor that stops.
+const callGrace = 3 * time.Second
+
 // watch runs f, which uses the file system, and publishes that the directory hangs if f takes too
 // long. It goes on waiting then, because another attempt would only block another thread. But once
 // the directory is unmounted or mounted again, f may never return, and is abandoned.
 func (m *Monitor) watch(ctx context.Context, f func() error) error {
-	mounts := m.cfg.Store.ShareMounts()
+	mounts, began := m.cfg.Store.ShareMounts(), time.Now()
 	done := make(chan error, 1)
 	go func() {
 		if machine := simhost.From(ctx); machine != nil {
@@ -204,6 +207,10 @@ func (m *Monitor) watch(ctx context.Context, f func() error) error {
 		case err := <-done:
 			return err
 		case <-ctx.Done():
+			select { // Unless the directory hangs, nothing is written to it after Run has returned.
+			case <-done:
+			case <-time.After(callGrace - time.Since(began)):
+			}
 			return ctx.Err()
 		case <-timer.C:
 		}

@@ -8,7 +8,9 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -171,4 +173,23 @@ func TestMonitor_MarksALocalDirectoryOnlyWhenAsked(t *testing.T) {
 	wantEmpty(t, dir)
 	must(t, os.WriteFile(filepath.Join(dir, volume.LocalFile), nil, 0o600))
 	n.await("")
+}
+
+// A monitor stops while it writes to its directory. The write has ended by the time that it returns.
+func TestMonitor_WaitsForItsLastWrite(t *testing.T) {
+	m := start(t, resttest.NewCloud(t), "").Monitor
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		var written atomic.Bool
+		err := m.watch(ctx, func() error {
+			cancel()
+			time.Sleep(m.cfg.hung / 2)
+			written.Store(true)
+			return nil
+		})
+		if !errors.Is(err, context.Canceled) || !written.Load() {
+			t.Errorf("the call returned %v, and the write had ended: %v", err, written.Load())
+		}
+		time.Sleep(time.Second)
+	})
 }
