@@ -80,6 +80,13 @@ func (p *drainPlan) moveCopies(it cluster.DrainItem) error {
 	if was.Replica == nil || was.Replica.State == cluster.ReplicaStale || !p.before.AsksReplica(was) {
 		return nil
 	}
+	hadThird := p.before.AsksThird(was) && was.UsableThird() != nil
+	if in := p.latest(it); hadThird && in.UsableThird() == nil && in.Replica != nil && in.Replica.Node == p.node {
+		// After a swap, the leader restores the third copy first. The replica leaves only by way of that copy.
+		if _, err := p.replaceThird(it); err != nil {
+			return err
+		}
+	}
 	if in := p.latest(it); in.CurrentReplica() == nil && was.Node == p.node || in.Replica != nil && in.Replica.Node == p.node {
 		to, why := p.replaceReplica(it)
 		if why != "" {
@@ -95,9 +102,13 @@ func (p *drainPlan) moveCopies(it cluster.DrainItem) error {
 			p.add(it, to, "", "")
 		}
 	}
-	if c := p.latest(it).UsableThird(); p.before.AsksThird(was) && was.UsableThird() != nil && (c == nil || c.Node == p.node) {
+	if c := p.latest(it).UsableThird(); hadThird && (c == nil || c.Node == p.node) {
 		it.Kind = "third_copy"
-		p.addFailure(it, p.replaceThird(it), cluster.DrainUnprotected)
+		to, err := p.replaceThird(it)
+		p.addFailure(it, err, cluster.DrainUnprotected)
+		if err == nil {
+			p.add(it, to, "", "")
+		}
 	}
 	return nil
 }
@@ -132,22 +143,18 @@ func (p *drainPlan) finishReplica(in *cluster.Instance) error {
 		Changes: r.Changes, State: cluster.ReplicaCurrent})
 }
 
-func (p *drainPlan) replaceThird(it cluster.DrainItem) error {
+func (p *drainPlan) replaceThird(it cluster.DrainItem) (cluster.NodeID, error) {
 	in := p.latest(it)
 	to, why, release := p.placeThird(in, true)
 	defer release()
 	if to == "" {
-		return noOtherNodeError(why)
+		return "", noOtherNodeError(why)
 	}
 	op := &cluster.PlaceThird{ID: in.ID, Replica: in.Replica.Epoch, Node: to}
 	if in.Third != nil {
 		op.Was = in.Third.Epoch
 	}
-	if err := cmp.Or(p.finishReplica(in), p.fork.Try(op)); err != nil {
-		return err
-	}
-	p.add(it, to, "", "")
-	return nil
+	return to, cmp.Or(p.finishReplica(in), p.fork.Try(op))
 }
 
 // refetch finds the node to which a standby would fetch its copy again. The capacity stays claimed.
