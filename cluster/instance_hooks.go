@@ -18,6 +18,9 @@ func (instanceState) settleSteps() []settleStep {
 }
 
 func (s instanceState) nodeChanged(c nodeChange) {
+	if c.kind == nodeDeclaredDead {
+		s.endGatedMigrations(c.node.ID)
+	}
 	if c.kind == nodeLeaving {
 		s.removeInstancesFrom(c)
 	}

@@ -27,7 +27,7 @@ type FailedBuilds struct {
 func (t *tables) whyUnprotected(in *Instance) string {
 	switch {
 	case !in.HA() || in.Node == "" || in.Times.Launched == 0 || in.Wanted == WantDeleted || in.Mode.Reclaim != 0 || !in.RunsHere(),
-		in.Protected() && t.stays(in) == "":
+		in.Protected() && t.stays(in) == "" && !in.HandedOver():
 		return ""
 	case in.Op != nil:
 		return fmt.Sprintf("the operation %q was in progress", in.Op.Kind)

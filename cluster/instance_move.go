@@ -187,6 +187,7 @@ func (s instanceState) placeMove(o *PlaceMove) ([]string, *Error) {
 	case in.Op.Kind == OpEvacuate:
 		s.takeIn(in, replica, o.Answers)
 	case in.Op.Kind == OpLive:
+		m.Gated = m.Swap && in.Protected() && s.t.allKnow(CommandSet20)
 		s.step(in, StepMigrating)
 	case in.Op.Failure != "" && m.InPlace: // A stop would need the domain that could not be built.
 		in.Boot++

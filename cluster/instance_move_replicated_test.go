@@ -235,3 +235,29 @@ func TestMoveDisks_TheReplicaFollows(t *testing.T) {
 		})
 	}
 }
+
+// The destination of a live swap dies. The server restarts on its source only if the guest cannot have run there.
+func TestLiveMigration_ADeadDestinationEndsItUntilTheGuestResumes(t *testing.T) {
+	resume := &AdvanceOperation{Node: "n2", ID: "a", Operation: "o1", Step: StepMigrating, Resumed: true}
+	for _, resumed := range []bool{false, true} {
+		w := replicatedPair(t)
+		w.do(&BeginMove{ID: "a", By: operator, Operation: "o1", What: OpLive})
+		w.do(&PlaceMove{ID: "a", Operation: "o1", Node: "n2"})
+		before := w.instance("a")
+		if resumed {
+			w.do(resume)
+		}
+		if lapse := w.instance("a").Lapse; (lapse.Since != 0) != resumed {
+			t.Errorf("resumed: %v; the lapse is %+v", resumed, lapse)
+		}
+		w.do(&LoseNode{Node: "n2", Term: "t1"})
+		in := w.instance("a")
+		if (in.Op != nil) != resumed || in.Boot != before.Boot {
+			t.Fatalf("resumed: %v; the operation is %+v in boot %d", resumed, in.Op, in.Boot)
+		}
+		if !resumed {
+			w.is("kept", "a", first, VMActive, TaskPoweringOn, "")
+			w.refuse(resume, Stale, "no longer migrating")
+		}
+	}
+}

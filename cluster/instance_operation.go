@@ -72,6 +72,11 @@ type Move struct {
 	// disks.
 	Swap bool `json:"swap,omitempty"`
 
+	// Gated means that the destination of a live swap lets the guest run only after it has set Resumed. Until
+	// then the source's disks have every write, so the guest can restart there if the destination dies.
+	Gated   bool `json:"gated,omitempty"`
+	Resumed bool `json:"resumed,omitempty"`
+
 	// Equal means that the disks of the stopped guest were found to equal the replica of a swap.
 	Equal bool `json:"equal,omitempty"`
 

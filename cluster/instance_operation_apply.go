@@ -8,6 +8,9 @@ func (s instanceState) advanceOperation(o *AdvanceOperation) ([]string, *Error) 
 		return nil, missingInstance(o.ID)
 	}
 	if old.Op == nil || old.Op.ID != o.Operation || old.Op.Step != o.Step || !old.mayAdvance(o) {
+		if o.Resumed {
+			return nil, Errorf(Stale, "Instance %s is no longer migrating to this node", o.ID)
+		}
 		return nil, nil // late: somebody else went on
 	}
 	in := old.Clone()
@@ -17,6 +20,8 @@ func (s instanceState) advanceOperation(o *AdvanceOperation) ([]string, *Error) 
 		in.Status.Progress = o.Progress.percent()
 	}
 	switch {
+	case o.Resumed:
+		in.Op.Move.Resumed = true
 	case o.Done && in.Op.Step == StepSyncing:
 		in.Op.Move.Equal = o.Equal && in.CurrentReplica() != nil
 		s.beginCopying(in)
@@ -45,10 +50,10 @@ func (s instanceState) advanceOperation(o *AdvanceOperation) ([]string, *Error) 
 // mayAdvance tells whether a node may say how a step went. Of a live migration the destination, too, may say that the guest
 // has arrived, because a source that dies at that moment never will.
 func (i *Instance) mayAdvance(o *AdvanceOperation) bool {
-	if i.Executor() == o.Node {
+	if i.Executor() == o.Node && !o.Resumed {
 		return true
 	}
-	return i.Op.Step == StepMigrating && i.Op.Move.To == o.Node && o.Node != "" && o.Done
+	return i.Op.Step == StepMigrating && i.Op.Move.To == o.Node && o.Node != "" && (o.Done || o.Resumed)
 }
 
 // percent is how much of what is known to be sent was sent.

@@ -136,7 +136,8 @@ type AdvanceOperation struct {
 	Anew      bool          `json:"anew,omitempty"`  // what is left of the guest is not to go on, and is started anew; with Done: at its destination
 	Await     bool          `json:"await,omitempty"` // with Anew and Error: not before the destination has cleared what it has, since the guest may run there
 	Cancelled bool          `json:"cancelled,omitempty"`
-	Equal     bool          `json:"equal,omitempty" since:"20"` // with Done, of StepSyncing; see Move.Equal
+	Equal     bool          `json:"equal,omitempty" since:"20"`   // with Done, of StepSyncing; see Move.Equal
+	Resumed   bool          `json:"resumed,omitempty" since:"20"` // from the destination of StepMigrating; see Move.Gated
 	Note      string        `json:"note,omitempty"`
 	Progress  *MoveProgress `json:"progress,omitempty"`
 }

@@ -88,6 +88,29 @@ func (s instanceState) abandonSwap(in *Instance) {
 	}
 }
 
+// HandedOver reports whether the guest may run on the files of its replica, although the instance is still on
+// its source. No other node has its latest writes then. See Move.Gated.
+func (i *Instance) HandedOver() bool {
+	return i.Op != nil && i.Op.Step == StepMigrating && i.Op.Move.Resumed
+}
+
+// endGatedMigrations keeps the instances on their source whose destination has died before their guests
+// could run there. A guest that has already left its source is started again.
+func (s instanceState) endGatedMigrations(dead NodeID) {
+	for _, old := range collect(resolved(&s.t.operations, &s.t.instances, "")) {
+		if old.Op.Step != StepMigrating || old.Op.Move.To != dead || !old.Op.Move.Gated || old.HandedOver() {
+			continue
+		}
+		in := old.Clone()
+		s.failOperation(in, "The destination of the live migration was declared dead.")
+		if in.Wanted == WantOn {
+			s.keepOn(in)
+		}
+		s.volume().fenceAfterMigration(old, in)
+		s.saveInstance(in)
+	}
+}
+
 // releaseReplica drops a replica whose files another record takes over, together with their space.
 func (s instanceState) releaseReplica(in *Instance) {
 	in.Replica = in.Replica.withoutSpace()

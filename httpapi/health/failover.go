@@ -26,6 +26,7 @@ const (
 	NoCapacity           // no other host could take it
 	BadDisk              // it would continue on data that is wrong or out of reach
 	Unconfirmed          // by its host
+	HandedOver           // see Instance.HandedOver
 )
 
 // Failover is the forecast for one server.
@@ -47,7 +48,7 @@ func (j *Judge) Failover(in *cluster.Instance) Failover {
 	case f.LosesQuorum:
 	case f.Obstacle == NoObstacle:
 		return Failover{State: Protected}
-	case f.Obstacle == Unconfirmed, f.Obstacle == Pinned && j.awaitsReplica(in), f.Obstacle == NoHost && in.Status.VM == cluster.VMBuilding:
+	case f.Obstacle >= Unconfirmed, f.Obstacle == Pinned && j.awaitsReplica(in), f.Obstacle == NoHost && in.Status.VM == cluster.VMBuilding:
 		f.State = Pending
 	}
 	withReplica := *in
@@ -85,6 +86,8 @@ func (f Failover) Why(view *cluster.View, in *cluster.Instance, admin bool) stri
 		return "no other host has a good copy of its disks"
 	case Unconfirmed:
 		return host + " has not confirmed the protection yet"
+	case HandedOver:
+		return "its live migration is completing"
 	}
 	return ""
 }
@@ -105,6 +108,8 @@ func (j *Judge) obstacle(in *cluster.Instance) Obstacle {
 		return BadDisk
 	case !in.Protected():
 		return Unconfirmed
+	case in.HandedOver():
+		return HandedOver
 	}
 	return NoObstacle
 }

@@ -2,6 +2,7 @@ package operate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/node/failpoint"
+	"github.com/kilonova/kilonova/node/loop"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -46,7 +48,7 @@ func (w *work) resume(ctx context.Context, in *cluster.Instance) error {
 	return nil
 }
 
-// Resume implements peer.MigrationReceiver. The word of the source is enough: it needs no quorum, and the guest does not wait for one.
+// Resume implements peer.MigrationReceiver. The guest waits for a quorum only if its move is gated.
 func (d *Destination) Resume(ctx context.Context, m peer.Move) error {
 	if err := failpoint.Hit(within(ctx, m.Instance), pointLandResume); err != nil {
 		return refusal(fmt.Errorf("%w: %w", virt.ErrUnavailable, err))
@@ -59,7 +61,9 @@ func (d *Destination) Resume(ctx context.Context, m peer.Move) error {
 		d.resuming.Lock()
 		defer d.resuming.Unlock()
 	}
-	if err := d.takeOverReplica(within(ctx, m.Instance), in); err != nil {
+	recorded := make(chan error, 1)
+	go func() { recorded <- d.recordResume(ctx, in) }() // The guest is paused, so the two run side by side.
+	if err := errors.Join(d.takeOverReplica(within(ctx, m.Instance), in), <-recorded); err != nil {
 		return refusal(fmt.Errorf("%w: %w", virt.ErrUnavailable, err))
 	}
 	d.guestHere(ctx, view, in)
@@ -70,6 +74,14 @@ func (d *Destination) Resume(ctx context.Context, m peer.Move) error {
 		return refusal(err)
 	}
 	return nil
+}
+
+// recordResume commits that the guest of a gated move may run on this node. See cluster.Move.Gated.
+func (d *Destination) recordResume(ctx context.Context, in *cluster.Instance) error {
+	if !in.Op.Move.Gated || in.HandedOver() {
+		return nil
+	}
+	return loop.Propose(ctx, d.cluster, &cluster.AdvanceOperation{Node: d.node, ID: in.ID, Operation: in.Op.ID, Step: in.Op.Step, Resumed: true})
 }
 
 // expected is like allowed, but it uses this node's own view and so needs no quorum.

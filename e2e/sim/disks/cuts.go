@@ -223,20 +223,12 @@ func (w *world) whyOwed(f forecast, in *cluster.Instance, victim *host) string {
 	}
 	g, _ := victim.driver.Load().Look(in.ID)
 	switch {
-	case in.Op != nil && in.Op.Step == cluster.StepMigrating && in.Op.Move.To == victim.id && w.hasHandedOver(in):
-		return notOwed // A handover waits for no command, so no record can tell of it. The manual says so.
 	case shown.HA == "protected" || slices.ContainsFunc(f.Servers, promises):
 		return "the server was called protected"
 	case in.Node != victim.id && g.Domain.Power != virt.PowerRunning:
 		return "it did not have the guest"
 	}
 	return notOwed
-}
-
-// hasHandedOver reports whether the host that the state names no longer has a server's guest.
-func (w *world) hasHandedOver(in *cluster.Instance) bool {
-	g, _ := w.hostOf(in.Node).driver.Load().Look(in.ID)
-	return g.Domain.Torn || g.Domain.Power != virt.PowerRunning && g.Domain.Power != virt.PowerPaused
 }
 
 // awaitWrites waits until a guest flushes new records to each disk of a server that has no task, or has
