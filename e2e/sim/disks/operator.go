@@ -239,6 +239,13 @@ func (w *world) giveUpDestroyed(in *cluster.Instance, p *patient) bool {
 		var deleted bool
 		p.said, deleted = w.operateOK(line)
 		survives := slices.ContainsFunc((&step{w: w, view: view}).localDisksOf(in), func(d *disk) bool { return !isDestroyed(d) })
+		if !deleted && survives && p.advice >= maxAdvice-1 && in.Node == "" && w.lostPoolOfKeptCopy(in) {
+			for _, d := range (&step{w: w, view: view}).localDisksOf(in) { // A known limit of docs/operations/host-failure.md.
+				w.excuse(d, excuseBrokenCopy)
+				w.model.update(func() { d.destroyed = true })
+			}
+			survives = false
+		}
 		if !deleted && !survives { // An outdated copy keeps the server until it is discarded.
 			for _, c := range in.Copies.Kept {
 				w.operate(fmt.Sprintf("kilonova server recover %s --discard %d --yes", in.ID, c.Number))
@@ -257,6 +264,14 @@ func (w *world) giveUpDestroyed(in *cluster.Instance, p *patient) bool {
 		}
 	}
 	return false
+}
+
+// lostPoolOfKeptCopy reports whether each host that keeps a copy of a server has had its pool replaced.
+func (w *world) lostPoolOfKeptCopy(in *cluster.Instance) bool {
+	return !slices.ContainsFunc(in.Copies.Kept, func(c cluster.KeptCopy) bool {
+		h := w.hostOf(c.Node)
+		return h != nil && h.pool.replaced.IsZero()
+	})
 }
 
 func (w *world) hasLocalMultiattach(in *cluster.Instance) bool {
