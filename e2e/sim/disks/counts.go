@@ -13,7 +13,6 @@ const (
 	excuseChanging   excuse = "a command was changing it when the status was read"
 	excuseNeverBuilt excuse = "the creation of its server has failed"
 	excuseAwaitsPool excuse = "its server waits for a dead pool"
-	excuseBrokenCopy excuse = "its only copy is kept with that of a root disk whose pool has died"
 	excuseNoReplica  excuse = "a local multi-attach volume rules out a replica"
 )
 

@@ -206,7 +206,7 @@ func cutAtStep(s *step) bool {
 		w.report(&violation{v.Check, cut + ", but " + v.What + " is lost"})
 	}
 	if owed != notOwed {
-		w.awaitWrites(server, cut)
+		w.awaitWrites(server, cut, in.Wanted == cluster.WantPaused)
 		w.count(countSurvivedCuts, 1)
 	}
 	return true
@@ -225,20 +225,21 @@ func (w *world) whyOwed(f forecast, in *cluster.Instance, victim *host) string {
 	switch {
 	case shown.HA == "protected" || slices.ContainsFunc(f.Servers, promises):
 		return "the server was called protected"
-	case in.Node != victim.id && g.Domain.Power != virt.PowerRunning:
+	case in.Node != victim.id && g.Domain.Power != virt.PowerRunning && g.Domain.Power != virt.PowerPaused:
 		return "it did not have the guest"
 	}
 	return notOwed
 }
 
 // awaitWrites waits until a guest flushes new records to each disk of a server that has no task, or has
-// one that lasts. The model judges what the guest reads before that. Only a paused server gets a command.
-func (w *world) awaitWrites(server, cut string) {
+// one that lasts. The model judges what the guest reads before that. Only a server that was paused gets a
+// command, since nobody has asked for it to run.
+func (w *world) awaitWrites(server, cut string, wasPaused bool) {
 	for deadline := time.Now().Add(patience); ; {
 		view := w.view()
 		in, before := serverNamed(view, server), map[*disk]*record{}
-		if in.Status.VM == cluster.VMPaused && in.Status.Task == "" {
-			_, _ = w.client.run("server unpause " + server) // A failure shows below.
+		if vm := in.Status.VM; (vm == cluster.VMPaused || wasPaused && vm == cluster.VMStopped) && in.Status.Task == "" {
+			_, _ = w.client.run(nextCommand[vm] + " " + server) // A failure shows below.
 		}
 		for _, d := range w.model.disksOf(view, in) {
 			before[d] = w.model.promised(d).flushed

@@ -239,14 +239,9 @@ func (w *world) giveUpDestroyed(in *cluster.Instance, p *patient) bool {
 		var deleted bool
 		p.said, deleted = w.operateOK(line)
 		survives := slices.ContainsFunc((&step{w: w, view: view}).localDisksOf(in), func(d *disk) bool { return !isDestroyed(d) })
-		if !deleted && survives && p.advice >= maxAdvice-1 && in.Node == "" && w.lostPoolOfKeptCopy(in) {
-			for _, d := range (&step{w: w, view: view}).localDisksOf(in) { // A known limit of docs/operations/host-failure.md.
-				w.excuse(d, excuseBrokenCopy)
-				w.model.update(func() { d.destroyed = true })
-			}
-			survives = false
-		}
-		if !deleted && !survives { // An outdated copy keeps the server until it is discarded.
+		// An outdated copy keeps the server until it is discarded. So does one that cannot be recovered because
+		// its root disk is gone, which is a known limit in docs/operations/host-failure.md.
+		if !deleted && (!survives || p.advice >= maxAdvice-1 && w.lostPoolOfKeptCopy(in)) {
 			for _, c := range in.Copies.Kept {
 				w.operate(fmt.Sprintf("kilonova server recover %s --discard %d --yes", in.ID, c.Number))
 			}
