@@ -170,23 +170,23 @@ type backupTables struct {
 
 func (backupTables) commands() []commandDef {
 	return []commandDef{
-		op(kindCreateBackup, "CreateBackup", backupState.createBackup).
+		op("CreateBackup", backupState.createBackup).
 			guards(commandSet14, keepsCopies, ignoresLock),
-		op(kindUpdateBackup, "UpdateBackup", backupState.updateBackup).
+		op("UpdateBackup", backupState.updateBackup).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteBackup, "DeleteBackup", backupState.deleteBackup).
+		op("DeleteBackup", backupState.deleteBackup).
 			guards(ungated, keepsCopies, noServer),
-		op(kindStartBackup, "StartBackup", backupState.startBackup).
+		op("StartBackup", backupState.startBackup).
 			guards(ungated, keepsCopies, noServer),
-		op(kindReportBackup, "ReportBackup", backupState.reportBackup).
+		op("ReportBackup", backupState.reportBackup).
 			guards(ungated, keepsCopies, noServer),
-		op(kindExpireBackup, "ExpireBackup", backupState.expireBackup).
+		op("ExpireBackup", backupState.expireBackup).
 			guards(ungated, keepsCopies, noServer),
-		op(kindVerifyBackup, "VerifyBackup", backupState.verifyBackup).
+		op("VerifyBackup", backupState.verifyBackup).
 			guards(ungated, keepsCopies, noServer),
-		op(kindReportBackupVerified, "ReportBackupVerified", backupState.reportBackupVerified).
+		op("ReportBackupVerified", backupState.reportBackupVerified).
 			guards(ungated, keepsCopies, noServer),
-		op(kindReportBackupDeleted, "ReportBackupDeleted", backupState.reportBackupDeleted).
+		op("ReportBackupDeleted", backupState.reportBackupDeleted).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -37,7 +37,7 @@ type RecoverBackup struct {
 }
 
 // Kind implements Op.
-func (*RecoverBackup) Kind() Kind { return kindRecoverBackup }
+func (*RecoverBackup) Kind() Kind { return 396 }
 
 // DeletedBackup finds a deleted backup that can still be recovered.
 func (v *View) DeletedBackup(id BackupID) (*Backup, bool) { return tablesOf(v).deletedBackups.Get(id) }

@@ -10,13 +10,6 @@ import (
 // This file carries a handover through at the site that gives a project up. Each state is announced on the
 // target, which is all that the other site can read. backup_handover_notice.go has that site's half.
 
-// The kinds of the commands for handovers. They need commandSet19.
-const (
-	kindBeginHandover   Kind = 994
-	kindAdvanceHandover Kind = 995
-	kindNoticeHandover  Kind = 996
-)
-
 // handoverPause is how long a handover that has stopped servers in vain is not repeated, so that a client which
 // repeats its request to see the progress learns of the failure.
 const handoverPause = 15 * time.Second
@@ -91,8 +84,8 @@ type AdvanceHandover struct {
 }
 
 // Kind implements Op.
-func (*BeginHandover) Kind() Kind   { return kindBeginHandover }
-func (*AdvanceHandover) Kind() Kind { return kindAdvanceHandover }
+func (*BeginHandover) Kind() Kind   { return 994 }
+func (*AdvanceHandover) Kind() Kind { return 995 }
 
 // Handovers yields the last handover of each project.
 func (v *View) Handovers() iter.Seq[*Handover] { return values(&tablesOf(v).handovers) }

@@ -35,7 +35,7 @@ type NoticeHandover struct {
 }
 
 // Kind implements Op.
-func (*NoticeHandover) Kind() Kind { return kindNoticeHandover }
+func (*NoticeHandover) Kind() Kind { return 996 }
 
 func (s backupState) noticeHandover(o *NoticeHandover) ([]string, *Error) {
 	sb, err := s.t.standbyToChange(o.ID)

@@ -22,8 +22,8 @@ type ForgetBackup struct {
 }
 
 // Kind implements Op.
-func (*ImportBackup) Kind() Kind { return kindImportBackup }
-func (*ForgetBackup) Kind() Kind { return kindForgetBackup }
+func (*ImportBackup) Kind() Kind { return 404 }
+func (*ForgetBackup) Kind() Kind { return 405 }
 
 // Inherited reports whether the backup was in the state from which this cluster was restored.
 func (v *View) Inherited(b *Backup) bool { return tablesOf(v).inherited(b) }

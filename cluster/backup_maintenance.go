@@ -84,9 +84,9 @@ type ReportBackupDeleted struct {
 	Error string   `json:"error,omitempty"`
 }
 
-func (*VerifyBackup) Kind() Kind         { return kindVerifyBackup }
-func (*ReportBackupVerified) Kind() Kind { return kindReportBackupVerified }
-func (*ReportBackupDeleted) Kind() Kind  { return kindReportBackupDeleted }
+func (*VerifyBackup) Kind() Kind         { return 392 }
+func (*ReportBackupVerified) Kind() Kind { return 393 }
+func (*ReportBackupDeleted) Kind() Kind  { return 394 }
 
 // AbandonedManifests yields the abandoned manifests of a target.
 func (v *View) AbandonedManifests(target string) iter.Seq[*AbandonedManifest] {

@@ -6,19 +6,6 @@ import (
 	"time"
 )
 
-// The kinds of the commands for backups.
-const (
-	kindCreateBackup         Kind = 386
-	kindUpdateBackup         Kind = 387
-	kindDeleteBackup         Kind = 388
-	kindStartBackup          Kind = 389
-	kindReportBackup         Kind = 390
-	kindExpireBackup         Kind = 391
-	kindVerifyBackup         Kind = 392
-	kindReportBackupVerified Kind = 393
-	kindReportBackupDeleted  Kind = 394
-)
-
 // CreateBackup asks for a backup of a volume, of a server or of the cluster's state. Exactly one of
 // Volume, Server and Cluster is set. The backup belongs to the project of its source, so the
 // proposer checks that the caller may use the source.
@@ -75,9 +62,9 @@ type DeleteBackup struct {
 	ByMember bool `json:"by_member,omitempty"`
 }
 
-func (*CreateBackup) Kind() Kind { return kindCreateBackup }
-func (*UpdateBackup) Kind() Kind { return kindUpdateBackup }
-func (*DeleteBackup) Kind() Kind { return kindDeleteBackup }
+func (*CreateBackup) Kind() Kind { return 386 }
+func (*UpdateBackup) Kind() Kind { return 387 }
+func (*DeleteBackup) Kind() Kind { return 388 }
 
 func missingBackup(id BackupID) *Error { return missing("Backup", clip(string(id), maxID)) }
 

@@ -1,8 +1,5 @@
 package cluster
 
-// kindProtectCluster is the kind of ProtectCluster.
-const kindProtectCluster Kind = 417
-
 // KeyDisposable is the flavor extra spec or server metadata key that, with the value "true", says that
 // a server needs neither failover nor backups. It changes only what is reported about the server.
 const KeyDisposable = "kilonova:disposable"
@@ -20,7 +17,7 @@ type ProtectCluster struct {
 }
 
 // Kind implements Op.
-func (*ProtectCluster) Kind() Kind { return kindProtectCluster }
+func (*ProtectCluster) Kind() Kind { return 417 }
 
 func (s backupState) protectCluster(o *ProtectCluster) ([]string, *Error) {
 	if o.Mail != nil { // It comes first, so that it gets the events of the rest.

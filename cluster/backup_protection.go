@@ -11,14 +11,6 @@ import (
 // This file keeps protected backups from being deleted. Their deadlines are on the BackupClock, which
 // counts the time for which the cluster has run, so no change of a wall clock ends a protection.
 
-// The kinds of the commands for protected and deleted backups.
-const (
-	kindProtectBackup      Kind = 395
-	kindRecoverBackup      Kind = 396
-	kindAdvanceBackupClock Kind = 397
-	kindReportBackupLocked Kind = 398
-)
-
 // Limits of protection.
 const (
 	MaxProtection       = 3660 * 24 * time.Hour
@@ -84,9 +76,9 @@ type ReportBackupLocked struct {
 	Error string        `json:"error,omitempty"`
 }
 
-func (*ProtectBackup) Kind() Kind      { return kindProtectBackup }
-func (*AdvanceBackupClock) Kind() Kind { return kindAdvanceBackupClock }
-func (*ReportBackupLocked) Kind() Kind { return kindReportBackupLocked }
+func (*ProtectBackup) Kind() Kind      { return 395 }
+func (*AdvanceBackupClock) Kind() Kind { return 397 }
+func (*ReportBackupLocked) Kind() Kind { return 398 }
 
 type backupProtectionTables struct {
 	backupClock     btree.Map[string, *BackupClock] // has at most the empty key
@@ -96,13 +88,13 @@ type backupProtectionTables struct {
 
 func (backupProtectionTables) commands() []commandDef {
 	return []commandDef{
-		op(kindProtectBackup, "ProtectBackup", backupState.protectBackup).
+		op("ProtectBackup", backupState.protectBackup).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindRecoverBackup, "RecoverBackup", backupState.recoverBackup).
+		op("RecoverBackup", backupState.recoverBackup).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindAdvanceBackupClock, "AdvanceBackupClock", backupState.advanceBackupClock).
+		op("AdvanceBackupClock", backupState.advanceBackupClock).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindReportBackupLocked, "ReportBackupLocked", backupState.reportBackupLocked).
+		op("ReportBackupLocked", backupState.reportBackupLocked).
 			guards(commandSet15, keepsCopies, noServer),
 	}
 }

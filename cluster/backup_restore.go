@@ -16,16 +16,6 @@ import (
 // data is untouched, so a restore can be abandoned at any time, and any command that changes its
 // server or its volumes abandons it.
 
-// The kinds of the commands for restores.
-const (
-	kindRestoreVolumeBackup Kind = 400
-	kindRestoreServerBackup Kind = 401
-	kindReplaceServer       Kind = 402
-	kindReportBackupRestore Kind = 403
-	kindImportBackup        Kind = 404
-	kindForgetBackup        Kind = 405
-)
-
 // maxRestores limits the restores in progress, because every command passes over them all.
 const maxRestores = 512
 
@@ -140,7 +130,7 @@ type ReportBackupRestore struct {
 }
 
 // Kind implements Op.
-func (*ReportBackupRestore) Kind() Kind { return kindReportBackupRestore }
+func (*ReportBackupRestore) Kind() Kind { return 403 }
 
 type backupRestoreTables struct {
 	backupRestores btree.Map[string, *BackupRestore]
@@ -149,21 +139,21 @@ type backupRestoreTables struct {
 
 func (backupRestoreTables) commands() []commandDef {
 	return []commandDef{
-		op(kindRestoreVolumeBackup, "RestoreVolumeBackup", backupState.restoreVolumeBackup).
+		op("RestoreVolumeBackup", backupState.restoreVolumeBackup).
 			guards(commandSet14, keepsCopies, ignoresLock),
-		op(kindRestoreServerBackup, "RestoreServerBackup", backupState.restoreServerBackup).
+		op("RestoreServerBackup", backupState.restoreServerBackup).
 			guards(commandSet14, keepsCopies, ignoresLock),
-		op(kindReplaceServer, "ReplaceServer", backupState.replaceServer).
+		op("ReplaceServer", backupState.replaceServer).
 			guards(commandSet14, keepsCopies, obeysLock),
-		op(kindTakeServerPlace, "TakeServerPlace", transactional(backupState.takeServerPlace)).
+		op("TakeServerPlace", transactional(backupState.takeServerPlace)).
 			guards(commandSet16, keepsCopies, obeysLock),
-		op(kindReportBackupRestore, "ReportBackupRestore", backupState.reportBackupRestore).
+		op("ReportBackupRestore", backupState.reportBackupRestore).
 			guards(ungated, reportedByHost, ignoresLock),
-		op(kindCancelRestore, "CancelRestore", backupState.cancelRestore).
+		op("CancelRestore", backupState.cancelRestore).
 			guards(commandSet17, keepsCopies, obeysLock),
-		op(kindImportBackup, "ImportBackup", backupState.importBackup).
+		op("ImportBackup", backupState.importBackup).
 			guards(commandSet14, keepsCopies, ignoresLock),
-		op(kindForgetBackup, "ForgetBackup", backupState.forgetBackup).
+		op("ForgetBackup", backupState.forgetBackup).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -10,12 +10,6 @@ import (
 // This file follows restore tests. The leader restores a backup as a server on isolated networks, the
 // server's node reports that the guest has come up, and the leader removes the server again.
 
-// The kinds of the commands for restore tests.
-const (
-	kindTestBackup         Kind = 406
-	kindAdvanceRestoreTest Kind = 407
-)
-
 // RestoreTestProject is the project of the servers of restore tests. It is created with the first one.
 const RestoreTestProject ProjectID = "7e57ba5c0b5e4d0f9a1c6e2d8f3b4a90"
 
@@ -59,8 +53,8 @@ type AdvanceRestoreTest struct {
 	Message string          `json:"message,omitempty"` // of the result
 }
 
-func (*TestBackup) Kind() Kind         { return kindTestBackup }
-func (*AdvanceRestoreTest) Kind() Kind { return kindAdvanceRestoreTest }
+func (*TestBackup) Kind() Kind         { return 406 }
+func (*AdvanceRestoreTest) Kind() Kind { return 407 }
 
 type restoreTestTables struct {
 	restoreTests btree.Map[BackupID, *RestoreTest]
@@ -68,9 +62,9 @@ type restoreTestTables struct {
 
 func (restoreTestTables) commands() []commandDef {
 	return []commandDef{
-		op(kindTestBackup, "TestBackup", backupState.testBackup).
+		op("TestBackup", backupState.testBackup).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindAdvanceRestoreTest, "AdvanceRestoreTest", backupState.advanceRestoreTest).
+		op("AdvanceRestoreTest", backupState.advanceRestoreTest).
 			guards(commandSet15, keepsCopies, ignoresLock),
 	}
 }

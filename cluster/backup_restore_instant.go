@@ -16,9 +16,6 @@ import (
 // disks again. A deletion is refused while a volume would outlive it, and whatever else ends the restore
 // leaves its volumes marked as lost.
 
-// kindCancelRestore is the kind of CancelRestore.
-const kindCancelRestore Kind = 408
-
 // CancelRestore abandons the restore of a server, which gets back the disks that it had before, if any.
 // What it has written since an instant restore started it is lost.
 type CancelRestore struct {
@@ -29,7 +26,7 @@ type CancelRestore struct {
 }
 
 // Kind implements Op.
-func (*CancelRestore) Kind() Kind { return kindCancelRestore }
+func (*CancelRestore) Kind() Kind { return 408 }
 
 func (o *CancelRestore) servers(*View) []InstanceID { return []InstanceID{o.Server} }
 

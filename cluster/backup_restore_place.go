@@ -24,11 +24,8 @@ type SavedFloatingIP struct {
 	FixedAddress string       `json:"fixed_address"`
 }
 
-// kindTakeServerPlace is the kind of TakeServerPlace.
-const kindTakeServerPlace Kind = 651
-
 // Kind implements Op.
-func (*TakeServerPlace) Kind() Kind { return kindTakeServerPlace }
+func (*TakeServerPlace) Kind() Kind { return 651 }
 
 func (o *TakeServerPlace) servers(*View) []InstanceID { return []InstanceID{o.Lost} }
 

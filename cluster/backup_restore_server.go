@@ -47,8 +47,8 @@ type ReplaceServer struct {
 }
 
 // Kind implements Op.
-func (*RestoreServerBackup) Kind() Kind { return kindRestoreServerBackup }
-func (*ReplaceServer) Kind() Kind       { return kindReplaceServer }
+func (*RestoreServerBackup) Kind() Kind { return 401 }
+func (*ReplaceServer) Kind() Kind       { return 402 }
 
 var replaceTransition = transition{
 	action: "restoreBackup", words: "restore", event: "compute_restore_backup", task: TaskRebuilding, unplaced: true,

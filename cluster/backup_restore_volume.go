@@ -23,7 +23,7 @@ type RestoreVolumeBackup struct {
 }
 
 // Kind implements Op.
-func (*RestoreVolumeBackup) Kind() Kind { return kindRestoreVolumeBackup }
+func (*RestoreVolumeBackup) Kind() Kind { return 400 }
 
 // Unrestored reports whether the volume was created for a restore and has no data. It must never
 // become an empty volume.

@@ -79,9 +79,9 @@ type ExpireBackup struct {
 	Since Time     `json:"since"`
 }
 
-func (*StartBackup) Kind() Kind  { return kindStartBackup }
-func (*ReportBackup) Kind() Kind { return kindReportBackup }
-func (*ExpireBackup) Kind() Kind { return kindExpireBackup }
+func (*StartBackup) Kind() Kind  { return 389 }
+func (*ReportBackup) Kind() Kind { return 390 }
+func (*ExpireBackup) Kind() Kind { return 391 }
 
 // creatingBackup returns a copy of a backup that is being created and satisfies is.
 func (t *tables) creatingBackup(id BackupID, is func(*BackupRun) bool) (*Backup, *Error) {

@@ -7,15 +7,6 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// The kinds of the commands for backup schedules.
-const (
-	kindPutBackupSchedule     Kind = 410
-	kindDeleteBackupSchedule  Kind = 411
-	kindBeginScheduledRun     Kind = 412
-	kindAdvanceScheduledRun   Kind = 413
-	kindPruneScheduledBackups Kind = 414
-)
-
 // Limits of backup schedules.
 const (
 	maxBackupSchedules = 100  // of one project, and of the cluster's state
@@ -108,8 +99,8 @@ type DeleteBackupSchedule struct {
 	ID string `json:"id"`
 }
 
-func (*PutBackupSchedule) Kind() Kind    { return kindPutBackupSchedule }
-func (*DeleteBackupSchedule) Kind() Kind { return kindDeleteBackupSchedule }
+func (*PutBackupSchedule) Kind() Kind    { return 410 }
+func (*DeleteBackupSchedule) Kind() Kind { return 411 }
 
 type backupScheduleTables struct {
 	backupSchedules btree.Map[string, *BackupSchedule]
@@ -119,21 +110,21 @@ type backupScheduleTables struct {
 
 func (backupScheduleTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutBackupSchedule, "PutBackupSchedule", backupState.saveBackupSchedule).
+		op("PutBackupSchedule", backupState.saveBackupSchedule).
 			guards(commandSet14, keepsCopies, ignoresLock),
-		op(kindDeleteBackupSchedule, "DeleteBackupSchedule", backupState.deleteBackupSchedule).
+		op("DeleteBackupSchedule", backupState.deleteBackupSchedule).
 			guards(ungated, keepsCopies, noServer),
-		op(kindBeginScheduledRun, "BeginScheduledRun", backupState.beginScheduledRun).
+		op("BeginScheduledRun", backupState.beginScheduledRun).
 			guards(ungated, keepsCopies, noServer),
-		op(kindAdvanceScheduledRun, "AdvanceScheduledRun", backupState.advanceScheduledRun).
+		op("AdvanceScheduledRun", backupState.advanceScheduledRun).
 			guards(commandSet14, keepsCopies, noServer),
-		op(kindRetryScheduledRun, "RetryScheduledRun", backupState.retryScheduledRun).
+		op("RetryScheduledRun", backupState.retryScheduledRun).
 			guards(ungated, keepsCopies, noServer),
-		op(kindCorrectNextRun, "CorrectNextRun", backupState.correctNextRun).
+		op("CorrectNextRun", backupState.correctNextRun).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPruneScheduledBackups, "PruneScheduledBackups", backupState.pruneScheduledBackups).
+		op("PruneScheduledBackups", backupState.pruneScheduledBackups).
 			guards(ungated, keepsCopies, noServer),
-		op(kindProtectCluster, "ProtectCluster", transactional(backupState.protectCluster)).
+		op("ProtectCluster", transactional(backupState.protectCluster)).
 			guards(commandSet17, keepsCopies, ignoresLock),
 	}
 }

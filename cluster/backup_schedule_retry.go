@@ -5,12 +5,6 @@ import (
 	"time"
 )
 
-// The kinds of the commands that make up for a failed or missed run.
-const (
-	kindRetryScheduledRun Kind = 415
-	kindCorrectNextRun    Kind = 416
-)
-
 // scheduleRetryDelays are the times from the first failure of each try of a run to the next try.
 var scheduleRetryDelays = [...]time.Duration{10 * time.Minute, time.Hour, 4 * time.Hour}
 
@@ -32,8 +26,8 @@ type CorrectNextRun struct {
 	Next     Time   `json:"next"`
 }
 
-func (*RetryScheduledRun) Kind() Kind { return kindRetryScheduledRun }
-func (*CorrectNextRun) Kind() Kind    { return kindCorrectNextRun }
+func (*RetryScheduledRun) Kind() Kind { return 415 }
+func (*CorrectNextRun) Kind() Kind    { return 416 }
 
 // failScheduledBackup records the failure of one backup of a run, and plans the run's next try. The
 // caller stores b.

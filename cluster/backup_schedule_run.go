@@ -77,9 +77,9 @@ type PruneScheduledBackups struct {
 	Unpruned uint64 `json:"unpruned,omitempty"`
 }
 
-func (*BeginScheduledRun) Kind() Kind     { return kindBeginScheduledRun }
-func (*AdvanceScheduledRun) Kind() Kind   { return kindAdvanceScheduledRun }
-func (*PruneScheduledBackups) Kind() Kind { return kindPruneScheduledBackups }
+func (*BeginScheduledRun) Kind() Kind     { return 412 }
+func (*AdvanceScheduledRun) Kind() Kind   { return 413 }
+func (*PruneScheduledBackups) Kind() Kind { return 414 }
 
 // PendingSources returns the sources that a schedule's open run has not handled, in order.
 func (v *View) PendingSources(b *BackupSchedule) []ScheduledBackup {

@@ -163,15 +163,6 @@ func (n *ServerSnapshot) clone() *ServerSnapshot {
 	return &c
 }
 
-// The kinds of the commands for server snapshots.
-const (
-	kindCreateServerSnapshot Kind = 520
-	kindDeleteServerSnapshot Kind = 521
-	kindReportServerSnapshot Kind = 522
-	kindRollBackServer       Kind = 523
-	kindCloneServer          Kind = 524
-)
-
 type serverSnapshotTables struct {
 	serverSnapshots    btree.Map[string, *ServerSnapshot]
 	serverSnapshotsOf  btree.Map[string, string] // by server and name; without the deleted ones
@@ -181,19 +172,19 @@ type serverSnapshotTables struct {
 
 func (serverSnapshotTables) commands() []commandDef {
 	return []commandDef{
-		op(kindCreateServerSnapshot, "CreateServerSnapshot", backupState.createServerSnapshot).
+		op("CreateServerSnapshot", backupState.createServerSnapshot).
 			guards(commandSet15, keepsCopies, ignoresLock),
-		op(kindDeleteServerSnapshot, "DeleteServerSnapshot", backupState.deleteServerSnapshot).
+		op("DeleteServerSnapshot", backupState.deleteServerSnapshot).
 			guards(commandSet15, keepsCopies, obeysLock),
-		op(kindReportServerSnapshot, "ReportServerSnapshot", backupState.reportServerSnapshot).
+		op("ReportServerSnapshot", backupState.reportServerSnapshot).
 			guards(commandSet15, keepsCopies, ignoresLock),
-		op(kindChargeServerSnapshot, "ChargeServerSnapshot", backupState.chargeServerSnapshot).
+		op("ChargeServerSnapshot", backupState.chargeServerSnapshot).
 			guards(commandSet16, keepsCopies, ignoresLock),
-		op(kindCopyServerSnapshots, "CopyServerSnapshots", backupState.copyServerSnapshots).
+		op("CopyServerSnapshots", backupState.copyServerSnapshots).
 			guards(commandSet16, keepsCopies, ignoresLock),
-		op(kindRollBackServer, "RollBackServer", backupState.rollBackServer).
+		op("RollBackServer", backupState.rollBackServer).
 			guards(commandSet15, keepsCopies, obeysLock),
-		op(kindCloneServer, "CloneServer", transactional(backupState.cloneServer)).
+		op("CloneServer", transactional(backupState.cloneServer)).
 			guards(commandSet15, keepsCopies, ignoresLock),
 	}
 }

@@ -47,9 +47,9 @@ type ReportServerSnapshot struct {
 }
 
 // Kind implements Op.
-func (*CreateServerSnapshot) Kind() Kind { return kindCreateServerSnapshot }
-func (*DeleteServerSnapshot) Kind() Kind { return kindDeleteServerSnapshot }
-func (*ReportServerSnapshot) Kind() Kind { return kindReportServerSnapshot }
+func (*CreateServerSnapshot) Kind() Kind { return 520 }
+func (*DeleteServerSnapshot) Kind() Kind { return 521 }
+func (*ReportServerSnapshot) Kind() Kind { return 522 }
 
 var serverSnapshotTransition = transition{
 	action: "snapshot", from: []VMState{VMActive, VMStopped, VMPaused, VMSuspended}, during: []TaskState{TaskNone},

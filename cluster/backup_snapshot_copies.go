@@ -215,9 +215,6 @@ func (s backupState) withdrawSnapshotCopy(old *ServerSnapshot, gone NodeID) *Ser
 	return n
 }
 
-// kindCopyServerSnapshots is the kind of CopyServerSnapshots.
-const kindCopyServerSnapshots Kind = 765
-
 // CopyServerSnapshots begins the copies that a server's snapshots lack. Every change of the server
 // does the same, so only snapshots from before an upgrade need it.
 type CopyServerSnapshots struct {
@@ -225,7 +222,7 @@ type CopyServerSnapshots struct {
 }
 
 // Kind implements Op.
-func (*CopyServerSnapshots) Kind() Kind { return kindCopyServerSnapshots }
+func (*CopyServerSnapshots) Kind() Kind { return 765 }
 
 func (s backupState) copyServerSnapshots(o *CopyServerSnapshots) ([]string, *Error) {
 	s.touchServerSnapshots(o.Server)

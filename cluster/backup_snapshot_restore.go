@@ -25,8 +25,8 @@ type CloneServer struct {
 }
 
 // Kind implements Op.
-func (*RollBackServer) Kind() Kind { return kindRollBackServer }
-func (*CloneServer) Kind() Kind    { return kindCloneServer }
+func (*RollBackServer) Kind() Kind { return 523 }
+func (*CloneServer) Kind() Kind    { return 524 }
 
 // backupOfSnapshot is the kind of what ServerSnapshot.AsBackup returns. It is never stored.
 const backupOfSnapshot BackupKind = "snapshot"

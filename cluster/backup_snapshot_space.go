@@ -5,9 +5,6 @@ import (
 	"slices"
 )
 
-// kindChargeServerSnapshot is the kind of ChargeServerSnapshot.
-const kindChargeServerSnapshot Kind = 691
-
 // ChargeServerSnapshot is ChargeVolumeSnapshot for the disks of a ServerSnapshot.
 type ChargeServerSnapshot struct {
 	ID        string      `json:"id"`
@@ -16,7 +13,7 @@ type ChargeServerSnapshot struct {
 }
 
 // Kind implements Op.
-func (*ChargeServerSnapshot) Kind() Kind { return kindChargeServerSnapshot }
+func (*ChargeServerSnapshot) Kind() Kind { return 691 }
 
 // ChargedGiB returns the space that the disk's file reserves on a node.
 func (d ServerSnapshotDisk) ChargedGiB() int64 { return cmp.Or(d.UsedGiB, d.SizeGiB) }

@@ -15,22 +15,6 @@ import (
 // start, from the backups on a target. backup_standby_member.go follows its servers and volumes, and
 // backup_standby_activation.go their start.
 
-// The kinds of the commands for standbys.
-const (
-	kindPutStandby           Kind = 980
-	kindDeleteStandby        Kind = 981
-	kindDescribeStandby      Kind = 982
-	kindReportStandby        Kind = 983
-	kindAddStandbyMember     Kind = 984
-	kindDropStandbyMember    Kind = 985
-	kindUpdateStandbyMember  Kind = 986
-	kindReportStandbyUpdate  Kind = 987
-	kindActivateStandby      Kind = 988
-	kindReleaseStandbyMember Kind = 989
-	kindHandOverServers      Kind = 990
-	kindFreeStandbyPort      Kind = 997
-)
-
 const (
 	// StandbyRetention is how long a standby keeps a server or a volume that the first site has deleted.
 	StandbyRetention = 7 * Day
@@ -139,10 +123,10 @@ type ReportStandby struct {
 }
 
 // Kind implements Op.
-func (*PutStandby) Kind() Kind      { return kindPutStandby }
-func (*DeleteStandby) Kind() Kind   { return kindDeleteStandby }
-func (*DescribeStandby) Kind() Kind { return kindDescribeStandby }
-func (*ReportStandby) Kind() Kind   { return kindReportStandby }
+func (*PutStandby) Kind() Kind      { return 980 }
+func (*DeleteStandby) Kind() Kind   { return 981 }
+func (*DescribeStandby) Kind() Kind { return 982 }
+func (*ReportStandby) Kind() Kind   { return 983 }
 
 type standbyTables struct {
 	standbys       btree.Map[string, *Standby]
@@ -155,41 +139,41 @@ type standbyTables struct {
 func (standbyTables) commands() []commandDef {
 	replaced := skipsCopyCheck("the operator has accepted that a standby overwrites or deletes the server's disks")
 	return []commandDef{
-		op(kindPutStandby, "PutStandby", backupState.saveStandby).
+		op("PutStandby", backupState.saveStandby).
 			guards(commandSet17, keepsCopies, noServer),
-		op(kindDeleteStandby, "DeleteStandby", transactional(backupState.deleteStandby)).
+		op("DeleteStandby", transactional(backupState.deleteStandby)).
 			guards(commandSet17, keepsCopies, noServer),
-		op(kindDescribeStandby, "DescribeStandby", backupState.describeStandby).
+		op("DescribeStandby", backupState.describeStandby).
 			guards(commandSet17, keepsCopies, ignoresLock),
-		op(kindReportStandby, "ReportStandby", backupState.reportStandby).
+		op("ReportStandby", backupState.reportStandby).
 			guards(commandSet17, keepsCopies, noServer),
-		op(kindAddStandbyMember, "AddStandbyMember", transactional(backupState.addStandbyMember)).
+		op("AddStandbyMember", transactional(backupState.addStandbyMember)).
 			guards(commandSet17, keepsCopies, ignoresLock),
-		op(kindDropStandbyMember, "DropStandbyMember", transactional(backupState.dropStandbyMember)).
+		op("DropStandbyMember", transactional(backupState.dropStandbyMember)).
 			guards(commandSet17, keepsCopies, ignoresLock),
-		op(kindUpdateStandbyMember, "UpdateStandbyMember", backupState.updateStandbyMember).
+		op("UpdateStandbyMember", backupState.updateStandbyMember).
 			guards(commandSet17, keepsCopies, ignoresLock),
-		op(kindReportStandbyUpdate, "ReportStandbyUpdate", backupState.reportStandbyUpdate).
+		op("ReportStandbyUpdate", backupState.reportStandbyUpdate).
 			guards(commandSet17, replaced, ignoresLock),
-		op(kindActivateStandby, "ActivateStandby", backupState.activateStandby).
+		op("ActivateStandby", backupState.activateStandby).
 			guards(commandSet17, keepsCopies, ignoresLock),
-		op(kindReleaseStandbyMember, "ReleaseStandbyMember", transactional(backupState.releaseStandbyMember)).
+		op("ReleaseStandbyMember", transactional(backupState.releaseStandbyMember)).
 			guards(commandSet17, keepsCopies, ignoresLock),
-		op(kindFreeStandbyPort, "FreeStandbyPort", backupState.freeStandbyPort).
+		op("FreeStandbyPort", backupState.freeStandbyPort).
 			guards(CommandSet20, keepsCopies, ignoresLock),
-		op(kindHandOverServers, "HandOverServers", transactional(backupState.handOverServers)).
+		op("HandOverServers", transactional(backupState.handOverServers)).
 			guards(commandSet17, keepsCopies, ignoresLock),
-		op(kindNoticeTakeovers, "NoticeTakeovers", backupState.noticeTakeovers).
+		op("NoticeTakeovers", backupState.noticeTakeovers).
 			guards(commandSet18, keepsCopies, ignoresLock),
-		op(kindEndTakeoverWait, "EndTakeoverWait", backupState.endTakeoverWait).
+		op("EndTakeoverWait", backupState.endTakeoverWait).
 			guards(commandSet18, keepsCopies, noServer),
-		op(kindReportStandbyScrub, "ReportStandbyScrub", backupState.reportStandbyScrub).
+		op("ReportStandbyScrub", backupState.reportStandbyScrub).
 			guards(commandSet18, keepsCopies, noServer),
-		op(kindBeginHandover, "BeginHandover", backupState.beginHandover).
+		op("BeginHandover", backupState.beginHandover).
 			guards(commandSet19, keepsCopies, ignoresLock),
-		op(kindAdvanceHandover, "AdvanceHandover", backupState.advanceHandover).
+		op("AdvanceHandover", backupState.advanceHandover).
 			guards(commandSet19, keepsCopies, ignoresLock),
-		op(kindNoticeHandover, "NoticeHandover", backupState.noticeHandover).
+		op("NoticeHandover", backupState.noticeHandover).
 			guards(commandSet19, keepsCopies, ignoresLock),
 	}
 }

@@ -66,9 +66,9 @@ type HandOverServers struct {
 }
 
 // Kind implements Op.
-func (*ActivateStandby) Kind() Kind      { return kindActivateStandby }
-func (*ReleaseStandbyMember) Kind() Kind { return kindReleaseStandbyMember }
-func (*HandOverServers) Kind() Kind      { return kindHandOverServers }
+func (*ActivateStandby) Kind() Kind      { return 988 }
+func (*ReleaseStandbyMember) Kind() Kind { return 989 }
+func (*HandOverServers) Kind() Kind      { return 990 }
 
 func (s backupState) activateStandby(o *ActivateStandby) ([]string, *Error) {
 	sb, err := s.t.standbyToChange(o.ID)

@@ -75,8 +75,8 @@ type DropStandbyMember struct {
 }
 
 // Kind implements Op.
-func (*AddStandbyMember) Kind() Kind  { return kindAddStandbyMember }
-func (*DropStandbyMember) Kind() Kind { return kindDropStandbyMember }
+func (*AddStandbyMember) Kind() Kind  { return 984 }
+func (*DropStandbyMember) Kind() Kind { return 985 }
 
 // StandbyMember finds a member by the ID of its server or volume.
 func (v *View) StandbyMember(id string) (*StandbyMember, bool) {

@@ -10,7 +10,7 @@ type FreeStandbyPort struct {
 }
 
 // Kind implements Op.
-func (*FreeStandbyPort) Kind() Kind { return kindFreeStandbyPort }
+func (*FreeStandbyPort) Kind() Kind { return 997 }
 
 func (s backupState) freeStandbyPort(o *FreeStandbyPort) ([]string, *Error) {
 	sb, err := s.t.standbyToChange(o.Standby)

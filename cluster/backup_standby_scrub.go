@@ -9,8 +9,6 @@ import (
 // their backup. A member that differs equals no backup. It is not activated, and its next update hashes
 // it and fetches what differs. One that cannot be read is fetched in full.
 
-const kindReportStandbyScrub Kind = 993
-
 // StandbyScrub is the state of a member's scrubs.
 type StandbyScrub struct {
 	Ended      Time   `json:"ended,omitempty"` // the last one, or the first copy
@@ -30,7 +28,7 @@ type ReportStandbyScrub struct {
 }
 
 // Kind implements Op.
-func (*ReportStandbyScrub) Kind() Kind { return kindReportStandbyScrub }
+func (*ReportStandbyScrub) Kind() Kind { return 993 }
 
 // StandbyAtRest reports whether a member's disks equal its backup, and nothing is about to write them.
 func (v *View) StandbyAtRest(m *StandbyMember) bool { return tablesOf(v).standbyAtRest(m) }

@@ -57,8 +57,8 @@ type ReportStandbyUpdate struct {
 }
 
 // Kind implements Op.
-func (*UpdateStandbyMember) Kind() Kind { return kindUpdateStandbyMember }
-func (*ReportStandbyUpdate) Kind() Kind { return kindReportStandbyUpdate }
+func (*UpdateStandbyMember) Kind() Kind { return 986 }
+func (*ReportStandbyUpdate) Kind() Kind { return 987 }
 
 // Parts returns the IDs of the members that the member's update writes, or nil if it has none.
 func (m *StandbyMember) Parts() (ids []string) {

@@ -9,12 +9,6 @@ import "cmp"
 // starts a server of which they may have a standby. That includes its own targets, because another
 // cluster may have adopted them.
 
-// The kinds of these commands.
-const (
-	kindNoticeTakeovers Kind = 991
-	kindEndTakeoverWait Kind = 992
-)
-
 // TakeoverNotice says that a cluster runs a server, and with which count of takeovers.
 type TakeoverNotice struct {
 	Server    InstanceID `json:"server"`
@@ -43,8 +37,8 @@ type EndTakeoverWait struct {
 }
 
 // Kind implements Op.
-func (*NoticeTakeovers) Kind() Kind { return kindNoticeTakeovers }
-func (*EndTakeoverWait) Kind() Kind { return kindEndTakeoverWait }
+func (*NoticeTakeovers) Kind() Kind { return 991 }
+func (*EndTakeoverWait) Kind() Kind { return 992 }
 
 // TakeoverNotices returns what this cluster has to tell other sites, in the order of its own servers' IDs.
 func (v *View) TakeoverNotices() (all []TakeoverNotice) {

@@ -12,16 +12,6 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// The kinds of the commands for backup targets.
-const (
-	kindCreateBackupTarget    Kind = 380
-	kindUpdateBackupTarget    Kind = 381
-	kindDeleteBackupTarget    Kind = 382
-	kindMaintainBackupTarget  Kind = 383
-	kindAssignBackupCollector Kind = 384
-	kindReportBackupTarget    Kind = 385
-)
-
 // Limits of backup targets.
 const (
 	maxBackupTargets  = 64
@@ -151,12 +141,12 @@ type DeleteBackupTarget struct {
 	ForgetProtected bool `json:"forget_protected,omitempty"`
 }
 
-func (*CreateBackupTarget) Kind() Kind    { return kindCreateBackupTarget }
-func (*UpdateBackupTarget) Kind() Kind    { return kindUpdateBackupTarget }
-func (*DeleteBackupTarget) Kind() Kind    { return kindDeleteBackupTarget }
-func (*MaintainBackupTarget) Kind() Kind  { return kindMaintainBackupTarget }
-func (*AssignBackupCollector) Kind() Kind { return kindAssignBackupCollector }
-func (*ReportBackupTarget) Kind() Kind    { return kindReportBackupTarget }
+func (*CreateBackupTarget) Kind() Kind    { return 380 }
+func (*UpdateBackupTarget) Kind() Kind    { return 381 }
+func (*DeleteBackupTarget) Kind() Kind    { return 382 }
+func (*MaintainBackupTarget) Kind() Kind  { return 383 }
+func (*AssignBackupCollector) Kind() Kind { return 384 }
+func (*ReportBackupTarget) Kind() Kind    { return 385 }
 
 type backupTargetTables struct {
 	backupTargets btree.Map[string, *BackupTarget]
@@ -164,17 +154,17 @@ type backupTargetTables struct {
 
 func (backupTargetTables) commands() []commandDef {
 	return []commandDef{
-		op(kindCreateBackupTarget, "CreateBackupTarget", backupState.createBackupTarget).
+		op("CreateBackupTarget", backupState.createBackupTarget).
 			guards(commandSet14, keepsCopies, noServer),
-		op(kindUpdateBackupTarget, "UpdateBackupTarget", backupState.updateBackupTarget).
+		op("UpdateBackupTarget", backupState.updateBackupTarget).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteBackupTarget, "DeleteBackupTarget", backupState.deleteBackupTarget).
+		op("DeleteBackupTarget", backupState.deleteBackupTarget).
 			guards(ungated, keepsCopies, noServer),
-		op(kindMaintainBackupTarget, "MaintainBackupTarget", backupState.maintainBackupTarget).
+		op("MaintainBackupTarget", backupState.maintainBackupTarget).
 			guards(ungated, keepsCopies, noServer),
-		op(kindAssignBackupCollector, "AssignBackupCollector", backupState.assignBackupCollector).
+		op("AssignBackupCollector", backupState.assignBackupCollector).
 			guards(ungated, keepsCopies, noServer),
-		op(kindReportBackupTarget, "ReportBackupTarget", backupState.reportBackupTarget).
+		op("ReportBackupTarget", backupState.reportBackupTarget).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

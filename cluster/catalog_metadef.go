@@ -40,12 +40,6 @@ type DeleteMetadefs struct {
 	Name string `json:"name"`
 }
 
-// The kinds of the commands for metadata definitions.
-const (
-	kindPutMetadefs    Kind = 230
-	kindDeleteMetadefs Kind = 231
-)
-
 // metadefTables holds metadata definitions.
 type metadefTables struct {
 	metadefs btree.Map[string, *Metadefs]
@@ -53,9 +47,9 @@ type metadefTables struct {
 
 func (metadefTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutMetadefs, "PutMetadefs", catalogState.saveMetadefs).
+		op("PutMetadefs", catalogState.saveMetadefs).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteMetadefs, "DeleteMetadefs", catalogState.deleteMetadefs).
+		op("DeleteMetadefs", catalogState.deleteMetadefs).
 			guards(ungated, keepsCopies, noServer),
 	}
 }
@@ -67,8 +61,8 @@ func (metadefTables) tables() []tableDef {
 }
 
 // Kind implements Op.
-func (*PutMetadefs) Kind() Kind    { return kindPutMetadefs }
-func (*DeleteMetadefs) Kind() Kind { return kindDeleteMetadefs }
+func (*PutMetadefs) Kind() Kind    { return 230 }
+func (*DeleteMetadefs) Kind() Kind { return 231 }
 
 // Clone returns a copy that may be changed.
 func (m *Metadefs) Clone() *Metadefs {

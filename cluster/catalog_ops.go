@@ -47,10 +47,10 @@ type DeleteKeyPair struct {
 }
 
 // Kind implements Op.
-func (*PutImage) Kind() Kind      { return kindPutImage }
-func (*DeleteImage) Kind() Kind   { return kindDeleteImage }
-func (*AddImageNode) Kind() Kind  { return kindAddImageNode }
-func (*PutFlavor) Kind() Kind     { return kindPutFlavor }
-func (*DeleteFlavor) Kind() Kind  { return kindDeleteFlavor }
-func (*CreateKeyPair) Kind() Kind { return kindCreateKeyPair }
-func (*DeleteKeyPair) Kind() Kind { return kindDeleteKeyPair }
+func (*PutImage) Kind() Kind      { return 20 }
+func (*DeleteImage) Kind() Kind   { return 21 }
+func (*AddImageNode) Kind() Kind  { return 22 }
+func (*PutFlavor) Kind() Kind     { return 23 }
+func (*DeleteFlavor) Kind() Kind  { return 24 }
+func (*CreateKeyPair) Kind() Kind { return 25 }
+func (*DeleteKeyPair) Kind() Kind { return 26 }

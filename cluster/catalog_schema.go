@@ -2,17 +2,6 @@ package cluster
 
 import "github.com/tidwall/btree"
 
-// The kinds of the commands for images, flavors and key pairs.
-const (
-	kindPutImage      Kind = 20
-	kindDeleteImage   Kind = 21
-	kindAddImageNode  Kind = 22
-	kindPutFlavor     Kind = 23
-	kindDeleteFlavor  Kind = 24
-	kindCreateKeyPair Kind = 25
-	kindDeleteKeyPair Kind = 26
-)
-
 // catalogTables holds images, flavors and key pairs.
 type catalogTables struct {
 	images       btree.Map[ImageID, *Image]
@@ -24,19 +13,19 @@ type catalogTables struct {
 
 func (catalogTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutImage, "PutImage", catalogState.saveImage).
+		op("PutImage", catalogState.saveImage).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteImage, "DeleteImage", catalogState.deleteImage).
+		op("DeleteImage", catalogState.deleteImage).
 			guards(ungated, keepsCopies, noServer),
-		op(kindAddImageNode, "AddImageNode", catalogState.addImageNode).
+		op("AddImageNode", catalogState.addImageNode).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPutFlavor, "PutFlavor", catalogState.saveFlavor).
+		op("PutFlavor", catalogState.saveFlavor).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteFlavor, "DeleteFlavor", catalogState.deleteFlavor).
+		op("DeleteFlavor", catalogState.deleteFlavor).
 			guards(ungated, keepsCopies, noServer),
-		op(kindCreateKeyPair, "CreateKeyPair", catalogState.createKeyPair).
+		op("CreateKeyPair", catalogState.createKeyPair).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteKeyPair, "DeleteKeyPair", catalogState.deleteKeyPair).
+		op("DeleteKeyPair", catalogState.deleteKeyPair).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -102,7 +102,7 @@ type eventTables struct {
 
 func (eventTables) commands() []commandDef {
 	return []commandDef{
-		op(kindRecordEvents, "RecordEvents", eventState.recordEvents).
+		op("RecordEvents", eventState.recordEvents).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -6,9 +6,6 @@ import (
 	"unicode"
 )
 
-// kindRecordEvents is the kind of RecordEvents.
-const kindRecordEvents Kind = 350
-
 // MaxReportedEvents is how many events one RecordEvents may hold.
 const MaxReportedEvents = 256
 
@@ -51,7 +48,7 @@ type ReportedEvent struct {
 	Unless RequestID `json:"unless,omitempty"`
 }
 
-func (*RecordEvents) Kind() Kind { return kindRecordEvents }
+func (*RecordEvents) Kind() Kind { return 350 }
 
 func (s eventState) recordEvents(o *RecordEvents) ([]string, *Error) {
 	if !s.t.logsEvents() {

@@ -176,9 +176,9 @@ func TestWebhooks_KeepTheirCursor(t *testing.T) {
 }
 
 func TestEncoding_OfAnAuditIsFixed(t *testing.T) {
-	c := full(KindDeletePort)
+	c := full(new(DeletePort).Kind())
 	new(filler).fill(reflect.ValueOf(&c.Audit).Elem())
-	name := filepath.Join("testdata", "commands", KindDeletePort.String()+"-audited.cbor")
+	name := filepath.Join("testdata", "commands", new(DeletePort).Kind().String()+"-audited.cbor")
 	now := must(EncodeCommand(c))
 	if *update {
 		if err := os.WriteFile(name, now, 0o644); err != nil {

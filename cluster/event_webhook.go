@@ -11,13 +11,6 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// The kinds of the commands for webhooks.
-const (
-	kindCreateWebhook  Kind = 351
-	kindDeleteWebhook  Kind = 352
-	kindAdvanceWebhook Kind = 353
-)
-
 // Limits of webhooks.
 const (
 	maxWebhooks       = 32
@@ -127,9 +120,9 @@ type AdvanceWebhook struct {
 	Skipped uint64 `json:"skipped,omitempty"`
 }
 
-func (*CreateWebhook) Kind() Kind  { return kindCreateWebhook }
-func (*DeleteWebhook) Kind() Kind  { return kindDeleteWebhook }
-func (*AdvanceWebhook) Kind() Kind { return kindAdvanceWebhook }
+func (*CreateWebhook) Kind() Kind  { return 351 }
+func (*DeleteWebhook) Kind() Kind  { return 352 }
+func (*AdvanceWebhook) Kind() Kind { return 353 }
 
 type webhookTables struct {
 	webhooks btree.Map[string, *Webhook]
@@ -137,11 +130,11 @@ type webhookTables struct {
 
 func (webhookTables) commands() []commandDef {
 	return []commandDef{
-		op(kindCreateWebhook, "CreateWebhook", eventState.createWebhook).
+		op("CreateWebhook", eventState.createWebhook).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteWebhook, "DeleteWebhook", eventState.deleteWebhook).
+		op("DeleteWebhook", eventState.deleteWebhook).
 			guards(ungated, keepsCopies, noServer),
-		op(kindAdvanceWebhook, "AdvanceWebhook", eventState.advanceWebhook).
+		op("AdvanceWebhook", eventState.advanceWebhook).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

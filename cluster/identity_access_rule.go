@@ -35,11 +35,8 @@ type DeleteAccessRule struct {
 	ID   string `json:"id"`
 }
 
-// kindDeleteAccessRule is the kind of DeleteAccessRule.
-const kindDeleteAccessRule Kind = 307
-
 // Kind implements Op.
-func (*DeleteAccessRule) Kind() Kind { return kindDeleteAccessRule }
+func (*DeleteAccessRule) Kind() Kind { return 307 }
 
 // accessRuleTables holds access rules.
 type accessRuleTables struct {
@@ -48,7 +45,7 @@ type accessRuleTables struct {
 
 func (accessRuleTables) commands() []commandDef {
 	return []commandDef{
-		op(kindDeleteAccessRule, "DeleteAccessRule", identityState.deleteAccessRule).
+		op("DeleteAccessRule", identityState.deleteAccessRule).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -134,35 +134,19 @@ type DeletePolicy struct {
 	ID string `json:"id"`
 }
 
-// The kinds of the commands for the service catalog.
-const (
-	kindPutRegion            Kind = 290
-	kindDeleteRegion         Kind = 291
-	kindPutService           Kind = 292
-	kindDeleteService        Kind = 293
-	kindPutEndpoint          Kind = 294
-	kindDeleteEndpoint       Kind = 295
-	kindPutEndpointGroup     Kind = 296
-	kindDeleteEndpointGroup  Kind = 297
-	kindPutEndpointFilter    Kind = 298
-	kindDeleteEndpointFilter Kind = 299
-	kindPutPolicy            Kind = 300
-	kindDeletePolicy         Kind = 301
-)
-
 // Kind implements Op.
-func (*PutRegion) Kind() Kind            { return kindPutRegion }
-func (*DeleteRegion) Kind() Kind         { return kindDeleteRegion }
-func (*PutService) Kind() Kind           { return kindPutService }
-func (*DeleteService) Kind() Kind        { return kindDeleteService }
-func (*PutEndpoint) Kind() Kind          { return kindPutEndpoint }
-func (*DeleteEndpoint) Kind() Kind       { return kindDeleteEndpoint }
-func (*PutEndpointGroup) Kind() Kind     { return kindPutEndpointGroup }
-func (*DeleteEndpointGroup) Kind() Kind  { return kindDeleteEndpointGroup }
-func (*PutEndpointFilter) Kind() Kind    { return kindPutEndpointFilter }
-func (*DeleteEndpointFilter) Kind() Kind { return kindDeleteEndpointFilter }
-func (*PutPolicy) Kind() Kind            { return kindPutPolicy }
-func (*DeletePolicy) Kind() Kind         { return kindDeletePolicy }
+func (*PutRegion) Kind() Kind            { return 290 }
+func (*DeleteRegion) Kind() Kind         { return 291 }
+func (*PutService) Kind() Kind           { return 292 }
+func (*DeleteService) Kind() Kind        { return 293 }
+func (*PutEndpoint) Kind() Kind          { return 294 }
+func (*DeleteEndpoint) Kind() Kind       { return 295 }
+func (*PutEndpointGroup) Kind() Kind     { return 296 }
+func (*DeleteEndpointGroup) Kind() Kind  { return 297 }
+func (*PutEndpointFilter) Kind() Kind    { return 298 }
+func (*DeleteEndpointFilter) Kind() Kind { return 299 }
+func (*PutPolicy) Kind() Kind            { return 300 }
+func (*DeletePolicy) Kind() Kind         { return 301 }
 
 // serviceCatalogTables holds what administrators registered in the service catalog.
 type serviceCatalogTables struct {
@@ -176,29 +160,29 @@ type serviceCatalogTables struct {
 
 func (serviceCatalogTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutRegion, "PutRegion", identityState.saveRegion).
+		op("PutRegion", identityState.saveRegion).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteRegion, "DeleteRegion", identityState.deleteRegion).
+		op("DeleteRegion", identityState.deleteRegion).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPutService, "PutService", identityState.saveService).
+		op("PutService", identityState.saveService).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteService, "DeleteService", identityState.deleteService).
+		op("DeleteService", identityState.deleteService).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPutEndpoint, "PutEndpoint", identityState.saveEndpoint).
+		op("PutEndpoint", identityState.saveEndpoint).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteEndpoint, "DeleteEndpoint", identityState.deleteEndpoint).
+		op("DeleteEndpoint", identityState.deleteEndpoint).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPutEndpointGroup, "PutEndpointGroup", identityState.saveEndpointGroup).
+		op("PutEndpointGroup", identityState.saveEndpointGroup).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteEndpointGroup, "DeleteEndpointGroup", identityState.deleteEndpointGroup).
+		op("DeleteEndpointGroup", identityState.deleteEndpointGroup).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPutEndpointFilter, "PutEndpointFilter", identityState.saveEndpointFilter).
+		op("PutEndpointFilter", identityState.saveEndpointFilter).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteEndpointFilter, "DeleteEndpointFilter", identityState.deleteEndpointFilter).
+		op("DeleteEndpointFilter", identityState.deleteEndpointFilter).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPutPolicy, "PutPolicy", identityState.savePolicy).
+		op("PutPolicy", identityState.savePolicy).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeletePolicy, "DeletePolicy", identityState.deletePolicy).
+		op("DeletePolicy", identityState.deletePolicy).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -30,9 +30,6 @@ const (
 	MaxRecheckedUsers = 64
 )
 
-// kindRecheckDirectory is the kind of RecheckDirectory.
-const kindRecheckDirectory Kind = 830
-
 // RecheckDirectory stores what a directory says about users who have logged in, or why it could not
 // be asked. It is Stale unless Revision is the provider's. It skips a user who has logged in since Read.
 type RecheckDirectory struct {
@@ -54,7 +51,7 @@ type RecheckedUser struct {
 }
 
 // Kind implements Op.
-func (*RecheckDirectory) Kind() Kind { return kindRecheckDirectory }
+func (*RecheckDirectory) Kind() Kind { return 830 }
 
 // DirectoryOf finds the directory whose users are in a domain.
 func (v *View) DirectoryOf(d DomainID) (*IdentityProvider, bool) {

@@ -85,12 +85,12 @@ type DeleteGroupUser struct {
 }
 
 // Kind implements Op.
-func (*PutDomain) Kind() Kind       { return kindPutDomain }
-func (*DeleteDomain) Kind() Kind    { return kindDeleteDomain }
-func (*PutUserGroup) Kind() Kind    { return kindPutUserGroup }
-func (*DeleteUserGroup) Kind() Kind { return kindDeleteUserGroup }
-func (*PutGroupUser) Kind() Kind    { return kindPutGroupUser }
-func (*DeleteGroupUser) Kind() Kind { return kindDeleteGroupUser }
+func (*PutDomain) Kind() Kind       { return 240 }
+func (*DeleteDomain) Kind() Kind    { return 241 }
+func (*PutUserGroup) Kind() Kind    { return 242 }
+func (*DeleteUserGroup) Kind() Kind { return 243 }
+func (*PutGroupUser) Kind() Kind    { return 244 }
+func (*DeleteGroupUser) Kind() Kind { return 245 }
 
 // Domain finds a domain by ID, but not the default one.
 func (v *View) Domain(id DomainID) (*Domain, bool) { return tablesOf(v).domains.Get(id) }

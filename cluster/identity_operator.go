@@ -40,17 +40,10 @@ type DeleteServerGrant struct {
 	Grant ServerGrant `json:"grant"`
 }
 
-// The kinds of the commands for operators.
-const (
-	kindAddOperatorRole   Kind = 831
-	kindPutServerGrant    Kind = 832
-	kindDeleteServerGrant Kind = 833
-)
-
 // Kind implements Op.
-func (*AddOperatorRole) Kind() Kind   { return kindAddOperatorRole }
-func (*PutServerGrant) Kind() Kind    { return kindPutServerGrant }
-func (*DeleteServerGrant) Kind() Kind { return kindDeleteServerGrant }
+func (*AddOperatorRole) Kind() Kind   { return 831 }
+func (*PutServerGrant) Kind() Kind    { return 832 }
+func (*DeleteServerGrant) Kind() Kind { return 833 }
 
 type serverGrantTables struct {
 	serverGrants btree.Map[string, ServerGrant] // server, holder
@@ -59,11 +52,11 @@ type serverGrantTables struct {
 
 func (serverGrantTables) commands() []commandDef {
 	return []commandDef{
-		op(kindAddOperatorRole, "AddOperatorRole", identityState.addOperatorRole).
+		op("AddOperatorRole", identityState.addOperatorRole).
 			guards(commandSet16, keepsCopies, noServer),
-		op(kindPutServerGrant, "PutServerGrant", identityState.grantServer).
+		op("PutServerGrant", identityState.grantServer).
 			guards(commandSet16, keepsCopies, ignoresLock),
-		op(kindDeleteServerGrant, "DeleteServerGrant", identityState.revokeServer).
+		op("DeleteServerGrant", identityState.revokeServer).
 			guards(commandSet16, keepsCopies, ignoresLock),
 	}
 }

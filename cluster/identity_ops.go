@@ -69,14 +69,14 @@ type RevokeToken struct {
 }
 
 // Kind implements Op.
-func (*PutProject) Kind() Kind       { return kindPutProject }
-func (*DeleteProject) Kind() Kind    { return kindDeleteProject }
-func (*PutUser) Kind() Kind          { return kindPutUser }
-func (*DeleteUser) Kind() Kind       { return kindDeleteUser }
-func (*PutRole) Kind() Kind          { return kindPutRole }
-func (*DeleteRole) Kind() Kind       { return kindDeleteRole }
-func (*PutAssignment) Kind() Kind    { return kindPutAssignment }
-func (*DeleteAssignment) Kind() Kind { return kindDeleteAssignment }
-func (*PutCredential) Kind() Kind    { return kindPutCredential }
-func (*DeleteCredential) Kind() Kind { return kindDeleteCredential }
-func (*RevokeToken) Kind() Kind      { return kindRevokeToken }
+func (*PutProject) Kind() Kind       { return 9 }
+func (*DeleteProject) Kind() Kind    { return 10 }
+func (*PutUser) Kind() Kind          { return 11 }
+func (*DeleteUser) Kind() Kind       { return 12 }
+func (*PutRole) Kind() Kind          { return 13 }
+func (*DeleteRole) Kind() Kind       { return 14 }
+func (*PutAssignment) Kind() Kind    { return 15 }
+func (*DeleteAssignment) Kind() Kind { return 16 }
+func (*PutCredential) Kind() Kind    { return 17 }
+func (*DeleteCredential) Kind() Kind { return 18 }
+func (*RevokeToken) Kind() Kind      { return 19 }

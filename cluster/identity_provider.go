@@ -71,17 +71,10 @@ type DeleteIdentityProvider struct {
 	ID string `json:"id"`
 }
 
-// The kinds of the commands for single sign-on.
-const (
-	kindPutIdentityProvider    Kind = 365
-	kindDeleteIdentityProvider Kind = 366
-	kindRecordFederatedLogin   Kind = 367
-)
-
 // Kind implements Op.
-func (*PutIdentityProvider) Kind() Kind    { return kindPutIdentityProvider }
-func (*DeleteIdentityProvider) Kind() Kind { return kindDeleteIdentityProvider }
-func (*RecordFederatedLogin) Kind() Kind   { return kindRecordFederatedLogin }
+func (*PutIdentityProvider) Kind() Kind    { return 365 }
+func (*DeleteIdentityProvider) Kind() Kind { return 366 }
+func (*RecordFederatedLogin) Kind() Kind   { return 367 }
 
 // federationTables holds identity providers and their users.
 type federationTables struct {
@@ -92,15 +85,15 @@ type federationTables struct {
 
 func (federationTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutIdentityProvider, "PutIdentityProvider", identityState.saveIdentityProvider).
+		op("PutIdentityProvider", identityState.saveIdentityProvider).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteIdentityProvider, "DeleteIdentityProvider", identityState.deleteIdentityProvider).
+		op("DeleteIdentityProvider", identityState.deleteIdentityProvider).
 			guards(ungated, keepsCopies, noServer),
-		op(kindRecordFederatedLogin, "RecordFederatedLogin", identityState.recordFederatedLogin).
+		op("RecordFederatedLogin", identityState.recordFederatedLogin).
 			guards(ungated, keepsCopies, noServer),
-		op(kindRecheckDirectory, "RecheckDirectory", identityState.recheckDirectory).
+		op("RecheckDirectory", identityState.recheckDirectory).
 			guards(commandSet16, keepsCopies, noServer),
-		op(kindSetRecoveryCodes, "SetRecoveryCodes", identityState.setRecoveryCodes).
+		op("SetRecoveryCodes", identityState.setRecoveryCodes).
 			guards(commandSet16, keepsCopies, noServer),
 	}
 }

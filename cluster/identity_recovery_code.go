@@ -23,9 +23,6 @@ func (c RecoveryCodes) check() *Error {
 	return checkTexts("the recovery codes", strings.Fields(string(c)), maxRecoveryCodes, 2*len(Hash{}))
 }
 
-// kindSetRecoveryCodes is the kind of SetRecoveryCodes.
-const kindSetRecoveryCodes Kind = 834
-
 // SetRecoveryCodes replaces the recovery codes of a user. It is Stale unless Revision is the user's.
 type SetRecoveryCodes struct {
 	User     UserID        `json:"user"`
@@ -34,7 +31,7 @@ type SetRecoveryCodes struct {
 }
 
 // Kind implements Op.
-func (*SetRecoveryCodes) Kind() Kind { return kindSetRecoveryCodes }
+func (*SetRecoveryCodes) Kind() Kind { return 834 }
 
 func (s identityState) setRecoveryCodes(o *SetRecoveryCodes) ([]string, *Error) {
 	u, err := s.userForTOTP(o.User, o.Revision)

@@ -2,27 +2,6 @@ package cluster
 
 import "github.com/tidwall/btree"
 
-// The kinds of the commands for domains, projects, users, roles and credentials.
-const (
-	kindPutProject       Kind = 9
-	kindDeleteProject    Kind = 10
-	kindPutUser          Kind = 11
-	kindDeleteUser       Kind = 12
-	kindPutRole          Kind = 13
-	kindDeleteRole       Kind = 14
-	kindPutAssignment    Kind = 15
-	kindDeleteAssignment Kind = 16
-	kindPutCredential    Kind = 17
-	kindDeleteCredential Kind = 18
-	kindRevokeToken      Kind = 19
-	kindPutDomain        Kind = 240
-	kindDeleteDomain     Kind = 241
-	kindPutUserGroup     Kind = 242
-	kindDeleteUserGroup  Kind = 243
-	kindPutGroupUser     Kind = 244
-	kindDeleteGroupUser  Kind = 245
-)
-
 // identityTables holds domains, projects, users, roles and credentials.
 type identityTables struct {
 	domains        btree.Map[DomainID, *Domain]
@@ -45,39 +24,39 @@ type identityTables struct {
 
 func (identityTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutProject, "PutProject", identityState.saveProject).
+		op("PutProject", identityState.saveProject).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteProject, "DeleteProject", identityState.deleteProject).
+		op("DeleteProject", identityState.deleteProject).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPutUser, "PutUser", identityState.saveUser).
+		op("PutUser", identityState.saveUser).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteUser, "DeleteUser", identityState.deleteUser).
+		op("DeleteUser", identityState.deleteUser).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPutRole, "PutRole", identityState.saveRole).
+		op("PutRole", identityState.saveRole).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteRole, "DeleteRole", identityState.deleteRole).
+		op("DeleteRole", identityState.deleteRole).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPutAssignment, "PutAssignment", identityState.giveRole).
+		op("PutAssignment", identityState.giveRole).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteAssignment, "DeleteAssignment", identityState.takeRole).
+		op("DeleteAssignment", identityState.takeRole).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPutCredential, "PutCredential", identityState.saveCredential).
+		op("PutCredential", identityState.saveCredential).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteCredential, "DeleteCredential", identityState.deleteCredential).
+		op("DeleteCredential", identityState.deleteCredential).
 			guards(ungated, keepsCopies, noServer),
-		op(kindRevokeToken, "RevokeToken", identityState.revokeToken).
+		op("RevokeToken", identityState.revokeToken).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPutDomain, "PutDomain", identityState.saveDomain).
+		op("PutDomain", identityState.saveDomain).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteDomain, "DeleteDomain", identityState.deleteDomain).
+		op("DeleteDomain", identityState.deleteDomain).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPutUserGroup, "PutUserGroup", identityState.saveUserGroup).
+		op("PutUserGroup", identityState.saveUserGroup).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteUserGroup, "DeleteUserGroup", identityState.deleteUserGroup).
+		op("DeleteUserGroup", identityState.deleteUserGroup).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPutGroupUser, "PutGroupUser", identityState.joinUserGroup).
+		op("PutGroupUser", identityState.joinUserGroup).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteGroupUser, "DeleteGroupUser", identityState.leaveUserGroup).
+		op("DeleteGroupUser", identityState.leaveUserGroup).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -96,23 +96,13 @@ type DeleteSecretContainer struct {
 	ID string `json:"id"`
 }
 
-// The kinds of the commands for secrets.
-const (
-	kindCreateSecret          Kind = 570
-	kindSetSecretPayload      Kind = 571
-	kindDeleteSecret          Kind = 572
-	kindCreateSecretContainer Kind = 573
-	kindDeleteSecretContainer Kind = 574
-	kindChangeSecretMetadata  Kind = 575
-)
-
 // Kind implements Op.
-func (*CreateSecret) Kind() Kind          { return kindCreateSecret }
-func (*SetSecretPayload) Kind() Kind      { return kindSetSecretPayload }
-func (*ChangeSecretMetadata) Kind() Kind  { return kindChangeSecretMetadata }
-func (*DeleteSecret) Kind() Kind          { return kindDeleteSecret }
-func (*CreateSecretContainer) Kind() Kind { return kindCreateSecretContainer }
-func (*DeleteSecretContainer) Kind() Kind { return kindDeleteSecretContainer }
+func (*CreateSecret) Kind() Kind          { return 570 }
+func (*SetSecretPayload) Kind() Kind      { return 571 }
+func (*ChangeSecretMetadata) Kind() Kind  { return 575 }
+func (*DeleteSecret) Kind() Kind          { return 572 }
+func (*CreateSecretContainer) Kind() Kind { return 573 }
+func (*DeleteSecretContainer) Kind() Kind { return 574 }
 
 // secretTables holds secrets and their containers.
 type secretTables struct {
@@ -124,17 +114,17 @@ type secretTables struct {
 
 func (secretTables) commands() []commandDef {
 	return []commandDef{
-		op(kindCreateSecret, "CreateSecret", transactional(identityState.createSecret)).
+		op("CreateSecret", transactional(identityState.createSecret)).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindSetSecretPayload, "SetSecretPayload", identityState.setSecretPayload).
+		op("SetSecretPayload", identityState.setSecretPayload).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindDeleteSecret, "DeleteSecret", identityState.deleteSecret).
+		op("DeleteSecret", identityState.deleteSecret).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindCreateSecretContainer, "CreateSecretContainer", identityState.createSecretContainer).
+		op("CreateSecretContainer", identityState.createSecretContainer).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindDeleteSecretContainer, "DeleteSecretContainer", identityState.deleteSecretContainer).
+		op("DeleteSecretContainer", identityState.deleteSecretContainer).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindChangeSecretMetadata, "ChangeSecretMetadata", identityState.changeSecretMetadata).
+		op("ChangeSecretMetadata", identityState.changeSecretMetadata).
 			guards(commandSet16, keepsCopies, noServer),
 	}
 }

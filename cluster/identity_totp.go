@@ -67,17 +67,10 @@ type TryPasscode struct {
 	Recovery string `json:"recovery,omitempty"` // the hash of a recovery code that was sent instead
 }
 
-// The kinds of the commands for the second factor.
-const (
-	kindEnableTOTP  Kind = 308
-	kindDisableTOTP Kind = 309
-	kindTryPasscode Kind = 310
-)
-
 // Kind implements Op.
-func (*EnableTOTP) Kind() Kind  { return kindEnableTOTP }
-func (*DisableTOTP) Kind() Kind { return kindDisableTOTP }
-func (*TryPasscode) Kind() Kind { return kindTryPasscode }
+func (*EnableTOTP) Kind() Kind  { return 308 }
+func (*DisableTOTP) Kind() Kind { return 309 }
+func (*TryPasscode) Kind() Kind { return 310 }
 
 // AuthRules returns the rules for the user's logins, which must use all methods of one rule. Without
 // rules, any method is enough. As in Keystone, rules apply unless OptionMFAEnabled is false.

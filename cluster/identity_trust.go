@@ -64,17 +64,10 @@ type DeleteTrust struct {
 	ID TrustID `json:"id"`
 }
 
-// The kinds of the commands for trusts.
-const (
-	kindCreateTrust Kind = 302
-	kindUseTrust    Kind = 303
-	kindDeleteTrust Kind = 304
-)
-
 // Kind implements Op.
-func (*CreateTrust) Kind() Kind { return kindCreateTrust }
-func (*UseTrust) Kind() Kind    { return kindUseTrust }
-func (*DeleteTrust) Kind() Kind { return kindDeleteTrust }
+func (*CreateTrust) Kind() Kind { return 302 }
+func (*UseTrust) Kind() Kind    { return 303 }
+func (*DeleteTrust) Kind() Kind { return 304 }
 
 // trustTables holds trusts.
 type trustTables struct {
@@ -85,11 +78,11 @@ type trustTables struct {
 
 func (trustTables) commands() []commandDef {
 	return []commandDef{
-		op(kindCreateTrust, "CreateTrust", identityState.createTrust).
+		op("CreateTrust", identityState.createTrust).
 			guards(ungated, keepsCopies, noServer),
-		op(kindUseTrust, "UseTrust", identityState.useTrust).
+		op("UseTrust", identityState.useTrust).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteTrust, "DeleteTrust", identityState.deleteTrust).
+		op("DeleteTrust", identityState.deleteTrust).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -42,15 +42,9 @@ type DeleteUserCredential struct {
 	ID string `json:"id"`
 }
 
-// The kinds of the commands for user credentials.
-const (
-	kindPutUserCredential    Kind = 305
-	kindDeleteUserCredential Kind = 306
-)
-
 // Kind implements Op.
-func (*PutUserCredential) Kind() Kind    { return kindPutUserCredential }
-func (*DeleteUserCredential) Kind() Kind { return kindDeleteUserCredential }
+func (*PutUserCredential) Kind() Kind    { return 305 }
+func (*DeleteUserCredential) Kind() Kind { return 306 }
 
 // userCredentialTables holds user credentials.
 type userCredentialTables struct {
@@ -61,15 +55,15 @@ type userCredentialTables struct {
 
 func (userCredentialTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutUserCredential, "PutUserCredential", identityState.saveUserCredential).
+		op("PutUserCredential", identityState.saveUserCredential).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteUserCredential, "DeleteUserCredential", identityState.deleteUserCredential).
+		op("DeleteUserCredential", identityState.deleteUserCredential).
 			guards(ungated, keepsCopies, noServer),
-		op(kindEnableTOTP, "EnableTOTP", identityState.enableTOTP).
+		op("EnableTOTP", identityState.enableTOTP).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindDisableTOTP, "DisableTOTP", identityState.disableTOTP).
+		op("DisableTOTP", identityState.disableTOTP).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindTryPasscode, "TryPasscode", identityState.tryPasscode).
+		op("TryPasscode", identityState.tryPasscode).
 			guards(commandSet15, keepsCopies, noServer),
 	}
 }

@@ -2,12 +2,6 @@ package cluster
 
 import "slices"
 
-// The kinds of the commands for CD-ROM drives.
-const (
-	kindChangeMedium  Kind = 76
-	kindDeclineMedium Kind = 77
-)
-
 // TaskChangingMedium is the task of an instance whose node is inserting or ejecting a CD-ROM.
 const TaskChangingMedium TaskState = "changing_medium"
 
@@ -85,8 +79,8 @@ type DeclineMedium struct {
 }
 
 // Kind implements Op.
-func (*ChangeMedium) Kind() Kind  { return kindChangeMedium }
-func (*DeclineMedium) Kind() Kind { return kindDeclineMedium }
+func (*ChangeMedium) Kind() Kind  { return 76 }
+func (*DeclineMedium) Kind() Kind { return 77 }
 
 // FormerMedia is what an instance had before a ChangeMedium that is in progress.
 type FormerMedia struct {

@@ -6,9 +6,6 @@ import "slices"
 // The claim and WithdrawInstances are ordered by the log, so exactly one of them wins: an instance
 // that is withdrawn has never run on that node and never will. No lease or timeout is involved.
 
-// kindWithdrawInstances is the kind of WithdrawInstances.
-const kindWithdrawInstances Kind = 285
-
 // MaxWithdrawals is the most instances that one WithdrawInstances may name.
 const MaxWithdrawals = 256
 
@@ -21,7 +18,7 @@ type WithdrawInstances struct {
 }
 
 // Kind implements Op.
-func (*WithdrawInstances) Kind() Kind { return kindWithdrawInstances }
+func (*WithdrawInstances) Kind() Kind { return 285 }
 
 // Unclaimed reports whether the instance's node must claim it before it starts the guest.
 func (i *Instance) Unclaimed() bool { return i.Mode.Unclaimed != 0 && i.Mode.Unclaimed == i.Epoch }

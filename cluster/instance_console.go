@@ -69,6 +69,6 @@ type RecordAction struct {
 }
 
 // Kind implements Op.
-func (*RecordAction) Kind() Kind    { return kindRecordAction }
-func (*AddConsoleToken) Kind() Kind { return kindAddConsoleToken }
-func (*UseConsoleToken) Kind() Kind { return kindUseConsoleToken }
+func (*RecordAction) Kind() Kind    { return 132 }
+func (*AddConsoleToken) Kind() Kind { return 130 }
+func (*UseConsoleToken) Kind() Kind { return 131 }

@@ -2,12 +2,6 @@ package cluster
 
 import "github.com/tidwall/btree"
 
-// The kinds of the commands for console tokens.
-const (
-	kindAddConsoleToken Kind = 130
-	kindUseConsoleToken Kind = 131
-)
-
 // consoleTables holds console tokens.
 type consoleTables struct {
 	consoleTokens btree.Map[string, *ConsoleToken] // hash in hexadecimal digits
@@ -17,9 +11,9 @@ type consoleTables struct {
 
 func (consoleTables) commands() []commandDef {
 	return []commandDef{
-		op(kindAddConsoleToken, "AddConsoleToken", instanceState.addConsoleToken).
+		op("AddConsoleToken", instanceState.addConsoleToken).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(kindUseConsoleToken, "UseConsoleToken", instanceState.useConsoleToken).
+		op("UseConsoleToken", instanceState.useConsoleToken).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

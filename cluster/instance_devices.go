@@ -30,11 +30,8 @@ type ChangeDeviceModels struct {
 	Admin    bool             `json:"admin,omitempty"` // an administrator asks for the settings
 }
 
-// kindChangeDeviceModels is the kind of ChangeDeviceModels.
-const kindChangeDeviceModels Kind = 70
-
 // Kind implements Op.
-func (*ChangeDeviceModels) Kind() Kind { return kindChangeDeviceModels }
+func (*ChangeDeviceModels) Kind() Kind { return 70 }
 
 var changeDevicesTransition = transition{action: "changeDevices", from: []VMState{VMStopped}, during: []TaskState{TaskNone}}
 

@@ -44,7 +44,7 @@ type ReportDiskDamage struct {
 }
 
 // Kind implements Op.
-func (*ReportDiskDamage) Kind() Kind { return kindReportDiskDamage }
+func (*ReportDiskDamage) Kind() Kind { return 172 }
 
 func (s instanceState) reportDiskDamage(o *ReportDiskDamage) ([]string, *Error) {
 	old, err := s.withCopies(o.ID)

@@ -79,7 +79,7 @@ func TestApply_TheLastOtherCopyStays(t *testing.T) {
 				rt.Fatal(err)
 			}
 			in := w.instance("a")
-			if op.Kind() != kindRemoveNode && was.Node != "" && was.HasOtherCopy() && !in.HasOtherCopy() && !in.betweenNodes() {
+			if op.Kind() != new(RemoveNode).Kind() && was.Node != "" && was.HasOtherCopy() && !in.HasOtherCopy() && !in.betweenNodes() {
 				rt.Fatalf("after %T%+v, the copies %+v and %+v are gone", op, op, was.Copies, was.Replica)
 			}
 			if in.Node != was.Node && in.Op != nil && in.Op.Kind == OpEvacuate && in.Op.Step == StepFinishing && in.Epochs.Disk == 0 {

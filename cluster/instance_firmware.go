@@ -58,11 +58,8 @@ type SaveFirmwareState struct {
 	State FirmwareState `json:"state"`
 }
 
-// kindSaveFirmwareState is the kind of SaveFirmwareState.
-const kindSaveFirmwareState Kind = 260
-
 // Kind implements Op.
-func (*SaveFirmwareState) Kind() Kind { return kindSaveFirmwareState }
+func (*SaveFirmwareState) Kind() Kind { return 260 }
 
 // FirmwareState returns the committed state of an instance's firmware and TPM. ok is false if none
 // was ever committed. The caller must not change the slices.

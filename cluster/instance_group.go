@@ -51,8 +51,8 @@ type DeleteServerGroup struct {
 }
 
 // Kind implements Op.
-func (*CreateServerGroup) Kind() Kind { return kindCreateServerGroup }
-func (*DeleteServerGroup) Kind() Kind { return kindDeleteServerGroup }
+func (*CreateServerGroup) Kind() Kind { return 80 }
+func (*DeleteServerGroup) Kind() Kind { return 81 }
 
 // Members describes where the members of a server group are, for placing one instance.
 type Members struct {

@@ -6,12 +6,6 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// The kinds of the commands for server groups.
-const (
-	kindCreateServerGroup Kind = 80
-	kindDeleteServerGroup Kind = 81
-)
-
 // groupTables holds server groups.
 type groupTables struct {
 	groups   btree.Map[GroupID, *ServerGroup]
@@ -22,9 +16,9 @@ type groupTables struct {
 
 func (groupTables) commands() []commandDef {
 	return []commandDef{
-		op(kindCreateServerGroup, "CreateServerGroup", instanceState.createServerGroup).
+		op("CreateServerGroup", instanceState.createServerGroup).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteServerGroup, "DeleteServerGroup", instanceState.deleteServerGroup).
+		op("DeleteServerGroup", instanceState.deleteServerGroup).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -14,7 +14,7 @@ type SetGuestPassword struct {
 }
 
 // Kind implements Op.
-func (*SetGuestPassword) Kind() Kind { return kindSetGuestPassword }
+func (*SetGuestPassword) Kind() Kind { return 64 }
 
 // Check returns the error with which Apply would refuse the command for an instance.
 func (o *SetGuestPassword) Check(in *Instance) *Error {

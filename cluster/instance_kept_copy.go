@@ -73,7 +73,7 @@ type DiscardCopy struct {
 }
 
 // Kind implements Op.
-func (*DiscardCopy) Kind() Kind { return kindDiscardCopy }
+func (*DiscardCopy) Kind() Kind { return 173 }
 
 func (s instanceState) discardCopy(o *DiscardCopy) ([]string, *Error) {
 	old, err := s.withCopies(o.ID)

@@ -108,7 +108,7 @@ func TestLastCopyRisks_CoverEveryCommandThatOutdatesAReplica(t *testing.T) {
 		}
 		// Only a server that boots from a volume can have CaptureVolumes. A template needs this one stopped.
 		// The fixture's replica is of an earlier release, and can have no third copy.
-		if err := w.apply(Command{Op: op}).Err; err != nil && op.Kind() != kindCaptureVolumes && op.Kind() != kindPlaceThird && op.Kind() != kindCreateTemplate {
+		if err := w.apply(Command{Op: op}).Err; err != nil && op.Kind() != new(CaptureVolumes).Kind() && op.Kind() != new(PlaceThird).Kind() && op.Kind() != new(CreateTemplate).Kind() {
 			t.Errorf("%s is refused: %v", op.Kind(), err)
 		}
 		tried[op.Kind()] = true

@@ -5,12 +5,6 @@ import (
 	"maps"
 )
 
-// The kinds of the commands for live resizes.
-const (
-	kindDeclineLiveResize Kind = 78
-	kindBeginLiveResize   Kind = 79
-)
-
 // TaskResizeLive is the task of an instance whose running guest is being grown.
 const TaskResizeLive TaskState = "resize_live"
 
@@ -34,8 +28,8 @@ type DeclineLiveResize struct {
 }
 
 // Kind implements Op.
-func (*BeginLiveResize) Kind() Kind   { return kindBeginLiveResize }
-func (*DeclineLiveResize) Kind() Kind { return kindDeclineLiveResize }
+func (*BeginLiveResize) Kind() Kind   { return 79 }
+func (*DeclineLiveResize) Kind() Kind { return 78 }
 
 var liveResizeTransition = transition{
 	action: "live-resize", words: "liveResize", event: "compute_live_resize_instance", task: TaskResizeLive,

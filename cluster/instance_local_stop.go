@@ -11,11 +11,8 @@ type RecordLocalStop struct {
 	At    Time       `json:"at"` // by the host's clock
 }
 
-// kindRecordLocalStop is the kind of RecordLocalStop.
-const kindRecordLocalStop Kind = 650
-
 // Kind implements Op.
-func (*RecordLocalStop) Kind() Kind { return kindRecordLocalStop }
+func (*RecordLocalStop) Kind() Kind { return 650 }
 
 func (s instanceState) recordLocalStop(o *RecordLocalStop) ([]string, *Error) {
 	old, ok := s.t.instances.Get(o.ID)

@@ -5,9 +5,6 @@ import (
 	"slices"
 )
 
-// kindChangeNIC is the kind of ChangeNIC.
-const kindChangeNIC Kind = 735
-
 // ChangeNIC changes the model, the link or the network of an instance's NIC. Empty fields stay as they
 // are. The NIC keeps its number, MAC and PCI slot. The result names its port.
 type ChangeNIC struct {
@@ -30,7 +27,7 @@ type NICMove struct {
 }
 
 // Kind implements Op.
-func (*ChangeNIC) Kind() Kind { return kindChangeNIC }
+func (*ChangeNIC) Kind() Kind { return 735 }
 
 func (o *ChangeNIC) servers(*View) []InstanceID { return []InstanceID{o.ID} }
 

@@ -184,17 +184,17 @@ type DetachPort struct {
 }
 
 // Kind implements Op.
-func (*RebuildInstance) Kind() Kind  { return kindRebuildInstance }
-func (*RescueInstance) Kind() Kind   { return kindRescueInstance }
-func (*BeginMove) Kind() Kind        { return kindBeginMove }
-func (*PlaceMove) Kind() Kind        { return kindPlaceMove }
-func (*EndMove) Kind() Kind          { return kindEndMove }
-func (*SignalMove) Kind() Kind       { return kindSignalMove }
-func (*BeginCapture) Kind() Kind     { return kindBeginCapture }
-func (*AdvanceOperation) Kind() Kind { return kindAdvanceOperation }
-func (*UnshelveInstance) Kind() Kind { return kindUnshelveInstance }
-func (*RestoreInstance) Kind() Kind  { return kindRestoreInstance }
-func (*ResetInstance) Kind() Kind    { return kindResetInstance }
-func (*AttachPort) Kind() Kind       { return kindAttachPort }
-func (*DetachPort) Kind() Kind       { return kindDetachPort }
-func (*StopAwaiting) Kind() Kind     { return kindStopAwaiting }
+func (*RebuildInstance) Kind() Kind  { return 50 }
+func (*RescueInstance) Kind() Kind   { return 51 }
+func (*BeginMove) Kind() Kind        { return 52 }
+func (*PlaceMove) Kind() Kind        { return 53 }
+func (*EndMove) Kind() Kind          { return 54 }
+func (*SignalMove) Kind() Kind       { return 55 }
+func (*BeginCapture) Kind() Kind     { return 56 }
+func (*AdvanceOperation) Kind() Kind { return 57 }
+func (*UnshelveInstance) Kind() Kind { return 58 }
+func (*RestoreInstance) Kind() Kind  { return 59 }
+func (*ResetInstance) Kind() Kind    { return 60 }
+func (*AttachPort) Kind() Kind       { return 61 }
+func (*DetachPort) Kind() Kind       { return 62 }
+func (*StopAwaiting) Kind() Kind     { return 63 }

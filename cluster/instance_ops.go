@@ -135,10 +135,10 @@ type ForgetInstance struct {
 }
 
 // Kind implements Op.
-func (*CreateInstances) Kind() Kind { return KindCreateInstances }
-func (*PlaceInstance) Kind() Kind   { return kindPlaceInstance }
-func (*UpdateInstance) Kind() Kind  { return kindUpdateInstance }
-func (*SetPower) Kind() Kind        { return kindSetPower }
-func (*DeleteInstance) Kind() Kind  { return kindDeleteInstance }
-func (*ReportInstances) Kind() Kind { return kindReportInstances }
-func (*ForgetInstance) Kind() Kind  { return kindForgetInstance }
+func (*CreateInstances) Kind() Kind { return 35 }
+func (*PlaceInstance) Kind() Kind   { return 36 }
+func (*UpdateInstance) Kind() Kind  { return 37 }
+func (*SetPower) Kind() Kind        { return 38 }
+func (*DeleteInstance) Kind() Kind  { return 39 }
+func (*ReportInstances) Kind() Kind { return 40 }
+func (*ForgetInstance) Kind() Kind  { return 41 }

@@ -2,13 +2,6 @@ package cluster
 
 import "strings"
 
-// The kinds of the commands by which nodes report on the platforms of their guests.
-const (
-	kindDescribeGuest   Kind = 265
-	kindPinMachineTypes Kind = 266
-	kindDeclineSuspend  Kind = 267
-)
-
 const propertyMachineType = "hw_machine_type"
 
 // InstancePlatform is what an instance keeps of its virtual platform from one boot to the next.
@@ -157,5 +150,5 @@ func (s instanceState) describeGuest(o *DescribeGuest) ([]string, *Error) {
 }
 
 // Kind implements Op.
-func (*DescribeGuest) Kind() Kind   { return kindDescribeGuest }
-func (*PinMachineTypes) Kind() Kind { return kindPinMachineTypes }
+func (*DescribeGuest) Kind() Kind   { return 265 }
+func (*PinMachineTypes) Kind() Kind { return 266 }

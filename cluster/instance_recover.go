@@ -26,10 +26,10 @@ type FinishRecovery struct {
 }
 
 // Kind implements Op.
-func (*RecoverInstance) Kind() Kind { return kindRecoverInstance }
+func (*RecoverInstance) Kind() Kind { return 174 }
 
 // Kind implements Op.
-func (*FinishRecovery) Kind() Kind { return kindFinishRecovery }
+func (*FinishRecovery) Kind() Kind { return 175 }
 
 // RecoversFrom returns the number of the kept copy that is being put in place, or 0.
 func (i *Instance) RecoversFrom() uint64 {

@@ -218,7 +218,7 @@ type RetireReplica struct {
 }
 
 // Kind implements Op.
-func (*RetireReplica) Kind() Kind { return kindRetireReplica }
+func (*RetireReplica) Kind() Kind { return 210 }
 
-func (*PlaceReplica) Kind() Kind  { return kindPlaceReplica }
-func (*ReportReplica) Kind() Kind { return kindReportReplica }
+func (*PlaceReplica) Kind() Kind  { return 170 }
+func (*ReportReplica) Kind() Kind { return 171 }

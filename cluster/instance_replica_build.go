@@ -2,8 +2,6 @@ package cluster
 
 import "cmp"
 
-const kindReportReplicaBuild Kind = 760
-
 // The defaults and limits of ReplicaBuildSettings.
 const (
 	defaultReplicaBuilds = 2
@@ -57,7 +55,7 @@ type ReportReplicaBuild struct {
 }
 
 // Kind implements Op.
-func (*ReportReplicaBuild) Kind() Kind { return kindReportReplicaBuild }
+func (*ReportReplicaBuild) Kind() Kind { return 760 }
 
 func (s instanceState) reportReplicaBuild(o *ReportReplicaBuild) ([]string, *Error) {
 	old, ok := s.t.instances.Get(o.ID)

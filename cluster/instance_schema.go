@@ -2,40 +2,6 @@ package cluster
 
 import "github.com/tidwall/btree"
 
-// The kinds of the commands for instances, their operations and their history.
-const (
-	KindCreateInstances  Kind = 35
-	kindPlaceInstance    Kind = 36
-	kindUpdateInstance   Kind = 37
-	kindSetPower         Kind = 38
-	kindDeleteInstance   Kind = 39
-	kindReportInstances  Kind = 40
-	kindForgetInstance   Kind = 41
-	kindRebuildInstance  Kind = 50
-	kindRescueInstance   Kind = 51
-	kindBeginMove        Kind = 52
-	kindPlaceMove        Kind = 53
-	kindEndMove          Kind = 54
-	kindSignalMove       Kind = 55
-	kindBeginCapture     Kind = 56
-	kindAdvanceOperation Kind = 57
-	kindUnshelveInstance Kind = 58
-	kindRestoreInstance  Kind = 59
-	kindResetInstance    Kind = 60
-	kindAttachPort       Kind = 61
-	kindDetachPort       Kind = 62
-	kindStopAwaiting     Kind = 63
-	kindSetGuestPassword Kind = 64
-	kindRecordAction     Kind = 132
-	kindPlaceReplica     Kind = 170
-	kindReportReplica    Kind = 171
-	kindReportDiskDamage Kind = 172
-	kindDiscardCopy      Kind = 173
-	kindRecoverInstance  Kind = 174
-	kindFinishRecovery   Kind = 175
-	kindRetireReplica    Kind = 210
-)
-
 // instanceTables holds instances, their operations and their history.
 type instanceTables struct {
 	instances  largeTable[InstanceID, Instance]
@@ -60,111 +26,111 @@ type instanceTables struct {
 // tidy: a table with one entry for each command.
 func (instanceTables) commands() []commandDef {
 	return []commandDef{
-		op(KindCreateInstances, "CreateInstances", instanceState.createInstances).
+		op("CreateInstances", instanceState.createInstances).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(kindPlaceInstance, "PlaceInstance", instanceState.placeInstance).
+		op("PlaceInstance", instanceState.placeInstance).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(kindWithdrawInstances, "WithdrawInstances", instanceState.withdrawInstances).
+		op("WithdrawInstances", instanceState.withdrawInstances).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(kindDescribeGuest, "DescribeGuest", instanceState.describeGuest).
+		op("DescribeGuest", instanceState.describeGuest).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(kindRecordSlots, "RecordSlots", instanceState.recordSlots).
+		op("RecordSlots", instanceState.recordSlots).
 			guards(commandSet16, keepsCopies, ignoresLock),
-		op(kindPinMachineTypes, "PinMachineTypes", instanceState.pinMachineTypes).
+		op("PinMachineTypes", instanceState.pinMachineTypes).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(kindDeclineSuspend, "DeclineSuspend", instanceState.declineSuspend).
+		op("DeclineSuspend", instanceState.declineSuspend).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(kindBeginLiveResize, "BeginLiveResize", instanceState.beginLiveResize).
+		op("BeginLiveResize", instanceState.beginLiveResize).
 			guards(commandSet15, outdatesReplicaIf((*BeginLiveResize).growsDisk), obeysLock),
-		op(kindDeclineLiveResize, "DeclineLiveResize", instanceState.declineLiveResize).
+		op("DeclineLiveResize", instanceState.declineLiveResize).
 			guards(commandSet15, keepsCopies, ignoresLock),
-		op(kindChangeDeviceModels, "ChangeDeviceModels", instanceState.changeDeviceModels).
+		op("ChangeDeviceModels", instanceState.changeDeviceModels).
 			guards(commandSet15, keepsCopies, obeysLock),
-		op(kindChangeNIC, "ChangeNIC", instanceState.changeNIC).
+		op("ChangeNIC", instanceState.changeNIC).
 			guards(commandSet16, keepsCopies, obeysLock),
-		op(kindTransferInstance, "TransferInstance", transactional(instanceState.transferInstance)).
+		op("TransferInstance", transactional(instanceState.transferInstance)).
 			guards(commandSet16, keepsCopies, obeysLock),
-		op(kindRecordLocalStop, "RecordLocalStop", instanceState.recordLocalStop).
+		op("RecordLocalStop", instanceState.recordLocalStop).
 			guards(commandSet16, reportedByHost, ignoresLock),
-		op(kindChangeMedium, "ChangeMedium", instanceState.changeMedium).
+		op("ChangeMedium", instanceState.changeMedium).
 			guards(commandSet15, keepsCopies, obeysLock),
-		op(kindDeclineMedium, "DeclineMedium", instanceState.declineMedium).
+		op("DeclineMedium", instanceState.declineMedium).
 			guards(commandSet15, keepsCopies, ignoresLock),
-		op(kindUpdateInstance, "UpdateInstance", instanceState.updateInstance).
+		op("UpdateInstance", instanceState.updateInstance).
 			guards(ungated, keepsCopies, obeysLockIf((*UpdateInstance).setsMetadata)),
-		op(kindSetPower, "SetPower", instanceState.setPower).
+		op("SetPower", instanceState.setPower).
 			guards(ungated, outdatesReplicaIf((*SetPower).endsMirror), obeysLock),
-		op(kindDeleteInstance, "DeleteInstance", instanceState.deleteInstance).
+		op("DeleteInstance", instanceState.deleteInstance).
 			guards(ungated, discardsCopy((*DeleteInstance).risks).except("both copies of its own disks are to be deleted"), needsUnlock),
-		op(kindReportInstances, "ReportInstances", instanceState.reportInstances).
+		op("ReportInstances", instanceState.reportInstances).
 			guards(ungated, reportedByHost, ignoresLock),
-		op(kindForgetInstance, "ForgetInstance", instanceState.forgetInstance).
+		op("ForgetInstance", instanceState.forgetInstance).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(kindRebuildInstance, "RebuildInstance", instanceState.rebuildInstance).
+		op("RebuildInstance", instanceState.rebuildInstance).
 			guards(ungated, outdatesReplica, needsUnlock),
-		op(kindRescueInstance, "RescueInstance", instanceState.rescueInstance).
+		op("RescueInstance", instanceState.rescueInstance).
 			guards(ungated, keepsCopies, obeysLock),
-		op(kindBeginMove, "BeginMove", instanceState.beginMove).
+		op("BeginMove", instanceState.beginMove).
 			guards(ungated, outdatesReplicaIf((*BeginMove).needsSource), obeysLock),
-		op(kindPlaceMove, "PlaceMove", instanceState.placeMove).
+		op("PlaceMove", instanceState.placeMove).
 			guards(ungated, skipsCopyCheck("BeginMove was checked, or the host is dead"), ignoresLock),
-		op(kindEndMove, "EndMove", transactional(instanceState.endMove)).
+		op("EndMove", transactional(instanceState.endMove)).
 			guards(ungated, discardsCopy((*EndMove).risks), obeysLock),
-		op(kindSignalMove, "SignalMove", instanceState.signalMove).
+		op("SignalMove", instanceState.signalMove).
 			guards(ungated, keepsCopies, obeysLock),
-		op(kindBeginCapture, "BeginCapture", instanceState.beginCapture).
+		op("BeginCapture", instanceState.beginCapture).
 			guards(ungated, outdatesReplica, obeysLockIf((*BeginCapture).shelves)),
-		op(kindAdvanceOperation, "AdvanceOperation", instanceState.advanceOperation).
+		op("AdvanceOperation", instanceState.advanceOperation).
 			guards(ungated, reportedByHost, ignoresLock),
-		op(kindUnshelveInstance, "UnshelveInstance", instanceState.unshelveInstance).
+		op("UnshelveInstance", instanceState.unshelveInstance).
 			guards(ungated, discardsCopy((*UnshelveInstance).risks), obeysLock),
-		op(kindRestoreInstance, "RestoreInstance", instanceState.restoreInstance).
+		op("RestoreInstance", instanceState.restoreInstance).
 			guards(ungated, keepsCopies, obeysLock),
-		op(kindResetInstance, "ResetInstance", instanceState.resetInstance).
+		op("ResetInstance", instanceState.resetInstance).
 			guards(ungated, keepsCopies, obeysLock),
-		op(kindAttachPort, "AttachPort", instanceState.attachPort).
+		op("AttachPort", instanceState.attachPort).
 			guards(ungated, keepsCopies, obeysLock),
-		op(kindDetachPort, "DetachPort", instanceState.detachPort).
+		op("DetachPort", instanceState.detachPort).
 			guards(ungated, keepsCopies, obeysLock),
-		op(kindStopAwaiting, "StopAwaiting", instanceState.stopAwaiting).
+		op("StopAwaiting", instanceState.stopAwaiting).
 			guards(ungated, keepsCopies, noServer),
-		op(kindSetGuestPassword, "SetGuestPassword", instanceState.setGuestPassword).
+		op("SetGuestPassword", instanceState.setGuestPassword).
 			guards(commandSet12, keepsCopies, ignoresLock),
-		op(kindEnrollCertificates, "EnrollCertificates", instanceState.enrollCertificates).
+		op("EnrollCertificates", instanceState.enrollCertificates).
 			guards(commandSet16, keepsCopies, obeysLock),
-		op(kindSaveFirmwareState, "SaveFirmwareState", instanceState.saveFirmwareState).
+		op("SaveFirmwareState", instanceState.saveFirmwareState).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(kindRecordAction, "RecordAction", instanceState.recordAction).
+		op("RecordAction", instanceState.recordAction).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(kindPlaceReplica, "PlaceReplica", instanceState.placeReplica).
+		op("PlaceReplica", instanceState.placeReplica).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(kindReportReplicaBuild, "ReportReplicaBuild", instanceState.reportReplicaBuild).
+		op("ReportReplicaBuild", instanceState.reportReplicaBuild).
 			guards(commandSet16, keepsCopies, ignoresLock),
-		op(kindReportReplica, "ReportReplica", instanceState.reportReplica).
+		op("ReportReplica", instanceState.reportReplica).
 			guards(ungated, reportedByHost, ignoresLock),
-		op(kindPlaceThird, "PlaceThird", instanceState.placeThird).
+		op("PlaceThird", instanceState.placeThird).
 			guards(commandSet16, outdatesReplica, ignoresLock),
-		op(kindReportThird, "ReportThird", instanceState.reportThird).
+		op("ReportThird", instanceState.reportThird).
 			guards(commandSet16, keepsCopies, ignoresLock),
-		op(kindPromoteThird, "PromoteThird", instanceState.applyPromoteThird).
+		op("PromoteThird", instanceState.applyPromoteThird).
 			guards(commandSet16, skipsCopyCheck("the instance keeps a current replica"), ignoresLock),
-		op(kindRetireReplica, "RetireReplica", nodeState.retireReplica).
+		op("RetireReplica", nodeState.retireReplica).
 			guards(ungated, outdatesReplica, ignoresLock),
-		op(kindReportDiskDamage, "ReportDiskDamage", instanceState.reportDiskDamage).
+		op("ReportDiskDamage", instanceState.reportDiskDamage).
 			guards(commandSet16, skipsCopyCheck("a replica that it outdates becomes a kept copy"), ignoresLock),
-		op(kindFailOverInstance, "FailOverInstance", transactional(instanceState.failOverInstance)).
+		op("FailOverInstance", transactional(instanceState.failOverInstance)).
 			guards(commandSet16, skipsCopyCheck("the disks that it leaves become a kept copy"), ignoresLock),
-		op(kindReportGuestKilled, "ReportGuestKilled", instanceState.reportGuestKilled).
+		op("ReportGuestKilled", instanceState.reportGuestKilled).
 			guards(commandSet16, keepsCopies, ignoresLock),
-		op(kindRequestScrub, "RequestScrub", instanceState.requestScrub).
+		op("RequestScrub", instanceState.requestScrub).
 			guards(commandSet16, keepsCopies, ignoresLock),
-		op(kindReportScrub, "ReportScrub", instanceState.reportScrub).
+		op("ReportScrub", instanceState.reportScrub).
 			guards(commandSet16, skipsCopyCheck("the server's host sends it, and has just read its disks"), ignoresLock),
-		op(kindDiscardCopy, "DiscardCopy", instanceState.discardCopy).
+		op("DiscardCopy", instanceState.discardCopy).
 			guards(commandSet16, skipsCopyCheck("an operator names the copy, or the server's host sends it"), ignoresLock),
-		op(kindRecoverInstance, "RecoverInstance", instanceState.recoverInstance).
+		op("RecoverInstance", instanceState.recoverInstance).
 			guards(commandSet16, skipsCopyCheck("the copies that are not chosen are kept"), ignoresLock),
-		op(kindFinishRecovery, "FinishRecovery", instanceState.finishRecovery).
+		op("FinishRecovery", instanceState.finishRecovery).
 			guards(commandSet16, keepsCopies, ignoresLock),
 	}
 }

@@ -6,11 +6,6 @@ import (
 	"strings"
 )
 
-const (
-	kindRequestScrub Kind = 780
-	kindReportScrub  Kind = 781
-)
-
 // RequestScrub has an instance's node scrub it before all others. A scrub that is under way continues.
 type RequestScrub struct {
 	ID InstanceID `json:"id"`
@@ -26,10 +21,10 @@ type ReportScrub struct {
 }
 
 // Kind implements Op.
-func (*RequestScrub) Kind() Kind { return kindRequestScrub }
+func (*RequestScrub) Kind() Kind { return 780 }
 
 // Kind implements Op.
-func (*ReportScrub) Kind() Kind { return kindReportScrub }
+func (*ReportScrub) Kind() Kind { return 781 }
 
 // scrubbed returns a clone of an instance whose Copies.Scrub may be written to.
 func (s instanceState) scrubbed(id InstanceID) (*Instance, *Error) {

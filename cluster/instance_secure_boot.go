@@ -6,11 +6,8 @@ type EnrollCertificates struct {
 	ID InstanceID `json:"id"`
 }
 
-// kindEnrollCertificates is the kind of EnrollCertificates.
-const kindEnrollCertificates Kind = 740
-
 // Kind implements Op.
-func (*EnrollCertificates) Kind() Kind { return kindEnrollCertificates }
+func (*EnrollCertificates) Kind() Kind { return 740 }
 
 func (o *EnrollCertificates) servers(*View) []InstanceID { return []InstanceID{o.ID} }
 

@@ -8,13 +8,6 @@ import (
 	"github.com/tidwall/btree"
 )
 
-const (
-	kindDropSetAsideCopy     Kind = 930
-	kindRecoverVolume        Kind = 931
-	kindFinishVolumeRecovery Kind = 932
-	kindReportLostCopy       Kind = 933
-)
-
 // SetAsideFor is how long a node keeps a SetAsideCopy while it has the space.
 const SetAsideFor = 24 * time.Hour
 
@@ -61,7 +54,7 @@ type DropSetAsideCopy struct {
 }
 
 // Kind implements Op.
-func (*DropSetAsideCopy) Kind() Kind { return kindDropSetAsideCopy }
+func (*DropSetAsideCopy) Kind() Kind { return 930 }
 
 type setAsideTables struct {
 	setAside   btree.Map[string, *SetAsideCopy] // by node and ID
@@ -70,13 +63,13 @@ type setAsideTables struct {
 
 func (setAsideTables) commands() []commandDef {
 	return []commandDef{
-		op(kindDropSetAsideCopy, "DropSetAsideCopy", instanceState.applyDropSetAsideCopy).
+		op("DropSetAsideCopy", instanceState.applyDropSetAsideCopy).
 			guards(commandSet17, keepsCopies, noServer),
-		op(kindRecoverVolume, "RecoverVolume", volumeState.recoverVolume).
+		op("RecoverVolume", volumeState.recoverVolume).
 			guards(commandSet17, skipsCopyCheck("the file that it replaces is set aside"), ignoresLock),
-		op(kindFinishVolumeRecovery, "FinishVolumeRecovery", volumeState.finishVolumeRecovery).
+		op("FinishVolumeRecovery", volumeState.finishVolumeRecovery).
 			guards(commandSet17, skipsCopyCheck("the file that it replaces is set aside"), ignoresLock),
-		op(kindReportLostCopy, "ReportLostCopy", volumeState.reportLostCopy).
+		op("ReportLostCopy", volumeState.reportLostCopy).
 			guards(commandSet17, reportedByHost, ignoresLock),
 	}
 }

@@ -96,7 +96,7 @@ type DeclineStop struct {
 }
 
 // Kind implements Op.
-func (*DeclineStop) Kind() Kind { return kindDeclineStop }
+func (*DeclineStop) Kind() Kind { return 623 }
 
 func (s instanceState) declineStop(o *DeclineStop) ([]string, *Error) {
 	const why = "The guest did not shut down in time, and was left running because " + KeyOnShutdownTimeout + " is fail."

@@ -14,11 +14,8 @@ type RecordSlots struct {
 	Slots string     `json:"slots"`
 }
 
-// kindRecordSlots is the kind of RecordSlots.
-const kindRecordSlots Kind = 730
-
 // Kind implements Op.
-func (*RecordSlots) Kind() Kind { return kindRecordSlots }
+func (*RecordSlots) Kind() Kind { return 730 }
 
 // maxSlotRecord has room for a guest whose buses are all full.
 const maxSlotRecord = 32 << 10

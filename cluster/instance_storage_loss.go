@@ -1,11 +1,5 @@
 package cluster
 
-// The kinds of the commands for a node's loss of its storage.
-const (
-	kindFailOverInstance  Kind = 610
-	kindReportGuestKilled Kind = 611
-)
-
 // FailOverInstance moves an HA-protected instance from a living node that has lost its shared storage
 // to a node that reaches it. The guest starts there only after the old node has killed it. Unless
 // the new node takes the instance, nothing changes, so no guest is stopped without a place to go.
@@ -17,7 +11,7 @@ type FailOverInstance struct {
 }
 
 // Kind implements Op.
-func (*FailOverInstance) Kind() Kind { return kindFailOverInstance }
+func (*FailOverInstance) Kind() Kind { return 610 }
 
 // LostStorage returns a backend that an instance's guest uses and its node does not reach, if the
 // instance may fail over for that reason.
@@ -82,7 +76,7 @@ type ReportGuestKilled struct {
 }
 
 // Kind implements Op.
-func (*ReportGuestKilled) Kind() Kind { return kindReportGuestKilled }
+func (*ReportGuestKilled) Kind() Kind { return 611 }
 
 // AwaitsKill reports whether the instance's failover waits for a node's ReportGuestKilled.
 func (i *Instance) AwaitsKill(node NodeID) bool {

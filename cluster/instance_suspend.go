@@ -10,7 +10,7 @@ type DeclineSuspend struct {
 	Reason     string     `json:"reason"`
 }
 
-func (*DeclineSuspend) Kind() Kind { return kindDeclineSuspend }
+func (*DeclineSuspend) Kind() Kind { return 267 }
 
 func (s instanceState) declineSuspend(o *DeclineSuspend) ([]string, *Error) {
 	old, ok := s.t.instances.Get(o.ID)

@@ -2,13 +2,6 @@ package cluster
 
 import "slices"
 
-// The kinds of the commands for third copies.
-const (
-	kindPlaceThird   Kind = 797
-	kindReportThird  Kind = 798
-	kindPromoteThird Kind = 799
-)
-
 // PlaceThird assigns a node to a new third copy of an instance whose replica is current, and drops the
 // previous one. It is refused with Stale if the instance or its copies have changed, and with NoRoom if
 // the node cannot take the copy.
@@ -50,13 +43,13 @@ type PromoteThird struct {
 }
 
 // Kind implements Op.
-func (*PlaceThird) Kind() Kind { return kindPlaceThird }
+func (*PlaceThird) Kind() Kind { return 797 }
 
 // Kind implements Op.
-func (*ReportThird) Kind() Kind { return kindReportThird }
+func (*ReportThird) Kind() Kind { return 798 }
 
 // Kind implements Op.
-func (*PromoteThird) Kind() Kind { return kindPromoteThird }
+func (*PromoteThird) Kind() Kind { return 799 }
 
 // withReplica returns a clone of the instance of a command about its third copy.
 func (s instanceState) withReplica(id InstanceID, epoch uint64, note string) (*Instance, *Error) {

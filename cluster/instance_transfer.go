@@ -5,9 +5,6 @@ import (
 	"slices"
 )
 
-// kindTransferInstance is the kind of TransferInstance.
-const kindTransferInstance Kind = 835
-
 // TransferInstance moves a server to another project, with its ports, floating IPs, volumes, snapshots,
 // backups and its own backup schedules. No data moves, and the guest keeps running. If anything
 // cannot follow, or the project could not create such a server, nothing changes. The server's key and
@@ -21,7 +18,7 @@ type TransferInstance struct {
 }
 
 // Kind implements Op.
-func (*TransferInstance) Kind() Kind { return kindTransferInstance }
+func (*TransferInstance) Kind() Kind { return 835 }
 
 func (o *TransferInstance) servers(*View) []InstanceID { return []InstanceID{o.ID} }
 

@@ -31,9 +31,9 @@ type addressGroupTables struct {
 
 func (addressGroupTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutAddressGroup, "PutAddressGroup", networkState.saveAddressGroup).
+		op("PutAddressGroup", networkState.saveAddressGroup).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteAddressGroup, "DeleteAddressGroup", networkState.deleteAddressGroup).
+		op("DeleteAddressGroup", networkState.deleteAddressGroup).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

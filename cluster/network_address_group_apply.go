@@ -19,15 +19,9 @@ type DeleteAddressGroup struct {
 	Revision uint64         `json:"revision,omitempty"` // Stale unless it is the group's; 0: any
 }
 
-// The kinds of the commands for address groups.
-const (
-	kindPutAddressGroup    Kind = 144
-	kindDeleteAddressGroup Kind = 145
-)
-
 // Kind implements Op.
-func (*PutAddressGroup) Kind() Kind    { return kindPutAddressGroup }
-func (*DeleteAddressGroup) Kind() Kind { return kindDeleteAddressGroup }
+func (*PutAddressGroup) Kind() Kind    { return 144 }
+func (*DeleteAddressGroup) Kind() Kind { return 145 }
 
 func (s networkState) saveAddressGroup(o *PutAddressGroup) ([]string, *Error) {
 	g := o.Group

@@ -44,11 +44,8 @@ type AdvanceTunnelEncryption struct {
 	Secret []byte `json:"secret"` // random; it is stored if the step makes a key
 }
 
-// kindAdvanceTunnelEncryption is the kind of AdvanceTunnelEncryption.
-const kindAdvanceTunnelEncryption Kind = 586
-
 // Kind implements Op.
-func (*AdvanceTunnelEncryption) Kind() Kind { return kindAdvanceTunnelEncryption }
+func (*AdvanceTunnelEncryption) Kind() Kind { return 586 }
 
 // tunnelEncryptionTables holds the tunnels' keys.
 type tunnelEncryptionTables struct {
@@ -57,7 +54,7 @@ type tunnelEncryptionTables struct {
 
 func (tunnelEncryptionTables) commands() []commandDef {
 	return []commandDef{
-		op(kindAdvanceTunnelEncryption, "AdvanceTunnelEncryption", networkState.advanceTunnelEncryption).
+		op("AdvanceTunnelEncryption", networkState.advanceTunnelEncryption).
 			guards(commandSet15, keepsCopies, noServer),
 	}
 }

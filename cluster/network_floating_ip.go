@@ -88,13 +88,13 @@ type floatingIPTables struct {
 
 func (floatingIPTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutFloatingIP, "PutFloatingIP", transactional(networkState.saveFloatingIP)).
+		op("PutFloatingIP", transactional(networkState.saveFloatingIP)).
 			guards(commandSet12, keepsCopies, ignoresLock),
-		op(kindDeleteFloatingIP, "DeleteFloatingIP", networkState.deleteFloatingIP).
+		op("DeleteFloatingIP", networkState.deleteFloatingIP).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(kindPutPortForwarding, "PutPortForwarding", networkState.savePortForwarding).
+		op("PutPortForwarding", networkState.savePortForwarding).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeletePortForwarding, "DeletePortForwarding", networkState.deletePortForwarding).
+		op("DeletePortForwarding", networkState.deletePortForwarding).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -63,11 +63,8 @@ type RevokeKeptGrants struct {
 	Kinds []GrantKind `json:"kinds"`
 }
 
-// kindRevokeKeptGrants is the Kind of RevokeKeptGrants.
-const kindRevokeKeptGrants Kind = 597
-
 // Kind implements Op.
-func (*RevokeKeptGrants) Kind() Kind { return kindRevokeKeptGrants }
+func (*RevokeKeptGrants) Kind() Kind { return 597 }
 
 // networkGrantTables holds network grants.
 type networkGrantTables struct {
@@ -76,7 +73,7 @@ type networkGrantTables struct {
 
 func (networkGrantTables) commands() []commandDef {
 	return []commandDef{
-		op(kindRevokeKeptGrants, "RevokeKeptGrants", networkState.revokeKeptGrants).
+		op("RevokeKeptGrants", networkState.revokeKeptGrants).
 			guards(commandSet19, keepsCopies, noServer),
 	}
 }

@@ -234,21 +234,6 @@ func appendParts[T any, P balancerPartOf[T]](all []*BalancerPart, parts []T) []*
 	return all
 }
 
-// The kinds of the commands for load balancers.
-const (
-	kindCreateLoadBalancer Kind = 340
-	kindChangeLoadBalancer Kind = 341
-	kindDeleteLoadBalancer Kind = 342
-	kindReportMemberHealth Kind = 343
-	kindPlaceLoadBalancers Kind = 344
-)
-
-// The kinds that need command set 15.
-const (
-	kindFailOverLoadBalancer Kind = 560
-	kindReportBalancerFault  Kind = 561
-)
-
 // loadBalancerTables holds load balancers.
 type loadBalancerTables struct {
 	loadBalancers     btree.Map[LoadBalancerID, *LoadBalancer]
@@ -260,19 +245,19 @@ type loadBalancerTables struct {
 
 func (loadBalancerTables) commands() []commandDef {
 	return []commandDef{
-		op(kindCreateLoadBalancer, "CreateLoadBalancer", transactional(networkState.createLoadBalancer)).
+		op("CreateLoadBalancer", transactional(networkState.createLoadBalancer)).
 			guards(commandSet12, keepsCopies, ignoresLock),
-		op(kindChangeLoadBalancer, "ChangeLoadBalancer", networkState.changeLoadBalancer).
+		op("ChangeLoadBalancer", networkState.changeLoadBalancer).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(kindDeleteLoadBalancer, "DeleteLoadBalancer", transactional(networkState.deleteLoadBalancer)).
+		op("DeleteLoadBalancer", transactional(networkState.deleteLoadBalancer)).
 			guards(ungated, keepsCopies, noServer),
-		op(kindReportMemberHealth, "ReportMemberHealth", networkState.reportMemberHealth).
+		op("ReportMemberHealth", networkState.reportMemberHealth).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPlaceLoadBalancers, "PlaceLoadBalancers", networkState.placeLoadBalancers).
+		op("PlaceLoadBalancers", networkState.placeLoadBalancers).
 			guards(ungated, keepsCopies, noServer),
-		op(kindFailOverLoadBalancer, "FailOverLoadBalancer", networkState.failOverLoadBalancer).
+		op("FailOverLoadBalancer", networkState.failOverLoadBalancer).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindReportBalancerFault, "ReportBalancerFault", networkState.reportBalancerFault).
+		op("ReportBalancerFault", networkState.reportBalancerFault).
 			guards(commandSet15, keepsCopies, noServer),
 	}
 }

@@ -43,10 +43,10 @@ type ReportMemberHealth struct {
 }
 
 // Kind implements Op.
-func (*CreateLoadBalancer) Kind() Kind { return kindCreateLoadBalancer }
-func (*ChangeLoadBalancer) Kind() Kind { return kindChangeLoadBalancer }
-func (*DeleteLoadBalancer) Kind() Kind { return kindDeleteLoadBalancer }
-func (*ReportMemberHealth) Kind() Kind { return kindReportMemberHealth }
+func (*CreateLoadBalancer) Kind() Kind { return 340 }
+func (*ChangeLoadBalancer) Kind() Kind { return 341 }
+func (*DeleteLoadBalancer) Kind() Kind { return 342 }
+func (*ReportMemberHealth) Kind() Kind { return 343 }
 
 func missingBalancer(id LoadBalancerID) *Error {
 	return Errorf(NotFound, "Load Balancer %.64s not found.", id)

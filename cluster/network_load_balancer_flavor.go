@@ -58,19 +58,11 @@ type DeleteBalancerFlavor struct {
 	ID string `json:"id"`
 }
 
-// The kinds of the commands for flavors and profiles.
-const (
-	kindPutBalancerProfile    Kind = 562
-	kindDeleteBalancerProfile Kind = 563
-	kindPutBalancerFlavor     Kind = 564
-	kindDeleteBalancerFlavor  Kind = 565
-)
-
 // Kind implements Op.
-func (*PutBalancerProfile) Kind() Kind    { return kindPutBalancerProfile }
-func (*DeleteBalancerProfile) Kind() Kind { return kindDeleteBalancerProfile }
-func (*PutBalancerFlavor) Kind() Kind     { return kindPutBalancerFlavor }
-func (*DeleteBalancerFlavor) Kind() Kind  { return kindDeleteBalancerFlavor }
+func (*PutBalancerProfile) Kind() Kind    { return 562 }
+func (*DeleteBalancerProfile) Kind() Kind { return 563 }
+func (*PutBalancerFlavor) Kind() Kind     { return 564 }
+func (*DeleteBalancerFlavor) Kind() Kind  { return 565 }
 
 // balancerFlavorTables holds the flavors and profiles of load balancers.
 type balancerFlavorTables struct {
@@ -80,13 +72,13 @@ type balancerFlavorTables struct {
 
 func (balancerFlavorTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutBalancerProfile, "PutBalancerProfile", networkState.saveBalancerProfile).
+		op("PutBalancerProfile", networkState.saveBalancerProfile).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindDeleteBalancerProfile, "DeleteBalancerProfile", networkState.deleteBalancerProfile).
+		op("DeleteBalancerProfile", networkState.deleteBalancerProfile).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindPutBalancerFlavor, "PutBalancerFlavor", networkState.saveBalancerFlavor).
+		op("PutBalancerFlavor", networkState.saveBalancerFlavor).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindDeleteBalancerFlavor, "DeleteBalancerFlavor", networkState.deleteBalancerFlavor).
+		op("DeleteBalancerFlavor", networkState.deleteBalancerFlavor).
 			guards(commandSet15, keepsCopies, noServer),
 	}
 }

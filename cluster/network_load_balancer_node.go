@@ -21,9 +21,9 @@ type ReportBalancerFault struct {
 }
 
 // Kind implements Op.
-func (*PlaceLoadBalancers) Kind() Kind   { return kindPlaceLoadBalancers }
-func (*FailOverLoadBalancer) Kind() Kind { return kindFailOverLoadBalancer }
-func (*ReportBalancerFault) Kind() Kind  { return kindReportBalancerFault }
+func (*PlaceLoadBalancers) Kind() Kind   { return 344 }
+func (*FailOverLoadBalancer) Kind() Kind { return 560 }
+func (*ReportBalancerFault) Kind() Kind  { return 561 }
 
 // BalancerNode returns the node on which a load balancer should run. That is its present one unless
 // it is unsuitable or draining, because a move ends all connections. If there is no better node,

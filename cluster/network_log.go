@@ -41,15 +41,9 @@ type DeleteNetworkLog struct {
 	Revision uint64       `json:"revision,omitempty"` // Stale unless it is the log's; 0: any
 }
 
-// The kinds of the commands for network logs.
-const (
-	kindPutNetworkLog    Kind = 584
-	kindDeleteNetworkLog Kind = 585
-)
-
 // Kind implements Op.
-func (*PutNetworkLog) Kind() Kind    { return kindPutNetworkLog }
-func (*DeleteNetworkLog) Kind() Kind { return kindDeleteNetworkLog }
+func (*PutNetworkLog) Kind() Kind    { return 584 }
+func (*DeleteNetworkLog) Kind() Kind { return 585 }
 
 // networkLogTables holds network logs.
 type networkLogTables struct {
@@ -58,9 +52,9 @@ type networkLogTables struct {
 
 func (networkLogTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutNetworkLog, "PutNetworkLog", networkState.saveNetworkLog).
+		op("PutNetworkLog", networkState.saveNetworkLog).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindDeleteNetworkLog, "DeleteNetworkLog", networkState.deleteNetworkLog).
+		op("DeleteNetworkLog", networkState.deleteNetworkLog).
 			guards(commandSet15, keepsCopies, noServer),
 	}
 }

@@ -49,9 +49,9 @@ type DeletePort struct {
 }
 
 // Kind implements Op.
-func (*PutNetwork) Kind() Kind    { return kindPutNetwork }
-func (*DeleteNetwork) Kind() Kind { return kindDeleteNetwork }
-func (*PutSubnet) Kind() Kind     { return kindPutSubnet }
-func (*DeleteSubnet) Kind() Kind  { return kindDeleteSubnet }
-func (*PutPort) Kind() Kind       { return kindPutPort }
-func (*DeletePort) Kind() Kind    { return KindDeletePort }
+func (*PutNetwork) Kind() Kind    { return 27 }
+func (*DeleteNetwork) Kind() Kind { return 28 }
+func (*PutSubnet) Kind() Kind     { return 29 }
+func (*DeleteSubnet) Kind() Kind  { return 30 }
+func (*PutPort) Kind() Kind       { return 31 }
+func (*DeletePort) Kind() Kind    { return 32 }

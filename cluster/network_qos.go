@@ -64,15 +64,9 @@ type DeleteQoSPolicy struct {
 	Revision uint64      `json:"revision,omitempty"` // Stale unless it is the policy's; 0: any
 }
 
-// The kinds of the commands for QoS policies.
-const (
-	kindPutQoSPolicy    Kind = 580
-	kindDeleteQoSPolicy Kind = 581
-)
-
 // Kind implements Op.
-func (*PutQoSPolicy) Kind() Kind    { return kindPutQoSPolicy }
-func (*DeleteQoSPolicy) Kind() Kind { return kindDeleteQoSPolicy }
+func (*PutQoSPolicy) Kind() Kind    { return 580 }
+func (*DeleteQoSPolicy) Kind() Kind { return 581 }
 
 // qosPolicyTables holds QoS policies.
 type qosPolicyTables struct {
@@ -81,9 +75,9 @@ type qosPolicyTables struct {
 
 func (qosPolicyTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutQoSPolicy, "PutQoSPolicy", networkState.saveQoSPolicy).
+		op("PutQoSPolicy", networkState.saveQoSPolicy).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindDeleteQoSPolicy, "DeleteQoSPolicy", networkState.deleteQoSPolicy).
+		op("DeleteQoSPolicy", networkState.deleteQoSPolicy).
 			guards(commandSet15, keepsCopies, noServer),
 	}
 }

@@ -56,15 +56,9 @@ type DeleteRBACPolicy struct {
 	ID RBACPolicyID `json:"id"`
 }
 
-// The kinds of the commands for RBAC policies.
-const (
-	kindPutRBACPolicy    Kind = 146
-	kindDeleteRBACPolicy Kind = 147
-)
-
 // Kind implements Op.
-func (*PutRBACPolicy) Kind() Kind    { return kindPutRBACPolicy }
-func (*DeleteRBACPolicy) Kind() Kind { return kindDeleteRBACPolicy }
+func (*PutRBACPolicy) Kind() Kind    { return 146 }
+func (*DeleteRBACPolicy) Kind() Kind { return 147 }
 
 // rbacTables holds RBAC policies.
 type rbacTables struct {
@@ -74,9 +68,9 @@ type rbacTables struct {
 
 func (rbacTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutRBACPolicy, "PutRBACPolicy", networkState.saveRBACPolicy).
+		op("PutRBACPolicy", networkState.saveRBACPolicy).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteRBACPolicy, "DeleteRBACPolicy", networkState.deleteRBACPolicy).
+		op("DeleteRBACPolicy", networkState.deleteRBACPolicy).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -24,7 +24,7 @@ type DeleteAtRevision struct {
 }
 
 // Kind implements Op.
-func (*DeleteAtRevision) Kind() Kind { return kindDeleteAtRevision }
+func (*DeleteAtRevision) Kind() Kind { return 275 }
 
 func (s networkState) deleteAtRevision(o *DeleteAtRevision) ([]string, *Error) {
 	stale := Errorf(Stale, "The %s %s was changed in the meantime", o.Resource, o.ID)

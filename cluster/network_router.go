@@ -74,17 +74,17 @@ type routerTables struct {
 
 func (routerTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutRouter, "PutRouter", transactional(networkState.saveRouter)).
+		op("PutRouter", transactional(networkState.saveRouter)).
 			guards(commandSet12, keepsCopies, noServer),
-		op(kindDeleteRouter, "DeleteRouter", networkState.deleteRouter).
+		op("DeleteRouter", networkState.deleteRouter).
 			guards(ungated, keepsCopies, noServer),
-		op(kindAddRouterInterface, "AddRouterInterface", transactional(networkState.addRouterInterface)).
+		op("AddRouterInterface", transactional(networkState.addRouterInterface)).
 			guards(ungated, keepsCopies, noServer),
-		op(kindRemoveRouterInterface, "RemoveRouterInterface", transactional(networkState.removeRouterInterface)).
+		op("RemoveRouterInterface", transactional(networkState.removeRouterInterface)).
 			guards(ungated, keepsCopies, noServer),
-		op(kindChangeRoutes, "ChangeRoutes", networkState.changeRoutes).
+		op("ChangeRoutes", networkState.changeRoutes).
 			guards(ungated, keepsCopies, noServer),
-		op(kindMoveRouters, "MoveRouters", networkState.moveRouters).
+		op("MoveRouters", networkState.moveRouters).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -18,7 +18,7 @@ type RouterMove struct {
 }
 
 // Kind implements Op.
-func (*MoveRouters) Kind() Kind { return kindMoveRouters }
+func (*MoveRouters) Kind() Kind { return 325 }
 
 // Networks returns the router's external network and the networks of its interfaces.
 func (r *Router) Networks() []NetworkID {

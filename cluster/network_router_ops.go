@@ -1,19 +1,5 @@
 package cluster
 
-// The kinds of the commands for routers and floating IPs.
-const (
-	kindPutRouter             Kind = 320
-	kindDeleteRouter          Kind = 321
-	kindAddRouterInterface    Kind = 322
-	kindRemoveRouterInterface Kind = 323
-	kindChangeRoutes          Kind = 324
-	kindMoveRouters           Kind = 325
-	kindPutFloatingIP         Kind = 326
-	kindDeleteFloatingIP      Kind = 327
-	kindPutPortForwarding     Kind = 328
-	kindDeletePortForwarding  Kind = 329
-)
-
 // The limits of one router and of one floating IP.
 const (
 	maxRouterInterfaces = 100
@@ -109,12 +95,12 @@ type DeletePortForwarding struct {
 }
 
 // Kind implements Op.
-func (*PutRouter) Kind() Kind             { return kindPutRouter }
-func (*DeleteRouter) Kind() Kind          { return kindDeleteRouter }
-func (*AddRouterInterface) Kind() Kind    { return kindAddRouterInterface }
-func (*RemoveRouterInterface) Kind() Kind { return kindRemoveRouterInterface }
-func (*ChangeRoutes) Kind() Kind          { return kindChangeRoutes }
-func (*PutFloatingIP) Kind() Kind         { return kindPutFloatingIP }
-func (*DeleteFloatingIP) Kind() Kind      { return kindDeleteFloatingIP }
-func (*PutPortForwarding) Kind() Kind     { return kindPutPortForwarding }
-func (*DeletePortForwarding) Kind() Kind  { return kindDeletePortForwarding }
+func (*PutRouter) Kind() Kind             { return 320 }
+func (*DeleteRouter) Kind() Kind          { return 321 }
+func (*AddRouterInterface) Kind() Kind    { return 322 }
+func (*RemoveRouterInterface) Kind() Kind { return 323 }
+func (*ChangeRoutes) Kind() Kind          { return 324 }
+func (*PutFloatingIP) Kind() Kind         { return 326 }
+func (*DeleteFloatingIP) Kind() Kind      { return 327 }
+func (*PutPortForwarding) Kind() Kind     { return 328 }
+func (*DeletePortForwarding) Kind() Kind  { return 329 }

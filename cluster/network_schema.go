@@ -2,18 +2,6 @@ package cluster
 
 import "github.com/tidwall/btree"
 
-// The kinds of the commands for networks, subnets and ports.
-const (
-	kindPutNetwork    Kind = 27
-	kindDeleteNetwork Kind = 28
-	kindPutSubnet     Kind = 29
-	kindDeleteSubnet  Kind = 30
-	kindPutPort       Kind = 31
-	KindDeletePort    Kind = 32
-
-	kindDeleteAtRevision Kind = 275
-)
-
 // networkTables holds networks, subnets and ports.
 type networkTables struct {
 	networks     btree.Map[NetworkID, *Network]
@@ -31,19 +19,19 @@ type networkTables struct {
 
 func (networkTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutNetwork, "PutNetwork", networkState.saveNetwork).
+		op("PutNetwork", networkState.saveNetwork).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteNetwork, "DeleteNetwork", networkState.deleteNetwork).
+		op("DeleteNetwork", networkState.deleteNetwork).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPutSubnet, "PutSubnet", networkState.saveSubnet).
+		op("PutSubnet", networkState.saveSubnet).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteSubnet, "DeleteSubnet", networkState.deleteSubnet).
+		op("DeleteSubnet", networkState.deleteSubnet).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPutPort, "PutPort", networkState.savePort).
+		op("PutPort", networkState.savePort).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(KindDeletePort, "DeletePort", networkState.deletePort).
+		op("DeletePort", networkState.deletePort).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(kindDeleteAtRevision, "DeleteAtRevision", networkState.deleteAtRevision).
+		op("DeleteAtRevision", networkState.deleteAtRevision).
 			guards(ungated, keepsCopies, ignoresLock),
 	}
 }

@@ -28,7 +28,7 @@ type DeleteSecurityGroupRule struct {
 }
 
 // Kind implements Op.
-func (*PutSecurityGroup) Kind() Kind        { return KindPutSecurityGroup }
-func (*DeleteSecurityGroup) Kind() Kind     { return kindDeleteSecurityGroup }
-func (*CreateSecurityGroupRule) Kind() Kind { return kindCreateSecurityGroupRule }
-func (*DeleteSecurityGroupRule) Kind() Kind { return kindDeleteSecurityGroupRule }
+func (*PutSecurityGroup) Kind() Kind        { return 140 }
+func (*DeleteSecurityGroup) Kind() Kind     { return 141 }
+func (*CreateSecurityGroupRule) Kind() Kind { return 142 }
+func (*DeleteSecurityGroupRule) Kind() Kind { return 143 }

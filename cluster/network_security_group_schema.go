@@ -2,14 +2,6 @@ package cluster
 
 import "github.com/tidwall/btree"
 
-// The kinds of the commands for security groups and their rules.
-const (
-	KindPutSecurityGroup        Kind = 140
-	kindDeleteSecurityGroup     Kind = 141
-	kindCreateSecurityGroupRule Kind = 142
-	kindDeleteSecurityGroupRule Kind = 143
-)
-
 // securityTables holds security groups and their rules.
 type securityTables struct {
 	securityGroups btree.Map[SecurityGroupID, *SecurityGroup]
@@ -23,13 +15,13 @@ type securityTables struct {
 
 func (securityTables) commands() []commandDef {
 	return []commandDef{
-		op(KindPutSecurityGroup, "PutSecurityGroup", networkState.saveSecurityGroup).
+		op("PutSecurityGroup", networkState.saveSecurityGroup).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteSecurityGroup, "DeleteSecurityGroup", networkState.deleteSecurityGroup).
+		op("DeleteSecurityGroup", networkState.deleteSecurityGroup).
 			guards(ungated, keepsCopies, noServer),
-		op(kindCreateSecurityGroupRule, "CreateSecurityGroupRule", networkState.createSecurityRule).
+		op("CreateSecurityGroupRule", networkState.createSecurityRule).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteSecurityGroupRule, "DeleteSecurityGroupRule", networkState.deleteSecurityRule).
+		op("DeleteSecurityGroupRule", networkState.deleteSecurityRule).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -79,19 +79,11 @@ type DeleteAddressScope struct {
 	ID AddressScopeID `json:"id"`
 }
 
-// The kinds of the commands for subnet pools and address scopes.
-const (
-	kindPutSubnetPool      Kind = 148
-	kindDeleteSubnetPool   Kind = 149
-	kindPutAddressScope    Kind = 150
-	kindDeleteAddressScope Kind = 151
-)
-
 // Kind implements Op.
-func (*PutSubnetPool) Kind() Kind      { return kindPutSubnetPool }
-func (*DeleteSubnetPool) Kind() Kind   { return kindDeleteSubnetPool }
-func (*PutAddressScope) Kind() Kind    { return kindPutAddressScope }
-func (*DeleteAddressScope) Kind() Kind { return kindDeleteAddressScope }
+func (*PutSubnetPool) Kind() Kind      { return 148 }
+func (*DeleteSubnetPool) Kind() Kind   { return 149 }
+func (*PutAddressScope) Kind() Kind    { return 150 }
+func (*DeleteAddressScope) Kind() Kind { return 151 }
 
 // subnetPoolTables holds subnet pools and address scopes.
 type subnetPoolTables struct {
@@ -102,13 +94,13 @@ type subnetPoolTables struct {
 
 func (subnetPoolTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutSubnetPool, "PutSubnetPool", networkState.saveSubnetPool).
+		op("PutSubnetPool", networkState.saveSubnetPool).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteSubnetPool, "DeleteSubnetPool", networkState.deleteSubnetPool).
+		op("DeleteSubnetPool", networkState.deleteSubnetPool).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPutAddressScope, "PutAddressScope", networkState.saveAddressScope).
+		op("PutAddressScope", networkState.saveAddressScope).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteAddressScope, "DeleteAddressScope", networkState.deleteAddressScope).
+		op("DeleteAddressScope", networkState.deleteAddressScope).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -10,12 +10,6 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// The kinds of the commands for automatically allocated topologies.
-const (
-	kindAllocateTopology Kind = 330
-	kindDeleteTopology   Kind = 331
-)
-
 // Topology is the private network and the router that were created for a project on demand. Both
 // are ordinary resources. The record lasts as long as the network.
 type Topology struct {
@@ -36,8 +30,8 @@ type DeleteTopology struct {
 }
 
 // Kind implements Op.
-func (*AllocateTopology) Kind() Kind { return kindAllocateTopology }
-func (*DeleteTopology) Kind() Kind   { return kindDeleteTopology }
+func (*AllocateTopology) Kind() Kind { return 330 }
+func (*DeleteTopology) Kind() Kind   { return 331 }
 
 // topologyTables holds automatically allocated topologies.
 type topologyTables struct {
@@ -46,9 +40,9 @@ type topologyTables struct {
 
 func (topologyTables) commands() []commandDef {
 	return []commandDef{
-		op(kindAllocateTopology, "AllocateTopology", transactional(networkState.allocateTopology)).
+		op("AllocateTopology", transactional(networkState.allocateTopology)).
 			guards(commandSet12, keepsCopies, noServer),
-		op(kindDeleteTopology, "DeleteTopology", transactional(networkState.deleteTopology)).
+		op("DeleteTopology", transactional(networkState.deleteTopology)).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

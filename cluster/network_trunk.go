@@ -45,15 +45,9 @@ type DeleteTrunk struct {
 	Revision uint64  `json:"revision,omitempty"` // Stale unless it is the trunk's; 0: any
 }
 
-// The kinds of the commands for trunks.
-const (
-	kindPutTrunk    Kind = 582
-	kindDeleteTrunk Kind = 583
-)
-
 // Kind implements Op.
-func (*PutTrunk) Kind() Kind    { return kindPutTrunk }
-func (*DeleteTrunk) Kind() Kind { return kindDeleteTrunk }
+func (*PutTrunk) Kind() Kind    { return 582 }
+func (*DeleteTrunk) Kind() Kind { return 583 }
 
 // trunkTables holds trunks.
 type trunkTables struct {
@@ -63,9 +57,9 @@ type trunkTables struct {
 
 func (trunkTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutTrunk, "PutTrunk", networkState.saveTrunk).
+		op("PutTrunk", networkState.saveTrunk).
 			guards(commandSet15, keepsCopies, ignoresLock),
-		op(kindDeleteTrunk, "DeleteTrunk", networkState.deleteTrunk).
+		op("DeleteTrunk", networkState.deleteTrunk).
 			guards(commandSet15, keepsCopies, ignoresLock),
 	}
 }

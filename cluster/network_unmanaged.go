@@ -7,9 +7,6 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// kindReportAddresses is the kind of ReportAddresses.
-const kindReportAddresses Kind = 720
-
 // The limits of the observed addresses of a port, and of the ports in one report.
 const (
 	MaxObservedAddresses = 8
@@ -32,7 +29,7 @@ type ReportAddresses struct {
 }
 
 // Kind implements Op.
-func (*ReportAddresses) Kind() Kind { return kindReportAddresses }
+func (*ReportAddresses) Kind() Kind { return 720 }
 
 type observedPortTables struct {
 	observedPorts btree.Map[PortID, *ObservedPort]
@@ -40,7 +37,7 @@ type observedPortTables struct {
 
 func (observedPortTables) commands() []commandDef {
 	return []commandDef{
-		op(kindReportAddresses, "ReportAddresses", networkState.reportAddresses).
+		op("ReportAddresses", networkState.reportAddresses).
 			guards(commandSet16, keepsCopies, noServer),
 	}
 }

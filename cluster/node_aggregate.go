@@ -46,8 +46,8 @@ type DeleteAggregate struct {
 }
 
 // Kind implements Op.
-func (*PutAggregate) Kind() Kind    { return kindPutAggregate }
-func (*DeleteAggregate) Kind() Kind { return kindDeleteAggregate }
+func (*PutAggregate) Kind() Kind    { return 82 }
+func (*DeleteAggregate) Kind() Kind { return 83 }
 
 // Aggregate finds an aggregate by its number.
 func (v *View) Aggregate(number int64) (*Aggregate, bool) {

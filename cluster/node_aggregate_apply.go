@@ -10,12 +10,6 @@ import (
 // maxAggregates bounds the aggregates of a cluster: each change looks at what all of them say.
 const maxAggregates = 1024
 
-// The kinds of the commands for host aggregates.
-const (
-	kindPutAggregate    Kind = 82
-	kindDeleteAggregate Kind = 83
-)
-
 // aggregateTables holds host aggregates.
 type aggregateTables struct {
 	aggregates      btree.Map[string, *Aggregate] // number
@@ -25,9 +19,9 @@ type aggregateTables struct {
 
 func (aggregateTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutAggregate, "PutAggregate", nodeState.saveAggregate).
+		op("PutAggregate", nodeState.saveAggregate).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteAggregate, "DeleteAggregate", nodeState.deleteAggregate).
+		op("DeleteAggregate", nodeState.deleteAggregate).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

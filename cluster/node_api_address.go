@@ -2,12 +2,6 @@ package cluster
 
 import "net/netip"
 
-// The kinds of the commands for the virtual API address.
-const (
-	kindTakeAPIAddress    Kind = 360
-	kindReleaseAPIAddress Kind = 361
-)
-
 // APIHolder records which node holds the virtual API address, Settings.APIAddress. The holder may
 // answer for the address only while Previous is empty. Either ID may name a node that was removed.
 type APIHolder struct {
@@ -32,10 +26,10 @@ type ReleaseAPIAddress struct {
 }
 
 // Kind implements Op.
-func (*TakeAPIAddress) Kind() Kind { return kindTakeAPIAddress }
+func (*TakeAPIAddress) Kind() Kind { return 360 }
 
 // Kind implements Op.
-func (*ReleaseAPIAddress) Kind() Kind { return kindReleaseAPIAddress }
+func (*ReleaseAPIAddress) Kind() Kind { return 361 }
 
 // apiAddressTables holds the holder of the virtual API address.
 type apiAddressTables struct {
@@ -44,9 +38,9 @@ type apiAddressTables struct {
 
 func (apiAddressTables) commands() []commandDef {
 	return []commandDef{
-		op(kindTakeAPIAddress, "TakeAPIAddress", nodeState.takeAPIAddress).
+		op("TakeAPIAddress", nodeState.takeAPIAddress).
 			guards(ungated, keepsCopies, noServer),
-		op(kindReleaseAPIAddress, "ReleaseAPIAddress", nodeState.releaseAPIAddress).
+		op("ReleaseAPIAddress", nodeState.releaseAPIAddress).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -2,12 +2,6 @@ package cluster
 
 import "github.com/tidwall/btree"
 
-// The kinds of the commands for the API's certificate.
-const (
-	kindPutAPICertificate    Kind = 362
-	kindDeleteAPICertificate Kind = 363
-)
-
 // maxAPICertificate limits the chain, and the key, in bytes.
 const maxAPICertificate = 64 << 10
 
@@ -33,8 +27,8 @@ type PutAPICertificate struct {
 type DeleteAPICertificate struct{}
 
 // Kind implements Op.
-func (*PutAPICertificate) Kind() Kind    { return kindPutAPICertificate }
-func (*DeleteAPICertificate) Kind() Kind { return kindDeleteAPICertificate }
+func (*PutAPICertificate) Kind() Kind    { return 362 }
+func (*DeleteAPICertificate) Kind() Kind { return 363 }
 
 type apiCertificateTables struct {
 	apiCertificates btree.Map[string, *APICertificate] // at most one, under the empty key
@@ -42,9 +36,9 @@ type apiCertificateTables struct {
 
 func (apiCertificateTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutAPICertificate, "PutAPICertificate", nodeState.saveAPICertificate).
+		op("PutAPICertificate", nodeState.saveAPICertificate).
 			guards(commandSet17, keepsCopies, noServer),
-		op(kindDeleteAPICertificate, "DeleteAPICertificate", nodeState.deleteAPICertificate).
+		op("DeleteAPICertificate", nodeState.deleteAPICertificate).
 			guards(commandSet17, keepsCopies, noServer),
 	}
 }

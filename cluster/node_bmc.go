@@ -7,15 +7,6 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// The kinds of the commands for BMCs.
-const (
-	kindPutBMC        Kind = 660
-	kindDeleteBMC     Kind = 661
-	kindReportBMC     Kind = 662
-	kindBeginBMCFence Kind = 663
-	kindEndBMCFence   Kind = 664
-)
-
 // BMC is the baseboard management controller of a node's host, which reads and switches its power.
 type BMC struct {
 	Node     NodeID `json:"node"`
@@ -82,9 +73,9 @@ type ReportBMC struct {
 }
 
 // Kind implements Op.
-func (*PutBMC) Kind() Kind    { return kindPutBMC }
-func (*DeleteBMC) Kind() Kind { return kindDeleteBMC }
-func (*ReportBMC) Kind() Kind { return kindReportBMC }
+func (*PutBMC) Kind() Kind    { return 660 }
+func (*DeleteBMC) Kind() Kind { return 661 }
+func (*ReportBMC) Kind() Kind { return 662 }
 
 type bmcTables struct {
 	bmcs btree.Map[NodeID, *BMC]
@@ -92,15 +83,15 @@ type bmcTables struct {
 
 func (bmcTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutBMC, "PutBMC", nodeState.saveBMC).
+		op("PutBMC", nodeState.saveBMC).
 			guards(commandSet16, keepsCopies, noServer),
-		op(kindDeleteBMC, "DeleteBMC", nodeState.deleteBMC).
+		op("DeleteBMC", nodeState.deleteBMC).
 			guards(commandSet16, keepsCopies, noServer),
-		op(kindReportBMC, "ReportBMC", nodeState.reportBMC).
+		op("ReportBMC", nodeState.reportBMC).
 			guards(commandSet16, keepsCopies, noServer),
-		op(kindBeginBMCFence, "BeginBMCFence", nodeState.beginBMCFence).
+		op("BeginBMCFence", nodeState.beginBMCFence).
 			guards(commandSet16, keepsCopies, noServer),
-		op(kindEndBMCFence, "EndBMCFence", nodeState.endBMCFence).
+		op("EndBMCFence", nodeState.endBMCFence).
 			guards(commandSet16, keepsCopies, noServer),
 	}
 }

@@ -29,8 +29,8 @@ type EndBMCFence struct {
 }
 
 // Kind implements Op.
-func (*BeginBMCFence) Kind() Kind { return kindBeginBMCFence }
-func (*EndBMCFence) Kind() Kind   { return kindEndBMCFence }
+func (*BeginBMCFence) Kind() Kind { return 663 }
+func (*EndBMCFence) Kind() Kind   { return 664 }
 
 // DeadForGood reports whether the node is Dead by an operator's decision. A host that only its BMC
 // found off may be back soon, so its copies of disks are worth waiting for.

@@ -6,8 +6,6 @@ import (
 	"time"
 )
 
-const kindEndColdStartWait Kind = 633
-
 // The values of Settings.ColdStartWait.
 const (
 	DefaultColdStartWait               = 5 * time.Minute
@@ -32,7 +30,7 @@ type EndColdStartWait struct {
 }
 
 // Kind implements Op.
-func (*EndColdStartWait) Kind() Kind { return kindEndColdStartWait }
+func (*EndColdStartWait) Kind() Kind { return 633 }
 
 // ColdStartLimit returns how long the cluster waits for its nodes after a cold start. It may be 0.
 func (s Settings) ColdStartLimit() time.Duration {

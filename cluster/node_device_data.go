@@ -4,9 +4,6 @@ import "slices"
 
 // This file keeps a storage device that was passed through to one project from going to another with its data.
 
-// kindReleaseDevices is the kind of ReleaseDevices.
-const kindReleaseDevices Kind = 542
-
 // DeviceData says that a storage device of a node may hold the data of a project, which may since have been deleted.
 // It outlasts the device's offer.
 type DeviceData struct {
@@ -21,7 +18,7 @@ type ReleaseDevices struct {
 }
 
 // Kind implements Op.
-func (*ReleaseDevices) Kind() Kind { return kindReleaseDevices }
+func (*ReleaseDevices) Kind() Kind { return 542 }
 
 // isOn reports whether a guest that gets the device can read the data.
 func (data DeviceData) isOn(d *HostDevice) bool {

@@ -8,12 +8,6 @@ import (
 	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
-// The kinds of the commands for host devices.
-const (
-	kindOfferDevices    Kind = 540
-	kindWithdrawDevices Kind = 541
-)
-
 // AliasVGPU is the alias that the extra spec resources:VGPU asks for.
 const AliasVGPU = "VGPU"
 
@@ -54,8 +48,8 @@ type WithdrawDevices struct {
 }
 
 // Kind implements Op.
-func (*OfferDevices) Kind() Kind    { return kindOfferDevices }
-func (*WithdrawDevices) Kind() Kind { return kindWithdrawDevices }
+func (*OfferDevices) Kind() Kind    { return 540 }
+func (*WithdrawDevices) Kind() Kind { return 541 }
 
 var aliasSyntax = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9_-]{0,47}$`)
 

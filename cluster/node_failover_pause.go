@@ -2,13 +2,6 @@ package cluster
 
 import "slices"
 
-// The kinds of the commands that pause failover.
-const (
-	kindPauseFailover        Kind = 630
-	kindResumeFailover       Kind = 631
-	kindConfirmFailoverPause Kind = 632
-)
-
 // FailoverPause records that automatic failover is off for planned work.
 type FailoverPause struct {
 	Index   uint64   `json:"index"` // of the entry that began it
@@ -34,20 +27,20 @@ type ConfirmFailoverPause struct {
 }
 
 // Kind implements Op.
-func (*PauseFailover) Kind() Kind        { return kindPauseFailover }
-func (*ResumeFailover) Kind() Kind       { return kindResumeFailover }
-func (*ConfirmFailoverPause) Kind() Kind { return kindConfirmFailoverPause }
+func (*PauseFailover) Kind() Kind        { return 630 }
+func (*ResumeFailover) Kind() Kind       { return 631 }
+func (*ConfirmFailoverPause) Kind() Kind { return 632 }
 
 // failoverHoldCommands declares the commands for pauses and cold starts, whose records are in meta.
 func failoverHoldCommands() []commandDef {
 	return []commandDef{
-		op(kindPauseFailover, "PauseFailover", nodeState.pauseFailover).
+		op("PauseFailover", nodeState.pauseFailover).
 			guards(commandSet16, keepsCopies, noServer),
-		op(kindResumeFailover, "ResumeFailover", nodeState.resumeFailover).
+		op("ResumeFailover", nodeState.resumeFailover).
 			guards(commandSet16, keepsCopies, noServer),
-		op(kindConfirmFailoverPause, "ConfirmFailoverPause", nodeState.confirmFailoverPause).
+		op("ConfirmFailoverPause", nodeState.confirmFailoverPause).
 			guards(commandSet16, keepsCopies, noServer),
-		op(kindEndColdStartWait, "EndColdStartWait", nodeState.endColdStartWait).
+		op("EndColdStartWait", nodeState.endColdStartWait).
 			guards(commandSet16, keepsCopies, noServer),
 	}
 }

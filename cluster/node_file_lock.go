@@ -1,7 +1,5 @@
 package cluster
 
-const kindLockFile Kind = 169
-
 // FileLock lets one request at a time apply a cluster file. It has no deadline, because clocks can be
 // wrong: its holder keeps renewing it, and another request takes it when Revision has stopped changing.
 type FileLock struct {
@@ -18,7 +16,7 @@ type LockFile struct {
 }
 
 // Kind implements Op.
-func (*LockFile) Kind() Kind { return kindLockFile }
+func (*LockFile) Kind() Kind { return 169 }
 
 // FileLock returns the lock for applying cluster files.
 func (v *View) FileLock() FileLock { return tablesOf(v).meta.FileLock }

@@ -7,12 +7,6 @@ import (
 	"time"
 )
 
-// The kinds of the commands about frozen guests.
-const (
-	kindFailOverFrozen Kind = 600
-	kindKeepInstances  Kind = 601
-)
-
 const (
 	// NewClusterFreeze is the Lease.Freeze with which a cluster is created.
 	NewClusterFreeze = 5 * time.Second
@@ -110,10 +104,10 @@ type KeepInstances struct {
 }
 
 // Kind implements Op.
-func (*FailOverFrozen) Kind() Kind { return kindFailOverFrozen }
+func (*FailOverFrozen) Kind() Kind { return 600 }
 
 // Kind implements Op.
-func (*KeepInstances) Kind() Kind { return kindKeepInstances }
+func (*KeepInstances) Kind() Kind { return 601 }
 
 func (s nodeState) failOverFrozen(o *FailOverFrozen) ([]string, *Error) {
 	if err := checkID("Term", o.Term); err != nil {

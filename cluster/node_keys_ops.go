@@ -31,6 +31,6 @@ type AdvanceRotation struct {
 }
 
 // Kind implements Op.
-func (*BeginRotation) Kind() Kind   { return kindBeginRotation }
-func (*ConfirmKeys) Kind() Kind     { return kindConfirmKeys }
-func (*AdvanceRotation) Kind() Kind { return kindAdvanceRotation }
+func (*BeginRotation) Kind() Kind   { return 190 }
+func (*ConfirmKeys) Kind() Kind     { return 191 }
+func (*AdvanceRotation) Kind() Kind { return 192 }

@@ -65,10 +65,10 @@ type Protection struct {
 }
 
 // Kind implements Op.
-func (*BeginTerm) Kind() Kind   { return kindBeginTerm }
-func (*LoseNode) Kind() Kind    { return kindLoseNode }
-func (*ReturnNode) Kind() Kind  { return kindReturnNode }
-func (*PutSettings) Kind() Kind { return kindPutSettings }
+func (*BeginTerm) Kind() Kind   { return 160 }
+func (*LoseNode) Kind() Kind    { return 161 }
+func (*ReturnNode) Kind() Kind  { return 162 }
+func (*PutSettings) Kind() Kind { return 163 }
 
 // Kind implements Op.
-func (*ProtectInstances) Kind() Kind { return kindProtectInstances }
+func (*ProtectInstances) Kind() Kind { return 164 }

@@ -8,9 +8,6 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// kindReportLinks is the kind of ReportLinks.
-const kindReportLinks Kind = 640
-
 // MaxUnreachedNodes is how many nodes a LinkStatus can name.
 const MaxUnreachedNodes = 8
 
@@ -35,7 +32,7 @@ type ReportLinks struct {
 }
 
 // Kind implements Op.
-func (*ReportLinks) Kind() Kind { return kindReportLinks }
+func (*ReportLinks) Kind() Kind { return 640 }
 
 type nodeLinkTables struct {
 	nodeLinks btree.Map[NodeID, *NodeLinks]
@@ -43,7 +40,7 @@ type nodeLinkTables struct {
 
 func (nodeLinkTables) commands() []commandDef {
 	return []commandDef{
-		op(kindReportLinks, "ReportLinks", nodeState.reportLinks).
+		op("ReportLinks", nodeState.reportLinks).
 			guards(commandSet16, keepsCopies, noServer),
 	}
 }

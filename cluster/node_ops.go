@@ -90,11 +90,11 @@ type RemoveNode struct {
 }
 
 // Kind implements Op.
-func (*InitCluster) Kind() Kind     { return kindInitCluster }
-func (*PutAuthority) Kind() Kind    { return kindPutAuthority }
-func (*PutJoinToken) Kind() Kind    { return kindPutJoinToken }
-func (*DeleteJoinToken) Kind() Kind { return kindDeleteJoinToken }
-func (*EnrolNode) Kind() Kind       { return kindEnrolNode }
-func (*UpdateNode) Kind() Kind      { return kindUpdateNode }
-func (*SetNodeService) Kind() Kind  { return kindSetNodeService }
-func (*RemoveNode) Kind() Kind      { return kindRemoveNode }
+func (*InitCluster) Kind() Kind     { return 1 }
+func (*PutAuthority) Kind() Kind    { return 2 }
+func (*PutJoinToken) Kind() Kind    { return 3 }
+func (*DeleteJoinToken) Kind() Kind { return 4 }
+func (*EnrolNode) Kind() Kind       { return 5 }
+func (*UpdateNode) Kind() Kind      { return 6 }
+func (*SetNodeService) Kind() Kind  { return 7 }
+func (*RemoveNode) Kind() Kind      { return 8 }

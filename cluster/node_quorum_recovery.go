@@ -39,4 +39,4 @@ type Recovery struct {
 func (v *View) Recovered() *Recovery { return tablesOf(v).meta.Recovered }
 
 // Kind implements Op.
-func (*RecoverCluster) Kind() Kind { return kindRecoverCluster }
+func (*RecoverCluster) Kind() Kind { return 182 }

@@ -2,12 +2,6 @@ package cluster
 
 import "time"
 
-// The kinds of the commands for rebalancing.
-const (
-	kindControlRebalancing Kind = 545
-	kindRebalance          Kind = 546
-)
-
 // The values of Settings.Rebalance, besides "" for off.
 const (
 	RebalanceSuggest = "suggest"
@@ -55,8 +49,8 @@ type Rebalance struct {
 }
 
 // Kind implements Op.
-func (*ControlRebalancing) Kind() Kind { return kindControlRebalancing }
-func (*Rebalance) Kind() Kind          { return kindRebalance }
+func (*ControlRebalancing) Kind() Kind { return 545 }
+func (*Rebalance) Kind() Kind          { return 546 }
 
 // Rebalancing reports whether a run that an operator has started is in progress.
 func (v *View) Rebalancing() bool { return tablesOf(v).meta.Rebalancing }

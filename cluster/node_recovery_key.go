@@ -6,8 +6,6 @@ import (
 	"github.com/tidwall/btree"
 )
 
-const kindPutRecoveryKey Kind = 1000
-
 // RecoveryKey unlocks a host's encrypted disks without its TPM. It outlasts the node's removal, because those
 // disks may have the last copy of some data.
 type RecoveryKey struct {
@@ -23,7 +21,7 @@ type PutRecoveryKey struct {
 }
 
 // Kind implements Op.
-func (*PutRecoveryKey) Kind() Kind { return kindPutRecoveryKey }
+func (*PutRecoveryKey) Kind() Kind { return 1000 }
 
 type recoveryKeyTables struct {
 	recoveryKeys btree.Map[NodeID, *RecoveryKey]
@@ -31,7 +29,7 @@ type recoveryKeyTables struct {
 
 func (recoveryKeyTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutRecoveryKey, "PutRecoveryKey", nodeState.saveRecoveryKey).
+		op("PutRecoveryKey", nodeState.saveRecoveryKey).
 			guards(commandSet18, keepsCopies, noServer),
 	}
 }

@@ -15,7 +15,7 @@ type RelocateNode struct {
 }
 
 // Kind implements Op.
-func (*RelocateNode) Kind() Kind { return kindRelocateNode }
+func (*RelocateNode) Kind() Kind { return 193 }
 
 func (s nodeState) relocateNode(o *RelocateNode) ([]string, *Error) {
 	old, ok := s.t.nodes.Get(o.ID)

@@ -13,13 +13,6 @@ import (
 // the progress of each server. Each step changes the record and the server in one command, so any leader
 // can continue, and none repeats a step.
 
-// The kinds of the commands that replace a host.
-const (
-	kindBeginReplacement   Kind = 970
-	kindAdvanceReplacement Kind = 971
-	kindEndReplacement     Kind = 972
-)
-
 const (
 	// replacementMemory is how long the record of a replacement that has ended is kept.
 	replacementMemory = 7 * 24 * time.Hour
@@ -84,9 +77,9 @@ type EndReplacement struct {
 }
 
 // Kind implements Op.
-func (*BeginReplacement) Kind() Kind   { return kindBeginReplacement }
-func (*AdvanceReplacement) Kind() Kind { return kindAdvanceReplacement }
-func (*EndReplacement) Kind() Kind     { return kindEndReplacement }
+func (*BeginReplacement) Kind() Kind   { return 970 }
+func (*AdvanceReplacement) Kind() Kind { return 971 }
+func (*EndReplacement) Kind() Kind     { return 972 }
 
 type replacementTables struct {
 	replacements btree.Map[NodeID, *NodeReplacement]
@@ -95,9 +88,9 @@ type replacementTables struct {
 func (replacementTables) commands() []commandDef {
 	dead := skipsCopyCheck("the host is confirmed dead, and the copies that a server leaves are pinned")
 	return []commandDef{
-		op(kindBeginReplacement, "BeginReplacement", nodeState.beginReplacement).guards(commandSet17, dead, noServer),
-		op(kindAdvanceReplacement, "AdvanceReplacement", nodeState.advanceReplacement).guards(commandSet17, dead, noServer),
-		op(kindEndReplacement, "EndReplacement", nodeState.endReplacement).guards(commandSet17, keepsCopies, noServer),
+		op("BeginReplacement", nodeState.beginReplacement).guards(commandSet17, dead, noServer),
+		op("AdvanceReplacement", nodeState.advanceReplacement).guards(commandSet17, dead, noServer),
+		op("EndReplacement", nodeState.endReplacement).guards(commandSet17, keepsCopies, noServer),
 	}
 }
 

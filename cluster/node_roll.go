@@ -5,12 +5,6 @@ import (
 	"time"
 )
 
-// The kinds of the commands of a roll.
-const (
-	kindControlRoll Kind = 200
-	kindAdvanceRoll Kind = 201
-)
-
 // NodeRoll is a node's part in a roll, which upgrades or reboots all nodes one at a time. Each node
 // that was a member at its start has one, until the next roll.
 type NodeRoll struct {
@@ -129,10 +123,10 @@ type AdvanceRoll struct {
 }
 
 // Kind implements Op.
-func (*ControlRoll) Kind() Kind { return kindControlRoll }
+func (*ControlRoll) Kind() Kind { return 200 }
 
 // Kind implements Op.
-func (*AdvanceRoll) Kind() Kind { return kindAdvanceRoll }
+func (*AdvanceRoll) Kind() Kind { return 201 }
 
 const maxRollTimeout = 24 * time.Hour
 

@@ -6,30 +6,6 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// The kinds of the commands for nodes, join tokens, leases, keys and cluster settings.
-const (
-	kindInitCluster      Kind = 1
-	kindPutAuthority     Kind = 2
-	kindPutJoinToken     Kind = 3
-	kindDeleteJoinToken  Kind = 4
-	kindEnrolNode        Kind = 5
-	kindUpdateNode       Kind = 6
-	kindSetNodeService   Kind = 7
-	kindRemoveNode       Kind = 8
-	kindBeginTerm        Kind = 160
-	kindLoseNode         Kind = 161
-	kindReturnNode       Kind = 162
-	kindPutSettings      Kind = 163
-	kindProtectInstances Kind = 164
-	kindRestoreCluster   Kind = 180
-	kindConfirmRestore   Kind = 181
-	kindRecoverCluster   Kind = 182
-	kindBeginRotation    Kind = 190
-	kindConfirmKeys      Kind = 191
-	kindAdvanceRotation  Kind = 192
-	kindRelocateNode     Kind = 193
-)
-
 // nodeTables holds nodes, join tokens, leases, keys and cluster settings.
 type nodeTables struct {
 	authority     *Authority
@@ -47,65 +23,65 @@ type nodeTables struct {
 
 func (nodeTables) commands() []commandDef {
 	return slices.Concat(failoverHoldCommands(), shutdownCommands(), []commandDef{
-		op(kindInitCluster, "InitCluster", nodeState.initCluster).
+		op("InitCluster", nodeState.initCluster).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(kindPutAuthority, "PutAuthority", nodeState.replaceAuthority).
+		op("PutAuthority", nodeState.replaceAuthority).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPutJoinToken, "PutJoinToken", nodeState.addJoinToken).
+		op("PutJoinToken", nodeState.addJoinToken).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteJoinToken, "DeleteJoinToken", nodeState.deleteJoinToken).
+		op("DeleteJoinToken", nodeState.deleteJoinToken).
 			guards(ungated, keepsCopies, noServer),
-		op(kindEnrolNode, "EnrolNode", nodeState.enrolNode).
+		op("EnrolNode", nodeState.enrolNode).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(kindUpdateNode, "UpdateNode", nodeState.updateNode).
+		op("UpdateNode", nodeState.updateNode).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(kindLockFile, "LockFile", nodeState.lockFile).
+		op("LockFile", nodeState.lockFile).
 			guards(CommandSet20, keepsCopies, noServer),
-		op(kindControlRoll, "ControlRoll", nodeState.controlRoll).
+		op("ControlRoll", nodeState.controlRoll).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindAdvanceRoll, "AdvanceRoll", nodeState.advanceRoll).
+		op("AdvanceRoll", nodeState.advanceRoll).
 			guards(commandSet15, keepsCopies, ignoresLock),
-		op(kindOfferDevices, "OfferDevices", nodeState.offerDevices).
+		op("OfferDevices", nodeState.offerDevices).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindWithdrawDevices, "WithdrawDevices", nodeState.withdrawDevices).
+		op("WithdrawDevices", nodeState.withdrawDevices).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindReleaseDevices, "ReleaseDevices", nodeState.releaseDevices).
+		op("ReleaseDevices", nodeState.releaseDevices).
 			guards(commandSet19, keepsCopies, noServer),
-		op(kindControlRebalancing, "ControlRebalancing", nodeState.controlRebalancing).
+		op("ControlRebalancing", nodeState.controlRebalancing).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindRebalance, "Rebalance", transactional(nodeState.rebalance)).
+		op("Rebalance", transactional(nodeState.rebalance)).
 			guards(commandSet15, outdatesReplica, ignoresLock),
-		op(kindSetNodeService, "SetNodeService", nodeState.setNodeService).
+		op("SetNodeService", nodeState.setNodeService).
 			guards(ungated, keepsCopies, noServer),
-		op(kindRemoveNode, "RemoveNode", nodeState.removeNode).
+		op("RemoveNode", nodeState.removeNode).
 			guards(ungated, discardsCopy((*RemoveNode).risks).except("Apply refuses to lose a current copy unless it is forced"), noServer),
-		op(kindBeginTerm, "BeginTerm", nodeState.beginTerm).
+		op("BeginTerm", nodeState.beginTerm).
 			guards(ungated, keepsCopies, noServer),
-		op(kindLoseNode, "LoseNode", nodeState.loseNode).
+		op("LoseNode", nodeState.loseNode).
 			guards(ungated, keepsCopies, noServer),
-		op(kindReturnNode, "ReturnNode", nodeState.returnNode).
+		op("ReturnNode", nodeState.returnNode).
 			guards(ungated, keepsCopies, noServer),
-		op(kindFailOverFrozen, "FailOverFrozen", nodeState.failOverFrozen).
+		op("FailOverFrozen", nodeState.failOverFrozen).
 			guards(commandSet16, keepsCopies, ignoresLock),
-		op(kindKeepInstances, "KeepInstances", nodeState.keepInstances).
+		op("KeepInstances", nodeState.keepInstances).
 			guards(commandSet16, keepsCopies, ignoresLock),
-		op(kindPutSettings, "PutSettings", nodeState.saveSettings).
+		op("PutSettings", nodeState.saveSettings).
 			guards(ungated, keepsCopies, noServer),
-		op(kindProtectInstances, "GuardInstances", nodeState.protectInstances).
+		op("GuardInstances", nodeState.protectInstances).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(kindRestoreCluster, "RestoreCluster", nodeState.restoreCluster).
+		op("RestoreCluster", nodeState.restoreCluster).
 			guards(ungated, skipsCopyCheck("the new cluster has none of the hosts"), ignoresLock),
-		op(kindConfirmRestore, "ConfirmRestore", nodeState.confirmRestore).
+		op("ConfirmRestore", nodeState.confirmRestore).
 			guards(ungated, keepsCopies, noServer),
-		op(kindRecoverCluster, "RecoverCluster", nodeState.recoverCluster).
+		op("RecoverCluster", nodeState.recoverCluster).
 			guards(ungated, skipsCopyCheck("it abandons the hosts that do not answer"), noServer),
-		op(kindBeginRotation, "BeginRotation", nodeState.beginRotation).
+		op("BeginRotation", nodeState.beginRotation).
 			guards(ungated, keepsCopies, noServer),
-		op(kindConfirmKeys, "ConfirmKeys", nodeState.confirmKeys).
+		op("ConfirmKeys", nodeState.confirmKeys).
 			guards(ungated, keepsCopies, noServer),
-		op(kindAdvanceRotation, "AdvanceRotation", nodeState.advanceRotation).
+		op("AdvanceRotation", nodeState.advanceRotation).
 			guards(ungated, keepsCopies, noServer),
-		op(kindRelocateNode, "RelocateNode", nodeState.relocateNode).
+		op("RelocateNode", nodeState.relocateNode).
 			guards(ungated, keepsCopies, noServer),
 	})
 }

@@ -2,14 +2,6 @@ package cluster
 
 import "slices"
 
-// The kinds of the commands for planned shutdowns.
-const (
-	kindShutDownCluster Kind = 620
-	kindStartCluster    Kind = 621
-	kindReportShutdown  Kind = 622
-	kindDeclineStop     Kind = 623
-)
-
 // Shutdown records that the whole cluster is shut down, or is shutting down. Each node stops its own
 // guests and starts none. Meanwhile nothing fails over and no replica is rebuilt; see FailoverHeld.
 type Shutdown struct {
@@ -54,20 +46,20 @@ type ReportShutdown struct {
 }
 
 // Kind implements Op.
-func (*ShutDownCluster) Kind() Kind { return kindShutDownCluster }
-func (*StartCluster) Kind() Kind    { return kindStartCluster }
-func (*ReportShutdown) Kind() Kind  { return kindReportShutdown }
+func (*ShutDownCluster) Kind() Kind { return 620 }
+func (*StartCluster) Kind() Kind    { return 621 }
+func (*ReportShutdown) Kind() Kind  { return 622 }
 
 // shutdownCommands declares the commands for planned shutdowns, whose record is in meta.
 func shutdownCommands() []commandDef {
 	return []commandDef{
-		op(kindShutDownCluster, "ShutDownCluster", nodeState.shutDownCluster).
+		op("ShutDownCluster", nodeState.shutDownCluster).
 			guards(commandSet16, keepsCopies, noServer),
-		op(kindStartCluster, "StartCluster", nodeState.startCluster).
+		op("StartCluster", nodeState.startCluster).
 			guards(commandSet16, keepsCopies, noServer),
-		op(kindReportShutdown, "ReportShutdown", nodeState.reportShutdown).
+		op("ReportShutdown", nodeState.reportShutdown).
 			guards(commandSet16, keepsCopies, ignoresLock),
-		op(kindDeclineStop, "DeclineStop", instanceState.declineStop).
+		op("DeclineStop", instanceState.declineStop).
 			guards(commandSet16, reportedByHost, ignoresLock),
 	}
 }

@@ -6,9 +6,6 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// kindReportStorageAlert is the kind of ReportStorageAlert.
-const kindReportStorageAlert Kind = 710
-
 // StorageAlertKind says what is wrong.
 type StorageAlertKind string
 
@@ -52,7 +49,7 @@ type ReportStorageAlert struct {
 }
 
 // Kind implements Op.
-func (*ReportStorageAlert) Kind() Kind { return kindReportStorageAlert }
+func (*ReportStorageAlert) Kind() Kind { return 710 }
 
 type storageAlertTables struct {
 	storageAlerts btree.Map[string, *StorageAlert]
@@ -60,7 +57,7 @@ type storageAlertTables struct {
 
 func (storageAlertTables) commands() []commandDef {
 	return []commandDef{
-		op(kindReportStorageAlert, "ReportStorageAlert", nodeState.reportStorageAlert).
+		op("ReportStorageAlert", nodeState.reportStorageAlert).
 			guards(commandSet16, keepsCopies, noServer),
 	}
 }

@@ -13,5 +13,5 @@ type DeleteQuota struct {
 }
 
 // Kind implements Op.
-func (*PutQuota) Kind() Kind    { return kindPutQuota }
-func (*DeleteQuota) Kind() Kind { return kindDeleteQuota }
+func (*PutQuota) Kind() Kind    { return 33 }
+func (*DeleteQuota) Kind() Kind { return 34 }

@@ -2,13 +2,6 @@ package cluster
 
 import "github.com/tidwall/btree"
 
-// The kinds of the commands for quotas and usage.
-const (
-	kindPutQuota      Kind = 33
-	kindDeleteQuota   Kind = 34
-	kindPutQuotaClass Kind = 84
-)
-
 // quotaTables holds quotas and usage.
 type quotaTables struct {
 	userQuotas    btree.Map[string, *Quota]      // project, user
@@ -29,11 +22,11 @@ type quotaTables struct {
 
 func (quotaTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutQuota, "PutQuota", quotaState.saveQuota).
+		op("PutQuota", quotaState.saveQuota).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteQuota, "DeleteQuota", quotaState.deleteQuota).
+		op("DeleteQuota", quotaState.deleteQuota).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPutQuotaClass, "PutQuotaClass", quotaState.saveQuotaClass).
+		op("PutQuotaClass", quotaState.saveQuotaClass).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

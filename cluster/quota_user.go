@@ -18,7 +18,7 @@ type PutQuotaClass struct {
 }
 
 // Kind implements Op.
-func (*PutQuotaClass) Kind() Kind { return kindPutQuotaClass }
+func (*PutQuotaClass) Kind() Kind { return 84 }
 
 // QuotaClass finds what was set for a quota class.
 func (v *View) QuotaClass(name string) (*QuotaClass, bool) { return tablesOf(v).quotaClasses.Get(name) }

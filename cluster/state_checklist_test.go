@@ -46,7 +46,7 @@ func (c checklist) require(done bool, step, name, advice string) {
 }
 
 func TestChecklist_EveryKindHasACommand(t *testing.T) {
-	declaration := regexp.MustCompile(`(?m)(Kind\w+) +Kind = (\d+)`)
+	declaration := regexp.MustCompile(`func \(\*(\w+)\) Kind\(\) Kind +\{ return (\d+) \}`)
 	for _, name := range must(filepath.Glob("*.go")) {
 		for _, m := range declaration.FindAllStringSubmatch(string(must(os.ReadFile(name))), -1) {
 			var k uint16

@@ -34,7 +34,7 @@ type Op interface {
 	Kind() Kind
 }
 
-// Kind identifies a type of Op in the log. Each domain declares its own Kind constants. A number is
+// Kind identifies a type of Op in the log. The Kind method of each type returns its number. A number is
 // never reused, and a new one comes from the block of its domain or from an unused block:
 //
 //	  1-41   the first command set (closed)

@@ -231,7 +231,7 @@ func TestCopies_NoCommandMakesABadOneGood(t *testing.T) {
 			v, exists := after.Volume("v")
 			_, chosen := op.(*RecoverInstance)
 			ownMark := old.File.LostAt != 0 || old.File.Old != 0
-			ends := slices.Contains([]Kind{kindDeleteInstance, kindRebuildInstance, kindDetachVolume}, op.Kind()) && !ownMark // The mark was the server's.
+			ends := slices.Contains([]Kind{new(DeleteInstance).Kind(), new(RebuildInstance).Kind(), new(DetachVolume).Kind()}, op.Kind()) && !ownMark // The mark was the server's.
 			if exists && !chosen && !ends && v.File.At() == old.File.At() && !after.Primary(v).Suspect() {
 				t.Errorf("after %s the volume is %+v", op.Kind(), after.Primary(v))
 			}

@@ -133,9 +133,9 @@ func TestEncoding_OfEveryKindIsFixed(t *testing.T) {
 
 // Who asked stands beside the op, and only where somebody did: commands of former builds have the bytes that they had. The golden file is among those of its kind, too.
 func TestEncoding_OfAnOwnerIsFixed(t *testing.T) {
-	c := full(KindDeletePort)
+	c := full(new(DeletePort).Kind())
 	c.Owner = "p1"
-	name := filepath.Join("testdata", "commands", KindDeletePort.String()+"-owned.cbor")
+	name := filepath.Join("testdata", "commands", new(DeletePort).Kind().String()+"-owned.cbor")
 	now, err := EncodeCommand(c)
 	if err != nil {
 		t.Fatal(err)
@@ -211,7 +211,7 @@ func TestDecodeEntry_RefusesWhatItDoesNotKnow(t *testing.T) {
 	entry := func(c any) []byte {
 		return raw(map[string]any{"version": entryVersion, "commands": []any{c}})
 	}
-	good, err := EncodeEntry([]Command{full(KindDeletePort)})
+	good, err := EncodeEntry([]Command{full(new(DeletePort).Kind())})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -227,11 +227,11 @@ func TestDecodeEntry_RefusesWhatItDoesNotKnow(t *testing.T) {
 		"no commands":     {raw(map[string]any{"version": entryVersion, "commands": []any{}}), ErrCorrupt},
 		"unknown kind":    {entry(map[string]any{"kind": 9999, "op": map[string]any{}}), ErrUnknownCommand},
 		"kind 0":          {entry(map[string]any{"kind": 0, "op": map[string]any{}}), ErrUnknownCommand},
-		"unknown field":   {entry(map[string]any{"kind": KindDeletePort, "op": map[string]any{"id": "p", "new": 1}}), ErrUnknownCommand},
-		"no op":           {entry(map[string]any{"kind": KindDeletePort}), ErrCorrupt},
-		"null op":         {entry(map[string]any{"kind": KindDeletePort, "op": nil}), ErrCorrupt},
-		"wrong type":      {entry(map[string]any{"kind": KindDeletePort, "op": map[string]any{"id": 7}}), ErrCorrupt},
-		"short digest":    {entry(map[string]any{"kind": KindDeletePort, "digest": []byte{1}, "op": map[string]any{}}), ErrCorrupt},
+		"unknown field":   {entry(map[string]any{"kind": new(DeletePort).Kind(), "op": map[string]any{"id": "p", "new": 1}}), ErrUnknownCommand},
+		"no op":           {entry(map[string]any{"kind": new(DeletePort).Kind()}), ErrCorrupt},
+		"null op":         {entry(map[string]any{"kind": new(DeletePort).Kind(), "op": nil}), ErrCorrupt},
+		"wrong type":      {entry(map[string]any{"kind": new(DeletePort).Kind(), "op": map[string]any{"id": 7}}), ErrCorrupt},
+		"short digest":    {entry(map[string]any{"kind": new(DeletePort).Kind(), "digest": []byte{1}, "op": map[string]any{}}), ErrCorrupt},
 		"too deep":        {bytes.Repeat([]byte{0x81}, 10_000), ErrCorrupt},
 		"indefinite text": {[]byte{0x7f, 0xff}, ErrCorrupt},
 	} {

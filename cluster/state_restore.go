@@ -38,5 +38,5 @@ func (r *Restoration) Held() bool { return r != nil && r.Confirmed == 0 }
 func (v *View) Restored() *Restoration { return tablesOf(v).meta.Restored }
 
 // Kind implements Op.
-func (*RestoreCluster) Kind() Kind { return kindRestoreCluster }
-func (*ConfirmRestore) Kind() Kind { return kindConfirmRestore }
+func (*RestoreCluster) Kind() Kind { return 180 }
+func (*ConfirmRestore) Kind() Kind { return 181 }

@@ -26,14 +26,14 @@ type commandDef struct {
 }
 
 // op declares a command. The name appears in logs and names the golden files, so it does not change
-// when the Go type is renamed. The op's type, and with it the decoder, follows from apply. Call
-// guards on the result.
+// when the Go type is renamed. The op's type, and with it the kind and the decoder, follows
+// from apply. Call guards on the result.
 func op[D receiver, T any, P interface {
 	*T
 	Op
-}](kind Kind, name string, apply func(D, P) ([]string, *Error)) commandDef {
+}](name string, apply func(D, P) ([]string, *Error)) commandDef {
 	return commandDef{
-		kind:  kind,
+		kind:  P(new(T)).Kind(),
 		name:  name,
 		newOp: func() Op { return P(new(T)) },
 		apply: func(s *state, op Op) (ids []string, refusal *Error, known bool) {

@@ -9,17 +9,6 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// The kinds of the commands for the clients of Ceph clusters, and for their fences.
-const (
-	kindRecordCephAddresses Kind = 450
-	kindAdvanceCephFence    Kind = 451
-	kindRestartFencedGuests Kind = 452
-	kindReleaseCephFence    Kind = 453
-	kindLiftCephFence       Kind = 454
-	kindAddCephPool         Kind = 455
-	kindRemoveCephPool      Kind = 456
-)
-
 // maxCephAddresses is how many addresses a node can have towards one Ceph cluster.
 const maxCephAddresses = 32
 
@@ -55,7 +44,7 @@ type RecordCephAddresses struct {
 }
 
 // Kind implements Op.
-func (*RecordCephAddresses) Kind() Kind { return kindRecordCephAddresses }
+func (*RecordCephAddresses) Kind() Kind { return 450 }
 
 type cephClientTables struct {
 	cephClients btree.Map[string, *CephClient] // by Ceph and Node
@@ -64,19 +53,19 @@ type cephClientTables struct {
 
 func (cephClientTables) commands() []commandDef {
 	return []commandDef{
-		op(kindRecordCephAddresses, "RecordCephAddresses", volumeState.recordCephAddresses).
+		op("RecordCephAddresses", volumeState.recordCephAddresses).
 			guards(ungated, keepsCopies, noServer),
-		op(kindAdvanceCephFence, "AdvanceCephFence", volumeState.advanceCephFence).
+		op("AdvanceCephFence", volumeState.advanceCephFence).
 			guards(ungated, keepsCopies, noServer),
-		op(kindRestartFencedGuests, "RestartFencedGuests", volumeState.restartFencedGuests).
+		op("RestartFencedGuests", volumeState.restartFencedGuests).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(kindReleaseCephFence, "ReleaseCephFence", volumeState.releaseCephFence).
+		op("ReleaseCephFence", volumeState.releaseCephFence).
 			guards(ungated, keepsCopies, noServer),
-		op(kindLiftCephFence, "LiftCephFence", volumeState.liftCephFence).
+		op("LiftCephFence", volumeState.liftCephFence).
 			guards(ungated, keepsCopies, noServer),
-		op(kindAddCephPool, "AddCephPool", transactional(volumeState.addCephPool)).
+		op("AddCephPool", transactional(volumeState.addCephPool)).
 			guards(commandSet14, keepsCopies, noServer),
-		op(kindRemoveCephPool, "RemoveCephPool", volumeState.removeCephPool).
+		op("RemoveCephPool", volumeState.removeCephPool).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -87,10 +87,10 @@ type LiftCephFence struct {
 }
 
 // Kind implements Op.
-func (*AdvanceCephFence) Kind() Kind    { return kindAdvanceCephFence }
-func (*RestartFencedGuests) Kind() Kind { return kindRestartFencedGuests }
-func (*ReleaseCephFence) Kind() Kind    { return kindReleaseCephFence }
-func (*LiftCephFence) Kind() Kind       { return kindLiftCephFence }
+func (*AdvanceCephFence) Kind() Kind    { return 451 }
+func (*RestartFencedGuests) Kind() Kind { return 452 }
+func (*ReleaseCephFence) Kind() Kind    { return 453 }
+func (*LiftCephFence) Kind() Kind       { return 454 }
 
 // CephWait returns an error with the code Unavailable that says why a node may not give an instance's
 // guest its Ceph volumes yet. It returns nil if the node may.

@@ -14,12 +14,6 @@ import (
 	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
-// The kinds of the commands for Ceph pools.
-const (
-	kindPutCephPool    Kind = 440
-	kindDeleteCephPool Kind = 441
-)
-
 // Limits of Ceph pools.
 const (
 	maxCephPools    = 16
@@ -71,8 +65,8 @@ type DeleteCephPool struct {
 }
 
 // Kind implements Op.
-func (*PutCephPool) Kind() Kind    { return kindPutCephPool }
-func (*DeleteCephPool) Kind() Kind { return kindDeleteCephPool }
+func (*PutCephPool) Kind() Kind    { return 440 }
+func (*DeleteCephPool) Kind() Kind { return 441 }
 
 type cephPoolTables struct {
 	cephPools btree.Map[string, *CephPool]
@@ -80,9 +74,9 @@ type cephPoolTables struct {
 
 func (cephPoolTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutCephPool, "PutCephPool", volumeState.saveCephPool).
+		op("PutCephPool", volumeState.saveCephPool).
 			guards(commandSet14, keepsCopies, noServer),
-		op(kindDeleteCephPool, "DeleteCephPool", volumeState.deleteCephPool).
+		op("DeleteCephPool", volumeState.deleteCephPool).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -14,8 +14,8 @@ type RemoveCephPool struct {
 }
 
 // Kind implements Op.
-func (*AddCephPool) Kind() Kind    { return kindAddCephPool }
-func (*RemoveCephPool) Kind() Kind { return kindRemoveCephPool }
+func (*AddCephPool) Kind() Kind    { return 455 }
+func (*RemoveCephPool) Kind() Kind { return 456 }
 
 func (s volumeState) addCephPool(o *AddCephPool) ([]string, *Error) {
 	ids, err := s.saveCephPool(&PutCephPool{Pool: o.Pool})

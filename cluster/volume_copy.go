@@ -43,7 +43,7 @@ type CopyVolume struct {
 }
 
 // Kind implements Op.
-func (*CopyVolume) Kind() Kind { return kindCopyVolume }
+func (*CopyVolume) Kind() Kind { return 123 }
 
 // How long a node that was lost may take to come back before the copies that it has are made anew elsewhere, and how long a copy that could not be made is left alone.
 const (

@@ -18,11 +18,8 @@ type SetProjectVolumeType struct {
 	Default ProjectVolumeType `json:"default"`
 }
 
-// kindSetProjectVolumeType is the kind of SetProjectVolumeType.
-const kindSetProjectVolumeType Kind = 281
-
 // Kind implements Op.
-func (*SetProjectVolumeType) Kind() Kind { return kindSetProjectVolumeType }
+func (*SetProjectVolumeType) Kind() Kind { return 281 }
 
 // defaultTypeTables holds the default volume types of projects.
 type defaultTypeTables struct {
@@ -31,7 +28,7 @@ type defaultTypeTables struct {
 
 func (defaultTypeTables) commands() []commandDef {
 	return []commandDef{
-		op(kindSetProjectVolumeType, "SetProjectVolumeType", volumeState.setProjectVolumeType).
+		op("SetProjectVolumeType", volumeState.setProjectVolumeType).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -77,20 +77,10 @@ type DeleteVolumeGroup struct {
 	Volumes bool          `json:"volumes,omitempty"`
 }
 
-// The kinds of the commands for volume groups and group snapshots.
-const (
-	kindCreateVolumeGroup   Kind = 422
-	kindUpdateVolumeGroup   Kind = 423
-	kindDeleteVolumeGroup   Kind = 424
-	kindCreateGroupSnapshot Kind = 425
-	kindResetGroupSnapshot  Kind = 426
-	kindDeleteGroupSnapshot Kind = 427
-)
-
 // Kind implements Op.
-func (*CreateVolumeGroup) Kind() Kind { return kindCreateVolumeGroup }
-func (*UpdateVolumeGroup) Kind() Kind { return kindUpdateVolumeGroup }
-func (*DeleteVolumeGroup) Kind() Kind { return kindDeleteVolumeGroup }
+func (*CreateVolumeGroup) Kind() Kind { return 422 }
+func (*UpdateVolumeGroup) Kind() Kind { return 423 }
+func (*DeleteVolumeGroup) Kind() Kind { return 424 }
 
 // volumeGroupTables holds volume groups and group snapshots.
 type volumeGroupTables struct {
@@ -104,17 +94,17 @@ type volumeGroupTables struct {
 
 func (volumeGroupTables) commands() []commandDef {
 	return []commandDef{
-		op(kindCreateVolumeGroup, "CreateVolumeGroup", volumeState.createVolumeGroup).
+		op("CreateVolumeGroup", volumeState.createVolumeGroup).
 			guards(ungated, outdatesReplica, ignoresLock),
-		op(kindUpdateVolumeGroup, "UpdateVolumeGroup", volumeState.updateVolumeGroup).
+		op("UpdateVolumeGroup", volumeState.updateVolumeGroup).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteVolumeGroup, "DeleteVolumeGroup", volumeState.deleteVolumeGroup).
+		op("DeleteVolumeGroup", volumeState.deleteVolumeGroup).
 			guards(ungated, keepsCopies, noServer),
-		op(kindCreateGroupSnapshot, "CreateGroupSnapshot", volumeState.createGroupSnapshot).
+		op("CreateGroupSnapshot", volumeState.createGroupSnapshot).
 			guards(ungated, outdatesReplica, ignoresLock),
-		op(kindResetGroupSnapshot, "ResetGroupSnapshot", volumeState.resetGroupSnapshot).
+		op("ResetGroupSnapshot", volumeState.resetGroupSnapshot).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteGroupSnapshot, "DeleteGroupSnapshot", volumeState.deleteGroupSnapshot).
+		op("DeleteGroupSnapshot", volumeState.deleteGroupSnapshot).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -47,9 +47,9 @@ type DeleteGroupSnapshot struct {
 }
 
 // Kind implements Op.
-func (*CreateGroupSnapshot) Kind() Kind { return kindCreateGroupSnapshot }
-func (*ResetGroupSnapshot) Kind() Kind  { return kindResetGroupSnapshot }
-func (*DeleteGroupSnapshot) Kind() Kind { return kindDeleteGroupSnapshot }
+func (*CreateGroupSnapshot) Kind() Kind { return 425 }
+func (*ResetGroupSnapshot) Kind() Kind  { return 426 }
+func (*DeleteGroupSnapshot) Kind() Kind { return 427 }
 
 // GroupSnapshot returns the group snapshot that the snapshot is a part of, or "".
 func (n *VolumeSnapshot) GroupSnapshot() GroupSnapshotID {

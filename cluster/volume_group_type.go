@@ -28,17 +28,11 @@ type DeleteVolumeGroupType struct {
 	ID string `json:"id"`
 }
 
-// The kinds of the commands for group types.
-const (
-	kindPutVolumeGroupType    Kind = 279
-	kindDeleteVolumeGroupType Kind = 280
-)
+// Kind implements Op.
+func (*PutVolumeGroupType) Kind() Kind { return 279 }
 
 // Kind implements Op.
-func (*PutVolumeGroupType) Kind() Kind { return kindPutVolumeGroupType }
-
-// Kind implements Op.
-func (*DeleteVolumeGroupType) Kind() Kind { return kindDeleteVolumeGroupType }
+func (*DeleteVolumeGroupType) Kind() Kind { return 280 }
 
 // volumeGroupTypeTables holds group types.
 type volumeGroupTypeTables struct {
@@ -47,9 +41,9 @@ type volumeGroupTypeTables struct {
 
 func (volumeGroupTypeTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutVolumeGroupType, "PutVolumeGroupType", volumeState.saveVolumeGroupType).
+		op("PutVolumeGroupType", volumeState.saveVolumeGroupType).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteVolumeGroupType, "DeleteVolumeGroupType", volumeState.deleteVolumeGroupType).
+		op("DeleteVolumeGroupType", volumeState.deleteVolumeGroupType).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

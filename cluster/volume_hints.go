@@ -29,7 +29,7 @@ type VolumeHints struct {
 const MaxHintedVolumes = 256
 
 // Kind implements Op.
-func (*ScheduleVolume) Kind() Kind { return kindScheduleVolume }
+func (*ScheduleVolume) Kind() Kind { return 276 }
 
 // Empty reports whether there are no hints.
 func (h *VolumeHints) Empty() bool {

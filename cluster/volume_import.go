@@ -41,7 +41,7 @@ type ImportVolume struct {
 }
 
 // Kind implements Op.
-func (*ImportVolume) Kind() Kind { return kindImportVolume }
+func (*ImportVolume) Kind() Kind { return 124 }
 
 func (s volumeState) importVolume(o *ImportVolume) ([]string, *Error) {
 	old, ok := s.t.volumes.Get(o.ID)

@@ -75,17 +75,10 @@ type CancelImportJob struct {
 	ID string `json:"id"`
 }
 
-// The kinds of the commands of import jobs.
-const (
-	kindBeginImportJob  Kind = 750
-	kindReportImportJob Kind = 751
-	kindCancelImportJob Kind = 752
-)
-
 // Kind implements Op.
-func (*BeginImportJob) Kind() Kind  { return kindBeginImportJob }
-func (*ReportImportJob) Kind() Kind { return kindReportImportJob }
-func (*CancelImportJob) Kind() Kind { return kindCancelImportJob }
+func (*BeginImportJob) Kind() Kind  { return 750 }
+func (*ReportImportJob) Kind() Kind { return 751 }
+func (*CancelImportJob) Kind() Kind { return 752 }
 
 type importJobTables struct {
 	importJobs btree.Map[string, *ImportJob]
@@ -93,9 +86,9 @@ type importJobTables struct {
 
 func (importJobTables) commands() []commandDef {
 	return []commandDef{
-		op(kindBeginImportJob, "BeginImportJob", volumeState.beginImportJob).guards(commandSet16, keepsCopies, ignoresLock),
-		op(kindReportImportJob, "ReportImportJob", volumeState.reportImportJob).guards(commandSet16, keepsCopies, ignoresLock),
-		op(kindCancelImportJob, "CancelImportJob", volumeState.cancelImportJob).guards(commandSet16, keepsCopies, noServer),
+		op("BeginImportJob", volumeState.beginImportJob).guards(commandSet16, keepsCopies, ignoresLock),
+		op("ReportImportJob", volumeState.reportImportJob).guards(commandSet16, keepsCopies, ignoresLock),
+		op("CancelImportJob", volumeState.cancelImportJob).guards(commandSet16, keepsCopies, noServer),
 	}
 }
 

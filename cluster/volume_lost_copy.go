@@ -18,7 +18,7 @@ type ReportLostCopy struct {
 }
 
 // Kind implements Op.
-func (*ReportLostCopy) Kind() Kind { return kindReportLostCopy }
+func (*ReportLostCopy) Kind() Kind { return 933 }
 
 // checkNotLost refuses to move a lost volume, as its destination would take an outdated file for a good one.
 func (t *tables) checkNotLost(v *Volume) *Error {

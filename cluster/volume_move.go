@@ -97,15 +97,6 @@ func (m *DiskMove) Pending() bool { return m.State == DiskMoveQueued || m.runnin
 
 func (m *DiskMove) running() bool { return m.State == DiskMoveCopying || m.State == DiskMoveSwitching }
 
-// The kinds of the commands that move disks between pools.
-const (
-	kindMoveDisks      Kind = 700
-	kindCancelDiskMove Kind = 701
-	kindReportDiskMove Kind = 702
-	kindDrainPool      Kind = 703
-	kindEndPoolDrain   Kind = 704
-)
-
 // MoveDisks moves disks of a server, or a volume, to a pool. It reserves the space for all of them,
 // or is refused. The result names the moves in the order in which they run.
 type MoveDisks struct {
@@ -153,9 +144,9 @@ type ReportDiskMove struct {
 }
 
 // Kind implements Op.
-func (*MoveDisks) Kind() Kind      { return kindMoveDisks }
-func (*CancelDiskMove) Kind() Kind { return kindCancelDiskMove }
-func (*ReportDiskMove) Kind() Kind { return kindReportDiskMove }
+func (*MoveDisks) Kind() Kind      { return 700 }
+func (*CancelDiskMove) Kind() Kind { return 701 }
+func (*ReportDiskMove) Kind() Kind { return 702 }
 
 func (o *MoveDisks) servers(v *View) []InstanceID { return []InstanceID{tablesOf(v).movedServer(o)} }
 
@@ -173,17 +164,17 @@ type diskMoveTables struct {
 
 func (diskMoveTables) commands() []commandDef {
 	return []commandDef{
-		op(kindMoveDisks, "MoveDisks", transactional(volumeState.moveDisks)).
+		op("MoveDisks", transactional(volumeState.moveDisks)).
 			guards(commandSet16, outdatesReplica, obeysLock),
-		op(kindCancelDiskMove, "CancelDiskMove", volumeState.cancelDiskMove).
+		op("CancelDiskMove", volumeState.cancelDiskMove).
 			guards(commandSet16, keepsCopies, obeysLock),
-		op(kindReportDiskMove, "ReportDiskMove", volumeState.reportDiskMove).
+		op("ReportDiskMove", volumeState.reportDiskMove).
 			guards(commandSet16, reportedByHost, ignoresLock),
-		op(kindReportReplicaMove, "ReportReplicaMove", volumeState.reportReplicaMove).
+		op("ReportReplicaMove", volumeState.reportReplicaMove).
 			guards(CommandSet20, reportedByHost, ignoresLock),
-		op(kindDrainPool, "DrainPool", volumeState.drainPool).
+		op("DrainPool", volumeState.drainPool).
 			guards(commandSet16, keepsCopies, noServer),
-		op(kindEndPoolDrain, "EndPoolDrain", volumeState.endPoolDrain).
+		op("EndPoolDrain", volumeState.endPoolDrain).
 			guards(commandSet16, keepsCopies, noServer),
 	}
 }

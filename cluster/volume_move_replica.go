@@ -5,8 +5,6 @@ import "slices"
 // This file keeps a replica through the move of one of its disks to another pool. The mirror goes on while both
 // nodes copy their own file, and the switch gives the replica its new file together with the server.
 
-const kindReportReplicaMove Kind = 705
-
 // ReplicaMove is the part of a DiskMove on the node of its server's replica. It is zero if the replica is not kept.
 type ReplicaMove struct {
 	Node  NodeID `json:"node"`
@@ -37,7 +35,7 @@ type ReportReplicaMove struct {
 }
 
 // Kind implements Op.
-func (*ReportReplicaMove) Kind() Kind { return kindReportReplicaMove }
+func (*ReportReplicaMove) Kind() Kind { return 705 }
 
 func (s volumeState) reportReplicaMove(o *ReportReplicaMove) ([]string, *Error) {
 	old, ok := s.t.diskMoves.Get(o.ID)

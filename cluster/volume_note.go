@@ -30,18 +30,11 @@ type ReportSnapshotProgress struct {
 	Progress string         `json:"progress,omitempty"` // "": unchanged
 }
 
-// The kinds of the commands for scheduler hints, messages and reported progress.
-const (
-	kindScheduleVolume         Kind = 276
-	kindDismissVolumeMessage   Kind = 277
-	kindReportSnapshotProgress Kind = 278
-)
+// Kind implements Op.
+func (*DismissVolumeMessage) Kind() Kind { return 277 }
 
 // Kind implements Op.
-func (*DismissVolumeMessage) Kind() Kind { return kindDismissVolumeMessage }
-
-// Kind implements Op.
-func (*ReportSnapshotProgress) Kind() Kind { return kindReportSnapshotProgress }
+func (*ReportSnapshotProgress) Kind() Kind { return 278 }
 
 // volumeNoteTables holds the notes on volumes and snapshots.
 type volumeNoteTables struct {
@@ -50,11 +43,11 @@ type volumeNoteTables struct {
 
 func (volumeNoteTables) commands() []commandDef {
 	return []commandDef{
-		op(kindScheduleVolume, "ScheduleVolume", volumeState.scheduleVolume).
+		op("ScheduleVolume", volumeState.scheduleVolume).
 			guards(ungated, outdatesReplica, ignoresLock),
-		op(kindDismissVolumeMessage, "DismissVolumeMessage", volumeState.dismissVolumeMessage).
+		op("DismissVolumeMessage", volumeState.dismissVolumeMessage).
 			guards(ungated, keepsCopies, noServer),
-		op(kindReportSnapshotProgress, "ReportSnapshotProgress", volumeState.reportSnapshotProgress).
+		op("ReportSnapshotProgress", volumeState.reportSnapshotProgress).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

@@ -206,16 +206,16 @@ type NewVolume struct {
 }
 
 // Kind implements Op.
-func (*CreateVolume) Kind() Kind         { return kindCreateVolume }
-func (*UpdateVolume) Kind() Kind         { return kindUpdateVolume }
-func (*DeleteVolume) Kind() Kind         { return kindDeleteVolume }
-func (*ExtendVolume) Kind() Kind         { return kindExtendVolume }
-func (*AttachVolume) Kind() Kind         { return kindAttachVolume }
-func (*DetachVolume) Kind() Kind         { return kindDetachVolume }
-func (*UpdateAttachment) Kind() Kind     { return kindUpdateAttachment }
-func (*UploadVolume) Kind() Kind         { return kindUploadVolume }
-func (*CreateVolumeSnapshot) Kind() Kind { return kindCreateVolumeSnapshot }
-func (*UpdateVolumeSnapshot) Kind() Kind { return kindUpdateVolumeSnapshot }
-func (*DeleteVolumeSnapshot) Kind() Kind { return kindDeleteVolumeSnapshot }
-func (*ReportVolumes) Kind() Kind        { return kindReportVolumes }
-func (*CaptureVolumes) Kind() Kind       { return kindCaptureVolumes }
+func (*CreateVolume) Kind() Kind         { return 100 }
+func (*UpdateVolume) Kind() Kind         { return 101 }
+func (*DeleteVolume) Kind() Kind         { return 102 }
+func (*ExtendVolume) Kind() Kind         { return 103 }
+func (*AttachVolume) Kind() Kind         { return 104 }
+func (*DetachVolume) Kind() Kind         { return 105 }
+func (*UpdateAttachment) Kind() Kind     { return 106 }
+func (*UploadVolume) Kind() Kind         { return 107 }
+func (*CreateVolumeSnapshot) Kind() Kind { return 108 }
+func (*UpdateVolumeSnapshot) Kind() Kind { return 109 }
+func (*DeleteVolumeSnapshot) Kind() Kind { return 110 }
+func (*ReportVolumes) Kind() Kind        { return 111 }
+func (*CaptureVolumes) Kind() Kind       { return 112 }

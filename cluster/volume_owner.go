@@ -15,7 +15,7 @@ type ReassignVolumes struct {
 }
 
 // Kind implements Op.
-func (*ReassignVolumes) Kind() Kind { return kindReassignVolumes }
+func (*ReassignVolumes) Kind() Kind { return 113 }
 
 func (s volumeState) reassignVolumes(o *ReassignVolumes) ([]string, *Error) {
 	to, ok := s.t.nodes.Get(o.To)

@@ -12,7 +12,7 @@ type MoveVolume struct {
 }
 
 // Kind implements Op.
-func (*MoveVolume) Kind() Kind { return kindMoveVolume }
+func (*MoveVolume) Kind() Kind { return 116 }
 
 func (s volumeState) moveVolume(o *MoveVolume) ([]string, *Error) {
 	old, ok := s.t.volumes.Get(o.ID)

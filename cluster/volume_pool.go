@@ -79,11 +79,11 @@ type storagePoolTables struct {
 
 func (storagePoolTables) commands() []commandDef {
 	return []commandDef{
-		op(kindAddStoragePool, "AddStoragePool", volumeState.addStoragePool).
+		op("AddStoragePool", volumeState.addStoragePool).
 			guards(commandSet16, keepsCopies, noServer),
-		op(kindRemoveStoragePool, "RemoveStoragePool", volumeState.removeStoragePool).
+		op("RemoveStoragePool", volumeState.removeStoragePool).
 			guards(commandSet16, keepsCopies, noServer),
-		op(kindReportPool, "ReportPool", volumeState.reportPool).
+		op("ReportPool", volumeState.reportPool).
 			guards(commandSet16, keepsCopies, noServer),
 	}
 }

@@ -8,13 +8,6 @@ import (
 	"strings"
 )
 
-// The kinds of the commands for storage pools.
-const (
-	kindAddStoragePool    Kind = 680
-	kindReportPool        Kind = 681
-	kindRemoveStoragePool Kind = 682
-)
-
 const (
 	maxStoragePools = 64
 	maxPoolProblem  = 1024 // bytes
@@ -44,8 +37,8 @@ type ReportPool struct {
 }
 
 // Kind implements Op.
-func (*AddStoragePool) Kind() Kind { return kindAddStoragePool }
-func (*ReportPool) Kind() Kind     { return kindReportPool }
+func (*AddStoragePool) Kind() Kind { return 680 }
+func (*ReportPool) Kind() Kind     { return 681 }
 
 // Check returns the error with which Apply would refuse the command's name, nodes or paths.
 func (o *AddStoragePool) Check(v *View) error {

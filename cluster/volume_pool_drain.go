@@ -35,8 +35,8 @@ type EndPoolDrain struct {
 }
 
 // Kind implements Op.
-func (*DrainPool) Kind() Kind    { return kindDrainPool }
-func (*EndPoolDrain) Kind() Kind { return kindEndPoolDrain }
+func (*DrainPool) Kind() Kind    { return 703 }
+func (*EndPoolDrain) Kind() Kind { return 704 }
 
 // PoolDrains yields the drains, by pool and node.
 func (v *View) PoolDrains() iter.Seq[*PoolDrain] { return values(&tablesOf(v).drainedPools) }

@@ -14,7 +14,7 @@ type RemoveStoragePool struct {
 }
 
 // Kind implements Op.
-func (*RemoveStoragePool) Kind() Kind { return kindRemoveStoragePool }
+func (*RemoveStoragePool) Kind() Kind { return 682 }
 
 func (s volumeState) removeStoragePool(o *RemoveStoragePool) ([]string, *Error) {
 	b, ok := s.t.backend(o.Name)

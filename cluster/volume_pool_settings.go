@@ -2,9 +2,6 @@ package cluster
 
 import "github.com/tidwall/btree"
 
-// kindSetPool is the kind of SetPool.
-const kindSetPool Kind = 683
-
 // ReplicaSync says when the replicas of a pool's disks are synced.
 type ReplicaSync string
 
@@ -26,14 +23,14 @@ type SetPool struct {
 }
 
 // Kind implements Op.
-func (*SetPool) Kind() Kind { return kindSetPool }
+func (*SetPool) Kind() Kind { return 683 }
 
 type poolSettingTables struct {
 	poolSettings btree.Map[string, *PoolSettings] // by pool
 }
 
 func (poolSettingTables) commands() []commandDef {
-	return []commandDef{op(kindSetPool, "SetPool", volumeState.setPool).guards(commandSet17, keepsCopies, noServer)}
+	return []commandDef{op("SetPool", volumeState.setPool).guards(commandSet17, keepsCopies, noServer)}
 }
 
 func (poolSettingTables) tables() []tableDef {

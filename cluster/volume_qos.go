@@ -40,12 +40,6 @@ type DeleteQos struct {
 	Force bool   `json:"force,omitempty"`
 }
 
-// The kinds of the commands for QoS specs.
-const (
-	kindPutQos    Kind = 121
-	kindDeleteQos Kind = 122
-)
-
 // qosTables holds QoS specs.
 type qosTables struct {
 	qos btree.Map[string, *Qos]
@@ -53,9 +47,9 @@ type qosTables struct {
 
 func (qosTables) commands() []commandDef {
 	return []commandDef{
-		op(kindPutQos, "PutQos", volumeState.saveQos).
+		op("PutQos", volumeState.saveQos).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteQos, "DeleteQos", volumeState.deleteQos).
+		op("DeleteQos", volumeState.deleteQos).
 			guards(ungated, keepsCopies, noServer),
 	}
 }
@@ -67,8 +61,8 @@ func (qosTables) tables() []tableDef {
 }
 
 // Kind implements Op.
-func (*PutQos) Kind() Kind    { return kindPutQos }
-func (*DeleteQos) Kind() Kind { return kindDeleteQos }
+func (*PutQos) Kind() Kind    { return 121 }
+func (*DeleteQos) Kind() Kind { return 122 }
 
 // Clone returns a deep copy that the caller may change.
 func (q *Qos) Clone() *Qos {

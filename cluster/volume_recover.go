@@ -38,10 +38,10 @@ type FinishVolumeRecovery struct {
 }
 
 // Kind implements Op.
-func (*RecoverVolume) Kind() Kind { return kindRecoverVolume }
+func (*RecoverVolume) Kind() Kind { return 931 }
 
 // Kind implements Op.
-func (*FinishVolumeRecovery) Kind() Kind { return kindFinishVolumeRecovery }
+func (*FinishVolumeRecovery) Kind() Kind { return 932 }
 
 func (s volumeState) recoverVolume(o *RecoverVolume) ([]string, *Error) {
 	old, ok := s.t.volumes.Get(o.ID)

@@ -8,7 +8,7 @@ type ReimageVolume struct {
 }
 
 // Kind implements Op.
-func (*ReimageVolume) Kind() Kind { return kindReimageVolume }
+func (*ReimageVolume) Kind() Kind { return 117 }
 
 func (s volumeState) reimageVolume(o *ReimageVolume) ([]string, *Error) {
 	old, ok := s.t.volumes.Get(o.ID)

@@ -5,9 +5,6 @@ import (
 	"slices"
 )
 
-// kindRetypeVolume is the kind of RetypeVolume.
-const kindRetypeVolume Kind = 270
-
 // VolumeRetyping is the status of a volume whose data is being copied for another type.
 const VolumeRetyping VolumeStatus = "retyping"
 
@@ -30,7 +27,7 @@ type RetypeVolume struct {
 }
 
 // Kind implements Op.
-func (*RetypeVolume) Kind() Kind { return kindRetypeVolume }
+func (*RetypeVolume) Kind() Kind { return 270 }
 
 // VolumeRetype is a retype under way. The node of the volume's file copies it to a new place, and
 // nothing writes to either meanwhile. One command then makes the copy the volume's file. Until then

@@ -5,9 +5,6 @@ import (
 	"cmp"
 )
 
-// kindRevertVolume is the kind of RevertVolume.
-const kindRevertVolume Kind = 420
-
 // The statuses of a volume and of its snapshot during a revert.
 const (
 	VolumeReverting   VolumeStatus   = "reverting"
@@ -24,7 +21,7 @@ type RevertVolume struct {
 }
 
 // Kind implements Op.
-func (*RevertVolume) Kind() Kind { return kindRevertVolume }
+func (*RevertVolume) Kind() Kind { return 420 }
 
 func (s volumeState) revertVolume(o *RevertVolume) ([]string, *Error) {
 	old, ok := s.t.volumes.Get(o.ID)

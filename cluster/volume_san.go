@@ -10,16 +10,6 @@ import (
 	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
-// The kinds of the commands for SAN pools.
-const (
-	kindHoldSAN           Kind = 900
-	kindReleaseSAN        Kind = 901
-	kindRegisterSANKey    Kind = 902
-	kindPutISCSIPortals   Kind = 903
-	kindRemoveISCSIPortal Kind = 904
-	kindRecordSANProof    Kind = 905
-)
-
 // sanFencePrefix begins CephClient.Ceph for the clients of a SAN pool, which share Ceph's fences.
 const sanFencePrefix = "san:"
 
@@ -73,7 +63,7 @@ type RegisterSANKey struct {
 }
 
 // Kind implements Op.
-func (*RegisterSANKey) Kind() Kind { return kindRegisterSANKey }
+func (*RegisterSANKey) Kind() Kind { return 902 }
 
 // RecordSANProof replaces PoolLUN.NoFence after the proof was repeated. A pool gets no fence while a
 // node's fence is pending, because whoever adds that one may have left the array out.
@@ -84,7 +74,7 @@ type RecordSANProof struct {
 }
 
 // Kind implements Op.
-func (*RecordSANProof) Kind() Kind { return kindRecordSANProof }
+func (*RecordSANProof) Kind() Kind { return 905 }
 
 type sanTables struct {
 	sanHolds     btree.Map[string, *SANHold] // by pool, name and node
@@ -93,12 +83,12 @@ type sanTables struct {
 
 func (sanTables) commands() []commandDef {
 	return []commandDef{
-		op(kindHoldSAN, "HoldSAN", volumeState.holdSAN).guards(commandSet16, keepsCopies, noServer),
-		op(kindReleaseSAN, "ReleaseSAN", volumeState.releaseSAN).guards(commandSet16, keepsCopies, noServer),
-		op(kindRegisterSANKey, "RegisterSANKey", volumeState.registerSANKey).guards(commandSet16, keepsCopies, noServer),
-		op(kindPutISCSIPortals, "PutISCSIPortals", volumeState.saveISCSIPortals).guards(commandSet16, keepsCopies, noServer),
-		op(kindRemoveISCSIPortal, "RemoveISCSIPortal", volumeState.removeISCSIPortal).guards(commandSet16, keepsCopies, noServer),
-		op(kindRecordSANProof, "RecordSANProof", volumeState.recordSANProof).guards(commandSet17, keepsCopies, noServer),
+		op("HoldSAN", volumeState.holdSAN).guards(commandSet16, keepsCopies, noServer),
+		op("ReleaseSAN", volumeState.releaseSAN).guards(commandSet16, keepsCopies, noServer),
+		op("RegisterSANKey", volumeState.registerSANKey).guards(commandSet16, keepsCopies, noServer),
+		op("PutISCSIPortals", volumeState.saveISCSIPortals).guards(commandSet16, keepsCopies, noServer),
+		op("RemoveISCSIPortal", volumeState.removeISCSIPortal).guards(commandSet16, keepsCopies, noServer),
+		op("RecordSANProof", volumeState.recordSANProof).guards(commandSet17, keepsCopies, noServer),
 	}
 }
 

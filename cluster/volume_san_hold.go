@@ -50,8 +50,8 @@ type ReleaseSAN struct {
 }
 
 // Kind implements Op.
-func (*HoldSAN) Kind() Kind    { return kindHoldSAN }
-func (*ReleaseSAN) Kind() Kind { return kindReleaseSAN }
+func (*HoldSAN) Kind() Kind    { return 900 }
+func (*ReleaseSAN) Kind() Kind { return 901 }
 
 func (h *SANHold) key() string { return key(h.Pool, h.Name, string(h.Node)) }
 

@@ -33,8 +33,8 @@ type RemoveISCSIPortal struct {
 }
 
 // Kind implements Op.
-func (*PutISCSIPortals) Kind() Kind   { return kindPutISCSIPortals }
-func (*RemoveISCSIPortal) Kind() Kind { return kindRemoveISCSIPortal }
+func (*PutISCSIPortals) Kind() Kind   { return 903 }
+func (*RemoveISCSIPortal) Kind() Kind { return 904 }
 
 // ISCSIPortals yields the portals by address.
 func (v *View) ISCSIPortals() iter.Seq[*ISCSIPortal] { return values(&tablesOf(v).iscsiPortals) }

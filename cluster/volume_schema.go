@@ -2,33 +2,6 @@ package cluster
 
 import "github.com/tidwall/btree"
 
-// The kinds of the commands for volumes, snapshots and volume types.
-const (
-	kindCreateVolume         Kind = 100
-	kindUpdateVolume         Kind = 101
-	kindDeleteVolume         Kind = 102
-	kindExtendVolume         Kind = 103
-	kindAttachVolume         Kind = 104
-	kindDetachVolume         Kind = 105
-	kindUpdateAttachment     Kind = 106
-	kindImportVolume         Kind = 124
-	kindUploadVolume         Kind = 107
-	kindCreateVolumeSnapshot Kind = 108
-	kindUpdateVolumeSnapshot Kind = 109
-	kindDeleteVolumeSnapshot Kind = 110
-	kindReportVolumes        Kind = 111
-	kindCaptureVolumes       Kind = 112
-	kindReassignVolumes      Kind = 113
-	kindPutVolumeType        Kind = 114
-	kindDeleteVolumeType     Kind = 115
-	kindMoveVolume           Kind = 116
-	kindReimageVolume        Kind = 117
-	kindOfferVolume          Kind = 118
-	kindWithdrawVolume       Kind = 119
-	kindAcceptVolume         Kind = 120
-	kindCopyVolume           Kind = 123
-)
-
 // volumeTables holds volumes, snapshots and volume types.
 type volumeTables struct {
 	volumes       btree.Map[VolumeID, *Volume]
@@ -62,63 +35,63 @@ type volumeTables struct {
 
 func (volumeTables) commands() []commandDef {
 	return []commandDef{
-		op(kindCreateVolume, "CreateVolume", volumeState.createVolume).
+		op("CreateVolume", volumeState.createVolume).
 			guards(ungated, outdatesReplica, ignoresLock),
-		op(kindUpdateVolume, "UpdateVolume", volumeState.updateVolume).
+		op("UpdateVolume", volumeState.updateVolume).
 			guards(ungated, outdatesReplicaIf((*UpdateVolume).setsStatus), lockGuard{locked: retypedServers}),
-		op(kindDeleteVolume, "DeleteVolume", volumeState.deleteVolume).
+		op("DeleteVolume", volumeState.deleteVolume).
 			guards(ungated, keepsCopies, noServer),
-		op(kindExtendVolume, "ExtendVolume", volumeState.extendVolume).
+		op("ExtendVolume", volumeState.extendVolume).
 			guards(ungated, outdatesReplica, ignoresLock),
-		op(kindAttachVolume, "AttachVolume", volumeState.attachVolume).
+		op("AttachVolume", volumeState.attachVolume).
 			guards(ungated, outdatesReplicaIf((*AttachVolume).isLocal), obeysLock),
-		op(kindDetachVolume, "DetachVolume", volumeState.detachVolume).
+		op("DetachVolume", volumeState.detachVolume).
 			guards(ungated, outdatesReplicaIf((*DetachVolume).isLocal), obeysLock),
-		op(kindUpdateAttachment, "UpdateAttachment", volumeState.updateAttachment).
+		op("UpdateAttachment", volumeState.updateAttachment).
 			guards(ungated, keepsCopies, ignoresLock),
-		op(kindImportVolume, "ImportVolume", volumeState.importVolume).
+		op("ImportVolume", volumeState.importVolume).
 			guards(commandSet15, keepsCopies, noServer),
-		op(kindUploadVolume, "UploadVolume", volumeState.uploadVolume).
+		op("UploadVolume", volumeState.uploadVolume).
 			guards(ungated, outdatesReplica, ignoresLock),
-		op(kindCreateVolumeSnapshot, "CreateVolumeSnapshot", volumeState.createSnapshot).
+		op("CreateVolumeSnapshot", volumeState.createSnapshot).
 			guards(ungated, outdatesReplica, ignoresLock),
-		op(kindUpdateVolumeSnapshot, "UpdateVolumeSnapshot", volumeState.updateSnapshot).
+		op("UpdateVolumeSnapshot", volumeState.updateSnapshot).
 			guards(ungated, outdatesReplicaIf((*UpdateVolumeSnapshot).setsStatus), ignoresLock),
-		op(kindDeleteVolumeSnapshot, "DeleteVolumeSnapshot", volumeState.deleteSnapshot).
+		op("DeleteVolumeSnapshot", volumeState.deleteSnapshot).
 			guards(ungated, keepsCopies, noServer),
-		op(kindReportVolumes, "ReportVolumes", volumeState.reportVolumes).
+		op("ReportVolumes", volumeState.reportVolumes).
 			guards(ungated, reportedByHost, ignoresLock),
-		op(kindCaptureVolumes, "CaptureVolumes", volumeState.captureVolumes).
+		op("CaptureVolumes", volumeState.captureVolumes).
 			guards(ungated, outdatesReplica, ignoresLock),
-		op(kindCreateTemplate, "CreateTemplate", transactional(volumeState.createTemplate)).
+		op("CreateTemplate", transactional(volumeState.createTemplate)).
 			guards(commandSet16, outdatesReplica, ignoresLock),
-		op(kindStoreSnapshot, "StoreSnapshot", volumeState.storeSnapshot).
+		op("StoreSnapshot", volumeState.storeSnapshot).
 			guards(commandSet17, keepsCopies, noServer),
-		op(kindReassignVolumes, "TendVolumes", volumeState.reassignVolumes).
+		op("TendVolumes", volumeState.reassignVolumes).
 			guards(ungated, keepsCopies, noServer),
-		op(kindPutVolumeType, "PutVolumeType", volumeState.saveVolumeType).
+		op("PutVolumeType", volumeState.saveVolumeType).
 			guards(ungated, keepsCopies, noServer),
-		op(kindDeleteVolumeType, "DeleteVolumeType", volumeState.deleteVolumeType).
+		op("DeleteVolumeType", volumeState.deleteVolumeType).
 			guards(ungated, keepsCopies, noServer),
-		op(kindMoveVolume, "MoveVolume", volumeState.moveVolume).
+		op("MoveVolume", volumeState.moveVolume).
 			guards(ungated, keepsCopies, noServer),
-		op(kindReimageVolume, "ReimageVolume", volumeState.reimageVolume).
+		op("ReimageVolume", volumeState.reimageVolume).
 			guards(ungated, keepsCopies, obeysLock),
-		op(kindOfferVolume, "OfferVolume", volumeState.offerVolume).
+		op("OfferVolume", volumeState.offerVolume).
 			guards(ungated, keepsCopies, noServer),
-		op(kindWithdrawVolume, "WithdrawVolume", volumeState.withdrawVolume).
+		op("WithdrawVolume", volumeState.withdrawVolume).
 			guards(ungated, keepsCopies, noServer),
-		op(kindAcceptVolume, "AcceptVolume", volumeState.acceptVolume).
+		op("AcceptVolume", volumeState.acceptVolume).
 			guards(ungated, keepsCopies, noServer),
-		op(kindCopyVolume, "CopyVolume", volumeState.copyVolume).
+		op("CopyVolume", volumeState.copyVolume).
 			guards(ungated, keepsCopies, noServer),
-		op(kindMoveSnapshot, "MoveSnapshot", volumeState.moveSnapshot).
+		op("MoveSnapshot", volumeState.moveSnapshot).
 			guards(ungated, keepsCopies, noServer),
-		op(kindRevertVolume, "RevertVolume", volumeState.revertVolume).
+		op("RevertVolume", volumeState.revertVolume).
 			guards(ungated, keepsCopies, noServer),
-		op(kindRetypeVolume, "RetypeVolume", volumeState.retypeVolume).
+		op("RetypeVolume", volumeState.retypeVolume).
 			guards(ungated, keepsCopies, obeysLock),
-		op(kindRecordSharedDir, "RecordSharedDir", volumeState.recordSharedDir).
+		op("RecordSharedDir", volumeState.recordSharedDir).
 			guards(ungated, keepsCopies, noServer),
 	}
 }

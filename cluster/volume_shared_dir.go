@@ -1,8 +1,5 @@
 package cluster
 
-// kindRecordSharedDir is the kind of RecordSharedDir.
-const kindRecordSharedDir Kind = 271
-
 // RecordSharedDir records the random ID that is stored in the cluster's shared directory. The first
 // ID stays: another one is refused with Conflict. A node whose directory has another ID does not use
 // it.
@@ -11,7 +8,7 @@ type RecordSharedDir struct {
 }
 
 // Kind implements Op.
-func (*RecordSharedDir) Kind() Kind { return kindRecordSharedDir }
+func (*RecordSharedDir) Kind() Kind { return 271 }
 
 func (s volumeState) recordSharedDir(o *RecordSharedDir) ([]string, *Error) {
 	if err := checkID("Shared directory", o.ID); err != nil {

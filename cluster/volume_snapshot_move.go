@@ -2,9 +2,6 @@ package cluster
 
 import "iter"
 
-// kindMoveSnapshot is the kind of MoveSnapshot.
-const kindMoveSnapshot Kind = 421
-
 // MoveSnapshot has a local snapshot copied to another node. One command then makes the copy the
 // snapshot's file, and the original an orphaned file. Conflict if the snapshot cannot move now, and
 // NoRoom if the node does not take it.
@@ -17,7 +14,7 @@ type MoveSnapshot struct {
 }
 
 // Kind implements Op.
-func (*MoveSnapshot) Kind() Kind { return kindMoveSnapshot }
+func (*MoveSnapshot) Kind() Kind { return 421 }
 
 // Movable reports whether the snapshot has a complete file on one node, and is not being deleted or
 // restored.

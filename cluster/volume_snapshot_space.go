@@ -9,9 +9,6 @@ import (
 // that a reflink still shares with the disk, because the guest may overwrite them all. The file never
 // changes, so one report is enough. Quotas count the full size in any case.
 
-// kindChargeVolumeSnapshot is the kind of ChargeVolumeSnapshot.
-const kindChargeVolumeSnapshot Kind = 690
-
 // ChargeVolumeSnapshot records what a snapshot's file uses. For a snapshot that is not complete yet,
 // it is refused with NoRoom if that space is promised to other disks, and the node then fails the
 // snapshot. It is Stale if the node does not have the snapshot.
@@ -22,7 +19,7 @@ type ChargeVolumeSnapshot struct {
 }
 
 // Kind implements Op.
-func (*ChargeVolumeSnapshot) Kind() Kind { return kindChargeVolumeSnapshot }
+func (*ChargeVolumeSnapshot) Kind() Kind { return 690 }
 
 // SnapshotFloor returns the bytes that snapshots leave free in a pool: 5 %, and at most 50 GiB.
 func SnapshotFloor(capacityBytes int64) int64 { return min(capacityBytes/20, 50<<30) }

@@ -1,7 +1,5 @@
 package cluster
 
-const kindStoreSnapshot Kind = 940
-
 // StoreSnapshot is the report of a node that it has stored the data of a template's local snapshot as
 // image data, which several nodes have. The snapshot then has that data as its Source, like the
 // snapshot of a volume that was never written to, and no file any more. An image without an owner and
@@ -17,7 +15,7 @@ type StoreSnapshot struct {
 }
 
 // Kind implements Op.
-func (*StoreSnapshot) Kind() Kind { return kindStoreSnapshot }
+func (*StoreSnapshot) Kind() Kind { return 940 }
 
 // OnOneNode reports whether the snapshot is lost if its node is.
 func (n *VolumeSnapshot) OnOneNode() bool {

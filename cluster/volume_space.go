@@ -92,7 +92,7 @@ type spaceTables struct {
 
 func (spaceTables) commands() []commandDef {
 	return []commandDef{
-		op(kindChargeVolumeSnapshot, "ChargeVolumeSnapshot", volumeState.chargeSnapshot).
+		op("ChargeVolumeSnapshot", volumeState.chargeSnapshot).
 			guards(commandSet16, keepsCopies, noServer),
 	}
 }

@@ -228,7 +228,7 @@ func drawSpaceOp(t *rapid.T, v *View) Op {
 		drawVolumeOp, func(t *rapid.T, _ *View) Op { return drawDamage(t, in) },
 	}
 	op := draws[spread(t, v, len(draws))](t, v)
-	if op == nil || slices.Contains([]Kind{kindCreateVolume, kindUpdateVolume, kindCloneServer}, op.Kind()) || strings.Contains(op.Kind().String(), "Group") {
+	if op == nil || slices.Contains([]Kind{new(CreateVolume).Kind(), new(UpdateVolume).Kind(), new(CloneServer).Kind()}, op.Kind()) || strings.Contains(op.Kind().String(), "Group") {
 		return nil
 	}
 	return op

@@ -5,8 +5,6 @@ import (
 	"strings"
 )
 
-const kindCreateTemplate Kind = 860
-
 // ServerTemplate makes an image stand for a whole server. The image has the root disk or, if that is
 // a volume, the mapping of all volumes. A ServerTemplate never changes, so copies of an image share it.
 type ServerTemplate struct {
@@ -31,7 +29,7 @@ type CreateTemplate struct {
 }
 
 // Kind implements Op.
-func (*CreateTemplate) Kind() Kind { return kindCreateTemplate }
+func (*CreateTemplate) Kind() Kind { return 860 }
 
 func (o *CreateTemplate) servers(*View) []InstanceID { return []InstanceID{o.ID} }
 

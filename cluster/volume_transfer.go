@@ -35,9 +35,9 @@ type AcceptVolume struct {
 }
 
 // Kind implements Op.
-func (*OfferVolume) Kind() Kind    { return kindOfferVolume }
-func (*WithdrawVolume) Kind() Kind { return kindWithdrawVolume }
-func (*AcceptVolume) Kind() Kind   { return kindAcceptVolume }
+func (*OfferVolume) Kind() Kind    { return 118 }
+func (*WithdrawVolume) Kind() Kind { return 119 }
+func (*AcceptVolume) Kind() Kind   { return 120 }
 
 func missingTransfer(id TransferID) *Error { return missing("Transfer", string(id)) }
 

@@ -19,8 +19,8 @@ type DeleteVolumeType struct {
 }
 
 // Kind implements Op.
-func (*PutVolumeType) Kind() Kind    { return kindPutVolumeType }
-func (*DeleteVolumeType) Kind() Kind { return kindDeleteVolumeType }
+func (*PutVolumeType) Kind() Kind    { return 114 }
+func (*DeleteVolumeType) Kind() Kind { return 115 }
 
 func missingType(id string) *Error {
 	return Errorf(NotFound, "Volume type %.64s could not be found.", id)

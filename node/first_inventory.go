@@ -17,7 +17,7 @@ const firstInventoryWait = 3 * time.Second
 // awaitFirstInventory delays a create in a cluster that is so new that no node has reported its
 // capacity. The API answers a moment before that, and the servers would fail for lack of a host.
 func awaitFirstInventory(ctx context.Context, op cluster.Op, latest func() (*cluster.View, <-chan struct{})) {
-	if op.Kind() != cluster.KindCreateInstances {
+	if _, creates := op.(*cluster.CreateInstances); !creates {
 		return
 	}
 	view, changed := latest()

@@ -130,7 +130,7 @@ func (x *exchange) auditFor(op cluster.Op) *cluster.Audit {
 	switch {
 	case a == nil, a.Action == loginAction: // its result is not known yet
 	case t.stored && !t.failed && !a.Create: // only a bulk create has several events
-	case op.Kind() == cluster.KindPutSecurityGroup && a.ObjectType != "security_group": // a default group, on the way
+	case op.Kind() == new(cluster.PutSecurityGroup).Kind() && a.ObjectType != "security_group": // a default group, on the way
 	default:
 		return a
 	}
