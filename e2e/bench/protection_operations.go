@@ -28,6 +28,7 @@ type gapOperation struct {
 // gapOperations lists move-disks last, because it turns the root disk into a volume.
 func gapOperations() []gapOperation {
 	migrate := actionStep("migrate", nil, "VERIFY_RESIZE")
+	stop, start := actionStep("os-stop", nil, "SHUTOFF"), actionStep("os-start", nil, "ACTIVE")
 	return []gapOperation{
 		{"resize-confirm", nil, inOrder(resizeStep(32, 0), decisionStep("confirmResize"))},
 		{"resize-revert", resizeStep(32, 0), decisionStep("revertResize")},
@@ -44,9 +45,18 @@ func gapOperations() []gapOperation {
 		{"restart-primary", nil, func(s *haServer, ctx context.Context) error { return restartDaemon(ctx, s.home) }},
 		{"restart-replica", nil, func(s *haServer, ctx context.Context) error { return restartDaemon(ctx, s.replica) }},
 		{"reboot", nil, actionStep("reboot", map[string]any{"type": "HARD"}, "ACTIVE")},
-		{"stop-start", nil, inOrder(actionStep("os-stop", nil, "SHUTOFF"), actionStep("os-start", nil, "ACTIVE"))},
+		{"stop-start", nil, inOrder(stop, start)},
 		{"grow-disk", nil, (*haServer).growDisk},
 		{"snapshot", nil, (*haServer).snapshotAndDelete},
+		{"rollback", nil, (*haServer).rollBack},
+		{"suspend-resume", nil, inOrder(actionStep("suspend", nil, "SUSPENDED"), actionStep("resume", nil, "ACTIVE"))},
+		{"backup", inOrder((*haServer).detach, (*haServer).addTarget), (*haServer).backUpOnce},
+		{"image", nil, (*haServer).saveImage},
+		{"drain-replica", nil, (*haServer).drainReplica},
+		{"crash", nil, func(s *haServer, ctx context.Context) error { _, err := s.crash(ctx); return err }},
+		{"attach-stopped", (*haServer).newVolume, inOrder(stop, (*haServer).attach, start)},
+		{"rescue", nil, inOrder(actionStep("rescue", nil, "RESCUE"), actionStep("unrescue", nil, "ACTIVE"))},
+		{"shelve", nil, inOrder(actionStep("shelve", nil, "SHELVED_OFFLOADED"), actionStep("unshelve", nil, "ACTIVE"))},
 		{"move-disks", inOrder((*haServer).detach, (*haServer).addPool), (*haServer).moveDisks},
 	}
 }
@@ -134,7 +144,19 @@ func (s *haServer) snapshotAndDelete(ctx context.Context) error {
 	if err := taken.snapshot(ctx); err != nil {
 		return err
 	}
-	path := snapshotsPath + "/" + taken.ids[0]
+	return s.deleteSnapshot(ctx, taken.ids[0])
+}
+
+func (s *haServer) rollBack(ctx context.Context) error {
+	taken := &snapshotted{replicated: s.replicated}
+	if err := taken.snapshot(ctx); err != nil {
+		return err
+	}
+	return errors.Join(taken.rollBack(ctx), s.deleteSnapshot(ctx, taken.ids[0]))
+}
+
+func (s *haServer) deleteSnapshot(ctx context.Context, id string) error {
+	path := snapshotsPath + "/" + id
 	if err := s.admin.delete(ctx, path); err != nil {
 		return err
 	}
@@ -145,6 +167,35 @@ func (s *haServer) snapshotAndDelete(ctx context.Context) error {
 		}
 		return false, err
 	})
+}
+
+func (s *haServer) addTarget(ctx context.Context) error {
+	dir, err := os.MkdirTemp(s.pools, "target")
+	if err != nil {
+		return err
+	}
+	return s.admin.post(ctx, "/cluster/v1/backup-targets", map[string]any{"backup_target": map[string]any{"name": "bench", "dir": dir}}, nil)
+}
+
+func (s *haServer) backUpOnce(ctx context.Context) error {
+	_, err := s.backUp(ctx, s.id)
+	return err
+}
+
+func (s *haServer) saveImage(ctx context.Context) error {
+	if err := actionStep("createImage", map[string]any{"name": "bench"}, "ACTIVE")(s, ctx); err != nil {
+		return err
+	}
+	return s.dropImages(ctx, s.id)
+}
+
+func (s *haServer) drainReplica(ctx context.Context) error {
+	drained := s.replica.Name()
+	if _, err := s.home.Kilonova(ctx, "node", "drain", drained); err != nil {
+		return err
+	}
+	_, err := s.home.Kilonova(ctx, "node", "undrain", drained)
+	return err
 }
 
 // addPool gives each node a directory of its own for the pool "second".

@@ -13,7 +13,7 @@ import (
 type haServer struct {
 	*replicated
 	dataGiB int
-	pools   string // holds the directories of the second pool
+	pools   string // holds the directories of the second pool and of the backup target
 
 	volume         string // the one that was created last
 	attached, full bool   // describe that volume
