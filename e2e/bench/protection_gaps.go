@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -116,7 +115,7 @@ func (b *bench) measureGap(ctx context.Context, s *haServer, op gapOperation) er
 // server has stayed protected for protectionSettles after its end. It asks the node that has neither
 // the server nor the replica, whose daemon keeps running. A failed request counts as no protection.
 func (s *haServer) sampleGaps(ctx context.Context, do func(context.Context) error) (map[string]time.Duration, error) {
-	if err := errors.Join(s.awaitStatus(ctx, cmp.Or(s.shown.Status, "ACTIVE")), s.awaitCurrent(ctx)); err != nil {
+	if err := errors.Join(s.awaitStatus(ctx, s.shown.Status), s.awaitCurrent(ctx)); err != nil {
 		return nil, err
 	}
 	observer := s.admin.at(s.third().URL())

@@ -40,7 +40,8 @@ func (t *labCluster) newHAServer(ctx context.Context, dataGiB int, pools string)
 		return nil, err
 	}
 	err = errors.Join(t.admin.get(ctx, path, &usual), limit(0), r.protect(ctx), r.enableHA(ctx))
-	return &haServer{replicated: r, dataGiB: dataGiB, pools: pools}, errors.Join(err, limit(usual.Settings.MiBps))
+	s := &haServer{replicated: r, dataGiB: dataGiB, pools: pools}
+	return s, errors.Join(err, limit(usual.Settings.MiBps), s.awaitStatus(ctx, "ACTIVE"))
 }
 
 // pollUntil calls reached until it returns true or an error.
