@@ -42,6 +42,10 @@ var examples = []struct {
 	}, []string{`no domain "other"`, "f has the receiver volumeState", `add "node -> volume: drop"`, "gone\" any more", "may change the table volumes"}},
 	{"TestCluster_NoExportedNameLeadsToTheTables", tree{"cluster/a.go": "type tables struct{}; type View struct{ t *tables }"},
 		[]string{"View.t exposes the tables"}},
+	{"TestConditions_HideNoUnrelatedStatement", tree{
+		oldConditionsFile: "old()",
+		"a.go":            "func f() { if old(); a {}; if seen[k] = true; a {}; if old(); a {}; if err = g(); err != nil {} }",
+	}, []string{"a.go:2: seen[k] = true", "a.go:2: old()"}},
 	{"TestCopies_HaveOneJudgeAndOneWriter", tree{
 		marksFile:      "cluster/gone.go",
 		"node/a.go":    "func f() bool { return v.File.Old != 0 }",
