@@ -41,7 +41,7 @@ type options struct {
 	resyncMiB   int
 	snapshotMiB int
 	backupMiB   int // of data on the disk that is backed up
-	scanDeleted int // deleted backups in the bucket of standby-scan/seaweedfs
+	scanDeleted int // deleted backups in the bucket of standby-scan
 
 	gapGiB        []int // the sizes of the data in replica/gaps
 	gapOperations []gapOperation
@@ -90,7 +90,7 @@ func command(ctx context.Context, args []string) error {
 	flags.IntVar(&o.resyncMiB, "resync-mib", 1024, "MiB of data for replica/first-build and replica/resync, which needs 20 times as much space")
 	flags.IntVar(&o.loops, "busy", 0, "number of busy loops to run during failover")
 	flags.IntVar(&o.backupMiB, "backup-mib", 2000, "MiB of data on the disk that is backed up, at least 100")
-	flags.IntVar(&o.scanDeleted, "scan-deleted", 1440, "number of deleted backups for standby-scan/seaweedfs")
+	flags.IntVar(&o.scanDeleted, "scan-deleted", 1440, "number of deleted backups for standby-scan")
 	flags.Uint64Var(&o.seed, "seed", 1, "seed of the clouds that the sweep generates")
 	flags.StringVar(&o.dimensions, "dimensions", strings.Join(dimensions, ","), "what the sweep grows, each by itself; + joins those that grow together")
 	flags.StringVar(&o.match, "match", "", "time only the sweep's routes and blocks of commands that contain this text")
@@ -217,9 +217,7 @@ func measurements() []measurement {
 		{"scattered/move", "a cold move of 400 MiB that are scattered over 1 TiB", measureScatteredMove},
 		{"rollback", "a snapshot of a whole server on XFS, and a rollback to it", measureRollback},
 	}, replicaMeasurements(), []measurement{
-		{"drbd", "synced writes with DRBD, compared with a plain device", measureDRBD},
 		{"first-writes", "the bytes that QEMU writes for a guest's first writes over its base image", measureFirstWrites},
-		{"io-modes", "a guest's writes with io_uring, compared with native AIO", measureIOModes},
 		{"import", "imports of disks, compared with qemu-img", measureImport},
 		{"import-project", "the disks of a project from another cloud, compared with a plain download", measureProjectImport},
 		{"import-warm", "what a warm import sends and reads after the shutdown", measureWarmImport},
@@ -229,8 +227,7 @@ func measurements() []measurement {
 		{"backup-instant", "instant restores of 1 and 10 GiB, compared with ordinary ones", measureInstantRestore},
 		{"backup-requests", "the requests of a backup without changes, at two sizes", measureBackupRequests},
 		{"standby", "the age, an update, the activation and the failback of a standby at a second site", measureStandby},
-		{"standby-scan/model", "a standby's scan of a modelled bucket with Object Lock, with and without deleted backups", measureModelScan},
-		{"standby-scan/seaweedfs", "the same in SeaweedFS", measureSeaweedScan},
+		{"standby-scan", "a standby's scan of a SeaweedFS bucket with Object Lock, with and without deleted backups", measureSeaweedScan},
 		{"backup-pause", "the pause of a running guest for a backup", measureBackupPause},
 		{"backup-changes", "what a backup reads after a stop or a move, on a sparse disk of 1 TiB", measureBackupChanges},
 		{"backup-files", "one small file from a backup of 10 GiB", measureBackupFiles},

@@ -15,12 +15,11 @@ import (
 )
 
 const (
-	scanServers       = 50
-	scanKept          = 12 + 24 + 7 // backups of each server
-	scanBackupsPerDay = 24 * 12
-	scanChanges       = 2 // backups that are made, and that are deleted, in the 10 s between two scans
-	scanLatency       = 20 * time.Millisecond
-	maxScanRatio      = 2
+	scanServers  = 50
+	scanKept     = 12 + 24 + 7 // backups of each server
+	scanChanges  = 2           // backups that are made, and that are deleted, in the 10 s between two scans
+	scanLatency  = 20 * time.Millisecond
+	maxScanRatio = 2
 )
 
 // scannedBucket is a repository that one site writes to, and that the other scans as a node does.
