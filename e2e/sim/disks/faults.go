@@ -65,7 +65,10 @@ func faults() []*action {
 // blackout cuts the power of all hosts and of the backup target. It returns at once, or after some hours.
 func blackout(s *step) bool {
 	w, hosts := s.w, slices.Clone(s.w.hosts)
-	if site := w.second.Load(); site != nil && s.args["hours"] != "" { // Its idle days would take minutes.
+	if site := w.second.Load(); w.secondBegun.Load() && s.args["hours"] != "" { // Its idle days would take minutes.
+		if site == nil {
+			return false // The site is still being set up, and cannot be switched off yet.
+		}
 		hosts = append(hosts, site.host)
 	}
 	for _, h := range hosts {
