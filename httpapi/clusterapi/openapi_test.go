@@ -29,7 +29,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
-var update = flag.Bool("update", false, "rewrite the OpenAPI description")
+var update = flag.Bool("update", false, "rewrite the OpenAPI description and the golden files")
 
 const (
 	descriptionFile = "../../docs/reference/cluster-api.openapi.yaml"
