@@ -9,146 +9,54 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
-	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // backupRoutes adds the routes of targets, backups and schedules. Their handlers check the caller.
 func (s *server) backupRoutes(r chi.Router) {
-	r.Get("/backup-targets", s.forBackups(http.StatusOK, (*backupCall).listTargets))
+	r.Get("/backup-targets", s.withCall(http.StatusOK, (*call).listTargets))
 	withCA := r.With(rest.WithBodyLimit(rest.MaxBodyWithCA))
-	withCA.Post("/backup-targets", s.forBackups(http.StatusCreated, (*backupCall).createTarget))
-	withCA.Post("/protect", s.forBackups(http.StatusOK, (*backupCall).protectCluster))
-	r.Get("/backup-targets/{target}", s.forBackups(http.StatusOK, (*backupCall).showTarget))
-	withCA.Patch("/backup-targets/{target}", s.forBackups(http.StatusOK, (*backupCall).updateTarget))
-	r.Delete("/backup-targets/{target}", s.forBackups(http.StatusOK, (*backupCall).deleteTarget))
+	withCA.Post("/backup-targets", s.withCall(http.StatusCreated, (*call).createTarget))
+	withCA.Post("/protect", s.withCall(http.StatusOK, (*call).protectCluster))
+	r.Get("/backup-targets/{target}", s.withCall(http.StatusOK, (*call).showTarget))
+	withCA.Patch("/backup-targets/{target}", s.withCall(http.StatusOK, (*call).updateTarget))
+	r.Delete("/backup-targets/{target}", s.withCall(http.StatusOK, (*call).deleteTarget))
 	r.Get("/backup-targets/{target}/recovery-key", func(w http.ResponseWriter, r *http.Request) {
 		rest.AuditRead(r)
 		w.Header().Set("Cache-Control", "no-store")
-		s.forBackups(http.StatusOK, (*backupCall).showRecoveryKey)(w, r)
+		s.withCall(http.StatusOK, (*call).showRecoveryKey)(w, r)
 	})
-	r.Post("/backup-targets/{target}/verify", s.forBackups(http.StatusAccepted, (*backupCall).verifyTarget))
-	r.Post("/backup-targets/{target}/collect", s.forBackups(http.StatusAccepted, (*backupCall).collectTarget))
-	r.Post("/backup-targets/{target}/restore-project", s.forBackups(http.StatusAccepted, (*backupCall).restoreProjectFrom))
+	r.Post("/backup-targets/{target}/verify", s.withCall(http.StatusAccepted, (*call).verifyTarget))
+	r.Post("/backup-targets/{target}/collect", s.withCall(http.StatusAccepted, (*call).collectTarget))
+	r.Post("/backup-targets/{target}/restore-project", s.withCall(http.StatusAccepted, (*call).restoreProjectFrom))
 
-	r.Get("/backups", s.forBackups(http.StatusOK, (*backupCall).listBackups))
-	r.Post("/backups", s.forBackups(http.StatusAccepted, (*backupCall).createBackup))
-	r.Get("/backups/{backup}", s.forBackups(http.StatusOK, (*backupCall).showBackup))
-	r.Delete("/backups/{backup}", s.forBackups(http.StatusOK, (*backupCall).deleteBackup))
-	r.Post("/backups/{backup}/verify", s.forBackups(http.StatusAccepted, (*backupCall).verifyBackup))
-	r.Post("/backups/{backup}/restore", s.forBackups(http.StatusAccepted, (*backupCall).restoreBackup))
-	r.Post("/backups/{backup}/protect", s.forBackups(http.StatusOK, (*backupCall).protectBackup))
-	r.Post("/backups/{backup}/recover", s.forBackups(http.StatusOK, (*backupCall).recoverBackup))
-	r.Post("/backups/{backup}/test", s.forBackups(http.StatusAccepted, (*backupCall).testBackup))
-	r.Get("/backups/{backup}/files", s.forBackups(http.StatusOK, (*backupCall).listFiles))
+	r.Get("/backups", s.withCall(http.StatusOK, (*call).listBackups))
+	r.Post("/backups", s.withCall(http.StatusAccepted, (*call).createBackup))
+	r.Get("/backups/{backup}", s.withCall(http.StatusOK, (*call).showBackup))
+	r.Delete("/backups/{backup}", s.withCall(http.StatusOK, (*call).deleteBackup))
+	r.Post("/backups/{backup}/verify", s.withCall(http.StatusAccepted, (*call).verifyBackup))
+	r.Post("/backups/{backup}/restore", s.withCall(http.StatusAccepted, (*call).restoreBackup))
+	r.Post("/backups/{backup}/protect", s.withCall(http.StatusOK, (*call).protectBackup))
+	r.Post("/backups/{backup}/recover", s.withCall(http.StatusOK, (*call).recoverBackup))
+	r.Post("/backups/{backup}/test", s.withCall(http.StatusAccepted, (*call).testBackup))
+	r.Get("/backups/{backup}/files", s.withCall(http.StatusOK, (*call).listFiles))
 	r.Get("/backups/{backup}/download", s.downloadFile)
-	r.Post("/backups/{backup}/download-link", s.forBackups(http.StatusCreated, (*backupCall).createDownloadLink))
-	r.Get("/instances/{instance}/restore", s.forBackups(http.StatusOK, (*backupCall).showRestore))
-	r.Post("/instances/{instance}/cancel-restore", s.forBackups(http.StatusOK, (*backupCall).cancelRestore))
-	r.Post("/projects/{project}/end-drill", s.forBackups(http.StatusOK, (*backupCall).endDrill))
+	r.Post("/backups/{backup}/download-link", s.withCall(http.StatusCreated, (*call).createDownloadLink))
+	r.Get("/instances/{instance}/restore", s.withCall(http.StatusOK, (*call).showRestore))
+	r.Post("/instances/{instance}/cancel-restore", s.withCall(http.StatusOK, (*call).cancelRestore))
+	r.Post("/projects/{project}/end-drill", s.withCall(http.StatusOK, (*call).endDrill))
 	s.standbyRoutes(r)
-	r.Get("/backup-coverage", s.forBackups(http.StatusOK, (*backupCall).showCoverage))
+	r.Get("/backup-coverage", s.withCall(http.StatusOK, (*call).showCoverage))
 
-	r.Get("/backup-schedules", s.forBackups(http.StatusOK, (*backupCall).listSchedules))
-	r.Post("/backup-schedules", s.forBackups(http.StatusCreated, (*backupCall).createSchedule))
-	r.Get("/backup-schedules/{schedule}", s.forBackups(http.StatusOK, (*backupCall).showSchedule))
-	r.Patch("/backup-schedules/{schedule}", s.forBackups(http.StatusOK, (*backupCall).updateSchedule))
-	r.Delete("/backup-schedules/{schedule}", s.forBackups(http.StatusOK, (*backupCall).deleteSchedule))
-	r.Post("/backup-schedules/{schedule}/run", s.forBackups(http.StatusAccepted, (*backupCall).runSchedule))
-}
-
-// backupCall is one request about backups.
-type backupCall struct {
-	*server
-	r       *http.Request
-	view    *cluster.View
-	admin   bool              // an administrator, or root on the local socket
-	project cluster.ProjectID // of the caller's token; empty on the local socket
-	user    cluster.UserID
-
-	snapshots bool // the route is about schedules of snapshots, and not of backups
-}
-
-// forBackups serves a route for readers if it reads, and for members if it writes.
-func (s *server) forBackups(status int, do func(*backupCall) (any, error)) http.HandlerFunc {
-	return reply(status, func(r *http.Request) (any, error) {
-		c, err := s.newBackupCall(r)
-		if err != nil {
-			return nil, err
-		}
-		return do(c)
-	})
-}
-
-func (s *server) newBackupCall(r *http.Request) (_ *backupCall, err error) {
-	c := &backupCall{server: s, r: r, user: s.by(r).User}
-	if c.admin, c.project, err = s.scope(r); err != nil {
-		return nil, err
-	}
-	writes := r.Method != http.MethodGet
-	if writes && !c.admin {
-		if err := rest.CallerFrom(r.Context()).RequireMember(); err != nil {
-			return nil, err
-		}
-	}
-	if c.view, err = rest.View(r, s.Backend); err != nil {
-		return nil, err
-	}
-	return c, nil
-}
-
-// change commits a command and returns the ID of its object. The view then includes the change.
-func (c *backupCall) change(op cluster.Op) (string, error) {
-	res, err := rest.Change(c.r, c.Backend, op)
-	if err != nil {
-		return "", err
-	}
-	c.view = c.Backend.Local()
-	return res.IDs[0], nil
-}
-
-// unlessRepeated drops the error of a lookup if the request is a retry of the deletion that caused it.
-func (c *backupCall) unlessRepeated(err error) error {
-	if cluster.CodeOf(err) == cluster.NotFound && rest.Repeats(c.r, c.view) {
-		return nil
-	}
-	return err
-}
-
-func (c *backupCall) sees(p cluster.ProjectID) bool { return c.admin || p != "" && p == c.project }
-
-func (c *backupCall) requireAdmin() error {
-	if c.admin {
-		return nil
-	}
-	return rest.CallerFrom(c.r.Context()).RequireAdmin()
-}
-
-// requireUnrestrictedAdmin also refuses tokens that an administrator has delegated with limits. It
-// guards what reveals a secret or decides where data goes.
-func (c *backupCall) requireUnrestrictedAdmin() error {
-	if err := c.requireAdmin(); err != nil || c.socket {
-		return err
-	}
-	caller := rest.CallerFrom(c.r.Context())
-	credential, ok := c.view.Credential(caller.Credential)
-	if caller.Trust != "" || caller.Credential != "" && (!ok || !credential.Unrestricted) {
-		return cluster.Errorf(cluster.Forbidden, "A trust or a restricted application credential cannot be used for this request.")
-	}
-	return nil
-}
-
-// flag reads a boolean query parameter, which is false if it is absent.
-func (c *backupCall) flag(name string) (bool, error) {
-	text := c.r.URL.Query().Get(name)
-	value, err := usertext.Bool(text)
-	if text != "" && err != nil {
-		return false, cluster.Errorf(cluster.Invalid, "The parameter %s must be true or false.", name)
-	}
-	return value, nil
+	r.Get("/backup-schedules", s.withCall(http.StatusOK, (*call).listSchedules))
+	r.Post("/backup-schedules", s.withCall(http.StatusCreated, (*call).createSchedule))
+	r.Get("/backup-schedules/{schedule}", s.withCall(http.StatusOK, (*call).showSchedule))
+	r.Patch("/backup-schedules/{schedule}", s.withCall(http.StatusOK, (*call).updateSchedule))
+	r.Delete("/backup-schedules/{schedule}", s.withCall(http.StatusOK, (*call).deleteSchedule))
+	r.Post("/backup-schedules/{schedule}/run", s.withCall(http.StatusAccepted, (*call).runSchedule))
 }
 
 // findProject finds a project that the caller sees by its ID or its name.
-func (c *backupCall) findProject(text string) (cluster.ProjectID, error) {
+func (c *call) findProject(text string) (cluster.ProjectID, error) {
 	if p, ok := c.view.Project(cluster.ProjectID(text)); ok && c.sees(p.ID) {
 		return p.ID, nil
 	}
@@ -165,7 +73,7 @@ func (c *backupCall) findProject(text string) (cluster.ProjectID, error) {
 }
 
 // listedProject returns the project whose objects a list shows, or "" for all projects.
-func (c *backupCall) listedProject() (cluster.ProjectID, error) {
+func (c *call) listedProject() (cluster.ProjectID, error) {
 	all, err := c.flag("all_projects")
 	switch text := c.r.URL.Query().Get("project_id"); {
 	case err != nil:
@@ -179,7 +87,7 @@ func (c *backupCall) listedProject() (cluster.ProjectID, error) {
 }
 
 // findServer finds a server by its ID, or by its name in a project. An empty project means all.
-func (c *backupCall) findServer(text string, project cluster.ProjectID) (*cluster.Instance, error) {
+func (c *call) findServer(text string, project cluster.ProjectID) (*cluster.Instance, error) {
 	id, _ := rest.CanonicalUUID(text)
 	if in, ok := c.view.Instance(cluster.InstanceID(id)); ok && c.sees(in.Project) {
 		return in, nil
@@ -201,12 +109,12 @@ func (c *backupCall) findServer(text string, project cluster.ProjectID) (*cluste
 }
 
 // findVolume finds a volume by its ID, or by its name in the caller's project.
-func (c *backupCall) findVolume(text string) (*cluster.Volume, error) {
+func (c *call) findVolume(text string) (*cluster.Volume, error) {
 	return c.findVolumeIn(text, c.project)
 }
 
 // findVolumeIn finds a volume by its ID, or by its name in a project. An empty project means all.
-func (c *backupCall) findVolumeIn(text string, project cluster.ProjectID) (*cluster.Volume, error) {
+func (c *call) findVolumeIn(text string, project cluster.ProjectID) (*cluster.Volume, error) {
 	id, _ := rest.CanonicalUUID(text)
 	if v, ok := c.view.Volume(cluster.VolumeID(id)); ok && c.sees(v.Project) {
 		return v, nil

@@ -30,7 +30,7 @@ type ServerWithoutBackup struct {
 	LastBackup *time.Time `json:"last_backup"`
 }
 
-func (c *backupCall) showCoverage() (any, error) {
+func (c *call) showCoverage() (any, error) {
 	project, err := c.listedProject()
 	if err != nil {
 		return nil, err

@@ -36,7 +36,7 @@ type ticket struct {
 }
 
 // createDownloadLink opens the path first, because a page does not learn why a download fails.
-func (c *backupCall) createDownloadLink() (any, error) {
+func (c *call) createDownloadLink() (any, error) {
 	body, err := rest.DecodeStrict[struct {
 		Link NewDownloadLink `json:"download_link"`
 	}](c.r)

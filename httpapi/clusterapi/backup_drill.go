@@ -35,7 +35,7 @@ func withoutTrials[T any](view *cluster.View, found []T, project func(T) cluster
 	return found
 }
 
-func (c *backupCall) endDrill() (any, error) {
+func (c *call) endDrill() (any, error) {
 	if err := c.requireAdmin(); err != nil {
 		return nil, err
 	}

@@ -76,7 +76,7 @@ type BackupFiles struct {
 }
 
 // browse checks that the caller may read the files of the request's backup, and calls use.
-func (c *backupCall) browse(path string, use func(BackupTree) error) error {
+func (c *call) browse(path string, use func(BackupTree) error) error {
 	rest.AuditRead(c.r)
 	rest.AuditDetail(c.r, "path "+path)
 	if !c.admin {
@@ -98,7 +98,7 @@ func (c *backupCall) browse(path string, use func(BackupTree) error) error {
 	return rest.WaitOutside(c.r, func() error { return c.Files.Browse(c.r.Context(), c.view, b, use) })
 }
 
-func (c *backupCall) listFiles() (any, error) {
+func (c *call) listFiles() (any, error) {
 	var out BackupFiles
 	path := c.r.URL.Query().Get("path")
 	err := c.browse(path, func(tree BackupTree) (err error) {
@@ -116,7 +116,7 @@ const downloadBuffer = 1 << 20
 func (s *server) downloadFile(w http.ResponseWriter, r *http.Request) {
 	path := r.URL.Query().Get("path")
 	out := &attachment{w: w}
-	c, err := s.newBackupCall(r)
+	c, err := s.newCall(r)
 	if err == nil {
 		err = c.browse(path, func(tree BackupTree) error {
 			file, write, err := tree.Open(path)

@@ -33,7 +33,7 @@ type BackupProtection struct {
 	Seconds int64 `json:"seconds"` // from now
 }
 
-func (c *backupCall) describeSafety(b *cluster.Backup) BackupSafety {
+func (c *call) describeSafety(b *cluster.Backup) BackupSafety {
 	out := BackupSafety{LockedUntil: optionalTime(b.Protection.LockedUntil), CopyOf: string(b.Source.Original), Excluded: append([]string{}, b.Excluded...)}
 	out.Pinned = b.Protection.Pinned
 	if end := optionalTime(c.view.ProtectionEnd(b)); b.Status == cluster.BackupDeleted {
@@ -64,7 +64,7 @@ func duration(field string, seconds int64) (time.Duration, error) {
 }
 
 // protection reads the duration of a protection that the caller may ask for.
-func (c *backupCall) protection(seconds int64) (time.Duration, error) {
+func (c *call) protection(seconds int64) (time.Duration, error) {
 	d, err := duration("The protection", seconds)
 	if d > cluster.MaxMemberProtection && !c.admin {
 		return 0, cluster.Errorf(cluster.Forbidden, "Only administrators can protect a backup for more than %d days.", cluster.MaxMemberProtection/(24*time.Hour))
@@ -74,7 +74,7 @@ func (c *backupCall) protection(seconds int64) (time.Duration, error) {
 
 // excludedDisks resolves the names of volumes in a project, which is empty for all projects. A rename
 // then changes nothing about what is saved.
-func (c *backupCall) excludedDisks(names []string, project cluster.ProjectID) (ids []string, err error) {
+func (c *call) excludedDisks(names []string, project cluster.ProjectID) (ids []string, err error) {
 	if len(names) > cluster.MaxExcludedDisks {
 		return nil, cluster.Errorf(cluster.Invalid, "At most %d disks can be excluded.", cluster.MaxExcludedDisks)
 	}
@@ -101,7 +101,7 @@ func (c *backupCall) excludedDisks(names []string, project cluster.ProjectID) (i
 }
 
 // findDeletedBackup finds a deleted backup that the caller sees by its ID.
-func (c *backupCall) findDeletedBackup(text string) (*cluster.Backup, error) {
+func (c *call) findDeletedBackup(text string) (*cluster.Backup, error) {
 	id, _ := rest.CanonicalUUID(text)
 	if b, ok := c.view.DeletedBackup(cluster.BackupID(id)); ok && c.sees(b.Project) {
 		return b, nil
@@ -109,7 +109,7 @@ func (c *backupCall) findDeletedBackup(text string) (*cluster.Backup, error) {
 	return nil, notFound("Deleted backup", text)
 }
 
-func (c *backupCall) protectBackup() (any, error) {
+func (c *call) protectBackup() (any, error) {
 	b, err := c.findBackup(rest.Param(c.r, "backup"))
 	if err != nil {
 		return nil, err
@@ -130,7 +130,7 @@ func (c *backupCall) protectBackup() (any, error) {
 	return c.replyBackup(c.change(&cluster.ProtectBackup{ID: b.ID, For: d}))
 }
 
-func (c *backupCall) recoverBackup() (any, error) {
+func (c *call) recoverBackup() (any, error) {
 	id := rest.Param(c.r, "backup")
 	b, err := c.findDeletedBackup(id)
 	if err != nil {
@@ -140,7 +140,7 @@ func (c *backupCall) recoverBackup() (any, error) {
 }
 
 // testBackup is for administrators, because the server of a test counts towards no quota.
-func (c *backupCall) testBackup() (any, error) {
+func (c *call) testBackup() (any, error) {
 	b, err := c.findBackup(rest.Param(c.r, "backup"))
 	if err = cmp.Or(err, c.requireAdmin()); err != nil {
 		return nil, err

@@ -71,7 +71,7 @@ const maxRestoreReferences = 64
 // socketUser owns what is restored through the local socket if the backup names no user.
 const socketUser cluster.UserID = "local"
 
-func (c *backupCall) restoreBackup() (any, error) {
+func (c *call) restoreBackup() (any, error) {
 	b, err := c.findBackup(rest.Param(c.r, "backup"))
 	if err != nil {
 		return nil, err
@@ -117,7 +117,7 @@ func (c *backupCall) restoreBackup() (any, error) {
 	return map[string]Restore{"restore": {ServerID: id, Warning: planner.Warning()}}, err
 }
 
-func (c *backupCall) takePlace(p *restore.Planner, req *NewRestore) (any, error) {
+func (c *call) takePlace(p *restore.Planner, req *NewRestore) (any, error) {
 	changes := restore.ServerChanges{Name: req.Name, Flavor: req.Flavor, VolumeType: req.VolumeType}
 	var lost cluster.InstanceID
 	if req.LostServer != "" {
@@ -170,7 +170,7 @@ func (req *NewRestore) check(kind cluster.BackupKind) error {
 }
 
 // restoreProject returns the project that is asked for, or else the backup's, or else the caller's.
-func (c *backupCall) restoreProject(b *cluster.Backup, req *NewRestore) (cluster.ProjectID, error) {
+func (c *call) restoreProject(b *cluster.Backup, req *NewRestore) (cluster.ProjectID, error) {
 	if req.Project != "" {
 		return c.findProject(req.Project)
 	}
@@ -197,7 +197,7 @@ func planServerRestore(p *restore.Planner, req *NewRestore) (*cluster.RestoreSer
 	return p.ToNewServer(changes)
 }
 
-func (c *backupCall) planVolumeRestore(p *restore.Planner, req *NewRestore) (op *cluster.RestoreVolumeBackup, err error) {
+func (c *call) planVolumeRestore(p *restore.Planner, req *NewRestore) (op *cluster.RestoreVolumeBackup, err error) {
 	if !req.Replace {
 		op, err = p.ToNewVolume(req.Name, req.VolumeType)
 	} else if v, ok := c.view.Volume(cluster.VolumeID(p.Backup.Source.ID)); ok && v.Project == p.Backup.Project {
@@ -213,7 +213,7 @@ func (c *backupCall) planVolumeRestore(p *restore.Planner, req *NewRestore) (op 
 	return op, nil
 }
 
-func (c *backupCall) silentNodes() (ids []cluster.NodeID) {
+func (c *call) silentNodes() (ids []cluster.NodeID) {
 	for id, m := range c.Members.Members() {
 		if !m.Up {
 			ids = append(ids, id)

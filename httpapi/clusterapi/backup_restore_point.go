@@ -21,7 +21,7 @@ type RestorePoint struct {
 	AbandonedID string `json:"abandoned_backup_id,omitempty"`
 }
 
-func (c *backupCall) showRestorePoint() (any, error) {
+func (c *call) showRestorePoint() (any, error) {
 	text, before := rest.Param(c.r, "instance"), c.r.URL.Query().Get("before")
 	limit, err := time.Parse(time.RFC3339, before)
 	if err != nil && before != "" {
@@ -69,7 +69,7 @@ func (c *backupCall) showRestorePoint() (any, error) {
 }
 
 // findDeletedServer finds a server by the ID or the name that its backups have recorded.
-func (c *backupCall) findDeletedServer(text string) (*cluster.Instance, error) {
+func (c *call) findDeletedServer(text string) (*cluster.Instance, error) {
 	query := cluster.BackupQuery{Kind: cluster.BackupOfServer}
 	if !c.admin {
 		query.Project = c.project
@@ -90,7 +90,7 @@ func (c *backupCall) findDeletedServer(text string) (*cluster.Instance, error) {
 }
 
 // restoreInPlace begins the restore of a server with NewRestore.Replace.
-func (c *backupCall) restoreInPlace(p *restore.Planner, req *NewRestore) (any, error) {
+func (c *call) restoreInPlace(p *restore.Planner, req *NewRestore) (any, error) {
 	id := p.Backup.Saved.Server.ID
 	if req.Server != "" {
 		in, err := c.findServer(req.Server, p.Project)

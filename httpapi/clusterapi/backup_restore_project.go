@@ -64,7 +64,7 @@ const commitTimeout = 15 * time.Second
 
 // commitStep is the restore.Commit of a request with many commands. They take no part in its idempotency
 // key, because a repetition plans others.
-func (c *backupCall) commitStep(op cluster.Op) (*cluster.View, error) {
+func (c *call) commitStep(op cluster.Op) (*cluster.View, error) {
 	if err := c.Backend.Local().CheckSite(op); err != nil {
 		return c.Backend.Local(), err
 	}
@@ -82,7 +82,7 @@ func (c *backupCall) commitStep(op cluster.Op) (*cluster.View, error) {
 	return c.Backend.Local(), err
 }
 
-func (c *backupCall) restoreProjectFrom() (any, error) {
+func (c *call) restoreProjectFrom() (any, error) {
 	target, err := c.pathTarget(c.requireAdmin)
 	if err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func (c *backupCall) restoreProjectFrom() (any, error) {
 	return map[string]any{"project_restore": out}, nil
 }
 
-func (c *backupCall) planProjectRestore(target *cluster.BackupTarget, asked *NewProjectRestore) (req *restore.ProjectRequest, err error) {
+func (c *call) planProjectRestore(target *cluster.BackupTarget, asked *NewProjectRestore) (req *restore.ProjectRequest, err error) {
 	req = &restore.ProjectRequest{As: asked.As, Drill: asked.Drill, By: c.by(c.r), Silent: c.silentNodes()}
 	if req.Backups, err = c.backupsOfProject(target, asked); err != nil {
 		return nil, err
@@ -171,7 +171,7 @@ func (c *backupCall) planProjectRestore(target *cluster.BackupTarget, asked *New
 }
 
 // notesOnLaterSources names a project's servers and volumes that have backups, but none among the chosen ones.
-func (c *backupCall) notesOnLaterSources(chosen []*cluster.Backup) (notes []string) {
+func (c *call) notesOnLaterSources(chosen []*cluster.Backup) (notes []string) {
 	known := map[string]bool{}
 	for _, b := range chosen {
 		known[b.Source.ID] = true
@@ -189,7 +189,7 @@ func (c *backupCall) notesOnLaterSources(chosen []*cluster.Backup) (notes []stri
 }
 
 // backupsOfProject returns the backups of a project that can be restored, newest first.
-func (c *backupCall) backupsOfProject(target *cluster.BackupTarget, asked *NewProjectRestore) ([]*cluster.Backup, error) {
+func (c *call) backupsOfProject(target *cluster.BackupTarget, asked *NewProjectRestore) ([]*cluster.Backup, error) {
 	byProject, named := map[cluster.ProjectID][]*cluster.Backup{}, []*cluster.Backup{}
 	for b := range c.view.Backups(cluster.BackupQuery{Target: target.ID}) {
 		usable := b.Status == cluster.BackupAvailable || b.Status == cluster.BackupRestoring
@@ -211,7 +211,7 @@ func (c *backupCall) backupsOfProject(target *cluster.BackupTarget, asked *NewPr
 	return byProject[newest.Project], nil
 }
 
-func (c *backupCall) findExternalNetwork(asked *NewProjectRestore) (*cluster.Network, error) {
+func (c *call) findExternalNetwork(asked *NewProjectRestore) (*cluster.Network, error) {
 	if asked.Drill {
 		return nil, cluster.Errorf(cluster.Invalid, "A drill has no external network.")
 	}
@@ -224,7 +224,7 @@ func (c *backupCall) findExternalNetwork(asked *NewProjectRestore) (*cluster.Net
 	return only("External network", asked.ExternalNetwork, found, func(n *cluster.Network) string { return string(n.ID) })
 }
 
-func (c *backupCall) describeRestored(item restore.Item, all []*cluster.Backup) RestoredItem {
+func (c *call) describeRestored(item restore.Item, all []*cluster.Backup) RestoredItem {
 	b := item.Backup
 	out := RestoredItem{Kind: string(b.Kind), Name: b.Source.Name, ID: item.ID, BackupID: string(b.ID), Status: "restored", Existed: item.Existed}
 	out.Saved = optionalTime(b.DataTime())
@@ -258,7 +258,7 @@ func (c *backupCall) describeRestored(item restore.Item, all []*cluster.Backup) 
 }
 
 // setOrigin names the backup that an existing disk really comes from. first is the one that has created it.
-func (c *backupCall) setOrigin(out *RestoredItem, d cluster.Disk, first cluster.BackupID, all []*cluster.Backup) {
+func (c *call) setOrigin(out *RestoredItem, d cluster.Disk, first cluster.BackupID, all []*cluster.Backup) {
 	origin, saved := c.view.OriginOf(d, all)
 	if b, ok := c.view.Backup(first); ok && origin == nil && (saved == 0 || saved == b.DataTime()) {
 		origin, saved = b, b.DataTime()

@@ -49,7 +49,7 @@ func describeRestore(view *cluster.View, in *cluster.Instance) *RunningRestore {
 }
 
 // describeRestores returns the restores of a backup to the servers that the caller sees.
-func (c *backupCall) describeRestores(b *cluster.Backup) (all []RunningRestore) {
+func (c *call) describeRestores(b *cluster.Backup) (all []RunningRestore) {
 	if b.Status != cluster.BackupRestoring && b.Status != cluster.BackupError {
 		return nil
 	}
@@ -80,7 +80,7 @@ func (l *taskList) addRestores(node cluster.NodeID) {
 	}
 }
 
-func (c *backupCall) showRestore() (any, error) {
+func (c *call) showRestore() (any, error) {
 	in, err := c.findServer(rest.Param(c.r, "instance"), c.project)
 	if err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func (c *backupCall) showRestore() (any, error) {
 	return ServerRestore{describeRestore(c.view, in), trialOf(c.view, in.Project)}, nil
 }
 
-func (c *backupCall) cancelRestore() (any, error) {
+func (c *call) cancelRestore() (any, error) {
 	in, err := c.findServer(rest.Param(c.r, "instance"), c.project)
 	if err != nil {
 		return nil, err

@@ -43,7 +43,7 @@ func describeScheduleOptions(s *cluster.BackupSchedule) BackupScheduleOptions {
 }
 
 // editScheduleOptions is the last step of editSchedule.
-func (c *backupCall) editScheduleOptions(s *cluster.BackupSchedule, req *BackupScheduleOptions) (err error) {
+func (c *call) editScheduleOptions(s *cluster.BackupSchedule, req *BackupScheduleOptions) (err error) {
 	o := s.Settings()
 	if req.ProtectSeconds != nil && *req.ProtectSeconds != int64(o.Protect/time.Second) {
 		if o.Protect, err = c.protection(*req.ProtectSeconds); err != nil {

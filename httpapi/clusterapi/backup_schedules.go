@@ -74,7 +74,7 @@ type BackupScheduleRequest struct {
 	BackupScheduleOptions
 }
 
-func (c *backupCall) decodeSchedule() (*BackupScheduleRequest, error) {
+func (c *call) decodeSchedule() (*BackupScheduleRequest, error) {
 	if c.snapshots {
 		body, err := rest.DecodeStrict[struct {
 			Schedule BackupScheduleRequest `json:"snapshot_schedule"`
@@ -88,11 +88,11 @@ func (c *backupCall) decodeSchedule() (*BackupScheduleRequest, error) {
 }
 
 // seesSchedule reports whether a schedule is the caller's, and of the kind that the route serves.
-func (c *backupCall) seesSchedule(s *cluster.BackupSchedule) bool {
+func (c *call) seesSchedule(s *cluster.BackupSchedule) bool {
 	return c.sees(s.Project) && s.Snapshots == c.snapshots
 }
 
-func (c *backupCall) renderSchedule(s *cluster.BackupSchedule) BackupSchedule {
+func (c *call) renderSchedule(s *cluster.BackupSchedule) BackupSchedule {
 	return BackupSchedule{
 		ID: s.ID, Name: s.Name, ProjectID: string(s.Project), TargetID: s.Target,
 		Server: string(s.Of.Server), Tag: s.Of.Tag, Project: s.Of.Project, Cluster: s.Of.Cluster,
@@ -130,7 +130,7 @@ func whyRunFails(view *cluster.View, s *cluster.BackupSchedule) string {
 }
 
 // findSchedule finds a schedule by its ID or its name. An administrator's own project comes first.
-func (c *backupCall) findSchedule(text string) (*cluster.BackupSchedule, error) {
+func (c *call) findSchedule(text string) (*cluster.BackupSchedule, error) {
 	if s, ok := c.view.BackupSchedule(text); ok && c.seesSchedule(s) {
 		return s, nil
 	}
@@ -156,7 +156,7 @@ func (c *backupCall) findSchedule(text string) (*cluster.BackupSchedule, error) 
 }
 
 // scheduleID resolves a filter, which may be the ID of a deleted schedule.
-func (c *backupCall) scheduleID(text string) (string, error) {
+func (c *call) scheduleID(text string) (string, error) {
 	s, err := c.findSchedule(text)
 	if err == nil {
 		return s.ID, nil
@@ -168,7 +168,7 @@ func (c *backupCall) scheduleID(text string) (string, error) {
 }
 
 // scheduleToChange returns the schedule that the path names, if the caller may change and run it.
-func (c *backupCall) scheduleToChange() (*cluster.BackupSchedule, error) {
+func (c *call) scheduleToChange() (*cluster.BackupSchedule, error) {
 	s, err := c.findSchedule(rest.Param(c.r, "schedule"))
 	switch {
 	case err != nil:
@@ -181,7 +181,7 @@ func (c *backupCall) scheduleToChange() (*cluster.BackupSchedule, error) {
 	return s, nil
 }
 
-func (c *backupCall) replySchedule(id string, err error) (any, error) {
+func (c *call) replySchedule(id string, err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -196,11 +196,11 @@ func (c *backupCall) replySchedule(id string, err error) (any, error) {
 	return map[string]any{c.scheduleKey(): out}, nil
 }
 
-func (c *backupCall) showSchedule() (any, error) {
+func (c *call) showSchedule() (any, error) {
 	return c.replySchedule(rest.Param(c.r, "schedule"), nil)
 }
 
-func (c *backupCall) listSchedules() (any, error) {
+func (c *call) listSchedules() (any, error) {
 	project, err := c.listedProject()
 	if err != nil {
 		return nil, err
@@ -223,7 +223,7 @@ func (c *backupCall) listSchedules() (any, error) {
 	return map[string]any{c.scheduleKey() + "s": all}, nil
 }
 
-func (c *backupCall) createSchedule() (any, error) {
+func (c *call) createSchedule() (any, error) {
 	req, err := c.decodeSchedule()
 	if err != nil {
 		return nil, err
@@ -235,7 +235,7 @@ func (c *backupCall) createSchedule() (any, error) {
 	return c.replySchedule(c.change(&cluster.PutBackupSchedule{Schedule: s}))
 }
 
-func (c *backupCall) updateSchedule() (any, error) {
+func (c *call) updateSchedule() (any, error) {
 	if _, err := c.scheduleToChange(); err != nil {
 		return nil, err
 	}
@@ -260,7 +260,7 @@ func (c *backupCall) updateSchedule() (any, error) {
 }
 
 // editSchedule applies a request to a new or an existing schedule.
-func (c *backupCall) editSchedule(s *cluster.BackupSchedule, req *BackupScheduleRequest) error {
+func (c *call) editSchedule(s *cluster.BackupSchedule, req *BackupScheduleRequest) error {
 	if err := c.editScheduleSources(s, req); err != nil {
 		return err
 	}
@@ -296,7 +296,7 @@ func (c *backupCall) editSchedule(s *cluster.BackupSchedule, req *BackupSchedule
 }
 
 // editScheduleSources sets what a schedule saves, and its project.
-func (c *backupCall) editScheduleSources(s *cluster.BackupSchedule, req *BackupScheduleRequest) (err error) {
+func (c *call) editScheduleSources(s *cluster.BackupSchedule, req *BackupScheduleRequest) (err error) {
 	if req.ProjectID != "" {
 		if s.Project, err = c.findProject(req.ProjectID); err != nil {
 			return err
@@ -336,7 +336,7 @@ func (c *backupCall) editScheduleSources(s *cluster.BackupSchedule, req *BackupS
 	return nil
 }
 
-func (c *backupCall) deleteSchedule() (any, error) {
+func (c *call) deleteSchedule() (any, error) {
 	s, err := c.scheduleToChange()
 	if err != nil {
 		return nil, c.unlessRepeated(err)
@@ -345,7 +345,7 @@ func (c *backupCall) deleteSchedule() (any, error) {
 	return nil, err
 }
 
-func (c *backupCall) runSchedule() (any, error) {
+func (c *call) runSchedule() (any, error) {
 	s, err := c.scheduleToChange()
 	if err != nil {
 		return nil, err

@@ -115,7 +115,7 @@ func (r *BackupTargetRequest) policyOver(p cluster.BackupTargetPolicy) (_ cluste
 }
 
 // shareKey gives a new target the recovery key of another. Whoever may read one key may then read both.
-func (c *backupCall) shareKey(t *cluster.BackupTarget, with string) error {
+func (c *call) shareKey(t *cluster.BackupTarget, with string) error {
 	other, err := c.findTarget(with)
 	switch {
 	case err != nil:

@@ -110,7 +110,7 @@ type backupTargetBody struct {
 	Target BackupTargetRequest `json:"backup_target"`
 }
 
-func (c *backupCall) describeTarget(t *cluster.BackupTarget) BackupTarget {
+func (c *call) describeTarget(t *cluster.BackupTarget) BackupTarget {
 	h := &t.Health
 	out := BackupTarget{
 		ID: t.ID, Name: t.Name, Default: t.Default, Dir: t.Dir, HoldsState: !t.AddedThroughAPI,
@@ -147,7 +147,7 @@ func (c *backupCall) describeTarget(t *cluster.BackupTarget) BackupTarget {
 	return out
 }
 
-func (c *backupCall) renderTarget(t *cluster.BackupTarget) any {
+func (c *call) renderTarget(t *cluster.BackupTarget) any {
 	if !c.admin {
 		all := c.describeTarget(t)
 		return map[string]any{
@@ -159,7 +159,7 @@ func (c *backupCall) renderTarget(t *cluster.BackupTarget) any {
 }
 
 // findTarget finds a target by its ID or its name, or the default target if text is empty.
-func (c *backupCall) findTarget(text string) (*cluster.BackupTarget, error) {
+func (c *call) findTarget(text string) (*cluster.BackupTarget, error) {
 	t, ok := c.view.BackupTarget(text)
 	switch {
 	case ok:
@@ -172,14 +172,14 @@ func (c *backupCall) findTarget(text string) (*cluster.BackupTarget, error) {
 }
 
 // pathTarget returns the target that the path names, if allowed lets the caller through.
-func (c *backupCall) pathTarget(allowed func() error) (*cluster.BackupTarget, error) {
+func (c *call) pathTarget(allowed func() error) (*cluster.BackupTarget, error) {
 	if err := allowed(); err != nil {
 		return nil, err
 	}
 	return c.findTarget(rest.Param(c.r, "target"))
 }
 
-func (c *backupCall) replyTarget(id string, err error) (any, error) {
+func (c *call) replyTarget(id string, err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -190,7 +190,7 @@ func (c *backupCall) replyTarget(id string, err error) (any, error) {
 	return map[string]any{"backup_target": c.renderTarget(t)}, nil
 }
 
-func (c *backupCall) listTargets() (any, error) {
+func (c *call) listTargets() (any, error) {
 	all := []any{}
 	for _, t := range slices.SortedFunc(c.view.BackupTargets(), func(a, b *cluster.BackupTarget) int { return cmp.Compare(a.Name, b.Name) }) {
 		all = append(all, c.renderTarget(t))
@@ -198,10 +198,10 @@ func (c *backupCall) listTargets() (any, error) {
 	return map[string]any{"backup_targets": all}, nil
 }
 
-func (c *backupCall) showTarget() (any, error) { return c.replyTarget(rest.Param(c.r, "target"), nil) }
+func (c *call) showTarget() (any, error) { return c.replyTarget(rest.Param(c.r, "target"), nil) }
 
 // newTarget returns the target that a request describes, without its repository.
-func (c *backupCall) newTarget(req *BackupTargetRequest) (t cluster.BackupTarget, err error) {
+func (c *call) newTarget(req *BackupTargetRequest) (t cluster.BackupTarget, err error) {
 	switch {
 	case req.Adopt && req.ReadOnly:
 		return t, cluster.Errorf(cluster.Invalid, "A target is either adopted or read-only.")
@@ -228,7 +228,7 @@ func (c *backupCall) newTarget(req *BackupTargetRequest) (t cluster.BackupTarget
 	return t, err
 }
 
-func (c *backupCall) createTarget() (any, error) {
+func (c *call) createTarget() (any, error) {
 	if err := c.requireUnrestrictedAdmin(); err != nil {
 		return nil, err
 	}
@@ -282,7 +282,7 @@ var errRepositoryExists = cluster.Errorf(cluster.Conflict, "This location alread
 
 // reachTarget runs a call to BackupRepositories. It first makes the checks of Apply, so that a
 // request that is going to be refused changes nothing on the target.
-func (c *backupCall) reachTarget(t *cluster.BackupTarget, adopt bool, call func(context.Context) error) error {
+func (c *call) reachTarget(t *cluster.BackupTarget, adopt bool, call func(context.Context) error) error {
 	switch {
 	case c.Repositories == nil:
 		return cluster.Errorf(cluster.Unsupported, "This node does not support backup targets.")
@@ -299,7 +299,7 @@ func (c *backupCall) reachTarget(t *cluster.BackupTarget, adopt bool, call func(
 	})
 }
 
-func (c *backupCall) updateTarget() (any, error) {
+func (c *call) updateTarget() (any, error) {
 	old, err := c.pathTarget(c.requireUnrestrictedAdmin)
 	if err != nil {
 		return nil, err
@@ -354,7 +354,7 @@ func (c *backupCall) updateTarget() (any, error) {
 	return c.replyTarget(c.change(op))
 }
 
-func (c *backupCall) deleteTarget() (any, error) {
+func (c *call) deleteTarget() (any, error) {
 	t, err := c.pathTarget(c.requireUnrestrictedAdmin)
 	if err != nil {
 		return nil, c.unlessRepeated(err)
@@ -367,7 +367,7 @@ func (c *backupCall) deleteTarget() (any, error) {
 	return nil, err
 }
 
-func (c *backupCall) showRecoveryKey() (any, error) {
+func (c *call) showRecoveryKey() (any, error) {
 	t, err := c.pathTarget(c.requireUnrestrictedAdmin)
 	if err != nil {
 		return nil, err
@@ -379,11 +379,11 @@ func (c *backupCall) showRecoveryKey() (any, error) {
 	return map[string]any{"recovery_key": t.RecoveryKey}, nil
 }
 
-func (c *backupCall) verifyTarget() (any, error) {
+func (c *call) verifyTarget() (any, error) {
 	return c.maintainTarget(&cluster.MaintainBackupTarget{Verify: true})
 }
 
-func (c *backupCall) collectTarget() (any, error) {
+func (c *call) collectTarget() (any, error) {
 	now, err := c.flag("now")
 	if err != nil {
 		return nil, err
@@ -391,7 +391,7 @@ func (c *backupCall) collectTarget() (any, error) {
 	return c.maintainTarget(&cluster.MaintainBackupTarget{Collect: true, Now: now})
 }
 
-func (c *backupCall) maintainTarget(op *cluster.MaintainBackupTarget) (any, error) {
+func (c *call) maintainTarget(op *cluster.MaintainBackupTarget) (any, error) {
 	t, err := c.pathTarget(c.requireAdmin)
 	if err != nil {
 		return nil, err

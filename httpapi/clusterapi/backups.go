@@ -87,7 +87,7 @@ type NewBackup struct {
 	Exclude        *[]string `json:"exclude,omitempty"`         // volumes of the server, and "swap"
 }
 
-func (c *backupCall) renderBackup(b *cluster.Backup) Backup {
+func (c *call) renderBackup(b *cluster.Backup) Backup {
 	out := Backup{
 		ID: string(b.ID), Name: b.Name, Kind: string(b.Kind), ProjectID: string(b.Project), TargetID: b.Target, ScheduleID: b.Schedule,
 		Source: BackupSource{ID: b.Source.ID, Name: b.Source.Name},
@@ -117,7 +117,7 @@ func (c *backupCall) renderBackup(b *cluster.Backup) Backup {
 }
 
 // findBackup finds a backup that the caller sees by its ID.
-func (c *backupCall) findBackup(text string) (*cluster.Backup, error) {
+func (c *call) findBackup(text string) (*cluster.Backup, error) {
 	id, _ := rest.CanonicalUUID(text)
 	if b, ok := c.view.Backup(cluster.BackupID(id)); ok && c.sees(b.Project) {
 		return b, nil
@@ -125,7 +125,7 @@ func (c *backupCall) findBackup(text string) (*cluster.Backup, error) {
 	return nil, notFound("Backup", text)
 }
 
-func (c *backupCall) replyBackup(id string, err error) (any, error) {
+func (c *call) replyBackup(id string, err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +136,7 @@ func (c *backupCall) replyBackup(id string, err error) (any, error) {
 	return map[string]any{"backup": c.renderBackup(b)}, nil
 }
 
-func (c *backupCall) showBackup() (any, error) { return c.replyBackup(rest.Param(c.r, "backup"), nil) }
+func (c *call) showBackup() (any, error) { return c.replyBackup(rest.Param(c.r, "backup"), nil) }
 
 // backupFilter selects backups. The names have no index.
 type backupFilter struct {
@@ -159,7 +159,7 @@ var (
 	}
 )
 
-func (c *backupCall) readBackupFilter() (f backupFilter, err error) {
+func (c *call) readBackupFilter() (f backupFilter, err error) {
 	q := c.r.URL.Query()
 	f.Kind, f.Status, f.name = cluster.BackupKind(q.Get("kind")), cluster.BackupStatus(q.Get("status")), q.Get("name")
 	f.search = strings.ToLower(q.Get("search"))
@@ -204,7 +204,7 @@ func (c *backupCall) readBackupFilter() (f backupFilter, err error) {
 
 // selectedBackups yields what a query selects. As in the status, the backup from which a server was
 // restored counts as its oldest.
-func (c *backupCall) selectedBackups(q cluster.BackupQuery) iter.Seq[*cluster.Backup] {
+func (c *call) selectedBackups(q cluster.BackupQuery) iter.Seq[*cluster.Backup] {
 	in, ok := c.view.Instance(cluster.InstanceID(q.Source))
 	if !ok || len(in.Predecessors) > 0 {
 		return c.view.Backups(q)
@@ -220,7 +220,7 @@ func (c *backupCall) selectedBackups(q cluster.BackupQuery) iter.Seq[*cluster.Ba
 	return slices.Values(all)
 }
 
-func (c *backupCall) listBackups() (any, error) {
+func (c *call) listBackups() (any, error) {
 	f, err := c.readBackupFilter()
 	if err != nil {
 		return nil, err
@@ -253,7 +253,7 @@ func (c *backupCall) listBackups() (any, error) {
 	return out, err
 }
 
-func (c *backupCall) createBackup() (any, error) {
+func (c *call) createBackup() (any, error) {
 	body, err := rest.DecodeStrict[struct {
 		Backup NewBackup `json:"backup"`
 	}](c.r)
@@ -297,7 +297,7 @@ func (c *backupCall) createBackup() (any, error) {
 	return c.replyBackup(c.change(op))
 }
 
-func (c *backupCall) deleteBackup() (any, error) {
+func (c *call) deleteBackup() (any, error) {
 	force, forceErr := c.flag("force")
 	purge, purgeErr := c.flag("purge")
 	b, err := c.findBackup(rest.Param(c.r, "backup"))
@@ -324,7 +324,7 @@ func (c *backupCall) deleteBackup() (any, error) {
 	return nil, err
 }
 
-func (c *backupCall) verifyBackup() (any, error) {
+func (c *call) verifyBackup() (any, error) {
 	b, err := c.findBackup(rest.Param(c.r, "backup"))
 	if err != nil {
 		return nil, err

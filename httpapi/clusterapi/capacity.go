@@ -36,19 +36,19 @@ type CapacityReader interface {
 	CapacityHistory(ctx context.Context, subject CapacitySubject, span string) (ranged, daily Usage, err error)
 }
 
-func (s *server) showCapacity(r *scopedRead) (any, error) {
-	span := cmp.Or(r.URL.Query().Get("range"), "month")
+func (c *call) showCapacity() (any, error) {
+	span := cmp.Or(c.r.URL.Query().Get("range"), "month")
 	if !slices.Contains(usageRanges[1:], span) {
 		return nil, cluster.Errorf(cluster.Invalid, "The range must be day, week, month or year.")
 	}
-	subject, err := s.capacitySubject(r)
+	subject, err := c.capacitySubject()
 	if err != nil {
 		return nil, err
 	}
-	if s.Capacities == nil {
+	if c.Capacities == nil {
 		return nil, cluster.Errorf(cluster.Unsupported, "This node has no history of capacities.")
 	}
-	ranged, daily, err := s.Capacities.CapacityHistory(r.Context(), subject, span)
+	ranged, daily, err := c.Capacities.CapacityHistory(c.r.Context(), subject, span)
 	if err != nil {
 		return nil, err
 	}
@@ -67,37 +67,37 @@ func (s *server) showCapacity(r *scopedRead) (any, error) {
 }
 
 // capacitySubject returns what a request asks about, if the caller may see that.
-func (s *server) capacitySubject(r *scopedRead) (none CapacitySubject, err error) {
-	query := r.URL.Query()
+func (c *call) capacitySubject() (none CapacitySubject, err error) {
+	query := c.r.URL.Query()
 	node, project, pool := query.Get("node"), query.Get("project"), query.Get("pool")
 	switch {
 	case len(node+project+pool) > max(len(node), len(project), len(pool)):
 		return none, cluster.Errorf(cluster.Invalid, "Give only one of node, project and pool.")
 	case project != "":
-		p, ok := r.view.Project(cluster.ProjectID(project))
-		if own, known := r.view.Project(r.own); !ok && known && own.Name == project {
+		p, ok := c.view.Project(cluster.ProjectID(project))
+		if own, known := c.view.Project(c.project); !ok && known && own.Name == project {
 			p, ok = own, true
 		} else if !ok {
-			p, ok = r.view.ProjectNamed(project)
+			p, ok = c.view.ProjectNamed(project)
 		}
-		if !ok || !r.sees(p.ID) {
+		if !ok || !c.sees(p.ID) {
 			return none, cluster.Errorf(cluster.NotFound, "Project %.64q could not be found.", project)
 		}
-		return projectCapacity(r.view, p), nil
-	case !r.admin:
+		return projectCapacity(c.view, p), nil
+	case !c.admin:
 		return none, cluster.Errorf(cluster.Forbidden, "Only administrators see the capacity of the cluster, its nodes and its pools. Name your project.")
 	case pool != "":
-		b, ok := r.view.Pool(pool)
+		b, ok := c.view.Pool(pool)
 		if !ok {
 			return none, missingPool(pool)
 		}
-		return poolCapacity(r.view, b), nil
+		return poolCapacity(c.view, b), nil
 	case node != "":
-		n, err := findNode(r.view, node)
+		n, err := findNode(c.view, node)
 		if err != nil {
 			return none, err
 		}
-		return nodeCapacity(r.view, n, samplesByNode(s.Usage.Latest(r.Context()))), nil
+		return nodeCapacity(c.view, n, samplesByNode(c.Usage.Latest(c.r.Context()))), nil
 	}
-	return clusterCapacity(r.view, samplesByNode(s.Usage.Latest(r.Context()))), nil
+	return clusterCapacity(c.view, samplesByNode(c.Usage.Latest(c.r.Context()))), nil
 }

@@ -94,7 +94,7 @@ func (s *server) checkUnrestricted(r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return (&backupCall{server: s, r: r, view: view, admin: true}).requireUnrestrictedAdmin()
+	return (&call{server: s, r: r, view: view, admin: true}).requireUnrestrictedAdmin()
 }
 
 func (s *server) setCertificate(r *http.Request) (any, error) {

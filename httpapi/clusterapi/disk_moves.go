@@ -51,10 +51,10 @@ type NewDiskMove struct {
 }
 
 func (s *server) diskMoveRoutes(r chi.Router) {
-	r.Get("/disk-moves", s.forBackups(http.StatusOK, (*backupCall).listDiskMoves))
-	r.Post("/disk-moves", s.forBackups(http.StatusAccepted, (*backupCall).moveDisks))
-	r.Get("/disk-moves/{move}", s.forBackups(http.StatusOK, (*backupCall).showDiskMove))
-	r.Post("/disk-moves/{move}/cancel", s.forBackups(http.StatusOK, (*backupCall).cancelDiskMove))
+	r.Get("/disk-moves", s.withCall(http.StatusOK, (*call).listDiskMoves))
+	r.Post("/disk-moves", s.withCall(http.StatusAccepted, (*call).moveDisks))
+	r.Get("/disk-moves/{move}", s.withCall(http.StatusOK, (*call).showDiskMove))
+	r.Post("/disk-moves/{move}/cancel", s.withCall(http.StatusOK, (*call).cancelDiskMove))
 }
 
 func renderDiskMove(view *cluster.View, m *cluster.DiskMove, admin bool) DiskMove {
@@ -80,7 +80,7 @@ func renderDiskMove(view *cluster.View, m *cluster.DiskMove, admin bool) DiskMov
 	return out
 }
 
-func (c *backupCall) listDiskMoves() (any, error) {
+func (c *call) listDiskMoves() (any, error) {
 	project, err := c.listedProject()
 	if err != nil {
 		return nil, err
@@ -110,7 +110,7 @@ func (c *backupCall) listDiskMoves() (any, error) {
 	return out, nil
 }
 
-func (c *backupCall) findDiskMove() (*cluster.DiskMove, error) {
+func (c *call) findDiskMove() (*cluster.DiskMove, error) {
 	id := rest.Param(c.r, "move")
 	if m, ok := c.view.DiskMove(id); ok && c.sees(m.Project) {
 		return m, nil
@@ -118,7 +118,7 @@ func (c *backupCall) findDiskMove() (*cluster.DiskMove, error) {
 	return nil, notFound("Disk move", id)
 }
 
-func (c *backupCall) showDiskMove() (any, error) {
+func (c *call) showDiskMove() (any, error) {
 	m, err := c.findDiskMove()
 	if err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func (c *backupCall) showDiskMove() (any, error) {
 	return renderDiskMove(c.view, m, c.admin), nil
 }
 
-func (c *backupCall) cancelDiskMove() (any, error) {
+func (c *call) cancelDiskMove() (any, error) {
 	m, err := c.findDiskMove()
 	if err != nil {
 		return nil, err
@@ -140,7 +140,7 @@ func (c *backupCall) cancelDiskMove() (any, error) {
 	return c.showDiskMove()
 }
 
-func (c *backupCall) moveDisks() (any, error) {
+func (c *call) moveDisks() (any, error) {
 	body, err := rest.DecodeStrict[NewDiskMove](c.r)
 	if err != nil {
 		return nil, err
@@ -195,7 +195,7 @@ func nodeReaches(view *cluster.View, id cluster.NodeID, b cluster.VolumeBackend)
 	return ok && n.ReachesBackend(b)
 }
 
-func (c *backupCall) findMovedDisks(server, volume string, names []string) (id cluster.InstanceID, disks []string, err error) {
+func (c *call) findMovedDisks(server, volume string, names []string) (id cluster.InstanceID, disks []string, err error) {
 	if (server == "") == (volume == "") || volume != "" && len(names) > 0 {
 		return "", nil, cluster.Errorf(cluster.Invalid, "A move needs either a server, with or without disks, or a volume.")
 	}

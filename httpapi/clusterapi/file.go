@@ -54,7 +54,7 @@ type ApplyPlan struct {
 func (s *server) fileRoutes(r chi.Router) {
 	r.Get("/file", handle(s.exportFile))
 	const escaped = 3 // JSON needs more bytes for quotes and line breaks.
-	r.With(rest.WithBodyLimit(escaped*clusterfile.MaxSize)).Post("/file/apply", s.forBackups(http.StatusOK, (*backupCall).applyFile))
+	r.With(rest.WithBodyLimit(escaped*clusterfile.MaxSize)).Post("/file/apply", s.withCall(http.StatusOK, (*call).applyFile))
 }
 
 func settingsBody(view *cluster.View, s cluster.Settings) any { return renderSettings(view, s) }
@@ -68,7 +68,7 @@ func (s *server) exportFile(r *http.Request) (any, error) {
 	return map[string]any{"file": text}, err
 }
 
-func (c *backupCall) applyFile() (any, error) {
+func (c *call) applyFile() (any, error) {
 	if err := c.requireUnrestrictedAdmin(); err != nil { // Even a plan tells whether a secret is right.
 		return nil, err
 	}
@@ -133,7 +133,7 @@ func parseFile(text []byte) (*clusterfile.File, error) {
 }
 
 // plan rehearses a file for the request's caller and view. Without services, it can have only this API's sections.
-func (c *backupCall) plan(file *clusterfile.File, p clusterfile.Planner, services *Services, repositories BackupRepositories) *clusterfile.Plan {
+func (c *call) plan(file *clusterfile.File, p clusterfile.Planner, services *Services, repositories BackupRepositories) *clusterfile.Plan {
 	p.Request, p.Root, p.View, p.Settings = c.r, c.socket, c.view, settingsBody
 	p.Rehearsal = func(fork rest.Backend) http.Handler { // The handlers get nothing that could reach the real cluster.
 		storage := rehearsedStorage{repositories, fork}

@@ -28,7 +28,7 @@ var (
 )
 
 // awaitFileLock returns a view in which the lock is free, or its holder has stopped renewing it.
-func (c *backupCall) awaitFileLock() (*cluster.View, error) {
+func (c *call) awaitFileLock() (*cluster.View, error) {
 	view := c.Backend.Local()
 	seen := view.FileLock()
 	if seen.Holder == "" {
@@ -45,7 +45,7 @@ func (c *backupCall) awaitFileLock() (*cluster.View, error) {
 
 // withFileLock runs work that was planned from the call's view, unless another request has had the lock since.
 // The context of the work ends with that of the request, or when the lock is no longer certain to be held.
-func (c *backupCall) withFileLock(work func(context.Context) error) error {
+func (c *call) withFileLock(work func(context.Context) error) error {
 	if !c.view.AllKnow(cluster.CommandSet20) {
 		return work(c.r.Context())
 	}

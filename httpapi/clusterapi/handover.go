@@ -55,7 +55,7 @@ func describeHandover(view *cluster.View, h *cluster.Handover) *HandedOver {
 }
 
 // readHandOver returns the request, with its project and the servers that it names.
-func (c *backupCall) readHandOver() (asked HandOver, r cluster.HandoverRequest, err error) {
+func (c *call) readHandOver() (asked HandOver, r cluster.HandoverRequest, err error) {
 	if err := c.requireAdmin(); err != nil {
 		return asked, r, err
 	}
@@ -73,7 +73,7 @@ func (c *backupCall) readHandOver() (asked HandOver, r cluster.HandoverRequest, 
 	return body.HandOver, r, err
 }
 
-func (c *backupCall) handOver() (any, error) {
+func (c *call) handOver() (any, error) {
 	asked, r, err := c.readHandOver()
 	if err != nil {
 		return nil, err
@@ -102,7 +102,7 @@ func (c *backupCall) handOver() (any, error) {
 }
 
 // awaitHandover returns a project's handover once it is done, or after announceTime.
-func (c *backupCall) awaitHandover(p cluster.ProjectID, done func(*cluster.Handover) bool) (*cluster.Handover, error) {
+func (c *call) awaitHandover(p cluster.ProjectID, done func(*cluster.Handover) bool) (*cluster.Handover, error) {
 	err := rest.Await(c.r, c.Backend, announceTime, func(v *cluster.View) bool { h, ok := v.Handover(p); return !ok || done(h) })
 	c.view = c.Backend.Local()
 	h, ok := c.view.Handover(p)
@@ -112,7 +112,7 @@ func (c *backupCall) awaitHandover(p cluster.ProjectID, done func(*cluster.Hando
 	return h, err
 }
 
-func (c *backupCall) chooseHandoverTargets(asked *HandOver, r *cluster.HandoverRequest) error {
+func (c *call) chooseHandoverTargets(asked *HandOver, r *cluster.HandoverRequest) error {
 	name := asked.Target
 	if h, ok := c.view.Handover(r.Project); ok && name == "" && (h.State.InProgress() || h.State.Saved()) {
 		name = h.Asked.Target
@@ -153,7 +153,7 @@ func (c *backupCall) chooseHandoverTargets(asked *HandOver, r *cluster.HandoverR
 
 // reclaim first withdraws the project's handover on its target, so that the other site can no longer use the
 // code by the time that a server writes here.
-func (c *backupCall) reclaim() (any, error) {
+func (c *call) reclaim() (any, error) {
 	asked, r, err := c.readHandOver()
 	if err != nil {
 		return nil, err
@@ -191,7 +191,7 @@ func (c *backupCall) reclaim() (any, error) {
 	return map[string]HandedOver{"hand_over": out}, nil
 }
 
-func (c *backupCall) withdraw(h *cluster.Handover, force bool) (err error) {
+func (c *call) withdraw(h *cluster.Handover, force bool) (err error) {
 	_, err = c.commitStep(&cluster.AdvanceHandover{Project: h.Asked.Project, Code: h.Asked.Code, Withdraw: true})
 	if err != nil && cluster.CodeOf(err) != cluster.Stale {
 		return err

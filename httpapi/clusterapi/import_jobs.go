@@ -44,13 +44,13 @@ const maxImportOrderBytes = 128 << 10
 
 func (s *server) importJobRoutes(r chi.Router) {
 	orders := r.With(rest.WithBodyLimit(maxImportOrderBytes))
-	orders.Post("/import-previews", s.forBackups(http.StatusOK, (*backupCall).previewImport))
-	orders.Post("/imports", s.forBackups(http.StatusAccepted, (*backupCall).beginImportJob))
-	r.Get("/imports", s.forBackups(http.StatusOK, (*backupCall).listImportJobs))
-	r.Post("/imports/{import}/cancel", s.forBackups(http.StatusOK, (*backupCall).cancelImportJob))
+	orders.Post("/import-previews", s.withCall(http.StatusOK, (*call).previewImport))
+	orders.Post("/imports", s.withCall(http.StatusAccepted, (*call).beginImportJob))
+	r.Get("/imports", s.withCall(http.StatusOK, (*call).listImportJobs))
+	r.Post("/imports/{import}/cancel", s.withCall(http.StatusOK, (*call).cancelImportJob))
 }
 
-func (c *backupCall) readImportOrder() (order ImportOrder, host string, err error) {
+func (c *call) readImportOrder() (order ImportOrder, host string, err error) {
 	// With a key, the state would keep a digest of the password. It refuses a repetition anyway.
 	c.r.Header.Del(rest.IdempotencyKeyHeader)
 	if err := c.requireUnrestrictedAdmin(); err != nil {
@@ -71,7 +71,7 @@ func (c *backupCall) readImportOrder() (order ImportOrder, host string, err erro
 	return body.Import, host, err
 }
 
-func (c *backupCall) previewImport() (any, error) {
+func (c *call) previewImport() (any, error) {
 	order, _, err := c.readImportOrder()
 	if err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func (c *backupCall) previewImport() (any, error) {
 	return map[string]ImportPreview{"import_preview": preview}, err
 }
 
-func (c *backupCall) beginImportJob() (any, error) {
+func (c *call) beginImportJob() (any, error) {
 	order, host, err := c.readImportOrder()
 	if err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func (c *backupCall) beginImportJob() (any, error) {
 	return map[string]ImportJob{"import": renderImportJob(c.view, j)}, nil
 }
 
-func (c *backupCall) listImportJobs() (any, error) {
+func (c *call) listImportJobs() (any, error) {
 	all := []ImportJob{}
 	for _, j := range c.view.ImportJobs() {
 		all = append(all, renderImportJob(c.view, j))
@@ -128,7 +128,7 @@ func (c *backupCall) listImportJobs() (any, error) {
 	return map[string][]ImportJob{"imports": all}, nil
 }
 
-func (c *backupCall) cancelImportJob() (any, error) {
+func (c *call) cancelImportJob() (any, error) {
 	_, err := c.change(&cluster.CancelImportJob{ID: rest.Param(c.r, "import")})
 	return nil, err
 }

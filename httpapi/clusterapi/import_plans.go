@@ -47,7 +47,7 @@ type ImportNIC struct {
 }
 
 // planImport translates a descriptor for clients that have no parser of their own. It changes nothing.
-func (c *backupCall) planImport() (any, error) {
+func (c *call) planImport() (any, error) {
 	body, err := rest.DecodeStrict[struct {
 		Plan NewImportPlan `json:"import_plan"`
 	}](c.r)

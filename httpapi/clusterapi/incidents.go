@@ -72,30 +72,30 @@ type IncidentBackup struct {
 	Time time.Time `json:"time"` // of its data
 }
 
-func (s *server) listIncidents(r *scopedRead) (any, error) {
+func (c *call) listIncidents() (any, error) {
 	var silent map[cluster.NodeID]time.Time
-	if s.Prober != nil {
-		silent = s.Prober.Silent(r.Context())
+	if c.Prober != nil {
+		silent = c.Prober.Silent(c.r.Context())
 	}
-	members, judge, incidents := s.Members.Members(), s.judge(r.view), []Incident{}
-	for n := range r.view.Nodes() {
+	members, judge, incidents := c.Members.Members(), c.judge(c.view), []Incident{}
+	for n := range c.view.Nodes() {
 		member := members[n.ID]
 		since, suspected := silent[n.ID]
-		i := Incident{Host: r.hostName(n.ID), State: "suspected", Since: since, Restarted: []IncidentServer{}, Down: []IncidentServer{}}
+		i := Incident{Host: c.hostName(n.ID), State: "suspected", Since: since, Restarted: []IncidentServer{}, Down: []IncidentServer{}}
 		switch {
 		case n.ExpectedAway():
 			continue
 		case n.Lost != nil:
-			i.State, i.Since = "dead", downSince(r.view, n, n.Lost.At.Std())
+			i.State, i.Since = "dead", downSince(c.view, n, n.Lost.At.Std())
 			i.ConfirmedOff = n.Lost.Confirmed
 		case !member.Up:
-			i.State, i.Since = "down", downSince(r.view, n, time.Now().Add(-member.SilentFor))
+			i.State, i.Since = "down", downSince(c.view, n, time.Now().Add(-member.SilentFor))
 		case !suspected:
 			continue
 		}
-		i.addServers(r, judge, n)
+		i.addServers(c, judge, n)
 		// A host that was emptied or disabled and then switched off is no incident.
-		if i.DownCount+i.RestartedCount > 0 || r.admin && !n.Service.Draining && !n.Service.Disabled {
+		if i.DownCount+i.RestartedCount > 0 || c.admin && !n.Service.Draining && !n.Service.Disabled {
 			incidents = append(incidents, i)
 		}
 	}
@@ -119,11 +119,11 @@ func downSince(view *cluster.View, n *cluster.Node, latest time.Time) time.Time 
 }
 
 // addServers adds the servers that are still on the node, and those that have left it since.
-func (i *Incident) addServers(r *scopedRead, j *health.Judge, n *cluster.Node) {
+func (i *Incident) addServers(c *call, j *health.Judge, n *cluster.Node) {
 	affected := map[cluster.InstanceID]string{} // how the last evacuation of each ended
 	// After a short lease, servers fail over before the node is recorded as down.
-	since := i.Since.Add(-r.view.Settings().Lease.Dead)
-	for m := range r.view.MigrationsNewestFirst() {
+	since := i.Since.Add(-c.view.Settings().Lease.Dead)
+	for m := range c.view.MigrationsNewestFirst() {
 		if m.Created.Std().Before(since) {
 			break
 		}
@@ -131,10 +131,10 @@ func (i *Incident) addServers(r *scopedRead, j *health.Judge, n *cluster.Node) {
 			affected[m.Instance] = cmp.Or(affected[m.Instance], m.Status)
 		}
 	}
-	for in := range r.view.InstancesOn(n.ID) {
+	for in := range c.view.InstancesOn(n.ID) {
 		affected[in.ID] = ""
 	}
-	for in := range r.view.Instances() { // A restore in place leaves no migration, but a copy.
+	for in := range c.view.Instances() { // A restore in place leaves no migration, but a copy.
 		left := func(c cluster.KeptCopy) bool { return c.Node == n.ID && c.Pinned && !c.Time.Std().Before(since) }
 		if _, listed := affected[in.ID]; !listed && slices.ContainsFunc(in.Copies.Kept, left) {
 			affected[in.ID] = ""
@@ -142,7 +142,7 @@ func (i *Incident) addServers(r *scopedRead, j *health.Judge, n *cluster.Node) {
 	}
 	var instances []*cluster.Instance
 	for id := range affected {
-		if in, ok := r.view.Instance(id); ok && r.seesServer(in) && health.IsLive(in) && health.IsOwn(r.view, in) {
+		if in, ok := c.view.Instance(id); ok && c.seesServer(in) && health.IsLive(in) && health.IsOwn(c.view, in) {
 			instances = append(instances, in)
 		}
 	}
@@ -151,8 +151,8 @@ func (i *Incident) addServers(r *scopedRead, j *health.Judge, n *cluster.Node) {
 	})
 	for _, in := range instances {
 		s := IncidentServer{
-			Ref: Ref{string(in.ID), in.Spec.Name}, Project: r.projectRef(in.Project), Status: osapi.ServerStatus(in),
-			Host: r.hostName(in.Node), Outlook: outlookOf(j, in, n, affected[in.ID] == cluster.MigrationCompleted),
+			Ref: Ref{string(in.ID), in.Spec.Name}, Project: c.projectRef(in.Project), Status: osapi.ServerStatus(in),
+			Host: c.hostName(in.Node), Outlook: outlookOf(j, in, n, affected[in.ID] == cluster.MigrationCompleted),
 		}
 		if s.Outlook == "" {
 			if i.RestartedCount++; len(i.Restarted) < maxAffected {
@@ -165,8 +165,8 @@ func (i *Incident) addServers(r *scopedRead, j *health.Judge, n *cluster.Node) {
 		}
 		if i.DownCount++; len(i.Down) < maxAffected {
 			loss := j.Server(in).HostLoss
-			if s.Evacuation = evacuationOf(r.view, in, n, loss); r.sees(in.Project) {
-				s.Backup = newestBackup(r.view, in)
+			if s.Evacuation = evacuationOf(c.view, in, n, loss); c.sees(in.Project) {
+				s.Backup = newestBackup(c.view, in)
 			}
 			s.KeptCopies, s.Loss = len(in.Copies.Kept), new(renderLoss(loss))
 			i.Down = append(i.Down, s)

@@ -14,7 +14,7 @@ type SecureBootCertificates struct {
 	Requested bool     `json:"requested"` // its host was asked to add the missing ones
 }
 
-func (c *backupCall) certificatesOf(in *cluster.Instance) SecureBootCertificates {
+func (c *call) certificatesOf(in *cluster.Instance) SecureBootCertificates {
 	out := SecureBootCertificates{Enrolled: []string{}, Missing: []string{}, Requested: in.Spec.Boot.Certificates2023}
 	state, _ := c.view.FirmwareState(in.ID)
 	flash, _ := nvram.Unpack(state.Variables, nvram.MaxFileBytes) // A store that cannot be read shows none.
@@ -25,7 +25,7 @@ func (c *backupCall) certificatesOf(in *cluster.Instance) SecureBootCertificates
 	return out
 }
 
-func (c *backupCall) showCertificates() (any, error) {
+func (c *call) showCertificates() (any, error) {
 	in, err := c.findServer(rest.Param(c.r, "instance"), c.project)
 	if err != nil {
 		return nil, err
@@ -33,7 +33,7 @@ func (c *backupCall) showCertificates() (any, error) {
 	return map[string]any{"certificates": c.certificatesOf(in)}, nil
 }
 
-func (c *backupCall) enrollCertificates() (any, error) {
+func (c *call) enrollCertificates() (any, error) {
 	in, err := c.findServer(rest.Param(c.r, "instance"), c.project)
 	if err != nil {
 		return nil, err

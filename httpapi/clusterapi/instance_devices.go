@@ -24,7 +24,7 @@ type Devices struct {
 	TimeZone    string `json:"time_zone,omitempty"`    // default, or the IANA time zone of the hardware clock
 }
 
-func (c *backupCall) showDevices() (any, error) {
+func (c *call) showDevices() (any, error) {
 	in, err := c.findServer(rest.Param(c.r, "instance"), c.project)
 	if err != nil {
 		return nil, err
@@ -36,7 +36,7 @@ func (c *backupCall) showDevices() (any, error) {
 	}}, nil
 }
 
-func (c *backupCall) changeDevices() (any, error) {
+func (c *call) changeDevices() (any, error) {
 	in, err := c.findServer(rest.Param(c.r, "instance"), c.project)
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (d *Devices) settings() (cluster.HardwareSettings, error) {
 }
 
 // checkSectors refuses a new bus for a server's disks if it lacks the sector size of one.
-func (c *backupCall) checkSectors(in *cluster.Instance, bus string) error {
+func (c *call) checkSectors(in *cluster.Instance, bus string) error {
 	for _, d := range c.view.DisksOf(in) {
 		properties := in.Spec.Boot.Properties
 		if v, ok := c.view.Volume(cluster.VolumeID(d.ID)); ok && !d.CDROM {

@@ -43,12 +43,12 @@ const noHost = "none"
 
 // serverTree takes the filters of the list of servers. It sorts only the groups that it lists, so
 // the cost of a large cluster is one pass over its servers.
-func (s *server) serverTree(r *scopedRead) (any, error) {
-	limit, err := r.number("limit", defaultTreeServers, math.MaxInt32)
+func (c *call) serverTree() (any, error) {
+	limit, err := c.number("limit", defaultTreeServers, math.MaxInt32)
 	if err != nil {
 		return nil, err
 	}
-	l := &instanceList{scopedRead: r, api: s, judge: s.judge(r.view)}
+	l := &instanceList{call: c, judge: c.judge(c.view)}
 	groups, groupOf, err := l.treeGroups()
 	if err != nil {
 		return nil, err
@@ -65,7 +65,7 @@ func (s *server) serverTree(r *scopedRead) (any, error) {
 		}
 	}
 	tree := ServerTree{Groups: []TreeGroup{}, Total: len(matches)}
-	open := strings.Split(r.URL.Query().Get("open"), ",")
+	open := strings.Split(c.r.URL.Query().Get("open"), ",")
 	for id, g := range groups {
 		g.Open = len(matches) <= limit || len(members) == 1 || slices.Contains(open, id)
 		l.fillGroup(g, members[id], limit)
@@ -80,7 +80,7 @@ func (s *server) serverTree(r *scopedRead) (any, error) {
 // treeGroups returns the groups that are shown even if they are empty, and the group of a server.
 func (l *instanceList) treeGroups() (map[string]*TreeGroup, func(*cluster.Instance) Ref, error) {
 	groups := map[string]*TreeGroup{}
-	switch by := cmp.Or(l.URL.Query().Get("by"), "project"); {
+	switch by := cmp.Or(l.r.URL.Query().Get("by"), "project"); {
 	case by == "project":
 		return groups, func(in *cluster.Instance) Ref {
 			return Ref{string(in.Project), l.projectRef(in.Project).Name}
@@ -90,8 +90,8 @@ func (l *instanceList) treeGroups() (map[string]*TreeGroup, func(*cluster.Instan
 	case !l.admin:
 		return nil, nil, cluster.Errorf(cluster.Forbidden, "Only administrators may group servers by host.")
 	}
-	hosts, members := map[cluster.NodeID]Ref{}, l.api.Members.Members()
-	searching := l.URL.Query().Get("q") != ""
+	hosts, members := map[cluster.NodeID]Ref{}, l.Members.Members()
+	searching := l.r.URL.Query().Get("q") != ""
 	for n := range l.view.Hypervisors() {
 		hosts[n.ID] = Ref{string(n.ID), n.Name}
 		if down := n.Lost != nil || !members[n.ID].Up; down || !searching {

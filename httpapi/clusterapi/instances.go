@@ -82,21 +82,20 @@ type InstanceState struct {
 
 // instanceList answers one request for the list of servers.
 type instanceList struct {
-	*scopedRead
-	api   *server
+	*call
 	judge *health.Judge
 	loads func(*cluster.Instance) Load
 }
 
-func (s *server) listInstances(r *scopedRead) (any, error) {
-	limit, limitErr := r.number("limit", defaultInstances, maxInstances)
-	offset, offsetErr := r.number("offset", 0, math.MaxInt32)
+func (c *call) listInstances() (any, error) {
+	limit, limitErr := c.number("limit", defaultInstances, maxInstances)
+	offset, offsetErr := c.number("offset", 0, math.MaxInt32)
 	if err := cmp.Or(limitErr, offsetErr); err != nil {
 		return nil, err
 	}
-	l := &instanceList{scopedRead: r, api: s, judge: s.judge(r.view), loads: func(*cluster.Instance) Load { return Load{} }}
-	if s.Loads != nil {
-		l.loads = s.Loads.Loads(r.Context())
+	l := &instanceList{call: c, judge: c.judge(c.view), loads: func(*cluster.Instance) Load { return Load{} }}
+	if c.Loads != nil {
+		l.loads = c.Loads.Loads(c.r.Context())
 	}
 	matches, err := l.matches()
 	if err == nil {
@@ -114,7 +113,7 @@ func (s *server) listInstances(r *scopedRead) (any, error) {
 
 // matches returns the instances that pass the filters.
 func (l *instanceList) matches() (matches []*cluster.Instance, err error) {
-	query, project := l.URL.Query(), l.own
+	query, project := l.r.URL.Query(), l.project
 	text, status := newSearchText(query.Get("q")), strings.ToUpper(query.Get("status"))
 	tag, host, byProtection := query.Get("tag"), query.Get("host"), query.Get("protected") != ""
 	runBy, cd := query.Get("elsewhere"), cluster.ImageID(query.Get("cd"))
@@ -157,7 +156,7 @@ func (l *instanceList) matches() (matches []*cluster.Instance, err error) {
 }
 
 func (l *instanceList) protection(in *cluster.Instance) Protection {
-	return l.api.protectionOf(l.judge, in, l.admin)
+	return l.protectionOf(l.judge, in, l.admin)
 }
 
 func (l *instanceList) hostDown(in *cluster.Instance) bool {

@@ -54,7 +54,7 @@ func (l *instanceList) sortKeys() map[string]func(*cluster.Instance) sortKey {
 // sort orders instances by the column of the request, then by name and ID.
 func (l *instanceList) sort(instances []*cluster.Instance) error {
 	keys := l.sortKeys()
-	keyOf, ok := keys[cmp.Or(l.URL.Query().Get("sort"), "name")]
+	keyOf, ok := keys[cmp.Or(l.r.URL.Query().Get("sort"), "name")]
 	if !ok {
 		return cluster.Errorf(cluster.Invalid, "The parameter sort must be one of %s.", strings.Join(slices.Sorted(maps.Keys(keys)), ", "))
 	}

@@ -67,7 +67,7 @@ func withSnapshotName(view *cluster.View, text string) string {
 }
 
 // deleteLeftSnapshots is refused until the disks have left, so a drain that fails costs no snapshot.
-func (c *backupCall) deleteLeftSnapshots() (any, error) {
+func (c *call) deleteLeftSnapshots() (any, error) {
 	d, err := c.findPoolDrain(c.r.URL.Query().Get("node"))
 	if err != nil {
 		return nil, err

@@ -44,11 +44,11 @@ type NewPoolDrain struct {
 }
 
 func (s *server) poolDrainRoutes(r chi.Router) {
-	r.Get("/pool-drains", s.forBackups(http.StatusOK, (*backupCall).listPoolDrains))
-	r.Get("/storage-pools/{pool}/drain", s.forBackups(http.StatusOK, (*backupCall).showPoolDrain))
-	r.Post("/storage-pools/{pool}/drain", s.forBackups(http.StatusAccepted, (*backupCall).drainPool))
-	r.Post("/storage-pools/{pool}/undrain", s.forBackups(http.StatusOK, (*backupCall).undrainPool))
-	r.Post("/storage-pools/{pool}/delete-snapshots", s.forBackups(http.StatusAccepted, (*backupCall).deleteLeftSnapshots))
+	r.Get("/pool-drains", s.withCall(http.StatusOK, (*call).listPoolDrains))
+	r.Get("/storage-pools/{pool}/drain", s.withCall(http.StatusOK, (*call).showPoolDrain))
+	r.Post("/storage-pools/{pool}/drain", s.withCall(http.StatusAccepted, (*call).drainPool))
+	r.Post("/storage-pools/{pool}/undrain", s.withCall(http.StatusOK, (*call).undrainPool))
+	r.Post("/storage-pools/{pool}/delete-snapshots", s.withCall(http.StatusAccepted, (*call).deleteLeftSnapshots))
 }
 
 func renderPoolDrain(view *cluster.View, d *cluster.PoolDrain) PoolDrain {
@@ -101,7 +101,7 @@ func drainedNode(view *cluster.View, name string) (cluster.NodeID, error) {
 	return n.ID, nil
 }
 
-func (c *backupCall) findPoolDrain(nodeName string) (*cluster.PoolDrain, error) {
+func (c *call) findPoolDrain(nodeName string) (*cluster.PoolDrain, error) {
 	node, err := drainedNode(c.view, nodeName)
 	if err != nil {
 		return nil, err
@@ -115,7 +115,7 @@ func (c *backupCall) findPoolDrain(nodeName string) (*cluster.PoolDrain, error) 
 	return nil, cluster.Errorf(cluster.NotFound, "The pool %.64s is not being drained on %s.", pool, cmp.Or(nodeName, "all nodes"))
 }
 
-func (c *backupCall) listPoolDrains() (any, error) {
+func (c *call) listPoolDrains() (any, error) {
 	all := []PoolDrain{}
 	for d := range c.view.PoolDrains() {
 		all = append(all, renderPoolDrain(c.view, d))
@@ -123,7 +123,7 @@ func (c *backupCall) listPoolDrains() (any, error) {
 	return map[string]any{"pool_drains": all}, nil
 }
 
-func (c *backupCall) showPoolDrain() (any, error) {
+func (c *call) showPoolDrain() (any, error) {
 	d, err := c.findPoolDrain(c.r.URL.Query().Get("node"))
 	if err != nil {
 		return nil, err
@@ -131,7 +131,7 @@ func (c *backupCall) showPoolDrain() (any, error) {
 	return renderPoolDrain(c.view, d), nil
 }
 
-func (c *backupCall) drainPool() (any, error) {
+func (c *call) drainPool() (any, error) {
 	body, err := rest.DecodeStrict[NewPoolDrain](c.r)
 	if err != nil {
 		return nil, err
@@ -146,7 +146,7 @@ func (c *backupCall) drainPool() (any, error) {
 	return renderPoolDrain(c.view, &d), nil
 }
 
-func (c *backupCall) undrainPool() (any, error) {
+func (c *call) undrainPool() (any, error) {
 	d, err := c.findPoolDrain(c.r.URL.Query().Get("node"))
 	if err != nil {
 		return nil, c.unlessRepeated(err)

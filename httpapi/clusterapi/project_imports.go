@@ -47,7 +47,7 @@ var importSteps = map[string]restore.ImportStep{
 }
 
 // importProject tries the whole import on a fork before each step, so that no step begins what cannot end.
-func (c *backupCall) importProject() (any, error) {
+func (c *call) importProject() (any, error) {
 	body, err := rest.DecodeStrict[struct {
 		Import NewProjectImport `json:"project_import"`
 	}](c.r)
@@ -87,7 +87,7 @@ func (c *backupCall) importProject() (any, error) {
 }
 
 // tryAndPlace applies a command to a fork. A new server also takes its room on a host there.
-func (c *backupCall) tryAndPlace(fork *cluster.State, op cluster.Op) error {
+func (c *call) tryAndPlace(fork *cluster.State, op cluster.Op) error {
 	if err := c.view.CheckVersion(op); err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (c *backupCall) tryAndPlace(fork *cluster.State, op cluster.Op) error {
 	return fork.Try(&cluster.PlaceInstance{ID: in.ID, Generation: in.Generation, Epoch: in.Epoch, Node: node})
 }
 
-func (c *backupCall) importedCopies(source *restore.SourceProject) map[string]VolumeImport {
+func (c *call) importedCopies(source *restore.SourceProject) map[string]VolumeImport {
 	copies := map[string]VolumeImport{}
 	for _, saved := range source.Volumes {
 		if v, ok := c.view.Volume(saved.ID); ok && v.Project == source.Project.ID && v.Import != nil {

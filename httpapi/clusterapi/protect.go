@@ -55,7 +55,7 @@ type ProtectStep struct {
 }
 
 // protectCluster plans what is missing, and commits it as one command.
-func (c *backupCall) protectCluster() (any, error) {
+func (c *call) protectCluster() (any, error) {
 	if err := c.requireUnrestrictedAdmin(); err != nil {
 		return nil, err
 	}

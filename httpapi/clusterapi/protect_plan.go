@@ -55,7 +55,7 @@ var (
 // a file for package clusterfile to plan. The file changes nothing that exists, except that a schedule
 // without restore tests gets them.
 type missingProtection struct {
-	*backupCall
+	*call
 	ProtectPlan
 	req            *ProtectRequest
 	calendar, zone string                // of the new schedules
@@ -67,8 +67,8 @@ type missingProtection struct {
 	op      cluster.ProtectCluster
 }
 
-func (c *backupCall) planProtection(req *ProtectRequest) (*missingProtection, error) {
-	p := &missingProtection{backupCall: c, req: req, file: map[string]keys{}, secrets: map[string]string{}}
+func (c *call) planProtection(req *ProtectRequest) (*missingProtection, error) {
+	p := &missingProtection{call: c, req: req, file: map[string]keys{}, secrets: map[string]string{}}
 	times := protectTime
 	if req.OffSite {
 		times = offSiteTime
@@ -204,7 +204,7 @@ func (p *missingProtection) keepTarget(t *cluster.BackupTarget) {
 	}
 }
 
-func (c *backupCall) targetName(id string) string {
+func (c *call) targetName(id string) string {
 	if t, ok := c.view.BackupTarget(id); ok {
 		return t.Name
 	}

@@ -29,7 +29,7 @@ type ProjectProtection struct {
 	WithoutHA int `json:"servers_without_ha,omitempty"`
 }
 
-func (c *backupCall) changeProtection() (any, error) {
+func (c *call) changeProtection() (any, error) {
 	in, err := c.findServer(rest.Param(c.r, "instance"), c.project)
 	if err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ func (c *backupCall) changeProtection() (any, error) {
 }
 
 // protectedMetadata returns a server's metadata with a change.
-func (c *backupCall) protectedMetadata(in *cluster.Instance, change ProtectionChange) (map[string]string, error) {
+func (c *call) protectedMetadata(in *cluster.Instance, change ProtectionChange) (map[string]string, error) {
 	if in.Wanted == cluster.WantDeleted || in.Mode.Reclaim != 0 {
 		return nil, cluster.Errorf(cluster.Conflict, "Server %s is deleted.", in.Spec.Name)
 	}
@@ -96,7 +96,7 @@ func (c *backupCall) protectedMetadata(in *cluster.Instance, change ProtectionCh
 }
 
 // protectClone gives a clone the HA that the request or its project asks for. Otherwise it has that of its original.
-func (c *backupCall) protectClone(as *cluster.RestoreServerBackup, asked *bool) error {
+func (c *call) protectClone(as *cluster.RestoreServerBackup, asked *bool) error {
 	var volumes []*cluster.Volume
 	for _, v := range as.Server.Volumes {
 		volumes = append(volumes, v.New)
@@ -115,7 +115,7 @@ func (c *backupCall) protectClone(as *cluster.RestoreServerBackup, asked *bool) 
 }
 
 func (s *server) changeProjectProtection(r *http.Request) (any, error) {
-	c, err := s.newBackupCall(r)
+	c, err := s.newCall(r)
 	if err != nil {
 		return nil, err
 	}

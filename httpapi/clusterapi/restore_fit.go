@@ -10,7 +10,7 @@ import (
 
 // createIfItFits proposes a command that creates the server id without a host, unless a dry run finds no
 // host for it. Another request can still take the capacity first, and the server then ends in error.
-func (c *backupCall) createIfItFits(op cluster.Op, id cluster.InstanceID) (string, error) {
+func (c *call) createIfItFits(op cluster.Op, id cluster.InstanceID) (string, error) {
 	if !rest.Repeats(c.r, c.view) { // The first attempt may have taken the last capacity.
 		if err := c.checkFit(c.view, op, id); err != nil {
 			return "", err
@@ -20,7 +20,7 @@ func (c *backupCall) createIfItFits(op cluster.Op, id cluster.InstanceID) (strin
 }
 
 // checkFit is that dry run.
-func (c *backupCall) checkFit(view *cluster.View, op cluster.Op, id cluster.InstanceID) error {
+func (c *call) checkFit(view *cluster.View, op cluster.Op, id cluster.InstanceID) error {
 	if c.DryRun == nil {
 		return nil
 	}

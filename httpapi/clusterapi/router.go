@@ -210,22 +210,22 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 		r.With(rest.WithBodyLimit(maxExecBody)).Post("/instances/{instance}/exec", handle(s.exec))
 		r.Get("/server-options", handle(s.serverOptions))
 		r.Get("/events", s.events)
-		r.Get("/instances", s.scoped(s.listInstances))
+		r.Get("/instances", s.withCall(http.StatusOK, (*call).listInstances))
 		s.overviewRoutes(r)
-		r.Get("/search", s.scoped(search))
-		r.Get("/names", s.scoped(listNames))
-		r.Get("/tasks", s.scoped(s.listTasks))
-		r.Get("/incidents", s.scoped(s.listIncidents))
+		r.Get("/search", s.withCall(http.StatusOK, (*call).search))
+		r.Get("/names", s.withCall(http.StatusOK, (*call).listNames))
+		r.Get("/tasks", s.withCall(http.StatusOK, (*call).listTasks))
+		r.Get("/incidents", s.withCall(http.StatusOK, (*call).listIncidents))
 		s.storagePoolRoutes(r)
 		s.backupRoutes(r)
 		s.serverSnapshotRoutes(r)
 		s.protectionRoutes(r)
 		s.diskMoveRoutes(r)
 		s.volumeImportRoutes(r)
-		r.Get("/instances/{instance}/secure-boot-certificates", s.forBackups(http.StatusOK, (*backupCall).showCertificates))
-		r.Post("/instances/{instance}/secure-boot-certificates", s.forBackups(http.StatusAccepted, (*backupCall).enrollCertificates))
-		r.Get("/instances/{instance}/devices", s.forBackups(http.StatusOK, (*backupCall).showDevices))
-		r.Put("/instances/{instance}/devices", s.forBackups(http.StatusOK, (*backupCall).changeDevices))
+		r.Get("/instances/{instance}/secure-boot-certificates", s.withCall(http.StatusOK, (*call).showCertificates))
+		r.Post("/instances/{instance}/secure-boot-certificates", s.withCall(http.StatusAccepted, (*call).enrollCertificates))
+		r.Get("/instances/{instance}/devices", s.withCall(http.StatusOK, (*call).showDevices))
+		r.Put("/instances/{instance}/devices", s.withCall(http.StatusOK, (*call).changeDevices))
 
 		r = r.With(s.administrators)
 		r.Get("/", handle(s.show))
@@ -294,9 +294,9 @@ func reply(status int, f func(*http.Request) (any, error)) http.HandlerFunc {
 }
 
 func (s *server) overviewRoutes(r chi.Router) {
-	r.Get("/server-tree", s.scoped(s.serverTree))
-	r.Get("/capacity", s.scoped(s.showCapacity))
-	r.Get("/statement", s.scoped(s.showStatement))
+	r.Get("/server-tree", s.withCall(http.StatusOK, (*call).serverTree))
+	r.Get("/capacity", s.withCall(http.StatusOK, (*call).showCapacity))
+	r.Get("/statement", s.withCall(http.StatusOK, (*call).showStatement))
 }
 
 // clientRoutes serve what a user needs to set up the command line.
@@ -307,10 +307,10 @@ func (s *server) clientRoutes(r chi.Router) {
 
 func (s *server) protectionRoutes(r chi.Router) {
 	r.Get("/instances/{instance}/protection", handle(s.protection))
-	r.Put("/instances/{instance}/protection", s.forBackups(http.StatusOK, (*backupCall).changeProtection))
+	r.Put("/instances/{instance}/protection", s.withCall(http.StatusOK, (*call).changeProtection))
 	r.With(s.administrators).Put("/projects/{project}/protection", handle(s.changeProjectProtection))
-	r.Get("/instances/{instance}/restore-point", s.forBackups(http.StatusOK, (*backupCall).showRestorePoint))
-	r.Get("/status", s.scoped(s.showStatus))
+	r.Get("/instances/{instance}/restore-point", s.withCall(http.StatusOK, (*call).showRestorePoint))
+	r.Get("/status", s.withCall(http.StatusOK, (*call).showStatus))
 	s.snapshotScheduleRoutes(r)
 }
 

@@ -22,12 +22,12 @@ type Found struct {
 	Address string `json:"address,omitempty"` // the address that matched
 }
 
-func (r *scopedRead) maySee(o *searchable) bool {
-	return o.shared && r.only == nil || r.sees(o.project) || o.server && r.only[cluster.InstanceID(o.id)]
+func (c *call) maySee(o *searchable) bool {
+	return o.shared && c.only == nil || c.sees(o.project) || o.server && c.only[cluster.InstanceID(o.id)]
 }
 
-func (r *scopedRead) found(objectType string, o *searchable, address string) Found {
-	return Found{Type: objectType, ID: o.id, Name: o.name, Project: r.projectRef(o.project), Address: address}
+func (c *call) found(objectType string, o *searchable, address string) Found {
+	return Found{Type: objectType, ID: o.id, Name: o.name, Project: c.projectRef(o.project), Address: address}
 }
 
 // hit is a result with what orders it.
@@ -45,25 +45,25 @@ func compareHits(a, b hit) int {
 }
 
 // search looks at every object that the caller may see, and keeps the best.
-func search(r *scopedRead) (any, error) {
-	limit, err := r.number("limit", defaultResults, maxResults)
+func (c *call) search() (any, error) {
+	limit, err := c.number("limit", defaultResults, maxResults)
 	if err != nil {
 		return nil, err
 	}
-	text := newSearchText(r.URL.Query().Get("q"))
+	text := newSearchText(c.r.URL.Query().Get("q"))
 	if text == "" {
 		return nil, cluster.Errorf(cluster.Invalid, "The parameter q must be a name, an address or an ID.")
 	}
 	var best []hit
 	total := 0
-	for position, t := range r.searchTypes() {
+	for position, t := range c.searchTypes() {
 		for o := range t.all {
-			if !r.maySee(&o) {
+			if !c.maySee(&o) {
 				continue
 			}
-			if rank, address := text.rank(r.view, &o); rank != noMatch {
+			if rank, address := text.rank(c.view, &o); rank != noMatch {
 				total++
-				h := hit{rank, position, r.found(t.name, &o, address)}
+				h := hit{rank, position, c.found(t.name, &o, address)}
 				if i, _ := slices.BinarySearchFunc(best, h, compareHits); i < limit {
 					best = slices.Insert(best[:min(len(best), limit-1)], i, h)
 				}
@@ -78,16 +78,16 @@ func search(r *scopedRead) (any, error) {
 }
 
 // listNames omits the IDs of objects that do not exist and of those that the caller may not see alike.
-func listNames(r *scopedRead) (any, error) {
-	ids := strings.Split(r.URL.Query().Get("ids"), ",")
+func (c *call) listNames() (any, error) {
+	ids := strings.Split(c.r.URL.Query().Get("ids"), ",")
 	if len(ids) > maxResults {
 		return nil, cluster.Errorf(cluster.Invalid, "The parameter ids may have at most %d IDs.", maxResults)
 	}
-	results, types := []Found{}, r.searchTypes()
+	results, types := []Found{}, c.searchTypes()
 	for _, id := range ids {
 		for _, t := range types {
-			if o, ok := t.get(string(newSearchText(id))); ok && r.maySee(&o) {
-				results = append(results, r.found(t.name, &o, ""))
+			if o, ok := t.get(string(newSearchText(id))); ok && c.maySee(&o) {
+				results = append(results, c.found(t.name, &o, ""))
 			}
 		}
 	}

@@ -46,9 +46,9 @@ func describeInstance(in *cluster.Instance) searchable {
 }
 
 // searchTypes returns the types in the order of equally good results.
-func (r *scopedRead) searchTypes() []searchType {
-	v, project := r.view, r.visibleProject()
-	shared := func(n *cluster.Network) bool { return v.MayUseNetwork(r.own, n) || v.IsExternalFor(r.own, n) }
+func (c *call) searchTypes() []searchType {
+	v, project := c.view, c.visibleProject()
+	shared := func(n *cluster.Network) bool { return v.MayUseNetwork(c.project, n) || v.IsExternalFor(c.project, n) }
 	return []searchType{
 		typeOf("server", v.Instance, v.InstancesOf(project, nil), describeInstance),
 		typeOf("node", v.Node, v.Nodes(), func(n *cluster.Node) searchable {

@@ -27,25 +27,25 @@ type NewOperator struct {
 
 // serverAccessRoutes are for administrators.
 func (s *server) serverAccessRoutes(r chi.Router) {
-	r.Get("/instances/{instance}/operators", s.forBackups(http.StatusOK, (*backupCall).listOperators))
-	r.Post("/instances/{instance}/operators", s.forBackups(http.StatusOK, (*backupCall).addOperator))
-	r.Delete("/instances/{instance}/operators/{operator}", s.forBackups(http.StatusOK, (*backupCall).removeOperator))
-	r.Get("/instances/{instance}/transfer", s.forBackups(http.StatusOK, (*backupCall).previewTransfer))
-	r.Post("/instances/{instance}/transfer", s.forBackups(http.StatusOK, (*backupCall).transferServer))
+	r.Get("/instances/{instance}/operators", s.withCall(http.StatusOK, (*call).listOperators))
+	r.Post("/instances/{instance}/operators", s.withCall(http.StatusOK, (*call).addOperator))
+	r.Delete("/instances/{instance}/operators/{operator}", s.withCall(http.StatusOK, (*call).removeOperator))
+	r.Get("/instances/{instance}/transfer", s.withCall(http.StatusOK, (*call).previewTransfer))
+	r.Post("/instances/{instance}/transfer", s.withCall(http.StatusOK, (*call).transferServer))
 }
 
-func (c *backupCall) pathServer() (*cluster.Instance, error) {
+func (c *call) pathServer() (*cluster.Instance, error) {
 	return c.findServer(rest.Param(c.r, "instance"), c.project)
 }
 
-func (c *backupCall) domainName(id cluster.DomainID) string {
+func (c *call) domainName(id cluster.DomainID) string {
 	if d, ok := c.view.Domain(id); ok {
 		return d.Name
 	}
 	return c.view.DefaultDomain().Name
 }
 
-func (c *backupCall) listOperators() (any, error) {
+func (c *call) listOperators() (any, error) {
 	in, err := c.pathServer()
 	if err != nil {
 		return nil, err
@@ -62,7 +62,7 @@ func (c *backupCall) listOperators() (any, error) {
 	return map[string][]Operator{"operators": all}, nil
 }
 
-func (c *backupCall) addOperator() (any, error) {
+func (c *call) addOperator() (any, error) {
 	in, err := c.pathServer()
 	body, bodyErr := rest.DecodeStrict[struct {
 		Operator NewOperator `json:"operator"`
@@ -100,7 +100,7 @@ func (c *backupCall) addOperator() (any, error) {
 	return c.listOperators()
 }
 
-func (c *backupCall) removeOperator() (any, error) {
+func (c *call) removeOperator() (any, error) {
 	in, err := c.pathServer()
 	if err != nil {
 		return nil, err

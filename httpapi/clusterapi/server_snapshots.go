@@ -60,20 +60,20 @@ type NewClone struct {
 }
 
 func (s *server) serverSnapshotRoutes(r chi.Router) {
-	r.Get("/server-snapshots", s.forBackups(http.StatusOK, (*backupCall).listServerSnapshots))
-	r.Post("/server-snapshots", s.forBackups(http.StatusAccepted, (*backupCall).createServerSnapshot))
-	r.Get("/server-snapshots/{snapshot}", s.forSnapshot(http.StatusOK, (*backupCall).showServerSnapshot))
-	r.Delete("/server-snapshots/{snapshot}", s.forSnapshot(http.StatusOK, (*backupCall).deleteServerSnapshot))
-	r.Post("/server-snapshots/{snapshot}/rollback", s.forSnapshot(http.StatusAccepted, (*backupCall).rollBackServer))
-	r.Post("/server-snapshots/{snapshot}/clone", s.forSnapshot(http.StatusAccepted, (*backupCall).cloneSnapshot))
-	r.Post("/instances/{instance}/clone", s.forBackups(http.StatusAccepted, (*backupCall).cloneServer))
-	r.Get("/templates", s.forBackups(http.StatusOK, (*backupCall).listTemplates))
+	r.Get("/server-snapshots", s.withCall(http.StatusOK, (*call).listServerSnapshots))
+	r.Post("/server-snapshots", s.withCall(http.StatusAccepted, (*call).createServerSnapshot))
+	r.Get("/server-snapshots/{snapshot}", s.forSnapshot(http.StatusOK, (*call).showServerSnapshot))
+	r.Delete("/server-snapshots/{snapshot}", s.forSnapshot(http.StatusOK, (*call).deleteServerSnapshot))
+	r.Post("/server-snapshots/{snapshot}/rollback", s.forSnapshot(http.StatusAccepted, (*call).rollBackServer))
+	r.Post("/server-snapshots/{snapshot}/clone", s.forSnapshot(http.StatusAccepted, (*call).cloneSnapshot))
+	r.Post("/instances/{instance}/clone", s.withCall(http.StatusAccepted, (*call).cloneServer))
+	r.Get("/templates", s.withCall(http.StatusOK, (*call).listTemplates))
 }
 
-// forSnapshot is forBackups for a route that names a snapshot. A snapshot exists only once all nodes
+// forSnapshot is withCall for a route that names a snapshot. A snapshot exists only once all nodes
 // know the commands.
-func (s *server) forSnapshot(status int, do func(*backupCall, *cluster.ServerSnapshot) (any, error)) http.HandlerFunc {
-	return s.forBackups(status, func(c *backupCall) (any, error) {
+func (s *server) forSnapshot(status int, do func(*call, *cluster.ServerSnapshot) (any, error)) http.HandlerFunc {
+	return s.withCall(status, func(c *call) (any, error) {
 		text := rest.Param(c.r, "snapshot")
 		id, _ := rest.CanonicalUUID(text)
 		if n, ok := c.view.ServerSnapshot(id); ok && c.sees(n.Project) && n.Status != cluster.ServerSnapshotDeleted {
@@ -86,7 +86,7 @@ func (s *server) forSnapshot(status int, do func(*backupCall, *cluster.ServerSna
 	})
 }
 
-func (c *backupCall) renderServerSnapshot(n *cluster.ServerSnapshot) ServerSnapshot {
+func (c *call) renderServerSnapshot(n *cluster.ServerSnapshot) ServerSnapshot {
 	out := ServerSnapshot{
 		ID: n.ID, Name: n.Name, Description: n.Description, ServerID: string(n.Server), Status: string(n.Status),
 		Fault: cmp.Or(n.Fault, n.Files.MoveFault), Quiesced: n.Quiesced, Created: n.Created.Std(), ScheduleID: n.Schedule,
@@ -116,11 +116,11 @@ func (c *backupCall) renderServerSnapshot(n *cluster.ServerSnapshot) ServerSnaps
 	return out
 }
 
-func (c *backupCall) showServerSnapshot(n *cluster.ServerSnapshot) (any, error) {
+func (c *call) showServerSnapshot(n *cluster.ServerSnapshot) (any, error) {
 	return map[string]any{"server_snapshot": c.renderServerSnapshot(n)}, nil
 }
 
-func (c *backupCall) listServerSnapshots() (any, error) {
+func (c *call) listServerSnapshots() (any, error) {
 	project, err := c.listedProject()
 	if err != nil {
 		return nil, err
@@ -143,7 +143,7 @@ func (c *backupCall) listServerSnapshots() (any, error) {
 	return map[string]any{"server_snapshots": all}, nil
 }
 
-func (c *backupCall) createServerSnapshot() (any, error) {
+func (c *call) createServerSnapshot() (any, error) {
 	body, err := rest.DecodeStrict[struct {
 		Snapshot NewServerSnapshot `json:"server_snapshot"`
 	}](c.r)
@@ -170,17 +170,17 @@ func (c *backupCall) createServerSnapshot() (any, error) {
 	return c.showServerSnapshot(n)
 }
 
-func (c *backupCall) deleteServerSnapshot(n *cluster.ServerSnapshot) (any, error) {
+func (c *call) deleteServerSnapshot(n *cluster.ServerSnapshot) (any, error) {
 	_, err := c.change(&cluster.DeleteServerSnapshot{ID: n.ID})
 	return nil, err
 }
 
-func (c *backupCall) rollBackServer(n *cluster.ServerSnapshot) (any, error) {
+func (c *call) rollBackServer(n *cluster.ServerSnapshot) (any, error) {
 	id, err := c.change(&cluster.RollBackServer{ID: rest.NewUUID(), Snapshot: n.ID, By: c.by(c.r)})
 	return map[string]Restore{"restore": {ServerID: id}}, err
 }
 
-func (c *backupCall) readClone() (*NewClone, error) {
+func (c *call) readClone() (*NewClone, error) {
 	body, err := rest.DecodeStrict[struct {
 		Clone NewClone `json:"clone"`
 	}](c.r)
@@ -199,7 +199,7 @@ func (c *backupCall) readClone() (*NewClone, error) {
 }
 
 // cloneServer clones a server as it is now. It plans the clone from a dry run of the snapshot.
-func (c *backupCall) cloneServer() (any, error) {
+func (c *call) cloneServer() (any, error) {
 	asked, err := c.readClone()
 	if err != nil {
 		return nil, err
@@ -223,7 +223,7 @@ func (c *backupCall) cloneServer() (any, error) {
 	return c.clone(&taken, asked, take)
 }
 
-func (c *backupCall) cloneSnapshot(n *cluster.ServerSnapshot) (any, error) {
+func (c *call) cloneSnapshot(n *cluster.ServerSnapshot) (any, error) {
 	asked, err := c.readClone()
 	if err != nil {
 		return nil, err
@@ -235,7 +235,7 @@ func (c *backupCall) cloneSnapshot(n *cluster.ServerSnapshot) (any, error) {
 }
 
 // clone creates a server from a snapshot, which exists unless take is set.
-func (c *backupCall) clone(n *cluster.ServerSnapshot, asked *NewClone, take *cluster.CreateServerSnapshot) (any, error) {
+func (c *call) clone(n *cluster.ServerSnapshot, asked *NewClone, take *cluster.CreateServerSnapshot) (any, error) {
 	planner := &restore.Planner{View: c.view, Backup: n.AsBackup(), Project: n.Project, By: c.by(c.r), Admin: c.admin, Clone: true, Pool: asked.Pool}
 	planner.By.User = cmp.Or(planner.By.User, n.Saved.Server.User, socketUser)
 	changes := restore.ServerChanges{Name: asked.Name, Flavor: asked.Flavor}

@@ -26,7 +26,7 @@ type Transfer struct {
 	Refusal string `json:"refusal,omitempty"` // in a preview: why the move would be refused
 }
 
-func (c *backupCall) describeTransfer(in *cluster.Instance, project string) (*Transfer, error) {
+func (c *call) describeTransfer(in *cluster.Instance, project string) (*Transfer, error) {
 	if project == "" {
 		return nil, cluster.Errorf(cluster.Invalid, "The move needs a project.")
 	}
@@ -47,7 +47,7 @@ func (c *backupCall) describeTransfer(in *cluster.Instance, project string) (*Tr
 	return x, nil
 }
 
-func (c *backupCall) previewTransfer() (any, error) {
+func (c *call) previewTransfer() (any, error) {
 	in, err := c.pathServer()
 	if err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func (c *backupCall) previewTransfer() (any, error) {
 	return map[string]*Transfer{"transfer": x}, nil
 }
 
-func (c *backupCall) transferServer() (any, error) {
+func (c *call) transferServer() (any, error) {
 	in, err := c.pathServer()
 	body, bodyErr := rest.DecodeStrict[struct {
 		Transfer NewTransfer `json:"transfer"`
@@ -79,7 +79,7 @@ func (c *backupCall) transferServer() (any, error) {
 	return map[string]*Transfer{"transfer": x}, err
 }
 
-func (c *backupCall) planTransfer(in *cluster.Instance, asked NewTransfer) (*Transfer, *cluster.TransferInstance, error) {
+func (c *call) planTransfer(in *cluster.Instance, asked NewTransfer) (*Transfer, *cluster.TransferInstance, error) {
 	x, err := c.describeTransfer(in, asked.Project)
 	if err != nil {
 		return nil, nil, err

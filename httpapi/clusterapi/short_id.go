@@ -37,7 +37,7 @@ func withShortID[T any](text string, all iter.Seq[*T], id func(*T) string) (foun
 }
 
 // visibleID returns id if the caller sees the project, and otherwise "".
-func (c *backupCall) visibleID(id string, project cluster.ProjectID) string {
+func (c *call) visibleID(id string, project cluster.ProjectID) string {
 	if c.sees(project) {
 		return id
 	}

@@ -83,7 +83,7 @@ func describeSites(view *cluster.View) []ProjectSite {
 	return all
 }
 
-func (c *backupCall) listSites() (any, error) {
+func (c *call) listSites() (any, error) {
 	if err := c.requireAdmin(); err != nil {
 		return nil, err
 	}

@@ -77,7 +77,7 @@ func slownessPeriod(at string, now time.Time) (span string, from, to time.Time, 
 
 // An inquiry is the evidence about one server in one period.
 type inquiry struct {
-	*scopedRead
+	*call
 	in       *cluster.Instance
 	span     string
 	from, to time.Time
@@ -92,7 +92,7 @@ func (s *server) explainSlowness(r *http.Request) (any, error) {
 		return nil, err
 	}
 	now, at := time.Now(), r.URL.Query().Get("at")
-	q := &inquiry{scopedRead: &scopedRead{Request: r, view: view, admin: admin}, in: in, present: at == ""}
+	q := &inquiry{call: &call{server: s, r: r, view: view, admin: admin}, in: in, present: at == ""}
 	if q.span, q.from, q.to, err = slownessPeriod(at, now); err != nil {
 		return nil, err
 	}

@@ -13,22 +13,22 @@ import (
 // snapshotScheduleRoutes serves the schedules of snapshots with the handlers of those of backups. Each
 // set of routes sees only its own kind.
 func (s *server) snapshotScheduleRoutes(r chi.Router) {
-	serve := func(status int, do func(*backupCall) (any, error)) http.HandlerFunc {
-		return s.forBackups(status, func(c *backupCall) (any, error) {
+	serve := func(status int, do func(*call) (any, error)) http.HandlerFunc {
+		return s.withCall(status, func(c *call) (any, error) {
 			c.snapshots = true
 			return do(c)
 		})
 	}
-	r.Get("/snapshot-schedules", serve(http.StatusOK, (*backupCall).listSchedules))
-	r.Post("/snapshot-schedules", serve(http.StatusCreated, (*backupCall).createSchedule))
-	r.Get("/snapshot-schedules/{schedule}", serve(http.StatusOK, (*backupCall).showSchedule))
-	r.Patch("/snapshot-schedules/{schedule}", serve(http.StatusOK, (*backupCall).updateSchedule))
-	r.Delete("/snapshot-schedules/{schedule}", serve(http.StatusOK, (*backupCall).deleteSchedule))
-	r.Post("/snapshot-schedules/{schedule}/run", serve(http.StatusAccepted, (*backupCall).runSchedule))
+	r.Get("/snapshot-schedules", serve(http.StatusOK, (*call).listSchedules))
+	r.Post("/snapshot-schedules", serve(http.StatusCreated, (*call).createSchedule))
+	r.Get("/snapshot-schedules/{schedule}", serve(http.StatusOK, (*call).showSchedule))
+	r.Patch("/snapshot-schedules/{schedule}", serve(http.StatusOK, (*call).updateSchedule))
+	r.Delete("/snapshot-schedules/{schedule}", serve(http.StatusOK, (*call).deleteSchedule))
+	r.Post("/snapshot-schedules/{schedule}/run", serve(http.StatusAccepted, (*call).runSchedule))
 }
 
 // scheduleKey returns the key of a schedule in the bodies of the request's route.
-func (c *backupCall) scheduleKey() string {
+func (c *call) scheduleKey() string {
 	if c.snapshots {
 		return "snapshot_schedule"
 	}

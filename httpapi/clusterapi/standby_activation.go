@@ -61,7 +61,7 @@ func serverIDs(ids []cluster.InstanceID) []string {
 	return out
 }
 
-func (c *backupCall) activateStandby() (any, error) {
+func (c *call) activateStandby() (any, error) {
 	sb, err := c.pathStandby()
 	if err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func (s *Standby) setStepBack(backups []*cluster.Backup, only []cluster.Instance
 	}
 }
 
-func (c *backupCall) findServersIn(project cluster.ProjectID, names []string) (ids []cluster.InstanceID, err error) {
+func (c *call) findServersIn(project cluster.ProjectID, names []string) (ids []cluster.InstanceID, err error) {
 	for _, name := range names {
 		in, err := c.findServer(name, project)
 		if err == nil && in.Project != project {

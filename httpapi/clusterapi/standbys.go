@@ -96,17 +96,17 @@ type StandbyProblem struct {
 }
 
 func (s *server) standbyRoutes(r chi.Router) {
-	r.Get("/standbys", s.forBackups(http.StatusOK, (*backupCall).listStandbys))
-	r.Post("/standbys", s.forBackups(http.StatusCreated, (*backupCall).createStandby))
-	r.Get("/standbys/{standby}", s.forBackups(http.StatusOK, (*backupCall).showStandby))
-	r.Delete("/standbys/{standby}", s.forBackups(http.StatusOK, (*backupCall).deleteStandby))
-	r.Post("/standbys/{standby}/activate", s.forBackups(http.StatusAccepted, (*backupCall).activateStandby))
-	r.Post("/projects/{project}/hand-over", s.forBackups(http.StatusAccepted, (*backupCall).handOver))
-	r.Post("/projects/{project}/reclaim", s.forBackups(http.StatusAccepted, (*backupCall).reclaim))
-	r.Get("/project-sites", s.forBackups(http.StatusOK, (*backupCall).listSites))
+	r.Get("/standbys", s.withCall(http.StatusOK, (*call).listStandbys))
+	r.Post("/standbys", s.withCall(http.StatusCreated, (*call).createStandby))
+	r.Get("/standbys/{standby}", s.withCall(http.StatusOK, (*call).showStandby))
+	r.Delete("/standbys/{standby}", s.withCall(http.StatusOK, (*call).deleteStandby))
+	r.Post("/standbys/{standby}/activate", s.withCall(http.StatusAccepted, (*call).activateStandby))
+	r.Post("/projects/{project}/hand-over", s.withCall(http.StatusAccepted, (*call).handOver))
+	r.Post("/projects/{project}/reclaim", s.withCall(http.StatusAccepted, (*call).reclaim))
+	r.Get("/project-sites", s.withCall(http.StatusOK, (*call).listSites))
 }
 
-func (c *backupCall) listStandbys() (any, error) {
+func (c *call) listStandbys() (any, error) {
 	if err := c.requireAdmin(); err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func (c *backupCall) listStandbys() (any, error) {
 }
 
 // pathStandby finds the standby in the path, by its ID or by the name or ID of its project.
-func (c *backupCall) pathStandby() (*cluster.Standby, error) {
+func (c *call) pathStandby() (*cluster.Standby, error) {
 	if err := c.requireAdmin(); err != nil {
 		return nil, err
 	}
@@ -131,7 +131,7 @@ func (c *backupCall) pathStandby() (*cluster.Standby, error) {
 	return nil, notFound("Standby", name)
 }
 
-func (c *backupCall) showStandby() (any, error) {
+func (c *call) showStandby() (any, error) {
 	sb, err := c.pathStandby()
 	if err != nil {
 		return nil, err
@@ -142,14 +142,14 @@ func (c *backupCall) showStandby() (any, error) {
 }
 
 // operator returns the caller, also on the local socket.
-func (c *backupCall) operator() cluster.By {
+func (c *call) operator() cluster.By {
 	by := c.by(c.r)
 	by.User = cmp.Or(by.User, socketUser)
 	return by
 }
 
 // changeStandby commits a command, and returns its standby.
-func (c *backupCall) changeStandby(op cluster.Op) (any, error) {
+func (c *call) changeStandby(op cluster.Op) (any, error) {
 	id, err := c.change(op)
 	if err != nil {
 		return nil, err
@@ -161,7 +161,7 @@ func (c *backupCall) changeStandby(op cluster.Op) (any, error) {
 	return map[string]Standby{"standby": describeStandby(c.view, sb)}, nil
 }
 
-func (c *backupCall) deleteStandby() (any, error) {
+func (c *call) deleteStandby() (any, error) {
 	sb, err := c.pathStandby()
 	if err != nil {
 		return nil, c.unlessRepeated(err)
@@ -170,7 +170,7 @@ func (c *backupCall) deleteStandby() (any, error) {
 	return nil, err
 }
 
-func (c *backupCall) createStandby() (any, error) {
+func (c *call) createStandby() (any, error) {
 	if err := c.requireUnrestrictedAdmin(); err != nil {
 		return nil, err
 	}
@@ -210,7 +210,7 @@ func checkMaxAge(seconds int64) error {
 }
 
 // ensureStandbyProject returns the project that another cluster has saved to a target, and creates it here.
-func (c *backupCall) ensureStandbyProject(target *cluster.BackupTarget, asked *NewStandby) (cluster.ProjectID, error) {
+func (c *call) ensureStandbyProject(target *cluster.BackupTarget, asked *NewStandby) (cluster.ProjectID, error) {
 	var named []*cluster.Backup
 	seen := map[cluster.ProjectID]bool{"": true}
 	own, _ := c.findProject(asked.Project) // It may have another name at the other site.
@@ -239,7 +239,7 @@ func (c *backupCall) ensureStandbyProject(target *cluster.BackupTarget, asked *N
 	return b.Project, restore.StandbyProject(c.view, c.commitStep, b.Project, cmp.Or(asked.As, b.Saved.ProjectName))
 }
 
-func (c *backupCall) hasOwnDisks(project cluster.ProjectID) bool {
+func (c *call) hasOwnDisks(project cluster.ProjectID) bool {
 	for in := range c.view.InstancesOf(project, nil) {
 		if in.Wanted != cluster.WantDeleted {
 			return true
@@ -253,7 +253,7 @@ func (c *backupCall) hasOwnDisks(project cluster.ProjectID) bool {
 	return false
 }
 
-func (c *backupCall) findMapping(networks map[string]string, external string) (m cluster.NetworkMapping, err error) {
+func (c *call) findMapping(networks map[string]string, external string) (m cluster.NetworkMapping, err error) {
 	for saved, here := range networks {
 		var found []*cluster.Network
 		for n := range c.view.Networks() {

@@ -74,19 +74,19 @@ func (h *UsageHours) add(used cluster.Amounts) {
 	}
 }
 
-func (s *server) showStatement(r *scopedRead) (any, error) {
-	now := max(cluster.At(time.Now()), r.view.Time())
-	month, err := statementMonth(r.URL.Query().Get("month"), r.view.StatementsFrom(), now)
+func (c *call) showStatement() (any, error) {
+	now := max(cluster.At(time.Now()), c.view.Time())
+	month, err := statementMonth(c.r.URL.Query().Get("month"), c.view.StatementsFrom(), now)
 	if err != nil {
 		return nil, err
 	}
-	project, err := statementProject(r, month, now)
+	project, err := statementProject(c, month, now)
 	if err != nil {
 		return nil, err
 	}
-	view, end := r.view, month.NextMonth()
+	view, end := c.view, month.NextMonth()
 	if end <= now {
-		if view, err = rest.ViewPast(r.Request, s.Backend, end); err != nil {
+		if view, err = rest.ViewPast(c.r, c.Backend, end); err != nil {
 			return nil, err
 		}
 	}
@@ -115,17 +115,17 @@ func statementMonth(text string, first, now cluster.Time) (cluster.Time, error) 
 
 // statementProject returns the project that a request asks about, or "" for all. An administrator may also name a
 // deleted project that has a part in the statement.
-func statementProject(r *scopedRead, month, now cluster.Time) (cluster.ProjectID, error) {
-	ref := r.URL.Query().Get("project")
-	switch own := r.projectRef(r.own); {
-	case !r.admin && (r.own == "" || ref != "" && ref != own.ID && ref != own.Name):
+func statementProject(c *call, month, now cluster.Time) (cluster.ProjectID, error) {
+	ref := c.r.URL.Query().Get("project")
+	switch own := c.projectRef(c.project); {
+	case !c.admin && (c.project == "" || ref != "" && ref != own.ID && ref != own.Name):
 		return "", cluster.Errorf(cluster.Forbidden, "Only administrators may see the statement of another project.")
-	case !r.admin || ref == "":
-		return r.visibleProject(), nil
+	case !c.admin || ref == "":
+		return c.visibleProject(), nil
 	}
-	project, err := eventProject(r.view, cluster.ProjectID(ref))
+	project, err := eventProject(c.view, cluster.ProjectID(ref))
 	if err != nil {
-		for _, l := range r.view.Statement("", month, now) {
+		for _, l := range c.view.Statement("", month, now) {
 			if string(l.Subject.Project) == ref || l.Subject.ProjectName == ref {
 				return l.Subject.Project, nil
 			}

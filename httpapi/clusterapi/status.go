@@ -76,25 +76,25 @@ const (
 
 var levelOrder = map[string]int{levelProblem: 0, levelGap: 1, levelOK: 2}
 
-func (s *server) showStatus(r *scopedRead) (any, error) {
-	query := r.URL.Query()
+func (c *call) showStatus() (any, error) {
+	query := c.r.URL.Query()
 	limit, err := strconv.Atoi(cmp.Or(query.Get("limit"), strconv.Itoa(rest.MaxPage)))
 	if err != nil || limit < 0 {
 		return nil, cluster.Errorf(cluster.Invalid, "The parameter limit must be a number that is not negative.")
 	}
-	project := r.visibleProject()
+	project := c.visibleProject()
 	if text := query.Get("project_id"); text != "" {
-		if project, err = (&backupCall{view: r.view, admin: r.admin, project: r.own}).findProject(text); err != nil {
+		if project, err = c.findProject(text); err != nil {
 			return nil, err
 		}
 	}
-	members := s.Members.Members()
-	if probe, err := r.flag("probe"); err != nil {
+	members := c.Members.Members()
+	if probe, err := c.flag("probe"); err != nil {
 		return nil, err
 	} else if probe {
-		members = s.probedMembers(r.Context())
+		members = c.probedMembers(c.r.Context())
 	}
-	return map[string]any{"status": s.status(r, members, project, limit)}, nil
+	return map[string]any{"status": c.status(c, members, project, limit)}, nil
 }
 
 // StatusReader returns a function that computes the Status that administrators see, without its rows. That
@@ -102,13 +102,13 @@ func (s *server) showStatus(r *scopedRead) (any, error) {
 func StatusReader(c Config) func(*cluster.View) Status {
 	s := &server{Config: c}
 	return func(view *cluster.View) Status {
-		return s.status(&scopedRead{view: view, admin: true}, s.Members.Members(), "", 0)
+		return s.status(&call{server: s, view: view, admin: true}, s.Members.Members(), "", 0)
 	}
 }
 
 // status describes one project, or all and the cluster itself, with up to limit servers and as many volumes.
-func (s *server) status(read *scopedRead, members map[cluster.NodeID]Member, project cluster.ProjectID, limit int) Status {
-	r := &statusReport{server: s, scopedRead: read, project: project, members: members, judge: s.judgeWith(read.view, members)}
+func (s *server) status(read *call, members map[cluster.NodeID]Member, project cluster.ProjectID, limit int) Status {
+	r := &statusReport{call: read, project: project, members: members, judge: s.judgeWith(read.view, members)}
 	r.now, r.having, r.checks = r.judge.Now, map[*health.Kind][]Ref{}, []StatusCheck{}
 	servers, volumes := r.judgeServers(), r.judgeVolumes()
 	r.checkFindings()
@@ -150,8 +150,7 @@ func (s *server) judgeWith(view *cluster.View, members map[cluster.NodeID]Member
 
 // statusReport gathers a Status.
 type statusReport struct {
-	*server
-	*scopedRead
+	*call
 	project cluster.ProjectID // "" for all
 	now     time.Time
 	members map[cluster.NodeID]Member

@@ -31,7 +31,7 @@ var gaugeTitles = map[string]string{
 
 // checkCapacity reports the resources of the cluster and of its pools that run out.
 func (r *statusReport) checkCapacity() {
-	if r.Capacities == nil || r.Usage == nil || r.Request == nil {
+	if r.Capacities == nil || r.Usage == nil || r.call.r == nil {
 		return
 	}
 	cache := &r.filling
@@ -45,7 +45,7 @@ func (r *statusReport) checkCapacity() {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), fillingTimeout)
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(r.call.r.Context()), fillingTimeout)
 			defer cancel()
 			r.readFilling(ctx, r.view)
 		}()

@@ -30,7 +30,7 @@ func (s *server) showHostLoss(request *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &statusReport{server: s, scopedRead: &scopedRead{view: view, admin: true}, judge: s.judge(view)}
+	r := &statusReport{call: &call{server: s, view: view, admin: true}, judge: s.judge(view)}
 	r.now = r.judge.Now
 	out := HostLoss{Quorum: r.judge.KeepsQuorum(n.ID), Servers: []ServerLoss{}}
 	for in := range view.InstancesOn(n.ID) {

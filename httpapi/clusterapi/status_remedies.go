@@ -99,7 +99,7 @@ func (r *statusReport) commandOf(rule remedyRule, objects []Ref) string {
 	if len(objects) == 1 {
 		object = objects[0].ID
 		// The names of servers and volumes need not be unique, nor those of other projects' schedules.
-		if s, ok := r.view.BackupSchedule(object); ok && (s.Project == "" || s.Project == r.own) || rule.of == "node" || rule.of == "backup_target" {
+		if s, ok := r.view.BackupSchedule(object); ok && (s.Project == "" || s.Project == r.call.project) || rule.of == "node" || rule.of == "backup_target" {
 			object = argument(objects[0].Name, object)
 		}
 	}
@@ -125,7 +125,7 @@ func (r *statusReport) mayProtect() bool {
 // mayHaveHA makes the checks of the request that turns HA on.
 func (r *statusReport) mayHaveHA(id string) bool {
 	in, _ := r.view.Instance(cluster.InstanceID(id))
-	_, err := (&backupCall{server: r.server, view: r.view}).protectedMetadata(in, ProtectionChange{HA: new(true)})
+	_, err := (&call{server: r.server, view: r.view}).protectedMetadata(in, ProtectionChange{HA: new(true)})
 	return err == nil
 }
 

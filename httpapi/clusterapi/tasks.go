@@ -48,25 +48,24 @@ type Tasks struct {
 // taskList collects the tasks for one request. The state has no table of tasks. Its indexes name the
 // objects that are busy, and the event log those that were.
 type taskList struct {
-	*scopedRead
-	since  cluster.Time
-	tasks  []Task
-	builds *cluster.BuildQueue
-	seen   map[string]bool // the IDs of the objects whose tasks were added
+	*call
+	since cluster.Time
+	tasks []Task
+	seen  map[string]bool // the IDs of the objects whose tasks were added
 }
 
-func (s *server) listTasks(r *scopedRead) (any, error) {
-	limit, err := r.number("limit", defaultTasks, maxTasks)
+func (c *call) listTasks() (any, error) {
+	limit, err := c.number("limit", defaultTasks, maxTasks)
 	if err != nil {
 		return nil, err
 	}
-	l := &taskList{scopedRead: r, builds: &s.builds, since: cluster.At(time.Now().Add(-taskMemory)), seen: map[string]bool{}}
+	l := &taskList{call: c, since: cluster.At(time.Now().Add(-taskMemory)), seen: map[string]bool{}}
 	l.addRecent(limit)
 	l.addBusy()
 	l.addImports()
 	l.addDiskMoves()
-	if r.admin {
-		l.addDrains(s)
+	if c.admin {
+		l.addDrains()
 		l.addPoolDrains()
 		l.addImportJobs()
 	}

@@ -38,7 +38,7 @@ func (l *taskList) addServer(id cluster.InstanceID) {
 	}
 	if c := in.Replica; c != nil && c.Of == in.Epoch && c.State == cluster.ReplicaBuilding {
 		t := Task{ID: string(id) + "/replica", Action: "replicate", Object: server, Started: c.Since.Std()}
-		if b := replicaBuildOf(l.builds, l.view, in); b != nil {
+		if b := replicaBuildOf(&l.builds, l.view, in); b != nil {
 			t.Progress, t.Message = b.Percent, b.Remaining()
 		}
 		l.add(t, "", 0, false)
@@ -123,12 +123,12 @@ func (l *taskList) addImports() {
 }
 
 // addDrains adds the drains that have something left to move.
-func (l *taskList) addDrains(s *server) {
+func (l *taskList) addDrains() {
 	for n := range l.view.Nodes() {
 		if !n.Service.Draining {
 			continue
 		}
-		if d := s.drainOf(l.view, n); !d.Done() {
+		if d := l.drainOf(l.view, n); !d.Done() {
 			l.add(Task{
 				ID: string(n.ID), Action: "drain", Object: l.object("node", string(n.ID), n.Name, ""), Started: n.Updated.Std(),
 				Message: fmt.Sprintf("Left to move: servers %d, replicas %d, volumes %d.", d.Left, d.Replicas, d.Volumes),

@@ -31,7 +31,7 @@ type TemplateNIC struct {
 	SecurityGroups []string `json:"security_groups"` // their names
 }
 
-func (c *backupCall) listTemplates() (any, error) {
+func (c *call) listTemplates() (any, error) {
 	project, err := c.listedProject()
 	if err != nil {
 		return nil, err

@@ -55,22 +55,22 @@ type VolumeImport struct {
 
 func (s *server) volumeImportRoutes(r chi.Router) {
 	s.importJobRoutes(r.With(s.administrators))
-	r.With(rest.WithBodyLimit(maxDescriptorBytes)).Post("/import-plans", s.forBackups(http.StatusOK, (*backupCall).planImport))
-	r.With(s.administrators, rest.WithBodyLimit(maxProjectImportBytes)).Post("/project-imports", s.forBackups(http.StatusOK, (*backupCall).importProject))
-	r.Put("/volumes/{volume}/import", s.forBackups(http.StatusOK, (*backupCall).updateImport))
-	r.With(rest.WithBodyLimit(maxRangesBytes)).Post("/volumes/{volume}/import/summary", s.forBackups(http.StatusOK, (*backupCall).summarizeImport))
+	r.With(rest.WithBodyLimit(maxDescriptorBytes)).Post("/import-plans", s.withCall(http.StatusOK, (*call).planImport))
+	r.With(s.administrators, rest.WithBodyLimit(maxProjectImportBytes)).Post("/project-imports", s.withCall(http.StatusOK, (*call).importProject))
+	r.Put("/volumes/{volume}/import", s.withCall(http.StatusOK, (*call).updateImport))
+	r.With(rest.WithBodyLimit(maxRangesBytes)).Post("/volumes/{volume}/import/summary", s.withCall(http.StatusOK, (*call).summarizeImport))
 	r.Put("/volumes/{volume}/import/data", func(w http.ResponseWriter, r *http.Request) {
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(importTimeout)) // A test's recorder has none.
-		s.forBackups(http.StatusOK, (*backupCall).writeImport)(w, r)
+		s.withCall(http.StatusOK, (*call).writeImport)(w, r)
 	})
 }
 
-func (c *backupCall) importedVolume() (*cluster.Volume, error) {
+func (c *call) importedVolume() (*cluster.Volume, error) {
 	return c.findVolume(rest.Param(c.r, "volume"))
 }
 
 // updateImport begins an import or records its progress, and returns the progress so far.
-func (c *backupCall) updateImport() (any, error) {
+func (c *call) updateImport() (any, error) {
 	v, err := c.importedVolume()
 	if err != nil {
 		return nil, err
@@ -105,7 +105,7 @@ func (c *backupCall) updateImport() (any, error) {
 
 // sealImport first records that all data has been written. If the request fails after the seal, the
 // client's next attempt then sends no data, which the volume's node would refuse.
-func (c *backupCall) sealImport(v *cluster.Volume) error {
+func (c *call) sealImport(v *cluster.Volume) error {
 	ctx, cancel := context.WithTimeout(c.r.Context(), sealTimeout)
 	defer cancel()
 	op := &cluster.ImportVolume{ID: v.ID, Import: cluster.VolumeImport{Source: v.Import.Source, Written: v.SizeGiB << 30, Pass: v.Import.Pass}}
@@ -120,7 +120,7 @@ func (c *backupCall) sealImport(v *cluster.Volume) error {
 }
 
 // importNode returns the host of the volume beside if it has room, or else the one with the most.
-func (c *backupCall) importNode(v *cluster.Volume, beside string) (best cluster.NodeID) {
+func (c *call) importNode(v *cluster.Volume, beside string) (best cluster.NodeID) {
 	neighbour, ok := c.view.Volume(cluster.VolumeID(beside))
 	members, most := c.Members.Members(), int64(-1)
 	for n := range c.view.Hypervisors() {
@@ -138,7 +138,7 @@ func (c *backupCall) importNode(v *cluster.Volume, beside string) (best cluster.
 }
 
 // volumeInPass returns the volume if the request belongs to the current pass of its import.
-func (c *backupCall) volumeInPass() (*cluster.Volume, error) {
+func (c *call) volumeInPass() (*cluster.Volume, error) {
 	v, err := c.importedVolume()
 	switch {
 	case err != nil:
@@ -151,7 +151,7 @@ func (c *backupCall) volumeInPass() (*cluster.Volume, error) {
 	return v, nil
 }
 
-func (c *backupCall) summarizeImport() (any, error) {
+func (c *call) summarizeImport() (any, error) {
 	v, err := c.volumeInPass()
 	if err != nil {
 		return nil, err
@@ -177,7 +177,7 @@ func (c *backupCall) summarizeImport() (any, error) {
 	return map[string]sparse.DiskSummary{"summary": summary}, err
 }
 
-func (c *backupCall) writeImport() (any, error) {
+func (c *call) writeImport() (any, error) {
 	v, err := c.volumeInPass()
 	switch {
 	case err != nil:
