@@ -34,23 +34,18 @@ func FallbackAddresses(view *cluster.View, members map[cluster.NodeID]Member) []
 	return addresses
 }
 
+var ListAddresses = route("GET /addresses", forReaders, classRead, (*call).listAddresses,
+	spec{reply: "addresses", summary: "List addresses to try when a node is down", doc: "#addresses"})
+
 // listAddresses tells a client where else it can reach the API. A cluster behind a proxy, a name or
 // a virtual address keeps its hosts' addresses from members: they get the list only if they
 // already use the address of a node.
-func (s *server) listAddresses(r *http.Request) (any, error) {
-	admin, _, err := s.scope(r)
-	if err != nil {
-		return nil, err
-	}
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
+func (c *call) listAddresses() ([]string, error) {
 	addresses := []string{}
-	if admin || calledByNodeAddress(r, view) {
-		addresses = FallbackAddresses(view, s.Members.Members())
+	if c.admin || calledByNodeAddress(c.r, c.view) {
+		addresses = FallbackAddresses(c.view, c.Members.Members())
 	}
-	return map[string]any{"addresses": addresses}, nil
+	return addresses, nil
 }
 
 func calledByNodeAddress(r *http.Request, view *cluster.View) bool {

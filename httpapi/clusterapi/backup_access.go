@@ -1,59 +1,12 @@
 package clusterapi
 
 import (
-	"net/http"
 	"strings"
 	"time"
-
-	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
-
-// backupRoutes adds the routes of targets, backups and schedules. Their handlers check the caller.
-func (s *server) backupRoutes(r chi.Router) {
-	r.Get("/backup-targets", s.withCall(http.StatusOK, (*call).listTargets))
-	withCA := r.With(rest.WithBodyLimit(rest.MaxBodyWithCA))
-	withCA.Post("/backup-targets", s.withCall(http.StatusCreated, (*call).createTarget))
-	withCA.Post("/protect", s.withCall(http.StatusOK, (*call).protectCluster))
-	r.Get("/backup-targets/{target}", s.withCall(http.StatusOK, (*call).showTarget))
-	withCA.Patch("/backup-targets/{target}", s.withCall(http.StatusOK, (*call).updateTarget))
-	r.Delete("/backup-targets/{target}", s.withCall(http.StatusOK, (*call).deleteTarget))
-	r.Get("/backup-targets/{target}/recovery-key", func(w http.ResponseWriter, r *http.Request) {
-		rest.AuditRead(r)
-		w.Header().Set("Cache-Control", "no-store")
-		s.withCall(http.StatusOK, (*call).showRecoveryKey)(w, r)
-	})
-	r.Post("/backup-targets/{target}/verify", s.withCall(http.StatusAccepted, (*call).verifyTarget))
-	r.Post("/backup-targets/{target}/collect", s.withCall(http.StatusAccepted, (*call).collectTarget))
-	r.Post("/backup-targets/{target}/restore-project", s.withCall(http.StatusAccepted, (*call).restoreProjectFrom))
-
-	r.Get("/backups", s.withCall(http.StatusOK, (*call).listBackups))
-	r.Post("/backups", s.withCall(http.StatusAccepted, (*call).createBackup))
-	r.Get("/backups/{backup}", s.withCall(http.StatusOK, (*call).showBackup))
-	r.Delete("/backups/{backup}", s.withCall(http.StatusOK, (*call).deleteBackup))
-	r.Post("/backups/{backup}/verify", s.withCall(http.StatusAccepted, (*call).verifyBackup))
-	r.Post("/backups/{backup}/restore", s.withCall(http.StatusAccepted, (*call).restoreBackup))
-	r.Post("/backups/{backup}/protect", s.withCall(http.StatusOK, (*call).protectBackup))
-	r.Post("/backups/{backup}/recover", s.withCall(http.StatusOK, (*call).recoverBackup))
-	r.Post("/backups/{backup}/test", s.withCall(http.StatusAccepted, (*call).testBackup))
-	r.Get("/backups/{backup}/files", s.withCall(http.StatusOK, (*call).listFiles))
-	r.Get("/backups/{backup}/download", s.downloadFile)
-	r.Post("/backups/{backup}/download-link", s.withCall(http.StatusCreated, (*call).createDownloadLink))
-	r.Get("/instances/{instance}/restore", s.withCall(http.StatusOK, (*call).showRestore))
-	r.Post("/instances/{instance}/cancel-restore", s.withCall(http.StatusOK, (*call).cancelRestore))
-	r.Post("/projects/{project}/end-drill", s.withCall(http.StatusOK, (*call).endDrill))
-	s.standbyRoutes(r)
-	r.Get("/backup-coverage", s.withCall(http.StatusOK, (*call).showCoverage))
-
-	r.Get("/backup-schedules", s.withCall(http.StatusOK, (*call).listSchedules))
-	r.Post("/backup-schedules", s.withCall(http.StatusCreated, (*call).createSchedule))
-	r.Get("/backup-schedules/{schedule}", s.withCall(http.StatusOK, (*call).showSchedule))
-	r.Patch("/backup-schedules/{schedule}", s.withCall(http.StatusOK, (*call).updateSchedule))
-	r.Delete("/backup-schedules/{schedule}", s.withCall(http.StatusOK, (*call).deleteSchedule))
-	r.Post("/backup-schedules/{schedule}/run", s.withCall(http.StatusAccepted, (*call).runSchedule))
-}
 
 // findProject finds a project that the caller sees by its ID or its name.
 func (c *call) findProject(text string) (cluster.ProjectID, error) {

@@ -30,14 +30,17 @@ type ServerWithoutBackup struct {
 	LastBackup *time.Time `json:"last_backup"`
 }
 
-func (c *call) showCoverage() (any, error) {
+var ShowCoverage = route("GET /backup-coverage?days&project_id&all_projects", forReaders, classRead, (*call).showCoverage,
+	spec{reply: "backup_coverage", summary: "List the servers without a recent backup"})
+
+func (c *call) showCoverage() (BackupCoverage, error) {
 	project, err := c.listedProject()
 	if err != nil {
-		return nil, err
+		return BackupCoverage{}, err
 	}
 	days, err := strconv.Atoi(cmp.Or(c.r.URL.Query().Get("days"), strconv.Itoa(health.RecentDays)))
 	if err != nil || days < 1 || days > cluster.MaxVerifyDays {
-		return nil, cluster.Errorf(cluster.Invalid, "The parameter days must be between 1 and %d.", cluster.MaxVerifyDays)
+		return BackupCoverage{}, cluster.Errorf(cluster.Invalid, "The parameter days must be between 1 and %d.", cluster.MaxVerifyDays)
 	}
 	out, since := BackupCoverage{Days: days, WithoutBackup: []ServerWithoutBackup{}}, time.Now().AddDate(0, 0, -days)
 	judge := c.judge(c.view)
@@ -57,5 +60,5 @@ func (c *call) showCoverage() (any, error) {
 	})
 	out.Missing = len(out.WithoutBackup)
 	out.WithoutBackup = out.WithoutBackup[:min(out.Missing, rest.MaxPage)]
-	return map[string]any{"backup_coverage": out}, nil
+	return out, nil
 }

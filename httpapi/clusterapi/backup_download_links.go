@@ -35,27 +35,25 @@ type ticket struct {
 	used               atomic.Bool
 }
 
+var CreateDownloadLink = bodyRoute("POST /backups/{backup}/download-link", forMembers, classSlow, (*call).createDownloadLink,
+	spec{body: "download_link", reply: "download_link", status: http.StatusCreated,
+		summary: "Create a download link for a browser", doc: "../operations/restore.md#api"})
+
 // createDownloadLink opens the path first, because a page does not learn why a download fails.
-func (c *call) createDownloadLink() (any, error) {
-	body, err := rest.DecodeStrict[struct {
-		Link NewDownloadLink `json:"download_link"`
-	}](c.r)
-	if err != nil {
-		return nil, err
-	}
+func (c *call) createDownloadLink(req NewDownloadLink) (DownloadLink, error) {
 	t := &ticket{route: Path + "/backups/" + rest.Param(c.r, "backup") + "/download", token: c.r.Header.Get(rest.TokenHeader)}
-	err = c.browse(body.Link.Path, func(tree BackupTree) error {
-		file, _, err := tree.Open(body.Link.Path)
+	err := c.browse(req.Path, func(tree BackupTree) error {
+		file, _, err := tree.Open(req.Path)
 		t.path = file.Path
 		return err
 	})
 	if err != nil {
-		return nil, err
+		return DownloadLink{}, err
 	}
 	id := rand.Text()
 	t.expires = time.Now().Add(ticketLifetime)
 	c.tickets.Put(id, t)
-	return map[string]DownloadLink{"download_link": {URL: t.route + "?ticket=" + id, Expires: t.expires.UTC().Truncate(time.Second)}}, nil
+	return DownloadLink{URL: t.route + "?ticket=" + id, Expires: t.expires.UTC().Truncate(time.Second)}, nil
 }
 
 // redeemTickets turns the request of a download link into the one that it stands for. That is then

@@ -35,23 +35,23 @@ func withoutTrials[T any](view *cluster.View, found []T, project func(T) cluster
 	return found
 }
 
-func (c *call) endDrill() (any, error) {
-	if err := c.requireAdmin(); err != nil {
-		return nil, err
-	}
+var EndDrill = route("POST /projects/{project}/end-drill", forAdmins, classSlow, (*call).endDrill,
+	spec{reply: "drill", stepwise: true, summary: "End a drill", doc: "#restores"})
+
+func (c *call) endDrill() (DrillEnd, error) {
 	name := rest.Param(c.r, "project")
 	project, err := c.findProject(name)
 	if err != nil {
-		return nil, err
+		return DrillEnd{}, err
 	}
 	if trialOf(c.view, project) != "drill" {
-		return nil, cluster.Errorf(cluster.Conflict, "Project %.64q is not a drill: it does not have the tag %s.", name, cluster.DrillTag)
+		return DrillEnd{}, cluster.Errorf(cluster.Conflict, "Project %.64q is not a drill: it does not have the tag %s.", name, cluster.DrillTag)
 	}
-	by := c.by(c.r)
+	by := c.by()
 	by.User = cmp.Or(by.User, socketUser)
 	left, err := restore.EndDrill(c.view, c.commitStep, project, by)
 	if refusal := new(cluster.Error); errors.As(err, &refusal) {
-		return nil, cluster.Errorf(refusal.Code, "The drill has not ended, and the request can be repeated: %v", err)
+		return DrillEnd{}, cluster.Errorf(refusal.Code, "The drill has not ended, and the request can be repeated: %v", err)
 	}
-	return map[string]DrillEnd{"drill": {string(project), left}}, err
+	return DrillEnd{string(project), left}, err
 }

@@ -98,7 +98,10 @@ func (c *call) browse(path string, use func(BackupTree) error) error {
 	return rest.WaitOutside(c.r, func() error { return c.Files.Browse(c.r.Context(), c.view, b, use) })
 }
 
-func (c *call) listFiles() (any, error) {
+var ListFiles = route("GET /backups/{backup}/files?path", forMembers, classSlow, (*call).listFiles,
+	spec{routerChecks: forReaders, summary: "List files in a backup", doc: "../operations/restore.md#api"})
+
+func (c *call) listFiles() (BackupFiles, error) {
 	var out BackupFiles
 	path := c.r.URL.Query().Get("path")
 	err := c.browse(path, func(tree BackupTree) (err error) {
@@ -113,35 +116,36 @@ func (c *call) listFiles() (any, error) {
 // still gets an error response, and a download that fails never gets its last byte.
 const downloadBuffer = 1 << 20
 
-func (s *server) downloadFile(w http.ResponseWriter, r *http.Request) {
-	path := r.URL.Query().Get("path")
-	out := &attachment{w: w}
-	c, err := s.newCall(r)
-	if err == nil {
-		err = c.browse(path, func(tree BackupTree) error {
-			file, write, err := tree.Open(path)
-			if err != nil {
-				return err
-			}
-			out.file = file
-			buffered := bufio.NewWriterSize(out, downloadBuffer)
-			if err := write(buffered); err != nil {
-				return err
-			}
-			out.begin()
-			err = buffered.Flush()
-			out.complete = err == nil
+var DownloadFile = httpRoute[None, Bytes]("GET /backups/{backup}/download?path&ticket", forMembers, classSlow, (*call).downloadFile,
+	spec{media: "*/*", routerChecks: forReaders,
+		summary: "Download a file or a folder from a backup", doc: "../operations/restore.md#api"})
+
+func (c *call) downloadFile() error {
+	path := c.r.URL.Query().Get("path")
+	out := &attachment{w: c.w}
+	err := c.browse(path, func(tree BackupTree) error {
+		file, write, err := tree.Open(path)
+		if err != nil {
 			return err
-		})
-	}
+		}
+		out.file = file
+		buffered := bufio.NewWriterSize(out, downloadBuffer)
+		if err := write(buffered); err != nil {
+			return err
+		}
+		out.begin()
+		err = buffered.Flush()
+		out.complete = err == nil
+		return err
+	})
 	switch {
 	case out.complete:
+		return nil
 	case out.begun:
-		rest.AuditDetail(r, "path "+path+", which broke off: "+err.Error())
+		rest.AuditDetail(c.r, "path "+path+", which broke off: "+err.Error())
 		panic(http.ErrAbortHandler) // Closing the connection tells the client that this is not the end.
-	default:
-		rest.NovaErrors.Fail(w, r, err)
 	}
+	return err
 }
 
 // attachment sends the headers of a download with its first bytes. They keep a browser from

@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"cmp"
+	"net/http"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -109,28 +110,32 @@ func (c *call) findDeletedBackup(text string) (*cluster.Backup, error) {
 	return nil, notFound("Deleted backup", text)
 }
 
-func (c *call) protectBackup() (any, error) {
+var ProtectBackup = lateBodyRoute("POST /backups/{backup}/protect", forMembers, classWrite, (*call).protectBackup,
+	spec{body: "protection", reply: "backup", summary: "Protect a backup", doc: "#backups"})
+
+func (c *call) protectBackup(read lateBody[BackupProtection]) (Backup, error) {
 	b, err := c.findBackup(rest.Param(c.r, "backup"))
 	if err != nil {
-		return nil, err
+		return Backup{}, err
 	}
 	if b.Schedule != "" && !b.Charged && !c.admin {
-		return nil, cluster.Errorf(cluster.Forbidden, "An administrator's schedule made this backup, so only administrators can protect it.")
+		return Backup{}, cluster.Errorf(cluster.Forbidden, "An administrator's schedule made this backup, so only administrators can protect it.")
 	}
-	body, err := rest.DecodeStrict[struct {
-		Protection BackupProtection `json:"protection"`
-	}](c.r)
+	req, err := read()
 	if err != nil {
-		return nil, err
+		return Backup{}, err
 	}
-	d, err := c.protection(body.Protection.Seconds)
+	d, err := c.protection(req.Seconds)
 	if err != nil {
-		return nil, err
+		return Backup{}, err
 	}
 	return c.replyBackup(c.change(&cluster.ProtectBackup{ID: b.ID, For: d}))
 }
 
-func (c *call) recoverBackup() (any, error) {
+var RecoverBackup = route("POST /backups/{backup}/recover", forMembers, classWrite, (*call).recoverBackup,
+	spec{reply: "backup", summary: "Recover a deleted backup", doc: "#backups"})
+
+func (c *call) recoverBackup() (Backup, error) {
 	id := rest.Param(c.r, "backup")
 	b, err := c.findDeletedBackup(id)
 	if err != nil {
@@ -139,11 +144,15 @@ func (c *call) recoverBackup() (any, error) {
 	return c.replyBackup(c.change(&cluster.RecoverBackup{ID: b.ID, OverQuota: c.admin}))
 }
 
+var TestBackup = route("POST /backups/{backup}/test", forAdmins, classWrite, (*call).testBackup,
+	spec{reply: "backup", status: http.StatusAccepted, routerChecks: forMembers,
+		summary: "Request a restore test", doc: "#backups"})
+
 // testBackup is for administrators, because the server of a test counts towards no quota.
-func (c *call) testBackup() (any, error) {
+func (c *call) testBackup() (Backup, error) {
 	b, err := c.findBackup(rest.Param(c.r, "backup"))
 	if err = cmp.Or(err, c.requireAdmin()); err != nil {
-		return nil, err
+		return Backup{}, err
 	}
 	return c.replyBackup(c.change(&cluster.TestBackup{ID: b.ID}))
 }

@@ -3,6 +3,7 @@ package clusterapi
 import (
 	"cmp"
 	"encoding/json"
+	"net/http"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -71,65 +72,66 @@ const maxRestoreReferences = 64
 // socketUser owns what is restored through the local socket if the backup names no user.
 const socketUser cluster.UserID = "local"
 
-func (c *call) restoreBackup() (any, error) {
+var RestoreBackup = lateBodyRoute("POST /backups/{backup}/restore", forMembers, classWrite, (*call).restoreBackup,
+	spec{body: "restore", reply: "restore", status: http.StatusAccepted, summary: "Restore a backup", doc: "#restores"})
+
+func (c *call) restoreBackup(read lateBody[*NewRestore]) (Restore, error) {
 	b, err := c.findBackup(rest.Param(c.r, "backup"))
 	if err != nil {
-		return nil, err
+		return Restore{}, err
 	}
-	body, err := rest.DecodeStrict[struct {
-		Restore *NewRestore `json:"restore"`
-	}](c.r)
+	req, err := read()
 	if err != nil {
-		return nil, err
+		return Restore{}, err
 	}
-	if err := body.Restore.check(b.Kind); err != nil {
-		return nil, err
+	if err := req.check(b.Kind); err != nil {
+		return Restore{}, err
 	}
-	planner := &restore.Planner{View: c.view, Backup: b, By: c.by(c.r), Admin: c.admin, Pool: body.Restore.Pool, Instant: body.Restore.Instant}
+	planner := &restore.Planner{View: c.view, Backup: b, By: c.by(), Admin: c.admin, Pool: req.Pool, Instant: req.Instant}
 	planner.By.User = cmp.Or(planner.By.User, b.User, socketUser)
-	project, err := c.restoreProject(b, body.Restore)
+	project, err := c.restoreProject(b, req)
 	if err != nil {
-		return nil, err
+		return Restore{}, err
 	}
 	planner.RestoreInto(project)
 	if err := planner.Check(b.Kind); err != nil {
-		return nil, err
+		return Restore{}, err
 	}
-	if body.Restore.TakePlace {
-		return c.takePlace(planner, body.Restore)
+	if req.TakePlace {
+		return c.takePlace(planner, req)
 	}
-	if body.Restore.Replace && b.Kind == cluster.BackupOfServer {
-		return c.restoreInPlace(planner, body.Restore)
+	if req.Replace && b.Kind == cluster.BackupOfServer {
+		return c.restoreInPlace(planner, req)
 	}
 	if b.Kind == cluster.BackupOfVolume {
-		op, err := c.planVolumeRestore(planner, body.Restore)
+		op, err := c.planVolumeRestore(planner, req)
 		if err != nil {
-			return nil, err
+			return Restore{}, err
 		}
 		id, err := c.change(op)
-		return map[string]Restore{"restore": {VolumeID: id}}, err
+		return Restore{VolumeID: id}, err
 	}
-	op, err := planServerRestore(planner, body.Restore)
+	op, err := planServerRestore(planner, req)
 	if err != nil {
-		return nil, err
+		return Restore{}, err
 	}
 	id, err := c.createIfItFits(op, op.Server.ID)
-	return map[string]Restore{"restore": {ServerID: id, Warning: planner.Warning()}}, err
+	return Restore{ServerID: id, Warning: planner.Warning()}, err
 }
 
-func (c *call) takePlace(p *restore.Planner, req *NewRestore) (any, error) {
+func (c *call) takePlace(p *restore.Planner, req *NewRestore) (Restore, error) {
 	changes := restore.ServerChanges{Name: req.Name, Flavor: req.Flavor, VolumeType: req.VolumeType}
 	var lost cluster.InstanceID
 	if req.LostServer != "" {
 		in, err := c.findServer(req.LostServer, p.Project)
 		if err != nil {
-			return nil, err
+			return Restore{}, err
 		}
 		lost = in.ID
 	}
 	op, missed, err := p.InPlaceOf(lost, changes)
 	if err != nil {
-		return nil, err
+		return Restore{}, err
 	}
 	out := Restore{Warning: p.Warning()}
 	if len(missed) > 0 {
@@ -137,7 +139,7 @@ func (c *call) takePlace(p *restore.Planner, req *NewRestore) (any, error) {
 			strings.Join(missed, ", ") + ".")
 	}
 	out.ServerID, err = c.createIfItFits(op, op.New.Server.ID)
-	return map[string]Restore{"restore": out}, err
+	return out, err
 }
 
 func (req *NewRestore) check(kind cluster.BackupKind) error {

@@ -21,11 +21,15 @@ type RestorePoint struct {
 	AbandonedID string `json:"abandoned_backup_id,omitempty"`
 }
 
-func (c *call) showRestorePoint() (any, error) {
+var ShowRestorePoint = route("GET /instances/{instance}/restore-point?before", forReaders, classRead, (*call).showRestorePoint,
+	spec{reply: "restore_point",
+		summary: "Find a server's newest backup, also by the name of a deleted server", doc: "../operations/restore.md"})
+
+func (c *call) showRestorePoint() (RestorePoint, error) {
 	text, before := rest.Param(c.r, "instance"), c.r.URL.Query().Get("before")
 	limit, err := time.Parse(time.RFC3339, before)
 	if err != nil && before != "" {
-		return nil, cluster.Errorf(cluster.Invalid, "The parameter before must be a time such as 2026-12-24T18:00:00Z.")
+		return RestorePoint{}, cluster.Errorf(cluster.Invalid, "The parameter before must be a time such as 2026-12-24T18:00:00Z.")
 	}
 	var point RestorePoint
 	in, err := c.findServer(text, c.project)
@@ -39,7 +43,7 @@ func (c *call) showRestorePoint() (any, error) {
 		in, err = c.findDeletedServer(text)
 	}
 	if err != nil {
-		return nil, err
+		return RestorePoint{}, err
 	}
 	backups, abandoned := c.view.BackupsOfServer(in), c.view.AbandonedBackup(in)
 	for _, b := range backups {
@@ -47,25 +51,25 @@ func (c *call) showRestorePoint() (any, error) {
 			if point.ByClock = c.view.ChosenByClock(in, b); abandoned != nil && cluster.CompareTaken(abandoned, b) > 0 {
 				point.AbandonedID = string(abandoned.ID)
 			}
-			return map[string]RestorePoint{"restore_point": point}, nil
+			return point, nil
 		}
 	}
 	if len(backups) > 0 {
-		return nil, cluster.Errorf(cluster.NotFound, "Server %.64s has no backup from before that time. Its oldest is from %s.",
+		return RestorePoint{}, cluster.Errorf(cluster.NotFound, "Server %.64s has no backup from before that time. Its oldest is from %s.",
 			text, point.Time.UTC().Format(time.RFC3339))
 	}
 	if abandoned != nil {
-		return nil, cluster.Errorf(cluster.NotFound, "Server %.64s has only backups whose data it has abandoned, as in a restore or a rebuild. "+
+		return RestorePoint{}, cluster.Errorf(cluster.NotFound, "Server %.64s has only backups whose data it has abandoned, as in a restore or a rebuild. "+
 			"To restore one anyway, name it. The last one is %s.", text, abandoned.ID)
 	}
 	for b := range c.view.Backups(cluster.BackupQuery{Kind: cluster.BackupOfServer, Project: in.Project, Status: cluster.BackupAvailable}) {
 		if b.Source.Name == in.Spec.Name && b.Source.ID != string(in.ID) {
-			return nil, cluster.Errorf(cluster.NotFound, "Server %.64s has no backup that can be restored. Backup %s from %s belongs to "+
+			return RestorePoint{}, cluster.Errorf(cluster.NotFound, "Server %.64s has no backup that can be restored. Backup %s from %s belongs to "+
 				"another server that had this name, with the ID %s. To restore it, name the backup or that ID.",
 				text, b.ID, b.DataTime().Std().UTC().Format(time.RFC3339), b.Source.ID)
 		}
 	}
-	return nil, cluster.Errorf(cluster.NotFound, "Server %.64s has no backup that can be restored.", text)
+	return RestorePoint{}, cluster.Errorf(cluster.NotFound, "Server %.64s has no backup that can be restored.", text)
 }
 
 // findDeletedServer finds a server by the ID or the name that its backups have recorded.
@@ -90,23 +94,23 @@ func (c *call) findDeletedServer(text string) (*cluster.Instance, error) {
 }
 
 // restoreInPlace begins the restore of a server with NewRestore.Replace.
-func (c *call) restoreInPlace(p *restore.Planner, req *NewRestore) (any, error) {
+func (c *call) restoreInPlace(p *restore.Planner, req *NewRestore) (Restore, error) {
 	id := p.Backup.Saved.Server.ID
 	if req.Server != "" {
 		in, err := c.findServer(req.Server, p.Project)
 		if err != nil {
-			return nil, err
+			return Restore{}, err
 		}
 		id = in.ID
 	}
 	op, warning, err := p.InPlace(id, req.VolumeType, req.RollBackVolumes)
 	if err != nil {
-		return nil, err
+		return Restore{}, err
 	}
 	if in, ok := c.view.Instance(id); ok && op.Lost != nil && in.Node != "" && (in.Node == c.Self || c.Members.Members()[in.Node].Up) {
-		return nil, cluster.Errorf(cluster.Conflict, "The host of server %s is marked as down, but answers. It may still run the server.", in.Spec.Name)
+		return Restore{}, cluster.Errorf(cluster.Conflict, "The host of server %s is marked as down, but answers. It may still run the server.", in.Spec.Name)
 	}
 	out := Restore{Warning: warning}
 	out.ServerID, err = c.change(op)
-	return map[string]Restore{"restore": out}, err
+	return out, err
 }

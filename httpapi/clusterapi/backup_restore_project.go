@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
@@ -82,30 +83,32 @@ func (c *call) commitStep(op cluster.Op) (*cluster.View, error) {
 	return c.Backend.Local(), err
 }
 
-func (c *call) restoreProjectFrom() (any, error) {
-	target, err := c.pathTarget(c.requireAdmin)
+var RestoreProject = lateBodyRoute("POST /backup-targets/{target}/restore-project", forAdmins, classSlow, (*call).restoreProjectFrom,
+	spec{body: "project_restore", reply: "project_restore", status: http.StatusAccepted, stepwise: true,
+		summary: "Restore a whole project", doc: "#restores"})
+
+func (c *call) restoreProjectFrom(read lateBody[NewProjectRestore]) (ProjectRestore, error) {
+	target, err := c.pathTarget()
 	if err != nil {
-		return nil, err
+		return ProjectRestore{}, err
 	}
-	body, err := rest.DecodeStrict[struct {
-		Restore NewProjectRestore `json:"project_restore"`
-	}](c.r)
+	body, err := read()
 	if err != nil {
-		return nil, err
+		return ProjectRestore{}, err
 	}
-	req, err := c.planProjectRestore(target, &body.Restore)
+	req, err := c.planProjectRestore(target, &body)
 	if err != nil {
-		return nil, err
+		return ProjectRestore{}, err
 	}
 	result, err := restore.Project(c.view, c.commitStep, req)
 	if refusal := new(cluster.Error); errors.As(err, &refusal) {
-		return nil, cluster.Errorf(refusal.Code, "The restore stopped, and can be run again: %v", err)
+		return ProjectRestore{}, cluster.Errorf(refusal.Code, "The restore stopped, and can be run again: %v", err)
 	} else if err != nil {
-		return nil, err
+		return ProjectRestore{}, err
 	}
 	c.view = c.Backend.Local()
 	out := ProjectRestore{ProjectID: string(result.Project), Items: []RestoredItem{}, Notes: append([]string{}, result.Notes...)}
-	if body.Restore.Before != nil {
+	if body.Before != nil {
 		out.Notes = append(out.Notes, c.notesOnLaterSources(req.Backups)...)
 	}
 	if p, ok := c.view.Project(result.Project); ok {
@@ -122,11 +125,11 @@ func (c *call) restoreProjectFrom() (any, error) {
 		}
 		out.Items = append(out.Items, c.describeRestored(item, slices.Concat(bySource[item.Backup.Source.ID], bySource[item.ID])))
 	}
-	return map[string]any{"project_restore": out}, nil
+	return out, nil
 }
 
 func (c *call) planProjectRestore(target *cluster.BackupTarget, asked *NewProjectRestore) (req *restore.ProjectRequest, err error) {
-	req = &restore.ProjectRequest{As: asked.As, Drill: asked.Drill, By: c.by(c.r), Silent: c.silentNodes()}
+	req = &restore.ProjectRequest{As: asked.As, Drill: asked.Drill, By: c.by(), Silent: c.silentNodes()}
 	if req.Backups, err = c.backupsOfProject(target, asked); err != nil {
 		return nil, err
 	}

@@ -80,24 +80,31 @@ func (l *taskList) addRestores(node cluster.NodeID) {
 	}
 }
 
-func (c *call) showRestore() (any, error) {
+var ShowRestore = route("GET /instances/{instance}/restore", forReaders, classRead, (*call).showRestore,
+	spec{summary: "Show the restore of a server", doc: "#restores"})
+
+func (c *call) showRestore() (ServerRestore, error) {
 	in, err := c.findServer(rest.Param(c.r, "instance"), c.project)
 	if err != nil {
-		return nil, err
+		return ServerRestore{}, err
 	}
 	return ServerRestore{describeRestore(c.view, in), trialOf(c.view, in.Project)}, nil
 }
 
-func (c *call) cancelRestore() (any, error) {
+var CancelRestore = action("POST /instances/{instance}/cancel-restore?discard_writes", forMembers, classWrite, (*call).cancelRestore,
+	spec{summary: "Cancel the restore of a server. One that has started from its backup needs `?discard_writes=true`.",
+		doc: "#restores"})
+
+func (c *call) cancelRestore() error {
 	in, err := c.findServer(rest.Param(c.r, "instance"), c.project)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	discard, _ := usertext.Bool(c.r.URL.Query().Get("discard_writes")) // Anything else means no.
 	if err := cluster.CheckCancelKeepsWrites(in); err != nil && !discard {
-		return nil, err
+		return err
 	}
 	// The server may start before the command is applied.
 	_, err = c.change(&cluster.CancelRestore{Server: in.ID, KeepWrites: !discard})
-	return nil, err
+	return err
 }

@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"cmp"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -72,19 +73,6 @@ type BackupScheduleRequest struct {
 
 	AllProjects bool `json:"all_projects,omitempty"` // only for administrators
 	BackupScheduleOptions
-}
-
-func (c *call) decodeSchedule() (*BackupScheduleRequest, error) {
-	if c.snapshots {
-		body, err := rest.DecodeStrict[struct {
-			Schedule BackupScheduleRequest `json:"snapshot_schedule"`
-		}](c.r)
-		return &body.Schedule, err
-	}
-	body, err := rest.DecodeStrict[struct {
-		Schedule BackupScheduleRequest `json:"backup_schedule"`
-	}](c.r)
-	return &body.Schedule, err
 }
 
 // seesSchedule reports whether a schedule is the caller's, and of the kind that the route serves.
@@ -181,26 +169,32 @@ func (c *call) scheduleToChange() (*cluster.BackupSchedule, error) {
 	return s, nil
 }
 
-func (c *call) replySchedule(id string, err error) (any, error) {
+func (c *call) replySchedule(id string, err error) (BackupSchedule, error) {
 	if err != nil {
-		return nil, err
+		return BackupSchedule{}, err
 	}
 	s, err := c.findSchedule(id)
 	if err != nil {
-		return nil, err
+		return BackupSchedule{}, err
 	}
 	out := c.renderSchedule(s)
 	if s.Snapshots {
 		out.Warning = snapshotQuotaWarning(c.view, s)
 	}
-	return map[string]any{c.scheduleKey(): out}, nil
+	return out, nil
 }
 
-func (c *call) showSchedule() (any, error) {
+var ShowSchedule = route("GET /backup-schedules/{schedule}", forReaders, classRead, (*call).showSchedule,
+	spec{reply: "backup_schedule", summary: "Show a backup schedule", doc: "#backup-schedules"})
+
+func (c *call) showSchedule() (BackupSchedule, error) {
 	return c.replySchedule(rest.Param(c.r, "schedule"), nil)
 }
 
-func (c *call) listSchedules() (any, error) {
+var ListSchedules = route("GET /backup-schedules?project_id&all_projects", forReaders, classRead, (*call).listSchedules,
+	spec{reply: "backup_schedules", summary: "List the backup schedules", doc: "#backup-schedules"})
+
+func (c *call) listSchedules() ([]BackupSchedule, error) {
 	project, err := c.listedProject()
 	if err != nil {
 		return nil, err
@@ -220,28 +214,31 @@ func (c *call) listSchedules() (any, error) {
 			all = append(all, c.renderSchedule(s))
 		}
 	}
-	return map[string]any{c.scheduleKey() + "s": all}, nil
+	return all, nil
 }
 
-func (c *call) createSchedule() (any, error) {
-	req, err := c.decodeSchedule()
-	if err != nil {
-		return nil, err
-	}
+var CreateSchedule = bodyRoute("POST /backup-schedules", forMembers, classWrite, (*call).createSchedule,
+	spec{body: "backup_schedule", reply: "backup_schedule", status: http.StatusCreated,
+		summary: "Create a backup schedule", doc: "#backup-schedules"})
+
+func (c *call) createSchedule(req BackupScheduleRequest) (BackupSchedule, error) {
 	s := cluster.BackupSchedule{ID: rest.NewUUID(), User: c.user, Managed: c.admin, TimeZone: "UTC", Snapshots: c.snapshots}
-	if err := c.editSchedule(&s, req); err != nil {
-		return nil, err
+	if err := c.editSchedule(&s, &req); err != nil {
+		return BackupSchedule{}, err
 	}
 	return c.replySchedule(c.change(&cluster.PutBackupSchedule{Schedule: s}))
 }
 
-func (c *call) updateSchedule() (any, error) {
+var UpdateSchedule = lateBodyRoute("PATCH /backup-schedules/{schedule}", forMembers, classWrite, (*call).updateSchedule,
+	spec{body: "backup_schedule", reply: "backup_schedule", summary: "Change a backup schedule", doc: "#backup-schedules"})
+
+func (c *call) updateSchedule(read lateBody[BackupScheduleRequest]) (BackupSchedule, error) {
 	if _, err := c.scheduleToChange(); err != nil {
-		return nil, err
+		return BackupSchedule{}, err
 	}
-	req, err := c.decodeSchedule()
+	req, err := read()
 	if err != nil {
-		return nil, err
+		return BackupSchedule{}, err
 	}
 	res, err := rest.Update(c.r, c.Backend, func(view *cluster.View) (cluster.Op, error) {
 		c.view = view
@@ -250,10 +247,10 @@ func (c *call) updateSchedule() (any, error) {
 			return nil, err
 		}
 		op := &cluster.PutBackupSchedule{Schedule: *old}
-		return op, c.editSchedule(&op.Schedule, req)
+		return op, c.editSchedule(&op.Schedule, &req)
 	})
 	if err != nil {
-		return nil, err
+		return BackupSchedule{}, err
 	}
 	c.view = c.Backend.Local()
 	return c.replySchedule(res.IDs[0], nil)
@@ -336,19 +333,25 @@ func (c *call) editScheduleSources(s *cluster.BackupSchedule, req *BackupSchedul
 	return nil
 }
 
-func (c *call) deleteSchedule() (any, error) {
+var DeleteSchedule = action("DELETE /backup-schedules/{schedule}", forMembers, classWrite, (*call).deleteSchedule,
+	spec{summary: "Delete a backup schedule"})
+
+func (c *call) deleteSchedule() error {
 	s, err := c.scheduleToChange()
 	if err != nil {
-		return nil, c.unlessRepeated(err)
+		return c.unlessRepeated(err)
 	}
 	_, err = c.change(&cluster.DeleteBackupSchedule{ID: s.ID})
-	return nil, err
+	return err
 }
 
-func (c *call) runSchedule() (any, error) {
+var RunSchedule = route("POST /backup-schedules/{schedule}/run", forMembers, classWrite, (*call).runSchedule,
+	spec{reply: "backup_schedule", status: http.StatusAccepted, summary: "Run a backup schedule at once"})
+
+func (c *call) runSchedule() (BackupSchedule, error) {
 	s, err := c.scheduleToChange()
 	if err != nil {
-		return nil, err
+		return BackupSchedule{}, err
 	}
 	return c.replySchedule(c.change(&cluster.BeginScheduledRun{ID: s.ID}))
 }

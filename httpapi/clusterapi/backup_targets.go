@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/http"
 	"slices"
 	"time"
 
@@ -106,10 +107,6 @@ type BackupTargetRequest struct {
 	SkipTakeoverCheck bool `json:"skip_takeover_check,omitempty"`
 }
 
-type backupTargetBody struct {
-	Target BackupTargetRequest `json:"backup_target"`
-}
-
 func (c *call) describeTarget(t *cluster.BackupTarget) BackupTarget {
 	h := &t.Health
 	out := BackupTarget{
@@ -171,34 +168,44 @@ func (c *call) findTarget(text string) (*cluster.BackupTarget, error) {
 	return only("Backup target", text, withShortID(text, c.view.BackupTargets(), id), id)
 }
 
-// pathTarget returns the target that the path names, if allowed lets the caller through.
-func (c *call) pathTarget(allowed func() error) (*cluster.BackupTarget, error) {
-	if err := allowed(); err != nil {
-		return nil, err
-	}
+func (c *call) pathTarget() (*cluster.BackupTarget, error) {
 	return c.findTarget(rest.Param(c.r, "target"))
 }
 
-func (c *call) replyTarget(id string, err error) (any, error) {
+func (c *call) replyTarget(id string, err error) (BackupTarget, error) {
 	if err != nil {
-		return nil, err
+		return BackupTarget{}, err
 	}
 	t, err := c.findTarget(id)
 	if err != nil {
-		return nil, err
+		return BackupTarget{}, err
 	}
-	return map[string]any{"backup_target": c.renderTarget(t)}, nil
+	return c.describeTarget(t), nil
 }
 
-func (c *call) listTargets() (any, error) {
+var ListTargets = httpRoute[None, []BackupTarget]("GET /backup-targets", forReaders, classRead, (*call).listTargets,
+	spec{reply: "backup_targets", summary: "List the backup targets", doc: "#backup-targets"})
+
+// listTargets sends its reply itself, as showTarget does, because renderTarget gives only
+// administrators a whole BackupTarget.
+func (c *call) listTargets() error {
 	all := []any{}
 	for _, t := range slices.SortedFunc(c.view.BackupTargets(), func(a, b *cluster.BackupTarget) int { return cmp.Compare(a.Name, b.Name) }) {
 		all = append(all, c.renderTarget(t))
 	}
-	return map[string]any{"backup_targets": all}, nil
+	return c.reply(all, nil)
 }
 
-func (c *call) showTarget() (any, error) { return c.replyTarget(rest.Param(c.r, "target"), nil) }
+var ShowTarget = httpRoute[None, BackupTarget]("GET /backup-targets/{target}", forReaders, classRead, (*call).showTarget,
+	spec{reply: "backup_target", summary: "Show a backup target", doc: "#backup-targets"})
+
+func (c *call) showTarget() error {
+	t, err := c.pathTarget()
+	if err != nil {
+		return err
+	}
+	return c.reply(c.renderTarget(t), nil)
+}
 
 // newTarget returns the target that a request describes, without its repository.
 func (c *call) newTarget(req *BackupTargetRequest) (t cluster.BackupTarget, err error) {
@@ -228,18 +235,14 @@ func (c *call) newTarget(req *BackupTargetRequest) (t cluster.BackupTarget, err 
 	return t, err
 }
 
-func (c *call) createTarget() (any, error) {
-	if err := c.requireUnrestrictedAdmin(); err != nil {
-		return nil, err
-	}
-	body, err := rest.DecodeStrict[backupTargetBody](c.r)
+var CreateTarget = bodyRoute("POST /backup-targets", forUnrestrictedAdmins, classSlow, (*call).createTarget,
+	spec{body: "backup_target", reply: "backup_target", status: http.StatusCreated, bodyLimit: rest.MaxBodyWithCA, stepwise: true,
+		summary: "Add a backup target", doc: "#backup-targets"})
+
+func (c *call) createTarget(req BackupTargetRequest) (BackupTarget, error) {
+	t, err := c.newTarget(&req)
 	if err != nil {
-		return nil, err
-	}
-	req := &body.Target
-	t, err := c.newTarget(req)
-	if err != nil {
-		return nil, err
+		return BackupTarget{}, err
 	}
 	var undo func(context.Context)
 	if !rest.Repeats(c.r, c.view) {
@@ -251,7 +254,7 @@ func (c *call) createTarget() (any, error) {
 			return err
 		})
 		if err != nil {
-			return nil, err
+			return BackupTarget{}, err
 		}
 	}
 	id, err := c.change(&cluster.CreateBackupTarget{Target: t})
@@ -261,17 +264,17 @@ func (c *call) createTarget() (any, error) {
 			defer cancel()
 			undo(ctx)
 		}
-		return nil, err
+		return BackupTarget{}, err
 	}
 	created, err := c.findTarget(id)
 	if err != nil {
-		return nil, err
+		return BackupTarget{}, err
 	}
 	out := c.describeTarget(created)
 	if c.socket || created.AddedThroughAPI {
 		out.RecoveryKey = created.RecoveryKey
 	}
-	return map[string]any{"backup_target": out}, nil
+	return out, nil
 }
 
 // targetTimeout is how long a request waits for a target's storage.
@@ -299,29 +302,32 @@ func (c *call) reachTarget(t *cluster.BackupTarget, adopt bool, call func(contex
 	})
 }
 
-func (c *call) updateTarget() (any, error) {
-	old, err := c.pathTarget(c.requireUnrestrictedAdmin)
+var UpdateTarget = lateBodyRoute("PATCH /backup-targets/{target}", forUnrestrictedAdmins, classSlow, (*call).updateTarget,
+	spec{body: "backup_target", reply: "backup_target", bodyLimit: rest.MaxBodyWithCA, stepwise: true,
+		summary: "Change a backup target", doc: "#backup-targets"})
+
+func (c *call) updateTarget(read lateBody[BackupTargetRequest]) (BackupTarget, error) {
+	old, err := c.pathTarget()
 	if err != nil {
-		return nil, err
+		return BackupTarget{}, err
 	}
-	body, err := rest.DecodeStrict[backupTargetBody](c.r)
+	req, err := read()
 	if err != nil {
-		return nil, err
+		return BackupTarget{}, err
 	}
-	req := &body.Target
 	switch {
 	case req.RecoveryKey != "", req.ForCopiesOf != "":
-		return nil, cluster.Errorf(cluster.Invalid, "A target's recovery key cannot be changed. Add another target instead.")
+		return BackupTarget{}, cluster.Errorf(cluster.Invalid, "A target's recovery key cannot be changed. Add another target instead.")
 	case req.Shared:
-		return nil, cluster.Errorf(cluster.Invalid, "Only a new target can be made a shared one.")
+		return BackupTarget{}, cluster.Errorf(cluster.Invalid, "Only a new target can be made a shared one.")
 	case req.Default != nil && !*req.Default && old.Default:
-		return nil, cluster.Errorf(cluster.Invalid, "One target is always the default. Make another target the default instead.")
+		return BackupTarget{}, cluster.Errorf(cluster.Invalid, "One target is always the default. Make another target the default instead.")
 	case req.ReadOnly && (!old.ReadOnly || req.Adopt):
-		return nil, cluster.Errorf(cluster.Invalid, "Only a new target can be made read-only. Remove this one and add it again.")
+		return BackupTarget{}, cluster.Errorf(cluster.Invalid, "Only a new target can be made read-only. Remove this one and add it again.")
 	}
 	if u := old.Unread; req.SkipTakeoverCheck && u.Index != 0 && !u.Overdue {
 		if c.view, err = c.commitStep(&cluster.EndTakeoverWait{Target: old.ID, Index: u.Index, Overdue: true}); err != nil {
-			return nil, err
+			return BackupTarget{}, err
 		}
 	}
 	op := &cluster.UpdateBackupTarget{ID: old.ID, Name: req.Name, Default: req.Default != nil && *req.Default, Dir: req.Dir}
@@ -329,7 +335,7 @@ func (c *call) updateTarget() (any, error) {
 		op.VerifyDays, err = req.verifyDays()
 	}
 	if err != nil {
-		return nil, err
+		return BackupTarget{}, err
 	}
 	op.Writable = old.ReadOnly && req.Adopt
 	next, moves := *old, op.Dir != "" || op.S3 != nil
@@ -338,63 +344,83 @@ func (c *call) updateTarget() (any, error) {
 	}
 	next.VerifyDays, next.ReadOnly = cmp.Or(op.VerifyDays, old.VerifyDays), old.ReadOnly && !op.Writable
 	if next.Policy, err = req.policyOver(old.Policy); err != nil {
-		return nil, err
+		return BackupTarget{}, err
 	} else if next.Policy != old.Policy {
 		op.Policy = &next.Policy
 	}
 	if err := c.view.CheckBackupTarget(next); (op.VerifyDays != 0 || op.Policy != nil) && err != nil {
-		return nil, err
+		return BackupTarget{}, err
 	}
 	if moves || req.Adopt || next.Policy.ObjectLock && !old.Policy.ObjectLock {
 		try := func(ctx context.Context) error { return c.Repositories.Try(ctx, c.view, &next, req.Adopt) }
 		if err := c.reachTarget(&next, req.Adopt, try); err != nil {
-			return nil, err
+			return BackupTarget{}, err
 		}
 	}
 	return c.replyTarget(c.change(op))
 }
 
-func (c *call) deleteTarget() (any, error) {
-	t, err := c.pathTarget(c.requireUnrestrictedAdmin)
+var DeleteTarget = action("DELETE /backup-targets/{target}?force", forUnrestrictedAdmins, classWrite, (*call).deleteTarget,
+	spec{stepwise: true, summary: "Remove a backup target", doc: "#backup-targets"})
+
+func (c *call) deleteTarget() error {
+	t, err := c.pathTarget()
 	if err != nil {
-		return nil, c.unlessRepeated(err)
+		return c.unlessRepeated(err)
 	}
 	force, err := c.flag("force")
 	if err == nil {
 		asRoot := force && c.socket
 		_, err = c.change(&cluster.DeleteBackupTarget{ID: t.ID, Force: force, ForgetProtected: asRoot})
 	}
-	return nil, err
+	return err
 }
 
-func (c *call) showRecoveryKey() (any, error) {
-	t, err := c.pathTarget(c.requireUnrestrictedAdmin)
+var ShowRecoveryKey = route("GET /backup-targets/{target}/recovery-key", forUnrestrictedAdmins, classRead, (*call).showRecoveryKey,
+	spec{reply: "recovery_key", stepwise: true, prepare: (*call).markSecret,
+		summary: "Return the `recovery_key`, and record an event. Only the local socket shows the key of a target that was added there."})
+
+func (c *call) showRecoveryKey() (string, error) {
+	t, err := c.pathTarget()
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	if !c.socket && !t.AddedThroughAPI {
-		return nil, cluster.Errorf(cluster.Forbidden, "Root added this target on a node, and it may hold the cluster's state. "+
+		return "", cluster.Errorf(cluster.Forbidden, "Root added this target on a node, and it may hold the cluster's state. "+
 			"Only root on a node can read its key, with 'kilonova backup target recovery-key'.")
 	}
-	return map[string]any{"recovery_key": t.RecoveryKey}, nil
+	return t.RecoveryKey, nil
 }
 
-func (c *call) verifyTarget() (any, error) {
+// markSecret records a request for a secret even if it is refused, and keeps the reply out of
+// caches.
+func (c *call) markSecret() {
+	rest.AuditRead(c.r)
+	c.w.Header().Set("Cache-Control", "no-store")
+}
+
+var VerifyTarget = route("POST /backup-targets/{target}/verify", forAdmins, classWrite, (*call).verifyTarget,
+	spec{reply: "backup_target", status: http.StatusAccepted, stepwise: true, summary: "Verify all of a target's backups"})
+
+func (c *call) verifyTarget() (BackupTarget, error) {
 	return c.maintainTarget(&cluster.MaintainBackupTarget{Verify: true})
 }
 
-func (c *call) collectTarget() (any, error) {
+var CollectTarget = route("POST /backup-targets/{target}/collect?now", forAdmins, classWrite, (*call).collectTarget,
+	spec{reply: "backup_target", status: http.StatusAccepted, routerChecks: forMembers, summary: "Collect a target's garbage"})
+
+func (c *call) collectTarget() (BackupTarget, error) {
 	now, err := c.flag("now")
-	if err != nil {
-		return nil, err
+	if err = cmp.Or(err, c.requireAdmin()); err != nil {
+		return BackupTarget{}, err
 	}
 	return c.maintainTarget(&cluster.MaintainBackupTarget{Collect: true, Now: now})
 }
 
-func (c *call) maintainTarget(op *cluster.MaintainBackupTarget) (any, error) {
-	t, err := c.pathTarget(c.requireAdmin)
+func (c *call) maintainTarget(op *cluster.MaintainBackupTarget) (BackupTarget, error) {
+	t, err := c.pathTarget()
 	if err != nil {
-		return nil, err
+		return BackupTarget{}, err
 	}
 	op.ID = t.ID
 	return c.replyTarget(c.change(op))

@@ -3,6 +3,7 @@ package clusterapi
 import (
 	"cmp"
 	"iter"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -125,18 +126,21 @@ func (c *call) findBackup(text string) (*cluster.Backup, error) {
 	return nil, notFound("Backup", text)
 }
 
-func (c *call) replyBackup(id string, err error) (any, error) {
+func (c *call) replyBackup(id string, err error) (Backup, error) {
 	if err != nil {
-		return nil, err
+		return Backup{}, err
 	}
 	b, err := c.findBackup(id)
 	if err != nil {
-		return nil, err
+		return Backup{}, err
 	}
-	return map[string]any{"backup": c.renderBackup(b)}, nil
+	return c.renderBackup(b), nil
 }
 
-func (c *call) showBackup() (any, error) { return c.replyBackup(rest.Param(c.r, "backup"), nil) }
+var ShowBackup = route("GET /backups/{backup}", forReaders, classRead, (*call).showBackup,
+	spec{reply: "backup", summary: "Show a backup", doc: "#backups"})
+
+func (c *call) showBackup() (Backup, error) { return c.replyBackup(rest.Param(c.r, "backup"), nil) }
 
 // backupFilter selects backups. The names have no index.
 type backupFilter struct {
@@ -220,14 +224,18 @@ func (c *call) selectedBackups(q cluster.BackupQuery) iter.Seq[*cluster.Backup] 
 	return slices.Values(all)
 }
 
-func (c *call) listBackups() (any, error) {
+var ListBackups = route("GET /backups?kind&status&name&search&server&volume&target&schedule&project_id&all_projects&limit&marker",
+	forReaders, classRead, (*call).listBackups,
+	spec{summary: "List backups", doc: "#backups"})
+
+func (c *call) listBackups() (Backups, error) {
 	f, err := c.readBackupFilter()
 	if err != nil {
-		return nil, err
+		return Backups{}, err
 	}
 	page, err := rest.ParsePage(c.r, true)
 	if err != nil {
-		return nil, err
+		return Backups{}, err
 	}
 	if page.Marker != "" {
 		find := c.findBackup
@@ -235,7 +243,7 @@ func (c *call) listBackups() (any, error) {
 			find = c.findDeletedBackup
 		}
 		if f.After, err = find(page.Marker); err != nil {
-			return nil, cluster.Errorf(cluster.Invalid, "The marker %.64q is not the ID of a backup.", page.Marker)
+			return Backups{}, cluster.Errorf(cluster.Invalid, "The marker %.64q is not the ID of a backup.", page.Marker)
 		}
 	}
 	found, err := listing.Spec[*cluster.Backup, *cluster.Backup]{
@@ -253,51 +261,50 @@ func (c *call) listBackups() (any, error) {
 	return out, err
 }
 
-func (c *call) createBackup() (any, error) {
-	body, err := rest.DecodeStrict[struct {
-		Backup NewBackup `json:"backup"`
-	}](c.r)
-	if err != nil {
-		return nil, err
-	}
-	req := &body.Backup
+var CreateBackup = bodyRoute("POST /backups", forMembers, classWrite, (*call).createBackup,
+	spec{body: "backup", reply: "backup", status: http.StatusAccepted, summary: "Create a backup", doc: "#backups"})
+
+func (c *call) createBackup(req NewBackup) (_ Backup, err error) {
 	if t, err := c.findTarget(req.Target); err == nil && IsShortID(req.Target) {
 		req.Target = t.ID
 	}
 	op := &cluster.CreateBackup{ID: cluster.BackupID(rest.NewUUID()), User: c.user, Target: req.Target, Name: req.Name, Cluster: req.Cluster}
 	if op.Protect, err = c.protection(req.ProtectSeconds); err != nil {
-		return nil, err
+		return Backup{}, err
 	}
 	exclude := *cmp.Or(req.Exclude, new([]string))
 	switch {
 	case len(exclude) > 0 && req.Server == "":
-		return nil, cluster.Errorf(cluster.Invalid, "Only the backup of a server can exclude disks.")
+		return Backup{}, cluster.Errorf(cluster.Invalid, "Only the backup of a server can exclude disks.")
 	case countTrue(req.Server != "", req.Volume != "", req.Cluster) != 1:
-		return nil, cluster.Errorf(cluster.Invalid, "A backup needs exactly one of server, volume and cluster.")
+		return Backup{}, cluster.Errorf(cluster.Invalid, "A backup needs exactly one of server, volume and cluster.")
 	case req.Cluster:
 		if err := c.requireUnrestrictedAdmin(); err != nil {
-			return nil, err
+			return Backup{}, err
 		}
 	case req.Server != "":
 		in, err := c.findServer(req.Server, c.project)
 		if err != nil {
-			return nil, err
+			return Backup{}, err
 		}
 		op.Server = in.ID
 		if op.Exclude, err = c.excludedDisks(exclude, in.Project); err != nil {
-			return nil, err
+			return Backup{}, err
 		}
 	default:
 		v, err := c.findVolume(req.Volume)
 		if err != nil {
-			return nil, err
+			return Backup{}, err
 		}
 		op.Volume, op.Force = v.ID, true
 	}
 	return c.replyBackup(c.change(op))
 }
 
-func (c *call) deleteBackup() (any, error) {
+var DeleteBackup = action("DELETE /backups/{backup}?force&purge", forMembers, classWrite, (*call).deleteBackup,
+	spec{summary: "Delete a backup", doc: "#backups"})
+
+func (c *call) deleteBackup() error {
 	force, forceErr := c.flag("force")
 	purge, purgeErr := c.flag("purge")
 	b, err := c.findBackup(rest.Param(c.r, "backup"))
@@ -305,7 +312,7 @@ func (c *call) deleteBackup() (any, error) {
 		b, err = deleted, nil
 	}
 	if err != nil {
-		return nil, c.unlessRepeated(err)
+		return c.unlessRepeated(err)
 	}
 	switch err = cmp.Or(forceErr, purgeErr); {
 	case err != nil:
@@ -321,13 +328,16 @@ func (c *call) deleteBackup() (any, error) {
 		op.Force, op.Purge = force, purge
 		_, err = c.change(op)
 	}
-	return nil, err
+	return err
 }
 
-func (c *call) verifyBackup() (any, error) {
+var VerifyBackup = route("POST /backups/{backup}/verify", forMembers, classWrite, (*call).verifyBackup,
+	spec{reply: "backup", status: http.StatusAccepted, summary: "Verify a backup"})
+
+func (c *call) verifyBackup() (Backup, error) {
 	b, err := c.findBackup(rest.Param(c.r, "backup"))
 	if err != nil {
-		return nil, err
+		return Backup{}, err
 	}
 	return c.replyBackup(c.change(&cluster.VerifyBackup{ID: b.ID}))
 }

@@ -5,11 +5,9 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"net/http"
 	"strings"
 	"time"
 
-	"github.com/go-chi/chi/v5"
 	"github.com/google/uuid"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -54,23 +52,6 @@ type NewBMC struct {
 	Delay       string `json:"delay,omitempty"`
 }
 
-func (s *server) bmcRoutes(r chi.Router) {
-	r.Get("/nodes/{node}/bmc", handle(s.showBMC))
-	r.Delete("/nodes/{node}/bmc", handle(s.unsetBMC))
-	r.With(rest.WithBodyLimit(rest.MaxBodyWithCA)).Put("/nodes/{node}/bmc", s.withBMCs(s.setBMC))
-	r.Post("/nodes/{node}/bmc/check", s.withBMCs(s.checkBMC))
-	r.Post("/nodes/{node}/power-on", s.withBMCs(s.powerOnHost))
-}
-
-func (s *server) withBMCs(f func(*http.Request) (any, error)) http.HandlerFunc {
-	return handle(func(r *http.Request) (any, error) {
-		if s.BMCs == nil {
-			return nil, cluster.Errorf(cluster.Unsupported, "This node does not support BMCs.")
-		}
-		return f(r)
-	})
-}
-
 // bmcOf returns nil if the node has none.
 func bmcOf(view *cluster.View, node cluster.NodeID) *BMC {
 	b, ok := view.BMC(node)
@@ -83,31 +64,41 @@ func bmcOf(view *cluster.View, node cluster.NodeID) *BMC {
 	}
 }
 
-func (s *server) findBMC(r *http.Request) (*cluster.View, *cluster.BMC, error) {
-	view, n, err := s.find(r)
-	if err != nil {
-		return nil, nil, err
+func (c *call) requireBMCs() error {
+	if c.BMCs == nil {
+		return cluster.Errorf(cluster.Unsupported, "This node does not support BMCs.")
 	}
-	b, ok := view.BMC(n.ID)
+	return nil
+}
+
+func (c *call) findBMC() (*cluster.BMC, error) {
+	n, err := c.pathNode()
+	if err != nil {
+		return nil, err
+	}
+	b, ok := c.view.BMC(n.ID)
 	if !ok {
-		return nil, nil, cluster.Errorf(cluster.NotFound, "The node %s has no BMC.", n.Name)
+		return nil, cluster.Errorf(cluster.NotFound, "The node %s has no BMC.", n.Name)
 	}
-	return view, b, nil
+	return b, nil
 }
 
-func (s *server) showBMC(r *http.Request) (any, error) {
-	view, b, err := s.findBMC(r)
+var ShowBMC = route("GET /nodes/{node}/bmc", forAdmins, classRead, (*call).showBMC,
+	spec{reply: "bmc", summary: "Show a host's BMC"})
+
+func (c *call) showBMC() (*BMC, error) {
+	b, err := c.findBMC()
 	if err != nil {
 		return nil, err
 	}
-	return map[string]any{"bmc": bmcOf(view, b.Node)}, nil
+	return bmcOf(c.view, b.Node), nil
 }
 
-func (s *server) changeBMC(r *http.Request, node cluster.NodeID, op cluster.Op) (any, error) {
-	if _, err := rest.Change(r, s.Backend, op); err != nil {
+func (c *call) changeBMC(node cluster.NodeID, op cluster.Op) (*BMC, error) {
+	if _, err := rest.Change(c.r, c.Backend, op); err != nil {
 		return nil, err
 	}
-	return map[string]any{"bmc": bmcOf(s.Backend.Local(), node)}, nil
+	return bmcOf(c.Backend.Local(), node), nil
 }
 
 func (req NewBMC) record(n *cluster.Node) (*cluster.BMC, error) {
@@ -143,61 +134,71 @@ func (req NewBMC) record(n *cluster.Node) (*cluster.BMC, error) {
 	return b, nil
 }
 
+var SetBMC = bodyRoute("PUT /nodes/{node}/bmc", forAdmins, classSlow, (*call).setBMC,
+	spec{body: "bmc", reply: "bmc", bodyLimit: rest.MaxBodyWithCA, noBarrier: true, needs: (*call).requireBMCs,
+		summary: "Check and set a host's BMC"})
+
 // setBMC stores only a BMC that answers, and that is the host's.
-func (s *server) setBMC(r *http.Request) (any, error) {
-	body, err := rest.DecodeStrict[struct {
-		BMC NewBMC `json:"bmc"`
-	}](r)
+func (c *call) setBMC(req NewBMC) (*BMC, error) {
+	if err := c.readView(); err != nil {
+		return nil, err
+	}
+	n, err := c.pathNode()
 	if err != nil {
 		return nil, err
 	}
-	view, n, err := s.find(r)
-	if err != nil {
+	b, err := req.record(n)
+	if err := cmp.Or(err, c.view.CheckVersion(&cluster.PutBMC{})); err != nil {
 		return nil, err
 	}
-	b, err := body.BMC.record(n)
-	if err := cmp.Or(err, view.CheckVersion(&cluster.PutBMC{})); err != nil {
-		return nil, err
-	}
-	switch b.Reading, b.SystemUUID = s.BMCs.Read(r.Context(), view, b); {
-	case b.Reading.Status == cluster.BMCUnreachable && n.ID == s.Self:
+	switch b.Reading, b.SystemUUID = c.BMCs.Read(c.r.Context(), c.view, b); {
+	case b.Reading.Status == cluster.BMCUnreachable && n.ID == c.Self:
 		return nil, cluster.Errorf(cluster.Invalid, "%s Many hosts cannot reach their own BMC, so try another node.", b.Reading.Problem)
 	case b.Reading.Problem != "":
 		return nil, cluster.Errorf(cluster.Invalid, "%s", b.Reading.Problem)
-	case b.Reading.Status == cluster.BMCOff && s.Members.Members()[n.ID].Up:
+	case b.Reading.Status == cluster.BMCOff && c.Members.Members()[n.ID].Up:
 		return nil, cluster.Errorf(cluster.Invalid, "The BMC belongs to another host: its host is off, but node %s is running.", n.Name)
 	}
-	return s.changeBMC(r, n.ID, &cluster.PutBMC{BMC: *b})
+	return c.changeBMC(n.ID, &cluster.PutBMC{BMC: *b})
 }
 
-func (s *server) unsetBMC(r *http.Request) (any, error) {
-	_, n, err := s.find(r)
+var UnsetBMC = action("DELETE /nodes/{node}/bmc", forAdmins, classWrite, (*call).unsetBMC,
+	spec{summary: "Forget a host's BMC"})
+
+func (c *call) unsetBMC() error {
+	n, err := c.pathNode()
 	if err == nil {
-		_, err = rest.Change(r, s.Backend, &cluster.DeleteBMC{Node: n.ID})
+		_, err = rest.Change(c.r, c.Backend, &cluster.DeleteBMC{Node: n.ID})
 	}
-	return nil, err
+	return err
 }
 
-func (s *server) checkBMC(r *http.Request) (any, error) {
-	view, b, err := s.findBMC(r)
+var CheckBMC = route("POST /nodes/{node}/bmc/check", forAdmins, classSlow, (*call).checkBMC,
+	spec{reply: "bmc", needs: (*call).requireBMCs, summary: "Update a BMC's status"})
+
+func (c *call) checkBMC() (*BMC, error) {
+	b, err := c.findBMC()
 	if err != nil {
 		return nil, err
 	}
-	reading, _ := s.BMCs.Read(r.Context(), view, b)
-	return s.changeBMC(r, b.Node, &cluster.ReportBMC{Node: b.Node, Revision: b.Revision, Reading: reading})
+	reading, _ := c.BMCs.Read(c.r.Context(), c.view, b)
+	return c.changeBMC(b.Node, &cluster.ReportBMC{Node: b.Node, Revision: b.Revision, Reading: reading})
 }
 
-func (s *server) powerOnHost(r *http.Request) (any, error) {
-	view, b, err := s.findBMC(r)
+var PowerOnHost = route("POST /nodes/{node}/power-on", forAdmins, classSlow, (*call).powerOnHost,
+	spec{reply: "bmc", needs: (*call).requireBMCs, summary: "Power a host on"})
+
+func (c *call) powerOnHost() (*BMC, error) {
+	b, err := c.findBMC()
 	if err != nil {
 		return nil, err
 	}
 	if b.Fence.PowerOff {
 		return nil, cluster.Errorf(cluster.Conflict, "The host is being powered off. Try again in a minute.")
 	}
-	reading := s.BMCs.PowerOn(r.Context(), view, b)
+	reading := c.BMCs.PowerOn(c.r.Context(), c.view, b)
 	if reading.Problem != "" {
 		return nil, cluster.Errorf(cluster.Conflict, "%s", reading.Problem)
 	}
-	return s.changeBMC(r, b.Node, &cluster.ReportBMC{Node: b.Node, Revision: b.Revision, Reading: reading, PoweredOn: true})
+	return c.changeBMC(b.Node, &cluster.ReportBMC{Node: b.Node, Revision: b.Revision, Reading: reading, PoweredOn: true})
 }

@@ -1,29 +1,20 @@
 package clusterapi
 
-import (
-	"encoding/pem"
-	"net/http"
+import "encoding/pem"
 
-	"github.com/kilonova/kilonova/httpapi/rest"
-)
+var ShowCA = route("GET /ca", forReaders, classRead, (*call).showCA,
+	spec{reply: "ca", summary: "Return the `ca` certificates that clients must trust, in PEM"})
 
 // showCA returns the certificates that clients must trust, as ca.pem in a node's data directory has
 // them. During a rotation there are two.
-func (s *server) showCA(r *http.Request) (any, error) {
-	if _, _, err := s.scope(r); err != nil {
-		return nil, err
-	}
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
+func (c *call) showCA() (string, error) {
 	encode := func(der []byte) string {
 		return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 	}
-	authority := view.Authority()
+	authority := c.view.Authority()
 	text := encode(authority.CACert)
 	if authority.Other != nil {
 		text += encode(authority.Other.Cert)
 	}
-	return map[string]any{"ca": text}, nil
+	return text, nil
 }

@@ -20,50 +20,42 @@ type Ref struct {
 // caller is an administrator.
 type call struct {
 	*server
-	r       *http.Request
-	view    *cluster.View
+	endpoint *endpoint
+	w        http.ResponseWriter
+	r        *http.Request
+
+	view    *cluster.View     // see spec.noBarrier
 	admin   bool              // an administrator, or root on the local socket
 	project cluster.ProjectID // empty on the local socket, and for a token of the whole system
 	user    cluster.UserID
-	only    map[cluster.InstanceID]bool // see onlyServers
+	only    map[cluster.InstanceID]bool // the granted servers of a caller who sees nothing else, or nil
 
 	snapshots bool // the route is about schedules of snapshots, and not of backups
 }
 
-// withCall serves a route for readers if it reads, and for members if it writes.
-func (s *server) withCall(status int, do func(*call) (any, error)) http.HandlerFunc {
-	return reply(status, func(r *http.Request) (any, error) {
-		c, err := s.newCall(r)
-		if err != nil {
-			return nil, err
-		}
-		return do(c)
-	})
+func (s *server) newCall(w http.ResponseWriter, r *http.Request, e *endpoint) *call {
+	c := &call{server: s, endpoint: e, w: w, r: r, admin: true}
+	if s.socket {
+		return c
+	}
+	caller := rest.CallerFrom(r.Context())
+	c.admin, c.project, c.user = caller.Admin(), caller.ProjectID(), caller.User.ID
+	if caller.OnlyServers() {
+		c.only = caller.Servers
+	}
+	return c
 }
 
-func (s *server) newCall(r *http.Request) (_ *call, err error) {
-	c := &call{server: s, r: r, user: s.by(r).User, only: s.onlyServers(r)}
-	if c.admin, c.project, err = s.scope(r); err != nil {
-		return nil, err
-	}
-	writes := r.Method != http.MethodGet
-	if writes && !c.admin {
-		if err := rest.CallerFrom(r.Context()).RequireMember(); err != nil {
-			return nil, err
-		}
-	}
-	if c.view, err = rest.View(r, s.Backend); err != nil {
-		return nil, err
-	}
-	return c, nil
+// by says who makes a change.
+func (c *call) by() cluster.By {
+	return cluster.By{Request: rest.RequestIDOf(c.r), User: c.user, Project: c.project}
 }
 
-// onlyServers returns the granted servers of a caller who sees nothing else, and otherwise nil.
-func (s *server) onlyServers(r *http.Request) map[cluster.InstanceID]bool {
-	if s.socket || !rest.CallerFrom(r.Context()).OnlyServers() {
-		return nil
-	}
-	return rest.CallerFrom(r.Context()).Servers
+// readView sets the call's view. The request's first view takes a read barrier, which needs a
+// quorum.
+func (c *call) readView() (err error) {
+	c.view, err = rest.View(c.r, c.Backend)
+	return err
 }
 
 // change commits a command and returns the ID of its object. The view then includes the change.

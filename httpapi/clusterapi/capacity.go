@@ -36,21 +36,25 @@ type CapacityReader interface {
 	CapacityHistory(ctx context.Context, subject CapacitySubject, span string) (ranged, daily Usage, err error)
 }
 
-func (c *call) showCapacity() (any, error) {
+var ShowCapacity = route("GET /capacity?range&node&project&pool", forReaders, classSlow, (*call).showCapacity,
+	spec{reply: "capacity",
+		summary: "Show the history and the trends of the cluster, a node, a project or a pool", doc: "usage.md#capacity"})
+
+func (c *call) showCapacity() (Capacity, error) {
 	span := cmp.Or(c.r.URL.Query().Get("range"), "month")
 	if !slices.Contains(usageRanges[1:], span) {
-		return nil, cluster.Errorf(cluster.Invalid, "The range must be day, week, month or year.")
+		return Capacity{}, cluster.Errorf(cluster.Invalid, "The range must be day, week, month or year.")
 	}
 	subject, err := c.capacitySubject()
 	if err != nil {
-		return nil, err
+		return Capacity{}, err
 	}
 	if c.Capacities == nil {
-		return nil, cluster.Errorf(cluster.Unsupported, "This node has no history of capacities.")
+		return Capacity{}, cluster.Errorf(cluster.Unsupported, "This node has no history of capacities.")
 	}
 	ranged, daily, err := c.Capacities.CapacityHistory(c.r.Context(), subject, span)
 	if err != nil {
-		return nil, err
+		return Capacity{}, err
 	}
 	out := Capacity{Kind: subject.Kind, Ref: subject.Ref, Step: ranged.Step, Times: ranged.Times}
 	for _, g := range subject.Gauges {
@@ -63,7 +67,7 @@ func (c *call) showCapacity() (any, error) {
 		}
 		out.Resources = append(out.Resources, res)
 	}
-	return map[string]any{"capacity": out}, nil
+	return out, nil
 }
 
 // capacitySubject returns what a request asks about, if the caller may see that.

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-chi/chi/v5"
-
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
@@ -61,16 +59,6 @@ type CephPoolChange struct {
 	DataPool  string `json:"data_pool,omitempty"`
 }
 
-// cephRoutes adds the routes for Ceph pools to a router that admits only administrators.
-func (s *server) cephRoutes(r chi.Router) {
-	r.Get("/ceph-pools", handle(s.listCephPools))
-	r.Post("/ceph-pools", reply(http.StatusCreated, s.addCephPool))
-	r.Get("/ceph-pools/{pool}", handle(s.showCephPool))
-	r.Patch("/ceph-pools/{pool}", handle(s.changeCephPool))
-	r.Delete("/ceph-pools/{pool}", handle(s.removeCephPool))
-	r.Post("/ceph-pools/{pool}/nodes/{node}/unfence", handle(s.unfence))
-}
-
 func renderCephPool(view *cluster.View, p *cluster.CephPool) CephPool {
 	out := CephPool{ID: p.ID, Name: p.Name, Monitors: p.Monitors, Pool: p.Pool, User: p.User, FSID: p.FSID,
 		Namespace: p.Namespace, DataPool: p.DataPool, Created: p.Created.Std(), Nodes: []CephNode{}}
@@ -104,46 +92,31 @@ func findCephPool(view *cluster.View, idOrName string) (*cluster.CephPool, error
 	return p, nil
 }
 
-func cephPoolReply(view *cluster.View, idOrName string) (any, error) {
+func cephPoolReply(view *cluster.View, idOrName string) (CephPool, error) {
 	p, err := findCephPool(view, idOrName)
 	if err != nil {
-		return nil, err
+		return CephPool{}, err
 	}
-	return map[string]any{"ceph_pool": renderCephPool(view, p)}, nil
+	return renderCephPool(view, p), nil
 }
 
-func (s *server) listCephPools(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
+var ListCephPools = route("GET /ceph-pools", forAdmins, classRead, (*call).listCephPools,
+	spec{reply: "ceph_pools", summary: "List the Ceph pools", doc: "#ceph-pools"})
+
+func (c *call) listCephPools() ([]CephPool, error) {
 	all := []CephPool{}
-	for p := range view.CephPools() {
-		all = append(all, renderCephPool(view, p))
+	for p := range c.view.CephPools() {
+		all = append(all, renderCephPool(c.view, p))
 	}
 	slices.SortFunc(all, func(a, b CephPool) int { return strings.Compare(a.Name, b.Name) })
-	return map[string]any{"ceph_pools": all}, nil
+	return all, nil
 }
 
-func (s *server) showCephPool(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
-	return cephPoolReply(view, rest.Param(r, "pool"))
-}
+var ShowCephPool = route("GET /ceph-pools/{pool}", forAdmins, classRead, (*call).showCephPool,
+	spec{reply: "ceph_pool", summary: "Show a Ceph pool", doc: "#ceph-pools"})
 
-// readCephPool reads a request's body, and the view that it applies to.
-func (s *server) readCephPool(r *http.Request) (CephPoolChange, *cluster.View, error) {
-	body, err := rest.DecodeStrict[struct {
-		Pool CephPoolChange `json:"ceph_pool"`
-	}](r)
-	if err != nil {
-		return body.Pool, nil, err
-	}
-	body.Pool.User = strings.TrimPrefix(body.Pool.User, "client.")
-	view, err := rest.View(r, s.Backend)
-	return body.Pool, view, err
+func (c *call) showCephPool() (CephPool, error) {
+	return cephPoolReply(c.view, rest.Param(c.r, "pool"))
 }
 
 // verifyCephPool checks a pool's fields, tries it from this node, and returns its FSID.
@@ -161,87 +134,100 @@ func (s *server) verifyCephPool(ctx context.Context, p *cluster.CephPool) (strin
 	return fsid, nil
 }
 
-func (s *server) addCephPool(r *http.Request) (any, error) {
-	req, view, err := s.readCephPool(r)
-	if err != nil {
-		return nil, err
+var AddCephPool = bodyRoute("POST /ceph-pools", forAdmins, classSlow, (*call).addCephPool,
+	spec{body: "ceph_pool", reply: "ceph_pool", status: http.StatusCreated, noBarrier: true,
+		summary: "Register a Ceph pool", doc: "#ceph-pools"})
+
+func (c *call) addCephPool(req CephPoolChange) (_ CephPool, err error) {
+	req.User = strings.TrimPrefix(req.User, "client.")
+	if err := c.readView(); err != nil {
+		return CephPool{}, err
 	}
-	if _, taken := view.CephPool(req.Name); taken && !rest.Repeats(r, view) {
-		return nil, cluster.Errorf(cluster.Conflict, "The Ceph pool %s exists already.", req.Name)
+	if _, taken := c.view.CephPool(req.Name); taken && !rest.Repeats(c.r, c.view) {
+		return CephPool{}, cluster.Errorf(cluster.Conflict, "The Ceph pool %s exists already.", req.Name)
 	}
 	p := cluster.CephPool{ID: rest.NewUUID(), Name: req.Name, Monitors: req.Monitors, Pool: req.Pool, User: req.User, Key: req.Key,
 		Namespace: req.Namespace, DataPool: req.DataPool}
-	if err := view.CheckCephLayout(&p); err != nil {
-		return nil, err
+	if err := c.view.CheckCephLayout(&p); err != nil {
+		return CephPool{}, err
 	}
-	if p.FSID, err = s.verifyCephPool(r.Context(), &p); err != nil {
-		return nil, err
+	if p.FSID, err = c.verifyCephPool(c.r.Context(), &p); err != nil {
+		return CephPool{}, err
 	}
-	res, err := rest.Change(r, s.Backend, &cluster.AddCephPool{Pool: p, TypeID: rest.NewUUID()})
+	res, err := rest.Change(c.r, c.Backend, &cluster.AddCephPool{Pool: p, TypeID: rest.NewUUID()})
 	if err != nil {
-		return nil, err
+		return CephPool{}, err
 	}
-	return cephPoolReply(s.Backend.Local(), res.IDs[0])
+	return cephPoolReply(c.Backend.Local(), res.IDs[0])
 }
 
-func (s *server) changeCephPool(r *http.Request) (any, error) {
-	req, view, err := s.readCephPool(r)
-	if err != nil {
-		return nil, err
+var ChangeCephPool = bodyRoute("PATCH /ceph-pools/{pool}", forAdmins, classSlow, (*call).changeCephPool,
+	spec{body: "ceph_pool", reply: "ceph_pool", noBarrier: true, summary: "Change a Ceph pool", doc: "#ceph-pools"})
+
+func (c *call) changeCephPool(req CephPoolChange) (CephPool, error) {
+	req.User = strings.TrimPrefix(req.User, "client.")
+	if err := c.readView(); err != nil {
+		return CephPool{}, err
 	}
-	old, err := findCephPool(view, rest.Param(r, "pool"))
+	old, err := findCephPool(c.view, rest.Param(c.r, "pool"))
 	if err != nil {
-		return nil, err
+		return CephPool{}, err
 	}
 	if cmp.Or(req.Name, old.Name) != old.Name || cmp.Or(req.Pool, old.Pool) != old.Pool ||
 		cmp.Or(req.Namespace, old.Namespace) != old.Namespace || cmp.Or(req.DataPool, old.DataPool) != old.DataPool {
-		return nil, cluster.Errorf(cluster.Invalid, "Only the monitors, the user and the key of a Ceph pool can be changed.")
+		return CephPool{}, cluster.Errorf(cluster.Invalid, "Only the monitors, the user and the key of a Ceph pool can be changed.")
 	}
 	p := old.Clone()
 	p.User, p.Key = cmp.Or(req.User, p.User), cmp.Or(req.Key, p.Key)
 	if req.Monitors != nil {
 		p.Monitors = req.Monitors
 	}
-	fsid, err := s.verifyCephPool(r.Context(), p)
+	fsid, err := c.verifyCephPool(c.r.Context(), p)
 	if err != nil {
-		return nil, err
+		return CephPool{}, err
 	}
 	if p.FSID != "" {
 		p.FSID = fsid // Apply refuses another.
 	}
-	if _, err := rest.Change(r, s.Backend, &cluster.PutCephPool{Pool: *p}); err != nil {
-		return nil, err
+	if _, err := rest.Change(c.r, c.Backend, &cluster.PutCephPool{Pool: *p}); err != nil {
+		return CephPool{}, err
 	}
-	return cephPoolReply(s.Backend.Local(), p.ID)
+	return cephPoolReply(c.Backend.Local(), p.ID)
 }
 
-func (s *server) removeCephPool(r *http.Request) (any, error) {
-	_, err := rest.Update(r, s.Backend, func(view *cluster.View) (cluster.Op, error) {
-		p, err := findCephPool(view, rest.Param(r, "pool"))
+var RemoveCephPool = action("DELETE /ceph-pools/{pool}", forAdmins, classWrite, (*call).removeCephPool,
+	spec{summary: "Remove a Ceph pool", doc: "#ceph-pools"})
+
+func (c *call) removeCephPool() error {
+	_, err := rest.Update(c.r, c.Backend, func(view *cluster.View) (cluster.Op, error) {
+		p, err := findCephPool(view, rest.Param(c.r, "pool"))
 		switch {
 		case err == nil:
 			return &cluster.RemoveCephPool{ID: p.ID}, nil
-		case rest.Repeats(r, view):
+		case rest.Repeats(c.r, view):
 			return nil, nil
 		}
 		return nil, err
 	})
-	return nil, err
+	return err
 }
 
-func (s *server) unfence(r *http.Request) (any, error) {
-	_, err := rest.Update(r, s.Backend, func(view *cluster.View) (cluster.Op, error) {
-		p, err := findCephPool(view, rest.Param(r, "pool"))
-		if err != nil || rest.Repeats(r, view) {
+var UnfenceInCeph = action("POST /ceph-pools/{pool}/nodes/{node}/unfence", forAdmins, classWrite, (*call).unfence,
+	spec{summary: "Lift a node's fence", doc: "../operations/ceph.md#lift-a-fence-by-hand"})
+
+func (c *call) unfence() error {
+	_, err := rest.Update(c.r, c.Backend, func(view *cluster.View) (cluster.Op, error) {
+		p, err := findCephPool(view, rest.Param(c.r, "pool"))
+		if err != nil || rest.Repeats(c.r, view) {
 			return nil, err
 		}
 		if view.Restored().Held() {
 			return nil, cluster.Errorf(cluster.Conflict, "Fences cannot be lifted until the restore of the cluster is confirmed.")
 		}
-		node, err := fencedNode(renderCephPool(view, p).Nodes, rest.Param(r, "node"))
+		node, err := fencedNode(renderCephPool(view, p).Nodes, rest.Param(c.r, "node"))
 		return &cluster.LiftCephFence{Ceph: p.Ceph(), Node: node}, err
 	})
-	return nil, err
+	return err
 }
 
 // fencedNode finds a node by its ID or name. A name prefers a node with a fence, because a new node

@@ -9,12 +9,9 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -41,26 +38,13 @@ type NewCertificate struct {
 	Force bool `json:"force,omitempty"` // it may lack names that the present one has
 }
 
-func (s *server) certificateRoutes(r chi.Router) {
-	r.Get("/certificate", handle(s.showCertificate))
-	r.With(rest.WithBodyLimit(rest.MaxBodyWithCA)).Put("/certificate", handle(s.setCertificate))
-	r.Delete("/certificate", handle(func(r *http.Request) (any, error) {
-		if err := s.checkUnrestricted(r); err != nil {
-			return nil, err
-		}
-		_, err := rest.Change(r, s.Backend, &cluster.DeleteAPICertificate{})
-		return nil, err
-	}))
-}
+var ShowCertificate = route("GET /certificate", forAdmins, classRead, (*call).showCertificate,
+	spec{reply: "certificate", summary: "Show your certificate for the API, or null"})
 
-func (s *server) showCertificate(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
-	stored, ok := view.APICertificate()
+func (c *call) showCertificate() (*Certificate, error) {
+	stored, ok := c.view.APICertificate()
 	if !ok {
-		return map[string]any{"certificate": nil}, nil
+		return nil, nil
 	}
 	chain, err := usertext.Certificates([]byte(stored.Chain))
 	if err != nil {
@@ -70,14 +54,14 @@ func (s *server) showCertificate(r *http.Request) (any, error) {
 		Names: certificateNames(chain[0]), Issuer: chain[0].Issuer.String(), Expires: usertext.FirstToExpire(chain).NotAfter.UTC(),
 		Fingerprint: stored.Fingerprint, Installed: stored.Installed.Std(), NodesDown: []string{}, Warnings: certificateWarnings(chain),
 	}
-	members := s.Members.Members()
-	for n := range view.Nodes() {
+	members := c.Members.Members()
+	for n := range c.view.Nodes() {
 		if !members[n.ID].Up {
 			out.NodesDown = append(out.NodesDown, n.Name)
 		}
 	}
 	slices.Sort(out.NodesDown)
-	return map[string]any{"certificate": out}, nil
+	return &out, nil
 }
 
 func certificateNames(c *x509.Certificate) []string {
@@ -88,27 +72,15 @@ func certificateNames(c *x509.Certificate) []string {
 	return names
 }
 
-// checkUnrestricted refuses a delegated token, because whoever has the certificate's key can read logins.
-func (s *server) checkUnrestricted(r *http.Request) error {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return err
-	}
-	return (&call{server: s, r: r, view: view, admin: true}).requireUnrestrictedAdmin()
-}
+var SetCertificate = bodyRoute("PUT /certificate", forUnrestrictedAdmins, classWrite, (*call).setCertificate,
+	spec{body: "certificate", reply: "certificate", bodyLimit: rest.MaxBodyWithCA,
+		summary: "Replace the API's certificate on all nodes"})
 
-func (s *server) setCertificate(r *http.Request) (any, error) {
-	if err := s.checkUnrestricted(r); err != nil {
-		return nil, err
-	}
-	body, err := rest.DecodeStrict[struct {
-		Certificate NewCertificate `json:"certificate"`
-	}](r)
-	if err != nil {
-		return nil, err
-	}
-	_, err = rest.Update(r, s.Backend, func(view *cluster.View) (cluster.Op, error) {
-		record, err := body.Certificate.record(view, time.Now())
+// setCertificate needs an unrestricted token, because whoever has the certificate's key can read
+// logins.
+func (c *call) setCertificate(req NewCertificate) (*Certificate, error) {
+	_, err := rest.Update(c.r, c.Backend, func(view *cluster.View) (cluster.Op, error) {
+		record, err := req.record(view, time.Now())
 		if err != nil {
 			return nil, cluster.Errorf(cluster.Invalid, "The certificate was refused, and the present one stays in use: %v.", err)
 		}
@@ -117,7 +89,16 @@ func (s *server) setCertificate(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.showCertificate(r)
+	c.view = c.Backend.Local()
+	return c.showCertificate()
+}
+
+var DeleteCertificate = action("DELETE /certificate", forUnrestrictedAdmins, classWrite, (*call).deleteCertificate,
+	spec{summary: "Delete your certificate for the API"})
+
+func (c *call) deleteCertificate() error {
+	_, err := rest.Change(c.r, c.Backend, &cluster.DeleteAPICertificate{})
+	return err
 }
 
 // record encodes both parts again, so that the chain holds no key even if the request's did.

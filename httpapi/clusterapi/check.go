@@ -1,13 +1,11 @@
 package clusterapi
 
 import (
-	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/health"
-	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // Forecast is what becomes of the instances of a node if that dies.
@@ -67,12 +65,11 @@ type Check struct {
 // maxNamed bounds how many instances a forecast names of each sort.
 const maxNamed = 50
 
-func (s *server) check(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
-	return CheckCluster(s.Config, view), nil
+var ShowCheck = route("GET /check", forAdmins, classRead, (*call).check,
+	spec{summary: "Predict the effect of losing each node", doc: "#cluster"})
+
+func (c *call) check() (Check, error) {
+	return CheckCluster(c.Config, c.view), nil
 }
 
 // CheckCluster returns what the loss of each node would mean. It uses Config.Members and

@@ -1,12 +1,10 @@
 package clusterapi
 
 import (
-	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // Platform is what a node gives its guests.
@@ -37,20 +35,18 @@ type CPUModels struct {
 	Warnings []string `json:"warnings"` // differences between the nodes that no model hides
 }
 
-func (s *server) cpuModels(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
+var ListCPUModels = route("GET /cpu-models", forAdmins, classRead, (*call).cpuModels,
+	spec{reply: "cpu_models", summary: "List the CPU models that all nodes have", doc: "#cluster"})
+
+func (c *call) cpuModels() (CPUModels, error) {
 	var hosts []*cluster.Node
-	for n := range view.Nodes() {
-		if !n.Witness && !view.WasRemoved(n.ID) {
+	for n := range c.view.Nodes() {
+		if !n.Witness && !c.view.WasRemoved(n.ID) {
 			hosts = append(hosts, n)
 		}
 	}
 	slices.SortFunc(hosts, func(a, b *cluster.Node) int { return strings.Compare(a.Name, b.Name) })
-	models, err := commonCPUModels(hosts)
-	return map[string]any{"cpu_models": models}, err
+	return commonCPUModels(hosts)
 }
 
 func commonCPUModels(hosts []*cluster.Node) (CPUModels, error) {

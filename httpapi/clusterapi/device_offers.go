@@ -1,11 +1,8 @@
 package clusterapi
 
 import (
-	"net/http"
 	"slices"
 	"strings"
-
-	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -23,14 +20,6 @@ type DeviceSelection struct {
 	PhysicalNetwork string `json:"physical_network,omitempty"`
 	MediatedType    string `json:"mediated_type,omitempty"`
 	MaxPerCard      int    `json:"max_per_gpu,omitempty"` // mediated devices on all functions of a card
-}
-
-func (s *server) deviceRoutes(r chi.Router) {
-	r.Get("/nodes/{node}/hardware", handle(s.nodeHardware))
-	r.Get("/devices", handle(s.listOffers))
-	r.Post("/devices/offer", handle(s.changeDevices((*DeviceSelection).offer)))
-	r.Post("/devices/withdraw", handle(s.changeDevices((*DeviceSelection).withdraw)))
-	r.Post("/devices/release", handle(s.changeDevices((*DeviceSelection).release)))
 }
 
 func (req *DeviceSelection) offer(v *cluster.View) (cluster.Op, []cluster.NodeDevice, error) {
@@ -52,34 +41,47 @@ func (req *DeviceSelection) release(v *cluster.View) (cluster.Op, []cluster.Node
 	return &cluster.ReleaseDevices{Devices: chosen}, chosen, err
 }
 
-// changeDevices replies with the devices that it has changed.
-func (s *server) changeDevices(build func(*DeviceSelection, *cluster.View) (cluster.Op, []cluster.NodeDevice, error)) func(*http.Request) (any, error) {
-	return func(r *http.Request) (any, error) {
-		body, err := rest.DecodeStrict[struct {
-			Devices DeviceSelection `json:"devices"`
-		}](r)
-		if err != nil {
-			return nil, err
-		}
-		req := &body.Devices
-		var chosen []cluster.NodeDevice
-		_, err = rest.Update(r, s.Backend, func(v *cluster.View) (op cluster.Op, err error) {
-			op, chosen, err = build(req, v)
-			return op, err
-		})
-		if err != nil {
-			return nil, err
-		}
-		view, changed := s.Backend.Local(), []HostDevice{}
-		for n := range view.Nodes() {
-			if slices.ContainsFunc(chosen, func(d cluster.NodeDevice) bool { return d.Node == n.ID }) {
-				changed = append(changed, slices.DeleteFunc(hostDevices(view, n), func(d HostDevice) bool {
-					return !slices.Contains(chosen, cluster.NodeDevice{Node: n.ID, Address: d.Address})
-				})...)
-			}
-		}
-		return map[string]any{"devices": changed}, nil
+var OfferDevices = bodyRoute("POST /devices/offer", forAdmins, classWrite, (*call).offerDevices,
+	spec{body: "devices", reply: "devices", noBarrier: true, summary: "Offer devices to servers"})
+
+func (c *call) offerDevices(req DeviceSelection) ([]HostDevice, error) {
+	return c.changeOffers(&req, (*DeviceSelection).offer)
+}
+
+var WithdrawDevices = bodyRoute("POST /devices/withdraw", forAdmins, classWrite, (*call).withdrawDevices,
+	spec{body: "devices", reply: "devices", noBarrier: true, summary: "End the offer of devices"})
+
+func (c *call) withdrawDevices(req DeviceSelection) ([]HostDevice, error) {
+	return c.changeOffers(&req, (*DeviceSelection).withdraw)
+}
+
+var ReleaseDevices = bodyRoute("POST /devices/release", forAdmins, classWrite, (*call).releaseDevices,
+	spec{body: "devices", reply: "devices", noBarrier: true,
+		summary: "Let storage devices, given by `node` and `addresses`, go to any project again", doc: "../operations/devices.md#disks"})
+
+func (c *call) releaseDevices(req DeviceSelection) ([]HostDevice, error) {
+	return c.changeOffers(&req, (*DeviceSelection).release)
+}
+
+// changeOffers replies with the devices that it has changed.
+func (c *call) changeOffers(req *DeviceSelection, build func(*DeviceSelection, *cluster.View) (cluster.Op, []cluster.NodeDevice, error)) ([]HostDevice, error) {
+	var chosen []cluster.NodeDevice
+	_, err := rest.Update(c.r, c.Backend, func(v *cluster.View) (op cluster.Op, err error) {
+		op, chosen, err = build(req, v)
+		return op, err
+	})
+	if err != nil {
+		return nil, err
 	}
+	view, changed := c.Backend.Local(), []HostDevice{}
+	for n := range view.Nodes() {
+		if slices.ContainsFunc(chosen, func(d cluster.NodeDevice) bool { return d.Node == n.ID }) {
+			changed = append(changed, slices.DeleteFunc(hostDevices(view, n), func(d HostDevice) bool {
+				return !slices.Contains(chosen, cluster.NodeDevice{Node: n.ID, Address: d.Address})
+			})...)
+		}
+	}
+	return changed, nil
 }
 
 var (

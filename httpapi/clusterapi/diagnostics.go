@@ -7,8 +7,6 @@ import (
 	"mime"
 	"net/http"
 
-	"github.com/go-chi/chi/v5"
-
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/internal/verify"
@@ -35,53 +33,56 @@ type Diagnostics interface {
 	WriteSupportBundle(ctx context.Context, to io.Writer) (name string, err error)
 }
 
-func (s *server) diagnosticRoutes(r chi.Router) {
-	r = r.With(func(next http.Handler) http.Handler {
-		if s.Diagnostics != nil {
-			return next
-		}
-		return handle(func(*http.Request) (any, error) {
-			return nil, cluster.Errorf(cluster.Conflict, "This node has no diagnostics.")
-		})
-	})
-	r.Get("/verification", handle(s.showVerification))
-	r.Post("/verification", reply(http.StatusAccepted, s.startVerification))
-	r.Post("/verification/cancel", handle(func(*http.Request) (any, error) {
-		s.Diagnostics.CancelVerification()
-		return nil, nil
-	}))
-	r.Get("/support-bundle", s.supportBundle)
-}
-
-func (s *server) showVerification(*http.Request) (any, error) {
-	return map[string]*Verification{"verification": (*Verification)(s.Diagnostics.Verification())}, nil
-}
-
-func (s *server) startVerification(r *http.Request) (any, error) {
-	body, err := rest.DecodeStrict[struct {
-		Options NewVerification `json:"verification"`
-	}](r)
-	if err != nil {
-		return nil, err
+func (c *call) requireDiagnostics() error {
+	if c.Diagnostics == nil {
+		return cluster.Errorf(cluster.Conflict, "This node has no diagnostics.")
 	}
-	if s.socket {
+	return nil
+}
+
+var ShowVerification = route("GET /verification", forAdmins, classRead, (*call).showVerification,
+	spec{reply: "verification", noBarrier: true, needs: (*call).requireDiagnostics,
+		summary: "Show this node's latest verification of the cluster", doc: "../operations/verify.md"})
+
+func (c *call) showVerification() (*Verification, error) {
+	return (*Verification)(c.Diagnostics.Verification()), nil
+}
+
+var StartVerification = bodyRoute("POST /verification", forAdmins, classWrite, (*call).startVerification,
+	spec{body: "verification", reply: "verification", status: http.StatusAccepted, noBarrier: true, needs: (*call).requireDiagnostics,
+		summary: "Have this node verify the cluster"})
+
+func (c *call) startVerification(req NewVerification) (*Verification, error) {
+	if c.socket {
 		return nil, cluster.Errorf(cluster.Invalid, "A verification creates servers, and so needs an administrator's token.")
 	}
-	if err := s.Diagnostics.StartVerification(r.Header.Get(rest.TokenHeader), verify.Options(body.Options)); err != nil {
+	if err := c.Diagnostics.StartVerification(c.r.Header.Get(rest.TokenHeader), verify.Options(req)); err != nil {
 		return nil, err
 	}
-	return s.showVerification(r)
+	return c.showVerification()
 }
 
-func (s *server) supportBundle(w http.ResponseWriter, r *http.Request) {
-	rest.AuditRead(r) // A bundle holds the host's logs, and names from all projects.
+var CancelVerification = action("POST /verification/cancel", forAdmins, classWrite, (*call).cancelVerification,
+	spec{noBarrier: true, needs: (*call).requireDiagnostics, summary: "End this node's verification, which then cleans up"})
+
+func (c *call) cancelVerification() error {
+	c.Diagnostics.CancelVerification()
+	return nil
+}
+
+var DownloadSupportBundle = httpRoute[None, Bytes]("GET /support-bundle", forAdmins, classSlow, (*call).supportBundle,
+	spec{media: "application/gzip", noBarrier: true, needs: (*call).requireDiagnostics,
+		summary: "Download the logs and the state of this node's host"})
+
+func (c *call) supportBundle() error {
+	rest.AuditRead(c.r) // A bundle holds the host's logs, and names from all projects.
 	var archive bytes.Buffer
-	name, err := s.Diagnostics.WriteSupportBundle(r.Context(), &archive)
+	name, err := c.Diagnostics.WriteSupportBundle(c.r.Context(), &archive)
 	if err != nil {
-		rest.NovaErrors.Fail(w, r, err)
-		return
+		return err
 	}
-	w.Header().Set("Content-Type", "application/gzip")
-	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
-	_, _ = archive.WriteTo(w) // The client notices a broken connection.
+	c.w.Header().Set("Content-Type", "application/gzip")
+	c.w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
+	_, _ = archive.WriteTo(c.w) // The client notices a broken connection.
+	return nil
 }

@@ -2,7 +2,6 @@ package clusterapi
 
 import (
 	"cmp"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -82,39 +81,42 @@ type ServerRecovery struct {
 	Copy string `json:"copy"` // DiskCopy.ID
 }
 
-func (s *server) listCopies(r *http.Request) (any, error) {
-	view, in, _, err := s.visibleInstance(r)
+var ListCopies = route("GET /instances/{instance}/copies", forAdmins, classRead, (*call).listCopies,
+	spec{summary: "List the surviving copies of a server's disks"})
+
+func (c *call) listCopies() (DiskCopies, error) {
+	in, err := c.visibleInstance()
 	if err != nil {
-		return nil, err
+		return DiskCopies{}, err
 	}
 	out := DiskCopies{Copies: []DiskCopy{}}
-	list := copyList{view: view, members: s.Members.Members(), owner: string(in.ID), latest: time.Now().UTC().Truncate(time.Second)}
-	if n, ok := view.Node(in.Node); ok && n.Lost != nil {
-		list.latest = downSince(view, n, n.Lost.At.Std())
+	list := copyList{view: c.view, members: c.Members.Members(), owner: string(in.ID), latest: time.Now().UTC().Truncate(time.Second)}
+	if n, ok := c.view.Node(in.Node); ok && n.Lost != nil {
+		list.latest = downSince(c.view, n, n.Lost.At.Std())
 	}
 	failedRecovery := in.Replica != nil && strings.HasPrefix(in.Replica.Note, cluster.RecoveryFailed)
 	if in.RecoversFrom() != 0 {
 		out.Recovering = strconv.FormatUint(in.RecoversFrom(), 10)
 	} else if failedRecovery {
-		out.Fault = view.ReplaceHosts(strings.TrimPrefix(in.Replica.Note, cluster.RecoveryFailed), "")
+		out.Fault = c.view.ReplaceHosts(strings.TrimPrefix(in.Replica.Note, cluster.RecoveryFailed), "")
 	}
-	all := view.Copies(in)
-	for _, c := range all {
-		isKept := slices.ContainsFunc(in.Copies.Kept, func(k cluster.KeptCopy) bool { return k.Node == c.Node })
+	all := c.view.Copies(in)
+	for _, held := range all {
+		isKept := slices.ContainsFunc(in.Copies.Kept, func(k cluster.KeptCopy) bool { return k.Node == held.Node })
 		switch {
-		case c.Role == cluster.CopyThird: // A recovery cannot choose it.
-		case c.Condition == cluster.CopyIncomplete && (isKept || failedRecovery || out.Recovering != ""):
-		case c.Kept != nil:
-			one := list.render(c, c.Kept.Number)
-			for _, v := range view.VolumesMissingFrom(in, *c.Kept) {
+		case held.Role == cluster.CopyThird: // A recovery cannot choose it.
+		case held.Condition == cluster.CopyIncomplete && (isKept || failedRecovery || out.Recovering != ""):
+		case held.Kept != nil:
+			one := list.render(held, held.Kept.Number)
+			for _, v := range c.view.VolumesMissingFrom(in, *held.Kept) {
 				one.MissingVolumes = append(one.MissingVolumes, v.ID)
 			}
 			out.add(one)
 		default:
-			out.add(list.render(c, 0))
+			out.add(list.render(held, 0))
 		}
 	}
-	out.describeProblem(view, all[0], in.Status.VM == cluster.VMError)
+	out.describeProblem(c.view, all[0], in.Status.VM == cluster.VMError)
 	return out, nil
 }
 
@@ -170,34 +172,39 @@ func (d *DiskCopies) add(c DiskCopy) {
 	}
 }
 
-func (s *server) recoverServer(r *http.Request) (any, error) {
-	req, err := rest.DecodeStrict[ServerRecovery](r)
-	if err != nil {
-		return nil, err
-	}
-	op := &cluster.RecoverInstance{ID: cluster.InstanceID(chi.URLParam(r, "instance")), By: s.by(r), Replica: req.Copy == replicaCopy}
+var RecoverServer = bodyAction("POST /instances/{instance}/recover", forAdmins, classWrite, (*call).recoverServer,
+	spec{noBarrier: true, summary: "Start a server from a copy of its disks"})
+
+func (c *call) recoverServer(req ServerRecovery) (err error) {
+	op := &cluster.RecoverInstance{ID: cluster.InstanceID(chi.URLParam(c.r, "instance")), By: c.by(), Replica: req.Copy == replicaCopy}
 	if !op.Replica && req.Copy != primaryCopy {
 		if op.Copy, err = strconv.ParseUint(req.Copy, 10, 64); err != nil || op.Copy == 0 {
-			return nil, cluster.Errorf(cluster.Invalid, "The copy %.40q is not primary, replica or the number of a kept copy.", req.Copy)
+			return cluster.Errorf(cluster.Invalid, "The copy %.40q is not primary, replica or the number of a kept copy.", req.Copy)
 		}
 	}
-	return nil, s.changeCopies(r, op)
+	return c.changeCopies(op)
 }
 
-func (s *server) discardCopy(r *http.Request) (any, error) {
-	number, err := strconv.ParseUint(chi.URLParam(r, "copy"), 10, 64)
+var DiscardCopy = action("DELETE /instances/{instance}/copies/{copy}", forAdmins, classWrite, (*call).discardCopy,
+	spec{noBarrier: true, summary: "Delete a kept copy of a server's disks"})
+
+func (c *call) discardCopy() error {
+	number, err := strconv.ParseUint(chi.URLParam(c.r, "copy"), 10, 64)
 	if err != nil {
-		return nil, cluster.Errorf(cluster.Invalid, "Only a kept copy can be discarded, and %.40q is not the number of one.", chi.URLParam(r, "copy"))
+		return cluster.Errorf(cluster.Invalid, "Only a kept copy can be discarded, and %.40q is not the number of one.", chi.URLParam(c.r, "copy"))
 	}
-	return nil, s.changeCopies(r, &cluster.DiscardCopy{ID: cluster.InstanceID(chi.URLParam(r, "instance")), Copy: number})
+	return c.changeCopies(&cluster.DiscardCopy{ID: cluster.InstanceID(chi.URLParam(c.r, "instance")), Copy: number})
 }
 
-func (s *server) changeCopies(r *http.Request, op cluster.Op) error {
-	_, _, _, err := s.visibleInstance(r)
+func (c *call) changeCopies(op cluster.Op) error {
+	if err := c.readView(); err != nil {
+		return err
+	}
+	_, err := c.visibleInstance()
 	if err != nil {
 		return err
 	}
-	_, err = rest.Change(r, s.Backend, op)
+	_, err = rest.Change(c.r, c.Backend, op)
 	return err
 }
 

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-chi/chi/v5"
-
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
@@ -50,13 +48,6 @@ type NewDiskMove struct {
 	AllowNoHA      bool     `json:"allow_no_ha,omitempty"`
 }
 
-func (s *server) diskMoveRoutes(r chi.Router) {
-	r.Get("/disk-moves", s.withCall(http.StatusOK, (*call).listDiskMoves))
-	r.Post("/disk-moves", s.withCall(http.StatusAccepted, (*call).moveDisks))
-	r.Get("/disk-moves/{move}", s.withCall(http.StatusOK, (*call).showDiskMove))
-	r.Post("/disk-moves/{move}/cancel", s.withCall(http.StatusOK, (*call).cancelDiskMove))
-}
-
 func renderDiskMove(view *cluster.View, m *cluster.DiskMove, admin bool) DiskMove {
 	out := DiskMove{
 		ID: m.ID, ServerID: string(m.Instance), Disk: m.Disk, VolumeID: string(m.Volume), From: m.From, To: m.To.Pool, SizeGiB: m.SizeGiB,
@@ -80,22 +71,25 @@ func renderDiskMove(view *cluster.View, m *cluster.DiskMove, admin bool) DiskMov
 	return out
 }
 
-func (c *call) listDiskMoves() (any, error) {
+var ListDiskMoves = route("GET /disk-moves?server&volume&project_id&all_projects", forReaders, classRead, (*call).listDiskMoves,
+	spec{summary: "List pending and recent moves of disks"})
+
+func (c *call) listDiskMoves() (DiskMoves, error) {
 	project, err := c.listedProject()
 	if err != nil {
-		return nil, err
+		return DiskMoves{}, err
 	}
 	wanted := func(m *cluster.DiskMove) bool { return project == "" || m.Project == project }
 	if query := c.r.URL.Query(); query.Get("server") != "" {
 		in, err := c.findServer(query.Get("server"), project)
 		if err != nil {
-			return nil, err
+			return DiskMoves{}, err
 		}
 		wanted = func(m *cluster.DiskMove) bool { return m.Instance == in.ID }
 	} else if query.Get("volume") != "" {
 		v, err := c.findVolumeIn(query.Get("volume"), project)
 		if err != nil {
-			return nil, err
+			return DiskMoves{}, err
 		}
 		wanted = func(m *cluster.DiskMove) bool { return m.Volume == v.ID }
 	}
@@ -118,50 +112,55 @@ func (c *call) findDiskMove() (*cluster.DiskMove, error) {
 	return nil, notFound("Disk move", id)
 }
 
-func (c *call) showDiskMove() (any, error) {
+var ShowDiskMove = route("GET /disk-moves/{move}", forReaders, classRead, (*call).showDiskMove,
+	spec{summary: "Show the move of a disk"})
+
+func (c *call) showDiskMove() (DiskMove, error) {
 	m, err := c.findDiskMove()
 	if err != nil {
-		return nil, err
+		return DiskMove{}, err
 	}
 	return renderDiskMove(c.view, m, c.admin), nil
 }
 
-func (c *call) cancelDiskMove() (any, error) {
+var CancelDiskMove = route("POST /disk-moves/{move}/cancel", forMembers, classWrite, (*call).cancelDiskMove,
+	spec{summary: "Cancel a move and those that wait for it"})
+
+func (c *call) cancelDiskMove() (DiskMove, error) {
 	m, err := c.findDiskMove()
 	if err != nil {
-		return nil, err
+		return DiskMove{}, err
 	}
 	if m.IgnoreQuota && !c.admin {
-		return nil, cluster.Errorf(cluster.Forbidden, "An administrator started this move, and only an administrator can cancel it.")
+		return DiskMove{}, cluster.Errorf(cluster.Forbidden, "An administrator started this move, and only an administrator can cancel it.")
 	}
 	if _, err := c.change(&cluster.CancelDiskMove{ID: m.ID}); err != nil {
-		return nil, err
+		return DiskMove{}, err
 	}
 	return c.showDiskMove()
 }
 
-func (c *call) moveDisks() (any, error) {
-	body, err := rest.DecodeStrict[NewDiskMove](c.r)
-	if err != nil {
-		return nil, err
-	}
+var MoveDisks = bodyRoute("POST /disk-moves", forMembers, classWrite, (*call).moveDisks,
+	spec{status: http.StatusAccepted, summary: "Move a server's disks, or a volume, to another pool"})
+
+func (c *call) moveDisks(body NewDiskMove) (_ DiskMoves, err error) {
 	op := &cluster.MoveDisks{
 		ID: rest.NewUUID(), Pool: body.Pool, BytesPerSecond: body.BytesPerSecond, AllowNoHA: body.AllowNoHA, Admin: c.admin, User: c.user,
 	}
 	if op.Instance, op.Disks, err = c.findMovedDisks(body.Server, body.Volume, body.Disks); err != nil {
-		return nil, err
+		return DiskMoves{}, err
 	}
 	if body.Pool == "" {
-		return nil, cluster.Errorf(cluster.Invalid, "A move needs a pool.")
+		return DiskMoves{}, cluster.Errorf(cluster.Invalid, "A move needs a pool.")
 	}
 	if pool, exists := c.view.Pool(body.Pool); exists && !c.admin { // Apply would first say how full the pool is.
 		if t, ok := c.view.PoolVolumeType(pool); !ok || !t.OpenTo(c.project) {
-			return nil, cluster.Errorf(cluster.Forbidden, "The pool %s has no volume type that the project may use.", pool.Name())
+			return DiskMoves{}, cluster.Errorf(cluster.Forbidden, "The pool %s has no volume type that the project may use.", pool.Name())
 		}
 	}
 	res, err := rest.Change(c.r, c.Backend, op)
 	if err != nil {
-		return nil, err
+		return DiskMoves{}, err
 	}
 	out, view := DiskMoves{Moves: []DiskMove{}}, c.Backend.Local()
 	for _, id := range res.IDs {

@@ -2,7 +2,6 @@ package clusterapi
 
 import (
 	"maps"
-	"net/http"
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -44,30 +43,42 @@ type DrainRequest struct {
 	Force bool `json:"force,omitempty"` // begin even if the plan has problems
 }
 
-func (s *server) drain(on bool) func(*http.Request) (any, error) {
-	return func(r *http.Request) (_ any, err error) {
-		var req DrainRequest
-		if on && (r.ContentLength < 0 || r.ContentLength > int64(len("{}"))) {
-			if req, err = rest.Decode[DrainRequest](r); err != nil {
+var DrainNode = httpRoute[DrainRequest, None]("POST /nodes/{node}/drain", forAdmins, classWrite, (*call).drainNode,
+	spec{noBarrier: true, summary: "Start a drain", doc: "#nodes"})
+
+// drainNode reads the body itself, because it is optional and may have unknown keys.
+func (c *call) drainNode() (err error) {
+	var req DrainRequest
+	if c.r.ContentLength < 0 || c.r.ContentLength > int64(len("{}")) {
+		if req, err = rest.Decode[DrainRequest](c.r); err != nil {
+			return err
+		}
+	}
+	return c.setDraining(true, req)
+}
+
+var UndrainNode = action("POST /nodes/{node}/undrain", forAdmins, classWrite, (*call).undrainNode,
+	spec{summary: "End a drain"})
+
+func (c *call) undrainNode() error { return c.setDraining(false, DrainRequest{}) }
+
+func (c *call) setDraining(on bool, req DrainRequest) error {
+	_, err := rest.Update(c.r, c.Backend, func(view *cluster.View) (cluster.Op, error) {
+		c.view = view
+		n, err := c.pathNode()
+		if err != nil {
+			return nil, err
+		}
+		if on && !req.Force && !n.Emptied() {
+			if err := c.checkDrain(view, n, cluster.DrainOptions{Cold: req.Cold}, "`kilonova node drain --force` begins anyway."); err != nil {
 				return nil, err
 			}
 		}
-		_, err = rest.Update(r, s.Backend, func(*cluster.View) (cluster.Op, error) {
-			view, n, err := s.find(r)
-			if err != nil {
-				return nil, err
-			}
-			if on && !req.Force && !n.Emptied() {
-				if err := s.checkDrain(view, n, cluster.DrainOptions{Cold: req.Cold}, "`kilonova node drain --force` begins anyway."); err != nil {
-					return nil, err
-				}
-			}
-			service := n.Service
-			service.Draining, service.DrainCold = on, req.Cold
-			return &cluster.SetNodeService{ID: n.ID, Service: service, Revision: n.Revision}, nil
-		})
-		return nil, err
-	}
+		service := n.Service
+		service.Draining, service.DrainCold = on, req.Cold
+		return &cluster.SetNodeService{ID: n.ID, Service: service, Revision: n.Revision}, nil
+	})
+	return err
 }
 
 // How many instances are named that cannot leave a node, and whose copies are to.

@@ -3,7 +3,6 @@ package clusterapi
 import (
 	"cmp"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -51,17 +50,19 @@ func (s *server) recovers(in *cluster.Instance) (pending bool, why string) {
 	return s.Drains.Recovers(in)
 }
 
-func (s *server) showDrainPlan(r *http.Request) (any, error) {
-	view, n, err := s.find(r)
+var ShowDrainPlan = route("GET /nodes/{node}/drain-plan", forAdmins, classRead, (*call).showDrainPlan,
+	spec{reply: "drain_plan", summary: "Show where a drain would move everything", doc: "#nodes"})
+
+func (c *call) showDrainPlan() (DrainPlan, error) {
+	n, err := c.pathNode()
 	if err != nil {
-		return nil, err
+		return DrainPlan{}, err
 	}
-	cold := cmp.Or(r.URL.Query().Get("cold"), "false")
+	cold := cmp.Or(c.r.URL.Query().Get("cold"), "false")
 	if cold != "true" && cold != "false" {
-		return nil, cluster.Errorf(cluster.Invalid, "The parameter cold must be true or false.")
+		return DrainPlan{}, cluster.Errorf(cluster.Invalid, "The parameter cold must be true or false.")
 	}
-	plan, err := s.planDrain(view, n, cluster.DrainOptions{Cold: cold == "true"})
-	return map[string]DrainPlan{"drain_plan": plan}, err
+	return c.planDrain(c.view, n, cluster.DrainOptions{Cold: cold == "true"})
 }
 
 func (s *server) planDrain(view *cluster.View, n *cluster.Node, o cluster.DrainOptions) (DrainPlan, error) {

@@ -3,7 +3,6 @@ package clusterapi
 import (
 	"cmp"
 	"math"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -163,34 +162,30 @@ func eventQueryOf(v url.Values, resume string) (*eventQuery, error) {
 }
 
 // readEventQuery reads the query and limits it to what the caller may see.
-func (s *server) readEventQuery(r *http.Request) (*eventQuery, *cluster.View, error) {
-	all, own, err := s.scope(r)
+func (c *call) readEventQuery() (*eventQuery, error) {
+	q, err := eventQueryOf(c.r.URL.Query(), c.r.Header.Get("Last-Event-ID"))
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	q, err := eventQueryOf(r.URL.Query(), r.Header.Get("Last-Event-ID"))
-	if err != nil {
-		return nil, nil, err
+	if err := c.readView(); err != nil {
+		return nil, err
 	}
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, nil, err
-	}
-	switch q.admin, q.only = all, s.onlyServers(r); {
-	case q.after > view.LastEventID():
-		return nil, nil, cluster.Errorf(cluster.Conflict, "There is no event %d yet. The newest is %d.", q.after, view.LastEventID())
-	case all && q.project != "":
-		q.project, err = eventProject(view, q.project)
-	case all:
-	case q.project != "" && q.project != own && string(q.project) != rest.CallerFrom(r.Context()).Project.Name:
+	q.admin, q.only = c.admin, c.only
+	switch {
+	case q.after > c.view.LastEventID():
+		return nil, cluster.Errorf(cluster.Conflict, "There is no event %d yet. The newest is %d.", q.after, c.view.LastEventID())
+	case c.admin && q.project != "":
+		q.project, err = eventProject(c.view, q.project)
+	case c.admin:
+	case q.project != "" && q.project != c.project && string(q.project) != rest.CallerFrom(c.r.Context()).Project.Name:
 		err = cluster.Errorf(cluster.Forbidden, "Only administrators may see the events of another project.")
 	default:
-		q.project = own
+		q.project = c.project
 	}
-	if ref := r.URL.Query().Get("server"); ref != "" && err == nil {
-		q.history = q.historyOf(view, ref)
+	if ref := c.r.URL.Query().Get("server"); ref != "" && err == nil {
+		q.history = q.historyOf(c.view, ref)
 	}
-	return q, view, err
+	return q, err
 }
 
 // eventProject finds a project by its ID or name. A deleted project is found by its ID for as long
@@ -215,24 +210,25 @@ func eventProject(view *cluster.View, ref cluster.ProjectID) (cluster.ProjectID,
 	return "", cluster.Errorf(cluster.NotFound, "Project %.64q could not be found.", ref)
 }
 
-// events lists or streams events.
-func (s *server) events(w http.ResponseWriter, r *http.Request) {
-	q, view, err := s.readEventQuery(r)
-	switch {
-	case err != nil:
-	case !q.follow:
-		if err = rest.AdmitList(r, int(q.limit)); err == nil {
-			rest.Reply(w, http.StatusOK, q.page(view))
-		}
-	default:
-		if !q.forward && q.since == 0 {
-			q.after = view.LastEventID()
-		}
-		err = s.streamEvents(w, r, q)
-	}
+var ListEvents = httpRoute[None, Events]("GET /events?limit&before&after&since&until&q&server&object&user&project&type&action&result&follow",
+	forReaders, classRead, (*call).events,
+	spec{noBarrier: true, summary: "List or stream events", doc: "events.md"})
+
+func (c *call) events() error {
+	q, err := c.readEventQuery()
 	if err != nil {
-		rest.NovaErrors.Fail(w, r, err)
+		return err
 	}
+	if !q.follow {
+		if err := rest.AdmitList(c.r, int(q.limit)); err != nil {
+			return err
+		}
+		return c.reply(q.page(c.view), nil)
+	}
+	if !q.forward && q.since == 0 {
+		q.after = c.view.LastEventID()
+	}
+	return c.streamEvents(q)
 }
 
 func (q *eventQuery) page(view *cluster.View) Events {

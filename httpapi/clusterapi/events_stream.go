@@ -71,35 +71,35 @@ func (c *streamCounts) close(user cluster.UserID) {
 //
 // A stream has no queue: it reads the log from its own position, so a slow client delays nobody.
 // The request's admission slot is released when the response begins.
-func (s *server) streamEvents(w http.ResponseWriter, r *http.Request, q *eventQuery) error {
-	log, ok := s.Backend.(watcher)
+func (c *call) streamEvents(q *eventQuery) error {
+	log, ok := c.Backend.(watcher)
 	if !ok {
 		return cluster.Errorf(cluster.Unsupported, "This node cannot stream events.")
 	}
-	user := s.by(r).User
-	if !s.streams.open(user, q.admin) {
+	user := c.user
+	if !c.streams.open(user, q.admin) {
 		return &rest.HTTPError{Status: http.StatusTooManyRequests, Code: cluster.Unavailable,
 			Message: fmt.Sprintf("Too many event streams are open. A user may have %d on each node.", maxStreamsPerUser)}
 	}
-	defer s.streams.close(user)
-	w.Header().Set("Content-Type", "text/event-stream")
-	w.Header().Set("Cache-Control", "no-store")
-	w.Header().Set("X-Accel-Buffering", "no") // for nginx
-	w.WriteHeader(http.StatusOK)
+	defer c.streams.close(user)
+	c.w.Header().Set("Content-Type", "text/event-stream")
+	c.w.Header().Set("Cache-Control", "no-store")
+	c.w.Header().Set("X-Accel-Buffering", "no") // for nginx
+	c.w.WriteHeader(http.StatusOK)
 
 	keepAlive := time.NewTicker(keepAliveEvery)
 	defer keepAlive.Stop()
 	q.sent = math.MaxUint64
 	for idle := true; ; {
 		view, changed := log.Latest()
-		if !s.mayStream(r, q, view) {
+		if !c.mayStream(c.r, q, view) {
 			return nil
 		}
 		frames, more := q.nextFrames(view)
 		if idle && len(frames) == 0 {
 			frames = q.keepAlive()
 		}
-		if len(frames) > 0 && send(w, frames) != nil {
+		if len(frames) > 0 && send(c.w, frames) != nil {
 			return nil
 		}
 		if idle = false; more {
@@ -110,9 +110,9 @@ func (s *server) streamEvents(w http.ResponseWriter, r *http.Request, q *eventQu
 		case <-changed:
 		case <-keepAlive.C:
 			idle = true
-		case <-r.Context().Done():
+		case <-c.r.Context().Done():
 			return nil
-		case <-s.Stopping:
+		case <-c.Stopping:
 			return nil
 		}
 	}

@@ -2,7 +2,6 @@ package clusterapi
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -25,40 +24,43 @@ type ExecRequest guestexec.Request
 // ExecResult is how that program ended, below the key "exec".
 type ExecResult guestexec.Result
 
+var Exec = lateBodyRoute("POST /instances/{instance}/exec", forMembers, classSlow, (*call).exec,
+	spec{body: "exec", reply: "exec", bodyLimit: maxExecBody, lock: "instance", routerChecks: forReaders,
+		summary: "Run a program in a server", doc: "#exec"})
+
 // exec is allowed to those who may rebuild the server, since they could replace its system anyway.
-func (s *server) exec(r *http.Request) (any, error) {
-	view, in, admin, err := s.visibleInstance(r)
-	if err == nil && !admin {
-		err = rest.CallerFrom(r.Context()).RequireMember()
+func (c *call) exec(read lateBody[ExecRequest]) (ExecResult, error) {
+	in, err := c.visibleInstance()
+	if err == nil && !c.admin {
+		err = rest.CallerFrom(c.r.Context()).RequireMember()
 	}
 	if err == nil {
-		err = view.CheckFeature(in, cluster.FeatureGuestAgent)
+		err = c.view.CheckFeature(in, cluster.FeatureGuestAgent)
 	}
 	if err != nil {
-		return nil, err
+		return ExecResult{}, err
 	}
-	body, err := rest.DecodeStrict[struct {
-		Exec guestexec.Request `json:"exec"`
-	}](r)
+	req, err := read()
 	if err != nil {
-		return nil, err
+		return ExecResult{}, err
 	}
-	switch err := body.Exec.Check(); {
+	command := guestexec.Request(req)
+	switch err := command.Check(); {
 	case err != nil:
-		return nil, cluster.Errorf(cluster.Invalid, "Invalid request: %v.", err)
-	case s.Guests == nil:
-		return nil, cluster.Errorf(cluster.Unsupported, "This node cannot run commands in guests.")
+		return ExecResult{}, cluster.Errorf(cluster.Invalid, "Invalid request: %v.", err)
+	case c.Guests == nil:
+		return ExecResult{}, cluster.Errorf(cluster.Unsupported, "This node cannot run commands in guests.")
 	case in.Status.VM != cluster.VMActive:
-		return nil, cluster.Errorf(cluster.Conflict, "Server %q is not running: its state is %s.", in.Spec.Name, in.Status.VM)
+		return ExecResult{}, cluster.Errorf(cluster.Conflict, "Server %q is not running: its state is %s.", in.Spec.Name, in.Status.VM)
 	case in.Status.Task != cluster.TaskNone:
-		return nil, cluster.Errorf(cluster.Conflict, "Server %q is busy with the task %s.", in.Spec.Name, in.Status.Task)
+		return ExecResult{}, cluster.Errorf(cluster.Conflict, "Server %q is busy with the task %s.", in.Spec.Name, in.Status.Task)
 	}
 	var res guestexec.Result
-	err = rest.WaitOutside(r, func() (err error) {
-		res, err = s.Guests.Exec(r.Context(), in, body.Exec)
+	err = rest.WaitOutside(c.r, func() (err error) {
+		res, err = c.Guests.Exec(c.r.Context(), in, command)
 		return err
 	})
 	// Empty output is "" in JSON, not null.
 	res.Stdout, res.Stderr = append([]byte{}, res.Stdout...), append([]byte{}, res.Stderr...)
-	return map[string]ExecResult{"exec": ExecResult(res)}, err
+	return ExecResult(res), err
 }

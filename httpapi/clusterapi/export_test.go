@@ -5,13 +5,6 @@ import (
 	"strings"
 )
 
-// The OpenAPI description needs these request types.
-type (
-	TokenRequest  = tokenRequest
-	RotateRequest = rotateRequest
-	RevokeRequest = revokeRequest
-)
-
 // RemedyActions returns each action once.
 func RemedyActions() (all []string) {
 	for _, rule := range remedyRules {

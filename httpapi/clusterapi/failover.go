@@ -2,11 +2,8 @@ package clusterapi
 
 import (
 	"cmp"
-	"net/http"
 	"slices"
 	"time"
-
-	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -31,34 +28,34 @@ type FailoverPauseRequest struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-func (s *server) failoverRoutes(r chi.Router) {
-	r.Get("/failover", handle(s.showFailover))
-	r.Post("/failover/pause", handle(s.pauseFailover))
-	r.Post("/failover/resume", handle(s.resumeFailover))
+var ShowFailover = route("GET /failover", forAdmins, classRead, (*call).showFailover,
+	spec{reply: "failover", summary: "Show what holds failover back"})
+
+func (c *call) showFailover() (Failover, error) {
+	return failoverOf(c.view), nil
 }
 
-func (s *server) showFailover(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
-	return map[string]any{"failover": failoverOf(view)}, nil
-}
+var PauseFailover = httpRoute[FailoverPauseRequest, None]("POST /failover/pause", forAdmins, classWrite, (*call).pauseFailover,
+	spec{noBarrier: true, summary: "Pause failover"})
 
-func (s *server) pauseFailover(r *http.Request) (_ any, err error) {
+// pauseFailover reads the body itself, because it is optional.
+func (c *call) pauseFailover() (err error) {
 	var body FailoverPauseRequest
-	if r.ContentLength != 0 {
-		body, err = rest.DecodeStrict[FailoverPauseRequest](r)
+	if c.r.ContentLength != 0 {
+		body, err = rest.DecodeStrict[FailoverPauseRequest](c.r)
 	}
 	if err == nil {
-		_, err = rest.Change(r, s.Backend, &cluster.PauseFailover{Reason: body.Reason})
+		_, err = rest.Change(c.r, c.Backend, &cluster.PauseFailover{Reason: body.Reason})
 	}
-	return nil, err
+	return err
 }
 
-func (s *server) resumeFailover(r *http.Request) (any, error) {
-	_, err := rest.Change(r, s.Backend, &cluster.ResumeFailover{})
-	return nil, err
+var ResumeFailover = action("POST /failover/resume", forAdmins, classWrite, (*call).resumeFailover,
+	spec{noBarrier: true, summary: "Resume failover"})
+
+func (c *call) resumeFailover() error {
+	_, err := rest.Change(c.r, c.Backend, &cluster.ResumeFailover{})
+	return err
 }
 
 func failoverOf(view *cluster.View) Failover {

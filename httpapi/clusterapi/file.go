@@ -51,64 +51,58 @@ type ApplyPlan struct {
 	Digest         string   `json:"digest"`
 }
 
-func (s *server) fileRoutes(r chi.Router) {
-	r.Get("/file", handle(s.exportFile))
-	const escaped = 3 // JSON needs more bytes for quotes and line breaks.
-	r.With(rest.WithBodyLimit(escaped*clusterfile.MaxSize)).Post("/file/apply", s.withCall(http.StatusOK, (*call).applyFile))
-}
-
 func settingsBody(view *cluster.View, s cluster.Settings) any { return renderSettings(view, s) }
 
-func (s *server) exportFile(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
-	text, err := clusterfile.Export(view, settingsBody)
-	return map[string]any{"file": text}, err
+// maxApplyBody is larger than a file, because JSON needs more bytes for quotes and line breaks.
+const maxApplyBody = 3 * clusterfile.MaxSize
+
+var ExportFile = route("GET /file", forAdmins, classRead, (*call).exportFile,
+	spec{reply: "file", summary: "Export the cluster's configuration as YAML", doc: "../operations/cluster-file.md"})
+
+func (c *call) exportFile() (string, error) {
+	return clusterfile.Export(c.view, settingsBody)
 }
 
-func (c *call) applyFile() (any, error) {
-	if err := c.requireUnrestrictedAdmin(); err != nil { // Even a plan tells whether a secret is right.
-		return nil, err
-	}
+var ApplyFile = lateBodyRoute("POST /file/apply", forUnrestrictedAdmins, classSlow, (*call).applyFile,
+	spec{body: "apply", reply: "plan", bodyLimit: maxApplyBody,
+		summary: "Make the cluster match a file, or plan that", doc: "../operations/cluster-file.md"})
+
+// applyFile needs an unrestricted token, because even a plan tells whether a secret is right.
+func (c *call) applyFile(read lateBody[ApplyRequest]) (ApplyPlan, error) {
 	if !c.applyingFile.TryLock() {
-		return nil, &rest.HTTPError{
+		return ApplyPlan{}, &rest.HTTPError{
 			Status: http.StatusTooManyRequests, Code: cluster.Unavailable, RetryAfter: time.Second,
 			Message: "This node is working on another file. Nothing was done; try again later.",
 		}
 	}
 	defer c.applyingFile.Unlock()
-	body, err := rest.DecodeStrict[struct {
-		Apply ApplyRequest `json:"apply"`
-	}](c.r)
+	req, err := read()
 	if err != nil {
-		return nil, err
+		return ApplyPlan{}, err
 	}
 	if c.Services == nil {
-		return nil, cluster.Errorf(cluster.Unsupported, "This node cannot apply files.")
+		return ApplyPlan{}, cluster.Errorf(cluster.Unsupported, "This node cannot apply files.")
 	}
-	req := &body.Apply
 	file, err := parseFile([]byte(req.File))
 	if err != nil {
-		return nil, err
+		return ApplyPlan{}, err
 	}
 	c.view = c.Backend.Local() // Another file may have been finished since the request began.
 	if !req.DryRun {
 		if c.view, err = c.awaitFileLock(); err != nil {
-			return nil, err
+			return ApplyPlan{}, err
 		}
 	}
 	plan := c.plan(file, clusterfile.Planner{Secrets: req.Secrets, Prune: req.Prune, Expired: c.Services.Expired}, c.Services, c.Repositories)
 	switch {
 	case !req.DryRun && plan.Mistake() != nil:
-		return nil, plan.Mistake()
+		return ApplyPlan{}, plan.Mistake()
 	case req.DryRun, plan.Changes() == 0:
 		rest.SkipAudit(c.r)
 	case req.Digest != "" && req.Digest != plan.Digest():
-		return nil, cluster.Errorf(cluster.Conflict, "The cluster has changed since the plan was shown, so this request has stopped. Apply the file again.")
+		return ApplyPlan{}, cluster.Errorf(cluster.Conflict, "The cluster has changed since the plan was shown, so this request has stopped. Apply the file again.")
 	case plan.DeletedBackups > req.DeleteBackups:
-		return nil, cluster.Errorf(cluster.Conflict, "Nothing was changed, because the new retention would delete %s, and the request agrees to %d.",
+		return ApplyPlan{}, cluster.Errorf(cluster.Conflict, "Nothing was changed, because the new retention would delete %s, and the request agrees to %d.",
 			counted(plan.DeletedBackups, "backup"), req.DeleteBackups)
 	default:
 		rest.AuditDetail(c.r, "The file differs in "+counted(plan.Changes(), "object")+".")
@@ -117,10 +111,10 @@ func (c *call) applyFile() (any, error) {
 			return plan.Run(ctx, c.withCluster(c.Services.Public, c.Config), c.Backend)
 		}
 		if err := c.withFileLock(run); err != nil {
-			return nil, err
+			return ApplyPlan{}, err
 		}
 	}
-	return map[string]any{"plan": ApplyPlan{plan.Steps, plan.Changes(), plan.DeletedBackups, append([]string{}, plan.UnreadSecrets...), plan.Digest()}}, nil
+	return ApplyPlan{plan.Steps, plan.Changes(), plan.DeletedBackups, append([]string{}, plan.UnreadSecrets...), plan.Digest()}, nil
 }
 
 // parseFile reports only a file's first mistake.

@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"cmp"
+	"net/http"
 	"slices"
 	"time"
 
@@ -55,26 +56,24 @@ func describeHandover(view *cluster.View, h *cluster.Handover) *HandedOver {
 }
 
 // readHandOver returns the request, with its project and the servers that it names.
-func (c *call) readHandOver() (asked HandOver, r cluster.HandoverRequest, err error) {
-	if err := c.requireAdmin(); err != nil {
-		return asked, r, err
-	}
+func (c *call) readHandOver(read lateBody[HandOver]) (asked HandOver, r cluster.HandoverRequest, err error) {
 	if r.Project, err = c.findProject(rest.Param(c.r, "project")); err != nil {
 		return asked, r, err
 	}
-	body, err := rest.DecodeStrict[struct {
-		HandOver HandOver `json:"hand_over"`
-	}](c.r)
-	if err != nil {
+	if asked, err = read(); err != nil {
 		return asked, r, err
 	}
 	r.By = c.operator()
-	r.Servers, err = c.findServersIn(r.Project, body.HandOver.Servers)
-	return body.HandOver, r, err
+	r.Servers, err = c.findServersIn(r.Project, asked.Servers)
+	return asked, r, err
 }
 
-func (c *call) handOver() (any, error) {
-	asked, r, err := c.readHandOver()
+var BeginHandover = lateBodyRoute("POST /projects/{project}/hand-over", forAdmins, classSlow, (*call).handOver,
+	spec{body: "hand_over", reply: "hand_over", status: http.StatusAccepted, stepwise: true,
+		summary: "Stop and save servers for another cluster to take over", doc: "#standbys"})
+
+func (c *call) handOver(read lateBody[HandOver]) (*HandedOver, error) {
+	asked, r, err := c.readHandOver(read)
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +97,7 @@ func (c *call) handOver() (any, error) {
 	if len(r.Servers) > 0 {
 		out.Servers = serverIDs(r.Servers)
 	}
-	return map[string]*HandedOver{"hand_over": out}, nil
+	return out, nil
 }
 
 // awaitHandover returns a project's handover once it is done, or after announceTime.
@@ -151,12 +150,16 @@ func (c *call) chooseHandoverTargets(asked *HandOver, r *cluster.HandoverRequest
 	return nil
 }
 
+var Reclaim = lateBodyRoute("POST /projects/{project}/reclaim", forAdmins, classSlow, (*call).reclaim,
+	spec{body: "hand_over", reply: "hand_over", status: http.StatusAccepted, stepwise: true,
+		summary: "Let servers that were taken over run here again", doc: "#standbys"})
+
 // reclaim first withdraws the project's handover on its target, so that the other site can no longer use the
 // code by the time that a server writes here.
-func (c *call) reclaim() (any, error) {
-	asked, r, err := c.readHandOver()
+func (c *call) reclaim(read lateBody[HandOver]) (HandedOver, error) {
+	asked, r, err := c.readHandOver(read)
 	if err != nil {
-		return nil, err
+		return HandedOver{}, err
 	}
 	out := HandedOver{Recorded: true}
 	waiting := slices.DeleteFunc(slices.Clone(c.view.SiteOf(r.Project).KeptOff), func(in *cluster.Instance) bool {
@@ -166,13 +169,13 @@ func (c *call) reclaim() (any, error) {
 	named := len(r.Servers) == 0 || ok && slices.ContainsFunc(h.Servers, func(id cluster.InstanceID) bool { return slices.Contains(r.Servers, id) })
 	if ok && (len(waiting) > 0 || named && (h.State.InProgress() || h.Offered && len(h.Servers) == 0)) {
 		if err := c.withdraw(h, asked.Force); err != nil {
-			return nil, err
+			return HandedOver{}, err
 		}
 		out.Code, out.Status, c.view = h.Asked.Code, string(cluster.HandoverWithdrawn), c.Backend.Local()
 	}
 	for _, old := range waiting {
 		if in, ok := c.view.Instance(old.ID); ok && in.Mode.TakenOver != "" && !c.view.AwaitsActivation(in) {
-			return nil, cluster.Errorf(cluster.Conflict, "The other site has just activated the server %s, so nothing was started here. "+
+			return HandedOver{}, cluster.Errorf(cluster.Conflict, "The other site has just activated the server %s, so nothing was started here. "+
 				"To stop it there and continue with this site's data, reclaim it again.", in.Spec.Name)
 		}
 	}
@@ -185,10 +188,10 @@ func (c *call) reclaim() (any, error) {
 	out.Servers = serverIDs(op.Servers)
 	if slices.ContainsFunc(op.Servers, func(id cluster.InstanceID) bool { in, ok := c.view.Instance(id); return ok && in.Mode.TakenOver != "" }) {
 		if _, err := c.change(op); err != nil {
-			return nil, err
+			return HandedOver{}, err
 		}
 	}
-	return map[string]HandedOver{"hand_over": out}, nil
+	return out, nil
 }
 
 func (c *call) withdraw(h *cluster.Handover, force bool) (err error) {

@@ -3,7 +3,6 @@ package clusterapi
 import (
 	"context"
 	"errors"
-	"net/http"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -43,48 +42,50 @@ func hostAnswer(n *cluster.Node, err error, code cluster.Code) error {
 	return cluster.Errorf(code, "Node %s did not answer: %v. Repeat the request.", n.Name, err)
 }
 
-func (s *server) listHostDisks(r *http.Request) (any, error) {
-	_, n, err := s.find(r)
+var ListHostDisks = route("GET /nodes/{node}/disks", forAdmins, classSlow, (*call).listHostDisks,
+	spec{reply: "disks", summary: "List a host's disks", doc: "../operations/pools.md#watch-the-disks"})
+
+func (c *call) listHostDisks() ([]HostDisk, error) {
+	n, err := c.pathNode()
 	if err == nil {
-		err = s.checkDiskAccess(n)
+		err = c.checkDiskAccess(n)
 	}
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), listDisksTimeout)
+	ctx, cancel := context.WithTimeout(c.r.Context(), listDisksTimeout)
 	defer cancel()
-	found, err := s.Disks.ListDisks(ctx, n.ID)
+	found, err := c.Disks.ListDisks(ctx, n.ID)
 	disks := make([]HostDisk, len(found))
 	for i, d := range found {
 		disks[i] = HostDisk(d)
 	}
-	return map[string]any{"disks": disks}, hostAnswer(n, err, cluster.Conflict)
+	return disks, hostAnswer(n, err, cluster.Conflict)
 }
 
 // addDevicePool formats the devices only if the state would accept their mount point as the pool.
-func (s *server) addDevicePool(r *http.Request, c StoragePoolChange) (any, error) {
+func (c *call) addDevicePool(req StoragePoolChange) (StoragePool, error) {
 	switch {
-	case c.Dir != "" || c.SharedDir != "" || len(c.Nodes) != 1:
-		return nil, cluster.Errorf(cluster.Invalid, "Devices need exactly one node, and no directory.")
-	case len(c.Devices) > 2:
-		return nil, cluster.Errorf(cluster.Invalid, "A pool needs one device, or two for a mirror.")
+	case req.Dir != "" || req.SharedDir != "" || len(req.Nodes) != 1:
+		return StoragePool{}, cluster.Errorf(cluster.Invalid, "Devices need exactly one node, and no directory.")
+	case len(req.Devices) > 2:
+		return StoragePool{}, cluster.Errorf(cluster.Invalid, "A pool needs one device, or two for a mirror.")
 	}
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
+	if err := c.readView(); err != nil {
+		return StoragePool{}, err
 	}
-	if c.Dir = hostdisk.MountPoint(c.Name); rest.Repeats(r, view) {
-		return s.addStoragePool(r, c)
+	if req.Dir = hostdisk.MountPoint(req.Name); rest.Repeats(c.r, c.view) {
+		return c.addStoragePool(req)
 	}
-	_, nodes, err := planStoragePool(view, c)
+	_, nodes, err := planStoragePool(c.view, req)
 	if err == nil {
-		err = s.checkDiskAccess(nodes[0])
+		err = c.checkDiskAccess(nodes[0])
 	}
 	if err != nil {
-		return nil, err
+		return StoragePool{}, err
 	}
-	if err := s.Disks.FormatDisks(r.Context(), nodes[0].ID, c.Name, c.Devices); err != nil {
-		return nil, hostAnswer(nodes[0], err, cluster.Unavailable)
+	if err := c.Disks.FormatDisks(c.r.Context(), nodes[0].ID, req.Name, req.Devices); err != nil {
+		return StoragePool{}, hostAnswer(nodes[0], err, cluster.Unavailable)
 	}
-	return s.addStoragePool(r, c)
+	return c.addStoragePool(req)
 }

@@ -1,12 +1,9 @@
 package clusterapi
 
 import (
-	"net/http"
-
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // HostRecoveryKey unlocks the disks of a host without its TPM.
@@ -16,16 +13,16 @@ type HostRecoveryKey struct {
 	Key     string         `json:"key"`
 }
 
+var ShowRecoveryKeys = route("GET /recovery-keys/{node}", forSocket, classRead, (*call).showRecoveryKeys,
+	spec{reply: "recovery_keys",
+		summary: "Show the recovery keys of an encrypted host", doc: "../operations/host-encryption.md"})
+
 // showRecoveryKeys answers only on the local socket. Several hosts can have had one name, and the present one wins.
-func (s *server) showRecoveryKeys(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
-	name, keys := chi.URLParam(r, "node"), []HostRecoveryKey{}
-	present, _ := findNode(view, name)
-	for k := range view.RecoveryKeys() {
-		_, there := view.Node(k.Node)
+func (c *call) showRecoveryKeys() ([]HostRecoveryKey, error) {
+	name, keys := chi.URLParam(c.r, "node"), []HostRecoveryKey{}
+	present, _ := findNode(c.view, name)
+	for k := range c.view.RecoveryKeys() {
+		_, there := c.view.Node(k.Node)
 		if present != nil && present.ID == k.Node {
 			keys = append([]HostRecoveryKey{{k.Node, false, k.Key}}, keys...)
 		} else if !there && (k.Name == name || string(k.Node) == name) {
@@ -35,7 +32,7 @@ func (s *server) showRecoveryKeys(r *http.Request) (any, error) {
 	if len(keys) == 0 {
 		return nil, cluster.Errorf(cluster.NotFound, "The cluster has no recovery key of a node named %.64q.", name)
 	}
-	return map[string]any{"recovery_keys": keys}, nil
+	return keys, nil
 }
 
 // checkEncryption names what is in plain text, once any node is encrypted. One plain node reveals all keys.

@@ -1,11 +1,9 @@
 package clusterapi
 
 import (
-	"net/http"
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // HostHardware is a node's NUMA cells and devices, below the key "hardware".
@@ -57,37 +55,39 @@ type HostDevice struct {
 	KeptFor cluster.ProjectID `json:"kept_for,omitempty"`
 }
 
-func (s *server) nodeHardware(r *http.Request) (any, error) {
-	view, n, err := s.find(r)
+var ShowHardware = route("GET /nodes/{node}/hardware", forAdmins, classRead, (*call).nodeHardware,
+	spec{reply: "hardware", summary: "Show a node's NUMA cells and devices"})
+
+func (c *call) nodeHardware() (HostHardware, error) {
+	n, err := c.pathNode()
 	if err != nil {
-		return nil, err
+		return HostHardware{}, err
 	}
-	out := HostHardware{Cells: []Cell{}, Devices: hostDevices(view, n)}
-	free := cluster.NewFreeHardware(n, view.HardwareClaimsOn(n.ID), "")
-	for i, c := range n.Host.Inventory.Cells {
+	out := HostHardware{Cells: []Cell{}, Devices: hostDevices(c.view, n)}
+	free := cluster.NewFreeHardware(n, c.view.HardwareClaimsOn(n.ID), "")
+	for i, found := range n.Host.Inventory.Cells {
 		left := free.Cell(i)
-		cell := Cell{c.ID, c.MemoryMiB, c.Shared.String(), c.DedicatedCPUs().String(), left.CPUs.String(), []HugePages{}}
-		for j, p := range c.Pages {
+		cell := Cell{found.ID, found.MemoryMiB, found.Shared.String(), found.DedicatedCPUs().String(), left.CPUs.String(), []HugePages{}}
+		for j, p := range found.Pages {
 			cell.HugePages = append(cell.HugePages, HugePages{p.SizeKiB, p.Count, max(0, left.Pages[j])})
 		}
 		out.Cells = append(out.Cells, cell)
 	}
-	return map[string]any{"hardware": out}, nil
+	return out, nil
 }
 
+var ListOffers = route("GET /devices", forAdmins, classRead, (*call).listOffers,
+	spec{reply: "devices", summary: "List the offered devices of all nodes"})
+
 // listOffers lists the devices of all nodes that are offered.
-func (s *server) listOffers(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
+func (c *call) listOffers() ([]HostDevice, error) {
 	all := []HostDevice{}
-	for n := range view.Nodes() {
+	for n := range c.view.Nodes() {
 		if len(n.Offers) > 0 {
-			all = append(all, slices.DeleteFunc(hostDevices(view, n), func(d HostDevice) bool { return d.Alias+d.PhysicalNetwork == "" })...)
+			all = append(all, slices.DeleteFunc(hostDevices(c.view, n), func(d HostDevice) bool { return d.Alias+d.PhysicalNetwork == "" })...)
 		}
 	}
-	return map[string]any{"devices": all}, nil
+	return all, nil
 }
 
 // hostDevices also lists offered devices that the node no longer has.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/http"
 	"strconv"
 	"time"
 
@@ -47,47 +46,57 @@ func (s *server) askHost(ctx context.Context, n *cluster.Node, what string, call
 	return hostAnswer(n, err, cluster.Conflict)
 }
 
-func (s *server) showHostSystem(r *http.Request) (any, error) {
-	_, n, err := s.find(r)
+var ShowHostSystem = route("GET /nodes/{node}/system", forAdmins, classSlow, (*call).showHostSystem,
+	spec{reply: "system",
+		summary: "Show a host's kernel, updates and links", doc: "../operations/upgrade.md#roll-through-the-hosts"})
+
+func (c *call) showHostSystem() (HostSystem, error) {
+	n, err := c.pathNode()
 	if err != nil {
-		return nil, err
+		return HostSystem{}, err
 	}
 	var system hostsystem.System
-	err = s.askHost(r.Context(), n, "describe its system", func(ctx context.Context) (err error) {
-		system, err = s.Systems.DescribeSystem(ctx, n.ID)
+	err = c.askHost(c.r.Context(), n, "describe its system", func(ctx context.Context) (err error) {
+		system, err = c.Systems.DescribeSystem(ctx, n.ID)
 		return err
 	})
-	return map[string]any{"system": HostSystem(system)}, err
+	return HostSystem(system), err
 }
 
-func (s *server) checkUpdates(r *http.Request) (any, error) {
-	_, n, err := s.find(r)
+var CheckUpdates = route("POST /nodes/{node}/check-updates", forAdmins, classSlow, (*call).checkUpdates,
+	spec{reply: "system", summary: "Download a host's package lists", doc: "../operations/upgrade.md#roll-through-the-hosts"})
+
+func (c *call) checkUpdates() (HostSystem, error) {
+	n, err := c.pathNode()
 	if err == nil {
-		err = s.askHost(r.Context(), n, "check for updates", func(ctx context.Context) error { return s.Systems.RefreshUpdates(ctx, n.ID) })
+		err = c.askHost(c.r.Context(), n, "check for updates", func(ctx context.Context) error { return c.Systems.RefreshUpdates(ctx, n.ID) })
 	}
 	if err != nil {
-		return nil, err
+		return HostSystem{}, err
 	}
-	return s.showHostSystem(r)
+	return c.showHostSystem()
 }
 
-func (s *server) showHostLog(r *http.Request) (any, error) {
-	_, n, err := s.find(r)
+var ShowHostLog = route("GET /nodes/{node}/log?lines&kernel", forAdmins, classSlow, (*call).showHostLog,
+	spec{reply: "lines", summary: "Show the end of a host's log", doc: "../operations/upgrade.md#roll-through-the-hosts"})
+
+func (c *call) showHostLog() ([]string, error) {
+	n, err := c.pathNode()
 	if err != nil {
 		return nil, err
 	}
-	count, err := strconv.Atoi(cmp.Or(r.URL.Query().Get("lines"), "200"))
+	count, err := strconv.Atoi(cmp.Or(c.r.URL.Query().Get("lines"), "200"))
 	if err != nil || count < 1 || count > hostsystem.MaxLogLines {
 		return nil, cluster.Errorf(cluster.Invalid, "The number of lines must be from 1 to %d.", hostsystem.MaxLogLines)
 	}
-	kernel, err := strconv.ParseBool(cmp.Or(r.URL.Query().Get("kernel"), "false"))
+	kernel, err := strconv.ParseBool(cmp.Or(c.r.URL.Query().Get("kernel"), "false"))
 	if err != nil {
 		return nil, cluster.Errorf(cluster.Invalid, "The parameter kernel must be true or false.")
 	}
 	var lines []string
-	err = s.askHost(r.Context(), n, "read its log", func(ctx context.Context) (err error) {
-		lines, err = s.Systems.ReadLog(ctx, n.ID, count, kernel)
+	err = c.askHost(c.r.Context(), n, "read its log", func(ctx context.Context) (err error) {
+		lines, err = c.Systems.ReadLog(ctx, n.ID, count, kernel)
 		return err
 	})
-	return map[string]any{"lines": lines}, err
+	return lines, err
 }

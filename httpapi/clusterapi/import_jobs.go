@@ -10,8 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/go-chi/chi/v5"
-
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/virt/vmimport"
@@ -42,39 +40,29 @@ type ImportJobMachine struct {
 
 const maxImportOrderBytes = 128 << 10
 
-func (s *server) importJobRoutes(r chi.Router) {
-	orders := r.With(rest.WithBodyLimit(maxImportOrderBytes))
-	orders.Post("/import-previews", s.withCall(http.StatusOK, (*call).previewImport))
-	orders.Post("/imports", s.withCall(http.StatusAccepted, (*call).beginImportJob))
-	r.Get("/imports", s.withCall(http.StatusOK, (*call).listImportJobs))
-	r.Post("/imports/{import}/cancel", s.withCall(http.StatusOK, (*call).cancelImportJob))
-}
-
-func (c *call) readImportOrder() (order ImportOrder, host string, err error) {
+func (c *call) readImportOrder(read lateBody[ImportOrder]) (order ImportOrder, host string, err error) {
 	// With a key, the state would keep a digest of the password. It refuses a repetition anyway.
 	c.r.Header.Del(rest.IdempotencyKeyHeader)
-	if err := c.requireUnrestrictedAdmin(); err != nil {
-		return order, "", err
-	}
 	if c.Importer == nil {
 		return order, "", cluster.Errorf(cluster.Unsupported, "This node cannot run imports.")
 	}
 	if c.project == "" {
 		return order, "", cluster.Errorf(cluster.Invalid, "An import needs a token for the project that gets the servers.")
 	}
-	body, err := rest.DecodeStrict[struct {
-		Import ImportOrder `json:"import"`
-	}](c.r)
-	if err == nil {
-		host, err = body.Import.check()
+	if order, err = read(); err == nil {
+		host, err = order.check()
 	}
-	return body.Import, host, err
+	return order, host, err
 }
 
-func (c *call) previewImport() (any, error) {
-	order, _, err := c.readImportOrder()
+var PreviewImport = lateBodyRoute("POST /import-previews", forUnrestrictedAdmins, classSlow, (*call).previewImport,
+	spec{body: "import", reply: "import_preview", bodyLimit: maxImportOrderBytes,
+		summary: "List the machines of a vSphere, or plan their import"})
+
+func (c *call) previewImport(read lateBody[ImportOrder]) (ImportPreview, error) {
+	order, _, err := c.readImportOrder(read)
 	if err != nil {
-		return nil, err
+		return ImportPreview{}, err
 	}
 	rest.SkipAudit(c.r)
 	var preview ImportPreview
@@ -83,19 +71,23 @@ func (c *call) previewImport() (any, error) {
 		return err
 	})
 	preview.Machines = append([]SourceMachine{}, preview.Machines...)
-	return map[string]ImportPreview{"import_preview": preview}, err
+	return preview, err
 }
 
-func (c *call) beginImportJob() (any, error) {
-	order, host, err := c.readImportOrder()
+var BeginImportJob = lateBodyRoute("POST /imports", forUnrestrictedAdmins, classWrite, (*call).beginImportJob,
+	spec{body: "import", reply: "import", status: http.StatusAccepted, bodyLimit: maxImportOrderBytes,
+		summary: "Have this node import from vSphere"})
+
+func (c *call) beginImportJob(read lateBody[ImportOrder]) (ImportJob, error) {
+	order, host, err := c.readImportOrder(read)
 	if err != nil {
-		return nil, err
+		return ImportJob{}, err
 	}
 	kept, secret := order, rand.Text()+rand.Text()
 	kept.Source.Password = ""
 	request, err := json.Marshal(kept)
 	if err != nil {
-		return nil, err
+		return ImportJob{}, err
 	}
 	op := &cluster.BeginImportJob{
 		Job:        cluster.ImportJob{ID: rest.NewHexID(), Project: c.project, User: c.user, Node: c.Self, Source: host, Request: string(request)},
@@ -111,26 +103,32 @@ func (c *call) beginImportJob() (any, error) {
 		_, err := c.change(op)
 		return err
 	}); err != nil {
-		return nil, err
+		return ImportJob{}, err
 	}
 	j, ok := c.view.ImportJob(op.Job.ID)
 	if !ok {
-		return nil, notFound("Import", op.Job.ID)
+		return ImportJob{}, notFound("Import", op.Job.ID)
 	}
-	return map[string]ImportJob{"import": renderImportJob(c.view, j)}, nil
+	return renderImportJob(c.view, j), nil
 }
 
-func (c *call) listImportJobs() (any, error) {
+var ListImportJobs = route("GET /imports", forAdmins, classRead, (*call).listImportJobs,
+	spec{reply: "imports", summary: "List the running imports and the last 20 others"})
+
+func (c *call) listImportJobs() ([]ImportJob, error) {
 	all := []ImportJob{}
 	for _, j := range c.view.ImportJobs() {
 		all = append(all, renderImportJob(c.view, j))
 	}
-	return map[string][]ImportJob{"imports": all}, nil
+	return all, nil
 }
 
-func (c *call) cancelImportJob() (any, error) {
+var CancelImportJob = action("POST /imports/{import}/cancel", forAdmins, classWrite, (*call).cancelImportJob,
+	spec{summary: "Stop an import; a second request does not wait for its node"})
+
+func (c *call) cancelImportJob() error {
 	_, err := c.change(&cluster.CancelImportJob{ID: rest.Param(c.r, "import")})
-	return nil, err
+	return err
 }
 
 func renderImportJob(view *cluster.View, j *cluster.ImportJob) ImportJob {

@@ -46,18 +46,16 @@ type ImportNIC struct {
 	Model    string `json:"model,omitempty"` // if it differs from the property hw_vif_model
 }
 
+var PlanImport = bodyRoute("POST /import-plans", forMembers, classSlow, (*call).planImport,
+	spec{body: "import_plan", reply: "import_plans", bodyLimit: maxDescriptorBytes,
+		summary: "Translate the machines of an OVF descriptor", doc: "#imports"})
+
 // planImport translates a descriptor for clients that have no parser of their own. It changes nothing.
-func (c *call) planImport() (any, error) {
-	body, err := rest.DecodeStrict[struct {
-		Plan NewImportPlan `json:"import_plan"`
-	}](c.r)
-	if err != nil {
-		return nil, err
-	}
+func (c *call) planImport(req NewImportPlan) ([]ImportPlan, error) {
 	rest.SkipAudit(c.r)
 	var machines []*vmimport.Machine
 	if err := rest.TakeTurn(c.r, func() (err error) { // Its tree can take thirty times the memory of its text.
-		if machines, err = vmimport.DescribeOVF([]byte(body.Plan.Descriptor)); err != nil {
+		if machines, err = vmimport.DescribeOVF([]byte(req.Descriptor)); err != nil {
 			return cluster.Errorf(cluster.Invalid, "The descriptor cannot be read: %.200v.", err)
 		}
 		return nil
@@ -90,5 +88,5 @@ func (c *call) planImport() (any, error) {
 		}
 		plans = append(plans, p)
 	}
-	return map[string][]ImportPlan{"import_plans": plans}, nil
+	return plans, nil
 }

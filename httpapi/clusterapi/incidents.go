@@ -72,7 +72,10 @@ type IncidentBackup struct {
 	Time time.Time `json:"time"` // of its data
 }
 
-func (c *call) listIncidents() (any, error) {
+var ListIncidents = route("GET /incidents", forReaders, classSlow, (*call).listIncidents,
+	spec{reply: "incidents", summary: "List the hosts that do not answer, with their servers", doc: "tasks.md#incidents"})
+
+func (c *call) listIncidents() ([]Incident, error) {
 	var silent map[cluster.NodeID]time.Time
 	if c.Prober != nil {
 		silent = c.Prober.Silent(c.r.Context())
@@ -100,7 +103,7 @@ func (c *call) listIncidents() (any, error) {
 		}
 	}
 	slices.SortFunc(incidents, func(a, b Incident) int { return b.Since.Compare(a.Since) })
-	return map[string]any{"incidents": incidents}, nil
+	return incidents, nil
 }
 
 // downSince returns when the leader recorded that a node stopped answering, if that was before latest.

@@ -1,6 +1,8 @@
 package clusterapi
 
 import (
+	"net/http"
+
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/internal/nvram"
@@ -25,21 +27,28 @@ func (c *call) certificatesOf(in *cluster.Instance) SecureBootCertificates {
 	return out
 }
 
-func (c *call) showCertificates() (any, error) {
+var ShowBootCertificates = route("GET /instances/{instance}/secure-boot-certificates", forReaders, classRead, (*call).showCertificates,
+	spec{reply: "certificates", summary: "Show which Secure Boot certificates of 2023 a server has"})
+
+func (c *call) showCertificates() (SecureBootCertificates, error) {
 	in, err := c.findServer(rest.Param(c.r, "instance"), c.project)
 	if err != nil {
-		return nil, err
+		return SecureBootCertificates{}, err
 	}
-	return map[string]any{"certificates": c.certificatesOf(in)}, nil
+	return c.certificatesOf(in), nil
 }
 
-func (c *call) enrollCertificates() (any, error) {
+var EnrollBootCertificates = route("POST /instances/{instance}/secure-boot-certificates", forMembers, classWrite, (*call).enrollCertificates,
+	spec{reply: "certificates", status: http.StatusAccepted,
+		summary: "Add the certificates of 2023 to a stopped server; BitLocker then asks for its recovery key unless it was suspended"})
+
+func (c *call) enrollCertificates() (SecureBootCertificates, error) {
 	in, err := c.findServer(rest.Param(c.r, "instance"), c.project)
 	if err != nil {
-		return nil, err
+		return SecureBootCertificates{}, err
 	}
 	if _, err := c.change(&cluster.EnrollCertificates{ID: in.ID}); err != nil {
-		return nil, err
+		return SecureBootCertificates{}, err
 	}
 	return c.showCertificates()
 }

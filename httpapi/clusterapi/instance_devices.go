@@ -24,43 +24,46 @@ type Devices struct {
 	TimeZone    string `json:"time_zone,omitempty"`    // default, or the IANA time zone of the hardware clock
 }
 
-func (c *call) showDevices() (any, error) {
+var ShowDevices = route("GET /instances/{instance}/devices", forReaders, classRead, (*call).showDevices,
+	spec{reply: "devices", summary: "Show the models of a server's devices"})
+
+func (c *call) showDevices() (Devices, error) {
 	in, err := c.findServer(rest.Param(c.r, "instance"), c.project)
 	if err != nil {
-		return nil, err
+		return Devices{}, err
 	}
 	m, h := in.Spec.DeviceModels(), c.view.HardwareSettings(in)
-	return map[string]Devices{"devices": {
+	return Devices{
 		DiskBus: m.DiskBus, SCSIModel: m.SCSIModel, NICModel: m.NICModel, CDROMBus: h.CDROMBus, Firmware: h.Firmware, SecureBoot: h.SecureBoot,
 		BootOrder: h.BootOrder, CPUTopology: h.CPUTopology, CPUFlags: h.CPUFlags, Nested: h.Nested, TimeZone: h.TimeZone,
-	}}, nil
+	}, nil
 }
 
-func (c *call) changeDevices() (any, error) {
+var ChangeDevices = lateBodyRoute("PUT /instances/{instance}/devices", forMembers, classWrite, (*call).changeDevices,
+	spec{body: "devices", reply: "devices", summary: "Change the models of a stopped server's devices"})
+
+func (c *call) changeDevices(read lateBody[Devices]) (Devices, error) {
 	in, err := c.findServer(rest.Param(c.r, "instance"), c.project)
 	if err != nil {
-		return nil, err
+		return Devices{}, err
 	}
-	body, err := rest.DecodeStrict[struct {
-		Devices Devices `json:"devices"`
-	}](c.r)
+	d, err := read()
 	if err != nil {
-		return nil, err
+		return Devices{}, err
 	}
-	d := &body.Devices
 	if err := c.checkSectors(in, d.DiskBus); err != nil {
-		return nil, err
+		return Devices{}, err
 	}
 	op := &cluster.ChangeDeviceModels{ID: in.ID, Models: cluster.DeviceModels{DiskBus: d.DiskBus, SCSIModel: d.SCSIModel, NICModel: d.NICModel}}
 	if op.Settings, err = d.settings(); err != nil {
-		return nil, err
+		return Devices{}, err
 	}
 	if op.Settings == c.view.HardwareSettings(in) { // A client sends back what it has read, perhaps during an upgrade.
 		op.Settings = cluster.HardwareSettings{}
 	}
 	op.Admin = c.admin && op.Settings != cluster.HardwareSettings{}
 	if _, err := c.change(op); err != nil {
-		return nil, err
+		return Devices{}, err
 	}
 	return c.showDevices()
 }

@@ -41,21 +41,24 @@ type TreeServer struct {
 // noHost is the ID of the group of the servers that are on no host.
 const noHost = "none"
 
+var ShowServerTree = route("GET /server-tree?by&open&q&all_projects&limit", forReaders, classRead, (*call).serverTree,
+	spec{summary: "Group servers by host or project", doc: "search.md#tree"})
+
 // serverTree takes the filters of the list of servers. It sorts only the groups that it lists, so
 // the cost of a large cluster is one pass over its servers.
-func (c *call) serverTree() (any, error) {
+func (c *call) serverTree() (ServerTree, error) {
 	limit, err := c.number("limit", defaultTreeServers, math.MaxInt32)
 	if err != nil {
-		return nil, err
+		return ServerTree{}, err
 	}
 	l := &instanceList{call: c, judge: c.judge(c.view)}
 	groups, groupOf, err := l.treeGroups()
 	if err != nil {
-		return nil, err
+		return ServerTree{}, err
 	}
 	matches, err := l.matches()
 	if err != nil {
-		return nil, err
+		return ServerTree{}, err
 	}
 	members := map[string][]*cluster.Instance{}
 	for _, in := range matches {

@@ -87,11 +87,15 @@ type instanceList struct {
 	loads func(*cluster.Instance) Load
 }
 
-func (c *call) listInstances() (any, error) {
+var ListInstances = route("GET /instances?q&status&tag&cd&host&protected&elsewhere&all_projects&sort&descending&limit&offset",
+	forReaders, classSlow, (*call).listInstances,
+	spec{summary: "List servers with their load and protection", doc: "search.md#servers"})
+
+func (c *call) listInstances() (Instances, error) {
 	limit, limitErr := c.number("limit", defaultInstances, maxInstances)
 	offset, offsetErr := c.number("offset", 0, math.MaxInt32)
 	if err := cmp.Or(limitErr, offsetErr); err != nil {
-		return nil, err
+		return Instances{}, err
 	}
 	l := &instanceList{call: c, judge: c.judge(c.view), loads: func(*cluster.Instance) Load { return Load{} }}
 	if c.Loads != nil {
@@ -102,7 +106,7 @@ func (c *call) listInstances() (any, error) {
 		err = l.sort(matches)
 	}
 	if err != nil {
-		return nil, err
+		return Instances{}, err
 	}
 	page := Instances{Instances: []ListedInstance{}, Total: len(matches)}
 	for _, in := range matches[min(offset, page.Total):min(offset+limit, page.Total)] {

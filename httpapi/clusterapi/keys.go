@@ -1,7 +1,6 @@
 package clusterapi
 
 import (
-	"net/http"
 	"time"
 
 	"github.com/go-chi/chi/v5"
@@ -35,18 +34,17 @@ type Awaited struct {
 	State string `json:"state"` // up, down
 }
 
-// rotateRequest begins a rotation, or with Force goes on without the nodes that have not confirmed.
-type rotateRequest struct {
+// RotateRequest begins a rotation, or with Force goes on without the nodes that have not confirmed.
+type RotateRequest struct {
 	Keep  string `json:"keep"` // such as 24h; "": as short as possible
 	Force bool   `json:"force"`
 }
 
-func (s *server) listKeys(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
-	return map[string]any{"keys": s.rotations(view)}, nil
+var ListKeys = route("GET /keys", forAdmins, classRead, (*call).listKeys,
+	spec{reply: "keys", summary: "Show the key rotations", doc: "#keys"})
+
+func (c *call) listKeys() ([]Rotation, error) {
+	return c.rotations(c.view), nil
 }
 
 func (s *server) rotations(view *cluster.View) []Rotation {
@@ -87,20 +85,19 @@ func (s *server) rotation(view *cluster.View, which cluster.Keyset) Rotation {
 	return out
 }
 
+var RotateKeys = bodyRoute("POST /keys/{keys}/rotate", forAdmins, classWrite, (*call).rotateKeys,
+	spec{noBarrier: true, summary: "Start or force a rotation", doc: "#keys"})
+
 // rotateKeys begins a rotation, or forces the one that is under way. It answers at once; listKeys tells how far it is.
-func (s *server) rotateKeys(r *http.Request) (any, error) {
-	req, err := rest.DecodeStrict[rotateRequest](r)
-	if err != nil {
-		return nil, err
-	}
+func (c *call) rotateKeys(req RotateRequest) (_ Rotation, err error) {
 	var keep time.Duration
 	if req.Keep != "" {
 		if keep, err = time.ParseDuration(req.Keep); err != nil {
-			return nil, cluster.Errorf(cluster.Invalid, "keep is %q: want a duration such as 24h", req.Keep)
+			return Rotation{}, cluster.Errorf(cluster.Invalid, "keep is %q: want a duration such as 24h", req.Keep)
 		}
 	}
-	which := cluster.Keyset(chi.URLParam(r, "keys"))
-	_, err = rest.Update(r, s.Backend, func(v *cluster.View) (cluster.Op, error) {
+	which := cluster.Keyset(chi.URLParam(c.r, "keys"))
+	_, err = rest.Update(c.r, c.Backend, func(v *cluster.View) (cluster.Op, error) {
 		old, ok := v.Rotation(which)
 		switch under := ok && old.UnderWay(); {
 		case req.Force && !under:
@@ -110,14 +107,14 @@ func (s *server) rotateKeys(r *http.Request) (any, error) {
 		case v.Authority() == nil:
 			return nil, cluster.Errorf(cluster.Unavailable, "this node has not caught up with the cluster yet: try again")
 		}
-		op, err := s.Keysmith.NewKeys(which, v.Authority().ClusterID)
+		op, err := c.Keysmith.NewKeys(which, v.Authority().ClusterID)
 		if err == nil {
 			op.Keep = keep
 		}
 		return op, err
 	})
 	if err != nil {
-		return nil, err
+		return Rotation{}, err
 	}
-	return s.rotation(s.Backend.Local(), which), nil
+	return c.rotation(c.Backend.Local(), which), nil
 }

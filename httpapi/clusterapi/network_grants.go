@@ -1,10 +1,7 @@
 package clusterapi
 
 import (
-	"net/http"
 	"slices"
-
-	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -20,14 +17,9 @@ type NetworkGrant struct {
 	Server  *Ref              `json:"server,omitempty"` // that has the port
 }
 
-// revokeRequest names the kinds of kept grants to revoke.
-type revokeRequest struct {
+// RevokeRequest names the kinds of kept grants to revoke.
+type RevokeRequest struct {
 	Kinds []cluster.GrantKind `json:"kinds"` // empty: all
-}
-
-func (s *server) networkGrantRoutes(r chi.Router) {
-	r.Get("/network-grants", handle(s.listNetworkGrants))
-	r.Post("/network-grants/revoke-kept", handle(s.revokeKeptGrants))
 }
 
 func renderGrant(view *cluster.View, g *cluster.NetworkGrant) NetworkGrant {
@@ -50,33 +42,31 @@ func renderGrant(view *cluster.View, g *cluster.NetworkGrant) NetworkGrant {
 	return out
 }
 
-func (s *server) listNetworkGrants(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
+var ListNetworkGrants = route("GET /network-grants", forAdmins, classRead, (*call).listNetworkGrants,
+	spec{reply: "network_grants", summary: "List the network grants", doc: "#network-grants"})
+
+func (c *call) listNetworkGrants() ([]NetworkGrant, error) {
 	grants := []NetworkGrant{}
-	for g := range view.NetworkGrants() {
-		grants = append(grants, renderGrant(view, g))
+	for g := range c.view.NetworkGrants() {
+		grants = append(grants, renderGrant(c.view, g))
 	}
-	return map[string]any{"network_grants": grants}, nil
+	return grants, nil
 }
 
-func (s *server) revokeKeptGrants(r *http.Request) (any, error) {
-	req, err := rest.DecodeStrict[revokeRequest](r)
-	if err != nil {
-		return nil, err
-	}
+var RevokeKeptGrants = bodyRoute("POST /network-grants/revoke-kept", forAdmins, classWrite, (*call).revokeKeptGrants,
+	spec{reply: "revoked", noBarrier: true, summary: "Revoke the grants that an upgrade has kept", doc: "#network-grants"})
+
+func (c *call) revokeKeptGrants(req RevokeRequest) (int, error) {
 	for _, kind := range req.Kinds {
 		if !slices.Contains(cluster.GrantKinds, kind) {
-			return nil, cluster.Errorf(cluster.Invalid, "There is no kind of grant %.40q. The kinds are %v.", kind, cluster.GrantKinds)
+			return 0, cluster.Errorf(cluster.Invalid, "There is no kind of grant %.40q. The kinds are %v.", kind, cluster.GrantKinds)
 		}
 	}
 	if len(req.Kinds) == 0 {
 		req.Kinds = cluster.GrantKinds
 	}
 	var revoked int
-	_, err = rest.Update(r, s.Backend, func(v *cluster.View) (cluster.Op, error) {
+	_, err := rest.Update(c.r, c.Backend, func(v *cluster.View) (cluster.Op, error) {
 		revoked = 0
 		for g := range v.NetworkGrants() {
 			if g.Kept && slices.Contains(req.Kinds, g.Kind) {
@@ -85,7 +75,7 @@ func (s *server) revokeKeptGrants(r *http.Request) (any, error) {
 		}
 		return &cluster.RevokeKeptGrants{Kinds: req.Kinds}, nil
 	})
-	return map[string]any{"revoked": revoked}, err
+	return revoked, err
 }
 
 // keptGrantTexts say what is open because of each kind of kept grant.

@@ -1,7 +1,6 @@
 package clusterapi
 
 import (
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -9,7 +8,6 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // Overview is the cluster as the node that answers sees it.
@@ -135,62 +133,56 @@ type Loss struct {
 	Confirmed bool      `json:"confirmed"` // by an operator or the host's BMC
 }
 
-func (s *server) show(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
-	o := Overview{Node: s.Self, Index: view.Index(), Version: s.Version, Restored: restoration(view.Restored())}
-	if a := view.Authority(); a != nil {
+var ShowOverview = route("GET /", forAdmins, classRead, (*call).show,
+	spec{summary: "Show the cluster", doc: "#cluster"})
+
+func (c *call) show() (Overview, error) {
+	o := Overview{Node: c.Self, Index: c.view.Index(), Version: c.Version, Restored: restoration(c.view.Restored())}
+	if a := c.view.Authority(); a != nil {
 		o.ClusterID = a.ClusterID
 	}
-	o.APIAddress = view.Settings().APIAddress
-	if n, ok := view.NodeAtAPIAddress(); ok {
+	o.APIAddress = c.view.Settings().APIAddress
+	if n, ok := c.view.NodeAtAPIAddress(); ok {
 		o.APIAddressHolder = n.Name
 	}
-	members := s.Members.Members()
-	for n := range view.Nodes() {
+	members := c.Members.Members()
+	for n := range c.view.Nodes() {
 		o.Nodes++
 		if members[n.ID].Leader {
 			o.Leader, o.LeaderName = n.ID, n.Name
 		}
 	}
-	counts, states := view.CountInstances()
+	counts, states := c.view.CountInstances()
 	o.Instances, o.InRecycleBin = counts.All, states[cluster.VMSoftDeleted]
 	return o, nil
 }
 
-func (s *server) listNodes(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
+var ListNodes = route("GET /nodes", forAdmins, classRead, (*call).listNodes,
+	spec{reply: "nodes", summary: "List the nodes", doc: "#nodes"})
+
+func (c *call) listNodes() ([]Node, error) {
 	out := []Node{}
-	members, withoutReplica := s.Members.Members(), firstWithoutReplica(view)
-	for n := range view.Nodes() {
-		out = append(out, s.renderWith(view, n, members[n.ID], withoutReplica))
+	members, withoutReplica := c.Members.Members(), firstWithoutReplica(c.view)
+	for n := range c.view.Nodes() {
+		out = append(out, c.renderWith(c.view, n, members[n.ID], withoutReplica))
 	}
 	slices.SortFunc(out, func(a, b Node) int { return strings.Compare(a.Name, b.Name) })
-	return map[string]any{"nodes": out}, nil
+	return out, nil
 }
 
-func (s *server) showNode(r *http.Request) (any, error) {
-	view, n, err := s.find(r)
+var ShowNode = route("GET /nodes/{node}", forAdmins, classRead, (*call).showNode,
+	spec{reply: "node", summary: "Show a node", doc: "#nodes"})
+
+func (c *call) showNode() (Node, error) {
+	n, err := c.pathNode()
 	if err != nil {
-		return nil, err
+		return Node{}, err
 	}
-	return map[string]any{"node": s.render(view, n, s.Members.Members()[n.ID])}, nil
+	return c.render(c.view, n, c.Members.Members()[n.ID]), nil
 }
 
-// find looks the node of the path up, by ID or by name.
-func (s *server) find(r *http.Request) (*cluster.View, *cluster.Node, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, nil, err
-	}
-	n, err := findNode(view, chi.URLParam(r, "node"))
-	return view, n, err
-}
+// pathNode looks the node of the path up, by ID or by name.
+func (c *call) pathNode() (*cluster.Node, error) { return findNode(c.view, chi.URLParam(c.r, "node")) }
 
 func findNode(view *cluster.View, name string) (*cluster.Node, error) {
 	if n, ok := view.Node(cluster.NodeID(name)); ok {

@@ -2,7 +2,6 @@ package clusterapi
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/recyclebin"
-	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // Placement is why an instance is where it is, and where it would go now.
@@ -32,27 +30,26 @@ type Decision struct {
 
 func decision(e cluster.Explanation) Decision { return Decision{At: e.At.Std(), Explanation: e} }
 
-func (s *server) placement(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
-	id := cluster.InstanceID(chi.URLParam(r, "instance"))
-	in, ok := view.Instance(id)
+var ShowPlacement = route("GET /instances/{instance}/placement", forAdmins, classRead, (*call).placement,
+	spec{summary: "Explain a server's placement", doc: "#servers"})
+
+func (c *call) placement() (Placement, error) {
+	id := cluster.InstanceID(chi.URLParam(c.r, "instance"))
+	in, ok := c.view.Instance(id)
 	if !ok {
-		return nil, cluster.Errorf(cluster.NotFound, "Instance %s could not be found.", id)
+		return Placement{}, cluster.Errorf(cluster.NotFound, "Instance %s could not be found.", id)
 	}
-	now := s.Placer.Explain(in)
+	now := c.Placer.Explain(in)
 	out := Placement{Instance: id, Now: decision(now)}
-	if err := view.CephWait(id, in.Node); err != nil && in.Node != "" {
+	if err := c.view.CephWait(id, in.Node); err != nil && in.Node != "" {
 		out.Waiting = err.Error()
 	}
 	if reasons := out.Now.Reasons; out.Now.Node == "" && len(reasons) > 0 {
 		reasons = slices.Clone(reasons)
-		reasons[len(reasons)-1] += noteForAdmin(view, recyclebin.Refusal{Placed: &now, Subject: string(id)})
+		reasons[len(reasons)-1] += noteForAdmin(c.view, recyclebin.Refusal{Placed: &now, Subject: string(id)})
 		out.Now.Reasons = reasons
 	}
-	out.Dedicated = describeClaim(view.HardwareClaim(in, in.Node))
+	out.Dedicated = describeClaim(c.view.HardwareClaim(in, in.Node))
 	if in.Placement != nil {
 		chosen := decision(*in.Placement)
 		out.Chosen = &chosen

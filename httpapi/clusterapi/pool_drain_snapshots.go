@@ -3,6 +3,7 @@ package clusterapi
 import (
 	"cmp"
 	"fmt"
+	"net/http"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -66,14 +67,17 @@ func withSnapshotName(view *cluster.View, text string) string {
 	return text
 }
 
+var DeleteLeftSnapshots = route("POST /storage-pools/{pool}/delete-snapshots?node", forAdmins, classWrite, (*call).deleteLeftSnapshots,
+	spec{status: http.StatusAccepted, summary: "Delete the snapshots that a finished drain has left"})
+
 // deleteLeftSnapshots is refused until the disks have left, so a drain that fails costs no snapshot.
-func (c *call) deleteLeftSnapshots() (any, error) {
+func (c *call) deleteLeftSnapshots() (PoolDrain, error) {
 	d, err := c.findPoolDrain(c.r.URL.Query().Get("node"))
 	if err != nil {
-		return nil, err
+		return PoolDrain{}, err
 	}
 	if d.Finished == 0 || len(c.view.PlanPoolDrain(d)) > 0 { // A built-in pool can get new disks.
-		return nil, cluster.Errorf(cluster.Conflict, "The pool %s still has disks, so no snapshot was deleted. Repeat this once it is drained.", d.Pool)
+		return PoolDrain{}, cluster.Errorf(cluster.Conflict, "The pool %s still has disks, so no snapshot was deleted. Repeat this once it is drained.", d.Pool)
 	}
 	all := leftSnapshots(c.view, d)
 	var refused []string
@@ -87,7 +91,7 @@ func (c *call) deleteLeftSnapshots() (any, error) {
 		}
 	}
 	if first != nil {
-		return nil, cluster.Errorf(cluster.CodeOf(first), "%d of %s could not be deleted: %s. %v",
+		return PoolDrain{}, cluster.Errorf(cluster.CodeOf(first), "%d of %s could not be deleted: %s. %v",
 			len(refused), counted(len(all), "snapshot"), someNames(refused), first)
 	}
 	return renderPoolDrain(c.view, d), nil

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/go-chi/chi/v5"
-
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/recyclebin"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -41,14 +39,6 @@ type NewPoolDrain struct {
 	To             string `json:"to,omitempty"`
 	Node           string `json:"node,omitempty"`
 	BytesPerSecond int64  `json:"bytes_per_second,omitempty"`
-}
-
-func (s *server) poolDrainRoutes(r chi.Router) {
-	r.Get("/pool-drains", s.withCall(http.StatusOK, (*call).listPoolDrains))
-	r.Get("/storage-pools/{pool}/drain", s.withCall(http.StatusOK, (*call).showPoolDrain))
-	r.Post("/storage-pools/{pool}/drain", s.withCall(http.StatusAccepted, (*call).drainPool))
-	r.Post("/storage-pools/{pool}/undrain", s.withCall(http.StatusOK, (*call).undrainPool))
-	r.Post("/storage-pools/{pool}/delete-snapshots", s.withCall(http.StatusAccepted, (*call).deleteLeftSnapshots))
 }
 
 func renderPoolDrain(view *cluster.View, d *cluster.PoolDrain) PoolDrain {
@@ -115,44 +105,52 @@ func (c *call) findPoolDrain(nodeName string) (*cluster.PoolDrain, error) {
 	return nil, cluster.Errorf(cluster.NotFound, "The pool %.64s is not being drained on %s.", pool, cmp.Or(nodeName, "all nodes"))
 }
 
-func (c *call) listPoolDrains() (any, error) {
+var ListPoolDrains = route("GET /pool-drains", forAdmins, classRead, (*call).listPoolDrains,
+	spec{reply: "pool_drains", summary: "List the drains of pools"})
+
+func (c *call) listPoolDrains() ([]PoolDrain, error) {
 	all := []PoolDrain{}
 	for d := range c.view.PoolDrains() {
 		all = append(all, renderPoolDrain(c.view, d))
 	}
-	return map[string]any{"pool_drains": all}, nil
+	return all, nil
 }
 
-func (c *call) showPoolDrain() (any, error) {
+var ShowPoolDrain = route("GET /storage-pools/{pool}/drain?node", forAdmins, classRead, (*call).showPoolDrain,
+	spec{summary: "Show the drain of a pool"})
+
+func (c *call) showPoolDrain() (PoolDrain, error) {
 	d, err := c.findPoolDrain(c.r.URL.Query().Get("node"))
 	if err != nil {
-		return nil, err
+		return PoolDrain{}, err
 	}
 	return renderPoolDrain(c.view, d), nil
 }
 
-func (c *call) drainPool() (any, error) {
-	body, err := rest.DecodeStrict[NewPoolDrain](c.r)
-	if err != nil {
-		return nil, err
-	}
+var DrainPool = bodyRoute("POST /storage-pools/{pool}/drain", forAdmins, classWrite, (*call).drainPool,
+	spec{status: http.StatusAccepted, summary: "Move all disks out of a pool"})
+
+func (c *call) drainPool(body NewPoolDrain) (_ PoolDrain, err error) {
 	d := cluster.PoolDrain{ID: rest.NewUUID(), Pool: rest.Param(c.r, "pool"), To: body.To, BytesPerSecond: body.BytesPerSecond}
 	if d.Node, err = drainedNode(c.view, body.Node); err != nil {
-		return nil, err
+		return PoolDrain{}, err
 	}
 	if d.ID, err = c.change(&cluster.DrainPool{Drain: d}); err != nil {
-		return nil, err
+		return PoolDrain{}, err
 	}
 	return renderPoolDrain(c.view, &d), nil
 }
 
-func (c *call) undrainPool() (any, error) {
+var UndrainPool = action("POST /storage-pools/{pool}/undrain?node", forAdmins, classWrite, (*call).undrainPool,
+	spec{summary: "Cancel the drain of a pool"})
+
+func (c *call) undrainPool() error {
 	d, err := c.findPoolDrain(c.r.URL.Query().Get("node"))
 	if err != nil {
-		return nil, c.unlessRepeated(err)
+		return c.unlessRepeated(err)
 	}
 	_, err = c.change(&cluster.EndPoolDrain{ID: d.ID})
-	return nil, err
+	return err
 }
 
 func (l *taskList) addPoolDrains() {

@@ -46,24 +46,21 @@ var importSteps = map[string]restore.ImportStep{
 	"plan": restore.ImportComplete, "prepare": restore.ImportPrepare, "start": restore.ImportStart, "complete": restore.ImportComplete,
 }
 
+var ImportProject = bodyRoute("POST /project-imports", forAdmins, classSlow, (*call).importProject,
+	spec{body: "project_import", reply: "project_import", bodyLimit: maxProjectImportBytes,
+		summary: "Plan or take a step of a project's move from another cloud", doc: "#imports"})
+
 // importProject tries the whole import on a fork before each step, so that no step begins what cannot end.
-func (c *call) importProject() (any, error) {
-	body, err := rest.DecodeStrict[struct {
-		Import NewProjectImport `json:"project_import"`
-	}](c.r)
-	if err != nil {
-		return nil, err
-	}
-	asked := body.Import
-	req := restore.ImportRequest{Source: &restore.SourceProject{}, As: asked.As, VolumeType: asked.VolumeType, By: c.by(c.r)}
+func (c *call) importProject(asked NewProjectImport) (_ ProjectImport, err error) {
+	req := restore.ImportRequest{Source: &restore.SourceProject{}, As: asked.As, VolumeType: asked.VolumeType, By: c.by()}
 	req.By.User = cmp.Or(req.By.User, socketUser)
 	if req.Step = importSteps[asked.Step]; req.Step == 0 {
-		return nil, cluster.Errorf(cluster.Invalid, "The step must be plan, prepare, start or complete.")
+		return ProjectImport{}, cluster.Errorf(cluster.Invalid, "The step must be plan, prepare, start or complete.")
 	} else if err := json.Unmarshal(asked.Source, req.Source); err != nil {
-		return nil, cluster.Errorf(cluster.Invalid, "The source cannot be read: %.200v.", err)
+		return ProjectImport{}, cluster.Errorf(cluster.Invalid, "The source cannot be read: %.200v.", err)
 	}
 	if req.Mapping, err = c.findMapping(asked.Networks, asked.ExternalNetwork); err != nil {
-		return nil, err
+		return ProjectImport{}, err
 	}
 	trial, fork := req, c.view.Fork()
 	trial.Step, trial.DryRun = restore.ImportComplete, true
@@ -78,12 +75,12 @@ func (c *call) importProject() (any, error) {
 			_, refusals = restore.Import(c.view, c.commitStep, &req)
 		}
 		if c.view = c.Backend.Local(); len(refusals) > 0 {
-			return nil, cluster.Errorf(cluster.Conflict, "%s", strings.Join(refusals[:min(len(refusals), 10)], " "))
+			return ProjectImport{}, cluster.Errorf(cluster.Conflict, "%s", strings.Join(refusals[:min(len(refusals), 10)], " "))
 		}
 	}
 	out := ProjectImport{Notes: append([]string{}, notes...), Refusals: append([]string{}, refusals...), Copies: c.importedCopies(req.Source)}
 	out.Status = []string{"new", "prepared", "started", "complete"}[restore.ImportProgress(c.view, req.Source.Project.ID)]
-	return map[string]ProjectImport{"project_import": out}, nil
+	return out, nil
 }
 
 // tryAndPlace applies a command to a fork. A new server also takes its room on a host there.

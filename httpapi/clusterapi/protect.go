@@ -54,43 +54,37 @@ type ProtectStep struct {
 	Text   string `json:"text"`
 }
 
+var ProtectCluster = bodyRoute("POST /protect", forUnrestrictedAdmins, classSlow, (*call).protectCluster,
+	spec{body: "protect", reply: "plan", bodyLimit: rest.MaxBodyWithCA, stepwise: true,
+		summary: "Set up the backups, the recycle bin and the mail that are missing", doc: "../operations/protect.md"})
+
 // protectCluster plans what is missing, and commits it as one command.
-func (c *call) protectCluster() (any, error) {
-	if err := c.requireUnrestrictedAdmin(); err != nil {
-		return nil, err
-	}
-	body, err := rest.DecodeStrict[struct {
-		Protect ProtectRequest `json:"protect"`
-	}](c.r)
-	if err != nil {
-		return nil, err
-	}
-	req := &body.Protect
+func (c *call) protectCluster(req ProtectRequest) (ProtectPlan, error) {
 	for _, name := range req.Skip {
 		if !slices.Contains(optionalSteps, name) {
-			return nil, cluster.Errorf(cluster.Invalid, "The step %.64q cannot be skipped. These can: %s.", name, strings.Join(optionalSteps, ", "))
+			return ProtectPlan{}, cluster.Errorf(cluster.Invalid, "The step %.64q cannot be skipped. These can: %s.", name, strings.Join(optionalSteps, ", "))
 		}
 	}
-	p, err := c.planProtection(req)
+	p, err := c.planProtection(&req)
 	if err == nil {
 		err = p.rehearse()
 	}
 	switch {
 	case err != nil:
-		return nil, err
+		return ProtectPlan{}, err
 	case req.DryRun:
 		rest.SkipAudit(c.r)
 		if _, err := p.prepareRepository(); err != nil {
-			return nil, err
+			return ProtectPlan{}, err
 		}
 	case p.blocked != nil:
-		return nil, p.blocked
+		return ProtectPlan{}, p.blocked
 	default:
 		if err := p.commit(); err != nil {
-			return nil, err
+			return ProtectPlan{}, err
 		}
 	}
-	return map[string]any{"plan": p.ProtectPlan}, nil
+	return p.ProtectPlan, nil
 }
 
 // rehearse plans the file, and joins the commands of that plan into one, so that all or none take effect.

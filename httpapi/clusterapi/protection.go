@@ -1,7 +1,6 @@
 package clusterapi
 
 import (
-	"net/http"
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -57,13 +56,16 @@ type Protection struct {
 	PoolFailed bool `json:"pool_failed,omitempty"`
 }
 
-func (s *server) protection(r *http.Request) (any, error) {
-	view, in, admin, err := s.visibleInstance(r)
+var ShowProtection = route("GET /instances/{instance}/protection", forReaders, classRead, (*call).showProtection,
+	spec{summary: "Show whether a server would fail over", doc: "#servers"})
+
+func (c *call) showProtection() (Protection, error) {
+	in, err := c.visibleInstance()
 	if err != nil {
-		return nil, err
+		return Protection{}, err
 	}
-	p := s.protectionOf(s.judge(view), in, admin)
-	p.Recovering, _ = s.recovers(in)
+	p := c.protectionOf(c.judge(c.view), in, c.admin)
+	p.Recovering, _ = c.recovers(in)
 	return p, nil
 }
 

@@ -3,7 +3,6 @@ package clusterapi
 import (
 	"cmp"
 	"maps"
-	"net/http"
 	"strconv"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -29,16 +28,18 @@ type ProjectProtection struct {
 	WithoutHA int `json:"servers_without_ha,omitempty"`
 }
 
-func (c *call) changeProtection() (any, error) {
+var ChangeProtection = lateBodyRoute("PUT /instances/{instance}/protection", forMembers, classWrite, (*call).changeProtection,
+	spec{body: "protection",
+		summary: "Turn a server's HA on or off, or mark it as disposable", doc: "../operations/protect.md"})
+
+func (c *call) changeProtection(read lateBody[ProtectionChange]) (Protection, error) {
 	in, err := c.findServer(rest.Param(c.r, "instance"), c.project)
 	if err != nil {
-		return nil, err
+		return Protection{}, err
 	}
-	body, err := rest.DecodeStrict[struct {
-		Protection ProtectionChange `json:"protection"`
-	}](c.r)
+	req, err := read()
 	if err != nil {
-		return nil, err
+		return Protection{}, err
 	}
 	id := in.ID
 	_, err = rest.Update(c.r, c.Backend, func(view *cluster.View) (cluster.Op, error) {
@@ -47,18 +48,18 @@ func (c *call) changeProtection() (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		metadata, err := c.protectedMetadata(in, body.Protection)
+		metadata, err := c.protectedMetadata(in, req)
 		if err != nil || maps.Equal(metadata, in.Spec.Metadata) {
 			return nil, err
 		}
 		return &cluster.UpdateInstance{ID: id, Revision: in.Revision, Metadata: &metadata}, nil
 	})
 	if err != nil {
-		return nil, err
+		return Protection{}, err
 	}
 	c.view = c.Backend.Local()
 	if in, err = c.findServer(string(id), c.project); err != nil {
-		return nil, err
+		return Protection{}, err
 	}
 	return c.protectionOf(c.judge(c.view), in, c.admin), nil
 }
@@ -114,32 +115,29 @@ func (c *call) protectClone(as *cluster.RestoreServerBackup, asked *bool) error 
 	return failover.CheckQuota(c.view, as.Project, c.user, saved, as.Spec.Metadata)
 }
 
-func (s *server) changeProjectProtection(r *http.Request) (any, error) {
-	c, err := s.newCall(r)
+var ChangeProjectProtection = lateBodyRoute("PUT /projects/{project}/protection", forAdmins, classWrite, (*call).changeProjectProtection,
+	spec{body: "protection", reply: "protection", summary: "Make HA the default of a project", doc: "../operations/protect.md"})
+
+func (c *call) changeProjectProtection(read lateBody[ProjectProtection]) (ProjectProtection, error) {
+	id, err := c.findProject(rest.Param(c.r, "project"))
 	if err != nil {
-		return nil, err
+		return ProjectProtection{}, err
 	}
-	id, err := c.findProject(rest.Param(r, "project"))
+	req, err := read()
 	if err != nil {
-		return nil, err
+		return ProjectProtection{}, err
 	}
-	body, err := rest.DecodeStrict[struct {
-		Protection ProjectProtection `json:"protection"`
-	}](r)
-	if err != nil {
-		return nil, err
-	}
-	out := ProjectProtection{HA: body.Protection.HA}
-	rest.AuditDetail(r, "HA for new servers: "+strconv.FormatBool(out.HA)+".")
-	if _, err = rest.Update(r, s.Backend, func(view *cluster.View) (cluster.Op, error) { return withDefaultHA(view, id, out.HA) }); err != nil {
-		return nil, err
+	out := ProjectProtection{HA: req.HA}
+	rest.AuditDetail(c.r, "HA for new servers: "+strconv.FormatBool(out.HA)+".")
+	if _, err = rest.Update(c.r, c.Backend, func(view *cluster.View) (cluster.Op, error) { return withDefaultHA(view, id, out.HA) }); err != nil {
+		return ProjectProtection{}, err
 	}
 	for in := range c.view.InstancesOf(id, nil) {
 		if !in.HA() && !in.Spec.Disposable() && in.Wanted != cluster.WantDeleted && in.Mode.Reclaim == 0 {
 			out.WithoutHA++
 		}
 	}
-	return map[string]any{"protection": out}, nil
+	return out, nil
 }
 
 func withDefaultHA(view *cluster.View, id cluster.ProjectID, on bool) (cluster.Op, error) {

@@ -90,13 +90,16 @@ func (s *server) authenticate(next http.Handler) http.Handler {
 	})
 }
 
-func (s *server) showQuorum(r *http.Request) (any, error) {
-	backend := lastKnown{s.Backend, s.Quorum}
-	view, err := rest.View(r, backend)
+var ShowQuorum = route("GET /quorum", forAdmins, classRead, (*call).showQuorum,
+	spec{noBarrier: true, summary: "List the hosts that this node reaches, even without a quorum"})
+
+func (c *call) showQuorum() (Quorum, error) {
+	backend := lastKnown{c.Backend, c.Quorum}
+	view, err := rest.View(c.r, backend)
 	if err != nil {
-		return nil, err
+		return Quorum{}, err
 	}
-	q := QuorumOf(view, s.Self, s.probedMembers(r.Context()))
+	q := QuorumOf(view, c.Self, c.probedMembers(c.r.Context()))
 	q.LostSince = backend.lostSince().UTC()
 	return q, nil
 }

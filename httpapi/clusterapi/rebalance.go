@@ -4,8 +4,6 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/go-chi/chi/v5"
-
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
@@ -37,12 +35,6 @@ type SuggestedMove struct {
 	Reason     string `json:"reason"`
 }
 
-func (s *server) rebalanceRoutes(r chi.Router) {
-	r.Get("/rebalance", handle(s.showRebalancing))
-	r.Post("/rebalance", reply(http.StatusAccepted, s.controlRebalancing(true)))
-	r.Post("/rebalance/stop", handle(s.controlRebalancing(false)))
-}
-
 func rebalanceMode(s cluster.Settings) string {
 	if s.Rebalance == "" {
 		return rebalanceOff
@@ -50,41 +42,44 @@ func rebalanceMode(s cluster.Settings) string {
 	return s.Rebalance
 }
 
-func (s *server) showRebalancing(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
-	return map[string]any{"rebalance": s.rebalancing(r, view)}, nil
+var ShowRebalancing = route("GET /rebalance?moves", forAdmins, classRead, (*call).showRebalancing,
+	spec{reply: "rebalance", summary: "Show the moves that would even out the load"})
+
+func (c *call) showRebalancing() (Rebalancing, error) {
+	return c.rebalancing(), nil
 }
 
-func (s *server) rebalancing(r *http.Request, view *cluster.View) Rebalancing {
-	out := Rebalancing{Mode: rebalanceMode(view.Settings()), Running: view.Rebalancing(), Moves: []SuggestedMove{}}
-	if s.Planner == nil || r.URL.Query().Get("moves") == "false" {
+func (c *call) rebalancing() Rebalancing {
+	out := Rebalancing{Mode: rebalanceMode(c.view.Settings()), Running: c.view.Rebalancing(), Moves: []SuggestedMove{}}
+	if c.Planner == nil || c.r.URL.Query().Get("moves") == "false" {
 		return out
 	}
-	for _, m := range s.Planner.SuggestMoves(r.Context()) {
-		from, okFrom := view.Node(m.From)
-		if to, ok := view.Node(m.To); ok && okFrom {
+	for _, m := range c.Planner.SuggestMoves(c.r.Context()) {
+		from, okFrom := c.view.Node(m.From)
+		if to, ok := c.view.Node(m.To); ok && okFrom {
 			out.Moves = append(out.Moves, SuggestedMove{m.Kind, m.ID, m.Name, from.Name, to.Name, m.CopiesDisk, m.Reason})
 		}
 	}
 	return out
 }
 
-func (s *server) controlRebalancing(run bool) func(*http.Request) (any, error) {
-	return func(r *http.Request) (any, error) {
-		view, err := rest.View(r, s.Backend)
-		if err != nil {
-			return nil, err
-		}
-		out := s.rebalancing(r, view) // Once the run has begun, the plan lacks its first move.
-		if _, err := rest.Change(r, s.Backend, &cluster.ControlRebalancing{Run: run}); err != nil {
-			return nil, err
-		}
-		out.Running = run
-		return map[string]any{"rebalance": out}, nil
+var StartRebalancing = route("POST /rebalance", forAdmins, classWrite, (*call).startRebalancing,
+	spec{reply: "rebalance", status: http.StatusAccepted, summary: "Start a run of rebalancing"})
+
+func (c *call) startRebalancing() (Rebalancing, error) { return c.controlRebalancing(true) }
+
+var StopRebalancing = route("POST /rebalance/stop", forAdmins, classWrite, (*call).stopRebalancing,
+	spec{reply: "rebalance", summary: "End that run"})
+
+func (c *call) stopRebalancing() (Rebalancing, error) { return c.controlRebalancing(false) }
+
+func (c *call) controlRebalancing(run bool) (Rebalancing, error) {
+	out := c.rebalancing() // Once the run has begun, the plan lacks its first move.
+	if _, err := rest.Change(c.r, c.Backend, &cluster.ControlRebalancing{Run: run}); err != nil {
+		return Rebalancing{}, err
 	}
+	out.Running = run
+	return out, nil
 }
 
 // changeRebalance returns the cluster's mode of rebalancing with the requested change.

@@ -2,7 +2,6 @@ package clusterapi
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/kilonova/kilonova/cluster"
 )
@@ -34,8 +33,14 @@ type RecoveryOther struct {
 	Log     cluster.LogEnd `json:"log,omitzero"`
 }
 
-func (s *server) planRecovery(r *http.Request) (any, error) {
-	return s.Recoverer.PlanRecovery(r.Context())
+var PlanRecovery = route("GET /recovery", forSocket, classRead, (*call).planRecovery,
+	spec{noBarrier: true, summary: "Plan a recovery", doc: "#backup-and-recovery"})
+
+func (c *call) planRecovery() (RecoveryPlan, error) {
+	return c.Recoverer.PlanRecovery(c.r.Context())
 }
 
-func (s *server) recover(r *http.Request) (any, error) { return s.Recoverer.Recover(r.Context()) }
+var RecoverCluster = route("POST /recovery", forSocket, classWrite, (*call).recover,
+	spec{noBarrier: true, summary: "Perform a recovery", doc: "#backup-and-recovery"})
+
+func (c *call) recover() (RecoveryPlan, error) { return c.Recoverer.Recover(c.r.Context()) }

@@ -1,7 +1,6 @@
 package clusterapi
 
 import (
-	"net/http"
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -37,39 +36,42 @@ type AffectedInstance struct {
 	Why  string             `json:"why,omitempty"`
 }
 
-func (s *server) removal(r *http.Request) (any, error) {
-	view, n, err := s.find(r)
+var ShowRemoval = route("GET /nodes/{node}/removal", forAdmins, classRead, (*call).removal,
+	spec{reply: "removal", summary: "Preview a forced removal", doc: "#removal-preview"})
+
+func (c *call) removal() (Removal, error) {
+	n, err := c.pathNode()
 	if err != nil {
-		return nil, err
+		return Removal{}, err
 	}
 	out := Removal{Failover: []AffectedInstance{}, Lost: []AffectedInstance{}, ReplicasLost: []AffectedInstance{}, Volumes: []string{}, Snapshots: []string{}}
-	copies := view.StandbyCopiesOn(n.ID)
+	copies := c.view.StandbyCopiesOn(n.ID)
 	out.LostVolumes, out.Images, out.LastCopies, out.Refetched = []Ref{}, []Ref{}, []AffectedInstance{}, refetched(copies)
-	isRefetched := func(id string) bool { c, ok := copies.Of(id); return ok && c.Lost == "" }
-	for in := range view.InstancesOn(n.ID) {
+	isRefetched := func(id string) bool { standby, ok := copies.Of(id); return ok && standby.Lost == "" }
+	for in := range c.view.InstancesOn(n.ID) {
 		if in.Wanted == cluster.WantDeleted || isRefetched(string(in.ID)) {
 			continue
 		}
-		goesOn, why := view.Outlives(in)
-		if c, ok := copies.Of(string(in.ID)); ok {
-			why = c.Lost
+		goesOn, why := c.view.Outlives(in)
+		if standby, ok := copies.Of(string(in.ID)); ok {
+			why = standby.Lost
 		}
-		if why = view.ReplaceHosts(why, ""); goesOn {
+		if why = c.view.ReplaceHosts(why, ""); goesOn {
 			out.Failover = append(out.Failover, AffectedInstance{in.ID, in.Spec.Name, why})
 		} else {
 			out.Lost = append(out.Lost, AffectedInstance{in.ID, in.Spec.Name, why})
 		}
 	}
-	for in := range view.CopiesOn(n.ID) {
+	for in := range c.view.CopiesOn(n.ID) {
 		out.ReplicasLost = append(out.ReplicasLost, AffectedInstance{in.ID, in.Spec.Name, ""})
 	}
-	for v := range view.VolumesOn(n.ID) {
-		if !v.Backend().ClusterWide() && !v.File.Remove && !view.VolumeOutlives(v) && !isRefetched(string(v.ID)) {
+	for v := range c.view.VolumesOn(n.ID) {
+		if !v.Backend().ClusterWide() && !v.File.Remove && !c.view.VolumeOutlives(v) && !isRefetched(string(v.ID)) {
 			out.loseVolume(Ref{string(v.ID), v.Name})
 		}
 	}
-	out.addLastCopies(view, n)
-	for snapshot := range view.SnapshotsOn(n.ID) {
+	out.addLastCopies(c.view, n)
+	for snapshot := range c.view.SnapshotsOn(n.ID) {
 		if !snapshot.OnOneNode() || snapshot.File.Remove {
 			continue
 		}
@@ -77,17 +79,17 @@ func (s *server) removal(r *http.Request) (any, error) {
 		if snapshot.For == nil {
 			continue
 		}
-		if image, ok := view.Image(snapshot.For.Image); ok && !slices.Contains(out.Images, Ref{string(image.ID), image.Name}) {
+		if image, ok := c.view.Image(snapshot.For.Image); ok && !slices.Contains(out.Images, Ref{string(image.ID), image.Name}) {
 			out.Images = append(out.Images, Ref{string(image.ID), image.Name})
 		}
 	}
 	out.ServerSnapshots = []string{}
-	for snapshot := range view.ServerSnapshots("") {
+	for snapshot := range c.view.ServerSnapshots("") {
 		if snapshot.DependsOn(n.ID) {
 			out.ServerSnapshots = append(out.ServerSnapshots, snapshot.ID)
 		}
 	}
-	return map[string]any{"removal": out}, nil
+	return out, nil
 }
 
 func (r *Removal) loseVolume(v Ref) {
@@ -125,23 +127,26 @@ func refetched(copies cluster.StandbyCopies) []Ref {
 	return all
 }
 
-func (s *server) removeNode(r *http.Request) (any, error) {
-	view, n, err := s.find(r)
+var RemoveNode = action("DELETE /nodes/{node}?force", forAdmins, classWrite, (*call).removeNode,
+	spec{summary: "Remove a node. `?force=true` also removes one that is up, has servers or holds replicas."})
+
+func (c *call) removeNode() error {
+	n, err := c.pathNode()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	force, _ := usertext.Bool(r.URL.Query().Get("force")) // Anything else means no.
-	members := s.Members.Members()
-	if n.ID == s.Self && isLastUp(view, members, n.ID) {
-		return nil, cluster.Errorf(cluster.Conflict,
+	force, _ := usertext.Bool(c.r.URL.Query().Get("force")) // Anything else means no.
+	members := c.Members.Members()
+	if n.ID == c.Self && isLastUp(c.view, members, n.ID) {
+		return cluster.Errorf(cluster.Conflict,
 			"No other node is reachable, so removing node %s would destroy the cluster: bring another node back first.", n.Name)
 	}
-	if members[n.ID].Up && !force && n.ID != s.Self {
-		return nil, cluster.Errorf(cluster.Conflict,
+	if members[n.ID].Up && !force && n.ID != c.Self {
+		return cluster.Errorf(cluster.Conflict,
 			"Node %s is up: stop it with `kilonova node leave` there, or force its removal (--force).", n.Name)
 	}
-	_, err = rest.Change(r, s.Backend, &cluster.RemoveNode{ID: n.ID, Force: force, Copies: true, Writers: true})
-	return nil, err
+	_, err = rest.Change(c.r, c.Backend, &cluster.RemoveNode{ID: n.ID, Force: force, Copies: true, Writers: true})
+	return err
 }
 
 // isLastUp tells whether there are other nodes, and none of them answers.

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/go-chi/chi/v5"
-
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/health"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -85,83 +83,79 @@ type NewReplacement struct {
 	KeepNode bool   `json:"keep_node,omitempty"` // the node is not removed at the end
 }
 
-func (s *server) replacementRoutes(r chi.Router) {
-	r.Get("/replacements", handle(s.listReplacements))
-	r.Get("/nodes/{node}/replacement", handle(s.planReplacement))
-	r.Post("/nodes/{node}/replace", reply(http.StatusAccepted, s.beginReplacement))
-	r.Post("/nodes/{node}/end-replacement", handle(s.endReplacement))
+var ListReplacements = route("GET /replacements", forAdmins, classRead, (*call).listReplacements,
+	spec{reply: "replacements", summary: "List the replacements of the last week"})
+
+func (c *call) listReplacements() ([]Replacement, error) {
+	all := []Replacement{}
+	for one := range c.view.Replacements() {
+		all = append(all, renderReplacement(c.view, one))
+	}
+	return all, nil
 }
 
-func (s *server) listReplacements(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
-	all := []Replacement{}
-	for one := range view.Replacements() {
-		all = append(all, renderReplacement(view, one))
-	}
-	return map[string]any{"replacements": all}, nil
-}
+var PlanReplacement = route("GET /nodes/{node}/replacement", forAdmins, classRead, (*call).planReplacement,
+	spec{reply: "replacement",
+		summary: "Show how a dead host's servers would return, or how far they have", doc: "../operations/host-failure.md#replace-a-dead-host"})
 
 // planReplacement shows the replacement that is in progress, or else what one would do.
-func (s *server) planReplacement(r *http.Request) (any, error) {
-	view, n, err := s.find(r)
+func (c *call) planReplacement() (Replacement, error) {
+	n, err := c.pathNode()
 	if err != nil {
-		return nil, err
+		return Replacement{}, err
 	}
-	if running, ok := view.Replacement(n.ID); ok && running.Ended == 0 {
-		return map[string]any{"replacement": renderReplacement(view, running)}, nil
+	if running, ok := c.view.Replacement(n.ID); ok && running.Ended == 0 {
+		return renderReplacement(c.view, running), nil
 	}
-	plan := view.PlanReplacement(n)
-	out := renderReplacement(view, &cluster.NodeReplacement{Node: n.ID, Name: n.Name, Servers: plan.Servers})
+	plan := c.view.PlanReplacement(n)
+	out := renderReplacement(c.view, &cluster.NodeReplacement{Node: n.ID, Name: n.Name, Servers: plan.Servers})
 	out.Status, out.Plan = "planned", plan.Digest()
-	if member := s.Members.Members()[n.ID]; n.Lost == nil && !member.Up && n.ID != s.Self {
-		out.DownSince = new(downSince(view, n, time.Now().Add(-member.SilentFor)))
+	if member := c.Members.Members()[n.ID]; n.Lost == nil && !member.Up && n.ID != c.Self {
+		out.DownSince = new(downSince(c.view, n, time.Now().Add(-member.SilentFor)))
 	}
-	return map[string]any{"replacement": out}, nil
+	return out, nil
 }
 
-func (s *server) beginReplacement(r *http.Request) (any, error) {
-	_, n, err := s.find(r)
+var BeginReplacement = lateBodyRoute("POST /nodes/{node}/replace", forAdmins, classWrite, (*call).beginReplacement,
+	spec{body: "replacement", reply: "replacement", status: http.StatusAccepted,
+		summary: "Confirm that a node is off, bring its servers back, and remove it", doc: "../operations/host-failure.md#replace-a-dead-host"})
+
+func (c *call) beginReplacement(read lateBody[*NewReplacement]) (Replacement, error) {
+	n, err := c.pathNode()
 	if err != nil {
-		return nil, err
+		return Replacement{}, err
 	}
-	body, err := rest.DecodeStrict[struct {
-		Replacement *NewReplacement `json:"replacement"`
-	}](r)
-	req := body.Replacement
+	req, err := read()
 	switch {
 	case err != nil:
-		return nil, err
+		return Replacement{}, err
 	case req == nil || req.Plan == "":
-		return nil, cluster.Errorf(cluster.Invalid, "The request needs the key replacement, with the plan that it accepts.")
-	case n.ID == s.Self || s.Members.Members()[n.ID].Up:
-		return nil, cluster.Errorf(cluster.Conflict, "Node %s is reachable, so it is not dead. Power it off first, or drain it.", n.Name)
+		return Replacement{}, cluster.Errorf(cluster.Invalid, "The request needs the key replacement, with the plan that it accepts.")
+	case n.ID == c.Self || c.Members.Members()[n.ID].Up:
+		return Replacement{}, cluster.Errorf(cluster.Conflict, "Node %s is reachable, so it is not dead. Power it off first, or drain it.", n.Name)
 	}
-	op := &cluster.BeginReplacement{Node: n.ID, By: s.by(r), Plan: req.Plan, Instant: req.Instant, KeepNode: req.KeepNode}
-	if _, err := rest.Change(r, s.Backend, op); err != nil {
-		return nil, err
+	op := &cluster.BeginReplacement{Node: n.ID, By: c.by(), Plan: req.Plan, Instant: req.Instant, KeepNode: req.KeepNode}
+	if _, err := rest.Change(c.r, c.Backend, op); err != nil {
+		return Replacement{}, err
 	}
-	view := s.Backend.Local()
+	view := c.Backend.Local()
 	begun, ok := view.Replacement(n.ID)
 	if !ok {
-		return nil, cluster.Errorf(cluster.Conflict, "The replacement of node %s was cancelled.", n.Name)
+		return Replacement{}, cluster.Errorf(cluster.Conflict, "The replacement of node %s was cancelled.", n.Name)
 	}
-	return map[string]any{"replacement": renderReplacement(view, begun)}, nil
+	return renderReplacement(view, begun), nil
 }
 
-func (s *server) endReplacement(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
-	id := cluster.NodeID(rest.Param(r, "node")) // A node that was removed has only its ID.
-	if n, err := findNode(view, string(id)); err == nil {
+var EndReplacement = action("POST /nodes/{node}/end-replacement", forAdmins, classWrite, (*call).endReplacement,
+	spec{summary: "Cancel a replacement, or forget one that has ended"})
+
+func (c *call) endReplacement() error {
+	id := cluster.NodeID(rest.Param(c.r, "node")) // A node that was removed has only its ID.
+	if n, err := findNode(c.view, string(id)); err == nil {
 		id = n.ID
 	}
-	_, err = rest.Change(r, s.Backend, &cluster.EndReplacement{Node: id})
-	return nil, err
+	_, err := rest.Change(c.r, c.Backend, &cluster.EndReplacement{Node: id})
+	return err
 }
 
 func renderReplacement(view *cluster.View, r *cluster.NodeReplacement) Replacement {

@@ -1,13 +1,11 @@
 package clusterapi
 
 import (
-	"net/http"
 	"time"
 
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // Replica is the copy of an instance's disks on another node.
@@ -37,31 +35,30 @@ type Copies struct {
 	KeptCopies int    `json:"kept_copies,omitempty"` // see DiskCopies
 }
 
-func (s *server) replica(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
-	id := cluster.InstanceID(chi.URLParam(r, "instance"))
-	in, ok := view.Instance(id)
+var ShowReplica = route("GET /instances/{instance}/replica", forAdmins, classRead, (*call).replica,
+	spec{summary: "Show a server's replica", doc: "#servers"})
+
+func (c *call) replica() (Copies, error) {
+	id := cluster.InstanceID(chi.URLParam(c.r, "instance"))
+	in, ok := c.view.Instance(id)
 	if !ok {
-		return nil, cluster.Errorf(cluster.NotFound, "Instance %s could not be found.", id)
+		return Copies{}, cluster.Errorf(cluster.NotFound, "Instance %s could not be found.", id)
 	}
-	out := Copies{Instance: id, Asked: view.AsksReplica(in), Copyable: view.MayPlaceReplica(in) || view.MayMoveReplica(in)}
+	out := Copies{Instance: id, Asked: c.view.AsksReplica(in), Copyable: c.view.MayPlaceReplica(in) || c.view.MayMoveReplica(in)}
 	out.KeptCopies = len(in.Copies.Kept)
-	if primary := view.Primary(in); primary.Wrong() {
-		out.Damage = view.ReplaceHosts(primary.Note, "")
+	if primary := c.view.Primary(in); primary.Wrong() {
+		out.Damage = c.view.ReplaceHosts(primary.Note, "")
 	}
 	if out.Asked && !out.Copyable {
-		out.Why = view.Uncopied(in)
+		out.Why = c.view.Uncopied(in)
 	}
-	if c := in.Replica; c != nil {
-		if out.Replica = s.replicaOf(view, in); c.Of != in.Epoch {
+	if replica := in.Replica; replica != nil {
+		if out.Replica = c.replicaOf(c.view, in); replica.Of != in.Epoch {
 			out.Replica.State = cluster.ReplicaStale
 		}
 	}
-	if out.AskedThird = view.AsksThird(in); in.Third != nil {
-		out.Third = s.replicaOf(view, in.WithThirdAsReplica())
+	if out.AskedThird = c.view.AsksThird(in); in.Third != nil {
+		out.Third = c.replicaOf(c.view, in.WithThirdAsReplica())
 		out.Third.State = thirdState(in)
 	}
 	return out, nil

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/go-chi/chi/v5"
-
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
@@ -53,22 +51,7 @@ func KeepsQuorumWithout(members map[cluster.NodeID]Member, node cluster.NodeID) 
 	return quorumWithout(members)(node)
 }
 
-func (s *server) rollRoutes(r chi.Router) {
-	r.Get("/roll", handle(func(r *http.Request) (any, error) {
-		view, err := rest.View(r, s.Backend)
-		if err != nil {
-			return nil, err
-		}
-		return renderRoll(view), nil
-	}))
-	r.Post("/roll", reply(http.StatusAccepted, s.controlRoll(cluster.RollStart)))
-	r.Post("/roll/package", s.rollPackage)
-	r.Post("/roll/pause", handle(s.controlRoll(cluster.RollPause)))
-	r.Post("/roll/resume", handle(s.controlRoll(cluster.RollResume)))
-	r.Post("/roll/cancel", handle(s.controlRoll(cluster.RollCancel)))
-}
-
-func renderRoll(view *cluster.View) map[string]Roll {
+func renderRoll(view *cluster.View) Roll {
 	out := Roll{Status: "none", Nodes: []RollNode{}, Unchanged: true}
 	rank := []string{"none", "done", "running", "paused", "failed"}
 	for n := range view.Nodes() {
@@ -96,32 +79,51 @@ func renderRoll(view *cluster.View) map[string]Roll {
 	}
 	out.Unchanged = out.Unchanged && out.Status == "done"
 	slices.SortFunc(out.Nodes, func(a, b RollNode) int { return cmp.Compare(a.Name, b.Name) })
-	return map[string]Roll{"roll": out}
+	return out
 }
 
-func (s *server) controlRoll(action string) func(*http.Request) (any, error) {
-	return func(r *http.Request) (any, error) {
-		view, err := rest.View(r, s.Backend)
-		if err != nil {
-			return nil, err
-		}
-		op := &cluster.ControlRoll{Action: action}
-		if action == cluster.RollStart {
-			body, err := rest.DecodeStrict[struct {
-				Roll NewRoll `json:"roll"`
-			}](r)
-			if err != nil {
-				return nil, err
-			}
-			if op.Options, err = s.rollOptions(body.Roll, view); err != nil {
-				return nil, err
-			}
-		}
-		if _, err := rest.Change(r, s.Backend, op); err != nil {
-			return nil, err
-		}
-		return renderRoll(s.Backend.Local()), nil
+var ShowRoll = route("GET /roll", forAdmins, classRead, (*call).showRoll,
+	spec{reply: "roll", summary: "Show the latest upgrade or reboot of all nodes"})
+
+func (c *call) showRoll() (Roll, error) { return renderRoll(c.view), nil }
+
+var StartRoll = bodyRoute("POST /roll", forAdmins, classWrite, (*call).startRoll,
+	spec{body: "roll", reply: "roll", status: http.StatusAccepted, summary: "Upgrade or reboot all nodes, one at a time"})
+
+func (c *call) startRoll(req NewRoll) (Roll, error) {
+	options, err := c.rollOptions(req, c.view)
+	if err != nil {
+		return Roll{}, err
 	}
+	return c.controlRoll(cluster.RollStart, options)
+}
+
+var PauseRoll = route("POST /roll/pause", forAdmins, classWrite, (*call).pauseRoll,
+	spec{reply: "roll", summary: "Pause the roll"})
+
+func (c *call) pauseRoll() (Roll, error) {
+	return c.controlRoll(cluster.RollPause, cluster.RollOptions{})
+}
+
+var ResumeRoll = route("POST /roll/resume", forAdmins, classWrite, (*call).resumeRoll,
+	spec{reply: "roll", summary: "Resume a paused or failed roll"})
+
+func (c *call) resumeRoll() (Roll, error) {
+	return c.controlRoll(cluster.RollResume, cluster.RollOptions{})
+}
+
+var CancelRoll = route("POST /roll/cancel", forAdmins, classWrite, (*call).cancelRoll,
+	spec{reply: "roll", summary: "Cancel the roll"})
+
+func (c *call) cancelRoll() (Roll, error) {
+	return c.controlRoll(cluster.RollCancel, cluster.RollOptions{})
+}
+
+func (c *call) controlRoll(action string, options cluster.RollOptions) (Roll, error) {
+	if _, err := rest.Change(c.r, c.Backend, &cluster.ControlRoll{Action: action, Options: options}); err != nil {
+		return Roll{}, err
+	}
+	return renderRoll(c.Backend.Local()), nil
 }
 
 func (s *server) rollOptions(req NewRoll, view *cluster.View) (o cluster.RollOptions, _ error) {

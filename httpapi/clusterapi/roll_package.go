@@ -16,60 +16,59 @@ import (
 
 var errBadPackage = cluster.Errorf(cluster.Invalid, "The package is empty, incomplete, or larger than %d MiB.", hostsystem.MaxPackageBytes>>20)
 
+var RollPackage = httpRoute[Bytes, Roll]("POST /roll/package?node&timeout_seconds",
+	forAdmins, classBytes, func(c *call) error { return c.reply(c.rollPackage()) },
+	spec{reply: "roll", status: http.StatusAccepted, noBarrier: true, summary: "Upgrade all nodes to a Debian package"})
+
 // rollPackage starts an upgrade to the package in the request's body, once every host has accepted it.
 // The package is held in memory, so a node reads one at a time, and only if all hosts consent.
-func (s *server) rollPackage(w http.ResponseWriter, r *http.Request) {
-	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(importTimeout)) // A test's recorder has none.
-	reply(http.StatusAccepted, func(r *http.Request) (any, error) {
-		body := http.MaxBytesReader(w, r.Body, hostsystem.MaxPackageBytes)
-		_, _, err := s.checkPackageRoll(r)
-		if err == nil && !s.readingPackage.TryLock() {
-			err = cluster.Errorf(cluster.Conflict, "This node is receiving another package.")
+func (c *call) rollPackage() (Roll, error) {
+	c.allowSlowUpload()
+	body := http.MaxBytesReader(c.w, c.r.Body, hostsystem.MaxPackageBytes)
+	_, _, err := c.checkPackageRoll()
+	if err == nil && !c.readingPackage.TryLock() {
+		err = cluster.Errorf(cluster.Conflict, "This node is receiving another package.")
+	}
+	if err != nil {
+		if c.r.Header.Get("Expect") == "" { // A browser reads no answer until it has sent the body.
+			_, _ = io.Copy(io.Discard, body)
 		}
-		if err != nil {
-			if r.Header.Get("Expect") == "" { // A browser reads no answer until it has sent the body.
-				_, _ = io.Copy(io.Discard, body)
-			}
-			return nil, err
-		}
-		defer s.readingPackage.Unlock()
-		size := r.ContentLength
-		if size < 0 {
-			size = hostsystem.MaxPackageBytes
-		}
-		data := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead)) // A buffer that grows would hold the package twice.
-		if n, err := data.ReadFrom(body); err != nil || n == 0 {
-			return nil, errBadPackage
-		}
-		_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
-		rest.Refresh(r, s.Backend) // The upload may have taken minutes.
-		view, options, err := s.checkPackageRoll(r)
-		if err != nil {
-			return nil, err
-		}
-		if options.Package, err = s.stagePackage(r.Context(), view, options, data.Bytes()); err != nil {
-			return nil, err
-		}
-		if _, err := rest.Change(r, s.Backend, &cluster.ControlRoll{Action: cluster.RollStart, Options: options}); err != nil {
-			return nil, err
-		}
-		return renderRoll(s.Backend.Local()), nil
-	})(w, r)
+		return Roll{}, err
+	}
+	defer c.readingPackage.Unlock()
+	size := c.r.ContentLength
+	if size < 0 {
+		size = hostsystem.MaxPackageBytes
+	}
+	data := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead)) // A buffer that grows would hold the package twice.
+	if n, err := data.ReadFrom(body); err != nil || n == 0 {
+		return Roll{}, errBadPackage
+	}
+	_ = http.NewResponseController(c.w).SetReadDeadline(time.Time{})
+	rest.Refresh(c.r, c.Backend) // The upload may have taken minutes.
+	view, options, err := c.checkPackageRoll()
+	if err != nil {
+		return Roll{}, err
+	}
+	if options.Package, err = c.stagePackage(c.r.Context(), view, options, data.Bytes()); err != nil {
+		return Roll{}, err
+	}
+	return c.controlRoll(cluster.RollStart, options)
 }
 
 // checkPackageRoll makes the checks that do not need the package.
-func (s *server) checkPackageRoll(r *http.Request) (view *cluster.View, o cluster.RollOptions, err error) {
-	if r.ContentLength > hostsystem.MaxPackageBytes {
+func (c *call) checkPackageRoll() (view *cluster.View, o cluster.RollOptions, err error) {
+	if c.r.ContentLength > hostsystem.MaxPackageBytes {
 		return nil, o, errBadPackage
 	}
-	req := NewRoll{Kind: "upgrade", Node: r.URL.Query().Get("node")}
-	if req.TimeoutSeconds, err = strconv.Atoi(cmp.Or(r.URL.Query().Get("timeout_seconds"), "0")); err != nil {
+	req := NewRoll{Kind: "upgrade", Node: c.r.URL.Query().Get("node")}
+	if req.TimeoutSeconds, err = strconv.Atoi(cmp.Or(c.r.URL.Query().Get("timeout_seconds"), "0")); err != nil {
 		return nil, o, cluster.Errorf(cluster.Invalid, "The parameter timeout_seconds must be a number.")
 	}
-	if view, err = rest.View(r, s.Backend); err != nil {
+	if view, err = rest.View(c.r, c.Backend); err != nil {
 		return nil, o, err
 	}
-	if o, err = s.rollOptions(req, view); err != nil {
+	if o, err = c.rollOptions(req, view); err != nil {
 		return nil, o, err
 	}
 	for n := range view.Nodes() {
@@ -77,7 +76,7 @@ func (s *server) checkPackageRoll(r *http.Request) (view *cluster.View, o cluste
 			return nil, o, cluster.Errorf(cluster.Conflict, "Another roll has not ended. Resume it or cancel it.")
 		}
 	}
-	_, err = s.stagePackage(r.Context(), view, o, nil)
+	_, err = c.stagePackage(c.r.Context(), view, o, nil)
 	return view, o, err
 }
 

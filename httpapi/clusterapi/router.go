@@ -122,8 +122,7 @@ type Placer interface {
 
 type server struct {
 	Config
-	by     func(*http.Request) cluster.By // who asks
-	socket bool                           // it serves the local socket, whose requests have no rest.Caller
+	socket bool // it serves the local socket, whose requests have no rest.Caller
 
 	streams streamCounts
 	builds  cluster.BuildQueue
@@ -138,7 +137,7 @@ type server struct {
 // Router serves the API to callers with a token. Most routes are for administrators only. It
 // expects to be mounted at /cluster, behind rest.RequestID.
 func Router(c Config) http.Handler {
-	s := &server{Config: c, by: caller}
+	s := &server{Config: c}
 	return s.router(s.authenticate)
 }
 
@@ -146,51 +145,14 @@ func Router(c Config) http.Handler {
 func LocalRouter(c Config) http.Handler {
 	r := chi.NewRouter()
 	r.Use(rest.Service{Name: "cluster", Errors: rest.NovaErrors, Log: c.Log, Auditor: c.Auditor, Local: true}.Wrap)
-	s := &server{Config: c, by: local, socket: true}
-	r.Post(Path+"/host-shutdown", handle(s.shutDownHost))
-	r.Get(Path+"/backup", s.backup)
-	r.Get(Path+"/recovery-keys/{node}", handle(s.showRecoveryKeys))
-	r.Get(Path+"/recovery", handle(s.planRecovery))
-	r.Post(Path+"/recovery", handle(s.recover))
+	s := &server{Config: c, socket: true}
+	for _, e := range endpoints {
+		if e.access == forSocket {
+			s.addRoute(r, Path, e)
+		}
+	}
 	r.Mount("/cluster", s.router())
 	return r
-}
-
-// caller is who proved to be somebody.
-func caller(r *http.Request) cluster.By {
-	c := rest.CallerFrom(r.Context())
-	return cluster.By{Request: c.RequestID, User: c.User.ID, Project: c.ProjectID()}
-}
-
-// local is whoever can open the socket.
-func local(r *http.Request) cluster.By { return cluster.By{Request: rest.RequestIDOf(r)} }
-
-// scope returns whose objects a request may see: those of all projects for an administrator and on
-// the local socket, and otherwise those of the caller's project. It refuses a caller who may not
-// read in any project. One with only granted servers reaches only the routes that ask onlyServers.
-func (s *server) scope(r *http.Request) (all bool, project cluster.ProjectID, err error) {
-	if s.socket {
-		return true, "", nil
-	}
-	c := rest.CallerFrom(r.Context())
-	if err := c.RequireReader(); err != nil && !c.OnlyServers() {
-		return false, "", err
-	}
-	return c.Admin(), c.ProjectID(), nil
-}
-
-// administrators lets nobody else through.
-func (s *server) administrators(next http.Handler) http.Handler {
-	if s.socket {
-		return next
-	}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := rest.CallerFrom(r.Context()).RequireAdmin(); err != nil {
-			rest.NovaErrors.Fail(w, r, err)
-			return
-		}
-		next.ServeHTTP(w, r)
-	})
 }
 
 func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler {
@@ -198,153 +160,14 @@ func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler 
 	s.tickets = recent.New[string, *ticket](maxTickets)
 	r.Use(s.redeemTickets)
 	r.Use(guards...)
-	notFound := s.administrators(http.HandlerFunc(rest.NotFoundPage)).ServeHTTP
-	r.NotFound(notFound)
-	r.MethodNotAllowed(notFound)
+	r.NotFound(s.notFound)
+	r.MethodNotAllowed(s.notFound)
 	r.Route("/v1", func(r chi.Router) {
-		// These routes need only authentication. Their handlers call scope.
-		s.clientRoutes(r)
-		r.Get("/addresses", handle(s.listAddresses))
-		r.Get("/instances/{instance}/usage", handle(s.instanceUsage))
-		r.Get("/instances/{instance}/slowness", handle(s.explainSlowness))
-		r.With(rest.WithBodyLimit(maxExecBody)).Post("/instances/{instance}/exec", handle(s.exec))
-		r.Get("/server-options", handle(s.serverOptions))
-		r.Get("/events", s.events)
-		r.Get("/instances", s.withCall(http.StatusOK, (*call).listInstances))
-		s.overviewRoutes(r)
-		r.Get("/search", s.withCall(http.StatusOK, (*call).search))
-		r.Get("/names", s.withCall(http.StatusOK, (*call).listNames))
-		r.Get("/tasks", s.withCall(http.StatusOK, (*call).listTasks))
-		r.Get("/incidents", s.withCall(http.StatusOK, (*call).listIncidents))
-		s.storagePoolRoutes(r)
-		s.backupRoutes(r)
-		s.serverSnapshotRoutes(r)
-		s.protectionRoutes(r)
-		s.diskMoveRoutes(r)
-		s.volumeImportRoutes(r)
-		r.Get("/instances/{instance}/secure-boot-certificates", s.withCall(http.StatusOK, (*call).showCertificates))
-		r.Post("/instances/{instance}/secure-boot-certificates", s.withCall(http.StatusAccepted, (*call).enrollCertificates))
-		r.Get("/instances/{instance}/devices", s.withCall(http.StatusOK, (*call).showDevices))
-		r.Put("/instances/{instance}/devices", s.withCall(http.StatusOK, (*call).changeDevices))
-
-		r = r.With(s.administrators)
-		r.Get("/", handle(s.show))
-		r.Get("/quorum", handle(s.showQuorum))
-		r.Get("/state", handle(s.showState))
-		s.nodeRoutes(r)
-		r.Get("/usage", handle(s.clusterUsage))
-		s.settingsRoutes(r)
-		r.Get("/cpu-models", handle(s.cpuModels))
-		r.Get("/check", handle(s.check))
-		s.networkGrantRoutes(r)
-		r.Get("/keys", handle(s.listKeys))
-		r.Post("/keys/{keys}/rotate", handle(s.rotateKeys))
-		r.Post("/confirm-restore", handle(s.confirmRestore))
-		s.cephRoutes(r)
-		r.Get("/ceph-pools/{pool}/space", handle(s.cephPoolSpace))
-		r.Get("/shared-dir/space", handle(s.sharedDirSpace))
-		s.failoverRoutes(r)
-		s.rollRoutes(r)
-		s.poolDrainRoutes(r)
-		s.shutdownRoutes(r)
-		s.rebalanceRoutes(r)
-		s.deviceRoutes(r)
-		s.bmcRoutes(r)
-		s.certificateRoutes(r)
-		s.diagnosticRoutes(r)
-		s.webhookRoutes(r)
-		r.Post("/users/{user}/reset-totp", handle(s.resetTOTP))
-		s.joinTokenRoutes(r)
-		r.Get("/instances/{instance}/placement", handle(s.placement))
-		r.Get("/instances/{instance}/replica", handle(s.replica))
-		s.diskCopyRoutes(r)
-		s.serverAccessRoutes(r)
+		for _, e := range endpoints {
+			if e.access != forSocket {
+				s.addRoute(r, "", e)
+			}
+		}
 	})
 	return r
-}
-
-func (s *server) settingsRoutes(r chi.Router) {
-	r.Get("/settings", handle(s.showSettings))
-	r.Put("/settings", handle(s.changeSettings))
-	s.fileRoutes(r)
-}
-
-func (s *server) webhookRoutes(r chi.Router) {
-	r.Get("/webhooks", handle(s.listWebhooks))
-	r.With(rest.WithBodyLimit(rest.MaxBodyWithCA)).Post("/webhooks", reply(http.StatusCreated, s.createWebhook))
-	r.Delete("/webhooks/{webhook}", handle(s.deleteWebhook))
-}
-
-// handle turns what a handler returns into the reply. A nil body is 204.
-func handle(f func(*http.Request) (any, error)) http.HandlerFunc { return reply(http.StatusOK, f) }
-
-// reply is handle with another status for a body.
-func reply(status int, f func(*http.Request) (any, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		body, err := f(r)
-		switch {
-		case err != nil:
-			rest.NovaErrors.Fail(w, r, err)
-		case body == nil:
-			w.WriteHeader(http.StatusNoContent)
-		default:
-			rest.Reply(w, status, body)
-		}
-	}
-}
-
-func (s *server) overviewRoutes(r chi.Router) {
-	r.Get("/server-tree", s.withCall(http.StatusOK, (*call).serverTree))
-	r.Get("/capacity", s.withCall(http.StatusOK, (*call).showCapacity))
-	r.Get("/statement", s.withCall(http.StatusOK, (*call).showStatement))
-}
-
-// clientRoutes serve what a user needs to set up the command line.
-func (s *server) clientRoutes(r chi.Router) {
-	r.Get("/ca", handle(s.showCA))
-	r.Get("/program", s.sendProgram)
-}
-
-func (s *server) protectionRoutes(r chi.Router) {
-	r.Get("/instances/{instance}/protection", handle(s.protection))
-	r.Put("/instances/{instance}/protection", s.withCall(http.StatusOK, (*call).changeProtection))
-	r.With(s.administrators).Put("/projects/{project}/protection", handle(s.changeProjectProtection))
-	r.Get("/instances/{instance}/restore-point", s.withCall(http.StatusOK, (*call).showRestorePoint))
-	r.Get("/status", s.withCall(http.StatusOK, (*call).showStatus))
-	s.snapshotScheduleRoutes(r)
-}
-
-func (s *server) joinTokenRoutes(r chi.Router) {
-	r.Get("/tokens", handle(s.listTokens))
-	r.Post("/tokens", reply(http.StatusCreated, s.createToken))
-	r.Delete("/tokens/{token}", handle(s.deleteToken))
-}
-
-func (s *server) diskCopyRoutes(r chi.Router) {
-	r.Get("/instances/{instance}/copies", handle(s.listCopies))
-	r.Delete("/instances/{instance}/copies/{copy}", handle(s.discardCopy))
-	r.Post("/instances/{instance}/recover", handle(s.recoverServer))
-	r.Get("/volumes/{volume}/copies", handle(s.listVolumeCopies))
-	r.Delete("/volumes/{volume}/copies/{copy}", handle(s.discardVolumeCopy))
-	r.Post("/volumes/{volume}/recover", handle(s.recoverVolume))
-	r.Get("/instances/{instance}/scrub", handle(s.showScrub))
-	r.Post("/instances/{instance}/scrub", handle(s.requestScrub))
-}
-
-func (s *server) nodeRoutes(r chi.Router) {
-	r.Get("/nodes", handle(s.listNodes))
-	r.Get("/nodes/{node}", handle(s.showNode))
-	r.Post("/nodes/{node}/drain", handle(s.drain(true)))
-	r.Get("/nodes/{node}/drain-plan", handle(s.showDrainPlan))
-	r.Post("/nodes/{node}/undrain", handle(s.drain(false)))
-	r.Post("/nodes/{node}/confirm-dead", handle(s.confirmDead))
-	r.Delete("/nodes/{node}", handle(s.removeNode))
-	r.Get("/nodes/{node}/loss", handle(s.showHostLoss))
-	r.Get("/nodes/{node}/removal", handle(s.removal))
-	s.replacementRoutes(r)
-	r.Get("/nodes/{node}/disks", handle(s.listHostDisks))
-	r.Get("/nodes/{node}/system", handle(s.showHostSystem))
-	r.Post("/nodes/{node}/check-updates", handle(s.checkUpdates))
-	r.Get("/nodes/{node}/log", handle(s.showHostLog))
-	r.Get("/nodes/{node}/usage", handle(s.nodeUsage))
 }

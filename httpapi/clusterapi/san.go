@@ -3,12 +3,9 @@ package clusterapi
 import (
 	"cmp"
 	"context"
-	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
-
-	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -97,16 +94,6 @@ type ISCSILogin struct {
 	InitiatorAsUser bool `json:"initiator_as_user,omitempty"` // in place of User
 }
 
-// sanRoutes adds the routes of a SAN to a router that admits only administrators.
-func (s *server) sanRoutes(r chi.Router) {
-	r.Get("/san", handle(s.surveySAN))
-	r.Post("/iscsi-portals", handle(s.loginISCSI))
-	r.Delete("/iscsi-portals/{portal}", handle(s.forgetISCSI))
-	r.Post("/storage-pools/{pool}/grow", handle(s.growPool))
-	r.Post("/storage-pools/{pool}/check", handle(s.checkPool))
-	r.Post("/storage-pools/{pool}/nodes/{node}/unfence", handle(s.unfenceInSAN))
-}
-
 // RenderPaths returns paths as the API shows them.
 func RenderPaths(paths []cluster.PoolPath) []SANPath {
 	all := []SANPath{}
@@ -130,31 +117,34 @@ func renderLUN(view *cluster.View, p *cluster.StoragePool) *StoragePoolLUN {
 }
 
 // sanHosts returns the hypervisors that are not declared dead, by name. A dead one catches up by itself.
-func (s *server) sanHosts(r *http.Request) (*cluster.View, []*cluster.Node, error) {
-	view, err := rest.View(r, s.Backend)
+func (c *call) sanHosts() ([]*cluster.Node, error) {
+	err := c.readView()
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	nodes := slices.SortedFunc(view.Hypervisors(), func(a, b *cluster.Node) int { return cmp.Compare(a.Name, b.Name) })
-	switch nodes = slices.DeleteFunc(nodes, func(n *cluster.Node) bool { return view.DeclaredDead(n.ID) }); {
-	case s.SAN == nil:
+	nodes := slices.SortedFunc(c.view.Hypervisors(), func(a, b *cluster.Node) int { return cmp.Compare(a.Name, b.Name) })
+	switch nodes = slices.DeleteFunc(nodes, func(n *cluster.Node) bool { return c.view.DeclaredDead(n.ID) }); {
+	case c.SAN == nil:
 		err = cluster.Errorf(cluster.Unsupported, "This node cannot work with a SAN.")
 	case len(nodes) == 0:
 		err = cluster.Errorf(cluster.Conflict, "The cluster has no node that stores disks.")
 	}
-	return view, nodes, err
+	return nodes, err
 }
 
-func (s *server) surveySAN(r *http.Request) (any, error) {
-	view, nodes, err := s.sanHosts(r)
+var SurveySAN = route("GET /san", forAdmins, classSlow, (*call).surveySAN,
+	spec{reply: "san", summary: "Ask each hypervisor for its LUNs and its iSCSI name", doc: "../operations/san.md"})
+
+func (c *call) surveySAN() (SANSurvey, error) {
+	nodes, err := c.sanHosts()
 	if err != nil {
-		return nil, err
+		return SANSurvey{}, err
 	}
-	out, pools, seen := SANSurvey{Portals: []ISCSIPortal{}, Hosts: s.SAN.Survey(r.Context(), nodes)}, map[string]string{}, map[string]int{}
-	for p := range view.ISCSIPortals() {
+	out, pools, seen := SANSurvey{Portals: []ISCSIPortal{}, Hosts: c.SAN.Survey(c.r.Context(), nodes)}, map[string]string{}, map[string]int{}
+	for p := range c.view.ISCSIPortals() {
 		out.Portals = append(out.Portals, ISCSIPortal{p.Address, p.User, p.InitiatorAsUser})
 	}
-	for p := range view.SANPools() {
+	for p := range c.view.SANPools() {
 		pools[p.LUN.WWID] = p.Name
 	}
 	for _, h := range out.Hosts {
@@ -168,7 +158,7 @@ func (s *server) surveySAN(r *http.Request) (any, error) {
 			return seen[l.WWID] == 1 && l.Pool == "" && !slices.ContainsFunc(l.Paths, func(p SANPath) bool { return p.Via != "" })
 		})
 	}
-	return map[string]SANSurvey{"san": out}, nil
+	return out, nil
 }
 
 // portalAddress adds iSCSI's port to an address without one. Apply refuses what is no address.
@@ -183,59 +173,59 @@ func portalAddress(text string) string {
 	return text
 }
 
-func (s *server) loginISCSI(r *http.Request) (any, error) {
-	body, err := rest.DecodeStrict[struct {
-		Login ISCSILogin `json:"login"`
-	}](r)
-	if err != nil {
-		return nil, err
-	}
+var LoginISCSI = bodyAction("POST /iscsi-portals", forAdmins, classSlow, (*call).loginISCSI,
+	spec{body: "login", noBarrier: true, summary: "Log all hypervisors in to an iSCSI array", doc: "../operations/san.md"})
+
+func (c *call) loginISCSI(req ISCSILogin) error {
 	op := &cluster.PutISCSIPortals{}
-	for _, p := range body.Login.Portals {
+	for _, p := range req.Portals {
 		op.Portals = append(op.Portals, cluster.ISCSIPortal{
-			Address: portalAddress(p), User: body.Login.User, Password: body.Login.Password, InitiatorAsUser: body.Login.InitiatorAsUser,
+			Address: portalAddress(p), User: req.User, Password: req.Password, InitiatorAsUser: req.InitiatorAsUser,
 		})
 	}
-	view, nodes, err := s.sanHosts(r)
+	nodes, err := c.sanHosts()
 	if err == nil {
-		err = op.Check(view)
+		err = op.Check(c.view)
 	}
-	if err == nil && !rest.Repeats(r, view) {
-		err = s.SAN.Login(r.Context(), nodes, op.Portals)
+	if err == nil && !rest.Repeats(c.r, c.view) {
+		err = c.SAN.Login(c.r.Context(), nodes, op.Portals)
 	}
 	if err == nil {
-		_, err = rest.Change(r, s.Backend, op)
+		_, err = rest.Change(c.r, c.Backend, op)
 	}
-	return nil, err
+	return err
 }
 
-func (s *server) forgetISCSI(r *http.Request) (any, error) {
-	_, err := rest.Change(r, s.Backend, &cluster.RemoveISCSIPortal{Address: portalAddress(rest.Param(r, "portal"))})
-	return nil, err
+var ForgetISCSI = action("DELETE /iscsi-portals/{portal}", forAdmins, classWrite, (*call).forgetISCSI,
+	spec{noBarrier: true, summary: "Forget an iSCSI portal", doc: "../operations/san.md"})
+
+func (c *call) forgetISCSI() error {
+	_, err := rest.Change(c.r, c.Backend, &cluster.RemoveISCSIPortal{Address: portalAddress(rest.Param(c.r, "portal"))})
+	return err
 }
 
 // addSANPool commits the pool before anything is written. The first node that gets its lock formats it.
-func (s *server) addSANPool(r *http.Request, c StoragePoolChange) (any, error) {
-	if c.Dir != "" || c.SharedDir != "" || len(c.Nodes)+len(c.Devices) > 0 {
-		return nil, cluster.Errorf(cluster.Invalid, "A SAN pool is on all nodes, and takes no directory, device or list of nodes.")
+func (c *call) addSANPool(req StoragePoolChange) (StoragePool, error) {
+	if req.Dir != "" || req.SharedDir != "" || len(req.Nodes)+len(req.Devices) > 0 {
+		return StoragePool{}, cluster.Errorf(cluster.Invalid, "A SAN pool is on all nodes, and takes no directory, device or list of nodes.")
 	}
-	op := &cluster.AddStoragePool{Name: c.Name, PoolKind: cluster.PoolSAN, TypeID: rest.NewUUID(), LUN: cluster.PoolLUN{WWID: "not-inspected", ID: rest.NewUUID()}}
-	view, nodes, err := s.sanHosts(r)
-	if id := op.LUN.ID; err == nil && !rest.Repeats(r, view) {
-		if err = op.Check(view); err == nil {
-			op.LUN, err = s.SAN.Inspect(r.Context(), nodes, c.SAN)
+	op := &cluster.AddStoragePool{Name: req.Name, PoolKind: cluster.PoolSAN, TypeID: rest.NewUUID(), LUN: cluster.PoolLUN{WWID: "not-inspected", ID: rest.NewUUID()}}
+	nodes, err := c.sanHosts()
+	if id := op.LUN.ID; err == nil && !rest.Repeats(c.r, c.view) {
+		if err = op.Check(c.view); err == nil {
+			op.LUN, err = c.SAN.Inspect(c.r.Context(), nodes, req.SAN)
 			op.LUN.ID = id
 		}
 	}
 	if err == nil {
-		_, err = rest.Change(r, s.Backend, op)
+		_, err = rest.Change(c.r, c.Backend, op)
 	}
-	b, ok := s.Backend.Local().Pool(c.Name)
+	b, ok := c.Backend.Local().Pool(req.Name)
 	if err != nil || !ok {
-		return nil, cmp.Or(err, missingPool(c.Name))
+		return StoragePool{}, cmp.Or(err, missingPool(req.Name))
 	}
-	s.SAN.AwaitUsable(r.Context(), nodes, b)
-	return map[string]any{"storage_pool": renderStoragePool(s.Backend.Local(), b, true)}, nil
+	c.SAN.AwaitUsable(c.r.Context(), nodes, b)
+	return renderStoragePool(c.Backend.Local(), b, true), nil
 }
 
 func findSANPool(view *cluster.View, name string) (*cluster.StoragePool, error) {
@@ -248,51 +238,60 @@ func findSANPool(view *cluster.View, name string) (*cluster.StoragePool, error) 
 	return nil, missingPool(name)
 }
 
-func (s *server) growPool(r *http.Request) (any, error) {
-	view, nodes, err := s.sanHosts(r)
+var GrowPool = action("POST /storage-pools/{pool}/grow", forAdmins, classSlow, (*call).growPool,
+	spec{summary: "Use all of a SAN pool's LUN", doc: "../operations/san.md"})
+
+func (c *call) growPool() error {
+	nodes, err := c.sanHosts()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	p, err := findSANPool(view, rest.Param(r, "pool"))
+	p, err := findSANPool(c.view, rest.Param(c.r, "pool"))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return nil, s.SAN.Grow(r.Context(), nodes, p)
+	return c.SAN.Grow(c.r.Context(), nodes, p)
 }
 
-func (s *server) checkPool(r *http.Request) (any, error) {
-	view, nodes, err := s.sanHosts(r)
+var CheckPool = action("POST /storage-pools/{pool}/check", forAdmins, classSlow, (*call).checkPool,
+	spec{summary: "Repeat the proof of a SAN pool's fence", doc: "../operations/san.md"})
+
+func (c *call) checkPool() error {
+	nodes, err := c.sanHosts()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	p, err := findSANPool(view, rest.Param(r, "pool"))
+	p, err := findSANPool(c.view, rest.Param(c.r, "pool"))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	checker, ok := s.SAN.(SANChecker)
+	checker, ok := c.SAN.(SANChecker)
 	if !ok {
-		return nil, cluster.Errorf(cluster.Unsupported, "This node cannot check a SAN pool.")
+		return cluster.Errorf(cluster.Unsupported, "This node cannot check a SAN pool.")
 	}
-	return nil, checker.Check(r.Context(), nodes, p)
+	return checker.Check(c.r.Context(), nodes, p)
 }
+
+var UnfenceInSAN = action("POST /storage-pools/{pool}/nodes/{node}/unfence", forAdmins, classWrite, (*call).unfenceInSAN,
+	spec{summary: "Stop waiting for the fence of a removed node", doc: "../operations/san.md"})
 
 // unfenceInSAN is for a removed node that the array cannot shut out. A member lifts its own fence.
-func (s *server) unfenceInSAN(r *http.Request) (any, error) {
-	_, err := rest.Update(r, s.Backend, func(view *cluster.View) (cluster.Op, error) {
-		p, err := findSANPool(view, rest.Param(r, "pool"))
-		if err != nil || rest.Repeats(r, view) {
+func (c *call) unfenceInSAN() error {
+	_, err := rest.Update(c.r, c.Backend, func(view *cluster.View) (cluster.Op, error) {
+		p, err := findSANPool(view, rest.Param(c.r, "pool"))
+		if err != nil || rest.Repeats(c.r, view) {
 			return nil, err
 		}
 		if view.Restored().Held() {
 			return nil, cluster.Errorf(cluster.Conflict, "Fences cannot be lifted until the restore of the cluster is confirmed.")
 		}
-		name := rest.Param(r, "node")
-		for c := range view.FencedCephClients(p.FenceDomain()) {
-			if view.Departed(c.Node) && (c.NodeName == name || string(c.Node) == name) {
-				return &cluster.LiftCephFence{Ceph: c.Ceph, Node: c.Node}, nil
+		name := rest.Param(c.r, "node")
+		for client := range view.FencedCephClients(p.FenceDomain()) {
+			if view.Departed(client.Node) && (client.NodeName == name || string(client.Node) == name) {
+				return &cluster.LiftCephFence{Ceph: client.Ceph, Node: client.Node}, nil
 			}
 		}
 		return nil, cluster.Errorf(cluster.NotFound, "The pool %s waits for no removed node %.64q. For a member that is off, run `kilonova node confirm-dead`.", p.Name, name)
 	})
-	return nil, err
+	return err
 }

@@ -2,7 +2,6 @@ package clusterapi
 
 import (
 	"cmp"
-	"net/http"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -34,27 +33,30 @@ type ScrubFinding struct {
 	Offset int64               `json:"offset"`
 }
 
-func (s *server) showScrub(r *http.Request) (any, error) {
-	view, in, _, err := s.visibleInstance(r)
+var ShowScrub = route("GET /instances/{instance}/scrub", forAdmins, classRead, (*call).showScrub,
+	spec{summary: "Show the comparison of a server's copies"})
+
+func (c *call) showScrub() (Scrub, error) {
+	in, err := c.visibleInstance()
 	if err != nil {
-		return nil, err
+		return Scrub{}, err
 	}
 	if in.IsStandby() {
-		return standbyScrub(view, in), nil
+		return standbyScrub(c.view, in), nil
 	}
 	scrub := in.Scrub()
 	out := Scrub{State: "idle"}
-	switch due := view.ScrubDue(in, time.Now()); {
+	switch due := c.view.ScrubDue(in, time.Now()); {
 	case due && scrub.Progress.Disk != "":
-		out = Scrub{State: "running", Percent: scrub.Progress.Percent, Error: view.ReplaceHosts(scrub.Error, "")}
+		out = Scrub{State: "running", Percent: scrub.Progress.Percent, Error: c.view.ReplaceHosts(scrub.Error, "")}
 	case due, scrub.Requested && in.Replica != nil:
 		out = Scrub{State: "waiting", Percent: scrub.Progress.Percent}
 	}
 	if last := scrub.Last; last.Result != "" {
-		out.Last = &LastScrub{last.Ended.Std(), last.Result, len(last.Copies), view.ReplaceHosts(last.Note, ""), []ScrubFinding{}}
+		out.Last = &LastScrub{last.Ended.Std(), last.Result, len(last.Copies), c.view.ReplaceHosts(last.Note, ""), []ScrubFinding{}}
 		for _, f := range last.Findings {
 			name := string(f.Node)
-			if n, ok := view.Node(f.Node); ok {
+			if n, ok := c.view.Node(f.Node); ok {
 				name = n.Name
 			}
 			out.Last.Findings = append(out.Last.Findings, ScrubFinding{f.Kind, name, f.Disk, f.Offset})
@@ -80,13 +82,16 @@ func standbyScrub(view *cluster.View, in *cluster.Instance) Scrub {
 	return Scrub{State: "idle", Last: &last}
 }
 
-func (s *server) requestScrub(r *http.Request) (any, error) {
-	_, in, _, err := s.visibleInstance(r)
+var RequestScrub = action("POST /instances/{instance}/scrub", forAdmins, classWrite, (*call).requestScrub,
+	spec{summary: "Compare a server's copies now"})
+
+func (c *call) requestScrub() error {
+	in, err := c.visibleInstance()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	_, err = rest.Change(r, s.Backend, &cluster.RequestScrub{ID: in.ID})
-	return nil, err
+	_, err = rest.Change(c.r, c.Backend, &cluster.RequestScrub{ID: in.ID})
+	return err
 }
 
 // changeScrubs returns the cluster's settings for scrubs with the requested change.

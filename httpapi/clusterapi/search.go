@@ -44,15 +44,24 @@ func compareHits(a, b hit) int {
 	return cmp.Or(compareNatural(a.found.Address, b.found.Address), compareNatural(a.found.Name, b.found.Name))
 }
 
+// searchResults is an alias, so that the OpenAPI description does not give it a name.
+type searchResults = struct {
+	Results []Found `json:"results"`
+	Total   int     `json:"total"`
+}
+
+var Search = route("GET /search?q&limit", forReaders, classRead, (*call).search,
+	spec{summary: "Find objects by name, address or ID", doc: "search.md#search"})
+
 // search looks at every object that the caller may see, and keeps the best.
-func (c *call) search() (any, error) {
+func (c *call) search() (searchResults, error) {
 	limit, err := c.number("limit", defaultResults, maxResults)
 	if err != nil {
-		return nil, err
+		return searchResults{}, err
 	}
 	text := newSearchText(c.r.URL.Query().Get("q"))
 	if text == "" {
-		return nil, cluster.Errorf(cluster.Invalid, "The parameter q must be a name, an address or an ID.")
+		return searchResults{}, cluster.Errorf(cluster.Invalid, "The parameter q must be a name, an address or an ID.")
 	}
 	var best []hit
 	total := 0
@@ -74,11 +83,14 @@ func (c *call) search() (any, error) {
 	for _, h := range best {
 		results = append(results, h.found)
 	}
-	return map[string]any{"results": results, "total": total}, nil
+	return searchResults{results, total}, nil
 }
 
+var ListNames = route("GET /names?ids", forReaders, classRead, (*call).listNames,
+	spec{reply: "results", summary: "Look up the names of objects", doc: "search.md#names"})
+
 // listNames omits the IDs of objects that do not exist and of those that the caller may not see alike.
-func (c *call) listNames() (any, error) {
+func (c *call) listNames() ([]Found, error) {
 	ids := strings.Split(c.r.URL.Query().Get("ids"), ",")
 	if len(ids) > maxResults {
 		return nil, cluster.Errorf(cluster.Invalid, "The parameter ids may have at most %d IDs.", maxResults)
@@ -91,5 +103,5 @@ func (c *call) listNames() (any, error) {
 			}
 		}
 	}
-	return map[string]any{"results": results}, nil
+	return results, nil
 }

@@ -2,10 +2,7 @@ package clusterapi
 
 import (
 	"cmp"
-	"net/http"
 	"slices"
-
-	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -25,15 +22,6 @@ type NewOperator struct {
 	Domain string `json:"domain,omitempty"` // needed if several domains have the name
 }
 
-// serverAccessRoutes are for administrators.
-func (s *server) serverAccessRoutes(r chi.Router) {
-	r.Get("/instances/{instance}/operators", s.withCall(http.StatusOK, (*call).listOperators))
-	r.Post("/instances/{instance}/operators", s.withCall(http.StatusOK, (*call).addOperator))
-	r.Delete("/instances/{instance}/operators/{operator}", s.withCall(http.StatusOK, (*call).removeOperator))
-	r.Get("/instances/{instance}/transfer", s.withCall(http.StatusOK, (*call).previewTransfer))
-	r.Post("/instances/{instance}/transfer", s.withCall(http.StatusOK, (*call).transferServer))
-}
-
 func (c *call) pathServer() (*cluster.Instance, error) {
 	return c.findServer(rest.Param(c.r, "instance"), c.project)
 }
@@ -45,7 +33,10 @@ func (c *call) domainName(id cluster.DomainID) string {
 	return c.view.DefaultDomain().Name
 }
 
-func (c *call) listOperators() (any, error) {
+var ListOperators = route("GET /instances/{instance}/operators", forAdmins, classRead, (*call).listOperators,
+	spec{reply: "operators", summary: "List a server's operators"})
+
+func (c *call) listOperators() ([]Operator, error) {
 	in, err := c.pathServer()
 	if err != nil {
 		return nil, err
@@ -59,18 +50,18 @@ func (c *call) listOperators() (any, error) {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Operator) int { return compareNatural(a.Name, b.Name) })
-	return map[string][]Operator{"operators": all}, nil
+	return all, nil
 }
 
-func (c *call) addOperator() (any, error) {
+var AddOperator = lateBodyRoute("POST /instances/{instance}/operators", forAdmins, classWrite, (*call).addOperator,
+	spec{body: "operator", reply: "operators", summary: "Add an operator"})
+
+func (c *call) addOperator(read lateBody[NewOperator]) ([]Operator, error) {
 	in, err := c.pathServer()
-	body, bodyErr := rest.DecodeStrict[struct {
-		Operator NewOperator `json:"operator"`
-	}](c.r)
+	o, bodyErr := read()
 	if err = cmp.Or(err, bodyErr); err != nil {
 		return nil, err
 	}
-	o := body.Operator
 	if (o.User == "") == (o.Group == "") {
 		return nil, cluster.Errorf(cluster.Invalid, "An operator is either a user or a group.")
 	}
@@ -100,15 +91,18 @@ func (c *call) addOperator() (any, error) {
 	return c.listOperators()
 }
 
-func (c *call) removeOperator() (any, error) {
+var RemoveOperator = action("DELETE /instances/{instance}/operators/{operator}", forAdmins, classWrite, (*call).removeOperator,
+	spec{summary: "Remove an operator"})
+
+func (c *call) removeOperator() error {
 	in, err := c.pathServer()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	grant := cluster.ServerGrant{Server: in.ID, User: cluster.UserID(rest.Param(c.r, "operator"))}
 	if _, isGroup := c.view.UserGroup(cluster.UserGroupID(grant.User)); isGroup {
 		grant.User, grant.Group = "", cluster.UserGroupID(grant.User)
 	}
 	_, err = c.change(&cluster.DeleteServerGrant{Grant: grant})
-	return nil, err
+	return err
 }

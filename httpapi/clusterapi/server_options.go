@@ -2,11 +2,9 @@ package clusterapi
 
 import (
 	"cmp"
-	"net/http"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/recyclebin"
-	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // ServerOptions tells a client which choices for a server can work, where the OpenStack APIs do not.
@@ -33,31 +31,26 @@ type ServerOptions struct {
 	NoFileRestore string `json:"no_file_restore,omitempty"`
 }
 
-func (s *server) serverOptions(r *http.Request) (any, error) {
-	admin, project, err := s.scope(r)
-	if err != nil {
-		return nil, err
-	}
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
-	options := ServerOptions{CustomSizes: admin || view.Settings().CustomSizes.Allowed, UnreachableVolumeTypes: []string{}}
-	options.RecycleBinSeconds = int64(cmp.Or(view.Settings().RecycleBin, s.DeferredDelete).Seconds())
-	options.DeclinesRecycleBin = recyclebin.Declines(view, project)
-	if p, ok := view.Project(project); ok {
+var ShowServerOptions = route("GET /server-options", forReaders, classRead, (*call).serverOptions,
+	spec{summary: "Show which sizes and volume types can be used", doc: "#servers"})
+
+func (c *call) serverOptions() (ServerOptions, error) {
+	options := ServerOptions{CustomSizes: c.admin || c.view.Settings().CustomSizes.Allowed, UnreachableVolumeTypes: []string{}}
+	options.RecycleBinSeconds = int64(cmp.Or(c.view.Settings().RecycleBin, c.DeferredDelete).Seconds())
+	options.DeclinesRecycleBin = recyclebin.Declines(c.view, c.project)
+	if p, ok := c.view.Project(c.project); ok {
 		options.DefaultHA = p.HA()
 	}
-	for schedule := range view.BackupSchedulesOf("") {
+	for schedule := range c.view.BackupSchedulesOf("") {
 		if schedule.Of.AllProjects && !schedule.Disabled && !schedule.Snapshots {
 			options.ClusterBackups = append(options.ClusterBackups, schedule.Calendar)
 		}
 	}
-	if files, ok := s.Files.(interface{ Obstacle() string }); ok { // It says why it cannot work on this host.
+	if files, ok := c.Files.(interface{ Obstacle() string }); ok { // It says why it cannot work on this host.
 		options.NoFileRestore = files.Obstacle()
 	}
-	for _, t := range view.VolumeTypes() {
-		if (admin || t.OpenTo(project)) && !anyHostReaches(view, t.Backend()) {
+	for _, t := range c.view.VolumeTypes() {
+		if (c.admin || t.OpenTo(c.project)) && !anyHostReaches(c.view, t.Backend()) {
 			options.UnreachableVolumeTypes = append(options.UnreachableVolumeTypes, t.ID)
 		}
 	}

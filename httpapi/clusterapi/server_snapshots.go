@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/go-chi/chi/v5"
-
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/osapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -59,33 +57,6 @@ type NewClone struct {
 	HA *bool `json:"ha,omitempty"` // as in ProtectionChange; by default as the original or the project has it
 }
 
-func (s *server) serverSnapshotRoutes(r chi.Router) {
-	r.Get("/server-snapshots", s.withCall(http.StatusOK, (*call).listServerSnapshots))
-	r.Post("/server-snapshots", s.withCall(http.StatusAccepted, (*call).createServerSnapshot))
-	r.Get("/server-snapshots/{snapshot}", s.forSnapshot(http.StatusOK, (*call).showServerSnapshot))
-	r.Delete("/server-snapshots/{snapshot}", s.forSnapshot(http.StatusOK, (*call).deleteServerSnapshot))
-	r.Post("/server-snapshots/{snapshot}/rollback", s.forSnapshot(http.StatusAccepted, (*call).rollBackServer))
-	r.Post("/server-snapshots/{snapshot}/clone", s.forSnapshot(http.StatusAccepted, (*call).cloneSnapshot))
-	r.Post("/instances/{instance}/clone", s.withCall(http.StatusAccepted, (*call).cloneServer))
-	r.Get("/templates", s.withCall(http.StatusOK, (*call).listTemplates))
-}
-
-// forSnapshot is withCall for a route that names a snapshot. A snapshot exists only once all nodes
-// know the commands.
-func (s *server) forSnapshot(status int, do func(*call, *cluster.ServerSnapshot) (any, error)) http.HandlerFunc {
-	return s.withCall(status, func(c *call) (any, error) {
-		text := rest.Param(c.r, "snapshot")
-		id, _ := rest.CanonicalUUID(text)
-		if n, ok := c.view.ServerSnapshot(id); ok && c.sees(n.Project) && n.Status != cluster.ServerSnapshotDeleted {
-			return do(c, n)
-		}
-		if c.r.Method == http.MethodDelete {
-			return nil, c.unlessRepeated(notFound("Snapshot", text))
-		}
-		return nil, notFound("Snapshot", text)
-	})
-}
-
 func (c *call) renderServerSnapshot(n *cluster.ServerSnapshot) ServerSnapshot {
 	out := ServerSnapshot{
 		ID: n.ID, Name: n.Name, Description: n.Description, ServerID: string(n.Server), Status: string(n.Status),
@@ -116,11 +87,32 @@ func (c *call) renderServerSnapshot(n *cluster.ServerSnapshot) ServerSnapshot {
 	return out
 }
 
-func (c *call) showServerSnapshot(n *cluster.ServerSnapshot) (any, error) {
-	return map[string]any{"server_snapshot": c.renderServerSnapshot(n)}, nil
+// pathSnapshot finds the snapshot in the path. A snapshot exists only once all nodes know the
+// commands.
+func (c *call) pathSnapshot() (*cluster.ServerSnapshot, error) {
+	text := rest.Param(c.r, "snapshot")
+	id, _ := rest.CanonicalUUID(text)
+	if n, ok := c.view.ServerSnapshot(id); ok && c.sees(n.Project) && n.Status != cluster.ServerSnapshotDeleted {
+		return n, nil
+	}
+	return nil, notFound("Snapshot", text)
 }
 
-func (c *call) listServerSnapshots() (any, error) {
+var ShowServerSnapshot = route("GET /server-snapshots/{snapshot}", forReaders, classRead, (*call).showServerSnapshot,
+	spec{reply: "server_snapshot", summary: "Show a snapshot", doc: "#server-snapshots"})
+
+func (c *call) showServerSnapshot() (ServerSnapshot, error) {
+	n, err := c.pathSnapshot()
+	if err != nil {
+		return ServerSnapshot{}, err
+	}
+	return c.renderServerSnapshot(n), nil
+}
+
+var ListServerSnapshots = route("GET /server-snapshots?server&project_id&all_projects", forReaders, classRead, (*call).listServerSnapshots,
+	spec{reply: "server_snapshots", summary: "List snapshots of servers", doc: "#server-snapshots"})
+
+func (c *call) listServerSnapshots() ([]ServerSnapshot, error) {
 	project, err := c.listedProject()
 	if err != nil {
 		return nil, err
@@ -140,54 +132,64 @@ func (c *call) listServerSnapshots() (any, error) {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b ServerSnapshot) int { return b.Created.Compare(a.Created) })
-	return map[string]any{"server_snapshots": all}, nil
+	return all, nil
 }
 
-func (c *call) createServerSnapshot() (any, error) {
-	body, err := rest.DecodeStrict[struct {
-		Snapshot NewServerSnapshot `json:"server_snapshot"`
-	}](c.r)
-	switch {
-	case err != nil:
-		return nil, err
-	case body.Snapshot.Server == "":
-		return nil, cluster.Errorf(cluster.Invalid, "A snapshot needs a server.")
+var CreateServerSnapshot = bodyRoute("POST /server-snapshots", forMembers, classWrite, (*call).createServerSnapshot,
+	spec{body: "server_snapshot", reply: "server_snapshot", status: http.StatusAccepted,
+		summary: "Take a snapshot of a server", doc: "#server-snapshots"})
+
+func (c *call) createServerSnapshot(req NewServerSnapshot) (ServerSnapshot, error) {
+	if req.Server == "" {
+		return ServerSnapshot{}, cluster.Errorf(cluster.Invalid, "A snapshot needs a server.")
 	}
-	in, err := c.findServer(body.Snapshot.Server, c.project)
+	in, err := c.findServer(req.Server, c.project)
 	if err != nil {
-		return nil, err
+		return ServerSnapshot{}, err
 	}
 	id, err := c.change(&cluster.CreateServerSnapshot{
-		ID: rest.NewUUID(), Server: in.ID, Name: body.Snapshot.Name, Description: body.Snapshot.Description,
+		ID: rest.NewUUID(), Server: in.ID, Name: req.Name, Description: req.Description,
 	})
 	if err != nil {
-		return nil, err
+		return ServerSnapshot{}, err
 	}
 	n, ok := c.view.ServerSnapshot(id)
 	if !ok {
-		return nil, notFound("Snapshot", id)
+		return ServerSnapshot{}, notFound("Snapshot", id)
 	}
-	return c.showServerSnapshot(n)
+	return c.renderServerSnapshot(n), nil
 }
 
-func (c *call) deleteServerSnapshot(n *cluster.ServerSnapshot) (any, error) {
-	_, err := c.change(&cluster.DeleteServerSnapshot{ID: n.ID})
-	return nil, err
+var DeleteServerSnapshot = action("DELETE /server-snapshots/{snapshot}", forMembers, classWrite, (*call).deleteServerSnapshot,
+	spec{summary: "Delete a snapshot, or cancel its creation"})
+
+func (c *call) deleteServerSnapshot() error {
+	n, err := c.pathSnapshot()
+	if err != nil {
+		return c.unlessRepeated(err)
+	}
+	_, err = c.change(&cluster.DeleteServerSnapshot{ID: n.ID})
+	return err
 }
 
-func (c *call) rollBackServer(n *cluster.ServerSnapshot) (any, error) {
-	id, err := c.change(&cluster.RollBackServer{ID: rest.NewUUID(), Snapshot: n.ID, By: c.by(c.r)})
-	return map[string]Restore{"restore": {ServerID: id}}, err
+var RollBackServer = route("POST /server-snapshots/{snapshot}/rollback", forMembers, classWrite, (*call).rollBackServer,
+	spec{reply: "restore", status: http.StatusAccepted,
+		summary: "Roll the server back to a snapshot", doc: "#server-snapshots"})
+
+func (c *call) rollBackServer() (Restore, error) {
+	n, err := c.pathSnapshot()
+	if err != nil {
+		return Restore{}, err
+	}
+	id, err := c.change(&cluster.RollBackServer{ID: rest.NewUUID(), Snapshot: n.ID, By: c.by()})
+	return Restore{ServerID: id}, err
 }
 
-func (c *call) readClone() (*NewClone, error) {
-	body, err := rest.DecodeStrict[struct {
-		Clone NewClone `json:"clone"`
-	}](c.r)
+func readClone(read lateBody[NewClone]) (*NewClone, error) {
+	asked, err := read()
 	if err != nil {
 		return nil, err
 	}
-	asked := &body.Clone
 	asked.Networks = cmp.Or(asked.Networks, &[]string{})
 	switch {
 	case asked.Name == "":
@@ -195,27 +197,31 @@ func (c *call) readClone() (*NewClone, error) {
 	case len(*asked.Networks) > maxRestoreReferences || slices.Contains(*asked.Networks, ""):
 		return nil, cluster.Errorf(cluster.Invalid, "A clone takes at most %d networks, each by its ID or name.", maxRestoreReferences)
 	}
-	return asked, nil
+	return &asked, nil
 }
 
+var CloneServer = lateBodyRoute("POST /instances/{instance}/clone", forMembers, classWrite, (*call).cloneServer,
+	spec{body: "clone", reply: "restore", status: http.StatusAccepted,
+		summary: "Clone a server as it is now", doc: "#server-snapshots"})
+
 // cloneServer clones a server as it is now. It plans the clone from a dry run of the snapshot.
-func (c *call) cloneServer() (any, error) {
-	asked, err := c.readClone()
+func (c *call) cloneServer(read lateBody[NewClone]) (Restore, error) {
+	asked, err := readClone(read)
 	if err != nil {
-		return nil, err
+		return Restore{}, err
 	}
 	if rest.Repeats(c.r, c.view) { // The first attempt's snapshot would fail the dry run. Its result is remembered.
 		id, err := c.change(&cluster.CloneServer{})
-		return map[string]Restore{"restore": {ServerID: id}}, err
+		return Restore{ServerID: id}, err
 	}
 	in, err := c.findServer(rest.Param(c.r, "instance"), c.project)
 	if err != nil {
-		return nil, err
+		return Restore{}, err
 	}
 	id, fork := rest.NewUUID(), c.view.Fork()
 	take := &cluster.CreateServerSnapshot{ID: id, Server: in.ID, Name: "clone-" + id[:8], Description: "Temporary, for a clone"}
 	if err := fork.Try(take); err != nil {
-		return nil, err
+		return Restore{}, err
 	}
 	begun, _ := fork.View().ServerSnapshot(id)
 	taken := *begun
@@ -223,20 +229,28 @@ func (c *call) cloneServer() (any, error) {
 	return c.clone(&taken, asked, take)
 }
 
-func (c *call) cloneSnapshot(n *cluster.ServerSnapshot) (any, error) {
-	asked, err := c.readClone()
+var CloneSnapshot = lateBodyRoute("POST /server-snapshots/{snapshot}/clone", forMembers, classWrite, (*call).cloneSnapshot,
+	spec{body: "clone", reply: "restore", status: http.StatusAccepted,
+		summary: "Create a server from a snapshot", doc: "#server-snapshots"})
+
+func (c *call) cloneSnapshot(read lateBody[NewClone]) (Restore, error) {
+	n, err := c.pathSnapshot()
 	if err != nil {
-		return nil, err
+		return Restore{}, err
+	}
+	asked, err := readClone(read)
+	if err != nil {
+		return Restore{}, err
 	}
 	if n.Status != cluster.ServerSnapshotAvailable {
-		return nil, cluster.Errorf(cluster.Conflict, "Snapshot %q is not available: its status is %s.", n.Name, n.Status)
+		return Restore{}, cluster.Errorf(cluster.Conflict, "Snapshot %q is not available: its status is %s.", n.Name, n.Status)
 	}
 	return c.clone(n, asked, nil)
 }
 
 // clone creates a server from a snapshot, which exists unless take is set.
-func (c *call) clone(n *cluster.ServerSnapshot, asked *NewClone, take *cluster.CreateServerSnapshot) (any, error) {
-	planner := &restore.Planner{View: c.view, Backup: n.AsBackup(), Project: n.Project, By: c.by(c.r), Admin: c.admin, Clone: true, Pool: asked.Pool}
+func (c *call) clone(n *cluster.ServerSnapshot, asked *NewClone, take *cluster.CreateServerSnapshot) (Restore, error) {
+	planner := &restore.Planner{View: c.view, Backup: n.AsBackup(), Project: n.Project, By: c.by(), Admin: c.admin, Clone: true, Pool: asked.Pool}
 	planner.By.User = cmp.Or(planner.By.User, n.Saved.Server.User, socketUser)
 	changes := restore.ServerChanges{Name: asked.Name, Flavor: asked.Flavor}
 	for _, network := range *asked.Networks {
@@ -247,15 +261,15 @@ func (c *call) clone(n *cluster.ServerSnapshot, asked *NewClone, take *cluster.C
 		err = c.protectClone(as, asked.HA)
 	}
 	if err != nil {
-		return nil, err
+		return Restore{}, err
 	}
 	// The clone is built where the snapshot is.
 	pool, named := c.view.Pool(asked.Pool)
 	if host, ok := c.view.Node(n.Files.At.Node); ok && named && n.PlaceOn(host.ID) != 0 && !host.ReachesBackend(pool) {
-		return nil, cluster.Errorf(cluster.Conflict, "A clone is built on the host of its snapshot, which does not have the pool %s.", pool.Name())
+		return Restore{}, cluster.Errorf(cluster.Conflict, "A clone is built on the host of its snapshot, which does not have the pool %s.", pool.Name())
 	}
 	id, err := c.createIfItFits(&cluster.CloneServer{As: *as, Take: take}, as.Server.ID)
-	return map[string]Restore{"restore": {ServerID: id, Warning: planner.Warning()}}, err
+	return Restore{ServerID: id, Warning: planner.Warning()}, err
 }
 
 // drainServerSnapshots counts the snapshots that have yet to follow their servers off a node.

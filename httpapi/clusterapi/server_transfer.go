@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // NewTransfer asks to move a server to another project, below the key "transfer". Both fields take an
@@ -47,7 +46,10 @@ func (c *call) describeTransfer(in *cluster.Instance, project string) (*Transfer
 	return x, nil
 }
 
-func (c *call) previewTransfer() (any, error) {
+var PreviewTransfer = route("GET /instances/{instance}/transfer?project&network", forAdmins, classRead, (*call).previewTransfer,
+	spec{reply: "transfer", summary: "Preview a move to another project"})
+
+func (c *call) previewTransfer() (*Transfer, error) {
 	in, err := c.pathServer()
 	if err != nil {
 		return nil, err
@@ -60,23 +62,24 @@ func (c *call) previewTransfer() (any, error) {
 	if err := c.view.Fork().Try(op); err != nil {
 		x.Refusal = err.Error()
 	}
-	return map[string]*Transfer{"transfer": x}, nil
+	return x, nil
 }
 
-func (c *call) transferServer() (any, error) {
+var TransferServer = lateBodyRoute("POST /instances/{instance}/transfer", forAdmins, classWrite, (*call).transferServer,
+	spec{body: "transfer", reply: "transfer", summary: "Move a server to another project"})
+
+func (c *call) transferServer(read lateBody[NewTransfer]) (*Transfer, error) {
 	in, err := c.pathServer()
-	body, bodyErr := rest.DecodeStrict[struct {
-		Transfer NewTransfer `json:"transfer"`
-	}](c.r)
+	req, bodyErr := read()
 	if err = cmp.Or(err, bodyErr); err != nil {
 		return nil, err
 	}
-	x, op, err := c.planTransfer(in, body.Transfer)
+	x, op, err := c.planTransfer(in, req)
 	if err != nil {
 		return nil, err
 	}
 	_, err = c.change(op)
-	return map[string]*Transfer{"transfer": x}, err
+	return x, err
 }
 
 func (c *call) planTransfer(in *cluster.Instance, asked NewTransfer) (*Transfer, *cluster.TransferInstance, error) {
@@ -84,7 +87,7 @@ func (c *call) planTransfer(in *cluster.Instance, asked NewTransfer) (*Transfer,
 	if err != nil {
 		return nil, nil, err
 	}
-	op := &cluster.TransferInstance{ID: in.ID, By: c.by(c.r), Project: cluster.ProjectID(x.Project.ID)}
+	op := &cluster.TransferInstance{ID: in.ID, By: c.by(), Project: cluster.ProjectID(x.Project.ID)}
 	if text := asked.Network; text != "" {
 		var found []*Ref
 		for _, n := range x.Networks {

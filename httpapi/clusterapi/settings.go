@@ -1,7 +1,6 @@
 package clusterapi
 
 import (
-	"net/http"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -77,12 +76,11 @@ const (
 // their guarded instances. The state itself takes shorter ones, because former versions let them be chosen.
 const leastStop = 3 * time.Second
 
-func (s *server) showSettings(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
-	return map[string]any{"settings": renderSettings(view, view.Settings())}, nil
+var ShowSettings = route("GET /settings", forAdmins, classRead, (*call).showSettings,
+	spec{reply: "settings", summary: "Show the cluster settings", doc: "#cluster"})
+
+func (c *call) showSettings() (Settings, error) {
+	return renderSettings(c.view, c.view.Settings()), nil
 }
 
 func renderSettings(view *cluster.View, s cluster.Settings) Settings {
@@ -113,51 +111,48 @@ func renderSettings(view *cluster.View, s cluster.Settings) Settings {
 	return out
 }
 
-func (s *server) changeSettings(r *http.Request) (any, error) {
-	body, err := rest.DecodeStrict[struct {
-		Settings Settings `json:"settings"`
-	}](r)
-	if err != nil {
-		return nil, err
-	}
+var ChangeSettings = bodyRoute("PUT /settings", forAdmins, classWrite, (*call).changeSettings,
+	spec{body: "settings", reply: "settings", noBarrier: true, summary: "Change the cluster settings", doc: "#cluster"})
+
+func (c *call) changeSettings(req Settings) (Settings, error) {
 	var changed cluster.Settings
 	var view *cluster.View
-	_, err = rest.Update(r, s.Backend, func(v *cluster.View) (cluster.Op, error) {
-		next, err := body.Settings.onto(v.Settings())
-		if address := body.Settings.APIAddress; err == nil && address != nil {
-			next.APIAddress, err = s.apiAddress(v, *address)
+	_, err := rest.Update(c.r, c.Backend, func(v *cluster.View) (cluster.Op, error) {
+		next, err := req.onto(v.Settings())
+		if address := req.APIAddress; err == nil && address != nil {
+			next.APIAddress, err = c.apiAddress(v, *address)
 		}
 		if err == nil {
-			next.Tunnel, err = body.Settings.changeTunnel(v)
+			next.Tunnel, err = req.changeTunnel(v)
 		}
 		if err == nil {
-			next.ColdStartWait, err = body.Settings.changeColdStartWait(v)
+			next.ColdStartWait, err = req.changeColdStartWait(v)
 		}
 		if err == nil {
-			next.CustomSizes, err = body.Settings.changeCustomSizes(v)
+			next.CustomSizes, err = req.changeCustomSizes(v)
 		}
 		if err == nil {
-			next.Rebalance, err = body.Settings.changeRebalance(v)
+			next.Rebalance, err = req.changeRebalance(v)
 		}
 		if err == nil {
-			next.ReplicaBuilds, err = body.Settings.changeReplicaBuilds(v)
+			next.ReplicaBuilds, err = req.changeReplicaBuilds(v)
 		}
 		if err == nil {
-			next.Scrubs, err = body.Settings.changeScrubs(v)
+			next.Scrubs, err = req.changeScrubs(v)
 		}
 		if err == nil {
-			next.RecycleBin, err = body.Settings.changeRecycleBin(v)
+			next.RecycleBin, err = req.changeRecycleBin(v)
 		}
 		if err == nil {
-			err = setSurvival(&next, body.Settings.Survive)
+			err = setSurvival(&next, req.Survive)
 		}
 		view, changed = v, next
 		return &cluster.PutSettings{Settings: next}, err
 	})
 	if err != nil {
-		return nil, err
+		return Settings{}, err
 	}
-	return map[string]any{"settings": renderSettings(view, changed)}, nil
+	return renderSettings(view, changed), nil
 }
 
 // onto gives the settings with what was asked for.
@@ -214,15 +209,18 @@ func (s *Settings) onto(next cluster.Settings) (cluster.Settings, error) {
 	return next, nil
 }
 
+var ConfirmDead = action("POST /nodes/{node}/confirm-dead", forAdmins, classWrite, (*call).confirmDead,
+	spec{summary: "Confirm that a node is off. Returns 409 if it is reachable."})
+
 // confirmDead is an operator's word that a node is off. Of a node that answers it is refused: what runs there would run twice.
-func (s *server) confirmDead(r *http.Request) (any, error) {
-	_, n, err := s.find(r)
+func (c *call) confirmDead() error {
+	n, err := c.pathNode()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if n.ID == s.Self || s.Members.Members()[n.ID].Up {
-		return nil, cluster.Errorf(cluster.Conflict, "Node %s is reachable, so it is not dead. Power it off first.", n.Name)
+	if n.ID == c.Self || c.Members.Members()[n.ID].Up {
+		return cluster.Errorf(cluster.Conflict, "Node %s is reachable, so it is not dead. Power it off first.", n.Name)
 	}
-	_, err = rest.Change(r, s.Backend, &cluster.LoseNode{Node: n.ID, By: s.by(r), Onward: true})
-	return nil, err
+	_, err = rest.Change(c.r, c.Backend, &cluster.LoseNode{Node: n.ID, By: c.by(), Onward: true})
+	return err
 }

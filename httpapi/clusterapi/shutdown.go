@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/go-chi/chi/v5"
-
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
@@ -50,50 +48,50 @@ type HostStopper interface {
 	ShutDownHost() string
 }
 
-func (s *server) shutdownRoutes(r chi.Router) {
-	r.Get("/shutdown", handle(func(r *http.Request) (any, error) {
-		view, err := rest.View(r, s.Backend)
-		if err != nil {
-			return nil, err
-		}
-		return renderShutdown(view), nil
-	}))
-	r.Post("/shutdown", reply(http.StatusAccepted, func(r *http.Request) (any, error) {
-		body, err := rest.DecodeStrict[struct {
-			Shutdown *NewShutdown `json:"shutdown"`
-		}](r)
-		if err != nil {
-			return nil, err
-		}
-		if body.Shutdown == nil {
-			return nil, cluster.Errorf(cluster.Invalid, "The body must have the key \"shutdown\".")
-		}
-		return s.changeShutdown(r, &cluster.ShutDownCluster{ID: rest.NewUUID(), By: s.by(r), PowerOff: body.Shutdown.PowerOff, Force: body.Shutdown.Force})
-	}))
-	r.Post("/start", reply(http.StatusAccepted, func(r *http.Request) (any, error) {
-		return s.changeShutdown(r, &cluster.StartCluster{By: s.by(r)})
-	}))
-}
+var ShowShutdown = route("GET /shutdown", forAdmins, classRead, (*call).showShutdown,
+	spec{reply: "shutdown", summary: "Show the progress of the cluster's shutdown"})
 
-func (s *server) changeShutdown(r *http.Request, op cluster.Op) (any, error) {
-	if _, err := rest.Change(r, s.Backend, op); err != nil {
-		return nil, err
+func (c *call) showShutdown() (Shutdown, error) { return renderShutdown(c.view), nil }
+
+var ShutDownCluster = bodyRoute("POST /shutdown", forAdmins, classWrite, (*call).shutDownCluster,
+	spec{body: "shutdown", reply: "shutdown", status: http.StatusAccepted, noBarrier: true, summary: "Shut down all servers"})
+
+func (c *call) shutDownCluster(req *NewShutdown) (Shutdown, error) {
+	if req == nil {
+		return Shutdown{}, cluster.Errorf(cluster.Invalid, "The body must have the key \"shutdown\".")
 	}
-	return renderShutdown(s.Backend.Local()), nil
+	return c.changeShutdown(&cluster.ShutDownCluster{ID: rest.NewUUID(), By: c.by(), PowerOff: req.PowerOff, Force: req.Force})
 }
 
-func (s *server) shutDownHost(*http.Request) (any, error) {
-	if s.Stopper == nil {
-		return nil, cluster.Errorf(cluster.Conflict, "This node cannot shut its guests down.")
+var StartCluster = route("POST /start", forAdmins, classWrite, (*call).startCluster,
+	spec{reply: "shutdown", status: http.StatusAccepted, noBarrier: true, summary: "End the shutdown"})
+
+func (c *call) startCluster() (Shutdown, error) {
+	return c.changeShutdown(&cluster.StartCluster{By: c.by()})
+}
+
+func (c *call) changeShutdown(op cluster.Op) (Shutdown, error) {
+	if _, err := rest.Change(c.r, c.Backend, op); err != nil {
+		return Shutdown{}, err
 	}
-	return HostShutdown{WaitsFor: s.Stopper.ShutDownHost()}, nil
+	return renderShutdown(c.Backend.Local()), nil
 }
 
-func renderShutdown(view *cluster.View) map[string]Shutdown {
+var ShutDownHost = route("POST /host-shutdown", forSocket, classWrite, (*call).shutDownHost,
+	spec{noBarrier: true, summary: "Shut down this host's guests until its daemon restarts"})
+
+func (c *call) shutDownHost() (HostShutdown, error) {
+	if c.Stopper == nil {
+		return HostShutdown{}, cluster.Errorf(cluster.Conflict, "This node cannot shut its guests down.")
+	}
+	return HostShutdown{WaitsFor: c.Stopper.ShutDownHost()}, nil
+}
+
+func renderShutdown(view *cluster.View) Shutdown {
 	out, d := Shutdown{Status: "none", Nodes: []ShutdownNode{}, ForcedOff: []string{}}, view.Shutdown()
 	out.LongestSeconds = int64(longestShutdown(view) / time.Second)
 	if d == nil {
-		return map[string]Shutdown{"shutdown": out}
+		return out
 	}
 	out.Status, out.PowerOff, out.Force = "stopped", d.PowerOff, d.Force
 	for n := range view.Nodes() {
@@ -112,7 +110,7 @@ func renderShutdown(view *cluster.View) map[string]Shutdown {
 		}
 	}
 	slices.SortFunc(out.Nodes, func(a, b ShutdownNode) int { return cmp.Compare(a.Name, b.Name) })
-	return map[string]Shutdown{"shutdown": out}
+	return out
 }
 
 // longestShutdown adds up the longest time limit of each start order.

@@ -83,10 +83,10 @@ func describeSites(view *cluster.View) []ProjectSite {
 	return all
 }
 
-func (c *call) listSites() (any, error) {
-	if err := c.requireAdmin(); err != nil {
-		return nil, err
-	}
+var ListSites = route("GET /project-sites", forAdmins, classRead, (*call).listSites,
+	spec{stepwise: true, summary: "List where the projects with a second site run", doc: "#standbys"})
+
+func (c *call) listSites() (ProjectSites, error) {
 	return ProjectSites{describeSites(c.view)}, nil
 }
 

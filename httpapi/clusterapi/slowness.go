@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
@@ -86,31 +85,34 @@ type inquiry struct {
 	step     time.Duration
 }
 
-func (s *server) explainSlowness(r *http.Request) (any, error) {
-	view, in, admin, err := s.visibleInstance(r)
+var ExplainSlowness = route("GET /instances/{instance}/slowness?at", forReaders, classSlow, (*call).explainSlowness,
+	spec{summary: "Explain why a server is slow", doc: "usage.md#causes-of-a-slow-server"})
+
+func (c *call) explainSlowness() (Slowness, error) {
+	in, err := c.visibleInstance()
 	if err != nil {
-		return nil, err
+		return Slowness{}, err
 	}
-	now, at := time.Now(), r.URL.Query().Get("at")
-	q := &inquiry{call: &call{server: s, r: r, view: view, admin: admin}, in: in, present: at == ""}
+	now, at := time.Now(), c.r.URL.Query().Get("at")
+	q := &inquiry{call: &call{server: c.server, r: c.r, view: c.view, admin: c.admin}, in: in, present: at == ""}
 	if q.span, q.from, q.to, err = slownessPeriod(at, now); err != nil {
-		return nil, err
+		return Slowness{}, err
 	}
 	out := Slowness{From: q.from, To: slices.MinFunc([]time.Time{q.to, now.UTC().Truncate(time.Second)}, time.Time.Compare), Causes: []Cause{}}
 	if in.Node == "" {
 		out.Notes = []string{"It is not on a host, so its usage is not available."}
 		return out, nil
 	}
-	usage, err := s.Usage.History(r.Context(), in.Node, in.ID, q.span)
+	usage, err := c.Usage.History(c.r.Context(), in.Node, in.ID, q.span)
 	if err != nil {
-		return nil, err
+		return Slowness{}, err
 	}
 	q.steps, q.step = stepsOf(usage, q.from, q.to), time.Duration(usage.Step)*time.Second
 	out.Measured, out.Notes = len(q.steps) > 0, q.unchecked()
 	if out.Measured {
 		out.Causes = append(append(out.Causes, q.measuredCauses()...), q.operations(out.To)...)
 		slices.SortStableFunc(out.Causes, func(a, b Cause) int { return cmp.Compare(b.weight, a.weight) })
-		s.addDetails(r.Context(), q, out.Causes)
+		c.addDetails(c.r.Context(), q, out.Causes)
 	}
 	return out, nil
 }

@@ -5,35 +5,34 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/go-chi/chi/v5"
-
 	"github.com/kilonova/kilonova/cluster"
 )
 
-// snapshotScheduleRoutes serves the schedules of snapshots with the handlers of those of backups. Each
-// set of routes sees only its own kind.
-func (s *server) snapshotScheduleRoutes(r chi.Router) {
-	serve := func(status int, do func(*call) (any, error)) http.HandlerFunc {
-		return s.withCall(status, func(c *call) (any, error) {
-			c.snapshots = true
-			return do(c)
-		})
-	}
-	r.Get("/snapshot-schedules", serve(http.StatusOK, (*call).listSchedules))
-	r.Post("/snapshot-schedules", serve(http.StatusCreated, (*call).createSchedule))
-	r.Get("/snapshot-schedules/{schedule}", serve(http.StatusOK, (*call).showSchedule))
-	r.Patch("/snapshot-schedules/{schedule}", serve(http.StatusOK, (*call).updateSchedule))
-	r.Delete("/snapshot-schedules/{schedule}", serve(http.StatusOK, (*call).deleteSchedule))
-	r.Post("/snapshot-schedules/{schedule}/run", serve(http.StatusAccepted, (*call).runSchedule))
-}
+var ListSnapshotSchedules = route("GET /snapshot-schedules?project_id&all_projects", forReaders, classRead, (*call).listSchedules,
+	spec{reply: "snapshot_schedules", prepare: (*call).useSnapshots,
+		summary: "List the snapshot schedules", doc: "#server-snapshots"})
 
-// scheduleKey returns the key of a schedule in the bodies of the request's route.
-func (c *call) scheduleKey() string {
-	if c.snapshots {
-		return "snapshot_schedule"
-	}
-	return "backup_schedule"
-}
+var CreateSnapshotSchedule = bodyRoute("POST /snapshot-schedules", forMembers, classWrite, (*call).createSchedule,
+	spec{body: "snapshot_schedule", reply: "snapshot_schedule", status: http.StatusCreated, prepare: (*call).useSnapshots,
+		summary: "Create a snapshot schedule", doc: "#server-snapshots"})
+
+var ShowSnapshotSchedule = route("GET /snapshot-schedules/{schedule}", forReaders, classRead, (*call).showSchedule,
+	spec{reply: "snapshot_schedule", prepare: (*call).useSnapshots, summary: "Show a snapshot schedule"})
+
+var UpdateSnapshotSchedule = lateBodyRoute("PATCH /snapshot-schedules/{schedule}", forMembers, classWrite, (*call).updateSchedule,
+	spec{body: "snapshot_schedule", reply: "snapshot_schedule", prepare: (*call).useSnapshots,
+		summary: "Change a snapshot schedule"})
+
+var DeleteSnapshotSchedule = action("DELETE /snapshot-schedules/{schedule}", forMembers, classWrite, (*call).deleteSchedule,
+	spec{prepare: (*call).useSnapshots, summary: "Delete a snapshot schedule, and keep its snapshots"})
+
+var RunSnapshotSchedule = route("POST /snapshot-schedules/{schedule}/run", forMembers, classWrite, (*call).runSchedule,
+	spec{reply: "snapshot_schedule", status: http.StatusAccepted, prepare: (*call).useSnapshots,
+		summary: "Run a snapshot schedule now"})
+
+// useSnapshots makes the handlers of backup schedules serve snapshot schedules. Each set of routes
+// sees only its own kind.
+func (c *call) useSnapshots() { c.snapshots = true }
 
 // snapshotQuotaWarning names a project whose quota has fewer snapshots than a schedule will need, or
 // returns "". Each server needs one more than the retention keeps, because the oldest goes last.

@@ -2,7 +2,6 @@ package clusterapi
 
 import (
 	"context"
-	"net/http"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -27,35 +26,37 @@ type SpaceReader interface {
 // poolSpaceTimeout limits the wait for Ceph.
 const poolSpaceTimeout = 8 * time.Second
 
-func (s *server) sharedDirSpace(*http.Request) (any, error) {
-	if s.Space != nil {
-		if space, ok := s.Space.SharedDirSpace(); ok {
-			return map[string]any{"space": space}, nil
+var ShowSharedDirSpace = route("GET /shared-dir/space", forAdmins, classSlow, (*call).sharedDirSpace,
+	spec{reply: "space", noBarrier: true, summary: "Measure the shared directory", doc: "#free-space"})
+
+func (c *call) sharedDirSpace() (Space, error) {
+	if c.Space != nil {
+		if space, ok := c.Space.SharedDirSpace(); ok {
+			return space, nil
 		}
 	}
-	return nil, cluster.Errorf(cluster.Conflict, "The node that was asked has no usable shared directory.")
+	return Space{}, cluster.Errorf(cluster.Conflict, "The node that was asked has no usable shared directory.")
 }
 
-func (s *server) cephPoolSpace(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
+var ShowCephPoolSpace = route("GET /ceph-pools/{pool}/space", forAdmins, classSlow, (*call).cephPoolSpace,
+	spec{reply: "space", summary: "Measure a Ceph pool", doc: "#free-space"})
+
+func (c *call) cephPoolSpace() (Space, error) {
+	p, err := findCephPool(c.view, rest.Param(c.r, "pool"))
 	if err != nil {
-		return nil, err
+		return Space{}, err
 	}
-	p, err := findCephPool(view, rest.Param(r, "pool"))
-	if err != nil {
-		return nil, err
+	if c.Space == nil {
+		return Space{}, cluster.Errorf(cluster.Conflict, "The node that was asked cannot use Ceph.")
 	}
-	if s.Space == nil {
-		return nil, cluster.Errorf(cluster.Conflict, "The node that was asked cannot use Ceph.")
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), poolSpaceTimeout)
+	ctx, cancel := context.WithTimeout(c.r.Context(), poolSpaceTimeout)
 	defer cancel()
-	space, err := s.Space.PoolSpace(ctx, p)
+	space, err := c.Space.PoolSpace(ctx, p)
 	switch {
 	case err == nil:
-		return map[string]any{"space": space}, nil
+		return space, nil
 	case ctx.Err() != nil:
-		return nil, cluster.Errorf(cluster.Conflict, "Ceph did not answer within %s.", poolSpaceTimeout)
+		return Space{}, cluster.Errorf(cluster.Conflict, "Ceph did not answer within %s.", poolSpaceTimeout)
 	}
-	return nil, cluster.Errorf(cluster.Conflict, "The node that was asked cannot measure the pool: %v.", err)
+	return Space{}, cluster.Errorf(cluster.Conflict, "The node that was asked cannot measure the pool: %v.", err)
 }

@@ -1,11 +1,11 @@
 package clusterapi
 
 import (
+	"net/http"
 	"slices"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/restore"
 )
 
@@ -61,27 +61,29 @@ func serverIDs(ids []cluster.InstanceID) []string {
 	return out
 }
 
-func (c *call) activateStandby() (any, error) {
+var ActivateStandby = lateBodyRoute("POST /standbys/{standby}/activate", forAdmins, classWrite, (*call).activateStandby,
+	spec{body: "activation", reply: "standby", status: http.StatusAccepted, stepwise: true,
+		summary: "Activate a standby", doc: "#standbys"})
+
+func (c *call) activateStandby(read lateBody[NewStandbyActivation]) (Standby, error) {
 	sb, err := c.pathStandby()
 	if err != nil {
-		return nil, err
+		return Standby{}, err
 	}
-	body, err := rest.DecodeStrict[struct {
-		Activation NewStandbyActivation `json:"activation"`
-	}](c.r)
+	asked, err := read()
 	if err != nil {
-		return nil, err
+		return Standby{}, err
 	}
-	asked, a := &body.Activation, cluster.StandbyActivation{By: c.operator(), Now: body.Activation.Now, Handover: body.Activation.Handover}
+	a := cluster.StandbyActivation{By: c.operator(), Now: asked.Now, Handover: asked.Handover}
 	if a.Mapping, err = c.findMapping(asked.Networks, asked.ExternalNetwork); err != nil {
-		return nil, err
+		return Standby{}, err
 	}
 	if a.Servers, err = c.findServersIn(sb.Project, asked.Servers); err != nil {
-		return nil, err
+		return Standby{}, err
 	}
 	if asked.Before != nil {
 		if a.Before = cluster.At(*asked.Before); a.Before <= 0 || len(c.view.StandbyBackups(sb, a.Before)) == 0 {
-			return nil, cluster.Errorf(cluster.Conflict, "The target has no backup of the project from before that time.")
+			return Standby{}, cluster.Errorf(cluster.Conflict, "The target has no backup of the project from before that time.")
 		}
 	}
 	if asked.NotBefore != nil {
@@ -94,11 +96,11 @@ func (c *call) activateStandby() (any, error) {
 		if a.Before != 0 {
 			out.setStepBack(c.view.StandbyBackups(sb, a.Before), a.Servers)
 		}
-		return map[string]Standby{"standby": out}, nil
+		return out, nil
 	case a.Handover != "" && a.Handover == sb.Handover.Code && sb.Handover.State == cluster.HandoverWithdrawn:
-		return nil, cluster.Errorf(cluster.Conflict, "The other site has withdrawn that handover. Hand the project over again.")
+		return Standby{}, cluster.Errorf(cluster.Conflict, "The other site has withdrawn that handover. Hand the project over again.")
 	case !asked.Confirm:
-		return nil, cluster.Errorf(cluster.Conflict, "Servers that still run at the first site would run twice. Make sure that they do not, and confirm that.")
+		return Standby{}, cluster.Errorf(cluster.Conflict, "Servers that still run at the first site would run twice. Make sure that they do not, and confirm that.")
 	}
 	return c.changeStandby(&cluster.ActivateStandby{ID: sb.ID, Activation: a})
 }

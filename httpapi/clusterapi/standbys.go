@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/go-chi/chi/v5"
-
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/restore"
@@ -95,21 +93,10 @@ type StandbyProblem struct {
 	Reason string `json:"reason"`
 }
 
-func (s *server) standbyRoutes(r chi.Router) {
-	r.Get("/standbys", s.withCall(http.StatusOK, (*call).listStandbys))
-	r.Post("/standbys", s.withCall(http.StatusCreated, (*call).createStandby))
-	r.Get("/standbys/{standby}", s.withCall(http.StatusOK, (*call).showStandby))
-	r.Delete("/standbys/{standby}", s.withCall(http.StatusOK, (*call).deleteStandby))
-	r.Post("/standbys/{standby}/activate", s.withCall(http.StatusAccepted, (*call).activateStandby))
-	r.Post("/projects/{project}/hand-over", s.withCall(http.StatusAccepted, (*call).handOver))
-	r.Post("/projects/{project}/reclaim", s.withCall(http.StatusAccepted, (*call).reclaim))
-	r.Get("/project-sites", s.withCall(http.StatusOK, (*call).listSites))
-}
+var ListStandbys = route("GET /standbys", forAdmins, classRead, (*call).listStandbys,
+	spec{stepwise: true, summary: "List standbys", doc: "#standbys"})
 
-func (c *call) listStandbys() (any, error) {
-	if err := c.requireAdmin(); err != nil {
-		return nil, err
-	}
+func (c *call) listStandbys() (Standbys, error) {
 	out := Standbys{Standbys: []Standby{}}
 	for sb := range c.view.Standbys() {
 		out.Standbys = append(out.Standbys, describeStandby(c.view, sb))
@@ -120,9 +107,6 @@ func (c *call) listStandbys() (any, error) {
 
 // pathStandby finds the standby in the path, by its ID or by the name or ID of its project.
 func (c *call) pathStandby() (*cluster.Standby, error) {
-	if err := c.requireAdmin(); err != nil {
-		return nil, err
-	}
 	name := rest.Param(c.r, "standby")
 	project, _ := c.findProject(name)
 	if sb, ok := c.view.Standby(cmp.Or(string(project), name)); ok {
@@ -131,73 +115,73 @@ func (c *call) pathStandby() (*cluster.Standby, error) {
 	return nil, notFound("Standby", name)
 }
 
-func (c *call) showStandby() (any, error) {
+var ShowStandby = route("GET /standbys/{standby}", forAdmins, classRead, (*call).showStandby,
+	spec{reply: "standby", stepwise: true, summary: "Show a standby", doc: "#standbys"})
+
+func (c *call) showStandby() (Standby, error) {
 	sb, err := c.pathStandby()
 	if err != nil {
-		return nil, err
+		return Standby{}, err
 	}
 	out := describeStandby(c.view, sb)
 	out.setTrial(restore.Obstacles(c.view, sb))
-	return map[string]Standby{"standby": out}, nil
+	return out, nil
 }
 
 // operator returns the caller, also on the local socket.
 func (c *call) operator() cluster.By {
-	by := c.by(c.r)
+	by := c.by()
 	by.User = cmp.Or(by.User, socketUser)
 	return by
 }
 
 // changeStandby commits a command, and returns its standby.
-func (c *call) changeStandby(op cluster.Op) (any, error) {
+func (c *call) changeStandby(op cluster.Op) (Standby, error) {
 	id, err := c.change(op)
 	if err != nil {
-		return nil, err
+		return Standby{}, err
 	}
 	sb, ok := c.view.Standby(id)
 	if !ok {
-		return nil, notFound("Standby", id)
+		return Standby{}, notFound("Standby", id)
 	}
-	return map[string]Standby{"standby": describeStandby(c.view, sb)}, nil
+	return describeStandby(c.view, sb), nil
 }
 
-func (c *call) deleteStandby() (any, error) {
+var DeleteStandby = action("DELETE /standbys/{standby}", forAdmins, classWrite, (*call).deleteStandby,
+	spec{stepwise: true, summary: "Delete a standby with its copies", doc: "#standbys"})
+
+func (c *call) deleteStandby() error {
 	sb, err := c.pathStandby()
 	if err != nil {
-		return nil, c.unlessRepeated(err)
+		return c.unlessRepeated(err)
 	}
 	_, err = c.change(&cluster.DeleteStandby{ID: sb.ID})
-	return nil, err
+	return err
 }
 
-func (c *call) createStandby() (any, error) {
-	if err := c.requireUnrestrictedAdmin(); err != nil {
-		return nil, err
-	}
-	body, err := rest.DecodeStrict[struct {
-		Standby NewStandby `json:"standby"`
-	}](c.r)
-	if err != nil {
-		return nil, err
-	}
-	asked := &body.Standby
+var CreateStandby = bodyRoute("POST /standbys", forUnrestrictedAdmins, classSlow, (*call).createStandby,
+	spec{body: "standby", reply: "standby", status: http.StatusCreated, stepwise: true,
+		summary: "Create a standby, or replace its settings", doc: "#standbys"})
+
+func (c *call) createStandby(asked NewStandby) (_ Standby, err error) {
 	target, ok := c.view.BackupTarget(asked.Target)
 	switch {
 	case asked.Project == "" || asked.Target == "":
-		return nil, cluster.Errorf(cluster.Invalid, "A standby needs a project and a target.")
+		return Standby{}, cluster.Errorf(cluster.Invalid, "A standby needs a project and a target.")
 	case !ok:
-		return nil, notFound("Backup target", asked.Target)
+		return Standby{}, notFound("Backup target", asked.Target)
 	}
 	if err := checkMaxAge(asked.MaxAgeSeconds); err != nil {
-		return nil, err
+		return Standby{}, err
 	}
 	op := &cluster.PutStandby{ID: rest.NewUUID(), Target: target.ID, Overwrite: asked.Overwrite, HandedOver: asked.HandedOver}
 	op.MaxAge = cmp.Or(time.Duration(asked.MaxAgeSeconds)*time.Second, cluster.DefaultStandbyMaxAge)
 	if op.Mapping, err = c.findMapping(asked.Networks, asked.ExternalNetwork); err != nil {
-		return nil, err
+		return Standby{}, err
 	}
-	if op.Project, err = c.ensureStandbyProject(target, asked); err != nil {
-		return nil, err
+	if op.Project, err = c.ensureStandbyProject(target, &asked); err != nil {
+		return Standby{}, err
 	}
 	return c.changeStandby(op)
 }

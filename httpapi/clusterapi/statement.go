@@ -74,26 +74,30 @@ func (h *UsageHours) add(used cluster.Amounts) {
 	}
 }
 
-func (c *call) showStatement() (any, error) {
+var ShowStatement = route("GET /statement?month&project", forReaders, classSlow, (*call).showStatement,
+	spec{reply: "statement",
+		summary: "Show what each project and each server used in a month", doc: "usage.md#monthly-statement"})
+
+func (c *call) showStatement() (Statement, error) {
 	now := max(cluster.At(time.Now()), c.view.Time())
 	month, err := statementMonth(c.r.URL.Query().Get("month"), c.view.StatementsFrom(), now)
 	if err != nil {
-		return nil, err
+		return Statement{}, err
 	}
 	project, err := statementProject(c, month, now)
 	if err != nil {
-		return nil, err
+		return Statement{}, err
 	}
 	view, end := c.view, month.NextMonth()
 	if end <= now {
 		if view, err = rest.ViewPast(c.r, c.Backend, end); err != nil {
-			return nil, err
+			return Statement{}, err
 		}
 	}
 	out := statementOf(view.Statement(project, month, now))
 	out.Month, out.Final = month.Std().Format(monthLayout), view.Time() >= end
 	out.From, out.To = max(month, view.StatementsFrom()).Std().Truncate(time.Second), min(end, now).Std().Truncate(time.Second)
-	return map[string]any{"statement": out}, nil
+	return out, nil
 }
 
 // statementMonth reads a month for which there are records. The default is the present one.

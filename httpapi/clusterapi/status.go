@@ -76,25 +76,29 @@ const (
 
 var levelOrder = map[string]int{levelProblem: 0, levelGap: 1, levelOK: 2}
 
-func (c *call) showStatus() (any, error) {
+var ShowStatus = route("GET /status?project_id&limit&probe", forReaders, classRead, (*call).showStatus,
+	spec{reply: "status",
+		summary: "Show what a failure would cost, and which protection is missing", doc: "../operations/protect.md#check"})
+
+func (c *call) showStatus() (Status, error) {
 	query := c.r.URL.Query()
 	limit, err := strconv.Atoi(cmp.Or(query.Get("limit"), strconv.Itoa(rest.MaxPage)))
 	if err != nil || limit < 0 {
-		return nil, cluster.Errorf(cluster.Invalid, "The parameter limit must be a number that is not negative.")
+		return Status{}, cluster.Errorf(cluster.Invalid, "The parameter limit must be a number that is not negative.")
 	}
 	project := c.visibleProject()
 	if text := query.Get("project_id"); text != "" {
 		if project, err = c.findProject(text); err != nil {
-			return nil, err
+			return Status{}, err
 		}
 	}
 	members := c.Members.Members()
 	if probe, err := c.flag("probe"); err != nil {
-		return nil, err
+		return Status{}, err
 	} else if probe {
 		members = c.probedMembers(c.r.Context())
 	}
-	return map[string]any{"status": c.status(c, members, project, limit)}, nil
+	return c.status(c, members, project, limit), nil
 }
 
 // StatusReader returns a function that computes the Status that administrators see, without its rows. That

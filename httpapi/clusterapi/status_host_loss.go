@@ -2,7 +2,6 @@ package clusterapi
 
 import (
 	"cmp"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -25,16 +24,20 @@ type ServerLoss struct {
 	RestartsOn string `json:"restarts_on,omitempty"` // the name of a host, for the outcome "failover"
 }
 
-func (s *server) showHostLoss(request *http.Request) (any, error) {
-	view, n, err := s.find(request)
+var ShowHostLoss = route("GET /nodes/{node}/loss", forAdmins, classRead, (*call).showHostLoss,
+	spec{reply: "loss",
+		summary: "Predict what the loss of a host would do to each server", doc: "status.md#what-a-loss-would-cost"})
+
+func (c *call) showHostLoss() (HostLoss, error) {
+	n, err := c.pathNode()
 	if err != nil {
-		return nil, err
+		return HostLoss{}, err
 	}
-	r := &statusReport{call: &call{server: s, view: view, admin: true}, judge: s.judge(view)}
+	r := &statusReport{call: &call{server: c.server, view: c.view, admin: true}, judge: c.judge(c.view)}
 	r.now = r.judge.Now
 	out := HostLoss{Quorum: r.judge.KeepsQuorum(n.ID), Servers: []ServerLoss{}}
-	for in := range view.InstancesOn(n.ID) {
-		if !health.HasReport(view, in) {
+	for in := range c.view.InstancesOn(n.ID) {
+		if !health.HasReport(c.view, in) {
 			continue
 		}
 		report := r.judge.Server(in)
@@ -46,8 +49,8 @@ func (s *server) showHostLoss(request *http.Request) (any, error) {
 		}
 		out.Servers = append(out.Servers, row)
 	}
-	for v := range view.VolumesOn(n.ID) {
-		if health.IsDetached(view, v) && !v.Backend().ClusterWide() {
+	for v := range c.view.VolumesOn(n.ID) {
+		if health.IsDetached(c.view, v) && !v.Backend().ClusterWide() {
 			r.volumes.add(r.judge, r.judge.Volume(v))
 		}
 	}
@@ -58,5 +61,5 @@ func (s *server) showHostLoss(request *http.Request) (any, error) {
 			"and HA servers on all hosts could be frozen or stopped. " + out.Text)
 	}
 	out.Text = cmp.Or(out.Text, "No server would go down.")
-	return map[string]any{"loss": out}, nil
+	return out, nil
 }

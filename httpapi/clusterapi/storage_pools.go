@@ -7,8 +7,6 @@ import (
 	"path"
 	"slices"
 
-	"github.com/go-chi/chi/v5"
-
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
@@ -71,17 +69,6 @@ type StoragePoolChange struct {
 // StoragePoolSettings is the body of a request to change a pool, below the key "storage_pool".
 type StoragePoolSettings struct {
 	ReplicaSync cluster.ReplicaSync `json:"replica_sync"`
-}
-
-// storagePoolRoutes adds the routes for pools to a router that admits members.
-func (s *server) storagePoolRoutes(r chi.Router) {
-	r.Get("/storage-pools", handle(s.listStoragePools))
-	r.Get("/storage-pools/{pool}", handle(s.showStoragePool))
-	r = r.With(s.administrators)
-	r.Post("/storage-pools", reply(http.StatusCreated, s.postStoragePool))
-	r.Patch("/storage-pools/{pool}", handle(s.patchStoragePool))
-	r.Delete("/storage-pools/{pool}", handle(s.removeStoragePool))
-	s.sanRoutes(r)
 }
 
 func missingPool(name string) error {
@@ -194,82 +181,76 @@ func (p *StoragePool) sumSpace(view *cluster.View, b cluster.VolumeBackend) {
 }
 
 // visiblePools returns the pools that the caller may use: all, or only the one with a name.
-func (s *server) visiblePools(r *http.Request, name string) ([]StoragePool, error) {
-	admin, project, err := s.scope(r)
-	if err != nil {
-		return nil, err
-	}
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
+func (c *call) visiblePools(name string) []StoragePool {
 	all := []StoragePool{}
-	for _, b := range view.Pools() {
-		t, typed := view.PoolVolumeType(b)
+	for _, b := range c.view.Pools() {
+		t, typed := c.view.PoolVolumeType(b)
 		switch {
 		case name != "" && b.Name() != name:
-		case !admin && !(typed && t.OpenTo(project)):
-		case b.BuiltIn() && b.ClusterWide() && len(poolNodes(view, b)) == 0 && !view.HasSharedDir():
+		case !c.admin && !(typed && t.OpenTo(c.project)):
+		case b.BuiltIn() && b.ClusterWide() && len(poolNodes(c.view, b)) == 0 && !c.view.HasSharedDir():
 		default:
-			all = append(all, renderStoragePool(view, b, admin))
+			all = append(all, renderStoragePool(c.view, b, c.admin))
 		}
 	}
-	return all, nil
+	return all
 }
 
-func (s *server) listStoragePools(r *http.Request) (any, error) {
-	all, err := s.visiblePools(r, "")
-	return map[string]any{"storage_pools": all}, err
+var ListStoragePools = route("GET /storage-pools", forReaders, classRead, (*call).listStoragePools,
+	spec{reply: "storage_pools", summary: "List the pools that the caller may use", doc: "../operations/pools.md"})
+
+func (c *call) listStoragePools() ([]StoragePool, error) {
+	return c.visiblePools(""), nil
 }
 
-func (s *server) showStoragePool(r *http.Request) (any, error) {
-	name := rest.Param(r, "pool")
-	found, err := s.visiblePools(r, name)
+var ShowStoragePool = route("GET /storage-pools/{pool}", forReaders, classRead, (*call).showStoragePool,
+	spec{reply: "storage_pool", summary: "Show a pool", doc: "../operations/pools.md"})
+
+func (c *call) showStoragePool() (StoragePool, error) {
+	name := rest.Param(c.r, "pool")
+	found := c.visiblePools(name)
 	if len(found) == 0 {
-		return nil, cmp.Or(err, missingPool(name))
+		return StoragePool{}, missingPool(name)
 	}
-	return map[string]any{"storage_pool": found[0]}, nil
+	return found[0], nil
 }
 
-func (s *server) postStoragePool(r *http.Request) (any, error) {
-	body, err := rest.DecodeStrict[struct {
-		Pool StoragePoolChange `json:"storage_pool"`
-	}](r)
-	if err != nil {
-		return nil, err
+var AddStoragePool = bodyRoute("POST /storage-pools", forAdmins, classSlow, (*call).postStoragePool,
+	spec{body: "storage_pool", reply: "storage_pool", status: http.StatusCreated, noBarrier: true,
+		summary: "Add a pool, or nodes to one", doc: "../operations/pools.md"})
+
+func (c *call) postStoragePool(req StoragePoolChange) (StoragePool, error) {
+	if req.SAN != "" {
+		return c.addSANPool(req)
 	}
-	if body.Pool.SAN != "" {
-		return s.addSANPool(r, body.Pool)
+	if len(req.Devices) > 0 {
+		return c.addDevicePool(req)
 	}
-	if len(body.Pool.Devices) > 0 {
-		return s.addDevicePool(r, body.Pool)
-	}
-	return s.addStoragePool(r, body.Pool)
+	return c.addStoragePool(req)
 }
 
-// addStoragePool checks and adds a pool's directories, and returns the body of the reply.
-func (s *server) addStoragePool(r *http.Request, c StoragePoolChange) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
+// addStoragePool checks and adds a pool's directories, and returns the pool.
+func (c *call) addStoragePool(req StoragePoolChange) (StoragePool, error) {
+	if err := c.readView(); err != nil {
+		return StoragePool{}, err
 	}
-	op, nodes, err := planStoragePool(view, c)
-	commit := func() error { _, err := rest.Change(r, s.Backend, op); return err }
+	op, nodes, err := planStoragePool(c.view, req)
+	commit := func() error { _, err := rest.Change(c.r, c.Backend, op); return err }
 	switch {
-	case rest.Repeats(r, view):
+	case rest.Repeats(c.r, c.view):
 		err = commit() // It returns the first result.
 	case err != nil:
-	case s.Pools == nil:
+	case c.Pools == nil:
 		err = cluster.Errorf(cluster.Unsupported, "This node cannot add pools.")
 	default:
-		err = s.Pools.AddPool(r.Context(), op, nodes, commit)
+		err = c.Pools.AddPool(c.r.Context(), op, nodes, commit)
 	}
-	view = s.Backend.Local()
-	b, ok := view.Pool(c.Name)
+	c.view = c.Backend.Local()
+	b, ok := c.view.Pool(req.Name)
 	if err != nil || !ok {
-		return nil, cmp.Or(err, missingPool(c.Name))
+		return StoragePool{}, cmp.Or(err, missingPool(req.Name))
 	}
-	return map[string]any{"storage_pool": renderStoragePool(view, b, true)}, nil
+	return renderStoragePool(c.view, b, true), nil
 }
 
 // planStoragePool returns the command for a request, and the nodes that must check it. It touches no
@@ -326,24 +307,26 @@ func nodesToAdd(view *cluster.View, c StoragePoolChange) (nodes []*cluster.Node,
 	return nodes, nil
 }
 
-func (s *server) patchStoragePool(r *http.Request) (any, error) {
-	body, err := rest.DecodeStrict[struct {
-		Pool StoragePoolSettings `json:"storage_pool"`
-	}](r)
-	if err != nil {
-		return nil, err
+var ChangeStoragePool = bodyRoute("PATCH /storage-pools/{pool}", forAdmins, classWrite, (*call).patchStoragePool,
+	spec{body: "storage_pool", reply: "storage_pool", noBarrier: true,
+		summary: "Change when the replicas of a pool's disks are synced", doc: "../operations/replicas.md"})
+
+func (c *call) patchStoragePool(req StoragePoolSettings) (StoragePool, error) {
+	op := &cluster.SetPool{Settings: cluster.PoolSettings{Pool: rest.Param(c.r, "pool"), ReplicaSync: req.ReplicaSync}}
+	if _, err := rest.Change(c.r, c.Backend, op); err != nil {
+		return StoragePool{}, err
 	}
-	op := &cluster.SetPool{Settings: cluster.PoolSettings{Pool: rest.Param(r, "pool"), ReplicaSync: body.Pool.ReplicaSync}}
-	if _, err := rest.Change(r, s.Backend, op); err != nil {
-		return nil, err
-	}
-	return s.showStoragePool(r)
+	c.view = c.Backend.Local()
+	return c.showStoragePool()
 }
 
-func (s *server) removeStoragePool(r *http.Request) (any, error) {
-	_, err := rest.Update(r, s.Backend, func(view *cluster.View) (cluster.Op, error) {
-		op := &cluster.RemoveStoragePool{Name: rest.Param(r, "pool")}
-		if query := r.URL.Query(); query.Has("node") {
+var RemoveStoragePool = action("DELETE /storage-pools/{pool}?node", forAdmins, classWrite, (*call).removeStoragePool,
+	spec{summary: "Remove an empty pool, or with `?node` only its directory on that node", doc: "../operations/pools.md"})
+
+func (c *call) removeStoragePool() error {
+	_, err := rest.Update(c.r, c.Backend, func(view *cluster.View) (cluster.Op, error) {
+		op := &cluster.RemoveStoragePool{Name: rest.Param(c.r, "pool")}
+		if query := c.r.URL.Query(); query.Has("node") {
 			n, err := findNode(view, query.Get("node"))
 			if err != nil {
 				return nil, err
@@ -352,5 +335,5 @@ func (s *server) removeStoragePool(r *http.Request) (any, error) {
 		}
 		return op, nil
 	})
-	return nil, err
+	return err
 }

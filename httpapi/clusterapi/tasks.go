@@ -54,10 +54,13 @@ type taskList struct {
 	seen  map[string]bool // the IDs of the objects whose tasks were added
 }
 
-func (c *call) listTasks() (any, error) {
+var ListTasks = route("GET /tasks?limit", forReaders, classRead, (*call).listTasks,
+	spec{summary: "List running and recent tasks", doc: "tasks.md#tasks"})
+
+func (c *call) listTasks() (Tasks, error) {
 	limit, err := c.number("limit", defaultTasks, maxTasks)
 	if err != nil {
-		return nil, err
+		return Tasks{}, err
 	}
 	l := &taskList{call: c, since: cluster.At(time.Now().Add(-taskMemory)), seen: map[string]bool{}}
 	l.addRecent(limit)

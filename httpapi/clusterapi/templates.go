@@ -31,7 +31,10 @@ type TemplateNIC struct {
 	SecurityGroups []string `json:"security_groups"` // their names
 }
 
-func (c *call) listTemplates() (any, error) {
+var ListTemplates = route("GET /templates?project_id&all_projects", forReaders, classRead, (*call).listTemplates,
+	spec{reply: "templates", summary: "List templates", doc: "#servers"})
+
+func (c *call) listTemplates() ([]Template, error) {
 	project, err := c.listedProject()
 	if err != nil {
 		return nil, err
@@ -45,7 +48,7 @@ func (c *call) listTemplates() (any, error) {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Template) int { return compareNatural(a.Name, b.Name) })
-	return map[string]any{"templates": all}, nil
+	return all, nil
 }
 
 func renderTemplate(view *cluster.View, image *cluster.Image) Template {

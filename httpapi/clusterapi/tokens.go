@@ -31,34 +31,32 @@ func renderToken(t *cluster.JoinToken) Token {
 	return Token{ID: t.ID, Uses: t.Uses, Zone: t.Zone, Created: t.Created.Std(), Expires: t.Expires.Std()}
 }
 
-// tokenRequest asks for a join token. The zero values mean one use and an hour.
-type tokenRequest struct {
+// TokenRequest asks for a join token. The zero values mean one use and an hour.
+type TokenRequest struct {
 	Uses *int   `json:"uses"` // nil: one
 	TTL  string `json:"ttl"`
 	Zone string `json:"zone"`
 }
 
-func (s *server) listTokens(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
+var ListTokens = route("GET /tokens", forAdmins, classRead, (*call).listTokens,
+	spec{reply: "tokens", summary: "List the join tokens", doc: "#join-tokens"})
+
+func (c *call) listTokens() ([]Token, error) {
 	out := []Token{}
-	for t := range view.JoinTokens() {
+	for t := range c.view.JoinTokens() {
 		out = append(out, renderToken(t))
 	}
-	return map[string]any{"tokens": out}, nil
+	return out, nil
 }
 
-func (s *server) createToken(r *http.Request) (any, error) {
-	req, err := rest.DecodeStrict[tokenRequest](r)
-	if err != nil {
-		return nil, err
-	}
+var CreateToken = bodyRoute("POST /tokens", forAdmins, classWrite, (*call).createToken,
+	spec{status: http.StatusCreated, noBarrier: true, summary: "Create a join token", doc: "#join-tokens"})
+
+func (c *call) createToken(req TokenRequest) (_ Token, err error) {
 	life := defaultTokenLife
 	if req.TTL != "" {
 		if life, err = time.ParseDuration(req.TTL); err != nil {
-			return nil, cluster.Errorf(cluster.Invalid, "ttl %q is not a duration such as 30m or 24h.", req.TTL)
+			return Token{}, cluster.Errorf(cluster.Invalid, "ttl %q is not a duration such as 30m or 24h.", req.TTL)
 		}
 	}
 	uses := 1
@@ -66,21 +64,24 @@ func (s *server) createToken(r *http.Request) (any, error) {
 		uses = *req.Uses
 	}
 	if uses < 1 || uses > maxTokenUses || life <= 0 || life > maxTokenLife {
-		return nil, cluster.Errorf(cluster.Invalid, "A join token allows 1 to %d uses and is valid for at most %s.", maxTokenUses, maxTokenLife)
+		return Token{}, cluster.Errorf(cluster.Invalid, "A join token allows 1 to %d uses and is valid for at most %s.", maxTokenUses, maxTokenLife)
 	}
 	if err := rest.CheckZoneName(req.Zone); err != nil {
-		return nil, err
+		return Token{}, err
 	}
-	text, token, err := s.Minter.Mint(r.Context(), uses, life, req.Zone)
+	text, token, err := c.Minter.Mint(c.r.Context(), uses, life, req.Zone)
 	if err != nil {
-		return nil, err
+		return Token{}, err
 	}
 	out := renderToken(&token)
 	out.Text = text
 	return out, nil
 }
 
-func (s *server) deleteToken(r *http.Request) (any, error) {
-	_, err := rest.Change(r, s.Backend, &cluster.DeleteJoinToken{ID: cluster.TokenID(chi.URLParam(r, "token"))})
-	return nil, err
+var DeleteToken = action("DELETE /tokens/{token}", forAdmins, classWrite, (*call).deleteToken,
+	spec{noBarrier: true, summary: "Revoke a join token by its ID"})
+
+func (c *call) deleteToken() error {
+	_, err := rest.Change(c.r, c.Backend, &cluster.DeleteJoinToken{ID: cluster.TokenID(chi.URLParam(c.r, "token"))})
+	return err
 }

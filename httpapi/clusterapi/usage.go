@@ -3,7 +3,6 @@ package clusterapi
 import (
 	"cmp"
 	"context"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -53,57 +52,54 @@ type UsageReader interface {
 	Latest(ctx context.Context) []NodeUsage
 }
 
-// visibleInstance returns the instance that a request names, if the caller may see it, and whether
-// the caller sees all projects.
-func (s *server) visibleInstance(r *http.Request) (view *cluster.View, in *cluster.Instance, all bool, err error) {
-	all, project, err := s.scope(r)
-	if err != nil {
-		return nil, nil, false, err
+// visibleInstance returns the instance that a request names, if the caller may see it.
+func (c *call) visibleInstance() (*cluster.Instance, error) {
+	id := cluster.InstanceID(chi.URLParam(c.r, "instance"))
+	in, ok := c.view.Instance(id)
+	if !ok || !c.admin && (in.Project != c.project || !rest.CallerFrom(c.r.Context()).SeesServer(in)) {
+		return nil, cluster.Errorf(cluster.NotFound, "Instance %s could not be found.", id)
 	}
-	if view, err = rest.View(r, s.Backend); err != nil {
-		return nil, nil, false, err
-	}
-	id := cluster.InstanceID(chi.URLParam(r, "instance"))
-	in, ok := view.Instance(id)
-	if !ok || !all && (in.Project != project || !rest.CallerFrom(r.Context()).SeesServer(in)) {
-		return nil, nil, false, cluster.Errorf(cluster.NotFound, "Instance %s could not be found.", id)
-	}
-	return view, in, all, nil
+	return in, nil
 }
 
-func (s *server) instanceUsage(r *http.Request) (any, error) {
-	_, in, _, err := s.visibleInstance(r)
+var ShowInstanceUsage = route("GET /instances/{instance}/usage?range", forReaders, classSlow, (*call).instanceUsage,
+	spec{reply: "usage", summary: "Show a server's usage history", doc: "usage.md"})
+
+func (c *call) instanceUsage() (Usage, error) {
+	in, err := c.visibleInstance()
 	if err != nil {
-		return nil, err
+		return Usage{}, err
 	}
 	if in.Node == "" {
-		return nil, cluster.Errorf(cluster.Conflict, "Instance %s is not on a host, so its usage is not available.", in.ID)
+		return Usage{}, cluster.Errorf(cluster.Conflict, "Instance %s is not on a host, so its usage is not available.", in.ID)
 	}
-	return s.history(r, in.Node, in.ID)
+	return c.history(in.Node, in.ID)
 }
 
-func (s *server) nodeUsage(r *http.Request) (any, error) {
-	_, n, err := s.find(r)
+var ShowNodeUsage = route("GET /nodes/{node}/usage?range", forAdmins, classSlow, (*call).nodeUsage,
+	spec{reply: "usage", summary: "Show a host's usage history", doc: "usage.md"})
+
+func (c *call) nodeUsage() (Usage, error) {
+	n, err := c.pathNode()
 	if err != nil {
-		return nil, err
+		return Usage{}, err
 	}
-	return s.history(r, n.ID, "")
+	return c.history(n.ID, "")
 }
 
-func (s *server) history(r *http.Request, node cluster.NodeID, id cluster.InstanceID) (any, error) {
-	span := cmp.Or(r.URL.Query().Get("range"), "hour")
+func (c *call) history(node cluster.NodeID, id cluster.InstanceID) (Usage, error) {
+	span := cmp.Or(c.r.URL.Query().Get("range"), "hour")
 	if !slices.Contains(usageRanges, span) {
-		return nil, cluster.Errorf(cluster.Invalid, "The range must be hour, day, week, month or year.")
+		return Usage{}, cluster.Errorf(cluster.Invalid, "The range must be hour, day, week, month or year.")
 	}
-	usage, err := s.Usage.History(r.Context(), node, id, span)
-	if err != nil {
-		return nil, err
-	}
-	return map[string]any{"usage": usage}, nil
+	return c.Usage.History(c.r.Context(), node, id, span)
 }
 
-func (s *server) clusterUsage(r *http.Request) (any, error) {
-	nodes := append([]NodeUsage{}, s.Usage.Latest(r.Context())...)
+var ShowClusterUsage = route("GET /usage", forAdmins, classSlow, (*call).clusterUsage,
+	spec{reply: "nodes", noBarrier: true, summary: "Show the latest usage of all nodes", doc: "usage.md#latest-samples"})
+
+func (c *call) clusterUsage() ([]NodeUsage, error) {
+	nodes := append([]NodeUsage{}, c.Usage.Latest(c.r.Context())...)
 	slices.SortFunc(nodes, func(a, b NodeUsage) int { return strings.Compare(a.Name, b.Name) })
-	return map[string]any{"nodes": nodes}, nil
+	return nodes, nil
 }

@@ -1,7 +1,6 @@
 package clusterapi
 
 import (
-	"net/http"
 	"strconv"
 	"time"
 
@@ -12,65 +11,63 @@ import (
 )
 
 // recoverableVolume finds the volume of a request about its copies.
-func (s *server) recoverableVolume(r *http.Request) (*cluster.View, *cluster.Volume, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, nil, err
-	}
-	v, ok := view.Volume(cluster.VolumeID(chi.URLParam(r, "volume")))
+func (c *call) recoverableVolume() (*cluster.Volume, error) {
+	v, ok := c.view.Volume(cluster.VolumeID(chi.URLParam(c.r, "volume")))
 	if !ok {
-		return nil, nil, cluster.Errorf(cluster.NotFound, "Volume %.64s could not be found.", chi.URLParam(r, "volume"))
+		return nil, cluster.Errorf(cluster.NotFound, "Volume %.64s could not be found.", chi.URLParam(c.r, "volume"))
 	}
-	return view, v, nil
+	return v, nil
 }
 
-func (s *server) listVolumeCopies(r *http.Request) (any, error) {
-	view, v, err := s.recoverableVolume(r)
+var ListVolumeCopies = route("GET /volumes/{volume}/copies", forAdmins, classRead, (*call).listVolumeCopies,
+	spec{summary: "List the copies of a volume"})
+
+func (c *call) listVolumeCopies() (DiskCopies, error) {
+	v, err := c.recoverableVolume()
 	if err != nil {
-		return nil, err
+		return DiskCopies{}, err
 	}
 	out := DiskCopies{Copies: []DiskCopy{}}
-	list := copyList{view: view, members: s.Members.Members(), owner: string(v.ID), latest: time.Now().UTC().Truncate(time.Second)}
-	all := view.Copies(v)
-	for _, c := range all {
-		if c.SetAside == nil {
-			out.add(list.render(c, 0))
+	list := copyList{view: c.view, members: c.Members.Members(), owner: string(v.ID), latest: time.Now().UTC().Truncate(time.Second)}
+	all := c.view.Copies(v)
+	for _, held := range all {
+		if held.SetAside == nil {
+			out.add(list.render(held, 0))
 			continue
 		}
-		one := list.render(c, c.SetAside.ID)
+		one := list.render(held, held.SetAside.ID)
 		out.add(one)
-		switch r := c.SetAside.Recovery; {
-		case r.Volume == v.ID && r.Place != 0:
+		switch recovery := held.SetAside.Recovery; {
+		case recovery.Volume == v.ID && recovery.Place != 0:
 			out.Recovering = one.ID
-		case r.Volume == v.ID && r.Failed >= v.Times.Updated:
-			out.Fault = view.ReplaceHosts(r.Fault, "")
+		case recovery.Volume == v.ID && recovery.Failed >= v.Times.Updated:
+			out.Fault = c.view.ReplaceHosts(recovery.Fault, "")
 		}
 	}
-	if out.describeProblem(view, all[0], v.Status == cluster.VolumeError); out.Problem != "" {
-		if b := view.LatestBackupOf(v); b != nil {
+	if out.describeProblem(c.view, all[0], v.Status == cluster.VolumeError); out.Problem != "" {
+		if b := c.view.LatestBackupOf(v); b != nil {
 			out.Backup = new(diskBackup(v, b))
 		}
 	}
 	return out, nil
 }
 
-func (s *server) recoverVolume(r *http.Request) (any, error) {
-	req, err := rest.DecodeStrict[ServerRecovery](r)
-	if err != nil {
-		return nil, err
-	}
-	op := &cluster.RecoverVolume{ID: cluster.VolumeID(chi.URLParam(r, "volume"))}
+var RecoverVolume = bodyAction("POST /volumes/{volume}/recover", forAdmins, classWrite, (*call).recoverVolume,
+	spec{noBarrier: true, summary: "Give a volume the content of one of its copies"})
+
+func (c *call) recoverVolume(req ServerRecovery) (err error) {
+	op := &cluster.RecoverVolume{ID: cluster.VolumeID(chi.URLParam(c.r, "volume"))}
 	if req.Copy == primaryCopy {
-		_, err = rest.Update(r, s.Backend, func(view *cluster.View) (cluster.Op, error) { return acceptOwnFile(view, op.ID) })
-		return nil, err
+		_, err = rest.Update(c.r, c.Backend, func(view *cluster.View) (cluster.Op, error) { return acceptOwnFile(view, op.ID) })
+		return err
 	}
 	if req.Copy != replicaCopy {
 		if op.Copy, err = strconv.ParseUint(req.Copy, 10, 64); err != nil || op.Copy == 0 {
-			return nil, cluster.Errorf(cluster.Invalid, "The copy %.40q is not primary, replica or the number of a copy that is set aside.", req.Copy)
+			return cluster.Errorf(cluster.Invalid, "The copy %.40q is not primary, replica or the number of a copy that is set aside.", req.Copy)
 		}
 	}
-	_, err = rest.Change(r, s.Backend, op)
-	return nil, err
+	_, err = rest.Change(c.r, c.Backend, op)
+	return err
 }
 
 // acceptOwnFile lets a volume continue with a file that its node has reported as lost, such as an outdated one.
@@ -94,16 +91,19 @@ func acceptOwnFile(view *cluster.View, id cluster.VolumeID) (cluster.Op, error) 
 	return &cluster.UpdateVolume{ID: id, Revision: v.Revision, Status: cluster.VolumeAvailable}, nil
 }
 
-func (s *server) discardVolumeCopy(r *http.Request) (any, error) {
-	view, v, err := s.recoverableVolume(r)
+var DiscardVolumeCopy = action("DELETE /volumes/{volume}/copies/{copy}", forAdmins, classWrite, (*call).discardVolumeCopy,
+	spec{summary: "Delete a copy of a volume that is set aside"})
+
+func (c *call) discardVolumeCopy() error {
+	v, err := c.recoverableVolume()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	for c := range view.SetAsideOf(string(v.ID)) {
-		if strconv.FormatUint(c.ID, 10) == chi.URLParam(r, "copy") {
-			_, err = rest.Change(r, s.Backend, &cluster.DropSetAsideCopy{Node: c.Copy.Node, ID: c.ID})
-			return nil, err
+	for aside := range c.view.SetAsideOf(string(v.ID)) {
+		if strconv.FormatUint(aside.ID, 10) == chi.URLParam(c.r, "copy") {
+			_, err = rest.Change(c.r, c.Backend, &cluster.DropSetAsideCopy{Node: aside.Copy.Node, ID: aside.ID})
+			return err
 		}
 	}
-	return nil, cluster.Errorf(cluster.NotFound, "Volume %s has no copy %.40q that is set aside.", v.ID, chi.URLParam(r, "copy"))
+	return cluster.Errorf(cluster.NotFound, "Volume %s has no copy %.40q that is set aside.", v.ID, chi.URLParam(c.r, "copy"))
 }

@@ -6,8 +6,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/go-chi/chi/v5"
-
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/internal/sparse"
@@ -53,54 +51,43 @@ type VolumeImport struct {
 	After string `json:"after,omitempty"`
 }
 
-func (s *server) volumeImportRoutes(r chi.Router) {
-	s.importJobRoutes(r.With(s.administrators))
-	r.With(rest.WithBodyLimit(maxDescriptorBytes)).Post("/import-plans", s.withCall(http.StatusOK, (*call).planImport))
-	r.With(s.administrators, rest.WithBodyLimit(maxProjectImportBytes)).Post("/project-imports", s.withCall(http.StatusOK, (*call).importProject))
-	r.Put("/volumes/{volume}/import", s.withCall(http.StatusOK, (*call).updateImport))
-	r.With(rest.WithBodyLimit(maxRangesBytes)).Post("/volumes/{volume}/import/summary", s.withCall(http.StatusOK, (*call).summarizeImport))
-	r.Put("/volumes/{volume}/import/data", func(w http.ResponseWriter, r *http.Request) {
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(importTimeout)) // A test's recorder has none.
-		s.withCall(http.StatusOK, (*call).writeImport)(w, r)
-	})
-}
-
 func (c *call) importedVolume() (*cluster.Volume, error) {
 	return c.findVolume(rest.Param(c.r, "volume"))
 }
 
+var UpdateImport = lateBodyRoute("PUT /volumes/{volume}/import", forMembers, classSlow, (*call).updateImport,
+	spec{body: "import", reply: "import",
+		summary: "Begin, continue or end the import of a disk into a volume", doc: "#imports"})
+
 // updateImport begins an import or records its progress, and returns the progress so far.
-func (c *call) updateImport() (any, error) {
+func (c *call) updateImport(read lateBody[VolumeImport]) (VolumeImport, error) {
 	v, err := c.importedVolume()
 	if err != nil {
-		return nil, err
+		return VolumeImport{}, err
 	}
-	body, err := rest.DecodeStrict[struct {
-		Import VolumeImport `json:"import"`
-	}](c.r)
+	req, err := read()
 	if err != nil {
-		return nil, err
+		return VolumeImport{}, err
 	}
-	req := body.Import
 	op := &cluster.ImportVolume{ID: v.ID, Import: cluster.VolumeImport{Source: req.Source, Written: req.Written, Done: req.Done, Pass: req.Pass}, After: req.After}
 	switch {
 	case v.Import == nil:
 		op.Node = c.importNode(v, req.Beside)
 	case v.Importing() && req.Done && req.Source == v.Import.Source && req.Pass == v.Import.Pass:
 		if err := c.sealImport(v); err != nil {
-			return nil, err
+			return VolumeImport{}, err
 		}
 	case !req.Done:
 		rest.SkipAudit(c.r)
 	}
 	if _, err := c.change(op); err != nil {
-		return nil, err
+		return VolumeImport{}, err
 	}
 	v, ok := c.view.Volume(v.ID)
 	if !ok || v.Import == nil {
-		return nil, notFound("Volume", string(op.ID))
+		return VolumeImport{}, notFound("Volume", string(op.ID))
 	}
-	return map[string]VolumeImport{"import": {Source: v.Import.Source, Written: v.Import.Written, Done: v.Import.Done, Pass: v.Import.Pass}}, nil
+	return VolumeImport{Source: v.Import.Source, Written: v.Import.Written, Done: v.Import.Done, Pass: v.Import.Pass}, nil
 }
 
 // sealImport first records that all data has been written. If the request fails after the seal, the
@@ -151,42 +138,51 @@ func (c *call) volumeInPass() (*cluster.Volume, error) {
 	return v, nil
 }
 
-func (c *call) summarizeImport() (any, error) {
+var SummarizeImport = lateBodyRoute("POST /volumes/{volume}/import/summary?pass", forMembers, classBytes, (*call).summarizeImport,
+	spec{body: "ranges", reply: "summary", bodyLimit: maxRangesBytes,
+		summary: "Show what an import has written so far", doc: "#imports"})
+
+func (c *call) summarizeImport(read lateBody[[]sparse.ByteRange]) (sparse.DiskSummary, error) {
 	v, err := c.volumeInPass()
 	if err != nil {
-		return nil, err
+		return sparse.DiskSummary{}, err
 	}
 	volumes, ok := c.Volumes.(volumeSummarizer)
 	if !ok || v.Import.Pass == "" {
-		return nil, cluster.Errorf(cluster.Conflict, "The import into volume %s has not begun a pass.", v.ID)
+		return sparse.DiskSummary{}, cluster.Errorf(cluster.Conflict, "The import into volume %s has not begun a pass.", v.ID)
 	}
-	body, err := rest.DecodeStrict[struct {
-		Ranges []sparse.ByteRange `json:"ranges"`
-	}](c.r)
+	ranges, err := read()
 	if err != nil {
-		return nil, err
+		return sparse.DiskSummary{}, err
 	}
 	rest.SkipAudit(c.r)
 	ctx := c.r.Context()
-	if len(body.Ranges) > 0 { // The time to list a volume's data grows with its size.
+	if len(ranges) > 0 { // The time to list a volume's data grows with its size.
 		var cancel func()
 		ctx, cancel = context.WithTimeout(ctx, importTimeout)
 		defer cancel()
 	}
-	summary, err := volumes.SummarizeVolume(ctx, v, body.Ranges)
-	return map[string]sparse.DiskSummary{"summary": summary}, err
+	return volumes.SummarizeVolume(ctx, v, ranges)
 }
 
-func (c *call) writeImport() (any, error) {
+var WriteImport = httpRoute[Bytes, None]("PUT /volumes/{volume}/import/data?pass", forMembers, classBytes, (*call).writeImport,
+	spec{prepare: (*call).allowSlowUpload, summary: "Write data of an imported disk", doc: "#imports"})
+
+func (c *call) writeImport() error {
 	v, err := c.volumeInPass()
 	switch {
 	case err != nil:
-		return nil, err
+		return err
 	case c.r.ContentLength < 0 || c.r.ContentLength > maxImportBytes:
-		return nil, cluster.Errorf(cluster.TooLarge, "The request needs a Content-Length of at most %d bytes.", maxImportBytes)
+		return cluster.Errorf(cluster.TooLarge, "The request needs a Content-Length of at most %d bytes.", maxImportBytes)
 	}
 	rest.SkipAudit(c.r)
 	ctx, cancel := context.WithTimeout(c.r.Context(), importTimeout)
 	defer cancel()
-	return nil, c.Volumes.WriteVolume(ctx, v, c.r.Body)
+	return c.Volumes.WriteVolume(ctx, v, c.r.Body)
+}
+
+// allowSlowUpload extends the time within which the request's body must arrive.
+func (c *call) allowSlowUpload() {
+	_ = http.NewResponseController(c.w).SetReadDeadline(time.Now().Add(importTimeout)) // A test's recorder has none.
 }

@@ -61,61 +61,60 @@ func renderWebhook(view *cluster.View, w *cluster.Webhook) Webhook {
 	return shown
 }
 
-func (s *server) listWebhooks(r *http.Request) (any, error) {
-	view, err := rest.View(r, s.Backend)
-	if err != nil {
-		return nil, err
-	}
+var ListWebhooks = route("GET /webhooks", forAdmins, classRead, (*call).listWebhooks,
+	spec{reply: "webhooks", summary: "List the webhooks", doc: "events.md#webhooks"})
+
+func (c *call) listWebhooks() ([]Webhook, error) {
 	all := []Webhook{}
-	for w := range view.Webhooks() {
-		all = append(all, renderWebhook(view, w))
+	for w := range c.view.Webhooks() {
+		all = append(all, renderWebhook(c.view, w))
 	}
 	slices.SortFunc(all, func(a, b Webhook) int { return strings.Compare(a.Name, b.Name) })
-	return map[string]any{"webhooks": all}, nil
+	return all, nil
 }
 
-func (s *server) createWebhook(r *http.Request) (any, error) {
-	body, err := rest.DecodeStrict[struct {
-		Webhook NewWebhook `json:"webhook"`
-	}](r)
+var CreateWebhook = bodyRoute("POST /webhooks", forAdmins, classSlow, (*call).createWebhook,
+	spec{body: "webhook", reply: "webhook", status: http.StatusCreated, bodyLimit: rest.MaxBodyWithCA, noBarrier: true,
+		summary: "Create a webhook", doc: "events.md#webhooks"})
+
+func (c *call) createWebhook(req NewWebhook) (Webhook, error) {
+	if c.URLs == nil {
+		return Webhook{}, cluster.Errorf(cluster.Unsupported, "This node does not support webhooks.")
+	}
+	hook, err := req.webhook(c.URLs)
 	if err != nil {
-		return nil, err
+		return Webhook{}, err
 	}
-	req := body.Webhook
-	if s.URLs == nil {
-		return nil, cluster.Errorf(cluster.Unsupported, "This node does not support webhooks.")
-	}
-	hook, err := req.webhook(s.URLs)
+	res, err := rest.Change(c.r, c.Backend, &cluster.CreateWebhook{Webhook: hook, Replace: req.Replace})
 	if err != nil {
-		return nil, err
+		return Webhook{}, err
 	}
-	res, err := rest.Change(r, s.Backend, &cluster.CreateWebhook{Webhook: hook, Replace: req.Replace})
-	if err != nil {
-		return nil, err
-	}
-	view := s.Backend.Local()
+	view := c.Backend.Local()
 	w, ok := view.Webhook(res.IDs[0])
 	if !ok {
-		return nil, missingWebhook(req.Name)
+		return Webhook{}, missingWebhook(req.Name)
 	}
-	return map[string]any{"webhook": renderWebhook(view, w)}, nil
+	return renderWebhook(view, w), nil
 }
 
-func (s *server) deleteWebhook(r *http.Request) (any, error) {
-	_, err := rest.Update(r, s.Backend, func(view *cluster.View) (cluster.Op, error) {
-		w, ok := view.Webhook(rest.Param(r, "webhook"))
-		if found := withShortID(rest.Param(r, "webhook"), view.Webhooks(), func(w *cluster.Webhook) string { return w.ID }); !ok && len(found) == 1 {
+var DeleteWebhook = action("DELETE /webhooks/{webhook}", forAdmins, classWrite, (*call).deleteWebhook,
+	spec{summary: "Delete a webhook"})
+
+func (c *call) deleteWebhook() error {
+	_, err := rest.Update(c.r, c.Backend, func(view *cluster.View) (cluster.Op, error) {
+		w, ok := view.Webhook(rest.Param(c.r, "webhook"))
+		if found := withShortID(rest.Param(c.r, "webhook"), view.Webhooks(), func(w *cluster.Webhook) string { return w.ID }); !ok && len(found) == 1 {
 			w, ok = found[0], true
 		}
 		switch {
 		case ok:
 			return &cluster.DeleteWebhook{ID: w.ID}, nil
-		case rest.Repeats(r, view):
+		case rest.Repeats(c.r, view):
 			return nil, nil
 		}
-		return nil, missingWebhook(rest.Param(r, "webhook"))
+		return nil, missingWebhook(rest.Param(c.r, "webhook"))
 	})
-	return nil, err
+	return err
 }
 
 func missingWebhook(name string) error {

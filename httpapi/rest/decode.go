@@ -74,14 +74,29 @@ func Decode[T any](r *http.Request) (T, error) {
 // spelling, and a field that is there twice, are Invalid.
 func DecodeStrict[T any](r *http.Request) (T, error) {
 	var v T
+	err := readStrict(r, &v)
+	return v, err
+}
+
+// DecodeWrapped is DecodeStrict for a body that has a T under its only key. Without that key, it
+// returns the zero T.
+func DecodeWrapped[T any](r *http.Request, key string) (T, error) {
+	field := reflect.StructField{Name: "Value", Type: reflect.TypeFor[T](), Tag: reflect.StructTag(`json:"` + key + `"`)}
+	wrapper := reflect.New(reflect.StructOf([]reflect.StructField{field}))
+	err := readStrict(r, wrapper.Interface())
+	return wrapper.Elem().Field(0).Interface().(T), err
+}
+
+// readStrict decodes the body into what v points to.
+func readStrict(r *http.Request, v any) error {
 	body, err := readBody(r)
 	if err != nil {
-		return v, err
+		return err
 	}
-	if err := checkFields(body, reflect.TypeFor[T]()); err != nil {
-		return v, err
+	if err := checkFields(body, reflect.TypeOf(v).Elem()); err != nil {
+		return err
 	}
-	return v, unmarshal(body, &v)
+	return unmarshal(body, v)
 }
 
 // readBody reads and checks everything about the body that does not depend on its type.

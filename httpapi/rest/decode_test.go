@@ -167,7 +167,8 @@ func TestDecode_ASilentClientIsCutOff(t *testing.T) {
 
 // FuzzDecode: any body is decoded or refused as the client's fault, and a strict API takes nothing that a lenient one refuses.
 func FuzzDecode(f *testing.F) {
-	for _, s := range []string{`{}`, `{"server":{"name":"x"}}`, `[`, `{"a":{"a":[[["\""]]]}}`, `"\ud800"`, `{"server":{"networks":[{"uuid":"\\"}]}}`, `1e999`, `nul`} {
+	for _, s := range []string{`{}`, `{"server":{"name":"x"}}`, `[`, `{"a":{"a":[[["\""]]]}}`, `"\ud800"`, `{"server":{"networks":[{"uuid":"\\"}]}}`, `1e999`, `nul`,
+		`{"tags":["a"]}`, `{"tags":7}`} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, body string) {
@@ -180,6 +181,13 @@ func FuzzDecode(f *testing.F) {
 		}
 		if errStrict == nil && (errLenient != nil || !reflect.DeepEqual(strict, lenient)) {
 			t.Errorf("%q: strictly %+v, else %+v %v", body, strict, lenient, errLenient)
+		}
+		wrapped, errWrapped := DecodeWrapped[[]string](request(body), "tags")
+		plain, errPlain := DecodeStrict[struct {
+			Tags []string `json:"tags"`
+		}](request(body))
+		if !reflect.DeepEqual(wrapped, plain.Tags) || !reflect.DeepEqual(errWrapped, errPlain) {
+			t.Errorf("%q: wrapped %v %v, else %v %v", body, wrapped, errWrapped, plain.Tags, errPlain)
 		}
 		if depth, memory := measure([]byte(body)); json.Valid([]byte(body)) && (depth < 0 || memory < len(body)) {
 			t.Errorf("%q has a depth below zero, or takes less memory than its text", body)

@@ -141,7 +141,7 @@ var decoders = map[string]string{
 	"httpapi/peer.parseHash":                          "FuzzRouter",
 	"httpapi/rest.Decode":                             "FuzzDecode",
 	"httpapi/rest.DecodeStrict":                       "FuzzDecode",
-	"httpapi/clusterapi.call.decodeSchedule":          "FuzzDecode",
+	"httpapi/rest.DecodeWrapped":                      "FuzzDecode",
 	"httpapi/rest.ParsePage":                          "FuzzListServers",
 	"httpapi/schema.Parse":                            "FuzzCheck",
 	"httpapi/schema.parse":                            "FuzzCheck",
