@@ -54,3 +54,12 @@ func TestGuards_EveryRouteDeclaresThem(t *testing.T) {
 		}
 	}
 }
+
+// The routes of /cluster are not in routes.txt. Their declarations give their class and lock.
+func TestGuards_OfTheClusterAPIAreHandedIn(t *testing.T) {
+	got, _ := guards.Find("cluster", httptest.NewRequest(http.MethodPost, "/cluster/v1/instances/web/exec", nil))
+	want := guards.Route{Class: admission.Slow, Server: "web", Pattern: "POST /cluster/instances/{instance}/exec"}
+	if got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}

@@ -4,11 +4,8 @@ import (
 	"context"
 	"io"
 
-	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/verify"
 )
-
-var verificationBody = object{"verification": (*clusterapi.Verification)(nil)}
 
 // idleDiagnostics has a verification that never ends.
 type idleDiagnostics struct{ report *verify.Report }

@@ -2,8 +2,11 @@
 // tokens, cluster settings, key rotation, placement decisions, usage, search, tasks, incidents, events,
 // webhooks, Ceph pools and backups.
 //
+// Each route is declared once, beside its handler, as an exported Route; see route.go. The routers,
+// the guards and the command line's requests follow from the declarations.
+//
 // docs/reference/cluster-api.md has the API's rules. The OpenAPI description beside it is generated
-// from openapi_routes_test.go, testdata/fields.yaml and this package's types.
+// from the declarations, their types, openapi_schemas_test.go and testdata/fields.yaml.
 // The tests compare the description with the routers and with every response that they get.
 //
 // Router serves the API to administrators with a token. LocalRouter serves it without a token on a

@@ -1,9 +1,36 @@
 package clusterapi
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 )
+
+// Operation is a declared route, as the OpenAPI description needs it.
+type Operation struct {
+	Method, Path, Access     string
+	Query                    []string
+	Status                   int
+	In, Out                  reflect.Type
+	BodyKey, ReplyKey, Media string
+	Summary, Doc             string
+}
+
+// Operations returns all declared routes.
+func Operations() (all []Operation) {
+	names := map[access]string{
+		forReaders: "reader", forMembers: "member", forAdmins: "administrator",
+		forUnrestrictedAdmins: "administrator", forSocket: "local socket",
+	}
+	for _, e := range endpoints {
+		all = append(all, Operation{
+			Method: e.method, Path: e.path, Access: names[e.access], Status: e.status,
+			Query: strings.FieldsFunc(e.query, func(r rune) bool { return r == '&' }),
+			In:    e.in, Out: e.out, BodyKey: e.body, ReplyKey: e.reply, Media: e.media, Summary: e.summary, Doc: e.doc,
+		})
+	}
+	return all
+}
 
 // RemedyActions returns each action once.
 func RemedyActions() (all []string) {

@@ -26,6 +26,14 @@ type (
 	mediaType string // a body that is not JSON
 )
 
+// These are the values of x-access.
+const (
+	admin  = "administrator"
+	member = "member"
+	reader = "reader"
+	socket = "local socket"
+)
+
 // openAPI is an OpenAPI 3.0 document.
 type openAPI struct {
 	OpenAPI    string
@@ -46,12 +54,11 @@ open, and those with the access "local socket" are served only there.`
 func describeAPI() openAPI {
 	s := schemas{}
 	paths := map[string]object{}
-	for _, op := range operations {
-		method, path, _ := op.split()
-		if paths[path] == nil {
-			paths[path] = object{}
+	for _, op := range clusterapi.Operations() {
+		if paths[op.Path] == nil {
+			paths[op.Path] = object{}
 		}
-		paths[path][strings.ToLower(method)] = s.operation(op)
+		paths[op.Path][strings.ToLower(op.Method)] = s.operation(op)
 	}
 	s.describeFields()
 	type Fault struct {
@@ -84,12 +91,6 @@ func describeAPI() openAPI {
 	}
 }
 
-func (op operation) split() (method, path string, query []string) {
-	method, path, _ = strings.Cut(op.route, " ")
-	path, rest, _ := strings.Cut(path, "?")
-	return method, path, strings.FieldsFunc(rest, func(r rune) bool { return r == '&' })
-}
-
 var (
 	pathParameter = regexp.MustCompile(`\{(\w+)\}`)
 	pathWord      = regexp.MustCompile(`\{?\w+`)
@@ -98,8 +99,33 @@ var (
 // schemas are the named schemas that the description has referred to.
 type schemas map[string]object
 
-func (s schemas) operation(op operation) object {
-	method, path, query := op.split()
+// bodyOf returns a value that stands for a declared body, or nil if there is no body. A pointer
+// stands for what it points to.
+func bodyOf(t reflect.Type, media string) any {
+	switch {
+	case t == reflect.TypeFor[clusterapi.None]():
+		return nil
+	case t == reflect.TypeFor[clusterapi.Bytes]():
+		return mediaType(cmp.Or(media, "application/octet-stream"))
+	case t.Kind() == reflect.Pointer:
+		t = t.Elem()
+	}
+	return reflect.Zero(t).Interface()
+}
+
+func wrapped(key string, body any) any {
+	if key == "" {
+		return body
+	}
+	return object{key: body}
+}
+
+func (s schemas) operation(op clusterapi.Operation) object {
+	method, path, query := op.Method, op.Path, op.Query
+	request, reply := bodyOf(op.In, op.Media), bodyOf(op.Out, op.Media)
+	if other, ok := otherReplies[method+" "+path]; ok {
+		reply = other
+	}
 	shared := "IdempotencyKey"
 	if method == http.MethodGet {
 		shared = "Consistency"
@@ -121,9 +147,9 @@ func (s schemas) operation(op operation) object {
 	for _, name := range query {
 		add(name, "query")
 	}
-	success := object{"description": http.StatusText(op.status)}
-	if op.reply != nil {
-		content := s.content(op.reply)
+	success := object{"description": http.StatusText(op.Status)}
+	if reply != nil {
+		content := s.content(wrapped(op.ReplyKey, reply))
 		if slices.Contains(query, "follow") {
 			content["text/event-stream"] = object{"schema": object{"type": "string", "description": "With follow=true. The data of each message is an Event."}}
 		}
@@ -138,21 +164,21 @@ func (s schemas) operation(op operation) object {
 		}
 	}
 	out := object{
-		"operationId": id, "summary": op.summary, "x-access": op.access, "parameters": parameters,
-		"responses": object{fmt.Sprint(op.status): success, "default": object{"$ref": "#/components/responses/Error"}},
+		"operationId": id, "summary": op.Summary, "x-access": op.Access, "parameters": parameters,
+		"responses": object{fmt.Sprint(op.Status): success, "default": object{"$ref": "#/components/responses/Error"}},
 	}
-	if op.request != nil {
-		_, optional := op.request.(clusterapi.DrainRequest)
-		out["requestBody"] = object{"required": !optional, "content": s.content(op.request)}
+	if request != nil {
+		_, optional := request.(clusterapi.DrainRequest)
+		out["requestBody"] = object{"required": !optional, "content": s.content(wrapped(op.BodyKey, request))}
 	}
-	if op.access == socket {
+	if op.Access == socket {
 		out["security"] = []object{}
 	}
-	if strings.HasPrefix(op.doc, "#") {
-		op.doc = "cluster-api.md" + op.doc
+	if strings.HasPrefix(op.Doc, "#") {
+		op.Doc = "cluster-api.md" + op.Doc
 	}
-	if op.doc != "" {
-		out["externalDocs"] = object{"url": op.doc}
+	if op.Doc != "" {
+		out["externalDocs"] = object{"url": op.Doc}
 	}
 	return out
 }

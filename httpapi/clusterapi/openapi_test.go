@@ -122,30 +122,6 @@ func checkResponse(t testing.TB, req *http.Request, w *httptest.ResponseRecorder
 	}
 }
 
-// The local socket serves exactly the described routes, and the API port all but the socket's own.
-func TestOpenAPI_HasTheRoutesOfTheRouters(t *testing.T) {
-	config := newAPI(t).config()
-	for prefix, router := range map[string]http.Handler{clusterapi.Path: clusterapi.LocalRouter(config), "/v1": clusterapi.Router(config)} {
-		want := map[string]bool{}
-		for _, op := range operations {
-			if method, path, _ := op.split(); op.access != socket || prefix == clusterapi.Path {
-				want[method+" "+path] = true
-			}
-		}
-		err := chi.Walk(router.(chi.Routes), func(method, path string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
-			route := method + " " + strings.TrimPrefix(path, prefix)
-			if !want[route] {
-				t.Errorf("%s is served but not described: add it to operations in openapi_routes_test.go", route)
-			}
-			delete(want, route)
-			return nil
-		})
-		if err != nil || len(want) > 0 {
-			t.Errorf("described but not served below %s: %v (error: %v)", prefix, want, err)
-		}
-	}
-}
-
 // recoverer plans a recovery without one other node.
 type recoverer struct{}
 
@@ -161,7 +137,7 @@ func (r recoverer) Recover(ctx context.Context) (clusterapi.RecoveryPlan, error)
 type exchanges struct {
 	*api
 	local   http.Handler
-	pending map[string]operation // by method and path
+	pending map[string]bool // by method and path
 }
 
 // do sends a request with the least role that the description allows. The role below must be refused.
@@ -200,10 +176,9 @@ func (e *exchanges) do(request, body string) {
 
 // Every operation succeeds once, with the status, the role and the bodies that are described.
 func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
-	e := &exchanges{api: newAPI(t), pending: map[string]operation{}}
-	for _, op := range operations {
-		method, path, _ := op.split()
-		e.pending[method+" "+path] = op
+	e := &exchanges{api: newAPI(t), pending: map[string]bool{}}
+	for _, op := range clusterapi.Operations() {
+		e.pending[op.Method+" "+op.Path] = true
 	}
 	config, r := e.config(), chi.NewRouter()
 	config.Space, config.Files, config.Stopper = &fixedSpace{}, fakeFiles{}, idleHost{}

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/kilonova/kilonova/httpapi/guards"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/rest/admission"
 )
@@ -108,6 +109,9 @@ func (e *endpoint) register(pattern string) {
 	}
 	e.status = cmp.Or(e.status, http.StatusOK)
 	endpoints = append(endpoints, e)
+	if e.access != forSocket { // The socket has no admission control and no members.
+		guards.Declare(e.method, strings.TrimSuffix("/cluster"+e.path, "/"), e.class, e.lock)
+	}
 }
 
 // route declares a route that has a reply, and no body in its request.

@@ -155,11 +155,11 @@ func LocalRouter(c Config) http.Handler {
 	return r
 }
 
-func (s *server) router(guards ...func(http.Handler) http.Handler) http.Handler {
+func (s *server) router(middlewares ...func(http.Handler) http.Handler) http.Handler {
 	r := chi.NewRouter()
 	s.tickets = recent.New[string, *ticket](maxTickets)
 	r.Use(s.redeemTickets)
-	r.Use(guards...)
+	r.Use(middlewares...)
 	r.NotFound(s.notFound)
 	r.MethodNotAllowed(s.notFound)
 	r.Route("/v1", func(r chi.Router) {

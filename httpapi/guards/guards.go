@@ -24,8 +24,9 @@ type Route struct {
 }
 
 type declaration struct {
-	class admission.Class
-	lock  string // the parameter of the path that names the server, or ""
+	method, path string
+	class        admission.Class
+	lock         string // the parameter of the path that names the server, or ""
 }
 
 //go:embed routes.txt
@@ -35,9 +36,31 @@ var classes = map[string]admission.Class{
 	"read": admission.Read, "write": admission.Write, "login": admission.Login, "bytes": admission.Bytes, "slow": admission.Slow,
 }
 
+// added are the routes that were given to Declare.
+var added []declaration
+
+// Declare adds a route that is not in routes.txt. Its path is written as there, and lock is the
+// parameter of the path that names the server, or "". Call it only during package initialization.
+func Declare(method, path string, class admission.Class, lock string) {
+	added = append(added, declaration{method, path, class, lock})
+}
+
 // table returns the declarations by method and pattern, and a router that finds the patterns.
 var table = sync.OnceValues(func() (map[string]declaration, *chi.Mux) {
 	all, patterns := map[string]declaration{}, chi.NewMux()
+	for _, d := range append(listed(), added...) {
+		key := d.method + " " + d.path
+		if _, taken := all[key]; taken {
+			panic("the route " + key + " is declared twice")
+		}
+		all[key] = d
+		patterns.Method(d.method, d.path, http.NotFoundHandler())
+	}
+	return all, patterns
+})
+
+// listed returns the routes in routes.txt.
+func listed() (all []declaration) {
 	for line := range strings.Lines(text) {
 		f := strings.Fields(line)
 		if len(f) == 0 || f[0] == "#" {
@@ -49,19 +72,18 @@ var table = sync.OnceValues(func() (map[string]declaration, *chi.Mux) {
 		for _, field := range f[2:] {
 			method, name, _ := strings.Cut(field, "=")
 			class, known := classes[name]
-			if _, taken := all[method+" "+f[0]]; taken || !known {
-				panic(fmt.Sprintf("routes.txt: %s of %s is repeated or has an unknown class", field, f[0]))
+			if !known {
+				panic(fmt.Sprintf("routes.txt: %s of %s has an unknown class", field, f[0]))
 			}
-			d := declaration{class: class}
+			d := declaration{method: method, path: f[0], class: class}
 			if f[1] != "commands" && method != http.MethodGet {
 				d.lock = strings.Trim(f[1], "{}")
 			}
-			all[method+" "+f[0]] = d
-			patterns.Method(method, f[0], http.NotFoundHandler())
+			all = append(all, d)
 		}
 	}
-	return all, patterns
-})
+	return all
+}
 
 // prefix matches the optional version and project ID with which a path begins below its service.
 var prefix = lazyregexp.New(`^(/v[0-9.]+)?(/[0-9a-f]{32})?(/|$)`)

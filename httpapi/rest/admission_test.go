@@ -96,9 +96,8 @@ func TestCrowd_KnowsTheClasses(t *testing.T) {
 		{"image", "PUT", "/image/v2/images/x/tags/file", "", admission.Write},
 		{"image", "PUT", "/image/v2/images/x/stage", "", admission.Bytes},
 		{"identity", "POST", "/identity/v3/auth/tokens/", "", admission.Login},
-		{"cluster", "PUT", "/cluster/v1/volumes/x/import/data", "", admission.Bytes},
-		{"cluster", "PUT", "/cluster/v1/volumes/a%2Fb/import/data", "", admission.Bytes},
-		{"cluster", "GET", "/cluster/v1/instances/x/usage", "stale", admission.Slow},
+		{"image", "PUT", "/image/v2/images/a%2Fb/file", "", admission.Bytes},
+		{"image", "GET", "/image/v2/images/x/file", "stale", admission.Bytes},
 		{"compute", "POST", "/compute/v2/" + rest.NewHexID() + "/os-keypairs", "", admission.Slow},
 	} {
 		h, crowd := crowded(c.service, rest.NovaErrors, 1, func(http.ResponseWriter, *http.Request) {})
@@ -274,7 +273,7 @@ func (hung) Read(ctx context.Context) (*cluster.View, error) {
 // of others are still served at once.
 func TestAdmission_SlowRequestsTakeNoWriteSlots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h, crowd := crowded("cluster", rest.NovaErrors, 4, func(w http.ResponseWriter, r *http.Request) {
+		h, crowd := crowded("image", rest.NovaErrors, 4, func(w http.ResponseWriter, r *http.Request) {
 			if r.Method == http.MethodPut || r.URL.Path == "/action" && rest.Readmit(r, admission.Slow) == nil {
 				time.Sleep(time.Minute)
 			}
@@ -282,12 +281,12 @@ func TestAdmission_SlowRequestsTakeNoWriteSlots(t *testing.T) {
 		})
 		var wg sync.WaitGroup
 		for range 72 {
-			wg.Go(func() { ask(h, "192.0.2.1:1", httptest.NewRequest("PUT", "/cluster/v1/volumes/v/import/data", nil)) })
+			wg.Go(func() { ask(h, "192.0.2.1:1", httptest.NewRequest("PUT", "/image/v2/images/x/file", nil)) })
 			wg.Go(func() { ask(h, "192.0.2.1:1", httptest.NewRequest("POST", "/action", nil)) })
 			synctest.Wait()
 		}
 		for _, from := range []string{"192.0.2.1:1", "192.0.2.2:1"} {
-			if w := ask(h, from, httptest.NewRequest("POST", "/cluster/v1/backups", nil)); w.Code != http.StatusAccepted {
+			if w := ask(h, from, httptest.NewRequest("POST", "/image/v2/images", nil)); w.Code != http.StatusAccepted {
 				t.Errorf("a write from %s gets %d", from, w.Code)
 			}
 		}

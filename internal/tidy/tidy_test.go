@@ -103,7 +103,7 @@ var layers = map[string][]string{
 	"httpapi/compute":        {"cluster", "httpapi/recyclebin", "httpapi/rest", "httpapi/listing", "httpapi/schema", "httpapi/identity", "httpapi/osapi", "httpapi/restore", "httpapi/failover"},
 	"httpapi/network":        {"cluster", "httpapi/rest", "httpapi/listing", "internal/dhcpoption"},
 	"httpapi/clusterfile":    {"cluster", "httpapi/recyclebin", "httpapi/rest", "internal/backup/s3url"},
-	"httpapi/clusterapi":     {"cluster", "httpapi/eventtext", "httpapi/clusterfile", "httpapi/recyclebin", "internal/bmc", "internal/verify", "virt/vmimport", "internal/sparse", "httpapi/rest", "httpapi/listing", "httpapi/osapi", "httpapi/restore", "httpapi/failover", "httpapi/health", "internal/backup/schedule", "internal/backup/s3url", "internal/guestexec"},
+	"httpapi/clusterapi":     {"cluster", "httpapi/guards", "httpapi/eventtext", "httpapi/clusterfile", "httpapi/recyclebin", "internal/bmc", "internal/verify", "virt/vmimport", "internal/sparse", "httpapi/rest", "httpapi/listing", "httpapi/osapi", "httpapi/restore", "httpapi/failover", "httpapi/health", "internal/backup/schedule", "internal/backup/s3url", "internal/guestexec"},
 	"httpapi/peer":           {"cluster", "internal/sparse", "internal/guestexec"},
 	"httpapi/consoleproxy":   {"cluster", "httpapi/rest"},
 	"httpapi/volume":         {"cluster", "httpapi/rest", "httpapi/listing", "httpapi/schema", "httpapi/osapi", "httpapi/restore", "httpapi/failover"},
