@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/durable"
 	"github.com/kilonova/kilonova/node"
 )
@@ -53,7 +54,7 @@ func saveBackup(ctx context.Context, l *clusterClient, path string, stale bool) 
 		f.Close()
 		os.Remove(f.Name()) // it has its name, or is of no use
 	}()
-	if err := l.stream(ctx, "/backup", f, stale); err != nil {
+	if err := l.stream(ctx, clusterapi.DownloadState.Path, f, stale); err != nil {
 		return head, err
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
@@ -89,7 +90,7 @@ func newConfirmRestoreCommand() *cobra.Command {
 		if !yes {
 			return errors.New("if the old cluster still runs its guests, they may run twice and corrupt their volumes: power off its nodes, then pass --yes")
 		}
-		if err := l.call(cmd.Context(), http.MethodPost, "/confirm-restore", nil, nil); err != nil {
+		if _, err := call(cmd.Context(), l, clusterapi.ConfirmRestore); err != nil {
 			return err
 		}
 		fmt.Fprintln(l.text, "Scheduling is enabled again. Servers that use only shared or Ceph volumes are shelved: start each with `kilonova server unshelve`.")

@@ -15,8 +15,22 @@ import (
 )
 
 var backupResource = clusterResource[clusterapi.Backup]{
-	noun: "backup", key: "backup", listQuery: "all_projects=true", columns: backupColumns, details: backupDetails, whole: true,
+	noun: "backup", columns: backupColumns, details: backupDetails, whole: true,
+	lists: listBackups, shows: clusterapi.ShowBackup, allProjects: true,
 	name: func(b clusterapi.Backup) string { return cmp.Or(b.Name, b.ID) },
+}
+
+// listBackups reads all pages of the backups that the query selects.
+func listBackups(ctx context.Context, l requester, query url.Values) (all []clusterapi.Backup, err error) {
+	first := clusterapi.ListBackups.WithQuery(query)
+	for route := first; ; {
+		page, err := call(ctx, l, route)
+		all = append(all, page.Backups...)
+		if err != nil || page.NextMarker == "" {
+			return all, err
+		}
+		route = first.With("marker", page.NextMarker)
+	}
 }
 
 var backupColumns = []column[clusterapi.Backup]{
@@ -92,7 +106,7 @@ of their project, and administrators with those of all projects. On a node, root
 // findBackup finds a backup by its ID, or else by its name.
 func (l *clusterClient) findBackup(ctx context.Context, arg string) (clusterapi.Backup, error) {
 	if isUUID(arg) {
-		if b, err := backupResource.send(ctx, l, http.MethodGet, "/"+arg, nil); !hasStatus(err, http.StatusNotFound) {
+		if b, err := call(ctx, l, clusterapi.ShowBackup.At(arg)); !hasStatus(err, http.StatusNotFound) {
 			return b, err
 		}
 	}
@@ -106,14 +120,14 @@ func (l *clusterClient) searchBackup(ctx context.Context, arg, status string) (c
 	if status != "" {
 		query.Set("status", status)
 	}
-	all, err := backupResource.list(ctx, l.get, query)
+	all, err := backupResource.list(ctx, l, query)
 	if err != nil {
 		return clusterapi.Backup{}, err
 	}
 	ids := namesOf(all, func(b clusterapi.Backup) string { return b.ID })
 	all = slices.DeleteFunc(all, func(b clusterapi.Backup) bool { return slices.Contains(ids, b.CopyOf) })
 	if query.Del("name"); len(all) == 0 && (isUUID(arg) && status != "" || clusterapi.IsShortID(arg) && !isUUID(arg)) {
-		if all, err = backupResource.list(ctx, l.get, query); err != nil {
+		if all, err = backupResource.list(ctx, l, query); err != nil {
 			return clusterapi.Backup{}, err
 		}
 	}
@@ -171,7 +185,7 @@ func newBackupListCommand() *cobra.Command {
 				q.Set(name, *value)
 			}
 		}
-		all, err := backupResource.list(cmd.Context(), l.get, q)
+		all, err := backupResource.list(cmd.Context(), l, q)
 		if err != nil {
 			return err
 		}
@@ -197,7 +211,7 @@ func newBackupCreateCommand() *cobra.Command {
 		if len(exclude) > 0 {
 			req.Exclude = &exclude
 		}
-		b, err := backupResource.send(cmd.Context(), l, http.MethodPost, "", req)
+		b, err := callWith(cmd.Context(), l, clusterapi.CreateBackup, req)
 		if err != nil {
 			return err
 		}
@@ -236,19 +250,19 @@ func newBackupDeleteCommand() *cobra.Command {
 		var failures []error
 		for _, arg := range args {
 			b, err := l.findBackup(cmd.Context(), arg)
-			query := fmt.Sprint("?force=", force)
+			route := clusterapi.DeleteBackup.With("force", force)
 			if purge {
-				query += "&purge=true"
+				route = route.With("purge", true)
 			}
 			if err != nil && purge && !errors.As(err, new(ambiguousError)) {
 				b, err = l.searchBackup(cmd.Context(), arg, "deleted")
 			}
 			if err == nil {
-				err = l.call(cmd.Context(), http.MethodDelete, "/backups/"+b.ID+query, nil, nil)
+				_, err = call(cmd.Context(), l, route.At(b.ID))
 			}
 			if err == nil {
 				err = w.untilDeleted(cmd, "backup "+backupLabel(b), func(ctx context.Context) (string, error) {
-					now, err := backupResource.find(ctx, l.get, b.ID)
+					now, err := backupResource.find(ctx, l, b.ID)
 					return now.Status, err
 				})
 			}
@@ -278,7 +292,7 @@ func newBackupVerifyCommand() *cobra.Command {
 			if all[i], err = l.findBackup(cmd.Context(), arg); err != nil {
 				return err
 			}
-			if all[i], err = backupResource.send(cmd.Context(), l, http.MethodPost, "/"+all[i].ID+"/verify", nil); err != nil {
+			if all[i], err = call(cmd.Context(), l, clusterapi.VerifyBackup.At(all[i].ID)); err != nil {
 				return err
 			}
 		}

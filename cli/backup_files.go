@@ -46,11 +46,11 @@ func newBackupFilesCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		route := "/files"
+		path := clusterapi.ListFiles.At(b.ID).Path
 		if to != "" {
-			route = "/download"
+			path = clusterapi.DownloadFile.At(b.ID).Path
 		}
-		res, err := l.openBackupFiles(cmd.Context(), cmd.ErrOrStderr(), "/backups/"+b.ID+route+"?"+url.Values{"path": args[1:]}.Encode())
+		res, err := l.openBackupFiles(cmd.Context(), cmd.ErrOrStderr(), path+"?"+url.Values{"path": args[1:]}.Encode())
 		if err != nil {
 			return err
 		}

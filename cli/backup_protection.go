@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -52,13 +51,12 @@ func newBackupProtectCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		var res struct{ Backup clusterapi.Backup }
-		body := attributes{"protection": clusterapi.BackupProtection{Seconds: int64(p)}}
-		if err := l.call(cmd.Context(), http.MethodPost, "/backups/"+b.ID+"/protect", body, &res); err != nil {
+		backup, err := callWith(cmd.Context(), l, clusterapi.ProtectBackup.At(b.ID), clusterapi.BackupProtection{Seconds: int64(p)})
+		if err != nil {
 			return err
 		}
-		printLine(l.text, "Backup %s is protected until %s.", backupLabel(b), cell(timeOrZero(res.Backup.ProtectedUntil)))
-		return l.out.result(res.Backup)
+		printLine(l.text, "Backup %s is protected until %s.", backupLabel(b), cell(timeOrZero(backup.ProtectedUntil)))
+		return l.out.result(backup)
 	})
 	cmd.Long = `Protect a backup for a period from now. Until that ends, nobody can delete the backup, not even an
 administrator. A protection can be extended, but never shortened or removed.`
@@ -73,7 +71,7 @@ func newBackupRecoverCommand() *cobra.Command {
 		for _, arg := range args {
 			b, err := l.searchBackup(cmd.Context(), arg, "deleted")
 			if err == nil {
-				b, err = backupResource.send(cmd.Context(), l, http.MethodPost, "/"+b.ID+"/recover", nil)
+				b, err = call(cmd.Context(), l, clusterapi.RecoverBackup.At(b.ID))
 			}
 			if err != nil {
 				failures = append(failures, fmt.Errorf("recover deleted backup %s: %w", arg, err))
@@ -98,11 +96,11 @@ func newBackupTestCommand() *cobra.Command {
 			return err
 		}
 		id := b.ID
-		if b, err = backupResource.send(cmd.Context(), l, http.MethodPost, "/"+id+"/test", nil); err != nil {
+		if b, err = call(cmd.Context(), l, clusterapi.TestBackup.At(id)); err != nil {
 			return err
 		}
 		err = w.until(cmd, "restore test of "+backupLabel(b), func(ctx context.Context) (_ workState, err error) {
-			if b, err = backupResource.send(ctx, l, http.MethodGet, "/"+id, nil); err != nil || b.RestoreTest == nil {
+			if b, err = call(ctx, l, clusterapi.ShowBackup.At(id)); err != nil || b.RestoreTest == nil {
 				return workState{done: true}, err
 			}
 			return workState{text: b.RestoreTest.Status, percent: -1, done: b.RestoreTest.Finished != nil && !l.isReadByTest(ctx, b)}, nil
@@ -136,12 +134,11 @@ func newBackupMissingCommand() *cobra.Command {
 	var days int
 	var project string
 	cmd := clusterCommand("missing", "List the servers that have no recent backup", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-		var res map[string]clusterapi.BackupCoverage
 		query := url.Values{"all_projects": {"true"}, "project_id": {project}, "days": {fmt.Sprint(days)}}
-		if err := l.get(cmd.Context(), "/backup-coverage?"+query.Encode(), &res); err != nil {
+		c, err := call(cmd.Context(), l, clusterapi.ShowCoverage.WithQuery(query))
+		if err != nil {
 			return err
 		}
-		c := res["backup_coverage"]
 		printLine(cmd.ErrOrStderr(), "Servers without a backup from the last %d days: %d of %d.", c.Days, c.Missing, c.Servers)
 		return clusterResource[clusterapi.ServerWithoutBackup]{noun: "server", columns: missingBackupColumns, whole: true}.printList(l, c.WithoutBackup)
 	})

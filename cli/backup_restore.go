@@ -1,8 +1,8 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
-	"net/http"
 
 	"github.com/spf13/cobra"
 
@@ -79,32 +79,32 @@ func (r *restoreFlags) run(cmd *cobra.Command, l *clusterClient, args []string) 
 	for _, network := range r.networks {
 		req.Networks = append(req.Networks, clusterapi.RestoreNetwork{UUID: network})
 	}
-	var res struct{ Restore map[string]string }
-	if err := l.call(cmd.Context(), http.MethodPost, "/backups/"+b.ID+"/restore", map[string]any{"restore": req}, &res); err != nil {
+	res, err := callWith(cmd.Context(), l, clusterapi.RestoreBackup.At(b.ID), &req)
+	if err != nil {
 		return err
 	}
-	destination := b.Kind + " " + res.Restore[b.Kind+"_id"]
+	destination := b.Kind + " " + cmp.Or(res.ServerID, res.VolumeID)
 	if l.out.forPeople() {
 		destination = l.out.withNames(destination)
 	}
 	printLine(cmd.ErrOrStderr(), "Restoring to %s.", destination)
-	if warning := res.Restore["warning"]; warning != "" {
-		printLine(cmd.ErrOrStderr(), "%s", warning)
+	if res.Warning != "" {
+		printLine(cmd.ErrOrStderr(), "%s", res.Warning)
 	}
 	if r.wait.skip {
-		return l.out.result(res.Restore)
+		return l.out.result(res)
 	}
-	if b, err = r.wait.untilRestored(cmd, l, b, res.Restore["server_id"]); err != nil {
+	if b, err = r.wait.untilRestored(cmd, l, b, res.ServerID); err != nil {
 		return err
 	}
 	if b.Fault != "" { // a restore clears the fault when it begins
 		return errors.New(b.Fault)
 	}
-	if id := res.Restore["server_id"]; id != "" {
+	if id := res.ServerID; id != "" {
 		if err := r.wait.untilIdle(cmd, l, id); err != nil {
 			return err
 		}
 	}
 	printLine(l.text, "Restored backup %s to %s.", b.ID, destination)
-	return l.out.result(res.Restore)
+	return l.out.result(res)
 }

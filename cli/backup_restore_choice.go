@@ -3,8 +3,6 @@ package cli
 import (
 	"context"
 	"io"
-	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -46,25 +44,23 @@ func (c *backupChoice) find(ctx context.Context, l *clusterClient, args []string
 	if c.server == "" {
 		return l.findBackup(ctx, args[0])
 	}
-	path := "/instances" + segment(c.server) + "/restore-point"
+	route := clusterapi.ShowRestorePoint.At(c.server)
 	if c.limit != nil {
-		path += "?" + url.Values{"before": {c.limit.Format(time.RFC3339Nano)}}.Encode()
+		route = route.With("before", c.limit.Format(time.RFC3339Nano))
 	}
-	var res struct {
-		Point clusterapi.RestorePoint `json:"restore_point"`
-	}
-	if err := l.call(ctx, http.MethodGet, path, nil, &res); err != nil {
+	point, err := call(ctx, l, route)
+	if err != nil {
 		return clusterapi.Backup{}, err
 	}
-	c.serverID = res.Point.ServerID
-	printLine(l.text, "Using backup %s from %s.", res.Point.BackupID, cell(res.Point.Time))
-	if res.Point.ByClock {
+	c.serverID = point.ServerID
+	printLine(l.text, "Using backup %s from %s.", point.BackupID, cell(point.Time))
+	if point.ByClock {
 		printLine(l.text, "It %s.", chosenByClock)
 	}
-	if id := res.Point.AbandonedID; id != "" {
+	if id := point.AbandonedID; id != "" {
 		printLine(l.text, "Backup %s is later, but the server has abandoned its data. Name it to restore it.", id)
 	}
-	return l.findBackup(ctx, res.Point.BackupID)
+	return l.findBackup(ctx, point.BackupID)
 }
 
 // aim directs a restore at the server that was named, which may have taken the place of the saved one.

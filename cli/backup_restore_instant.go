@@ -17,7 +17,7 @@ import (
 func (w *backupWait) untilRestored(cmd *cobra.Command, l *clusterClient, b clusterapi.Backup, server string) (clusterapi.Backup, error) {
 	id, told := b.ID, false
 	err := w.until(cmd, "backup "+cmp.Or(b.Name, id), func(ctx context.Context) (_ workState, err error) {
-		if b, err = backupResource.send(ctx, l, http.MethodGet, "/"+id, nil); err != nil || server == "" || b.Restores == nil {
+		if b, err = call(ctx, l, clusterapi.ShowBackup.At(id)); err != nil || server == "" || b.Restores == nil {
 			return workState{text: "restoring", percent: b.Progress, done: b.Status != "restoring"}, err
 		}
 		i := slices.IndexFunc(b.Restores, func(r clusterapi.RunningRestore) bool { return r.ServerID == server })
@@ -56,29 +56,29 @@ func newCancelRestoreCommand() *cobra.Command {
 	var wait backupWait
 	var discard bool
 	cmd := clusterCommand("cancel-restore SERVER", "Cancel the restore of a server", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		path := "/instances" + segment(args[0])
-		var res clusterapi.ServerRestore
-		if err := l.get(cmd.Context(), path+"/restore", &res); err != nil {
+		res, err := call(cmd.Context(), l, clusterapi.ShowRestore.At(args[0]))
+		if err != nil {
 			return err
 		}
-		r, action, question := res.Restore, "/cancel-restore", "Cancel the restore of server %s?"
+		server, route, question := args[0], clusterapi.CancelRestore, "Cancel the restore of server %s?"
 		if discard {
-			action += "?discard_writes=true"
+			route = route.With("discard_writes", true)
 			question = "Cancel the restore of server %s, and discard what it has written since it started from the backup?"
 		}
+		r := res.Restore
 		if r != nil {
-			path = "/instances/" + r.ServerID
+			server = r.ServerID
 			if err := confirm.ask(l.out, question, args[0]); err != nil {
 				return err
 			}
 		}
-		if err := l.call(cmd.Context(), http.MethodPost, path+action, nil, nil); err != nil {
+		if _, err := call(cmd.Context(), l, route.At(server)); err != nil {
 			return err
 		}
 		if l.out.say("Cancelled the restore of server %s.", args[0]); r == nil {
 			return nil
 		}
-		_, err := wait.whileServer(cmd, l, r.ServerID, func(in clusterapi.ListedInstance) bool { return hasTask(in) && !in.HostDown })
+		_, err = wait.whileServer(cmd, l, r.ServerID, func(in clusterapi.ListedInstance) bool { return hasTask(in) && !in.HostDown })
 		return err
 	})
 	cmd.Long = `Cancel the restore of a server. One that was restored in place returns to the disks that it had before.
@@ -98,20 +98,20 @@ func newEndDrillCommand() *cobra.Command {
 		if err := confirm.ask(l.out, "End the drill %s? The project will be deleted with its servers, volumes and networks.", args[0]); err != nil {
 			return err
 		}
-		var res struct{ Drill clusterapi.DrillEnd }
+		var drill clusterapi.DrillEnd
 		err := wait.until(cmd, "drill "+args[0], func(ctx context.Context) (workState, error) {
-			begun := res.Drill.ProjectID != ""
-			err := l.call(ctx, http.MethodPost, "/projects"+segment(cmp.Or(res.Drill.ProjectID, args[0]))+"/end-drill", nil, &res)
+			begun := drill.ProjectID != ""
+			err := refresh(ctx, l, clusterapi.EndDrill.At(cmp.Or(drill.ProjectID, args[0])), &drill)
 			if begun && hasStatus(err, http.StatusNotFound) { // The answer to the last request was lost.
-				res.Drill.Left, err = 0, nil
+				drill.Left, err = 0, nil
 			}
-			return workState{text: "deleting its servers and volumes", percent: -1, done: res.Drill.Left == 0}, err
+			return workState{text: "deleting its servers and volumes", percent: -1, done: drill.Left == 0}, err
 		})
 		if err != nil {
 			return err
 		}
 		printLine(l.text, "Ended the drill %s.", args[0])
-		return l.out.result(res.Drill)
+		return l.out.result(drill)
 	})
 	cmd.Long = `End a drill that "kilonova backup restore-project --drill" has begun: delete its servers, volumes, routers
 and networks, and then its project. Nothing goes to the recycle bin. The command is for administrators,

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
@@ -73,7 +72,7 @@ func awaitsDisks(b clusterapi.Backup, item clusterapi.RestoredItem) bool {
 
 func printChosenBackups(cmd *cobra.Command, l *clusterClient, items []clusterapi.RestoredItem) {
 	for _, item := range items {
-		if b, err := backupResource.find(cmd.Context(), l.get, item.BackupID); err == nil { // The wait reports an error.
+		if b, err := backupResource.find(cmd.Context(), l, item.BackupID); err == nil { // The wait reports an error.
 			printLine(cmd.ErrOrStderr(), "The %s %s gets its backup from %s.", item.Kind, item.Name, cell(b.Created))
 		}
 	}
@@ -81,15 +80,14 @@ func printChosenBackups(cmd *cobra.Command, l *clusterClient, items []clusterapi
 
 // post sends the request. It asks whether the originals are off if the cluster needs to know that.
 func (r *projectRestoreFlags) post(ctx context.Context, cmd *cobra.Command, l *clusterClient) (clusterapi.ProjectRestore, error) {
-	var res map[string]clusterapi.ProjectRestore
-	err := l.call(ctx, http.MethodPost, "/backup-targets"+segment(r.target)+"/restore-project", attributes{"project_restore": r.req}, &res)
+	res, err := callWith(ctx, l, clusterapi.RestoreProject.At(r.target), r.req)
 	if refused, ok := errors.AsType[*apiError](err); ok && refused.cause == cluster.CauseMayRunTwice && !r.req.Confirm {
 		if err = confirmOff(cmd, l, false, "the other site"); err == nil {
 			r.req.Confirm = true
 			return r.post(ctx, cmd, l)
 		}
 	}
-	return res["project_restore"], err
+	return res, err
 }
 
 func (r *projectRestoreFlags) run(cmd *cobra.Command, l *clusterClient, args []string) error {
@@ -137,7 +135,7 @@ func (r *projectRestoreFlags) run(cmd *cobra.Command, l *clusterClient, args []s
 			if pending[0].BackupID == "" {
 				continue
 			}
-			if b, err := backupResource.send(ctx, l, http.MethodGet, "/"+pending[0].BackupID, nil); err != nil || awaitsDisks(b, pending[0]) {
+			if b, err := call(ctx, l, clusterapi.ShowBackup.At(pending[0].BackupID)); err != nil || awaitsDisks(b, pending[0]) {
 				return workState{text: fmt.Sprint("servers and volumes to restore: ", len(pending)), percent: -1}, err
 			}
 		}

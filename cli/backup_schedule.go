@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -18,7 +17,8 @@ import (
 type backupSchedule = clusterapi.BackupSchedule
 
 var scheduleResource = clusterResource[backupSchedule]{
-	noun: "backup schedule", arg: "SCHEDULE", key: "backup_schedule", listQuery: "all_projects=true",
+	noun: "backup schedule", arg: "SCHEDULE",
+	lists: listOf(clusterapi.ListSchedules), shows: clusterapi.ShowSchedule, deletes: clusterapi.DeleteSchedule, allProjects: true,
 	columns: scheduleColumns, details: scheduleDetails, whole: true,
 	name: func(s backupSchedule) string { return s.Name },
 }
@@ -145,15 +145,21 @@ func (s *scheduleFlags) addForSet(cmd *cobra.Command) {
 
 func (s *scheduleFlags) create(cmd *cobra.Command, l *clusterClient, args []string) error {
 	s.req.Name, s.req.Project = args[0], s.req.Server == "" && s.req.Tag == "" && s.req.ProjectID != ""
-	return s.send(cmd, l, http.MethodPost, "")
+	if s.snapshots {
+		return putResource(cmd.Context(), l, snapshotScheduleResource, clusterapi.CreateSnapshotSchedule, s.request(cmd))
+	}
+	return putResource(cmd.Context(), l, scheduleResource, clusterapi.CreateSchedule, s.request(cmd))
 }
 
 func (s *scheduleFlags) set(cmd *cobra.Command, l *clusterClient, args []string) error {
-	return s.send(cmd, l, http.MethodPatch, segment(args[0]))
+	if s.snapshots {
+		return putResource(cmd.Context(), l, snapshotScheduleResource, clusterapi.UpdateSnapshotSchedule.At(args[0]), s.request(cmd))
+	}
+	return putResource(cmd.Context(), l, scheduleResource, clusterapi.UpdateSchedule.At(args[0]), s.request(cmd))
 }
 
-// send completes the request from the flags that were given, sends it and prints the schedule.
-func (s *scheduleFlags) send(cmd *cobra.Command, l *clusterClient, method, path string) error {
+// request completes the request from the flags that were given.
+func (s *scheduleFlags) request(cmd *cobra.Command) clusterapi.BackupScheduleRequest {
 	s.req.Keep = map[string]int{}
 	for rule, n := range s.keep {
 		if cmd.Flags().Changed("keep-" + rule) {
@@ -169,10 +175,7 @@ func (s *scheduleFlags) send(cmd *cobra.Command, l *clusterClient, method, path 
 			s.req.Enabled = new(enables)
 		}
 	}
-	if s.snapshots {
-		return snapshotScheduleResource.change(cmd.Context(), l, method, path, s.req)
-	}
-	return scheduleResource.change(cmd.Context(), l, method, path, s.req)
+	return s.req
 }
 
 func newScheduleCreateCommand() *cobra.Command {
@@ -220,18 +223,18 @@ func newScheduleSetCommand() *cobra.Command {
 func newScheduleRunCommand() *cobra.Command {
 	var w backupWait
 	cmd := clusterCommand("run SCHEDULE", "Run a backup schedule at once", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		s, err := scheduleResource.send(cmd.Context(), l, http.MethodPost, segment(args[0])+"/run", nil)
+		s, err := call(cmd.Context(), l, clusterapi.RunSchedule.At(args[0]))
 		if err != nil {
 			return err
 		}
 		id := s.ID
 		err = w.until(cmd, "schedule "+s.Name, func(ctx context.Context) (workState, error) {
 			wasRunning := s.Running // if not, the list below has all backups of the run
-			pending, err := backupResource.list(ctx, l.get, url.Values{"schedule": {id}, "status": {"creating"}})
+			pending, err := backupResource.list(ctx, l, url.Values{"schedule": {id}, "status": {"creating"}})
 			if err != nil {
 				return workState{}, err
 			}
-			now, err := scheduleResource.send(ctx, l, http.MethodGet, "/"+id, nil)
+			now, err := call(ctx, l, clusterapi.ShowSchedule.At(id))
 			if err != nil {
 				return workState{}, err
 			}

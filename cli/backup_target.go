@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net/http"
+	"net/url"
 	"path/filepath"
 	"strings"
 
@@ -18,7 +18,8 @@ import (
 type backupTarget = clusterapi.BackupTarget
 
 var targetResource = clusterResource[backupTarget]{
-	noun: "backup target", arg: "TARGET", key: "backup_target", columns: targetColumns, details: targetDetails, whole: true,
+	noun: "backup target", arg: "TARGET", columns: targetColumns, details: targetDetails, whole: true,
+	lists: listOf(clusterapi.ListTargets), shows: clusterapi.ShowTarget, deletes: clusterapi.DeleteTarget,
 	name: func(t backupTarget) string { return t.Name },
 }
 
@@ -73,14 +74,14 @@ func newBackupTargetCommand() *cobra.Command {
 }
 
 func printRecoveryKey(cmd *cobra.Command, l *clusterClient, args []string) error {
-	var res map[string]string
-	if err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "/backup-targets"+segment(args[0])+"/recovery-key", &res); err != nil {
+	key, err := call(cmd.Context(), l.orStale(cmd), clusterapi.ShowRecoveryKey.At(args[0]))
+	if err != nil {
 		return err
 	}
 	if !l.out.json {
-		printLine(l.out.to, "%s", res["recovery_key"])
+		printLine(l.out.to, "%s", key)
 	}
-	return l.out.result(res)
+	return l.out.result(attributes{"recovery_key": key})
 }
 
 // targetFlags are the flags that add or change a target.
@@ -220,7 +221,7 @@ func (t *targetFlags) addTarget(cmd *cobra.Command, l *clusterClient, args []str
 		}
 		req.RecoveryKey = key.Text()
 	}
-	added, err := targetResource.send(cmd.Context(), l, http.MethodPost, "", req)
+	added, err := callWith(cmd.Context(), l, clusterapi.CreateTarget, req)
 	if err != nil {
 		return err
 	}
@@ -261,7 +262,7 @@ func newTargetSetCommand() *cobra.Command {
 		if req == (clusterapi.BackupTargetRequest{}) {
 			return usagef("give at least one thing to change")
 		}
-		return targetResource.change(cmd.Context(), l, http.MethodPatch, segment(args[0]), req)
+		return putResource(cmd.Context(), l, targetResource, clusterapi.UpdateTarget.At(args[0]), req)
 	})
 	cmd.Long = `Change a backup target's name, credentials, settings or location. No data is moved: a new location
 must already hold all of the target's backups. The node tries the new settings before they take effect.`
@@ -299,7 +300,7 @@ func (t *targetFlags) changedS3(cmd *cobra.Command) (_ *clusterapi.BackupS3, err
 func newTargetRemoveCommand() *cobra.Command {
 	var force bool
 	cmd := clusterCommand("remove TARGET", "Remove a backup target from the cluster", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		return targetResource.delete(cmd.Context(), l, args[0], fmt.Sprint("?force=", force))
+		return targetResource.delete(cmd.Context(), l, args[0], url.Values{"force": {fmt.Sprint(force)}})
 	})
 	cmd.Long = `Remove a backup target from the cluster. Nothing on the target is deleted, but the cluster forgets
 its recovery key. Save that first if you may need the backups.`

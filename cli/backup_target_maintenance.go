@@ -5,22 +5,23 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
 // maintainTarget requests a verification or a garbage collection, and waits while busy holds.
-func (w *backupWait) maintainTarget(cmd *cobra.Command, l *clusterClient, arg, verb, query string, busy func(backupTarget) bool) (backupTarget, error) {
-	t, err := targetResource.send(cmd.Context(), l, http.MethodPost, segment(arg)+"/"+verb+query, nil)
+func (w *backupWait) maintainTarget(cmd *cobra.Command, l *clusterClient, route clusterapi.Route[clusterapi.None, backupTarget], verb string, busy func(backupTarget) bool) (backupTarget, error) {
+	t, err := call(cmd.Context(), l, route)
 	if err != nil {
 		return t, err
 	}
 	id := t.ID
 	var faulty faultWatch
 	err = w.until(cmd, "target "+t.Name, func(ctx context.Context) (_ workState, err error) {
-		if t, err = targetResource.send(ctx, l, http.MethodGet, "/"+id, nil); err != nil || !busy(t) {
+		if t, err = call(ctx, l, clusterapi.ShowTarget.At(id)); err != nil || !busy(t) {
 			return workState{done: true}, err
 		}
 		return workState{text: verb + "ing", percent: -1}, faulty.check(t)
@@ -34,11 +35,11 @@ func (w *backupWait) maintainTarget(cmd *cobra.Command, l *clusterClient, arg, v
 func newTargetVerifyCommand() *cobra.Command {
 	var w backupWait
 	cmd := clusterCommand("verify TARGET", "Check all backups of a target", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		t, err := w.maintainTarget(cmd, l, args[0], "verify", "", func(t backupTarget) bool { return t.Verifying })
+		t, err := w.maintainTarget(cmd, l, clusterapi.VerifyTarget.At(args[0]), "verify", func(t backupTarget) bool { return t.Verifying })
 		if err != nil || w.skip {
 			return err
 		}
-		failed, err := backupResource.list(cmd.Context(), l.get, url.Values{"target": {t.ID}, "status": {"error"}})
+		failed, err := backupResource.list(cmd.Context(), l, url.Values{"target": {t.ID}, "status": {"error"}})
 		if err = cmp.Or(err, damageOf(failed)); t.VerifyFault != "" {
 			err = errors.Join(err, fmt.Errorf("the verification failed: %s", t.VerifyFault))
 		}
@@ -52,11 +53,7 @@ func newTargetCollectCommand() *cobra.Command {
 	var w backupWait
 	var now bool
 	cmd := clusterCommand("collect TARGET", "Free the data that no backup uses", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		query := ""
-		if now {
-			query = "?now=true"
-		}
-		t, err := w.maintainTarget(cmd, l, args[0], "collect", query, func(t backupTarget) bool { return t.Collecting })
+		t, err := w.maintainTarget(cmd, l, clusterapi.CollectTarget.At(args[0]).With("now", now), "collect", func(t backupTarget) bool { return t.Collecting })
 		if err == nil && !w.skip && t.CollectFault != "" {
 			return fmt.Errorf("the garbage collection failed: %s", t.CollectFault)
 		}

@@ -88,7 +88,7 @@ func (w waitFlags) untilDeleted(cmd *cobra.Command, what string, statusOf func(c
 func (w *backupWait) whileStatus(cmd *cobra.Command, l *clusterClient, b clusterapi.Backup, status string) (clusterapi.Backup, error) {
 	id := b.ID
 	err := w.until(cmd, "backup "+cmp.Or(b.Name, id), func(ctx context.Context) (_ workState, err error) {
-		if b, err = backupResource.send(ctx, l, http.MethodGet, "/"+id, nil); b.Waiting != "" {
+		if b, err = call(ctx, l, clusterapi.ShowBackup.At(id)); b.Waiting != "" {
 			return workState{text: "waiting: " + b.Waiting, percent: -1}, err
 		}
 		return workState{text: status, percent: b.Progress, done: b.Status != status}, err
@@ -101,10 +101,10 @@ func (w *backupWait) untilVerified(cmd *cobra.Command, l *clusterClient, b clust
 	id, target := b.ID, b.TargetID
 	var faulty faultWatch
 	err := w.until(cmd, "backup "+cmp.Or(b.Name, id), func(ctx context.Context) (_ workState, err error) {
-		if b, err = backupResource.send(ctx, l, http.MethodGet, "/"+id, nil); err != nil || !b.Verifying {
+		if b, err = call(ctx, l, clusterapi.ShowBackup.At(id)); err != nil || !b.Verifying {
 			return workState{done: true}, err
 		}
-		t, err := targetResource.send(ctx, l, http.MethodGet, "/"+target, nil)
+		t, err := call(ctx, l, clusterapi.ShowTarget.At(target))
 		if err == nil {
 			err = faulty.check(t)
 		}

@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"io"
-	"net/http"
 	"net/url"
 
 	"github.com/spf13/cobra"
@@ -16,14 +15,14 @@ func newCapacityCommand() *cobra.Command {
 	cmd := clusterCommand("capacity", "Show the history of the cluster, a node, a project or a pool, and when it will be full", cobra.NoArgs,
 		func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 			query := url.Values{"range": {span}, "node": {node}, "project": {project}, "pool": {pool}}
-			var res struct{ Capacity clusterapi.Capacity }
-			if err := l.call(cmd.Context(), http.MethodGet, "/capacity?"+query.Encode(), nil, &res); err != nil {
+			capacity, err := call(cmd.Context(), l, clusterapi.ShowCapacity.WithQuery(query))
+			if err != nil {
 				return err
 			}
 			if l.out.json {
-				return printJSON(l.out.to, res.Capacity)
+				return printJSON(l.out.to, capacity)
 			}
-			return capacityTable(l.out.to, res.Capacity)
+			return capacityTable(l.out.to, capacity)
 		})
 	cmd.Long = cmd.Short + `.
 

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"errors"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,7 +11,8 @@ import (
 )
 
 var cephPoolResource = clusterResource[clusterapi.CephPool]{
-	noun: "Ceph pool", arg: "POOL", key: "ceph_pool", columns: cephPoolColumns,
+	noun: "Ceph pool", arg: "POOL", columns: cephPoolColumns,
+	lists: listOf(clusterapi.ListCephPools), shows: clusterapi.ShowCephPool, deletes: clusterapi.RemoveCephPool,
 	name: func(p clusterapi.CephPool) string { return p.Name },
 }
 
@@ -107,7 +107,7 @@ func newCephAddCommand() *cobra.Command {
 				return errors.New("the key file does not name a user: pass --user")
 			}
 			c.Name, c.Pool, c.Namespace, c.DataPool = args[0], cmp.Or(pool, args[0]), namespace, dataPool
-			return cephPoolResource.change(cmd.Context(), l, http.MethodPost, "", c)
+			return putResource(cmd.Context(), l, cephPoolResource, clusterapi.AddCephPool, c)
 		})
 	cmd.Long = `Register an RBD pool of an existing Ceph cluster, and create a volume type with the same name.
 
@@ -133,7 +133,7 @@ func newCephSetCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cephPoolResource.change(cmd.Context(), l, http.MethodPatch, segment(args[0]), c)
+			return putResource(cmd.Context(), l, cephPoolResource, clusterapi.ChangeCephPool.At(args[0]), c)
 		})
 	cmd.Long = `Change the monitors, the user or the key of a Ceph pool. The new values are tried first.
 
@@ -146,8 +146,7 @@ A running guest keeps the values that it was started with.`
 func newCephUnfenceCommand() *cobra.Command {
 	cmd := clusterCommand("unfence POOL NODE", "Lift the fence of a node whose old guests are gone", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, l *clusterClient, args []string) error {
-			path := cephPoolResource.path() + segment(args[0]) + "/nodes" + segment(args[1]) + "/unfence"
-			if err := l.call(cmd.Context(), http.MethodPost, path, nil, nil); err != nil {
+			if _, err := call(cmd.Context(), l, clusterapi.UnfenceInCeph.At(args[0], args[1])); err != nil {
 				return err
 			}
 			printLine(l.text, "The fence of node %s is being lifted. `kilonova ceph show %s` shows when it is gone.", args[1], args[0])

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net/http"
-	"net/url"
 
 	"github.com/spf13/cobra"
 
@@ -85,7 +83,6 @@ func newSettingsCommand() *cobra.Command {
 	var expiry, freeze, recycleBin, survive, volumeKeys string
 	var sizes customSizeFlags
 	cmd := clusterCommand("settings", "Show or change cluster-wide settings", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-		var res struct{ Settings clusterapi.Settings }
 		want := clusterapi.Settings{Stop: stop, Kill: kill, Dead: dead, Placement: placement, NetworkDefaults: networks, VNIRange: vniRange, Rebalance: rebalance}
 		want.TunnelEncryption, want.TunnelKeyLifetime, want.ColdStartWait = encryption, keyLifetime, coldWait
 		want.Expiry, want.Freeze, want.RecycleBin, want.Survive, want.PlainVolumeKeys = expiry, freeze, recycleBin, survive, volumeKeys
@@ -105,19 +102,20 @@ func newSettingsCommand() *cobra.Command {
 		want.ReplicaBuilds, want.ReplicaBuildMiBps = changedInt64(cmd.Flags(), "replica-builds"), changedInt64(cmd.Flags(), "replica-build-mibps")
 		want.ScrubDays, want.ScrubMiBps = changedInt64(cmd.Flags(), "scrub-days"), changedInt64(cmd.Flags(), "scrub-mibps")
 		want.GuestOverheadMiB = changedInt64(cmd.Flags(), "guest-overhead-mib")
+		var settings clusterapi.Settings
 		var err error
 		if want == (clusterapi.Settings{}) {
-			err = l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "/settings", &res)
+			settings, err = call(cmd.Context(), l.orStale(cmd), clusterapi.ShowSettings)
 		} else {
-			err = l.call(cmd.Context(), http.MethodPut, "/settings", map[string]any{"settings": want}, &res)
+			settings, err = callWith(cmd.Context(), l, clusterapi.ChangeSettings, want)
 		}
 		if err != nil {
 			return err
 		}
 		if l.out.json {
-			return printJSON(l.out.to, res.Settings)
+			return printJSON(l.out.to, settings)
 		}
-		return table(cmd.OutOrStdout(), "SETTING\tVALUE\tMEANING", func(w io.Writer) { printSettings(w, res.Settings) })
+		return table(cmd.OutOrStdout(), "SETTING\tVALUE\tMEANING", func(w io.Writer) { printSettings(w, settings) })
 	})
 	cmd.Long = settingsHelp
 	cmd.Example = `  kilonova cluster settings
@@ -222,7 +220,7 @@ func newConfirmDeadCommand() *cobra.Command {
 		if !yes {
 			return fmt.Errorf("if %s still runs its guests, they will run twice and corrupt their disks: power it off, then pass --yes", args[0])
 		}
-		if err := l.call(cmd.Context(), http.MethodPost, "/nodes/"+url.PathEscape(args[0])+"/confirm-dead", nil, nil); err != nil {
+		if _, err := call(cmd.Context(), l, clusterapi.ConfirmDead.At(args[0])); err != nil {
 			return err
 		}
 		printLine(l.text, "%s is declared dead. Its HA-protected servers are failing over.", args[0])

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -28,11 +27,11 @@ var apiCertificateColumns = []column[clusterapi.Certificate]{
 func newClusterCertificateCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "certificate", Short: "Manage your own certificate for the API and the web UI"}
 	show := clusterCommand("show", "Show your certificate", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-		return callCertificate(cmd, l, http.MethodGet, nil)
+		return callCertificate(cmd, l, clusterapi.ShowCertificate, clusterapi.None{})
 	})
 	remove := clusterCommand("delete", "Return to the certificates that the nodes had before", cobra.NoArgs,
 		func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-			if err := l.call(cmd.Context(), http.MethodDelete, "/certificate", nil, nil); err != nil {
+			if _, err := call(cmd.Context(), l, clusterapi.DeleteCertificate); err != nil {
 				return err
 			}
 			l.out.say("Deleted the certificate and its key.")
@@ -52,7 +51,7 @@ func newSetAPICertificateCommand() *cobra.Command {
 			if body.Force = force; err != nil {
 				return err
 			}
-			return callCertificate(cmd, l, http.MethodPut, attributes{"certificate": body})
+			return callCertificate(cmd, l, clusterapi.SetCertificate, body)
 		})
 	cmd.Long = `Replaces the certificate of the API and the web UI on all nodes, without a restart. FILE holds the
 certificate and its intermediates; "-" is standard input. A certificate is refused if it or an
@@ -98,12 +97,11 @@ func readCertificatePair(stdin io.Reader, certFile, keyFile string) (out cluster
 	return out, err
 }
 
-func callCertificate(cmd *cobra.Command, l *clusterClient, method string, body any) error {
-	var res struct{ Certificate *clusterapi.Certificate }
-	if err := l.call(cmd.Context(), method, "/certificate", body, &res); err != nil {
+func callCertificate[In any](cmd *cobra.Command, l *clusterClient, route clusterapi.Route[In, *clusterapi.Certificate], in In) error {
+	c, err := callWith(cmd.Context(), l, route, in)
+	if err != nil {
 		return err
 	}
-	c := res.Certificate
 	if c == nil {
 		l.out.say(`No certificate is set. The nodes serve those of the cluster's CA, or of their setting api-cert.`)
 		return l.out.result(attributes{})

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -19,12 +18,11 @@ var errNotFaultTolerant = errors.New("a single node failure could cause an outag
 
 func newCheckCommand() *cobra.Command {
 	cmd := clusterCommand("check", "Check that the cluster survives the loss of each node", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-		var res clusterapi.Check
-		if err := l.call(cmd.Context(), http.MethodGet, "/check", nil, &res); err != nil {
+		res, err := call(cmd.Context(), l, clusterapi.ShowCheck)
+		if err != nil {
 			return err
 		}
 		report := checkReport{Check: res, OK: survives(&res)}
-		var err error
 		if l.out.json {
 			err = l.printCheckJSON(cmd.Context(), &report)
 		} else {
@@ -141,11 +139,11 @@ func printNamed(to io.Writer, what string, all clusterapi.Named) {
 
 // printNodeProblems prints the problems and missing protections that nodes report, if any.
 func (l *clusterClient) printNodeProblems(ctx context.Context, to io.Writer) error {
-	var res struct{ Nodes []clusterapi.Node }
-	if err := l.call(ctx, http.MethodGet, "/nodes", nil, &res); err != nil {
+	nodes, err := call(ctx, l, clusterapi.ListNodes)
+	if err != nil {
 		return err
 	}
-	for _, n := range res.Nodes {
+	for _, n := range nodes {
 		if n.Why != "" {
 			printLine(to, "%s is %s: %s", n.Name, n.Status, n.Why)
 		}
@@ -165,8 +163,8 @@ func (l *clusterClient) printNodeProblems(ctx context.Context, to io.Writer) err
 			printLine(to, "%s: %s", n.Name, lack)
 		}
 	}
-	if err := l.printUnfencedPools(ctx, to, res.Nodes); err != nil {
+	if err := l.printUnfencedPools(ctx, to, nodes); err != nil {
 		return err
 	}
-	return l.printMissingOverhead(ctx, to, res.Nodes)
+	return l.printMissingOverhead(ctx, to, nodes)
 }

@@ -13,6 +13,8 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/spf13/cobra"
+
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/node"
 )
@@ -65,15 +67,24 @@ func (l *clusterClient) printTo(out printer, notes io.Writer) {
 
 func (l *clusterClient) close() { l.http.CloseIdleConnections() }
 
-// getOrStale reads a path below /cluster/v1. Without a quorum, when an operator most needs to see
-// the cluster, it reads the node's last known state and prints a notice to notes.
-func (l *clusterClient) getOrStale(ctx context.Context, notes io.Writer, path string, out any) error {
-	err := l.call(ctx, http.MethodGet, path, nil, out)
+// staleReader reads below /cluster/v1. Without a quorum, when an operator most needs to see the
+// cluster, it reads the node's last known state and prints a notice to notes.
+type staleReader struct {
+	client *clusterClient
+	notes  io.Writer
+}
+
+func (l *clusterClient) orStale(cmd *cobra.Command) staleReader {
+	return staleReader{l, cmd.ErrOrStderr()}
+}
+
+func (r staleReader) call(ctx context.Context, method, path string, in, out any) error {
+	err := r.client.call(ctx, method, path, in, out)
 	var no *apiError
 	if !errors.As(err, &no) || no.status != http.StatusServiceUnavailable {
 		return err
 	}
-	header, err := l.send(ctx, http.MethodGet, path, nil, out, consistency, "stale")
+	header, err := r.client.send(ctx, method, path, in, out, consistency, "stale")
 	if err != nil {
 		return err
 	}
@@ -81,9 +92,17 @@ func (l *clusterClient) getOrStale(ctx context.Context, notes io.Writer, path st
 	if seconds := header.Get(lag); seconds != "" {
 		age = ", " + seconds + " s ago"
 	}
-	printLine(notes, "The cluster has no quorum, so changes are not possible. %s", quorumAdvice)
-	printLine(notes, "Showing the last state known to this node%s:", age)
+	printLine(r.notes, "The cluster has no quorum, so changes are not possible. %s", quorumAdvice)
+	printLine(r.notes, "Showing the last state known to this node%s:", age)
 	return nil
+}
+
+// lastKnownReader reads the node's last known state at once, and prints no notice.
+type lastKnownReader struct{ client *clusterClient }
+
+func (r lastKnownReader) call(ctx context.Context, method, path string, in, out any) error {
+	_, err := r.client.send(ctx, method, path, in, out, consistency, "stale")
+	return err
 }
 
 // call sends a request below /cluster/v1 and decodes the answer into out, when there is one.
@@ -108,7 +127,7 @@ func (l *clusterClient) send(ctx context.Context, method, path string, in, out a
 // open sends a request and returns a successful response, whose body the caller reads and closes.
 // It suits streams. If the token has expired, it logs in again.
 func (l *clusterClient) open(ctx context.Context, method, path string, in any, headers ...string) (*http.Response, error) {
-	body, raw := in.(rawBody)
+	body, raw := in.(clusterapi.Bytes)
 	if raw {
 		headers = append([]string{"Content-Type", "application/octet-stream"}, headers...)
 	} else if in != nil {
@@ -147,9 +166,6 @@ func (l *clusterClient) open(ctx context.Context, method, path string, in any, h
 		}
 	}
 }
-
-// rawBody is a request's body that is sent as it is, instead of as JSON.
-type rawBody []byte
 
 const tokenHeader = "X-Auth-Token"
 

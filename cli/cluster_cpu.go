@@ -12,21 +12,19 @@ import (
 func newCPUModelCommand() *cobra.Command {
 	var all bool
 	cmd := clusterCommand("cpu-model", "Print the best CPU model that all hosts have", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-		var res struct {
-			Common clusterapi.CPUModels `json:"cpu_models"`
-		}
-		if err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "/cpu-models", &res); err != nil {
+		common, err := call(cmd.Context(), l.orStale(cmd), clusterapi.ListCPUModels)
+		if err != nil {
 			return err
 		}
-		for _, warning := range res.Common.Warnings {
+		for _, warning := range common.Warnings {
 			printLine(cmd.ErrOrStderr(), "Warning: %s", warning)
 		}
 		if l.out.json {
-			return printJSON(l.out.to, res.Common)
+			return printJSON(l.out.to, common)
 		}
-		text := res.Common.Best
+		text := common.Best
 		if all {
-			text = strings.Join(res.Common.Models, "\n")
+			text = strings.Join(common.Models, "\n")
 		}
 		fmt.Fprintln(cmd.OutOrStdout(), plainLines(text))
 		return nil

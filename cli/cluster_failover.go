@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"strings"
 	"time"
 
@@ -23,7 +22,7 @@ func newClusterFailoverCommand() *cobra.Command {
 		return err
 	}
 	resume := func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-		if err := l.call(cmd.Context(), http.MethodPost, "/failover/resume", nil, nil); err != nil {
+		if _, err := call(cmd.Context(), l, clusterapi.ResumeFailover); err != nil {
 			return err
 		}
 		return show(cmd, l, nil)
@@ -41,7 +40,7 @@ func newFailoverPauseCommand() *cobra.Command {
 		if timeout < 0 {
 			return fmt.Errorf("--timeout is %v: it must not be negative", timeout)
 		}
-		if err := l.call(cmd.Context(), http.MethodPost, "/failover/pause", request, nil); err != nil {
+		if _, err := callWith(cmd.Context(), l, clusterapi.PauseFailover, request); err != nil {
 			return err
 		}
 		switch f, err := l.showFailover(cmd.Context(), timeout); {
@@ -66,9 +65,8 @@ Otherwise it fails and names the missing nodes, and failover stays paused.`
 // showFailover waits up to timeout until all nodes have confirmed a pause, and prints the state.
 func (l *clusterClient) showFailover(ctx context.Context, timeout time.Duration) (clusterapi.Failover, error) {
 	for began := time.Now(); ; {
-		var got struct{ Failover clusterapi.Failover }
-		err := l.call(ctx, http.MethodGet, "/failover", nil, &got)
-		f, late := got.Failover, time.Since(began) >= timeout
+		f, err := call(ctx, l, clusterapi.ShowFailover)
+		late := time.Since(began) >= timeout
 		if err == nil && (late || len(f.Unconfirmed) == 0) {
 			if !f.Paused {
 				printLine(l.text, "Failover is on.")

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,16 +20,14 @@ const exitDrift = 4
 
 func newExportCommand() *cobra.Command {
 	cmd := clusterCommand("export", "Print the cluster's configuration as one YAML file", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-		var res struct {
-			File string `json:"file"`
-		}
-		if err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "/file", &res); err != nil {
+		file, err := call(cmd.Context(), l.orStale(cmd), clusterapi.ExportFile)
+		if err != nil {
 			return err
 		}
 		if l.out.json && l.out.format != "yaml" {
-			return l.out.result(res)
+			return l.out.result(attributes{"file": file})
 		}
-		_, err := io.WriteString(cmd.OutOrStdout(), res.File)
+		_, err = io.WriteString(cmd.OutOrStdout(), file)
 		return err
 	})
 	cmd.Long = `Prints the settings, projects, users, flavors, pools, provider networks, backup targets, schedules and
@@ -124,48 +121,48 @@ func (q *applyFlags) run(cmd *cobra.Command, l *clusterClient, args []string) er
 	if err := q.read(cmd, args[0]); err != nil {
 		return err
 	}
-	var res struct{ Plan clusterapi.ApplyPlan }
-	send := func(dryRun bool) error {
+	var plan clusterapi.ApplyPlan
+	send := func(dryRun bool) (err error) {
 		req := q.req
-		req.DryRun, req.Digest, req.DeleteBackups = dryRun, res.Plan.Digest, res.Plan.DeletedBackups
-		res.Plan = clusterapi.ApplyPlan{}
-		return l.call(cmd.Context(), http.MethodPost, "/file/apply", attributes{"apply": req}, &res)
+		req.DryRun, req.Digest, req.DeleteBackups = dryRun, plan.Digest, plan.DeletedBackups
+		plan, err = callWith(cmd.Context(), l, clusterapi.ApplyFile, req)
+		return err
 	}
 	if err := send(true); err != nil {
 		return err
 	}
 	var mistakes []clusterfile.Mistake
-	for _, s := range res.Plan.Steps {
+	for _, s := range plan.Steps {
 		if s.Action == clusterfile.Blocked {
 			mistakes = append(mistakes, clusterfile.Mistake{Line: s.Line, Text: s.Name + ": " + s.Text})
 		}
 	}
 	if len(mistakes) > 0 {
-		return errors.Join(l.out.result(res.Plan), reportMistakes(cmd, args[0], mistakes))
+		return errors.Join(l.out.result(plan), reportMistakes(cmd, args[0], mistakes))
 	}
-	if err := printApplyPlan(cmd, l, res.Plan); err != nil {
+	if err := printApplyPlan(cmd, l, plan); err != nil {
 		return err
 	}
 	switch {
-	case q.req.DryRun && len(res.Plan.Steps) > 0: // An object that cannot be pruned is drift too.
+	case q.req.DryRun && len(plan.Steps) > 0: // An object that cannot be pruned is drift too.
 		l.out.say("This was a dry run. Nothing was changed.")
-		if err := l.out.result(res.Plan); err != nil {
+		if err := l.out.result(plan); err != nil {
 			return err
 		}
 		return exitStatus{code: exitDrift}
-	case res.Plan.Changes == 0:
+	case plan.Changes == 0:
 		l.out.say("There is nothing to change.")
-		return l.out.result(res.Plan)
+		return l.out.result(plan)
 	}
-	if err := q.ask(cmd, l, res.Plan); err != nil {
+	if err := q.ask(cmd, l, plan); err != nil {
 		return err
 	}
 	// Even a refusal may answer a repeated request, after a node has failed in the middle of the first.
 	if err := send(false); err != nil {
 		return fmt.Errorf("some changes may have been made, so run the command again: %w", err)
 	}
-	l.out.say("Changes made: %d.", res.Plan.Changes)
-	return l.out.result(res.Plan)
+	l.out.say("Changes made: %d.", plan.Changes)
+	return l.out.result(plan)
 }
 
 func (q *applyFlags) ask(cmd *cobra.Command, l *clusterClient, plan clusterapi.ApplyPlan) error {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -29,7 +28,7 @@ const (
 func newRotateGossipCommand() *cobra.Command {
 	var force bool
 	cmd := clusterCommand("rotate-gossip-key", "Rotate the gossip encryption key", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-		return l.rotate(cmd, cluster.KeysGossip, map[string]any{"force": force})
+		return l.rotate(cmd, cluster.KeysGossip, clusterapi.RotateRequest{Force: force})
 	})
 	cmd.Long = `Rotates the gossip encryption key. First every node installs the new key, then every node starts to
 use it, and finally the old key is removed.
@@ -46,7 +45,7 @@ You can safely interrupt this command. Run it again to follow the rotation in pr
 func newRotateCACommand() *cobra.Command {
 	var keep time.Duration
 	cmd := clusterCommand("rotate-ca", "Rotate the certificate authority (CA) that signs node certificates", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-		return l.rotate(cmd, cluster.KeysAuthority, map[string]any{"keep": keep.String()})
+		return l.rotate(cmd, cluster.KeysAuthority, clusterapi.RotateRequest{Keep: keep.String()})
 	})
 	cmd.Long = `Rotates the CA that signs node certificates. First every node trusts both CAs. Then each node gets a
 certificate from the new CA. When all nodes have one and the --keep period has passed, the old CA is
@@ -66,14 +65,14 @@ You can safely interrupt this command. Run it again to follow the rotation in pr
 }
 
 // rotate begins a rotation, or watches the one that is under way, until it is done or only time or silent nodes are missing.
-func (l *clusterClient) rotate(cmd *cobra.Command, which cluster.Keyset, request map[string]any) error {
+func (l *clusterClient) rotate(cmd *cobra.Command, which cluster.Keyset, request clusterapi.RotateRequest) error {
 	ctx, out := cmd.Context(), l.text
 	before, err := l.keys(ctx, which)
 	if err != nil {
 		return err
 	}
-	if force, _ := request["force"].(bool); force || before.Step == "" || before.Step == cluster.KeysDone {
-		if err := l.call(ctx, http.MethodPost, "/keys/"+string(which)+"/rotate", request, nil); err != nil {
+	if request.Force || before.Step == "" || before.Step == cluster.KeysDone {
+		if _, err := callWith(ctx, l, clusterapi.RotateKeys.At(string(which)), request); err != nil {
 			return err
 		}
 	}
@@ -119,11 +118,11 @@ func advice(which cluster.Keyset) string {
 }
 
 func (l *clusterClient) keys(ctx context.Context, which cluster.Keyset) (clusterapi.Rotation, error) {
-	var res struct{ Keys []clusterapi.Rotation }
-	if err := l.call(ctx, http.MethodGet, "/keys", nil, &res); err != nil {
+	keys, err := call(ctx, l, clusterapi.ListKeys)
+	if err != nil {
 		return clusterapi.Rotation{}, err
 	}
-	for _, r := range res.Keys {
+	for _, r := range keys {
 		if r.Keys == which {
 			return r, nil
 		}
@@ -133,11 +132,11 @@ func (l *clusterClient) keys(ctx context.Context, which cluster.Keyset) (cluster
 
 // printRotations prints the key rotations in progress, if any, and the nodes that they wait for.
 func (l *clusterClient) printRotations(ctx context.Context, to io.Writer) error {
-	var res struct{ Keys []clusterapi.Rotation }
-	if err := l.getOrStale(ctx, io.Discard, "/keys", &res); err != nil {
+	keys, err := call(ctx, staleReader{l, io.Discard}, clusterapi.ListKeys)
+	if err != nil {
 		return err
 	}
-	for _, r := range res.Keys {
+	for _, r := range keys {
 		if r.Step != "" && r.Step != cluster.KeysDone {
 			printLine(to, "The %s key is being rotated: %s.", keysetName(r.Keys), rotationLine(r))
 		}
@@ -187,24 +186,24 @@ func stamp(t *time.Time) string {
 
 func newShowCommand() *cobra.Command {
 	return clusterCommand("show", "Show cluster status and key rotation progress", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-		var o clusterapi.Overview
-		if err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "", &o); err != nil {
+		o, err := call(cmd.Context(), l.orStale(cmd), clusterapi.ShowOverview)
+		if err != nil {
 			return err
 		}
-		var res struct{ Keys []clusterapi.Rotation }
-		if err := l.getOrStale(cmd.Context(), io.Discard, "/keys", &res); err != nil {
+		keys, err := call(cmd.Context(), staleReader{l, io.Discard}, clusterapi.ListKeys)
+		if err != nil {
 			return err
 		}
 		if l.out.json {
 			return printJSON(l.out.to, struct {
 				clusterapi.Overview
 				Keys []clusterapi.Rotation `json:"keys"`
-			}{o, res.Keys})
+			}{o, keys})
 		}
 		return table(cmd.OutOrStdout(), "PROPERTY\tVALUE", func(w io.Writer) {
 			fmt.Fprintf(w, "cluster\t%s\nnodes\t%d\ninstances\t%d\nleader\t%s\nindex\t%d\nversion\t%s\n",
 				o.ClusterID, o.Nodes, o.Instances, orNone(string(o.Leader)), o.Index, o.Version)
-			for _, r := range res.Keys {
+			for _, r := range keys {
 				printRow(w, keysetName(r.Keys)+" key", rotationLine(r))
 			}
 			printRow(w, "led-by", orNone(o.LeaderName))

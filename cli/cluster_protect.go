@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -112,11 +111,10 @@ func (q *protectFlags) run(cmd *cobra.Command, l *clusterClient, _ []string) err
 	if err := q.complete(cmd, l); err != nil {
 		return err
 	}
-	var res struct{ Plan clusterapi.ProtectPlan }
-	if err := l.call(cmd.Context(), http.MethodPost, "/protect", attributes{"protect": q.req}, &res); err != nil {
+	plan, err := callWith(cmd.Context(), l, clusterapi.ProtectCluster, q.req)
+	if err != nil {
 		return err
 	}
-	plan := res.Plan
 	if err := errors.Join(l.out.result(plan), q.print(l, plan)); err != nil {
 		return err
 	}
@@ -131,7 +129,7 @@ func (q *protectFlags) run(cmd *cobra.Command, l *clusterClient, _ []string) err
 	case !has("add"):
 		l.out.say("Nothing was changed.")
 	case plan.MailID != "":
-		w, err := findMailDestination(cmd.Context(), l.get, plan.MailID)
+		w, err := findMailDestination(cmd.Context(), l, plan.MailID)
 		if err == nil {
 			_, err = awaitFirstMail(cmd.Context(), l, w)
 		}

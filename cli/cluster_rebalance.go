@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
@@ -26,18 +25,18 @@ var moveColumns = []column[clusterapi.SuggestedMove]{
 func newRebalanceCommand() *cobra.Command {
 	var dryRun, stop, wait bool
 	cmd := clusterCommand("rebalance", "Even out the load of the hosts", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-		method, path := http.MethodPost, "/rebalance"
+		route := clusterapi.StartRebalancing
 		if dryRun {
-			method = http.MethodGet
+			route = clusterapi.ShowRebalancing
 		} else if stop {
-			path += "/stop?moves=false"
+			route = clusterapi.StopRebalancing.With("moves", false)
 		}
-		var got struct{ Rebalance clusterapi.Rebalancing }
-		if err := l.call(cmd.Context(), method, path, nil, &got); err != nil {
+		rebalance, err := call(cmd.Context(), l, route)
+		if err != nil {
 			return err
 		}
-		moves := got.Rebalance.Moves
-		err := l.out.result(got.Rebalance)
+		moves := rebalance.Moves
+		err = l.out.result(rebalance)
 		if len(moves) > 0 && !l.out.json {
 			err = printList(l.out, moveColumns, moves)
 		}
@@ -74,9 +73,8 @@ func (l *clusterClient) awaitRebalancing(ctx context.Context) error {
 		if err := sleep(ctx, time.Second); err != nil {
 			return fmt.Errorf("interrupted; rebalancing continues: %w", err)
 		}
-		var got struct{ Rebalance clusterapi.Rebalancing }
-		switch err := l.call(ctx, http.MethodGet, "/rebalance?moves=false", nil, &got); {
-		case err == nil && !got.Rebalance.Running:
+		switch got, err := call(ctx, l, clusterapi.ShowRebalancing.With("moves", false)); {
+		case err == nil && !got.Running:
 			printLine(l.text, "Rebalancing has ended. `kilonova events` shows how each move went.")
 			return nil
 		case err == nil:

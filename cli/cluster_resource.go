@@ -2,22 +2,26 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
 // clusterResource describes a kind of object of /cluster/v1. Unlike the OpenStack services, that
 // API resolves names itself, and can be read without a quorum.
 type clusterResource[T any] struct {
-	noun      string // in help, e.g. "backup target"
-	arg       string // in usage lines, e.g. "TARGET"
-	key       string // of one object in JSON, e.g. "backup_target"; the list's key and the path follow from it
-	listQuery string // that every list has
+	noun string // in help, e.g. "backup target"
+	arg  string // in usage lines, e.g. "TARGET"
+
+	lists       listReader[T]
+	shows       clusterapi.Route[clusterapi.None, T]
+	deletes     clusterapi.Route[clusterapi.None, clusterapi.None]
+	allProjects bool // every list asks for the objects of all projects
 
 	columns []column[T] // of a list
 	details []column[T] // what a single object shows in addition
@@ -25,78 +29,53 @@ type clusterResource[T any] struct {
 	name    func(T) string
 }
 
-// getter reads a path below /cluster/v1 into out.
-type getter func(ctx context.Context, path string, out any) error
+// listReader reads the objects that a query selects.
+type listReader[T any] func(ctx context.Context, l requester, query url.Values) ([]T, error)
 
-func (l *clusterClient) get(ctx context.Context, path string, out any) error {
-	return l.call(ctx, http.MethodGet, path, nil, out)
-}
-
-// orStale returns getOrStale as a getter.
-func (l *clusterClient) orStale(cmd *cobra.Command) getter {
-	return func(ctx context.Context, path string, out any) error {
-		return l.getOrStale(ctx, cmd.ErrOrStderr(), path, out)
+// listOf returns the listReader of a route whose reply is the whole list.
+func listOf[T any](route clusterapi.Route[clusterapi.None, []T]) listReader[T] {
+	return func(ctx context.Context, l requester, query url.Values) ([]T, error) {
+		return call(ctx, l, route.WithQuery(query))
 	}
 }
 
 // segment turns a name or an ID into the last part of a path.
 func segment(arg string) string { return "/" + url.PathEscape(arg) }
 
-func (r clusterResource[T]) path() string { return "/" + strings.ReplaceAll(r.key, "_", "-") + "s" }
-
-// list reads all pages of the objects that the query selects.
-func (r clusterResource[T]) list(ctx context.Context, get getter, query url.Values) (all []T, err error) {
-	for marker := ""; ; {
-		var page map[string]json.RawMessage
-		var items []T
-		parameters := strings.Trim(r.listQuery+"&"+query.Encode(), "&") + marker
-		if err = get(ctx, strings.TrimSuffix(r.path()+"?"+parameters, "?"), &page); err == nil {
-			err = json.Unmarshal(page[r.key+"s"], &items)
-		}
-		if all = append(all, items...); err != nil || json.Unmarshal(page["next_marker"], &marker) != nil {
-			return all, err
-		}
-		marker = "&marker=" + url.QueryEscape(marker)
+// list reads the objects that the query selects.
+func (r clusterResource[T]) list(ctx context.Context, l requester, query url.Values) ([]T, error) {
+	whole := url.Values{}
+	if r.allProjects {
+		whole.Set("all_projects", "true")
 	}
+	maps.Copy(whole, query)
+	return r.lists(ctx, l, whole)
 }
 
 // names is a clusterLister.
-func (r clusterResource[T]) names(ctx context.Context, get getter) ([]string, error) {
-	all, err := r.list(ctx, get, nil)
+func (r clusterResource[T]) names(ctx context.Context, l requester) ([]string, error) {
+	all, err := r.list(ctx, l, nil)
 	return namesOf(all, r.name), err
 }
 
-// send sends a request to a path below the collection, and returns the object in the response.
-// fields, unless nil, are sent under the resource's key.
-func (r clusterResource[T]) send(ctx context.Context, l *clusterClient, method, below string, fields any) (T, error) {
-	if fields != nil {
-		fields = attributes{r.key: fields}
-	}
-	var res map[string]T
-	err := l.call(ctx, method, r.path()+below, fields, &res)
-	return res[r.key], err
-}
-
-// change is send for a command that ends by printing the object.
-func (r clusterResource[T]) change(ctx context.Context, l *clusterClient, method, below string, fields any) error {
-	x, err := r.send(ctx, l, method, below, fields)
+// putResource calls the route that creates or changes an object, and prints the object.
+func putResource[In, T any](ctx context.Context, l *clusterClient, r clusterResource[T], route clusterapi.Route[In, T], in In) error {
+	x, err := callWith(ctx, l, route, in)
 	if err != nil {
 		return err
 	}
-	l.out.say("%s %s %s.", map[bool]string{true: "Created", false: "Changed"}[below == ""], r.noun, r.name(x))
+	l.out.say("%s %s %s.", map[bool]string{true: "Created", false: "Changed"}[route.Method == http.MethodPost], r.noun, r.name(x))
 	return r.print(l, x)
 }
 
 // find reads the object with a name or an ID.
-func (r clusterResource[T]) find(ctx context.Context, get getter, arg string) (T, error) {
-	var res map[string]T
-	err := get(ctx, r.path()+segment(arg), &res)
-	return res[r.key], err
+func (r clusterResource[T]) find(ctx context.Context, l requester, arg string) (T, error) {
+	return call(ctx, l, r.shows.At(arg))
 }
 
-// delete deletes the object with a name or an ID. query is empty or begins with a question mark.
-func (r clusterResource[T]) delete(ctx context.Context, l *clusterClient, arg, query string) error {
-	if err := l.call(ctx, http.MethodDelete, r.path()+segment(arg)+query, nil, nil); err != nil {
+// delete deletes the object with a name or an ID.
+func (r clusterResource[T]) delete(ctx context.Context, l *clusterClient, arg string, query url.Values) error {
+	if _, err := call(ctx, l, r.deletes.At(arg).WithQuery(query)); err != nil {
 		return err
 	}
 	l.out.say("Removed %s %s.", r.noun, arg)
@@ -122,7 +101,7 @@ func (r clusterResource[T]) listCommand() *cobra.Command {
 		}
 		return r.printList(l, all)
 	})
-	if strings.Contains(r.listQuery, "all_projects") {
+	if r.allProjects {
 		cmd.Flags().String("project", "", "list only the "+r.noun+"s of this project, by name or ID")
 		acceptAll(cmd)
 	}
@@ -149,6 +128,6 @@ func (r clusterResource[T]) showCommand() *cobra.Command {
 
 func (r clusterResource[T]) deleteCommand(verb, short string) *cobra.Command {
 	return clusterCommand(verb+" "+r.arg, short, cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		return r.delete(cmd.Context(), l, args[0], "")
+		return r.delete(cmd.Context(), l, args[0], nil)
 	})
 }

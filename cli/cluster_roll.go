@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
-	"net/url"
 	"os"
 	"time"
 
@@ -46,17 +44,15 @@ func (f *rollFlags) start(ctx context.Context, l *clusterClient) error {
 		return usagef("--host-timeout must be between 1s and 24h")
 	}
 	f.req.TimeoutSeconds = int(f.timeout / time.Second)
-	var body any = attributes{"roll": f.req}
-	path := ""
+	var data []byte
 	if f.file != "" {
 		if info, err := os.Stat(f.file); err == nil && info.Size() > hostsystem.MaxPackageBytes {
 			return fmt.Errorf("%s is too large to be Kilonova's package", f.file)
 		}
-		data, err := os.ReadFile(f.file)
-		if err != nil {
+		var err error
+		if data, err = os.ReadFile(f.file); err != nil {
 			return err
 		}
-		path, body = fmt.Sprintf("/package?timeout_seconds=%d&node=%s", f.req.TimeoutSeconds, url.QueryEscape(f.req.Node)), rawBody(data)
 	}
 	if f.req.Kind != "reboot" {
 		printLine(f.confirm.cmd.ErrOrStderr(), "Note: while a host's daemon restarts, the replicas on it fall behind. The roll waits until they are current again.")
@@ -64,7 +60,11 @@ func (f *rollFlags) start(ctx context.Context, l *clusterClient) error {
 	if err := f.confirm.ask(l.out, "Start the %s of %s?", f.req.Kind, cmp.Or(f.req.Node, "all hosts")); err != nil {
 		return err
 	}
-	return l.roll(ctx, http.MethodPost, path, body, f.wait)
+	if f.file == "" {
+		return callRoll(ctx, l, clusterapi.StartRoll, f.req, f.wait)
+	}
+	route := clusterapi.RollPackage.With("timeout_seconds", f.req.TimeoutSeconds).With("node", f.req.Node)
+	return callRoll(ctx, l, route, data, f.wait)
 }
 
 func newRollCommand() *cobra.Command {
@@ -101,14 +101,17 @@ are while packages are installed. A host's own hook in /etc/kilonova/hooks repla
 	cmd.MarkFlagsMutuallyExclusive("install-updates", "package", "reboot")
 	cmd.MarkFlagsMutuallyExclusive("no-reboot", "package")
 	f.add(cmd)
-	for _, c := range []struct{ verb, short, method, path string }{
-		{"status", "Show the progress of the latest roll", http.MethodGet, ""},
-		{"pause", "Let the roll begin no further reboot or upgrade", http.MethodPost, "/pause"},
-		{"resume", "Continue a roll that was paused or has failed", http.MethodPost, "/resume"},
-		{"cancel", "End the roll, and the drain that it has begun", http.MethodPost, "/cancel"},
+	for _, c := range []struct {
+		verb, short string
+		route       clusterapi.Route[clusterapi.None, clusterapi.Roll]
+	}{
+		{"status", "Show the progress of the latest roll", clusterapi.ShowRoll},
+		{"pause", "Let the roll begin no further reboot or upgrade", clusterapi.PauseRoll},
+		{"resume", "Continue a roll that was paused or has failed", clusterapi.ResumeRoll},
+		{"cancel", "End the roll, and the drain that it has begun", clusterapi.CancelRoll},
 	} {
 		sub := clusterCommand(c.verb, c.short, cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-			return l.roll(cmd.Context(), c.method, c.path, nil, f.wait)
+			return callRoll(cmd.Context(), l, c.route, clusterapi.None{}, f.wait)
 		})
 		if c.verb == "status" || c.verb == "resume" {
 			sub.Flags().AddFlag(fl.Lookup("wait"))
@@ -118,15 +121,15 @@ are while packages are installed. A host's own hook in /etc/kilonova/hooks repla
 	return cmd
 }
 
-// roll sends a request about the roll, and prints its state.
-func (l *clusterClient) roll(ctx context.Context, method, path string, body any, wait bool) error {
-	var got struct{ Roll clusterapi.Roll }
-	if err := l.call(ctx, method, "/roll"+path, body, &got); err != nil {
+// callRoll sends a request about the roll, and prints its state.
+func callRoll[In any](ctx context.Context, l *clusterClient, route clusterapi.Route[In, clusterapi.Roll], in In, wait bool) error {
+	r, err := callWith(ctx, l, route, in)
+	if err != nil {
 		return err
 	}
 	steps := map[string]string{}
-	for answered := time.Now(); wait && got.Roll.Status == "running"; {
-		for _, n := range got.Roll.Nodes {
+	for answered := time.Now(); wait && r.Status == "running"; {
+		for _, n := range r.Nodes {
 			if steps[n.Name] != n.Step && n.Step != "waiting" {
 				printLine(l.text, "%s: %s", n.Name, n.Step)
 			}
@@ -135,14 +138,13 @@ func (l *clusterClient) roll(ctx context.Context, method, path string, body any,
 		if err := sleep(ctx, time.Second); err != nil {
 			return fmt.Errorf("interrupted; the roll continues: %w", err)
 		}
-		if err := l.call(ctx, http.MethodGet, "/roll", nil, &got); err == nil {
+		if err := refresh(ctx, l, clusterapi.ShowRoll, &r); err == nil {
 			answered = time.Now()
 		} else if time.Since(answered) > time.Hour { // The node that answers has its turn, too.
 			return fmt.Errorf("follow the roll, which may continue: %w", err)
 		}
 	}
-	r := got.Roll
-	err := l.out.result(r)
+	err = l.out.result(r)
 	switch {
 	case l.out.json:
 	case r.Status == "none":

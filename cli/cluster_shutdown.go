@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
@@ -35,7 +34,7 @@ func newClusterShutdownCommand() *cobra.Command {
 		if err := q.ask(l.out, "%s", question); err != nil {
 			return err
 		}
-		return l.shutdown(cmd.Context(), http.MethodPost, attributes{"shutdown": req}, !noWait)
+		return callShutdown(cmd.Context(), l, clusterapi.ShutDownCluster, &req, !noWait)
 	})
 	cmd.Long = `Shuts down all running servers in reverse start order, and waits until they are off. Nothing
 starts or fails over until most hosts have booted again, or until "kilonova cluster start". Then the
@@ -48,22 +47,22 @@ To power off, a host runs /etc/kilonova/hooks/poweroff, or else "systemctl power
 	fl.BoolVar(&noWait, "no-wait", false, "return when the shutdown has begun")
 	q.add(cmd)
 	cmd.AddCommand(clusterCommand("status", "Show the progress of the shutdown", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-		return l.shutdown(cmd.Context(), http.MethodGet, nil, false)
+		return callShutdown(cmd.Context(), l, clusterapi.ShowShutdown, clusterapi.None{}, false)
 	}))
 	return cmd
 }
 
-// shutdown sends a request about the cluster's shutdown, and prints its state.
-func (l *clusterClient) shutdown(ctx context.Context, method string, body any, wait bool) error {
-	var got struct{ Shutdown clusterapi.Shutdown }
-	if err := l.call(ctx, method, "/shutdown", body, &got); err != nil {
+// callShutdown sends a request about the cluster's shutdown, and prints its state.
+func callShutdown[In any](ctx context.Context, l *clusterClient, route clusterapi.Route[In, clusterapi.Shutdown], in In, wait bool) error {
+	got, err := callWith(ctx, l, route, in)
+	if err != nil {
 		return err
 	}
 	if wait {
 		err := l.followShutdown(ctx, func(ctx context.Context) (string, error) {
-			err := l.call(ctx, http.MethodGet, "/shutdown", nil, &got)
+			err := refresh(ctx, l, clusterapi.ShowShutdown, &got)
 			var hosts []string
-			for _, n := range got.Shutdown.Nodes {
+			for _, n := range got.Nodes {
 				if n.Step == "stopping" {
 					hosts = append(hosts, fmt.Sprintf("%s (%d running)", n.Name, len(n.Running)))
 				}
@@ -73,11 +72,11 @@ func (l *clusterClient) shutdown(ctx context.Context, method string, body any, w
 		if err != nil {
 			return err
 		}
-		if got.Shutdown.Status == "none" {
+		if got.Status == "none" {
 			return errors.New("the cluster was started again before its shutdown was complete")
 		}
 	}
-	return l.printShutdown(got.Shutdown)
+	return l.printShutdown(got)
 }
 
 func (l *clusterClient) printShutdown(d clusterapi.Shutdown) error {
@@ -142,18 +141,18 @@ func (l *clusterClient) followShutdown(ctx context.Context, poll func(context.Co
 
 func newClusterStartCommand() *cobra.Command {
 	cmd := clusterCommand("start", "End a shutdown, and start the servers that ran before it", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-		var got struct{ Shutdown clusterapi.Shutdown }
-		if err := l.call(cmd.Context(), http.MethodGet, "/shutdown", nil, &got); err != nil {
+		got, err := call(cmd.Context(), l, clusterapi.ShowShutdown)
+		if err != nil {
 			return err
 		}
-		if got.Shutdown.Status == "none" {
-			return l.printShutdown(got.Shutdown)
+		if got.Status == "none" {
+			return l.printShutdown(got)
 		}
-		if err := l.call(cmd.Context(), http.MethodPost, "/start", nil, &got); err != nil {
+		if got, err = call(cmd.Context(), l, clusterapi.StartCluster); err != nil {
 			return err
 		}
 		printLine(l.text, "The servers that ran before the shutdown are starting.")
-		return l.out.result(got.Shutdown)
+		return l.out.result(got)
 	})
 	cmd.Long = `Ends what "kilonova cluster shutdown" has begun, even if it is not complete. The servers that it
 has stopped start in their start order, and failover works again.`
@@ -165,7 +164,7 @@ func newPreparePowerOffCommand() *cobra.Command {
 	cmd := localCommand("prepare-poweroff", "Shut down this host's guests before it goes down", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		var got clusterapi.HostShutdown
 		err := l.followShutdown(cmd.Context(), func(ctx context.Context) (string, error) {
-			err := l.call(ctx, http.MethodPost, "/host-shutdown", nil, &got)
+			err := refresh(ctx, l, clusterapi.ShutDownHost, &got)
 			return got.WaitsFor, err
 		})
 		if err != nil {

@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/internal/verify"
 )
@@ -22,7 +22,7 @@ func newClusterVerifyCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := l.call(cmd.Context(), http.MethodPost, "/verification", map[string]any{"verification": o}, nil); err != nil {
+		if _, err := callWith(cmd.Context(), l, clusterapi.StartVerification, clusterapi.NewVerification(o)); err != nil {
 			return doing("start the verification", err)
 		}
 		report, err := l.followVerification(cmd.Context())
@@ -64,12 +64,12 @@ failover of a protected guest, looks for its writes, and waits for the host's re
 func (l *clusterClient) followVerification(ctx context.Context) (*verify.Report, error) {
 	lasting, printed, asked := context.WithoutCancel(ctx), 0, ""
 	for {
-		var got struct{ Verification *verify.Report }
-		if err := l.call(lasting, http.MethodGet, "/verification", nil, &got); err != nil || got.Verification == nil {
+		got, err := call(lasting, l, clusterapi.ShowVerification)
+		if err != nil || got == nil {
 			return nil, fmt.Errorf("the verification was interrupted; run it again, which also cleans up: %w",
 				cmp.Or(err, errors.New("its node has restarted")))
 		}
-		report := got.Verification
+		report := (*verify.Report)(got)
 		for _, f := range report.Findings[min(printed, len(report.Findings)):] {
 			if printLine(l.text, "%-8s %s, %s: %s", f.Result, f.Check, f.Subject, f.Detail); f.Cure != "" {
 				printLine(l.text, "%-8s %s", "", f.Cure)
@@ -84,7 +84,7 @@ func (l *clusterClient) followVerification(ctx context.Context) (*verify.Report,
 		}
 		if !backoff.Sleep(ctx, time.Second) {
 			printLine(l.text, "Cleaning up. The node finishes that also if you interrupt this command again.")
-			if err := l.call(lasting, http.MethodPost, "/verification/cancel", nil, nil); err != nil {
+			if _, err := call(lasting, l, clusterapi.CancelVerification); err != nil {
 				return nil, doing("cancel the verification", err)
 			}
 			ctx = lasting

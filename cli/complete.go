@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -52,10 +51,10 @@ var listers = map[string]lister{
 }
 
 // clusterLister is a lister for /cluster/v1.
-type clusterLister func(ctx context.Context, get getter) ([]string, error)
+type clusterLister func(ctx context.Context, l requester) ([]string, error)
 
 var clusterListers = map[string]clusterLister{
-	"NODE":     clusterResource[clusterapi.Node]{key: "node", name: func(n clusterapi.Node) string { return n.Name }}.names,
+	"NODE":     clusterResource[clusterapi.Node]{lists: listOf(clusterapi.ListNodes), name: func(n clusterapi.Node) string { return n.Name }}.names,
 	"ID":       tokenResource.names,
 	"POOL":     poolResource.names,
 	"STANDBY":  standbyResource.names,
@@ -128,10 +127,7 @@ func completeCluster(cmd *cobra.Command, args []string, begun string) ([]string,
 		return nil, cobra.ShellCompDirectiveError
 	}
 	defer l.close()
-	names, err := list(ctx, func(ctx context.Context, path string, out any) error {
-		_, err := l.send(ctx, http.MethodGet, path, nil, out, consistency, "stale")
-		return err
-	})
+	names, err := list(ctx, lastKnownReader{l})
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}

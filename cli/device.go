@@ -2,8 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -85,11 +83,11 @@ var cellColumns = []column[clusterapi.Cell]{
 // hardwareCommand makes a command that prints a part of a node's hardware.
 func hardwareCommand(use, short string, show func(printer, *clusterapi.HostHardware) error) *cobra.Command {
 	return clusterCommand(use, short, cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		var got struct{ Hardware clusterapi.HostHardware }
-		if err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "/nodes/"+url.PathEscape(args[0])+"/hardware", &got); err != nil {
+		hardware, err := call(cmd.Context(), l.orStale(cmd), clusterapi.ShowHardware.At(args[0]))
+		if err != nil {
 			return err
 		}
-		return show(l.out, &got.Hardware)
+		return show(l.out, &hardware)
 	})
 }
 
@@ -114,14 +112,14 @@ func newDeviceCommand() *cobra.Command {
 		Long: "Offer GPUs and other devices of the hosts to servers.\n\n" + clusterAccessHelp,
 	}
 	list := clusterCommand("list", "List the offered devices of all nodes", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-		var got struct{ Devices []hostDevice }
-		if err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "/devices", &got); err != nil {
+		devices, err := call(cmd.Context(), l.orStale(cmd), clusterapi.ListOffers)
+		if err != nil {
 			return err
 		}
-		return listing[hostDevice]{columns: offerColumns, whole: true}.print(l.out, got.Devices)
+		return listing[hostDevice]{columns: offerColumns, whole: true}.print(l.out, devices)
 	})
 	var req clusterapi.DeviceSelection
-	offer := selectionCommand(&req, "offer", "Offer devices under an alias, or for SR-IOV ports", "Offered")
+	offer := selectionCommand(&req, clusterapi.OfferDevices, "offer", "Offer devices under an alias, or for SR-IOV ports", "Offered")
 	offer.Long = `Offers devices, given by a node and their addresses or by --id. A flavor asks for them with the extra
 spec pci_passthrough:alias=ALIAS:COUNT, and resources:VGPU=COUNT asks for the alias VGPU. A device's
 whole IOMMU group goes to its server, and so do a GPU's other functions.
@@ -134,10 +132,10 @@ With --physical-network, the virtual functions of a NIC become ports with the vn
 	offer.Flags().StringVar(&req.MediatedType, "mediated-type", "", "give servers mediated devices of this type, such as virtual GPUs")
 	offer.Flags().IntVar(&req.MaxPerCard, "max-per-gpu", 0, "most mediated devices of the type on all functions of a GPU (default: what the GPU holds)")
 	offer.MarkFlagsOneRequired("alias", "physical-network")
-	withdraw := selectionCommand(&req, "withdraw", "End the offer of devices that no server has", "Withdrew")
+	withdraw := selectionCommand(&req, clusterapi.WithdrawDevices, "withdraw", "End the offer of devices that no server has", "Withdrew")
 	withdraw.Example = `  kilonova device withdraw node1 41:00.0
   kilonova device withdraw --alias gpu`
-	release := changeDevicesCommand(&req, "release", "Let storage devices go to any project again", "Released")
+	release := changeDevicesCommand(&req, clusterapi.ReleaseDevices, "release", "Let storage devices go to any project again", "Released")
 	release.Use, release.Args = "release NODE ADDRESS...", cobra.MinimumNArgs(2)
 	release.Long = `A storage device that a server has had goes only to servers of the same project, because it may hold their
 data. Erase the device, and then release it. This command erases nothing.`
@@ -146,33 +144,35 @@ data. Erase the device, and then release it. This command erases nothing.`
 	return cmd
 }
 
+type devicesRoute = clusterapi.Route[clusterapi.DeviceSelection, []hostDevice]
+
 // changeDevicesCommand makes a command that sends a selection of devices, and prints those that changed.
-func changeDevicesCommand(req *clusterapi.DeviceSelection, verb, short, past string) *cobra.Command {
+func changeDevicesCommand(req *clusterapi.DeviceSelection, route devicesRoute, verb, short, past string) *cobra.Command {
 	return clusterCommand(verb+" [NODE [ADDRESS...]]", short, cobra.ArbitraryArgs, func(cmd *cobra.Command, l *clusterClient, args []string) error {
 		if len(args) > 0 {
 			req.Node, req.Addresses = args[0], args[1:]
 		}
-		var got struct{ Devices []hostDevice }
-		if err := l.call(cmd.Context(), http.MethodPost, "/devices/"+verb, attributes{"devices": req}, &got); err != nil {
+		devices, err := callWith(cmd.Context(), l, route, *req)
+		if err != nil {
 			return err
 		}
-		for _, d := range got.Devices {
+		for _, d := range devices {
 			with := ""
 			if len(d.Companions) > 0 && d.MediatedType+d.PhysicalNetwork == "" {
 				with = ", together with " + strings.Join(d.Companions, ", ")
 			}
 			printLine(l.text, "%s %s of %s (%s)%s.", past, d.Address, d.Node, d.Name, with)
 		}
-		if len(got.Devices) == 0 {
+		if len(devices) == 0 {
 			printLine(l.text, "%s devices that are no longer in their host.", past)
 		}
-		return l.out.result(got.Devices)
+		return l.out.result(devices)
 	})
 }
 
 // selectionCommand is changeDevicesCommand with the flags that select devices.
-func selectionCommand(req *clusterapi.DeviceSelection, verb, short, past string) *cobra.Command {
-	cmd := changeDevicesCommand(req, verb, short, past)
+func selectionCommand(req *clusterapi.DeviceSelection, route devicesRoute, verb, short, past string) *cobra.Command {
+	cmd := changeDevicesCommand(req, route, verb, short, past)
 	cmd.Flags().StringVar(&req.ID, "id", "", "select all devices with this vendor and product, e.g. 10de:2236")
 	cmd.Flags().StringVar(&req.Alias, "alias", "", "name under which flavors ask for the devices")
 	cmd.Flags().StringVar(&req.PhysicalNetwork, "physical-network", "", "physical network that the NICs are connected to")

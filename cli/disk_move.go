@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
 
@@ -72,9 +71,8 @@ func (m *diskMoveCommand) command(use, short string, subject *string) *cobra.Com
 		if !m.cancel && !m.status {
 			return m.start(cmd, l)
 		}
-		var all clusterapi.DiskMoves
 		query := url.Values{"server": {m.request.Server}, "volume": {m.request.Volume}}
-		err := l.get(cmd.Context(), "/disk-moves?"+query.Encode(), &all)
+		all, err := call(cmd.Context(), l, clusterapi.ListDiskMoves.WithQuery(query))
 		if err == nil && m.cancel {
 			all.Moves, err = cancelDiskMoves(cmd.Context(), l, all.Moves, *subject)
 		}
@@ -95,7 +93,7 @@ func cancelDiskMoves(ctx context.Context, l *clusterClient, all []clusterapi.Dis
 		return nil, fmt.Errorf("%s has no move in progress", subject)
 	}
 	for i, m := range slices.Backward(all) {
-		if err := l.call(ctx, http.MethodPost, "/disk-moves/"+m.ID+"/cancel", nil, &all[i]); err != nil {
+		if err := refresh(ctx, l, clusterapi.CancelDiskMove.At(m.ID), &all[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -103,9 +101,9 @@ func cancelDiskMoves(ctx context.Context, l *clusterClient, all []clusterapi.Dis
 }
 
 func (m *diskMoveCommand) start(cmd *cobra.Command, l *clusterClient) error {
-	var started clusterapi.DiskMoves
 	m.request.BytesPerSecond = m.bytesPerSecond()
-	if err := l.call(cmd.Context(), http.MethodPost, "/disk-moves", m.request, &started); err != nil {
+	started, err := callWith(cmd.Context(), l, clusterapi.MoveDisks, m.request)
+	if err != nil {
 		return err
 	}
 	if started.Warning != "" {
@@ -114,7 +112,7 @@ func (m *diskMoveCommand) start(cmd *cobra.Command, l *clusterClient) error {
 	for i := range started.Moves {
 		move := &started.Moves[i]
 		if err := m.wait.until(cmd, "disk "+move.Disk, func(ctx context.Context) (workState, error) {
-			err := l.get(ctx, "/disk-moves/"+move.ID, move)
+			err := refresh(ctx, l, clusterapi.ShowDiskMove.At(move.ID), move)
 			return workState{text: "moving " + oneLine(move.Disk) + " to " + move.To, percent: move.Progress, done: move.Finished != nil}, err
 		}); err != nil {
 			return err

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -17,10 +16,12 @@ import (
 
 // listCopies returns the copies of a server or a volume. They only add to what a command prints, so it
 // returns false if the caller may not see them, or if the request fails.
-func (c *cloud) listCopies(ctx context.Context, collection, id string) (got clusterapi.DiskCopies, ok bool) {
+func (c *cloud) listCopies(ctx context.Context, route copiesRoute) (got clusterapi.DiskCopies, ok bool) {
 	l, err := c.cluster()
-	ok = err == nil && l.call(ctx, http.MethodGet, "/"+collection+"/"+id+"/copies", nil, &got) == nil
-	return got, ok
+	if err == nil {
+		got, err = call(ctx, l, route)
+	}
+	return got, err == nil
 }
 
 func withRecovery(problem, kind, id string) string {
@@ -29,7 +30,7 @@ func withRecovery(problem, kind, id string) string {
 
 // volumeProblem says why a volume's file is not good, and names the command that helps. It may return "".
 func (c *cloud) volumeProblem(ctx context.Context, id string) string {
-	if got, _ := c.listCopies(ctx, "volumes", id); got.Backup != nil {
+	if got, _ := c.listCopies(ctx, clusterapi.ListVolumeCopies.At(id)); got.Backup != nil {
 		return withRecovery(got.Problem, "volume", id) + ", and backup " + got.Backup.BackupID + " has its latest saved data"
 	} else if got.Problem != "" {
 		return withRecovery(got.Problem, "volume", id)
@@ -45,7 +46,7 @@ func isWholeCopy(c clusterapi.DiskCopy) bool {
 // serverProblem is volumeProblem for a server and its volumes. It names only commands that the server's
 // state permits, in their order.
 func (c *cloud) serverProblem(ctx context.Context, s servers.Server) string {
-	got, listed := c.listCopies(ctx, "instances", s.ID)
+	got, listed := c.listCopies(ctx, clusterapi.ListCopies.At(s.ID))
 	hasHost := !listed || s.LaunchedAt.IsZero() || slices.ContainsFunc(got.Copies, isPrimary)
 	problem := c.diskProblem(ctx, s, got, listed)
 	switch {

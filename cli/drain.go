@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,7 +18,7 @@ const drainPoll = time.Second
 func newDrainCommand(on bool) *cobra.Command {
 	if !on {
 		return clusterCommand("undrain NODE", "Allow new servers on a drained node again", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-			if err := l.call(cmd.Context(), http.MethodPost, "/nodes/"+url.PathEscape(args[0])+"/undrain", nil, nil); err != nil {
+			if _, err := call(cmd.Context(), l, clusterapi.UndrainNode.At(args[0])); err != nil {
 				return err
 			}
 			printLine(l.text, "%s accepts new servers again. Migrations in progress continue.", args[0])
@@ -30,18 +28,16 @@ func newDrainCommand(on bool) *cobra.Command {
 	var noWait, dryRun bool
 	var req clusterapi.DrainRequest
 	cmd := clusterCommand("drain NODE", "Move all servers off a node and stop scheduling new ones on it", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		var res struct {
-			Plan clusterapi.DrainPlan `json:"drain_plan"`
+		plan, err := call(cmd.Context(), l, clusterapi.ShowDrainPlan.At(args[0]).With("cold", req.Cold))
+		if dryRun {
+			return showDrainPlan(l, plan, err)
 		}
-		if err := l.get(cmd.Context(), fmt.Sprintf("/nodes/%s/drain-plan?cold=%t", url.PathEscape(args[0]), req.Cold), &res); dryRun {
-			return showDrainPlan(l, res.Plan, err)
-		}
-		for _, step := range res.Plan.Steps { // The drain makes its own check, so it needs no plan.
-			if step.Note != "" && (step.Problem == "" && step.To != "" && res.Plan.Refusal == "" || req.Force) {
+		for _, step := range plan.Steps { // The drain makes its own check, so it needs no plan.
+			if step.Note != "" && (step.Problem == "" && step.To != "" && plan.Refusal == "" || req.Force) {
 				printLine(cmd.ErrOrStderr(), "Warning: %s: %s.", step.Name, step.Note)
 			}
 		}
-		if err := l.call(cmd.Context(), http.MethodPost, "/nodes/"+url.PathEscape(args[0])+"/drain", req, nil); err != nil {
+		if _, err := callWith(cmd.Context(), l, clusterapi.DrainNode.At(args[0]), req); err != nil {
 			return err
 		}
 		printLine(l.text, "%s accepts no new servers. Its servers, volumes and replicas are moving to other nodes.", args[0])
@@ -97,11 +93,11 @@ func showDrainPlan(l *clusterClient, plan clusterapi.DrainPlan, err error) error
 func watchDrain(ctx context.Context, l *clusterClient, node string, to io.Writer) error {
 	said, quiet := "", 0
 	for {
-		var res struct{ Node clusterapi.Node }
-		if err := l.call(ctx, http.MethodGet, "/nodes/"+url.PathEscape(node), nil, &res); err != nil {
+		res, err := call(ctx, l, clusterapi.ShowNode.At(node))
+		if err != nil {
 			return err
 		}
-		d := res.Node.Drain
+		d := res.Drain
 		switch {
 		case d == nil:
 			return fmt.Errorf("%s is no longer draining", node)
@@ -113,7 +109,7 @@ func watchDrain(ctx context.Context, l *clusterClient, node string, to io.Writer
 			said = line
 			fmt.Fprintln(to, line)
 		}
-		if quiet++; drainProgressing(&res.Node) {
+		if quiet++; drainProgressing(&res) {
 			quiet = 0
 		}
 		if quiet > 2 {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -164,9 +163,8 @@ func (f *eventFlags) run(cmd *cobra.Command, l *clusterClient, _ []string) error
 
 // recentEvents returns the newest events, oldest first, and the ID up to which the log was read.
 func recentEvents(cmd *cobra.Command, l *clusterClient, q url.Values, limit int) ([]cluster.EventJSON, uint64, error) {
-	var page clusterapi.Events
-	path := fmt.Sprintf("/events?limit=%d&%s", max(limit, 1), q.Encode())
-	if err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), path, &page); err != nil {
+	page, err := call(cmd.Context(), l.orStale(cmd), clusterapi.ListEvents.With("limit", max(limit, 1)).WithQuery(q))
+	if err != nil {
 		return nil, 0, err
 	}
 	events := append(page.Events, page.Earlier...)
@@ -179,9 +177,8 @@ func recentEvents(cmd *cobra.Command, l *clusterClient, q url.Values, limit int)
 func eventsAfter(ctx context.Context, l *clusterClient, q url.Values, after uint64) ([]cluster.EventJSON, uint64, error) {
 	var all []cluster.EventJSON
 	for {
-		var page clusterapi.Events
-		path := fmt.Sprintf("/events?limit=%d&after=%d&%s", eventPageSize, after, q.Encode())
-		if err := l.call(ctx, http.MethodGet, path, nil, &page); err != nil {
+		page, err := call(ctx, l, clusterapi.ListEvents.With("limit", eventPageSize).With("after", after).WithQuery(q))
+		if err != nil {
 			return nil, 0, err
 		}
 		if all = append(all, page.Events...); len(page.Events) < eventPageSize {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/backoff"
 )
 
@@ -36,7 +37,8 @@ type eventFollower struct {
 func (f *eventFollower) run(ctx context.Context) error {
 	var delay time.Duration
 	for lost := false; ; {
-		res, err := f.client.open(ctx, http.MethodGet, fmt.Sprintf("/events?follow=true&after=%d&%s", f.last, f.query.Encode()), nil)
+		route := clusterapi.ListEvents.With("follow", true).With("after", f.last).WithQuery(f.query)
+		res, err := f.client.open(ctx, route.Method, route.Path, nil)
 		if err == nil {
 			if lost {
 				printLine(f.notes, "Reconnected.")

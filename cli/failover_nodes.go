@@ -197,7 +197,7 @@ func (s *nodeSet) learn(ctx context.Context, token string) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	r := s.current()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+r.Address+clusterapi.Path+"/addresses", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+r.Address+clusterapi.Path+clusterapi.ListAddresses.Path, nil)
 	if err != nil {
 		return
 	}

@@ -108,7 +108,7 @@ func (l *clusterClient) checkScheduleProject(cmd *cobra.Command, args []string) 
 	if !ok || projectToEnter(cmd) == "" {
 		return nil
 	}
-	all, err := r.list(cmd.Context(), l.get, url.Values{"project_id": {l.cloud.projectID()}})
+	all, err := r.list(cmd.Context(), l, url.Values{"project_id": {l.cloud.projectID()}})
 	if err == nil {
 		_, err = resolve(r.noun, args[0], all, func(s backupSchedule) named { return named{s.ID, s.Name} })
 	}

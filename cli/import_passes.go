@@ -81,9 +81,9 @@ func (b *importBatch) openWarmVolumes(ctx context.Context, p *importPlan) error 
 			v, err = b.importDisk(ctx, p, i, volumeType, warmVersion(disk), open)
 		}
 		if err == nil && !d.state.Done {
-			var got struct{ Summary sparse.DiskSummary }
-			err = b.callImport(ctx, &d, http.MethodPost, "/summary", attributes{}, &got)
-			d.held = vmimport.ExtentsOf(got.Summary.Data)
+			var got sparse.DiskSummary
+			got, err = callImport(ctx, b, &d, clusterapi.SummarizeImport, nil)
+			d.held = vmimport.ExtentsOf(got.Data)
 		}
 		if err != nil {
 			return fmt.Errorf("disk %s: %w", oneLine(disk.Name), err)
@@ -97,30 +97,31 @@ func (b *importBatch) openWarmVolumes(ctx context.Context, p *importPlan) error 
 	return nil
 }
 
-func (b *importBatch) callImport(ctx context.Context, d *warmDisk, method, below string, in, out any) error {
+// callImport calls a route about the import of a disk. Those for its data need the pass.
+func callImport[In, Out any](ctx context.Context, b *importBatch, d *warmDisk, route clusterapi.Route[In, Out], in In) (out Out, err error) {
 	l, err := b.cluster()
 	if err != nil {
-		return err
+		return out, err
 	}
-	if below != "" {
-		below += "?pass=" + d.state.Pass
+	if route.Path != clusterapi.UpdateImport.Path {
+		route = route.With("pass", d.state.Pass)
 	}
-	return l.call(ctx, method, "/volumes/"+d.volume.ID+"/import"+below, in, out)
+	return callWith(ctx, l, route.At(d.volume.ID), in)
 }
 
 // beginPass ends the writes of earlier passes. Its empty write syncs what an interrupted one has
 // left, which would otherwise compare as equal without being durable.
 func (b *importBatch) beginPass(ctx context.Context, d *warmDisk) error {
 	d.state.After, d.state.Pass = d.state.Pass, rand.Text()
-	var got struct{ Import clusterapi.VolumeImport }
-	err := b.callImport(ctx, d, http.MethodPut, "", attributes{"import": d.state}, &got)
-	if d.state.Done = got.Import.Done; err != nil || d.state.Done {
+	got, err := callImport(ctx, b, d, clusterapi.UpdateImport, d.state)
+	if d.state.Done = got.Done; err != nil || d.state.Done {
 		return err
 	}
 	if err := b.awaitImportFile(ctx, d.volume); err != nil {
 		return err
 	}
-	return b.callImport(ctx, d, http.MethodPut, "/data", rawBody{}, nil)
+	_, err = callImport(ctx, b, d, clusterapi.WriteImport, nil)
+	return err
 }
 
 // sendPass makes a volume equal to a disk's content, which it closes.
@@ -131,12 +132,12 @@ func (b *importBatch) sendPass(ctx context.Context, d *warmDisk, size int64, con
 	err := differing.Send(ctx, 0, vmimport.Target{
 		Write: func(ctx context.Context, stream []byte) error {
 			sent.Add(int64(len(stream)))
-			return b.callImport(ctx, d, http.MethodPut, "/data", rawBody(stream), nil)
+			_, err := callImport(ctx, b, d, clusterapi.WriteImport, stream)
+			return err
 		},
 		Hashes: func(ctx context.Context, ranges []sparse.ByteRange) ([]byte, error) {
-			var got struct{ Summary sparse.DiskSummary }
-			err := b.callImport(ctx, d, http.MethodPost, "/summary", attributes{"ranges": ranges}, &got)
-			return got.Summary.Hashes, err
+			got, err := callImport(ctx, b, d, clusterapi.SummarizeImport, ranges)
+			return got.Hashes, err
 		},
 		Checkpoint: func(context.Context, int64) error { return nil }, // A later run compares instead.
 		Progress:   bar.add,
@@ -205,7 +206,7 @@ func (b *importBatch) completeVolumes(ctx context.Context, p *importPlan) error 
 		p.volumes[i].Metadata[importVersionKey] = p.finalVersion(disk)
 		err := service(b.volume).call(ctx, http.MethodPost, "volumes/"+d.volume.ID+"/metadata", attributes{"metadata": p.volumes[i].Metadata}, "", nil)
 		if d.state.Done, d.state.Written = true, disk.Bytes; err == nil {
-			err = b.callImport(ctx, d, http.MethodPut, "", attributes{"import": d.state}, nil)
+			_, err = callImport(ctx, b, d, clusterapi.UpdateImport, d.state)
 		}
 		if err != nil {
 			return doing("complete volume "+d.volume.Name, err)

@@ -192,11 +192,11 @@ func (m *projectMove) step(ctx context.Context, step string, p *sourceProject) e
 		return err
 	}
 	request.Step = step
-	var res map[string]clusterapi.ProjectImport
-	if err := l.call(ctx, http.MethodPost, "/project-imports", attributes{"project_import": request}, &res); err != nil {
+	state, err := callWith(ctx, l, clusterapi.ImportProject, request)
+	if err != nil {
 		return doing(step+" the project", err)
 	}
-	m.state = res["project_import"]
+	m.state = state
 	for _, texts := range [][]string{m.state.Notes, m.state.Refusals} {
 		for i, text := range texts { // The cluster words these for a standby.
 			texts[i] = strings.NewReplacer("with networks (--network)", "with --network-map", "with --network.", "with --network-map.").Replace(text)

@@ -219,14 +219,11 @@ func (b *importBatch) fillVolume(ctx context.Context, v volumes.Volume, d vmimpo
 	if err != nil || d.Open == nil {
 		return err
 	}
-	path := "/volumes/" + v.ID + "/import"
-	state := struct {
-		Import clusterapi.VolumeImport `json:"import"`
-	}{clusterapi.VolumeImport{Source: v.Metadata[importVersionKey]}}
+	update, state := clusterapi.UpdateImport.At(v.ID), clusterapi.VolumeImport{Source: v.Metadata[importVersionKey]}
 	if len(earlier) > 0 {
-		state.Import.Beside = earlier[0].ID
+		state.Beside = earlier[0].ID
 	}
-	if err := l.call(ctx, http.MethodPut, path, state, &state); err != nil || state.Import.Done {
+	if state, err = callWith(ctx, l, update, state); err != nil || state.Done {
 		return err
 	}
 	if err := b.awaitImportFile(ctx, v); err != nil {
@@ -236,14 +233,16 @@ func (b *importBatch) fillVolume(ctx context.Context, v volumes.Volume, d vmimpo
 	if err != nil {
 		return err
 	}
-	bar := newProgress(b.notes, v.Name, content.Remaining(state.Import.Written))
-	err = content.Send(ctx, state.Import.Written, vmimport.Target{
+	bar := newProgress(b.notes, v.Name, content.Remaining(state.Written))
+	err = content.Send(ctx, state.Written, vmimport.Target{
 		Write: func(ctx context.Context, stream []byte) error {
-			return l.call(ctx, http.MethodPut, path+"/data", rawBody(stream), nil)
+			_, err := callWith(ctx, l, clusterapi.WriteImport.At(v.ID), stream)
+			return err
 		},
 		Checkpoint: func(ctx context.Context, offset int64) error {
-			state.Import.Written = offset
-			return l.call(ctx, http.MethodPut, path, state, nil)
+			state.Written = offset
+			_, err := callWith(ctx, l, update, state)
+			return err
 		},
 		Progress: bar.add,
 	})
@@ -251,8 +250,9 @@ func (b *importBatch) fillVolume(ctx context.Context, v volumes.Volume, d vmimpo
 	if err = errors.Join(err, content.Close()); err != nil {
 		return err
 	}
-	state.Import.Written, state.Import.Done = d.Bytes, true
-	return l.call(ctx, http.MethodPut, path, state, nil)
+	state.Written, state.Done = d.Bytes, true
+	_, err = callWith(ctx, l, update, state)
+	return err
 }
 
 // awaitImportFile waits until the volume's host has created its file.

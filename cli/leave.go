@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
@@ -43,16 +42,17 @@ first.`
 
 // remove takes a node out of the cluster. By force, it says before what is lost.
 func (l *clusterClient) remove(ctx context.Context, to io.Writer, node string, force bool) error {
-	path := "/nodes/" + url.PathEscape(node)
+	route := clusterapi.RemoveNode.At(node)
 	if force {
-		var res struct{ Removal clusterapi.Removal }
-		if err := l.call(ctx, http.MethodGet, path+"/removal", nil, &res); err != nil {
+		removal, err := call(ctx, l, clusterapi.ShowRemoval.At(node))
+		if err != nil {
 			return err
 		}
-		fmt.Fprint(to, removalText(node, &res.Removal))
-		path += "?force=true"
+		fmt.Fprint(to, removalText(node, &removal))
+		route = route.With("force", true)
 	}
-	return l.call(ctx, http.MethodDelete, path, nil, nil)
+	_, err := call(ctx, l, route)
+	return err
 }
 
 // removalText says what becomes of what a node has when it is removed by force; "" when it has nothing.
@@ -98,8 +98,8 @@ func newLeaveCommand() *cobra.Command {
 	var force bool
 	within := leaveWithin
 	cmd := localCommand("leave", "Permanently remove this node from the cluster and stop it", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-		var o clusterapi.Overview
-		if err := l.call(cmd.Context(), http.MethodGet, "", nil, &o); err != nil {
+		o, err := call(cmd.Context(), l, clusterapi.ShowOverview)
+		if err != nil {
 			return err
 		}
 		if o.Nodes == 1 {
@@ -130,24 +130,23 @@ drained. With --force, the command lists what will be lost and leaves immediatel
 
 // empty drains a node that is about to leave, and waits until all that it had is elsewhere.
 func (l *clusterClient) empty(ctx context.Context, to io.Writer, node string, within time.Duration) error {
-	var res struct{ Node clusterapi.Node }
-	path := "/nodes/" + url.PathEscape(node)
-	if err := l.call(ctx, http.MethodPost, path+"/drain", nil, nil); hasStatus(err, http.StatusConflict) {
+	if _, err := callWith(ctx, l, clusterapi.DrainNode.At(node), clusterapi.DrainRequest{}); hasStatus(err, http.StatusConflict) {
 		return fmt.Errorf("%w\nThe node stays in the cluster, and is not drained", err)
 	} else if err != nil {
 		return err
 	}
-	if err := l.call(ctx, http.MethodGet, path, nil, &res); err != nil {
+	res, err := call(ctx, l, clusterapi.ShowNode.At(node))
+	if err != nil {
 		return err
 	}
 	bounded, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	err := watchDrain(bounded, l, res.Node.Name, to)
+	err = watchDrain(bounded, l, res.Name, to)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		err = fmt.Errorf("%s is not empty after %v", res.Node.Name, within)
+		err = fmt.Errorf("%s is not empty after %v", res.Name, within)
 	}
 	if err != nil {
-		return fmt.Errorf("%w\nThe node stays in the cluster, drained. Run `kilonova node undrain %s` to undo the drain, or pass --force to leave anyway", err, res.Node.Name)
+		return fmt.Errorf("%w\nThe node stays in the cluster, drained. Run `kilonova node undrain %s` to undo the drain, or pass --force to leave anyway", err, res.Name)
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
@@ -22,7 +21,8 @@ const (
 
 // mailResource describes the webhooks with the format mail.
 var mailResource = clusterResource[clusterapi.Webhook]{
-	noun: "mail destination", key: "webhook", name: webhookResource.name,
+	noun: "mail destination", name: webhookResource.name,
+	lists: listOf(clusterapi.ListWebhooks), deletes: clusterapi.DeleteWebhook,
 	columns: []column[clusterapi.Webhook]{
 		{"", "id", func(w clusterapi.Webhook) any { return w.ID }},
 		{"Name", "name", func(w clusterapi.Webhook) any { return w.Name }},
@@ -56,28 +56,28 @@ func newMailCommand() *cobra.Command {
 			return mailResource.print(l, w)
 		}),
 		clusterCommand("remove DESTINATION", "Remove a mail destination", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-			w, err := findMailDestination(cmd.Context(), l.get, args[0])
+			w, err := findMailDestination(cmd.Context(), l, args[0])
 			if err != nil {
 				return err
 			}
-			return mailResource.delete(cmd.Context(), l, w.Name, "")
+			return mailResource.delete(cmd.Context(), l, w.Name, nil)
 		}))
 	return cmd
 }
 
-func mailDestinations(ctx context.Context, get getter) ([]clusterapi.Webhook, error) {
-	all, err := mailResource.list(ctx, get, nil)
+func mailDestinations(ctx context.Context, l requester) ([]clusterapi.Webhook, error) {
+	all, err := mailResource.list(ctx, l, nil)
 	return slices.DeleteFunc(all, func(w clusterapi.Webhook) bool { return w.Mail == nil }), err
 }
 
 // mailDestinationNames is a clusterLister.
-func mailDestinationNames(ctx context.Context, get getter) ([]string, error) {
-	all, err := mailDestinations(ctx, get)
+func mailDestinationNames(ctx context.Context, l requester) ([]string, error) {
+	all, err := mailDestinations(ctx, l)
 	return namesOf(all, mailResource.name), err
 }
 
-func findMailDestination(ctx context.Context, get getter, arg string) (clusterapi.Webhook, error) {
-	all, err := mailDestinations(ctx, get)
+func findMailDestination(ctx context.Context, l requester, arg string) (clusterapi.Webhook, error) {
+	all, err := mailDestinations(ctx, l)
 	if err != nil {
 		return clusterapi.Webhook{}, err
 	}
@@ -99,7 +99,7 @@ func newMailAddCommand() *cobra.Command {
 				return fmt.Errorf("--password-file: %w", err)
 			}
 		}
-		w, err := mailResource.send(cmd.Context(), l, http.MethodPost, "", o.hook)
+		w, err := callWith(cmd.Context(), l, clusterapi.CreateWebhook, o.hook)
 		if err != nil {
 			return err
 		}
@@ -139,7 +139,7 @@ func awaitFirstMail(ctx context.Context, l *clusterClient, w clusterapi.Webhook)
 			return w, fmt.Errorf("%s, but its first mail is not sent yet: see `kilonova mail list`", added)
 		}
 		var err error
-		if w, err = findMailDestination(ctx, l.get, w.ID); err != nil {
+		if w, err = findMailDestination(ctx, l, w.ID); err != nil {
 			return w, fmt.Errorf("%s, but could not check its first mail: %w", added, err)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -41,11 +40,11 @@ func (l *clusterClient) nameLookup(ctx context.Context) nameLookup {
 			known[own.ID] = clusterapi.Found{Type: "project", ID: own.ID, Name: own.Name}
 		}
 		for some := range slices.Chunk(ids, perRequest) {
-			var res struct{ Results []clusterapi.Found }
-			if _, err := l.send(ctx, http.MethodGet, "/names?ids="+strings.Join(some, ","), nil, &res, consistency, "stale"); err != nil {
+			all, err := call(ctx, lastKnownReader{l}, clusterapi.ListNames.With("ids", strings.Join(some, ",")))
+			if err != nil {
 				break
 			}
-			for _, found := range res.Results {
+			for _, found := range all {
 				known[found.ID] = found
 			}
 		}

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"net/http"
 
 	"github.com/spf13/cobra"
 
@@ -12,7 +11,7 @@ import (
 )
 
 var networkGrantResource = clusterResource[clusterapi.NetworkGrant]{
-	noun: "network grant", key: "network_grant", whole: true,
+	noun: "network grant", whole: true, lists: listOf(clusterapi.ListNetworkGrants),
 	name: func(g clusterapi.NetworkGrant) string { return g.Object.ID },
 	columns: []column[clusterapi.NetworkGrant]{
 		{"Kind", "kind", func(g clusterapi.NetworkGrant) any { return string(g.Kind) }},
@@ -38,14 +37,16 @@ func newRevokeKeptCommand() *cobra.Command {
 		if err := q.ask(l.out, "Traffic that depends on a kept grant will stop. Revoke them?"); err != nil {
 			return err
 		}
-		var result struct {
-			Revoked int `json:"revoked"`
+		var req clusterapi.RevokeRequest
+		for _, kind := range kinds {
+			req.Kinds = append(req.Kinds, cluster.GrantKind(kind))
 		}
-		if err := l.call(cmd.Context(), http.MethodPost, "/network-grants/revoke-kept", attributes{"kinds": kinds}, &result); err != nil {
+		revoked, err := callWith(cmd.Context(), l, clusterapi.RevokeKeptGrants, req)
+		if err != nil {
 			return err
 		}
-		fmt.Fprintf(l.text, "Kept grants revoked: %d.\n", result.Revoked)
-		return l.out.result(result)
+		fmt.Fprintf(l.text, "Kept grants revoked: %d.\n", revoked)
+		return l.out.result(attributes{"revoked": revoked})
 	})
 	cmd.Long = `Revokes the grants that keep older ports, subnets and routers as open as they were before 0.7.0. Without
 a KIND it revokes all of them: open-ingress, reach-hosts, host-dns, routable and routed-prefixes.

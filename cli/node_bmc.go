@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 
 	"github.com/spf13/cobra"
 
@@ -26,10 +25,6 @@ var bmcColumns = []column[clusterapi.BMC]{
 	{"Fingerprint", "fingerprint", func(b clusterapi.BMC) any { return b.Fingerprint }},
 	{"", "ca_cert", func(b clusterapi.BMC) any { return b.CACert }},
 }
-
-type bmcReply struct{ BMC clusterapi.BMC }
-
-func bmcPath(node string) string { return "/nodes" + segment(node) + "/bmc" }
 
 func newBMCCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "bmc", Short: "Fence hosts through their management controllers (Redfish or IPMI)"}
@@ -55,12 +50,12 @@ func newBMCSetCommand() *cobra.Command {
 		if req.Password, err = readPassword(cmd, passwordFile, "BMC password: "); err != nil {
 			return err
 		}
-		var res bmcReply
-		if err := l.call(cmd.Context(), http.MethodPut, bmcPath(args[0]), map[string]any{"bmc": req}, &res); err != nil {
+		bmc, err := callWith(cmd.Context(), l, clusterapi.SetBMC.At(args[0]), req)
+		if err != nil {
 			return err
 		}
 		l.out.say("Set the BMC of %s.", args[0])
-		return printOne(l.out, bmcColumns, res.BMC)
+		return printBMC(l, bmc)
 	})
 	cmd.Long = `Sets a host's BMC, and replaces all of its earlier settings. When the host falls silent and its BMC
 reads "off", its HA servers fail over at once.
@@ -81,27 +76,32 @@ systems, add /redfish/v1/Systems/ID. The BMC must answer, and report the host's 
 	return cmd
 }
 
+// printBMC accepts nil, which is the reply if another request has just removed the BMC.
+func printBMC(l *clusterClient, b *clusterapi.BMC) error {
+	return printOne(l.out, bmcColumns, *cmp.Or(b, new(clusterapi.BMC)))
+}
+
 func showBMC(cmd *cobra.Command, l *clusterClient, args []string) error {
-	var res bmcReply
-	if err := l.orStale(cmd)(cmd.Context(), bmcPath(args[0]), &res); err != nil {
+	bmc, err := call(cmd.Context(), l.orStale(cmd), clusterapi.ShowBMC.At(args[0]))
+	if err != nil {
 		return err
 	}
-	return printOne(l.out, bmcColumns, res.BMC)
+	return printBMC(l, bmc)
 }
 
 func checkBMC(cmd *cobra.Command, l *clusterClient, args []string) (failed error) {
-	var res bmcReply
-	if err := l.call(cmd.Context(), http.MethodPost, bmcPath(args[0])+"/check", nil, &res); err != nil {
+	bmc, err := call(cmd.Context(), l, clusterapi.CheckBMC.At(args[0]))
+	if err != nil {
 		return err
 	}
-	if res.BMC.Problem != "" {
-		failed = errors.New(res.BMC.Problem)
+	if bmc != nil && bmc.Problem != "" {
+		failed = errors.New(bmc.Problem)
 	}
-	return cmp.Or(printOne(l.out, bmcColumns, res.BMC), failed)
+	return cmp.Or(printBMC(l, bmc), failed)
 }
 
 func unsetBMC(cmd *cobra.Command, l *clusterClient, args []string) error {
-	if err := l.call(cmd.Context(), http.MethodDelete, bmcPath(args[0]), nil, nil); err != nil {
+	if _, err := call(cmd.Context(), l, clusterapi.UnsetBMC.At(args[0])); err != nil {
 		return err
 	}
 	l.out.say("Removed the BMC of %s.", args[0])
@@ -111,19 +111,18 @@ func unsetBMC(cmd *cobra.Command, l *clusterClient, args []string) error {
 func newPowerOnCommand() *cobra.Command {
 	var w waitFlags
 	cmd := clusterCommand("power-on NODE", "Power a host on through its BMC", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		var res bmcReply
-		if err := l.call(cmd.Context(), http.MethodPost, "/nodes"+segment(args[0])+"/power-on", nil, &res); err != nil {
+		bmc, err := call(cmd.Context(), l, clusterapi.PowerOnHost.At(args[0]))
+		if err != nil {
 			return err
 		}
 		l.out.say("Powered %s on. It rejoins the cluster when it has booted.", args[0])
 		if err := w.until(cmd, "node "+args[0], func(ctx context.Context) (workState, error) {
-			var now struct{ Node clusterapi.Node }
-			err := l.get(ctx, "/nodes"+segment(args[0]), &now)
-			return workState{text: now.Node.State, percent: -1, done: now.Node.State == "up"}, err
+			now, err := call(ctx, l, clusterapi.ShowNode.At(args[0]))
+			return workState{text: now.State, percent: -1, done: now.State == "up"}, err
 		}); err != nil {
 			return err
 		}
-		return l.out.result(res.BMC)
+		return l.out.result(bmc)
 	})
 	w.add(cmd)
 	return cmd

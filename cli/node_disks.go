@@ -22,11 +22,11 @@ var hostDiskColumns = []column[clusterapi.HostDisk]{
 func newNodeDisksCommand() *cobra.Command {
 	cmd := clusterCommand("disks NODE", "List the disks of a node, with their use and SMART health", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, l *clusterClient, args []string) error {
-			var res struct{ Disks []clusterapi.HostDisk }
-			if err := l.orStale(cmd)(cmd.Context(), "/nodes"+segment(args[0])+"/disks", &res); err != nil {
+			disks, err := call(cmd.Context(), l.orStale(cmd), clusterapi.ListHostDisks.At(args[0]))
+			if err != nil {
 				return err
 			}
-			return printList(l.out, hostDiskColumns, res.Disks)
+			return printList(l.out, hostDiskColumns, disks)
 		})
 	cmd.Long = `Lists a node's disks without waking those that sleep. The use is system, pool, holder (part of
 RAID, LVM or the like), partitions, signature or empty. "kilonova pool add --device" takes empty ones.`

@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"text/tabwriter"
 	"time"
 
@@ -17,14 +15,14 @@ import (
 
 func newNodeListCommand() *cobra.Command {
 	return clusterCommand("list", "List the nodes of the cluster", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-		var res struct{ Nodes []clusterapi.Node }
-		if err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "/nodes", &res); err != nil {
+		nodes, err := call(cmd.Context(), l.orStale(cmd), clusterapi.ListNodes)
+		if err != nil {
 			return err
 		}
 		if err := l.printRotations(cmd.Context(), cmd.ErrOrStderr()); err != nil {
 			return err
 		}
-		return nodeListing.print(l.out, res.Nodes)
+		return nodeListing.print(l.out, nodes)
 	})
 }
 
@@ -62,16 +60,19 @@ func table(to io.Writer, header string, rows func(io.Writer)) error {
 	return w.Flush()
 }
 
+// showRawNode keeps the keys that only a newer release knows.
+var showRawNode = clusterapi.Route[clusterapi.None, json.RawMessage](clusterapi.ShowNode)
+
 func newNodeShowCommand() *cobra.Command {
 	return clusterCommand("show NODE", "Show a node, by name or ID", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		var res struct{ Node json.RawMessage }
-		if err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "/nodes/"+url.PathEscape(args[0]), &res); err != nil {
+		res, err := call(cmd.Context(), l.orStale(cmd), showRawNode.At(args[0]))
+		if err != nil {
 			return err
 		}
 		if l.out.forPeople() {
-			return printFields(l.out, res.Node)
+			return printFields(l.out, res)
 		}
-		return printJSON(l.out.to, res.Node) // Scripts read JSON without asking for it.
+		return printJSON(l.out.to, res) // Scripts read JSON without asking for it.
 	})
 }
 
@@ -80,26 +81,27 @@ func (l *clusterClient) nodeResult(ctx context.Context, node string) error {
 	if !l.out.json {
 		return nil
 	}
-	var res struct{ Node json.RawMessage }
-	if err := l.call(ctx, http.MethodGet, "/nodes/"+url.PathEscape(node), nil, &res); err != nil {
+	res, err := call(ctx, l, showRawNode.At(node))
+	if err != nil {
 		return err
 	}
-	return printJSON(l.out.to, res.Node)
+	return printJSON(l.out.to, res)
 }
 
 var tokenResource = clusterResource[clusterapi.Token]{
-	noun: "join token", arg: "ID", key: "token", name: func(t clusterapi.Token) string { return string(t.ID) },
+	noun: "join token", arg: "ID", name: func(t clusterapi.Token) string { return string(t.ID) },
+	lists: listOf(clusterapi.ListTokens), deletes: clusterapi.DeleteToken,
 }
 
 func newTokenCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "token", Short: "Manage join tokens"}
 	cmd.AddCommand(newTokenCreateCommand(),
 		clusterCommand("list", "List the join tokens", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-			var res struct{ Tokens []clusterapi.Token }
-			if err := l.call(cmd.Context(), http.MethodGet, "/tokens", nil, &res); err != nil {
+			tokens, err := call(cmd.Context(), l, clusterapi.ListTokens)
+			if err != nil {
 				return err
 			}
-			return tokenTable(l.out, res.Tokens, time.Now())
+			return tokenTable(l.out, tokens, time.Now())
 		}),
 		tokenResource.deleteCommand("delete", "Revoke a join token"))
 	return cmd
@@ -124,9 +126,9 @@ func newTokenCreateCommand() *cobra.Command {
 	var ttl time.Duration
 	var zone string
 	cmd := clusterCommand("create", "Create a join token and print it", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-		in := map[string]any{"uses": uses, "ttl": ttl.String(), "zone": zone}
-		var t clusterapi.Token
-		if err := l.call(sendOnce(cmd.Context()), http.MethodPost, "/tokens", in, &t); err != nil {
+		in := clusterapi.TokenRequest{Uses: &uses, TTL: ttl.String(), Zone: zone}
+		t, err := callWith(sendOnce(cmd.Context()), l, clusterapi.CreateToken, in)
+		if err != nil {
 			return err
 		}
 		if l.out.json {

@@ -47,19 +47,19 @@ retry the servers that failed.`
 }
 
 func (r *replaceFlags) run(cmd *cobra.Command, l *clusterClient, args []string) error {
-	ctx, path := cmd.Context(), "/nodes"+segment(args[0])
+	ctx := cmd.Context()
 	if r.cancel {
-		if err := l.call(ctx, http.MethodPost, path+"/end-replacement", nil, nil); err != nil {
+		if _, err := call(ctx, l, clusterapi.EndReplacement.At(args[0])); err != nil {
 			return err
 		}
 		printLine(l.text, "The replacement of %s has ended.", args[0])
 		return l.out.result(attributes{"node": args[0], "cancelled": true})
 	}
-	var res struct{ Replacement clusterapi.Replacement }
-	if err := l.call(ctx, http.MethodGet, path+"/replacement", nil, &res); err != nil {
+	replacement, err := call(ctx, l, clusterapi.PlanReplacement.At(args[0]))
+	if err != nil {
 		return err
 	}
-	if plan := res.Replacement; plan.Status == "planned" || r.dryRun {
+	if plan := replacement; plan.Status == "planned" || r.dryRun {
 		if err := r.showPlan(l, plan); err != nil || r.dryRun {
 			return errors.Join(err, l.out.result(plan))
 		}
@@ -67,15 +67,15 @@ func (r *replaceFlags) run(cmd *cobra.Command, l *clusterClient, args []string) 
 			return err
 		}
 		req := clusterapi.NewReplacement{Plan: plan.Plan, Instant: !r.inFull, KeepNode: r.keepNode}
-		if err := l.call(ctx, http.MethodPost, path+"/replace", attributes{"replacement": req}, &res); err != nil {
+		if replacement, err = callWith(ctx, l, clusterapi.BeginReplacement.At(args[0]), &req); err != nil {
 			return err
 		}
 	}
 	if r.wait.skip {
-		printLine(l.text, "%s is being replaced. Run the command again to follow that.", res.Replacement.Node.Name)
-		return l.out.result(res.Replacement)
+		printLine(l.text, "%s is being replaced. Run the command again to follow that.", replacement.Node.Name)
+		return l.out.result(replacement)
 	}
-	ended, err := r.follow(cmd, l, res.Replacement.Node)
+	ended, err := r.follow(cmd, l, replacement.Node)
 	if err != nil {
 		return err
 	}
@@ -180,15 +180,15 @@ func (r *replaceFlags) confirm(cmd *cobra.Command, l *clusterClient, node string
 func (r *replaceFlags) follow(cmd *cobra.Command, l *clusterClient, node clusterapi.Ref) (got clusterapi.Replacement, err error) {
 	told := map[string]string{}
 	err = r.wait.until(cmd, "node "+node.Name, func(ctx context.Context) (workState, error) {
-		var res struct{ Replacements []clusterapi.Replacement }
-		if err := l.call(ctx, http.MethodGet, "/replacements", nil, &res); err != nil {
+		replacements, err := call(ctx, l, clusterapi.ListReplacements)
+		if err != nil {
 			return workState{}, err
 		}
-		i := slices.IndexFunc(res.Replacements, func(one clusterapi.Replacement) bool { return one.Node.ID == node.ID })
+		i := slices.IndexFunc(replacements, func(one clusterapi.Replacement) bool { return one.Node.ID == node.ID })
 		if i < 0 {
 			return workState{}, &apiError{status: http.StatusConflict, message: "its replacement was cancelled"}
 		}
-		got = res.Replacements[i]
+		got = replacements[i]
 		for _, s := range got.Servers {
 			if line := describeReturn(s); line != "" && line != told[s.ID] {
 				told[s.ID] = line
@@ -253,18 +253,17 @@ func (l *clusterClient) finishReplacement(ctx context.Context, r clusterapi.Repl
 // joinCommand creates a token for one host, and returns the command that uses it. That has the bridges
 // of another host.
 func (l *clusterClient) joinCommand(ctx context.Context) (string, error) {
-	var res struct{ Nodes []clusterapi.Node }
 	var token clusterapi.Token
-	err := l.call(ctx, http.MethodGet, "/nodes", nil, &res)
+	nodes, err := call(ctx, l, clusterapi.ListNodes)
 	if err == nil {
-		err = l.call(sendOnce(ctx), http.MethodPost, "/tokens", attributes{}, &token)
+		token, err = callWith(sendOnce(ctx), l, clusterapi.CreateToken, clusterapi.TokenRequest{})
 	}
 	if err != nil {
 		return "", fmt.Errorf("create a join token: %w", err)
 	}
 	peer := clusterapi.Node{Address: "NODE_ADDRESS"}
-	if i := slices.IndexFunc(res.Nodes, func(n clusterapi.Node) bool { return n.State == "up" && n.Role == "hypervisor" }); i >= 0 {
-		peer = res.Nodes[i]
+	if i := slices.IndexFunc(nodes, func(n clusterapi.Node) bool { return n.State == "up" && n.Role == "hypervisor" }); i >= 0 {
+		peer = nodes[i]
 	}
 	line := fmt.Sprintf("kilonova node join %s --token %s --bind NEW_ADDRESS", peer.Address, token.Text)
 	for _, label := range slices.Sorted(maps.Keys(peer.Bridges)) {

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
@@ -60,16 +59,16 @@ func newNodeSystemCommand() *cobra.Command {
 	var check bool
 	cmd := clusterCommand("system NODE", "Show a host's kernel, uptime, pending updates and links", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, l *clusterClient, args []string) (err error) {
-			var res struct{ System clusterapi.HostSystem }
-			if path := "/nodes" + segment(args[0]); check {
-				err = l.call(cmd.Context(), http.MethodPost, path+"/check-updates", nil, &res)
+			var system clusterapi.HostSystem
+			if check {
+				system, err = call(cmd.Context(), l, clusterapi.CheckUpdates.At(args[0]))
 			} else {
-				err = l.orStale(cmd)(cmd.Context(), path+"/system", &res)
+				system, err = call(cmd.Context(), l.orStale(cmd), clusterapi.ShowHostSystem.At(args[0]))
 			}
 			if err != nil {
 				return err
 			}
-			return l.printSystem(res.System)
+			return l.printSystem(system)
 		})
 	cmd.Long = `Shows a host's operating system. "kilonova node disks" and "kilonova node log" show its disks and its
 log, and "kilonova cluster roll --install-updates" installs the updates.`
@@ -97,14 +96,14 @@ func newNodeLogCommand() *cobra.Command {
 	var lines int
 	var kernel bool
 	cmd := clusterCommand("log NODE", "Show the end of a host's log", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		var res struct{ Lines []string }
-		if err := l.orStale(cmd)(cmd.Context(), fmt.Sprintf("/nodes%s/log?lines=%d&kernel=%t", segment(args[0]), lines, kernel), &res); err != nil {
+		res, err := call(cmd.Context(), l.orStale(cmd), clusterapi.ShowHostLog.At(args[0]).With("lines", lines).With("kernel", kernel))
+		if err != nil {
 			return err
 		}
 		if l.out.json {
-			return l.out.result(res.Lines)
+			return l.out.result(res)
 		}
-		for _, line := range res.Lines {
+		for _, line := range res {
 			printLine(l.text, "%s", oneLine(line))
 		}
 		return nil

@@ -3,8 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -14,7 +12,8 @@ import (
 )
 
 var poolResource = clusterResource[clusterapi.StoragePool]{
-	noun: "pool", arg: "POOL", key: "storage_pool", whole: true,
+	noun: "pool", arg: "POOL", whole: true,
+	lists: listOf(clusterapi.ListStoragePools), shows: clusterapi.ShowStoragePool, deletes: clusterapi.RemoveStoragePool,
 	name: func(p clusterapi.StoragePool) string { return p.Name },
 	columns: append([]column[clusterapi.StoragePool]{
 		{"Name", "name", func(p clusterapi.StoragePool) any { return p.Name }},
@@ -94,7 +93,7 @@ func newPoolAddCommand() *cobra.Command {
 	cmd := clusterCommand("add NAME", "Add a pool, or add nodes to one", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, l *clusterClient, args []string) error {
 			c.Name = args[0]
-			pool, err := poolResource.send(cmd.Context(), l, http.MethodPost, "", c)
+			pool, err := callWith(cmd.Context(), l, clusterapi.AddStoragePool, c)
 			if err != nil {
 				return err
 			}
@@ -133,7 +132,7 @@ func newPoolSetCommand() *cobra.Command {
 	var settings clusterapi.StoragePoolSettings
 	cmd := clusterCommand("set POOL", "Change when the replicas of a pool's disks are synced", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, l *clusterClient, args []string) error {
-			pool, err := poolResource.send(cmd.Context(), l, http.MethodPatch, segment(args[0]), settings)
+			pool, err := callWith(cmd.Context(), l, clusterapi.ChangeStoragePool.At(args[0]), settings)
 			if err != nil {
 				return err
 			}
@@ -156,10 +155,9 @@ func newPoolRemoveCommand() *cobra.Command {
 	cmd := clusterCommand("remove POOL", "Remove an empty pool and its volume types", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, l *clusterClient, args []string) error {
 			if !cmd.Flags().Changed("node") {
-				return poolResource.delete(cmd.Context(), l, args[0], "")
+				return poolResource.delete(cmd.Context(), l, args[0], nil)
 			}
-			path := poolResource.path() + segment(args[0]) + "?node=" + url.QueryEscape(node)
-			if err := l.call(cmd.Context(), http.MethodDelete, path, nil, nil); err != nil {
+			if _, err := call(cmd.Context(), l, clusterapi.RemoveStoragePool.At(args[0]).With("node", node)); err != nil {
 				return err
 			}
 			l.out.say("Removed pool %s from node %s.", args[0], node)
@@ -176,7 +174,7 @@ func (c *cloud) poolVolumeType(ctx context.Context, name string) (string, error)
 	if err != nil {
 		return "", err
 	}
-	pool, err := poolResource.find(ctx, l.get, name)
+	pool, err := poolResource.find(ctx, l, name)
 	if err == nil && pool.VolumeType == "" {
 		err = fmt.Errorf("the pool %s has no volume type: create one with the property volume_backend_name=%[1]s", name)
 	}
@@ -189,5 +187,5 @@ func poolNames(ctx context.Context, c *cloud) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return poolResource.names(ctx, l.get)
+	return poolResource.names(ctx, l)
 }

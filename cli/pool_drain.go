@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,9 +16,8 @@ func newPoolDrainCommand() *cobra.Command {
 	var req clusterapi.NewPoolDrain
 	var deleteSnapshots bool
 	cmd := clusterCommand("drain POOL", "Move all disks out of a storage pool", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		pool, query := "/storage-pools"+segment(args[0]), "?node="+url.QueryEscape(req.Node)
 		if f.cancel {
-			if err := l.call(cmd.Context(), http.MethodPost, pool+"/undrain"+query, nil, nil); err != nil {
+			if _, err := call(cmd.Context(), l, clusterapi.UndrainPool.At(args[0]).With("node", req.Node)); err != nil {
 				return err
 			}
 			l.out.say("Pool %s is no longer drained.", args[0])
@@ -31,13 +28,13 @@ func newPoolDrainCommand() *cobra.Command {
 		}
 		var d clusterapi.PoolDrain
 		poll := func(ctx context.Context) (workState, error) {
-			err := l.get(ctx, pool+"/drain"+query, &d)
+			err := refresh(ctx, l, clusterapi.ShowPoolDrain.At(args[0]).With("node", req.Node), &d)
 			return poolDrainProgress(d), err
 		}
 		var err error
 		if req.BytesPerSecond = f.bytesPerSecond(); f.status {
 			_, err = poll(cmd.Context())
-		} else if err = l.call(cmd.Context(), http.MethodPost, pool+"/drain", req, &d); err == nil {
+		} else if d, err = callWith(cmd.Context(), l, clusterapi.DrainPool.At(args[0]), req); err == nil {
 			if d.Warning != "" {
 				printLine(cmd.ErrOrStderr(), "Warning: %s", d.Warning)
 			}
@@ -47,7 +44,7 @@ func newPoolDrainCommand() *cobra.Command {
 			for _, name := range d.Snapshots {
 				l.out.say("Deleting snapshot %s.", name)
 			}
-			if err = l.call(cmd.Context(), http.MethodPost, pool+"/delete-snapshots"+query, nil, &d); err == nil {
+			if d, err = call(cmd.Context(), l, clusterapi.DeleteLeftSnapshots.At(args[0]).With("node", req.Node)); err == nil {
 				err = f.wait.until(cmd, "the deletion of its snapshots", func(ctx context.Context) (workState, error) {
 					_, err := poll(ctx)
 					return workState{text: fmt.Sprintf("%d left", len(d.Snapshots)), percent: -1, done: len(d.Snapshots) == 0}, err

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"net/http"
 	"net/url"
 	"time"
 
@@ -24,11 +23,10 @@ func newProjectUsageCommand(f *cloudFlags) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var res struct{ Statement clusterapi.Statement }
-			if err := l.call(cmd.Context(), http.MethodGet, "/statement?"+url.Values{"month": {month}, "project": args}.Encode(), nil, &res); err != nil {
+			s, err := call(cmd.Context(), l, clusterapi.ShowStatement.WithQuery(url.Values{"month": {month}, "project": args}))
+			if err != nil {
 				return err
 			}
-			s := &res.Statement
 			if !s.Final || s.From.Day() != 1 || !s.From.Equal(s.From.Truncate(24*time.Hour)) {
 				c.note("The statement covers only %s to %s UTC.", s.From.Format(time.DateTime), s.To.Format(time.DateTime))
 			}
@@ -40,7 +38,7 @@ func newProjectUsageCommand(f *cloudFlags) *cobra.Command {
 					rows = append(rows, statementRow{line, p})
 				}
 			}
-			return printList(c.out, statementColumns(s, c.out.forPeople()), rows)
+			return printList(c.out, statementColumns(&s, c.out.forPeople()), rows)
 		})
 	cmd.Long = cmd.Short + `.
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 
 	"github.com/spf13/cobra"
 
@@ -20,12 +19,12 @@ const quorumAdvice = "Start the missing hosts, or see `kilonova node recover` if
 func newRecoverCommand() *cobra.Command {
 	var yes bool
 	cmd := localCommand("recover", "Recover the cluster after a permanent loss of quorum", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-		method := http.MethodGet
+		route := clusterapi.PlanRecovery
 		if yes {
-			method = http.MethodPost
+			route = clusterapi.RecoverCluster
 		}
-		var plan clusterapi.RecoveryPlan
-		if err := l.call(cmd.Context(), method, "/recovery", nil, &plan); err != nil {
+		plan, err := call(cmd.Context(), l, route)
+		if err != nil {
 			return err
 		}
 		if err := errors.Join(showPlan(l.text, &plan), l.out.result(plan)); err != nil {

@@ -60,8 +60,7 @@ func (c *cloud) listedInstances(ctx context.Context, query url.Values) (all []cl
 	}
 	const pageSize = 1000
 	for query.Set("limit", strconv.Itoa(pageSize)); ; query.Set("offset", strconv.Itoa(len(all))) {
-		var page clusterapi.Instances
-		err := l.get(ctx, "/instances?"+query.Encode(), &page)
+		page, err := call(ctx, l, clusterapi.ListInstances.WithQuery(query))
 		if all = append(all, page.Instances...); err != nil || len(page.Instances) < pageSize {
 			return all, doing("list servers", err)
 		}

@@ -43,15 +43,21 @@ func TestResource_ListReadsEveryPage(t *testing.T) {
 	}
 }
 
+// fixedReplies is a requester with one reply for each path.
+type fixedReplies map[string]string
+
+func (r fixedReplies) call(_ context.Context, _, path string, _, out any) error {
+	return json.Unmarshal([]byte(r[path]), out)
+}
+
 func TestClusterResource_ListReadsEveryPage(t *testing.T) {
-	pages := map[string]string{
-		"/my-things?all=1&name=x":          `{"my_things":["a"],"next_marker":"a"}`,
-		"/my-things?all=1&name=x&marker=a": `{"my_things":["b"],"next_marker":"b"}`,
-		"/my-things?all=1&name=x&marker=b": `{"my_things":["c"]}`,
+	pages := fixedReplies{
+		"/backups?all_projects=true&name=x":          `{"backups":[{"id":"a"}],"next_marker":"a"}`,
+		"/backups?all_projects=true&name=x&marker=a": `{"backups":[{"id":"b"}],"next_marker":"b"}`,
+		"/backups?all_projects=true&name=x&marker=b": `{"backups":[{"id":"c"}]}`,
 	}
-	get := func(_ context.Context, path string, out any) error { return json.Unmarshal([]byte(pages[path]), out) }
-	all, err := clusterResource[string]{key: "my_thing", listQuery: "all=1"}.list(t.Context(), get, url.Values{"name": {"x"}})
-	if err != nil || !slices.Equal(all, []string{"a", "b", "c"}) {
+	all, err := backupResource.list(t.Context(), pages, url.Values{"name": {"x"}})
+	if err != nil || !slices.Equal(namesOf(all, backupResource.name), []string{"a", "b", "c"}) {
 		t.Errorf("got %v, %v", all, err)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -53,7 +52,7 @@ func newSANCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "san", Short: "Connect the hosts to a storage array"}
 	forget := clusterCommand("forget PORTAL", "Stop logging hosts in at an iSCSI portal", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, l *clusterClient, args []string) error {
-			if err := l.call(cmd.Context(), http.MethodDelete, "/iscsi-portals"+segment(args[0]), nil, nil); err != nil {
+			if _, err := call(cmd.Context(), l, clusterapi.ForgetISCSI.At(args[0])); err != nil {
 				return err
 			}
 			l.out.say("Forgot the portal %s. Each host keeps its sessions until it reboots.", args[0])
@@ -75,7 +74,7 @@ func newSANLoginCommand() *cobra.Command {
 					return err
 				}
 			}
-			if err := l.call(cmd.Context(), http.MethodPost, "/iscsi-portals", map[string]any{"login": login}, nil); err != nil {
+			if _, err := callWith(cmd.Context(), l, clusterapi.LoginISCSI, login); err != nil {
 				return err
 			}
 			l.out.say("All hosts are logged in.")
@@ -95,15 +94,15 @@ First allow the hosts' iSCSI names at the array; "kilonova san list" shows them.
 }
 
 func (l *clusterClient) printSAN(ctx context.Context) error {
-	var got struct{ SAN clusterapi.SANSurvey }
-	if err := l.call(ctx, http.MethodGet, "/san", nil, &got); err != nil {
+	san, err := call(ctx, l, clusterapi.SurveySAN)
+	if err != nil {
 		return err
 	}
 	if l.out.json {
-		return l.out.result(got.SAN)
+		return l.out.result(san)
 	}
 	var rows []sanRow
-	for _, h := range got.SAN.Hosts {
+	for _, h := range san.Hosts {
 		switch {
 		case h.Problem != "":
 			printLine(l.text, "%s: %s", h.Name, h.Problem)
@@ -116,7 +115,7 @@ func (l *clusterClient) printSAN(ctx context.Context) error {
 			rows = append(rows, sanRow{h.Name, lun})
 		}
 	}
-	for _, p := range got.SAN.Portals {
+	for _, p := range san.Portals {
 		printLine(l.text, "All hosts log in at %s.", p.Address)
 	}
 	slices.SortStableFunc(rows, func(a, b sanRow) int { return strings.Compare(a.WWID, b.WWID) })
@@ -127,7 +126,7 @@ func (l *clusterClient) printSAN(ctx context.Context) error {
 func newPoolGrowCommand() *cobra.Command {
 	return clusterCommand("grow POOL", "Use all of a SAN pool's LUN, after the array has extended it", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, l *clusterClient, args []string) error {
-			if err := l.call(cmd.Context(), http.MethodPost, poolResource.path()+segment(args[0])+"/grow", nil, nil); err != nil {
+			if _, err := call(cmd.Context(), l, clusterapi.GrowPool.At(args[0])); err != nil {
 				return err
 			}
 			l.out.say("The pool %s uses all of its LUN. Every host shows the new size within a minute.", args[0])
@@ -138,7 +137,7 @@ func newPoolGrowCommand() *cobra.Command {
 func newPoolCheckCommand() *cobra.Command {
 	cmd := clusterCommand("check POOL", "Prove again that a SAN pool's array shuts a lost host out", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, l *clusterClient, args []string) error {
-			if err := l.call(cmd.Context(), http.MethodPost, poolResource.path()+segment(args[0])+"/check", nil, nil); err != nil {
+			if _, err := call(cmd.Context(), l, clusterapi.CheckPool.At(args[0])); err != nil {
 				return err
 			}
 			l.out.say("The array of the pool %s has proved that it shuts a lost host out.", args[0])
@@ -154,8 +153,7 @@ Run it when a pool has no fence, and after a change to the array or its firmware
 func newPoolUnfenceCommand() *cobra.Command {
 	cmd := clusterCommand("unfence POOL NAME", "Stop waiting for a removed host that a SAN pool cannot shut out", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, l *clusterClient, args []string) error {
-			path := poolResource.path() + segment(args[0]) + "/nodes" + segment(args[1]) + "/unfence"
-			if err := l.call(cmd.Context(), http.MethodPost, path, nil, nil); err != nil {
+			if _, err := call(cmd.Context(), l, clusterapi.UnfenceInSAN.At(args[0], args[1])); err != nil {
 				return err
 			}
 			l.out.say("The pool %s no longer waits for %s.", args[0], args[1])
@@ -185,13 +183,11 @@ func printLUN(to io.Writer, lun *clusterapi.StoragePoolLUN) {
 
 // printUnfencedPools names the hosts whose servers in a SAN pool would not fail over by themselves.
 func (l *clusterClient) printUnfencedPools(ctx context.Context, to io.Writer, nodes []clusterapi.Node) error {
-	var got struct {
-		Pools []clusterapi.StoragePool `json:"storage_pools"`
-	}
-	if err := l.call(ctx, http.MethodGet, "/storage-pools", nil, &got); err != nil {
+	pools, err := call(ctx, l, clusterapi.ListStoragePools)
+	if err != nil {
 		return unlessMissing(err) // An earlier release has no pools.
 	}
-	for _, p := range got.Pools {
+	for _, p := range pools {
 		for _, n := range nodes {
 			if p.LUN != nil && p.LUN.NoFence != "" && n.BMC == nil && n.Role != "witness" {
 				printLine(to, "%s: its servers in the pool %s cannot fail over without a BMC, because the array's fence is not proved", n.Name, p.Name)

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -28,7 +27,7 @@ func newServerCertificatesCommand(f *cloudFlags) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		got, err := c.secureBootCertificates(ctx, http.MethodGet, s.ID)
+		got, err := c.secureBootCertificates(ctx, clusterapi.ShowBootCertificates.At(s.ID))
 		switch {
 		case err != nil:
 			return err
@@ -55,25 +54,22 @@ func newServerCertificatesCommand(f *cloudFlags) *cobra.Command {
 	return cmd
 }
 
-func (c *cloud) secureBootCertificates(ctx context.Context, method, id string) (clusterapi.SecureBootCertificates, error) {
-	var got struct {
-		Certificates clusterapi.SecureBootCertificates
-	}
+func (c *cloud) secureBootCertificates(ctx context.Context, route clusterapi.Route[clusterapi.None, clusterapi.SecureBootCertificates]) (clusterapi.SecureBootCertificates, error) {
 	l, err := c.cluster()
-	if err == nil {
-		err = l.call(ctx, method, "/instances/"+id+"/secure-boot-certificates", nil, &got)
+	if err != nil {
+		return clusterapi.SecureBootCertificates{}, err
 	}
-	return got.Certificates, err
+	return call(ctx, l, route)
 }
 
 // enrollCertificates returns when the server's host has committed the new variables, or at once with noWait.
 func (c *cloud) enrollCertificates(ctx context.Context, id string, noWait bool) (clusterapi.SecureBootCertificates, error) {
-	got, err := c.secureBootCertificates(ctx, http.MethodPost, id)
+	got, err := c.secureBootCertificates(ctx, clusterapi.EnrollBootCertificates.At(id))
 	if err != nil || noWait {
 		return got, err
 	}
 	err = c.wait(ctx, "its host", 2*time.Minute, func(ctx context.Context) (_ string, _ bool, err error) {
-		got, err = c.secureBootCertificates(ctx, http.MethodGet, id)
+		got, err = c.secureBootCertificates(ctx, clusterapi.ShowBootCertificates.At(id))
 		return "", len(got.Missing) == 0, err
 	})
 	return got, err

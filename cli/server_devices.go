@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -40,18 +39,17 @@ func newServerDevicesCommand(f *cloudFlags) *cobra.Command {
 		if virtio {
 			want.DiskBus, want.SCSIModel, want.NICModel = cmp.Or(want.DiskBus, "virtio"), cmp.Or(want.SCSIModel, "virtio-scsi"), cmp.Or(want.NICModel, "virtio")
 		}
-		var got struct{ Devices clusterapi.Devices }
-		path := "/instances/" + s.ID + "/devices"
-		if err := l.call(cmd.Context(), http.MethodGet, path, nil, &got); err != nil {
+		devices, err := call(cmd.Context(), l, clusterapi.ShowDevices.At(s.ID))
+		if err != nil {
 			return err
 		}
-		if was := got.Devices; want != (clusterapi.Devices{}) {
-			if err := l.call(cmd.Context(), http.MethodPut, path, attributes{"devices": want}, &got); err != nil {
+		if was := devices; want != (clusterapi.Devices{}) {
+			if devices, err = callWith(cmd.Context(), l, clusterapi.ChangeDevices.At(s.ID), want); err != nil {
 				return doing("change the devices of server "+s.Name, err)
 			}
-			c.noteDeviceChange(s.ID, was, got.Devices)
+			c.noteDeviceChange(s.ID, was, devices)
 		}
-		return printOne(c.out, deviceColumns, got.Devices)
+		return printOne(c.out, deviceColumns, devices)
 	})
 	cmd.Long = `Shows a server's hardware settings, or changes those of a stopped server. The value "default" resets
 the boot order, the CPU settings and the time zone. "kilonova server nic" changes a single NIC.

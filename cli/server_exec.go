@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 	"time"
 	"unicode/utf8"
@@ -90,11 +89,10 @@ func (q *execFlags) run(cmd *cobra.Command, c *cloud, args []string) error {
 	if err != nil {
 		return err
 	}
-	var reply struct{ Exec clusterapi.ExecResult }
-	if err := l.call(sendOnce(cmd.Context()), http.MethodPost, "/instances/"+server.ID+"/exec", attributes{"exec": req}, &reply); err != nil {
+	res, err := callWith(sendOnce(cmd.Context()), l, clusterapi.Exec.At(server.ID), clusterapi.ExecRequest(req))
+	if err != nil {
 		return doing("run the command in server "+server.Name, err)
 	}
-	res := reply.Exec
 	if c.out.json {
 		err = printJSON(c.out.to, res)
 	} else if err = writeGuestOutput(c.out.to, res.Stdout); err == nil {

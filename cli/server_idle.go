@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
@@ -22,10 +21,10 @@ import (
 
 // listedInstance returns a server of any project that the caller sees. It is zero if the server is deleted.
 func (l *clusterClient) listedInstance(ctx context.Context, id string) (in clusterapi.ListedInstance, err error) {
-	var page clusterapi.Instances
-	path := "/instances?q=" + url.QueryEscape(id)
-	if err = l.get(ctx, path, &page); err == nil && page.Total == 0 {
-		if err = l.get(ctx, path+"&all_projects=true", &page); hasStatus(err, http.StatusForbidden) {
+	route := clusterapi.ListInstances.With("q", id)
+	page, err := call(ctx, l, route)
+	if err == nil && page.Total == 0 {
+		if page, err = call(ctx, l, route.With("all_projects", true)); hasStatus(err, http.StatusForbidden) {
 			err = nil
 		}
 	}
@@ -90,7 +89,7 @@ func (c *cloud) awaitRelease(ctx context.Context, s servers.Server, limit time.D
 // isReadByTest reports whether the server of a restore test still runs from a backup, which then cannot be deleted.
 func (l *clusterClient) isReadByTest(ctx context.Context, b clusterapi.Backup) bool {
 	return slices.ContainsFunc(b.Restores, func(r clusterapi.RunningRestore) bool {
-		var res clusterapi.ServerRestore
-		return l.get(ctx, "/instances/"+r.ServerID+"/restore", &res) == nil && res.Trial == "test"
+		res, err := call(ctx, l, clusterapi.ShowRestore.At(r.ServerID))
+		return err == nil && res.Trial == "test"
 	})
 }

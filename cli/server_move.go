@@ -158,8 +158,8 @@ func (c *cloud) awaitReplica(ctx context.Context, s servers.Server, action strin
 
 // replicaIsBack reports whether a server has all the protection that it will get by itself.
 func (l *clusterClient) replicaIsBack(ctx context.Context, id string) (state string, done bool, err error) {
-	var p clusterapi.Protection
-	if err = l.get(ctx, "/instances/"+id+"/protection", &p); isHidden(err) || err == nil && !p.Recovering {
+	p, err := call(ctx, l, clusterapi.ShowProtection.At(id))
+	if isHidden(err) || err == nil && !p.Recovering {
 		return "", true, nil
 	}
 	return "being restored", false, err

@@ -51,8 +51,8 @@ func (c *cloud) nicsOf(ctx context.Context, server string) ([]serverNIC, error) 
 	if err != nil {
 		return nil, err
 	}
-	var defaults struct{ Devices clusterapi.Devices }
-	if err := l.call(ctx, http.MethodGet, "/instances/"+server+"/devices", nil, &defaults); err != nil {
+	devices, err := call(ctx, l, clusterapi.ShowDevices.At(server))
+	if err != nil {
 		return nil, err
 	}
 	var attached []struct {
@@ -67,7 +67,7 @@ func (c *cloud) nicsOf(ctx context.Context, server string) ([]serverNIC, error) 
 		if err != nil {
 			return nil, err
 		}
-		p.more.Model = cmp.Or(p.more.Model, defaults.Devices.NICModel)
+		p.more.Model = cmp.Or(p.more.Model, devices.NICModel)
 		nics = append(nics, serverNIC{i + 1, p})
 	}
 	return nics, nil

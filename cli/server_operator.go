@@ -2,20 +2,21 @@ package cli
 
 import (
 	"fmt"
-	"net/http"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
-type operatorList struct{ Operators []clusterapi.Operator }
-
 func newServerOperatorCommand(f *cloudFlags) *cobra.Command {
 	cmd := &cobra.Command{Use: "operator", Short: "Manage who may switch the power and use the console of one server (administrators only)"}
 	list := f.command("list SERVER", "List the operators of a server", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
-		var all operatorList
-		if err := c.callOnServer(cmd.Context(), args[0], http.MethodGet, "/operators", nil, &all); err != nil {
+		var all []clusterapi.Operator
+		l, id, err := c.clusterAndServer(cmd.Context(), args[0])
+		if err == nil {
+			all, err = call(cmd.Context(), l, clusterapi.ListOperators.At(id))
+		}
+		if err != nil {
 			return doing("list the operators of server "+args[0], err)
 		}
 		return printList(c.out, []column[clusterapi.Operator]{
@@ -23,10 +24,13 @@ func newServerOperatorCommand(f *cloudFlags) *cobra.Command {
 			{"Name", "name", func(o clusterapi.Operator) any { return o.Name }},
 			{"Type", "type", func(o clusterapi.Operator) any { return o.Type }},
 			{"Domain", "domain", func(o clusterapi.Operator) any { return o.Domain }},
-		}, all.Operators)
+		}, all)
 	})
 	add := operatorCommand(f, "add", "Make a user or group an operator of a server", func(cmd *cobra.Command, c *cloud, server string, o clusterapi.NewOperator) error {
-		err := c.callOnServer(cmd.Context(), server, http.MethodPost, "/operators", attributes{"operator": o}, &operatorList{})
+		l, id, err := c.clusterAndServer(cmd.Context(), server)
+		if err == nil {
+			_, err = callWith(cmd.Context(), l, clusterapi.AddOperator.At(id), o)
+		}
 		return c.out.done(doing("add an operator to server "+server, err), "%s is now an operator of server %s.", o.User+o.Group, server)
 	})
 	cmd.AddCommand(list, add, operatorCommand(f, "remove", "Remove an operator of a server", removeOperator))
@@ -47,12 +51,16 @@ func operatorCommand(f *cloudFlags, verb, short string, do func(*cobra.Command, 
 
 func removeOperator(cmd *cobra.Command, c *cloud, server string, o clusterapi.NewOperator) error {
 	act, name := "remove an operator of server "+server, o.User+o.Group
-	var all operatorList
-	if err := c.callOnServer(cmd.Context(), server, http.MethodGet, "/operators", nil, &all); err != nil {
+	var all []clusterapi.Operator
+	l, id, err := c.clusterAndServer(cmd.Context(), server)
+	if err == nil {
+		all, err = call(cmd.Context(), l, clusterapi.ListOperators.At(id))
+	}
+	if err != nil {
 		return doing(act, err)
 	}
 	var ids []string
-	for _, x := range all.Operators {
+	for _, x := range all {
 		if (x.Type == "group") == (o.Group != "") && (x.ID == name || x.Name == name && (o.Domain == "" || o.Domain == x.Domain)) {
 			ids = append(ids, x.ID)
 		}
@@ -63,6 +71,6 @@ func removeOperator(cmd *cobra.Command, c *cloud, server string, o clusterapi.Ne
 	case len(ids) > 1:
 		return fmt.Errorf("%s: several domains have %q: add --domain", act, name)
 	}
-	err := c.callOnServer(cmd.Context(), server, http.MethodDelete, "/operators/"+ids[0], nil, nil)
+	_, err = call(cmd.Context(), l, clusterapi.RemoveOperator.At(id, ids[0]))
 	return c.out.done(doing(act, err), "%s is no longer an operator of server %s.", name, server)
 }

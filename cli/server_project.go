@@ -3,8 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"net/http"
-	"net/url"
 
 	"github.com/spf13/cobra"
 
@@ -16,25 +14,27 @@ func newServerMoveProjectCommand(f *cloudFlags) *cobra.Command {
 	var dryRun bool
 	cmd := f.command("move-project SERVER PROJECT", "Move a server to another project (administrators only)", cobra.ExactArgs(2),
 		func(cmd *cobra.Command, c *cloud, args []string) error {
-			var answer struct{ Transfer clusterapi.Transfer }
-			method, path, body := http.MethodPost, "/transfer", any(attributes{"transfer": clusterapi.NewTransfer{Project: args[1], Network: network}})
-			if dryRun {
-				method, path, body = http.MethodGet, path+"?"+url.Values{"project": {args[1]}, "network": {network}}.Encode(), nil
+			var transfer *clusterapi.Transfer
+			l, id, err := c.clusterAndServer(cmd.Context(), args[0])
+			if err == nil && dryRun {
+				transfer, err = call(cmd.Context(), l, clusterapi.PreviewTransfer.At(id).With("project", args[1]).With("network", network))
+			} else if err == nil {
+				transfer, err = callWith(cmd.Context(), l, clusterapi.TransferServer.At(id), clusterapi.NewTransfer{Project: args[1], Network: network})
 			}
-			if err := c.callOnServer(cmd.Context(), args[0], method, path, body, &answer); err != nil {
+			if err != nil {
 				return doing("move server "+args[0], err)
 			}
 			var refusal error
-			if answer.Transfer.Refusal != "" {
-				refusal = errors.New(answer.Transfer.Refusal)
+			if transfer.Refusal != "" {
+				refusal = errors.New(transfer.Refusal)
 			}
 			if c.out.json {
-				return errors.Join(printJSON(c.out.to, answer.Transfer), refusal)
+				return errors.Join(printJSON(c.out.to, transfer), refusal)
 			}
 			if !dryRun {
-				printLine(c.out.to, "Moved server %s to project %s.", args[0], answer.Transfer.Project.Name)
+				printLine(c.out.to, "Moved server %s to project %s.", args[0], transfer.Project.Name)
 			}
-			for _, note := range answer.Transfer.Notes {
+			for _, note := range transfer.Notes {
 				printLine(c.out.to, "%s", note)
 			}
 			return refusal
@@ -46,15 +46,12 @@ If the project lacks the quota, or cannot use the server's flavor, images, pools
 	return cmd
 }
 
-// callOnServer sends a request to a path of /cluster/v1 below a server.
-func (c *cloud) callOnServer(ctx context.Context, server, method, path string, body, answer any) error {
+// clusterAndServer returns a client of /cluster/v1, and the ID of the server with a name or ID.
+func (c *cloud) clusterAndServer(ctx context.Context, server string) (*clusterClient, string, error) {
 	found, err := serverResource.find(ctx, c, server)
 	if err != nil {
-		return err
+		return nil, "", err
 	}
 	l, err := c.cluster()
-	if err != nil {
-		return err
-	}
-	return l.call(ctx, method, "/instances/"+found.ID+path, body, answer)
+	return l, found.ID, err
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"strconv"
 	"time"
 
@@ -33,8 +32,7 @@ func (c *cloud) changeProtection(ctx context.Context, id string, change clustera
 	if err != nil {
 		return err
 	}
-	var p clusterapi.Protection
-	err = l.call(ctx, http.MethodPut, "/instances/"+id+"/protection", attributes{"protection": change}, &p)
+	p, err := callWith(ctx, l, clusterapi.ChangeProtection.At(id), change)
 	if err == nil && change.HA != nil && !*change.HA && p.Replica != "off" {
 		c.note("The replica stays. To remove it, add --property kilonova:replicas=1.")
 	}
@@ -48,8 +46,7 @@ func (c *cloud) awaitProtection(ctx context.Context, s servers.Server, limit tim
 		return err
 	}
 	return c.wait(ctx, "server "+s.Name, limit, func(ctx context.Context) (string, bool, error) {
-		var p clusterapi.Protection
-		err := l.get(ctx, "/instances/"+s.ID+"/protection", &p)
+		p, err := call(ctx, l, clusterapi.ShowProtection.At(s.ID))
 		if err == nil && p.HA == "unprotected" && !p.Pending {
 			err = fmt.Errorf("server %s exists and has HA turned on, but it cannot fail over: %s", oneLine(s.Name), p.Reason)
 		}
@@ -63,10 +60,8 @@ func (c *cloud) setDefaultHA(ctx context.Context, project identityRecord, on boo
 	if err != nil {
 		return err
 	}
-	body := struct {
-		Protection clusterapi.ProjectProtection `json:"protection"`
-	}{clusterapi.ProjectProtection{HA: on}}
-	if err := l.call(ctx, http.MethodPut, "/projects/"+project.ID+"/protection", body, &body); err != nil {
+	got, err := callWith(ctx, l, clusterapi.ChangeProjectProtection.At(project.ID), clusterapi.ProjectProtection{HA: on})
+	if err != nil {
 		return err
 	}
 	if !on {
@@ -74,7 +69,7 @@ func (c *cloud) setDefaultHA(ctx context.Context, project identityRecord, on boo
 		return nil
 	}
 	c.out.say("New servers of project %s get HA.", project.Name)
-	if n := body.Protection.WithoutHA; n > 0 {
+	if n := got.WithoutHA; n > 0 {
 		c.out.say("Its existing servers are not changed, and %d of them have no HA. Turn it on with `kilonova server set SERVER --ha`.", n)
 	}
 	return nil

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -53,9 +52,15 @@ func copyAge(c clusterapi.DiskCopy) any {
 	return max(0, time.Since(*c.ConsistentAt)).Truncate(time.Second).String()
 }
 
+type copiesRoute = clusterapi.Route[clusterapi.None, clusterapi.DiskCopies]
+
 // copyRecovery is "server recover" or "volume recover", with its flags.
 type copyRecovery struct {
 	noun, verb, participle string // such as server, start and started
+
+	lists    copiesRoute
+	discards clusterapi.Route[clusterapi.None, clusterapi.None]
+	recovers clusterapi.Route[clusterapi.ServerRecovery, clusterapi.None]
 
 	from, discard string
 	wait          waitFlags
@@ -71,14 +76,15 @@ func (r *copyRecovery) add(cmd *cobra.Command, from string) {
 }
 
 func newServerRecoverCommand(f *cloudFlags) *cobra.Command {
-	r := copyRecovery{noun: "server", verb: "start", participle: "started"}
+	r := copyRecovery{noun: "server", verb: "start", participle: "started",
+		lists: clusterapi.ListCopies, discards: clusterapi.DiscardCopy, recovers: clusterapi.RecoverServer}
 	cmd := f.command("recover SERVER", "List the copies of a server's disks, or start it from one (administrators only)", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, c *cloud, args []string) error {
 			compute, server, err := c.serverNamed(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
-			if recovered, err := r.run(cmd.Context(), c, "/instances/"+server.ID, server.Name); !recovered {
+			if recovered, err := r.run(cmd.Context(), c, server.ID, server.Name); !recovered {
 				return err
 			}
 			return c.finish(cmd.Context(), compute, server, "ACTIVE", r.wait.limit)
@@ -93,15 +99,16 @@ Copies that may have other data than the chosen one are pinned: they stay until 
 	return cmd
 }
 
-// run acts on the server or the volume at a path. It reports whether it has waited for a recovery that succeeded.
-func (r *copyRecovery) run(ctx context.Context, c *cloud, path, name string) (recovered bool, err error) {
+// run acts on the server or the volume with an ID. It reports whether it has waited for a recovery
+// that succeeded.
+func (r *copyRecovery) run(ctx context.Context, c *cloud, id, name string) (recovered bool, err error) {
 	l, err := c.cluster()
 	if err != nil {
 		return false, err
 	}
 	subject := r.noun + " " + name
-	var all clusterapi.DiskCopies
-	if err := l.call(ctx, http.MethodGet, path+"/copies", nil, &all); err != nil {
+	all, err := call(ctx, l, r.lists.At(id))
+	if err != nil {
 		return false, doing("list the copies of "+subject, err)
 	}
 	if all.Copies = append(all.Copies, all.SetAside...); r.from == "" && r.discard == "" {
@@ -116,7 +123,7 @@ func (r *copyRecovery) run(ctx context.Context, c *cloud, path, name string) (re
 		if err := r.question.ask(c.out, "Delete %s of %s?", what, subject); err != nil {
 			return false, err
 		}
-		if err := l.call(ctx, http.MethodDelete, path+"/copies/"+chosen.ID, nil, nil); err != nil {
+		if _, err := call(ctx, l, r.discards.At(id, chosen.ID)); err != nil {
 			return false, doing("discard "+what, err)
 		}
 		c.out.say("Discarded %s.", what)
@@ -126,15 +133,14 @@ func (r *copyRecovery) run(ctx context.Context, c *cloud, path, name string) (re
 	if err := r.question.ask(c.out, "%s %s from %s?", capital(r.verb), subject, what); err != nil {
 		return false, err
 	}
-	if err := l.call(ctx, http.MethodPost, path+"/recover", clusterapi.ServerRecovery{Copy: chosen.ID}, nil); err != nil {
+	if _, err := callWith(ctx, l, r.recovers.At(id), clusterapi.ServerRecovery{Copy: chosen.ID}); err != nil {
 		return false, doing("recover "+subject, err)
 	}
 	if c.out.say("%s is being %s from %s.", capital(subject), r.participle, what); !r.wait.wait {
 		return false, nil
 	}
 	err = c.wait(ctx, subject, r.wait.limit, func(ctx context.Context) (string, bool, error) {
-		var now clusterapi.DiskCopies
-		err := l.call(ctx, http.MethodGet, path+"/copies", nil, &now)
+		now, err := call(ctx, l, r.lists.At(id))
 		if now.Fault != "" && chosen.ID != "primary" {
 			err = fmt.Errorf("recover %s: %s", subject, now.Fault)
 		}

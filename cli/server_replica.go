@@ -26,8 +26,7 @@ func (c *cloud) replicaOf(ctx context.Context, s servers.Server) (string, error)
 	if err != nil {
 		return "", err
 	}
-	var out clusterapi.Copies
-	err = l.call(ctx, http.MethodGet, "/instances/"+s.ID+"/replica", nil, &out)
+	out, err := call(ctx, l, clusterapi.ShowReplica.At(s.ID))
 	if err = doing("get the replica of server "+s.ID, err); isHidden(err) {
 		return "", nil
 	}
@@ -72,8 +71,8 @@ func (c *cloud) protectionOf(ctx context.Context, s servers.Server) (string, err
 	if err != nil {
 		return "", err
 	}
-	var p clusterapi.Protection
-	err = doing("get the protection of server "+s.ID, l.call(ctx, http.MethodGet, "/instances/"+s.ID+"/protection", nil, &p))
+	p, err := call(ctx, l, clusterapi.ShowProtection.At(s.ID))
+	err = doing("get the protection of server "+s.ID, err)
 	switch {
 	case isHidden(err):
 		return "", nil

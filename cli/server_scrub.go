@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
@@ -37,10 +36,10 @@ func (c *cloud) scrub(ctx context.Context, arg string, wait waitFlags) error {
 	if err != nil {
 		return err
 	}
-	path := "/instances/" + server.ID + "/scrub"
-	var before, now clusterapi.Scrub
-	if err = l.call(ctx, http.MethodGet, path, nil, &before); err == nil {
-		err = l.call(ctx, http.MethodPost, path, nil, nil)
+	var now clusterapi.Scrub
+	before, err := call(ctx, l, clusterapi.ShowScrub.At(server.ID))
+	if err == nil {
+		_, err = call(ctx, l, clusterapi.RequestScrub.At(server.ID))
 	}
 	if err != nil {
 		return doing("scrub server "+server.Name, err)
@@ -48,9 +47,8 @@ func (c *cloud) scrub(ctx context.Context, arg string, wait waitFlags) error {
 	if c.out.say("Server %s is being scrubbed.", server.Name); !wait.wait {
 		return nil
 	}
-	err = c.wait(ctx, "the scrub of server "+server.Name, wait.limit, func(ctx context.Context) (string, bool, error) {
-		now = clusterapi.Scrub{}
-		err := l.call(ctx, http.MethodGet, path, nil, &now)
+	err = c.wait(ctx, "the scrub of server "+server.Name, wait.limit, func(ctx context.Context) (_ string, _ bool, err error) {
+		now, err = call(ctx, l, clusterapi.ShowScrub.At(server.ID))
 		if now.Last != nil && (before.Last == nil || !now.Last.Ended.Equal(before.Last.Ended)) {
 			return "finished", true, err
 		}
@@ -76,8 +74,8 @@ func (c *cloud) scrubOf(ctx context.Context, id string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	var s clusterapi.Scrub
-	if err = doing("get the scrub of server "+id, l.call(ctx, http.MethodGet, "/instances/"+id+"/scrub", nil, &s)); isHidden(err) {
+	s, err := call(ctx, l, clusterapi.ShowScrub.At(id))
+	if err = doing("get the scrub of server "+id, err); isHidden(err) {
 		return "", nil
 	} else if err != nil {
 		return "", err

@@ -11,22 +11,22 @@ import (
 )
 
 // slownessQuery turns the value of --at into a query.
-func slownessQuery(at string) (string, error) {
+func slownessQuery(at string) (url.Values, error) {
 	if at == "" {
-		return "", nil
+		return nil, nil
 	}
 	t, wholeDay, err := usertext.Moment(at, time.Now())
 	if err != nil {
-		return "", usagef("--at %v", err)
+		return nil, usagef("--at %v", err)
 	} else if wholeDay {
-		return "", usagef("--at needs a time of day, such as '%s 14:00'", t.Format(time.DateOnly))
+		return nil, usagef("--at needs a time of day, such as '%s 14:00'", t.Format(time.DateOnly))
 	}
-	return "?" + url.Values{"at": {t.UTC().Format(time.RFC3339)}}.Encode(), nil
+	return url.Values{"at": {t.UTC().Format(time.RFC3339)}}, nil
 }
 
-func (l *clusterClient) slowness(ctx context.Context, server, query string) (*clusterapi.Slowness, error) {
-	var s clusterapi.Slowness
-	if err := l.get(ctx, "/instances/"+server+"/slowness"+query, &s); err != nil {
+func (l *clusterClient) slowness(ctx context.Context, server string, query url.Values) (*clusterapi.Slowness, error) {
+	s, err := call(ctx, l, clusterapi.ExplainSlowness.At(server).WithQuery(query))
+	if err != nil {
 		return nil, err
 	}
 	return &s, nil

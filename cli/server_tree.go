@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"net/http"
 
 	"github.com/spf13/cobra"
 
@@ -19,12 +18,12 @@ func newServerTreeCommand(f *cloudFlags) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		path := fmt.Sprintf("/server-tree?limit=%d&all_projects=%t", math.MaxInt32, all || byHost)
+		route := clusterapi.ShowServerTree.With("limit", math.MaxInt32).With("all_projects", all || byHost)
 		if byHost {
-			path += "&by=host"
+			route = route.With("by", "host")
 		}
-		var tree clusterapi.ServerTree
-		if err := l.call(cmd.Context(), http.MethodGet, path, nil, &tree); err != nil {
+		tree, err := call(cmd.Context(), l, route)
+		if err != nil {
 			return doing("list the servers", err)
 		}
 		if l.out.json {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -63,7 +64,7 @@ nodes each filter excluded, the scores of the node that won, and where the serve
 
 // explainServer prints the causes and the placement, or the one that it can get: members may not see
 // the placement, and a host that is down has no causes to give.
-func (c *cloud) explainServer(ctx context.Context, arg, query string) error {
+func (c *cloud) explainServer(ctx context.Context, arg string, query url.Values) error {
 	server, err := serverResource.find(ctx, c, arg)
 	if err != nil {
 		return err
@@ -76,8 +77,10 @@ func (c *cloud) explainServer(ctx context.Context, arg, query string) error {
 		*clusterapi.Placement
 		Slowness *clusterapi.Slowness `json:"slowness"`
 	}
-	if query == "" {
-		if err := l.get(ctx, "/instances/"+server.ID+"/placement", &why.Placement); err != nil && !isHidden(err) {
+	if query == nil {
+		if placement, err := call(ctx, l, clusterapi.ShowPlacement.At(server.ID)); err == nil {
+			why.Placement = &placement
+		} else if !isHidden(err) {
 			return err
 		}
 	}

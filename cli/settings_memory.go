@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net/http"
 	"os"
 	"slices"
 	"strconv"
@@ -65,9 +64,8 @@ func (l *clusterClient) printMissingOverhead(ctx context.Context, to io.Writer, 
 	if !slices.ContainsFunc(nodes, func(n clusterapi.Node) bool { return n.KVM && n.Limit.MemoryMiB > largeHostMiB }) {
 		return nil
 	}
-	var res struct{ Settings clusterapi.Settings }
-	err := l.call(ctx, http.MethodGet, "/settings", nil, &res)
-	if mib := res.Settings.GuestOverheadMiB; mib != nil && *mib == 0 {
+	res, err := call(ctx, l, clusterapi.ShowSettings)
+	if mib := res.GuestOverheadMiB; mib != nil && *mib == 0 {
 		printLine(to, "Servers reserve no memory for QEMU, so a full host may kill guests. Run: kilonova cluster settings --guest-overhead-mib %d", guestOverheadMiB)
 	}
 	return err

@@ -12,7 +12,7 @@ import (
 )
 
 var serverSnapshotResource = clusterResource[clusterapi.ServerSnapshot]{
-	key: "server_snapshot", whole: true,
+	lists: listOf(clusterapi.ListServerSnapshots), shows: clusterapi.ShowServerSnapshot, whole: true,
 	details: []column[clusterapi.ServerSnapshot]{{"ID", "id", func(n clusterapi.ServerSnapshot) any { return n.ID }}},
 	columns: []column[clusterapi.ServerSnapshot]{
 		{"Server", "server_name", func(n clusterapi.ServerSnapshot) any { return n.ServerName }},
@@ -35,7 +35,7 @@ A snapshot stays with its server, and is no backup. To save a root disk as an im
 	list := clusterCommand("list [SERVER]", "List snapshots, newest first", cobra.MaximumNArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
 		query := projectQuery(cmd)
 		query["server"] = args
-		all, err := serverSnapshotResource.list(cmd.Context(), l.get, query)
+		all, err := serverSnapshotResource.list(cmd.Context(), l, query)
 		if err != nil {
 			return err
 		}
@@ -56,7 +56,7 @@ A snapshot stays with its server, and is no backup. To save a root disk as an im
 }
 
 func (l *clusterClient) findServerSnapshot(ctx context.Context, server, name string) (clusterapi.ServerSnapshot, error) {
-	all, err := serverSnapshotResource.list(ctx, l.get, url.Values{"server": {server}})
+	all, err := serverSnapshotResource.list(ctx, l, url.Values{"server": {server}})
 	if err != nil {
 		return clusterapi.ServerSnapshot{}, err
 	}
@@ -66,7 +66,7 @@ func (l *clusterClient) findServerSnapshot(ctx context.Context, server, name str
 // whileSnapshot waits until a snapshot has left a status, and returns its fault as an error.
 func (w *backupWait) whileSnapshot(cmd *cobra.Command, l *clusterClient, n *clusterapi.ServerSnapshot, status string) error {
 	return w.until(cmd, "snapshot "+n.Name, func(ctx context.Context) (workState, error) {
-		now, err := serverSnapshotResource.send(ctx, l, http.MethodGet, "/"+n.ID, nil)
+		now, err := call(ctx, l, clusterapi.ShowServerSnapshot.At(n.ID))
 		if err != nil {
 			return workState{}, err
 		}
@@ -82,7 +82,7 @@ func newSnapshotCreateCommand() *cobra.Command {
 	var w backupWait
 	cmd := clusterCommand("create SERVER NAME", "Take a snapshot of a server", cobra.ExactArgs(2), func(cmd *cobra.Command, l *clusterClient, args []string) error {
 		req.Server, req.Name = args[0], args[1]
-		n, err := serverSnapshotResource.send(cmd.Context(), l, http.MethodPost, "", req)
+		n, err := callWith(cmd.Context(), l, clusterapi.CreateServerSnapshot, req)
 		if err != nil {
 			return err
 		}
@@ -103,11 +103,11 @@ func newSnapshotDeleteCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := l.call(cmd.Context(), http.MethodDelete, serverSnapshotResource.path()+segment(n.ID), nil, nil); err != nil {
+		if _, err := call(cmd.Context(), l, clusterapi.DeleteServerSnapshot.At(n.ID)); err != nil {
 			return err
 		}
 		if err := w.untilDeleted(cmd, "snapshot "+n.Name, func(ctx context.Context) (string, error) {
-			now, err := serverSnapshotResource.find(ctx, l.get, n.ID)
+			now, err := serverSnapshotResource.find(ctx, l, n.ID)
 			return now.Status, err
 		}); err != nil {
 			return err
@@ -130,7 +130,7 @@ func newSnapshotRollbackCommand() *cobra.Command {
 		if err := q.ask(l.out, "Server %s will lose what was written since %s. Roll it back?", n.ServerName, cell(n.Created)); err != nil {
 			return err
 		}
-		return w.restoreSnapshot(cmd, l, n, "rollback", nil)
+		return w.restoreSnapshot(cmd, l, n, nil)
 	})
 	cmd.Long = `Roll a server back to a snapshot. What was written to its disks and volumes since then is lost, and a
 running server is restarted. If the rollback fails, the server keeps its data.`
@@ -138,39 +138,45 @@ running server is restarted. If the rollback fails, the server keeps its data.`
 	return w.addFlags(cmd)
 }
 
-// restoreSnapshot requests a rollback or a clone, and waits until the disks are written.
-func (w *backupWait) restoreSnapshot(cmd *cobra.Command, l *clusterClient, n clusterapi.ServerSnapshot, action string, body any) error {
-	var res struct{ Restore clusterapi.Restore }
-	if err := l.call(cmd.Context(), http.MethodPost, serverSnapshotResource.path()+"/"+n.ID+"/"+action, body, &res); err != nil {
+// restoreSnapshot requests a clone, or a rollback if clone is nil. It waits until the disks are
+// written.
+func (w *backupWait) restoreSnapshot(cmd *cobra.Command, l *clusterClient, n clusterapi.ServerSnapshot, clone *clusterapi.NewClone) (err error) {
+	var restore clusterapi.Restore
+	if clone == nil {
+		restore, err = call(cmd.Context(), l, clusterapi.RollBackServer.At(n.ID))
+	} else {
+		restore, err = callWith(cmd.Context(), l, clusterapi.CloneSnapshot.At(n.ID), *clone)
+	}
+	if err != nil {
 		return err
 	}
-	if res.Restore.Warning != "" {
-		printLine(cmd.ErrOrStderr(), "%s", res.Restore.Warning)
+	if restore.Warning != "" {
+		printLine(cmd.ErrOrStderr(), "%s", restore.Warning)
 	}
 	if err := w.whileSnapshot(cmd, l, &n, "restoring"); err != nil {
 		return err
 	}
-	if err := w.untilIdle(cmd, l, res.Restore.ServerID); err != nil {
+	if err := w.untilIdle(cmd, l, restore.ServerID); err != nil {
 		return err
 	}
-	if server := l.out.withNames(res.Restore.ServerID); w.skip {
+	if server := l.out.withNames(restore.ServerID); w.skip {
 		l.out.say("Server %s is getting the disks of snapshot %s.", server, n.Name)
 	} else {
 		printLine(l.text, "Server %s now has the disks of snapshot %s.", server, n.Name)
 	}
-	return l.out.result(res.Restore)
+	return l.out.result(restore)
 }
 
 // cloneServer requests a clone of a server as it is now, and waits until it is built.
-func (w *backupWait) cloneServer(cmd *cobra.Command, l *clusterClient, original, name string, body any) error {
-	var res struct{ Restore clusterapi.Restore }
-	if err := l.call(cmd.Context(), http.MethodPost, "/instances"+segment(original)+"/clone", body, &res); err != nil {
+func (w *backupWait) cloneServer(cmd *cobra.Command, l *clusterClient, original, name string, clone clusterapi.NewClone) error {
+	res, err := callWith(cmd.Context(), l, clusterapi.CloneServer.At(original), clone)
+	if err != nil {
 		return err
 	}
-	if res.Restore.Warning != "" {
-		printLine(cmd.ErrOrStderr(), "%s", res.Restore.Warning)
+	if res.Warning != "" {
+		printLine(cmd.ErrOrStderr(), "%s", res.Warning)
 	}
-	switch in, err := w.whileServer(cmd, l, res.Restore.ServerID, hasTask); {
+	switch in, err := w.whileServer(cmd, l, res.ServerID, hasTask); {
 	case err != nil:
 		return err
 	case w.skip:
@@ -182,7 +188,7 @@ func (w *backupWait) cloneServer(cmd *cobra.Command, l *clusterClient, original,
 	default:
 		printLine(l.text, "Server %s is a clone of %s.", name, original)
 	}
-	return l.out.result(res.Restore)
+	return l.out.result(res)
 }
 
 func newServerCloneCommand() *cobra.Command {
@@ -195,15 +201,14 @@ func newServerCloneCommand() *cobra.Command {
 		if len(networks) > 0 {
 			clone.Networks = &networks
 		}
-		body := attributes{"clone": clone}
 		if name == "" {
-			return w.cloneServer(cmd, l, args[0], args[1], body)
+			return w.cloneServer(cmd, l, args[0], args[1], clone)
 		}
 		n, err := l.findServerSnapshot(cmd.Context(), args[0], name)
 		if err != nil {
 			return err
 		}
-		return w.restoreSnapshot(cmd, l, n, "clone", body)
+		return w.restoreSnapshot(cmd, l, n, &clone)
 	})
 	cmd.Flags().StringVar(&clone.Pool, "pool", "", "pool of the clone's root disk and volumes (default: those of the original)")
 	cmd.Flags().StringVar(&clone.Flavor, "flavor", "", "flavor of the clone (default: that of the original)")

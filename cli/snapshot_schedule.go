@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"net/http"
 	"net/url"
 	"slices"
 
@@ -13,7 +12,8 @@ import (
 )
 
 var snapshotScheduleResource = clusterResource[backupSchedule]{
-	noun: "snapshot schedule", arg: "SNAPSHOT_SCHEDULE", key: "snapshot_schedule", listQuery: "all_projects=true",
+	noun: "snapshot schedule", arg: "SNAPSHOT_SCHEDULE",
+	lists: listOf(clusterapi.ListSnapshotSchedules), shows: clusterapi.ShowSnapshotSchedule, deletes: clusterapi.DeleteSnapshotSchedule, allProjects: true,
 	columns: scheduleColumns, whole: true, name: scheduleResource.name,
 	details: append(slices.DeleteFunc(slices.Clone(scheduleDetails), func(c column[backupSchedule]) bool {
 		return slices.Contains([]string{"target_id", "protect_seconds", "test_every_seconds", "expire_orphaned_seconds", "exclude", "skip_freeze"}, c.key)
@@ -62,18 +62,18 @@ func newSnapshotScheduleRunCommand() *cobra.Command {
 	var w backupWait
 	r := snapshotScheduleResource
 	cmd := clusterCommand("run SNAPSHOT_SCHEDULE", "Run a snapshot schedule at once", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		s, err := r.send(cmd.Context(), l, http.MethodPost, segment(args[0])+"/run", nil)
+		s, err := call(cmd.Context(), l, clusterapi.RunSnapshotSchedule.At(args[0]))
 		if err != nil {
 			return err
 		}
 		err = w.until(cmd, "schedule "+s.Name, func(ctx context.Context) (workState, error) {
 			busy := s.Running // If it is not, the list below has all snapshots of the run.
-			all, err := serverSnapshotResource.list(ctx, l.get, url.Values{"all_projects": {"true"}})
+			all, err := serverSnapshotResource.list(ctx, l, url.Values{"all_projects": {"true"}})
 			if err != nil {
 				return workState{}, err
 			}
 			busy = busy || slices.ContainsFunc(all, func(n clusterapi.ServerSnapshot) bool { return n.ScheduleID == s.ID && n.Status == "creating" })
-			now, err := r.find(ctx, l.get, s.ID)
+			now, err := r.find(ctx, l, s.ID)
 			if err == nil {
 				s = now
 			}

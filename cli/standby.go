@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"context"
+	"net/url"
 	"strings"
 	"time"
 
@@ -13,7 +15,8 @@ import (
 type standby = clusterapi.Standby
 
 var standbyResource = clusterResource[standby]{
-	noun: "standby", arg: "STANDBY", key: "standby", whole: true, name: func(s standby) string { return s.ProjectName },
+	noun: "standby", arg: "STANDBY", whole: true, name: func(s standby) string { return s.ProjectName },
+	lists: listStandbys, shows: clusterapi.ShowStandby, deletes: clusterapi.DeleteStandby,
 	columns: []column[standby]{
 		{"Project", "project_name", func(s standby) any { return s.ProjectName }},
 		{"Target", "target_name", func(s standby) any { return s.TargetName }},
@@ -29,6 +32,11 @@ var standbyResource = clusterResource[standby]{
 		{"External network", "external_network", func(s standby) any { return s.ExternalNetwork }},
 		{"Overwrite", "overwrite", func(s standby) any { return s.Overwrite }},
 	},
+}
+
+func listStandbys(ctx context.Context, l requester, query url.Values) ([]standby, error) {
+	all, err := call(ctx, l, clusterapi.ListStandbys.WithQuery(query))
+	return all.Standbys, err
 }
 
 var standbyMemberColumns = []column[clusterapi.StandbyMember]{
@@ -120,7 +128,7 @@ func newStandbyDeleteCommand() *cobra.Command {
 		if err := confirm.ask(l.out, "Delete the standby %s? Its servers and volumes that were not activated will be deleted.", args[0]); err != nil {
 			return err
 		}
-		return standbyResource.delete(cmd.Context(), l, args[0], "")
+		return standbyResource.delete(cmd.Context(), l, args[0], nil)
 	})
 	cmd.Long = `Delete a standby with its copies of servers and volumes. What it has activated stays, and so do the project
 and the backups. Nothing goes to the recycle bin.`
@@ -132,7 +140,7 @@ and the backups. Nothing goes to the recycle bin.`
 func newStandbyDrillCommand() *cobra.Command {
 	r := &projectRestoreFlags{req: clusterapi.NewProjectRestore{Drill: true}}
 	cmd := clusterCommand("drill STANDBY", "Start a standby's project on isolated networks", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		s, err := standbyResource.find(cmd.Context(), l.get, args[0])
+		s, err := standbyResource.find(cmd.Context(), l, args[0])
 		if err != nil {
 			return err
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -84,16 +83,10 @@ project a backup schedule here.`
 	return wait.addFlags(cmd)
 }
 
-func (l *clusterClient) requestActivation(ctx context.Context, name string, req clusterapi.NewStandbyActivation) (standby, error) {
-	var res struct{ Standby standby }
-	err := l.call(ctx, http.MethodPost, "/standbys"+segment(name)+"/activate", attributes{"activation": req}, &res)
-	return res.Standby, err
-}
-
 // printStepBack shows the backup that each server would get from an activation with a time.
 func (l *clusterClient) printStepBack(cmd *cobra.Command, name string, req clusterapi.NewStandbyActivation) error {
 	req.DryRun = true
-	s, err := l.requestActivation(cmd.Context(), name, req)
+	s, err := callWith(cmd.Context(), l, clusterapi.ActivateStandby.At(name), req)
 	for _, m := range s.Members {
 		if m.StepsBackTo != nil {
 			printLine(cmd.ErrOrStderr(), "The %s %s gets its backup from %s.", m.Kind, cmp.Or(m.Name, m.ID), cell(*m.StepsBackTo))
@@ -107,7 +100,7 @@ func (l *clusterClient) printStepBack(cmd *cobra.Command, name string, req clust
 // checkActivation returns an error for what an activation would fail at.
 func (l *clusterClient) checkActivation(ctx context.Context, name string, req clusterapi.NewStandbyActivation) (standby, error) {
 	req.DryRun = true
-	s, err := l.requestActivation(ctx, name, req)
+	s, err := callWith(ctx, l, clusterapi.ActivateStandby.At(name), req)
 	return s, errors.Join(err, problemsError("an activation would fail", s.Obstacles))
 }
 
@@ -122,13 +115,13 @@ func problemsError(what string, problems []clusterapi.StandbyProblem) error {
 // activate activates a standby, and waits until each server is starting or was left out.
 func (l *clusterClient) activate(cmd *cobra.Command, name string, req clusterapi.NewStandbyActivation, wait *backupWait) (standby, error) {
 	req.Confirm = true
-	s, err := l.requestActivation(cmd.Context(), name, req)
+	s, err := callWith(cmd.Context(), l, clusterapi.ActivateStandby.At(name), req)
 	if err != nil || wait.skip {
 		return s, err
 	}
 	id := s.ID
 	err = wait.until(cmd, "standby "+s.ProjectName, func(ctx context.Context) (workState, error) {
-		now, err := standbyResource.find(ctx, l.get, id)
+		now, err := standbyResource.find(ctx, l, id)
 		if err == nil && (now.Activation == nil || !now.Activation.BeganAt.Equal(s.Activation.BeganAt)) {
 			err = errors.New("the standby was changed before the activation had ended, so its result is not known")
 		}
@@ -162,7 +155,7 @@ func newStandbyReclaimCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		done, err := l.handOver(cmd.Context(), args[0], "reclaim", req)
+		done, err := callWith(cmd.Context(), l, clusterapi.Reclaim.At(args[0]), req)
 		if err != nil {
 			return err
 		}
@@ -203,9 +196,10 @@ const takeoverAdvice = "If the other site has activated them, this one has not n
 
 // takenOver returns the servers of all projects that this cluster keeps off for another one.
 func (l *clusterClient) takenOver(ctx context.Context) (all []clusterapi.ListedInstance, err error) {
+	route := clusterapi.ListInstances.With("all_projects", true).With("elsewhere", "taken_over").With("limit", 1000)
 	for offset := 0; ; {
-		var page clusterapi.Instances
-		if err := l.get(ctx, fmt.Sprint("/instances?all_projects=true&elsewhere=taken_over&limit=1000&offset=", offset), &page); err != nil {
+		page, err := call(ctx, l, route.With("offset", offset))
+		if err != nil {
 			return nil, err
 		}
 		all = append(all, page.Instances...)
@@ -213,11 +207,4 @@ func (l *clusterClient) takenOver(ctx context.Context) (all []clusterapi.ListedI
 			return all, nil
 		}
 	}
-}
-
-// handOver sends the action hand-over or reclaim for a project.
-func (l *clusterClient) handOver(ctx context.Context, project, action string, req clusterapi.HandOver) (clusterapi.HandedOver, error) {
-	var res map[string]clusterapi.HandedOver
-	err := l.call(ctx, http.MethodPost, "/projects"+segment(project)+"/"+action, attributes{"hand_over": req}, &res)
-	return res["hand_over"], err
 }

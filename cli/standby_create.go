@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"net/url"
 	"slices"
 	"time"
@@ -78,7 +77,7 @@ func (c *standbyCreation) begin(cmd *cobra.Command, l *clusterClient, project st
 	if c.req.Networks, err = c.mapping.networks(); err != nil {
 		return err
 	}
-	c.all, err = standbyResource.list(cmd.Context(), l.get, nil)
+	c.all, err = standbyResource.list(cmd.Context(), l, nil)
 	return err
 }
 
@@ -101,7 +100,7 @@ func (c *standbyCreation) run() error {
 	s, err := c.put(old)
 	if other := c.existing(func(x standby) bool { return x.ID == s.ID }); err == nil && other.ID != old.ID {
 		// Only the cluster knows the name that the project has at the first site, so it has just replaced the settings.
-		s, err = standbyResource.send(c.cmd.Context(), c.here, http.MethodPost, "", c.over(other))
+		s, err = callWith(c.cmd.Context(), c.here, clusterapi.CreateStandby, c.over(other))
 	}
 	if err != nil {
 		return err
@@ -143,7 +142,7 @@ func (c *standbyCreation) keeps(old standby) bool {
 func (c *standbyCreation) put(old standby) (standby, error) {
 	s, err := old, error(nil)
 	if !c.keeps(old) {
-		s, err = standbyResource.send(c.cmd.Context(), c.here, http.MethodPost, "", c.over(old))
+		s, err = callWith(c.cmd.Context(), c.here, clusterapi.CreateStandby, c.over(old))
 	}
 	if err == nil && old.Overwrite && !s.Overwrite {
 		printLine(c.cmd.ErrOrStderr(), "Note: the earlier --overwrite has ended. What it has already taken stays in the standby.")
@@ -164,12 +163,12 @@ func (c *standbyCreation) awaitCopies(s standby) (standby, error) {
 	err := c.wait.until(c.cmd, "standby "+s.ProjectName, func(ctx context.Context) (_ workState, err error) {
 		const text = "copying its servers and volumes"
 		// The list is much cheaper, because it does not try an activation.
-		all, err := standbyResource.list(ctx, c.here.get, nil)
+		all, err := standbyResource.list(ctx, c.here, nil)
 		if err != nil || slices.ContainsFunc(all, func(x standby) bool { return x.ID == id && isCopying(x) }) {
 			busyAt = time.Now()
 			return workState{text: text, percent: -1}, err
 		}
-		if s, err = standbyResource.find(ctx, c.here.get, id); err != nil {
+		if s, err = standbyResource.find(ctx, c.here, id); err != nil {
 			return workState{}, err
 		}
 		known := len(s.Problems) > 0 || s.Status != "filling"
@@ -206,7 +205,7 @@ func (c *standbyCreation) withdrawOverwrite(s standby) (_ standby, err error) {
 		"The other site must activate them and back them up there. Run the command again once \"kilonova status\" reports the takeover", s.TargetName)
 	if req := c.over(s); req.Overwrite {
 		req.Project, req.Overwrite = s.ProjectID, false
-		if s, err = standbyResource.send(c.cmd.Context(), c.here, http.MethodPost, "", req); err != nil {
+		if s, err = callWith(c.cmd.Context(), c.here, clusterapi.CreateStandby, req); err != nil {
 			err = fmt.Errorf("--overwrite still applies for up to a minute: %w", err)
 		}
 	}
@@ -219,6 +218,6 @@ func (c *standbyCreation) preparesOverwrite(ctx context.Context, s standby) (boo
 	if err != nil || slices.ContainsFunc(off, func(in clusterapi.ListedInstance) bool { return in.Project.ID == s.ProjectID && in.Task != "" }) {
 		return true, err
 	}
-	saving, err := backupResource.list(ctx, c.here.get, url.Values{"project_id": {s.ProjectID}, "status": {"creating"}})
+	saving, err := backupResource.list(ctx, c.here, url.Values{"project_id": {s.ProjectID}, "status": {"creating"}})
 	return len(saving) > 0, err
 }

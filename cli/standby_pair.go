@@ -129,8 +129,9 @@ func (p *sitePairing) printPlan() error {
 }
 
 func (p *sitePairing) plan(ctx context.Context) error {
-	var ours, theirs clusterapi.Overview
-	if err := errors.Join(p.here.get(ctx, "/", &ours), doing("cloud "+p.from, p.there.get(ctx, "/", &theirs))); err != nil {
+	ours, ourErr := call(ctx, p.here, clusterapi.ShowOverview)
+	theirs, theirErr := call(ctx, p.there, clusterapi.ShowOverview)
+	if err := errors.Join(ourErr, doing("cloud "+p.from, theirErr)); err != nil {
 		return err
 	} else if ours.ClusterID == theirs.ClusterID {
 		return usagef("the cloud %s is this cluster: run the command at the second site, or name that with --os-cloud", p.from)
@@ -183,8 +184,7 @@ func (p *sitePairing) findProject(ctx context.Context) error {
 
 // ownProject returns the ID of this cluster's project with a name, or "".
 func (p *sitePairing) ownProject(ctx context.Context, name string) (string, error) {
-	var similar struct{ Results []clusterapi.Found }
-	err := p.here.get(ctx, "/search?q="+url.QueryEscape(name), &similar)
+	similar, err := call(ctx, p.here, clusterapi.Search.With("q", name))
 	if i := slices.IndexFunc(similar.Results, func(f clusterapi.Found) bool { return f.Type == "project" && f.Name == name }); i >= 0 {
 		return similar.Results[i].ID, err
 	}
@@ -267,10 +267,10 @@ func (p *sitePairing) awaitFirstBackups(ctx context.Context) error {
 	var run backupSchedule
 	wait, what := &backupWait{limit: p.wait.limit}, "project "+p.project.Name // No standby can be created without a backup.
 	err := wait.until(p.cmd, what, func(ctx context.Context) (_ workState, err error) {
-		if run, err = scheduleResource.find(ctx, p.there.get, p.feed.found.ID); err != nil {
+		if run, err = scheduleResource.find(ctx, p.there, p.feed.found.ID); err != nil {
 			return workState{}, err
 		}
-		all, err := backupResource.list(ctx, p.there.get, url.Values{"target": {p.forward.writer.ID}, "project_id": {p.project.ID}})
+		all, err := backupResource.list(ctx, p.there, url.Values{"target": {p.forward.writer.ID}, "project_id": {p.project.ID}})
 		saved, p.missed = savedSources(all, p.project.ID), nil
 		left := 0
 		for _, b := range all {
@@ -293,7 +293,7 @@ func (p *sitePairing) awaitFirstBackups(ctx context.Context) error {
 	}
 	began := time.Now()
 	return wait.until(p.cmd, what, func(ctx context.Context) (workState, error) {
-		all, err := backupResource.list(ctx, p.here.get, url.Values{"target": {p.forward.reader.ID}})
+		all, err := backupResource.list(ctx, p.here, url.Values{"target": {p.forward.reader.ID}})
 		listed := savedSources(all, p.project.ID)
 		maps.DeleteFunc(saved, func(id string, _ bool) bool { return listed[id] })
 		return workState{text: "waiting for this cluster to list the backups", percent: -1, done: len(saved) == 0 || time.Since(began) > listingWait}, err

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"path"
 	"slices"
 
@@ -23,7 +22,7 @@ type site struct {
 }
 
 func (s *site) listTargets(ctx context.Context) (err error) {
-	s.targets, err = targetResource.list(ctx, s.get, nil)
+	s.targets, err = targetResource.list(ctx, s, nil)
 	return doing(s.label, err)
 }
 
@@ -174,7 +173,7 @@ func (p *sitePairing) planRoute(r *backupRoute, writerName, readerName, named st
 			remark = " As its first target, that is also its default."
 		}
 		p.step(writes, "add", func(ctx context.Context) (err error) {
-			r.writer, err = targetResource.send(ctx, r.writing.clusterClient, http.MethodPost, "", req)
+			r.writer, err = callWith(ctx, r.writing, clusterapi.CreateTarget, req)
 			return doing(r.writing.label, err)
 		}, "The backups of %s go to %s, as target %s.%s", r.writing.label, at, req.Name, remark)
 		if req.S3 != nil {
@@ -196,11 +195,9 @@ func (p *sitePairing) planRoute(r *backupRoute, writerName, readerName, named st
 }
 
 func (r *backupRoute) addReader(ctx context.Context, req clusterapi.BackupTargetRequest) (err error) {
-	var res map[string]string
-	if err := r.writing.get(ctx, "/backup-targets/"+r.writer.ID+"/recovery-key", &res); err != nil {
+	if req.RecoveryKey, err = call(ctx, r.writing, clusterapi.ShowRecoveryKey.At(r.writer.ID)); err != nil {
 		return doing(r.writing.label, err)
 	}
-	req.RecoveryKey = res["recovery_key"]
-	r.reader, err = targetResource.send(ctx, r.reading.clusterClient, http.MethodPost, "", req)
+	r.reader, err = callWith(ctx, r.reading, clusterapi.CreateTarget, req)
 	return doing(r.reading.label, err)
 }

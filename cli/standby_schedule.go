@@ -30,7 +30,7 @@ func (s *standbySchedule) name() string { return "standby-" + s.project }
 
 // find looks for an enabled schedule that saves the project to the target often enough.
 func (s *standbySchedule) find(ctx context.Context) error {
-	all, err := scheduleResource.list(ctx, s.at.get, nil)
+	all, err := scheduleResource.list(ctx, s.at, nil)
 	i := slices.IndexFunc(all, func(b backupSchedule) bool {
 		covers := b.TargetID == s.target.ID && b.Enabled && (b.AllProjects || b.Project && b.ProjectID == s.project)
 		return covers && runsEvery(b, max(s.maxAge/2, s.every))
@@ -51,20 +51,20 @@ func (s *standbySchedule) ensure(ctx context.Context) (err error) {
 	case s.fits:
 	case s.found.ID != "":
 		req.Enabled = new(true)
-		s.found, err = scheduleResource.send(ctx, s.at, http.MethodPatch, "/"+s.found.ID, req)
+		s.found, err = callWith(ctx, s.at, clusterapi.UpdateSchedule.At(s.found.ID), req)
 	default:
 		req.Name, req.ProjectID, req.Project, req.Keep = s.name(), s.project, true, map[string]int{"last": 12, "hourly": 24, "daily": 7}
 		if s.skipFreeze {
 			req.SkipFreeze = &s.skipFreeze
 		}
-		s.found, err = scheduleResource.send(ctx, s.at, http.MethodPost, "", req)
+		s.found, err = callWith(ctx, s.at, clusterapi.CreateSchedule, req)
 	}
 	return err
 }
 
 // runNow begins a run, unless one is in progress.
 func (s *standbySchedule) runNow(ctx context.Context) error {
-	_, err := scheduleResource.send(ctx, s.at, http.MethodPost, "/"+s.found.ID+"/run", nil)
+	_, err := call(ctx, s.at, clusterapi.RunSchedule.At(s.found.ID))
 	if hasStatus(err, http.StatusConflict) {
 		return nil
 	}

@@ -58,7 +58,7 @@ func (s *siteSwitch) run(cmd *cobra.Command, l *clusterClient, args []string) (e
 	if s.req.Networks, err = s.mapping.networks(); err != nil {
 		return err
 	}
-	if _, err := siteResource.list(cmd.Context(), l.get, nil); hasStatus(err, http.StatusNotFound) {
+	if _, err := siteResource.list(cmd.Context(), l, nil); hasStatus(err, http.StatusNotFound) {
 		return errors.New("this cluster must be upgraded first, because its release cannot take a handover")
 	}
 	s.req.Handover = "pending" // The check then fails if a node here is too old for a handover.
@@ -115,11 +115,11 @@ func connectCloud(cmd *cobra.Command, name string) (l *clusterClient, err error)
 
 // findTargets returns the target that the standby reads, and one for the other direction.
 func (s *siteSwitch) findTargets(ctx context.Context) (forward, backward sharedTarget, err error) {
-	ours, err := targetResource.list(ctx, s.here.get, nil)
+	ours, err := targetResource.list(ctx, s.here, nil)
 	if err != nil {
 		return forward, backward, err
 	}
-	theirs, err := targetResource.list(ctx, s.there.get, nil)
+	theirs, err := targetResource.list(ctx, s.there, nil)
 	if err != nil {
 		return forward, backward, err
 	}
@@ -146,13 +146,13 @@ func (s *siteSwitch) findTargets(ctx context.Context) (forward, backward sharedT
 // the project up often enough for the old servers to follow.
 func (s *siteSwitch) handOver(forward, backward sharedTarget) error {
 	ctx, project := s.cmd.Context(), s.standby.ProjectID
-	if _, err := siteResource.list(ctx, s.there.get, nil); hasStatus(err, http.StatusNotFound) {
+	if _, err := siteResource.list(ctx, s.there, nil); hasStatus(err, http.StatusNotFound) {
 		return fmt.Errorf("the cluster of cloud %s must be upgraded first, because its release cannot name its last backups", s.from)
 	}
 	req := clusterapi.HandOver{Servers: s.req.Servers, Target: forward.writer.ID}
 	if !s.noReverse {
 		req.StandbyTarget, req.MaxAgeSeconds = backward.reader.ID, s.standby.MaxAgeSeconds
-		if old, err := standbyResource.find(ctx, s.there.get, project); err == nil {
+		if old, err := standbyResource.find(ctx, s.there, project); err == nil {
 			req.MaxAgeSeconds = old.MaxAgeSeconds
 		} else if !isMissing(err) {
 			return fmt.Errorf("read the project's standby at %s: %w", s.from, err)
@@ -166,7 +166,7 @@ func (s *siteSwitch) handOver(forward, backward sharedTarget) error {
 			return err
 		}
 	}
-	begun, err := s.there.handOver(ctx, project, "hand-over", req)
+	begun, err := callWith(ctx, s.there, clusterapi.BeginHandover.At(project), req)
 	if s.req.Handover = begun.Code; len(s.req.Servers) > 0 {
 		s.req.Servers = begun.Servers // A name may mean another server here.
 	}

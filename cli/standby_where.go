@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"net/url"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -13,13 +14,19 @@ import (
 type projectSite = clusterapi.ProjectSite
 
 var siteResource = clusterResource[projectSite]{
-	noun: "project with a second site", arg: "PROJECT", key: "project_site", whole: true, name: func(s projectSite) string { return s.ProjectName },
+	noun: "project with a second site", arg: "PROJECT", whole: true, name: func(s projectSite) string { return s.ProjectName },
+	lists: listSites,
 	columns: []column[projectSite]{
 		{"Project", "project_name", func(s projectSite) any { return s.ProjectName }},
 		{"Runs", "state", func(s projectSite) any { return s.State }},
 		{"Kept off", "kept_off", func(s projectSite) any { return len(s.KeptOff) }},
 		{"Handover", "handover", handoverText},
 	},
+}
+
+func listSites(ctx context.Context, l requester, query url.Values) ([]projectSite, error) {
+	all, err := call(ctx, l, clusterapi.ListSites.WithQuery(query))
+	return all.Sites, err
 }
 
 func handoverText(s projectSite) any {
@@ -59,7 +66,7 @@ reclaimed. While the other site's target cannot be read, it may be running there
 
 // siteOf returns where the project with an ID runs. Its state is empty if it has no second site.
 func (l *clusterClient) siteOf(ctx context.Context, project string) (projectSite, error) {
-	all, err := siteResource.list(ctx, l.get, nil)
+	all, err := siteResource.list(ctx, l, nil)
 	if i := slices.IndexFunc(all, func(s projectSite) bool { return s.ProjectID == project }); i >= 0 {
 		return all[i], nil
 	}

@@ -28,17 +28,16 @@ func newStatusCommand() *cobra.Command {
 			limit = math.MaxInt32
 		}
 		query.Set("limit", strconv.Itoa(limit))
-		var res struct{ Status clusterapi.Status }
-		err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "/status?"+query.Encode(), &res)
+		status, err := call(cmd.Context(), l.orStale(cmd), clusterapi.ShowStatus.WithQuery(query))
 		if err != nil {
 			return err
 		}
 		if l.out.json {
-			err = l.out.result(res.Status)
+			err = l.out.result(status)
 		} else {
-			err = printStatus(l.text, &res.Status, time.Now())
+			err = printStatus(l.text, &status, time.Now())
 		}
-		if err == nil && !res.Status.OK {
+		if err == nil && !status.OK {
 			err = errProblems
 		}
 		return err

@@ -16,8 +16,8 @@ import (
 )
 
 var templateResource = clusterResource[clusterapi.Template]{
-	key:  "template",
-	name: func(t clusterapi.Template) string { return t.Name },
+	lists: listOf(clusterapi.ListTemplates),
+	name:  func(t clusterapi.Template) string { return t.Name },
 	columns: []column[clusterapi.Template]{
 		{"Name", "name", func(t clusterapi.Template) any { return t.Name }},
 		{"Status", "status", func(t clusterapi.Template) any { return t.Status }},
@@ -114,7 +114,7 @@ func (c *cloud) templates(ctx context.Context, query url.Values) ([]clusterapi.T
 	if err != nil {
 		return nil, err
 	}
-	all, err := templateResource.list(ctx, l.get, query)
+	all, err := templateResource.list(ctx, l, query)
 	return all, doing("list templates", err)
 }
 

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -32,7 +30,7 @@ func newServerUsageCommand(f *cloudFlags) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return doing("get the usage of server "+args[0], showUsage(cmd, l, "/instances/"+found.ID, span))
+			return doing("get the usage of server "+args[0], showUsage(cmd, l, clusterapi.ShowInstanceUsage.At(found.ID), span))
 		})
 	return withUsageRange(cmd, &span)
 }
@@ -41,7 +39,7 @@ func newNodeUsageCommand() *cobra.Command {
 	span := usageRange("hour")
 	cmd := clusterCommand("usage NODE", "Show the CPU, memory, disk and network usage of a node's host", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, l *clusterClient, args []string) error {
-			return showUsage(cmd, l, "/nodes/"+url.PathEscape(args[0]), span)
+			return showUsage(cmd, l, clusterapi.ShowNodeUsage.At(args[0]), span)
 		})
 	return withUsageRange(cmd, &span)
 }
@@ -69,15 +67,15 @@ func withUsageRange(cmd *cobra.Command, span *usageRange) *cobra.Command {
 	return cmd
 }
 
-func showUsage(cmd *cobra.Command, l *clusterClient, path string, span usageRange) error {
-	var res struct{ Usage clusterapi.Usage }
-	if err := l.call(cmd.Context(), http.MethodGet, path+"/usage?range="+string(span), nil, &res); err != nil {
+func showUsage(cmd *cobra.Command, l *clusterClient, route clusterapi.Route[clusterapi.None, clusterapi.Usage], span usageRange) error {
+	usage, err := call(cmd.Context(), l, route.With("range", span))
+	if err != nil {
 		return err
 	}
 	if l.out.json {
-		return printJSON(l.out.to, res.Usage)
+		return printJSON(l.out.to, usage)
 	}
-	return usageTable(l.out.to, res.Usage)
+	return usageTable(l.out.to, usage)
 }
 
 func usageTable(to io.Writer, u clusterapi.Usage) error {

@@ -7,11 +7,13 @@ import (
 
 	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/tokens"
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
 func newUserResetTOTPCommand() *cobra.Command {
 	cmd := clusterCommand("reset-totp USER", "Remove a user's second factor", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
-		if err := l.call(cmd.Context(), http.MethodPost, "/users"+segment(args[0])+"/reset-totp", nil, nil); err != nil {
+		if _, err := call(cmd.Context(), l, clusterapi.ResetTOTP.At(args[0])); err != nil {
 			return err
 		}
 		printLine(l.text, "User %s can log in with the password alone.", args[0])

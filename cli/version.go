@@ -29,10 +29,9 @@ func newVersionCommand() *cobra.Command {
 	own := versionReport{Version: version, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	cmd := clusterCommand("version", "Show the version of this program, or also of the cluster's nodes", cobra.NoArgs,
 		func(cmd *cobra.Command, l *clusterClient, _ []string) error {
-			var res struct{ Nodes []clusterapi.Node }
-			err := l.getOrStale(cmd.Context(), cmd.ErrOrStderr(), "/nodes", &res)
+			all, err := call(cmd.Context(), l.orStale(cmd), clusterapi.ListNodes)
 			own.Nodes = map[string]string{}
-			for _, n := range res.Nodes {
+			for _, n := range all {
 				own.Nodes[n.Name] = n.Version
 			}
 			if err := errors.Join(err, own.print(l.out)); err != nil || l.out.json {
@@ -41,7 +40,7 @@ func newVersionCommand() *cobra.Command {
 			return printList(l.out, []column[clusterapi.Node]{
 				{"Node", "name", func(n clusterapi.Node) any { return n.Name }},
 				{"Version", "version", func(n clusterapi.Node) any { return n.Version }},
-			}, res.Nodes)
+			}, all)
 		})
 	var nodes bool
 	withNodes := cmd.RunE

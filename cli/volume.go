@@ -66,12 +66,16 @@ func (c *cloud) volume() (*gophercloud.ServiceClient, error) {
 
 // warnOfUnusableType warns if no node can hold volumes of a type. It is silent if it cannot find that out.
 func (c *cloud) warnOfUnusableType(ctx context.Context, name string) {
-	var options clusterapi.ServerOptions
-	if l, err := c.cluster(); err != nil || l.get(ctx, "/server-options", &options) != nil || len(options.UnreachableVolumeTypes) == 0 {
+	l, err := c.cluster()
+	if err != nil {
+		return
+	}
+	options, err := call(ctx, l, clusterapi.ShowServerOptions)
+	if err != nil || len(options.UnreachableVolumeTypes) == 0 {
 		return
 	}
 	var volumeType struct{ ID string }
-	err := service(c.volume).call(ctx, http.MethodGet, "types"+segment(name), nil, "volume_type", &volumeType)
+	err = service(c.volume).call(ctx, http.MethodGet, "types"+segment(name), nil, "volume_type", &volumeType)
 	if err == nil && slices.Contains(options.UnreachableVolumeTypes, volumeType.ID) {
 		c.note("Warning: no node has storage for the type %s, so the volume cannot be attached yet. "+
 			"A shared type needs nodes with --shared-dir.", name)

@@ -5,13 +5,16 @@ import (
 
 	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/volumes"
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
 func newVolumeRecoverCommand(f *cloudFlags) *cobra.Command {
-	r := copyRecovery{noun: "volume", verb: "recover", participle: "recovered"}
+	r := copyRecovery{noun: "volume", verb: "recover", participle: "recovered",
+		lists: clusterapi.ListVolumeCopies, discards: clusterapi.DiscardVolumeCopy, recovers: clusterapi.RecoverVolume}
 	cmd := volumeResource.command(f, "recover VOLUME", "List the copies of a volume, or continue from one (administrators only)",
 		func(ctx context.Context, c *cloud, v volumes.Volume, _ []string) error {
-			recovered, err := r.run(ctx, c, "/volumes/"+v.ID, volumeResource.label(v))
+			recovered, err := r.run(ctx, c, v.ID, volumeResource.label(v))
 			if recovered {
 				c.out.say("Recovered volume %s.", volumeResource.label(v))
 			}

@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"strings"
 
@@ -20,7 +19,8 @@ const maxSecretFile = 4096
 const maxHeaderFile = 64 << 10
 
 var webhookResource = clusterResource[clusterapi.Webhook]{
-	noun: "webhook", arg: "WEBHOOK", key: "webhook", columns: webhookColumns,
+	noun: "webhook", arg: "WEBHOOK", columns: webhookColumns,
+	lists: listOf(clusterapi.ListWebhooks), deletes: clusterapi.DeleteWebhook,
 	name: func(w clusterapi.Webhook) string { return w.Name },
 }
 
@@ -74,7 +74,7 @@ func newWebhookCreateCommand() *cobra.Command {
 		if err := o.readFiles(cmd.InOrStdin()); err != nil {
 			return err
 		}
-		return webhookResource.change(cmd.Context(), l, http.MethodPost, "", o.hook)
+		return putResource(cmd.Context(), l, webhookResource, clusterapi.CreateWebhook, o.hook)
 	})
 	cmd.Long = `Create a webhook. The leader sends every later event to the URL in a POST request. Slack,
 Mattermost and Discord are recognized by their URLs, and get a sentence for each event.

@@ -72,32 +72,32 @@ var BeginHandover = lateBodyRoute("POST /projects/{project}/hand-over", forAdmin
 	spec{body: "hand_over", reply: "hand_over", status: http.StatusAccepted, stepwise: true,
 		summary: "Stop and save servers for another cluster to take over", doc: "#standbys"})
 
-func (c *call) handOver(read lateBody[HandOver]) (*HandedOver, error) {
+func (c *call) handOver(read lateBody[HandOver]) (HandedOver, error) {
 	asked, r, err := c.readHandOver(read)
 	if err != nil {
-		return nil, err
+		return HandedOver{}, err
 	}
 	if err := checkMaxAge(asked.MaxAgeSeconds); err != nil {
-		return nil, err
+		return HandedOver{}, err
 	}
 	r.Code, r.MaxAge = rest.NewUUID(), time.Duration(asked.MaxAgeSeconds)*time.Second
 	if err := c.chooseHandoverTargets(&asked, &r); err != nil {
-		return nil, err
+		return HandedOver{}, err
 	}
 	if _, err := c.change(&cluster.BeginHandover{Request: r}); err != nil {
-		return nil, err
+		return HandedOver{}, err
 	}
 	h, err := c.awaitHandover(r.Project, func(h *cluster.Handover) bool { return h.State != cluster.HandoverChecking })
 	if err != nil {
-		return nil, err
+		return HandedOver{}, err
 	} else if h.State == cluster.HandoverFailed {
-		return nil, cluster.Errorf(cluster.Conflict, "The handover has failed. %s", h.Fault)
+		return HandedOver{}, cluster.Errorf(cluster.Conflict, "The handover has failed. %s", h.Fault)
 	}
 	out := describeHandover(c.view, h)
 	if len(r.Servers) > 0 {
 		out.Servers = serverIDs(r.Servers)
 	}
-	return out, nil
+	return *out, nil
 }
 
 // awaitHandover returns a project's handover once it is done, or after announceTime.
