@@ -13,6 +13,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/guards"
 	"github.com/kilonova/kilonova/httpapi/placementapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/httpapi/rest/admission"
 )
 
 // Every route of every service has a declaration that its requests find, and none is left over.
