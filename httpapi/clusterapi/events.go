@@ -41,7 +41,7 @@ type Events struct {
 type eventQuery struct {
 	admin   bool
 	project cluster.ProjectID           // "": all events
-	only    map[cluster.InstanceID]bool // see onlyServers
+	only    map[cluster.InstanceID]bool // as in call
 
 	history *serverHistory // nil: the events of any object
 
