@@ -13,6 +13,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/guards"
 	"github.com/kilonova/kilonova/httpapi/placementapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/httpapi/rest/admission"
 )
 
 // Every route of every service has a declaration that its requests find, and none is left over.
@@ -52,5 +53,14 @@ func TestGuards_EveryRouteDeclaresThem(t *testing.T) {
 		if !served[route] {
 			t.Errorf("guards/routes.txt declares %s, which no router serves", route)
 		}
+	}
+}
+
+// The routes of /cluster are not in routes.txt. Their declarations give their class and lock.
+func TestGuards_OfTheClusterAPIAreHandedIn(t *testing.T) {
+	got, _ := guards.Find("cluster", httptest.NewRequest(http.MethodPost, "/cluster/v1/instances/web/exec", nil))
+	want := guards.Route{Class: admission.Slow, Server: "web", Pattern: "POST /cluster/instances/{instance}/exec"}
+	if got != want {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"cmp"
+	"net/http"
 	"slices"
 	"time"
 
@@ -55,54 +56,52 @@ func describeHandover(view *cluster.View, h *cluster.Handover) *HandedOver {
 }
 
 // readHandOver returns the request, with its project and the servers that it names.
-func (c *backupCall) readHandOver() (asked HandOver, r cluster.HandoverRequest, err error) {
-	if err := c.requireAdmin(); err != nil {
-		return asked, r, err
-	}
+func (c *call) readHandOver(read lateBody[HandOver]) (asked HandOver, r cluster.HandoverRequest, err error) {
 	if r.Project, err = c.findProject(rest.Param(c.r, "project")); err != nil {
 		return asked, r, err
 	}
-	body, err := rest.DecodeStrict[struct {
-		HandOver HandOver `json:"hand_over"`
-	}](c.r)
-	if err != nil {
+	if asked, err = read(); err != nil {
 		return asked, r, err
 	}
 	r.By = c.operator()
-	r.Servers, err = c.findServersIn(r.Project, body.HandOver.Servers)
-	return body.HandOver, r, err
+	r.Servers, err = c.findServersIn(r.Project, asked.Servers)
+	return asked, r, err
 }
 
-func (c *backupCall) handOver() (any, error) {
-	asked, r, err := c.readHandOver()
+var BeginHandover = lateBodyRoute("POST /projects/{project}/hand-over", forAdmins, classSlow, (*call).handOver,
+	spec{body: "hand_over", reply: "hand_over", status: http.StatusAccepted, stepwise: true,
+		summary: "Stop and save servers for another cluster to take over", doc: "#standbys"})
+
+func (c *call) handOver(read lateBody[HandOver]) (HandedOver, error) {
+	asked, r, err := c.readHandOver(read)
 	if err != nil {
-		return nil, err
+		return HandedOver{}, err
 	}
 	if err := checkMaxAge(asked.MaxAgeSeconds); err != nil {
-		return nil, err
+		return HandedOver{}, err
 	}
 	r.Code, r.MaxAge = rest.NewUUID(), time.Duration(asked.MaxAgeSeconds)*time.Second
 	if err := c.chooseHandoverTargets(&asked, &r); err != nil {
-		return nil, err
+		return HandedOver{}, err
 	}
 	if _, err := c.change(&cluster.BeginHandover{Request: r}); err != nil {
-		return nil, err
+		return HandedOver{}, err
 	}
 	h, err := c.awaitHandover(r.Project, func(h *cluster.Handover) bool { return h.State != cluster.HandoverChecking })
 	if err != nil {
-		return nil, err
+		return HandedOver{}, err
 	} else if h.State == cluster.HandoverFailed {
-		return nil, cluster.Errorf(cluster.Conflict, "The handover has failed. %s", h.Fault)
+		return HandedOver{}, cluster.Errorf(cluster.Conflict, "The handover has failed. %s", h.Fault)
 	}
 	out := describeHandover(c.view, h)
 	if len(r.Servers) > 0 {
 		out.Servers = serverIDs(r.Servers)
 	}
-	return map[string]*HandedOver{"hand_over": out}, nil
+	return *out, nil
 }
 
 // awaitHandover returns a project's handover once it is done, or after announceTime.
-func (c *backupCall) awaitHandover(p cluster.ProjectID, done func(*cluster.Handover) bool) (*cluster.Handover, error) {
+func (c *call) awaitHandover(p cluster.ProjectID, done func(*cluster.Handover) bool) (*cluster.Handover, error) {
 	err := rest.Await(c.r, c.Backend, announceTime, func(v *cluster.View) bool { h, ok := v.Handover(p); return !ok || done(h) })
 	c.view = c.Backend.Local()
 	h, ok := c.view.Handover(p)
@@ -112,7 +111,7 @@ func (c *backupCall) awaitHandover(p cluster.ProjectID, done func(*cluster.Hando
 	return h, err
 }
 
-func (c *backupCall) chooseHandoverTargets(asked *HandOver, r *cluster.HandoverRequest) error {
+func (c *call) chooseHandoverTargets(asked *HandOver, r *cluster.HandoverRequest) error {
 	name := asked.Target
 	if h, ok := c.view.Handover(r.Project); ok && name == "" && (h.State.InProgress() || h.State.Saved()) {
 		name = h.Asked.Target
@@ -151,12 +150,16 @@ func (c *backupCall) chooseHandoverTargets(asked *HandOver, r *cluster.HandoverR
 	return nil
 }
 
+var Reclaim = lateBodyRoute("POST /projects/{project}/reclaim", forAdmins, classSlow, (*call).reclaim,
+	spec{body: "hand_over", reply: "hand_over", status: http.StatusAccepted, stepwise: true,
+		summary: "Let servers that were taken over run here again", doc: "#standbys"})
+
 // reclaim first withdraws the project's handover on its target, so that the other site can no longer use the
 // code by the time that a server writes here.
-func (c *backupCall) reclaim() (any, error) {
-	asked, r, err := c.readHandOver()
+func (c *call) reclaim(read lateBody[HandOver]) (HandedOver, error) {
+	asked, r, err := c.readHandOver(read)
 	if err != nil {
-		return nil, err
+		return HandedOver{}, err
 	}
 	out := HandedOver{Recorded: true}
 	waiting := slices.DeleteFunc(slices.Clone(c.view.SiteOf(r.Project).KeptOff), func(in *cluster.Instance) bool {
@@ -166,13 +169,13 @@ func (c *backupCall) reclaim() (any, error) {
 	named := len(r.Servers) == 0 || ok && slices.ContainsFunc(h.Servers, func(id cluster.InstanceID) bool { return slices.Contains(r.Servers, id) })
 	if ok && (len(waiting) > 0 || named && (h.State.InProgress() || h.Offered && len(h.Servers) == 0)) {
 		if err := c.withdraw(h, asked.Force); err != nil {
-			return nil, err
+			return HandedOver{}, err
 		}
 		out.Code, out.Status, c.view = h.Asked.Code, string(cluster.HandoverWithdrawn), c.Backend.Local()
 	}
 	for _, old := range waiting {
 		if in, ok := c.view.Instance(old.ID); ok && in.Mode.TakenOver != "" && !c.view.AwaitsActivation(in) {
-			return nil, cluster.Errorf(cluster.Conflict, "The other site has just activated the server %s, so nothing was started here. "+
+			return HandedOver{}, cluster.Errorf(cluster.Conflict, "The other site has just activated the server %s, so nothing was started here. "+
 				"To stop it there and continue with this site's data, reclaim it again.", in.Spec.Name)
 		}
 	}
@@ -185,13 +188,13 @@ func (c *backupCall) reclaim() (any, error) {
 	out.Servers = serverIDs(op.Servers)
 	if slices.ContainsFunc(op.Servers, func(id cluster.InstanceID) bool { in, ok := c.view.Instance(id); return ok && in.Mode.TakenOver != "" }) {
 		if _, err := c.change(op); err != nil {
-			return nil, err
+			return HandedOver{}, err
 		}
 	}
-	return map[string]HandedOver{"hand_over": out}, nil
+	return out, nil
 }
 
-func (c *backupCall) withdraw(h *cluster.Handover, force bool) (err error) {
+func (c *call) withdraw(h *cluster.Handover, force bool) (err error) {
 	_, err = c.commitStep(&cluster.AdvanceHandover{Project: h.Asked.Project, Code: h.Asked.Code, Withdraw: true})
 	if err != nil && cluster.CodeOf(err) != cluster.Stale {
 		return err

@@ -22,12 +22,12 @@ type Found struct {
 	Address string `json:"address,omitempty"` // the address that matched
 }
 
-func (r *scopedRead) maySee(o *searchable) bool {
-	return o.shared && r.only == nil || r.sees(o.project) || o.server && r.only[cluster.InstanceID(o.id)]
+func (c *call) maySee(o *searchable) bool {
+	return o.shared && c.only == nil || c.sees(o.project) || o.server && c.only[cluster.InstanceID(o.id)]
 }
 
-func (r *scopedRead) found(objectType string, o *searchable, address string) Found {
-	return Found{Type: objectType, ID: o.id, Name: o.name, Project: r.projectRef(o.project), Address: address}
+func (c *call) found(objectType string, o *searchable, address string) Found {
+	return Found{Type: objectType, ID: o.id, Name: o.name, Project: c.projectRef(o.project), Address: address}
 }
 
 // hit is a result with what orders it.
@@ -44,26 +44,35 @@ func compareHits(a, b hit) int {
 	return cmp.Or(compareNatural(a.found.Address, b.found.Address), compareNatural(a.found.Name, b.found.Name))
 }
 
+// searchResults is an alias, so that the OpenAPI description does not give it a name.
+type searchResults = struct {
+	Results []Found `json:"results"`
+	Total   int     `json:"total"`
+}
+
+var Search = route("GET /search?q&limit", forReaders, classRead, (*call).search,
+	spec{summary: "Find objects by name, address or ID", doc: "search.md#search"})
+
 // search looks at every object that the caller may see, and keeps the best.
-func search(r *scopedRead) (any, error) {
-	limit, err := r.number("limit", defaultResults, maxResults)
+func (c *call) search() (searchResults, error) {
+	limit, err := c.number("limit", defaultResults, maxResults)
 	if err != nil {
-		return nil, err
+		return searchResults{}, err
 	}
-	text := newSearchText(r.URL.Query().Get("q"))
+	text := newSearchText(c.r.URL.Query().Get("q"))
 	if text == "" {
-		return nil, cluster.Errorf(cluster.Invalid, "The parameter q must be a name, an address or an ID.")
+		return searchResults{}, cluster.Errorf(cluster.Invalid, "The parameter q must be a name, an address or an ID.")
 	}
 	var best []hit
 	total := 0
-	for position, t := range r.searchTypes() {
+	for position, t := range c.searchTypes() {
 		for o := range t.all {
-			if !r.maySee(&o) {
+			if !c.maySee(&o) {
 				continue
 			}
-			if rank, address := text.rank(r.view, &o); rank != noMatch {
+			if rank, address := text.rank(c.view, &o); rank != noMatch {
 				total++
-				h := hit{rank, position, r.found(t.name, &o, address)}
+				h := hit{rank, position, c.found(t.name, &o, address)}
 				if i, _ := slices.BinarySearchFunc(best, h, compareHits); i < limit {
 					best = slices.Insert(best[:min(len(best), limit-1)], i, h)
 				}
@@ -74,22 +83,25 @@ func search(r *scopedRead) (any, error) {
 	for _, h := range best {
 		results = append(results, h.found)
 	}
-	return map[string]any{"results": results, "total": total}, nil
+	return searchResults{results, total}, nil
 }
 
+var ListNames = route("GET /names?ids", forReaders, classRead, (*call).listNames,
+	spec{reply: "results", summary: "Look up the names of objects", doc: "search.md#names"})
+
 // listNames omits the IDs of objects that do not exist and of those that the caller may not see alike.
-func listNames(r *scopedRead) (any, error) {
-	ids := strings.Split(r.URL.Query().Get("ids"), ",")
+func (c *call) listNames() ([]Found, error) {
+	ids := strings.Split(c.r.URL.Query().Get("ids"), ",")
 	if len(ids) > maxResults {
 		return nil, cluster.Errorf(cluster.Invalid, "The parameter ids may have at most %d IDs.", maxResults)
 	}
-	results, types := []Found{}, r.searchTypes()
+	results, types := []Found{}, c.searchTypes()
 	for _, id := range ids {
 		for _, t := range types {
-			if o, ok := t.get(string(newSearchText(id))); ok && r.maySee(&o) {
-				results = append(results, r.found(t.name, &o, ""))
+			if o, ok := t.get(string(newSearchText(id))); ok && c.maySee(&o) {
+				results = append(results, c.found(t.name, &o, ""))
 			}
 		}
 	}
-	return map[string]any{"results": results}, nil
+	return results, nil
 }
