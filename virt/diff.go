@@ -283,6 +283,9 @@ func (c *diffCase) on() []Action {
 	switch p := c.have.Power; {
 	case p == PowerRunning && !c.want.Restart:
 		return c.refreshed()
+	case p == PowerPaused && c.have.Torn && c.want.Resume && c.want.Ready && c.outdated(): // The migration has ended since.
+		stop := c.stop(Destroy, "it cannot resume after its handover")
+		return append([]Action{stop}, c.build("its definition is out of date", true)...)
 	case p == PowerPaused && !c.want.Restart && c.want.Resume:
 		return c.refreshed(c.committed(ActionUnpause, "it should resume"))
 	case p == PowerPaused && !c.want.Restart:

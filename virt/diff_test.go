@@ -46,6 +46,12 @@ func saved(generation uint64) *virt.Domain {
 	return d
 }
 
+func handedOver(generation uint64) *virt.Domain {
+	d := domain(generation, 3, virt.PowerPaused)
+	d.Torn = true
+	return d
+}
+
 func tomb(epoch uint64) *virt.Tombstone {
 	return &virt.Tombstone{Instance: vm, Node: here, Epoch: epoch}
 }
@@ -90,6 +96,8 @@ func TestDiff_OneInstance(t *testing.T) {
 		{"to be suspended, powered itself off", wanted(here, virt.PowerSaved), domain(4, 3, virt.PowerOff), nil, "build"},
 		{"crashed, to be started", wanted(here, virt.PowerRunning, resume), domain(5, 3, virt.PowerCrashed), nil, "stop start"},
 		{"crashed, to be off", wanted(here, virt.PowerOff), domain(5, 3, virt.PowerCrashed), nil, "stop"},
+		{"handed over, and to run here after all", wanted(here, virt.PowerRunning, resume), handedOver(4), nil, "stop build start"},
+		{"handed over, in a view from before that", wanted(here, virt.PowerRunning), handedOver(5), nil, "report"},
 		{"paused by itself", wanted(here, virt.PowerRunning), domain(5, 3, virt.PowerPaused), nil, "report"},
 		{"power cannot be told", wanted(here, virt.PowerRunning), domain(5, 3, virt.PowerUnknown), nil, "report"},
 		{"to be started anew", wanted(here, virt.PowerRunning, restart), domain(5, 3, virt.PowerRunning), nil, "stop start"},
