@@ -74,7 +74,8 @@ func (c *call) addDevicePool(req StoragePoolChange) (StoragePool, error) {
 	if err := c.readView(); err != nil {
 		return StoragePool{}, err
 	}
-	if req.Dir = hostdisk.MountPoint(req.Name); rest.Repeats(c.r, c.view) {
+	req.Dir = hostdisk.MountPoint(req.Name)
+	if rest.Repeats(c.r, c.view) {
 		return c.addStoragePool(req)
 	}
 	_, nodes, err := planStoragePool(c.view, req)

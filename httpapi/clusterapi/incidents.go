@@ -168,7 +168,8 @@ func (i *Incident) addServers(c *call, j *health.Judge, n *cluster.Node) {
 		}
 		if i.DownCount++; len(i.Down) < maxAffected {
 			loss := j.Server(in).HostLoss
-			if s.Evacuation = evacuationOf(c.view, in, n, loss); c.sees(in.Project) {
+			s.Evacuation = evacuationOf(c.view, in, n, loss)
+			if c.sees(in.Project) {
 				s.Backup = newestBackup(c.view, in)
 			}
 			s.KeptCopies, s.Loss = len(in.Copies.Kept), new(renderLoss(loss))

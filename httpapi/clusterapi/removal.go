@@ -56,7 +56,8 @@ func (c *call) removal() (Removal, error) {
 		if standby, ok := copies.Of(string(in.ID)); ok {
 			why = standby.Lost
 		}
-		if why = c.view.ReplaceHosts(why, ""); goesOn {
+		why = c.view.ReplaceHosts(why, "")
+		if goesOn {
 			out.Failover = append(out.Failover, AffectedInstance{in.ID, in.Spec.Name, why})
 		} else {
 			out.Lost = append(out.Lost, AffectedInstance{in.ID, in.Spec.Name, why})

@@ -53,11 +53,13 @@ func (c *call) replica() (Copies, error) {
 		out.Why = c.view.Uncopied(in)
 	}
 	if replica := in.Replica; replica != nil {
-		if out.Replica = c.replicaOf(c.view, in); replica.Of != in.Epoch {
+		out.Replica = c.replicaOf(c.view, in)
+		if replica.Of != in.Epoch {
 			out.Replica.State = cluster.ReplicaStale
 		}
 	}
-	if out.AskedThird = c.view.AsksThird(in); in.Third != nil {
+	out.AskedThird = c.view.AsksThird(in)
+	if in.Third != nil {
 		out.Third = c.replicaOf(c.view, in.WithThirdAsReplica())
 		out.Third.State = thirdState(in)
 	}

@@ -44,7 +44,8 @@ func (c *call) listVolumeCopies() (DiskCopies, error) {
 			out.Fault = c.view.ReplaceHosts(recovery.Fault, "")
 		}
 	}
-	if out.describeProblem(c.view, all[0], v.Status == cluster.VolumeError); out.Problem != "" {
+	out.describeProblem(c.view, all[0], v.Status == cluster.VolumeError)
+	if out.Problem != "" {
 		if b := c.view.LatestBackupOf(v); b != nil {
 			out.Backup = new(diskBackup(v, b))
 		}
