@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
@@ -64,7 +65,7 @@ const commitTimeout = 15 * time.Second
 
 // commitStep is the restore.Commit of a request with many commands. They take no part in its idempotency
 // key, because a repetition plans others.
-func (c *backupCall) commitStep(op cluster.Op) (*cluster.View, error) {
+func (c *call) commitStep(op cluster.Op) (*cluster.View, error) {
 	if err := c.Backend.Local().CheckSite(op); err != nil {
 		return c.Backend.Local(), err
 	}
@@ -82,30 +83,32 @@ func (c *backupCall) commitStep(op cluster.Op) (*cluster.View, error) {
 	return c.Backend.Local(), err
 }
 
-func (c *backupCall) restoreProjectFrom() (any, error) {
-	target, err := c.pathTarget(c.requireAdmin)
+var RestoreProject = lateBodyRoute("POST /backup-targets/{target}/restore-project", forAdmins, classSlow, (*call).restoreProjectFrom,
+	spec{body: "project_restore", reply: "project_restore", status: http.StatusAccepted, stepwise: true,
+		summary: "Restore a whole project", doc: "#restores"})
+
+func (c *call) restoreProjectFrom(read lateBody[NewProjectRestore]) (ProjectRestore, error) {
+	target, err := c.pathTarget()
 	if err != nil {
-		return nil, err
+		return ProjectRestore{}, err
 	}
-	body, err := rest.DecodeStrict[struct {
-		Restore NewProjectRestore `json:"project_restore"`
-	}](c.r)
+	body, err := read()
 	if err != nil {
-		return nil, err
+		return ProjectRestore{}, err
 	}
-	req, err := c.planProjectRestore(target, &body.Restore)
+	req, err := c.planProjectRestore(target, &body)
 	if err != nil {
-		return nil, err
+		return ProjectRestore{}, err
 	}
 	result, err := restore.Project(c.view, c.commitStep, req)
 	if refusal := new(cluster.Error); errors.As(err, &refusal) {
-		return nil, cluster.Errorf(refusal.Code, "The restore stopped, and can be run again: %v", err)
+		return ProjectRestore{}, cluster.Errorf(refusal.Code, "The restore stopped, and can be run again: %v", err)
 	} else if err != nil {
-		return nil, err
+		return ProjectRestore{}, err
 	}
 	c.view = c.Backend.Local()
 	out := ProjectRestore{ProjectID: string(result.Project), Items: []RestoredItem{}, Notes: append([]string{}, result.Notes...)}
-	if body.Restore.Before != nil {
+	if body.Before != nil {
 		out.Notes = append(out.Notes, c.notesOnLaterSources(req.Backups)...)
 	}
 	if p, ok := c.view.Project(result.Project); ok {
@@ -122,11 +125,11 @@ func (c *backupCall) restoreProjectFrom() (any, error) {
 		}
 		out.Items = append(out.Items, c.describeRestored(item, slices.Concat(bySource[item.Backup.Source.ID], bySource[item.ID])))
 	}
-	return map[string]any{"project_restore": out}, nil
+	return out, nil
 }
 
-func (c *backupCall) planProjectRestore(target *cluster.BackupTarget, asked *NewProjectRestore) (req *restore.ProjectRequest, err error) {
-	req = &restore.ProjectRequest{As: asked.As, Drill: asked.Drill, By: c.by(c.r), Silent: c.silentNodes()}
+func (c *call) planProjectRestore(target *cluster.BackupTarget, asked *NewProjectRestore) (req *restore.ProjectRequest, err error) {
+	req = &restore.ProjectRequest{As: asked.As, Drill: asked.Drill, By: c.by(), Silent: c.silentNodes()}
 	if req.Backups, err = c.backupsOfProject(target, asked); err != nil {
 		return nil, err
 	}
@@ -171,7 +174,7 @@ func (c *backupCall) planProjectRestore(target *cluster.BackupTarget, asked *New
 }
 
 // notesOnLaterSources names a project's servers and volumes that have backups, but none among the chosen ones.
-func (c *backupCall) notesOnLaterSources(chosen []*cluster.Backup) (notes []string) {
+func (c *call) notesOnLaterSources(chosen []*cluster.Backup) (notes []string) {
 	known := map[string]bool{}
 	for _, b := range chosen {
 		known[b.Source.ID] = true
@@ -189,7 +192,7 @@ func (c *backupCall) notesOnLaterSources(chosen []*cluster.Backup) (notes []stri
 }
 
 // backupsOfProject returns the backups of a project that can be restored, newest first.
-func (c *backupCall) backupsOfProject(target *cluster.BackupTarget, asked *NewProjectRestore) ([]*cluster.Backup, error) {
+func (c *call) backupsOfProject(target *cluster.BackupTarget, asked *NewProjectRestore) ([]*cluster.Backup, error) {
 	byProject, named := map[cluster.ProjectID][]*cluster.Backup{}, []*cluster.Backup{}
 	for b := range c.view.Backups(cluster.BackupQuery{Target: target.ID}) {
 		usable := b.Status == cluster.BackupAvailable || b.Status == cluster.BackupRestoring
@@ -211,7 +214,7 @@ func (c *backupCall) backupsOfProject(target *cluster.BackupTarget, asked *NewPr
 	return byProject[newest.Project], nil
 }
 
-func (c *backupCall) findExternalNetwork(asked *NewProjectRestore) (*cluster.Network, error) {
+func (c *call) findExternalNetwork(asked *NewProjectRestore) (*cluster.Network, error) {
 	if asked.Drill {
 		return nil, cluster.Errorf(cluster.Invalid, "A drill has no external network.")
 	}
@@ -224,7 +227,7 @@ func (c *backupCall) findExternalNetwork(asked *NewProjectRestore) (*cluster.Net
 	return only("External network", asked.ExternalNetwork, found, func(n *cluster.Network) string { return string(n.ID) })
 }
 
-func (c *backupCall) describeRestored(item restore.Item, all []*cluster.Backup) RestoredItem {
+func (c *call) describeRestored(item restore.Item, all []*cluster.Backup) RestoredItem {
 	b := item.Backup
 	out := RestoredItem{Kind: string(b.Kind), Name: b.Source.Name, ID: item.ID, BackupID: string(b.ID), Status: "restored", Existed: item.Existed}
 	out.Saved = optionalTime(b.DataTime())
@@ -258,7 +261,7 @@ func (c *backupCall) describeRestored(item restore.Item, all []*cluster.Backup) 
 }
 
 // setOrigin names the backup that an existing disk really comes from. first is the one that has created it.
-func (c *backupCall) setOrigin(out *RestoredItem, d cluster.Disk, first cluster.BackupID, all []*cluster.Backup) {
+func (c *call) setOrigin(out *RestoredItem, d cluster.Disk, first cluster.BackupID, all []*cluster.Backup) {
 	origin, saved := c.view.OriginOf(d, all)
 	if b, ok := c.view.Backup(first); ok && origin == nil && (saved == 0 || saved == b.DataTime()) {
 		origin, saved = b, b.DataTime()

@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"cmp"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -74,25 +75,12 @@ type BackupScheduleRequest struct {
 	BackupScheduleOptions
 }
 
-func (c *backupCall) decodeSchedule() (*BackupScheduleRequest, error) {
-	if c.snapshots {
-		body, err := rest.DecodeStrict[struct {
-			Schedule BackupScheduleRequest `json:"snapshot_schedule"`
-		}](c.r)
-		return &body.Schedule, err
-	}
-	body, err := rest.DecodeStrict[struct {
-		Schedule BackupScheduleRequest `json:"backup_schedule"`
-	}](c.r)
-	return &body.Schedule, err
-}
-
 // seesSchedule reports whether a schedule is the caller's, and of the kind that the route serves.
-func (c *backupCall) seesSchedule(s *cluster.BackupSchedule) bool {
+func (c *call) seesSchedule(s *cluster.BackupSchedule) bool {
 	return c.sees(s.Project) && s.Snapshots == c.snapshots
 }
 
-func (c *backupCall) renderSchedule(s *cluster.BackupSchedule) BackupSchedule {
+func (c *call) renderSchedule(s *cluster.BackupSchedule) BackupSchedule {
 	return BackupSchedule{
 		ID: s.ID, Name: s.Name, ProjectID: string(s.Project), TargetID: s.Target,
 		Server: string(s.Of.Server), Tag: s.Of.Tag, Project: s.Of.Project, Cluster: s.Of.Cluster,
@@ -130,7 +118,7 @@ func whyRunFails(view *cluster.View, s *cluster.BackupSchedule) string {
 }
 
 // findSchedule finds a schedule by its ID or its name. An administrator's own project comes first.
-func (c *backupCall) findSchedule(text string) (*cluster.BackupSchedule, error) {
+func (c *call) findSchedule(text string) (*cluster.BackupSchedule, error) {
 	if s, ok := c.view.BackupSchedule(text); ok && c.seesSchedule(s) {
 		return s, nil
 	}
@@ -156,7 +144,7 @@ func (c *backupCall) findSchedule(text string) (*cluster.BackupSchedule, error) 
 }
 
 // scheduleID resolves a filter, which may be the ID of a deleted schedule.
-func (c *backupCall) scheduleID(text string) (string, error) {
+func (c *call) scheduleID(text string) (string, error) {
 	s, err := c.findSchedule(text)
 	if err == nil {
 		return s.ID, nil
@@ -168,7 +156,7 @@ func (c *backupCall) scheduleID(text string) (string, error) {
 }
 
 // scheduleToChange returns the schedule that the path names, if the caller may change and run it.
-func (c *backupCall) scheduleToChange() (*cluster.BackupSchedule, error) {
+func (c *call) scheduleToChange() (*cluster.BackupSchedule, error) {
 	s, err := c.findSchedule(rest.Param(c.r, "schedule"))
 	switch {
 	case err != nil:
@@ -181,26 +169,32 @@ func (c *backupCall) scheduleToChange() (*cluster.BackupSchedule, error) {
 	return s, nil
 }
 
-func (c *backupCall) replySchedule(id string, err error) (any, error) {
+func (c *call) replySchedule(id string, err error) (BackupSchedule, error) {
 	if err != nil {
-		return nil, err
+		return BackupSchedule{}, err
 	}
 	s, err := c.findSchedule(id)
 	if err != nil {
-		return nil, err
+		return BackupSchedule{}, err
 	}
 	out := c.renderSchedule(s)
 	if s.Snapshots {
 		out.Warning = snapshotQuotaWarning(c.view, s)
 	}
-	return map[string]any{c.scheduleKey(): out}, nil
+	return out, nil
 }
 
-func (c *backupCall) showSchedule() (any, error) {
+var ShowSchedule = route("GET /backup-schedules/{schedule}", forReaders, classRead, (*call).showSchedule,
+	spec{reply: "backup_schedule", summary: "Show a backup schedule", doc: "#backup-schedules"})
+
+func (c *call) showSchedule() (BackupSchedule, error) {
 	return c.replySchedule(rest.Param(c.r, "schedule"), nil)
 }
 
-func (c *backupCall) listSchedules() (any, error) {
+var ListSchedules = route("GET /backup-schedules?project_id&all_projects", forReaders, classRead, (*call).listSchedules,
+	spec{reply: "backup_schedules", summary: "List the backup schedules", doc: "#backup-schedules"})
+
+func (c *call) listSchedules() ([]BackupSchedule, error) {
 	project, err := c.listedProject()
 	if err != nil {
 		return nil, err
@@ -220,28 +214,31 @@ func (c *backupCall) listSchedules() (any, error) {
 			all = append(all, c.renderSchedule(s))
 		}
 	}
-	return map[string]any{c.scheduleKey() + "s": all}, nil
+	return all, nil
 }
 
-func (c *backupCall) createSchedule() (any, error) {
-	req, err := c.decodeSchedule()
-	if err != nil {
-		return nil, err
-	}
+var CreateSchedule = bodyRoute("POST /backup-schedules", forMembers, classWrite, (*call).createSchedule,
+	spec{body: "backup_schedule", reply: "backup_schedule", status: http.StatusCreated,
+		summary: "Create a backup schedule", doc: "#backup-schedules"})
+
+func (c *call) createSchedule(req BackupScheduleRequest) (BackupSchedule, error) {
 	s := cluster.BackupSchedule{ID: rest.NewUUID(), User: c.user, Managed: c.admin, TimeZone: "UTC", Snapshots: c.snapshots}
-	if err := c.editSchedule(&s, req); err != nil {
-		return nil, err
+	if err := c.editSchedule(&s, &req); err != nil {
+		return BackupSchedule{}, err
 	}
 	return c.replySchedule(c.change(&cluster.PutBackupSchedule{Schedule: s}))
 }
 
-func (c *backupCall) updateSchedule() (any, error) {
+var UpdateSchedule = lateBodyRoute("PATCH /backup-schedules/{schedule}", forMembers, classWrite, (*call).updateSchedule,
+	spec{body: "backup_schedule", reply: "backup_schedule", summary: "Change a backup schedule", doc: "#backup-schedules"})
+
+func (c *call) updateSchedule(read lateBody[BackupScheduleRequest]) (BackupSchedule, error) {
 	if _, err := c.scheduleToChange(); err != nil {
-		return nil, err
+		return BackupSchedule{}, err
 	}
-	req, err := c.decodeSchedule()
+	req, err := read()
 	if err != nil {
-		return nil, err
+		return BackupSchedule{}, err
 	}
 	res, err := rest.Update(c.r, c.Backend, func(view *cluster.View) (cluster.Op, error) {
 		c.view = view
@@ -250,17 +247,17 @@ func (c *backupCall) updateSchedule() (any, error) {
 			return nil, err
 		}
 		op := &cluster.PutBackupSchedule{Schedule: *old}
-		return op, c.editSchedule(&op.Schedule, req)
+		return op, c.editSchedule(&op.Schedule, &req)
 	})
 	if err != nil {
-		return nil, err
+		return BackupSchedule{}, err
 	}
 	c.view = c.Backend.Local()
 	return c.replySchedule(res.IDs[0], nil)
 }
 
 // editSchedule applies a request to a new or an existing schedule.
-func (c *backupCall) editSchedule(s *cluster.BackupSchedule, req *BackupScheduleRequest) error {
+func (c *call) editSchedule(s *cluster.BackupSchedule, req *BackupScheduleRequest) error {
 	if err := c.editScheduleSources(s, req); err != nil {
 		return err
 	}
@@ -296,7 +293,7 @@ func (c *backupCall) editSchedule(s *cluster.BackupSchedule, req *BackupSchedule
 }
 
 // editScheduleSources sets what a schedule saves, and its project.
-func (c *backupCall) editScheduleSources(s *cluster.BackupSchedule, req *BackupScheduleRequest) (err error) {
+func (c *call) editScheduleSources(s *cluster.BackupSchedule, req *BackupScheduleRequest) (err error) {
 	if req.ProjectID != "" {
 		if s.Project, err = c.findProject(req.ProjectID); err != nil {
 			return err
@@ -336,19 +333,25 @@ func (c *backupCall) editScheduleSources(s *cluster.BackupSchedule, req *BackupS
 	return nil
 }
 
-func (c *backupCall) deleteSchedule() (any, error) {
+var DeleteSchedule = action("DELETE /backup-schedules/{schedule}", forMembers, classWrite, (*call).deleteSchedule,
+	spec{summary: "Delete a backup schedule"})
+
+func (c *call) deleteSchedule() error {
 	s, err := c.scheduleToChange()
 	if err != nil {
-		return nil, c.unlessRepeated(err)
+		return c.unlessRepeated(err)
 	}
 	_, err = c.change(&cluster.DeleteBackupSchedule{ID: s.ID})
-	return nil, err
+	return err
 }
 
-func (c *backupCall) runSchedule() (any, error) {
+var RunSchedule = route("POST /backup-schedules/{schedule}/run", forMembers, classWrite, (*call).runSchedule,
+	spec{reply: "backup_schedule", status: http.StatusAccepted, summary: "Run a backup schedule at once"})
+
+func (c *call) runSchedule() (BackupSchedule, error) {
 	s, err := c.scheduleToChange()
 	if err != nil {
-		return nil, err
+		return BackupSchedule{}, err
 	}
 	return c.replySchedule(c.change(&cluster.BeginScheduledRun{ID: s.ID}))
 }

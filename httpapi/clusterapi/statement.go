@@ -74,26 +74,30 @@ func (h *UsageHours) add(used cluster.Amounts) {
 	}
 }
 
-func (s *server) showStatement(r *scopedRead) (any, error) {
-	now := max(cluster.At(time.Now()), r.view.Time())
-	month, err := statementMonth(r.URL.Query().Get("month"), r.view.StatementsFrom(), now)
+var ShowStatement = route("GET /statement?month&project", forReaders, classSlow, (*call).showStatement,
+	spec{reply: "statement",
+		summary: "Show what each project and each server used in a month", doc: "usage.md#monthly-statement"})
+
+func (c *call) showStatement() (Statement, error) {
+	now := max(cluster.At(time.Now()), c.view.Time())
+	month, err := statementMonth(c.r.URL.Query().Get("month"), c.view.StatementsFrom(), now)
 	if err != nil {
-		return nil, err
+		return Statement{}, err
 	}
-	project, err := statementProject(r, month, now)
+	project, err := statementProject(c, month, now)
 	if err != nil {
-		return nil, err
+		return Statement{}, err
 	}
-	view, end := r.view, month.NextMonth()
+	view, end := c.view, month.NextMonth()
 	if end <= now {
-		if view, err = rest.ViewPast(r.Request, s.Backend, end); err != nil {
-			return nil, err
+		if view, err = rest.ViewPast(c.r, c.Backend, end); err != nil {
+			return Statement{}, err
 		}
 	}
 	out := statementOf(view.Statement(project, month, now))
 	out.Month, out.Final = month.Std().Format(monthLayout), view.Time() >= end
 	out.From, out.To = max(month, view.StatementsFrom()).Std().Truncate(time.Second), min(end, now).Std().Truncate(time.Second)
-	return map[string]any{"statement": out}, nil
+	return out, nil
 }
 
 // statementMonth reads a month for which there are records. The default is the present one.
@@ -115,17 +119,17 @@ func statementMonth(text string, first, now cluster.Time) (cluster.Time, error) 
 
 // statementProject returns the project that a request asks about, or "" for all. An administrator may also name a
 // deleted project that has a part in the statement.
-func statementProject(r *scopedRead, month, now cluster.Time) (cluster.ProjectID, error) {
-	ref := r.URL.Query().Get("project")
-	switch own := r.projectRef(r.own); {
-	case !r.admin && (r.own == "" || ref != "" && ref != own.ID && ref != own.Name):
+func statementProject(c *call, month, now cluster.Time) (cluster.ProjectID, error) {
+	ref := c.r.URL.Query().Get("project")
+	switch own := c.projectRef(c.project); {
+	case !c.admin && (c.project == "" || ref != "" && ref != own.ID && ref != own.Name):
 		return "", cluster.Errorf(cluster.Forbidden, "Only administrators may see the statement of another project.")
-	case !r.admin || ref == "":
-		return r.visibleProject(), nil
+	case !c.admin || ref == "":
+		return c.visibleProject(), nil
 	}
-	project, err := eventProject(r.view, cluster.ProjectID(ref))
+	project, err := eventProject(c.view, cluster.ProjectID(ref))
 	if err != nil {
-		for _, l := range r.view.Statement("", month, now) {
+		for _, l := range c.view.Statement("", month, now) {
 			if string(l.Subject.Project) == ref || l.Subject.ProjectName == ref {
 				return l.Subject.Project, nil
 			}
