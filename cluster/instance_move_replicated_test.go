@@ -257,6 +257,7 @@ func TestLiveMigration_ADeadDestinationEndsItUntilTheGuestResumes(t *testing.T) 
 		}
 		if !resumed {
 			w.is("kept", "a", first, VMActive, TaskPoweringOn, "")
+			w.keepsReplica("after the destination's death", "n2")
 			w.refuse(resume, Stale, "no longer migrating")
 		}
 	}

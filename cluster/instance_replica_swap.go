@@ -81,9 +81,13 @@ func (s instanceState) beginCopying(in *Instance) {
 }
 
 // abandonSwap is for a live migration that ends without the destination's word that the guest has not
-// run there. The replica may then have writes that the source lacks.
+// run there. The replica may then have writes that the source lacks. One on a node that has died before
+// the guest could run there has none, and stays as it is until the source has checked its own disks.
 func (s instanceState) abandonSwap(in *Instance) {
-	if in.Swaps() && in.copyCounts() && (in.Op.Step == StepMigrating || in.Op.Step == StepAsking) {
+	if !in.Swaps() || in.Op.Step == StepMigrating && in.Op.Move.Gated && !in.HandedOver() && s.t.isDead(in.Op.Move.To) {
+		return
+	}
+	if in.copyCounts() && (in.Op.Step == StepMigrating || in.Op.Step == StepAsking) {
 		s.setReplica(in, ReplicaStale, "a live migration to the replica did not complete")
 	}
 }
