@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/durable"
@@ -73,9 +74,9 @@ func saveBackup(ctx context.Context, l *clusterClient, path string, stale bool) 
 func (l *clusterClient) stream(ctx context.Context, path string, to io.Writer, stale bool) error {
 	var headers []string
 	if stale {
-		headers = []string{consistency, "stale"}
+		headers = []string{client.ConsistencyHeader, "stale"}
 	}
-	res, err := l.open(ctx, http.MethodGet, path, nil, headers...)
+	res, err := l.Open(ctx, http.MethodGet, path, nil, headers...)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -22,15 +23,14 @@ var backupResource = clusterResource[clusterapi.Backup]{
 
 // listBackups reads all pages of the backups that the query selects.
 func listBackups(ctx context.Context, l requester, query url.Values) (all []clusterapi.Backup, err error) {
-	first := clusterapi.ListBackups.WithQuery(query)
-	for route := first; ; {
-		page, err := call(ctx, l, route)
-		all = append(all, page.Backups...)
-		if err != nil || page.NextMarker == "" {
-			return all, err
+	return client.Pages(func(marker string) ([]clusterapi.Backup, string, error) {
+		route := clusterapi.ListBackups.WithQuery(query)
+		if marker != "" {
+			route = route.With("marker", marker)
 		}
-		route = first.With("marker", page.NextMarker)
-	}
+		page, err := call(ctx, l, route)
+		return page.Backups, page.NextMarker, err
+	})
 }
 
 var backupColumns = []column[clusterapi.Backup]{
@@ -106,7 +106,7 @@ of their project, and administrators with those of all projects. On a node, root
 // findBackup finds a backup by its ID, or else by its name.
 func (l *clusterClient) findBackup(ctx context.Context, arg string) (clusterapi.Backup, error) {
 	if isUUID(arg) {
-		if b, err := call(ctx, l, clusterapi.ShowBackup.At(arg)); !hasStatus(err, http.StatusNotFound) {
+		if b, err := call(ctx, l, clusterapi.ShowBackup.At(arg)); !client.HasStatus(err, http.StatusNotFound) {
 			return b, err
 		}
 	}
@@ -133,9 +133,9 @@ func (l *clusterClient) searchBackup(ctx context.Context, arg, status string) (c
 	}
 	of := func(b clusterapi.Backup) named { return named{b.ID, b.Name} }
 	if l.cloud != nil {
-		all = ownFirst(all, l.cloud.projectID(), arg, of, func(b clusterapi.Backup) string { return b.ProjectID })
+		all = ownFirst(all, l.cloud.ProjectID(), arg, of, func(b clusterapi.Backup) string { return b.ProjectID })
 		all = slices.DeleteFunc(all, func(b clusterapi.Backup) bool {
-			return l.cloud.entered != "" && b.Name == arg && b.ProjectID != l.cloud.projectID()
+			return l.cloud.entered != "" && b.Name == arg && b.ProjectID != l.cloud.ProjectID()
 		})
 	}
 	b, err := resolve("backup", arg, all, of)
@@ -169,11 +169,6 @@ func (l *clusterClient) describeBackups(all []clusterapi.Backup) string {
 // backupLabel names a backup and what it holds.
 func backupLabel(b clusterapi.Backup) string {
 	return fmt.Sprintf("%s of %s %s", cmp.Or(b.Name, shortID(b.ID)), b.Kind, cmp.Or(b.Source.Name, shortID(b.Source.ID)))
-}
-
-func hasStatus(err error, status int) bool {
-	var refused *apiError
-	return errors.As(err, &refused) && refused.status == status
 }
 
 func newBackupListCommand() *cobra.Command {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/internal/cephtest"
 	"github.com/kilonova/kilonova/internal/testenv"
 )
@@ -161,14 +162,14 @@ func TestBackupWait_OutlastsAnElection(t *testing.T) {
 	polls := 0
 	err := (&backupWait{}).until(cmd, "backup b", func(context.Context) (workState, error) {
 		if polls++; polls == 1 {
-			return workState{done: true}, &apiError{status: http.StatusServiceUnavailable}
+			return workState{done: true}, &client.Error{Status: http.StatusServiceUnavailable}
 		}
 		return workState{text: "creating", percent: 40, done: polls == 3}, nil
 	})
 	if err != nil || notes.String() != "backup b: creating, 40 %\n" {
 		t.Errorf("the wait ended with %v and said %q", err, &notes)
 	}
-	gone := &apiError{status: http.StatusNotFound}
+	gone := &client.Error{Status: http.StatusNotFound}
 	if err := (&backupWait{}).until(cmd, "b", func(context.Context) (workState, error) { return workState{}, gone }); !errors.Is(err, gone) {
 		t.Errorf("a refusal gives %v", err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/unpack"
 )
@@ -81,7 +82,7 @@ folder, to standard output.`
 // openBackupFiles sends a request that may have to wait for a VM, and says so if it does.
 func (l *clusterClient) openBackupFiles(ctx context.Context, notes io.Writer, path string) (*http.Response, error) {
 	said := make(chan struct{})
-	timer := time.AfterFunc(noticeDelay, func() {
+	timer := time.AfterFunc(client.NoticeDelay, func() {
 		defer close(said)
 		printLine(notes, "Waiting for the node to read the backup. The first request can take a few minutes.")
 	})
@@ -90,7 +91,7 @@ func (l *clusterClient) openBackupFiles(ctx context.Context, notes io.Writer, pa
 			<-said
 		}
 	}()
-	return l.open(sendOnce(ctx), http.MethodGet, path, nil)
+	return l.Open(client.SendOnce(ctx), http.MethodGet, path, nil)
 }
 
 func (l *clusterClient) printBackupFiles(body io.Reader) error {

@@ -18,6 +18,7 @@ import (
 	"github.com/kilonova/kilonova/internal/backup/repository"
 	"github.com/kilonova/kilonova/internal/backup/s3url"
 	"github.com/kilonova/kilonova/internal/backup/store"
+	"github.com/kilonova/kilonova/internal/terminal"
 	"github.com/kilonova/kilonova/internal/usertext"
 )
 
@@ -261,21 +262,21 @@ func findOfflineBackup(cmd *cobra.Command, repo *repository.Repository, nameOrID
 // offlineProgress returns a callback that draws a bar if w is a terminal, and a function that ends
 // the bar.
 func offlineProgress(w io.Writer, label string) (report func(repository.Progress), end func()) {
-	if !isTerminal(w) {
+	if !terminal.Is(w) {
 		return nil, func() {}
 	}
-	var p *progress
+	var p *terminal.Progress
 	report = func(now repository.Progress) {
 		if p == nil && now.Total > 0 {
-			p = newProgress(w, label, now.Total)
+			p = terminal.NewProgress(w, label, now.Total)
 		}
 		if p != nil {
-			_ = p.bar.Set64(now.Done) // A terminal that is gone does not end the work.
+			p.Set(now.Done)
 		}
 	}
 	return report, func() {
 		if p != nil {
-			p.close()
+			p.Close()
 		}
 	}
 }

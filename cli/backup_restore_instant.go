@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -102,7 +103,7 @@ func newEndDrillCommand() *cobra.Command {
 		err := wait.until(cmd, "drill "+args[0], func(ctx context.Context) (workState, error) {
 			begun := drill.ProjectID != ""
 			err := refresh(ctx, l, clusterapi.EndDrill.At(cmp.Or(drill.ProjectID, args[0])), &drill)
-			if begun && hasStatus(err, http.StatusNotFound) { // The answer to the last request was lost.
+			if begun && client.HasStatus(err, http.StatusNotFound) { // The answer to the last request was lost.
 				drill.Left, err = 0, nil
 			}
 			return workState{text: "deleting its servers and volumes", percent: -1, done: drill.Left == 0}, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
@@ -81,7 +82,7 @@ func printChosenBackups(cmd *cobra.Command, l *clusterClient, items []clusterapi
 // post sends the request. It asks whether the originals are off if the cluster needs to know that.
 func (r *projectRestoreFlags) post(ctx context.Context, cmd *cobra.Command, l *clusterClient) (clusterapi.ProjectRestore, error) {
 	res, err := callWith(ctx, l, clusterapi.RestoreProject.At(r.target), r.req)
-	if refused, ok := errors.AsType[*apiError](err); ok && refused.cause == cluster.CauseMayRunTwice && !r.req.Confirm {
+	if client.HasCause(err, cluster.CauseMayRunTwice) && !r.req.Confirm {
 		if err = confirmOff(cmd, l, false, "the other site"); err == nil {
 			r.req.Confirm = true
 			return r.post(ctx, cmd, l)

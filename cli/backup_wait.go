@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,7 +11,9 @@ import (
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/internal/terminal"
 )
 
 // backupWait is how a backup command waits for the work that it started.
@@ -35,37 +36,20 @@ type workState struct {
 	done    bool
 }
 
-// until polls until the work is done, and shows its progress. It outlasts a leader election and a
-// restart of the node.
+// until polls until the work is done, and shows its progress.
 func (w *backupWait) until(cmd *cobra.Command, what string, poll func(context.Context) (workState, error)) error {
 	if w.skip {
 		return nil
 	}
-	ctx, cancel := context.WithCancel(cmd.Context())
-	defer cancel()
-	if w.limit > 0 {
-		defer time.AfterFunc(w.limit, cancel).Stop()
-	}
 	meter := &workMeter{to: cmd.ErrOrStderr(), what: oneLine(what)}
 	defer meter.close()
-	for every, answered := firstPoll, time.Now(); ; every = min(every*3/2, slowestPoll) {
+	return client.Wait{For: what, Limit: w.limit}.Until(cmd.Context(), func(ctx context.Context) (string, bool, error) {
 		state, err := poll(ctx)
-		var refused *apiError
-		switch {
-		case err == nil && state.done:
-			return nil
-		case cmd.Context().Err() != nil:
-			return fmt.Errorf("interrupted while waiting for %s; the operation continues: %w", what, ctx.Err())
-		case ctx.Err() != nil:
-			return fmt.Errorf("%s has not finished after %s; the operation continues in the background", what, w.limit)
-		case err == nil:
-			answered = time.Now()
+		if err == nil && !state.done {
 			meter.show(state)
-		case errors.As(err, &refused) && refused.status < http.StatusInternalServerError, time.Since(answered) > writeRetryTimeout:
-			return fmt.Errorf("wait for %s: %w", what, err)
 		}
-		_ = sleep(ctx, every) // the next turn sees why it ended
-	}
+		return "", state.done, doing("wait for "+what, err)
+	})
 }
 
 // until is backupWait.until for a command that does not wait by default.
@@ -77,7 +61,7 @@ func (w waitFlags) until(cmd *cobra.Command, what string, poll func(context.Cont
 func (w waitFlags) untilDeleted(cmd *cobra.Command, what string, statusOf func(context.Context) (string, error)) error {
 	return w.until(cmd, what, func(ctx context.Context) (workState, error) {
 		status, err := statusOf(ctx)
-		if hasStatus(err, http.StatusNotFound) {
+		if client.HasStatus(err, http.StatusNotFound) {
 			return workState{done: true}, nil
 		}
 		return workState{text: status, percent: -1, done: status == "deleted"}, err
@@ -127,7 +111,7 @@ func (f *faultWatch) check(t clusterapi.BackupTarget) error {
 	case f.since.IsZero():
 		f.since = time.Now()
 	case time.Since(f.since) > faultGrace:
-		return &apiError{status: http.StatusConflict, message: fmt.Sprintf("the target %s is in error; the request stays pending. %s", t.Name, t.Fault)}
+		return fmt.Errorf("the target %s is in error; the request stays pending. %s", t.Name, t.Fault)
 	}
 	return nil
 }
@@ -146,7 +130,7 @@ func (m *workMeter) show(state workState) {
 	case state.percent < 0:
 		m.close()
 		printLine(m.to, "%s: %s", m.what, state.text)
-	case !isTerminal(m.to):
+	case !terminal.Is(m.to):
 		printLine(m.to, "%s: %s, %d %%", m.what, state.text, state.percent)
 	default:
 		if m.bar == nil {

@@ -77,7 +77,7 @@ func addCatalogDefaults(opts *images.CreateOpts, entry catalog.Image) {
 
 func newDefaultFlavorsCommand(f *cloudFlags) *cobra.Command {
 	cmd := f.command("create-defaults", "Create a standard set of flavors (administrators only)", cobra.NoArgs, func(cmd *cobra.Command, c *cloud, _ []string) error {
-		s, err := c.compute()
+		s, err := c.Compute().Client()
 		if err != nil {
 			return err
 		}
@@ -88,7 +88,7 @@ func newDefaultFlavorsCommand(f *cloudFlags) *cobra.Command {
 		var result []flavors.Flavor
 		for _, want := range loadCatalog().Flavors {
 			if i := slices.IndexFunc(existing, func(x flavors.Flavor) bool { return strings.EqualFold(x.Name, want.Name) }); i >= 0 {
-				c.note("flavor %s exists and is not changed", want.Name)
+				c.Note("flavor %s exists and is not changed", want.Name)
 				result = append(result, existing[i])
 				continue
 			}

@@ -57,7 +57,7 @@ func startNode(t *testing.T, prepare ...func(dir string)) *cli {
 		}
 	})
 	for begin := time.Now(); ; time.Sleep(20 * time.Millisecond) {
-		err := newLocal(dir).call(t.Context(), "GET", "/nodes", nil, nil)
+		err := newLocal(dir).Call(t.Context(), "GET", "/nodes", nil, nil)
 		if err == nil {
 			break
 		}

@@ -4,27 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 
-	"github.com/gophercloud/gophercloud/v2"
-	"github.com/gophercloud/gophercloud/v2/openstack"
-	"github.com/gophercloud/gophercloud/v2/openstack/config"
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/internal/usertext"
 	"github.com/kilonova/kilonova/node"
 )
 
-// computeVersion is the microversion of Nova's API that these commands speak: the first one that takes a host in
-// a create, and late enough for a server to say what its flavor was.
-const computeVersion = "2.74"
-
 // cloudFlags are the flags that all commands share which use the cloud through OpenStack's API.
 type cloudFlags struct {
 	cloudName  string
-	loginQuery string                                // of the requests for a token
-	fixed      func(context.Context) (*cloud, error) // if set, it replaces the search for credentials
+	loginQuery string // of the requests for a token
 }
 
 func (f *cloudFlags) add(cmd *cobra.Command) {
@@ -67,7 +58,7 @@ func (f *cloudFlags) command(use, short string, args cobra.PositionalArgs, do cl
 			if err != nil {
 				return err
 			}
-			defer c.close()
+			defer c.Close()
 			if l, err := c.cluster(); err == nil {
 				out.names = l.nameLookup(cmd.Context())
 			}
@@ -82,21 +73,17 @@ func (f *cloudFlags) command(use, short string, args cobra.PositionalArgs, do cl
 
 // cloud is a connection to the services, with a token.
 type cloud struct {
-	provider *gophercloud.ProviderClient
-	out      printer
-	notes    io.Writer // progress and what else is not the result
-	source   string    // where the credentials came from, for messages
-	subject  string    // the kind of object that the command is about, e.g. "network"
-	entered  string    // the project that --project has entered, as it was typed
+	*client.Cloud
+	out     printer
+	source  string // where the credentials came from, for messages
+	subject string // the kind of object that the command is about, e.g. "network"
+	entered string // the project that --project has entered, as it was typed
 
 	waits []func() error // that each runs once it has sent the requests for all its objects
 }
 
 // connect finds the credentials and logs in.
 func (f *cloudFlags) connect(cmd *cobra.Command) (*cloud, error) {
-	if f.fixed != nil {
-		return f.fixed(cmd.Context())
-	}
 	creds, err := f.credentials(cmd)
 	if err != nil {
 		return nil, err
@@ -111,64 +98,14 @@ func (f *cloudFlags) logIn(cmd *cobra.Command, creds credentials) (*cloud, error
 	if creds.Warning != "" {
 		fmt.Fprintln(cmd.ErrOrStderr(), "Warning:", creds.Warning)
 	}
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.TLSClientConfig, transport.ResponseHeaderTimeout = creds.TLS, creds.Timeout
-	var next http.RoundTripper = transport
-	nodes := newNodeSet(creds, transport)
-	if nodes != nil {
-		next = &failoverTransport{nodes: nodes, notes: cmd.ErrOrStderr()}
-	}
-	if f.loginQuery != "" {
-		next = loginQueryTransport{next, f.loginQuery}
-	}
-	httpClient := http.Client{Transport: &retryTransport{next: next, notes: cmd.ErrOrStderr()}}
-	creds.Auth.AllowReauth = creds.Auth.TokenID == "" // a long --wait may outlive its token
-	provider, err := config.NewProviderClient(cmd.Context(), creds.Auth, config.WithHTTPClient(httpClient))
+	login, err := client.LogIn(cmd.Context(), client.Login{
+		Settings: creds.Cloud, Notes: cmd.ErrOrStderr(), UserAgent: "kilonova/" + version, Query: f.loginQuery,
+	})
 	if err != nil {
-		httpClient.CloseIdleConnections()
 		return nil, fmt.Errorf("log in at %s (credentials: %s): %w", creds.Auth.IdentityEndpoint, creds.source, explainLogin(creds.Auth.IdentityEndpoint, err))
 	}
-	if nodes != nil {
-		nodes.learn(cmd.Context(), provider.Token())
-	}
-	provider.UserAgent.Prepend("kilonova/" + version)
-	provider.EndpointLocator = creds.Locator(provider.EndpointLocator)
-	return &cloud{
-		provider: provider, source: creds.source,
-		out: printer{to: cmd.OutOrStdout()}, notes: cmd.ErrOrStderr(),
-	}, nil
+	return &cloud{Cloud: login, source: creds.source, out: printer{to: cmd.OutOrStdout()}}, nil
 }
-
-func (c *cloud) close() { c.provider.HTTPClient.CloseIdleConnections() }
-
-func (c *cloud) compute() (*gophercloud.ServiceClient, error) {
-	s, err := openstack.NewComputeV2(c.provider, gophercloud.EndpointOpts{})
-	if err != nil {
-		return nil, noService("compute", err)
-	}
-	s.Microversion = computeVersion
-	return s, nil
-}
-
-func (c *cloud) image() (*gophercloud.ServiceClient, error) {
-	s, err := openstack.NewImageV2(c.provider, gophercloud.EndpointOpts{})
-	return s, noService("image", err)
-}
-
-func (c *cloud) network() (*gophercloud.ServiceClient, error) {
-	s, err := openstack.NewNetworkV2(c.provider, gophercloud.EndpointOpts{})
-	return s, noService("network", err)
-}
-
-func noService(name string, err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("find the %s service in the cloud's catalog: %w", name, explain(err))
-}
-
-// note writes a line that is not the result.
-func (c *cloud) note(format string, args ...any) { printLine(c.notes, format, args...) }
 
 // each runs an action on several things in turn, and joins what went wrong.
 func (c *cloud) each(ctx context.Context, names []string, act func(ctx context.Context, name string) error) error {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/node"
 )
 
@@ -61,13 +62,13 @@ func newClusterAPICommand(use, short string, args cobra.PositionalArgs, connect 
 			if err != nil {
 				return err
 			}
-			defer l.close()
+			defer l.Close()
 			out.names = l.nameLookup(cmd.Context())
 			l.printTo(out, cmd.ErrOrStderr())
 			if err = l.checkScheduleProject(cmd, args); err == nil {
 				err = out.nameError(do(cmd, l, args))
 			}
-			if no := new(apiError); l.cloud != nil && errors.As(err, &no) && no.status == http.StatusForbidden {
+			if l.cloud != nil && client.HasStatus(err, http.StatusForbidden) {
 				return fmt.Errorf("%w (credentials: %s): use an administrator's credentials, or run this command as root on a node", err, l.cloud.source)
 			}
 			return err
@@ -130,7 +131,7 @@ func connectCluster(cmd *cobra.Command) (*clusterClient, error) {
 	}
 	creds, err := f.credentials(cmd)
 	if err != nil && dir != "" {
-		return nil, fmt.Errorf("%w. To use the API instead: %w", newLocal(dir).explain(socketError(dir)), err)
+		return nil, fmt.Errorf("%w. To use the API instead: %w", newLocal(dir).Explain(socketError(dir)), err)
 	}
 	if err != nil {
 		return nil, err

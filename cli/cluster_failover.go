@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -64,23 +65,25 @@ Otherwise it fails and names the missing nodes, and failover stays paused.`
 
 // showFailover waits up to timeout until all nodes have confirmed a pause, and prints the state.
 func (l *clusterClient) showFailover(ctx context.Context, timeout time.Duration) (clusterapi.Failover, error) {
-	for began := time.Now(); ; {
-		f, err := call(ctx, l, clusterapi.ShowFailover)
-		late := time.Since(began) >= timeout
-		if err == nil && (late || len(f.Unconfirmed) == 0) {
-			if !f.Paused {
-				printLine(l.text, "Failover is on.")
-			}
-			printFailoverHolds(l.text, f)
-			return f, l.out.result(f)
-		}
-		if !late {
-			err = sleep(ctx, 200*time.Millisecond)
-		}
-		if err != nil {
-			return f, err
-		}
+	var f clusterapi.Failover
+	var err error
+	if timeout <= 0 {
+		f, err = call(ctx, l, clusterapi.ShowFailover)
+	} else {
+		w := client.Wait{For: "the pause", Limit: timeout, Every: 200 * time.Millisecond}
+		err = w.Until(ctx, func(ctx context.Context) (string, bool, error) {
+			err := refresh(ctx, l, clusterapi.ShowFailover, &f)
+			return "", len(f.Unconfirmed) == 0, err
+		})
 	}
+	if err != nil && (len(f.Unconfirmed) == 0 || !errors.Is(err, client.ErrLimit)) { // The caller reports who is missing.
+		return f, err
+	}
+	if !f.Paused {
+		printLine(l.text, "Failover is on.")
+	}
+	printFailoverHolds(l.text, f)
+	return f, l.out.result(f)
 }
 
 // printFailoverHolds prints a line for everything that holds failover back.

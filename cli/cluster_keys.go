@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
@@ -76,36 +77,35 @@ func (l *clusterClient) rotate(cmd *cobra.Command, which cluster.Keyset, request
 			return err
 		}
 	}
-	last := ""
 	noWait, _ := cmd.Flags().GetBool("no-wait")
-	for down := 0; ; {
-		r, err := l.keys(ctx, which)
-		if err != nil {
-			return err
-		}
-		if line := rotationLine(r); line != last {
-			printLine(out, "%s", line)
-			last = line
+	var r clusterapi.Rotation
+	closing, down := "", 0
+	w := client.Wait{For: "the rotation", Every: keysPoll, Changed: func(line string) { printLine(out, "%s", line) }}
+	err = w.Until(ctx, func(ctx context.Context) (_ string, _ bool, err error) {
+		if r, err = l.keys(ctx, which); err != nil {
+			return "", false, err
 		}
 		silent := !slices.ContainsFunc(r.Waiting, func(w clusterapi.Awaited) bool { return w.State == "up" })
 		switch {
 		case r.Step == cluster.KeysDone, noWait:
-			return l.out.result(r)
+			return rotationLine(r), true, nil
 		case r.Step == cluster.KeysUsed && len(r.Waiting) == 0 && r.KeepUntil != nil && time.Until(*r.KeepUntil) > 0:
-			fmt.Fprintln(out, "The rotation will finish automatically. `kilonova cluster show` shows its progress.")
-			return l.out.result(r)
+			closing = "The rotation will finish automatically. `kilonova cluster show` shows its progress.\n"
 		case len(r.Waiting) > 0 && silent:
-			if down++; down == downPolls {
-				fmt.Fprintln(out, advice(which))
-				return l.out.result(r)
+			down++
+			if down == downPolls {
+				closing = advice(which) + "\n"
 			}
 		default:
 			down = 0
 		}
-		if err := sleep(ctx, keysPoll); err != nil {
-			return fmt.Errorf("interrupted; the rotation continues: %w", err)
-		}
+		return rotationLine(r), closing != "", nil
+	})
+	if err != nil {
+		return err
 	}
+	fmt.Fprint(out, closing)
+	return l.out.result(r)
 }
 
 // advice is what to do about nodes that do not answer.

@@ -2,12 +2,12 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -69,18 +69,13 @@ whenever the load has been uneven for 5 minutes.`
 }
 
 func (l *clusterClient) awaitRebalancing(ctx context.Context) error {
-	for answered := time.Now(); ; {
-		if err := sleep(ctx, time.Second); err != nil {
-			return fmt.Errorf("interrupted; rebalancing continues: %w", err)
-		}
-		switch got, err := call(ctx, l, clusterapi.ShowRebalancing.With("moves", false)); {
-		case err == nil && !got.Running:
-			printLine(l.text, "Rebalancing has ended. `kilonova events` shows how each move went.")
-			return nil
-		case err == nil:
-			answered = time.Now()
-		case time.Since(answered) > time.Minute:
-			return fmt.Errorf("follow the rebalancing, which may continue: %w", err)
-		}
+	w := client.Wait{For: "the rebalancing", Every: time.Second, Outage: time.Minute}
+	err := w.Until(ctx, func(ctx context.Context) (string, bool, error) {
+		got, err := call(ctx, l, clusterapi.ShowRebalancing.With("moves", false))
+		return "", !got.Running, err
+	})
+	if err == nil {
+		printLine(l.text, "Rebalancing has ended. `kilonova events` shows how each move went.")
 	}
+	return err
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/hostsystem"
 )
@@ -127,21 +128,9 @@ func callRoll[In any](ctx context.Context, l *clusterClient, route clusterapi.Ro
 	if err != nil {
 		return err
 	}
-	steps := map[string]string{}
-	for answered := time.Now(); wait && r.Status == "running"; {
-		for _, n := range r.Nodes {
-			if steps[n.Name] != n.Step && n.Step != "waiting" {
-				printLine(l.text, "%s: %s", n.Name, n.Step)
-			}
-			steps[n.Name] = n.Step
-		}
-		if err := sleep(ctx, time.Second); err != nil {
-			return fmt.Errorf("interrupted; the roll continues: %w", err)
-		}
-		if err := refresh(ctx, l, clusterapi.ShowRoll, &r); err == nil {
-			answered = time.Now()
-		} else if time.Since(answered) > time.Hour { // The node that answers has its turn, too.
-			return fmt.Errorf("follow the roll, which may continue: %w", err)
+	if wait && r.Status == "running" {
+		if err := followRoll(ctx, l, &r); err != nil {
+			return err
 		}
 	}
 	err = l.out.result(r)
@@ -160,4 +149,20 @@ func callRoll[In any](ctx context.Context, l *clusterClient, route clusterapi.Ro
 		return fmt.Errorf("the roll has stopped at %s (continue with `kilonova cluster roll resume`)", oneLine(r.Fault))
 	}
 	return err
+}
+
+// followRoll prints each node's steps until the roll no longer runs.
+func followRoll(ctx context.Context, l *clusterClient, r *clusterapi.Roll) error {
+	steps := map[string]string{}
+	w := client.Wait{For: "the roll", Every: time.Second, Outage: time.Hour} // The node that answers has its turn, too.
+	return w.Until(ctx, func(ctx context.Context) (string, bool, error) {
+		for _, n := range r.Nodes {
+			if steps[n.Name] != n.Step && n.Step != "waiting" {
+				printLine(l.text, "%s: %s", n.Name, n.Step)
+			}
+			steps[n.Name] = n.Step
+		}
+		err := refresh(ctx, l, clusterapi.ShowRoll, r)
+		return "", r.Status != "running", err
+	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -117,26 +118,14 @@ func (l *clusterClient) printShutdown(d clusterapi.Shutdown) error {
 
 // followShutdown prints what poll says is being waited for, until that is nothing.
 func (l *clusterClient) followShutdown(ctx context.Context, poll func(context.Context) (string, error)) error {
-	for last, answered := "", time.Now(); ; {
+	w := client.Wait{For: "the shutdown", Every: time.Second / 2, Outage: shutdownSilence}
+	w.Changed = func(waitsFor string) { printLine(l.text, "Waiting for %s.", waitsFor) }
+	return w.Until(ctx, func(ctx context.Context) (string, bool, error) {
 		bounded, cancel := context.WithTimeout(ctx, shutdownSilence)
+		defer cancel()
 		waitsFor, err := poll(bounded)
-		cancel()
-		switch {
-		case err != nil && time.Since(answered) >= shutdownSilence:
-			return fmt.Errorf("follow the shutdown, which may continue: %w", err)
-		case err != nil:
-		case waitsFor == "":
-			return nil
-		default:
-			if waitsFor != last {
-				printLine(l.text, "Waiting for %s.", waitsFor)
-			}
-			last, answered = waitsFor, time.Now()
-		}
-		if err := sleep(ctx, time.Second/2); err != nil {
-			return fmt.Errorf("interrupted; the shutdown continues: %w", err)
-		}
-	}
+		return waitsFor, waitsFor == "", err
+	})
 }
 
 func newClusterStartCommand() *cobra.Command {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
+	"github.com/kilonova/kilonova/internal/terminal"
 )
 
 // completionTime is how long a shell waits for names. Tests raise it.
@@ -96,7 +97,7 @@ func (f *cloudFlags) complete(kind string) cobra.CompletionFunc {
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveError
 		}
-		defer c.close()
+		defer c.Close()
 		names, err := list(ctx, c)
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveError
@@ -126,7 +127,7 @@ func completeCluster(cmd *cobra.Command, args []string, begun string) ([]string,
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}
-	defer l.close()
+	defer l.Close()
 	names, err := list(ctx, lastKnownReader{l})
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
@@ -150,7 +151,7 @@ func argumentAt(cmd *cobra.Command, at int) string {
 func offered(names []string, begun string) []string {
 	var out []string
 	for _, name := range names {
-		if name != "" && strings.HasPrefix(name, begun) && !strings.ContainsFunc(name, isControl) {
+		if name != "" && strings.HasPrefix(name, begun) && !strings.ContainsFunc(name, terminal.IsControl) {
 			out = append(out, name)
 		}
 	}

@@ -10,6 +10,9 @@ import (
 
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/client"
+	"github.com/kilonova/kilonova/internal/terminal"
 )
 
 // errDeclined ends a command whose question was not answered with yes.
@@ -18,7 +21,7 @@ var errDeclined = errors.New("nothing was changed")
 // hasTerminal reports whether a person can be asked: both the input and the messages are a terminal's.
 func hasTerminal(cmd *cobra.Command) bool {
 	in, ok := cmd.InOrStdin().(*os.File)
-	return ok && isTerminal(in) && isTerminal(cmd.ErrOrStderr())
+	return ok && terminal.Is(in) && terminal.Is(cmd.ErrOrStderr())
 }
 
 // confirmation asks before a command interrupts a server or destroys its data.
@@ -86,7 +89,7 @@ func (q *confirmation) ifRunning(c *cloud, question string) func(servers.Server)
 		}
 		state := "running"
 		if s.Status == "PAUSED" || s.Status == "SUSPENDED" {
-			state = plainState(s.Status)
+			state = client.PlainState(s.Status)
 		}
 		return doing("server "+s.Name, q.ask(c.out, "Server %s is %s. %s", s.Name, state, question))
 	}

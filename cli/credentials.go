@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kilonova/kilonova/cli/cloudconfig"
+	"github.com/kilonova/kilonova/client/cloudconfig"
 	"github.com/kilonova/kilonova/node"
 )
 

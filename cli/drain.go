@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -91,25 +92,21 @@ func showDrainPlan(l *clusterClient, plan clusterapi.DrainPlan, err error) error
 
 // watchDrain tells how a drain goes on, until the node is empty or nothing moves any more.
 func watchDrain(ctx context.Context, l *clusterClient, node string, to io.Writer) error {
-	said, quiet := "", 0
-	for {
+	quiet := 0
+	w := client.Wait{For: "the drain of " + node, Every: drainPoll, Changed: func(line string) { printLine(to, "%s", line) }}
+	return w.Until(ctx, func(ctx context.Context) (string, bool, error) {
 		res, err := call(ctx, l, clusterapi.ShowNode.At(node))
-		if err != nil {
-			return err
-		}
 		d := res.Drain
 		switch {
+		case err != nil:
+			return "", false, err
 		case d == nil:
-			return fmt.Errorf("%s is no longer draining", node)
+			return "", false, fmt.Errorf("%s is no longer draining", node)
 		case d.Done():
-			printLine(to, "%s is empty.", node)
-			return nil
+			return node + " is empty.", true, nil
 		}
-		if line := drainLine(d); line != said {
-			said = line
-			fmt.Fprintln(to, line)
-		}
-		if quiet++; drainProgressing(&res) {
+		quiet++
+		if drainProgressing(&res) {
 			quiet = 0
 		}
 		if quiet > 2 {
@@ -118,14 +115,10 @@ func watchDrain(ctx context.Context, l *clusterClient, node string, to io.Writer
 			if d.Stuck+d.ReplicasStuck+d.VolumesStuck == 0 {
 				err = fmt.Errorf("%s is empty, but %d servers are not protected again:%s", node, d.RecoveringStuck, indented(d.Blockers))
 			}
-			return namedError{err, l.out.withNames(err.Error())}
+			return "", false, namedError{err, l.out.withNames(err.Error())}
 		}
-		select {
-		case <-time.After(drainPoll):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+		return drainLine(d), false, nil
+	})
 }
 
 // drainProgressing reports whether anything is still moving off the node, or will without an

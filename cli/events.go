@@ -158,7 +158,7 @@ func (f *eventFlags) run(cmd *cobra.Command, l *clusterClient, _ []string) error
 			return err
 		}
 	}
-	return (&eventFollower{client: l, query: q, last: last, show: show, notes: cmd.ErrOrStderr()}).run(cmd.Context())
+	return (&eventFollower{conn: l, query: q, last: last, show: show, notes: cmd.ErrOrStderr()}).run(cmd.Context())
 }
 
 // recentEvents returns the newest events, oldest first, and the ID up to which the log was read.

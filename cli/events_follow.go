@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/backoff"
@@ -26,11 +27,11 @@ var reconnectBackoff = backoff.Policy{Min: 250 * time.Millisecond, Max: 5 * time
 
 // eventFollower reads the stream of events, and reconnects whenever it ends.
 type eventFollower struct {
-	client *clusterClient
-	query  url.Values
-	last   uint64 // the ID to resume after
-	show   func(cluster.EventJSON) error
-	notes  io.Writer
+	conn  *clusterClient
+	query url.Values
+	last  uint64 // the ID to resume after
+	show  func(cluster.EventJSON) error
+	notes io.Writer
 }
 
 // run returns when ctx ends, when the API refuses the request, or when an event cannot be shown.
@@ -38,7 +39,7 @@ func (f *eventFollower) run(ctx context.Context) error {
 	var delay time.Duration
 	for lost := false; ; {
 		route := clusterapi.ListEvents.With("follow", true).With("after", f.last).WithQuery(f.query)
-		res, err := f.client.open(ctx, route.Method, route.Path, nil)
+		res, err := f.conn.Open(ctx, route.Method, route.Path, nil)
 		if err == nil {
 			if lost {
 				printLine(f.notes, "Reconnected.")
@@ -48,18 +49,18 @@ func (f *eventFollower) run(ctx context.Context) error {
 				return err
 			}
 		}
-		var refused *apiError
+		var refused *client.Error
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case errors.As(err, &refused) && refused.status/100 == 4 && refused.status != http.StatusTooManyRequests:
+		case errors.As(err, &refused) && refused.Status/100 == 4 && refused.Status != http.StatusTooManyRequests:
 			return err
 		case err != nil && !lost:
 			lost = true
 			printLine(f.notes, "The connection was lost, will resume after event %d: %v", f.last, err)
 		}
 		delay = reconnectBackoff.Next(delay)
-		if err := sleep(ctx, delay); err != nil {
+		if err := client.Sleep(ctx, delay); err != nil {
 			return err
 		}
 	}

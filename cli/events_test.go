@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/cluster"
 )
 
@@ -37,11 +38,11 @@ func TestEventFollower_ResumesAfterTheLastCompleteFrame(t *testing.T) {
 	defer server.Close()
 	var out, notes bytes.Buffer
 	f := &eventFollower{
-		client: &clusterClient{base: server.URL, http: server.Client()}, last: 1, notes: &notes,
+		conn: &clusterClient{Conn: &client.Conn{Base: server.URL, HTTP: server.Client()}}, last: 1, notes: &notes,
 		show: func(e cluster.EventJSON) error { return printEventLine(printer{to: &out}, e) },
 	}
-	var refused *apiError
-	if err := f.run(t.Context()); !errors.As(err, &refused) || refused.status != http.StatusUnauthorized {
+	var refused *client.Error
+	if err := f.run(t.Context()); !errors.As(err, &refused) || refused.Status != http.StatusUnauthorized {
 		t.Errorf("the command ends with %v", err)
 	}
 	if got := strings.Join(asked, " "); got != "1 4 4 5" || !strings.Contains(notes.String(), "Reconnected") {

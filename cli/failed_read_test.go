@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/client"
 )
 
 // failingAt returns a client of a cluster that fails to read the paths with a prefix, and has nothing else.
@@ -21,12 +23,12 @@ func failingAt(t *testing.T, prefix string) *clusterClient {
 		_, _ = io.WriteString(w, "{}")
 	}))
 	t.Cleanup(server.Close)
-	return &clusterClient{base: server.URL, http: server.Client()}
+	return &clusterClient{Conn: &client.Conn{Base: server.URL, HTTP: server.Client()}}
 }
 
 // The pools cannot be read, so the check cannot say that their servers would fail over.
 func TestPrintNodeProblems_FailsWithoutThePools(t *testing.T) {
-	if err := failingAt(t, "/storage-pools").printNodeProblems(t.Context(), io.Discard); !hasStatus(err, http.StatusInternalServerError) {
+	if err := failingAt(t, "/storage-pools").printNodeProblems(t.Context(), io.Discard); !client.HasStatus(err, http.StatusInternalServerError) {
 		t.Errorf("the error is %v", err)
 	}
 }
@@ -35,7 +37,7 @@ func TestPrintNodeProblems_FailsWithoutThePools(t *testing.T) {
 func TestSiteSwitch_StopsWithoutTheOldStandby(t *testing.T) {
 	s := &siteSwitch{cmd: &cobra.Command{}, here: failingAt(t, "/none"), there: failingAt(t, "/standbys")}
 	s.cmd.SetContext(t.Context())
-	if err := s.handOver(sharedTarget{}, sharedTarget{}); !hasStatus(err, http.StatusInternalServerError) {
+	if err := s.handOver(sharedTarget{}, sharedTarget{}); !client.HasStatus(err, http.StatusInternalServerError) {
 		t.Errorf("the error is %v", err)
 	}
 }

@@ -30,7 +30,7 @@ func startProcess(t *testing.T, dir, bind, name string, args ...string) *os.Proc
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // It may be dead already.
 		_ = cmd.Wait()
 	})
-	waitUntil(t, name+" answers", func() bool { return newLocal(dir).call(t.Context(), "GET", "/nodes", nil, nil) == nil })
+	waitUntil(t, name+" answers", func() bool { return newLocal(dir).Call(t.Context(), "GET", "/nodes", nil, nil) == nil })
 	return cmd.Process
 }
 

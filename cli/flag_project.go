@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -71,10 +70,10 @@ func (f *cloudFlags) logInToProject(cmd *cobra.Command, creds credentials) (*clo
 // enter returns a login to a project in place of c.
 func (f *cloudFlags) enter(cmd *cobra.Command, c *cloud, creds credentials, project string) (*cloud, error) {
 	id, err := c.findProject(cmd.Context(), project)
-	if err == nil && id == c.projectID() {
+	if err == nil && id == c.ProjectID() {
 		return c, nil
 	}
-	defer c.close()
+	defer c.Close()
 	if err != nil {
 		return nil, err
 	}
@@ -84,17 +83,17 @@ func (f *cloudFlags) enter(cmd *cobra.Command, c *cloud, creds credentials, proj
 	scoped := *creds.Cloud
 	scoped.Warning = ""
 	scoped.Auth = gophercloud.AuthOptions{
-		IdentityEndpoint: creds.Auth.IdentityEndpoint, TokenID: c.provider.Token(), Scope: &gophercloud.AuthScope{ProjectID: id},
+		IdentityEndpoint: creds.Auth.IdentityEndpoint, TokenID: c.Provider.Token(), Scope: &gophercloud.AuthScope{ProjectID: id},
 	}
 	inside, err := (&cloudFlags{loginQuery: "enter=admin"}).logIn(cmd, credentials{&scoped, creds.source})
-	if err != nil || c.provider.ReauthFunc == nil {
+	if err != nil || c.Provider.ReauthFunc == nil {
 		return inside, err
 	}
-	inside.provider.ReauthFunc = func(context.Context) error { // An import or a wait may outlive the token.
+	inside.Provider.ReauthFunc = func(context.Context) error { // An import or a wait may outlive the token.
 		again, err := f.logInToProject(cmd, creds)
 		if err == nil {
-			defer again.close()
-			inside.provider.CopyTokenFrom(again.provider)
+			defer again.Close()
+			inside.Provider.CopyTokenFrom(again.Provider)
 		}
 		return err
 	}
@@ -108,29 +107,9 @@ func (l *clusterClient) checkScheduleProject(cmd *cobra.Command, args []string) 
 	if !ok || projectToEnter(cmd) == "" {
 		return nil
 	}
-	all, err := r.list(cmd.Context(), l, url.Values{"project_id": {l.cloud.projectID()}})
+	all, err := r.list(cmd.Context(), l, url.Values{"project_id": {l.cloud.ProjectID()}})
 	if err == nil {
 		_, err = resolve(r.noun, args[0], all, func(s backupSchedule) named { return named{s.ID, s.Name} })
 	}
 	return doing("project "+l.cloud.entered, err)
-}
-
-// loginQueryTransport adds a query to the requests that ask for a token.
-type loginQueryTransport struct {
-	next  http.RoundTripper
-	query string
-}
-
-// RoundTrip implements http.RoundTripper.
-func (t loginQueryTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/auth/tokens") {
-		r = r.Clone(r.Context())
-		r.URL.RawQuery = t.query
-	}
-	return t.next.RoundTrip(r)
-}
-
-// CloseIdleConnections passes the call on.
-func (t loginQueryTransport) CloseIdleConnections() {
-	(&http.Client{Transport: t.next}).CloseIdleConnections()
 }

@@ -10,7 +10,7 @@ import (
 )
 
 var flavorResource = resource[flavors.Flavor]{
-	kind: "flavor", service: (*cloud).compute, key: "flavor", listPath: "flavors/detail?is_public=None",
+	kind: "flavor", service: (*cloud).Compute, key: "flavor", listPath: "flavors/detail?is_public=None",
 	columns: flavorColumns, details: flavorDetails,
 	named: func(f flavors.Flavor) named { return named{f.ID, f.Name} },
 	unlisted: func(arg string) bool {
@@ -74,7 +74,7 @@ func newFlavorCreateCommand(f *cloudFlags) *cobra.Command {
 }
 
 func (c *cloud) createFlavor(ctx context.Context, opts flavors.CreateOpts, specs map[string]string) error {
-	s, err := c.compute()
+	s, err := c.Compute().Client()
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ type floatingIP = floatingips.FloatingIP
 
 var floatingIPResource = resource[floatingIP]{
 	kind: "floating-ip", noun: "floating IP", arg: "ADDRESS", namedBy: "address or ID",
-	service: (*cloud).network, key: "floatingip", parts: "port_forwardings",
+	service: (*cloud).Network, key: "floatingip", parts: "port_forwardings",
 	named:   func(f floatingIP) named { return named{f.ID, f.FloatingIP} },
 	project: func(f floatingIP) string { return f.ProjectID },
 	columns: []column[floatingIP]{

@@ -131,8 +131,8 @@ func TestCLI_GrammarImportsIntoAProject(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer inside.close()
-	inside.provider.SetToken("expired")
+	defer inside.Close()
+	inside.Provider.SetToken("expired")
 	if names, err := serverResource.names(t.Context(), inside); err != nil || fmt.Sprint(names) != "[shop]" {
 		t.Errorf("after the token has expired, the servers are %v: %v", names, err)
 	}

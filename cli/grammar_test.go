@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/kilonova/kilonova/client"
 )
 
 // grammarTree returns the commands as execute sees them.
@@ -104,7 +106,7 @@ func TestReadSize_ReadsWhatPeopleType(t *testing.T) {
 }
 
 func TestGrammar_FiltersTakeThePrintedStatuses(t *testing.T) {
-	for status := range plainStates {
+	for status := range client.PlainStates {
 		if status != strings.ToUpper(status) {
 			continue // a task, or the status of a volume
 		}

@@ -5,8 +5,6 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/gophercloud/gophercloud/v2"
-	"github.com/gophercloud/gophercloud/v2/openstack"
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -46,7 +44,7 @@ var identityStateColumns = []column[identityRecord]{
 // identityResource describes a kind whose own columns stand between the name and the description.
 func identityResource(kind string, own []column[identityRecord]) resource[identityRecord] {
 	return resource[identityRecord]{
-		kind: kind, service: (*cloud).identityService, key: kind,
+		kind: kind, service: (*cloud).Identity, key: kind,
 		nameFilter: map[string]func(string) string{"project": exactName}[kind],
 		named:      func(r identityRecord) named { return named{r.ID, r.Name} },
 		columns: slices.Insert([]column[identityRecord]{
@@ -61,11 +59,6 @@ func identityResource(kind string, own []column[identityRecord]) resource[identi
 func withColumn(r resource[identityRecord], c column[identityRecord]) resource[identityRecord] {
 	r.columns = append(r.columns, c)
 	return r
-}
-
-func (c *cloud) identityService() (*gophercloud.ServiceClient, error) {
-	s, err := openstack.NewIdentityV3(c.provider, gophercloud.EndpointOpts{})
-	return s, noService("identity", err)
 }
 
 // changeIdentity changes the record that arg names, and prints it.

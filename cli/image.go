@@ -10,7 +10,7 @@ import (
 )
 
 var imageResource = resource[images.Image]{
-	kind: "image", service: (*cloud).image, key: "image", bare: true, columns: imageColumns, details: imageDetails,
+	kind: "image", service: (*cloud).Image, key: "image", bare: true, columns: imageColumns, details: imageDetails,
 	named:      func(i images.Image) named { return named{i.ID, i.Name} },
 	project:    func(i images.Image) string { return i.Owner },
 	shared:     func(i images.Image) bool { return i.Visibility == images.ImageVisibilityPublic },

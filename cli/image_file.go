@@ -16,7 +16,9 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/images"
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/internal/catalog"
+	"github.com/kilonova/kilonova/internal/terminal"
 )
 
 // cleanUpTime is how long a command that was interrupted takes to remove what it left half done.
@@ -90,18 +92,18 @@ command compares the checksum of the stored image with that of the data that it 
 // createImage finds the disk, makes the record, uploads the disk and compares checksums. What fails
 // leaves no record.
 func (c *cloud) createImage(ctx context.Context, opts images.CreateOpts, from *imageSource) error {
-	file, err := from.open(ctx, c.notes)
+	file, err := from.open(ctx, c.Notes)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	data, done, err := from.unpack(ctx, file.data, &opts, c.notes)
+	data, done, err := from.unpack(ctx, file.data, &opts, c.Notes)
 	if err != nil {
 		return err
 	}
 	defer done()
 	file.data = data
-	s, err := c.image()
+	s, err := c.Image().Client()
 	if err != nil {
 		return err
 	}
@@ -109,10 +111,10 @@ func (c *cloud) createImage(ctx context.Context, opts images.CreateOpts, from *i
 	if err != nil {
 		return doing("create image "+opts.Name, err)
 	}
-	shown := newProgress(c.notes, "image "+opts.Name, file.Size())
+	shown := terminal.NewProgress(c.Notes, "image "+opts.Name, file.Size())
 	file.also = shown
 	err = imagedata.Upload(ctx, s, made.ID, file).ExtractErr()
-	shown.close()
+	shown.Close()
 	if err == nil {
 		if made, err = images.Get(ctx, s, made.ID).Extract(); err == nil {
 			return errors.Join(sameHash(*made, file.sum()), imageResource.printCreated(c, *made))
@@ -213,7 +215,7 @@ func newImageSaveCommand(f *cloudFlags) *cobra.Command {
 
 // saveImage downloads beside the place where the file will be, so that a half one is never taken for the image.
 func (c *cloud) saveImage(ctx context.Context, i images.Image, path string) error {
-	s, err := c.image()
+	s, err := c.Image().Client()
 	if err != nil {
 		return err
 	}
@@ -227,9 +229,9 @@ func (c *cloud) saveImage(ctx context.Context, i images.Image, path string) erro
 		return fmt.Errorf("save image %s: %w", i.Name, err)
 	}
 	defer os.Remove(part.Name())
-	sum, shown := sha512.New(), newProgress(c.notes, "image "+i.Name, i.SizeBytes)
+	sum, shown := sha512.New(), terminal.NewProgress(c.Notes, "image "+i.Name, i.SizeBytes)
 	n, err := io.Copy(io.MultiWriter(part, sum, shown), body)
-	shown.close()
+	shown.Close()
 	if err == nil && n != i.SizeBytes {
 		err = fmt.Errorf("got %d of %d bytes", n, i.SizeBytes)
 	}
@@ -239,7 +241,7 @@ func (c *cloud) saveImage(ctx context.Context, i images.Image, path string) erro
 	if err == nil {
 		err = part.Chmod(0o644)
 	}
-	if err = errors.Join(explain(err), part.Close()); err != nil {
+	if err = errors.Join(client.Explain(err), part.Close()); err != nil {
 		return fmt.Errorf("save image %s: %w", i.Name, err)
 	}
 	if err := os.Rename(part.Name(), path); err != nil {

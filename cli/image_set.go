@@ -27,7 +27,7 @@ func newImageSetCommand(f *cloudFlags) *cobra.Command {
 		if len(patch) == 0 {
 			return nothingToChange(cmd)
 		}
-		s, err := c.image()
+		s, err := c.Image().Client()
 		if err != nil {
 			return err
 		}

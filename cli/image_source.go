@@ -18,6 +18,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/images"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/terminal"
 	"github.com/kilonova/kilonova/internal/usertext"
 	virtimage "github.com/kilonova/kilonova/virt/image"
 )
@@ -103,13 +104,13 @@ func (s *imageSource) unpack(ctx context.Context, file *io.SectionReader, opts *
 	} else if whole || claimed == virtimage.AKI || claimed == virtimage.ARI {
 		return file, func() error { return nil }, nil
 	}
-	step := &progress{}
+	step := &terminal.Progress{}
 	disk, err := virtimage.Unpacker{MaxBytes: s.maxUnpackedGiB << 30, Watch: func(label string, size int64) io.Writer {
-		step.close()
-		step = newProgress(notes, label, size)
+		step.Close()
+		step = terminal.NewProgress(notes, label, size)
 		return step
 	}}.Open(ctx, file, file.Size(), claimed)
-	step.close()
+	step.Close()
 	switch {
 	case cluster.CodeOf(err) == cluster.TooLarge:
 		return nil, nil, fmt.Errorf("%s: %w: if the disk is that large, raise --max-unpacked-size", s.name(), err)
@@ -174,9 +175,9 @@ func download(ctx context.Context, address string, notes io.Writer) (*os.File, e
 	}
 	var n int64
 	if err = os.Remove(f.Name()); err == nil {
-		shown := newProgress(notes, "download", res.ContentLength)
+		shown := terminal.NewProgress(notes, "download", res.ContentLength)
 		n, err = io.Copy(io.MultiWriter(f, shown, timerReset{stalled}), io.LimitReader(res.Body, virtimage.MaxUnpackedBytes+1))
-		shown.close()
+		shown.Close()
 	}
 	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF):

@@ -3,11 +3,11 @@ package cli
 import (
 	"context"
 	"errors"
-	"io"
 	"net/http"
 	"strings"
 	"testing"
 
+	"github.com/kilonova/kilonova/client/importer"
 	"github.com/kilonova/kilonova/internal/testenv"
 	"github.com/kilonova/kilonova/virt/vmimport/v2v/v2vtest"
 )
@@ -48,25 +48,18 @@ func (i *interrupter) RoundTrip(r *http.Request) (*http.Response, error) {
 // convertUntil interrupts a conversion at its nth request whose path has a suffix.
 func (c *cli) convertUntil(ova, suffix string, n int) {
 	c.t.Helper()
-	f := &cloudFlags{}
-	cmd := newImportAction(f, "run", "", func(b *importBatch, ctx context.Context) error {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		i := &interrupter{RoundTripper: b.provider.HTTPClient.Transport, cancel: cancel, at: func(r *http.Request) bool {
-			if strings.HasSuffix(r.URL.Path, suffix) {
-				n--
-			}
-			return n == 0
-		}}
-		defer func() { b.provider.HTTPClient.Transport = i.RoundTripper }()
-		b.notes, b.provider.HTTPClient.Transport = i, i
-		return b.run(ctx)
-	})
-	f.add(cmd)
-	cmd.SetArgs([]string{ova, "--convert"})
-	cmd.SetOut(io.Discard)
-	cmd.SetErr(io.Discard)
-	if err := cmd.ExecuteContext(c.t.Context()); !errors.Is(err, context.Canceled) {
+	b := c.planImport(ova, importer.Options{Convert: true})
+	ctx, cancel := context.WithCancel(c.t.Context())
+	defer cancel()
+	i := &interrupter{RoundTripper: b.Provider.HTTPClient.Transport, cancel: cancel, at: func(r *http.Request) bool {
+		if strings.HasSuffix(r.URL.Path, suffix) {
+			n--
+		}
+		return n == 0
+	}}
+	defer func() { b.Provider.HTTPClient.Transport = i.RoundTripper }()
+	b.Notes, b.Provider.HTTPClient.Transport = i, i
+	if _, err := b.Run(ctx); !errors.Is(err, context.Canceled) {
 		c.t.Fatalf("the import ends with %v", err)
 	}
 }

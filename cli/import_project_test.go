@@ -1,18 +1,13 @@
 package cli
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/gophercloud/gophercloud/v2"
 
 	"github.com/kilonova/kilonova/internal/testenv"
 )
@@ -123,14 +118,14 @@ func TestImportProject_MovesWithItsIDs(t *testing.T) {
 	app := c.one("server show app --project shop --os-cloud second")
 	c.has(app, "status", "ACTIVE", "key", "me", "image", "own")
 	c.has(c.one("server show web --project shop --os-cloud second"), "status", "SHUTOFF")
-	c.contains(fmt.Sprint(c.send("first", nova, "GET", appPath, nil)), "status:SHUTOFF", "locked:true", lockMovedRunning+lockBefore+"precious")
+	c.contains(fmt.Sprint(c.send("first", nova, "GET", appPath, nil)), "status:SHUTOFF", "locked:true", "Moved to Kilonova while it ran; it was locked before: precious")
 	c.contains(fmt.Sprint(c.send("second", nova, "GET", appPath, nil)), "locked_reason:precious")
 	c.contains(fmt.Sprint(c.send("second", nova, "GET", "servers?all_tenants=1&locked_by=admin", nil)), "name:app")
 	router := fmt.Sprint("routers/", c.one("router show edge --project shop --os-cloud first")["id"])
 	c.contains(fmt.Sprint(c.send("first", neutron, "GET", router, nil)), "admin_state_up:false")
 	c.contains(fmt.Sprint(c.send("second", neutron, "GET", router, nil)), "admin_state_up:true", "203.0.113.")
 	c.holds("data --project shop --os-cloud second", "the data")
-	if got := c.names("image list --project shop --os-cloud first"); strings.Contains(got, temporaryImagePrefix) {
+	if got := c.names("image list --project shop --os-cloud first"); strings.Contains(got, "kilonova-import-") {
 		t.Errorf("the source has the images %s", got)
 	}
 
@@ -147,44 +142,4 @@ type lineHook func(string)
 func (h lineHook) Write(line []byte) (int, error) {
 	h(string(line))
 	return len(line), nil
-}
-
-// A source that fails to say what it is does not pass for Nova, whose servers would get other hardware.
-func TestIsKilonova_FailsWithoutAnAnswer(t *testing.T) {
-	for status, fails := range map[int]bool{200: false, 403: false, 404: false, 500: true, 503: true} {
-		source := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			w.WriteHeader(status)
-			_, _ = io.WriteString(w, `{"service_providers": [{"name": "kilonova"}]}`)
-		}))
-		got, err := isKilonova(t.Context(), func() (*gophercloud.ServiceClient, error) {
-			return &gophercloud.ServiceClient{ProviderClient: &gophercloud.ProviderClient{}, Endpoint: source.URL + "/"}, nil
-		})
-		if source.Close(); got != (status == http.StatusOK) || (err != nil) != fails {
-			t.Errorf("status %d gives %t and %v", status, got, err)
-		}
-	}
-}
-
-// A list is read through all its pages. One that leads in a circle, or lacks its items or a page, is an error.
-func TestReadList_IsWholeOrAnError(t *testing.T) {
-	source := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		page := attributes{"ports": []attributes{{"id": "after " + r.FormValue("marker")}}}
-		if r.FormValue("marker") == "" || r.URL.Path == "/circle" {
-			page["ports_links"] = []attributes{{"rel": "next", "href": "http://elsewhere/ports?marker=1"}}
-		} else if r.URL.Path == "/cut" {
-			page = nil
-		} else if r.URL.Path == "/gone" {
-			w.WriteHeader(http.StatusNotFound)
-		}
-		_ = json.NewEncoder(w).Encode(page)
-	}))
-	defer source.Close()
-	of := func() (*gophercloud.ServiceClient, error) {
-		return &gophercloud.ServiceClient{ProviderClient: &gophercloud.ProviderClient{}, Endpoint: source.URL + "/"}, nil
-	}
-	for path, want := range map[string]int{"ports": 2, "circle": 0, "cut": 0, "gone": 0} {
-		if got, err := readList[neutronPort](t.Context(), of, path, "ports", nil); len(got) != want || (unlessMissing(err) == nil) != (want > 0) {
-			t.Errorf("%s gives %v and %v", path, got, err)
-		}
-	}
 }

@@ -6,27 +6,29 @@ import (
 	"io"
 	"testing"
 
+	"github.com/kilonova/kilonova/client"
+	"github.com/kilonova/kilonova/client/importer"
 	"github.com/kilonova/kilonova/internal/testenv"
 )
 
 const testPublicKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIIfVxGtFBtfKxlIcaHAbCDm2HNEkJI6OQHTHSxFLsm7A me@here\n"
 
 // send makes a request of a service in a cloud, and returns the object of its answer.
-func (c *cli) send(cloudName string, of func(*cloud) service, method, path string, body attributes) (result map[string]any) {
+func (c *cli) send(cloudName string, of func(*client.Cloud) client.Service, method, path string, body attributes) (result map[string]any) {
 	c.t.Helper()
 	cmd := newRootCommand()
 	cmd.SetContext(c.t.Context())
-	login, err := connectSource(cmd, cloudName, 0)
+	login, err := sourceAt(cmd, importer.Source{}, "").LogIn(cloudName)
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	defer login.close()
+	defer login.Close()
 	var answer map[string]any
 	var sent any
 	if body != nil {
 		sent = body
 	}
-	if err := of(login).call(c.t.Context(), method, path, sent, "", &answer); err != nil && !errors.Is(err, io.EOF) { // An action may answer nothing.
+	if err := of(login).Call(c.t.Context(), method, path, sent, "", &answer); err != nil && !errors.Is(err, io.EOF) { // An action may answer nothing.
 		c.t.Fatalf("%s %s: %v", method, path, err)
 	}
 	for _, value := range answer {
@@ -37,8 +39,7 @@ func (c *cli) send(cloudName string, of func(*cloud) service, method, path strin
 	return answer
 }
 
-func nova(c *cloud) service    { return c.compute }
-func neutron(c *cloud) service { return c.network }
+var nova, neutron = (*client.Cloud).Compute, (*client.Cloud).Network
 
 // A server of another cloud keeps its settings, and the plan names the address that it cannot keep.
 func TestImport_KeepsTheSettingsOfAnOpenStackServer(t *testing.T) {

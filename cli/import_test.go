@@ -12,6 +12,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/client/importer"
 	"github.com/kilonova/kilonova/internal/testenv"
 	"github.com/kilonova/kilonova/virt/vmimport"
 )
@@ -133,16 +136,9 @@ func TestCLI_ImportKeepsItsCopiesUnlessTheSourceChanged(t *testing.T) {
 		cause   error
 		volumes int
 	}{{os.ErrDeadlineExceeded, 3}, {vmimport.ErrChanged, 0}} {
-		f := &cloudFlags{}
-		cmd := newImportAction(f, "run", "", func(b *importBatch, ctx context.Context) error {
-			b.plans[0].Unchanged = func(context.Context) error { return tc.cause }
-			return b.run(ctx)
-		})
-		f.add(cmd)
-		cmd.SetArgs([]string{ova})
-		cmd.SetOut(io.Discard)
-		cmd.SetErr(io.Discard)
-		if err := cmd.ExecuteContext(t.Context()); !errors.Is(err, tc.cause) || len(c.list("volume list")) != tc.volumes {
+		b := c.planImport(ova, importer.Options{})
+		b.Machines()[0].Unchanged = func(context.Context) error { return tc.cause }
+		if _, err := b.Run(t.Context()); !errors.Is(err, tc.cause) || len(c.list("volume list")) != tc.volumes {
 			t.Errorf("after %v the import ends with %v, and leaves %q", tc.cause, err, c.names("volume list"))
 		}
 	}
@@ -202,4 +198,27 @@ func TestCLI_ImportsWhatThePlanAccepts(t *testing.T) {
 	c.has(c.one("server create idle --image debian --flavor small --no-start --wait"), "status", "SHUTOFF")
 	c.has(c.one("volume show vm-7-disk7"), "id", copied.(string), "status", "in-use")
 	c.has(c.one("port show vm-7-nic1"), "status", "DOWN")
+}
+
+// planImport plans the import of a file as the administrator.
+func (c *cli) planImport(file string, o importer.Options) *importer.Batch {
+	c.t.Helper()
+	f, cmd := &cloudFlags{}, &cobra.Command{}
+	f.add(cmd)
+	cmd.SetContext(c.t.Context())
+	cmd.SetErr(io.Discard)
+	if err := cmd.ParseFlags(nil); err != nil {
+		c.t.Fatal(err)
+	}
+	login, err := f.connect(cmd)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(login.Close)
+	b, err := importer.Plan(c.t.Context(), login.Cloud, importer.Source{Location: file, TempDir: c.t.TempDir()}, o)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(b.Close)
+	return b
 }

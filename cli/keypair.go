@@ -19,7 +19,7 @@ type keypair struct {
 
 var keypairResource = resource[keypair]{
 	kind: "keypair", noun: "key pair", namedBy: "name",
-	service: (*cloud).compute, key: "keypair", path: "os-keypairs", columns: keypairColumns,
+	service: (*cloud).Compute, key: "keypair", path: "os-keypairs", columns: keypairColumns,
 	details: []column[keypair]{{"Public key", "public_key", func(k keypair) any { return strings.TrimSpace(k.PublicKey) }}},
 	named:   func(k keypair) named { return named{k.Name, k.Name} },
 }
@@ -55,7 +55,7 @@ func newKeypairCreateCommand(f *cloudFlags) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		s, err := c.compute()
+		s, err := c.Compute().Client()
 		if err != nil {
 			return err
 		}

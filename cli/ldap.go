@@ -52,12 +52,12 @@ func (d ldapDirectory) fault() string {
 
 func (c *cloud) warnOfMappings(warnings []string) {
 	for _, text := range warnings {
-		c.note("Warning: %s", text)
+		c.Note("Warning: %s", text)
 	}
 }
 
 var ldapResource = resource[ldapDirectory]{
-	kind: "ldap", noun: "directory", service: (*cloud).identityService, key: "directory", path: "ldap/directories",
+	kind: "ldap", noun: "directory", service: (*cloud).Identity, key: "directory", path: "ldap/directories",
 	named: func(d ldapDirectory) named { return named{d.ID, d.ID} },
 	columns: []column[ldapDirectory]{
 		{"Name", "name", func(d ldapDirectory) any { return d.ID }},
@@ -84,7 +84,7 @@ var ldapResource = resource[ldapDirectory]{
 }
 
 func (c *cloud) directories(ctx context.Context) (all []ldapDirectory, err error) {
-	err = ldapResource.in(c).call(ctx, http.MethodGet, ldapResource.path, nil, "directories", &all)
+	err = ldapResource.service(c).Call(ctx, http.MethodGet, ldapResource.path, nil, "directories", &all)
 	return all, doing("list directories", err)
 }
 
@@ -134,9 +134,9 @@ func newLDAPAddCommand(f *cloudFlags) *cobra.Command {
 				return doing("add directory "+args[0], err)
 			}
 			if c.warnOfMappings(d.Warnings); len(d.Mappings) == 0 {
-				c.note("Give a group a role with: kilonova ldap set %s --map GROUP=PROJECT:ROLE", d.ID)
+				c.Note("Give a group a role with: kilonova ldap set %s --map GROUP=PROJECT:ROLE", d.ID)
 			}
-			c.note("Users log in with: kilonova login --domain %s", d.ID)
+			c.Note("Users log in with: kilonova login --domain %s", d.ID)
 			return ldapResource.printCreated(c, d)
 		})
 	cmd.Long = `Adds a directory, and a domain of the same name for its users. It connects first, and reads the schema
@@ -206,11 +206,11 @@ func newLDAPTestCommand(f *cloudFlags) *cobra.Command {
 			}
 		}
 		var t ldapTest
-		if err := ldapResource.in(c).call(cmd.Context(), http.MethodPost, ldapResource.pathOf(args[0])+"/test", body, "test", &t); err != nil {
+		if err := ldapResource.service(c).Call(cmd.Context(), http.MethodPost, ldapResource.pathOf(args[0])+"/test", body, "test", &t); err != nil {
 			return doing("test directory "+args[0], err)
 		}
 		if c.warnOfMappings(t.Warnings); len(t.Roles) == 0 {
-			c.note("None of the user's groups is mapped to a role.")
+			c.Note("None of the user's groups is mapped to a role.")
 		}
 		return printOne(c.out, []column[ldapTest]{
 			{"Name", "name", func(t ldapTest) any { return t.Name }},

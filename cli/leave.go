@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -130,7 +131,7 @@ drained. With --force, the command lists what will be lost and leaves immediatel
 
 // empty drains a node that is about to leave, and waits until all that it had is elsewhere.
 func (l *clusterClient) empty(ctx context.Context, to io.Writer, node string, within time.Duration) error {
-	if _, err := callWith(ctx, l, clusterapi.DrainNode.At(node), clusterapi.DrainRequest{}); hasStatus(err, http.StatusConflict) {
+	if _, err := callWith(ctx, l, clusterapi.DrainNode.At(node), clusterapi.DrainRequest{}); client.HasStatus(err, http.StatusConflict) {
 		return fmt.Errorf("%w\nThe node stays in the cluster, and is not drained", err)
 	} else if err != nil {
 		return err

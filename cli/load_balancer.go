@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gophercloud/gophercloud/v2"
-	"github.com/gophercloud/gophercloud/v2/openstack"
 	"github.com/spf13/cobra"
 )
 
@@ -27,7 +25,7 @@ type loadBalancer struct {
 
 var balancerResource = resource[loadBalancer]{
 	kind: "load-balancer", noun: "load balancer", arg: "BALANCER",
-	service: (*cloud).loadBalancing, key: "loadbalancer", path: "lbaas/loadbalancers",
+	service: (*cloud).LoadBalancing, key: "loadbalancer", path: "lbaas/loadbalancers",
 	named:   func(b loadBalancer) named { return named{b.ID, b.Name} },
 	project: func(b loadBalancer) string { return b.Project },
 	columns: []column[loadBalancer]{
@@ -45,14 +43,9 @@ var balancerResource = resource[loadBalancer]{
 	},
 }
 
-func (c *cloud) loadBalancing() (*gophercloud.ServiceClient, error) {
-	s, err := openstack.NewLoadBalancerV2(c.provider, gophercloud.EndpointOpts{})
-	return s, noService("load balancer", err)
-}
-
 // lbaas sends a request to a path below Octavia's /lbaas.
 func (c *cloud) lbaas(ctx context.Context, method, path string, body any, key string, result any) error {
-	return service(c.loadBalancing).call(ctx, method, "lbaas/"+path, body, key, result)
+	return c.LoadBalancing().Call(ctx, method, "lbaas/"+path, body, key, result)
 }
 
 // balancerListener is a listener in Octavia's status tree. Pools has only its default pool.

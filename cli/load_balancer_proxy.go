@@ -11,18 +11,11 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/gophercloud/gophercloud/v2"
-	"github.com/gophercloud/gophercloud/v2/openstack"
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/usertext"
 )
-
-func (c *cloud) keyManager() (*gophercloud.ServiceClient, error) {
-	s, err := openstack.NewKeyManagerV1(c.provider, gophercloud.EndpointOpts{})
-	return s, noService("key manager", err)
-}
 
 // withCertificate stores a certificate and its key as a secret, names that in listener, and calls
 // send. The listener keeps a copy, so the secret is deleted afterwards. Without a certificate it
@@ -40,13 +33,13 @@ func (c *cloud) withCertificate(ctx context.Context, certificate, key string, li
 		"name": filepath.Base(certificate), "payload": base64.StdEncoding.EncodeToString(payload),
 		"payload_content_type": "application/octet-stream", "payload_content_encoding": "base64",
 	}
-	if err := service(c.keyManager).call(ctx, http.MethodPost, "secrets", secret, "secret_ref", &ref); err != nil {
+	if err := c.KeyManager().Call(ctx, http.MethodPost, "secrets", secret, "secret_ref", &ref); err != nil {
 		return doing("store the certificate", err)
 	}
 	listener["default_tls_container_ref"] = ref
 	sendErr := send()
-	if err := service(c.keyManager).call(ctx, http.MethodDelete, "secrets/"+path.Base(ref), nil, "", nil); err != nil {
-		c.note("Failed to delete the secret %s, which is no longer needed: %v", ref, err)
+	if err := c.KeyManager().Call(ctx, http.MethodDelete, "secrets/"+path.Base(ref), nil, "", nil); err != nil {
+		c.Note("Failed to delete the secret %s, which is no longer needed: %v", ref, err)
 	}
 	return sendErr
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/node"
 )
 
@@ -24,11 +25,11 @@ func TestCLI_NodeListWithoutQuorumShowsWhatTheNodeKnew(t *testing.T) {
 		t.Fatal(err)
 	}
 	srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get(consistency) != "stale" {
+		if r.Header.Get(client.ConsistencyHeader) != "stale" {
 			http.Error(w, `{"serviceUnavailable":{"code":503,"message":"no quorum answers"}}`, http.StatusServiceUnavailable)
 			return
 		}
-		w.Header().Set(lag, "12.500")
+		w.Header().Set(client.LagHeader, "12.500")
 		fmt.Fprint(w, `{"nodes":[{"name":"n1"}],"node":{"name":"n1"}}`)
 	})}
 	go func() { _ = srv.Serve(l) }()

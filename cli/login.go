@@ -12,10 +12,9 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/tokens"
 	"github.com/spf13/cobra"
-)
 
-// errNeedsPasscode says that the password was right, but is not enough.
-var errNeedsPasscode = errors.New("the user has a second factor: run `kilonova login`, set OS_PASSCODE, or use an application credential")
+	"github.com/kilonova/kilonova/client"
+)
 
 // loginFlags are the flags of "kilonova login".
 type loginFlags struct {
@@ -119,23 +118,23 @@ func (q *loginFlags) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	c, err := s.logIn(cmd, auth)
-	if errors.Is(err, errNeedsPasscode) && auth.Passcode == "" {
+	if errors.Is(err, client.ErrNeedsPasscode) && auth.Passcode == "" {
 		var typed string
 		if typed, err = askFor(cmd, "Passcode", "--passcode"); err == nil {
 			auth.Passcode = strings.ReplaceAll(typed, " ", "")
 			c, err = s.logIn(cmd, auth)
 		}
 	}
-	if hasStatus(err, http.StatusUnauthorized) && auth.Passcode != "" {
+	if client.HasStatus(err, http.StatusUnauthorized) && auth.Passcode != "" {
 		return fmt.Errorf("%w; or the passcode is wrong or was used before", err)
 	}
-	if err == nil && c.projectID() == "" {
+	if err == nil && c.ProjectID() == "" {
 		c, err = s.chooseProject(cmd, c)
 	}
 	if err != nil {
 		return err
 	}
-	defer c.close()
+	defer c.Close()
 	return s.save(c)
 }
 
@@ -149,7 +148,7 @@ func (s savedLogin) logIn(cmd *cobra.Command, auth gophercloud.AuthOptions) (*cl
 
 // chooseProject exchanges a token without a project for one of the user's only project, or of the chosen one.
 func (s savedLogin) chooseProject(cmd *cobra.Command, c *cloud) (*cloud, error) {
-	defer c.close()
+	defer c.Close()
 	own := projectResource
 	own.listPath = "auth/projects"
 	all, err := own.list(cmd.Context(), c, nil)
@@ -161,7 +160,7 @@ func (s savedLogin) chooseProject(cmd *cobra.Command, c *cloud) (*cloud, error) 
 	}
 	project := all[0]
 	if len(all) > 1 {
-		c.note("Your projects: %s", strings.Join(namesOf(all, own.label), ", "))
+		c.Note("Your projects: %s", strings.Join(namesOf(all, own.label), ", "))
 		name, err := askFor(cmd, "Project", "--project")
 		if err != nil {
 			return nil, err
@@ -170,12 +169,12 @@ func (s savedLogin) chooseProject(cmd *cobra.Command, c *cloud) (*cloud, error) 
 			return nil, fmt.Errorf("%q is not the name of exactly one of your projects", name)
 		}
 	}
-	return s.logIn(cmd, gophercloud.AuthOptions{TokenID: c.provider.Token(), Scope: &gophercloud.AuthScope{ProjectID: project.ID}})
+	return s.logIn(cmd, gophercloud.AuthOptions{TokenID: c.Provider.Token(), Scope: &gophercloud.AuthScope{ProjectID: project.ID}})
 }
 
 // save stores the token of a connection.
 func (s savedLogin) save(c *cloud) error {
-	result, ok := c.provider.GetAuthResult().(tokens.CreateResult)
+	result, ok := c.Provider.GetAuthResult().(tokens.CreateResult)
 	if !ok {
 		return errors.New("log in: the response has no token")
 	}
@@ -183,14 +182,14 @@ func (s savedLogin) save(c *cloud) error {
 	if err != nil {
 		return doing("log in", err)
 	}
-	s.Token, s.Expires, s.Project = c.provider.Token(), token.ExpiresAt, c.projectID()
+	s.Token, s.Expires, s.Project = c.Provider.Token(), token.ExpiresAt, c.ProjectID()
 	if err := s.write(); err != nil {
 		return fmt.Errorf("save the login: %w", err)
 	}
-	c.note("Logged in as %s, in project %s, until %s. Each command extends that.", s.User, c.tokenProject().Name, s.Expires.UTC().Format(time.RFC3339))
+	c.Note("Logged in as %s, in project %s, until %s. Each command extends that.", s.User, c.Project().Name, s.Expires.UTC().Format(time.RFC3339))
 	for _, name := range []string{"OS_CLOUD", "OS_AUTH_URL", "OS_CLIENT_CONFIG_FILE", envPrefix + "DATA_DIR"} {
 		if os.Getenv(name) != "" {
-			c.note("Warning: commands ignore this login while %s is set.", name)
+			c.Note("Warning: commands ignore this login while %s is set.", name)
 		}
 	}
 	return nil
@@ -229,14 +228,14 @@ func (s savedLogin) revoke(cmd *cobra.Command) error {
 		return nil
 	}
 	c, err := s.logIn(cmd, gophercloud.AuthOptions{TokenID: s.Token})
-	if hasStatus(err, http.StatusUnauthorized) || isMissing(err) { // It is revoked already.
+	if client.HasStatus(err, http.StatusUnauthorized) || client.IsMissing(err) { // It is revoked already.
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	defer c.close()
-	identity, err := c.identityService()
+	defer c.Close()
+	identity, err := c.Identity().Client()
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/gophercloud/gophercloud/v2"
 
-	"github.com/kilonova/kilonova/cli/cloudconfig"
+	"github.com/kilonova/kilonova/client/cloudconfig"
 	"github.com/kilonova/kilonova/internal/durable"
 	"github.com/kilonova/kilonova/internal/usertext"
 )
@@ -103,8 +103,8 @@ func (s savedLogin) tokenCredentials() (credentials, error) {
 // does with an older cluster, the login keeps its expiry.
 func (c *cloud) renewLogin(ctx context.Context) {
 	s, _ := readLogin()
-	identity, err := c.identityService()
-	if err != nil || s.Token != c.provider.Token() {
+	identity, err := c.Identity().Client()
+	if err != nil || s.Token != c.Provider.Token() {
 		return
 	}
 	var answer struct {

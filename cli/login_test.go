@@ -84,11 +84,11 @@ func TestCLI_Login(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer alice.close()
+	defer alice.Close()
 	key := []byte("01234567890123456789")
 	totp := attributes{"totp": attributes{"password": alicePassword, "secret": base32.StdEncoding.EncodeToString(key), "passcode": passcode(key, time.Now())}}
 	id := c.one("user show alice %s", c.admin())["id"]
-	if err := service(alice.identityService).call(t.Context(), http.MethodPost, fmt.Sprintf("users/%s/enable_totp", id), totp, "", nil); err != nil {
+	if err := alice.Identity().Call(t.Context(), http.MethodPost, fmt.Sprintf("users/%s/enable_totp", id), totp, "", nil); err != nil {
 		t.Fatal(err)
 	}
 	c.fails("give --passcode", "login --password-file %s", writeTemp(t, "password", alicePassword))

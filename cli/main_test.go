@@ -14,7 +14,6 @@ func TestMain(m *testing.M) {
 		os.Exit(Main("", nil))
 	}
 	typedByPerson = func() bool { return true }
-	firstPoll /= 2
 	cache, err := os.MkdirTemp("", "kn-cache")
 	if err != nil {
 		log.Fatal(err)

@@ -36,7 +36,7 @@ func (l *clusterClient) nameLookup(ctx context.Context) nameLookup {
 		const perRequest = 100
 		known := map[string]clusterapi.Found{}
 		if l.cloud != nil { // Only administrators can look up projects.
-			own := l.cloud.tokenProject()
+			own := l.cloud.Project()
 			known[own.ID] = clusterapi.Found{Type: "project", ID: own.ID, Name: own.Name}
 		}
 		for some := range slices.Chunk(ids, perRequest) {

@@ -12,7 +12,7 @@ import (
 )
 
 var networkResource = resource[cloudNetwork]{
-	kind: "network", service: (*cloud).network, key: "network", columns: networkColumns,
+	kind: "network", service: (*cloud).Network, key: "network", columns: networkColumns,
 	named:      func(n cloudNetwork) named { return named{n.ID, n.Name} },
 	project:    func(n cloudNetwork) string { return n.ProjectID },
 	shared:     func(n cloudNetwork) bool { return n.Shared || n.External },

@@ -28,7 +28,7 @@ func newNetworkTraceCommand(f *cloudFlags) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			s, err := c.network()
+			s, err := c.Network().Client()
 			if err != nil {
 				return err
 			}

@@ -37,7 +37,7 @@ func newNodeGuestCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "guest", Short: "List, reach and stop this host's guests, even without a quorum"}
 	list := guestCommand("list", "List the guests of this host", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		var all []localGuest
-		if err := l.call(cmd.Context(), http.MethodGet, "/guests", nil, &all); err != nil {
+		if err := l.Call(cmd.Context(), http.MethodGet, "/guests", nil, &all); err != nil {
 			return err
 		}
 		return printList(l.out, localGuestColumns, all)
@@ -53,7 +53,7 @@ func guestCommand(use, short string, args cobra.PositionalArgs, do clusterAction
 	cmd := markLocalOnly(newClusterAPICommand(use, short, args, func(cmd *cobra.Command) (*clusterClient, error) {
 		l, err := connectLocal(cmd)
 		if err == nil {
-			l.base = "http://node/local"
+			l.Base = "http://node/local"
 		}
 		return l, err
 	}, do))
@@ -67,7 +67,7 @@ func newGuestConsoleLogCommand() *cobra.Command {
 		func(cmd *cobra.Command, l *clusterClient, args []string) error {
 			var text string
 			query := url.Values{"guest": args, "lines": {strconv.Itoa(lines)}}
-			if err := l.call(cmd.Context(), http.MethodGet, "/console-log?"+query.Encode(), nil, &text); err != nil {
+			if err := l.Call(cmd.Context(), http.MethodGet, "/console-log?"+query.Encode(), nil, &text); err != nil {
 				return err
 			}
 			return printConsoleLog(l.out, text)
@@ -80,12 +80,12 @@ func newGuestConsoleCommand() *cobra.Command {
 	var vnc bool
 	cmd := guestCommand("console GUEST", "Connect to the serial console of a guest of this host (exit with ctrl-])", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, l *clusterClient, args []string) error {
-			session := consoleSession{l.http, l.out.to, cmd.ErrOrStderr()}
-			at := l.base + "/console?guest=" + url.QueryEscape(args[0]) + "&kind="
+			session := consoleSession{l.HTTP, l.out.to, cmd.ErrOrStderr()}
+			at := l.Base + "/console?guest=" + url.QueryEscape(args[0]) + "&kind="
 			if vnc {
-				return l.explain(session.serveVNC(cmd.Context(), args[0], at+string(cluster.ConsoleNoVNC)))
+				return l.Explain(session.serveVNC(cmd.Context(), args[0], at+string(cluster.ConsoleNoVNC)))
 			}
-			return l.explain(session.attach(cmd.Context(), args[0], at+string(cluster.ConsoleSerial), cmd.InOrStdin()))
+			return l.Explain(session.attach(cmd.Context(), args[0], at+string(cluster.ConsoleSerial), cmd.InOrStdin()))
 		})
 	cmd.Flags().BoolVar(&vnc, "vnc", false, "offer the graphical console to one VNC viewer, on a private socket that SSH can forward")
 	return cmd
@@ -100,7 +100,7 @@ func newGuestStopCommand() *cobra.Command {
 		for i, ref := range args {
 			query := url.Values{"guest": {ref}, "force": {strconv.FormatBool(force)}, "timeout": {timeout.String()}}
 			wg.Go(func() {
-				errs[i] = doing("stop guest "+ref, l.call(cmd.Context(), http.MethodPost, "/stop?"+query.Encode(), nil, &guests[i]))
+				errs[i] = doing("stop guest "+ref, l.Call(cmd.Context(), http.MethodPost, "/stop?"+query.Encode(), nil, &guests[i]))
 			})
 		}
 		wg.Wait()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -127,7 +128,7 @@ func newTokenCreateCommand() *cobra.Command {
 	var zone string
 	cmd := clusterCommand("create", "Create a join token and print it", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		in := clusterapi.TokenRequest{Uses: &uses, TTL: ttl.String(), Zone: zone}
-		t, err := callWith(sendOnce(cmd.Context()), l, clusterapi.CreateToken, in)
+		t, err := callWith(client.SendOnce(cmd.Context()), l, clusterapi.CreateToken, in)
 		if err != nil {
 			return err
 		}

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -186,7 +186,7 @@ func (r *replaceFlags) follow(cmd *cobra.Command, l *clusterClient, node cluster
 		}
 		i := slices.IndexFunc(replacements, func(one clusterapi.Replacement) bool { return one.Node.ID == node.ID })
 		if i < 0 {
-			return workState{}, &apiError{status: http.StatusConflict, message: "its replacement was cancelled"}
+			return workState{}, errors.New("its replacement was cancelled")
 		}
 		got = replacements[i]
 		for _, s := range got.Servers {
@@ -256,7 +256,7 @@ func (l *clusterClient) joinCommand(ctx context.Context) (string, error) {
 	var token clusterapi.Token
 	nodes, err := call(ctx, l, clusterapi.ListNodes)
 	if err == nil {
-		token, err = callWith(sendOnce(ctx), l, clusterapi.CreateToken, clusterapi.TokenRequest{})
+		token, err = callWith(client.SendOnce(ctx), l, clusterapi.CreateToken, clusterapi.TokenRequest{})
 	}
 	if err != nil {
 		return "", fmt.Errorf("create a join token: %w", err)

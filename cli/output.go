@@ -10,6 +10,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/kilonova/kilonova/internal/terminal"
 )
 
 // printer writes results, for people or for programs.
@@ -137,17 +139,4 @@ func cell(v any) string {
 }
 
 // bytesSize is a number of bytes; people see it in binary units.
-type bytesSize int64
-
-// String gives three digits and a unit.
-func (n bytesSize) String() string {
-	const step = 1024
-	if n < step {
-		return fmt.Sprintf("%d B", int64(n))
-	}
-	v, unit := float64(n), 0
-	for v >= step && unit < len(" KMGTPE")-1 {
-		v, unit = v/step, unit+1
-	}
-	return fmt.Sprintf("%.1f %ciB", v, " KMGTPE"[unit])
-}
+type bytesSize = terminal.Bytes

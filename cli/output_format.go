@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 	"golang.org/x/term"
+
+	"github.com/kilonova/kilonova/internal/terminal"
 )
 
 // The forms in which commands print what they found. Only lists take the last two.
@@ -42,7 +44,7 @@ func newPrinter(cmd *cobra.Command) (printer, error) {
 		return p, usagef("--output %s is only for lists: use table, json or yaml", p.format)
 	case p.format == asYAML:
 		p.to = &yamlWriter{to: p.to}
-	case p.format == asTable && isTerminal(p.to):
+	case p.format == asTable && terminal.Is(p.to):
 		p.width = defaultWidth
 		if width, _, err := term.GetSize(int(p.to.(*os.File).Fd())); err == nil && width > 0 {
 			p.width = width
@@ -99,7 +101,7 @@ func (w *yamlWriter) Write(value []byte) (int, error) {
 func useBlockStyle(n *yaml.Node) error {
 	n.Style = 0
 	if text := n.Value; n.Tag == "!!str" {
-		if text == "=" || text == "<<" || slices.ContainsFunc([]rune(text), isControl) {
+		if text == "=" || text == "<<" || slices.ContainsFunc([]rune(text), terminal.IsControl) {
 			n.Style = yaml.DoubleQuotedStyle
 			return nil
 		}

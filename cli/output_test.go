@@ -2,16 +2,12 @@ package cli
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
-	"errors"
 	"io"
 	"os"
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 )
 
 type thing struct {
@@ -146,25 +142,6 @@ func TestPairs_KeyAndValue(t *testing.T) {
 	}
 }
 
-// TestProgress_SaysSometimesWithoutATerminal transfers for ten seconds. There is a line every two seconds, and one at the
-// end.
-func TestProgress_SaysSometimesWithoutATerminal(t *testing.T) {
-	var out bytes.Buffer
-	now := time.Unix(0, 0)
-	p := newProgress(&out, "image x", 1000)
-	p.now, p.said = func() time.Time { return now }, now
-	for range 10 {
-		now = now.Add(time.Second)
-		if n, err := p.Write(make([]byte, 100)); n != 100 || err != nil {
-			t.Fatal(n, err)
-		}
-	}
-	p.close()
-	if got := out.String(); strings.Count(got, "\n") != 5 || !strings.HasSuffix(got, "image x: 1000 B of 1000 B\n") {
-		t.Errorf("said:\n%s", got)
-	}
-}
-
 // TestUpload_FileThatChanges is truncated, or grows, while it is read. Half a file is never taken for the image.
 func TestUpload_FileThatChanges(t *testing.T) {
 	for name, change := range map[string]func(string) error{
@@ -203,34 +180,4 @@ func TestUserData_IsAlwaysEncoded(t *testing.T) {
 	if _, err := readUserData(writeTemp(t, "ud", strings.Repeat("x", maxUserData+1)), io.Discard); err == nil {
 		t.Error("too much user data is taken")
 	}
-}
-
-// TestWait_TellsEachStateOnce watches something become ready, fail, and take for ever.
-func TestWait_TellsEachStateOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var notes bytes.Buffer
-		c := &cloud{notes: &notes}
-		states := []string{"BUILD", "BUILD", "BUILD", "ACTIVE"}
-		err := c.wait(t.Context(), "server web", time.Minute, func(context.Context) (string, bool, error) {
-			state := states[0]
-			states = states[1:]
-			return state, len(states) == 0, nil
-		})
-		if err != nil || notes.String() != "server web: being created\nserver web: running\n" {
-			t.Errorf("%v:\n%s", err, notes.String())
-		}
-		failed := errors.New("no")
-		if err := c.wait(t.Context(), "x", time.Minute, func(context.Context) (string, bool, error) { return "", false, failed }); err != failed {
-			t.Errorf("error %v", err)
-		}
-		forEver := func(context.Context) (string, bool, error) { return "BUILD", false, nil }
-		if err := c.wait(t.Context(), "x", time.Minute, forEver); err == nil || !strings.Contains(err.Error(), "still being created after 1m0s") {
-			t.Errorf("error %v", err)
-		}
-		ctx, cancel := context.WithCancel(t.Context())
-		time.AfterFunc(time.Second, cancel)
-		if err := c.wait(ctx, "x", time.Minute, forEver); exitCode(err) != exitInterrupted {
-			t.Errorf("interrupted: %v", err)
-		}
-	})
 }

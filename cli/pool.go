@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -166,19 +165,6 @@ func newPoolRemoveCommand() *cobra.Command {
 	cmd.Long = `Removes a pool that holds no disk, snapshot or replica. It deletes no file and unmounts nothing.`
 	cmd.Flags().StringVar(&node, "node", "", "remove the pool only from this node")
 	return cmd
-}
-
-// poolVolumeType returns the name of the volume type that stands for a pool.
-func (c *cloud) poolVolumeType(ctx context.Context, name string) (string, error) {
-	l, err := c.cluster()
-	if err != nil {
-		return "", err
-	}
-	pool, err := poolResource.find(ctx, l, name)
-	if err == nil && pool.VolumeType == "" {
-		err = fmt.Errorf("the pool %s has no volume type: create one with the property volume_backend_name=%[1]s", name)
-	}
-	return pool.VolumeType, err
 }
 
 // poolNames is a lister.

@@ -13,6 +13,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/ports"
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/usertext"
 )
@@ -35,7 +36,7 @@ func (p *cloudPort) UnmarshalJSON(b []byte) error {
 }
 
 var portResource = resource[cloudPort]{
-	kind: "port", service: (*cloud).network, key: "port", columns: portColumns,
+	kind: "port", service: (*cloud).Network, key: "port", columns: portColumns,
 	named:      func(p cloudPort) named { return named{p.ID, p.Name} },
 	project:    func(p cloudPort) string { return p.ProjectID },
 	nameFilter: exactName,
@@ -264,7 +265,7 @@ func attachPort(ctx context.Context, c *cloud, p cloudPort, args []string) error
 		return err
 	}
 	body := attributes{"interfaceAttachment": attributes{"port_id": p.ID}}
-	err = service(c.compute).call(ctx, http.MethodPost, "servers/"+server.ID+"/os-interface", body, "", nil)
+	err = c.Compute().Call(ctx, http.MethodPost, "servers/"+server.ID+"/os-interface", body, "", nil)
 	return c.out.done(doing("attach port "+p.ID, err), "Attached port %s to server %s.", portResource.label(p), server.Name)
 }
 
@@ -276,13 +277,13 @@ func newPortDetachCommand(f *cloudFlags) *cobra.Command {
 			return fmt.Errorf("port %s is not attached to a server", p.ID)
 		}
 		path := "servers/" + url.PathEscape(p.DeviceID) + "/os-interface/" + p.ID
-		err := doing("detach port "+p.ID, service(c.compute).call(ctx, http.MethodDelete, path, nil, "", nil))
+		err := doing("detach port "+p.ID, c.Compute().Call(ctx, http.MethodDelete, path, nil, "", nil))
 		if c.out.done(err, "Detaching port %s from its server.", portResource.label(p)) != nil || !w.wait {
 			return err
 		}
-		return c.wait(ctx, "port "+portResource.label(p), w.limit, func(ctx context.Context) (string, bool, error) {
+		return c.Wait(ctx, "port "+portResource.label(p), w.limit, func(ctx context.Context) (string, bool, error) {
 			now, err := portResource.send(ctx, c, http.MethodGet, portResource.pathOf(p.ID), nil)
-			if err = doing("watch port "+p.ID, err); isMissing(err) || err == nil && now.DeviceID != p.DeviceID {
+			if err = doing("watch port "+p.ID, err); client.IsMissing(err) || err == nil && now.DeviceID != p.DeviceID {
 				return "detached", true, nil
 			}
 			return "detaching", false, err

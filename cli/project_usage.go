@@ -28,7 +28,7 @@ func newProjectUsageCommand(f *cloudFlags) *cobra.Command {
 				return err
 			}
 			if !s.Final || s.From.Day() != 1 || !s.From.Equal(s.From.Truncate(24*time.Hour)) {
-				c.note("The statement covers only %s to %s UTC.", s.From.Format(time.DateTime), s.To.Format(time.DateTime))
+				c.Note("The statement covers only %s to %s UTC.", s.From.Format(time.DateTime), s.To.Format(time.DateTime))
 			}
 			var rows []statementRow
 			for i := range s.Projects {

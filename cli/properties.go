@@ -31,7 +31,7 @@ func (c *cloud) properties(kind string, args []string) (map[string]string, error
 	all, err := pairs("property", args)
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		if warning := propertyWarning(kind, key, all[key]); warning != "" {
-			c.note("Warning: %s", warning)
+			c.Note("Warning: %s", warning)
 		}
 	}
 	return all, err

@@ -13,13 +13,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/cluster"
 )
 
 // quotaService is a service that has quotas.
 type quotaService struct {
 	name   string
-	client func(*cloud) service
+	client func(*cloud) client.Service
 	path   string // of a project's quotas, without the project
 	detail string // what follows the project to get the usage, too
 	key    string // of the quotas in JSON
@@ -33,20 +34,20 @@ type quotaLimit struct{ flag, key, counts string }
 const backupQuotas = "backup"
 
 var quotaServices = []quotaService{
-	{"compute", func(c *cloud) service { return c.compute }, "os-quota-sets/", "/detail", "quota_set", []quotaLimit{
+	{"compute", (*cloud).Compute, "os-quota-sets/", "/detail", "quota_set", []quotaLimit{
 		{"instances", "instances", "servers"}, {"cores", "cores", "vCPUs"}, {"ram", "ram", "MiB of memory"},
 		{"server-groups", "server_groups", "server groups"},
 	}},
-	{"volume", func(c *cloud) service { return c.volume }, "os-quota-sets/", "?usage=true", "quota_set", []quotaLimit{
+	{"volume", (*cloud).Volume, "os-quota-sets/", "?usage=true", "quota_set", []quotaLimit{
 		{"volumes", "volumes", "volumes"}, {"snapshots", "snapshots", "volume snapshots"},
 		{"gigabytes", "gigabytes", "GiB of volumes and snapshots"},
 	}},
-	{"network", func(c *cloud) service { return c.network }, "quotas/", "/details", "quota", []quotaLimit{
+	{"network", (*cloud).Network, "quotas/", "/details", "quota", []quotaLimit{
 		{"networks", "network", "networks"}, {"subnets", "subnet", "subnets"}, {"ports", "port", "ports"},
 		{"routers", "router", "routers"}, {"floating-ips", "floatingip", "floating IPs"},
 		{"security-groups", "security_group", "security groups"}, {"security-group-rules", "security_group_rule", "security group rules"},
 	}},
-	{backupQuotas, func(c *cloud) service { return c.volume }, "os-quota-sets/", "?usage=true", "quota_set", []quotaLimit{
+	{backupQuotas, (*cloud).Volume, "os-quota-sets/", "?usage=true", "quota_set", []quotaLimit{
 		{"backups", "backups", "backups"}, {"backup-gigabytes", "backup_gigabytes", "GiB of backups"},
 	}},
 }
@@ -83,7 +84,7 @@ func newQuotaCommand() *cobra.Command {
 	cmd.AddCommand(newQuotaSetCommand(f),
 		f.command("show [PROJECT]", "Show the quotas and usage of a project, by default your own", cobra.MaximumNArgs(1),
 			func(cmd *cobra.Command, c *cloud, args []string) error {
-				project := c.projectID()
+				project := c.ProjectID()
 				if len(args) > 0 {
 					found, err := projectResource.find(cmd.Context(), c, args[0])
 					if err != nil {
@@ -103,8 +104,8 @@ func newQuotaCommand() *cobra.Command {
 					return err
 				}
 				for _, s := range quotaServices {
-					err := doing("reset the "+s.name+" quotas", s.client(c).call(cmd.Context(), http.MethodDelete, s.path+project.ID, nil, "", nil))
-					if err != nil && !isMissing(err) { // Neutron says 404 if the project has no quotas of its own.
+					err := doing("reset the "+s.name+" quotas", s.client(c).Call(cmd.Context(), http.MethodDelete, s.path+project.ID, nil, "", nil))
+					if err != nil && !client.IsMissing(err) { // Neutron says 404 if the project has no quotas of its own.
 						return err
 					}
 				}
@@ -120,7 +121,7 @@ func (c *cloud) showQuotas(ctx context.Context, project string, withBackups bool
 			continue
 		}
 		var set map[string]json.RawMessage
-		if err := s.client(c).call(ctx, http.MethodGet, s.path+project+s.detail, nil, s.key, &set); err != nil {
+		if err := s.client(c).Call(ctx, http.MethodGet, s.path+project+s.detail, nil, s.key, &set); err != nil {
 			return doing("show the "+s.name+" quotas", err)
 		}
 		limits := slices.Clone(s.limits)
@@ -175,7 +176,7 @@ func newQuotaSetCommand(f *cloudFlags) *cobra.Command {
 		var errs []error
 		for _, s := range quotaServices {
 			if a := changes[s.name]; a != nil {
-				err := s.client(c).call(cmd.Context(), http.MethodPut, s.path+project.ID, attributes{s.key: a}, "", nil)
+				err := s.client(c).Call(cmd.Context(), http.MethodPut, s.path+project.ID, attributes{s.key: a}, "", nil)
 				errs = append(errs, doing("set the "+s.name+" quotas", err))
 			}
 		}

@@ -13,9 +13,6 @@ import (
 // errNotRecovered gives "node recover" without --yes its exit status.
 var errNotRecovered = errors.New("nothing was changed: pass --yes once the unreachable voters are permanently powered off")
 
-const quorumAdvice = "Start the missing hosts, or see `kilonova node recover` if they are lost for good. " +
-	"Meanwhile, root can use `kilonova node guest` on each host."
-
 func newRecoverCommand() *cobra.Command {
 	var yes bool
 	cmd := localCommand("recover", "Recover the cluster after a permanent loss of quorum", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -49,22 +50,7 @@ func newRecycleBinCommand() *cobra.Command {
 }
 
 func (c *cloud) recycleBin(ctx context.Context, allProjects bool) ([]clusterapi.ListedInstance, error) {
-	return c.listedInstances(ctx, url.Values{"status": {statusDeleted}, "all_projects": {strconv.FormatBool(allProjects)}})
-}
-
-// listedInstances reads all pages of the cluster API's list of servers.
-func (c *cloud) listedInstances(ctx context.Context, query url.Values) (all []clusterapi.ListedInstance, err error) {
-	l, err := c.cluster()
-	if err != nil {
-		return nil, err
-	}
-	const pageSize = 1000
-	for query.Set("limit", strconv.Itoa(pageSize)); ; query.Set("offset", strconv.Itoa(len(all))) {
-		page, err := call(ctx, l, clusterapi.ListInstances.WithQuery(query))
-		if all = append(all, page.Instances...); err != nil || len(page.Instances) < pageSize {
-			return all, doing("list servers", err)
-		}
-	}
+	return c.ListInstances(ctx, url.Values{"status": {statusDeleted}, "all_projects": {strconv.FormatBool(allProjects)}})
 }
 
 // deletedAction does something to a server in the recycle bin.
@@ -74,12 +60,12 @@ type deletedAction func(context.Context, *cloud, *gophercloud.ServiceClient, clu
 // may have the same name. Administrators find those of other projects by their IDs.
 func deletedCommand(f *cloudFlags, verb, short string, do deletedAction) *cobra.Command {
 	return f.command(verb+" DELETED...", short, cobra.MinimumNArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
-		s, err := c.compute()
+		s, err := c.Compute().Client()
 		if err != nil {
 			return err
 		}
 		return c.each(cmd.Context(), args, func(ctx context.Context, arg string) error {
-			all, err := c.recycleBin(ctx, isUUID(arg) && c.isAdmin())
+			all, err := c.recycleBin(ctx, isUUID(arg) && c.IsAdmin())
 			if err != nil {
 				return err
 			}
@@ -124,9 +110,9 @@ func newEraseDeletedCommand(f *cloudFlags) *cobra.Command {
 			if err := c.started("erase", servers.Server{Name: found.Name}, actOn(ctx, s, found.ID, attributes{"forceDelete": nil})); err != nil || !w.wait {
 				return err
 			}
-			err = c.wait(ctx, "server "+found.Name, w.limit, func(ctx context.Context) (string, bool, error) {
+			err = c.Wait(ctx, "server "+found.Name, w.limit, func(ctx context.Context) (string, bool, error) {
 				_, err := servers.Get(ctx, s, found.ID).Extract()
-				if err = doing("watch server "+found.Name, err); isMissing(err) {
+				if err = doing("watch server "+found.Name, err); client.IsMissing(err) {
 					return "erased", true, nil
 				}
 				return "deleting", false, err
@@ -144,7 +130,7 @@ func newEraseDeletedCommand(f *cloudFlags) *cobra.Command {
 // deleteServer deletes a server, or with force erases it at once.
 func deleteServer(ctx context.Context, c *cloud, id string, force bool) error {
 	if force {
-		return service(c.compute).call(ctx, http.MethodPost, "servers/"+id+"/action", attributes{"forceDelete": nil}, "", nil)
+		return c.Compute().Call(ctx, http.MethodPost, "servers/"+id+"/action", attributes{"forceDelete": nil}, "", nil)
 	}
 	return serverResource.delete(ctx, c, id)
 }
@@ -155,34 +141,8 @@ func (c *cloud) sayIfKept(ctx context.Context, s servers.Server) {
 	if !c.out.forPeople() {
 		return
 	}
-	query := url.Values{"status": {statusDeleted}, "q": {s.ID}, "all_projects": {strconv.FormatBool(s.TenantID != c.projectID())}}
-	if kept, _ := c.listedInstances(ctx, query); len(kept) == 1 {
+	query := url.Values{"status": {statusDeleted}, "q": {s.ID}, "all_projects": {strconv.FormatBool(s.TenantID != c.ProjectID())}}
+	if kept, _ := c.ListInstances(ctx, query); len(kept) == 1 {
 		c.out.say(`Until %s, "kilonova recycle-bin restore %s" brings it back.`, kept[0].KeptUntil.UTC().Format(time.RFC3339), s.ID)
 	}
-}
-
-// ifInRecycleBin returns words to follow the name of a server's port, or "" if the server is not in
-// the recycle bin or that cannot be read.
-func (c *cloud) ifInRecycleBin(ctx context.Context, id string) string {
-	if id == "" {
-		return ""
-	}
-	kept, _ := c.listedInstances(ctx, url.Values{"status": {statusDeleted}, "q": {id}, "all_projects": {strconv.FormatBool(c.isAdmin())}})
-	if len(kept) != 1 {
-		return ""
-	}
-	return fmt.Sprintf(` of the server %q, which is in the recycle bin. "kilonova recycle-bin erase %s" frees it`, kept[0].Name, id)
-}
-
-// quotaInRecycleBin returns a sentence to follow a refusal for the project's quota, or "".
-func (c *cloud) quotaInRecycleBin(ctx context.Context) string {
-	kept, _ := c.recycleBin(ctx, false) // The refusal stands without it.
-	if len(kept) == 0 {
-		return ""
-	}
-	more := ""
-	if len(kept) > 1 {
-		more = fmt.Sprintf(", as do %d more", len(kept)-1)
-	}
-	return fmt.Sprintf(` The server %q in the recycle bin still holds quota%s. "kilonova recycle-bin erase %s" frees it.`, kept[0].Name, more, kept[0].ID)
 }

@@ -70,15 +70,6 @@ func (c *cli) refusalsNameTheBin(web map[string]any) {
 	}
 }
 
-func TestPlainQuotaError_PutsEachFigureBesideItsUnit(t *testing.T) {
-	got := plainQuotaError("Quota exceeded for cores, instances, ram: Requested 32, 4, 65536, but already used 10, 10, 20480 of 20, 10, 51200 cores, instances, ram")
-	const want = "Quota exceeded for cores, instances, ram (vCPUs: 32 needed, 10 of 20 free; servers: 4 needed, 0 of 10 free; " +
-		"memory: 64.0 GiB needed, 30.0 GiB of 50.0 GiB free)"
-	if got != want {
-		t.Errorf("got %q", got)
-	}
-}
-
 // A project that declines the bin erases what it deletes from then on.
 func TestCLI_AProjectDeclinesTheRecycleBin(t *testing.T) {
 	c := startNode(t)

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
@@ -11,8 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gophercloud/gophercloud/v2"
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/client"
 )
 
 // resource describes a kind of object of an OpenStack service. Its methods are the requests and
@@ -23,7 +23,7 @@ type resource[T any] struct {
 	arg     string // in usage lines, e.g. "ADDRESS"; the default is kind in capitals
 	namedBy string // in help; the default is "name or ID"
 
-	service  func(*cloud) (*gophercloud.ServiceClient, error)
+	service  func(*cloud) client.Service
 	key      string // of one object in JSON, e.g. "floatingip"; the key of a list adds an s
 	path     string // of the collection; the default is the key of a list
 	listPath string // with its query, if it is not path
@@ -67,11 +67,6 @@ func (r resource[T]) collection() string { return cmp.Or(r.path, r.key+"s") }
 
 func (r resource[T]) pathOf(id string) string { return r.collection() + "/" + url.PathEscape(id) }
 
-// in returns the resource's service in a cloud.
-func (r resource[T]) in(c *cloud) service {
-	return func() (*gophercloud.ServiceClient, error) { return r.service(c) }
-}
-
 // send sends attributes, unless they are nil, and returns the object in the response.
 func (r resource[T]) send(ctx context.Context, c *cloud, method, path string, a attributes) (x T, err error) {
 	var body any
@@ -82,43 +77,14 @@ func (r resource[T]) send(ctx context.Context, c *cloud, method, path string, a 
 	if r.bare {
 		key = ""
 	}
-	err = r.in(c).call(ctx, method, path, body, key, &x)
+	err = r.service(c).Call(ctx, method, path, body, key, &x)
 	return x, err
 }
 
 // list reads all pages of the objects that the query selects.
 func (r resource[T]) list(ctx context.Context, c *cloud, query url.Values) (all []T, err error) {
-	path, fixed, _ := strings.Cut(cmp.Or(r.listPath, r.collection()), "?")
-	for next := strings.Trim(fixed+"&"+query.Encode(), "&"); ; {
-		var page map[string]json.RawMessage
-		var items []T
-		if err = r.in(c).call(ctx, http.MethodGet, strings.TrimSuffix(path+"?"+next, "?"), nil, "", &page); err == nil {
-			err = json.Unmarshal(page[r.key+"s"], &items)
-		}
-		if err != nil {
-			return nil, doing("list "+r.singular()+"s", err)
-		}
-		if all, next = append(all, items...), nextQuery(page, r.key+"s"); next == "" || len(items) == 0 {
-			return all, nil
-		}
-	}
-}
-
-// nextQuery returns the query of the link to the next page of a list, or "" on the last page.
-// Glance has that link in "next", Keystone in "links", and the other services in KEY_links.
-func nextQuery(page map[string]json.RawMessage, key string) string {
-	var links []struct{ Rel, Href string }
-	var keystone struct{ Next string }
-	var next string
-	// The forms that a service does not use are absent, and fail to decode.
-	_, _, _ = json.Unmarshal(page["next"], &next), json.Unmarshal(page["links"], &keystone), json.Unmarshal(page[key+"_links"], &links)
-	for _, link := range links {
-		if link.Rel == "next" {
-			next = link.Href
-		}
-	}
-	_, query, _ := strings.Cut(cmp.Or(next, keystone.Next), "?")
-	return query
+	all, err = client.List[T](ctx, r.service(c), cmp.Or(r.listPath, r.collection()), r.key+"s", query)
+	return all, doing("list "+r.singular()+"s", err)
 }
 
 // names is a lister.
@@ -177,16 +143,16 @@ func (r resource[T]) delete(ctx context.Context, c *cloud, id string) error {
 	var parts []struct{ ID string }
 	collection := r.pathOf(id) + "/" + r.parts
 	if r.parts != "" {
-		if err := r.in(c).call(ctx, http.MethodGet, collection, nil, r.parts, &parts); err != nil {
+		if err := r.service(c).Call(ctx, http.MethodGet, collection, nil, r.parts, &parts); err != nil {
 			return err
 		}
 	}
 	for _, part := range parts {
-		if err := r.in(c).call(ctx, http.MethodDelete, collection+"/"+url.PathEscape(part.ID), nil, "", nil); err != nil {
+		if err := r.service(c).Delete(ctx, collection, part.ID); err != nil {
 			return err
 		}
 	}
-	return r.in(c).call(ctx, http.MethodDelete, r.pathOf(id), nil, "", nil)
+	return r.service(c).Delete(ctx, r.collection(), id)
 }
 
 // command makes a command whose first argument names an object. do gets the other arguments.
@@ -245,9 +211,9 @@ func (r resource[T]) deleteCommand(f *cloudFlags, remarks ...string) *cobra.Comm
 	cmd := r.commandForEach(f, "delete", short, func(ctx context.Context, c *cloud, x T, arg string) error {
 		err := doing("delete "+r.singular()+" "+arg, r.delete(ctx, c, r.named(x).id))
 		if err == nil && w.wait {
-			err = c.wait(ctx, r.singular()+" "+r.label(x), w.limit, func(ctx context.Context) (string, bool, error) {
+			err = c.Wait(ctx, r.singular()+" "+r.label(x), w.limit, func(ctx context.Context) (string, bool, error) {
 				_, err := r.send(ctx, c, http.MethodGet, r.pathOf(r.named(x).id), nil)
-				if err = doing("watch "+r.singular()+" "+arg, err); isMissing(err) {
+				if err = doing("watch "+r.singular()+" "+arg, err); client.IsMissing(err) {
 					return "deleted", true, nil
 				}
 				return "deleting", false, err

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/tokens"
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -20,7 +20,7 @@ import (
 func (r resource[T]) find(ctx context.Context, c *cloud, arg string) (found T, err error) {
 	if r.unlisted != nil && r.unlisted(arg) || isUUID(arg) && (r.nameFilter != nil || r.perProject || r.namedBy == "ID") {
 		found, err = r.send(ctx, c, http.MethodGet, r.pathOf(arg), nil)
-		if err = doing("find "+r.singular()+" "+arg, err); !isMissing(err) {
+		if err = doing("find "+r.singular()+" "+arg, err); !client.IsMissing(err) {
 			return found, err
 		}
 	}
@@ -46,8 +46,8 @@ func (r resource[T]) find(ctx context.Context, c *cloud, arg string) (found T, e
 // first. After --project, no other project has the object that a command is about. One that a command
 // only uses, such as the network of a new server, is a shared one rather than another project's own.
 func (r resource[T]) candidates(c *cloud, name string, all []T) []T {
-	all = ownFirst(all, c.projectID(), name, r.named, r.project)
-	foreign := func(x T) bool { return r.named(x).name == name && r.project(x) != c.projectID() }
+	all = ownFirst(all, c.ProjectID(), name, r.named, r.project)
+	foreign := func(x T) bool { return r.named(x).name == name && r.project(x) != c.ProjectID() }
 	switch isSubject := c.subject != "" && strings.HasPrefix(r.kind, c.subject); {
 	case r.project == nil:
 	case isSubject && c.entered != "", r.kind == "subnet" && c.entered != "":
@@ -63,7 +63,7 @@ func (r resource[T]) candidates(c *cloud, name string, all []T) []T {
 // findElsewhere looks for a short ID among the objects that the first query left out. It never picks
 // another project's server or volume by its name, but adds it to the error.
 func (r resource[T]) findElsewhere(ctx context.Context, c *cloud, arg string, query url.Values, unknown error) (none T, _ error) {
-	short, others := clusterapi.IsShortID(arg) && !isUUID(arg), r.perProject && c.isAdmin()
+	short, others := clusterapi.IsShortID(arg) && !isUUID(arg), r.perProject && c.IsAdmin()
 	if !others && (!short || r.nameFilter == nil) {
 		return none, unknown
 	}
@@ -97,37 +97,12 @@ func ownFirst[T any](all []T, own, name string, of func(T) named, project func(T
 	return slices.DeleteFunc(all, func(x T) bool { return of(x).name == name && project(x) != own })
 }
 
-// isAdmin reports whether the token has the role admin.
-func (c *cloud) isAdmin() bool {
-	result, ok := c.provider.GetAuthResult().(interface{ ExtractRoles() ([]tokens.Role, error) })
-	if !ok {
-		return false
-	}
-	roles, _ := result.ExtractRoles()
-	return slices.ContainsFunc(roles, func(r tokens.Role) bool { return r.Name == "admin" })
-}
-
-// tokenProject returns the project of the token, or the zero value.
-func (c *cloud) tokenProject() tokens.Project {
-	if result, ok := c.provider.GetAuthResult().(interface {
-		ExtractProject() (*tokens.Project, error)
-	}); ok {
-		if p, err := result.ExtractProject(); err == nil && p != nil {
-			return *p
-		}
-	}
-	return tokens.Project{}
-}
-
-// projectID returns the project of the token, or "".
-func (c *cloud) projectID() string { return c.tokenProject().ID }
-
 // findProject returns the ID of a project. Members may name only their own.
 func (c *cloud) findProject(ctx context.Context, arg string) (string, error) {
-	switch own := c.tokenProject(); {
-	case arg == own.ID, arg == own.Name, !c.isAdmin() && clusterapi.HasShortID(own.ID, arg):
+	switch own := c.Project(); {
+	case arg == own.ID, arg == own.Name, !c.IsAdmin() && clusterapi.HasShortID(own.ID, arg):
 		return own.ID, nil
-	case !c.isAdmin():
+	case !c.IsAdmin():
 		return "", fmt.Errorf("only administrators can name another project than their own, which is %q: log in to %q instead", own.Name, arg)
 	}
 	found, err := projectResource.find(ctx, c, arg)
@@ -165,10 +140,10 @@ func (r resource[T]) listOf(ctx context.Context, c *cloud, p projectFlags, query
 			return nil, err
 		}
 	}
-	if p.all && !c.isAdmin() {
+	if p.all && !c.IsAdmin() {
 		return nil, errors.New("only administrators can list all projects")
 	}
-	if r.perProject && (p.all || project != "" && project != c.projectID()) {
+	if r.perProject && (p.all || project != "" && project != c.ProjectID()) {
 		query.Set("all_tenants", "true")
 		if project != "" {
 			query.Set("project_id", project)

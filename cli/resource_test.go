@@ -13,6 +13,8 @@ import (
 
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/client"
 )
 
 // Each service links to the next page in its own way. The link's host is not used, because the
@@ -32,10 +34,9 @@ func TestResource_ListReadsEveryPage(t *testing.T) {
 				fmt.Fprint(w, `{"things":["b"],"links":{"next":null}}`)
 			}
 		}))
-		r := resource[string]{kind: "thing", key: "thing", listPath: "things?kept=1", service: func(*cloud) (*gophercloud.ServiceClient, error) {
-			return &gophercloud.ServiceClient{ProviderClient: &gophercloud.ProviderClient{}, Endpoint: api.URL + "/"}, nil
-		}}
-		all, err := r.list(t.Context(), nil, url.Values{"name": {"x"}})
+		r := resource[string]{kind: "thing", key: "thing", listPath: "things?kept=1", service: (*cloud).Compute}
+		provider := &gophercloud.ProviderClient{EndpointLocator: func(gophercloud.EndpointOpts) (string, error) { return api.URL + "/", nil }}
+		all, err := r.list(t.Context(), &cloud{Cloud: &client.Cloud{Provider: provider}}, url.Values{"name": {"x"}})
 		api.Close()
 		if err != nil || !slices.Equal(all, []string{"a", "b"}) || !slices.Equal(queries, []string{"kept=1&name=x", "kept=1&name=x&marker=a"}) {
 			t.Errorf("%s: got %v, %v with the queries %q", service, all, err, queries)
@@ -46,7 +47,7 @@ func TestResource_ListReadsEveryPage(t *testing.T) {
 // fixedReplies is a requester with one reply for each path.
 type fixedReplies map[string]string
 
-func (r fixedReplies) call(_ context.Context, _, path string, _, out any) error {
+func (r fixedReplies) Call(_ context.Context, _, path string, _, out any) error {
 	return json.Unmarshal([]byte(r[path]), out)
 }
 

@@ -10,7 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/internal/catalog"
+	"github.com/kilonova/kilonova/internal/terminal"
 	"github.com/kilonova/kilonova/internal/testenv"
 )
 
@@ -184,15 +186,15 @@ func TestTerminal_ControlCharactersStayText(t *testing.T) {
 	var out strings.Builder
 	printLine(&out, "server %s", name)
 	printRow(&out, name)
-	(&cloud{notes: &out}).note("%s", name)
-	_, _ = newProgress(&out, name, 1).Write([]byte{0})
+	(&client.Cloud{Notes: &out}).Note("%s", name)
+	_, _ = terminal.NewProgress(&out, name, 1).Write([]byte{0})
 	var encoded strings.Builder
 	var back string
 	if err := printJSON(&encoded, name); err != nil || json.Unmarshal([]byte(encoded.String()), &back) != nil || back != name {
 		t.Errorf("the JSON is %q, %v", encoded.String(), err)
 	}
 	lines := strings.Split(strings.TrimSpace(out.String()+encoded.String()), "\n")
-	if len(lines) != 5 || slices.ContainsFunc(lines, func(line string) bool { return strings.ContainsFunc(line, isControl) }) {
+	if len(lines) != 5 || slices.ContainsFunc(lines, func(line string) bool { return strings.ContainsFunc(line, terminal.IsControl) }) {
 		t.Errorf("the output is %q", lines)
 	}
 	if got := withoutEscapes("[\x1b[0;32m OK \x1b[0m]\r\n\x1b]52;x\a\n"); got != "[ OK ]\n ]52;x \n" {

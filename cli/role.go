@@ -68,7 +68,7 @@ func (c *cloud) assignRole(ctx context.Context, add bool, project, actor, role s
 	if add {
 		method = http.MethodPut
 	}
-	return service(c.identityService).call(ctx, method, projectResource.pathOf(project)+"/"+actor+"/"+roleResource.pathOf(role), nil, "", nil)
+	return c.Identity().Call(ctx, method, projectResource.pathOf(project)+"/"+actor+"/"+roleResource.pathOf(role), nil, "", nil)
 }
 
 // roleAssignment is an entry of GET /role_assignments?include_names.
@@ -107,7 +107,7 @@ func newAssignmentsCommand(f *cloudFlags) *cobra.Command {
 			query.Set(key, fmt.Sprint(value))
 		}
 		var all []roleAssignment
-		if err := service(c.identityService).call(ctx, http.MethodGet, "role_assignments?"+query.Encode(), nil, "role_assignments", &all); err != nil {
+		if err := c.Identity().Call(ctx, http.MethodGet, "role_assignments?"+query.Encode(), nil, "role_assignments", &all); err != nil {
 			return doing("list role assignments", err)
 		}
 		return printList(c.out, assignmentColumns, all)

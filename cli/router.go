@@ -9,7 +9,7 @@ import (
 )
 
 var routerResource = resource[routers.Router]{
-	kind: "router", service: (*cloud).network, key: "router",
+	kind: "router", service: (*cloud).Network, key: "router",
 	named:      func(r routers.Router) named { return named{r.ID, r.Name} },
 	project:    func(r routers.Router) string { return r.ProjectID },
 	nameFilter: exactName,
@@ -70,7 +70,7 @@ func changeInterface(verb string) func(context.Context, *cloud, routers.Router, 
 			return err
 		}
 		path := routerResource.pathOf(router.ID) + "/" + verb + "_router_interface"
-		err = routerResource.in(c).call(ctx, http.MethodPut, path, attributes{"subnet_id": subnet.ID}, "", nil)
+		err = routerResource.service(c).Call(ctx, http.MethodPut, path, attributes{"subnet_id": subnet.ID}, "", nil)
 		did := map[string]string{"add": "Attached router %s to subnet %s.", "remove": "Detached router %s from subnet %s."}[verb]
 		return c.out.done(doing(verb+" subnet "+args[0], err), did, routerResource.label(router), subnetResource.label(subnet))
 	}

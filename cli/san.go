@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -185,7 +186,7 @@ func printLUN(to io.Writer, lun *clusterapi.StoragePoolLUN) {
 func (l *clusterClient) printUnfencedPools(ctx context.Context, to io.Writer, nodes []clusterapi.Node) error {
 	pools, err := call(ctx, l, clusterapi.ListStoragePools)
 	if err != nil {
-		return unlessMissing(err) // An earlier release has no pools.
+		return client.UnlessMissing(err) // An earlier release has no pools.
 	}
 	for _, p := range pools {
 		for _, n := range nodes {

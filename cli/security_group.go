@@ -34,7 +34,7 @@ type securityRule struct {
 
 var securityGroupResource = resource[securityGroup]{
 	kind: "security-group", noun: "security group", arg: "GROUP",
-	service: (*cloud).network, key: "security_group", path: "security-groups",
+	service: (*cloud).Network, key: "security_group", path: "security-groups",
 	named:      func(g securityGroup) named { return named{g.ID, g.Name} },
 	project:    func(g securityGroup) string { return g.ProjectID },
 	nameFilter: exactName,
@@ -51,7 +51,7 @@ var securityGroupResource = resource[securityGroup]{
 
 var ruleResource = resource[securityRule]{
 	kind: "security-group rule", noun: "security group rule", arg: "ID", namedBy: "ID",
-	service: (*cloud).network, key: "security_group_rule", path: "security-group-rules",
+	service: (*cloud).Network, key: "security_group_rule", path: "security-group-rules",
 	named:   func(r securityRule) named { return named{id: r.ID} },
 	project: func(r securityRule) string { return r.ProjectID },
 	columns: []column[securityRule]{

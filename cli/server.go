@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -16,11 +15,14 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/client"
+	"github.com/kilonova/kilonova/internal/terminal"
 )
 
 // serverResource has no columns, because a row needs further requests: see serverRow.
 var serverResource = resource[servers.Server]{
-	kind: "server", service: (*cloud).compute, key: "server", listPath: "servers/detail",
+	kind: "server", service: (*cloud).Compute, key: "server", listPath: "servers/detail",
 	named:      func(s servers.Server) named { return named{s.ID, s.Name} },
 	project:    func(s servers.Server) string { return s.TenantID },
 	perProject: true,
@@ -160,7 +162,7 @@ func (c *cloud) rows(ctx context.Context, list ...servers.Server) ([]serverRow, 
 	names := map[string]string{}
 	if len(list) > 0 {
 		all, err := imageResource.list(ctx, c, nil)
-		if err != nil && !hasStatus(err, http.StatusForbidden) { // The operator of single servers sees no images.
+		if err != nil && !client.HasStatus(err, http.StatusForbidden) { // The operator of single servers sees no images.
 			return nil, err
 		}
 		for _, i := range all {
@@ -191,7 +193,7 @@ func newServerListCommand(f *cloudFlags) *cobra.Command {
 			if opts.TenantID, err = c.findProject(cmd.Context(), p.project); err != nil {
 				return err
 			}
-			opts.AllTenants = p.all || c.isAdmin()
+			opts.AllTenants = p.all || c.IsAdmin()
 		}
 		opts.Tags = strings.Join(tags, ",")
 		return c.printServers(cmd.Context(), serverQuery{opts, novaStatuses(status)})
@@ -256,10 +258,10 @@ func newServerDeleteCommand(f *cloudFlags) *cobra.Command {
 
 func (c *cloud) awaitDeletion(ctx context.Context, s servers.Server, limit time.Duration) error {
 	gone := false
-	err := c.wait(ctx, "server "+s.Name, limit, func(ctx context.Context) (string, bool, error) {
+	err := c.Wait(ctx, "server "+s.Name, limit, func(ctx context.Context) (string, bool, error) {
 		now, err := serverResource.send(ctx, c, http.MethodGet, serverResource.pathOf(s.ID), nil)
 		err = doing("watch server "+s.Name, err)
-		if gone = isMissing(err); gone {
+		if gone = client.IsMissing(err); gone {
 			return "deleted", true, nil
 		}
 		if err != nil {
@@ -277,7 +279,7 @@ func newServerPowerCommand(f *cloudFlags, verb, short, becomes string, act func(
 	var w waitFlags
 	var cmd *cobra.Command
 	cmd = serverResource.commandForEach(f, verb, short, func(ctx context.Context, c *cloud, found servers.Server, _ string) error {
-		s, err := c.compute()
+		s, err := c.Compute().Client()
 		if err != nil {
 			return err
 		}
@@ -298,41 +300,6 @@ func newServerPowerCommand(f *cloudFlags, verb, short, becomes string, act func(
 		return selectByTag(cmd, "")
 	}
 	return selectByTag(cmd, becomes)
-}
-
-// settle waits until nothing is being done to a server, which then has to have a status; an empty one is any. A server that
-// has another, or is in ERROR, is an error, which says why.
-func (c *cloud) settle(ctx context.Context, s *gophercloud.ServiceClient, server servers.Server, becomes string, limit time.Duration) (servers.Server, error) {
-	err := c.wait(ctx, "server "+server.Name, limit, func(ctx context.Context) (string, bool, error) {
-		now, err := servers.Get(ctx, s, server.ID).Extract()
-		if err != nil {
-			return "", false, doing("watch server "+server.Name, err)
-		}
-		server = *now
-		switch {
-		case now.TaskState != "": // A server stays in ERROR during the hard reboot that repairs it.
-			return now.TaskState, false, nil
-		case now.Status == "ERROR":
-			return "", false, fmt.Errorf("server %s is in ERROR: %s", now.Name, fault(now.Fault))
-		case becomes == "" || now.Status == becomes:
-			return now.Status, true, nil
-		case now.Status == "BUILD":
-			return now.Status, false, nil
-		}
-		return "", false, errors.Join(fmt.Errorf("server %s is %s instead of %s", now.Name, now.Status, becomes), c.failure(ctx, s, *now))
-	})
-	return server, err
-}
-
-func fault(f servers.Fault) string {
-	text := oneLine(f.Message)
-	if !strings.Contains(f.Message, strings.ReplaceAll(f.Details, "\n", ", ")) { // the reasons why no node fits are in both
-		text += " (" + oneLine(f.Details) + ")"
-	}
-	if text == "" {
-		return "no reason was reported"
-	}
-	return text
 }
 
 func newServerRebootCommand(f *cloudFlags) *cobra.Command {
@@ -357,7 +324,7 @@ func newConsoleLogCommand(f *cloudFlags) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			s, err := c.compute()
+			s, err := c.Compute().Client()
 			if err != nil {
 				return err
 			}
@@ -378,7 +345,7 @@ func printConsoleLog(out printer, text string) error {
 	if text != "" && !strings.HasSuffix(text, "\n") {
 		text += "\n"
 	}
-	if isTerminal(out.to) {
+	if terminal.Is(out.to) {
 		text = withoutEscapes(text)
 	}
 	_, err := io.WriteString(out.to, text)

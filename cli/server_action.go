@@ -2,14 +2,13 @@ package cli
 
 import (
 	"context"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
-	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/instanceactions"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/client"
 )
 
 // serverAction does something to a server.
@@ -82,7 +81,7 @@ func (c *cloud) serverNamed(ctx context.Context, arg string) (*gophercloud.Servi
 	if err != nil {
 		return nil, found, err
 	}
-	s, err := c.compute()
+	s, err := c.Compute().Client()
 	return s, found, err
 }
 
@@ -106,7 +105,7 @@ func (c *cloud) serverActionOn(ctx context.Context, arg, what, becomes string, w
 	if err := c.finish(ctx, s, found, becomes, w.limit); err != nil || what != "rebuild" {
 		return c.awaitReplica(ctx, found, what, w.limit, err)
 	}
-	return actionFailure(ctx, s, found, what) // The status does not show whether a recovery has taken its place.
+	return client.ActionFailure(ctx, s, found, what) // The status does not show whether a recovery has taken its place.
 }
 
 // started says that an action on a server has begun, or returns why it has not.
@@ -116,61 +115,15 @@ func (c *cloud) started(what string, server servers.Server, err error) error {
 
 // finish waits as settle does, and tells what went wrong even when the server is as it was before.
 func (c *cloud) finish(ctx context.Context, s *gophercloud.ServiceClient, server servers.Server, becomes string, limit time.Duration) error {
-	now, err := c.settle(ctx, s, server, becomes, limit)
+	now, err := c.Settle(ctx, server, becomes, limit)
 	if err == nil {
-		err = c.failure(ctx, s, server)
+		err = client.ActionFailure(ctx, s, server, "")
 	}
 	if err == nil && now.HypervisorHostname != "" && now.HypervisorHostname != server.HypervisorHostname {
 		c.out.say("Server %s is now on %s.", now.Name, now.HypervisorHostname)
 	}
 	return err
 }
-
-// failure tells how the last thing that was done to a server failed; nil: it did not.
-func (c *cloud) failure(ctx context.Context, s *gophercloud.ServiceClient, server servers.Server) error {
-	return actionFailure(ctx, s, server, "")
-}
-
-// actionFailure returns why the last action of a kind has failed, or the last of all if kind is empty.
-func actionFailure(ctx context.Context, s *gophercloud.ServiceClient, server servers.Server, kind string) error {
-	pages, err := instanceactions.List(s, server.ID, nil).AllPages(ctx)
-	if err != nil {
-		return doing("list the actions of server "+server.Name, err)
-	}
-	all, err := instanceactions.ExtractInstanceActions(pages)
-	all = slices.DeleteFunc(all, func(a instanceactions.InstanceAction) bool { return kind != "" && a.Action != kind })
-	if err != nil || len(all) == 0 {
-		return err
-	}
-	last := slices.MaxFunc(all, func(a, b instanceactions.InstanceAction) int { return a.StartTime.Compare(b.StartTime) })
-	if last.Message == "" {
-		return nil
-	}
-	return fmt.Errorf("the %s of server %s failed: %s", last.Action, server.Name, why(ctx, s, server.ID, last))
-}
-
-// why is what the last step of a failed action said.
-func why(ctx context.Context, s *gophercloud.ServiceClient, server string, a instanceactions.InstanceAction) string {
-	var body struct {
-		Action struct {
-			Events []struct {
-				Details string `json:"details"`
-			} `json:"events"`
-		} `json:"instanceAction"`
-	}
-	with := *s
-	with.Microversion = detailsVersion
-	_, err := with.Get(ctx, with.ServiceURL("servers", server, "os-instance-actions", a.RequestID), &body, nil)
-	for _, e := range slices.Backward(body.Action.Events) {
-		if err == nil && e.Details != "" {
-			return oneLine(e.Details)
-		}
-	}
-	return oneLine(a.Message)
-}
-
-// detailsVersion is the microversion in which events say more than that they failed.
-const detailsVersion = "2.84"
 
 // actOn asks for an action that the library has no options for.
 func actOn(ctx context.Context, s *gophercloud.ServiceClient, id string, body map[string]any) error {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
+
+	"github.com/kilonova/kilonova/client"
 )
 
 func TestServerAction_FailsForARebuildThatALaterActionHasSuperseded(t *testing.T) {
@@ -29,7 +31,7 @@ func TestServerAction_FailsForARebuildThatALaterActionHasSuperseded(t *testing.T
 	}))
 	defer api.Close()
 	provider := &gophercloud.ProviderClient{EndpointLocator: func(gophercloud.EndpointOpts) (string, error) { return api.URL + "/", nil }}
-	c := &cloud{provider: provider, out: printer{to: io.Discard}, notes: io.Discard}
+	c := &cloud{out: printer{to: io.Discard}, Cloud: &client.Cloud{Provider: provider, Notes: io.Discard}}
 	wait := func(what string) error {
 		accepted := func(context.Context, *gophercloud.ServiceClient, string) error { return nil }
 		return c.serverActionOn(t.Context(), id, what, "ACTIVE", waitFlags{wait: true, limit: time.Minute}, accepted)

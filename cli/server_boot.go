@@ -89,7 +89,7 @@ func (b *bootFlags) applyRoot(ctx context.Context, c *cloud, opts *servers.Creat
 	image, err := imageResource.find(ctx, c, b.image)
 	b.imageProperties = image.Properties
 	if err == nil && b.pool != "" { // This also fails in an older cluster, which would ignore the hint.
-		b.volumeType, err = c.poolVolumeType(ctx, b.pool)
+		b.volumeType, err = c.PoolVolumeType(ctx, b.pool)
 	}
 	if b.sizeGiB == 0 {
 		opts.ImageRef = image.ID

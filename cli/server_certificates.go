@@ -68,7 +68,7 @@ func (c *cloud) enrollCertificates(ctx context.Context, id string, noWait bool) 
 	if err != nil || noWait {
 		return got, err
 	}
-	err = c.wait(ctx, "its host", 2*time.Minute, func(ctx context.Context) (_ string, _ bool, err error) {
+	err = c.Wait(ctx, "its host", 2*time.Minute, func(ctx context.Context) (_ string, _ bool, err error) {
 		got, err = c.secureBootCertificates(ctx, clusterapi.ShowBootCertificates.At(id))
 		return "", len(got.Missing) == 0, err
 	})

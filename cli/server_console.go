@@ -55,7 +55,7 @@ func (c *cloud) console(ctx context.Context, server string, opts remoteconsoles.
 	if err != nil {
 		return nil, err
 	}
-	s, err := c.compute()
+	s, err := c.Compute().Client()
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func (c *cloud) console(ctx context.Context, server string, opts remoteconsoles.
 }
 
 func (c *cloud) attach(ctx context.Context, server, url string, in io.Reader) error {
-	return consoleSession{&c.provider.HTTPClient, c.out.to, c.notes}.attach(ctx, server, url, in)
+	return consoleSession{&c.Provider.HTTPClient, c.out.to, c.Notes}.attach(ctx, server, url, in)
 }
 
 // consoleSession connects the user to a console, through the API or a node's local socket.

@@ -12,6 +12,8 @@ import (
 
 	"github.com/coder/websocket"
 	"github.com/gophercloud/gophercloud/v2"
+
+	"github.com/kilonova/kilonova/client"
 )
 
 // attached runs attach against a console that serve is, with in as what is typed. It gives what was printed.
@@ -30,7 +32,7 @@ func attached(t *testing.T, in io.Reader, serve func(ctx context.Context, ws *we
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var out bytes.Buffer
-	c := &cloud{provider: &gophercloud.ProviderClient{}, out: printer{to: &out}, notes: io.Discard}
+	c := &cloud{out: printer{to: &out}, Cloud: &client.Cloud{Provider: &gophercloud.ProviderClient{}, Notes: io.Discard}}
 	err := c.attach(ctx, "web", s.URL, in)
 	return out.String(), err
 }
@@ -71,7 +73,7 @@ func TestConsole_SaysWhyItWasRefused(t *testing.T) {
 		w.WriteHeader(http.StatusForbidden)
 	}))
 	defer s.Close()
-	c := &cloud{provider: &gophercloud.ProviderClient{}, notes: io.Discard}
+	c := &cloud{Cloud: &client.Cloud{Provider: &gophercloud.ProviderClient{}, Notes: io.Discard}}
 	err := c.attach(t.Context(), "web", s.URL, strings.NewReader(""))
 	if err == nil || err.Error() != "connect to the console of server web: The console token was used already." {
 		t.Errorf("refused with %v", err)

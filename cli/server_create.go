@@ -100,7 +100,7 @@ func (c *cloud) createServers(ctx context.Context, name string, q serverRequest)
 			return err
 		}
 	}
-	s, err := c.compute()
+	s, err := c.Compute().Client()
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (c *cloud) createServers(ctx context.Context, name string, q serverRequest)
 		}
 		for i := range list {
 			var err error
-			if list[i], err = c.settle(ctx, s, list[i], becomes, q.wait.limit); err == nil && q.floating {
+			if list[i], err = c.Settle(ctx, list[i], becomes, q.wait.limit); err == nil && q.floating {
 				err = c.sayHowToLogIn(ctx, list[i], loginUser(q.boot.imageProperties))
 			}
 			if err == nil && q.ha != nil && *q.ha {
@@ -218,7 +218,7 @@ func (c *cloud) serverOptions(ctx context.Context, name string, q *serverRequest
 		return opts, err
 	}
 	if q.userData != "" {
-		if opts.UserData, err = readUserData(q.userData, c.notes); err != nil {
+		if opts.UserData, err = readUserData(q.userData, c.Notes); err != nil {
 			return opts, err
 		}
 	}

@@ -77,10 +77,10 @@ drivers in the guest first. Its disks and network interfaces may get other names
 // noteDeviceChange says what a change may do to the guest, and how to undo it.
 func (c *cloud) noteDeviceChange(id string, was, now clusterapi.Devices) {
 	if was.Firmware != now.Firmware {
-		c.note("Warning: The guest boots only if its disk has a boot loader for %s.", strings.ToUpper(now.Firmware))
+		c.Note("Warning: The guest boots only if its disk has a boot loader for %s.", strings.ToUpper(now.Firmware))
 	}
 	if was.SecureBoot != now.SecureBoot {
-		c.note("Warning: The UEFI variables and the TPM are kept, but BitLocker will ask for its recovery key unless it is suspended.")
+		c.Note("Warning: The UEFI variables and the TPM are kept, but BitLocker will ask for its recovery key unless it is suspended.")
 	}
 	undo := ""
 	for _, col := range deviceColumns {
@@ -89,6 +89,6 @@ func (c *cloud) noteDeviceChange(id string, was, now clusterapi.Devices) {
 		}
 	}
 	if undo != "" {
-		c.note("To go back, stop the server and run: kilonova server devices %s%s", id, undo)
+		c.Note("To go back, stop the server and run: kilonova server devices %s%s", id, undo)
 	}
 }

@@ -172,7 +172,7 @@ func (c *cloud) saveDisk(ctx context.Context, arg string, w waitFlags, save func
 	if err != nil {
 		return err
 	}
-	s, err := c.image()
+	s, err := c.Image().Client()
 	if err != nil {
 		return err
 	}

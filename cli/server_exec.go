@@ -10,8 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/guestexec"
+	"github.com/kilonova/kilonova/internal/terminal"
 )
 
 // The exit codes of "server exec" that are not the program's own. They are those of timeout(1) and ssh(1).
@@ -89,14 +91,14 @@ func (q *execFlags) run(cmd *cobra.Command, c *cloud, args []string) error {
 	if err != nil {
 		return err
 	}
-	res, err := callWith(sendOnce(cmd.Context()), l, clusterapi.Exec.At(server.ID), clusterapi.ExecRequest(req))
+	res, err := callWith(client.SendOnce(cmd.Context()), l, clusterapi.Exec.At(server.ID), clusterapi.ExecRequest(req))
 	if err != nil {
 		return doing("run the command in server "+server.Name, err)
 	}
 	if c.out.json {
 		err = printJSON(c.out.to, res)
 	} else if err = writeGuestOutput(c.out.to, res.Stdout); err == nil {
-		err = writeGuestOutput(c.notes, res.Stderr)
+		err = writeGuestOutput(c.Notes, res.Stderr)
 	}
 	switch {
 	case err != nil:
@@ -115,7 +117,7 @@ func (q *execFlags) run(cmd *cobra.Command, c *cloud, args []string) error {
 
 // writeGuestOutput passes on a guest's bytes unchanged, except to a terminal, which the guest must not control.
 func writeGuestOutput(to io.Writer, output []byte) error {
-	if isTerminal(to) {
+	if terminal.Is(to) {
 		output = []byte(withoutEscapes(string(output)))
 	}
 	_, err := to.Write(output)

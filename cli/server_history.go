@@ -44,7 +44,7 @@ func newServerHistoryCommand(f *cloudFlags) *cobra.Command {
 			return err
 		}
 		if limit > 0 && len(events) > limit {
-			c.note("Showing the newest %d of %d events. --limit 0 shows all.", limit, len(events))
+			c.Note("Showing the newest %d of %d events. --limit 0 shows all.", limit, len(events))
 			events = events[len(events)-limit:]
 		}
 		return printList(c.out, historyColumns, events)

@@ -32,7 +32,7 @@ type listedServer struct {
 
 type plainServer servers.Server
 
-var listedServers = resource[listedServer]{kind: "server", service: (*cloud).compute, key: "server", listPath: "servers/detail"}
+var listedServers = resource[listedServer]{kind: "server", service: (*cloud).Compute, key: "server", listPath: "servers/detail"}
 
 // printServers lists servers. The column that marks servers on dead hosts comes last and only when
 // there is such a server, so that the other columns stay where scripts expect them.
@@ -63,7 +63,7 @@ func (c *cloud) printServers(ctx context.Context, opts serverQuery) error {
 	}
 	if !c.out.json && slices.ContainsFunc(extras, serverExtras.hostDown) {
 		columns = append(columns, column[serverRow]{"Note", "note", hostNote})
-		defer c.note("HOST DOWN: the server's host does not respond, so its status is the last one known.")
+		defer c.Note("HOST DOWN: the server's host does not respond, so its status is the last one known.")
 	}
 	extra := slices.DeleteFunc(serverDetails(), func(c column[serverRow]) bool {
 		return c.key == "high_availability" || c.key == "replica" // They take a request for each server.
@@ -73,7 +73,7 @@ func (c *cloud) printServers(ctx context.Context, opts serverQuery) error {
 
 func (c *cloud) extrasOf(ctx context.Context, id string) (serverExtras, error) {
 	var x serverExtras
-	s, err := c.compute()
+	s, err := c.Compute().Client()
 	if err != nil {
 		return x, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -24,7 +25,7 @@ func (l *clusterClient) listedInstance(ctx context.Context, id string) (in clust
 	route := clusterapi.ListInstances.With("q", id)
 	page, err := call(ctx, l, route)
 	if err == nil && page.Total == 0 {
-		if page, err = call(ctx, l, route.With("all_projects", true)); hasStatus(err, http.StatusForbidden) {
+		if page, err = call(ctx, l, route.With("all_projects", true)); client.HasStatus(err, http.StatusForbidden) {
 			err = nil
 		}
 	}
@@ -42,7 +43,7 @@ func (w *backupWait) whileServer(cmd *cobra.Command, l *clusterClient, id string
 		if in, err = l.listedInstance(ctx, id); in.HostDown {
 			return workState{text: "waiting for its host, which is down", percent: -1, done: !busy(in)}, err
 		}
-		return workState{text: plainState(cmp.Or(in.Task, in.Status)), percent: -1, done: !busy(in)}, err
+		return workState{text: client.PlainState(cmp.Or(in.Task, in.Status)), percent: -1, done: !busy(in)}, err
 	})
 	return in, err
 }
@@ -69,7 +70,7 @@ const releaseWait = 30 * time.Second
 func (c *cloud) awaitRelease(ctx context.Context, s servers.Server, limit time.Duration) error {
 	began := time.Now()
 	for _, attached := range s.AttachedVolumes {
-		err := c.wait(ctx, "volume "+attached.ID, limit, func(ctx context.Context) (string, bool, error) {
+		err := c.Wait(ctx, "volume "+attached.ID, limit, func(ctx context.Context) (string, bool, error) {
 			v, err := volumeResource.find(ctx, c, attached.ID)
 			if err != nil || !slices.Contains(attachedServers(v), s.ID) { // The deletion stands if the volume cannot be read.
 				return "", true, nil

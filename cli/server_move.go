@@ -11,6 +11,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -64,13 +65,13 @@ func (c *cloud) resizeLive(ctx context.Context, arg, flavor string, w waitFlags)
 		body := map[string]any{"liveResize": map[string]any{"flavorRef": flavor}}
 		res, err := s.Post(ctx, s.ServiceURL("servers", id, "action"), body, nil, &gophercloud.RequestOpts{OkCodes: []int{http.StatusAccepted}})
 		warning = func() string {
-			return why(ctx, s, id, instanceactions.InstanceAction{RequestID: res.Header.Get("X-Openstack-Request-Id")})
+			return client.ActionDetails(ctx, s, id, instanceactions.InstanceAction{RequestID: res.Header.Get("X-Openstack-Request-Id")})
 		}
 		return err
 	})
 	if err == nil && w.wait {
 		if text := warning(); text != "" {
-			c.note("Warning: %s", text)
+			c.Note("Warning: %s", text)
 		}
 	}
 	return err
@@ -151,7 +152,7 @@ func (c *cloud) awaitReplica(ctx context.Context, s servers.Server, action strin
 	if err != nil {
 		return err
 	}
-	return c.wait(ctx, "the protection of server "+s.Name, limit, func(ctx context.Context) (string, bool, error) {
+	return c.Wait(ctx, "the protection of server "+s.Name, limit, func(ctx context.Context) (string, bool, error) {
 		return l.replicaIsBack(ctx, s.ID)
 	})
 }
@@ -159,7 +160,7 @@ func (c *cloud) awaitReplica(ctx context.Context, s servers.Server, action strin
 // replicaIsBack reports whether a server has all the protection that it will get by itself.
 func (l *clusterClient) replicaIsBack(ctx context.Context, id string) (state string, done bool, err error) {
 	p, err := call(ctx, l, clusterapi.ShowProtection.At(id))
-	if isHidden(err) || err == nil && !p.Recovering {
+	if client.IsHidden(err) || err == nil && !p.Recovering {
 		return "", true, nil
 	}
 	return "being restored", false, err

@@ -58,7 +58,7 @@ func (c *cloud) nicsOf(ctx context.Context, server string) ([]serverNIC, error) 
 	var attached []struct {
 		Port string `json:"port_id"`
 	}
-	if err := service(c.compute).call(ctx, http.MethodGet, "servers/"+server+"/os-interface", nil, "interfaceAttachments", &attached); err != nil {
+	if err := c.Compute().Call(ctx, http.MethodGet, "servers/"+server+"/os-interface", nil, "interfaceAttachments", &attached); err != nil {
 		return nil, err
 	}
 	var nics []serverNIC
@@ -122,7 +122,7 @@ func (c *cloud) changeNIC(ctx context.Context, server, which string, change nicC
 		}
 		change.Network = network.ID
 	}
-	if err := service(c.compute).call(ctx, http.MethodPost, "servers/"+server+"/action", attributes{"changeInterface": change}, "", nil); err != nil {
+	if err := c.Compute().Call(ctx, http.MethodPost, "servers/"+server+"/action", attributes{"changeInterface": change}, "", nil); err != nil {
 		return err
 	}
 	if nics, err = c.nicsOf(ctx, server); err != nil {

@@ -34,7 +34,7 @@ func (c *cloud) changeProtection(ctx context.Context, id string, change clustera
 	}
 	p, err := callWith(ctx, l, clusterapi.ChangeProtection.At(id), change)
 	if err == nil && change.HA != nil && !*change.HA && p.Replica != "off" {
-		c.note("The replica stays. To remove it, add --property kilonova:replicas=1.")
+		c.Note("The replica stays. To remove it, add --property kilonova:replicas=1.")
 	}
 	return err
 }
@@ -45,7 +45,7 @@ func (c *cloud) awaitProtection(ctx context.Context, s servers.Server, limit tim
 	if err != nil {
 		return err
 	}
-	return c.wait(ctx, "server "+s.Name, limit, func(ctx context.Context) (string, bool, error) {
+	return c.Wait(ctx, "server "+s.Name, limit, func(ctx context.Context) (string, bool, error) {
 		p, err := call(ctx, l, clusterapi.ShowProtection.At(s.ID))
 		if err == nil && p.HA == "unprotected" && !p.Pending {
 			err = fmt.Errorf("server %s exists and has HA turned on, but it cannot fail over: %s", oneLine(s.Name), p.Reason)

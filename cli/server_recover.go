@@ -139,7 +139,7 @@ func (r *copyRecovery) run(ctx context.Context, c *cloud, id, name string) (reco
 	if c.out.say("%s is being %s from %s.", capital(subject), r.participle, what); !r.wait.wait {
 		return false, nil
 	}
-	err = c.wait(ctx, subject, r.wait.limit, func(ctx context.Context) (string, bool, error) {
+	err = c.Wait(ctx, subject, r.wait.limit, func(ctx context.Context) (string, bool, error) {
 		now, err := call(ctx, l, r.lists.At(id))
 		if now.Fault != "" && chosen.ID != "primary" {
 			err = fmt.Errorf("recover %s: %s", subject, now.Fault)

@@ -3,13 +3,12 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
@@ -27,7 +26,7 @@ func (c *cloud) replicaOf(ctx context.Context, s servers.Server) (string, error)
 		return "", err
 	}
 	out, err := call(ctx, l, clusterapi.ShowReplica.At(s.ID))
-	if err = doing("get the replica of server "+s.ID, err); isHidden(err) {
+	if err = doing("get the replica of server "+s.ID, err); client.IsHidden(err) {
 		return "", nil
 	}
 	if err != nil {
@@ -74,7 +73,7 @@ func (c *cloud) protectionOf(ctx context.Context, s servers.Server) (string, err
 	p, err := call(ctx, l, clusterapi.ShowProtection.At(s.ID))
 	err = doing("get the protection of server "+s.ID, err)
 	switch {
-	case isHidden(err):
+	case client.IsHidden(err):
 		return "", nil
 	case err != nil:
 		return "", err
@@ -88,10 +87,4 @@ func (c *cloud) protectionOf(ctx context.Context, s servers.Server) (string, err
 		return "not protected: " + p.Reason, nil
 	}
 	return "protected", nil
-}
-
-// isHidden reports whether the API answered 403 or 404.
-func isHidden(err error) bool {
-	var refusal *apiError
-	return errors.As(err, &refusal) && (refusal.status == http.StatusForbidden || refusal.status == http.StatusNotFound)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
@@ -47,7 +48,7 @@ func (c *cloud) scrub(ctx context.Context, arg string, wait waitFlags) error {
 	if c.out.say("Server %s is being scrubbed.", server.Name); !wait.wait {
 		return nil
 	}
-	err = c.wait(ctx, "the scrub of server "+server.Name, wait.limit, func(ctx context.Context) (_ string, _ bool, err error) {
+	err = c.Wait(ctx, "the scrub of server "+server.Name, wait.limit, func(ctx context.Context) (_ string, _ bool, err error) {
 		now, err = call(ctx, l, clusterapi.ShowScrub.At(server.ID))
 		if now.Last != nil && (before.Last == nil || !now.Last.Ended.Equal(before.Last.Ended)) {
 			return "finished", true, err
@@ -75,7 +76,7 @@ func (c *cloud) scrubOf(ctx context.Context, id string) (string, error) {
 		return "", err
 	}
 	s, err := call(ctx, l, clusterapi.ShowScrub.At(id))
-	if err = doing("get the scrub of server "+id, err); isHidden(err) {
+	if err = doing("get the scrub of server "+id, err); client.IsHidden(err) {
 		return "", nil
 	} else if err != nil {
 		return "", err

@@ -92,12 +92,12 @@ func newServerSetCommand(f *cloudFlags) *cobra.Command {
 			}
 		}
 		for i, step := range steps {
-			if err := service(c.compute).call(ctx, step.method, "servers/"+server.ID+step.path, step.body, "", nil); err != nil {
+			if err := c.Compute().Call(ctx, step.method, "servers/"+server.ID+step.path, step.body, "", nil); err != nil {
 				if protects {
-					c.note("Done before the error: change the protection.")
+					c.Note("Done before the error: change the protection.")
 				}
 				for _, done := range steps[:i] {
-					c.note("Done before the error: %s.", done.what)
+					c.Note("Done before the error: %s.", done.what)
 				}
 				return doing("server "+args[0]+": "+step.what, err)
 			}
@@ -143,7 +143,7 @@ func newEvacuateCommand(f *cloudFlags) *cobra.Command {
 			}
 			return c.each(cmd.Context(), args, func(ctx context.Context, arg string) error {
 				return c.serverActionOn(ctx, arg, "evacuate", "", w, func(ctx context.Context, _ *gophercloud.ServiceClient, id string) error {
-					return service(c.compute).call(ctx, http.MethodPost, "servers/"+id+action, body, "", nil)
+					return c.Compute().Call(ctx, http.MethodPost, "servers/"+id+action, body, "", nil)
 				})
 			})
 		})

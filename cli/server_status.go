@@ -7,16 +7,18 @@ import (
 
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
+
+	"github.com/kilonova/kilonova/client"
 )
 
 // serverStatus is Nova's status of a server. A terminal shows it in plain words. Pipes, CSV and JSON
 // keep Nova's, on which scripts rely.
 type serverStatus string
 
-// shortStatuses replace those of plainStates that are too long for a table.
+// shortStatuses replace those of client.PlainStates that are too long for a table.
 var shortStatuses = map[serverStatus]string{statusMoved: "awaiting confirmation", "SOFT_DELETED": "in recycle bin"}
 
-func (s serverStatus) plain() string { return cmp.Or(shortStatuses[s], plainState(string(s))) }
+func (s serverStatus) plain() string { return cmp.Or(shortStatuses[s], client.PlainState(string(s))) }
 
 // novaStatuses returns the statuses that a terminal prints as a word. Any other word is left for the
 // API to judge.

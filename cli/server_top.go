@@ -75,7 +75,7 @@ func newServerTopCommand(f *cloudFlags) *cobra.Command {
 			return usagef("--by is %q: want one of %s", by, strings.Join(loadOrders, ", "))
 		}
 		query := url.Values{"status": {"ACTIVE"}, "sort": {strings.ReplaceAll(by, "-", "_")}, "descending": {"true"}, "all_projects": {strconv.FormatBool(all)}}
-		running, err := c.listedInstances(cmd.Context(), query)
+		running, err := c.ListInstances(cmd.Context(), query)
 		if err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -80,7 +81,7 @@ func (c *cloud) explainServer(ctx context.Context, arg string, query url.Values)
 	if query == nil {
 		if placement, err := call(ctx, l, clusterapi.ShowPlacement.At(server.ID)); err == nil {
 			why.Placement = &placement
-		} else if !isHidden(err) {
+		} else if !client.IsHidden(err) {
 			return err
 		}
 	}
@@ -88,7 +89,7 @@ func (c *cloud) explainServer(ctx context.Context, arg string, query url.Values)
 	if err != nil && why.Placement == nil {
 		return err
 	} else if err != nil {
-		c.note("Warning: the speed of server %s is unknown: %v", server.Name, err)
+		c.Note("Warning: the speed of server %s is unknown: %v", server.Name, err)
 	}
 	if c.out.json {
 		return printJSON(c.out.to, why)
@@ -114,7 +115,7 @@ func (c *cloud) nodeLeft(ctx context.Context, server string, d *clusterapi.Decis
 		From string `json:"source_compute"`
 		To   string `json:"dest_compute"`
 	}
-	err := service(c.compute).call(ctx, http.MethodGet, "os-migrations?instance_uuid="+server, nil, "migrations", &moves)
+	err := c.Compute().Call(ctx, http.MethodGet, "os-migrations?instance_uuid="+server, nil, "migrations", &moves)
 	if err != nil || d == nil || len(moves) == 0 || moves[0].To != d.NodeName {
 		return ""
 	}

@@ -2,8 +2,8 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 
 	"github.com/spf13/cobra"
@@ -71,7 +71,7 @@ func (w *backupWait) whileSnapshot(cmd *cobra.Command, l *clusterClient, n *clus
 			return workState{}, err
 		}
 		if *n = now; n.Status != status && n.Fault != "" {
-			return workState{}, &apiError{status: http.StatusConflict, message: n.Fault}
+			return workState{}, errors.New(n.Fault)
 		}
 		return workState{text: status, percent: -1, done: n.Status != status}, nil
 	})

@@ -39,7 +39,7 @@ type ssoMapping struct {
 
 var ssoResource = resource[ssoProvider]{
 	kind: "sso", noun: "identity provider",
-	service: (*cloud).identityService, key: "provider", path: "sso/providers", columns: ssoColumns, details: ssoDetails,
+	service: (*cloud).Identity, key: "provider", path: "sso/providers", columns: ssoColumns, details: ssoDetails,
 	named: func(p ssoProvider) named { return named{p.ID, p.ID} },
 }
 
@@ -99,7 +99,7 @@ func newSSOAddCommand(f *cloudFlags) *cobra.Command {
 				return doing("add identity provider "+args[0], err)
 			}
 			if len(p.Mappings) == 0 {
-				c.note("Nobody can log in until a group is mapped: kilonova sso set %s --map GROUP=PROJECT:ROLE", args[0])
+				c.Note("Nobody can log in until a group is mapped: kilonova sso set %s --map GROUP=PROJECT:ROLE", args[0])
 			}
 			return ssoResource.printCreated(c, p)
 		})

@@ -77,7 +77,7 @@ func (p *sitePairing) run() (err error) {
 	if p.there, err = connectCloud(p.cmd, p.from); err != nil {
 		return err
 	}
-	defer p.there.close()
+	defer p.there.Close()
 	if err := p.plan(ctx); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/backup/schedule"
 )
@@ -65,7 +66,7 @@ func (s *standbySchedule) ensure(ctx context.Context) (err error) {
 // runNow begins a run, unless one is in progress.
 func (s *standbySchedule) runNow(ctx context.Context) error {
 	_, err := call(ctx, s.at, clusterapi.RunSchedule.At(s.found.ID))
-	if hasStatus(err, http.StatusConflict) {
+	if client.HasStatus(err, http.StatusConflict) {
 		return nil
 	}
 	return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -58,7 +59,7 @@ func (s *siteSwitch) run(cmd *cobra.Command, l *clusterClient, args []string) (e
 	if s.req.Networks, err = s.mapping.networks(); err != nil {
 		return err
 	}
-	if _, err := siteResource.list(cmd.Context(), l, nil); hasStatus(err, http.StatusNotFound) {
+	if _, err := siteResource.list(cmd.Context(), l, nil); client.HasStatus(err, http.StatusNotFound) {
 		return errors.New("this cluster must be upgraded first, because its release cannot take a handover")
 	}
 	s.req.Handover = "pending" // The check then fails if a node here is too old for a handover.
@@ -68,7 +69,7 @@ func (s *siteSwitch) run(cmd *cobra.Command, l *clusterClient, args []string) (e
 	if s.there, err = connectCloud(cmd, s.from); err != nil {
 		return err
 	}
-	defer s.there.close()
+	defer s.there.Close()
 	forward, backward, err := s.findTargets(cmd.Context())
 	if err != nil {
 		return err
@@ -146,7 +147,7 @@ func (s *siteSwitch) findTargets(ctx context.Context) (forward, backward sharedT
 // the project up often enough for the old servers to follow.
 func (s *siteSwitch) handOver(forward, backward sharedTarget) error {
 	ctx, project := s.cmd.Context(), s.standby.ProjectID
-	if _, err := siteResource.list(ctx, s.there, nil); hasStatus(err, http.StatusNotFound) {
+	if _, err := siteResource.list(ctx, s.there, nil); client.HasStatus(err, http.StatusNotFound) {
 		return fmt.Errorf("the cluster of cloud %s must be upgraded first, because its release cannot name its last backups", s.from)
 	}
 	req := clusterapi.HandOver{Servers: s.req.Servers, Target: forward.writer.ID}
@@ -154,7 +155,7 @@ func (s *siteSwitch) handOver(forward, backward sharedTarget) error {
 		req.StandbyTarget, req.MaxAgeSeconds = backward.reader.ID, s.standby.MaxAgeSeconds
 		if old, err := standbyResource.find(ctx, s.there, project); err == nil {
 			req.MaxAgeSeconds = old.MaxAgeSeconds
-		} else if !isMissing(err) {
+		} else if !client.IsMissing(err) {
 			return fmt.Errorf("read the project's standby at %s: %w", s.from, err)
 		}
 		maxAge := time.Duration(req.MaxAgeSeconds) * time.Second
@@ -202,7 +203,7 @@ func (s *siteSwitch) awaitReverse() error {
 		case err != nil:
 			return workState{}, err
 		case h != nil && h.Fault != "":
-			return workState{}, &apiError{status: http.StatusConflict, message: h.Fault}
+			return workState{}, errors.New(h.Fault)
 		case h != nil && h.Status == "taken":
 			printLine(s.here.text, "The old servers at %s become their standby.", s.from)
 		case time.Since(began) > reverseWait:

@@ -1,16 +1,17 @@
 package cli
 
 import (
+	"net/netip"
+
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/subnets"
 	"github.com/spf13/cobra"
-	"net/netip"
 
 	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 var subnetResource = resource[subnets.Subnet]{
-	kind: "subnet", service: (*cloud).network, key: "subnet", columns: subnetColumns,
+	kind: "subnet", service: (*cloud).Network, key: "subnet", columns: subnetColumns,
 	named:      func(s subnets.Subnet) named { return named{s.ID, s.Name} },
 	project:    func(s subnets.Subnet) string { return s.ProjectID },
 	nameFilter: exactName,
@@ -72,7 +73,7 @@ func newSubnetCreateCommand(f *cloudFlags) *cobra.Command {
 			return err
 		}
 		opts.NetworkID = n.ID
-		s, err := c.network()
+		s, err := c.Network().Client()
 		if err != nil {
 			return err
 		}

@@ -26,7 +26,7 @@ func newSupportBundleCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		err = supportbundle.Write(cmd.Context(), file, name, supportbundle.Config{DataDir: dir, Version: version, Socket: l.http})
+		err = supportbundle.Write(cmd.Context(), file, name, supportbundle.Config{DataDir: dir, Version: version, Socket: l.HTTP})
 		if err = errors.Join(err, file.Close()); err != nil {
 			return errors.Join(err, os.Remove(path))
 		}

@@ -72,7 +72,7 @@ func (c *cloud) taggedServers(cmd *cobra.Command, args []string) ([]string, erro
 	tags := strings.Join(flag.Value.(pflag.SliceValue).GetSlice(), ",")
 	all, err := serverResource.list(cmd.Context(), c, url.Values{"tags": {tags}})
 	if err == nil && len(all) == 0 {
-		err = fmt.Errorf("no server of project %s has the tag %q", c.tokenProject().Name, tags)
+		err = fmt.Errorf("no server of project %s has the tag %q", c.Project().Name, tags)
 	}
 	slices.SortFunc(all, func(a, b servers.Server) int { return compareNaturally(a.Name, b.Name) })
 	var ids []string

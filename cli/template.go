@@ -12,6 +12,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 	"github.com/spf13/cobra"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
@@ -66,7 +67,7 @@ func newTemplateCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			err = imageResource.in(c).call(cmd.Context(), http.MethodDelete, imageResource.pathOf(t.ID)+explicit, nil, "", nil)
+			err = imageResource.service(c).Call(cmd.Context(), http.MethodDelete, imageResource.pathOf(t.ID)+explicit, nil, "", nil)
 			return c.out.done(doing("delete template "+t.Name, err), "Deleted template %s.", t.Name)
 		}),
 	)
@@ -84,14 +85,14 @@ func newTemplateCreateCommand(f *cloudFlags) *cobra.Command {
 		}
 		var id string
 		body := attributes{"createTemplate": attributes{"name": args[1], "description": description}}
-		if err := atVersion(c.compute, detailsVersion).call(ctx, http.MethodPost, "servers/"+server.ID+"/action", body, "image_id", &id); err != nil {
+		if err := c.Compute().At(client.DetailsVersion).Call(ctx, http.MethodPost, "servers/"+server.ID+"/action", body, "image_id", &id); err != nil {
 			return doing("save server "+server.Name+" as a template", err)
 		}
 		if c.out.say("Saving server %s as the template %s.", server.Name, args[1]); w.wait {
-			err = c.wait(ctx, "template "+args[1], w.limit, func(ctx context.Context) (string, bool, error) {
+			err = c.Wait(ctx, "template "+args[1], w.limit, func(ctx context.Context) (string, bool, error) {
 				t, err := c.findTemplate(ctx, id)
 				if err != nil { // A template whose disk cannot be saved is removed.
-					return "", false, cmp.Or(c.failure(ctx, s, server), err)
+					return "", false, cmp.Or(client.ActionFailure(ctx, s, server, ""), err)
 				}
 				if t.Fault != "" {
 					return "", false, fmt.Errorf("save the template %s: %s", t.Name, t.Fault)

@@ -4,36 +4,20 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"os"
 	"strings"
-	"unicode"
-
-	"golang.org/x/term"
 
 	"github.com/kilonova/kilonova/internal/lazyregexp"
+	"github.com/kilonova/kilonova/internal/terminal"
 )
 
-// isControl reports whether a terminal would act on a character instead of showing it. That
-// includes the characters that reverse the direction of the text after them.
-func isControl(r rune) bool {
-	return unicode.IsControl(r) || r >= '\u202a' && r <= '\u202e' || r >= '\u2066' && r <= '\u2069'
-}
-
-// oneLine replaces the control characters in a user's text with spaces, so that it can neither
-// break a table nor send commands to the terminal.
-func oneLine(s string) string {
-	return strings.Map(func(r rune) rune {
-		if isControl(r) {
-			return ' '
-		}
-		return r
-	}, s)
-}
+// oneLine and printLine are in nearly every command, so they have short names.
+func oneLine(s string) string                            { return terminal.OneLine(s) }
+func printLine(to io.Writer, format string, args ...any) { terminal.PrintLine(to, format, args...) }
 
 // plainLines is oneLine for text of several lines. It keeps line feeds and tabs.
 func plainLines(s string) string {
 	return strings.Map(func(r rune) rune {
-		if isControl(r) && r != '\n' && r != '\t' {
+		if terminal.IsControl(r) && r != '\n' && r != '\t' {
 			return ' '
 		}
 		return r
@@ -46,11 +30,6 @@ var csi = lazyregexp.New(`\x1b\[[0-?]*[ -/]*[@-~]`)
 // withoutEscapes makes a guest's console log safe to show on a terminal.
 func withoutEscapes(log string) string {
 	return plainLines(strings.ReplaceAll(csi.ReplaceAllString(log, ""), "\r\n", "\n"))
-}
-
-// printLine prints a line without control characters.
-func printLine(to io.Writer, format string, args ...any) {
-	fmt.Fprintln(to, oneLine(fmt.Sprintf(format, args...)))
 }
 
 // printRow prints a row of a table.
@@ -76,16 +55,11 @@ func indented(items []string) string {
 func escapeControls(encoded []byte) []byte {
 	var b bytes.Buffer
 	for _, r := range string(encoded) {
-		if r >= ' ' && isControl(r) {
+		if r >= ' ' && terminal.IsControl(r) {
 			fmt.Fprintf(&b, `\u%04x`, r)
 		} else {
 			b.WriteRune(r)
 		}
 	}
 	return b.Bytes()
-}
-
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
 }

@@ -27,7 +27,7 @@ node this needs no login, so it also works for the last administrator.`
 func newRecoveryCodesCommand(f *cloudFlags) *cobra.Command {
 	var passwordFile, passcode string
 	cmd := f.command("recovery-codes", "Replace your recovery codes, each of which works once as a passcode", cobra.NoArgs, func(cmd *cobra.Command, c *cloud, _ []string) error {
-		result, ok := c.provider.GetAuthResult().(interface{ ExtractUser() (*tokens.User, error) })
+		result, ok := c.Provider.GetAuthResult().(interface{ ExtractUser() (*tokens.User, error) })
 		if !ok {
 			return errors.New("the login names no user")
 		}
@@ -44,13 +44,13 @@ func newRecoveryCodesCommand(f *cloudFlags) *cobra.Command {
 		}
 		var codes []string
 		body := attributes{"totp": attributes{"password": password, "passcode": passcode}}
-		if err := userResource.in(c).call(cmd.Context(), http.MethodPost, userResource.pathOf(user.ID)+"/recovery_codes", body, "recovery_codes", &codes); err != nil {
+		if err := userResource.service(c).Call(cmd.Context(), http.MethodPost, userResource.pathOf(user.ID)+"/recovery_codes", body, "recovery_codes", &codes); err != nil {
 			return doing("replace the recovery codes", err)
 		}
 		if c.out.json {
 			return printJSON(c.out.to, codes)
 		}
-		c.note("Keep these codes in a safe place. They are not shown again, and the former ones no longer work.")
+		c.Note("Keep these codes in a safe place. They are not shown again, and the former ones no longer work.")
 		_, err = c.out.to.Write([]byte(plainLines(strings.Join(codes, "\n") + "\n")))
 		return err
 	})

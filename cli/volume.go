@@ -8,8 +8,6 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/gophercloud/gophercloud/v2"
-	"github.com/gophercloud/gophercloud/v2/openstack"
 	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/volumes"
 	"github.com/spf13/cobra"
 
@@ -17,7 +15,7 @@ import (
 )
 
 var volumeResource = resource[volumes.Volume]{
-	kind: "volume", service: (*cloud).volume, key: "volume", listPath: "volumes/detail", columns: volumeColumns,
+	kind: "volume", service: (*cloud).Volume, key: "volume", listPath: "volumes/detail", columns: volumeColumns,
 	named:      func(v volumes.Volume) named { return named{v.ID, v.Name} },
 	project:    func(v volumes.Volume) string { return v.TenantID },
 	perProject: true, deletedLater: true, nameFilter: exactName,
@@ -59,11 +57,6 @@ func attachedServers(v volumes.Volume) []string {
 	return ids
 }
 
-func (c *cloud) volume() (*gophercloud.ServiceClient, error) {
-	s, err := openstack.NewBlockStorageV3(c.provider, gophercloud.EndpointOpts{})
-	return s, noService("volume", err)
-}
-
 // warnOfUnusableType warns if no node can hold volumes of a type. It is silent if it cannot find that out.
 func (c *cloud) warnOfUnusableType(ctx context.Context, name string) {
 	l, err := c.cluster()
@@ -75,9 +68,9 @@ func (c *cloud) warnOfUnusableType(ctx context.Context, name string) {
 		return
 	}
 	var volumeType struct{ ID string }
-	err = service(c.volume).call(ctx, http.MethodGet, "types"+segment(name), nil, "volume_type", &volumeType)
+	err = c.Volume().Call(ctx, http.MethodGet, "types"+segment(name), nil, "volume_type", &volumeType)
 	if err == nil && slices.Contains(options.UnreachableVolumeTypes, volumeType.ID) {
-		c.note("Warning: no node has storage for the type %s, so the volume cannot be attached yet. "+
+		c.Note("Warning: no node has storage for the type %s, so the volume cannot be attached yet. "+
 			"A shared type needs nodes with --shared-dir.", name)
 	}
 }
@@ -88,12 +81,12 @@ func newVolumeCreateCommand(f *cloudFlags) *cobra.Command {
 	var properties []string
 	var w waitFlags
 	cmd := f.command("create NAME --size GIB", "Create a volume", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
-		s, err := c.volume()
+		s, err := c.Volume().Client()
 		if err != nil {
 			return err
 		}
 		if pool != "" {
-			if opts.VolumeType, err = c.poolVolumeType(cmd.Context(), pool); err != nil {
+			if opts.VolumeType, err = c.PoolVolumeType(cmd.Context(), pool); err != nil {
 				return err
 			}
 		}
@@ -121,7 +114,7 @@ func newVolumeCreateCommand(f *cloudFlags) *cobra.Command {
 		}
 		c.warnOfUnusableType(cmd.Context(), made.VolumeType)
 		if w.wait {
-			if *made, err = c.awaitVolume(cmd.Context(), *made, w.limit, nil); err != nil {
+			if *made, err = c.AwaitVolume(cmd.Context(), *made, w.limit, nil); err != nil {
 				return err
 			}
 		}

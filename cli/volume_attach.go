@@ -11,6 +11,8 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/volumes"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
 	"github.com/spf13/cobra"
+
+	"github.com/kilonova/kilonova/client"
 )
 
 const (
@@ -37,7 +39,7 @@ func newVolumeAttachCommand(f *cloudFlags) *cobra.Command {
 		var made struct{ Device string }
 		path := "servers/" + server.ID + "/os-volume_attachments"
 		body := attributes{"volumeAttachment": attributes{"volumeId": v.ID, "delete_on_termination": deleteWithServer}}
-		if err := atVersion(c.compute, attachVersion).call(ctx, http.MethodPost, path, body, "volumeAttachment", &made); err != nil {
+		if err := c.Compute().At(attachVersion).Call(ctx, http.MethodPost, path, body, "volumeAttachment", &made); err != nil {
 			return doing("attach volume "+args[0], err)
 		}
 		c.out.say("Attaching volume %s to server %s.", volumeResource.label(v), server.Name)
@@ -82,7 +84,7 @@ func newVolumeDetachCommand(f *cloudFlags) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		err = service(c.compute).call(ctx, http.MethodDelete, "servers/"+server.ID+"/os-volume_attachments/"+v.ID, nil, "", nil)
+		err = c.Compute().Call(ctx, http.MethodDelete, "servers/"+server.ID+"/os-volume_attachments/"+v.ID, nil, "", nil)
 		if c.out.done(err, "Detaching volume %s from server %s.", volumeResource.label(v), server.Name) != nil || !w.wait {
 			return doing("detach volume "+args[0], err)
 		}
@@ -96,58 +98,17 @@ is attached to several servers.`
 
 // awaitAttachment waits until a volume is attached to a server, or detached from it.
 func (c *cloud) awaitAttachment(ctx context.Context, v volumes.Volume, server servers.Server, attached bool, limit time.Duration) error {
-	s, err := c.compute()
+	s, err := c.Compute().Client()
 	if err != nil {
 		return err
 	}
-	_, err = c.awaitVolume(ctx, v, limit, func(ctx context.Context, now volumes.Volume) (bool, error) {
+	_, err = c.AwaitVolume(ctx, v, limit, func(ctx context.Context, now volumes.Volume) (bool, error) {
 		if slices.Contains(attachedServers(now), server.ID) == attached {
 			return true, nil
 		}
-		return false, c.failure(ctx, s, server)
+		return false, client.ActionFailure(ctx, s, server, "")
 	})
 	return err
-}
-
-// awaitVolume waits until a volume is available or in use and, unless done is nil, done agrees.
-func (c *cloud) awaitVolume(ctx context.Context, v volumes.Volume, limit time.Duration, done func(context.Context, volumes.Volume) (bool, error)) (volumes.Volume, error) {
-	s, err := c.volume()
-	if err != nil {
-		return v, err
-	}
-	err = c.wait(ctx, "volume "+v.Name, limit, func(ctx context.Context) (string, bool, error) {
-		now, err := volumes.Get(ctx, s, v.ID).Extract()
-		if err != nil {
-			return "", false, doing("watch volume "+v.Name, err)
-		}
-		switch v = *now; {
-		case strings.HasPrefix(v.Status, "error"):
-			return "", false, fmt.Errorf("volume %s is in the status %s%s", oneLine(v.Name), v.Status, c.volumeMessage(ctx, v.ID))
-		case v.Status != "available" && v.Status != "in-use":
-			return v.Status, false, nil
-		case done == nil:
-			return v.Status, true, nil
-		}
-		finished, err := done(ctx, v)
-		return v.Status, finished, err
-	})
-	return v, err
-}
-
-// volumeMessage returns ": " and the reason for the error of a volume or snapshot, or "" if it finds none.
-func (c *cloud) volumeMessage(ctx context.Context, id string) string {
-	var messages []struct {
-		Resource string `json:"resource_uuid"`
-		Text     string `json:"user_message"`
-	}
-	if atVersion(c.volume, "3.3").call(ctx, http.MethodGet, "messages", nil, "messages", &messages) == nil {
-		for _, m := range messages {
-			if m.Resource == id {
-				return ": " + oneLine(m.Text)
-			}
-		}
-	}
-	return ""
 }
 
 func newVolumeExtendCommand(f *cloudFlags) *cobra.Command {
@@ -160,12 +121,12 @@ func newVolumeExtendCommand(f *cloudFlags) *cobra.Command {
 			return err
 		}
 		body := attributes{"os-extend": attributes{"new_size": size}}
-		err = atVersion(c.volume, extendVersion).call(ctx, http.MethodPost, "volumes/"+v.ID+"/action", body, "", nil)
+		err = c.Volume().At(extendVersion).Call(ctx, http.MethodPost, "volumes/"+v.ID+"/action", body, "", nil)
 		if c.out.done(err, "Extending volume %s to %d GiB.", volumeResource.label(v), size) != nil || !w.wait {
 			return doing("extend volume "+args[0], err)
 		}
-		if v, err = c.awaitVolume(ctx, v, w.limit, nil); err == nil && v.Size < size {
-			err = fmt.Errorf("volume %s still has %d GiB%s", args[0], v.Size, c.volumeMessage(ctx, v.ID))
+		if v, err = c.AwaitVolume(ctx, v, w.limit, nil); err == nil && v.Size < size {
+			err = fmt.Errorf("volume %s still has %d GiB%s", args[0], v.Size, c.VolumeMessage(ctx, v.ID))
 		}
 		return err
 	})

@@ -12,7 +12,7 @@ import (
 )
 
 var volumeSnapshotResource = resource[snapshots.Snapshot]{
-	kind: "volume snapshot", arg: "SNAPSHOT", service: (*cloud).volume, key: "snapshot", listPath: "snapshots/detail", columns: volumeSnapshotColumns,
+	kind: "volume snapshot", arg: "SNAPSHOT", service: (*cloud).Volume, key: "snapshot", listPath: "snapshots/detail", columns: volumeSnapshotColumns,
 	named:      func(s snapshots.Snapshot) named { return named{s.ID, s.Name} },
 	project:    func(s snapshots.Snapshot) string { return s.ProjectID },
 	perProject: true, deletedLater: true,
@@ -44,7 +44,7 @@ func newVolumeSnapshotCreateCommand(f *cloudFlags) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		s, err := c.volume()
+		s, err := c.Volume().Client()
 		if err != nil {
 			return err
 		}
@@ -88,11 +88,11 @@ func newVolumeSnapshotRevertCommand(f *cloudFlags) *cobra.Command {
 			return err
 		}
 		body := attributes{"revert": attributes{"snapshot_id": snap.ID}}
-		err = atVersion(c.volume, revertVersion).call(ctx, http.MethodPost, "volumes/"+v.ID+"/action", body, "", nil)
+		err = c.Volume().At(revertVersion).Call(ctx, http.MethodPost, "volumes/"+v.ID+"/action", body, "", nil)
 		if c.out.done(err, "Reverting volume %s to snapshot %s.", volumeResource.label(v), volumeSnapshotResource.label(snap)) != nil || !w.wait {
 			return doing("revert to snapshot "+args[0], err)
 		}
-		_, err = c.awaitVolume(ctx, v, w.limit, nil)
+		_, err = c.AwaitVolume(ctx, v, w.limit, nil)
 		return err
 	})
 	cmd.Long = `Gives a volume the content of its latest snapshot. Everything that was written to the volume since
@@ -104,17 +104,17 @@ then is lost. The volume must be detached, and must have the size of the snapsho
 
 // awaitVolumeSnapshot updates snap until it is available.
 func (c *cloud) awaitVolumeSnapshot(ctx context.Context, snap *snapshots.Snapshot, limit time.Duration) error {
-	s, err := c.volume()
+	s, err := c.Volume().Client()
 	if err != nil {
 		return err
 	}
-	return c.wait(ctx, "snapshot "+snap.Name, limit, func(ctx context.Context) (string, bool, error) {
+	return c.Wait(ctx, "snapshot "+snap.Name, limit, func(ctx context.Context) (string, bool, error) {
 		now, err := snapshots.Get(ctx, s, snap.ID).Extract()
 		if err != nil {
 			return "", false, doing("watch snapshot "+snap.Name, err)
 		}
 		if *snap = *now; strings.HasPrefix(now.Status, "error") {
-			return "", false, fmt.Errorf("snapshot %s is in the status %s%s", now.Name, now.Status, c.volumeMessage(ctx, now.ID))
+			return "", false, fmt.Errorf("snapshot %s is in the status %s%s", now.Name, now.Status, c.VolumeMessage(ctx, now.ID))
 		}
 		return now.Status, now.Status == "available", nil
 	})

@@ -99,7 +99,7 @@ var decoders = map[string]string{
 	"internal/rbd.decodeOSDMap":                       "FuzzDecodeOSDMap",
 	"cli.parseCephINI":                                "FuzzParseCephINI",
 	"cli.cloudNetwork.UnmarshalJSON":                  "json.Unmarshal alone",
-	"cli.glanceImage.UnmarshalJSON":                   "json.Unmarshal alone",
+	"client/importer.glanceImage.UnmarshalJSON":       "json.Unmarshal alone",
 	"cli.cloudPort.UnmarshalJSON":                     "json.Unmarshal alone",
 	"node/cephfence.parseOrphanedSenders":             "FuzzParseOrphanedSenders",
 	"raftfsm.decodeFrame":                             "FuzzDecodeFrame",

@@ -18,7 +18,7 @@ var sentenceReaders = map[string]string{
 	"httpapi/clusterapi/disk_copies.go": "the prefix cluster.RecoveryFailed is part of the stored format",
 
 	// These only change how a message is shown, and show any other as it is.
-	"cli/quota_words.go":                      "it rewords Nova's sentence, which is part of OpenStack's API",
+	"client/quota_words.go":                   "it rewords Nova's sentence, which is part of OpenStack's API",
 	"web/src/api/plainWords.ts":               "it rewords the sentences of OpenStack's API, and gives sizes their units",
 	"web/src/api/networkErrors.ts":            "it rewords the sentences of Neutron and Octavia for plainWords.ts",
 	"web/src/components/Message.tsx":          "it turns a command into a link",

@@ -116,8 +116,8 @@ var layers = map[string][]string{
 	"node/mirror":            {"cluster", "internal/durable", "virt", "httpapi/peer", "node/reconcile"},
 	"node/reconcile":         {"cluster", "virt", "node/failpoint", "hostnet/spec"},
 	"node":                   {"cluster", "internal/directory", "node/simhost", "internal/durable", "internal/bmc", "internal/supportbundle", "internal/verify", "raftfsm", "gossip", "placement", "virt", "httpapi", "hostnet", "internal/rbd", "internal/san", "internal/backup", "internal/sparse", "internal/guestexec", "internal/unpack"},
-	"e2e":                    {"hostnet", "cluster", "raftfsm", "gossip", "placement", "virt", "httpapi", "node", "internal/loopback", "internal/testenv", "internal/backup", "internal/cephtest", "internal/sparse"},
-	"e2e/sim/disks":          {"cluster", "gossip", "virt", "httpapi", "node", "internal/backup", "cli", "node/simhost", "internal/testenv"},
+	"e2e":                    {"client", "hostnet", "cluster", "raftfsm", "gossip", "placement", "virt", "httpapi", "node", "internal/loopback", "internal/testenv", "internal/backup", "internal/cephtest", "internal/sparse"},
+	"e2e/sim/disks":          {"cluster", "gossip", "virt", "httpapi", "node", "internal/backup", "cli", "client", "node/simhost", "internal/testenv"},
 	"node/simhost":           {"cluster", "gossip", "virt"},
 	"packaging":              {},
 	"packaging/installer":    {"node/pki"},
@@ -156,11 +156,14 @@ var layers = map[string][]string{
 	"internal/unpack":        {},
 	"internal/nvram":         {},
 	"internal/usertext":      {},
-	"cli/cloudconfig":        {"internal/usertext"},
+	"internal/terminal":      {},
+	"client":                 {"cluster", "httpapi/clusterapi", "internal/durable", "internal/terminal"},
+	"client/cloudconfig":     {"internal/usertext"},
+	"client/importer":        {"client", "cluster", "httpapi/clusterapi", "internal/sparse", "internal/terminal", "virt/vmimport"},
 	"internal/tidy":          {},
 	"internal/verify":        {},
 	"internal/supportbundle": {},
-	"cli":                    {"cluster", "internal/durable", "internal/supportbundle", "internal/verify", "internal/unpack", "node", "virt/image", "httpapi/clusterapi", "httpapi/clusterfile", "internal/catalog", "cli/cloudconfig", "internal/usertext", "internal/backup", "virt/vmimport", "internal/sparse", "internal/guestexec"},
+	"cli":                    {"cluster", "internal/durable", "internal/supportbundle", "internal/verify", "internal/unpack", "node", "virt/image", "httpapi/clusterapi", "httpapi/clusterfile", "internal/catalog", "client", "internal/terminal", "internal/usertext", "internal/backup", "virt/vmimport", "internal/sparse", "internal/guestexec"},
 	".":                      {"cli"},
 }
 
@@ -229,7 +232,7 @@ var owners = map[string][]string{
 	"github.com/fxamacker/cbor":           {"cluster"},
 	"github.com/spf13/cobra":              {"cli"},
 	"github.com/coder/websocket":          {"httpapi/consoleproxy", "node/localguests", "cli", "e2e"}, // the proxy, and our own clients of it
-	"github.com/gophercloud/gophercloud":  {"cli", "cli/cloudconfig", "httpapi", "e2e"},               // a client: ours, and the tests'
+	"github.com/gophercloud/gophercloud":  {"cli", "client", "httpapi", "e2e"},                        // a client: ours, and the tests'
 	"github.com/vishvananda/netlink":      {"virt", "hostnet", "e2e"},
 	"github.com/ti-mo/conntrack":          {"hostnet"},
 	"github.com/insomniacslk/dhcp":        {"hostnet"},
