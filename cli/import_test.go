@@ -215,7 +215,7 @@ func (c *cli) planImport(file string, o importer.Options) *importer.Batch {
 		c.t.Fatal(err)
 	}
 	c.t.Cleanup(login.Close)
-	b, err := importer.Plan(c.t.Context(), login.Cloud, importer.Source{Location: file, TempDir: c.t.TempDir()}, o)
+	b, err := importer.Plan(c.t.Context(), login.Cloud, importer.Source{Location: file, TempDir: importer.DefaultTempDir}, o)
 	if err != nil {
 		c.t.Fatal(err)
 	}
