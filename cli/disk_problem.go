@@ -85,6 +85,9 @@ func (c *cloud) diskProblem(ctx context.Context, s servers.Server, got clusterap
 			break
 		}
 		if problem := c.volumeProblem(ctx, v.ID); problem != "" {
+			if s.Status == "ERROR" && (s.Image["id"] != nil || v.ID != s.AttachedVolumes[0].ID) { // No volume can be detached in that state.
+				problem += "; to run the server without it, stop the server and use `kilonova volume detach " + v.ID + " " + s.ID + "`"
+			}
 			problems = append(problems, "volume "+v.ID+": "+problem)
 			break
 		}

@@ -80,7 +80,7 @@ func (c *cloud) protectionOf(ctx context.Context, s servers.Server) (string, err
 	case p.HA == "off":
 		return "off", nil
 	case p.NeedsReplica:
-		return "not protected: " + p.Reason + "; `kilonova server set --ha` adds a disk replica", nil
+		return "not protected: " + p.Reason + "; `kilonova server set " + s.ID + " --ha` adds a disk replica", nil
 	case p.Pending && p.Replica != "off" && p.Replica != "current":
 		return "not protected yet: its replica is being built", nil
 	case p.Reason != "":

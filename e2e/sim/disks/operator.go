@@ -255,10 +255,19 @@ func (w *world) giveUpDestroyed(in *cluster.Instance, p *patient) bool {
 	for v, a := range view.VolumesOf(in.ID) {
 		if d := w.model.volume(view, v); isDestroyed(d) && a.State != cluster.Detaching {
 			w.excuse(d, excuseDestroyed)
+			if in.Status.VM == cluster.VMError && in.Status.Task == "" && w.saysToStop(in) {
+				w.operate("kilonova server stop " + string(in.ID) + " --wait")
+			}
 			w.operate("kilonova volume detach " + string(v.ID) + " " + string(in.ID) + " --wait")
 		}
 	}
 	return false
+}
+
+// saysToStop reports whether a server's status says to stop it before a volume is detached.
+func (w *world) saysToStop(in *cluster.Instance) bool {
+	status, _ := w.client.run("server show " + string(in.ID))
+	return strings.Contains(status, "stop the server and use `kilonova volume detach")
 }
 
 // lostPoolOfKeptCopy reports whether each host that keeps a copy of a server has had its pool replaced.
@@ -300,6 +309,8 @@ func (w *world) advise(p *patient, kind, name, problem string, urgent bool) {
 	named := slices.DeleteFunc(advicePattern.FindAllStringSubmatch(status+p.said, -1), func(m []string) bool {
 		return kind == "server" && m[1] == "kilonova volume recover" || // Another sentence has the same with its volume.
 			strings.HasPrefix(m[1], "kilonova server rebuild") && w.isOwed(w.model.root(serverNamed(w.view(), name))) ||
+			strings.HasSuffix(m[1], " --ha") || // It cures nothing that the operator attends to.
+			strings.HasPrefix(m[1], "kilonova volume detach ") ||
 			strings.HasPrefix(m[1], "kilonova backup ") // These give up data that the operator must find in a copy.
 	})
 	if len(named) == 0 && time.Since(p.since) < 2*patience { // A replica that cannot begin gets two minutes on its node.
