@@ -115,8 +115,6 @@ sim: ## simulate SEEDS=100 clusters in virtual time, from FIRST=1 on; a failure 
 .PHONY: bench
 bench: deps build ## print the promised figures of speed and size, beside this machine's fsync latency (root; flags in BENCH=)
 	@scripts/deps etcd
-	@scripts/deps files
-	@scripts/deps san
 	@$(BUILD) -o bin/bench ./e2e/bench
 	@CGO_ENABLED=0 GOFLAGS="$${GOFLAGS:-} -trimpath" $(WITH_GO) exec bin/bench --kilonova bin/kilonova $(BENCH)
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -31,7 +32,7 @@ func measureInstantRestore(ctx context.Context, b *bench) error {
 	defer os.RemoveAll(dir)
 	options := cloud.Options{Nodes: 1, DiskMiB: 2*instantGiB[1]<<10 + 8192, Flags: []string{"--disk-ratio", "100"}}
 	return b.withLabOptions(ctx, options, func(t *labCluster) error {
-		r := copyRun{labCluster: t, node: t.cloud.Nodes[0], dir: dir}
+		r := restoreRun{labCluster: t, node: t.cloud.Nodes[0], dir: dir}
 		if err := r.addTarget(ctx, "near"); err != nil {
 			return err
 		}
@@ -64,7 +65,7 @@ func measureInstantRestore(ctx context.Context, b *bench) error {
 }
 
 // saveFullServer makes the target's backup number n, of a server with a full volume, and deletes the server.
-func (r copyRun) saveFullServer(ctx context.Context, gib, n int) (backup string, err error) {
+func (r restoreRun) saveFullServer(ctx context.Context, gib, n int) (backup string, err error) {
 	v, _, err := r.createServer(ctx, "")
 	if err != nil {
 		return "", err
@@ -87,7 +88,7 @@ func (r copyRun) saveFullServer(ctx context.Context, gib, n int) (backup string,
 }
 
 // attachAndFill gives a stopped server a volume, and writes the volume's file.
-func (r copyRun) attachAndFill(ctx context.Context, server, volume string, mib int) error {
+func (r restoreRun) attachAndFill(ctx context.Context, server, volume string, mib int) error {
 	body := map[string]any{"volumeAttachment": map[string]any{"volumeId": volume}}
 	if err := r.awaitVolumeStatus(ctx, volume, "available"); err != nil {
 		return err
@@ -109,7 +110,7 @@ func (r copyRun) attachAndFill(ctx context.Context, server, volume string, mib i
 	return err
 }
 
-func (r copyRun) awaitVolumeStatus(ctx context.Context, id, status string) error {
+func (r restoreRun) awaitVolumeStatus(ctx context.Context, id, status string) error {
 	ctx, cancel := context.WithTimeout(ctx, virshTimeout)
 	defer cancel()
 	var got struct{ Volume struct{ Status string } }
@@ -122,7 +123,7 @@ func (r copyRun) awaitVolumeStatus(ctx context.Context, id, status string) error
 }
 
 // removeWithVolumes deletes a server, and then every volume.
-func (r copyRun) removeWithVolumes(ctx context.Context, server string) error {
+func (r restoreRun) removeWithVolumes(ctx context.Context, server string) error {
 	var list struct{ Volumes []struct{ ID string } }
 	err := errors.Join(r.remove(ctx, server), r.admin.get(ctx, "/volume/v3/volumes", &list))
 	for _, v := range list.Volumes {
@@ -136,7 +137,7 @@ func (r copyRun) removeWithVolumes(ctx context.Context, server string) error {
 
 // timeRestore restores a backup as a new server, and deletes that. It returns how long it took until the
 // server was active, and until its disks were complete.
-func (r copyRun) timeRestore(ctx context.Context, backup string, instant bool) (started, complete time.Duration, err error) {
+func (r restoreRun) timeRestore(ctx context.Context, backup string, instant bool) (started, complete time.Duration, err error) {
 	unix.Sync()
 	began := time.Now()
 	var made struct{ Restore clusterapi.Restore }
@@ -165,4 +166,56 @@ func (r copyRun) timeRestore(ctx context.Context, backup string, instant bool) (
 		}
 	}
 	return started, complete, r.removeWithVolumes(ctx, id)
+}
+
+// restoreRun is a node with the target "near", which is a folder in dir.
+type restoreRun struct {
+	*labCluster
+	node *cloud.Node
+	dir  string
+}
+
+func (r restoreRun) addTarget(ctx context.Context, name string) error {
+	dir := filepath.Join(r.dir, name)
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return err
+	}
+	_, err := r.node.Kilonova(ctx, "backup", "target", "add", name, "--dir", dir)
+	return err
+}
+
+// awaitBackups waits until a target has n backups, all available, and returns them.
+func (r restoreRun) awaitBackups(ctx context.Context, target string, n int) ([]clusterapi.Backup, error) {
+	for {
+		var list clusterapi.Backups
+		if err := errors.Join(sleep(ctx, 20*time.Millisecond), r.admin.get(ctx, "/cluster/v1/backups?target="+target, &list)); err != nil {
+			return nil, err
+		}
+		ready := 0
+		for _, b := range list.Backups {
+			if b.Fault != "" {
+				return nil, errors.New(b.Fault)
+			} else if b.Status == "available" {
+				ready++
+			}
+		}
+		if ready == n {
+			return list.Backups, nil
+		}
+	}
+}
+
+// awaitNoVolumes waits until the root disk of a deleted server is gone.
+func (t *labCluster) awaitNoVolumes(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, bootTimeout)
+	defer cancel()
+	for {
+		var listed struct{ Volumes []struct{ ID string } }
+		if err := t.admin.get(ctx, "/volume/v3/volumes", &listed); err != nil || len(listed.Volumes) == 0 {
+			return err
+		}
+		if err := sleep(ctx, statePoll); err != nil {
+			return fmt.Errorf("wait until the volumes are gone: %w", err)
+		}
+	}
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"time"
@@ -27,20 +26,6 @@ func (d *serverPair) calls(since int, names []string) (all time.Duration, err er
 		return 0, err
 	}
 	return sumCalls(log[min(since, len(log)):], names)
-}
-
-// untilCalled waits until the server's node has logged, since its log had that size, that libvirt has answered a call.
-func (d *serverPair) untilCalled(ctx context.Context, since int, call string) error {
-	ctx, cancel := context.WithTimeout(ctx, virshTimeout)
-	defer cancel()
-	for {
-		if _, err := d.calls(since, []string{call}); err == nil {
-			return nil
-		}
-		if err := sleep(ctx, virshPoll); err != nil {
-			return fmt.Errorf("wait for the node's call of libvirt to %s: %w", call, err)
-		}
-	}
 }
 
 // sumCalls reads a node's log.

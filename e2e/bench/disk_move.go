@@ -13,7 +13,13 @@ import (
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
 )
 
-const minMoveSpeed = 0.9 // of virsh blockcopy
+const (
+	minMoveSpeed   = 0.9 // of virsh blockcopy
+	maxStillMillis = 200
+
+	stillDiskMiB = 1024 // what the disk of the guest holds
+	stillFlavor  = 2    // GiB, the size of that disk
+)
 
 // movePause is what a node logs of a pivot, from before the pause to after the resume.
 var movePause = regexp.MustCompile(`msg="paused guest to switch disk" .*took=(\S+)`)
@@ -101,4 +107,38 @@ func (t *labCluster) moveDisk(ctx context.Context, server, pool string) (time.Du
 		return 0, fmt.Errorf("move the disk of %s: %s", server, m.Fault)
 	}
 	return time.Since(began), sleep(ctx, moveSettles)
+}
+
+func loggedPauses(n *cloud.Node, line *regexp.Regexp) (paused []float64, err error) {
+	log, err := n.Daemon.Log()
+	for _, m := range line.FindAllStringSubmatch(log, -1) {
+		took, parseErr := time.ParseDuration(m[1])
+		paused, err = append(paused, millis(took)), errors.Join(err, parseErr)
+	}
+	return paused, err
+}
+
+// createFullServer creates a server whose disk is full of data, and opens a virsh on its host.
+func (t *labCluster) createFullServer(ctx context.Context) (v testServer, n *cloud.Node, x *virshShell, err error) {
+	flavor, err := t.flavor(ctx, "full", map[string]any{"ram": 128, "vcpus": 1, "disk": stillFlavor})
+	if err != nil {
+		return v, nil, nil, err
+	}
+	if v, n, err = t.createServer(ctx, flavor); err != nil {
+		return v, n, nil, err
+	}
+	if err := t.cut(ctx, n, v.ID); err != nil {
+		return v, n, nil, err
+	}
+	if err := fill(ctx, n, v.ID, filling{"root", "qcow2", fillBeginsMiB, stillDiskMiB}); err != nil {
+		return v, n, nil, err
+	}
+	if _, err := t.acted(ctx, v.ID, map[string]any{"os-start": nil}, "ACTIVE"); err != nil {
+		return v, n, nil, err
+	}
+	if _, err := awaitBoot(ctx, n, v.ID, ""); err != nil {
+		return v, n, nil, err
+	}
+	x, err = newVirshShell(n.Host)
+	return v, n, x, err
 }

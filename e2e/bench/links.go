@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
@@ -45,7 +47,7 @@ func (r *replicated) cutLink(ctx context.Context, link lab.Link) (stall time.Dur
 		stall, err = silence(listening, r.home, r.id)
 		heard <- err
 	}()
-	_, without, err := r.observe(ctx, func(ctx context.Context) error {
+	without, err := r.observe(ctx, func(ctx context.Context) error {
 		return errors.Join(sleep(ctx, 2*time.Second), r.cloud.Lab.CutLink(ctx, link, r.home.Host),
 			sleep(ctx, 20*time.Second), r.cloud.Lab.Heal(ctx), sleep(ctx, 10*time.Second))
 	})
@@ -54,4 +56,30 @@ func (r *replicated) cutLink(ctx context.Context, link lab.Link) (stall time.Dur
 		err = fmt.Errorf("the server had no current replica for %s", without)
 	}
 	return stall, err
+}
+
+// silence follows a console until ctx ends and gives the longest time in which nothing new came.
+func silence(ctx context.Context, n *cloud.Node, id string) (longest time.Duration, err error) {
+	path, err := n.Host.Path(filepath.Join(n.Host.DataDir(), "instances", id, "console.log"))
+	if err != nil {
+		return 0, err
+	}
+	size, last := int64(-1), time.Time{}
+	for ctx.Err() == nil {
+		info, err := os.Stat(path)
+		if err != nil {
+			return 0, err
+		}
+		if now := time.Now(); info.Size() != size {
+			if !last.IsZero() {
+				longest = max(longest, now.Sub(last))
+			}
+			if size >= 0 {
+				last = now // the first change begins the first time that is known whole
+			}
+			size = info.Size()
+		}
+		_ = sleep(ctx, 2*time.Millisecond)
+	}
+	return max(longest, time.Since(last)), nil
 }

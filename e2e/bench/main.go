@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -29,7 +28,7 @@ type options struct {
 	creates  int
 	kills    int           // of leaders, in one run
 	servers  int           // in the cluster of scale/servers
-	guests   int           // of full-host and zone-failover
+	guests   int           // of full-host
 	nodes    int           // in the cluster of scale/nodes
 	idle     time.Duration // for which that cluster is watched
 	loops    int           // that keep processors busy meanwhile
@@ -38,8 +37,7 @@ type options struct {
 	dimensions string // that the sweep grows
 	match      string // a text in the operations that it times
 
-	resyncMiB   int
-	snapshotMiB int
+	buildMiB    int
 	backupMiB   int // of data on the disk that is backed up
 	scanDeleted int // deleted backups in the bucket of standby-scan
 
@@ -83,11 +81,10 @@ func command(ctx context.Context, args []string) error {
 	flags.IntVar(&o.creates, "creates", 1000, "number of creates per run")
 	flags.IntVar(&o.kills, "kills", 10, "number of leaders to kill per failover run")
 	flags.IntVar(&o.servers, "servers", 100_000, "number of servers for scale/servers")
-	flags.IntVar(&o.guests, "guests", 48, "number of real guests for full-host and zone-failover, which need 150 MiB for each")
+	flags.IntVar(&o.guests, "guests", 48, "number of real guests for full-host, which needs 150 MiB for each")
 	flags.IntVar(&o.nodes, "nodes", 200, "number of nodes for scale/nodes, which needs 50 MiB for each")
 	flags.DurationVar(&o.idle, "idle", 10*time.Minute, "how long scale/nodes watches the idle cluster")
-	flags.IntVar(&o.snapshotMiB, "snapshot-mib", 1024, "MiB of data for replica/snapshots, which needs 14 times as much space")
-	flags.IntVar(&o.resyncMiB, "resync-mib", 1024, "MiB of data for replica/first-build and replica/resync, which needs 20 times as much space")
+	flags.IntVar(&o.buildMiB, "build-mib", 1024, "MiB of data for replica/first-build")
 	flags.IntVar(&o.loops, "busy", 0, "number of busy loops to run during failover")
 	flags.IntVar(&o.backupMiB, "backup-mib", 2000, "MiB of data on the disk that is backed up, at least 100")
 	flags.IntVar(&o.scanDeleted, "scan-deleted", 1440, "number of deleted backups for standby-scan")
@@ -102,8 +99,8 @@ func command(ctx context.Context, args []string) error {
 	if flags.NArg() > 0 {
 		return fmt.Errorf("unknown argument %q", flags.Arg(0))
 	}
-	if o.runs < 1 || o.creates < 1 || o.kills < 1 || o.servers < 1 || o.nodes < 1 || o.snapshotMiB < 1 || o.idle <= 0 {
-		return errors.New("--runs, --creates, --kills, --servers, --nodes, --snapshot-mib and --idle must be above 0")
+	if o.runs < 1 || o.creates < 1 || o.kills < 1 || o.servers < 1 || o.nodes < 1 || o.idle <= 0 {
+		return errors.New("--runs, --creates, --kills, --servers, --nodes and --idle must be above 0")
 	}
 	if o.backupMiB < 100 || o.guests < 8 {
 		return errors.New("--backup-mib must be at least 100, and --guests at least 8")
@@ -169,96 +166,42 @@ type measurement struct {
 }
 
 // measurements are in the order in which they are made: an idle cluster first, then more and more in it.
-//
-// tidy: it is one table, with a line for each measurement.
 func measurements() []measurement {
-	return slices.Concat([]measurement{
+	return []measurement{
 		{"placement", "placement, with 1,000 and 100,000 nodes", measurePlacement},
-		{"rebalance", "rebalancing, in the simulation", measureRebalance},
 		{"idle", "three idle nodes", measureIdle},
 		{"latency", "one create at a time", measureLatency},
 		{"creates", "creates by 64 concurrent clients", measureCreates},
 		{"burst", "1,000 servers in one request", measureBurst},
 		{"overload", "creates at multiples of the saturation rate", measureOverload},
-		{"list", "listing servers", measureList},
-		{"search", "search, and sorting by load, among 10,000 servers", measureSearch},
-		{"statement", "a month's statement of 10,000 servers", measureStatement},
-		{"status", "kilonova status among 10,000 servers", measureStatus},
-		{"why", "kilonova server why among 10,000 servers", measureWhy},
 		{"file", "kilonova cluster export and apply with 1,000 projects", measureClusterFile},
-		{"ui", "the web UI with 10,000 servers", measureWebUI},
 		{"failover", "writes after the loss of the leader", measureFailover},
-		{"replace", "node replace of 20 simulated servers", measureNodeReplace},
-		{"restart", "starting a node with 10,000 instances in its log", measureRestart},
 		{"scale/etcd", "creates, compared with puts into etcd", measureAgainstEtcd},
 		{"commands", "common commands and a nightly backup, among 300 and 3,000 servers", measureCommands},
 		{"sweep/operations", "routes, commands and background work, at ten times the size", measureSweep},
-		{"sweep/pages", "the pages of the web UI, among 1,000 and 10,000 servers", measurePages},
-		{"scale/dry-run", "dry runs at ten times the servers", measureDryRunGrowth},
-		{"scale/lists", "lists at ten times the records", measureListGrowth},
 		{"scale/servers", "a cluster with very many servers", measureManyServers},
 		{"scale/nodes", "a cluster with very many nodes", measureManyNodes},
 		{"start", "from the request to the start of a real domain", measureStart},
-		{"usage", "sampling the usage of real guests", measureUsage},
 		{"full-host", "many real guests on one host: their idle cost, a failover and a drain", measureFullHost},
-		{"zone-failover", "the power loss of a zone with many real guests, compared with that of a host", measureZoneFailover},
 		{"operations", "server operations, compared with virsh", measureOperations},
-		{"devices", "volume and port hotplug, compared with virsh", measureDevices},
-		{"rescue", "rescue, compared with virsh", measureRescue},
-		{"delete", "deleting a running server, compared with virsh", measureDelete},
-		{"shelf", "shelve and unshelve of a stopped server, compared with virsh", measureShelve},
-		{"cold", "resizes and cold migrations of a stopped server, compared with virsh", measureCold},
 		{"live", "live migration, compared with virsh", measureLive},
-		{"migration-pause", "the pause of a live migration with 8 GiB of used memory, compared with 1 GiB", measureMigrationPause},
-		{"snapshot", "a snapshot of a running guest with a full disk", measureSnapshotPause},
 		{"disk-move", "a running guest's disk moves to another pool", measureDiskMove},
-		{"xen-start", "a guest starts on an emulated Xen host", measureXenStart},
-		{"scattered/snapshot", "snapshots of a guest whose disk has 100,000 extents", measureFragmentedSnapshot},
-		{"scattered/move", "a cold move of 400 MiB that are scattered over 1 TiB", measureScatteredMove},
-		{"rollback", "a snapshot of a whole server on XFS, and a rollback to it", measureRollback},
-	}, replicaMeasurements(), []measurement{
-		{"first-writes", "the bytes that QEMU writes for a guest's first writes over its base image", measureFirstWrites},
-		{"import", "imports of disks, compared with qemu-img", measureImport},
-		{"import-project", "the disks of a project from another cloud, compared with a plain download", measureProjectImport},
-		{"import-warm", "what a warm import sends and reads after the shutdown", measureWarmImport},
-		{"copy", "cold migration, compared with a plain TCP stream", measureCopy},
-		{"backups", "backups and restores, compared with zstd and qemu-img", measureBackups},
-		{"backup-copy", "copies to a second target and restores in a cluster, compared with rclone and qemu-img", measureBackupCopy},
-		{"backup-instant", "instant restores of 1 and 10 GiB, compared with ordinary ones", measureInstantRestore},
-		{"backup-requests", "the requests of a backup without changes, at two sizes", measureBackupRequests},
-		{"standby", "the age, an update, the activation and the failback of a standby at a second site", measureStandby},
-		{"standby-scan", "a standby's scan of a SeaweedFS bucket with Object Lock, with and without deleted backups", measureSeaweedScan},
-		{"backup-pause", "the pause of a running guest for a backup", measureBackupPause},
-		{"backup-changes", "what a backup reads after a stop or a move, on a sparse disk of 1 TiB", measureBackupChanges},
-		{"backup-files", "one small file from a backup of 10 GiB", measureBackupFiles},
-		{"san/writes", "a guest's synced writes to a logical volume, compared with plain libvirt", measureSANWrites},
-		{"san/metadata", "new volumes and snapshots in SAN pools of 50 and of 500", measureSANMetadata},
-		{"ceph", "starting servers whose root disks are in Ceph", measureCeph},
-		{"networks/paths", "private networks, routers and floating IPs, compared with a plain bridge", measureNetworks},
-		{"networks/routers", "500 routers with networks on one host", measureManyRouters},
-		{"networks/http", "an HTTP load balancer, compared with HAProxy set up by hand", measureHTTPBalancer},
-		{"networks/qos", "bandwidth limits of ports and floating IPs", measureQoS},
-		{"networks/migration", "packet loss in a live migration", measureMigrationLoss},
-	})
-}
-
-func replicaMeasurements() []measurement {
-	return []measurement{
-		{"replica/events", "what restarts, migrations and failures cost a replicated server", measureReplicaEvents},
 		{"replica/gaps", "how long each operation leaves an HA server without protection", measureProtectionGaps},
 		{"replica/build", "a guest's writes while its replica is built or compared", measureReplicaBuild},
 		{"replica/first-build", "the first build for an idle guest, compared with qemu-img", measureFirstBuild},
-		{"replica/trim", "the space of three copies after a guest has trimmed half of its data", measureTrim},
-		{"replica/scrub", "a guest's writes while its copies are scrubbed", measureScrub},
-		{"replica/resync", "a killed QEMU with 1 and with 10 GiB of data on a disk of 1 TiB", measureResync},
 		{"replica/record", "what the record of recent writes costs a guest", measureRecordCost},
-		{"replica/outage", "an HA server through a cut of all links for 60 s", measureOutage},
-		{"replica/snapshots", "what snapshots, a swap with them and a rollback send to a replica", measureReplicaSnapshots},
 		{"replica/links", "the stall of a replicated server's writes when one of two links is cut", measureLinkCuts},
 		{"replica/failover", "from a host's power loss until its server's QEMU runs elsewhere", measureServerFailover},
-		{"replica/crash", "from the kill of an HA server's QEMU until a new one runs", measureCrashRestart},
 		{"replica/cpu", "the daemons' CPU time for a replicated write, and a guest's sequential writes", measureReplicaCPU},
 		{"replica/writes", "writes with a replica, compared with a local disk, on four kinds of devices", measureReplicaWrites},
+		{"import-project", "the disks of a project from another cloud, compared with a plain download", measureProjectImport},
+		{"copy", "cold migration, compared with a plain TCP stream", measureCopy},
+		{"backups", "backups and restores, compared with zstd and qemu-img", measureBackups},
+		{"backup-instant", "instant restores of 1 and 10 GiB, compared with ordinary ones", measureInstantRestore},
+		{"backup-requests", "the requests of a backup without changes, at two sizes", measureBackupRequests},
+		{"standby-scan", "a standby's scan of a SeaweedFS bucket with Object Lock, with and without deleted backups", measureSeaweedScan},
+		{"networks/paths", "private networks, routers and floating IPs, compared with a plain bridge", measureNetworks},
+		{"networks/routers", "500 routers with networks on one host", measureManyRouters},
 	}
 }
 

@@ -32,25 +32,18 @@ const backupOrder = `<domainbackup mode='push'><disks>
 // measureOperations does each operation to a server through the API, and the same to a twin of it by hand, in turns. The difference is
 // what the cluster's part in it costs: agreement, decisions, reports, and the client's own looking.
 func measureOperations(ctx context.Context, b *bench) error {
-	return b.withServerPair(ctx, localcluster.Size, func(_ context.Context, d *serverPair) ([][]operation, error) { return d.acts(), nil })
-}
-
-// withServerPair measures acts on a new server and its twin, in a cluster with the given number of
-// hosts.
-func (b *bench) withServerPair(ctx context.Context, hosts int, acts func(context.Context, *serverPair) ([][]operation, error)) error {
 	flags := []string{"--disk-ratio", "100"} // disks grow here, and nobody writes to them
-	return b.withLabCluster(ctx, hosts, flags, func(t *labCluster) error {
+	return b.withLabCluster(ctx, localcluster.Size, flags, func(t *labCluster) error {
 		d, err := newServerPair(ctx, t)
 		if err != nil {
 			return err
 		}
-		all, err := acts(ctx, d)
-		for _, act := range all {
+		for _, act := range d.acts() {
 			if err = b.perform(ctx, d, act); err != nil {
 				break
 			}
 		}
-		return errors.Join(err, d.close())
+		return errors.Join(err, d.virshShell.close())
 	})
 }
 
@@ -98,7 +91,6 @@ type serverPair struct {
 	server     testServer
 	node       *cloud.Node // where the server is
 	virshShell *virshShell // where the twin is
-	far        *virshShell // on the other host; nil: nothing is done there by hand
 	twin       *twin
 	boots      [2]string // the boots that were seen last: of the server, of the twin
 	anew       [2]bool   // it boots, or has booted, once more since
@@ -126,13 +118,6 @@ func newServerPair(ctx context.Context, t *labCluster) (_ *serverPair, err error
 	}
 	_, _, err = d.virshShell.do(ctx, "start", d.twin.name)
 	return d, err
-}
-
-func (d *serverPair) close() error {
-	if d.far == nil {
-		return d.virshShell.close()
-	}
-	return errors.Join(d.virshShell.close(), d.far.close())
 }
 
 // operation is one operation, done through the API and directly with virsh.
@@ -257,7 +242,10 @@ func (d *serverPair) rebuildByHand(ctx context.Context) error {
 	if err := d.virshShell.all(ctx, []string{"undefine", d.twin.name}); err != nil {
 		return err
 	}
-	return d.createByHand(ctx)
+	if err := d.twin.renewDisk(ctx, d.twin.node); err != nil {
+		return err
+	}
+	return d.virshShell.all(ctx, []string{"define", d.twin.xml}, []string{"start", d.twin.name})
 }
 
 // snapshot asks for an image of the server, and says how long it took until QEMU had begun to copy. It waits for the rest, too.

@@ -17,6 +17,8 @@ import (
 )
 
 const (
+	maxUnprotected = 5 // seconds
+
 	protectionPoll = 50 * time.Millisecond
 
 	// protectionSettles is how long a server must stay protected before an operation counts as settled.

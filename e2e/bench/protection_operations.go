@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
 // confirmationWait is how long a resize or a cold migration waits for its confirmation or revert.
@@ -53,7 +54,7 @@ func gapOperations() []gapOperation {
 		{"backup", inOrder((*haServer).detach, (*haServer).addTarget), (*haServer).backUpOnce},
 		{"image", nil, (*haServer).saveImage},
 		{"drain-replica", nil, (*haServer).drainReplica},
-		{"crash", nil, func(s *haServer, ctx context.Context) error { _, err := s.crash(ctx); return err }},
+		{"crash", nil, (*haServer).crash},
 		{"attach-stopped", (*haServer).newVolume, inOrder(stop, (*haServer).attach, start)},
 		{"rescue", nil, inOrder(actionStep("rescue", nil, "RESCUE"), actionStep("unrescue", nil, "ACTIVE"))},
 		{"shelve", nil, inOrder(actionStep("shelve", nil, "SHELVED_OFFLOADED"), actionStep("unshelve", nil, "ACTIVE"))},
@@ -139,20 +140,55 @@ func restartDaemon(ctx context.Context, n *cloud.Node) error {
 	return errors.Join(n.Daemon.Stop(time.Minute), n.StartDaemon(), n.WaitReady(ctx))
 }
 
+const snapshotsPath = "/cluster/v1/server-snapshots"
+
+type shownSnapshot struct {
+	Snapshot clusterapi.ServerSnapshot `json:"server_snapshot"`
+}
+
+// snapshot takes a snapshot of the server, and returns its ID.
+func (s *haServer) snapshot(ctx context.Context) (string, error) {
+	var shown shownSnapshot
+	body := map[string]any{"server_snapshot": map[string]any{"server": s.id, "name": "bench"}}
+	if err := s.admin.post(ctx, snapshotsPath, body, &shown); err != nil {
+		return "", err
+	}
+	id := string(shown.Snapshot.ID)
+	return id, s.awaitSnapshot(ctx, id)
+}
+
+func (s *haServer) awaitSnapshot(ctx context.Context, id string) error {
+	return pollUntil(ctx, "the snapshot is available on both hosts", func() (bool, error) {
+		var shown shownSnapshot
+		err := s.admin.get(ctx, snapshotsPath+"/"+id, &shown)
+		if shown.Snapshot.Fault != "" {
+			return false, errors.New(shown.Snapshot.Fault)
+		}
+		return shown.Snapshot.Status == "available" && shown.Snapshot.SurvivesHost, err
+	})
+}
+
 func (s *haServer) snapshotAndDelete(ctx context.Context) error {
-	taken := &snapshotted{replicated: s.replicated}
-	if err := taken.snapshot(ctx); err != nil {
+	id, err := s.snapshot(ctx)
+	if err != nil {
 		return err
 	}
-	return s.deleteSnapshot(ctx, taken.ids[0])
+	return s.deleteSnapshot(ctx, id)
 }
 
 func (s *haServer) rollBack(ctx context.Context) error {
-	taken := &snapshotted{replicated: s.replicated}
-	if err := taken.snapshot(ctx); err != nil {
+	id, err := s.snapshot(ctx)
+	if err != nil {
 		return err
 	}
-	return errors.Join(taken.rollBack(ctx), s.deleteSnapshot(ctx, taken.ids[0]))
+	err = s.admin.post(ctx, snapshotsPath+"/"+id+"/rollback", nil, nil)
+	if err == nil {
+		err = s.awaitSnapshot(ctx, id)
+	}
+	if err == nil {
+		_, err = s.settled(ctx, s.id, "ACTIVE")
+	}
+	return errors.Join(err, s.deleteSnapshot(ctx, id))
 }
 
 func (s *haServer) deleteSnapshot(ctx context.Context, id string) error {
@@ -177,9 +213,20 @@ func (s *haServer) addTarget(ctx context.Context) error {
 	return s.admin.post(ctx, "/cluster/v1/backup-targets", map[string]any{"backup_target": map[string]any{"name": "bench", "dir": dir}}, nil)
 }
 
+// backUpOnce takes a backup of the server, and waits until it is available.
 func (s *haServer) backUpOnce(ctx context.Context) error {
-	_, err := s.backUp(ctx, s.id)
-	return err
+	const path = "/cluster/v1/backups"
+	var shown struct{ Backup clusterapi.Backup }
+	if err := s.admin.post(ctx, path, map[string]any{"backup": map[string]any{"server": s.id}}, &shown); err != nil {
+		return err
+	}
+	return pollUntil(ctx, "the backup is available", func() (bool, error) {
+		if shown.Backup.Status == "error" {
+			return false, errors.New(shown.Backup.Fault)
+		}
+		err := s.admin.get(ctx, path+"/"+string(shown.Backup.ID), &shown)
+		return shown.Backup.Status == "available", err
+	})
 }
 
 func (s *haServer) saveImage(ctx context.Context) error {

@@ -147,7 +147,7 @@ func (s *haServer) detach(ctx context.Context) error {
 
 func (s *haServer) awaitVolume(ctx context.Context, status string) error {
 	return pollUntil(ctx, "the volume is "+status, func() (bool, error) {
-		var shown struct{ Volume volumeState }
+		var shown struct{ Volume struct{ Status string } }
 		err := s.admin.get(ctx, "/volume/v3/volumes/"+s.volume, &shown)
 		return shown.Volume.Status == status, err
 	})

@@ -52,56 +52,6 @@ func measureReplicaBuild(ctx context.Context, b *bench) error {
 	})
 }
 
-// measureScrub times the same writes before and during a scrub at the default speed.
-func measureScrub(ctx context.Context, b *bench) error {
-	return b.withLabOptions(ctx, sparseLab(), func(t *labCluster) error {
-		r, err := t.newSparse(ctx, "scrubbed", replicaDataMiB/2)
-		if err == nil {
-			err = errors.Join(r.replaceReplica(ctx), r.awaitCurrent(ctx))
-		}
-		var usual, during []float64
-		for i := 0; i < b.runs && err == nil; i++ {
-			var before, ms float64
-			if before, err = r.writeP99(ctx); err == nil {
-				ms, err = r.timeScrub(ctx)
-			}
-			usual, during = append(usual, before), append(during, ms)
-		}
-		if err != nil {
-			return err
-		}
-		ratio := figure{Name: "scrub, p99 of a synced write", Unit: "times the usual", Limit: maxBuildSlowdown}
-		for _, ms := range during {
-			ratio.Values = append(ratio.Values, ms/median(usual))
-		}
-		b.add(figure{Name: "no scrub, p99 of a synced write", Unit: "ms", Values: usual}, ratio)
-		return nil
-	})
-}
-
-// timeScrub times writes from the start of a scrub, and waits for its end.
-func (r *replicated) timeScrub(ctx context.Context) (p99 float64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, replicaTimeout)
-	defer cancel()
-	path := "/cluster/v1/instances/" + r.id + "/scrub"
-	if err = errors.Join(r.admin.post(ctx, path, nil, nil), sleep(ctx, time.Second)); err == nil {
-		p99, err = r.writeP99(ctx)
-	}
-	for polls := 0; err == nil; polls++ {
-		var s clusterapi.Scrub
-		switch err = r.admin.get(ctx, path, &s); {
-		case err != nil:
-		case polls == 0 && s.State != "running", s.State == "idle" && s.Last.Result != cluster.ScrubClean:
-			err = fmt.Errorf("after the writes, the scrub is %s with the result %+v", s.State, s.Last)
-		case s.State == "idle":
-			return p99, nil
-		default:
-			err = sleep(ctx, time.Second)
-		}
-	}
-	return 0, err
-}
-
 // awaitReplica polls the server's replica, which is nil if there is none, until it is as wanted.
 func (r *replicated) awaitReplica(ctx context.Context, wanted func(*clusterapi.Replica) bool) (*clusterapi.Replica, error) {
 	ctx, cancel := context.WithTimeout(ctx, replicaTimeout)

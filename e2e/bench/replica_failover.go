@@ -58,31 +58,6 @@ func (r *replicated) enableHA(ctx context.Context) error {
 	return r.admin.post(ctx, "/compute/v2.1/servers/"+r.id+"/metadata", body, nil)
 }
 
-// hostReturns cuts the power of the server's host, and measures what that host receives from its
-// return until it has the current replica.
-func (b *bench) hostReturns(ctx context.Context, r *replicated) error {
-	if err := r.enableHA(ctx); err != nil {
-		return err
-	}
-	sent := figure{Name: "replica of 2 GiB, host returns after a failover, sent", Unit: "% of the data", Limit: 1}
-	for range b.runs {
-		dead := r.home
-		if err := errors.Join(sleep(ctx, 5*time.Second), dead.Host.PowerCut(), r.awaitFailover(ctx)); err != nil {
-			return err
-		}
-		if err := errors.Join(dead.PowerOn(ctx), dead.WaitReady(ctx), r.booted(ctx), r.awaitCurrent(ctx)); err != nil {
-			return err
-		}
-		bytes, err := dead.Host.ReceivedBytes()
-		if err != nil || r.replica != dead {
-			return errors.Join(err, fmt.Errorf("the new replica is on %s, and %s returned", r.replica.Name(), dead.Name()))
-		}
-		sent.Values = append(sent.Values, 100*float64(bytes)/(replicaDataMiB<<20))
-	}
-	b.add(sent)
-	return nil
-}
-
 // awaitFailover waits until the replica's node has the server.
 func (r *replicated) awaitFailover(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, replicaTimeout)

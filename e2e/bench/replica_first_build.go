@@ -15,7 +15,7 @@ const minFirstBuildRatio = 0.7
 // that with a local copy of the same disk.
 func measureFirstBuild(ctx context.Context, b *bench) error {
 	return b.withLabOptions(ctx, sparseLab(), func(t *labCluster) error {
-		r, err := t.newSparse(ctx, "idle", b.resyncMiB)
+		r, err := t.newSparse(ctx, "idle", b.buildMiB)
 		if err != nil {
 			return err
 		}
@@ -34,7 +34,7 @@ func measureFirstBuild(ctx context.Context, b *bench) error {
 			began = time.Now()
 			err = errors.Join(err, placeErr, r.awaitCurrent(ctx))
 			built := time.Since(began).Seconds()
-			speed.Values, ratio.Values = append(speed.Values, float64(b.resyncMiB)/built), append(ratio.Values, copied.Seconds()/built)
+			speed.Values, ratio.Values = append(speed.Values, float64(b.buildMiB)/built), append(ratio.Values, copied.Seconds()/built)
 		}
 		if err == nil {
 			b.add(speed, ratio)

@@ -11,9 +11,8 @@ import (
 )
 
 const (
-	imageBytes    = 1024
-	activeTimeout = 30 * time.Second
-	maxTogether   = 1000 // servers that one request may make
+	imageBytes  = 1024
+	maxTogether = 1000 // servers that one request may make
 )
 
 // resources holds what is needed to create a server.
@@ -85,10 +84,9 @@ func (s *resources) server(name string, count int) map[string]any {
 	return map[string]any{"server": server}
 }
 
-// fill makes a project with that many servers and gives a client that is logged in to it.
-func (t *testCluster) fill(ctx context.Context, name string, servers int) (*client, error) {
-	s, err := t.prepareResources(ctx)
-	if err != nil {
+// newProject creates a project without quotas, and returns a client that is logged in to it.
+func (t *testCluster) newProject(ctx context.Context, name string) (*client, error) {
+	if _, err := t.prepareResources(ctx); err != nil {
 		return nil, err
 	}
 	var made struct{ Project struct{ ID string } }
@@ -110,15 +108,7 @@ func (t *testCluster) fill(ctx context.Context, name string, servers int) (*clie
 		return nil, err
 	}
 	c := t.admin.at(t.admin.url)
-	if err := c.logIn(ctx, project); err != nil {
-		return nil, err
-	}
-	for left := servers; left > 0; left -= maxTogether {
-		if err := c.post(ctx, "/compute/v2.1/servers", s.server(name, min(left, maxTogether)), nil); err != nil {
-			return nil, err
-		}
-	}
-	return c, t.waitActive(ctx)
+	return c, c.logIn(ctx, project)
 }
 
 // waitActive waits until no server is being built any more.

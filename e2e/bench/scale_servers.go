@@ -281,7 +281,7 @@ func (b *bench) restarts(ctx context.Context, t *testCluster) ([]figure, error) 
 		if _, err := b.createRate(ctx, t); err != nil { // so that the log has entries after the snapshot
 			return nil, err
 		}
-		_, answers, _, err := t.restart(ctx, p)
+		answers, err := t.restart(ctx, p)
 		if err == nil {
 			err = t.waitComplete(ctx)
 		}
@@ -291,4 +291,20 @@ func (b *bench) restarts(ctx context.Context, t *testCluster) ([]figure, error) 
 		seconds = append(seconds, answers.Seconds())
 	}
 	return []figure{{Name: "restart of a node until it lists a server", Unit: "s", Values: seconds, Limit: maxRestartSeconds}}, nil
+}
+
+// restart returns how long a node takes from its start until it answers a request that needs a token
+// and a quorum.
+func (t *testCluster) restart(ctx context.Context, p *localcluster.Node) (time.Duration, error) {
+	if err := p.Stop(); err != nil {
+		return 0, err
+	}
+	start := time.Now()
+	if err := restartNode(p); err != nil {
+		return 0, err
+	}
+	c := t.admin.at(p.URL())
+	defer c.close()
+	err := poll(ctx, p, func() error { return c.get(ctx, "/compute/v2.1/servers?limit=1", nil) })
+	return time.Since(start), err
 }

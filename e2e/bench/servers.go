@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -115,4 +116,20 @@ func (t *labCluster) flavor(ctx context.Context, name string, size map[string]an
 	var made struct{ Flavor struct{ ID string } }
 	err := t.admin.post(ctx, "/compute/v2.1/flavors", map[string]any{"flavor": size}, &made)
 	return made.Flavor.ID, err
+}
+
+// fillBeginsMiB is behind all that the guest's own system has on its disk.
+const fillBeginsMiB = 128
+
+// filling is a stretch of a server's disk.
+type filling struct {
+	disk, format string
+	atMiB, mib   int
+}
+
+// fill writes to a disk of a server that is off.
+func fill(ctx context.Context, n *cloud.Node, server string, f filling) error {
+	path := filepath.Join(n.Host.DataDir(), "instances", server, "disks-*", "disk."+f.disk)
+	_, err := n.Host.Run(ctx, "sh", "-ec", fmt.Sprintf("qemu-io -f %s -c 'write -q -P 0xa5 %dM %dM' %s", f.format, f.atMiB, f.mib, path))
+	return err
 }

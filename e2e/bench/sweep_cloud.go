@@ -91,7 +91,7 @@ func (c *sweepCloud) close() {
 }
 
 func (c *sweepCloud) generate(ctx context.Context, size cloudSize) (err error) {
-	if c.user, err = c.fill(ctx, sweepProject, 0); err != nil {
+	if c.user, err = c.newProject(ctx, sweepProject); err != nil {
 		c.user = c.admin
 		return err
 	}

@@ -133,16 +133,6 @@ func nameOf(xml string) (string, error) {
 // dir is where the twin's files are, on its host.
 func (t *twin) dir() string { return filepath.Join(t.node.Host.DataDir(), "instances", t.id) }
 
-// read reads a file on the twin's host.
-func (t *twin) read(path string) (string, error) {
-	outside, err := t.node.Host.Path(path)
-	if err != nil {
-		return "", err
-	}
-	text, err := os.ReadFile(outside)
-	return string(text), err
-}
-
 // write writes a file on the twin's host.
 func (t *twin) write(path string, content []byte) error {
 	outside, err := t.node.Host.Path(path)

@@ -31,25 +31,6 @@ func TestTwinXML_SharesNothing(t *testing.T) {
 	}
 }
 
-// The twin's second NIC has the filter of its first one, and nothing else of it that two NICs on a host must not share.
-func TestSecondCard_IsLikeTheFirst(t *testing.T) {
-	const port = "ffffffff-1111-4222-8333-444444444444"
-	nic, mac, err := secondNIC(`<domain><interface type='bridge'>
-<mac address='fa:16:3f:01:02:03'/><target dev='tap0123abcd-ef'/><filterref filter='clean'/>
-<alias name='ua-nic-0123abcd'/><address type='pci' slot='0x01'/></interface><interface type='user'></interface></domain>`, port)
-	if err != nil || mac != "fa:16:40:01:02:03" {
-		t.Errorf("its MAC is %q, %v", mac, err)
-	}
-	if want := `<interface type='bridge'>
-<mac address='fa:16:40:01:02:03'/><target dev='tapffffffff-11'/><filterref filter='clean'/>
-</interface>`; nic != want {
-		t.Errorf("it is\n%s\nwant\n%s", nic, want)
-	}
-	if _, _, err := secondNIC("<domain/>", port); err == nil {
-		t.Error("a domain without a card has a second one")
-	}
-}
-
 // The example follows proc(5).
 func TestParseReceived_ReadsTheLink(t *testing.T) {
 	const text = "Inter-|   Receive                                                |  Transmit\n" +

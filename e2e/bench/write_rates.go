@@ -50,16 +50,6 @@ func (w writer) rate(ctx context.Context, load writeLoad) (float64, error) {
 	return rate, nil
 }
 
-// compareWriters runs the synced loads on each slow kind of device.
-func (b *bench) compareWriters(ctx context.Context, devices slowDevices, writers []writer) error {
-	for _, kind := range slowKinds {
-		if err := b.compareOn(ctx, devices, kind, syncedLoads, writers); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // compareOn runs each load on the writers in turns. It reports the rate of the first, and the ratios of the others to it.
 func (b *bench) compareOn(ctx context.Context, devices slowDevices, kind deviceKind, loads []writeLoad, writers []writer) (err error) {
 	defer func() { err = errors.Join(err, devices.become(noLatency)) }()

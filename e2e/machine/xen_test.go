@@ -105,7 +105,7 @@ func (s *xenSite) bootHVM(t *testing.T) {
 	s.step(t, "it obeys the power button", `kilonova server stop $wait pc; log pc | grep -a 'GUEST POWEROFF'; kilonova server delete $wait pc`)
 }
 
-// timeStarts alternates starts through the API with those of virsh. "make bench" reads its last line.
+// timeStarts alternates starts through the API with those of virsh, and logs their ratios.
 func (s *xenSite) timeStarts(t *testing.T) {
 	s.step(t, "a server is off", `create --image pvh --network private idle; kilonova server power-off $wait idle`)
 	id := s.step(t, "it has an ID", `id_of server idle`)

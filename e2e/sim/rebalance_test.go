@@ -19,7 +19,7 @@ const (
 )
 
 // The first host uses about 90 % of its CPUs, and the others 8 to 30 %. The cluster is balanced in time,
-// in at most twice the fewest possible moves. e2e/bench reads the logged figures.
+// in at most twice the fewest possible moves.
 func TestRebalance_RelievesAnOverloadedHost(t *testing.T) {
 	for _, seed := range rebalanceSeeds(20) {
 		l := workload{least: 0.15, most: 0.45, noise: 0.3}

@@ -38,7 +38,7 @@ func timeInLVM(b *testing.B, file string, since time.Time) (total time.Duration)
 	return total
 }
 
-// BenchmarkCreate times new volumes, and first snapshots of idle ones. "make bench" compares the results.
+// BenchmarkCreate times new volumes, and first snapshots of idle ones.
 func BenchmarkCreate(b *testing.B) {
 	const gib = 1 << 30
 	array, dir := santest.New(b, 15<<40), b.TempDir()

@@ -76,7 +76,7 @@ func (d *Driver) pauseBriefly(ctx context.Context, dom rpc.Domain, do func() err
 	}
 	err = errors.Join(err, d.endBriefPause(ctx, dom))
 	took := time.Since(began)
-	d.log.Debug("paused guest briefly", "domain", dom.Name, "took", took) // "make bench" looks for it
+	d.log.Debug("paused guest briefly", "domain", dom.Name, "took", took)
 	return took, err
 }
 

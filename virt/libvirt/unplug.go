@@ -150,10 +150,6 @@ func (d *Driver) detach(ctx context.Context, id cluster.InstanceID, find func(do
 		}
 		return err
 	}
-	began := time.Now()
-	defer func() {
-		d.log.Debug("called libvirt", "call", "detach device from the guest", "took", time.Since(began))
-	}() // "make bench" looks for it
 	for asked := (time.Time{}); ; {
 		removed := d.views.removed.wait()
 		if time.Since(asked) > detachAgain {

@@ -7,48 +7,6 @@ import (
 	"time"
 )
 
-const (
-	maxUnprotected       = 5 // seconds
-	maxUnprotectedGrowth = 1.5
-
-	// scribble makes a guest write to random places of a disk of 1 TiB until it ends.
-	scribble = "(while :; do dd if=/dev/urandom of=/dev/vda bs=4k count=1 seek=$((262144+RANDOM*8000)) oflag=direct conv=notrunc; done) >/dev/null 2>&1 & sleep 5"
-)
-
-// measureResync kills the QEMU of a writing guest, with one and with ten times the data.
-func measureResync(ctx context.Context, b *bench) error {
-	var gaps, totals []float64
-	for _, dataMiB := range []int{b.resyncMiB, 10 * b.resyncMiB} {
-		name := fmt.Sprintf("replica of 1 TiB with %d MiB, killed QEMU", dataMiB)
-		gap, total := figure{Name: name + ", no current replica", Unit: "s", Limit: maxUnprotected}, figure{Name: name + ", until booted and current", Unit: "s"}
-		lab := sparseLab()
-		lab.DiskMiB = 8192 + 2*dataMiB
-		err := b.withLabOptions(ctx, lab, func(t *labCluster) error {
-			r, err := t.newSparse(ctx, "sparse", dataMiB)
-			if err == nil {
-				err = r.protect(ctx)
-			}
-			for run := 0; run < b.runs && err == nil; run++ {
-				_, writeErr := r.run(ctx, scribble)
-				began := time.Now()
-				_, without, killErr := r.observe(ctx, r.killQEMU)
-				gap.Values, total.Values = append(gap.Values, without.Seconds()), append(total.Values, time.Since(began).Seconds())
-				err = errors.Join(writeErr, killErr)
-			}
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		b.add(gap, total)
-		gaps, totals = append(gaps, median(gap.Values)), append(totals, median(total.Values))
-	}
-	const name = "replica, killed QEMU, ten times the data"
-	b.add(figure{Name: name + ", no current replica", Unit: "times", Limit: maxUnprotectedGrowth, Values: []float64{gaps[1] / gaps[0]}},
-		figure{Name: name + ", until booted and current", Unit: "times", Values: []float64{totals[1] / totals[0]}})
-	return nil
-}
-
 // dirtyPages leaves 1,000 writes of 4 KiB in the guest's cache, so many pages apart. An emulated guest
 // takes longer to start dd than to write, so only their flush is timed.
 func dirtyPages(apart int) string {
