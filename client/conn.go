@@ -60,7 +60,7 @@ func (c *Cloud) Cluster() (*Conn, error) {
 func (c *Conn) Close() { c.HTTP.CloseIdleConnections() }
 
 // Call sends a request, and decodes the answer into out unless that is nil. in is sent as JSON,
-// unless it is nil or a clusterapi.Bytes.
+// unless it is nil, a clusterapi.Bytes or an io.Reader. A reader is never sent twice.
 func (c *Conn) Call(ctx context.Context, method, path string, in, out any) error {
 	_, err := c.Send(ctx, method, path, in, out)
 	return err
@@ -83,7 +83,8 @@ func (c *Conn) Send(ctx context.Context, method, path string, in, out any, heade
 func (c *Conn) Open(ctx context.Context, method, path string, in any, headers ...string) (*http.Response, error) {
 	header := http.Header{}
 	body, raw := in.(clusterapi.Bytes)
-	if raw {
+	stream, streams := in.(io.Reader)
+	if raw || streams {
 		header.Set("Content-Type", "application/octet-stream")
 	} else if in != nil {
 		var err error
@@ -100,7 +101,10 @@ func (c *Conn) Open(ctx context.Context, method, path string, in any, headers ..
 	for i := 0; i+1 < len(headers); i += 2 {
 		header.Set(headers[i], headers[i+1])
 	}
-	res, err := c.do(ctx, method, path, body, header)
+	if streams {
+		return c.do(ctx, method, path, stream, header)
+	}
+	res, err := c.do(ctx, method, path, bytes.NewReader(body), header)
 	if !HasStatus(err, http.StatusUnauthorized) || c.Login == nil || c.Login.Provider.ReauthFunc == nil {
 		return res, err
 	}
@@ -108,11 +112,11 @@ func (c *Conn) Open(ctx context.Context, method, path string, in any, headers ..
 		return nil, Doing("log in again", err)
 	}
 	header.Set(tokenHeader, c.Login.Provider.Token())
-	return c.do(ctx, method, path, body, header)
+	return c.do(ctx, method, path, bytes.NewReader(body), header)
 }
 
-func (c *Conn) do(ctx context.Context, method, path string, body []byte, header http.Header) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, method, c.Base+path, bytes.NewReader(body))
+func (c *Conn) do(ctx context.Context, method, path string, body io.Reader, header http.Header) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, method, c.Base+path, body)
 	if err != nil {
 		return nil, err
 	}
