@@ -6,7 +6,8 @@
 // guest. docs/testing.md says which make target runs which suite.
 //
 // The libraries are in e2e/internal. Most suites use harness, which is built on lab (hosts), guest
-// (guest images) and cloud (a cluster on those hosts).
+// (guest images) and cloud (a cluster on those hosts). They log in with testlogin, and send their
+// requests with package client.
 //
 // To run one test, as root:
 //

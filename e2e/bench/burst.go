@@ -69,7 +69,7 @@ type burst struct {
 }
 
 // burst makes servers with one request, waits until all run, and deletes them again.
-func (t *testCluster) burst(ctx context.Context, leader *client, s *resources) (o burst, err error) {
+func (t *testCluster) burst(ctx context.Context, leader *nodeClient, s *resources) (o burst, err error) {
 	before, err := leader.burstWork(ctx)
 	if err != nil {
 		return o, err
@@ -92,7 +92,7 @@ func (t *testCluster) burst(ctx context.Context, leader *client, s *resources) (
 }
 
 // burstWork reads what a leader has done for creates since its start. What it never did it does not count.
-func (c *client) burstWork(ctx context.Context) (w burst, err error) {
+func (c *nodeClient) burstWork(ctx context.Context) (w burst, err error) {
 	for name, into := range map[string]*float64{
 		`kilonova_propose_seconds_count{op="CreateInstances",outcome="done"}`: &w.commands,
 		`kilonova_placements_total{outcome="placed"}`:                         &w.choices,
@@ -109,7 +109,7 @@ func (c *client) burstWork(ctx context.Context) (w burst, err error) {
 }
 
 // deleteAll deletes every server of the administrator's project.
-func (t *testCluster) deleteAll(ctx context.Context, c *client) error {
+func (t *testCluster) deleteAll(ctx context.Context, c *nodeClient) error {
 	var listed struct{ Servers []struct{ ID string } }
 	if err := c.get(ctx, "/compute/v2.1/servers", &listed); err != nil {
 		return err

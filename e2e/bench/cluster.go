@@ -13,8 +13,8 @@ import (
 type testCluster struct {
 	*localcluster.Cluster
 	dir       string
-	admin     *client    // logs in at the first node
-	resources *resources // what servers need; made when it is first needed
+	admin     *nodeClient // logs in at the first node
+	resources *resources  // what servers need; made when it is first needed
 }
 
 // quietLog keeps the nodes' logging out of the measurements.
@@ -80,16 +80,9 @@ func (t *testCluster) urls() []string {
 // logIn waits for the first node and its credentials.
 func (t *testCluster) logIn(ctx context.Context) error {
 	first := t.Nodes[0]
-	return poll(ctx, first, func() error {
-		clouds, err := os.ReadFile(t.CloudsFile())
-		if err != nil {
-			return err
-		}
-		t.admin, err = newClient(clouds, first.URL())
-		if err != nil {
-			return err
-		}
-		return t.admin.logIn(ctx, "")
+	return poll(ctx, first, func() (err error) {
+		t.admin, err = newClient(ctx, t.CloudsFile(), first.URL())
+		return err
 	})
 }
 

@@ -114,7 +114,7 @@ type logWork struct {
 	syncs, entries float64
 }
 
-func (c *client) logWork(ctx context.Context) (w logWork, err error) {
+func (c *nodeClient) logWork(ctx context.Context) (w logWork, err error) {
 	if w.syncs, err = c.metric(ctx, "kilonova_raft_syncs_total"); err != nil {
 		return w, err
 	}
@@ -124,14 +124,14 @@ func (c *client) logWork(ctx context.Context) (w logWork, err error) {
 
 // load is many clients, each with a kept connection to every node that it uses.
 type load struct {
-	clients [][]*client
+	clients [][]*nodeClient
 	names   atomic.Int64
 }
 
-func newLoad(admin *client, urls []string) *load {
+func newLoad(admin *nodeClient, urls []string) *load {
 	l := &load{}
 	for range creators {
-		var one []*client
+		var one []*nodeClient
 		for _, url := range urls {
 			one = append(one, admin.at(url))
 		}
@@ -150,7 +150,7 @@ func (l *load) run(ctx context.Context, s *resources, n int) (time.Duration, err
 }
 
 // concurrently has 64 clients make n requests in all, and returns how long they took. turn counts a
-// client's own requests, starting at its index, and number counts all of them.
+// nodeClient's own requests, starting at its index, and number counts all of them.
 func concurrently(ctx context.Context, n int, request func(ctx context.Context, client, turn, number int) error) (time.Duration, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

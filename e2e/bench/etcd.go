@@ -113,7 +113,7 @@ func (e *etcdCluster) put(ctx context.Context, url, key string) error {
 func (e *etcdCluster) leader(ctx context.Context) (string, error) {
 	metrics := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: requestTimeout}
 	for _, url := range e.urls {
-		leads, err := (&client{url: url, http: metrics}).metric(ctx, "etcd_server_is_leader")
+		leads, err := (&nodeClient{url: url, http: metrics}).metric(ctx, "etcd_server_is_leader")
 		if err != nil || leads == 1 {
 			return url, err
 		}

@@ -117,7 +117,7 @@ func (t *testCluster) without(ctx context.Context, before []float64, take func(l
 }
 
 // write has the cluster commit something small.
-func (c *client) write(ctx context.Context) error {
+func (c *nodeClient) write(ctx context.Context) error {
 	name := fmt.Sprint("bench-", time.Now().UnixNano())
 	return c.post(ctx, "/compute/v2.1/flavors", map[string]any{"flavor": map[string]any{"name": name, "ram": 128, "vcpus": 1, "disk": 1}}, nil)
 }

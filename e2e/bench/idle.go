@@ -21,7 +21,7 @@ func measureIdle(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
-	if err := t.admin.logIn(ctx, ""); err != nil {
+	if err := t.admin.logIn(ctx); err != nil {
 		return err
 	}
 	leader, err := t.leader(ctx)

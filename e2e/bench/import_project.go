@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
+	"github.com/kilonova/kilonova/e2e/internal/testlogin"
 )
 
 const (
@@ -70,13 +71,13 @@ func measureProjectImport(ctx context.Context, b *bench) error {
 // prepare writes a clouds.yaml with both clusters, and gives the source the image of the volumes.
 func (r *projectImportRun) prepare(ctx context.Context) error {
 	clouds := map[string]any{}
-	for name, each := range map[string]*labCluster{"old": r.old, cloudName: r.target} {
+	for name, each := range map[string]*labCluster{"old": r.old, testlogin.CloudName: r.target} {
 		var file struct{ Clouds map[string]any }
 		text, err := os.ReadFile(each.cloud.CloudsFile())
 		if err = errors.Join(err, yaml.Unmarshal(text, &file)); err != nil {
 			return err
 		}
-		clouds[name] = file.Clouds[cloudName]
+		clouds[name] = file.Clouds[testlogin.CloudName]
 	}
 	data, path := make([]byte, movedVolumeMiB<<20), filepath.Join(r.dir, "data.raw")
 	_, _ = rand.Read(data) // It never fails.
@@ -139,13 +140,7 @@ func (r *projectImportRun) save(ctx context.Context, volume string) (path string
 }
 
 func (r *projectImportRun) download(ctx context.Context, image string) error {
-	c := r.old.admin
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url+image+"/file", nil)
-	if err != nil {
-		return err
-	}
-	req.Header.Set("X-Auth-Token", c.token)
-	res, err := c.http.Do(req)
+	res, err := r.old.admin.open(ctx, http.MethodGet, image+"/file", nil)
 	if err != nil {
 		return err
 	}

@@ -1,10 +1,9 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -14,6 +13,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kilonova/kilonova/client"
 )
 
 const (
@@ -143,27 +144,18 @@ func (o *offer) ask(ctx context.Context, url string, body any) {
 }
 
 func (o *offer) post(ctx context.Context, url string, body any) (status int, again bool, err error) {
-	content, err := json.Marshal(body)
-	if err != nil {
-		return 0, false, err
+	c := nodeClient{http: o.http, url: url, token: o.cluster.admin.token}
+	res, err := c.open(ctx, http.MethodPost, "/compute/v2.1/servers", body)
+	if refusal, ok := errors.AsType[*client.Error](err); ok {
+		seconds, err := strconv.Atoi(refusal.Header.Get("Retry-After"))
+		return refusal.Status, err == nil && seconds > 0, nil
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url+"/compute/v2.1/servers", bytes.NewReader(content))
-	if err != nil {
-		return 0, false, err
-	}
-	req.Header.Set("Content-Type", "application/json")
-	req.Header.Set("X-Auth-Token", o.cluster.admin.token)
-	req.Header.Set("OpenStack-API-Version", microversions)
-	res, err := o.http.Do(req)
 	if err != nil {
 		return 0, false, err
 	}
 	defer res.Body.Close()
-	if _, err := io.Copy(io.Discard, res.Body); err != nil {
-		return 0, false, err
-	}
-	seconds, err := strconv.Atoi(res.Header.Get("Retry-After"))
-	return res.StatusCode, err == nil && seconds > 0, nil
+	_, err = io.Copy(io.Discard, res.Body)
+	return res.StatusCode, false, err
 }
 
 // report adds what the runs gave.

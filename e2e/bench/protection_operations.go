@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
@@ -198,7 +198,7 @@ func (s *haServer) deleteSnapshot(ctx context.Context, id string) error {
 	}
 	return pollUntil(ctx, "the snapshot is deleted", func() (bool, error) {
 		err := s.admin.get(ctx, path, nil)
-		if err != nil && strings.Contains(err.Error(), "404 Not Found") {
+		if client.IsMissing(err) {
 			return true, nil
 		}
 		return false, err

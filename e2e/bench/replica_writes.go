@@ -77,7 +77,7 @@ func measureReplicaWrites(ctx context.Context, b *bench) error {
 // syncAtFlushes changes the setting of the servers' pool. It notes the refusal of an earlier release.
 func (t *labCluster) syncAtFlushes(ctx context.Context, b *bench) bool {
 	body := map[string]any{"storage_pool": map[string]string{"replica_sync": "flush"}}
-	_, err := t.admin.send(ctx, http.MethodPatch, "/cluster/v1/storage-pools/local", body, nil)
+	err := t.admin.send(ctx, http.MethodPatch, "/cluster/v1/storage-pools/local", body, nil)
 	if err != nil {
 		b.note("nothing was measured with --replica-sync flush: %v", err)
 	}

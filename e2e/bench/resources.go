@@ -8,6 +8,10 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/gophercloud/gophercloud/v2"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
 const (
@@ -38,7 +42,7 @@ func (t *testCluster) prepareResources(ctx context.Context) (*resources, error) 
 }
 
 // createResources creates an image, a flavor and a network.
-func createResources(ctx context.Context, c *client, image map[string]any, content []byte, subnet map[string]any) (*resources, error) {
+func createResources(ctx context.Context, c *nodeClient, image map[string]any, content []byte, subnet map[string]any) (*resources, error) {
 	image["name"], image["container_format"], image["visibility"] = "bench", "bare", "public"
 	var madeFlavor struct{ Flavor struct{ ID string } }
 	var madeNetwork struct{ Network struct{ ID string } }
@@ -60,7 +64,7 @@ func createResources(ctx context.Context, c *client, image map[string]any, conte
 	if err := c.post(ctx, "/network/v2.0/subnets", map[string]any{"subnet": subnet}, nil); err != nil {
 		return nil, err
 	}
-	if err := c.put(ctx, "/image/v2/images/"+madeImage.ID+"/file", content); err != nil {
+	if err := c.put(ctx, "/image/v2/images/"+madeImage.ID+"/file", clusterapi.Bytes(content)); err != nil {
 		return nil, err
 	}
 	return &resources{image: madeImage.ID, flavor: madeFlavor.Flavor.ID, network: madeNetwork.Network.ID}, nil
@@ -85,7 +89,7 @@ func (s *resources) server(name string, count int) map[string]any {
 }
 
 // newProject creates a project without quotas, and returns a client that is logged in to it.
-func (t *testCluster) newProject(ctx context.Context, name string) (*client, error) {
+func (t *testCluster) newProject(ctx context.Context, name string) (*nodeClient, error) {
 	if _, err := t.prepareResources(ctx); err != nil {
 		return nil, err
 	}
@@ -108,7 +112,8 @@ func (t *testCluster) newProject(ctx context.Context, name string) (*client, err
 		return nil, err
 	}
 	c := t.admin.at(t.admin.url)
-	return c, c.logIn(ctx, project)
+	c.login.Auth.Scope = &gophercloud.AuthScope{ProjectID: project}
+	return c, c.logIn(ctx)
 }
 
 // waitActive waits until no server is being built any more.
@@ -117,7 +122,7 @@ func (t *testCluster) waitActive(ctx context.Context) error {
 }
 
 // awaitNone waits until no server is found by a filter, and looks from time to time.
-func (t *testCluster) awaitNone(ctx context.Context, c *client, filter string, every time.Duration) error {
+func (t *testCluster) awaitNone(ctx context.Context, c *nodeClient, filter string, every time.Duration) error {
 	return poll(ctx, t.Nodes[0], func() error {
 		var found struct{ Servers []struct{ ID string } }
 		if err := c.get(ctx, "/compute/v2.1/servers?all_tenants=1&limit=1&"+filter, &found); err != nil {
@@ -137,13 +142,8 @@ func (t *testCluster) awaitNone(ctx context.Context, c *client, filter string, e
 const activePoll = 200 * time.Millisecond
 
 // metric reads one number of a node's /metrics.
-func (c *client) metric(ctx context.Context, name string) (float64, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url+"/metrics", nil)
-	if err != nil {
-		return 0, err
-	}
-	req.Header.Set("X-Auth-Token", c.token)
-	resp, err := c.http.Do(req)
+func (c *nodeClient) metric(ctx context.Context, name string) (float64, error) {
+	resp, err := c.open(ctx, http.MethodGet, "/metrics", nil)
 	if err != nil {
 		return 0, err
 	}

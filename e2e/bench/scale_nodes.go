@@ -118,7 +118,7 @@ func (b *bench) watchIdle(ctx context.Context, t *testCluster) ([]figure, error)
 }
 
 // noteDown adds the nodes that are shown as down, or that were ever declared dead, to down.
-func (c *client) noteDown(ctx context.Context, down map[string]bool) error {
+func (c *nodeClient) noteDown(ctx context.Context, down map[string]bool) error {
 	var list struct {
 		Nodes []struct {
 			Name, State string

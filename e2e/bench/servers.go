@@ -3,10 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"path/filepath"
-	"strings"
 	"time"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
 )
 
@@ -34,7 +35,8 @@ func (t *labCluster) settled(ctx context.Context, id, status string) (testServer
 	for {
 		var shown struct{ Server testServer }
 		err := t.admin.get(ctx, "/compute/v2.1/servers/"+id, &shown)
-		if err != nil && !strings.Contains(err.Error(), "503") { // a disk that is kept busy may hold up agreement for a while
+		// A disk that is kept busy may delay Raft for a while.
+		if err != nil && !client.HasStatus(err, http.StatusServiceUnavailable) {
 			return testServer{}, err
 		}
 		s := shown.Server

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -110,21 +109,14 @@ func (b *bench) start(ctx context.Context, labCluster *labCluster) error {
 // labCluster is a cluster with real domains, and the resources to create them.
 type labCluster struct {
 	cloud     *cloud.Cloud
-	admin     *client
+	admin     *nodeClient
 	resources *resources
 	seen      map[string]bool // hosts that have had a server
 }
 
 func newLabCluster(ctx context.Context, c *cloud.Cloud, small guest.Small) (*labCluster, error) {
-	clouds, err := os.ReadFile(c.CloudsFile())
+	admin, err := newClient(ctx, c.CloudsFile(), c.Nodes[0].URL())
 	if err != nil {
-		return nil, err
-	}
-	admin, err := newClient(clouds, c.Nodes[0].URL())
-	if err != nil {
-		return nil, err
-	}
-	if err := admin.logIn(ctx, ""); err != nil {
 		return nil, err
 	}
 	disk, err := os.ReadFile(small.DiskQcow2)
@@ -191,7 +183,7 @@ func (t *labCluster) waitActive(ctx context.Context, id string) (host string, er
 func (t *labCluster) remove(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, bootTimeout)
 	defer cancel()
-	if _, err := t.admin.send(ctx, http.MethodDelete, "/compute/v2.1/servers/"+id, nil, nil); err != nil {
+	if err := t.admin.delete(ctx, "/compute/v2.1/servers/"+id); err != nil {
 		return err
 	}
 	for {

@@ -41,7 +41,7 @@ func (s cloudSize) grown(names ...string) (cloudSize, error) {
 type sweepCloud struct {
 	*testCluster
 	options options
-	user    *client           // is logged in to that project
+	user    *nodeClient       // is logged in to that project
 	vars    map[string]string // of the script
 	second  *sweepCloud       // the site of its standby, once the script has needed it
 	counter int

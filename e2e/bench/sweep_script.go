@@ -115,7 +115,7 @@ func (c *sweepCloud) perform(ctx context.Context, words []string, spent *cost) (
 		if len(words) > 2 {
 			body = json.RawMessage(strings.Join(words[2:], " "))
 		}
-		_, err := c.user.send(ctx, words[0], words[1], body, &answer)
+		err := c.user.send(ctx, words[0], words[1], body, &answer)
 		return answer, err
 	case "idle":
 		d, err := time.ParseDuration(words[1])
@@ -142,12 +142,14 @@ func (c *sweepCloud) command(ctx context.Context, args []string, spent *cost) ([
 		args = slices.Replace(args, at, at+1, ids...)
 	}
 	var stdout, stderr bytes.Buffer
-	cmd, login := exec.CommandContext(ctx, c.options.binary, args...), c.user.cloud
-	if c.user != c.admin {
-		login.Auth.Project = sweepProject
+	cmd, login := exec.CommandContext(ctx, c.options.binary, args...), c.user.login
+	project := sweepProject
+	if c.user == c.admin {
+		project = login.Auth.Scope.ProjectName
 	}
-	cmd.Env = []string{"HOME=" + filepath.Join(c.dir, "home"), "OS_AUTH_URL=" + c.user.url + "/identity/v3", "OS_CACERT=" + login.CACert,
-		"OS_USERNAME=" + login.Auth.Username, "OS_PASSWORD=" + login.Auth.Password, "OS_PROJECT_NAME=" + login.Auth.Project,
+	cmd.Env = []string{"HOME=" + filepath.Join(c.dir, "home"), "OS_AUTH_URL=" + c.user.url + "/identity/v3",
+		"OS_CACERT=" + filepath.Join(c.Nodes[0].Dir, "ca.pem"),
+		"OS_USERNAME=" + login.Auth.Username, "OS_PASSWORD=" + login.Auth.Password, "OS_PROJECT_NAME=" + project,
 		"OS_USER_DOMAIN_NAME=Default", "OS_PROJECT_DOMAIN_NAME=Default"}
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	if err := cmd.Run(); err != nil && (cmd.ProcessState == nil || !judges(args) || cmd.ProcessState.ExitCode() != 1) {

@@ -25,7 +25,7 @@ type testCluster struct {
 	local *localcluster.Cluster
 	dir   string
 	peers []*peer
-	api   *client
+	api   *apiClient
 
 	runHistory *audit.RunHistory
 	stop       context.CancelFunc

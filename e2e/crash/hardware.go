@@ -26,7 +26,7 @@ var hardwareFlavors = map[string]struct {
 }{"pinned": {1, false}, "gpu": {1, true}, "gpu-large": {2, true}}
 
 // offerHardware creates hardwareFlavors, and offers the GPUs of all hosts.
-func offerHardware(ctx context.Context, c *client) error {
+func offerHardware(ctx context.Context, c *apiClient) error {
 	for id, f := range hardwareFlavors {
 		flavor := map[string]any{"id": id, "name": id, "ram": 64 * f.vcpus, "vcpus": f.vcpus, "disk": 1}
 		if err := c.post(ctx, "/compute/v2.1/flavors", map[string]any{"flavor": flavor}, nil); err != nil {

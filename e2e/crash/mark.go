@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/e2e/internal/audit"
 )
 
@@ -58,7 +58,7 @@ func (p *trial) look(ctx context.Context) error {
 	files := p.runner.cluster.volumeFiles(p.extra)
 	if len(files) == 0 {
 		_, err := p.volume(ctx)
-		if no, ok := err.(*refused); ok && no.status == http.StatusNotFound {
+		if client.IsMissing(err) {
 			return nil
 		}
 	}

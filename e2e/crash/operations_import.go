@@ -60,7 +60,7 @@ func sendDisk(ctx context.Context, p *trial, disk []byte) error {
 		if at := state.Import.Written; at < importDiskBytes {
 			middle, end := at+importFrameBytes, at+importPartBytes
 			stream := sparse.Append(sparse.Append(nil, disk[at:middle], at), disk[middle:end], middle)
-			if err := p.api().ask(ctx, http.MethodPut, path+"/data", stream, nil); err != nil {
+			if err := p.api().ask(ctx, http.MethodPut, path+"/data", clusterapi.Bytes(stream), nil); err != nil {
 				return err
 			}
 			state.Import.Written = end

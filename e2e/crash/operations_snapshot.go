@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+
+	"github.com/kilonova/kilonova/client"
 )
 
 // revertVolume takes a snapshot of the trial's detached volume, reverts the volume to it, and deletes
@@ -21,7 +23,7 @@ func revertVolumeAfter(ctx context.Context, p *trial, between ...step) error {
 	await := func(want string) error { // "" means that the snapshot is gone.
 		return p.runner.cluster.poll(ctx, func() error {
 			err := p.api().get(ctx, path, &n)
-			if no, ok := err.(*refused); ok && no.status == http.StatusNotFound && want == "" {
+			if client.IsMissing(err) && want == "" {
 				return nil
 			}
 			if err == nil && n.Snapshot.Status != want {

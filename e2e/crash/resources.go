@@ -3,6 +3,8 @@ package crash
 import (
 	"context"
 	"net/http"
+
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
 // resources holds what is needed to create a server.
@@ -13,7 +15,7 @@ type resources struct {
 const imageBytes = 1024
 
 // createResources creates an image, flavors and a network, lifts the quotas and offers the GPUs.
-func createResources(ctx context.Context, c *client) (*resources, error) {
+func createResources(ctx context.Context, c *apiClient) (*resources, error) {
 	var s resources
 	var flavor struct{ Flavor struct{ ID string } }
 	var network struct{ Network struct{ ID string } }
@@ -44,7 +46,7 @@ func createResources(ctx context.Context, c *client) (*resources, error) {
 		body         any
 	}{
 		{http.MethodPost, "/network/v2.0/subnets", map[string]any{"subnet": map[string]any{"network_id": s.network, "ip_version": 4, "cidr": "10.0.0.0/16"}}},
-		{http.MethodPut, "/image/v2/images/" + s.image + "/file", make([]byte, imageBytes)},
+		{http.MethodPut, "/image/v2/images/" + s.image + "/file", make(clusterapi.Bytes, imageBytes)},
 		{http.MethodPut, "/compute/v2.1/os-quota-sets/" + c.project, unbounded},
 		{http.MethodPut, "/network/v2.0/quotas/" + c.project, map[string]any{"quota": map[string]any{"port": -1}}},
 		{http.MethodPut, "/volume/v3/" + c.project + "/os-quota-sets/" + c.project, disks},

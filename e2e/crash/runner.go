@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/e2e/internal/audit"
 	"github.com/kilonova/kilonova/e2e/internal/crashpoint"
 	"github.com/kilonova/kilonova/e2e/internal/localcluster"
@@ -303,7 +304,7 @@ func (w *wave) sweep(ctx context.Context) error {
 	api := w.cluster.api
 	drop := func(method, path string, body any) error {
 		err := api.ask(ctx, method, path, body, nil)
-		if no, ok := err.(*refused); ok && no.status == http.StatusNotFound {
+		if client.IsMissing(err) {
 			return nil
 		}
 		return err

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/e2e/internal/audit"
 	"github.com/kilonova/kilonova/e2e/internal/crashpoint"
 )
@@ -60,7 +60,7 @@ type memory struct {
 	boots int       // how often its disk was booted
 }
 
-func (p *trial) api() *client { return p.runner.cluster.api }
+func (p *trial) api() *apiClient { return p.runner.cluster.api }
 
 func (p *trial) violation(format string, args ...any) {
 	p.violations = append(p.violations, fmt.Sprintf(format, args...))
@@ -124,7 +124,7 @@ func (p *trial) await(ctx context.Context, statuses []string, also func(*audit.S
 		if ctx.Err() != nil {
 			return s, fmt.Errorf("wait until it is one of %q: %w", statuses, last)
 		}
-		if no, ok := err.(*refused); ok && no.status == http.StatusNotFound {
+		if client.IsMissing(err) {
 			s, err = &audit.Server{ID: p.id}, nil
 		}
 		if err == nil && s.Settled() && (statuses == nil || slices.Contains(statuses, s.Status)) {

@@ -2,15 +2,12 @@ package events
 
 import (
 	"bytes"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,8 +15,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kilonova/kilonova/client"
+	"github.com/kilonova/kilonova/client/cloudconfig"
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/e2e/internal/localcluster"
+	"github.com/kilonova/kilonova/e2e/internal/testlogin"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/testenv"
 )
 
@@ -29,6 +30,7 @@ type testCluster struct {
 	t      *testing.T
 	binary string
 	client *http.Client
+	admin  cloudconfig.Cloud
 }
 
 func newCluster(t *testing.T, flags ...string) *testCluster {
@@ -40,11 +42,11 @@ func newCluster(t *testing.T, flags ...string) *testCluster {
 	c.must(err)
 	t.Cleanup(func() { c.must(c.Close()) })
 	c.must(c.Form(t.Context()))
-	ca, err := os.ReadFile(filepath.Join(c.Nodes[0].Dir, "ca.pem"))
+	admin, err := testlogin.Read(c.CloudsFile())
 	c.must(err)
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(ca)
-	c.client = &http.Client{Timeout: 3 * time.Minute, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true}}
+	c.admin = *admin
+	transport := &http.Transport{TLSClientConfig: admin.TLS.Clone(), ForceAttemptHTTP2: true}
+	c.client = &http.Client{Timeout: 3 * time.Minute, Transport: transport}
 	return c
 }
 
@@ -154,20 +156,15 @@ func (c *testCluster) await(n *localcluster.Node, want ...string) (events []clus
 	return events
 }
 
-// open sends a request with headers in pairs, and checks the status of the response.
+// open sends a request with headers in pairs, and checks that it succeeds with the status.
 func (c *testCluster) open(n *localcluster.Node, method, path, body string, status int, headers ...string) *http.Response {
 	c.t.Helper()
-	req, err := http.NewRequestWithContext(c.t.Context(), method, n.URL()+path, strings.NewReader(body))
-	c.must(err)
-	for i := 0; i < len(headers); i += 2 {
-		req.Header.Set(headers[i], headers[i+1])
+	conn := client.Conn{Base: n.URL(), HTTP: c.client}
+	res, err := conn.Open(c.t.Context(), method, path, clusterapi.Bytes(body), headers...)
+	if err == nil && res.StatusCode != status {
+		err = fmt.Errorf("the status is %s, want %d", res.Status, status)
 	}
-	res, err := c.client.Do(req)
-	c.must(err)
-	if res.StatusCode != status {
-		text, _ := io.ReadAll(res.Body)
-		c.must(fmt.Errorf("%s %s: %s: %s", method, path, res.Status, text))
-	}
+	c.must(client.Doing(method+" "+path, err))
 	return res
 }
 
@@ -188,18 +185,21 @@ func (c *testCluster) call(n *localcluster.Node, token, method, path, body strin
 	return id
 }
 
-func loginBody(user, password string) string {
-	return fmt.Sprintf(`{"auth":{"identity":{"methods":["password"],"password":{"user":{"name":%q,"domain":{"id":"default"},"password":%q}}},
-		"scope":{"project":{"name":"admin","domain":{"id":"default"}}}}}`, user, password)
+// loginAs returns a user's token for the project admin.
+func (c *testCluster) loginAs(n *localcluster.Node, user, password string) (token string, err error) {
+	settings := c.admin
+	settings.Auth.Username, settings.Auth.Password = user, password
+	login, err := testlogin.At(c.t.Context(), c.client, n.URL(), settings)
+	if err != nil {
+		return "", err
+	}
+	return login.Provider.Token(), nil
 }
 
-func (c *testCluster) login(n *localcluster.Node) (token string) {
-	clouds, err := os.ReadFile(c.CloudsFile())
+func (c *testCluster) login(n *localcluster.Node) string {
+	token, err := c.loginAs(n, c.admin.Auth.Username, c.admin.Auth.Password)
 	c.must(err)
-	password := regexp.MustCompile(`password: "?([^"\s]+)`).FindSubmatch(clouds)[1]
-	res := c.open(n, "POST", "/identity/v3/auth/tokens", loginBody("admin", string(password)), http.StatusCreated)
-	defer res.Body.Close()
-	return res.Header.Get("X-Subject-Token")
+	return token
 }
 
 func (c *testCluster) createServer(n *localcluster.Node, token string) (id string) {

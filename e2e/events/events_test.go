@@ -16,6 +16,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/e2e/internal/localcluster"
 )
@@ -74,7 +75,9 @@ func TestEvents_EveryReaderGetsEveryEventThroughALeaderChange(t *testing.T) {
 	}
 	c.await(other, "node.down failed "+leader.Name)
 	c.kilonova(other, "", "node", "undrain", other.Name)
-	c.call(other, "", "POST", "/identity/v3/auth/tokens", loginBody("mallory", "guess"), http.StatusUnauthorized)
+	if _, err := c.loginAs(other, "mallory", "guess"); !client.HasStatus(err, http.StatusUnauthorized) {
+		t.Fatalf("a login with a wrong password returned %v, want the status 401", err)
+	}
 	if _, err := leader.Start("run"); err != nil {
 		t.Fatal(err)
 	}

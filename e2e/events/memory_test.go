@@ -2,7 +2,6 @@ package events
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -153,9 +152,9 @@ func (c *testCluster) newMember(admin string) string {
 	project := c.call(n, admin, "GET", "/identity/v3/projects?name=admin", "", http.StatusOK)
 	role := c.call(n, admin, "GET", "/identity/v3/roles?name=member", "", http.StatusOK)
 	c.call(n, admin, "PUT", "/identity/v3/projects/"+project+"/users/"+user+"/roles/"+role, "", http.StatusNoContent)
-	res := c.open(n, "POST", "/identity/v3/auth/tokens", loginBody("member", password), http.StatusCreated)
-	defer res.Body.Close()
-	return res.Header.Get("X-Subject-Token")
+	token, err := c.loginAs(n, "member", password)
+	c.must(err)
+	return token
 }
 
 // createPorts makes 10,000 ports in the project admin.
@@ -198,7 +197,7 @@ func (b lateByte) Read(p []byte) (int, error) {
 // send returns the number of replies with each status, of which 0 means none.
 func (c *testCluster) send(l load) map[int]int {
 	// With HTTP/2, this process would take the replies that it does not read.
-	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: c.client.Transport.(*http.Transport).TLSClientConfig.RootCAs}}
+	transport := &http.Transport{TLSClientConfig: c.admin.TLS.Clone()}
 	defer transport.CloseIdleConnections()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 5*time.Minute)
 	defer cancel()

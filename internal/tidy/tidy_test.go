@@ -117,7 +117,7 @@ var layers = map[string][]string{
 	"node/reconcile":         {"cluster", "virt", "node/failpoint", "hostnet/spec"},
 	"node":                   {"cluster", "internal/directory", "node/simhost", "internal/durable", "internal/bmc", "internal/supportbundle", "internal/verify", "raftfsm", "gossip", "placement", "virt", "httpapi", "hostnet", "internal/rbd", "internal/san", "internal/backup", "internal/sparse", "internal/guestexec", "internal/unpack"},
 	"e2e":                    {"client", "hostnet", "cluster", "raftfsm", "gossip", "placement", "virt", "httpapi", "node", "internal/loopback", "internal/testenv", "internal/backup", "internal/cephtest", "internal/sparse"},
-	"e2e/sim/disks":          {"cluster", "gossip", "virt", "httpapi", "node", "internal/backup", "cli", "client", "node/simhost", "internal/testenv"},
+	"e2e/sim/disks":          {"cluster", "gossip", "virt", "httpapi", "node", "internal/backup", "cli", "client", "e2e/internal/testlogin", "node/simhost", "internal/testenv"},
 	"node/simhost":           {"cluster", "gossip", "virt"},
 	"packaging":              {},
 	"packaging/installer":    {"node/pki"},

@@ -3,9 +3,6 @@ package cloud
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -17,11 +14,14 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/kilonova/kilonova/client/cloudconfig"
+	"github.com/kilonova/kilonova/e2e/internal/testlogin"
 )
 
 const (
 	// CloudName is the cloud's name in clouds.yaml.
-	CloudName = "kilonova"
+	CloudName = testlogin.CloudName
 	// maxAnswer bounds what is read of one answer.
 	maxAnswer      = 16 << 20
 	requestTimeout = time.Minute // of a node that hangs; a busy one may take long
@@ -40,18 +40,11 @@ type Member struct {
 
 // clients is what the machine needs to talk to the cluster.
 type clients struct {
-	http *http.Client
-	auth passwordAuth
+	http  *http.Client
+	admin cloudconfig.Cloud
 
 	mu    sync.Mutex
 	token string
-}
-
-// passwordAuth is who clouds.yaml says we are.
-type passwordAuth struct {
-	Username string `yaml:"username"`
-	Password string `yaml:"password"`
-	Project  string `yaml:"project_name"`
 }
 
 // export copies clouds.yaml and the CA from a host to where clients on the machine can use them.
@@ -91,7 +84,7 @@ func (c *Cloud) export(from *Node) error {
 	if err := errors.Join(os.WriteFile(outside, ca, 0o644), os.WriteFile(c.clouds, text, 0o600)); err != nil {
 		return fmt.Errorf("export clouds.yaml: %w", err)
 	}
-	c.clients, err = newClients(text, ca)
+	c.clients, err = newClients(c.clouds)
 	return err
 }
 
@@ -109,27 +102,16 @@ func (c *Cloud) CAFile() string { return filepath.Join(c.Lab.Dir(), c.apart+"ca.
 
 // Administrator returns the first user's name and password.
 func (c *Cloud) Administrator() (name, password string) {
-	return c.clients.auth.Username, c.clients.auth.Password
+	return c.clients.admin.Auth.Username, c.clients.admin.Auth.Password
 }
 
-func newClients(clouds, ca []byte) (*clients, error) {
-	var file struct {
-		Clouds map[string]struct {
-			Auth passwordAuth `yaml:"auth"`
-		} `yaml:"clouds"`
+func newClients(cloudsFile string) (*clients, error) {
+	admin, err := testlogin.Read(cloudsFile)
+	if err != nil {
+		return nil, err
 	}
-	if err := yaml.Unmarshal(clouds, &file); err != nil {
-		return nil, fmt.Errorf("read clouds.yaml: %w", err)
-	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(ca) {
-		return nil, errors.New("read CA: no certificate in it")
-	}
-	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool}, ForceAttemptHTTP2: true}
-	return &clients{
-		http: &http.Client{Transport: transport},
-		auth: file.Clouds[CloudName].Auth,
-	}, nil
+	transport := &http.Transport{TLSClientConfig: admin.TLS.Clone(), ForceAttemptHTTP2: true}
+	return &clients{http: &http.Client{Transport: transport}, admin: *admin}, nil
 }
 
 // HTTPClient is a client that trusts the cluster's CA, for what Ask is not made for. It is closed with the cluster.
@@ -158,8 +140,9 @@ func (c *Cloud) ClientCommand(ctx context.Context, via *Node, program string, ar
 	url := via.URL() + "/identity/v3"
 	env := []string{"OS_CLIENT_CONFIG_FILE=" + c.clouds}
 	if program == "nova" {
-		a := c.clients.auth
-		env = []string{"OS_AUTH_URL=" + url, "OS_USERNAME=" + a.Username, "OS_PASSWORD=" + a.Password, "OS_PROJECT_NAME=" + a.Project,
+		a := c.clients.admin.Auth
+		env = []string{"OS_AUTH_URL=" + url, "OS_USERNAME=" + a.Username, "OS_PASSWORD=" + a.Password,
+			"OS_PROJECT_NAME=" + a.Scope.ProjectName,
 			"OS_USER_DOMAIN_NAME=Default", "OS_PROJECT_DOMAIN_NAME=Default", "OS_CACERT=" + c.CAFile()}
 	} else {
 		args = append([]string{"--os-cloud", CloudName, "--os-auth-url", url}, args...)
@@ -261,26 +244,13 @@ func (c *clients) login(ctx context.Context, url string) (string, error) {
 	if c.token != "" {
 		return c.token, nil
 	}
-	domain := map[string]any{"name": "Default"}
-	user := map[string]any{"name": c.auth.Username, "password": c.auth.Password, "domain": domain}
-	body, err := json.Marshal(map[string]any{"auth": map[string]any{
-		"identity": map[string]any{"methods": []string{"password"}, "password": map[string]any{"user": user}},
-		"scope":    map[string]any{"project": map[string]any{"name": c.auth.Project, "domain": domain}},
-	}})
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	login, err := testlogin.At(ctx, c.http, url, c.admin)
 	if err != nil {
-		return "", fmt.Errorf("log in: %w", err)
+		return "", err
 	}
-	a, err := c.send(ctx, url, Request{Method: http.MethodPost, Path: "/identity/v3/auth/tokens", Body: body})
-	if err == nil {
-		err = a.Want(http.StatusCreated)
-	}
-	if isOpen(a.Status) {
-		err = fmt.Errorf("%w: %w", errOpen, err)
-	}
-	if err != nil {
-		return "", fmt.Errorf("log in: %w", err)
-	}
-	c.token = a.Header.Get("X-Subject-Token")
+	c.token = login.Provider.Token()
 	return c.token, nil
 }
 

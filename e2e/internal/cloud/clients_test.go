@@ -4,18 +4,22 @@ import (
 	"context"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 )
 
 func TestNewClients_RefusesBrokenFiles(t *testing.T) {
 	for name, in := range map[string][2]string{
 		"no YAML":          {"\t", ""},
-		"no certificate":   {"clouds: {}", "nothing"},
+		"no certificate":   {testClouds, "nothing"},
 		"clouds is a list": {"clouds: [a]", ""},
 	} {
-		if _, err := newClients([]byte(in[0]), []byte(in[1])); err == nil {
+		if _, err := newClients(writeClouds(t, in[0], in[1])); err == nil {
 			t.Errorf("%s: newClients takes it", name)
 		}
 	}
@@ -43,6 +47,7 @@ func TestSend_LogsInAgainAfterARefusal(t *testing.T) {
 			logins++
 			w.Header().Set("X-Subject-Token", "t")
 			w.WriteHeader(http.StatusCreated)
+			_, _ = w.Write([]byte(`{"token": {}}`))
 		case "/thing":
 			if r.Header.Get("X-Auth-Token") != "t" || !refused {
 				refused = true
@@ -81,6 +86,7 @@ func TestDo_AsksAgainUntilTheNodeKnows(t *testing.T) {
 			}
 			w.Header().Set("X-Subject-Token", "t")
 			w.WriteHeader(http.StatusCreated)
+			_, _ = w.Write([]byte(`{"token": {}}`))
 		default:
 			keys = append(keys, r.Header.Get("Idempotency-Key"))
 			w.WriteHeader([]int{http.StatusServiceUnavailable, http.StatusGatewayTimeout, http.StatusAccepted}[(len(keys)-1)%3])
@@ -104,10 +110,26 @@ func served(t *testing.T, h http.Handler) (*Cloud, *Node) {
 	server := httptest.NewTLSServer(h)
 	t.Cleanup(server.Close)
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-	c, err := newClients([]byte("clouds: {kilonova: {auth: {username: admin, password: secret, project_name: admin}}}"), ca)
+	c, err := newClients(writeClouds(t, testClouds, string(ca)))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.close)
 	return &Cloud{clients: c}, &Node{url: server.URL}
+}
+
+// testClouds names a port that nothing serves, because each login must go to the chosen node.
+const testClouds = `clouds: {kilonova: {cacert: CA_FILE,
+  auth: {auth_url: "https://127.0.0.1:1/identity/v3", username: admin, password: secret, project_name: admin}}}`
+
+// writeClouds writes a clouds.yaml and the file that it calls CA_FILE, and returns the first one's path.
+func writeClouds(t *testing.T, clouds, ca string) string {
+	t.Helper()
+	dir := t.TempDir()
+	path, caPath := filepath.Join(dir, "clouds.yaml"), filepath.Join(dir, "ca.pem")
+	clouds = strings.ReplaceAll(clouds, "CA_FILE", caPath)
+	if err := errors.Join(os.WriteFile(path, []byte(clouds), 0o600), os.WriteFile(caPath, []byte(ca), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	return path
 }

@@ -1,7 +1,6 @@
 package cloud
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -13,6 +12,9 @@ import (
 	"net/http"
 	"slices"
 	"time"
+
+	"github.com/kilonova/kilonova/client"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
 // Request is one call of the API.
@@ -31,7 +33,7 @@ type Answer struct {
 	Method, URL string
 	Status      int
 	Header      http.Header
-	Body        []byte // at most 16 MiB of it
+	Body        []byte // at most 16 MiB of it, and 1 MiB of a refusal
 }
 
 // Want returns an error with the whole answer unless its status is one of those.
@@ -98,7 +100,8 @@ func (c *Cloud) Insist(ctx context.Context, via *Node, r Request, wanted ...int)
 	_, once := r.Body.(io.Reader)
 	for deadline := time.Now().Add(insistLimit); ; {
 		a, err := c.Ask(ctx, via, r)
-		open := errors.Is(err, errOpen) || err == nil && isOpen(a.Status) && !slices.Contains(wanted, a.Status)
+		open := client.HasStatus(err, openStatuses...) || // The login was answered so.
+			err == nil && slices.Contains(openStatuses, a.Status) && !slices.Contains(wanted, a.Status)
 		if !open || once || time.Now().After(deadline) {
 			return a, err
 		}
@@ -124,13 +127,8 @@ func (r Request) keyed() Request {
 	return r
 }
 
-// isOpen tells whether an answer says that the node does not know, or not what became of the request.
-func isOpen(status int) bool {
-	return status == http.StatusServiceUnavailable || status == http.StatusGatewayTimeout
-}
-
-// errOpen is wrapped when a login was answered so.
-var errOpen = errors.New("the node does not know")
+// openStatuses say that the node does not know, or not what became of the request.
+var openStatuses = []int{http.StatusServiceUnavailable, http.StatusGatewayTimeout}
 
 // Login returns a token of the administrator, made by the given node or an earlier one.
 func (c *Cloud) Login(ctx context.Context, via *Node) (string, error) {
@@ -139,50 +137,31 @@ func (c *Cloud) Login(ctx context.Context, via *Node) (string, error) {
 
 // send sends a request to the node at base.
 func (c *clients) send(ctx context.Context, base string, r Request) (Answer, error) {
-	method := r.Method
-	if method == "" {
-		method = http.MethodGet
-	}
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.Timeout, requestTimeout))
 	defer cancel()
-	body, err := r.reader()
-	if err != nil {
-		return Answer{}, fmt.Errorf("%s %s: %w", method, r.Path, err)
+	if raw, ok := r.Body.([]byte); ok {
+		r.Body = clusterapi.Bytes(raw)
 	}
-	req, err := http.NewRequestWithContext(ctx, method, base+r.Path, body)
-	if err != nil {
-		return Answer{}, fmt.Errorf("%s %s: %w", method, r.Path, err)
-	}
-	if body != nil {
-		req.Header.Set("Content-Type", "application/json")
-	}
-	if r.Token != "" {
-		req.Header.Set("X-Auth-Token", r.Token)
+	headers := []string{"X-Auth-Token", r.Token}
+	if r.Body != nil {
+		headers = append(headers, "Content-Type", "application/json")
 	}
 	for name, value := range r.Header {
-		req.Header.Set(name, value)
+		headers = append(headers, name, value)
 	}
-	resp, err := c.http.Do(req)
+	a, conn := Answer{Method: cmp.Or(r.Method, http.MethodGet), URL: base + r.Path}, client.Conn{Base: base, HTTP: c.http}
+	res, err := conn.Open(ctx, a.Method, r.Path, r.Body, headers...)
+	if refusal, ok := errors.AsType[*client.Error](err); ok {
+		a.Status, a.Header, a.Body = refusal.Status, refusal.Header, refusal.Body
+		return a, nil
+	}
 	if err != nil {
-		return Answer{}, err
+		return Answer{}, fmt.Errorf("%s %s: %w", a.Method, a.URL, err)
 	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
-	if err != nil {
-		return Answer{}, fmt.Errorf("read answer of %s: %w", req.URL, err)
+	defer res.Body.Close()
+	a.Status, a.Header = res.StatusCode, res.Header
+	if a.Body, err = io.ReadAll(io.LimitReader(res.Body, maxAnswer)); err != nil {
+		return Answer{}, fmt.Errorf("read answer of %s: %w", a.URL, err)
 	}
-	return Answer{Method: method, URL: req.URL.String(), Status: resp.StatusCode, Header: resp.Header, Body: text}, nil
-}
-
-func (r Request) reader() (io.Reader, error) {
-	switch b := r.Body.(type) {
-	case nil:
-		return nil, nil
-	case []byte:
-		return bytes.NewReader(b), nil
-	case io.Reader:
-		return b, nil
-	}
-	text, err := json.Marshal(r.Body)
-	return bytes.NewReader(text), err
+	return a, nil
 }

@@ -3,10 +3,8 @@ package disks
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"os"
@@ -18,20 +16,23 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cli"
+	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/e2e/internal/testlogin"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/node"
 )
 
 // commandTimeout is how long a user lets a command wait.
 const commandTimeout = 4 * time.Minute
 
-var (
-	tokenPattern    = regexp.MustCompile(`kn1\S+`)
-	passwordPattern = regexp.MustCompile(`password: "?([^"\s]+)`)
-)
+var tokenPattern = regexp.MustCompile(`kn1\S+`)
 
-// client runs the real command line as an administrator, through a node that is up.
-type client struct {
+// singleUse opens a connection for each request, so that none outlives a fault.
+var singleUse = &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+
+// adminClient runs the real command line as an administrator, through a node that is up.
+type adminClient struct {
 	w     *world
 	token string
 	only  *host // the host of another cluster, or nil
@@ -41,23 +42,21 @@ type client struct {
 	unrefused map[string]int // by kind, the proposals that were committed or may yet be
 }
 
-func newClient(w *world) *client {
-	return &client{w: w, committed: map[string]bool{}, unrefused: map[string]int{}}
+func newClient(w *world) *adminClient {
+	return &adminClient{w: w, committed: map[string]bool{}, unrefused: map[string]int{}}
 }
 
 // getToken gets one token for the whole run, because checking a password costs more than most commands.
-func (c *client) getToken(cloudsFile string) {
-	clouds, err := os.ReadFile(cloudsFile)
+func (c *adminClient) getToken(cloudsFile string) {
+	settings, err := testlogin.Read(cloudsFile)
 	c.w.must(err)
-	const domain = `"domain":{"id":"default"}`
-	header, err := c.request("POST", "/identity/v3/auth/tokens", `{"auth":{"identity":{"methods":["password"],"password":{"user":{"name":"admin",`+
-		domain+`,"password":"`+string(passwordPattern.FindSubmatch(clouds)[1])+`"}}},"scope":{"project":{"name":"admin",`+domain+`}}}}`, nil)
+	login, err := testlogin.At(context.Background(), singleUse, c.entryURL(), *settings)
 	c.w.must(err)
-	c.token = header.Get("X-Subject-Token")
+	c.token = login.Provider.Token()
 }
 
 // logIn makes the administrator available under the name of each host.
-func (c *client) logIn(cloudsFile string) {
+func (c *adminClient) logIn(cloudsFile string) {
 	c.getToken(cloudsFile)
 	text := "clouds:\n"
 	for _, h := range c.w.hosts {
@@ -69,17 +68,17 @@ func (c *client) logIn(cloudsFile string) {
 }
 
 // addCloud makes the administrator of another cluster available under the name of its host.
-func (c *client) addCloud(h *host, cloudsFile string) {
+func (c *adminClient) addCloud(h *host, cloudsFile string) {
 	path := filepath.Join(scratchDir, "clouds.yaml")
 	ours, oursErr := os.ReadFile(path)
-	theirs, err := os.ReadFile(cloudsFile)
+	theirs, err := testlogin.Read(cloudsFile)
 	c.w.must(oursErr, err)
 	ours = fmt.Appendf(ours, "  %s: {auth: {auth_url: 'http://%s:%d/identity/v3', username: admin, password: '%s', project_name: admin, "+
-		"user_domain_id: default, project_domain_id: default}}\n", h.name, h.address, node.APIPort, passwordPattern.FindSubmatch(theirs)[1])
+		"user_domain_id: default, project_domain_id: default}}\n", h.name, h.address, node.APIPort, theirs.Auth.Password)
 	c.w.must(os.WriteFile(path+".new", ours, 0o600), os.Rename(path+".new", path))
 }
 
-func (c *client) entry() *host {
+func (c *adminClient) entry() *host {
 	if c.only != nil {
 		return c.only
 	}
@@ -89,8 +88,12 @@ func (c *client) entry() *host {
 	return c.w.hosts[0]
 }
 
+func (c *adminClient) entryURL() string {
+	return fmt.Sprintf("http://%s:%d", c.entry().address, node.APIPort)
+}
+
 // run runs "kilonova LINE", and returns what it printed, with its error.
-func (c *client) run(line string) (string, error) {
+func (c *adminClient) run(line string) (string, error) {
 	args := strings.Fields(line)
 	if !slices.Contains(args, "--data-dir") && !slices.Contains(args, "--os-cloud") {
 		args = append(args, "--os-cloud", c.entry().name)
@@ -106,7 +109,7 @@ func (c *client) run(line string) (string, error) {
 }
 
 // insist repeats a command until it succeeds.
-func (c *client) insist(line string) string {
+func (c *adminClient) insist(line string) string {
 	for tries := 0; ; tries++ {
 		out, err := c.run(line)
 		if err == nil {
@@ -119,42 +122,23 @@ func (c *client) insist(line string) string {
 	}
 }
 
-// request calls the API, for what the command line does not offer.
-func (c *client) request(method, path, body string, into any) (http.Header, error) {
-	req, err := http.NewRequest(method, fmt.Sprintf("http://%s:%d%s", c.entry().address, node.APIPort, path), strings.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	req.Close = true
-	req.Header.Set("Content-Type", "application/json")
-	req.Header.Set("OpenStack-API-Version", "volume 3.68")
+// request calls the API once, for what the command line does not offer.
+func (c *adminClient) request(method, path, body string, into any) error {
+	version := "volume 3.68"
 	if strings.HasPrefix(path, "/compute") {
-		req.Header.Set("OpenStack-API-Version", "compute 2.79")
+		version = "compute 2.79"
 	}
-	if c.token != "" {
-		req.Header.Set("X-Auth-Token", c.token)
-	}
-	res, err := (&http.Client{Timeout: 30 * time.Second}).Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer res.Body.Close()
-	text, err := io.ReadAll(res.Body)
-	switch {
-	case err == nil && res.StatusCode/100 != 2:
-		err = fmt.Errorf("%s: %s", res.Status, text)
-	case err == nil && into != nil:
-		err = json.Unmarshal(text, into)
-	}
-	return res.Header, err
-}
-
-func (c *client) get(path string, into any) error {
-	_, err := c.request("GET", "/cluster/v1"+path, "", into)
+	conn := client.Conn{Base: c.entryURL(), HTTP: singleUse}
+	_, err := conn.Send(context.Background(), method, path, clusterapi.Bytes(body), into,
+		"X-Auth-Token", c.token, "Content-Type", "application/json", "OpenStack-API-Version", version)
 	return err
 }
 
-func (c *client) proposed(op cluster.Op, err error) {
+func (c *adminClient) get(path string, into any) error {
+	return c.request("GET", "/cluster/v1"+path, "", into)
+}
+
+func (c *adminClient) proposed(op cluster.Op, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	kind := op.Kind().String()
@@ -167,7 +151,7 @@ func (c *client) proposed(op cluster.Op, err error) {
 }
 
 // countUnrefused returns a number that rises whenever a command of one of the kinds may have taken effect.
-func (c *client) countUnrefused(kinds []string) (n int) {
+func (c *adminClient) countUnrefused(kinds []string) (n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, kind := range kinds {
@@ -176,7 +160,7 @@ func (c *client) countUnrefused(kinds []string) (n int) {
 	return n
 }
 
-func (c *client) committedKinds() []string {
+func (c *adminClient) committedKinds() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Sorted(maps.Keys(c.committed))

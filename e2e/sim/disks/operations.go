@@ -209,7 +209,7 @@ func volumeRequest(path, body string) func(*step) bool {
 			text = strings.NewReplacer("{id}", string(v.ID), "{image}", s.w.image).Replace(text)
 			return placeholder.ReplaceAllStringFunc(text, func(p string) string { return s.args[strings.Trim(p, "{}")] })
 		}
-		_, err := s.w.client.request("POST", "/volume/v3/volumes"+fill(path), fill(body), nil)
+		err := s.w.client.request("POST", "/volume/v3/volumes"+fill(path), fill(body), nil)
 		s.w.trace("%s: %v", s.text, err)
 		return err == nil
 	}
@@ -222,7 +222,7 @@ func addDisk(s *step) bool {
 		return false
 	}
 	body := fmt.Sprintf(`{"volumeAttachment":{"kilonova:volume":{"name":%q,"size":1,"volume_type":%q}}}`, s.args["new"], s.args["pool"])
-	_, err := s.w.client.request("POST", "/compute/v2.1/servers/"+string(in.ID)+"/os-volume_attachments", body, nil)
+	err := s.w.client.request("POST", "/compute/v2.1/servers/"+string(in.ID)+"/os-volume_attachments", body, nil)
 	s.w.trace("%s: %v", s.text, err)
 	return err == nil
 }
@@ -234,13 +234,13 @@ func abortMigration(s *step) bool {
 		return false
 	}
 	path := "/compute/v2.1/servers/" + string(in.ID)
-	_, err := s.w.client.request("POST", path+"/action", `{"os-migrateLive":{"host":null,"block_migration":"auto"}}`, nil)
+	err := s.w.client.request("POST", path+"/action", `{"os-migrateLive":{"host":null,"block_migration":"auto"}}`, nil)
 	var got struct{ Migrations []struct{ ID int } }
 	if err == nil {
-		_, err = s.w.client.request("GET", path+"/migrations", "", &got)
+		err = s.w.client.request("GET", path+"/migrations", "", &got)
 	}
 	if len(got.Migrations) > 0 {
-		_, err = s.w.client.request("DELETE", fmt.Sprint(path, "/migrations/", got.Migrations[0].ID), "", nil)
+		err = s.w.client.request("DELETE", fmt.Sprint(path, "/migrations/", got.Migrations[0].ID), "", nil)
 	}
 	s.w.trace("%s: %v", s.text, err)
 	return len(got.Migrations) > 0 && err == nil

@@ -35,7 +35,7 @@ func (c siteCommand) handOver() (string, error) {
 	var res map[string]struct{ Code, Status string }
 	for end := time.Now().Add(time.Minute); res["hand_over"].Status != "complete"; time.Sleep(time.Second) {
 		body := fmt.Sprintf(`{"hand_over":{"target":%q,"reverse":true}}`, c.at.name)
-		if _, err := c.at.client.request("POST", "/cluster/v1/projects/"+c.project+"/hand-over", body, &res); err != nil {
+		if err := c.at.client.request("POST", "/cluster/v1/projects/"+c.project+"/hand-over", body, &res); err != nil {
 			return err.Error(), err
 		} else if time.Now().After(end) {
 			return res["hand_over"].Status, errors.New("the handover is not complete")

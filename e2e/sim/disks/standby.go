@@ -118,11 +118,11 @@ func handOverAndReclaim(s *step) bool {
 		return false
 	}
 	path, body := "/cluster/v1/projects/"+string(in.Project), `{"hand_over":{"force":true,"servers":["`+string(in.ID)+`"]}}`
-	_, err := s.w.client.request("POST", path+"/hand-over", body, nil)
+	err := s.w.client.request("POST", path+"/hand-over", body, nil)
 	time.Sleep(5 * time.Second)
 	go func() { // The cluster may have no quorum for a long time.
 		for in := s.server(); in != nil; in = serverNamed(s.w.view(), string(in.ID)) {
-			if _, err := s.w.client.request("POST", path+"/reclaim", body, nil); err == nil {
+			if err := s.w.client.request("POST", path+"/reclaim", body, nil); err == nil {
 				return
 			}
 			s.w.sleep(2 * time.Second)

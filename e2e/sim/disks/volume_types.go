@@ -19,15 +19,15 @@ func withType(do func(*step) bool) func(*step) bool {
 	}
 }
 
-func (c *client) createVolumeType(name, pool, trait string) error {
+func (c *adminClient) createVolumeType(name, pool, trait string) error {
 	var made struct {
 		Type struct{ ID string } `json:"volume_type"`
 	}
 	specs := map[string]string{"multiattach": `,"multiattach":"<is> True"`}[trait]
-	_, err := c.request("POST", "/volume/v3/types",
+	err := c.request("POST", "/volume/v3/types",
 		fmt.Sprintf(`{"volume_type":{"name":%q,"extra_specs":{"volume_backend_name":%q%s}}}`, name, pool, specs), &made)
 	if err == nil && trait == "encrypted" {
-		_, err = c.request("POST", "/volume/v3/types/"+made.Type.ID+"/encryption",
+		err = c.request("POST", "/volume/v3/types/"+made.Type.ID+"/encryption",
 			`{"encryption":{"provider":"luks","control_location":"front-end"}}`, nil)
 	}
 	return err
@@ -35,7 +35,7 @@ func (c *client) createVolumeType(name, pool, trait string) error {
 
 // copyVolumeTypes gives another cluster the special types of the first, as the manual tells its operator to.
 func (s *secondSite) copyVolumeTypes() {
-	c := &client{w: s.w, only: s.host}
+	c := &adminClient{w: s.w, only: s.host}
 	for _, t := range s.w.view().VolumeTypes() {
 		pool, trait, _ := strings.Cut(t.Name, "-")
 		if _, exists := s.view().VolumeType(t.Name); exists || trait == "" {

@@ -62,7 +62,7 @@ type world struct {
 	image                 string // the ID of the image "os"
 	net                   *network
 	model                 *model
-	client                *client
+	client                *adminClient
 	second                atomic.Pointer[secondSite] // nil until a step creates it
 	secondBegun           atomic.Bool
 	changed               chan struct{} // filled when a domain has changed

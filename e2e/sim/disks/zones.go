@@ -36,10 +36,10 @@ func (w *world) hostsIn(zone string) []*host {
 func formZones(s *step) bool {
 	for _, zone := range []string{"a", "b", "c"} {
 		var made struct{ Aggregate struct{ ID int } }
-		_, err := s.w.client.request(http.MethodPost, "/compute/v2.1/os-aggregates", fmt.Sprintf(`{"aggregate":{"name":%q,"availability_zone":%[1]q}}`, zone), &made)
+		err := s.w.client.request(http.MethodPost, "/compute/v2.1/os-aggregates", fmt.Sprintf(`{"aggregate":{"name":%q,"availability_zone":%[1]q}}`, zone), &made)
 		s.w.must(err)
 		for _, h := range s.w.hostsIn(zone) {
-			_, err = s.w.client.request(http.MethodPost, fmt.Sprintf("/compute/v2.1/os-aggregates/%d/action", made.Aggregate.ID), fmt.Sprintf(`{"add_host":{"host":%q}}`, h.name), nil)
+			err = s.w.client.request(http.MethodPost, fmt.Sprintf("/compute/v2.1/os-aggregates/%d/action", made.Aggregate.ID), fmt.Sprintf(`{"add_host":{"host":%q}}`, h.name), nil)
 			s.w.must(err)
 		}
 	}
