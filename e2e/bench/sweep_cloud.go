@@ -41,7 +41,7 @@ func (s cloudSize) grown(names ...string) (cloudSize, error) {
 type sweepCloud struct {
 	*testCluster
 	options options
-	user    *client           // is logged in to that project
+	user    *nodeClient       // is logged in to that project
 	vars    map[string]string // of the script
 	second  *sweepCloud       // the site of its standby, once the script has needed it
 	counter int
@@ -91,7 +91,7 @@ func (c *sweepCloud) close() {
 }
 
 func (c *sweepCloud) generate(ctx context.Context, size cloudSize) (err error) {
-	if c.user, err = c.fill(ctx, sweepProject, 0); err != nil {
+	if c.user, err = c.newProject(ctx, sweepProject); err != nil {
 		c.user = c.admin
 		return err
 	}
