@@ -69,6 +69,17 @@ func (p *Spec) flavorDisks(f *Flavor) []flavorDisk {
 	return all
 }
 
+// ownDisksGiB returns the total size of the root, ephemeral and swap disks that are not volumes. It
+// is less than Size().DiskGiB if the instance has asked for smaller disks than its flavor allows.
+func (p *Spec) ownDisksGiB() (sum int64) {
+	for _, d := range p.flavorDisks(&p.Flavor) {
+		if !p.Boot.IsMoved(d.id) {
+			sum += d.sizeGiB
+		}
+	}
+	return sum
+}
+
 // IsMoved reports whether a volume takes the place of the root, ephemeral or swap disk with an ID.
 func (b *BootSource) IsMoved(id string) bool {
 	return id == RootDiskID && b.Volume || slices.Contains(b.Moved, id)

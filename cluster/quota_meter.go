@@ -9,7 +9,7 @@ import (
 // This file keeps the records behind View.Statement. A meter says what a subject has had since a time.
 // After each command, the meters of the subjects that it touched are compared with the records. One that
 // differs is added to the lines of its months, and begins again. Only Apply's time is used, and no loop
-// takes part, so a change of the leader cannot count anything twice.
+// takes part, so a change of the leader cannot count anything twice. See docs/design/usage.md.
 
 // meter is what a subject has in one project.
 type meter struct {
@@ -160,21 +160,34 @@ func (r *reading) addFloatingIP(f *FloatingIP, name string) {
 }
 
 // metered returns what an instance has without its volumes. A standby has only its disks.
-func (i *Instance) metered() (has Amounts) {
-	size := i.Spec.Size()
-	if i.holdsRoom() && i.Times.Launched != 0 {
+func (t *tables) metered(in *Instance) (has Amounts) {
+	size := in.Spec.Size()
+	if in.holdsRoom() && in.Times.Launched != 0 {
 		has.VCPUs, has.MemoryMiB = size.VCPUs, size.MemoryMiB
 	}
-	if i.holdsRoom() && (i.Times.Launched != 0 || i.Mode.Standby) {
-		has.Disks = []PoolAmount{{DefaultBackend().Name(), size.DiskGiB}}
+	if in.holdsRoom() && (in.Times.Launched != 0 || in.Mode.Standby) {
+		has.Disks = []PoolAmount{{DefaultBackend().Name(), t.meteredDisksGiB(in, size.DiskGiB)}}
 	}
-	if i.Replica != nil {
-		has.ReplicaGiB = i.Replica.RoomGiB()
+	copies := []*Replica{in.Replica}
+	if in.Spec.AsksThird() { // Any other third copy only moves the replica, as for a drain.
+		copies = append(copies, in.Third)
 	}
-	if i.Third != nil && i.Spec.AsksThird() { // Any other third copy only moves the replica, as for a drain.
-		has.ReplicaGiB += i.Third.RoomGiB()
+	for _, r := range copies {
+		if r != nil {
+			volumesGiB := r.RoomGiB() - r.DiskGiB
+			has.ReplicaGiB += t.meteredDisksGiB(in, r.DiskGiB) + volumesGiB
+		}
 	}
 	return has
+}
+
+// meteredDisksGiB returns how much counts of the space that a node reserves for one copy of an
+// instance's own disks. The node reserves all that the flavor allows, but only the disks count.
+func (t *tables) meteredDisksGiB(in *Instance, reservedGiB int64) int64 {
+	if !t.allKnow(CommandSet20) {
+		return reservedGiB
+	}
+	return min(reservedGiB, in.Spec.ownDisksGiB())
 }
 
 // read returns the meters that the records imply for a subject.
@@ -183,7 +196,7 @@ func (t *tables) read(of meteredID) []meter {
 	switch of.kind {
 	case UsageOfServer:
 		if in, ok := t.instances.Get(InstanceID(of.id)); ok {
-			r.add(in.Project, in.Spec.Name, in.metered())
+			r.add(in.Project, in.Spec.Name, t.metered(in))
 		}
 		for v := range resolved(&t.volumesOf, &t.volumes, of.id+sep) {
 			r.addVolume(v, "")

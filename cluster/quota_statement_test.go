@@ -405,6 +405,39 @@ func TestStatement_BeginsWithTheUpgrade(t *testing.T) {
 	}
 }
 
+// A server with a replica has asked for smaller ephemeral and swap disks than its flavor allows.
+// From the upgrade on, its statement counts the disks that it has. Nova's usage counts its flavor.
+func TestStatement_CountsDisksAndNotTheirReservation(t *testing.T) {
+	w := lastReleaseCluster(t)
+	w.knows(first, commandSet19)
+	w.enrol("n2", "192.0.2.2")
+	o := create("a", first)
+	o.Spec.Metadata = map[string]string{KeyReplicas: "2"}
+	o.Spec.Flavor.DiskGiB, o.Spec.Flavor.Ephemeral, o.Spec.Flavor.SwapMiB = 5, 10, 4096
+	o.Spec.Boot.EphemeralGiB, o.Spec.Boot.SwapMiB = []int64{2}, 1024
+	w.do(o)
+	w.says("a", PowerRunning)
+	w.mirrored("n2")
+
+	// countedGiB returns what the next millisecond adds to the statement.
+	countedGiB := func() (disks, replica int64) {
+		used := func(until Time) Amounts { return w.s.View().Statement(home, w.now.Month(), until)[0].Used }
+		soon := w.now.Add(time.Second)
+		added := used(soon.Add(time.Millisecond)).plus(used(soon), -1)
+		return added.Disks[0].GiB, added.ReplicaGiB
+	}
+	if disks, replica := countedGiB(); disks != 5+10+4 || replica != disks {
+		t.Errorf("beside the last release, the disks count as %d GiB and the replica as %d", disks, replica)
+	}
+	w.knows(first, CommandSet20)
+	if disks, replica := countedGiB(); disks != 5+2+1 || replica != disks {
+		t.Errorf("after the upgrade, the disks count as %d GiB and the replica as %d", disks, replica)
+	}
+	if got := w.instance("a").LastPeriod().DiskGiB; got != 5+10 {
+		t.Errorf("Nova's usage has %d GiB", got)
+	}
+}
+
 // lastReleaseCluster is a testCluster whose node has the last release's command set.
 func lastReleaseCluster(t testing.TB) *testCluster {
 	w := &testCluster{t: t, s: newState(), now: At(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))}

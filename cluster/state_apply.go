@@ -17,8 +17,8 @@ func (s *state) Apply(index uint64, commands []Command) ([]Result, error) {
 		if err != nil {
 			return nil, fmt.Errorf("apply entry %d: %w", index, err)
 		}
-		if upgraded != s.t.allKnow(CommandSet20) {
-			s.quota().remeterReadOnlyTargets()
+		if upgraded != s.t.allKnow(CommandSet20) { // That set counts disks and backups differently.
+			s.unmetered = s.t.meterable()
 		}
 		s.quota().settleMeters()
 		results[i] = r
