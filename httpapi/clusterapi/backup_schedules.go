@@ -217,12 +217,17 @@ func (c *call) listSchedules() ([]BackupSchedule, error) {
 	return all, nil
 }
 
+// newSchedule returns a schedule of the caller that has only its defaults.
+func (c *call) newSchedule() cluster.BackupSchedule {
+	return cluster.BackupSchedule{ID: rest.NewUUID(), User: c.user, Managed: c.admin, TimeZone: "UTC", Snapshots: c.snapshots}
+}
+
 var CreateSchedule = bodyRoute("POST /backup-schedules", forMembers, classWrite, (*call).createSchedule,
 	spec{body: "backup_schedule", reply: "backup_schedule", status: http.StatusCreated,
 		summary: "Create a backup schedule", doc: "#backup-schedules"})
 
 func (c *call) createSchedule(req BackupScheduleRequest) (BackupSchedule, error) {
-	s := cluster.BackupSchedule{ID: rest.NewUUID(), User: c.user, Managed: c.admin, TimeZone: "UTC", Snapshots: c.snapshots}
+	s := c.newSchedule()
 	if err := c.editSchedule(&s, &req); err != nil {
 		return BackupSchedule{}, err
 	}
@@ -268,9 +273,6 @@ func (c *call) editSchedule(s *cluster.BackupSchedule, req *BackupScheduleReques
 		}
 		s.Target = target.ID
 	}
-	if req.Schedule != "" {
-		s.Calendar = schedule.Canonical(req.Schedule)
-	}
 	if req.Enabled != nil {
 		s.Disabled = !*req.Enabled
 	}
@@ -284,12 +286,23 @@ func (c *call) editSchedule(s *cluster.BackupSchedule, req *BackupScheduleReques
 		}
 		*rules[name] = n
 	}
-	calendar, err := schedule.Parse(s.Calendar, cmp.Or(usertext.Trim(req.TimeZone), s.TimeZone))
+	if err := setScheduleTime(s, req.Schedule, req.TimeZone); err != nil {
+		return err
+	}
+	return c.editScheduleOptions(s, &req.BackupScheduleOptions)
+}
+
+// setScheduleTime sets when a schedule runs. An empty argument leaves that part as it is.
+func setScheduleTime(s *cluster.BackupSchedule, times, zone string) error {
+	if times != "" {
+		s.Calendar = schedule.Canonical(times)
+	}
+	calendar, err := schedule.Parse(s.Calendar, cmp.Or(usertext.Trim(zone), s.TimeZone))
 	if err != nil {
 		return cluster.Errorf(cluster.Invalid, "Invalid backup schedule: %v.", err)
 	}
 	s.TimeZone, s.NextRun = calendar.Zone().String(), cluster.At(calendar.Next(time.Now()))
-	return c.editScheduleOptions(s, &req.BackupScheduleOptions)
+	return nil
 }
 
 // editScheduleSources sets what a schedule saves, and its project.

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-chi/chi/v5"
-
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/clusterfile"
 	"github.com/kilonova/kilonova/httpapi/rest"
@@ -93,7 +91,7 @@ func (c *call) applyFile(read lateBody[ApplyRequest]) (ApplyPlan, error) {
 			return ApplyPlan{}, err
 		}
 	}
-	plan := c.plan(file, clusterfile.Planner{Secrets: req.Secrets, Prune: req.Prune, Expired: c.Services.Expired}, c.Services, c.Repositories)
+	plan := c.plan(file, &req)
 	switch {
 	case !req.DryRun && plan.Mistake() != nil:
 		return ApplyPlan{}, plan.Mistake()
@@ -126,21 +124,19 @@ func parseFile(text []byte) (*clusterfile.File, error) {
 	return file, nil
 }
 
-// plan rehearses a file for the request's caller and view. Without services, it can have only this API's sections.
-func (c *call) plan(file *clusterfile.File, p clusterfile.Planner, services *Services, repositories BackupRepositories) *clusterfile.Plan {
-	p.Request, p.Root, p.View, p.Settings = c.r, c.socket, c.view, settingsBody
+// plan rehearses a file for the request's caller and view.
+func (c *call) plan(file *clusterfile.File, req *ApplyRequest) *clusterfile.Plan {
+	p := clusterfile.Planner{
+		Request: c.r, Root: c.socket, View: c.view, Secrets: req.Secrets, Prune: req.Prune,
+		Settings: settingsBody, Expired: c.Services.Expired,
+	}
 	p.Rehearsal = func(fork rest.Backend) http.Handler { // The handlers get nothing that could reach the real cluster.
-		storage := rehearsedStorage{repositories, fork}
+		storage := rehearsedStorage{c.Repositories, fork}
 		config := Config{
 			Backend: fork, Verifier: c.Verifier, Self: c.Self, Members: c.Members, URLs: c.URLs, Addresses: c.Addresses,
 			Repositories: storage, Pools: storage, Ceph: storage, Log: slog.New(slog.DiscardHandler),
 		}
-		if services != nil {
-			return c.withCluster(services.OnFork(fork, Router(config)), config)
-		}
-		own := chi.NewRouter()
-		own.Mount("/cluster", rest.RequestID("cluster")(Router(config)))
-		return c.withCluster(own, config)
+		return c.withCluster(c.Services.OnFork(fork, Router(config)), config)
 	}
 	return p.Plan(file)
 }

@@ -3,15 +3,10 @@ package clusterapi
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/clusterfile"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
@@ -66,7 +61,7 @@ func (c *call) protectCluster(req ProtectRequest) (ProtectPlan, error) {
 		}
 	}
 	p, err := c.planProtection(&req)
-	if err == nil {
+	if err == nil && p.blocked == nil {
 		err = p.rehearse()
 	}
 	switch {
@@ -87,37 +82,15 @@ func (c *call) protectCluster(req ProtectRequest) (ProtectPlan, error) {
 	return p.ProtectPlan, nil
 }
 
-// rehearse plans the file, and joins the commands of that plan into one, so that all or none take effect.
+// rehearse returns the refusal that the plan's command would get, before any repository is created.
 func (p *missingProtection) rehearse() error {
-	if p.blocked != nil {
-		maps.DeleteFunc(p.file, func(section string, _ keys) bool { return section != "backup_targets" }) // A dry run still tries the location.
+	op := p.op
+	if op.Target != nil {
+		t := op.Target.Target
+		t.Repository, t.RecoveryKey = t.ID, cmp.Or(t.RecoveryKey, t.ID) // prepareRepository makes the real ones.
+		op.Target = &cluster.CreateBackupTarget{Target: t}
 	}
-	text, err := yaml.Marshal(p.file)
-	if err != nil {
-		return err
-	}
-	file, err := parseFile(text)
-	if err != nil {
-		return err
-	}
-	plan := p.plan(file, clusterfile.Planner{Secrets: p.secrets}, nil, nil)
-	for _, op := range plan.Commands {
-		switch op := op.(type) {
-		case *cluster.CreateBackupTarget:
-			if p.op.Target, op.Target.Repository = op, ""; !p.req.OffSite {
-				op.Target.RecoveryKey = "" // prepareRepository makes the real ones.
-			}
-		case *cluster.PutBackupSchedule:
-			p.op.Schedules = append(p.op.Schedules, *op)
-		case *cluster.PutSettings:
-			p.op.Settings = op
-		case *cluster.CreateWebhook:
-			p.op.Mail = op
-		default:
-			return fmt.Errorf("protect the cluster: the plan has the command %T", op)
-		}
-	}
-	return cmp.Or(plan.Refusal, plan.Mistake())
+	return p.view.Fork().Try(&op)
 }
 
 // commit carries out a plan. If it is refused, a new repository is removed again.

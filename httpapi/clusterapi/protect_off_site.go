@@ -37,7 +37,7 @@ func (p *missingProtection) planOffSite() error {
 		if err := p.view.CheckBackupTarget(to); err != nil {
 			return err
 		}
-		p.addTarget(&to, from.Name)
+		p.addTarget(to)
 		p.step(stepTarget, stepAdd, "Copies go to %s, as target %s. It has the recovery key of target %s.", targetLocation(&to), name, from.Name)
 	}
 	for s := range p.view.BackupSchedulesOf("") {
@@ -46,9 +46,9 @@ func (p *missingProtection) planOffSite() error {
 			return nil
 		}
 	}
-	keep := protectServerRetention
-	name = p.addSchedule(stepOffSite, keys{"copy_from": from.Name}, keep, p.target)
+	s := p.planSchedule(stepOffSite, cluster.ScheduledSources{Target: from.ID}, protectServerRetention, p.target)
+	p.putSchedule(s)
 	p.step(stepOffSite, stepAdd, "Schedule %s copies the backups of target %s now and at %s (%s), and keeps %d daily, %d weekly and %d monthly ones.",
-		name, from.Name, p.calendar, p.zone, keep.Daily, keep.Weekly, keep.Monthly)
+		s.Name, from.Name, s.Calendar, s.TimeZone, s.Keep.Daily, s.Keep.Weekly, s.Keep.Monthly)
 	return nil
 }

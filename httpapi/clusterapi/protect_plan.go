@@ -3,15 +3,14 @@ package clusterapi
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/internal/backup/schedule"
-	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // The names of the steps of a ProtectPlan. The checks of Status share them.
@@ -43,42 +42,33 @@ const (
 	protectRecycleBin = 24 * time.Hour
 )
 
-// keys are those of an object in a cluster's file.
-type keys = map[string]any
-
 var (
 	protectServerRetention = cluster.BackupRetention{Daily: 7, Weekly: 4, Monthly: 6}
 	protectStateRetention  = cluster.BackupRetention{Daily: 14}
 )
 
-// missingProtection works out which parts of the cluster's protection are missing, and writes them as
-// a file for package clusterfile to plan. The file changes nothing that exists, except that a schedule
-// without restore tests gets them.
+// missingProtection works out which parts of the cluster's protection are missing, and builds the
+// command that adds them. It changes nothing that exists, except that a schedule without restore
+// tests gets them.
 type missingProtection struct {
 	*call
 	ProtectPlan
-	req            *ProtectRequest
-	calendar, zone string                // of the new schedules
-	target         *cluster.BackupTarget // for the new schedules; nil if there is none
-	blocked        error                 // the first reason why the plan cannot be carried out
-
-	file    map[string]keys   // by section
-	secrets map[string]string // by their paths in file
-	op      cluster.ProtectCluster
+	req      *ProtectRequest
+	template cluster.BackupSchedule // what the new schedules have in common
+	target   *cluster.BackupTarget  // for the new schedules; nil if there is none
+	op       cluster.ProtectCluster
+	blocked  error // the first reason why the plan cannot be carried out
 }
 
 func (c *call) planProtection(req *ProtectRequest) (*missingProtection, error) {
-	p := &missingProtection{call: c, req: req, file: map[string]keys{}, secrets: map[string]string{}}
+	p := &missingProtection{call: c, req: req, template: c.newSchedule()}
 	times := protectTime
 	if req.OffSite {
 		times = offSiteTime
 	}
-	times = cmp.Or(schedule.Canonical(req.Schedule), times)
-	calendar, err := schedule.Parse(times, cmp.Or(usertext.Trim(req.TimeZone), "UTC"))
-	if err != nil {
-		return nil, cluster.Errorf(cluster.Invalid, "Invalid backup schedule: %v.", err)
+	if err := setScheduleTime(&p.template, cmp.Or(schedule.Canonical(req.Schedule), times), req.TimeZone); err != nil {
+		return nil, err
 	}
-	p.calendar, p.zone = times, calendar.Zone().String()
 	if req.OffSite {
 		return p, p.planOffSite()
 	}
@@ -180,7 +170,7 @@ func (p *missingProtection) planTarget() error {
 			p.targetName(servers.Target), targetLocation(&wanted))
 		return nil
 	}
-	p.addTarget(&wanted, "")
+	p.addTarget(wanted)
 	if servers == nil {
 		p.step(stepTarget, stepAdd, "Backups go to %s, as target %s.", targetLocation(p.target), name)
 	} else {
@@ -211,74 +201,70 @@ func (c *call) targetName(id string) string {
 	return id
 }
 
-// put adds an object, or a setting, to the file.
-func (p *missingProtection) put(section, name string, value any) {
-	if p.file[section] == nil {
-		p.file[section] = keys{}
-	}
-	p.file[section][name] = value
+func (p *missingProtection) addTarget(t cluster.BackupTarget) {
+	p.op.Target = &cluster.CreateBackupTarget{Target: t}
+	p.target = &p.op.Target.Target
 }
 
-// secret returns the path under which the file names a secret.
-func (p *missingProtection) secret(value string) string {
-	name := fmt.Sprint(len(p.secrets))
-	p.secrets[name] = value
-	return name
-}
-
-func (p *missingProtection) addTarget(t *cluster.BackupTarget, forCopiesOf string) {
-	target := keys{"dir": t.Dir, "for_copies_of": forCopiesOf}
-	if s := t.S3; s != nil {
-		maps.Copy(target, keys{
-			"s3": s.URL, "region": s.Region, "access_key": s.AccessKey, "secret_key_file": p.secret(s.SecretKey),
-			"virtual_hosted": s.VirtualHosted, "proxy_file": p.secret(s.Proxy), "ca_cert": s.CACert,
-		})
-	}
-	p.target = t
-	p.put("backup_targets", t.Name, target)
-}
-
-// addSchedule completes the keys of a new schedule, and returns its name. Without a target, the plan is blocked anyway.
-func (p *missingProtection) addSchedule(name string, s keys, keep cluster.BackupRetention, t *cluster.BackupTarget) string {
-	others := slices.Collect(p.view.BackupSchedulesOf(""))
-	name = unusedName(name, func(name string) bool {
+// planSchedule returns a new schedule. Without a target, the plan is blocked anyway.
+func (p *missingProtection) planSchedule(
+	name string, of cluster.ScheduledSources, keep cluster.BackupRetention, t *cluster.BackupTarget,
+) cluster.BackupSchedule {
+	s, others := p.template, slices.Collect(p.view.BackupSchedulesOf(""))
+	s.ID, s.Of, s.Keep = rest.NewUUID(), of, keep
+	s.Name = unusedName(name, func(name string) bool {
 		return slices.ContainsFunc(others, func(other *cluster.BackupSchedule) bool { return other.Name == name })
 	})
-	if s["schedule"], s["time_zone"], s["keep"] = p.calendar, p.zone, BackupKeep(keep); t != nil {
-		s["target"] = t.Name
+	if t != nil {
+		s.Target = t.ID
 	}
-	p.put("backup_schedules", name, s)
-	return name
+	return s
+}
+
+func (p *missingProtection) putSchedule(s cluster.BackupSchedule) {
+	p.op.Schedules = append(p.op.Schedules, cluster.PutBackupSchedule{Schedule: s})
 }
 
 func (p *missingProtection) planBackups() {
-	s, name, keep := keys{"all_projects": true}, "", protectServerRetention
-	if old := enabledSchedule(p.view, ofAllProjects); old == nil {
-		name = p.addSchedule("nightly", s, keep, p.target)
+	old := enabledSchedule(p.view, ofAllProjects)
+	var s cluster.BackupSchedule
+	if old == nil {
+		s = p.planSchedule("nightly", ofAllProjects, protectServerRetention, p.target)
 		p.step(stepBackups, stepAdd, "Schedule %s saves all projects at %s (%s), and keeps %d daily, %d weekly and %d monthly backups.",
-			name, p.calendar, p.zone, keep.Daily, keep.Weekly, keep.Monthly)
+			s.Name, s.Calendar, s.TimeZone, s.Keep.Daily, s.Keep.Weekly, s.Keep.Monthly)
 	} else {
+		s = *old
 		p.step(stepBackups, stepKeep, "Schedule %s saves all projects to target %s.%s", old.Name, p.targetName(old.Target), p.otherTime(old))
-		if name = old.Name; old.Settings().TestEvery != 0 {
-			p.step(stepTests, stepKeep, "Schedule %s has restore tests.", name)
-			return
-		}
 	}
-	if !p.skips(stepTests, "Nothing shows that servers boot from their backups.") {
-		s["test_every"] = protectTestEvery.String()
-		p.put("backup_schedules", name, s)
-		p.step(stepTests, stepAdd, "Once a week, each server is booted from its backup on an isolated network.")
+	if addsTests := p.planTests(&s); addsTests || old == nil {
+		p.putSchedule(s)
 	}
+}
+
+// planTests gives a schedule restore tests, and reports whether that has changed it.
+func (p *missingProtection) planTests(s *cluster.BackupSchedule) bool {
+	options := s.Settings()
+	if options.TestEvery != 0 {
+		p.step(stepTests, stepKeep, "Schedule %s has restore tests.", s.Name)
+		return false
+	}
+	if p.skips(stepTests, "Nothing shows that servers boot from their backups.") {
+		return false
+	}
+	options.TestEvery = protectTestEvery
+	s.Options = &options
+	p.step(stepTests, stepAdd, "Once a week, each server is booted from its backup on an isolated network.")
+	return true
 }
 
 // otherTime says that a schedule which is kept does not run when a new one would, or returns "".
 func (p *missingProtection) otherTime(s *cluster.BackupSchedule) string {
 	flags := ""
-	if p.req.Schedule != "" && p.calendar != s.Calendar {
-		flags += " --schedule '" + p.calendar + "'"
+	if p.req.Schedule != "" && p.template.Calendar != s.Calendar {
+		flags += " --schedule '" + p.template.Calendar + "'"
 	}
-	if p.req.TimeZone != "" && p.zone != s.TimeZone {
-		flags += " --time-zone " + p.zone
+	if p.req.TimeZone != "" && p.template.TimeZone != s.TimeZone {
+		flags += " --time-zone " + p.template.TimeZone
 	}
 	if flags == "" {
 		return ""
@@ -304,9 +290,10 @@ func (p *missingProtection) planState() {
 	i := slices.IndexFunc(candidates, mayHoldState)
 	switch {
 	case i >= 0:
-		name := p.addSchedule("cluster-state", keys{"cluster": true}, protectStateRetention, candidates[i])
+		s := p.planSchedule("cluster-state", ofState, protectStateRetention, candidates[i])
+		p.putSchedule(s)
 		p.step(stepState, stepAdd, "Schedule %s saves the cluster's state to target %s now and at %s, and keeps %d daily backups.",
-			name, candidates[i].Name, p.calendar, protectStateRetention.Daily)
+			s.Name, candidates[i].Name, s.Calendar, s.Keep.Daily)
 	case p.socket && p.target == nil:
 		p.step(stepState, stepAdd, "A schedule saves the cluster's state.")
 	default:
@@ -316,18 +303,24 @@ func (p *missingProtection) planState() {
 }
 
 func (p *missingProtection) planSettings() error {
-	if err := p.planZones(); err != nil {
+	var change Settings
+	if err := p.planZones(&change); err != nil {
 		return err
 	}
 	switch bin := p.view.Settings().RecycleBin; {
 	case bin > 0 || p.DeferredDelete > 0:
 		p.step(stepRecycleBin, stepKeep, "Deleted servers can be restored for %s.", periodText(cmp.Or(bin, p.DeferredDelete)))
 	case !p.skips(stepRecycleBin, "Deleted servers are erased at once."):
-		p.put("settings", "recycle_bin", protectRecycleBin.String())
+		change.RecycleBin = protectRecycleBin.String()
 		p.step(stepRecycleBin, stepAdd, "Deleted servers can be restored for %s. Until then they keep their quota, volumes and ports, "+
 			"and a client that waits for the deletion keeps waiting. `kilonova project set PROJECT --recycle-bin=false` exempts a project.", periodText(protectRecycleBin))
 	}
-	return nil
+	if change.Survive == "" && change.RecycleBin == "" {
+		return nil
+	}
+	next, err := p.changedSettings(p.view, &change)
+	p.op.Settings = &cluster.PutSettings{Settings: next}
+	return err
 }
 
 // alertReceivers returns the mail destinations and webhooks that are told of failed backups.
@@ -368,10 +361,7 @@ func (p *missingProtection) planMail() error {
 		}
 	}
 	w.Name = unusedName(cmp.Or(w.Name, "alerts"), func(name string) bool { _, taken := p.view.Webhook(name); return taken })
-	p.put("mail", w.Name, keys{
-		"server": w.URL, "to": w.Mail.To, "from": w.Mail.From, "user": w.Mail.User, "password_file": p.secret(w.Secret),
-		"actions": w.Actions, "failed_only": w.FailedOnly, "ca_cert": w.CA,
-	})
+	p.op.Mail = &cluster.CreateWebhook{Webhook: w}
 	p.step(stepMail, stepAdd, "Failed backups, dead hosts and full disks are mailed to %s.", to)
 	return nil
 }

@@ -119,6 +119,7 @@ func TestProtect_RefusalsChangeNothing(t *testing.T) {
 		{"root", 409, `"dir":"/used"`, "already holds"},
 		{"root", 409, `"dir":"/used","dry_run":true`, "already holds"},
 		{"root", 400, `"dir":"/nas","mail":{"name":"a\u0000","url":"smtp://relay.test","mail":{"to":["a@example.org"]}}`, "name"},
+		{"root", 400, `"dir":"/nas","dry_run":true,"mail":{"name":"a\u0000","url":"smtp://relay.test","mail":{"to":["a@example.org"]}}`, "name"},
 		{"admin", 403, `"dir":"/nas"`, "--skip state"},
 		{restrictedToken, 403, `"dir":"/nas","skip":["state"]`, "restricted"},
 		{"demo", 403, `"dry_run":true`, ""},

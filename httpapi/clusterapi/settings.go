@@ -118,34 +118,7 @@ func (c *call) changeSettings(req Settings) (Settings, error) {
 	var changed cluster.Settings
 	var view *cluster.View
 	_, err := rest.Update(c.r, c.Backend, func(v *cluster.View) (cluster.Op, error) {
-		next, err := req.onto(v.Settings())
-		if address := req.APIAddress; err == nil && address != nil {
-			next.APIAddress, err = c.apiAddress(v, *address)
-		}
-		if err == nil {
-			next.Tunnel, err = req.changeTunnel(v)
-		}
-		if err == nil {
-			next.ColdStartWait, err = req.changeColdStartWait(v)
-		}
-		if err == nil {
-			next.CustomSizes, err = req.changeCustomSizes(v)
-		}
-		if err == nil {
-			next.Rebalance, err = req.changeRebalance(v)
-		}
-		if err == nil {
-			next.ReplicaBuilds, err = req.changeReplicaBuilds(v)
-		}
-		if err == nil {
-			next.Scrubs, err = req.changeScrubs(v)
-		}
-		if err == nil {
-			next.RecycleBin, err = req.changeRecycleBin(v)
-		}
-		if err == nil {
-			err = setSurvival(&next, req.Survive)
-		}
+		next, err := c.changedSettings(v, &req)
 		view, changed = v, next
 		return &cluster.PutSettings{Settings: next}, err
 	})
@@ -153,6 +126,39 @@ func (c *call) changeSettings(req Settings) (Settings, error) {
 		return Settings{}, err
 	}
 	return renderSettings(view, changed), nil
+}
+
+// changedSettings checks a request, and returns a view's settings with its changes.
+func (c *call) changedSettings(v *cluster.View, req *Settings) (cluster.Settings, error) {
+	next, err := req.onto(v.Settings())
+	if address := req.APIAddress; err == nil && address != nil {
+		next.APIAddress, err = c.apiAddress(v, *address)
+	}
+	if err == nil {
+		next.Tunnel, err = req.changeTunnel(v)
+	}
+	if err == nil {
+		next.ColdStartWait, err = req.changeColdStartWait(v)
+	}
+	if err == nil {
+		next.CustomSizes, err = req.changeCustomSizes(v)
+	}
+	if err == nil {
+		next.Rebalance, err = req.changeRebalance(v)
+	}
+	if err == nil {
+		next.ReplicaBuilds, err = req.changeReplicaBuilds(v)
+	}
+	if err == nil {
+		next.Scrubs, err = req.changeScrubs(v)
+	}
+	if err == nil {
+		next.RecycleBin, err = req.changeRecycleBin(v)
+	}
+	if err == nil {
+		err = setSurvival(&next, req.Survive)
+	}
+	return next, err
 }
 
 // onto gives the settings with what was asked for.

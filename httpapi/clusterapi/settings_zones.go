@@ -37,8 +37,8 @@ var survivalTexts = map[string]string{
 	surviveZone: "Copies of disks are spread over zones, and the reserve covers the loss of a zone.",
 }
 
-// planZones says what survives the loss of a zone, and changes that if the request asks for it.
-func (p *missingProtection) planZones() error {
+// planZones says what survives the loss of a zone, and adds what the request asks for to change.
+func (p *missingProtection) planZones(change *Settings) error {
 	next := p.view.Settings()
 	was := survival(next)
 	if err := setSurvival(&next, p.req.Survive); err != nil {
@@ -48,8 +48,9 @@ func (p *missingProtection) planZones() error {
 	case now != was && now == surviveZone && !several:
 		p.block(stepZones, cluster.Conflict, "All hosts are in one availability zone, so no copy could survive its loss.")
 	case now != was:
-		if p.put("settings", "survive", now); next.NoReserve && now == surviveZone {
-			p.put("settings", "reserve_nodes", 1)
+		change.Survive = now
+		if next.NoReserve && now == surviveZone {
+			change.Reserve = new(1)
 		}
 		p.step(stepZones, stepAdd, "%s", survivalTexts[now])
 	case several:

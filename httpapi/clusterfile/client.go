@@ -83,7 +83,7 @@ func putOrDelete(add bool) string {
 type fork struct {
 	state    *cluster.State
 	view     *cluster.View
-	accepted []cluster.Op
+	accepted int
 }
 
 func (f *fork) Propose(_ context.Context, c cluster.Command) (cluster.Result, error) {
@@ -103,7 +103,7 @@ func (f *fork) Propose(_ context.Context, c cluster.Command) (cluster.Result, er
 	if f.view = f.state.View(); results[0].Err != nil {
 		return results[0], results[0].Err
 	}
-	f.accepted = append(f.accepted, c.Op)
+	f.accepted++
 	return results[0], nil
 }
 

@@ -53,8 +53,7 @@ type Planner struct {
 	// Rehearsal returns the API's handlers for a fork. They must change nothing outside it.
 	Rehearsal func(rest.Backend) http.Handler
 
-	// Expired returns the backups or snapshots that a schedule's retention does not keep. It may be
-	// nil for a file that changes no retention.
+	// Expired returns the backups or snapshots that a schedule's retention does not keep.
 	Expired func(*cluster.View, *cluster.BackupSchedule) []cluster.BackupID
 }
 
@@ -65,9 +64,7 @@ type Plan struct {
 	// DeletedBackups counts the backups and snapshots that the schedules keep now, and not after the plan.
 	DeletedBackups int
 
-	UnreadSecrets []string     // files that do not exist, for secrets that the cluster has and keeps
-	Commands      []cluster.Op // that the handlers proposed in the rehearsal
-	Refusal       error        // the first of a handler, whose step is blocked
+	UnreadSecrets []string // files that do not exist, for secrets that the cluster has and keeps
 
 	planner *Planner
 	work    []work
@@ -125,7 +122,7 @@ func (p *Planner) Plan(f *File) *Plan {
 			r.prune(k)
 		}
 	}
-	r.UnreadSecrets, r.Commands = sorted(r.UnreadSecrets), r.fork.accepted
+	r.UnreadSecrets = sorted(r.UnreadSecrets)
 	return &r.Plan
 }
 
@@ -141,7 +138,7 @@ func (r *rehearsal) planInOrder(k *kind, name string, pending map[string]pair) {
 	for _, first := range k.needs(alone) {
 		r.planInOrder(k, first, pending)
 	}
-	if r.planObject(k, o, alone); len(r.fork.accepted) > maxCommands && r.blocked < maxMistakes {
+	if r.planObject(k, o, alone); r.fork.accepted > maxCommands && r.blocked < maxMistakes {
 		r.block(k, name, o.key.Line, fmt.Sprintf("The file makes more than %d changes. Apply the part before this line first.", maxCommands))
 		r.blocked = maxMistakes
 	}
@@ -192,7 +189,6 @@ func (r *rehearsal) planObject(k *kind, o pair, alone reflect.Value) {
 		c.refuse("The cluster would store it under another name. Check the name for spaces.")
 	}
 	if c.err != nil {
-		r.Refusal = cmp.Or(r.Refusal, c.err)
 		r.block(k, name, o.key.Line, c.err.Error())
 		return
 	}
@@ -267,7 +263,7 @@ func describe(diffs []difference, added bool) string {
 // countExpired adds up what a change has made expire, if the ID is that of a schedule, and says so.
 func (r *rehearsal) countExpired(before *cluster.View, id string) []string {
 	old, ok := before.BackupSchedule(id)
-	if !ok || r.planner.Expired == nil {
+	if !ok {
 		return nil
 	}
 	next, _ := r.fork.view.BackupSchedule(id)
