@@ -191,7 +191,7 @@ func (n *node) apiHandler(tokens *identity.Tokens, cluster clusterapi.Config, s 
 		Compute: compute.Router(compute.Config{
 			Backend: n.state, Verifier: tokens, Console: s.guests, Liveness: n.members, Log: n.cfg.Log,
 			Inside: s.guests, ConsoleURL: consoleproxy.URL, DeferredDelete: n.cfg.Lifecycle.DeferredDelete, Unsuited: placement.Unsuited,
-			Place: n.state.chooser.DryRun, Oversized: placement.Oversized, CheckGrowth: n.state.chooser.CheckGrowth,
+			DryRun: n.state.chooser, Oversized: placement.Oversized, CheckGrowth: n.state.chooser.CheckGrowth,
 		}),
 		Console: s.consoles,
 		Image: image.Router(image.Config{

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/dryrun"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/restore"
 )
@@ -62,12 +63,9 @@ func (c *call) importProject(asked NewProjectImport) (_ ProjectImport, err error
 	if req.Mapping, err = c.findMapping(asked.Networks, asked.ExternalNetwork); err != nil {
 		return ProjectImport{}, err
 	}
-	trial, fork := req, c.view.Fork()
+	trial, run := req, dryrun.New(c.view, c.DryRun)
 	trial.Step, trial.DryRun = restore.ImportComplete, true
-	notes, refusals := restore.Import(fork.View(), func(op cluster.Op) (*cluster.View, error) {
-		err := c.tryAndPlace(fork, op)
-		return fork.View(), err
-	}, &trial)
+	notes, refusals := restore.Import(run.Local(), run.Commit, &trial)
 	if asked.Step == "plan" {
 		rest.SkipAudit(c.r)
 	} else {
@@ -81,23 +79,6 @@ func (c *call) importProject(asked NewProjectImport) (_ ProjectImport, err error
 	out := ProjectImport{Notes: append([]string{}, notes...), Refusals: append([]string{}, refusals...), Copies: c.importedCopies(req.Source)}
 	out.Status = []string{"new", "prepared", "started", "complete"}[restore.ImportProgress(c.view, req.Source.Project.ID)]
 	return out, nil
-}
-
-// tryAndPlace applies a command to a fork. A new server also takes its room on a host there.
-func (c *call) tryAndPlace(fork *cluster.State, op cluster.Op) error {
-	if err := c.view.CheckVersion(op); err != nil {
-		return err
-	}
-	create, isServer := op.(*cluster.CreateInstances)
-	if err := fork.Try(op); err != nil || !isServer || c.DryRun == nil {
-		return err
-	}
-	in, _ := fork.View().Instance(create.Items[0].ID)
-	node, why := c.DryRun.DryRunPlace(fork.View(), in)
-	if node == "" {
-		return cluster.Errorf(cluster.NoRoom, "No host can take it: %s.", strings.Join(why.Reasons, ", "))
-	}
-	return fork.Try(&cluster.PlaceInstance{ID: in.ID, Generation: in.Generation, Epoch: in.Epoch, Node: node})
 }
 
 func (c *call) importedCopies(source *restore.SourceProject) map[string]VolumeImport {

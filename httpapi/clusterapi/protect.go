@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/dryrun"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
@@ -90,7 +91,7 @@ func (p *missingProtection) rehearse() error {
 		t.Repository, t.RecoveryKey = t.ID, cmp.Or(t.RecoveryKey, t.ID) // prepareRepository makes the real ones.
 		op.Target = &cluster.CreateBackupTarget{Target: t}
 	}
-	return p.view.Fork().Try(&op)
+	return dryrun.New(p.view, nil).Try(&op)
 }
 
 // commit carries out a plan. If it is refused, a new repository is removed again.

@@ -1,9 +1,10 @@
 package clusterapi
 
 import (
-	"strings"
+	"errors"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/dryrun"
 	"github.com/kilonova/kilonova/httpapi/recyclebin"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
@@ -21,24 +22,21 @@ func (c *call) createIfItFits(op cluster.Op, id cluster.InstanceID) (string, err
 
 // checkFit is that dry run.
 func (c *call) checkFit(view *cluster.View, op cluster.Op, id cluster.InstanceID) error {
-	if c.DryRun == nil {
+	run := dryrun.New(view, c.DryRun)
+	if run.Try(op) != nil { // The real command gives the reason.
 		return nil
 	}
-	fork := view.Fork()
-	if fork.Try(op) != nil { // The real command gives the reason.
-		return nil
-	}
-	in, _ := fork.View().Instance(id)
-	node, why := c.DryRun.DryRunPlace(fork.View(), in)
-	if node != "" {
+	in, _ := run.Local().Instance(id)
+	noHost, refused := errors.AsType[*dryrun.NoHostError](run.CheckHost(in))
+	if !refused {
 		return nil
 	}
 	text := "The server was not created, because no host can take it: "
 	if _, clone := op.(*cluster.CloneServer); clone && in.Spec.Scheduling.Host != "" {
 		text = "The server was not created, because a clone is built on the host of its snapshot, which cannot take it: "
 	}
-	text = rest.MessageFor(view, c.admin, text+strings.Join(why.Reasons, ", ")+".")
-	text += recyclebin.Note(view, recyclebin.Refusal{Code: cluster.NoRoom, Placed: &why, Message: text, Project: in.Project},
+	text = rest.MessageFor(view, c.admin, text+noHost.Reasons()+".")
+	text += recyclebin.Note(view, recyclebin.Refusal{Code: cluster.NoRoom, Placed: noHost.Why, Message: text, Project: in.Project},
 		func(holder *cluster.Instance) bool { return c.admin || holder.Project == in.Project })
 	return cluster.Errorf(cluster.Conflict, "%s", text)
 }

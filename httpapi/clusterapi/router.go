@@ -10,6 +10,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/dryrun"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/rest/recent"
 	"github.com/kilonova/kilonova/httpapi/restore"
@@ -62,7 +63,7 @@ type Config struct {
 
 	Planner MovePlanner // nil: no moves are suggested
 
-	DryRun DryRunPlacer // nil: clones and restores are accepted even if no node can take them
+	DryRun dryrun.Placer // nil: clones and restores are accepted even if no node can take them
 
 	Drains DrainPlanner // nil: drains and rolls begin without a check, and wait for no protection
 
@@ -94,12 +95,6 @@ type Member struct {
 type Minter interface {
 	// Mint commits a token for so many machines and returns its text, which holds the secret.
 	Mint(ctx context.Context, uses int, life time.Duration, zone string) (text string, t cluster.JoinToken, err error)
-}
-
-// DryRunPlacer tries placements.
-type DryRunPlacer interface {
-	// DryRunPlace says where an instance in the view of a fork would go, and reserves nothing.
-	DryRunPlace(*cluster.View, *cluster.Instance) (cluster.NodeID, cluster.Explanation)
 }
 
 // Placer explains placements.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/dryrun"
 	"github.com/kilonova/kilonova/httpapi/osapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/restore"
@@ -218,12 +219,12 @@ func (c *call) cloneServer(read lateBody[NewClone]) (Restore, error) {
 	if err != nil {
 		return Restore{}, err
 	}
-	id, fork := rest.NewUUID(), c.view.Fork()
+	id, run := rest.NewUUID(), dryrun.New(c.view, nil)
 	take := &cluster.CreateServerSnapshot{ID: id, Server: in.ID, Name: "clone-" + id[:8], Description: "Temporary, for a clone"}
-	if err := fork.Try(take); err != nil {
+	if err := run.Try(take); err != nil {
 		return Restore{}, err
 	}
-	begun, _ := fork.View().ServerSnapshot(id)
+	begun, _ := run.Local().ServerSnapshot(id)
 	taken := *begun
 	taken.Status = cluster.ServerSnapshotAvailable
 	return c.clone(&taken, asked, take)

@@ -1,7 +1,6 @@
 package clusterfile
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -78,35 +77,3 @@ func putOrDelete(add bool) string {
 	}
 	return "DELETE"
 }
-
-// fork is the rest.Backend of a rehearsal.
-type fork struct {
-	state    *cluster.State
-	view     *cluster.View
-	accepted int
-}
-
-func (f *fork) Propose(_ context.Context, c cluster.Command) (cluster.Result, error) {
-	// The clock hardly advances, so that nothing expires. Encoding keeps the state from sharing memory with the command.
-	entry, err := cluster.EncodeEntry([]cluster.Command{{Time: f.view.Time() + 1, Op: c.Op}})
-	if err != nil {
-		return cluster.Result{}, err
-	}
-	commands, err := cluster.DecodeEntry(entry)
-	if err != nil {
-		return cluster.Result{}, err
-	}
-	results, err := f.state.Apply(f.view.Index()+1, commands)
-	if err != nil {
-		return cluster.Result{}, err
-	}
-	if f.view = f.state.View(); results[0].Err != nil {
-		return results[0], results[0].Err
-	}
-	f.accepted++
-	return results[0], nil
-}
-
-func (f *fork) Read(context.Context) (*cluster.View, error) { return f.view, nil }
-
-func (f *fork) Local() *cluster.View { return f.view }

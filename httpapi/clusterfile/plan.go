@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/dryrun"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
@@ -81,7 +82,7 @@ type rehearsal struct {
 	Plan
 	file     *File
 	kinds    []*kind
-	fork     *fork
+	fork     *dryrun.Run
 	handlers func() http.Handler
 
 	named   map[[2]string]bool // the file's objects, by section and name
@@ -98,9 +99,8 @@ var errFollows = errors.New("")
 
 // Plan rehearses a file on a fork of the view. It changes nothing.
 func (p *Planner) Plan(f *File) *Plan {
-	state := p.View.Fork()
 	r := &rehearsal{
-		Plan: Plan{Steps: []Step{}, planner: p}, file: f, kinds: allKinds(), fork: &fork{state: state, view: p.View},
+		Plan: Plan{Steps: []Step{}, planner: p}, file: f, kinds: allKinds(), fork: dryrun.New(p.View, nil),
 		named: map[[2]string]bool{}, failed: map[[2]string]bool{}, ids: map[[2]string]bool{}, listed: map[string]map[string]bool{},
 	}
 	r.handlers = sync.OnceValue(func() http.Handler { return p.Rehearsal(r.fork) })
@@ -138,7 +138,7 @@ func (r *rehearsal) planInOrder(k *kind, name string, pending map[string]pair) {
 	for _, first := range k.needs(alone) {
 		r.planInOrder(k, first, pending)
 	}
-	if r.planObject(k, o, alone); r.fork.accepted > maxCommands && r.blocked < maxMistakes {
+	if r.planObject(k, o, alone); r.fork.Accepted() > maxCommands && r.blocked < maxMistakes {
 		r.block(k, name, o.key.Line, fmt.Sprintf("The file makes more than %d changes. Apply the part before this line first.", maxCommands))
 		r.blocked = maxMistakes
 	}
@@ -153,7 +153,7 @@ func (r *rehearsal) block(k *kind, name string, line int, text string) {
 
 // planObject plans an object of the file. alone has only the values that the file gives it.
 func (r *rehearsal) planObject(k *kind, o pair, alone reflect.Value) {
-	name, before := o.key.Value, r.fork.view
+	name, before := o.key.Value, r.fork.Local()
 	have, id := k.read(before, name)
 	want := reflect.New(k.typ).Elem()
 	if id == "" {
@@ -184,7 +184,7 @@ func (r *rehearsal) planObject(k *kind, o pair, alone reflect.Value) {
 	}
 	do := func(c *client) { k.put(c, name, id, have, want) }
 	c := r.try(do)
-	got, newID := k.read(r.fork.view, name)
+	got, newID := k.read(r.fork.Local(), name)
 	if newID == "" {
 		c.refuse("The cluster would store it under another name. Check the name for spaces.")
 	}
@@ -220,7 +220,7 @@ func (r *rehearsal) checkLater(k *kind, o pair, want reflect.Value, stated []dif
 		return
 	}
 	r.checks = append(r.checks, func() {
-		got, _ := k.read(r.fork.view, o.key.Value)
+		got, _ := k.read(r.fork.Local(), o.key.Value)
 		for _, d := range differences(got, want, "", "") {
 			if r.blocked == 0 && slices.ContainsFunc(stated, func(s difference) bool { return s.path == d.path }) {
 				r.block(k, o.key.Value, o.key.Line, fmt.Sprintf("After the plan, %s would be %s, and not %s.", d.path, d.from, d.to))
@@ -237,7 +237,7 @@ func (r *rehearsal) try(do func(*client)) *client {
 	lazy := http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) { r.handlers().ServeHTTP(w, req) })
 	c := &client{r: r.planner.Request, handlers: lazy, backend: r.fork, root: r.planner.Root, err: r.planner.Request.Context().Err()}
 	if do(c); !c.root {
-		access, err := r.fork.view.CheckLogin(rest.CallerFrom(c.r.Context()).Login, cluster.At(time.Now()))
+		access, err := r.fork.Local().CheckLogin(rest.CallerFrom(c.r.Context()).Login, cluster.At(time.Now()))
 		if err != nil || !(&rest.Caller{Roles: access.Roles}).Admin() {
 			c.err, r.blocked = errLockedOut, maxMistakes // All further requests would fail.
 		}
@@ -266,9 +266,9 @@ func (r *rehearsal) countExpired(before *cluster.View, id string) []string {
 	if !ok {
 		return nil
 	}
-	next, _ := r.fork.view.BackupSchedule(id)
+	next, _ := r.fork.Local().BackupSchedule(id)
 	expired := map[cluster.BackupID]bool{}
-	for _, b := range r.planner.Expired(r.fork.view, next) {
+	for _, b := range r.planner.Expired(r.fork.Local(), next) {
 		expired[b] = true
 	}
 	for _, b := range r.planner.Expired(before, old) {
@@ -282,7 +282,7 @@ func (r *rehearsal) countExpired(before *cluster.View, id string) []string {
 
 // checkRef reports a name that no object has at this point of the plan, or whose object the plan deletes.
 func (r *rehearsal) checkRef(section, name string) error {
-	view := r.fork.view
+	view := r.fork.Local()
 	k := nodeKind()
 	if i := slices.IndexFunc(r.kinds, func(k *kind) bool { return k.key == section }); i >= 0 {
 		k = r.kinds[i]
@@ -310,11 +310,11 @@ func (r *rehearsal) checkRef(section, name string) error {
 // prune deletes the objects that a section omits. One that another of them needs can go in a later round.
 func (r *rehearsal) prune(k *kind) {
 	kept := map[string]error{}
-	for names, progress := k.listed(r.fork.view), true; progress; names = slices.Sorted(maps.Keys(kept)) {
+	for names, progress := k.listed(r.fork.Local()), true; progress; names = slices.Sorted(maps.Keys(kept)) {
 		progress = false
 		clear(kept)
 		for _, name := range names {
-			_, id := k.read(r.fork.view, name)
+			_, id := k.read(r.fork.Local(), name)
 			if id == "" || r.ids[[2]string{k.key, id}] {
 				continue
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/dryrun"
 	"github.com/kilonova/kilonova/httpapi/osapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
@@ -49,8 +50,8 @@ type Config struct {
 	// Oversized says why a node's hypervisor cannot run a server of this size; "" when it can. nil: each can.
 	Oversized func(*cluster.Node, *cluster.Spec) string
 
-	// Place fills in the nodes and explanations of a dry run, and reserves nothing. nil: no node is looked for.
-	Place func(*cluster.View, *cluster.CreateInstances)
+	// DryRun chooses the nodes in a dry run. nil: no node is looked for.
+	DryRun dryrun.Placer
 
 	// CheckGrowth refuses a live resize that would use the failover reserve. nil: there is none.
 	CheckGrowth func(in *cluster.Instance, growth cluster.Resources) error

@@ -3,12 +3,13 @@ package compute
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/dryrun"
 	"github.com/kilonova/kilonova/httpapi/recyclebin"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/schema"
@@ -57,7 +58,7 @@ func (c *call) checkServers() error {
 // runChecks writes the result of each check. Each takes its own turn, so a long dry run holds up no
 // other project's.
 func (c *call) runChecks(j *writer, checks []serverCheck) error {
-	scratch, spent := c.View.Fork(), time.Duration(0)
+	run, spent := dryrun.New(c.View, c.DryRun), time.Duration(0)
 	for i, check := range checks {
 		if spent > maxCheckTime {
 			return bad("Only %d of %d servers could be checked in %s. Check fewer together.", i, len(checks), maxCheckTime)
@@ -65,7 +66,7 @@ func (c *call) runChecks(j *writer, checks []serverCheck) error {
 		refusal := ""
 		err := rest.TakeTurn(c.R, func() error {
 			began := time.Now()
-			err := c.checkServer(scratch, &check)
+			err := c.checkServer(run, &check)
 			if spent += time.Since(began); err != nil && cluster.CodeOf(err) != cluster.Internal {
 				refusal = c.forCaller(err.Error())
 				refusal += c.recycleBinNote(recyclebin.Refusal{
@@ -95,20 +96,20 @@ func (c *call) recycleBinNote(r recyclebin.Refusal) string {
 }
 
 // noValidHost says what the fault of a real server would. A member sees only its message, which is cut short.
-func (c *call) noValidHost(reasons []string) error {
-	text := "No valid host was found. There are not enough hosts available. " + strings.Join(reasons, ", ")
+func (c *call) noValidHost(reasons string) error {
+	text := "No valid host was found. There are not enough hosts available. " + reasons
 	if !c.Caller.Admin() {
 		text = fmt.Sprintf("%.255s", c.forCaller(text))
 	}
 	return cluster.Errorf(cluster.Invalid, "%s", text).Because(cluster.CauseNoValidHost)
 }
 
-func (c *call) checkServer(scratch *cluster.State, check *serverCheck) error {
+func (c *call) checkServer(run *dryrun.Run, check *serverCheck) error {
 	body, err := schema.Into[createBody](check.Request, createSchemas.of(c.Version))
 	if err != nil {
 		return err
 	}
-	c.View = scratch.View()
+	c.View = run.Local()
 	o := &order{call: c, body: &body, want: &body.Server, check: check}
 	if err := o.decide(); err != nil {
 		return err
@@ -118,14 +119,10 @@ func (c *call) checkServer(scratch *cluster.State, check *serverCheck) error {
 	}
 	op := o.command()
 	check.group = op.Spec.Scheduling.Group
-	if err := c.View.CheckVersion(op); err != nil {
-		return err
+	err = run.Try(op)
+	if noHost, ok := errors.AsType[*dryrun.NoHostError](err); ok {
+		check.placed = noHost.Why
+		return c.noValidHost(noHost.Reasons())
 	}
-	if c.Place != nil {
-		if c.Place(c.View, op); op.Items[0].Node == "" {
-			check.placed = op.Items[0].Explanation
-			return c.noValidHost(check.placed.Reasons)
-		}
-	}
-	return scratch.Try(op)
+	return err
 }

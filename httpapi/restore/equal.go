@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/dryrun"
 )
 
 // This file makes a project equal to its description, for restores, activations and imports.
@@ -148,12 +149,12 @@ func change[ID ~string, T any](r *projectRestore, it resource, find func(*cluste
 	if r.scope < changesSettings || reflect.DeepEqual(present, next) {
 		return
 	}
-	trial := r.view.Fork()
+	trial := dryrun.New(r.view, nil)
 	if err := trial.Try(op); err != nil {
 		r.refuseChange(it, err)
 		return
 	}
-	next, _ = find(trial.View(), ID(it.id))
+	next, _ = find(trial.Local(), ID(it.id))
 	if fields := differences(present, next); fields == "" {
 		return
 	} else if r.used[it.id] {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/dryrun"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
@@ -37,22 +38,19 @@ type Trial struct {
 // CheckActivation tries to activate a standby's present copies.
 func CheckActivation(view *cluster.View, sb *cluster.Standby, asked cluster.StandbyActivation) (trial Trial) {
 	defer trial.catchPanic()
-	fork := view.Fork()
+	run := dryrun.New(view, nil)
 	asked.Now, asked.Before, asked.NotBefore, asked.Handover = true, 0, 0, ""
-	if err := fork.Try(&cluster.ActivateStandby{ID: sb.ID, Activation: asked}); err != nil {
+	if err := run.Try(&cluster.ActivateStandby{ID: sb.ID, Activation: asked}); err != nil {
 		return Trial{Problems: []cluster.StandbyProblem{{Reason: err.Error()}}}
 	}
 	for _, m := range view.StandbyMembers(sb.ID) {
 		if u := m.Update; u != nil && u.Committed && m.Fault == "" { // It needs only a moment.
-			_ = fork.Try(&cluster.ReportStandbyUpdate{ID: m.ID, Number: u.Number, Node: m.Node, Written: true})
+			_ = run.Try(&cluster.ReportStandbyUpdate{ID: m.ID, Number: u.Number, Node: m.Node, Written: true})
 		}
 	}
-	sb, _ = fork.View().Standby(sb.ID)
-	p := newStandbyPass(fork.View(), sb, 0)
-	p.commit = func(op cluster.Op) (*cluster.View, error) {
-		err := fork.Try(op)
-		return fork.View(), err
-	}
+	sb, _ = run.Local().Standby(sb.ID)
+	p := newStandbyPass(run.Local(), sb, 0)
+	p.commit = run.Commit
 	servers := p.serversToRelease()
 	p.release(servers, true)
 	for _, m := range view.StandbyMembers(sb.ID) {
