@@ -50,7 +50,7 @@ var parameterSchemas = map[string]object{
 // schemaNames replace the names of Go types that would mislead a client.
 var schemaNames = map[string]string{
 	"EventJSON": "Event", "Copies": "Replication", "Named": "Sample", "Terms": "LeaseTerms", "Awaited": "AwaitedNode",
-	"RevokeRequest": "revokeRequest",
+	"RevokeRequest": "revokeRequest", "Diagnosis": "Slowness",
 }
 
 // The rest is what Go's types do not say. Keys are a schema's name and a property.

@@ -1,4 +1,4 @@
-package clusterapi
+package slowness
 
 import (
 	"cmp"
@@ -21,6 +21,8 @@ const (
 	full               = 0.99
 )
 
+const unitShare = "share"
+
 // A step holds the known values of a history at one time, by series.
 type step map[string]float64
 
@@ -30,7 +32,7 @@ func (s step) has(series string) bool {
 }
 
 // stepsOf returns the steps that begin in [from, to) and have rates.
-func stepsOf(u Usage, from, to time.Time) (steps []step) {
+func stepsOf(u History, from, to time.Time) (steps []step) {
 	for i, began := range u.Times {
 		if began < from.Unix() || began >= to.Unix() {
 			continue
@@ -141,7 +143,7 @@ var causeRules = []causeRule{
 // limitBehind names the limit that has the same symptom as a cause. Its rule comes first.
 var limitBehind = map[string]string{"cpu_wait": "cpu_limit", "slow_disk": "disk_limit"}
 
-func (q *inquiry) hasLimit(code string) bool {
+func (q *Inquiry) hasLimit(code string) bool {
 	flavor, _ := cluster.ReadTuning(q.in.Spec.Flavor.ExtraSpecs) // the API refused what is not understood
 	disks := flavor.Disk
 	for v := range q.view.VolumesOf(q.in.ID) {
@@ -151,7 +153,7 @@ func (q *inquiry) hasLimit(code string) bool {
 }
 
 // measuredCauses returns the causes that the steps show.
-func (q *inquiry) measuredCauses() (causes []Cause) {
+func (q *Inquiry) measuredCauses() (causes []Cause) {
 	for _, rule := range causeRules {
 		c, found := q.apply(rule)
 		if limit := limitBehind[c.Code]; found && q.hasLimit(limit) {
@@ -166,7 +168,7 @@ func (q *inquiry) measuredCauses() (causes []Cause) {
 	return append(causes, q.fullFileSystem()...)
 }
 
-func (q *inquiry) apply(rule causeRule) (c Cause, found bool) {
+func (q *Inquiry) apply(rule causeRule) (c Cause, found bool) {
 	c = Cause{Code: rule.code, Unit: rule.unit, Cure: rule.cure, Command: strings.ReplaceAll(rule.command, "{server}", string(q.in.ID))}
 	var affected, iops, disk, network float64
 	for _, s := range q.steps {
@@ -186,21 +188,23 @@ func (q *inquiry) apply(rule causeRule) (c Cause, found bool) {
 	}
 	c.Message = strings.NewReplacer("{figure}", figure, "{disk}", fmt.Sprintf("%.0f IOPS and %.1f MiB/s", iops/affected, disk/affected/mib),
 		"{network}", fmt.Sprintf("%.1f Mbit/s", network/affected*8/1e6)).Replace(rule.message)
-	c.Message += ", for " + roughDuration(min(time.Duration(affected)*q.step, time.Since(q.from))) + "."
+	c.Message += ", for " + roughDuration(min(time.Duration(affected)*q.step, q.period.now.Sub(q.period.From))) + "."
 	if !q.admin && rule.memberCure != "" {
 		c.Cure, c.Command = rule.memberCure, ""
 	} else if rule.code == "slow_replica" && q.in.Replica != nil {
-		c.Cure += " The replica is now on " + q.hostName(q.in.Replica.Node) + "."
+		if n, ok := q.view.Node(q.in.Replica.Node); ok && q.admin {
+			c.Cure += " The replica is now on " + n.Name + "."
+		}
 	}
 	return c, true
 }
 
 // fullFileSystem judges the present by the latest figure, and an earlier hour by the highest.
-func (q *inquiry) fullFileSystem() []Cause {
+func (q *Inquiry) fullFileSystem() []Cause {
 	const series = "file_system_used"
 	var used float64
 	for _, s := range slices.Backward(q.steps) {
-		if used = max(used, s[series]); q.present && s.has(series) {
+		if used = max(used, s[series]); q.period.present && s.has(series) {
 			break
 		}
 	}
