@@ -34,7 +34,7 @@ func FallbackAddresses(view *cluster.View, members map[cluster.NodeID]Member) []
 	return addresses
 }
 
-var ListAddresses = route("GET /addresses", forReaders, classRead, (*call).listAddresses,
+var ListAddresses = route("GET /addresses", forGrantees, classRead, (*call).listAddresses,
 	spec{reply: "addresses", summary: "List addresses to try when a node is down", doc: "#addresses"})
 
 // listAddresses tells a client where else it can reach the API. A cluster behind a proxy, a name or

@@ -36,7 +36,7 @@ func withoutTrials[T any](view *cluster.View, found []T, project func(T) cluster
 }
 
 var EndDrill = route("POST /projects/{project}/end-drill", forAdmins, classSlow, (*call).endDrill,
-	spec{reply: "drill", stepwise: true, summary: "End a drill", doc: "#restores"})
+	spec{reply: "drill", summary: "End a drill", doc: "#restores"})
 
 func (c *call) endDrill() (DrillEnd, error) {
 	name := rest.Param(c.r, "project")

@@ -84,7 +84,7 @@ func (c *call) commitStep(op cluster.Op) (*cluster.View, error) {
 }
 
 var RestoreProject = lateBodyRoute("POST /backup-targets/{target}/restore-project", forAdmins, classSlow, (*call).restoreProjectFrom,
-	spec{body: "project_restore", reply: "project_restore", status: http.StatusAccepted, stepwise: true,
+	spec{body: "project_restore", reply: "project_restore", status: http.StatusAccepted,
 		summary: "Restore a whole project", doc: "#restores"})
 
 func (c *call) restoreProjectFrom(read lateBody[NewProjectRestore]) (ProjectRestore, error) {

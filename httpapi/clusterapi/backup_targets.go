@@ -236,7 +236,7 @@ func (c *call) newTarget(req *BackupTargetRequest) (t cluster.BackupTarget, err 
 }
 
 var CreateTarget = bodyRoute("POST /backup-targets", forUnrestrictedAdmins, classSlow, (*call).createTarget,
-	spec{body: "backup_target", reply: "backup_target", status: http.StatusCreated, bodyLimit: rest.MaxBodyWithCA, stepwise: true,
+	spec{body: "backup_target", reply: "backup_target", status: http.StatusCreated, bodyLimit: rest.MaxBodyWithCA,
 		summary: "Add a backup target", doc: "#backup-targets"})
 
 func (c *call) createTarget(req BackupTargetRequest) (BackupTarget, error) {
@@ -303,7 +303,7 @@ func (c *call) reachTarget(t *cluster.BackupTarget, adopt bool, call func(contex
 }
 
 var UpdateTarget = lateBodyRoute("PATCH /backup-targets/{target}", forUnrestrictedAdmins, classSlow, (*call).updateTarget,
-	spec{body: "backup_target", reply: "backup_target", bodyLimit: rest.MaxBodyWithCA, stepwise: true,
+	spec{body: "backup_target", reply: "backup_target", bodyLimit: rest.MaxBodyWithCA,
 		summary: "Change a backup target", doc: "#backup-targets"})
 
 func (c *call) updateTarget(read lateBody[BackupTargetRequest]) (BackupTarget, error) {
@@ -361,7 +361,7 @@ func (c *call) updateTarget(read lateBody[BackupTargetRequest]) (BackupTarget, e
 }
 
 var DeleteTarget = action("DELETE /backup-targets/{target}?force", forUnrestrictedAdmins, classWrite, (*call).deleteTarget,
-	spec{stepwise: true, summary: "Remove a backup target", doc: "#backup-targets"})
+	spec{summary: "Remove a backup target", doc: "#backup-targets"})
 
 func (c *call) deleteTarget() error {
 	t, err := c.pathTarget()
@@ -377,7 +377,7 @@ func (c *call) deleteTarget() error {
 }
 
 var ShowRecoveryKey = route("GET /backup-targets/{target}/recovery-key", forUnrestrictedAdmins, classRead, (*call).showRecoveryKey,
-	spec{reply: "recovery_key", stepwise: true, prepare: (*call).markSecret,
+	spec{reply: "recovery_key", prepare: (*call).markSecret,
 		summary: "Return the `recovery_key`, and record an event. Only the local socket shows the key of a target that was added there."})
 
 func (c *call) showRecoveryKey() (string, error) {
@@ -400,7 +400,7 @@ func (c *call) markSecret() {
 }
 
 var VerifyTarget = route("POST /backup-targets/{target}/verify", forAdmins, classWrite, (*call).verifyTarget,
-	spec{reply: "backup_target", status: http.StatusAccepted, stepwise: true, summary: "Verify all of a target's backups"})
+	spec{reply: "backup_target", status: http.StatusAccepted, summary: "Verify all of a target's backups"})
 
 func (c *call) verifyTarget() (BackupTarget, error) {
 	return c.maintainTarget(&cluster.MaintainBackupTarget{Verify: true})

@@ -2,7 +2,7 @@ package clusterapi
 
 import "encoding/pem"
 
-var ShowCA = route("GET /ca", forReaders, classRead, (*call).showCA,
+var ShowCA = route("GET /ca", forGrantees, classRead, (*call).showCA,
 	spec{reply: "ca", summary: "Return the `ca` certificates that clients must trust, in PEM"})
 
 // showCA returns the certificates that clients must trust, as ca.pem in a node's data directory has

@@ -211,7 +211,7 @@ func eventProject(view *cluster.View, ref cluster.ProjectID) (cluster.ProjectID,
 }
 
 var ListEvents = httpRoute[None, Events]("GET /events?limit&before&after&since&until&q&server&object&user&project&type&action&result&follow",
-	forReaders, classRead, (*call).events,
+	forGrantees, classRead, (*call).events,
 	spec{noBarrier: true, summary: "List or stream events", doc: "events.md"})
 
 func (c *call) events() error {

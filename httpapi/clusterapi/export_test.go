@@ -19,7 +19,7 @@ type Operation struct {
 // Operations returns all declared routes.
 func Operations() (all []Operation) {
 	names := map[access]string{
-		forReaders: "reader", forMembers: "member", forAdmins: "administrator",
+		forGrantees: "reader", forReaders: "reader", forMembers: "member", forAdmins: "administrator",
 		forUnrestrictedAdmins: "administrator", forSocket: "local socket",
 	}
 	for _, e := range endpoints {

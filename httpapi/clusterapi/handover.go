@@ -69,7 +69,7 @@ func (c *call) readHandOver(read lateBody[HandOver]) (asked HandOver, r cluster.
 }
 
 var BeginHandover = lateBodyRoute("POST /projects/{project}/hand-over", forAdmins, classSlow, (*call).handOver,
-	spec{body: "hand_over", reply: "hand_over", status: http.StatusAccepted, stepwise: true,
+	spec{body: "hand_over", reply: "hand_over", status: http.StatusAccepted,
 		summary: "Stop and save servers for another cluster to take over", doc: "#standbys"})
 
 func (c *call) handOver(read lateBody[HandOver]) (HandedOver, error) {
@@ -151,7 +151,7 @@ func (c *call) chooseHandoverTargets(asked *HandOver, r *cluster.HandoverRequest
 }
 
 var Reclaim = lateBodyRoute("POST /projects/{project}/reclaim", forAdmins, classSlow, (*call).reclaim,
-	spec{body: "hand_over", reply: "hand_over", status: http.StatusAccepted, stepwise: true,
+	spec{body: "hand_over", reply: "hand_over", status: http.StatusAccepted,
 		summary: "Let servers that were taken over run here again", doc: "#standbys"})
 
 // reclaim first withdraws the project's handover on its target, so that the other site can no longer use the

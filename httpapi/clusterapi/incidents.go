@@ -72,7 +72,7 @@ type IncidentBackup struct {
 	Time time.Time `json:"time"` // of its data
 }
 
-var ListIncidents = route("GET /incidents", forReaders, classSlow, (*call).listIncidents,
+var ListIncidents = route("GET /incidents", forGrantees, classSlow, (*call).listIncidents,
 	spec{reply: "incidents", summary: "List the hosts that do not answer, with their servers", doc: "tasks.md#incidents"})
 
 func (c *call) listIncidents() ([]Incident, error) {

@@ -41,7 +41,7 @@ type TreeServer struct {
 // noHost is the ID of the group of the servers that are on no host.
 const noHost = "none"
 
-var ShowServerTree = route("GET /server-tree?by&open&q&all_projects&limit", forReaders, classRead, (*call).serverTree,
+var ShowServerTree = route("GET /server-tree?by&open&q&all_projects&limit", forGrantees, classRead, (*call).serverTree,
 	spec{summary: "Group servers by host or project", doc: "search.md#tree"})
 
 // serverTree takes the filters of the list of servers. It sorts only the groups that it lists, so

@@ -88,7 +88,7 @@ type instanceList struct {
 }
 
 var ListInstances = route("GET /instances?q&status&tag&cd&host&protected&elsewhere&all_projects&sort&descending&limit&offset",
-	forReaders, classSlow, (*call).listInstances,
+	forGrantees, classSlow, (*call).listInstances,
 	spec{summary: "List servers with their load and protection", doc: "search.md#servers"})
 
 func (c *call) listInstances() (Instances, error) {

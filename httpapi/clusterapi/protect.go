@@ -51,7 +51,7 @@ type ProtectStep struct {
 }
 
 var ProtectCluster = bodyRoute("POST /protect", forUnrestrictedAdmins, classSlow, (*call).protectCluster,
-	spec{body: "protect", reply: "plan", bodyLimit: rest.MaxBodyWithCA, stepwise: true,
+	spec{body: "protect", reply: "plan", bodyLimit: rest.MaxBodyWithCA,
 		summary: "Set up the backups, the recycle bin and the mail that are missing", doc: "../operations/protect.md"})
 
 // protectCluster plans what is missing, and commits it as one command.

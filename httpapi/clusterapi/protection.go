@@ -56,7 +56,7 @@ type Protection struct {
 	PoolFailed bool `json:"pool_failed,omitempty"`
 }
 
-var ShowProtection = route("GET /instances/{instance}/protection", forReaders, classRead, (*call).showProtection,
+var ShowProtection = route("GET /instances/{instance}/protection", forGrantees, classRead, (*call).showProtection,
 	spec{summary: "Show whether a server would fail over", doc: "#servers"})
 
 func (c *call) showProtection() (Protection, error) {

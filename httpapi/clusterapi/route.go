@@ -32,7 +32,11 @@ type Bytes []byte
 type access int
 
 const (
-	forReaders access = iota + 1
+	// forGrantees is forReaders, and also admits a caller who has only granted servers. The handler
+	// must show that caller nothing of the project's other servers; see call.seesServer.
+	forGrantees access = iota + 1
+
+	forReaders
 	forMembers
 	forAdmins
 	forUnrestrictedAdmins // see requireUnrestrictedAdmin
@@ -64,10 +68,6 @@ type spec struct {
 	// handler must check the rest, after it has looked the object up or marked the request for
 	// audit.
 	routerChecks access
-
-	// stepwise makes the refusal of an administrators' route name the lowest role that the caller
-	// lacks.
-	stepwise bool
 
 	prepare func(*call)       // runs before the access check
 	needs   func(*call) error // runs after the access check, and refuses if the node lacks a feature
@@ -110,7 +110,7 @@ func (e *endpoint) register(pattern string) {
 	e.status = cmp.Or(e.status, http.StatusOK)
 	endpoints = append(endpoints, e)
 	if e.access != forSocket { // The socket has no admission control and no members.
-		guards.Declare(e.method, strings.TrimSuffix("/cluster"+e.path, "/"), e.class, e.lock)
+		guards.Declare(e.method, strings.TrimSuffix("/cluster"+e.path, "/"), e.class, e.lock, e.access == forGrantees)
 	}
 }
 

@@ -50,7 +50,7 @@ type searchResults = struct {
 	Total   int     `json:"total"`
 }
 
-var Search = route("GET /search?q&limit", forReaders, classRead, (*call).search,
+var Search = route("GET /search?q&limit", forGrantees, classRead, (*call).search,
 	spec{summary: "Find objects by name, address or ID", doc: "search.md#search"})
 
 // search looks at every object that the caller may see, and keeps the best.
@@ -86,7 +86,7 @@ func (c *call) search() (searchResults, error) {
 	return searchResults{results, total}, nil
 }
 
-var ListNames = route("GET /names?ids", forReaders, classRead, (*call).listNames,
+var ListNames = route("GET /names?ids", forGrantees, classRead, (*call).listNames,
 	spec{reply: "results", summary: "Look up the names of objects", doc: "search.md#names"})
 
 // listNames omits the IDs of objects that do not exist and of those that the caller may not see alike.

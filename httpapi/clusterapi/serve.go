@@ -53,25 +53,17 @@ func (c *call) serve() error {
 	return e.handle(c)
 }
 
-// checkRoles refuses a caller who lacks the route's role. A caller with only granted servers counts
-// as a reader, because package rest lets that caller reach only the routes that show no other
-// server.
+// checkRoles refuses a caller who lacks the route's role.
 func (e *endpoint) checkRoles(caller *rest.Caller) error {
-	needed := cmp.Or(e.routerChecks, e.access)
-	var reader, member, admin error
-	if !caller.OnlyServers() {
-		reader = caller.RequireReader()
+	switch needed := cmp.Or(e.routerChecks, e.access); {
+	case needed >= forAdmins:
+		return caller.RequireAdmin()
+	case needed == forMembers:
+		return cmp.Or(caller.RequireReader(), caller.RequireMember())
+	case needed == forGrantees && caller.OnlyServers():
+		return nil
 	}
-	if needed == forMembers || needed > forMembers && e.method != http.MethodGet {
-		member = caller.RequireMember()
-	}
-	if needed >= forAdmins {
-		admin = caller.RequireAdmin()
-	}
-	if e.stepwise {
-		return cmp.Or(reader, member, admin)
-	}
-	return cmp.Or(admin, reader, member)
+	return caller.RequireReader()
 }
 
 // reply sends a handler's result with the route's status and key, or returns the handler's error.

@@ -84,7 +84,7 @@ func describeSites(view *cluster.View) []ProjectSite {
 }
 
 var ListSites = route("GET /project-sites", forAdmins, classRead, (*call).listSites,
-	spec{stepwise: true, summary: "List where the projects with a second site run", doc: "#standbys"})
+	spec{summary: "List where the projects with a second site run", doc: "#standbys"})
 
 func (c *call) listSites() (ProjectSites, error) {
 	return ProjectSites{describeSites(c.view)}, nil

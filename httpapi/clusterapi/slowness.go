@@ -10,7 +10,7 @@ import (
 // Slowness says what slowed a server down in a period.
 type Slowness = slowness.Diagnosis
 
-var ExplainSlowness = route("GET /instances/{instance}/slowness?at", forReaders, classSlow, (*call).explainSlowness,
+var ExplainSlowness = route("GET /instances/{instance}/slowness?at", forGrantees, classSlow, (*call).explainSlowness,
 	spec{summary: "Explain why a server is slow", doc: "usage.md#causes-of-a-slow-server"})
 
 func (c *call) explainSlowness() (Slowness, error) {

@@ -62,7 +62,7 @@ func serverIDs(ids []cluster.InstanceID) []string {
 }
 
 var ActivateStandby = lateBodyRoute("POST /standbys/{standby}/activate", forAdmins, classWrite, (*call).activateStandby,
-	spec{body: "activation", reply: "standby", status: http.StatusAccepted, stepwise: true,
+	spec{body: "activation", reply: "standby", status: http.StatusAccepted,
 		summary: "Activate a standby", doc: "#standbys"})
 
 func (c *call) activateStandby(read lateBody[NewStandbyActivation]) (Standby, error) {

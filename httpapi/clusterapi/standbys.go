@@ -94,7 +94,7 @@ type StandbyProblem struct {
 }
 
 var ListStandbys = route("GET /standbys", forAdmins, classRead, (*call).listStandbys,
-	spec{stepwise: true, summary: "List standbys", doc: "#standbys"})
+	spec{summary: "List standbys", doc: "#standbys"})
 
 func (c *call) listStandbys() (Standbys, error) {
 	out := Standbys{Standbys: []Standby{}}
@@ -116,7 +116,7 @@ func (c *call) pathStandby() (*cluster.Standby, error) {
 }
 
 var ShowStandby = route("GET /standbys/{standby}", forAdmins, classRead, (*call).showStandby,
-	spec{reply: "standby", stepwise: true, summary: "Show a standby", doc: "#standbys"})
+	spec{reply: "standby", summary: "Show a standby", doc: "#standbys"})
 
 func (c *call) showStandby() (Standby, error) {
 	sb, err := c.pathStandby()
@@ -149,7 +149,7 @@ func (c *call) changeStandby(op cluster.Op) (Standby, error) {
 }
 
 var DeleteStandby = action("DELETE /standbys/{standby}", forAdmins, classWrite, (*call).deleteStandby,
-	spec{stepwise: true, summary: "Delete a standby with its copies", doc: "#standbys"})
+	spec{summary: "Delete a standby with its copies", doc: "#standbys"})
 
 func (c *call) deleteStandby() error {
 	sb, err := c.pathStandby()
@@ -161,7 +161,7 @@ func (c *call) deleteStandby() error {
 }
 
 var CreateStandby = bodyRoute("POST /standbys", forUnrestrictedAdmins, classSlow, (*call).createStandby,
-	spec{body: "standby", reply: "standby", status: http.StatusCreated, stepwise: true,
+	spec{body: "standby", reply: "standby", status: http.StatusCreated,
 		summary: "Create a standby, or replace its settings", doc: "#standbys"})
 
 func (c *call) createStandby(asked NewStandby) (_ Standby, err error) {

@@ -54,7 +54,7 @@ type taskList struct {
 	seen  map[string]bool // the IDs of the objects whose tasks were added
 }
 
-var ListTasks = route("GET /tasks?limit", forReaders, classRead, (*call).listTasks,
+var ListTasks = route("GET /tasks?limit", forGrantees, classRead, (*call).listTasks,
 	spec{summary: "List running and recent tasks", doc: "tasks.md#tasks"})
 
 func (c *call) listTasks() (Tasks, error) {

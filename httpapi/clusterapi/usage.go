@@ -62,7 +62,7 @@ func (c *call) visibleInstance() (*cluster.Instance, error) {
 	return in, nil
 }
 
-var ShowInstanceUsage = route("GET /instances/{instance}/usage?range", forReaders, classSlow, (*call).instanceUsage,
+var ShowInstanceUsage = route("GET /instances/{instance}/usage?range", forGrantees, classSlow, (*call).instanceUsage,
 	spec{reply: "usage", summary: "Show a server's usage history", doc: "usage.md"})
 
 func (c *call) instanceUsage() (Usage, error) {

@@ -21,12 +21,15 @@ type Route struct {
 	Class   admission.Class
 	Server  string // the ID of the server whose lock stops the request; empty if only its commands decide
 	Pattern string // the method and the path, as Declared returns them
+
+	ForGrantees bool // Declare has opened the route to callers who have only granted servers
 }
 
 type declaration struct {
 	method, path string
 	class        admission.Class
 	lock         string // the parameter of the path that names the server, or ""
+	forGrantees  bool
 }
 
 //go:embed routes.txt
@@ -41,8 +44,8 @@ var added []declaration
 
 // Declare adds a route that is not in routes.txt. Its path is written as there, and lock is the
 // parameter of the path that names the server, or "". Call it only during package initialization.
-func Declare(method, path string, class admission.Class, lock string) {
-	added = append(added, declaration{method, path, class, lock})
+func Declare(method, path string, class admission.Class, lock string, forGrantees bool) {
+	added = append(added, declaration{method, path, class, lock, forGrantees})
 }
 
 // table returns the declarations by method and pattern, and a router that finds the patterns.
@@ -104,7 +107,7 @@ func Find(service string, r *http.Request) (Route, bool) {
 	match := chi.NewRouteContext()
 	pattern := method + " " + patterns.Find(match, method, path)
 	d, ok := all[pattern]
-	return Route{d.class, match.URLParam(d.lock), pattern}, ok
+	return Route{d.class, match.URLParam(d.lock), pattern, d.forGrantees}, ok
 }
 
 // Declared returns the method and the pattern of every declared route, sorted.

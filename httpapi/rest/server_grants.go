@@ -8,17 +8,15 @@ import (
 	"github.com/kilonova/kilonova/httpapi/guards"
 )
 
-// grantRoutes are all that a caller who has only granted servers may request outside the identity
-// service. Their handlers show what Caller.SeesServer allows. Any other route is refused, so a new
-// one cannot reveal the project's other servers.
+// grantRoutes are what a caller who has only granted servers may request, besides the identity
+// service and the routes that package clusterapi declares for such callers. Their handlers show what
+// Caller.SeesServer allows. Any other route is refused, so a new one cannot reveal the project's
+// other servers.
 var grantRoutes = []string{
 	"GET /compute/servers", "GET /compute/servers/detail", "GET /compute/servers/{server}",
 	"POST /compute/servers/{server}/action", "POST /compute/servers/{server}/remote-consoles",
 	"GET /compute/servers/{server}/os-instance-actions", "GET /compute/servers/{server}/os-instance-actions/{request}",
 	"GET /compute/servers/{server}/ips", "GET /compute/flavors", "GET /compute/flavors/detail", "GET /compute/flavors/{flavor}",
-	"GET /cluster/ca", "GET /cluster/addresses", "GET /cluster/instances", "GET /cluster/instances/{instance}/usage",
-	"GET /cluster/instances/{instance}/protection", "GET /cluster/search", "GET /cluster/names", "GET /cluster/tasks",
-	"GET /cluster/events", "GET /cluster/incidents", "GET /cluster/server-tree", "GET /cluster/instances/{instance}/slowness",
 }
 
 // OnlyServers reports whether the caller may read nothing of the project but the granted servers.
@@ -37,7 +35,7 @@ func checkGrantRoute(r *http.Request, c *Caller) error {
 	if !c.OnlyServers() || service == "identity" {
 		return nil
 	}
-	if route, _ := guards.Find(service, r); slices.Contains(grantRoutes, route.Pattern) {
+	if route, _ := guards.Find(service, r); route.ForGrantees || slices.Contains(grantRoutes, route.Pattern) {
 		return nil
 	}
 	return cluster.Errorf(cluster.Forbidden, "You operate single servers of this project, and this request needs a role in it.")
