@@ -15,6 +15,7 @@ import (
 // cloudFlags are the flags that all commands share which use the cloud through OpenStack's API.
 type cloudFlags struct {
 	cloudName  string
+	second     bool   // The cloud is not the one that the shell's variables are for.
 	loginQuery string // of the requests for a token
 }
 

@@ -40,6 +40,10 @@ func (f *cloudFlags) credentials(cmd *cobra.Command) (credentials, error) {
 			return credentials{}, fmt.Errorf("read the credentials: %w: `kilonova node init` wrote a clouds.yaml into the data directory of the "+
 				"first node, with a cloud named %s; set OS_CLIENT_CONFIG_FILE to its path", err, node.CloudName)
 		}
+		if f.second {
+			c, err := file.SecondCloud(name)
+			return withSource("cloud "+name+" of "+file.Path, c, err)
+		}
 		return cloudOfFile(file, name)
 	}
 	if !cmd.Flags().Changed("data-dir") && os.Getenv(envPrefix+"DATA_DIR") == "" {

@@ -221,7 +221,7 @@ func (q *importFlags) machines(cmd *cobra.Command, args []string) importer.Sourc
 func sourceAt(cmd *cobra.Command, s importer.Source, location string) importer.Source {
 	s.Location, s.Notes = location, cmd.ErrOrStderr()
 	s.LogIn = func(name string) (*client.Cloud, error) {
-		f := &cloudFlags{cloudName: name}
+		f := &cloudFlags{cloudName: name, second: true}
 		creds, err := f.credentials(cmd)
 		if err != nil {
 			return nil, err

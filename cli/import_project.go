@@ -28,18 +28,28 @@ func newImportProjectCommand(f *cloudFlags) *cobra.Command {
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	cmd.Example = "  kilonova import project openstack://old shop --dry-run\n  kilonova import project openstack://old shop --shutdown --network-map provider=lan"
 	fl := cmd.Flags()
-	fl.BoolVar(&q.dryRun, "dry-run", false, "only show the plan")
+	fl.BoolVar(&q.dryRun, "dry-run", false, "only show the plan, for which scratch volumes are made and deleted at the source")
 	fl.BoolVarP(&q.yes, "yes", "y", false, "do not ask")
 	fl.BoolVar(&q.Shutdown, "shutdown", false, "stop the servers and disable the routers at the source, and turn them on here")
 	fl.BoolVar(&q.Start, "start", false, "also turn on the servers and routers that were off")
 	fl.StringVar(&q.As, "as", "", "name of the project here")
+	fl.StringVar(&q.Rehearse, "rehearse", "", "make an isolated copy with this `name` and new IDs, while the source runs on")
+	fl.BoolVar(&q.NewIDs, "new-ids", false, "give everything new IDs, to move a project a second time (needs --as)")
+	fl.BoolVar(&q.AcceptOpenBalancers, "accept-open-balancers", false, "also move load balancers that would admit more clients here")
+	fl.StringVar(&q.MachineType, "machine-type", "", "machine type of servers whose own the source does not tell: pc or q35 (default: pc)")
+	fl.StringVar(&q.TransferFormat, "transfer-format", "", "format in which volumes are requested: raw or qcow2 (default: the first that works)")
 	fl.StringVar(&q.VolumeType, "volume-type", "", "type of all volumes (default: the one with the same name, or the default)")
 	fl.StringVar(&q.ExternalNetwork, "external-network", "", "network for gateways and floating IPs (default: the one with the same name)")
 	fl.StringArrayVar(&q.networkMap, "network-map", nil, "SOURCE=NETWORK: the network here for one of the source; may be given more than once")
 	fl.StringArrayVar(&q.Skip, "skip", nil, "ID of a server, volume, image, router or load balancer to leave behind; may be given more than once")
-	fl.StringVar(&q.source.TempDir, "temp-dir", importer.DefaultTempDir, "folder for two disks at a time")
+	fl.StringVar(&q.source.TempDir, "temp-dir", importer.DefaultTempDir, "folder for the disks that do not come in the format raw")
 	fl.DurationVar(&q.source.Timeout, "source-timeout", importer.DefaultTimeout, "how long the source may be silent")
-	fl.DurationVar(&q.ShutdownWait, "shutdown-timeout", 10*time.Minute, "how long a server may take to stop")
+	fl.DurationVar(&q.ShutdownWait, "shutdown-timeout", 10*time.Minute, "how long to wait until the servers have stopped")
+	choices(cmd, "machine-type", "pc", "q35")
+	choices(cmd, "transfer-format", "raw", "qcow2")
+	for _, other := range []string{"as", "new-ids", "shutdown"} {
+		cmd.MarkFlagsMutuallyExclusive("rehearse", other)
+	}
 	return cmd
 }
 
@@ -82,20 +92,24 @@ func (q *projectMoveFlags) run(cmd *cobra.Command, c *cloud, args []string) (err
 	if err != nil {
 		return fmt.Errorf("the move is not complete, and continues if you repeat the command: %w", err)
 	}
-	c.out.say("The project has moved. At the source, its servers stay locked and its routers disabled.")
+	if q.Rehearse != "" {
+		c.out.say("The rehearsal is in the project %s. The source has not changed.", q.Rehearse)
+	} else {
+		c.out.say("The project has moved. At the source, its servers stay locked and its routers disabled.")
+	}
 	return c.out.result(moved)
 }
 
 // repeat adds the key pairs that a complete move could not create.
 func (q *projectMoveFlags) repeat(ctx context.Context, c *cloud, m *importer.Move) (err error) {
+	if err := m.Outdated(); err != nil {
+		return err
+	}
 	if !q.dryRun {
 		err = m.Run(ctx)
 	}
 	s := m.Summary()
 	printPlan(c.Notes, "", nil, s.Notes, nil)
 	c.out.say("The project has already moved. Only missing key pairs are added.")
-	if on := m.OnAtSource(); on != "" {
-		c.Note("Warning: these are on again at the source: %s.", on)
-	}
 	return errors.Join(err, c.out.result(attributes{"project_id": s.ProjectID, "status": s.Status, "notes": s.Notes}))
 }

@@ -99,7 +99,7 @@ func (s *siteSwitch) run(cmd *cobra.Command, l *clusterClient, args []string) (e
 
 // connectCloud logs in to the other site.
 func connectCloud(cmd *cobra.Command, name string) (l *clusterClient, err error) {
-	f := &cloudFlags{cloudName: name}
+	f := &cloudFlags{cloudName: name, second: true}
 	creds, err := f.credentials(cmd)
 	var c *cloud
 	if err == nil {

@@ -58,6 +58,22 @@ func (s settings) expand(text string) string {
 // Cloud returns the configuration of one of the file's clouds. As with the openstack command,
 // variables choose the region, the interface and the certificates, and supply a missing secret.
 func (f *File) Cloud(name string) (*Cloud, error) {
+	return f.cloud(name, func(variable, _ string) string { return getenv(variable) })
+}
+
+// SecondCloud is Cloud for a command that also uses another cloud. Variables only supply what the
+// file lacks, and nothing if they describe a cloud of their own.
+func (f *File) SecondCloud(name string) (*Cloud, error) {
+	return f.cloud(name, func(variable, inFile string) string {
+		if inFile != "" || getenv("OS_AUTH_URL") != "" {
+			return ""
+		}
+		return getenv(variable)
+	})
+}
+
+// cloud reads variables through shell, which also gets the file's value.
+func (f *File) cloud(name string, shell func(variable, inFile string) string) (*Cloud, error) {
 	entry, ok := f.clouds[name]
 	if !ok {
 		return nil, fmt.Errorf("cloud %q not found in %s, which has: %s", name, f.Path, cmp.Or(strings.Join(f.Names(), ", "), "none"))
@@ -66,15 +82,15 @@ func (f *File) Cloud(name string) (*Cloud, error) {
 	if err != nil {
 		return nil, err
 	}
-	s = s.inRegion(getenv("OS_REGION_NAME"))
+	s = s.inRegion(shell("OS_REGION_NAME", s.get("region_name")))
 	for _, key := range []string{"cacert", "cert", "key"} {
-		s[key] = cmp.Or(getenv("OS_"+strings.ToUpper(key)), s.get(key))
+		s[key] = cmp.Or(shell("OS_"+strings.ToUpper(key), s.get(key)), s.get(key))
 	}
-	if chosen := getenv("OS_INTERFACE"); chosen != "" {
+	if chosen := shell("OS_INTERFACE", s.get("endpoint_type", "interface")); chosen != "" {
 		s["endpoint_type"] = chosen
 	}
 	for _, key := range []string{"password", "passcode", "application_credential_secret"} {
-		s[key] = cmp.Or(s.get(key), getenv("OS_"+strings.ToUpper(key)))
+		s[key] = cmp.Or(s.get(key), shell("OS_"+strings.ToUpper(key), ""))
 	}
 	return newCloud(s)
 }

@@ -27,6 +27,10 @@ type sourceCloud struct {
 	*client.Cloud
 	name    string // in clouds.yaml
 	tempDir string
+
+	mu                   sync.Mutex
+	loggedIn             time.Time
+	lacksImageProperties bool // Nova is older than microversion 2.98.
 }
 
 // sourceAttempts is how often a request that can be repeated is sent to a source that fails.
@@ -45,7 +49,7 @@ func (s Source) connectOpenStack(ctx context.Context) (*sourceCloud, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the source openstack://%s: %w", name, err)
 	}
-	source, provider := &sourceCloud{login, name, s.TempDir}, login.Provider
+	source, provider := &sourceCloud{Cloud: login, name: name, tempDir: s.TempDir, loggedIn: time.Now()}, login.Provider
 	if s.Timeout > 0 {
 		provider.HTTPClient.Transport = stallTransport{provider.HTTPClient.Transport, s.Timeout}
 	}

@@ -3,6 +3,7 @@ package importer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -28,9 +29,6 @@ type cloudMachine struct {
 	settings   serverSettings
 	properties map[string]string // of its image or boot volume
 }
-
-// rootOrigin is the origin of a disk that is not a volume.
-const rootOrigin = "the server's root disk"
 
 // describeServers describes the servers of the login's project.
 func (c *sourceCloud) describeServers(ctx context.Context) (all []*vmimport.Machine, settings map[string]serverSettings, err error) {
@@ -141,6 +139,8 @@ func (s *cloudMachine) describePlatform() {
 
 func (s *cloudMachine) describeRoot(ctx context.Context) error {
 	switch image, err := s.readImage(ctx, s.imageID()); {
+	case s.bootProperties() != nil:
+		s.properties = s.bootProperties()
 	case image != nil:
 		s.properties = image.properties
 	case err == nil || client.IsHidden(err):
@@ -151,8 +151,16 @@ func (s *cloudMachine) describeRoot(ctx context.Context) error {
 	if s.size("disk") == 0 {
 		s.machine.Refuse("Its flavor does not give the size of its root disk.")
 	}
-	s.machine.Disks = append(s.machine.Disks, identified(s.throughImage(s.rootDisk()), s.properties))
+	s.machine.Disks = append(s.machine.Disks, identified(s.throughImage(s.rootDisk(), s.server.ID, s.checkFirmware), s.properties))
 	return nil
+}
+
+// checkFirmware compares the plan with the server's snapshot, which tells what the server has run with.
+func (s *cloudMachine) checkFirmware(snapshot *glanceImage) error {
+	if (snapshot.properties["hw_firmware_type"] == "uefi") == s.machine.UEFI {
+		return nil
+	}
+	return errors.New("it has run with other firmware than its image names today, and would not boot: `kilonova import project` keeps its firmware")
 }
 
 func (s *cloudMachine) describeVolumes(ctx context.Context) error {
@@ -175,7 +183,7 @@ func (s *cloudMachine) describeVolumes(ctx context.Context) error {
 		if v.Description != "" || len(v.Metadata) > 0 {
 			s.machine.Warn("The description and the metadata of volume %s are not kept.", cmp.Or(v.Name, v.ID))
 		}
-		s.machine.Disks = append(s.machine.Disks, identified(s.throughImage(volumeDisk(v, s.started).ofServer(s.server.ID)), v.VolumeImageMetadata))
+		s.machine.Disks = append(s.machine.Disks, identified(s.throughImage(volumeDisk(v, s.started), s.server.ID, nil), v.VolumeImageMetadata))
 	}
 	return nil
 }

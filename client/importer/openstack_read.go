@@ -51,7 +51,14 @@ type novaAttachment struct {
 func (c *sourceCloud) readServer(ctx context.Context, id, microversion string) (s *sourceServer, err error) {
 	s, compute := &sourceServer{sourceCloud: c}, c.Compute().At(microversion)
 	var text json.RawMessage
-	if err := compute.Get(ctx, "servers/"+id, "server", &text); err != nil {
+	if !c.lacksImageProperties {
+		err = c.Compute().At("2.98").Get(ctx, "servers/"+id, "server", &text)
+		c.lacksImageProperties = client.HasStatus(err, http.StatusNotAcceptable)
+	}
+	if c.lacksImageProperties {
+		err = compute.Get(ctx, "servers/"+id, "server", &text)
+	}
+	if err != nil {
 		return s, err
 	}
 	if err := errors.Join(json.Unmarshal(text, &s.server), json.Unmarshal(text, &s.details)); err != nil {
@@ -98,6 +105,18 @@ func moveToFront[T any](all []T, i int) []T {
 	return slices.Concat(all[i:i+1], all[:i], all[i+1:])
 }
 
+// bootProperties returns the image properties that Nova has stored for the server, with the defaults
+// that it chose. It returns nil if Nova does not show them.
+func (s *sourceServer) bootProperties() (all map[string]string) {
+	if shown, ok := s.server.Image["properties"].(map[string]any); ok {
+		all = map[string]string{}
+		for key, value := range shown {
+			all[key] = fmt.Sprint(value)
+		}
+	}
+	return all
+}
+
 // imageID is empty for a server that was created from a volume.
 func (s *sourceServer) imageID() string {
 	id, _ := s.server.Image["id"].(string)
@@ -137,6 +156,11 @@ func (c *sourceCloud) readImage(ctx context.Context, id string) (*glanceImage, e
 		return nil, client.Doing("read image "+id, client.UnlessMissing(err))
 	}
 	return found, nil
+}
+
+func (c *sourceCloud) readGroup(ctx context.Context, id string) (*neutronGroup, error) {
+	g := &neutronGroup{}
+	return g, client.Doing("read the security group "+id, c.Network().Get(ctx, "security-groups/"+id, "security_group", g))
 }
 
 func readNetwork(ctx context.Context, c *client.Cloud, id string) (n neutronNetwork, err error) {

@@ -72,15 +72,17 @@ func (p *neutronPort) filtered() bool { return p.Filtered == nil || *p.Filtered 
 type neutronGroup struct {
 	neutronRecord
 	Stateful *bool
-	Rules    []struct {
-		ID, Description, Direction, EtherType, Protocol string
+	Rules    []neutronRule `json:"security_group_rules"`
+}
 
-		PortRangeMin         *int   `json:"port_range_min"`
-		PortRangeMax         *int   `json:"port_range_max"`
-		RemoteIPPrefix       string `json:"remote_ip_prefix"`
-		RemoteGroupID        string `json:"remote_group_id"`
-		RemoteAddressGroupID string `json:"remote_address_group_id"`
-	} `json:"security_group_rules"`
+type neutronRule struct {
+	ID, Description, Direction, EtherType, Protocol string
+
+	PortRangeMin         *int   `json:"port_range_min"`
+	PortRangeMax         *int   `json:"port_range_max"`
+	RemoteIPPrefix       string `json:"remote_ip_prefix"`
+	RemoteGroupID        string `json:"remote_group_id"`
+	RemoteAddressGroupID string `json:"remote_address_group_id"`
 }
 
 type novaGroup struct {
@@ -145,6 +147,8 @@ type glanceImage struct {
 	Hidden                  bool   `json:"os_hidden"`
 	Disk                    string `json:"disk_format"`
 	Container               string `json:"container_format"`
+	Algorithm               string `json:"os_hash_algo"`
+	Hash                    string `json:"os_hash_value"`
 	MinDisk                 int64  `json:"min_disk"`
 	MinRAM                  int64  `json:"min_ram"`
 	properties              map[string]string

@@ -79,6 +79,8 @@ func (s *mockSource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusUnauthorized)
 	case strings.HasSuffix(r.URL.Path, "/"):
 		answer = attributes{"versions": []attributes{{"id": "v2.0", "status": "CURRENT"}, {"id": "v3.0", "status": "CURRENT"}}}
+	case r.Header.Get("X-OpenStack-Nova-API-Version") == "2.98":
+		w.WriteHeader(http.StatusNotAcceptable)
 	case isList || answer == nil:
 		key := strings.ReplaceAll(path.Base(strings.TrimSuffix(r.URL.Path, "/detail")), "-", "_")
 		if by := r.FormValue("locked_by"); by != "" && by != s.lockedBy {
@@ -230,7 +232,7 @@ func TestImportProject_VersionFollowsItsOwnUpload(t *testing.T) {
 			return volumeDisk(volumes.Volume{ID: "a", UpdatedAt: time.Date(2026, 1, 1, 0, 0, second, 0, time.UTC)}, "")
 		}
 		d := at(1)
-		if _, err := source.saveDisk(t.Context(), &d); err != nil || sameDisk(d, at(3)) != (unwatchedLimit > 0) || sameDisk(d, at(4)) {
+		if _, err := source.saveDisk(t.Context(), &d, formatsFor(d)); err != nil || sameDisk(d, at(3)) != (unwatchedLimit > 0) || sameDisk(d, at(4)) {
 			t.Errorf("with the limit %v, the disk is of %v: %v", unwatchedLimit, d.updated, err)
 		}
 	}
@@ -240,9 +242,9 @@ func TestImportProject_VersionFollowsItsOwnUpload(t *testing.T) {
 func TestImportProject_DownloadIsWholeOrAnError(t *testing.T) {
 	data := make([]byte, 1000)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
-	image := sourceImage{ID: "i", Size: 1000, Algorithm: "sha512", Hash: fmt.Sprintf("%x", sha512.Sum512(data))}
+	image := &glanceImage{ID: "i", Size: 1000, Algorithm: "sha512", Hash: fmt.Sprintf("%x", sha512.Sum512(data))}
 	for fault, failure := range map[string]string{
-		"stalls once": "", "is slow": "", "drops often": "", "has no ranges": "", "ends early": "100 of the image's 1000 bytes", "is damaged": "checksum",
+		"stalls once": "", "is slow": "", "drops often": "", "has no ranges": "", "refuses ranges": "", "ends early": "100 of the image's 1000 bytes", "is damaged": "checksum",
 	} {
 		t.Run(fault, func(t *testing.T) {
 			s := newMockSource()
@@ -264,7 +266,9 @@ func TestImportProject_DownloadIsWholeOrAnError(t *testing.T) {
 					stall(w, r, data[:100])
 				case fault == "ends early":
 					_, _ = w.Write(data[:100])
-				case fault == "has no ranges":
+				case fault == "refuses ranges" && r.Header.Get("Range") != "":
+					w.WriteHeader(http.StatusBadRequest)
+				case fault == "has no ranges", fault == "refuses ranges":
 					_, _ = w.Write(data[:min(turn*400, 1000)])
 				case fault == "drops often":
 					var from int

@@ -57,12 +57,16 @@ func TestImportProject_MovesNeutronsDefaultIPv6Gateway(t *testing.T) {
 
 // By default, Cinder ignores "force", and says only that the volume must be available.
 func TestImport_NamesCindersSettingForAttachedVolumes(t *testing.T) {
-	s := answering(t, func(w http.ResponseWriter, _ *http.Request) {
+	s := answering(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet {
+			fmt.Fprint(w, `{"images": [], "volume": {}}`)
+			return
+		}
 		http.Error(w, `{"badRequest": {"code": 400, "message": "Invalid volume: Volume 66ce56bd status must be available"}}`, http.StatusBadRequest)
 	})
 	for attachments := range 2 {
-		v := volumes.Volume{ID: "66ce56bd", Attachments: make([]volumes.Attachment, attachments)}
-		_, err := volumeDisk(v, "").begin(t.Context(), s, "image")
+		d := volumeDisk(volumes.Volume{ID: "66ce56bd", Attachments: make([]volumes.Attachment, attachments)}, "")
+		_, err := s.saveDisk(t.Context(), &d, formatsFor(d))
 		if text := fmt.Sprint(client.Explain(err)); !strings.Contains(text, "must be available") || strings.Contains(text, "enable_force_upload") != (attachments > 0) {
 			t.Errorf("with %d attachments: %s", attachments, text)
 		}
@@ -87,7 +91,7 @@ func TestImport_WaitsForAnEarlierSnapshot(t *testing.T) {
 		}
 	})
 	server := &sourceServer{server: servers.Server{ID: "17704ab0"}}
-	if id, err := server.rootDisk().begin(t.Context(), s, "image"); id != "new" || err != nil {
+	if id, err := s.requestImage(t.Context(), new(server.rootDisk()), ""); id != "new" || err != nil {
 		t.Errorf("the snapshot is %q: %v", id, err)
 	}
 }

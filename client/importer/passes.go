@@ -119,7 +119,7 @@ func (b *Batch) beginPass(ctx context.Context, d *warmDisk) error {
 	if d.state.Done = got.Done; err != nil || d.state.Done {
 		return err
 	}
-	if err := b.awaitImportFile(ctx, d.volume); err != nil {
+	if err := awaitImportFile(ctx, b.Cloud, d.volume); err != nil {
 		return err
 	}
 	_, err = callImport(ctx, b, d, clusterapi.WriteImport, nil)

@@ -3,13 +3,8 @@ package importer
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
-	"net/http"
-	"net/url"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -19,42 +14,8 @@ import (
 
 	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
-	"github.com/kilonova/kilonova/internal/terminal"
+	"github.com/kilonova/kilonova/virt/vmimport"
 )
-
-// The reasons of the locks that a move leaves at the source. The second tells a later run to start the server here.
-const (
-	lockMoved        = "Moved to Kilonova"
-	lockMovedRunning = "Moved to Kilonova while it ran"
-	lockBefore       = "; it was locked before: " // The reason of that lock follows.
-)
-
-// sourceLock is what the lock of a server at the source says.
-type sourceLock struct {
-	ran    bool
-	own    bool   // The server had a lock before the move.
-	reason string // of that lock
-}
-
-func (d *sourceDetails) lock() sourceLock {
-	if !d.Locked || !strings.HasPrefix(d.LockReason, lockMoved) {
-		return sourceLock{own: d.Locked, reason: d.LockReason}
-	}
-	move, reason, own := strings.Cut(d.LockReason, lockBefore)
-	return sourceLock{ran: move == lockMovedRunning, own: own, reason: reason}
-}
-
-// moveReason returns the reason of the lock that takes this one's place, within Nova's limit.
-func (l sourceLock) moveReason(runs bool) string {
-	reason := lockMoved
-	if runs || l.ran {
-		reason = lockMovedRunning
-	}
-	if l.own {
-		reason += lockBefore + l.reason
-	}
-	return fmt.Sprintf("%.255s", reason)
-}
 
 // MoveOptions say how a project is moved.
 type MoveOptions struct {
@@ -66,6 +27,14 @@ type MoveOptions struct {
 	ExternalNetwork string
 	NetworkMap      map[string]string // by the name or the ID at the source
 	Skip            []string          // the IDs of what is left behind
+
+	MachineType    string // of the servers whose own the source does not tell: pc or q35
+	TransferFormat string // in which volumes are requested: raw or qcow2; by default the first that works
+
+	AcceptOpenBalancers bool // A load balancer may admit more clients than at the source.
+
+	NewIDs   bool   // The project gets IDs that follow from its name here.
+	Rehearse string // the name of an isolated copy, which is made while the source runs on
 
 	Shutdown     bool // turn off at the source what is on, and turn it on here
 	Start        bool // also turn on what was off
@@ -85,18 +54,34 @@ type Move struct {
 	wasOn   map[string]bool // the servers and routers that this run has turned off at the source
 	state   clusterapi.ProjectImport
 
+	clusterID    string
+	tried        map[string]scratchResult // by volume type
+	pathRefusals []string
+
+	forceWorks   bool // Cinder saves attached volumes.
+	begunBefore  bool // An earlier run has prepared the project.
 	movedBefore  bool // An earlier run has completed the move.
 	fromKilonova bool // whose default machine type is not Nova's
 }
 
-// PlanMove reads a project, and asks the cluster what would become of it. It changes nothing. The
-// caller closes the move.
+// PlanMove reads a project, and asks the cluster what would become of it. It changes nothing but
+// scratch volumes at the source. The caller closes the move.
 func PlanMove(ctx context.Context, c *client.Cloud, s Source, o MoveOptions) (*Move, error) {
+	switch {
+	case !slices.Contains([]string{"", vmimport.I440FX, vmimport.Q35}, o.MachineType):
+		return nil, wrongOption("--machine-type must be pc or q35")
+	case !slices.Contains([]string{"", "raw", "qcow2"}, o.TransferFormat):
+		return nil, wrongOption("--transfer-format must be raw or qcow2")
+	case o.NewIDs && o.As == "":
+		return nil, wrongOption("--new-ids needs a name in --as, from which the IDs follow")
+	case o.Rehearse != "": // It joins no network of this cluster.
+		o.NetworkMap, o.ExternalNetwork = nil, ""
+	}
 	source, err := s.connectOpenStack(ctx)
 	if err != nil {
 		return nil, err
 	}
-	m := &Move{Cloud: c, options: o, source: source, wasOn: map[string]bool{}}
+	m := &Move{Cloud: c, options: o, source: source, wasOn: map[string]bool{}, tried: map[string]scratchResult{}}
 	if err := m.plan(ctx); err != nil {
 		m.Close()
 		return nil, err
@@ -117,11 +102,25 @@ func (m *Move) plan(ctx context.Context) (err error) {
 	if m.fromKilonova, err = isKilonova(ctx, m.source.Network()); err != nil {
 		return err
 	}
+	l, err := m.Cluster()
+	if err != nil {
+		return err
+	}
+	overview, err := client.Call(ctx, l, clusterapi.ShowOverview)
+	if err != nil {
+		return err
+	}
+	m.clusterID = overview.ClusterID
 	if m.last, err = m.read(ctx); err != nil {
 		return err
 	}
-	err = m.step(ctx, "plan", m.last)
-	m.movedBefore = m.IsComplete()
+	if err := m.step(ctx, "plan", m.last); err != nil {
+		return err
+	}
+	m.begunBefore, m.movedBefore = m.state.Status != "new", m.IsComplete()
+	if !m.movedBefore {
+		m.pathRefusals, err = m.tryPath(ctx)
+	}
 	return err
 }
 
@@ -142,8 +141,11 @@ func (m *Move) step(ctx context.Context, step string, p *sourceProject) error {
 		return err
 	}
 	o := m.options
-	request := clusterapi.NewProjectImport{Step: step, As: o.As, VolumeType: o.VolumeType, ExternalNetwork: o.ExternalNetwork, Networks: o.NetworkMap}
-	if request.Source, err = json.Marshal(p.SourceProject); err != nil {
+	request := clusterapi.NewProjectImport{
+		Step: step, As: m.nameHere(), VolumeType: o.VolumeType, ExternalNetwork: o.ExternalNetwork, Networks: o.NetworkMap,
+		AcceptOpenBalancers: o.AcceptOpenBalancers,
+	}
+	if request.Source, err = m.encode(p); err != nil {
 		return err
 	}
 	state, err := client.CallWith(ctx, l, clusterapi.ImportProject, request)
@@ -167,121 +169,45 @@ func (m *Move) Run(ctx context.Context) error {
 	}
 	if refusals := m.Summary().Refusals; len(refusals) > 0 {
 		return errors.New(strings.Join(refusals, " "))
-	} else if err := m.NeedsShutdown(); err != nil {
-		return err
 	}
-	if err := m.step(ctx, "prepare", m.last); err != nil {
-		return err
+	steps := []func(context.Context, *sourceProject) error{
+		m.checkShutdown, m.prepare, m.copyImages, m.stopSource,
+		m.dropStaleCopies, m.copyImages, m.copyVolumes, m.checkUnchanged, m.startHere, m.checkOneSided,
 	}
-	if err := m.copyImages(ctx, m.last); err != nil {
-		return err
+	if m.isRehearsal() {
+		steps = []func(context.Context, *sourceProject) error{m.dropStaleCopies, m.copyImages, m.copyVolumes, m.startHere}
 	}
-	if err := m.silence(ctx, m.last); err != nil {
-		return err
+	for _, step := range steps {
+		if err := step(ctx, m.last); err != nil {
+			return err
+		}
 	}
-	p, err := m.readSilent(ctx)
+	return m.step(ctx, "complete", m.last)
+}
+
+func (m *Move) checkShutdown(context.Context, *sourceProject) error { return m.NeedsShutdown() }
+
+func (m *Move) prepare(ctx context.Context, p *sourceProject) error { return m.step(ctx, "prepare", p) }
+
+// stopSource turns the project off at the source, and reads it in that state. The plan may be hours
+// old, so it is first made again.
+func (m *Move) stopSource(ctx context.Context, _ *sourceProject) error {
+	p, err := m.readAgain(ctx)
 	if err != nil {
 		return err
 	}
 	m.last = p
-	for _, step := range []func(context.Context, *sourceProject) error{m.dropStaleCopies, m.copyImages, m.copyVolumes, m.checkUnchanged, m.startHere, m.checkOneSided} {
-		if err := step(ctx, p); err != nil {
-			return err
-		}
-	}
-	return m.step(ctx, "complete", p)
-}
-
-// silence locks the source's servers, so that no member starts them again, and turns off what is on.
-// It also replaces a member's own lock, which that member could lift.
-func (m *Move) silence(ctx context.Context, p *sourceProject) error {
-	act := func(id string, body attributes) error {
-		return m.source.Compute().Call(ctx, http.MethodPost, "servers/"+id+"/action", body, "", nil)
-	}
-	for _, s := range p.Servers {
-		id := string(s.ID)
-		m.wasOn[id] = p.live[id] != ""
-		if err := act(id, attributes{"lock": attributes{"locked_reason": p.locks[id].moveReason(m.wasOn[id])}}); err != nil {
-			return client.Doing("lock the source's server "+s.Spec.Name, err)
-		}
-		if p.live[id] == "" {
-			continue
-		}
-		m.Note("Stopping %s at the source.", s.Spec.Name)
-		if err := client.Doing("stop the source's server "+s.Spec.Name, act(id, attributes{"os-stop": nil})); err != nil && !client.HasStatus(err, http.StatusConflict) {
-			return err // A conflict means that it is stopping already, which the wait checks.
-		}
-	}
-	var err error
-	for _, s := range p.Servers {
-		if err == nil && p.live[string(s.ID)] != "" {
-			_, err = m.source.Settle(ctx, servers.Server{ID: string(s.ID), Name: s.Spec.Name}, "SHUTOFF", m.options.ShutdownWait)
-		}
-	}
-	for _, r := range p.Project.Routers {
-		if id := string(r.Router.ID); err == nil && p.live[id] != "" {
-			m.wasOn[id] = true
-			body := attributes{"router": attributes{"admin_state_up": false}}
-			err = client.Doing("disable the source's "+p.live[id], m.source.Network().Call(ctx, http.MethodPut, "routers/"+id, body, "", nil))
-		}
-	}
-	return err
-}
-
-func (m *Move) readSilent(ctx context.Context) (*sourceProject, error) {
-	p, err := m.read(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if len(p.refusals) > 0 {
-		return nil, errors.New(strings.Join(p.refusals, " "))
-	} else if len(p.live) > 0 {
-		return nil, fmt.Errorf("these are on at the source: %s", p.liveNames())
-	}
-	return p, m.checkOff(ctx, p)
-}
-
-// checkOff fails if something is on at the source, or a member could start a server there. A whole reading takes
-// long, and this needs only two lists.
-func (m *Move) checkOff(ctx context.Context, p *sourceProject) error {
-	// Nova shows who holds a lock only through this filter.
-	query := url.Values{"all_tenants": {"1"}, "project_id": {m.project.ID}, "locked_by": {"admin"}}
-	locked, err := readList[struct {
-		ID, Status string
-		Locked     bool
-		Task       string `json:"OS-EXT-STS:task_state"`
-	}](ctx, m.source.Compute(), "servers/detail", "servers", query)
-	if err != nil {
+	if err := m.NeedsShutdown(); err != nil {
 		return err
 	}
-	off := map[string]bool{}
-	for _, s := range locked {
-		off[s.ID] = s.Locked && s.Status == "SHUTOFF" && !isStarting(s.Task)
+	if err := m.prepare(ctx, p); err != nil {
+		return err
 	}
-	for _, s := range p.Servers {
-		if !off[string(s.ID)] {
-			return fmt.Errorf("the source's server %s is on, or has no administrator's lock", terminal.OneLine(s.Spec.Name))
-		}
+	if err := m.silence(ctx, p); err != nil {
+		return err
 	}
-	routers, err := readList[neutronRouter](ctx, m.source.Network(), "routers", "routers", url.Values{"project_id": {m.project.ID}})
-	for _, r := range routers {
-		if r.Project == m.project.ID && r.Enabled && r.Gateway.Network != "" && !slices.Contains(m.options.Skip, r.ID) {
-			return fmt.Errorf("the source's router %s is enabled", terminal.OneLine(r.label()))
-		}
-	}
-	return client.UnlessMissing(err)
-}
-
-func isStarting(task string) bool { return task == "powering-on" || strings.HasPrefix(task, "reboot") }
-
-func (m *Move) checkOneSided(ctx context.Context, p *sourceProject) error {
-	return client.Doing("the project has started here, so it must be off at the source", m.checkOff(ctx, p))
-}
-
-func (m *Move) checkUnchanged(ctx context.Context, p *sourceProject) error {
-	now, err := m.readSilent(ctx)
-	if err == nil && (!reflect.DeepEqual(now.SourceProject, p.SourceProject) || !maps.EqualFunc(now.disks, p.disks, sameDisk)) {
-		err = errors.New("the project has changed at the source during the copy")
+	if p, err = m.readSilent(ctx); err == nil {
+		m.last = p
 	}
 	return err
 }
@@ -292,13 +218,13 @@ func (m *Move) dropStaleCopies(ctx context.Context, p *sourceProject) error {
 	for _, saved := range p.Volumes {
 		var v volumes.Volume
 		id := string(saved.ID)
-		have, begun := m.state.Copies[id]
-		if err := client.Doing("read volume "+id, m.Volume().Get(ctx, "volumes/"+id, "volume", &v)); client.IsMissing(err) {
+		have, begun := m.state.Copies[m.idHere(id)]
+		if err := client.Doing("read volume "+id, m.Volume().Get(ctx, "volumes/"+m.idHere(id), "volume", &v)); client.IsMissing(err) {
 			continue
 		} else if err != nil {
 			return err
 		}
-		if v.TenantID != m.project.ID { // The next step refuses it.
+		if v.TenantID != m.idHere(m.project.ID) { // The next step refuses it.
 			continue
 		}
 		if (!begun || have.Done && have.Source == p.disks[id].version()) && int64(v.Size) == saved.SizeGiB && v.Status != "error" {
@@ -307,11 +233,11 @@ func (m *Move) dropStaleCopies(ctx context.Context, p *sourceProject) error {
 			return fmt.Errorf("volume %s may have changed in both clouds: delete it here to copy it again, or keep it with --skip for it and its server", id)
 		}
 		m.Note("Replacing volume %s, because it is unfinished or its source has changed.", cmp.Or(v.Name, id))
-		if err := (&Batch{Cloud: m.Cloud}).deleteImportVolume(ctx, v); err != nil {
+		if err := deleteImportVolume(ctx, m.Cloud, v); err != nil {
 			return err
 		}
 	}
-	return m.step(ctx, "prepare", p)
+	return m.prepare(ctx, p)
 }
 
 func (m *Move) startHere(ctx context.Context, p *sourceProject) error {
@@ -320,7 +246,7 @@ func (m *Move) startHere(ctx context.Context, p *sourceProject) error {
 		return err
 	}
 	for _, s := range p.Servers {
-		_, failed := m.Settle(ctx, servers.Server{ID: string(s.ID), Name: s.Spec.Name}, "", importWait)
+		_, failed := m.Settle(ctx, servers.Server{ID: m.idHere(string(s.ID)), Name: s.Spec.Name}, "", importWait)
 		err = errors.Join(err, failed)
 	}
 	return err

@@ -22,13 +22,14 @@ type octaviaRecord struct {
 	Backup, Invert                                        bool
 	Listeners, Pools, L7Policies                          []struct{ ID string }
 
-	VIP        string `json:"vip_address"`
-	VIPPort    string `json:"vip_port_id"`
-	VIPSubnet  string `json:"vip_subnet_id"`
-	VIPNetwork string `json:"vip_network_id"`
-	VIPPolicy  string `json:"vip_qos_policy_id"`
-	MoreVIPs   []any  `json:"additional_vips"`
-	Flavor     string `json:"flavor_id"`
+	VIP        string   `json:"vip_address"`
+	VIPPort    string   `json:"vip_port_id"`
+	VIPSubnet  string   `json:"vip_subnet_id"`
+	VIPNetwork string   `json:"vip_network_id"`
+	VIPPolicy  string   `json:"vip_qos_policy_id"`
+	MoreVIPs   []any    `json:"additional_vips"`
+	VIPGroups  []string `json:"vip_sg_ids"`
+	Flavor     string   `json:"flavor_id"`
 
 	Port           int               `json:"protocol_port"`
 	DefaultPool    string            `json:"default_pool_id"`
@@ -121,7 +122,7 @@ func (r *projectReader) readBalancers(ctx context.Context) error {
 		case n == nil || n.Type != cluster.NetworkVXLAN:
 			r.refuse("load balancer", o.Name, o.ID, "is on a network that does not move, where it answers until it is deleted")
 		default:
-			err = cmp.Or(err, client.Doing("load balancer "+terminal.OneLine(o.label()), one.save(ctx)))
+			err = cmp.Or(err, client.Doing("load balancer "+terminal.OneLine(o.label()), cmp.Or(one.restrict(ctx, &o), one.save(ctx))))
 		}
 		if o.Flavor+o.VIPPolicy != "" || len(o.MoreVIPs) > 0 {
 			r.lose("The load balancer %s loses its flavor, QoS policy and further addresses.", o.label())
@@ -136,13 +137,11 @@ func (r *balancerReader) save(ctx context.Context) error {
 	if err := r.source.Network().Get(ctx, "ports/"+string(r.b.Port), "port", &from); err != nil {
 		return err
 	}
-	port, err := r.savePort(ctx, from)
 	// Octavia disables the port of an amphora's address, and gives it a group of its own project.
 	// Each provider names the ports that it creates after their load balancers.
+	from.Groups = slices.DeleteFunc(from.Groups, func(id string) bool { return r.groups[id] == "" })
+	port, err := r.savePort(ctx, from)
 	port.Down, r.b.KeepPort = false, !strings.HasSuffix(from.Name, string(r.b.ID))
-	port.SecurityGroups = slices.DeleteFunc(port.SecurityGroups, func(ref cluster.SavedReference) bool {
-		return !slices.ContainsFunc(r.Project.Groups, func(g *cluster.SecurityGroup) bool { return string(g.ID) == ref.ID })
-	})
 	r.Project.Balancers = append(r.Project.Balancers, cluster.SavedBalancer{Balancer: r.b, Port: port})
 	return err
 }

@@ -24,8 +24,8 @@ func (m *Move) IsComplete() bool { return m.state.Status == "complete" }
 // Summary describes the plan, or after Run its result.
 func (m *Move) Summary() MoveSummary {
 	s := MoveSummary{
-		Bytes: m.last.bytes(), Notes: m.state.Notes, ProjectID: m.project.ID, Status: m.state.Status,
-		Refusals: append(append([]string{}, m.last.refusals...), m.state.Refusals...),
+		Bytes: m.last.bytes(), Notes: m.state.Notes, ProjectID: m.idHere(m.project.ID), Status: m.state.Status,
+		Refusals: append([]string{}, slices.Concat(m.refusals(m.last), m.state.Refusals, m.pathRefusals)...),
 	}
 	if !m.movedBefore {
 		s.Notes = slices.Concat(m.last.notes, s.Notes)
@@ -33,22 +33,26 @@ func (m *Move) Summary() MoveSummary {
 	return s
 }
 
-// OnAtSource names the servers and routers that were on when the source was last read.
-func (m *Move) OnAtSource() string { return m.last.liveNames() }
-
 // NeedsShutdown returns an error if something is on at the source, and the options do not turn it off.
 func (m *Move) NeedsShutdown() error {
-	if len(m.last.live) == 0 || m.options.Shutdown {
+	if len(m.last.live) == 0 || m.options.Shutdown || m.isRehearsal() {
 		return nil
 	}
-	return fmt.Errorf("nothing was changed, because these are still on at the source: %s; give --shutdown", m.OnAtSource())
+	return fmt.Errorf("nothing was stopped or copied, because these are still on at the source: %s; give --shutdown", m.last.liveNames())
 }
 
 // Decisions describes the plan in lines.
 func (m *Move) Decisions() (lines []string) {
 	p, saved := m.last, &m.last.Project
 	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
-	say("The project %s (%s) moves with its IDs:", saved.Name, saved.ID)
+	switch {
+	case m.isRehearsal():
+		say("The project %s (%s) is copied to %s, with new IDs and only private networks, while the source runs on:", saved.Name, saved.ID, m.nameHere())
+	case m.options.NewIDs:
+		say("The project %s (%s) moves with new IDs:", saved.Name, saved.ID)
+	default:
+		say("The project %s (%s) moves with its IDs:", saved.Name, saved.ID)
+	}
 	for _, row := range []struct {
 		what  string
 		count int
@@ -61,12 +65,21 @@ func (m *Move) Decisions() (lines []string) {
 			say("  %s: %d", row.what, row.count)
 		}
 	}
-	say("At most %.1f GiB are copied. Each disk passes through a temporary image at the source, while its servers are off.", float64(p.bytes())/(1<<30))
+	say("At most %.1f GiB are copied. Each disk passes through a temporary image at the source.", float64(p.bytes())/(1<<30))
+	if m.isRehearsal() {
+		return append(lines, "The disks of running servers are copied as after a power cut.")
+	}
+	if estimate := m.estimate(); estimate != "" {
+		say("%s", estimate)
+	}
 	if len(p.Servers) > 0 {
 		say("The servers are locked at the source, and stay so.")
 	}
 	if len(p.live) > 0 {
 		say("--shutdown turns these off at the source, and on here: %s.", p.liveNames())
+	}
+	if len(p.live) > 0 && !m.fromKilonova {
+		say("By default, Nova cuts a guest's power after 60 seconds. Shut slow guests down from inside first, and give --start.")
 	}
 	for _, s := range p.Servers {
 		if s.Power != cluster.WantOn {

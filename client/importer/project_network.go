@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -34,96 +35,68 @@ func listOwn[T interface{ record() neutronRecord }](ctx context.Context, r *proj
 	return all, err
 }
 
-// groupID returns the ID of a security group in a cluster.SavedProject; see its DefaultGroup.
-func (r *projectReader) groupID(id string) cluster.SecurityGroupID {
-	if id != "" && id == r.defaultGroup {
-		return cluster.DefaultSecurityGroupID(r.Project.ID)
-	}
-	return cluster.SecurityGroupID(id)
-}
-
-func (r *projectReader) readGroups(ctx context.Context) error {
-	all, err := listOwn[neutronGroup](ctx, r, r.source.Network(), "security-groups", "security_groups")
-	if err != nil {
-		return err
-	}
-	if i := slices.IndexFunc(all, func(g neutronGroup) bool { return g.Name == cluster.DefaultGroup }); i >= 0 {
-		if r.defaultGroup = all[i].ID; string(r.groupID(all[i].ID)) != all[i].ID {
-			r.Project.DefaultGroup = cluster.SecurityGroupID(all[i].ID)
-		}
-	}
-	saved := &r.Project
-	for _, g := range all {
-		saved.Groups = append(saved.Groups, &cluster.SecurityGroup{
-			ID: r.groupID(g.ID), Name: g.Name, Description: g.Description, Tags: g.sortedTags(), Stateless: g.Stateful != nil && !*g.Stateful,
-		})
-		for _, rule := range g.Rules {
-			saved.Rules = append(saved.Rules, &cluster.SecurityGroupRule{
-				ID: cluster.SecurityGroupRuleID(rule.ID), Group: r.groupID(g.ID), Description: rule.Description, Direction: cluster.Direction(rule.Direction),
-				EtherType: cluster.EtherType(rule.EtherType), Protocol: rule.Protocol, PortMin: rule.PortRangeMin, PortMax: rule.PortRangeMax,
-				RemotePrefix: rule.RemoteIPPrefix, RemoteGroup: r.groupID(rule.RemoteGroupID), RemoteAddressGroup: cluster.AddressGroupID(rule.RemoteAddressGroupID),
-			})
-		}
-	}
-	slices.SortFunc(saved.Rules, func(a, b *cluster.SecurityGroupRule) int { return cmp.Compare(a.ID, b.ID) })
-	lists, err := listOwn[struct {
-		neutronRecord
-		Addresses []string
-	}](ctx, r, r.source.Network(), "address-groups", "address_groups")
-	for _, g := range lists {
-		slices.Sort(g.Addresses)
-		saved.AddressGroups = append(saved.AddressGroups, &cluster.AddressGroup{ID: cluster.AddressGroupID(g.ID), Name: g.Name, Description: g.Description, Addresses: g.Addresses})
-	}
-	return client.UnlessMissing(err)
-}
-
-func (r *projectReader) addNetwork(n neutronNetwork) {
+// addNetwork describes a network, with its subnets if it is created here.
+func (r *projectReader) addNetwork(ctx context.Context, n neutronNetwork) error {
 	saved := &cluster.Network{
 		ID: cluster.NetworkID(n.ID), Project: cluster.ProjectID(n.Project), Name: n.Name, Description: n.Description, MTU: n.MTU, Down: !n.Enabled,
 		PortSecurity: n.filtered(), Tags: n.sortedTags(), DNSDomain: n.DNSDomain, Unmanaged: n.Unmanaged,
 	}
-	if mapped := r.move.options.NetworkMap; n.Project == r.id && !n.External && !n.Shared && n.Type != "flat" && mapped[n.ID]+mapped[n.Name] == "" {
-		if saved.Type = cluster.NetworkVXLAN; n.Type == "vlan" {
-			r.lose("The VLAN network %s becomes a private network. If it leads elsewhere, give --network-map.", n.label())
-		}
-	} else if n.Project == r.id {
-		r.lose("The network %s is not private, so it is not created. This cluster's network of that name stands for it, or see --network-map.", n.label())
-	}
 	r.networks[n.ID], r.Project.Networks = saved, append(r.Project.Networks, saved)
+	switch mapped := r.move.options.NetworkMap; {
+	case r.move.isRehearsal():
+	case n.Project != r.id:
+		return nil
+	case n.External || n.Shared || n.Type == "flat" || mapped[n.ID]+mapped[n.Name] != "":
+		r.lose("The network %s is not private, so it is not created. This cluster's network of that name stands for it, or see --network-map.", n.label())
+		return nil
+	case n.Type == "vlan":
+		r.lose("The VLAN network %s becomes a private network. If it leads elsewhere, give --network-map.", n.label())
+	}
+	saved.Type, saved.Project = cluster.NetworkVXLAN, r.Project.ID
+	// An administrator may have created the subnets in another project.
+	subnets, err := readList[neutronSubnet](ctx, r.source.Network(), "subnets", "subnets", url.Values{"network_id": {n.ID}})
+	slices.SortFunc(subnets, func(a, b neutronSubnet) int { return cmp.Compare(a.ID, b.ID) })
+	for _, s := range subnets {
+		r.Project.Subnets = append(r.Project.Subnets, &cluster.Subnet{
+			ID: cluster.SubnetID(s.ID), Network: cluster.NetworkID(n.ID), Name: s.Name, Description: s.Description, Tags: s.sortedTags(), CIDR: s.CIDR,
+			Gateway: s.Gateway, Pools: s.Pools, DNS: s.DNS, Routes: s.Routes, DHCP: s.DHCP, AddressMode: s.AddressMode, RAMode: s.RAMode,
+		})
+		if s.Pool != "" {
+			r.lose("The subnet %s keeps its range, but not its subnet pool.", s.label())
+		}
+	}
+	return err
 }
 
 // network returns a network that the project uses, which may be another project's.
-func (r *projectReader) network(ctx context.Context, id string) (*cluster.Network, error) {
+func (r *projectReader) network(ctx context.Context, id string) (_ *cluster.Network, err error) {
 	if r.networks[id] == nil {
-		n, err := readNetwork(ctx, r.source.Cloud, id)
-		if err != nil {
-			return nil, err
+		var n neutronNetwork
+		if n, err = readNetwork(ctx, r.source.Cloud, id); err == nil {
+			err = r.addNetwork(ctx, n)
 		}
-		r.addNetwork(n)
 	}
-	return r.networks[id], nil
+	return r.networks[id], err
 }
 
 func (r *projectReader) readNetworks(ctx context.Context) error {
 	all, err := listOwn[neutronNetwork](ctx, r, r.source.Network(), "networks", "networks")
 	for _, n := range all {
-		if r.addNetwork(n); err != nil || r.networks[n.ID].Type != cluster.NetworkVXLAN {
-			continue
-		}
-		var subnets []neutronSubnet // An administrator may have created them in another project.
-		subnets, err = readList[neutronSubnet](ctx, r.source.Network(), "subnets", "subnets", url.Values{"network_id": {n.ID}})
-		slices.SortFunc(subnets, func(a, b neutronSubnet) int { return cmp.Compare(a.ID, b.ID) })
-		for _, s := range subnets {
-			r.Project.Subnets = append(r.Project.Subnets, &cluster.Subnet{
-				ID: cluster.SubnetID(s.ID), Network: cluster.NetworkID(n.ID), Name: s.Name, Description: s.Description, Tags: s.sortedTags(), CIDR: s.CIDR,
-				Gateway: s.Gateway, Pools: s.Pools, DNS: s.DNS, Routes: s.Routes, DHCP: s.DHCP, AddressMode: s.AddressMode, RAMode: s.RAMode,
-			})
-			if s.Pool != "" {
-				r.lose("The subnet %s keeps its range, but not its subnet pool.", s.label())
-			}
+		if err == nil {
+			err = r.addNetwork(ctx, n)
 		}
 	}
 	return err
+}
+
+// noteUnusedMappings names the entries of the network map that match nothing. One map may serve many projects.
+func (r *projectReader) noteUnusedMappings(context.Context) error {
+	for _, name := range slices.Sorted(maps.Keys(r.move.options.NetworkMap)) {
+		if !slices.ContainsFunc(r.Project.Networks, func(n *cluster.Network) bool { return n.Name == name || string(n.ID) == name }) {
+			r.lose("--network-map has an entry for %q, but the project uses no network with that name or ID.", name)
+		}
+	}
+	return nil
 }
 
 type neutronRouter struct {
@@ -186,7 +159,9 @@ func (r *projectReader) readRouter(ctx context.Context, from neutronRouter) erro
 		ID: cluster.RouterID(from.ID), Name: from.Name, Description: from.Description, Tags: from.sortedTags(), Routes: from.Routes,
 		Down: !from.Enabled && !r.move.wasOn[from.ID] && !r.move.options.Start,
 	}}
-	if g := from.Gateway; g.Network != "" {
+	if g := from.Gateway; r.move.isRehearsal() {
+		saved.Router.Routes = nil // Some may lead through its gateway.
+	} else if g.Network != "" {
 		if _, err := r.network(ctx, g.Network); err != nil {
 			return fmt.Errorf("router %s: %w", from.label(), err)
 		}
@@ -242,7 +217,11 @@ func (r *projectReader) savePort(ctx context.Context, p neutronPort) (cluster.Sa
 		MAC: p.MAC, Addresses: savedAddresses(p.Addresses), PortSecurity: p.filtered(), DNSName: p.DNSName, Down: !p.Enabled, Model: p.Model,
 	}
 	for _, id := range slices.Sorted(slices.Values(p.Groups)) {
-		saved.SecurityGroups = append(saved.SecurityGroups, cluster.SavedReference{ID: string(r.groupID(id))})
+		group, err := r.groupID(ctx, id)
+		if err != nil {
+			return saved, err
+		}
+		saved.SecurityGroups = append(saved.SecurityGroups, cluster.SavedReference{ID: string(group)})
 	}
 	for _, pair := range p.Pairs {
 		if pair.MAC == p.MAC {
@@ -333,7 +312,7 @@ func forwardedRange(text string, port uint16) (r cluster.PortRange) {
 
 func (r *projectReader) readFloatingIPs(ctx context.Context) error {
 	all, err := listOwn[neutronFloatingIP](ctx, r, r.source.Network(), "floatingips", "floatingips")
-	if err != nil {
+	if err != nil || r.move.isRehearsal() {
 		return client.UnlessMissing(err)
 	}
 	for _, f := range all {

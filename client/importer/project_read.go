@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/google/uuid"
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack/blockstorage/v3/volumes"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
@@ -20,7 +19,6 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/terminal"
-	"github.com/kilonova/kilonova/virt/vmimport"
 )
 
 // This file reads the servers, volumes, images and quotas of a project in another cloud. It changes nothing there.
@@ -67,12 +65,12 @@ type projectReader struct {
 	source *sourceCloud
 	id     string
 
-	networks     map[string]*cluster.Network
-	defaultGroup string
-	versions     map[string]string // by server ID; see lastStart
-	volumes      map[string]volumes.Volume
-	ports        map[string]bool // those that move
-	skipped      map[string]bool
+	networks map[string]*cluster.Network
+	groups   map[string]string // the IDs of security groups and address groups in the description, by those at the source
+	versions map[string]string // by server ID; see lastStart
+	volumes  map[string]volumes.Volume
+	ports    map[string]bool // those that move
+	skipped  map[string]bool
 }
 
 func (m *Move) read(ctx context.Context) (*sourceProject, error) {
@@ -81,16 +79,17 @@ func (m *Move) read(ctx context.Context) (*sourceProject, error) {
 	r := &projectReader{
 		sourceProject: p, move: m, source: m.source, id: m.project.ID, networks: map[string]*cluster.Network{},
 		versions: map[string]string{}, volumes: map[string]volumes.Volume{}, ports: map[string]bool{}, skipped: map[string]bool{},
+		groups: map[string]string{},
 	}
 	for _, step := range []func(context.Context) error{
 		r.readQuotas, r.readGroups, r.readNetworks, r.readRouters, r.noteOtherRouters, r.readImages, r.listVolumes,
-		r.readServerGroups, r.readServers, r.readVolumes, r.readBalancers, r.readPorts, r.readFloatingIPs,
+		r.readServerGroups, r.readServers, r.readVolumes, r.readBalancers, r.readPorts, r.readFloatingIPs, r.noteUnusedMappings,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, fmt.Errorf("read the source: %w", err)
 		}
 	}
-	if len(p.Servers) > 0 && m.project.ID == m.source.ProjectID() {
+	if len(p.Servers) > 0 && m.project.ID == m.source.ProjectID() && !m.isRehearsal() {
 		p.refusals = append(p.refusals, "Members can lift a lock that was set from their own project. Log in to another project of the source, with the role admin.")
 	}
 	for _, id := range m.options.Skip {
@@ -99,7 +98,7 @@ func (m *Move) read(ctx context.Context) (*sourceProject, error) {
 		}
 	}
 	p.lose("These do not move: users, roles, passwords, application credentials, secrets, snapshots and backups of volumes, " +
-		"the project's domain, parent and tags, the availability zones of volumes, " +
+		"the project's domain, parent and tags, the availability zones of volumes, the quotas of single users, " +
 		"key pairs that no server names, sharing with other projects, and whatever other services hold, such as DNS zones.")
 	return p, nil
 }
@@ -127,8 +126,11 @@ func (r *projectReader) everywhere() url.Values {
 	return url.Values{"all_tenants": {"1"}, "project_id": {r.id}}
 }
 
+// octaviaQuotas has the limits that Octavia spells in two ways.
+var octaviaQuotas = map[cluster.QuotaName]cluster.QuotaName{"load_balancer": cluster.QuotaLoadBalancers, "health_monitor": cluster.QuotaHealthMonitors}
+
 func (r *projectReader) readQuotas(ctx context.Context) error {
-	r.Project.Limits = map[cluster.QuotaName]int64{}
+	r.Project.Limits, r.OtherLimits = map[cluster.QuotaName]int64{}, map[string]int64{}
 	for _, q := range []struct {
 		of              client.Service
 		name, path, key string
@@ -142,9 +144,13 @@ func (r *projectReader) readQuotas(ctx context.Context) error {
 		} else if err := q.of.Get(ctx, q.path+r.id, q.key, &limits); err != nil {
 			return client.Doing("read the "+q.name+" quota", err)
 		}
-		for name := range cluster.DefaultQuota {
-			if n, ok := limits[name].(float64); ok {
+		for name, value := range limits {
+			name = cmp.Or(octaviaQuotas[name], name)
+			n, isNumber := value.(float64)
+			if _, hasDefault := cluster.DefaultQuota[name]; isNumber && hasDefault {
 				r.Project.Limits[name] = int64(n)
+			} else if isNumber && n >= 0 {
+				r.OtherLimits[string(name)] = int64(n)
 			}
 		}
 	}
@@ -189,7 +195,7 @@ func (r *projectReader) listVolumes(ctx context.Context) error {
 	}
 	all, err := readList[volumes.Volume](ctx, r.source.Volume(), "volumes/detail", "volumes", r.everywhere())
 	for _, v := range all {
-		if v.TenantID == r.id && !r.skips("volume", v.Name, v.ID) {
+		if v.TenantID == r.id && !strings.HasPrefix(v.Name, r.move.temporaryPrefix()) && !r.skips("volume", v.Name, v.ID) {
 			r.volumes[v.ID] = v
 		}
 	}
@@ -327,7 +333,7 @@ func (r *projectReader) addDisks(ctx context.Context, s *sourceServer, server *c
 		}
 	}
 	if v, ok := r.volumes[all[0].VolumeID]; ok {
-		v.VolumeImageMetadata = r.bootMetadata(from.Name, v.VolumeImageMetadata)
+		v.VolumeImageMetadata = r.planHardware(from.Name, v.VolumeImageMetadata, false)
 		r.volumes[v.ID] = v
 		_, err = r.usedImage(ctx, v.VolumeImageMetadata["image_id"])
 	}
@@ -350,38 +356,23 @@ func (r *projectReader) usedImage(ctx context.Context, id string) (*cluster.Imag
 	return &img, nil
 }
 
-// bootMetadata returns the image metadata of a boot volume with the machine type that its server has had.
-func (r *projectReader) bootMetadata(server string, metadata map[string]string) map[string]string {
-	all := map[string]string{}
-	maps.Copy(all, metadata)
-	if all["hw_tpm_version"] != "" || all["hw_firmware_type"] == "uefi" {
-		r.lose("The server %s loses its UEFI variables and TPM state, which OpenStack does not give out.", server)
-	}
-	switch arch := cluster.ImageArchitecture(all); {
-	case r.move.fromKilonova || arch == cluster.ArchArm64:
-	case strings.Contains(all["hw_machine_type"], "q35") || all["os_secure_boot"] == "required":
-		all["hw_machine_type"] = vmimport.Q35
-	case all["hw_machine_type"] == "":
-		r.lose("Servers whose images name no machine type get Nova's default, pc.")
-		fallthrough
-	default:
-		all["hw_machine_type"] = vmimport.I440FX
-	}
-	return all
-}
-
 func (r *projectReader) addRootVolume(ctx context.Context, s *sourceServer, image string) (id string, err error) {
 	img, err := r.usedImage(ctx, image)
 	if err != nil {
 		return "", err
 	} else if img == nil {
-		r.lose("The image of server %s was deleted, so it gets BIOS and virtio.", s.server.Name)
 		img = &cluster.Image{ID: cluster.ImageID(image)}
 	}
-	id, gib := uuid.NewSHA1(uuid.NameSpaceOID, []byte("root disk of "+s.server.ID)).String(), s.size("disk")
+	id, gib := derivedID("root disk of", s.server.ID), s.size("disk")
+	metadata, stored := cluster.VolumeImageMetadata(img), s.bootProperties()
+	if stored != nil {
+		metadata = withHardware(metadata, stored)
+	} else {
+		r.SnapshotRoots = append(r.SnapshotRoots, cluster.VolumeID(id))
+	}
 	r.Volumes = append(r.Volumes, cluster.SavedVolume{
 		ID: cluster.VolumeID(id), Name: s.server.Name, SizeGiB: gib, Traits: cluster.VolumeTraits{Bootable: true},
-		ImageMetadata: r.bootMetadata(s.server.Name, cluster.VolumeImageMetadata(img)),
+		ImageMetadata: r.planHardware(s.server.Name, metadata, stored == nil),
 	})
 	r.disks[id] = s.rootDisk()
 	r.lose("Each local root disk becomes a volume, for which the quota grows.")
@@ -406,9 +397,6 @@ func (r *projectReader) readVolumes(context.Context) error {
 			r.refuse("volume", v.Name, id, "has the status "+v.Status)
 		case slices.ContainsFunc(v.Attachments, func(a volumes.Attachment) bool { _, moves := r.versions[a.ServerID]; return !moves }):
 			r.refuse("volume", v.Name, id, "is attached to a server that does not move")
-		}
-		if len(v.Attachments) > 0 && !r.move.fromKilonova {
-			r.lose("Check that the source has enable_force_upload = true in cinder.conf. Without it, the copy of attached volumes fails after the shutdown.")
 		}
 		if readOnly, _ := strconv.ParseBool(v.Metadata["readonly"]); readOnly {
 			r.lose("The volume %s becomes writable.", cmp.Or(v.Name, id))

@@ -14,7 +14,6 @@ import (
 
 	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/terminal"
 	"github.com/kilonova/kilonova/virt/vmimport"
 )
@@ -115,7 +114,7 @@ func (b *Batch) copyDisks(ctx context.Context, p *importPlan) error {
 	var filled []volumes.Volume
 	for i, d := range p.Disks {
 		v, err := b.importDisk(ctx, p, i, cmp.Or(b.options.VolumeType, cluster.DefaultVolumeType), diskVersion(d),
-			func(v volumes.Volume) error { return b.fillVolume(ctx, v, d, filled) })
+			func(v volumes.Volume) error { return b.fillDisk(ctx, v, d, filled) })
 		if err != nil {
 			return fmt.Errorf("disk %s: %w", terminal.OneLine(d.Name), err)
 		}
@@ -180,7 +179,7 @@ func (b *Batch) importDisk(ctx context.Context, p *importPlan, i int, volumeType
 		return v, err
 	}
 	if _, err = b.AwaitVolume(ctx, v, importWait, nil); err == nil {
-		err = b.deleteImportVolume(ctx, v)
+		err = deleteImportVolume(ctx, b.Cloud, v)
 	}
 	if err != nil {
 		return v, err
@@ -200,7 +199,7 @@ func (b *Batch) importVolume(ctx context.Context, p *importPlan, i int, volumeTy
 			return v, nil
 		}
 		b.Note("Replacing volume %s, because it has failed or its source has changed.", v.Name)
-		if err := b.deleteImportVolume(ctx, v); err != nil {
+		if err := deleteImportVolume(ctx, b.Cloud, v); err != nil {
 			return v, err
 		}
 	}
@@ -210,56 +209,21 @@ func (b *Batch) importVolume(ctx context.Context, p *importPlan, i int, volumeTy
 	return v, client.Doing("create its volume", err)
 }
 
-// fillVolume sends what a volume still lacks of a disk. earlier are the machine's other volumes.
-func (b *Batch) fillVolume(ctx context.Context, v volumes.Volume, d vmimport.Disk, earlier []volumes.Volume) error {
-	l, err := b.Cluster()
-	if err != nil || d.Open == nil {
-		return err
+// fillDisk sends what a volume still lacks of a disk. earlier are the machine's other volumes.
+func (b *Batch) fillDisk(ctx context.Context, v volumes.Volume, d vmimport.Disk, earlier []volumes.Volume) error {
+	if d.Open == nil {
+		return nil
 	}
-	update, state := clusterapi.UpdateImport.At(v.ID), clusterapi.VolumeImport{Source: v.Metadata[importVersionKey]}
+	beside := ""
 	if len(earlier) > 0 {
-		state.Beside = earlier[0].ID
+		beside = earlier[0].ID
 	}
-	if state, err = client.CallWith(ctx, l, update, state); err != nil || state.Done {
-		return err
-	}
-	if err := b.awaitImportFile(ctx, v); err != nil {
-		return err
-	}
-	content, err := d.Open(ctx)
-	if err != nil {
-		return err
-	}
-	bar := terminal.NewProgress(b.Notes, v.Name, content.Remaining(state.Written))
-	err = content.Send(ctx, state.Written, vmimport.Target{
-		Write: func(ctx context.Context, stream []byte) error {
-			_, err := client.CallWith(ctx, l, clusterapi.WriteImport.At(v.ID), stream)
+	return fillVolume(ctx, b.Cloud, v, d.Bytes, beside, func(from int64, to vmimport.Target) error {
+		content, err := d.Open(ctx)
+		if err != nil {
 			return err
-		},
-		Checkpoint: func(ctx context.Context, offset int64) error {
-			state.Written = offset
-			_, err := client.CallWith(ctx, l, update, state)
-			return err
-		},
-		Progress: bar.Add,
-	})
-	bar.Close()
-	if err = errors.Join(err, content.Close()); err != nil {
-		return err
-	}
-	state.Written, state.Done = d.Bytes, true
-	_, err = client.CallWith(ctx, l, update, state)
-	return err
-}
-
-// awaitImportFile waits until the volume's host has created its file.
-func (b *Batch) awaitImportFile(ctx context.Context, v volumes.Volume) error {
-	return b.Wait(ctx, "volume "+v.Name, 10*time.Minute, func(ctx context.Context) (string, bool, error) {
-		err := b.Volume().Get(ctx, "volumes/"+v.ID, "volume", &v)
-		if v.Status == "error" {
-			err = fmt.Errorf("volume %s has failed%s", terminal.OneLine(v.Name), b.VolumeMessage(ctx, v.ID))
 		}
-		return "", v.Status != "creating", err
+		return sendContent(ctx, b.Notes, v.Name, content, from, to)
 	})
 }
 
@@ -331,7 +295,7 @@ func (b *Batch) Discard(ctx context.Context) (result []Discarded, _ error) {
 func (b *Batch) deleteLeftovers(ctx context.Context, p *importPlan) error {
 	err := b.deletePorts(ctx, p)
 	for _, v := range p.volumes {
-		err = errors.Join(err, b.deleteImportVolume(ctx, v))
+		err = errors.Join(err, deleteImportVolume(ctx, b.Cloud, v))
 	}
 	return err
 }
@@ -342,18 +306,4 @@ func (b *Batch) deletePorts(ctx context.Context, p *importPlan) (err error) {
 	}
 	p.ports = nil
 	return err
-}
-
-// deleteImportVolume waits until the volume is gone, so that its quota is free.
-func (b *Batch) deleteImportVolume(ctx context.Context, v volumes.Volume) error {
-	if err := b.Volume().Delete(ctx, "volumes", v.ID); err != nil {
-		return err
-	}
-	return b.Wait(ctx, "volume "+v.Name, 10*time.Minute, func(ctx context.Context) (string, bool, error) {
-		err := b.Volume().Get(ctx, "volumes/"+v.ID, "", nil)
-		if client.IsMissing(err) {
-			return "", true, nil
-		}
-		return "", false, err
-	})
 }

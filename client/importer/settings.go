@@ -62,7 +62,7 @@ func (s *cloudMachine) describeSettings(ctx context.Context, groups []novaGroup)
 			m.Warn("NIC %d does not keep these: %s.", i+1, strings.Join(lost, ", "))
 		}
 		for _, id := range port.Groups {
-			if err := s.readGroup(ctx, id); err != nil {
+			if err := s.addGroup(ctx, id); err != nil {
 				return err
 			}
 		}
@@ -82,18 +82,18 @@ func (p *neutronPort) extras() []string {
 	})
 }
 
-// readGroup reads a security group, and those that its rules name.
-func (s *cloudMachine) readGroup(ctx context.Context, id string) error {
+// addGroup reads a security group, and those that its rules name.
+func (s *cloudMachine) addGroup(ctx context.Context, id string) error {
 	if _, known := s.settings.groups[id]; known || id == "" {
 		return nil
 	}
-	g := &neutronGroup{}
-	if err := s.Network().Get(ctx, "security-groups/"+id, "security_group", g); err != nil {
-		return client.Doing("read the security group "+id, err)
+	g, err := s.readGroup(ctx, id)
+	if err != nil {
+		return err
 	}
 	s.settings.groups[id] = g
 	for _, rule := range g.Rules {
-		if err := s.readGroup(ctx, rule.RemoteGroupID); err != nil {
+		if err := s.addGroup(ctx, rule.RemoteGroupID); err != nil {
 			return err
 		}
 	}

@@ -18,6 +18,9 @@ type (
 	SourceServer  = restore.SourceServer
 )
 
+// IsBootProperty reports whether an image property of a SourceProject's volume shapes its guest.
+func IsBootProperty(key string) bool { return restore.IsBootProperty(key) }
+
 // NewProjectImport is the body of a request for a step of the import of a project from another OpenStack cloud,
 // below the key "project_import". Repeating it creates only what is missing.
 type NewProjectImport struct {
@@ -30,6 +33,9 @@ type NewProjectImport struct {
 	VolumeType      string            `json:"volume_type,omitempty"`
 	ExternalNetwork string            `json:"external_network,omitempty"`
 	Networks        map[string]string `json:"networks,omitempty"` // from the source's names or IDs to those here
+
+	// AcceptOpenBalancers also creates load balancers of providers whose members see the client's address.
+	AcceptOpenBalancers bool `json:"accept_open_balancers,omitempty"`
 }
 
 // ProjectImport is the response to a NewProjectImport.
@@ -53,6 +59,7 @@ var ImportProject = bodyRoute("POST /project-imports", forAdmins, classSlow, (*c
 // importProject tries the whole import on a fork before each step, so that no step begins what cannot end.
 func (c *call) importProject(asked NewProjectImport) (_ ProjectImport, err error) {
 	req := restore.ImportRequest{Source: &restore.SourceProject{}, As: asked.As, VolumeType: asked.VolumeType, By: c.by()}
+	req.AcceptOpenBalancers = asked.AcceptOpenBalancers
 	req.By.User = cmp.Or(req.By.User, socketUser)
 	if req.Step = importSteps[asked.Step]; req.Step == 0 {
 		return ProjectImport{}, cluster.Errorf(cluster.Invalid, "The step must be plan, prepare, start or complete.")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/keymanager"
+	"github.com/kilonova/kilonova/httpapi/osapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/internal/usertext"
 )
@@ -200,12 +201,7 @@ func versions(w http.ResponseWriter, r *http.Request) {
 	rest.Reply(w, http.StatusOK, object{"versions": list})
 }
 
-const ownProvider = "kilonova"
-
-// providers are the names that a load balancer's provider can have. Clients send Octavia's names by
-// default, and all of them mean the same here. "ovn" is not among them: its clients expect members to
-// see the client's address, and would restrict nobody.
-var providers = []string{ownProvider, "amphora", "amphorav2", "haproxy", "octavia"}
+var providers, ownProvider = osapi.BalancerProviders, osapi.BalancerProviders[0]
 
 func listProviders(c *call) (object, error) {
 	list := []object{{"name": ownProvider, "description": "Load balancing on a node, in its kernel or with HAProxy."}}

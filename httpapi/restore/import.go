@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/osapi"
 )
 
 // This file builds a project of another OpenStack cloud under its own IDs, with a standby's rights.
@@ -23,6 +24,12 @@ type SourceProject struct {
 	Volumes  []cluster.SavedVolume                       `json:"volumes"`
 	Images   []cluster.Image                             `json:"images"`
 	Gateways map[cluster.RouterID][]cluster.SavedAddress `json:"gateways"`
+
+	// OtherLimits has the quotas without a default in cluster.DefaultQuota, by their names in OpenStack's API.
+	OtherLimits map[string]int64 `json:"other_limits,omitempty"`
+
+	// SnapshotRoots are the root volumes whose image metadata the client replaces when it copies them.
+	SnapshotRoots []cluster.VolumeID `json:"snapshot_roots,omitempty"`
 }
 
 // SourceServer is a server whose disks are all volumes. The first is the one that it boots from.
@@ -65,7 +72,9 @@ type ImportRequest struct {
 	VolumeType string // of all volumes; empty: the one with the source's name, or the default
 	Mapping    cluster.NetworkMapping
 	By         cluster.By
-	DryRun     bool // the commands go to a fork, so volumes and images need no data
+
+	AcceptOpenBalancers bool // of providers that this cluster refuses
+	DryRun              bool // the commands go to a fork, so volumes and images need no data
 }
 
 type projectImport struct {
@@ -133,8 +142,9 @@ func (x *projectImport) check() error {
 	for _, s := range x.source.Servers {
 		saved.Ports = slices.Concat(saved.Ports, slices.DeleteFunc(slices.Clone(s.Ports), func(p cluster.SavedPort) bool { return p.AutoDelete }))
 	}
-	saved.LoadBalancers = nil
-	for _, b := range saved.Balancers {
+	saved.LoadBalancers, saved.Balancers = nil, slices.Clone(saved.Balancers)
+	for i, b := range saved.Balancers {
+		x.checkProvider(&saved.Balancers[i].Balancer)
 		saved.LoadBalancers = append(saved.LoadBalancers, cluster.SavedReference{ID: string(b.Balancer.ID)})
 	}
 	for i, n := range saved.Networks {
@@ -143,6 +153,19 @@ func (x *projectImport) check() error {
 		}
 	}
 	return nil
+}
+
+// checkProvider refuses a load balancer whose provider the API would refuse, unless the request accepts the change.
+func (x *projectImport) checkProvider(b *cluster.LoadBalancer) {
+	const effect = "Its members see the load balancer's address in place of the client's, so their security groups no longer restrict its clients, and must admit that address."
+	switch name := cmp.Or(b.Name, string(b.ID)); {
+	case b.Provider == "" || slices.Contains(osapi.BalancerProviders, b.Provider):
+	case x.asked.AcceptOpenBalancers:
+		x.note("The load balancer %s loses the provider %.64s. %s", name, b.Provider, effect)
+		b.Provider = osapi.BalancerProviders[0]
+	default:
+		x.refuse("load balancer", name, bad("It would lose the provider %.64s. %s To accept that, give --accept-open-balancers.", b.Provider, effect))
+	}
 }
 
 // mark records that a step has begun, and creates the project for the first. That has no limits until the last.
@@ -183,7 +206,15 @@ func (x *projectImport) prepare() error {
 	for i, v := range x.source.Volumes {
 		x.refuse("volume", cmp.Or(v.Name, string(v.ID)), x.ensureEmptyVolume(&x.source.Volumes[i]))
 	}
+	if x.isOnlyPrepared() {
+		x.dropDeleted()
+	}
 	return nil
+}
+
+// isOnlyPrepared reports whether the project has not started here, so that the source still decides everything.
+func (x *projectImport) isOnlyPrepared() bool {
+	return ImportProgress(x.view, x.project) == ImportPrepare
 }
 
 var errIDTaken = cluster.Errorf(cluster.Conflict, "Something else in this cluster has its ID.")
@@ -202,8 +233,9 @@ func (x *projectImport) prepareNetworking() error {
 		f.Target, f.Forwardings = "", nil
 		silent.FloatingIPs = append(silent.FloatingIPs, &f)
 	}
-	if x.saved = &silent; ImportProgress(x.view, x.project) == ImportPrepare {
-		x.scope = removesParts
+	x.saved = &silent
+	if x.isOnlyPrepared() {
+		x.scope = removesResources
 	}
 	err := x.equalize(func() bool { return true })
 	if x.saved = whole; err != nil {
@@ -256,9 +288,10 @@ func (x *projectImport) checkIDs() {
 }
 
 func (x *projectImport) ensureOwnImage(saved cluster.Image) error {
-	if here, exists := x.view.Image(saved.ID); exists && here.Owner != x.project {
+	here, exists := x.view.Image(saved.ID)
+	if exists && here.Owner != x.project {
 		return errIDTaken
-	} else if exists {
+	} else if exists && !x.isOnlyPrepared() {
 		return nil
 	}
 	img := cluster.Image{
@@ -271,11 +304,17 @@ func (x *projectImport) ensureOwnImage(saved cluster.Image) error {
 	} else if saved.Visibility != cluster.Private {
 		x.note("The image %s becomes private. It was %s.", saved.Name, saved.Visibility)
 	}
+	if exists {
+		return x.changeImage(here, img)
+	}
 	return x.do(&cluster.PutImage{Image: img})
 }
 
 func (x *projectImport) ensureEmptyVolume(saved *cluster.SavedVolume) error {
 	if here, exists := x.view.Volume(saved.ID); exists && here.Project == x.project {
+		if x.isOnlyPrepared() {
+			return x.changeVolume(here, saved)
+		}
 		return nil
 	} else if x.view.IDIsTaken(string(saved.ID)) {
 		return errIDTaken
@@ -320,10 +359,33 @@ func (x *projectImport) complete() error {
 		_, known := cluster.DefaultQuota[name]
 		return !known
 	})
+	quota.Limits = x.withOtherLimits(quota.Limits)
 	if err := x.do(&cluster.PutQuota{Quota: quota}); err != nil {
 		return err
 	}
 	return cmp.Or(x.addKeyPairs(), x.mark(ImportComplete))
+}
+
+// withOtherLimits adds the source's quotas that have no default, and notes those that this cluster does not have.
+func (x *projectImport) withOtherLimits(limits map[cluster.QuotaName]int64) map[cluster.QuotaName]int64 {
+	known, all := map[string]cluster.QuotaName{}, map[cluster.QuotaName]int64{}
+	for _, name := range []cluster.QuotaName{cluster.QuotaListeners, cluster.QuotaPools, cluster.QuotaMembers, cluster.QuotaHealthMonitors} {
+		known[string(name)] = name
+	}
+	for _, t := range x.view.VolumeTypes() {
+		for _, name := range []cluster.QuotaName{cluster.QuotaVolumes, cluster.QuotaGigabytes, cluster.QuotaSnapshots} {
+			known[string(name)+"_"+t.Name] = name.For(t)
+		}
+	}
+	maps.Copy(all, limits)
+	for _, name := range slices.Sorted(maps.Keys(x.source.OtherLimits)) {
+		if here, ok := known[name]; ok {
+			all[here] = x.source.OtherLimits[name]
+		} else {
+			x.note("The quota %.64s of %d does not move, because this cluster has no such limit.", name, x.source.OtherLimits[name])
+		}
+	}
+	return all
 }
 
 func (x *projectImport) addKeyPairs() error {

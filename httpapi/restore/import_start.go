@@ -3,6 +3,7 @@ package restore
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -41,12 +42,31 @@ func (x *projectImport) start() error {
 	})
 }
 
+// IsBootProperty reports whether an image property shapes a guest.
+func IsBootProperty(key string) bool {
+	hasPrefix := func(prefix string) bool { return strings.HasPrefix(key, prefix) }
+	return slices.ContainsFunc([]string{"hw_", "os_", "img_", "trait:"}, hasPrefix) || key == "architecture" || key == "vm_mode"
+}
+
+// withoutHostSpecs drops the extra specs or image properties that select hosts of the source.
+func (x *projectImport) withoutHostSpecs(of string, specs map[string]string) map[string]string {
+	kept := maps.Clone(specs)
+	for _, key := range slices.Sorted(maps.Keys(specs)) {
+		scope, _, scoped := strings.Cut(key, ":")
+		unscoped := !scoped && !IsBootProperty(key) && key != "hide_hypervisor_id"
+		if unscoped || scope == "aggregate_instance_extra_specs" || scope == "capabilities" || strings.HasPrefix(scope, "trait") {
+			x.note("The %s loses %.255s, which selects hosts of the source.", of, key)
+			delete(kept, key)
+		}
+	}
+	return kept
+}
+
 // BootProperties returns the image properties that shape a guest, among what a volume remembers of its image.
 func BootProperties(metadata map[string]string) map[string]string {
 	out := map[string]string{}
 	for k, v := range metadata {
-		if strings.HasPrefix(k, "hw_") || strings.HasPrefix(k, "os_") || strings.HasPrefix(k, "img_") || k == "architecture" || k == "vm_mode" ||
-			strings.HasPrefix(k, "trait:") {
+		if IsBootProperty(k) {
 			out[k] = v
 		}
 	}
@@ -63,7 +83,7 @@ func (x *projectImport) bootSource(s *SourceServer, root *cluster.Volume) (b clu
 			return b, bad("It boots with the kernel or ramdisk %.64s. Create a public image with that ID first.", id)
 		}
 	}
-	if b.Properties, err = x.view.WithArchitecture(BootProperties(root.ImageMetadata)); err != nil {
+	if b.Properties, err = x.view.WithArchitecture(x.withoutHostSpecs("server "+s.Spec.Name, BootProperties(root.ImageMetadata))); err != nil {
 		return b, err
 	}
 	if b.Layout, err = cluster.NewDiskLayout(b.Properties); err != nil {
@@ -93,6 +113,7 @@ func (x *projectImport) importedFlavor(f cluster.Flavor) (cluster.Flavor, error)
 	if err := x.ensureFlavor(f); err != nil {
 		x.note("The flavor %s is not created, so Terraform may plan to resize its servers. %v", f.Name, err)
 	}
+	f.ExtraSpecs = x.withoutHostSpecs("flavor "+f.Name, f.ExtraSpecs)
 	_, err := cluster.ReadTuning(f.ExtraSpecs)
 	return f, err
 }
@@ -127,7 +148,9 @@ func (x *projectImport) ensureImportedServer(s *SourceServer) (err error) {
 		return err
 	}
 	op.Items[0].Volumes = volumes
-	if err := x.do(op); err != nil {
+	if err := x.do(op); cluster.CodeOf(err) == cluster.NoRoom && len(op.Spec.Flavor.ExtraSpecs) > 0 {
+		return bad("%v To drop its flavor's extra specs, first create a flavor here with the name %s and the same size.", err, op.Spec.Flavor.Name)
+	} else if err != nil {
 		return err
 	}
 	for _, p := range s.Ports {
