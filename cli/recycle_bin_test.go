@@ -59,7 +59,7 @@ func TestCLI_RecycleBin(t *testing.T) {
 func (c *cli) refusalsNameTheBin(web map[string]any) {
 	c.t.Helper()
 	const held = `The server "web" in the recycle bin still holds `
-	c.fails(held+"a port. Erase it there: kilonova recycle-bin erase ", "network delete lan")
+	c.fails(held+"a port. Erase it there: `kilonova recycle-bin erase ", "network delete lan")
 	c.fails(held+"the address", "subnet delete lan")
 	c.fails(`The server "web" is in the recycle bin`, "server reboot %s", web["id"])
 	c.must("quota set admin --instances 1")

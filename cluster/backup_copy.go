@@ -44,8 +44,8 @@ func (t *tables) checkCopySchedule(s *BackupSchedule) *Error {
 	case from.ID == to.ID:
 		return Errorf(Invalid, "A schedule cannot copy the target %s to itself. Name the second target.", from.Name)
 	case from.RecoveryKey != to.RecoveryKey:
-		return Errorf(Invalid, "The target %s has another recovery key than %s. Add a target for the copies with "+
-			"'kilonova backup target add --for-copies-of %[2]s'.", to.Name, from.Name)
+		return Errorf(Invalid, "The target %s has another recovery key than %s. Add a target for the copies", to.Name, from.Name).
+			WithHint(" with 'kilonova backup target add --for-copies-of %s'.", from.Name).WithRemedy(RemedyAddOffSite, "")
 	}
 	return nil
 }

@@ -139,7 +139,8 @@ func (s backupState) beginHandover(o *BeginHandover) ([]string, *Error) {
 		}
 		return []string{string(r.Project)}, nil
 	case old.State.InProgress(), h.Offered && old.State != HandoverTaken && old.Asked.Target != r.Target:
-		return nil, Errorf(Conflict, "The project has another handover. Finish that, or end it with `kilonova standby reclaim`.")
+		return nil, Errorf(Conflict, "The project has another handover. Finish that, or end it").
+			WithHint(" with `kilonova standby reclaim`.").WithRemedy(RemedyReclaim, string(r.Project))
 	case len(h.Servers) == 0 && (s.t.siteOf(r.Project).State == RunsElsewhere || len(s.t.looseVolumes(r.Project)) == 0):
 		return nil, Errorf(Conflict, "The project has no server or volume here that could be handed over.")
 	}

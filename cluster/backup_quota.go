@@ -37,7 +37,8 @@ func (s backupState) checkBackupQuota(b *Backup) *Error {
 	used, _ := s.t.backupTotals.Get(key(backupsByProject, string(b.Project)))
 	more := s.t.addedCharge(b)
 	if more.Backups > 0 && s.quota().exceeds(b.Project, QuotaBackups, used.Backups, more.Backups) {
-		return Errorf(OverQuota, "BackupLimitExceeded: Maximum number of backups allowed (%d) exceeded", s.quota().limit(b.Project, QuotaBackups))
+		return Errorf(OverQuota, "BackupLimitExceeded: Maximum number of backups allowed (%d) exceeded", s.quota().limit(b.Project, QuotaBackups)).
+			usedUp("backups")
 	}
 	// Protection keeps more backups than a member's retention may.
 	if b.Charged && s.t.allKnow(commandSet15) && len(collect(prefixed(&s.t.backupLists, b.chargeGroup()))) >= maxBackupsKept {
@@ -63,7 +64,8 @@ func (s backupState) checkBackupGigabytes(p ProjectID, more int64) *Error {
 	used, _ := s.t.backupTotals.Get(key(backupsByProject, string(p)))
 	if more > 0 && s.quota().exceeds(p, QuotaBackupGigabytes, used.GiB, more) {
 		return Errorf(OverQuota, "VolumeBackupSizeExceedsAvailableQuota: Requested backup exceeds allowed Backup gigabytes quota. "+
-			"Requested %dG, quota is %dG and %dG has been consumed.", more, s.quota().limit(p, QuotaBackupGigabytes), used.GiB)
+			"Requested %dG, quota is %dG and %dG has been consumed.", more, s.quota().limit(p, QuotaBackupGigabytes), used.GiB).
+			lacksGiB(more, s.quota().limit(p, QuotaBackupGigabytes)-used.GiB)
 	}
 	return nil
 }

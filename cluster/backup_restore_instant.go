@@ -233,7 +233,8 @@ func (s backupState) checkOverlaysMayGo(in *Instance) *Error {
 	for _, v := range s.volume().volumesOf(in.ID) {
 		if a, _ := v.AttachmentTo(in.ID); s.t.isOverlaid(v) && s.volume().outlivesServer(v, a) {
 			return Errorf(Conflict, "Cannot 'delete' instance %s: %s, and its volume %s would lose what it has written since. "+
-				"Wait for that, or discard those writes with `kilonova backup cancel-restore %[1]s`.", in.ID, runsFromBackup, v.ID)
+				"Wait for that, or discard those writes", in.ID, runsFromBackup, v.ID).
+				WithHint(" with `kilonova backup cancel-restore %s`.", in.ID).WithRemedy(RemedyCancelRestore, string(in.ID))
 		}
 	}
 	return nil
@@ -307,7 +308,8 @@ func CheckCancelKeepsWrites(in *Instance) error {
 
 func cancelDiscardsWrites(in *Instance) *Error {
 	return Errorf(Conflict, "Server %s has started from its backup, and would lose what it has written since. Wait until the "+
-		"restore is complete, or cancel it with `--discard-writes`.", in.Spec.Name)
+		"restore is complete, or cancel it", in.Spec.Name).
+		WithHint(" with `--discard-writes`.").WithRemedy(RemedyCancelRestore, string(in.ID))
 }
 
 const runsFromBackup = "it runs from a backup until its restore is complete"
@@ -322,8 +324,8 @@ func (i *Instance) checkHasDisks(action *transition) *Error {
 	if !i.RunsFromBackup() {
 		return nil
 	}
-	return Errorf(Conflict, "Cannot '%s' instance %s: %s. Wait for that, or discard what it has written with "+
-		"`kilonova backup cancel-restore`.", action.name(), i.ID, runsFromBackup)
+	return Errorf(Conflict, "Cannot '%s' instance %s: %s. Wait for that, or discard what it has written", action.name(), i.ID, runsFromBackup).
+		WithHint(" with `kilonova backup cancel-restore`.").WithRemedy(RemedyCancelRestore, string(i.ID))
 }
 
 // isOverlaid reports whether a guest uses an overlay in place of a volume.

@@ -135,8 +135,12 @@ func (t *tables) checkPlaceIsFree(lost *Instance, by *RestoreServerBackup) *Erro
 		lost.Node == "" && lost.Status.Task != TaskNone:
 		return Errorf(Conflict, "Instance %s is in another operation", lost.ID)
 	case lost.Node != "" && !stopped && (host.Lost == nil || !host.Lost.Confirmed):
-		return Errorf(Conflict, "Server %s may still be running with its addresses. Stop it first. If its host is down, "+
-			"an administrator must confirm that the host is off, with `kilonova node confirm-dead`.", lost.ID)
+		err := Errorf(Conflict, "Server %s may still be running with its addresses. Stop it first. If its host is down, "+
+			"an administrator must confirm that the host is off", lost.ID).WithHint(", with `kilonova node confirm-dead`.")
+		if host.Lost != nil {
+			return err.WithRemedy(RemedyConfirmDead, string(lost.Node))
+		}
+		return err
 	case len(lost.Ports) > 0 && !slices.EqualFunc(lost.Ports, by.Server.Ports, same):
 		return Errorf(Stale, "The ports of server %s were changed in the meantime.", lost.ID)
 	}

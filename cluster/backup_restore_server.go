@@ -369,8 +369,8 @@ func (s backupState) replaceable(o *ReplaceServer) (*Backup, *Instance, *Error) 
 	case in.Op != nil || in.Mode.Await != "" || in.Mode.Reclaim != 0:
 		err = Errorf(Conflict, "Instance %s is in another operation", in.ID)
 	case in.Node != "" && s.instance().serves(in.Node) != nil && s.t.allKnow(commandSet17):
-		err = Errorf(Conflict, "The host of server %s is down. An administrator must first confirm that it is off, with "+
-			"`kilonova node confirm-dead`.", in.ID)
+		err = Errorf(Conflict, "The host of server %s is down. An administrator must first confirm that it is off", in.ID).
+			WithHint(", with `kilonova node confirm-dead`.").WithRemedy(RemedyConfirmDead, string(in.Node))
 	case in.Node != "" && s.instance().serves(in.Node) != nil:
 		err = Errorf(Conflict, "The host of server %s is down. Restore the backup as a new server, or have an administrator "+
 			"remove the host first.", in.ID)

@@ -161,6 +161,9 @@ func (s backupState) completeBackup(b *Backup, o *ReportBackup) {
 	progress := b.Run.Progress
 	progress.Percent = 100
 	message := fmt.Sprintf("Saved %s: read %d bytes and uploaded %d.", b.subject(), progress.ReadBytes, progress.UploadedBytes)
+	if s.t.allKnow(CommandSet20) {
+		message = strings.TrimSuffix(message, ".") + " bytes."
+	}
 	if b.IsCopy() {
 		message = fmt.Sprintf("Copied a backup of %s: uploaded %d bytes.", b.subject(), progress.UploadedBytes)
 	}

@@ -112,7 +112,8 @@ func (v *View) CheckSite(op Op) error {
 	}
 	project, _ := lookup(&t.projects, p)
 	return Errorf(Conflict, "The project %s belongs to another site, so no server or volume of it can be created or written here. "+
-		"An administrator can bring it here with `kilonova standby switch`, `activate` or `reclaim`.", project.Name)
+		"An administrator can bring it here", project.Name).
+		WithHint(" with `kilonova standby switch`, `activate` or `reclaim`.")
 }
 
 // writtenProject returns the project to which a command adds a server or a volume, or whose volume it writes.

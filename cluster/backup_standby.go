@@ -481,7 +481,8 @@ func (t *tables) lacksCopies(sb *Standby) bool {
 func (t *tables) checkNoStandby(id string) *Error {
 	for sb := range values(&t.standbys) {
 		if project, _ := lookup(&t.projects, sb.Project); sb.Target == id || string(sb.Project) == id {
-			return Errorf(Conflict, "The standby of project %s needs it. Delete that first, with `kilonova standby delete`.", project.Name)
+			return Errorf(Conflict, "The standby of project %s needs it. Delete that first", project.Name).
+				WithHint(", with `kilonova standby delete`.").WithRemedy(RemedyDeleteStandby, string(sb.Project))
 		}
 	}
 	return nil

@@ -290,7 +290,9 @@ func (i *Instance) checkNotTakenOver(action *transition) *Error {
 		return nil
 	}
 	return Errorf(Conflict, "Cannot '%s' instance %s: another cluster has taken it over. If it must run here instead, an "+
-		"administrator can use `kilonova standby reclaim`.", action.name(), i.ID)
+		"administrator can use `kilonova standby reclaim`.", action.name(), i.ID).
+		Plainly("Another cluster has taken over the server %s. If it must run here instead, an administrator can reclaim it.", i.ID).
+		WithRemedy(RemedyReclaim, string(i.Project))
 }
 
 // keepOff marks a server as taken over, and stops it.

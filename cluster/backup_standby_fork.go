@@ -149,7 +149,9 @@ func (t *tables) checkConsent(sb *Standby, b *Backup, id string) *Error {
 		return nil
 	}
 	return Errorf(Conflict, "Both sites have written to it, and both keep their data. `kilonova standby reclaim` keeps this site's, "+
-		"and `kilonova standby create --overwrite` takes the other's.")
+		"and `kilonova standby create --overwrite` takes the other's.").
+		Plainly("Both sites have written to it, and both keep their data. Reclaim the project to keep this site's, " +
+			"or make it the standby to take the other's.")
 }
 
 // saveOriginal reports whether a backup of this cluster has all that a server or a volume has written. If
@@ -217,7 +219,8 @@ func (s backupState) requestBackupOf(d Disk, name string) *Error {
 	if target, ok := s.t.backupTarget(""); !ok || !own(target) {
 		writable := append(chosen(&s.t.backupTargets, own), chosen(&s.t.backupTargets, func(t *BackupTarget) bool { return !t.ReadOnly })...)
 		if len(writable) == 0 {
-			return Errorf(Conflict, "This cluster has no backup target of its own. Add one with `kilonova backup target add`.")
+			return Errorf(Conflict, "This cluster has no backup target of its own. Add one").
+				WithHint(" with `kilonova backup target add`.").WithRemedy(RemedyAddTarget, "")
 		}
 		o.Target = writable[0].ID
 	}

@@ -202,9 +202,15 @@ func (s backupState) saveBackupTarget(t BackupTarget) {
 	s.putBackupTarget(&t)
 }
 
+// NoBackupTarget refuses a request that needs the default backup target, while there is none.
+func NoBackupTarget() *Error {
+	return Errorf(Conflict, "There is no backup target. An administrator can add one").
+		WithHint(" with `kilonova backup target add`.").WithRemedy(RemedyAddTarget, "")
+}
+
 func missingBackupTarget(id string) *Error {
 	if id == "" {
-		return Errorf(Conflict, "There is no backup target. An administrator can add one with `kilonova backup target add`.")
+		return NoBackupTarget()
 	}
 	return missing("Backup target", clip(id, maxName))
 }

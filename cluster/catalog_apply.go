@@ -183,7 +183,7 @@ func (s catalogState) createKeyPair(o *CreateKeyPair) ([]string, *Error) {
 		n++
 	}
 	if limit := s.t.userLimit(o.Project, o.KeyPair.User, QuotaKeyPairs); limit != Unlimited && n >= limit {
-		return nil, Errorf(OverQuota, "Quota exceeded, too many key pairs.")
+		return nil, Errorf(OverQuota, "Quota exceeded, too many key pairs.").Plainly("You have used up your quota of SSH keys." + askForQuota)
 	}
 	s.t.meta.KeyPairCount++
 	k.Number, k.Created = s.t.meta.KeyPairCount, s.t.meta.Time

@@ -41,6 +41,8 @@ type Error struct {
 	// not the request's subject. They are sent between nodes, but not stored.
 	Cause  Cause  `json:"cause,omitempty" cbor:"-"`
 	Object string `json:"object,omitempty" cbor:"-"`
+
+	Advice Advice `json:"advice,omitzero" cbor:"-"`
 }
 
 // WithReason sets the reason of a new error, and returns the error.

@@ -169,7 +169,7 @@ func (s instanceState) recordAction(o *RecordAction) ([]string, *Error) {
 	case !ok:
 		return nil, Errorf(NotFound, "Instance %s could not be found.", o.Instance)
 	case in.Status.Task != TaskNone:
-		return nil, Errorf(Conflict, "Cannot '%s' instance %s while it is in task_state %s", o.Action, in.ID, in.Status.Task)
+		return nil, Busy(o.Action, in.ID, in.Status.Task)
 	}
 	s.begin(in, o.Action, asked{o.Request, o.Project, o.User}, o.Event)
 	result := resultSuccess

@@ -249,7 +249,8 @@ func (s instanceState) attach(in *Instance, np *NewPort, undo *undoPorts) *Error
 	u, _ := s.t.usage.Get(p.Project)
 	switch {
 	case s.quota().exceeds(p.Project, QuotaPorts, u.Ports, 1):
-		return Errorf(OverQuota, "Maximum number of ports exceeded").Because(CausePortQuota)
+		return Errorf(OverQuota, "Maximum number of ports exceeded").Because(CausePortQuota).
+			usedUp("ports").WithRemedy(RemedyRaiseQuota, string(p.Project))
 	case s.hasPort(p.ID):
 		return Errorf(Conflict, "Port %s exists already", p.ID)
 	}

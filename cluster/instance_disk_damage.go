@@ -21,8 +21,17 @@ func (i *Instance) AwaitsRecovery() bool { return i.Copies.Damage != nil && i.Ha
 
 func (i *Instance) stoppedByDamage() bool { return i.AwaitsRecovery() && i.Copies.Damage.Stopped }
 
-const damagedDisk = "A disk of the server is damaged, or was changed while the server was off. Another copy is kept: " +
-	"an administrator can choose between them with `kilonova server recover`."
+const (
+	damagedDiskText = "A disk of the server is damaged, or was changed while the server was off. Another copy is kept: " +
+		"an administrator can choose between them"
+	damagedDiskHint = " with `kilonova server recover`."
+	damagedDisk     = damagedDiskText + damagedDiskHint
+)
+
+// refuseDamaged refuses a request for an instance that awaits its recovery. what is a sentence.
+func refuseDamaged(id InstanceID, what string, args ...any) *Error {
+	return Errorf(Conflict, what+" "+damagedDiskText, args...).WithHint(damagedDiskHint).WithRemedy(RemedyRecoverServer, string(id))
+}
 
 // ReportDiskDamage is the report of an instance's node that one of its disks is damaged. An HA
 // instance then fails over to its current replica, unless the disk was only Changed. It is refused with

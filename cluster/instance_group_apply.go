@@ -52,7 +52,8 @@ func (s instanceState) createServerGroup(o *CreateServerGroup) ([]string, *Error
 	}
 	all, own := s.t.countGroups(g.Project, g.User)
 	if s.quota().exceeds(g.Project, QuotaServerGroups, all, 1) || s.quota().exceedsUser(g.Project, g.User, QuotaServerGroups, own, 1) {
-		return nil, Errorf(OverQuota, "Quota exceeded, too many server groups.")
+		return nil, Errorf(OverQuota, "Quota exceeded, too many server groups.").
+			usedUp("server groups").WithRemedy(RemedyRaiseQuota, string(g.Project))
 	}
 	s.t.meta.GroupCount++
 	g.Number, g.Revision, g.Created = s.t.meta.GroupCount, s.t.meta.Index, s.t.meta.Time

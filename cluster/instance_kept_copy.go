@@ -262,7 +262,9 @@ func (t *tables) checkEvacuation(in *Instance) *Error {
 		return nil
 	}
 	return Errorf(Conflict, "Instance %s would lose its data in an evacuation, but it has %s. Run `kilonova server recover %s` "+
-		"to start the server from that copy, or to discard it.", in.ID, t.describeCopy(kept[len(kept)-1]), in.ID)
+		"to start the server from that copy, or to discard it.", in.ID, t.describeCopy(kept[len(kept)-1]), in.ID).
+		Plainly("The server %s would lose its data in an evacuation, but it has %s. Recover it from that copy, or discard the copy.",
+			in.ID, t.describeCopy(kept[len(kept)-1])).WithRemedy(RemedyRecoverServer, string(in.ID))
 }
 
 // hasOwnData reports whether the instance has disks of its own, rather than volumes, whose data somebody wants.
@@ -285,10 +287,14 @@ func (v *View) CheckEvacuationKeepsDisks(in *Instance, to NodeID) error {
 	case r == nil || in.Spec.HasOwnEphemeral() && !r.Whole:
 		return Errorf(Conflict, "An evacuation would recreate the local disks of server %s without their data. If its host will not "+
 			"return, run `kilonova node replace %s`, which restores it from a backup, or evacuate it with `--erase-disks`.",
-			in.Spec.Name, tablesOf(v).hostInText(in.Node))
+			in.Spec.Name, tablesOf(v).hostInText(in.Node)).
+			Plainly("An evacuation would recreate the local disks of server %s without their data. If its host will not return, "+
+				"replace the host, which restores the server from a backup. Otherwise agree to erase the disks.", in.Spec.Name).
+			WithRemedy(RemedyReplaceNode, string(in.Node))
 	case to != "" && to != r.Node:
 		return Errorf(Conflict, "An evacuation to that host would recreate the local disks of server %s without their data. Its "+
-			"replica is on %s. Choose that host, or evacuate it with `--erase-disks`.", in.Spec.Name, tablesOf(v).hostInText(r.Node))
+			"replica is on %s. Choose that host", in.Spec.Name, tablesOf(v).hostInText(r.Node)).
+			WithHint(", or evacuate it with `--erase-disks`.")
 	}
 	return nil
 }
@@ -306,23 +312,30 @@ func (t *tables) checkReleasable(in *Instance, v *Volume) *Error {
 		return nil
 	}
 	return Errorf(Conflict, "The last good data of volume %s may be in a copy of the disks of instance %s. An administrator "+
-		"has to recover the server or discard that copy first, with `kilonova server recover`.", v.ID, in.ID)
+		"has to recover the server or discard that copy first", v.ID, in.ID).
+		WithHint(", with `kilonova server recover`.").WithRemedy(RemedyRecoverServer, string(in.ID))
+}
+
+// recoverFirst refuses a request until the instance is recovered. why is a sentence.
+func recoverFirst(in *Instance, why string) *Error {
+	return Errorf(Conflict, "%s Run `kilonova server recover %s` first.", why, in.ID).
+		Plainly("%s Recover the server first.", why).WithRemedy(RemedyRecoverServer, string(in.ID))
 }
 
 // checkNoNeededCopies refuses to remove a node that has a copy which no replica will replace.
 func (t *tables) checkNoNeededCopies(n *Node) *Error {
 	for in := range values(&t.instances) {
 		if r := in.ReplicaOn(n.ID); r != nil && r.State != ReplicaStale && t.disputed(in) {
-			return Errorf(Conflict, "The copies of the disks of instance %s differ. Run `kilonova server recover %[1]s` first.", in.ID)
+			return recoverFirst(in, fmt.Sprintf("The copies of the disks of instance %s differ.", in.ID))
 		}
 		for _, c := range in.Copies.Kept {
 			if c.Node == n.ID && (c.Pinned || t.primaryFailed(in)) {
-				return Errorf(Conflict, "Instance %s would lose %s. Run `kilonova server recover %s` first.", in.ID, t.describeCopy(c), in.ID)
+				return recoverFirst(in, fmt.Sprintf("Instance %s would lose %s.", in.ID, t.describeCopy(c)))
 			}
 		}
 		for c := range t.setAsideCopiesOf(string(in.ID)) {
 			if c.Copy.Node == n.ID && (in.Copies.Damage != nil || in.givenUp()) {
-				return Errorf(Conflict, "Instance %s would lose %s. Run `kilonova server recover %s` first.", in.ID, t.describeCopy(c.Copy), in.ID)
+				return recoverFirst(in, fmt.Sprintf("Instance %s would lose %s.", in.ID, t.describeCopy(c.Copy)))
 			}
 		}
 	}

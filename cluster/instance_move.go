@@ -77,7 +77,7 @@ func (s instanceState) checkMove(o *BeginMove, in *Instance) *Error {
 		return Errorf(Conflict, "Instance %s cannot be evacuated: %s", o.ID, why)
 	}
 	if in.judgeReports().Wrong() && in.HasOtherCopy() && o.What != OpEvacuate {
-		return Errorf(Conflict, "Instance %s cannot be moved. %s", o.ID, damagedDisk)
+		return refuseDamaged(o.ID, "Instance %s cannot be moved.", o.ID)
 	}
 	if err := s.t.checkKeepsMark(in, false); err != nil && o.What != OpEvacuate {
 		return err

@@ -210,7 +210,7 @@ func (t *tables) checkWayBack(in *Instance) *Error {
 	case t.isDead(in.Node):
 		return Errorf(Conflict, "The host of instance %s is down. A failover or an evacuation confirms its move.", in.ID)
 	case in.judgeReports().Wrong():
-		return Errorf(Conflict, "Instance %s cannot be moved back. %s", in.ID, damagedDisk)
+		return refuseDamaged(in.ID, "Instance %s cannot be moved back.", in.ID)
 	case t.isDead(in.Op.Move.Origin):
 		return Errorf(Conflict, "The host that instance %s came from is down. Wait for it, or confirm the move.", in.ID)
 	}

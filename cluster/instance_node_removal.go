@@ -114,7 +114,8 @@ func (t *tables) checkStartsFrom(in *Instance, root *Volume) *Error {
 		return nil
 	}
 	return Errorf(Conflict, "Instance %s cannot be evacuated, because its root volume has lost its data. Choose a copy with "+
-		"`kilonova volume recover %s`, or restore a backup of the server.", in.ID, root.ID)
+		"`kilonova volume recover %s`, or restore a backup of the server.", in.ID, root.ID).
+		WithRemedy(RemedyRecoverVolume, string(root.ID))
 }
 
 // hasAllVolumes reports whether an instance without a node has only volumes, none of which an evacuation detaches.

@@ -102,10 +102,11 @@ func (s instanceState) setPower(o *SetPower) ([]string, *Error) {
 		return nil, Errorf(Conflict, "Instance %s has devices of its host, whose state cannot be saved, so it cannot be suspended.", o.ID)
 	}
 	if t == &startTransition && s.t.meta.Shutdown != nil {
-		return nil, Errorf(Conflict, "No server can start while the cluster is shut down. An administrator ends that with `kilonova cluster start`.")
+		return nil, Errorf(Conflict, "No server can start while the cluster is shut down. An administrator ends that").
+			WithHint(" with `kilonova cluster start`.").WithRemedy(RemedyStartCluster, "")
 	}
 	if in.stoppedByDamage() {
-		return nil, Errorf(Conflict, "Cannot '%s' instance %s. %s", t.name(), o.ID, damagedDisk)
+		return nil, refuseDamaged(o.ID, "Cannot '%s' instance %s.", t.name(), o.ID)
 	}
 	if err := s.t.checkStart(in); err != nil && t.wanted == WantOn && t.task != TaskUnpausing {
 		return nil, err
@@ -143,11 +144,11 @@ func (s instanceState) permitted(id InstanceID, t *transition) (*Instance, *Erro
 	case in.IsStandby():
 		return nil, s.t.checkNotStandby(BackupOfServer, string(id))
 	case !slices.Contains(t.from, in.Status.VM):
-		return nil, Errorf(Conflict, "Cannot '%s' instance %s while it is in vm_state %s", t.name(), id, in.Status.VM)
+		return nil, WrongState(t.name(), id, in.Status.VM)
 	case s.t.inRecycleBin(in) && in.Status.VM != VMSoftDeleted: // A fault does not take it out.
-		return nil, Errorf(Conflict, "Cannot '%s' instance %s while it is in vm_state %s", t.name(), id, VMSoftDeleted)
+		return nil, WrongState(t.name(), id, VMSoftDeleted)
 	case t.during != nil && !slices.Contains(t.during, in.Status.Task) && !(t == &stopTransition && in.RestartsAfterCrash()):
-		return nil, Errorf(Conflict, "Cannot '%s' instance %s while it is in task_state %s", t.name(), id, in.Status.Task)
+		return nil, Busy(t.name(), id, in.Status.Task)
 	case in.Wanted == WantDeleted:
 		return nil, Errorf(Conflict, "Instance %s is being deleted", id)
 	case in.Node == "" && !t.unplaced:

@@ -94,7 +94,9 @@ func (s instanceState) checkRecovery(in *Instance, node NodeID) *Error {
 		return Errorf(Conflict, "Instance %s has no damaged disk, and its host is not declared dead. Stop the server first.", in.ID)
 	case node == in.Node && (in.Status.VM == VMError || in.AwaitsRecovery()) && s.t.allKnow(commandSet18): // It cannot migrate.
 		return Errorf(Conflict, "The copy is on %s, which the server has to leave first. Recover it from a copy on another host. If it "+
-			"has none, make it start with `--from primary` or a rebuild, and migrate it.", name)
+			"has none, make it start with `--from primary` or a rebuild, and migrate it.", name).
+			Plainly("The copy is on %s, which the server has to leave first. Recover it from a copy on another host. If it "+
+				"has none, recover it from its own disks or rebuild it, and migrate it.", name)
 	case node == in.Node:
 		return Errorf(Conflict, "The copy is on %s, the server's own host. Migrate the server to another host first.", name)
 	case s.t.isDead(node):
@@ -108,7 +110,8 @@ func (s instanceState) checkRecovery(in *Instance, node NodeID) *Error {
 	needs := s.t.volumeNeeds(in.ID, nil)
 	for _, b := range needs.Backends() {
 		if !s.t.poolIsOn(b.name, node) {
-			return Errorf(Conflict, "The copy is on %s, which lacks the server's pool. Run `kilonova pool add %s --node %[1]s --dir PATH` first.", s.t.hostInText(node), b.name)
+			return Errorf(Conflict, "The copy is on %s, which lacks the server's pool. Run `kilonova pool add %s --node %[1]s --dir PATH` first.", s.t.hostInText(node), b.name).
+				Plainly("The copy is on %s, which lacks the server's pool. Add the pool %s there first.", s.t.hostInText(node), b.name)
 		}
 		if !n.ReachesBackend(b) {
 			return s.t.unreachable(n, b)

@@ -309,7 +309,8 @@ func (t *tables) bereft(in *Instance, v *Volume) *Error {
 	}
 	if pool, failed := t.failedPool(in); failed && in.CurrentReplica() != nil {
 		return invalidVolume("Volume %s cannot be changed, attached or detached now: the host of instance %s cannot use the pool %s, and "+
-			"its replica may be the last copy. Wait for the failover, or run `kilonova server recover %[2]s`.", v.ID, in.ID, pool.name)
+			"its replica may be the last copy. Wait for the failover", v.ID, in.ID, pool.name).
+			WithHint(", or run `kilonova server recover %s`.", in.ID).WithRemedy(RemedyRecoverServer, string(in.ID))
 	}
 	if in.Node == "" || in.CurrentReplica() == nil || !t.isDead(in.Node) && t.doubted(in) == "" {
 		return nil

@@ -47,7 +47,8 @@ func (s instanceState) requestScrub(o *RequestScrub) ([]string, *Error) {
 	case in.CurrentReplica() == nil:
 		return nil, Errorf(Conflict, "Instance %s has no current replica to compare its disks with.", o.ID)
 	case in.judgeReports().Wrong():
-		return nil, Errorf(Conflict, "A disk of instance %s is damaged. Run `kilonova server recover` first.", o.ID)
+		return nil, Errorf(Conflict, "A disk of instance %s is damaged.", o.ID).
+			WithHint(" Run `kilonova server recover` first.").WithRemedy(RemedyRecoverServer, string(o.ID))
 	}
 	in.Copies.Scrub.Requested = true
 	s.putInstance(in) // A scrub is no update of the server that its users would see.

@@ -107,7 +107,7 @@ func (t *tables) checkDefaultNetwork(n *Network) *Error {
 		return nil
 	}
 	if !n.External || n.ExternalByPolicy {
-		return Errorf(Invalid, "Invalid input for operation: only a network that is external for all projects can be the default.").
+		return InvalidOperation("only a network that is external for all projects can be the default.").
 			WithReason("InvalidInput")
 	}
 	for other := range values(&t.networks) {

@@ -275,7 +275,7 @@ func (s networkState) chooseAddresses(p *Port, fill bool, give func(*Subnet, net
 }
 
 func noAddress(id NetworkID) *Error {
-	return Errorf(NoRoom, "No more IP addresses available on network %s.", id)
+	return Errorf(NoRoom, "No more IP addresses available on network %s.", id).Plainly("The network %s has no free address.", id)
 }
 
 // chooseForEachVersion gives one address of each IP version that the network has a subnet for.
@@ -309,7 +309,7 @@ func (s networkState) subnetFor(network NetworkID, ip FixedIP) (*Subnet, *Error)
 	if ip.Subnet != "" {
 		n, ok := s.t.subnets.Get(ip.Subnet)
 		if !ok || n.Network != network {
-			return nil, Errorf(Invalid, "Invalid input for operation: Failed to create port on network %s, because fixed_ips included invalid subnet %.64s.",
+			return nil, InvalidOperation("Failed to create port on network %s, because fixed_ips included invalid subnet %.64s.",
 				network, ip.Subnet).WithReason("InvalidIpForSubnet")
 		}
 		return n, nil
@@ -322,7 +322,7 @@ func (s networkState) subnetFor(network NetworkID, ip FixedIP) (*Subnet, *Error)
 			}
 		}
 	}
-	return nil, Errorf(Invalid, "Invalid input for operation: IP address %.80s is not a valid IP for any of the subnets on the specified network.", ip.Address).
+	return nil, InvalidOperation("IP address %.80s is not a valid IP for any of the subnets on the specified network.", ip.Address).
 		WithReason("InvalidIpForSubnet")
 }
 
@@ -334,7 +334,7 @@ func (s networkState) checkFixedIP(network NetworkID, n *Subnet, address string)
 	a := netip.MustParseAddr(address)
 	p := s.poolsOf(n)
 	if !p.cidr.Contains(a) || p.reserved[1].IsValid() && (a == p.reserved[1] || a == p.reserved[2]) {
-		return netip.Addr{}, Errorf(Invalid, "Invalid input for operation: IP address %s is not a valid IP for the specified subnet.", address).
+		return netip.Addr{}, InvalidOperation("IP address %s is not a valid IP for the specified subnet.", address).
 			WithReason("InvalidIpForSubnet")
 	}
 	if _, taken := s.t.addresses.Get(addressKey(n.ID, address)); taken {

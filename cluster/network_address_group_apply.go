@@ -42,7 +42,7 @@ func (s networkState) saveAddressGroup(o *PutAddressGroup) ([]string, *Error) {
 		return nil, Errorf(Invalid, "The project of an address group cannot be changed.")
 	}
 	if !exists && len(s.t.addressGroupsOf(g.Project)) >= maxAddressGroups {
-		return nil, Errorf(OverQuota, "Quota exceeded for resources: ['address_group'].")
+		return nil, Errorf(OverQuota, "Quota exceeded for resources: ['address_group'].").usedUp("address groups")
 	}
 	g.Revision, g.Created, g.Updated = s.t.meta.Index, firstTime(old.Created, s.t.meta.Time), s.t.meta.Time
 	s.putAddressGroup(&g)

@@ -110,8 +110,10 @@ func (s networkState) deleteNetwork(o *DeleteNetwork) ([]string, *Error) {
 	}
 	s.dropIdleFloatingIPs(o.ID)
 	if ports := s.portsOn(o.ID); ports != nil {
+		ports = ports[:min(len(ports), maxReasons)]
 		return nil, Errorf(Conflict, "Unable to complete operation on network %s. There are one or more ports still in use on the network, "+
-			"id for these ports is: %s.", o.ID, strings.Join(ports[:min(len(ports), maxReasons)], ","))
+			"id for these ports is: %s.", o.ID, strings.Join(ports, ",")).
+			Plainly("The network %s still has these ports: %s.", o.ID, strings.Join(ports, ", "))
 	}
 	for _, sub := range s.subnetsOf(o.ID) {
 		s.dropSubnet(sub)
@@ -206,7 +208,7 @@ func (s networkState) checkNewSubnet(n *Subnet) *Error {
 	}
 	if s.t.sharesAddresses(n) {
 		return Errorf(Conflict, "Invalid input for operation: Requested subnet with cidr: %s for network: %s overlaps with another subnet.",
-			n.CIDR, n.Network).WithReason("InvalidInput")
+			n.CIDR, n.Network).WithReason("InvalidInput").Plainly("The range %s overlaps with another subnet.", n.CIDR)
 	}
 	return firstOf(s.t.checkFromPool(n), checkIPv6MTU(network, n))
 }
@@ -270,7 +272,7 @@ func (t *tables) checkSubnet(n *Subnet) *Error {
 	}
 	cidr, err := netip.ParsePrefix(n.CIDR)
 	if err != nil || cidr.Masked() != cidr || cidr.Addr().Is4In6() || cidr.String() != n.CIDR {
-		return Errorf(Invalid, "Invalid input for operation: '%.80s' is not a valid IP subnet in canonical form.", n.CIDR).
+		return InvalidOperation("'%.80s' is not a valid IP subnet in canonical form.", n.CIDR).
 			WithReason("InvalidInput")
 	}
 	for _, d := range n.DNS {
@@ -280,7 +282,7 @@ func (t *tables) checkSubnet(n *Subnet) *Error {
 	}
 	for _, r := range n.Routes {
 		if _, err := netip.ParsePrefix(r.Destination); err != nil {
-			return Errorf(Invalid, "Invalid input for operation: '%.80s' is not a valid IP subnet.", r.Destination).WithReason("InvalidInput")
+			return InvalidOperation("'%.80s' is not a valid IP subnet.", r.Destination).WithReason("InvalidInput")
 		}
 		if err := checkAddress("The next hop", r.NextHop); err != nil {
 			return err
@@ -299,7 +301,7 @@ func (s networkState) checkGateway(n *Subnet) *Error {
 	if cidr.Contains(g) || g.BitLen() == cidr.Addr().BitLen() {
 		return nil
 	}
-	return Errorf(Invalid, "Invalid input for operation: Gateway is not valid on subnet.").WithReason("InvalidInput")
+	return InvalidOperation("Gateway is not valid on subnet.").WithReason("InvalidInput")
 }
 
 // checkPools takes ranges that lie inside the subnet and do not overlap.
@@ -312,7 +314,8 @@ func checkPools(pools []AddressPool, cidr netip.Prefix) *Error {
 		}
 		one := span{netip.MustParseAddr(p.Start), netip.MustParseAddr(p.End)}
 		if !cidr.Contains(one.start) || !cidr.Contains(one.end) {
-			return Errorf(Invalid, "The allocation pool %s-%s spans beyond the subnet cidr %s.", p.Start, p.End, cidr)
+			return Errorf(Invalid, "The allocation pool %s-%s spans beyond the subnet cidr %s.", p.Start, p.End, cidr).
+				Plainly("The allocation pool %s-%s is not within %s.", p.Start, p.End, cidr)
 		}
 		if one.end.Less(one.start) {
 			return Errorf(Invalid, "The allocation pool %s-%s is not valid.", p.Start, p.End)

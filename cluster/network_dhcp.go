@@ -18,7 +18,7 @@ func checkDHCPOptions(options []DHCPOption) *Error {
 			return err
 		}
 		if o.IPVersion != 4 && o.IPVersion != 6 {
-			return Errorf(Invalid, "Invalid input for extra_dhcp_opts. Reason: ip_version %d is not 4 or 6.", o.IPVersion)
+			return InvalidInput("extra_dhcp_opts", "ip_version %d is not 4 or 6.", o.IPVersion)
 		}
 	}
 	return nil

@@ -54,7 +54,7 @@ func checkDNSName(attribute, name string) *Error {
 			strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") == ""
 	}
 	if !valid {
-		return Errorf(Invalid, "Invalid input for %s. Reason: '%.80s' is not a valid DNS name.", attribute, name)
+		return InvalidInput(attribute, "'%.80s' is not a valid DNS name.", name)
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ func missingFloatingIP(id FloatingIPID) *Error {
 }
 
 func badFloatingIPRequest(format string, args ...any) *Error {
-	return Errorf(Invalid, "Bad floatingip request: "+format+".", args...).WithReason("BadRequest")
+	return Errorf(Invalid, format+".", args...).WithLabel("Bad floatingip request: ").WithReason("BadRequest")
 }
 
 func (s networkState) saveFloatingIP(o *PutFloatingIP) ([]string, *Error) {
@@ -115,7 +115,7 @@ func (s networkState) associate(f *FloatingIP, target PortID, address string) *E
 	for other := range resolved(&s.t.floatingIPsTo, &s.t.floatingIPs, string(target)+sep) {
 		if slices.ContainsFunc(other.Forwardings, func(x PortForwarding) bool { return x.Target == target && x.FixedAddress == ip.Address }) {
 			return Errorf(Invalid, "Cannot associate floating IP to port %s because it already has a Port Forwarding binding.", target).
-				WithReason("PortHasPortForwarding")
+				WithReason("PortHasPortForwarding").Plainly("That address already gets forwarded ports.")
 		}
 		if other.ID != f.ID && other.Network == f.Network && other.FixedAddress == ip.Address {
 			return Errorf(Conflict, "Cannot associate floating IP %s (%s) with port %s using fixed IP %s, as that fixed IP already "+
@@ -189,7 +189,8 @@ func (s networkState) routerBetween(project ProjectID, external NetworkID, targe
 	found := cmp.Or(own, owners)
 	if found == "" {
 		return "", Errorf(NotFound, "External network %s is not reachable from subnet %s. Therefore, cannot associate Port %s "+
-			"with a Floating IP.", external, subnet, target).WithReason("ExternalGatewayForFloatingIPNotFound")
+			"with a Floating IP.", external, subnet, target).WithReason("ExternalGatewayForFloatingIPNotFound").
+			Plainly("No router connects that address to the external network %s.", external)
 	}
 	return found, nil
 }

@@ -40,7 +40,7 @@ func checkIPv6Modes(n *Subnet) *Error {
 	default:
 		return nil
 	}
-	return Errorf(Invalid, "Invalid input for operation: %s.", problem).WithReason("InvalidInput")
+	return InvalidOperation("%s.", problem).WithReason("InvalidInput")
 }
 
 // checkIPv6MTU refuses IPv6 subnets on a private or VLAN network whose MTU is too small for them.

@@ -127,7 +127,7 @@ func (s networkState) adoptBalancerPort(b *LoadBalancer) *Error {
 	case old.Device != "":
 		return Errorf(Conflict, "Port %s is still in use.", b.Port)
 	case !slices.Contains(old.FixedIPs, FixedIP{Subnet: b.Subnet, Address: b.Address}):
-		return invalidBalancer("Port %s does not have the address %.64s.", b.Port, b.Address)
+		return InvalidBalancer("Port %s does not have the address %.64s.", b.Port, b.Address)
 	}
 	s.setBalancerDevice(old, balancerDevicePrefix+string(b.ID), ownerLoadBalancer)
 	return nil
@@ -290,7 +290,7 @@ func (s networkState) deleteLoadBalancer(o *DeleteLoadBalancer) ([]string, *Erro
 		return nil, missingBalancer(o.ID)
 	}
 	if !o.Cascade && len(b.Listeners)+len(b.Pools) > 0 {
-		return nil, invalidBalancer("Cannot delete Load Balancer %s with children", b.ID)
+		return nil, InvalidBalancer("Cannot delete Load Balancer %s with children", b.ID)
 	}
 	s.dropLoadBalancer(b)
 	if p, ok := s.t.ports.Get(b.Port); ok {

@@ -24,11 +24,6 @@ const (
 	maxTimeoutMillis   = 24 * 24 * 60 * 60 * 1000 // as in Octavia
 )
 
-// invalidBalancer is a refusal in the words of Octavia's validation.
-func invalidBalancer(format string, args ...any) *Error {
-	return Errorf(Invalid, "Validation failure: "+format, args...)
-}
-
 // checkBalancer checks a whole load balancer, whose virtual IP is on the given subnet. The messages
 // use the API's names of the attributes.
 func (t *tables) checkBalancer(b *LoadBalancer, subnet *Subnet) *Error {
@@ -89,7 +84,8 @@ func checkListeners(b *LoadBalancer, ipv4 bool) *Error {
 		}
 		for _, text := range l.Allowed {
 			if p, err := netip.ParsePrefix(text); err != nil || p != p.Masked() || p.Addr().Is4In6() || p.Addr().Is4() != ipv4 {
-				return invalidBalancer("%.64q in allowed_cidrs is not a prefix of the virtual IP's version.", text)
+				return InvalidBalancer("%.64q in allowed_cidrs is not a prefix of the virtual IP's version.", text).
+					Plainly("%.64q is not of the load balancer's IP version.", text)
 			}
 		}
 		if slices.ContainsFunc(b.Listeners[:i], func(o BalancerListener) bool { return o.Transport() == l.Transport() && o.Port == l.Port }) {
@@ -137,7 +133,8 @@ func checkBalancerMembers(b *LoadBalancer, ipv4, mixed bool) *Error {
 		}
 		e := endpoint{m.Pool, m.Address, m.Port}
 		if seen[e] {
-			return Errorf(Conflict, "Another member on this pool is already using ip %s on protocol_port %d", m.Address, m.Port)
+			return Errorf(Conflict, "Another member on this pool is already using ip %s on protocol_port %d", m.Address, m.Port).
+				Plainly("The pool already has the member %s with the port %d.", m.Address, m.Port)
 		}
 		seen[e] = true
 	}
@@ -152,10 +149,10 @@ func checkMemberAddress(what, text string, ipv4, either bool) *Error {
 	}
 	a := netip.MustParseAddr(text)
 	if !a.IsGlobalUnicast() {
-		return invalidBalancer("%s %s is a loopback, link-local, multicast or unspecified address.", what, text)
+		return InvalidBalancer("%s %s is a loopback, link-local, multicast or unspecified address.", what, text)
 	}
 	if a.Is4() != ipv4 && !either {
-		return invalidBalancer("%s %s is not of the virtual IP's version.", what, text)
+		return InvalidBalancer("%s %s is not of the virtual IP's version.", what, text)
 	}
 	return nil
 }
@@ -163,7 +160,7 @@ func checkMemberAddress(what, text string, ipv4, either bool) *Error {
 func checkNoMemberLoops(b *LoadBalancer) *Error {
 	for _, m := range b.Members {
 		if b.Address != "" && (m.Address == b.Address || m.MonitorAddress == b.Address) {
-			return invalidBalancer("A member cannot have the load balancer's own address %s.", b.Address)
+			return InvalidBalancer("A member cannot have the load balancer's own address %s.", b.Address)
 		}
 	}
 	return nil
@@ -189,7 +186,7 @@ func (t *tables) checkMonitors(b *LoadBalancer) *Error {
 			return err
 		}
 		if m.Type == MonitorUDP && pool.Protocol != BalanceUDP {
-			return invalidBalancer("The %s type is only supported for pools of type UDP.", m.Type)
+			return InvalidBalancer("The %s type is only supported for pools of type UDP.", m.Type)
 		}
 	}
 	return nil
@@ -209,20 +206,20 @@ func (m *BalancerMonitor) IsHTTP() bool { return m.Type == MonitorHTTP || m.Type
 func (m *BalancerMonitor) checkHTTP(lenient bool) *Error {
 	switch {
 	case !m.IsHTTP() && lenient && m.Method+m.Path+m.Codes != "":
-		return invalidBalancer("http_method, url_path and expected_codes are not valid for health monitors of type %.20s.", m.Type)
+		return InvalidBalancer("http_method, url_path and expected_codes are not valid for health monitors of type %.20s.", m.Type)
 	case !m.IsHTTP() && lenient:
 		return firstOf(checkText("domain_name", m.Domain), oneOf("http_version", m.HTTPVersion, "", "1.0", "1.1"))
 	case !m.IsHTTP() && m.Method+m.Path+m.Codes+m.HTTPVersion+m.Domain != "":
-		return invalidBalancer("http_method, url_path, expected_codes, http_version and domain_name are not valid "+
+		return InvalidBalancer("http_method, url_path, expected_codes, http_version and domain_name are not valid "+
 			"for health monitors of type %.20s.", m.Type)
 	case !m.IsHTTP():
 		return nil
 	case len(m.Path) > maxMonitorPath || !monitorPath.MatchString(m.Path):
-		return invalidBalancer("url_path must begin with a slash and have at most %d ASCII characters, without spaces.", maxMonitorPath)
+		return InvalidBalancer("url_path must begin with a slash and have at most %d ASCII characters, without spaces.", maxMonitorPath)
 	case !monitorDomain.MatchString(m.Domain):
-		return invalidBalancer("domain_name %.80q is not a domain name.", m.Domain)
+		return InvalidBalancer("domain_name %.80q is not a domain name.", m.Domain)
 	case len(m.Codes) > maxText || !monitorCodes.MatchString(m.Codes) || len(m.ExpectedCodes()) == 0:
-		return invalidBalancer("expected_codes %.80q is not like 200, 200,202 or 200-204.", m.Codes)
+		return InvalidBalancer("expected_codes %.80q is not like 200, 200,202 or 200-204.", m.Codes)
 	}
 	return firstOf(
 		oneOf("http_method", m.Method, "GET", "HEAD", "POST", "PUT", "DELETE", "TRACE", "OPTIONS", "CONNECT", "PATCH"),

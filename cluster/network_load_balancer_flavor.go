@@ -173,7 +173,7 @@ func (s networkState) saveBalancerFlavor(o *PutBalancerFlavor) ([]string, *Error
 	case !ok:
 		return nil, Errorf(Invalid, "Flavor Profile %.64s not found.", f.Profile)
 	case exists && f.Profile != old.Profile:
-		return nil, invalidBalancer("The profile of a flavor cannot be changed.")
+		return nil, InvalidBalancer("The profile of a flavor cannot be changed.")
 	case len(chosen(&s.t.balancerFlavors, func(x *BalancerFlavor) bool { return x.Name == f.Name && x.ID != f.ID })) > 0:
 		return nil, Errorf(Conflict, "A flavor of name %s already exists.", f.Name)
 	}
@@ -201,9 +201,9 @@ func (t *tables) checkBalancerFlavor(id string) *Error {
 	switch f, ok := t.balancerFlavors.Get(id); {
 	case id == "":
 	case !ok:
-		return invalidBalancer("Invalid flavor_id.")
+		return InvalidBalancer("Invalid flavor_id.")
 	case f.Disabled:
-		return invalidBalancer("Flavor %s is disabled.", id)
+		return InvalidBalancer("Flavor %s is disabled.", id)
 	}
 	return nil
 }

@@ -163,18 +163,18 @@ func (p *BalancerPolicy) checkIn(b *LoadBalancer) *Error {
 	case !ok:
 		return Errorf(NotFound, "Listener %.64s not found.", p.Listener)
 	case !l.IsHTTP():
-		return invalidBalancer("L7 policies need a listener of type HTTP or TERMINATED_HTTPS, not %s.", l.Protocol)
+		return InvalidBalancer("L7 policies need a listener of type HTTP or TERMINATED_HTTPS, not %s.", l.Protocol)
 	case (p.Pool != "") != (p.Action == PolicyRedirectToPool) || (p.URL != "") != redirects || p.Code != 0 && !redirects:
-		return invalidBalancer("REDIRECT_TO_POOL needs redirect_pool_id, REDIRECT_TO_URL needs redirect_url, " +
+		return InvalidBalancer("REDIRECT_TO_POOL needs redirect_pool_id, REDIRECT_TO_URL needs redirect_url, " +
 			"REDIRECT_PREFIX needs redirect_prefix, and no action takes another of them.")
 	case p.Pool != "":
 		return checkPoolFits(b, l, p.Pool)
 	case !redirects:
 		return oneOf("action", p.Action, PolicyReject)
 	case len(p.URL) > maxText || !redirectURL.MatchString(p.URL):
-		return invalidBalancer("%.80q is not an http or https URL of at most %d characters.", p.URL, maxText)
+		return InvalidBalancer("%.80q is not an http or https URL of at most %d characters.", p.URL, maxText)
 	case !slices.Contains([]int{301, 302, 303, 307, 308}, p.Code):
-		return invalidBalancer("redirect_http_code must be 301, 302, 303, 307 or 308.")
+		return InvalidBalancer("redirect_http_code must be 301, 302, 303, 307 or 308.")
 	}
 	return nil
 }
@@ -184,9 +184,9 @@ func (p *BalancerPolicy) checkIn(b *LoadBalancer) *Error {
 func (r *BalancerRule) checkCondition() *Error {
 	switch {
 	case !ruleValue.MatchString(r.Value):
-		return invalidBalancer("The value of an L7 rule must have 1 to 255 printable ASCII characters.")
+		return InvalidBalancer("The value of an L7 rule must have 1 to 255 printable ASCII characters.")
 	case r.Type == RuleFileType && r.Compare != CompareEqual && r.Compare != CompareRegex:
-		return invalidBalancer("An L7 rule of type FILE_TYPE needs the compare_type EQUAL_TO or REGEX.")
+		return InvalidBalancer("An L7 rule of type FILE_TYPE needs the compare_type EQUAL_TO or REGEX.")
 	case r.Type == RuleHeader || r.Type == RuleCookie || r.Key != "":
 		if err := checkFieldName("key", r.Key); err != nil {
 			return err

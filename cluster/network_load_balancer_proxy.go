@@ -154,7 +154,7 @@ func (s networkState) claimSecondAddress(b *LoadBalancer) *Error {
 	if _, has := b.SecondAddress(old); has || !b.NeedsSecondAddress() {
 		return nil
 	}
-	err := invalidBalancer("A member is not of the virtual IP's version, and network %s has no subnet of the member's version.", b.Network)
+	err := InvalidBalancer("A member is not of the virtual IP's version, and network %s has no subnet of the member's version.", b.Network)
 	for _, subnet := range collect(resolved(&s.t.subnetOf, &s.t.subnets, string(b.Network)+sep)) {
 		if !b.isOtherVersion(subnet.CIDR) {
 			continue
@@ -176,7 +176,7 @@ var (
 
 func checkFieldName(what, name string) *Error {
 	if !fieldName.MatchString(name) {
-		return invalidBalancer("%s %.80q is not a valid name of a header or a cookie.", what, name)
+		return InvalidBalancer("%s %.80q is not a valid name of a header or a cookie.", what, name)
 	}
 	return nil
 }
@@ -186,9 +186,9 @@ func (p *BalancerPool) checkProxyOptions() *Error {
 	case p.Protocol == BalanceUDP && p.Algorithm == BalanceLeastConnections:
 		return Errorf(Unsupported, "LEAST_CONNECTIONS is not supported for pools of type UDP.")
 	case p.Cookie != "" && (p.Persistent || !slices.Contains(poolProtocols[BalanceHTTP], p.Protocol)):
-		return invalidBalancer("Session persistence of type %.20s needs a pool of type HTTP, PROXY or PROXYV2.", p.Cookie)
+		return InvalidBalancer("Session persistence of type %.20s needs a pool of type HTTP, PROXY or PROXYV2.", p.Cookie)
 	case (p.Cookie == PersistAppCookie) != (p.CookieName != ""):
-		return invalidBalancer("cookie_name is required for session persistence of type APP_COOKIE, and valid for no other.")
+		return InvalidBalancer("cookie_name is required for session persistence of type APP_COOKIE, and valid for no other.")
 	case p.CookieName != "":
 		return checkFieldName("cookie_name", p.CookieName)
 	}
@@ -198,21 +198,21 @@ func (p *BalancerPool) checkProxyOptions() *Error {
 func (l *BalancerListener) checkProxyOptions() *Error {
 	switch {
 	case len(l.Headers) > 0 && !l.IsHTTP():
-		return invalidBalancer("insert_headers is not valid for a %s listener.", l.Protocol)
+		return InvalidBalancer("insert_headers is not valid for a %s listener.", l.Protocol)
 	case l.TLS == nil && l.Protocol == BalanceTerminatedHTTPS:
-		return invalidBalancer("A TERMINATED_HTTPS listener needs default_tls_container_ref.")
+		return InvalidBalancer("A TERMINATED_HTTPS listener needs default_tls_container_ref.")
 	case l.TLS != nil && l.Protocol != BalanceTerminatedHTTPS:
-		return invalidBalancer("Certificates and TLS options are not valid for a %s listener.", l.Protocol)
+		return InvalidBalancer("Certificates and TLS options are not valid for a %s listener.", l.Protocol)
 	}
 	if err := checkMap("insert_headers", l.Headers, maxInsertedHeaders, maxText); err != nil {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(l.Headers)) {
 		if !l.Inserts(name) && !strings.EqualFold(l.Headers[name], "false") {
-			return invalidBalancer("The value of %.80q in insert_headers must be true or false.", name)
+			return InvalidBalancer("The value of %.80q in insert_headers must be true or false.", name)
 		}
 		if l.Inserts(name) && name != HeaderForwardedFor && name != HeaderForwardedPort && name != HeaderForwardedProto {
-			return invalidBalancer("%.80q is not a valid option for insert_headers.", name)
+			return InvalidBalancer("%.80q is not a valid option for insert_headers.", name)
 		}
 	}
 	if l.TLS != nil {
@@ -223,7 +223,7 @@ func (l *BalancerListener) checkProxyOptions() *Error {
 
 func (t *ListenerTLS) check() *Error {
 	if len(t.Ciphers) > maxCiphers || !cipherList.MatchString(t.Ciphers) {
-		return invalidBalancer("tls_ciphers %.80q is not a list of ciphers that are separated by colons.", t.Ciphers)
+		return InvalidBalancer("tls_ciphers %.80q is not a list of ciphers that are separated by colons.", t.Ciphers)
 	}
 	err := firstOf(
 		checkAmount("The number of sni_container_refs", int64(len(t.SNI)), 0, MaxListenerCertificates),
@@ -260,9 +260,9 @@ func checkPoolFits(b *LoadBalancer, l BalancerListener, id string) *Error {
 	case !ok:
 		return missingPool(id)
 	case !slices.Contains(poolProtocols[l.Protocol], pool.Protocol):
-		return invalidBalancer("The pool protocol '%s' is invalid while the listener protocol is '%s'.", pool.Protocol, l.Protocol)
+		return InvalidBalancer("The pool protocol '%s' is invalid while the listener protocol is '%s'.", pool.Protocol, l.Protocol)
 	case pool.Cookie != "" && pool.Protocol != BalanceHTTP && !l.IsHTTP():
-		return invalidBalancer("Session persistence by cookie needs a listener or a pool of type HTTP.")
+		return InvalidBalancer("Session persistence by cookie needs a listener or a pool of type HTTP.")
 	}
 	return nil
 }

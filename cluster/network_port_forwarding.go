@@ -6,7 +6,7 @@ import (
 )
 
 func badForwardingRequest(format string, args ...any) *Error {
-	return Errorf(Invalid, "Bad port_forwarding request: "+format+".", args...).WithReason("BadRequest")
+	return Errorf(Invalid, format+".", args...).WithLabel("Bad port_forwarding request: ").WithReason("BadRequest")
 }
 
 func (r PortRange) overlaps(o PortRange) bool { return r.First <= o.Last && o.First <= r.Last }
@@ -53,7 +53,8 @@ func (s networkState) savePortForwarding(o *PutPortForwarding) ([]string, *Error
 	x.FixedAddress = ip.Address
 	router, err := s.routerBetween(old.Project, old.Network, x.Target, ip.Subnet)
 	if err != nil {
-		return nil, badForwardingRequest("External network %s is not reachable from subnet %s", old.Network, ip.Subnet)
+		return nil, badForwardingRequest("External network %s is not reachable from subnet %s", old.Network, ip.Subnet).
+			Plainly("%s", err.Advice.Plain)
 	}
 	f := old.Clone()
 	f.Forwardings = slices.DeleteFunc(f.Forwardings, func(other PortForwarding) bool { return other.ID == x.ID })
@@ -83,18 +84,21 @@ func (s networkState) checkForwardingFree(f *FloatingIP, x *PortForwarding) *Err
 	}
 	for _, other := range f.Forwardings {
 		if other.Protocol == x.Protocol && other.External.overlaps(x.External) {
-			return badForwardingRequest("A duplicate port forwarding entry with the same external ports already exists: %s", other.ID)
+			return badForwardingRequest("A duplicate port forwarding entry with the same external ports already exists: %s", other.ID).
+				Plainly("Another port forwarding has the same external ports.")
 		}
 	}
 	for other := range resolved(&s.t.floatingIPsTo, &s.t.floatingIPs, string(x.Target)+sep) {
 		if other.FixedAddress == x.FixedAddress {
 			return Errorf(Conflict, "Cannot create port forwarding to floating IP %s (%s) with port %s using fixed IP %s, as that "+
-				"port already has a binding floating IP.", f.Address, f.ID, x.Target, x.FixedAddress).WithReason("PortHasBindingFloatingIP")
+				"port already has a binding floating IP.", f.Address, f.ID, x.Target, x.FixedAddress).WithReason("PortHasBindingFloatingIP").
+				Plainly("%s has a floating IP of its own.", x.FixedAddress)
 		}
 		if slices.ContainsFunc(other.Forwardings, func(y PortForwarding) bool {
 			return y.ID != x.ID && y.Target == x.Target && y.FixedAddress == x.FixedAddress && y.Protocol == x.Protocol && y.Internal.overlaps(x.Internal)
 		}) {
-			return badForwardingRequest("A duplicate port forwarding entry with the same internal address and ports already exists")
+			return badForwardingRequest("A duplicate port forwarding entry with the same internal address and ports already exists").
+				Plainly("Another port forwarding has the same internal address and ports.")
 		}
 	}
 	return nil

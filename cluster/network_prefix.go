@@ -10,7 +10,7 @@ import (
 func checkPrefixes(texts []string) *Error {
 	for _, text := range texts {
 		if p, err := netip.ParsePrefix(text); err != nil || p.Masked().String() != text || p.Addr().Is4In6() {
-			return Errorf(Invalid, "Invalid input for operation: '%.80s' is not a valid IP subnet in canonical form.", text).
+			return InvalidOperation("'%.80s' is not a valid IP subnet in canonical form.", text).
 				WithReason("InvalidInput")
 		}
 	}

@@ -161,7 +161,7 @@ func checkQoSRules(rules []QoSRule) *Error {
 			return err
 		}
 		if !slices.Contains(DSCPMarks(), r.DSCP) {
-			return Errorf(Invalid, "Invalid input for dscp_mark. Reason: %d is not one of %v.", r.DSCP, DSCPMarks())
+			return InvalidInput("dscp_mark", "%d is not one of %v.", r.DSCP, DSCPMarks())
 		}
 		if slices.ContainsFunc(rules[:i], func(other QoSRule) bool { return other.Type == r.Type && other.Direction == r.Direction }) {
 			return Errorf(Conflict, "The policy already has a %s rule for %s traffic.", r.Type, r.Direction).WithReason("QoSRulesConflict")

@@ -15,7 +15,7 @@ func missingRouter(id RouterID) *Error {
 }
 
 func badRouterRequest(format string, args ...any) *Error {
-	return Errorf(Invalid, "Bad router request: "+format+".", args...).WithReason("BadRequest")
+	return Errorf(Invalid, format+".", args...).WithLabel("Bad router request: ").WithReason("BadRequest")
 }
 
 func (s networkState) saveRouter(o *PutRouter) ([]string, *Error) {
@@ -164,25 +164,25 @@ func (s networkState) checkRoutes(r *Router) *Error {
 	for i, route := range r.Routes {
 		destination, err := netip.ParsePrefix(route.Destination)
 		hop, _ := netip.ParseAddr(route.NextHop)
-		reason := ""
+		var reason, plain string
 		switch {
 		case err != nil || destination.Masked().String() != route.Destination || destination.Addr().Is4In6():
-			reason = "the destination is not a network address with a prefix length"
+			reason, plain = "the destination is not a network address with a prefix length", "The destination is not a range."
 		case checkAddress("", route.NextHop) != nil:
-			reason = "the nexthop is not an IP address"
+			reason, plain = "the nexthop is not an IP address", "The next hop is not an address."
 		case hop.Is4() != destination.Addr().Is4():
-			reason = "the destination and the nexthop have different IP versions"
+			reason, plain = "the destination and the nexthop have different IP versions", "The next hop has another IP version."
 		case slices.Contains(r.Routes[:i], route):
-			reason = "the route is listed twice"
+			reason, plain = "the route is listed twice", "The router already has this route."
 		case slices.ContainsFunc(own, func(ip FixedIP) bool { return ip.Address == route.NextHop }):
-			reason = "the nexthop is used by router"
+			reason, plain = "the nexthop is used by router", "The next hop is the router itself."
 		case !slices.ContainsFunc(own, func(ip FixedIP) bool { return s.isHostOf(ip.Subnet, hop) }):
-			reason = "the nexthop is not connected with router"
+			reason, plain = "the nexthop is not connected with router", "The next hop is on none of the router's subnets."
 		default:
 			continue
 		}
 		return Errorf(Invalid, "Invalid format for routes: %.80s via %.80s, %s", route.Destination, route.NextHop, reason).
-			WithReason("InvalidRoutes")
+			WithReason("InvalidRoutes").Plainly("%s", plain)
 	}
 	return nil
 }

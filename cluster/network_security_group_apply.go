@@ -169,7 +169,8 @@ func (s networkState) createSecurityRule(o *CreateSecurityGroupRule) ([]string, 
 	}
 	for _, other := range s.t.rulesOfGroup(o.Project, r.Group) {
 		if other.sameTraffic() == r.sameTraffic() {
-			return nil, Errorf(Conflict, "Security group rule already exists. Rule id is %s.", other.ID).WithReason("SecurityGroupRuleExists")
+			return nil, Errorf(Conflict, "Security group rule already exists. Rule id is %s.", other.ID).WithReason("SecurityGroupRuleExists").
+				Plainly("The group already has this rule.")
 		}
 	}
 	if r.Group == s.t.defaultGroupID(o.Project) {
@@ -199,7 +200,8 @@ func (t *tables) checkTraffic(r *SecurityGroupRule) *Error {
 	}
 	p, err := netip.ParsePrefix(r.RemotePrefix)
 	if err != nil || p.String() != r.RemotePrefix || p.Addr().Is4In6() {
-		return Errorf(Invalid, "Invalid CIDR %.80s given as IP prefix.", r.RemotePrefix).WithReason("InvalidCIDR")
+		return Errorf(Invalid, "Invalid CIDR %.80s given as IP prefix.", r.RemotePrefix).WithReason("InvalidCIDR").
+			Plainly("%.80s is not an address or a range.", r.RemotePrefix)
 	}
 	if p.Addr().Is4() != (r.EtherType == IPv4) {
 		return Errorf(Invalid, "Conflicting value ethertype %s for CIDR %s", r.EtherType, r.RemotePrefix).

@@ -38,7 +38,8 @@ func (t *tables) checkProtocol(r *SecurityGroupRule) (int, *Error) {
 	case r.EtherType == IPv4 && (slices.Contains(ipv6Headers, n) || r.Protocol == "ipv6-encap"),
 		r.EtherType == IPv6 && n == protocolIGMP:
 		return 0, Errorf(Invalid, "Invalid ethertype %s for protocol %s.", r.EtherType, r.Protocol).
-			WithReason("SecurityGroupEthertypeConflictWithProtocol")
+			WithReason("SecurityGroupEthertypeConflictWithProtocol").
+			Plainly("The protocol %s does not work with %s addresses.", r.Protocol, r.EtherType)
 	}
 	return n, nil
 }

@@ -35,7 +35,7 @@ func (s networkState) saveSubnetPool(o *PutSubnetPool) ([]string, *Error) {
 	}
 	for other := range values(&s.t.subnetPools) {
 		if p.Default && other.Default && other.ID != p.ID && other.IPVersion() == p.IPVersion() {
-			return nil, Errorf(Invalid, "Invalid input for operation: A default subnetpool for this IP family has already been set.").
+			return nil, InvalidOperation("A default subnetpool for this IP family has already been set.").
 				WithReason("InvalidInput")
 		}
 	}
@@ -70,7 +70,7 @@ func checkSubnetPool(p *SubnetPool) *Error {
 		return Errorf(Invalid, "Illegal prefix lengths: min_prefixlen=%d, default_prefixlen=%d and max_prefixlen=%d "+
 			"must be in this order, from 1 to %d.", p.MinBits, p.DefaultBits, p.MaxBits, bits).WithReason("IllegalSubnetPoolPrefixBounds")
 	case p.Quota != nil && *p.Quota < 0:
-		return Errorf(Invalid, "Invalid input for default_quota. Reason: '%d' should be non-negative.", *p.Quota)
+		return InvalidInput("default_quota", "'%d' should be non-negative.", *p.Quota)
 	}
 	return nil
 }
@@ -232,14 +232,14 @@ func (s networkState) saveAddressScope(o *PutAddressScope) ([]string, *Error) {
 	}
 	switch {
 	case a.IPVersion != 4 && a.IPVersion != 6:
-		return nil, Errorf(Invalid, "Invalid input for ip_version. Reason: '%d' is not 4 or 6.", a.IPVersion)
+		return nil, InvalidInput("ip_version", "'%d' is not 4 or 6.", a.IPVersion)
 	case exists && (a.Project != old.Project || a.IPVersion != old.IPVersion):
 		return nil, Errorf(Invalid, "The project and IP version of an address scope cannot be changed.")
 	case old.Shared && !a.Shared:
 		return nil, Errorf(Invalid, "Unable to update address scope %s : a shared address scope cannot be unshared.", a.ID).
 			WithReason("AddressScopeUpdateError")
 	case !exists && s.t.addressScopeCount(a.Project) >= maxAddressScopes:
-		return nil, Errorf(OverQuota, "Quota exceeded for resources: ['address_scope'].")
+		return nil, Errorf(OverQuota, "Quota exceeded for resources: ['address_scope'].").usedUp("address scopes")
 	}
 	a.Revision = s.t.meta.Index
 	s.putAddressScope(&a)

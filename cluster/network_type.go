@@ -49,15 +49,15 @@ func (t *tables) checkSegment(n, old *Network) *Error {
 	case NetworkVXLAN:
 		return t.checkVXLAN(n, old)
 	}
-	return Errorf(Invalid, "Invalid input for operation: network_type value '%.40s' not supported.", n.Type).WithReason("InvalidInput")
+	return InvalidOperation("network_type value '%.40s' not supported.", n.Type).WithReason("InvalidInput")
 }
 
 func (t *tables) checkVLAN(n *Network) *Error {
 	if n.Physical == "" {
-		return Errorf(Invalid, "Invalid input for operation: a VLAN network needs a physical_network.").WithReason("InvalidInput")
+		return InvalidOperation("a VLAN network needs a physical_network.").WithReason("InvalidInput")
 	}
 	if n.Segment < 1 || n.Segment > MaxVLAN {
-		return Errorf(Invalid, "Invalid input for operation: segmentation_id out of range (1 through %d).", MaxVLAN).WithReason("InvalidInput")
+		return InvalidOperation("segmentation_id out of range (1 through %d).", MaxVLAN).WithReason("InvalidInput")
 	}
 	for other := range values(&t.networks) {
 		if other.Type == NetworkVLAN && other.Physical == n.Physical && other.Segment == n.Segment && other.ID != n.ID {
@@ -70,10 +70,10 @@ func (t *tables) checkVLAN(n *Network) *Error {
 
 func (t *tables) checkVXLAN(n, old *Network) *Error {
 	if n.Physical != "" {
-		return Errorf(Invalid, "Invalid input for operation: provider:physical_network specified for vxlan network.").WithReason("InvalidInput")
+		return InvalidOperation("provider:physical_network specified for vxlan network.").WithReason("InvalidInput")
 	}
 	if n.Segment > LastVNI {
-		return Errorf(Invalid, "Invalid input for operation: segmentation_id out of range (%d through %d).", FirstVNI, LastVNI).
+		return InvalidOperation("segmentation_id out of range (%d through %d).", FirstVNI, LastVNI).
 			WithReason("InvalidInput")
 	}
 	if owner, taken := t.vnis.Get(sortable(uint64(n.Segment))); taken && n.Segment != 0 && owner != string(n.ID) {
@@ -81,7 +81,7 @@ func (t *tables) checkVXLAN(n, old *Network) *Error {
 	}
 	// A network keeps its MTU when a node with a smaller one joins.
 	if limit := t.privateMTU(); n.MTU != old.MTU && n.MTU > limit {
-		return Errorf(Invalid, "Invalid input for operation: Requested MTU is too big, maximum is %d.", limit).WithReason("InvalidInput")
+		return InvalidOperation("Requested MTU is too big, maximum is %d.", limit).WithReason("InvalidInput")
 	}
 	return nil
 }

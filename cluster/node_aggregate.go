@@ -94,14 +94,14 @@ func (t *tables) zoneOf(n *Node) string {
 	return n.Zone
 }
 
-// ZoneConflict returns Nova's message for why the given aggregate would violate the rules for
-// availability zones, or "" if it would not.
-func (v *View) ZoneConflict(a *Aggregate) string { return tablesOf(v).zoneConflict(a) }
+// ZoneConflict returns Nova's reason why the given aggregate would violate the rules for
+// availability zones, or nil if it would not.
+func (v *View) ZoneConflict(a *Aggregate) *Error { return tablesOf(v).zoneConflict(a) }
 
-func (t *tables) zoneConflict(a *Aggregate) string {
+func (t *tables) zoneConflict(a *Aggregate) *Error {
 	zone, set := a.Metadata[ZoneKey]
 	if set && zone == "" {
-		return "Aggregate " + a.Name + " does not support empty named availability zone"
+		return Errorf(Conflict, "Aggregate %s does not support empty named availability zone", a.Name).Plainly("The zone needs a name.")
 	}
 	old, _ := t.aggregates.Get(sortable(uint64(a.Number)))
 	for _, id := range a.Hosts {
@@ -110,22 +110,28 @@ func (t *tables) zoneConflict(a *Aggregate) string {
 			continue // refused for that
 		}
 		if other := t.otherZone(a, id); zone != "" && other != "" && other != zone {
-			return "Hosts already in availability zone(s): ['" + other + "']"
+			return Errorf(Conflict, "Hosts already in availability zone(s): ['%s']", other).
+				Plainly("The host %s is already in the zone “%s”.", n.Name, other)
 		}
 		if t.pinned(n, t.zoneWith(a, n)) {
-			return "One or more hosts contain instances in this zone"
+			return zonePinned(n)
 		}
 	}
 	if old == nil {
-		return ""
+		return nil
 	}
 	for _, id := range old.Hosts {
 		n, ok := t.nodes.Get(id)
 		if ok && !slices.Contains(a.Hosts, id) && t.pinned(n, t.zoneWith(a, n)) {
-			return "One or more hosts contain instances in this zone"
+			return zonePinned(n)
 		}
 	}
-	return ""
+	return nil
+}
+
+func zonePinned(n *Node) *Error {
+	return Errorf(Conflict, "One or more hosts contain instances in this zone").
+		Plainly("The zone of host %s would change while it has servers.", n.Name)
 }
 
 // otherZone is the zone that a node has through aggregates other than a; "": none.

@@ -55,8 +55,8 @@ func (s nodeState) saveAggregate(o *PutAggregate) ([]string, *Error) {
 	if number, ok := s.t.aggregateByName.Get(a.Name); ok && number != sortable(uint64(a.Number)) {
 		return nil, Errorf(Conflict, "Aggregate %s already exists.", a.Name)
 	}
-	if why := s.t.zoneConflict(&a); why != "" {
-		return nil, Errorf(Conflict, "Cannot update aggregate %d. Reason: %s.", a.Number, why)
+	if why := s.t.zoneConflict(&a); why != nil {
+		return nil, Errorf(Conflict, "Cannot update aggregate %d. Reason: %s.", a.Number, why).Plainly("%s", why.Advice.Plain)
 	}
 	now := s.t.meta.Time
 	if !exists {

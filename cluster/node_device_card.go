@@ -40,7 +40,8 @@ func (n *Node) limitCard(d *HostDevice, kind string, limit int) *Error {
 	}
 	if t := d.mediatedType(kind); t.Function {
 		if limit = cmp.Or(limit, t.PerCard); limit == 0 {
-			return Errorf(Invalid, "The GPU %s of node %s does not say how many vGPUs of the type %s it holds. Give --max-per-gpu.", d.card(), n.Name, kind)
+			return Errorf(Invalid, "The GPU %s of node %s does not say how many vGPUs of the type %s it holds. Give --max-per-gpu.", d.card(), n.Name, kind).
+				Plainly("The GPU %s of node %s does not say how many vGPUs of the type %s it holds. Give that number.", d.card(), n.Name, kind)
 		}
 	}
 	for _, o := range offers {

@@ -35,7 +35,7 @@ func (t *tables) wayOutIf(in *Instance, cold bool) (kind OperationKind, why stri
 	case cold && in.Status.VM == VMActive:
 		return OpMigrate, ""
 	default:
-		return "", pinned + ": stop it, or drain with --cold"
+		return "", pinned + ": stop it, or allow cold moves (--cold)"
 	}
 }
 
@@ -53,7 +53,7 @@ func (i *Instance) WayOutIf(cold bool) (kind OperationKind, why string) {
 	case i.Held.Devices && i.Status.VM == VMActive && cold:
 		return OpMigrate, ""
 	case i.Held.Devices && (i.Status.VM == VMActive || i.Status.VM == VMPaused):
-		return "", noLiveMigration + ": stop it, or drain with --cold"
+		return "", noLiveMigration + ": stop it, or allow cold moves (--cold)"
 	}
 	switch i.Status.VM {
 	case VMActive, VMPaused:

@@ -55,18 +55,23 @@ func (l Lease) Check() *Error {
 	switch {
 	case l.Stop < leastStop:
 		return Errorf(Invalid,
-			"lease-stop must be at least %v, not %v, to allow for a leader election", leastStop, l.Stop)
+			"lease-stop must be at least %v, not %v, to allow for a leader election", leastStop, l.Stop).
+			Plainly("“Stop after” must be at least %v, to allow for a leader election.", leastStop)
 	case l.Freeze != 0 && l.Freeze < leastStop:
-		return Errorf(Invalid, "lease-freeze must be at least %v, not %v, to allow for a leader election", leastStop, l.Freeze)
+		return Errorf(Invalid, "lease-freeze must be at least %v, not %v, to allow for a leader election", leastStop, l.Freeze).
+			Plainly("“Freeze after” must be at least %v, to allow for a leader election.", leastStop)
 	case l.Kill < leastKill:
 		return Errorf(Invalid,
-			"lease-kill must be at least %v, not %v, to give a node time to stop its instances", leastKill, l.Kill)
+			"lease-kill must be at least %v, not %v, to give a node time to stop its instances", leastKill, l.Kill).
+			Plainly("“Time to stop” must be at least %v.", leastKill)
 	case l.Dead > mostDead:
-		return Errorf(Invalid, "lease-dead must be at most %v, not %v", mostDead, l.Dead)
+		return Errorf(Invalid, "lease-dead must be at most %v, not %v", mostDead, l.Dead).
+			Plainly("“Dead after” must be at most %v.", mostDead)
 	case l.Dead < l.Least():
 		return Errorf(Invalid,
 			"lease-dead must be at least %v, to allow for lease-stop (%v), lease-kill (%v) and clock drift",
-			l.Least(), l.Stop, l.Kill)
+			l.Least(), l.Stop, l.Kill).
+			Plainly("“Dead after” must be at least %v, to allow for “Stop after”, “Time to stop” and clock drift.", l.Least())
 	}
 	return nil
 }

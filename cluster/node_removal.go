@@ -69,8 +69,16 @@ func (t *tables) checkGuestEnded(in *Instance) *Error {
 }
 
 func mayRunTwice(in *Instance, n *Node) *Error {
-	return Errorf(Conflict, "Instance %s may still run on the node %s, and would then run twice. Power off the node and run "+
-		"`kilonova node confirm-dead %[2]s --yes` first.", in.ID, n.Name)
+	return Errorf(Conflict, "Instance %s may still run on the node %s, and would then run twice. Power off the node", in.ID, n.Name).
+		andConfirmDead(n.ID, " and run `kilonova node confirm-dead "+n.Name+" --yes` first.")
+}
+
+const confirmDeadHint = " and run `kilonova node confirm-dead`"
+
+// andConfirmDead completes a refusal that ends with the advice to power off a node.
+func (e *Error) andConfirmDead(node NodeID, hint string) *Error {
+	start := e.Message
+	return e.WithHint("%s", hint).Plainly("%s and confirm that it is dead.", start).WithRemedy(RemedyConfirmDead, string(node))
 }
 
 // CheckGuestEnded returns Conflict unless the instance's guest is known to be off: it was stopped, its
@@ -111,8 +119,8 @@ func (s nodeState) heedWriters(n *Node, placed []*Instance, force bool) *Error {
 		if in.Op.Step == StepMigrating && in.Op.Move.To == n.ID {
 			return Errorf(Conflict,
 				"Instance %s is live-migrating to node %s and may already run there: wait, abort the "+
-					"migration, or power off the node and run `kilonova node confirm-dead`",
-				in.ID, n.Name)
+					"migration, or power off the node",
+				in.ID, n.Name).andConfirmDead(n.ID, confirmDeadHint)
 		}
 	}
 	if !force {
@@ -137,8 +145,8 @@ func (s nodeState) heedWriters(n *Node, placed []*Instance, force bool) *Error {
 	}
 	return Errorf(Conflict,
 		"Instance %s may still run on the node %s and write to shared volumes: stop it, or "+
-			"power off the node and run `kilonova node confirm-dead`",
-		writer, n.Name)
+			"power off the node",
+		writer, n.Name).andConfirmDead(n.ID, confirmDeadHint)
 }
 
 // uselessCopy says which copy an instance is not started from, and since when; "": there is none.
@@ -183,8 +191,8 @@ func (s nodeState) heedCopies(o *RemoveNode, n *Node, placed []*Instance) *Error
 		if r := in.CurrentReplica(); r != nil && s.t.outlives(in) && in.mayRunOn(n) {
 			return Errorf(Conflict,
 				"Instance %s would be started from its replica, and may still run on the node %s: "+
-					"power off the node and run `kilonova node confirm-dead`",
-				in.ID, n.Name)
+					"power off the node",
+				in.ID, n.Name).andConfirmDead(n.ID, confirmDeadHint)
 		}
 		// Nobody can confirm that a node is dead after it has been removed.
 		if err := s.t.checkGuestEnded(in); err != nil && in.Wanted != WantDeleted && (in.HasOtherCopy() || in.Mode.away()) {

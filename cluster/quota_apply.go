@@ -62,7 +62,7 @@ func (s quotaState) exceeds(p ProjectID, name QuotaName, used, more int64) bool 
 // checkNetworkQuota refuses one more of a network resource, in Neutron's words.
 func (s quotaState) checkNetworkQuota(p ProjectID, name QuotaName, used int64) *Error {
 	if s.exceeds(p, name, used, 1) {
-		return Errorf(OverQuota, "Quota exceeded for resources: ['%s'].", name).Because(name.cause())
+		return networkQuotaError(p, name)
 	}
 	return nil
 }
@@ -71,14 +71,15 @@ func (s quotaState) checkNetworkQuota(p ProjectID, name QuotaName, used int64) *
 // that is there and grows by that much.
 func (s quotaState) checkComputeQuota(p ProjectID, n int64, each Resources) *Error {
 	u, _ := s.t.usage.Get(p)
-	return overQuota(u, n, each, func(name QuotaName) int64 { return s.limit(p, name) })
+	return overQuota("project", u, n, each, func(name QuotaName) int64 { return s.limit(p, name) }).
+		WithRemedy(RemedyRaiseQuota, string(p))
 }
 
 // overQuota judges n more instances of a size, in Nova's words, which name what is over by the alphabet. With n zero, it is
 // an instance that is there and grows by that much.
-func overQuota(u Usage, n int64, each Resources, limit func(QuotaName) int64) *Error {
+func overQuota(owner string, u Usage, n int64, each Resources, limit func(QuotaName) int64) *Error {
 	times := max(n, 1)
-	var over, asked, used, allowed []string
+	var over, asked, used, allowed, needed, left []string
 	for _, l := range []struct {
 		name       QuotaName
 		used, more int64
@@ -92,6 +93,7 @@ func overQuota(u Usage, n int64, each Resources, limit func(QuotaName) int64) *E
 			asked = append(asked, fmt.Sprint(l.more))
 			used = append(used, fmt.Sprint(l.used))
 			allowed = append(allowed, fmt.Sprint(most))
+			needed, left = append(needed, l.name.amount(l.more)), append(left, l.name.amount(most-l.used))
 		}
 	}
 	if len(over) == 0 {
@@ -99,7 +101,7 @@ func overQuota(u Usage, n int64, each Resources, limit func(QuotaName) int64) *E
 	}
 	list := func(x []string) string { return strings.Join(x, ", ") }
 	return Errorf(OverQuota, "Quota exceeded for %s: Requested %s, but already used %s of %s %s",
-		list(over), list(asked), list(used), list(allowed), list(over)).Because(CauseComputeQuota)
+		list(over), list(asked), list(used), list(allowed), list(over)).Because(CauseComputeQuota).lacks(owner, needed, left)
 }
 
 func (s quotaState) putQuota(q *Quota) { s.t.quotas.Set(q.Project, q) }

@@ -69,7 +69,9 @@ func (s quotaState) checkDeviceQuota(p ProjectID, n int64, f, was *Flavor) *Erro
 			more -= n * was.deviceCounts()[alias]
 		}
 		if used, _ := s.t.deviceUsage.Get(key(string(p), alias)); more > 0 && s.exceeds(p, name, used, more) {
-			return Errorf(OverQuota, "Quota exceeded for %s: Requested %d, but already used %d of %d %s", name, more, used, s.limit(p, name), name).Because(CauseDeviceQuota)
+			return Errorf(OverQuota, "Quota exceeded for %s: Requested %d, but already used %d of %d %s", name, more, used, s.limit(p, name), name).Because(CauseDeviceQuota).
+				lacks("project", []string{name.amount(more) + " with the alias " + alias}, []string{name.amount(s.limit(p, name) - used)}).
+				WithRemedy(RemedyRaiseQuota, string(p))
 		}
 	}
 	return nil

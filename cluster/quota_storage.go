@@ -86,19 +86,26 @@ func (s quotaState) checkStorageOf(p ProjectID, kind string, used, more Usage) *
 		shown = t.Name
 	}
 	limit := func(n QuotaName) int64 { return s.limit(p, n.of(kind)) }
+	remedy, ofType := RemedyRaiseQuota, ""
+	if kind != "" { // Only OpenStack's clients can set the quota of a type.
+		remedy, ofType = "", " of the type "+shown
+	}
 	switch {
 	case more.Volumes > 0 && s.exceeds(p, QuotaVolumes.of(kind), used.Volumes, more.Volumes):
 		return Errorf(OverQuota, "VolumeLimitExceeded: Maximum number of volumes allowed (%d) exceeded for quota '%s'.",
-			limit(QuotaVolumes), QuotaVolumes.of(shown)).Because(CauseVolumeQuota)
+			limit(QuotaVolumes), QuotaVolumes.of(shown)).Because(CauseVolumeQuota).
+			usedUp("volumes"+ofType).WithRemedy(remedy, string(p))
 	case more.Snapshots > 0 && s.exceeds(p, QuotaSnapshots.of(kind), used.Snapshots, more.Snapshots):
 		which := ""
 		if kind != "" {
 			which = " for quota '" + string(QuotaSnapshots.of(shown)) + "'."
 		}
-		return Errorf(OverQuota, "SnapshotLimitExceeded: Maximum number of snapshots allowed (%d) exceeded%s", limit(QuotaSnapshots), which)
+		return Errorf(OverQuota, "SnapshotLimitExceeded: Maximum number of snapshots allowed (%d) exceeded%s", limit(QuotaSnapshots), which).
+			usedUp("snapshots"+ofType).WithRemedy(remedy, string(p))
 	case more.GiB > 0 && s.exceeds(p, QuotaGigabytes.of(kind), used.GiB, more.GiB):
 		return Errorf(OverQuota, "VolumeSizeExceedsAvailableQuota: Requested volume or snapshot exceeds allowed %s quota. "+
-			"Requested %dG, quota is %dG and %dG has been consumed.", QuotaGigabytes.of(shown), more.GiB, limit(QuotaGigabytes), used.GiB).Because(CauseVolumeQuota)
+			"Requested %dG, quota is %dG and %dG has been consumed.", QuotaGigabytes.of(shown), more.GiB, limit(QuotaGigabytes), used.GiB).Because(CauseVolumeQuota).
+			lacksGiB(more.GiB, limit(QuotaGigabytes)-used.GiB).WithRemedy(remedy, string(p))
 	}
 	return nil
 }

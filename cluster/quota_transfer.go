@@ -44,5 +44,8 @@ func (s quotaState) checkTransfer(x *transfer, before map[QuotaName]int64) *Erro
 	}
 	err := x.refuse("the project's quota for %s.", strings.Join(short, ", and that for "))
 	err.Code, err.Cause, err.Object = OverQuota, cause, string(x.to.ID)
+	if cause != "" {
+		return err.WithRemedy(RemedyRaiseQuota, err.Object)
+	}
 	return err
 }

@@ -77,7 +77,7 @@ func (s quotaState) checkUserQuota(p ProjectID, u UserID, n int64, each Resource
 		return nil
 	}
 	used, _ := s.t.userUsage.Get(key(string(p), string(u)))
-	return overQuota(used, n, each, func(name QuotaName) int64 { return s.t.userLimit(p, u, name) })
+	return overQuota("user", used, n, each, func(name QuotaName) int64 { return s.t.userLimit(p, u, name) })
 }
 
 func (s quotaState) saveQuotaClass(o *PutQuotaClass) ([]string, *Error) {

@@ -285,24 +285,38 @@ func (t *tables) lostVolumeOf(in *Instance) *Volume {
 }
 
 // refusal says what is wrong with the copy in use, and what helps. It names no node, as members read it.
-func (t *tables) refusal(d Disk, c DiskCopy) string {
-	const helps = ". An administrator can list the copies and choose one with `kilonova "
+func (t *tables) refusal(d Disk, c DiskCopy) *Error {
+	const helps = "%s is %s. An administrator can list the copies and choose one"
+	ofServer := func(what, server string) *Error {
+		return Errorf(Conflict, helps, what, c.Condition).
+			WithHint(" with `kilonova server recover %s`", server).WithRemedy(RemedyRecoverServer, server)
+	}
 	id, _ := d.timeline()
 	v, isVolume := d.(*Volume)
 	switch {
 	case c.Volume != "":
 		id = string(c.Volume)
 	case !isVolume:
-		return "a disk of server " + id + " is " + string(c.Condition) + helps + "server recover " + id + "`"
+		return ofServer("a disk of server "+id, id)
 	case !t.judgeFile(v).Wrong():
-		return "a disk of the server of volume " + id + " is " + string(c.Condition) + helps + "server recover " + string(v.Attachments[0].Instance) + "`"
+		return ofServer("a disk of the server of volume "+id, string(v.Attachments[0].Instance))
 	}
-	return "volume " + id + " is " + string(c.Condition) + helps + "volume recover " + id + "`"
+	// Only the command line can recover a volume, so the command is no mere hint.
+	return Errorf(Conflict, helps+" with `kilonova volume recover %s`", "volume "+id, c.Condition, id).
+		WithRemedy(RemedyRecoverVolume, id)
 }
 
 // suspicion returns why nothing may be saved or copied from a disk, or "". For an instance it
 // concerns only the own disks.
 func (t *tables) suspicion(d Disk) string {
+	if err := t.refuseSuspect(d, "%s"); err != nil {
+		return err.Message
+	}
+	return ""
+}
+
+// refuseSuspect returns the suspicion as a refusal, within a sentence that has %s for it, or nil.
+func (t *tables) refuseSuspect(d Disk, sentence string) *Error {
 	var c DiskCopy
 	switch d := d.(type) {
 	case *Instance:
@@ -311,17 +325,14 @@ func (t *tables) suspicion(d Disk) string {
 		c = t.judgeVolume(d)
 	}
 	if !c.Suspect() || !t.allKnow(commandSet18) {
-		return ""
+		return nil
 	}
-	return t.refusal(d, c)
+	return t.refusal(d, c).within(sentence)
 }
 
 // checkCopyable refuses to save or copy a disk that is suspect.
 func (t *tables) checkCopyable(d Disk) *Error {
-	if why := t.suspicion(d); why != "" {
-		return Errorf(Conflict, "The data cannot be copied: %s.", why)
-	}
-	return nil
+	return t.refuseSuspect(d, "The data cannot be copied: %s.")
 }
 
 // checkKeepsMark refuses an operation that gives an instance a new epoch, which ends the mark of its
@@ -335,7 +346,9 @@ func (t *tables) checkKeepsMark(in *Instance, rebuild bool) *Error {
 	}
 	for v := range t.local(in.ID) {
 		if in.Copies.Damage.Changed && !t.judgeFile(v).Wrong() && t.allKnow(commandSet18) {
-			return Errorf(Conflict, "The server cannot be rebuilt: %s.", t.suspicion(in))
+			return Errorf(Conflict, "The server cannot be rebuilt: %s.", t.suspicion(in)).
+				Plainly("The server cannot be rebuilt, because its disks were changed. An administrator can list the copies and choose one.").
+				WithRemedy(RemedyRecoverServer, string(in.ID))
 		}
 	}
 	return nil
@@ -365,7 +378,7 @@ func (t *tables) checkStart(in *Instance) *Error {
 		}
 	}
 	if c.Wrong() {
-		return Errorf(Conflict, "The server cannot start: %s.", t.refusal(in, c))
+		return t.refusal(in, c).within("The server cannot start: %s.")
 	}
 	return nil
 }

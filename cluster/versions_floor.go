@@ -32,7 +32,9 @@ func (v *View) CheckFloor(op Op) error {
 	}
 	if old := v.NodesBelowFloor(); len(old) > 0 {
 		return Errorf(Conflict, "Nothing can be changed until the node %s is upgraded and started, or removed with "+
-			"`kilonova node remove --force`. Its release is too old to run beside this one.", tablesOf(v).hostInText(old[0].ID))
+			"`kilonova node remove --force`. Its release is too old to run beside this one.", tablesOf(v).hostInText(old[0].ID)).
+			Plainly("Nothing can be changed until the node %s is upgraded and started, or removed by force. "+
+				"Its release is too old to run beside this one.", tablesOf(v).hostInText(old[0].ID))
 	}
 	return nil
 }

@@ -108,7 +108,7 @@ func (s volumeState) bindVolume(v *Volume, in *Instance, a Attachment) (*Volume,
 	case v.goesAlong():
 		return nil, invalidVolume("Volume %s is on its way to another node.", v.ID)
 	case s.t.judgeFile(v).Wrong() && v.Restore == "" && s.t.allKnow(commandSet18):
-		return nil, Errorf(Conflict, "The volume cannot be attached: %s.", s.t.suspicion(v))
+		return nil, Errorf(Conflict, "The volume cannot be attached: %s.", s.t.suspicion(v)).WithRemedy(RemedyRecoverVolume, string(v.ID))
 	case len(have) >= in.Spec.volumeLimit():
 		return nil, Errorf(Forbidden, tooManyDisks, in.Spec.volumeLimit())
 	}

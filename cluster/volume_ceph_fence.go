@@ -299,8 +299,8 @@ func (s volumeState) liftCephFence(o *LiftCephFence) ([]string, *Error) {
 	case departed:
 		s.setCephFence(*c, CephFenceLifting)
 	case state == CephFenceRequired:
-		return nil, Errorf(Conflict, "The guests of node %s may still run. Power the host off and run "+
-			"`kilonova node confirm-dead` first.", c.NodeName)
+		return nil, Errorf(Conflict, "The guests of node %s may still run. Power the host off", c.NodeName).
+			andConfirmDead(o.Node, confirmDeadHint+" first.")
 	default:
 		return nil, Errorf(Conflict, "The node %s lifts its fence itself when it is back and its old guests are gone. "+
 			"If it will not come back, remove it first.", c.NodeName)

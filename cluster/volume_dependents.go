@@ -37,7 +37,8 @@ func (i *Image) CheckNoTemplate() error {
 	if i.Template == nil {
 		return nil
 	}
-	return Errorf(Conflict, "Image %s holds the template %q. To delete both, run `kilonova template delete %[1]s`.", i.ID, i.Name)
+	return Errorf(Conflict, "Image %s holds the template %q.", i.ID, i.Name).
+		WithHint(" To delete both, run `kilonova template delete %s`.", i.ID).WithRemedy(RemedyDeleteTemplate, string(i.ID))
 }
 
 func (t *tables) checkNotInTemplate(n *VolumeSnapshot) *Error {
@@ -45,7 +46,8 @@ func (t *tables) checkNotInTemplate(n *VolumeSnapshot) *Error {
 		return nil
 	}
 	if img, ok := t.images.Get(n.For.Image); ok && img.Template != nil {
-		return Errorf(Conflict, "Snapshot %s is a part of the template %q. It is deleted with `kilonova template delete %s`.", n.ID, img.Name, img.ID)
+		return Errorf(Conflict, "Snapshot %s is a part of the template %q.", n.ID, img.Name).
+			WithHint(" It is deleted with `kilonova template delete %s`.", img.ID).WithRemedy(RemedyDeleteTemplate, string(img.ID))
 	}
 	return nil
 }
@@ -67,7 +69,8 @@ func (t *tables) checkVolumeUnneeded(v *Volume, withSnapshots bool) *Error {
 		}
 		if in, ok := t.instances.Get(n.Server); ok && in.Wanted != WantDeleted {
 			return Errorf(Conflict, "Volume %s cannot be deleted, because server %q needs it to roll back to its snapshot %q. "+
-				"Delete that first, with `kilonova snapshot delete %s %s`.", cmp.Or(v.Name, string(v.ID)), in.Spec.Name, n.Name, in.ID, n.ID)
+				"Delete that first", cmp.Or(v.Name, string(v.ID)), in.Spec.Name, n.Name).
+				WithHint(", with `kilonova snapshot delete %s %s`.", in.ID, n.ID)
 		}
 	}
 	return nil

@@ -23,7 +23,7 @@ func (s volumeState) createVolumeGroup(o *CreateVolumeGroup) ([]string, *Error) 
 	}
 	if s.quota().exceeds(g.Project, QuotaVolumeGroups, s.t.volumeGroupCount(g.Project), 1) {
 		return nil, Errorf(OverQuota, "GroupLimitExceeded: Maximum number of groups allowed (%d) exceeded.",
-			s.quota().limit(g.Project, QuotaVolumeGroups))
+			s.quota().limit(g.Project, QuotaVolumeGroups)).usedUp("volume groups")
 	}
 	copies, err := s.t.groupSource(&g)
 	if err == nil {

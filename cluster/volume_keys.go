@@ -19,7 +19,9 @@ func (v *View) ExposesVolumeKeys(b VolumeBackend) bool {
 func (v *View) CheckVolumeKeys(typeName string) error {
 	if t, ok := v.VolumeType(typeName); ok && t.Encrypted() && v.ExposesVolumeKeys(t.Backend()) {
 		return Errorf(Conflict, "Volumes of type %s would lie beside their keys, because not all hosts are encrypted. Use an encrypted type "+
-			"on shared storage, or have an administrator encrypt the hosts or run \"kilonova cluster settings --plain-volume-keys allow\".", t.Name)
+			"on shared storage, or have an administrator encrypt the hosts or run \"kilonova cluster settings --plain-volume-keys allow\".", t.Name).
+			Plainly("Volumes of type %s would lie beside their keys, because not all hosts are encrypted. Use an encrypted type on shared "+
+				"storage, or have an administrator encrypt the hosts or allow keys in plain text in the settings.", t.Name)
 	}
 	return nil
 }

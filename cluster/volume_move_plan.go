@@ -98,8 +98,8 @@ func (t *tables) planDiskMoves(o *MoveDisks) ([]*DiskMove, *Error) {
 		moves = append(moves, m)
 	}
 	if why := t.protectionLost(in, disks, to); why != "" && !o.AllowNoHA {
-		return nil, Errorf(Conflict, "In the pool %s, %s. Choose another pool, or accept that with the option --allow-no-ha "+
-			"of `kilonova server move-disks` or `kilonova volume move`.", to.name, why)
+		return nil, Errorf(Conflict, "In the pool %s, %s. Choose another pool, or accept that", to.name, why).
+			WithHint(" with the option --allow-no-ha of `kilonova server move-disks` or `kilonova volume move`.")
 	}
 	return moves, nil
 }

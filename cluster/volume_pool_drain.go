@@ -278,6 +278,6 @@ func (v *View) chooseDrainTarget(d *PoolDrain, item *PoolDrainItem) {
 		}
 	}
 	if item.Next == nil {
-		item.Obstacle = cmp.Or(refusal, "There is no similar pool to move it to. Name one with --to.")
+		item.Obstacle = cmp.Or(refusal, "There is no similar pool to move it to. Name one (--to).")
 	}
 }

@@ -97,7 +97,8 @@ func (q *Qos) Tuning() (DiskTuning, error) {
 	}
 	d := &t.Disk
 	if d.TotalBytes > 0 && d.ReadBytes+d.WriteBytes > 0 || d.TotalOps > 0 && d.ReadOps+d.WriteOps > 0 {
-		return DiskTuning{}, Errorf(Invalid, "A total_* limit cannot be combined with read_* or write_* limits")
+		return DiskTuning{}, Errorf(Invalid, "A total_* limit cannot be combined with read_* or write_* limits").
+			Plainly("Limit either the total, or reads and writes.")
 	}
 	return t.Disk, nil
 }

@@ -90,7 +90,8 @@ func (t *tables) checkVolumeRecovery(v *Volume, node NodeID) *Error {
 	for _, a := range v.Attachments {
 		switch in, ok := t.instances.Get(a.Instance); {
 		case ok && (in.judgeReports().Wrong() && in.HasOtherCopy() || t.disputed(in)):
-			return Errorf(Conflict, "Choose a copy of all disks of its server first, with `kilonova server recover %s`.", in.ID)
+			return Errorf(Conflict, "Choose a copy of all disks of its server first").
+				WithHint(", with `kilonova server recover %s`.", in.ID).WithRemedy(RemedyRecoverServer, string(in.ID))
 		case ok && in.Op != nil && in.Op.Step == StepReverting && v.File.Node != in.Node && !t.isDead(in.Node) &&
 			(t.isLost(v) || t.isDead(v.File.Node) || t.poolFailed(v.File.Node, v.Backend())):
 			// The server would wait for ever for the volume to come back.

@@ -124,7 +124,8 @@ func (t *tables) checkNewLUN(o *AddStoragePool) *Error {
 		return err
 	}
 	if !sanWWID.MatchString(o.LUN.WWID) || len(o.Directories) > 0 || o.LUN.Formatted {
-		return Errorf(Invalid, "A SAN pool needs the WWID of a LUN, as `kilonova san list` shows it, and no directory.")
+		return Errorf(Invalid, "A SAN pool needs the WWID of a LUN, as `kilonova san list` shows it, and no directory.").
+			Plainly("A SAN pool needs the WWID of a LUN, and no directory.")
 	}
 	for p := range values(&t.storagePools) {
 		if p.LUN.WWID == o.LUN.WWID {

@@ -109,7 +109,8 @@ func (s volumeState) deleteVolumeType(o *DeleteVolumeType) ([]string, *Error) {
 	case t.BuiltIn():
 		return nil, Errorf(Invalid, "The volume type %s is built in and cannot be deleted", t.Name)
 	case s.t.typeInUse(t.ID):
-		return nil, Errorf(Invalid, "Volume Type %s deletion is not allowed with volumes present with the type.", t.ID)
+		return nil, Errorf(Invalid, "Volume Type %s deletion is not allowed with volumes present with the type.", t.ID).
+			Plainly("Volumes still have this type.")
 	case s.t.isDefaultType(t.ID):
 		return nil, Errorf(Invalid, "Volume type %s is the default type of a project and cannot be deleted.", t.ID)
 	}

@@ -9811,16 +9811,29 @@ components:
             - add_alerts
             - add_host
             - add_off_site
+            - add_target
             - back_up
+            - cancel_restore
             - confirm_dead
             - delete_schedule
+            - delete_standby
+            - delete_template
+            - erase_deleted
             - heed_takeovers
             - protect
             - protect_as_root
+            - raise_quota
+            - reclaim
+            - recover_server
+            - recover_volume
+            - replace_node
             - reserve_capacity
+            - restore_deleted
             - resume_failover
             - run_schedule
             - schedule_backups
+            - show_quota
+            - start_cluster
             - turn_on_ha
           type: string
         objects:

@@ -327,7 +327,8 @@ func (c *call) editScheduleSources(s *cluster.BackupSchedule, req *BackupSchedul
 		s.Of.Server, s.Project = in.ID, cmp.Or(s.Project, in.Project)
 	default:
 		if s.Project = cmp.Or(s.Project, c.project); s.Project == "" {
-			return cluster.Errorf(cluster.Invalid, "Name the schedule's project with project_id (--project), because the request has none.")
+			return cluster.Errorf(cluster.Invalid, "Name the schedule's project with project_id (--project), because the request has none.").
+				Plainly("Choose the schedule's project.")
 		}
 	}
 	return nil

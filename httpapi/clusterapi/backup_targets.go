@@ -162,7 +162,7 @@ func (c *call) findTarget(text string) (*cluster.BackupTarget, error) {
 	case ok:
 		return t, nil
 	case text == "":
-		return nil, cluster.Errorf(cluster.Conflict, "There is no backup target. An administrator can add one with `kilonova backup target add`.")
+		return nil, cluster.NoBackupTarget()
 	}
 	id := func(t *cluster.BackupTarget) string { return t.ID }
 	return only("Backup target", text, withShortID(text, c.view.BackupTargets(), id), id)
@@ -281,7 +281,9 @@ func (c *call) createTarget(req BackupTargetRequest) (BackupTarget, error) {
 const targetTimeout = 20 * time.Second
 
 var errRepositoryExists = cluster.Errorf(cluster.Conflict, "This location already holds a backup repository. Give its recovery key "+
-	"to take it over with its backups (--adopt --recovery-key-file FILE), or only to restore from it (--read-only). Otherwise use an empty location.")
+	"to take it over with its backups (--adopt --recovery-key-file FILE), or only to restore from it (--read-only). Otherwise use an empty location.").
+	Plainly("This location already holds a backup repository. Give its recovery key to take it over with its backups, " +
+		"or only to restore from it. Otherwise use an empty location.")
 
 // reachTarget runs a call to BackupRepositories. It first makes the checks of Apply, so that a
 // request that is going to be refused changes nothing on the target.
@@ -387,7 +389,7 @@ func (c *call) showRecoveryKey() (string, error) {
 	}
 	if !c.socket && !t.AddedThroughAPI {
 		return "", cluster.Errorf(cluster.Forbidden, "Root added this target on a node, and it may hold the cluster's state. "+
-			"Only root on a node can read its key, with 'kilonova backup target recovery-key'.")
+			"Only root on a node can read its key, with `kilonova backup target recovery-key`.")
 	}
 	return t.RecoveryKey, nil
 }

@@ -11,10 +11,7 @@ import (
 )
 
 // Ref names an object.
-type Ref struct {
-	ID   string `json:"id"`
-	Name string `json:"name"`
-}
+type Ref = rest.Ref
 
 // call is one request. Its caller sees the objects of one project, or those of all projects if the
 // caller is an administrator.

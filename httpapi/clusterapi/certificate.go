@@ -82,7 +82,8 @@ func (c *call) setCertificate(req NewCertificate) (*Certificate, error) {
 	_, err := rest.Update(c.r, c.Backend, func(view *cluster.View) (cluster.Op, error) {
 		record, err := req.record(view, time.Now())
 		if err != nil {
-			return nil, cluster.Errorf(cluster.Invalid, "The certificate was refused, and the present one stays in use: %v.", err)
+			const refused = "The certificate was refused, and the present one stays in use: %s"
+			return nil, cluster.Errorf(cluster.Invalid, refused+".", err).Plainly(refused, cmp.Or(cluster.AdviceOf(err).Plain, err.Error()+"."))
 		}
 		return &cluster.PutAPICertificate{Certificate: record}, nil
 	})
@@ -119,7 +120,8 @@ func (c NewCertificate) record(view *cluster.View, now time.Time) (out cluster.A
 		return out, err
 	}
 	if lost := droppedNames(view, pair.Leaf, now); len(lost) > 0 && !c.Force {
-		return out, fmt.Errorf("it lacks %s, under which clients connect now; to drop that, ask for force (--force)", strings.Join(lost, ", "))
+		return out, cluster.Errorf(cluster.Invalid, "it lacks %s, under which clients connect now; to drop that, ask for force",
+			strings.Join(lost, ", ")).WithHint(" (--force)")
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {

@@ -59,7 +59,8 @@ func commonCPUModels(hosts []*cluster.Node) (CPUModels, error) {
 	for _, n := range hosts {
 		p := &n.Host.Platform
 		if !p.Known() {
-			return CPUModels{}, cluster.Errorf(cluster.Conflict, "Node %s has not reported its CPU models: see \"kilonova node show %[1]s\".", n.Name)
+			return CPUModels{}, cluster.Errorf(cluster.Conflict, "Node %s has not reported its CPU models", n.Name).
+				WithHint(": see \"kilonova node show %s\".", n.Name)
 		}
 		if p.Models != common {
 			common = common.Common(p.Models)

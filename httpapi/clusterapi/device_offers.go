@@ -123,7 +123,8 @@ func (req *DeviceSelection) choose(v *cluster.View, offer bool) (chosen []cluste
 		chosen = append(chosen, req.matches(n, id, offer)...)
 	}
 	if len(chosen) == 0 && offer {
-		return nil, cluster.Errorf(cluster.NotFound, "No device with the ID %s can be offered. `kilonova node devices NODE` says why.", id)
+		return nil, cluster.Errorf(cluster.NotFound, "No device with the ID %s can be offered.", id).
+			WithHint(" `kilonova node devices NODE` says why.")
 	} else if len(chosen) == 0 {
 		return nil, cluster.Errorf(cluster.NotFound, "No such device is offered.")
 	}

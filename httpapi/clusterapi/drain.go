@@ -70,7 +70,7 @@ func (c *call) setDraining(on bool, req DrainRequest) error {
 			return nil, err
 		}
 		if on && !req.Force && !n.Emptied() {
-			if err := c.checkDrain(view, n, cluster.DrainOptions{Cold: req.Cold}, "`kilonova node drain --force` begins anyway."); err != nil {
+			if err := c.checkDrain(view, n, cluster.DrainOptions{Cold: req.Cold}, "", " `kilonova node drain --force` begins anyway."); err != nil {
 				return nil, err
 			}
 		}

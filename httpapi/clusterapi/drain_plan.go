@@ -97,11 +97,11 @@ func subjectOfStep(kind string) string {
 	}[kind], kind)
 }
 
-// checkDrain refuses a drain whose plan has a problem. The advice ends the refusal.
-func (s *server) checkDrain(view *cluster.View, n *cluster.Node, o cluster.DrainOptions, advice string) error {
+// checkDrain refuses a drain whose plan has a problem. The advice and the hint end the refusal.
+func (s *server) checkDrain(view *cluster.View, n *cluster.Node, o cluster.DrainOptions, advice, hint string) error {
 	plan, err := s.planDrain(view, n, o)
 	if err == nil && plan.Refusal != "" {
-		return cluster.Errorf(cluster.Conflict, "%s %s", plan.Refusal, advice)
+		return cluster.Errorf(cluster.Conflict, "%s%s", plan.Refusal, advice).WithHint("%s", hint)
 	}
 	return err
 }
@@ -112,15 +112,15 @@ func (s *server) checkRoll(view *cluster.View, o cluster.RollOptions, allowNoHA 
 	slices.SortStableFunc(hosts, func(a, b *cluster.Node) int {
 		return cmp.Compare(view.Allocated(b.ID).MemoryMiB, view.Allocated(a.ID).MemoryMiB)
 	})
-	advice := "Add capacity, or stop some servers."
+	advice, hint := " Add capacity, or stop some servers.", ""
 	if o.Update {
 		advice += " Updates can also be installed without reboots."
 	}
 	if !allowNoHA {
-		advice += " With --allow-no-ha, servers may be without their replica or their failover host meanwhile."
+		hint = " With --allow-no-ha, servers may be without their replica or their failover host meanwhile."
 	}
 	for _, n := range hosts[:min(len(hosts), maxHostsPlanned)] {
-		if err := s.checkDrain(view, n, cluster.DrainOptions{Cold: o.Cold, Reboot: true, KeepReplicas: allowNoHA}, advice); err != nil {
+		if err := s.checkDrain(view, n, cluster.DrainOptions{Cold: o.Cold, Reboot: true, KeepReplicas: allowNoHA}, advice, hint); err != nil {
 			return err
 		}
 	}

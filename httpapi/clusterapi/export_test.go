@@ -4,6 +4,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // Operation is a declared route, as the OpenAPI description needs it.
@@ -34,10 +36,9 @@ func Operations() (all []Operation) {
 
 // RemedyActions returns each action once.
 func RemedyActions() (all []string) {
-	for _, rule := range remedyRules {
-		all = append(all, rule.action)
+	for _, remedy := range rest.Remedies() {
+		all = append(all, string(remedy.Action))
 	}
-	slices.Sort(all)
 	return slices.Compact(all)
 }
 
@@ -45,7 +46,7 @@ func RemedyActions() (all []string) {
 func RemedyCases() (all []string) {
 	for _, rule := range remedyRules {
 		for code := range strings.FieldsSeq(rule.codes) {
-			all = append(all, strings.TrimSpace(code+" "+rule.action+" "+rule.of))
+			all = append(all, strings.TrimSpace(code+" "+string(rule.action)+" "+rule.of))
 		}
 	}
 	return all

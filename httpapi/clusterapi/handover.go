@@ -206,7 +206,8 @@ func (c *call) withdraw(h *cluster.Handover, force bool) (err error) {
 	if h, err = c.awaitHandover(h.Asked.Project, func(h *cluster.Handover) bool { return !h.Offered }); err == nil && h.Offered {
 		err = cluster.Errorf(cluster.Conflict, "The servers stay off, because the handover cannot be withdrawn on the target %s, or the other "+
 			"site's target cannot be read. That site may run them already, or start them later. Try again, or make sure that it does not and "+
-			"use force (--force).", target.Name)
+			"use force", target.Name).
+			WithHint(" (--force).")
 	}
 	return err
 }

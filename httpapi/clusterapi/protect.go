@@ -180,7 +180,7 @@ func (p *missingProtection) prepareRepository() (undo func(context.Context), err
 		}
 		if cluster.CodeOf(err) == cluster.Conflict {
 			return cluster.Errorf(cluster.Conflict, "This location already holds a backup repository. Use an empty one, "+
-				"or first take it over with `kilonova backup target add --adopt`.")
+				"or first take it over").WithHint(" with `kilonova backup target add --adopt`.")
 		}
 		return err
 	})

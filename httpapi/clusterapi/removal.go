@@ -144,7 +144,8 @@ func (c *call) removeNode() error {
 	}
 	if members[n.ID].Up && !force && n.ID != c.Self {
 		return cluster.Errorf(cluster.Conflict,
-			"Node %s is up: stop it with `kilonova node leave` there, or force its removal (--force).", n.Name)
+			"Node %s is up: stop it with `kilonova node leave` there, or force its removal (--force).", n.Name).
+			Plainly("Node %s is up. Stop it first, or force its removal.", n.Name)
 	}
 	_, err = rest.Change(c.r, c.Backend, &cluster.RemoveNode{ID: n.ID, Force: force, Copies: true, Writers: true})
 	return err

@@ -291,7 +291,8 @@ func (c *call) unfenceInSAN() error {
 				return &cluster.LiftCephFence{Ceph: client.Ceph, Node: client.Node}, nil
 			}
 		}
-		return nil, cluster.Errorf(cluster.NotFound, "The pool %s waits for no removed node %.64q. For a member that is off, run `kilonova node confirm-dead`.", p.Name, name)
+		return nil, cluster.Errorf(cluster.NotFound, "The pool %s waits for no removed node %.64q.", p.Name, name).
+			WithHint(" For a member that is off, run `kilonova node confirm-dead`.")
 	})
 	return err
 }

@@ -172,7 +172,7 @@ func (s *Settings) onto(next cluster.Settings) (cluster.Settings, error) {
 	}
 	if s.Stop != "" && next.Lease.Stop < leastStop {
 		return next, cluster.Errorf(cluster.Invalid, "lease_stop must be at least %v, not %v: a leader election can take that long, and healthy nodes would stop their HA-protected servers during it",
-			leastStop, next.Lease.Stop)
+			leastStop, next.Lease.Stop).Plainly("“Stop after” must be at least %v, because a leader election can take that long.", leastStop)
 	}
 	if s.Dead == "" && (s.Stop != "" || s.Kill != "") {
 		next.Lease.Dead = next.Lease.Least()

@@ -36,7 +36,8 @@ func (s *Settings) changeFreeze(l *cluster.Lease) error {
 	}
 	d, err := time.ParseDuration(s.Freeze)
 	if err != nil || d < min(leastStop, l.Stop) {
-		return cluster.Errorf(cluster.Invalid, "lease_freeze is %q: want a duration of at least %v", s.Freeze, leastStop)
+		return cluster.Errorf(cluster.Invalid, "lease_freeze is %q: want a duration of at least %v", s.Freeze, leastStop).
+			Plainly("“Freeze after” must be a duration of at least %v.", leastStop)
 	}
 	if l.Freeze = d; d >= l.Stop {
 		l.Freeze = 0

@@ -218,7 +218,8 @@ func (c *call) ensureStandbyProject(target *cluster.BackupTarget, asked *NewStan
 	}
 	if _, exists := c.view.Standby(string(b.Project)); !exists && !asked.Overwrite && c.hasOwnDisks(b.Project) {
 		return "", cluster.Errorf(cluster.Conflict, "This cluster has servers or volumes in the project with the ID %s. For a failback, "+
-			"ask for overwrite (--overwrite), which replaces them after a last backup.", b.Project)
+			"ask for overwrite (--overwrite), which replaces them after a last backup.", b.Project).
+			Plainly("This cluster has servers or volumes in the project %s. For a failback, let the standby overwrite them after a last backup.", b.Project)
 	}
 	return b.Project, restore.StandbyProject(c.view, c.commitStep, b.Project, cmp.Or(asked.As, b.Saved.ProjectName))
 }

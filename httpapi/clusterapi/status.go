@@ -9,7 +9,6 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/health"
 	"github.com/kilonova/kilonova/httpapi/rest"
-	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // Status says what a failure would cost, and which protection is missing. Administrators get that of
@@ -165,12 +164,5 @@ type statusReport struct {
 	checks           []StatusCheck
 }
 
-var plainWord = lazyregexp.New(`^[a-zA-Z0-9][a-zA-Z0-9._-]*$`)
-
-// argument returns how a cure names an object: by its name if a shell leaves that alone, or else by its ID.
-func argument(name, id string) string {
-	if plainWord.MatchString(name) {
-		return name
-	}
-	return id
-}
+// argument returns how a cure names an object.
+func argument(name, id string) string { return rest.Argument(name, id) }

@@ -6,26 +6,17 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/health"
+	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // Remedy is an action that ends a finding, and that the caller's role can take now.
-type Remedy struct {
-	Action string `json:"action"`
-
-	// Objects are those of the finding's first objects that the action cures. An action that sets
-	// something up for the cluster or the project has none.
-	Type    string `json:"type,omitempty"` // as in events
-	Objects []Ref  `json:"objects,omitempty"`
-}
+type Remedy = rest.Remedy
 
 // remedyRule says which findings an action cures, and when.
 type remedyRule struct {
-	action string
+	action cluster.Remedy
 	of     string // the type of its objects, or "" if it takes none
 	codes  string // separated by spaces
-
-	// command has {object} for the argument, and {location} for the flag that a first target needs.
-	command string
 
 	// works reports whether the action would cure an object, or without objects the finding.
 	works func(r *statusReport, id string) bool
@@ -34,46 +25,45 @@ type remedyRule struct {
 const (
 	typeBackupSchedule   = "backup_schedule"
 	typeSnapshotSchedule = "snapshot_schedule"
-	protectCommand       = "kilonova cluster protect{location}"
 )
 
 // remedyRules are tried in order. TestRemedies_CureTheirFindings needs a case for each code of each.
 var remedyRules = []remedyRule{
-	{"turn_on_ha", "server", "no_failover needs_replica", "kilonova server set {object} --ha", (*statusReport).mayHaveHA},
+	{"turn_on_ha", "server", "no_failover needs_replica", (*statusReport).mayHaveHA},
 	{"back_up", "server", "backup_damaged backup_failed backup_refused backups_abandoned no_backup has_unsaved_volume backup_old",
-		"kilonova backup create --server {object}", (*statusReport).maySaveServer},
+		(*statusReport).maySaveServer},
 	{"back_up", "volume", "volume_backup_damaged volume_backup_failed volume_no_backup",
-		"kilonova backup create --volume {object}", (*statusReport).maySaveVolume},
+		(*statusReport).maySaveVolume},
 
-	{"protect", "", "no_schedule volume_no_schedule", protectCommand,
+	{"protect", "", "no_schedule volume_no_schedule",
 		func(r *statusReport, _ string) bool {
 			return r.mayProtect() && enabledSchedule(r.view, ofAllProjects) == nil
 		}},
-	{"protect", "", "no_tests no_recycle_bin", protectCommand, func(r *statusReport, _ string) bool { return r.mayProtect() }},
-	{"protect", "", "state_unscheduled", protectCommand, func(r *statusReport, _ string) bool {
+	{"protect", "", "no_tests no_recycle_bin", func(r *statusReport, _ string) bool { return r.mayProtect() }},
+	{"protect", "", "state_unscheduled", func(r *statusReport, _ string) bool {
 		return r.mayProtect() && slices.ContainsFunc(slices.Collect(r.view.BackupTargets()), mayHoldState)
 	}},
-	{"protect_as_root", "", "state_unscheduled", "kilonova cluster protect --dir PATH", always},
-	{"schedule_backups", "", "no_schedule volume_no_schedule", "kilonova backup schedule create NAME --project PROJECT --keep-daily 7",
+	{"protect_as_root", "", "state_unscheduled", always},
+	{"schedule_backups", "", "no_schedule volume_no_schedule",
 		func(r *statusReport, _ string) bool { return !r.admin && r.targetWorks("") }},
-	{"add_off_site", "", "no_off_site same_disk", "kilonova cluster protect --off-site --s3 URL", always},
-	{"add_alerts", "", "no_alerts", "kilonova mail add NAME --to ADDRESS --server HOST", always},
+	{"add_off_site", "", "no_off_site same_disk", always},
+	{"add_alerts", "", "no_alerts", always},
 
-	{"delete_schedule", typeBackupSchedule, "run_failed", "kilonova backup schedule delete {object}", (*statusReport).hasNoSource},
-	{"delete_schedule", typeSnapshotSchedule, "run_failed", "kilonova snapshot schedule delete {object}", (*statusReport).hasNoSource},
-	{"run_schedule", typeBackupSchedule, "run_failed state_not_saved", "kilonova backup schedule run {object}", (*statusReport).mayRun},
-	{"run_schedule", typeSnapshotSchedule, "run_failed", "kilonova snapshot schedule run {object}", (*statusReport).mayRun},
-	{"run_schedule", typeBackupSchedule, "copies_missing", "kilonova backup schedule run {object}",
+	{"delete_schedule", typeBackupSchedule, "run_failed", (*statusReport).hasNoSource},
+	{"delete_schedule", typeSnapshotSchedule, "run_failed", (*statusReport).hasNoSource},
+	{"run_schedule", typeBackupSchedule, "run_failed state_not_saved", (*statusReport).mayRun},
+	{"run_schedule", typeSnapshotSchedule, "run_failed", (*statusReport).mayRun},
+	{"run_schedule", typeBackupSchedule, "copies_missing",
 		func(r *statusReport, id string) bool {
 			return r.mayRun(id) && r.servers.uncopied+r.volumes.uncopied > 0
 		}},
 
-	{"add_host", "", "too_few_hosts", "kilonova node token create", always},
-	{"confirm_dead", "node", "awaits_fencing cold_start servers_stranded", "kilonova node confirm-dead {object}",
+	{"add_host", "", "too_few_hosts", always},
+	{"confirm_dead", "node", "awaits_fencing cold_start servers_stranded",
 		func(r *statusReport, id string) bool { return !r.Members.Members()[cluster.NodeID(id)].Up }},
-	{"resume_failover", "", "failover_paused", "kilonova cluster failover resume", always},
-	{"reserve_capacity", "", "no_reserve", "kilonova cluster settings --reserve-nodes 1", always},
-	{"heed_takeovers", "backup_target", "takeovers_ignored", "kilonova backup target set {object} --ignore-takeovers=false", always},
+	{"resume_failover", "", "failover_paused", always},
+	{"reserve_capacity", "", "no_reserve", always},
+	{"heed_takeovers", "backup_target", "takeovers_ignored", always},
 }
 
 // addRemedy gives a finding the first remedy that works, also as a command.
@@ -95,7 +85,7 @@ func (r *statusReport) addRemedy(c *StatusCheck, about *Concerned) {
 
 // commandOf writes a remedy as a command. Several objects become one word in capitals.
 func (r *statusReport) commandOf(rule remedyRule, objects []Ref) string {
-	object, location := strings.ToUpper(rule.of), ""
+	object := strings.ToUpper(rule.of)
 	if len(objects) == 1 {
 		object = objects[0].ID
 		// The names of servers and volumes need not be unique, nor those of other projects' schedules.
@@ -103,10 +93,11 @@ func (r *statusReport) commandOf(rule remedyRule, objects []Ref) string {
 			object = argument(objects[0].Name, object)
 		}
 	}
-	if _, ok := r.view.BackupTarget(""); !ok {
-		location = " --dir PATH"
+	command := Remedy{Action: rule.action, Type: rule.of}.Command(object)
+	if _, ok := r.view.BackupTarget(""); !ok && rule.action == "protect" {
+		command += " --dir PATH" // for the first target
 	}
-	return strings.NewReplacer("{object}", object, "{location}", location).Replace(rule.command)
+	return command
 }
 
 func always(*statusReport, string) bool { return true }

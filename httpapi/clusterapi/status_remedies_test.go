@@ -137,7 +137,7 @@ func TestRemedies_CureTheirFindings(t *testing.T) {
 				}
 				cause(a)
 				c := a.check(token, code)
-				if c.Remedy == nil || strings.TrimSpace(c.Remedy.Action+" "+c.Remedy.Type) != want || !strings.HasPrefix(c.Cure, "kilonova ") {
+				if c.Remedy == nil || strings.TrimSpace(string(c.Remedy.Action)+" "+c.Remedy.Type) != want || !strings.HasPrefix(c.Cure, "kilonova ") {
 					t.Fatalf("the finding is %+v, with the remedy %+v", c, c.Remedy)
 				}
 				time.Sleep(time.Minute)

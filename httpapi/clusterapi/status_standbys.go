@@ -44,14 +44,13 @@ func (r *statusReport) checkForks() {
 				"Servers that have backups wait until the target %s shows that another site has not taken them over.", t.Name)
 		}
 	}
-	const ways = "Both keep their data. Run `kilonova standby reclaim` at the site whose data is to count, or " +
-		"`kilonova standby create --overwrite` at the other."
+	const ways = "Both keep their data. Reclaim the project at the site whose data is to count, or make it the standby at the other."
 	if len(off) > 0 {
 		r.add(checkStandby, levelProblem, "kilonova standby create PROJECT --target TARGET --overwrite",
 			"Another site has taken over servers that have also run here since, so they are kept off: %s. %s", someNames(off), ways)
 	}
 	if len(twice) > 0 {
-		r.add(checkStandby, levelProblem, "", "Servers that were activated here still run at the other site, which must read this one's backups "+
+		r.add(checkStandby, levelProblem, "kilonova standby reclaim PROJECT", "Servers that were activated here still run at the other site, which must read this one's backups "+
 			"to notice: %s. %s", someNames(twice), ways)
 	}
 }

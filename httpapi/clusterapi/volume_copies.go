@@ -79,7 +79,9 @@ func acceptOwnFile(view *cluster.View, id cluster.VolumeID) (cluster.Op, error) 
 	}
 	switch file := view.Primary(v); {
 	case file.Condition != cluster.CopyLost && file.Condition != cluster.CopyOutdated && file.Suspect():
-		return nil, cluster.Errorf(cluster.Conflict, "Choose a copy of all disks of its server, with `kilonova server recover %s`.", v.Attachments[0].Instance)
+		return nil, cluster.Errorf(cluster.Conflict, "Choose a copy of all disks of its server").
+			WithHint(", with `kilonova server recover %s`.", v.Attachments[0].Instance).
+			WithRemedy(cluster.RemedyRecoverServer, string(v.Attachments[0].Instance))
 	case v.File.SizeGiB == 0:
 		return nil, cluster.Errorf(cluster.Conflict, "Volume %s has no file of its own.", id)
 	case !file.Wrong():

@@ -139,7 +139,7 @@ func (c *call) openConsole(in *cluster.Instance, kind string) (string, error) {
 		return "", conflict("Instance %s is not ready", in.ID)
 	}
 	if task := in.Status.Task; task == cluster.TaskDeleting || task == cluster.TaskMigrating {
-		return "", conflict("Cannot '%s' instance %s while it is in task_state %s", consoleWords[kind], in.ID, task)
+		return "", cluster.Busy(consoleWords[kind], in.ID, task)
 	}
 	secret := rest.NewUUID()
 	// Not through change: a repetition under the same Idempotency-Key needs a token of its own, since the first is kept nowhere.

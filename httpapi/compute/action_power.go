@@ -27,7 +27,7 @@ func (c *call) allowedIn(in *cluster.Instance, action string, states []cluster.V
 		return err
 	}
 	if in.Status.Task != cluster.TaskNone && !slices.Contains(tasks, in.Status.Task) {
-		return conflict("Cannot '%s' instance %s while it is in task_state %s", action, in.ID, in.Status.Task)
+		return cluster.Busy(action, in.ID, in.Status.Task)
 	}
 	return nil
 }
@@ -35,7 +35,7 @@ func (c *call) allowedIn(in *cluster.Instance, action string, states []cluster.V
 // inState is allowedIn whatever else is being done to the server.
 func (c *call) inState(in *cluster.Instance, action string, states []cluster.VMState) error {
 	if c.first() && !slices.Contains(states, in.Status.VM) {
-		return conflict("Cannot '%s' instance %s while it is in vm_state %s", action, in.ID, in.Status.VM)
+		return cluster.WrongState(action, in.ID, in.Status.VM)
 	}
 	return nil
 }

@@ -126,7 +126,7 @@ func checkAction(name string, raw json.RawMessage, s *schema.Schema) error {
 		return bad("Malformed request body")
 	}
 	if wrong := schema.Wrap(name, s).Check(&schema.Object{Names: []string{name}, Values: map[string]any{name: tree}}); wrong != nil {
-		return bad("%s", wrong.Body())
+		return wrong.Refusal()
 	}
 	return nil
 }

@@ -162,8 +162,8 @@ func (c *call) changeAggregate(words string, code cluster.Code, change func(*clu
 		if err := rest.CheckZoneName(a.Zone()); err != nil && a.Zone() != old.Zone() {
 			return nil, err
 		}
-		if why := v.ZoneConflict(a); why != "" {
-			return nil, cluster.Errorf(code, words, number, why)
+		if why := v.ZoneConflict(a); why != nil {
+			return nil, cluster.Errorf(code, words, number, why).Plainly("%s", why.Advice.Plain)
 		}
 		return &cluster.PutAggregate{Aggregate: *a}, nil
 	})
@@ -259,8 +259,8 @@ func (c *call) moveHost(act string, raw json.RawMessage) error {
 			return notFound("Cannot remove host %s in aggregate %d", body.Host, a.Number)
 		}
 		a.Hosts = slices.DeleteFunc(a.Hosts, func(id cluster.NodeID) bool { return id == n.ID })
-		if v.ZoneConflict(a) != "" {
-			return conflict("Cannot remove host %s in aggregate %d", body.Host, a.Number)
+		if why := v.ZoneConflict(a); why != nil {
+			return cluster.Errorf(cluster.Conflict, "Cannot remove host %s in aggregate %d", body.Host, a.Number).Plainly("%s", why.Advice.Plain)
 		}
 		return nil
 	})

@@ -84,8 +84,8 @@ func (c *call) checkCustomSize(f, from *cluster.Flavor) error {
 	settings, member := c.View.Settings().CustomSizes, !c.Caller.Admin()
 	switch {
 	case member && !settings.Allowed:
-		return cluster.Errorf(cluster.Forbidden, "Custom sizes are turned off. Use a flavor, or ask an administrator "+
-			"to run `kilonova cluster settings --custom-sizes`.")
+		return cluster.Errorf(cluster.Forbidden, "Custom sizes are turned off. Use a flavor, or ask an administrator").
+			WithHint(" to run `kilonova cluster settings --custom-sizes`.")
 	case member && f.DiskGiB > max(from.DiskGiB, settings.DiskLimitGiB()):
 		return cluster.Errorf(cluster.Forbidden, "A custom size may have a root disk of at most %d GiB, not %d GiB. "+
 			"Use a volume for more.", max(from.DiskGiB, settings.DiskLimitGiB()), f.DiskGiB)

@@ -138,7 +138,7 @@ func (c *call) migratingServer(method string, states []cluster.VMState) (*cluste
 		if task == "" {
 			task = "None"
 		}
-		return nil, conflict("Cannot '%s' instance %s while it is in task_state %s", method, in.ID, task)
+		return nil, cluster.Busy(method, in.ID, cluster.TaskState(task))
 	}
 	return in, nil
 }

@@ -96,7 +96,8 @@ func (o *order) makeFlavorRoot(root *blockDevice, f *cluster.Flavor, volumeType 
 	case !ok || !o.Caller.Admin() && !t.OpenTo(o.Caller.ProjectID()):
 		return bad("Flavor %s cannot be used: the volume type in its extra spec %s could not be found.", f.Name, specRootVolumeType)
 	case isISO(image) && o.rootPool(f) != "":
-		return bad("A root disk in the pool %s cannot be made from an ISO image. Map the image to a cdrom volume, as --boot-from-volume does.", o.rootPool(f))
+		return cluster.Errorf(cluster.Invalid, "A root disk in the pool %s cannot be made from an ISO image. Map the image to a cdrom volume",
+			o.rootPool(f)).WithHint(", as --boot-from-volume does.")
 	case isISO(image):
 		return bad("Flavor %s keeps root disks in volumes, and cannot boot an ISO image. Use another flavor, or map the image to a cdrom volume.", f.Name)
 	case f.DiskGiB > 0:

@@ -98,7 +98,8 @@ func ForNewServer(view *cluster.View, project cluster.ProjectID, asked *bool, sp
 	}
 	if why := obstacle(view, volumes); why != "" {
 		return cluster.Errorf(cluster.Conflict, "New servers of project %s get HA, but this one cannot, because %s. "+
-			"To create it without, give it the property %s=false (--ha=false).", p.Name, why, cluster.KeyHA)
+			"To create it without, give it the property %s=false (--ha=false).", p.Name, why, cluster.KeyHA).
+			Plainly("New servers of project %s get HA, but this one cannot, because %s. Turn HA off for it.", p.Name, why)
 	}
 	return Enable(view, spec, volumes)
 }

@@ -1,7 +1,6 @@
 package identity
 
 import (
-	"fmt"
 	"math"
 	"strings"
 	"time"
@@ -23,14 +22,14 @@ func checkName(kind, name string, longest int) error {
 		return err
 	}
 	if strings.TrimSpace(name) == "" || strings.ContainsAny(name, "\r\n\t") {
-		return cluster.Errorf(cluster.Invalid, "Invalid input for field/attribute name. It is not a valid %s name", kind)
+		return rest.InvalidField("name", "It is not a valid %s name", kind)
 	}
 	return nil
 }
 
 // invalid refuses the value of a field. The reason is a sentence without its full stop.
 func invalid(field, reason string, args ...any) error {
-	return cluster.Errorf(cluster.Invalid, "Invalid input for field/attribute %s. %s", field, fmt.Sprintf(reason, args...))
+	return rest.InvalidField(field, reason, args...)
 }
 
 // put sets a value if the request has one.

@@ -30,17 +30,17 @@ func (s *server) projectTagRoutes(r chi.Router) {
 // checkTags refuses what cannot be the tags of a project.
 func checkTags(tags []string) error {
 	if len(tags) > maxTags {
-		return cluster.Errorf(cluster.Invalid, "Invalid input for field/attribute tags. There are more than %d", maxTags)
+		return rest.InvalidField("tags", "There are more than %d", maxTags)
 	}
 	for i, tag := range tags {
 		if err := rest.CheckText("tags", tag, 1, maxTag); err != nil {
 			return err
 		}
 		if strings.ContainsAny(tag, ",/") {
-			return cluster.Errorf(cluster.Invalid, "Invalid input for field/attribute tags. Value: %s. A tag cannot contain ',' or '/'", tag)
+			return rest.InvalidField("tags", "Value: %s. A tag cannot contain ',' or '/'", tag)
 		}
 		if slices.Contains(tags[:i], tag) {
-			return cluster.Errorf(cluster.Invalid, "Invalid input for field/attribute tags. Value: %s. It is a duplicate", tag)
+			return rest.InvalidField("tags", "Value: %s. It is a duplicate", tag)
 		}
 	}
 	return nil

@@ -69,7 +69,16 @@ func (in *input) require(names ...string) {
 }
 
 func (in *input) reject(name string, value []byte, reason string) {
-	in.fail(cluster.Errorf(cluster.Invalid, "Invalid input for field/attribute %s. Value: '%.100s'. %s", name, bytes.Trim(value, `"`), reason))
+	in.fail(invalidValue(name, value, reason))
+}
+
+// rejectAddress is reject for a text that is not an IP address or a range.
+func (in *input) rejectAddress(name, text, reason string) {
+	in.fail(invalidValue(name, []byte(text), reason).Plainly("'%.100s' is not an address or a range.", text))
+}
+
+func invalidValue(name string, value []byte, reason string) *cluster.Error {
+	return rest.InvalidField(name, "Value: '%.100s'. %s", bytes.Trim(value, `"`), reason)
 }
 
 // read decodes an attribute, and reports whether it was given.
@@ -114,7 +123,7 @@ func (in *input) address(name string, into *string) (written string, given bool)
 	written = strings.Trim(strings.TrimSpace(*into), "[]")
 	a, err := usertext.Addr(*into)
 	if err != nil {
-		in.reject(name, []byte(*into), "Value should be IPv4 or IPv6 format.")
+		in.rejectAddress(name, *into, "Value should be IPv4 or IPv6 format.")
 	}
 	if *into = a.Unmap().String(); written == *into {
 		return "", true

@@ -59,7 +59,7 @@ func (c *call) readListener(in *input, b *cluster.LoadBalancer, l *cluster.Balan
 		for i, text := range l.Allowed {
 			p, err := usertext.Prefix(text)
 			if err != nil {
-				in.reject("allowed_cidrs", []byte(text), "Value should be IPv4 or IPv6 CIDR format.")
+				in.rejectAddress("allowed_cidrs", text, "Value should be IPv4 or IPv6 CIDR format.")
 			}
 			l.Allowed[i] = p.Masked().String()
 		}

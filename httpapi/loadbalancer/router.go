@@ -180,7 +180,7 @@ func (c *call) change(decide func() (cluster.Op, error)) (id string, err error) 
 var errForbidden = cluster.Errorf(cluster.Forbidden, "Policy does not allow this request to be performed.")
 
 func invalid(format string, args ...any) error {
-	return cluster.Errorf(cluster.Invalid, "Validation failure: "+format, args...)
+	return cluster.InvalidBalancer(format, args...)
 }
 
 func unsupported(what string) error {

@@ -119,7 +119,7 @@ func (a attributes) checkIDs() error {
 }
 
 func notUUID(key, id string) error {
-	return cluster.Errorf(cluster.Invalid, "Invalid input for %s. Reason: '%s' is not a valid UUID.", key, clip(id))
+	return cluster.InvalidInput(key, "'%s' is not a valid UUID.", clip(id))
 }
 
 // has tells whether an attribute was given at all.
@@ -143,7 +143,7 @@ func read[T any](a attributes, key string, into *T) error {
 	}
 	var v T
 	if err := json.Unmarshal(raw, &v); err != nil {
-		return cluster.Errorf(cluster.Invalid, "Invalid input for %s. Reason: '%s' is not of the right type.", key, clip(string(raw)))
+		return cluster.InvalidInput(key, "'%s' is not of the right type.", clip(string(raw)))
 	}
 	*into = v
 	return nil
@@ -184,7 +184,7 @@ func (a attributes) boolean(key string, into *bool) error {
 	}
 	value, ok := truth(a.scalar(key))
 	if !ok {
-		return cluster.Errorf(cluster.Invalid, "Invalid input for %s. Reason: '%s' cannot be converted to boolean.", key, clip(string(a[key])))
+		return cluster.InvalidInput(key, "'%s' cannot be converted to boolean.", clip(string(a[key])))
 	}
 	*into = value
 	return nil
@@ -203,7 +203,7 @@ func readNumber[T int | int64](a attributes, key string, into *T) error {
 func (a attributes) notEmpty(keys ...string) error {
 	for _, key := range keys {
 		if a.has(key) && a.scalar(key) == "" {
-			return cluster.Errorf(cluster.Invalid, "Invalid input for %s. Reason: the value is empty.", key)
+			return cluster.InvalidInput(key, "the value is empty.")
 		}
 	}
 	return nil
@@ -218,7 +218,7 @@ func (a attributes) onlyMembers(key string, known ...string) error {
 	for _, entry := range entries {
 		for _, name := range slices.Sorted(maps.Keys(entry)) {
 			if !slices.Contains(known, name) {
-				return cluster.Errorf(cluster.Invalid, "Invalid input for %s. Reason: '%s' is not one of %s.", key, clip(name), strings.Join(known, ", "))
+				return cluster.InvalidInput(key, "'%s' is not one of %s.", clip(name), strings.Join(known, ", "))
 			}
 		}
 		if err := entry.notEmpty(known...); err != nil {

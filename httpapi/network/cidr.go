@@ -16,7 +16,7 @@ func parseCIDR(cidr string, version int) (netip.Prefix, error) {
 	case cidr == "":
 		return p, cluster.Errorf(cluster.Invalid, "Bad subnets request: a subnetpool must be specified in the absence of a cidr.")
 	case err != nil || p.Addr().Is4In6():
-		return p, cluster.Errorf(cluster.Invalid, "Invalid input for cidr. Reason: '%s' is not a valid IP subnet.", clip(cidr))
+		return p, cluster.InvalidInput("cidr", "'%s' is not a valid IP subnet.", clip(cidr))
 	case version != 0 && version != ipVersion(p.String()):
 		return p, invalid("cidr '%s' does not match the ip_version '%d'", cidr, version)
 	}

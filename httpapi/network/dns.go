@@ -47,7 +47,7 @@ func applyDNSName(v *cluster.View, a attributes, p *cluster.Port) error {
 	}
 	n, ok := v.Network(p.Network)
 	if _, domain, dotted := strings.Cut(p.DNSName, "."); ok && dotted && strings.TrimSuffix(domain, ".") != n.Domain() {
-		return cluster.Errorf(cluster.Invalid, "Invalid input for dns_name. Reason: '%s' is neither one label nor a name directly in %s.",
+		return cluster.InvalidInput("dns_name", "'%s' is neither one label nor a name directly in %s.",
 			clip(p.DNSName), n.Domain())
 	}
 	return nil
@@ -63,7 +63,7 @@ func applyDNSDomain(a attributes, n *cluster.Network) error {
 		return nil
 	}
 	if n.DNSDomain != "" && !strings.HasSuffix(n.DNSDomain, ".") {
-		return cluster.Errorf(cluster.Invalid, "Invalid input for dns_domain. Reason: '%s' is not a FQDN: it must end with a dot.", clip(n.DNSDomain))
+		return cluster.InvalidInput("dns_domain", "'%s' is not a FQDN: it must end with a dot.", clip(n.DNSDomain))
 	}
 	return nil
 }

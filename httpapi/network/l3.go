@@ -77,7 +77,7 @@ func (a attributes) ipAddress(key string, into *string) error {
 	}
 	addr, err := usertext.Addr(*into)
 	if err != nil {
-		return cluster.Errorf(cluster.Invalid, "Invalid input for %s. Reason: '%s' is not a valid IP address.", key, clip(*into))
+		return cluster.InvalidInput(key, "'%s' is not a valid IP address.", clip(*into))
 	}
 	*into = addr.String()
 	return nil

@@ -60,7 +60,7 @@ func changedSince(text string) (string, error) {
 			return t.UTC().Format(time.RFC3339), nil
 		}
 	}
-	return "", cluster.Errorf(cluster.Invalid, "Invalid input for changed_since. Reason: '%s' is not a time such as 2025-01-31T12:00:00Z.", clip(text))
+	return "", cluster.InvalidInput("changed_since", "'%s' is not a time such as 2025-01-31T12:00:00Z.", clip(text))
 }
 
 // one is the values of an attribute that has one.

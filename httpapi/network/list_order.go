@@ -46,7 +46,7 @@ func (i *item) has(key string) bool {
 func checkSortKeys(keys []rest.Sort, known func(key string) bool) error {
 	for _, s := range keys {
 		if !known(s.Key) {
-			return cluster.Errorf(cluster.Invalid, "Invalid input for sort_key. Reason: '%s' is not an attribute to sort by.", clip(s.Key))
+			return cluster.InvalidInput("sort_key", "'%s' is not an attribute to sort by.", clip(s.Key))
 		}
 	}
 	return nil
@@ -71,7 +71,7 @@ func pageQuery(q url.Values) (query listing.Query, keys []rest.Sort, err error) 
 	dirs := withoutEmpty(q["sort_dir"])
 	for _, dir := range dirs {
 		if dir != "asc" && dir != "desc" {
-			return query, nil, cluster.Errorf(cluster.Invalid, "Invalid input for sort_dir. Reason: '%s' is neither asc nor desc.", clip(dir))
+			return query, nil, cluster.InvalidInput("sort_dir", "'%s' is neither asc nor desc.", clip(dir))
 		}
 	}
 	for i, key := range withoutEmpty(q["sort_key"]) {

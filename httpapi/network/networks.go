@@ -216,7 +216,7 @@ func applyNetwork(v *cluster.View, c *rest.Caller, a attributes, n *cluster.Netw
 	case err != nil:
 		return err
 	case n.MTU < minMTU || n.MTU > maxMTU:
-		return cluster.Errorf(cluster.Invalid, "Invalid input for mtu. Reason: '%d' is not between %d and %d.", n.MTU, minMTU, maxMTU)
+		return cluster.InvalidInput("mtu", "'%d' is not between %d and %d.", n.MTU, minMTU, maxMTU)
 	}
 	return checkProviderMTU(v, n)
 }

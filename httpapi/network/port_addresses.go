@@ -15,7 +15,7 @@ func applyFixedIPs(v *cluster.View, a attributes, p *cluster.Port) error {
 		return nil
 	}
 	if _, exists := v.Port(p.ID); exists && a.null("fixed_ips") {
-		return cluster.Errorf(cluster.Invalid, "Invalid input for fixed_ips. Reason: null is not a list. An empty list removes all addresses.")
+		return cluster.InvalidInput("fixed_ips", "null is not a list. An empty list removes all addresses.")
 	}
 	if err := a.onlyMembers("fixed_ips", "subnet_id", "ip_address"); err != nil {
 		return err
@@ -31,7 +31,7 @@ func applyFixedIPs(v *cluster.View, a attributes, p *cluster.Port) error {
 		if ip.Address != "" {
 			addr, err := usertext.Addr(ip.Address)
 			if err != nil {
-				return cluster.Errorf(cluster.Invalid, "Invalid input for fixed_ips. Reason: '%s' is not a valid IP address.", clip(ip.Address))
+				return cluster.InvalidInput("fixed_ips", "'%s' is not a valid IP address.", clip(ip.Address))
 			}
 			f.Address = addr.String()
 			if f.Subnet == "" {

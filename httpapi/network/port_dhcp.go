@@ -50,7 +50,7 @@ func applyDHCPOptions(v *cluster.View, a attributes, p *cluster.Port) error {
 	}
 	for _, o := range p.DHCPOptions {
 		if err := checkDHCPOption(v, p, o); err != nil && !slices.Contains(stored, o) {
-			return cluster.Errorf(cluster.Invalid, "Invalid input for extra_dhcp_opts. Reason: %v.", err)
+			return cluster.InvalidInput("extra_dhcp_opts", "%v.", err)
 		}
 	}
 	return nil
@@ -100,8 +100,7 @@ func readDHCPOption(entry attributes) (cluster.DHCPOption, error) {
 	}
 	if o.IPVersion = cmp.Or(o.IPVersion, 4); !entry.has("opt_name") || !entry.has("opt_value") || len(entry) != members ||
 		o.IPVersion != 4 && o.IPVersion != 6 {
-		return o, cluster.Errorf(cluster.Invalid,
-			"Invalid input for extra_dhcp_opts. Reason: an option has opt_name, opt_value, and optionally ip_version 4 or 6.")
+		return o, cluster.InvalidInput("extra_dhcp_opts", "an option has opt_name, opt_value, and optionally ip_version 4 or 6.")
 	}
 	return o, nil
 }

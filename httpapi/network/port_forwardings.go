@@ -68,7 +68,7 @@ func readPortRange(a attributes, key string, into *cluster.PortRange) error {
 		}
 		first, last, err := usertext.PortRange(a.scalar(name))
 		if err != nil || first == 0 || first != last && name == key {
-			return cluster.Errorf(cluster.Invalid, "Invalid input for %s. Reason: '%s' is not within the ports 1 to 65535.", name, clip(a.scalar(name)))
+			return cluster.InvalidInput(name, "'%s' is not within the ports 1 to 65535.", clip(a.scalar(name)))
 		}
 		r := cluster.PortRange{First: first, Last: last}
 		if found != nil && *found != r {
@@ -90,7 +90,7 @@ func applyForwarding(v *cluster.View, c *rest.Caller, a attributes, x *cluster.P
 		return err
 	}
 	if x.Protocol = strings.ToLower(x.Protocol); x.Protocol != "tcp" && x.Protocol != "udp" {
-		return cluster.Errorf(cluster.Invalid, "Invalid input for protocol. Reason: '%s' is neither tcp nor udp.", clip(x.Protocol))
+		return cluster.InvalidInput("protocol", "'%s' is neither tcp nor udp.", clip(x.Protocol))
 	}
 	if target != string(x.Target) {
 		x.Target, x.FixedAddress = cluster.PortID(target), ""

@@ -77,8 +77,7 @@ func pairAddress(text string) (string, error) {
 	case err != nil || strings.Contains(text, "%"):
 		return text, nil // Apply refuses it.
 	case p.Addr().IsMulticast():
-		return "", cluster.Errorf(cluster.Invalid,
-			"Invalid input for allowed_address_pairs. Reason: '%s' is a multicast address, which no port can send from.", clip(text))
+		return "", cluster.InvalidInput("allowed_address_pairs", "'%s' is a multicast address, which no port can send from.", clip(text))
 	}
 	if _, err := (cluster.AddressPair{Address: text}).Prefix(); err == nil {
 		return text, nil

@@ -152,10 +152,10 @@ func applyPort(v *cluster.View, c *rest.Caller, a attributes, p *cluster.Port, r
 	p.Down = !up
 	hw, err := usertext.MAC(mac)
 	if err != nil {
-		return cluster.Errorf(cluster.Invalid, "Invalid input for mac_address. Reason: '%s' is not a valid MAC address.", clip(mac))
+		return cluster.InvalidInput("mac_address", "'%s' is not a valid MAC address.", clip(mac))
 	}
 	if hw[0]&1 == 1 {
-		return cluster.Errorf(cluster.Invalid, "Invalid input for mac_address. Reason: '%s' is a multicast address, which a port cannot have.", clip(mac))
+		return cluster.InvalidInput("mac_address", "'%s' is a multicast address, which a port cannot have.", clip(mac))
 	}
 	p.MAC = hw.String()
 	if err := applyGroups(v, a, p); err != nil {

@@ -22,7 +22,7 @@ func (a attributes) prefixes(key string, into *[]string) error {
 	for _, text := range texts {
 		p, err := usertext.Prefix(text)
 		if p = p.Masked(); err != nil || p.Addr().Is4In6() {
-			return cluster.Errorf(cluster.Invalid, "Invalid input for %s. Reason: '%s' is not a valid IP subnet.", key, clip(text))
+			return cluster.InvalidInput(key, "'%s' is not a valid IP subnet.", clip(text))
 		}
 		if !seen[p] {
 			seen[p] = true

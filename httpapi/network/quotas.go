@@ -194,7 +194,7 @@ func setLimits(into map[cluster.QuotaName]int64, asked attributes) error {
 			return err
 		}
 		if n < cluster.Unlimited || asked.null(key) {
-			return cluster.Errorf(cluster.Invalid, "Invalid input for %s. Reason: '%s' should be -1 or greater.", key, clip(string(asked[key])))
+			return cluster.InvalidInput(key, "'%s' should be -1 or greater.", clip(string(asked[key])))
 		}
 		into[name] = n
 	}

@@ -12,7 +12,8 @@ import (
 // checkOverlap refuses a range that shares addresses with another on the same wire, as the state would, in Neutron's words.
 func checkOverlap(v *cluster.View, n *cluster.Subnet) error {
 	if v.SharesAddresses(n) {
-		return invalid("Requested subnet with cidr: %s for network: %s overlaps with another subnet", n.CIDR, n.Network)
+		return typed(cluster.InvalidOperation("Requested subnet with cidr: %s for network: %s overlaps with another subnet.", n.CIDR, n.Network).
+			WithReason("InvalidInput").Plainly("The range %s overlaps with another subnet.", n.CIDR), nil)
 	}
 	return nil
 }
@@ -32,7 +33,7 @@ func canonicalSubnet(n *cluster.Subnet) error {
 	for i := range n.Routes {
 		p, err := usertext.CIDR(n.Routes[i].Destination)
 		if err != nil {
-			return cluster.Errorf(cluster.Invalid, "Invalid input for host_routes. Reason: '%s' is not a valid IP subnet.", clip(n.Routes[i].Destination))
+			return cluster.InvalidInput("host_routes", "'%s' is not a valid IP subnet.", clip(n.Routes[i].Destination))
 		}
 		n.Routes[i].Destination = p.String()
 		addresses = append(addresses, &n.Routes[i].NextHop)

@@ -122,8 +122,7 @@ func notOwner(r *http.Request, resource string) error {
 
 // invalid is a refusal of a value, as Neutron's own checks word it.
 func invalid(format string, args ...any) error {
-	e := cluster.Errorf(cluster.Invalid, format, args...)
-	return &rest.HTTPError{Status: http.StatusBadRequest, Code: e.Code, Type: "InvalidInput", Message: "Invalid input for operation: " + e.Message + "."}
+	return typed(cluster.InvalidOperation(format+".", args...).WithReason("InvalidInput"), nil)
 }
 
 // missing is the 404 of a kind of thing, for what is not there and for what the caller may not see.
@@ -150,7 +149,8 @@ func typed(err error, types map[cluster.Code]string) error {
 	if err == nil || !ok {
 		return err
 	}
-	return &rest.HTTPError{Status: statusOf(code), Code: code, Type: name, Message: err.Error(), Cause: cluster.CauseOf(err)}
+	return &rest.HTTPError{Status: statusOf(code), Code: code, Type: name, Message: err.Error(), Cause: cluster.CauseOf(err),
+		Advice: cluster.AdviceOf(err)}
 }
 
 func statusOf(code cluster.Code) int {

@@ -43,7 +43,7 @@ func readGateway(v *cluster.View, c *rest.Caller, a attributes, r *cluster.Route
 	}
 	for _, name := range slices.Sorted(maps.Keys(info)) {
 		if !slices.Contains([]string{"network_id", "enable_snat", "external_fixed_ips", "qos_policy_id"}, name) {
-			return nil, cluster.Errorf(cluster.Invalid, "Invalid input for %s. Reason: Unexpected key '%s'.", key, clip(name))
+			return nil, cluster.InvalidInput(key, "Unexpected key '%s'.", clip(name))
 		}
 	}
 	id, err := info.network()
@@ -94,8 +94,8 @@ func readRouterRoutes(a attributes, into *[]cluster.Route) error {
 		hop, badHop := usertext.Addr(route.NextHop)
 		if badDestination != nil || badHop != nil {
 			text, _ := json.Marshal(route) // two strings always encode
-			return cluster.Errorf(cluster.Invalid, "Invalid input for routes. Reason: %s needs a CIDR as destination and an IP address as nexthop.",
-				clip(string(text)))
+			return cluster.InvalidInput("routes", "%s needs a CIDR as destination and an IP address as nexthop.",
+				clip(string(text))).Plainly("Give a range as the destination, and an address as the next hop.")
 		}
 		asked[i] = cluster.Route{Destination: destination.String(), NextHop: hop.String()}
 	}

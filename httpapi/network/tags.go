@@ -39,7 +39,7 @@ func (s *server) tagRoutes(r chi.Router, collection string, read readTags, chang
 			return nil, err
 		}
 		if body.Tags == nil {
-			return nil, cluster.Errorf(cluster.Invalid, "Invalid input for tags. Reason: a list is required. An empty list removes all tags.")
+			return nil, cluster.InvalidInput("tags", "a list is required. An empty list removes all tags.")
 		}
 		wanted := slices.Compact(slices.Sorted(slices.Values(body.Tags)))
 		return tagsBody{orEmpty(wanted)}, change(r, c, func([]string) []string { return wanted })

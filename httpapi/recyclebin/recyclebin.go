@@ -4,7 +4,7 @@
 // server is named if it holds something that the refusal names. That is decided when the refusal is
 // shown, so Apply and placement need not know of it, and stored messages do not change.
 //
-// Note is pure, and costs as much as the recycle bin has servers.
+// Find is pure, and costs as much as the recycle bin has servers.
 package recyclebin
 
 import (
@@ -31,10 +31,38 @@ type Refusal struct {
 	Project cluster.ProjectID    // whose quota or addresses it is about
 }
 
-// Note returns sentences to append to the message, or "". It names only servers that visible accepts.
-func Note(view *cluster.View, r Refusal, visible func(*cluster.Instance) bool) string {
-	if !r.mayBeHeld() {
+// Holders are the servers behind a refusal. They are empty if there are none.
+type Holders struct {
+	Text    string // says what they hold and what helps, without the last full stop
+	Remedy  cluster.Remedy
+	Servers []string // the IDs of those that Text names
+}
+
+// After returns sentences to append to a message, with a command, or "".
+func (h Holders) After(message string) string {
+	if h.Text == "" {
 		return ""
+	}
+	verb := "erase"
+	if h.Remedy == cluster.RemedyRestoreDeleted {
+		verb = "restore"
+	}
+	note := fmt.Sprintf(" %s: `kilonova recycle-bin %s %s`", h.Text, verb, strings.Join(h.Servers, " "))
+	if !strings.HasSuffix(message, ".") {
+		return "." + note
+	}
+	return note
+}
+
+// Note returns the sentences that the holders append to the refusal's message.
+func Note(view *cluster.View, r Refusal, visible func(*cluster.Instance) bool) string {
+	return Find(view, r, visible).After(r.Message)
+}
+
+// Find returns the servers behind a refusal, out of those that visible accepts.
+func Find(view *cluster.View, r Refusal, visible func(*cluster.Instance) bool) Holders {
+	if !r.mayBeHeld() {
+		return Holders{}
 	}
 	var q *question
 	var holders []*cluster.Instance
@@ -54,12 +82,9 @@ func Note(view *cluster.View, r Refusal, visible func(*cluster.Instance) bool) s
 		}
 	}
 	if len(holders) == 0 {
-		return ""
+		return Holders{}
 	}
-	if !strings.HasSuffix(r.Message, ".") {
-		return ". " + describe(holders, what)
-	}
-	return " " + describe(holders, what)
+	return describe(holders, what)
 }
 
 // mayBeHeld leaves out the refusals that are about the request itself.
@@ -172,7 +197,7 @@ func (q *question) quotaHeldBy(in *cluster.Instance) string {
 	return ""
 }
 
-func describe(holders []*cluster.Instance, what string) string {
+func describe(holders []*cluster.Instance, what string) Holders {
 	slices.SortStableFunc(holders, func(a, b *cluster.Instance) int { return strings.Compare(a.Spec.Name, b.Spec.Name) })
 	var names, ids []string
 	for _, in := range holders[:min(len(holders), maxNamed)] {
@@ -182,12 +207,13 @@ func describe(holders []*cluster.Instance, what string) string {
 	if more := len(holders) - maxNamed; more > 0 {
 		list += fmt.Sprintf(" and %d more", more)
 	}
+	text := fmt.Sprintf("The servers %s in the recycle bin each still hold %s. Erase them there", list, what)
 	switch {
 	case what == itself:
-		return fmt.Sprintf("The server %s is in the recycle bin. Restore or erase it there: kilonova recycle-bin restore %s", names[0], ids[0])
+		text = fmt.Sprintf("The server %s is in the recycle bin. Restore or erase it there", names[0])
+		return Holders{text, cluster.RemedyRestoreDeleted, ids[:1]}
 	case len(holders) == 1:
-		return fmt.Sprintf("The server %s in the recycle bin still holds %s. Erase it there: kilonova recycle-bin erase %s", list, what, ids[0])
+		text = fmt.Sprintf("The server %s in the recycle bin still holds %s. Erase it there", list, what)
 	}
-	return fmt.Sprintf("The servers %s in the recycle bin each still hold %s. Erase them there: kilonova recycle-bin erase %s",
-		list, what, strings.Join(ids, " "))
+	return Holders{text, cluster.RemedyEraseDeleted, ids}
 }

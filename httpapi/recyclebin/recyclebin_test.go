@@ -13,8 +13,8 @@ func TestDescribe_NamesTheFirstServersAndCountsTheRest(t *testing.T) {
 		holders = append(holders, &cluster.Instance{ID: cluster.InstanceID("id-" + name), Spec: cluster.Spec{Name: name}})
 	}
 	const want = `The servers "a", "b", "c" and 2 more in the recycle bin each still hold a port. ` +
-		`Erase them there: kilonova recycle-bin erase id-a id-b id-c`
-	if got := describe(holders, "a port"); got != want {
+		"Erase them there: `kilonova recycle-bin erase id-a id-b id-c`"
+	if got := describe(holders, "a port").After("It is in use."); got != " "+want {
 		t.Errorf("got %s", got)
 	}
 }

@@ -36,13 +36,15 @@ const unauthorized = "The request you have made requires authentication."
 func fail(w http.ResponseWriter, r *http.Request, err error, overrides map[cluster.Code]int) failure {
 	f := explain(err, overrides)
 	x := exchangeOf(r)
-	if x.audit.message = f.message; x.caller != nil || x.audit.local {
-		f.message = MessageFor(cmp.Or(x.view, x.proposedAt), x.caller == nil || x.caller.Admin(), f.message)
+	x.audit.message = f.message
+	advice := Advice{Text: f.refusal.Advice.Plain}
+	if x.caller != nil || x.audit.local {
+		advice = x.advise(r, &f)
 	}
+	advice.write(w.Header())
 	if f.refusal.Cause != "" {
 		w.Header().Set(causeHeader, string(f.refusal.Cause))
 	}
-	f.message += recycleBinNote(r, x, f)
 	if f.status >= http.StatusInternalServerError && f.status != http.StatusNotImplemented && f.code != cluster.Unavailable {
 		Log(r).Error("request failed", "method", r.Method, "path", loggedPath(r), "err", err)
 	}
@@ -55,8 +57,24 @@ func fail(w http.ResponseWriter, r *http.Request, err error, overrides map[clust
 	return f
 }
 
+// advise words a failure for the caller, who has authenticated or is root, and returns its advice.
+func (x *exchange) advise(r *http.Request, f *failure) Advice {
+	view, admin, given := cmp.Or(x.view, x.proposedAt), x.caller == nil || x.caller.Admin(), f.refusal.Advice
+	f.message = MessageFor(view, admin, f.message)
+	advice := Advice{Text: MessageFor(view, admin, given.Plain)}
+	if !advice.offer(view, x.caller, given.Remedy, given.Target) && given.Remedy == cluster.RemedyRaiseQuota {
+		advice.offer(view, x.caller, cluster.RemedyShowQuota, given.Target)
+	}
+	if held := recycleBinNote(r, x, *f); held.Text != "" {
+		advice.Text = strings.TrimSuffix(cmp.Or(advice.Text, f.message), ".") + ". " + held.Text + "."
+		advice.offer(view, x.caller, held.Remedy, held.Servers...)
+		f.message += held.After(f.message)
+	}
+	return advice
+}
+
 // recycleBinNote names the servers in the recycle bin that stand behind a refusal, if the caller sees them.
-func recycleBinNote(r *http.Request, x *exchange, f failure) string {
+func recycleBinNote(r *http.Request, x *exchange, f failure) recyclebin.Holders {
 	refusal := recyclebin.Refusal{Code: f.code, Message: f.message, Subject: r.URL.Path, Deletes: r.Method == http.MethodDelete}
 	refusal.Cause, refusal.Project = f.refusal.Cause, cluster.ProjectID(f.refusal.Object)
 	if f.status == http.StatusConflict {
@@ -66,11 +84,11 @@ func recycleBinNote(r *http.Request, x *exchange, f failure) string {
 	case x.view == nil:
 	case x.caller != nil:
 		refusal.Project = cmp.Or(refusal.Project, x.caller.ProjectID())
-		return recyclebin.Note(x.view, refusal, x.caller.SeesServer)
+		return recyclebin.Find(x.view, refusal, x.caller.SeesServer)
 	case x.audit.local:
-		return recyclebin.Note(x.view, refusal, func(*cluster.Instance) bool { return true })
+		return recyclebin.Find(x.view, refusal, func(*cluster.Instance) bool { return true })
 	}
-	return ""
+	return recyclebin.Holders{}
 }
 
 // seconds is a time for Retry-After; "" for none.

@@ -45,7 +45,8 @@ type HTTPError struct {
 	Message string
 	Type    string // the error's type in Neutron's bodies, for instance "NetworkInUse"; others ignore it
 
-	Cause cluster.Cause // of the refusal that it stands for
+	Cause  cluster.Cause // of the refusal that it stands for
+	Advice cluster.Advice
 
 	RetryAfter time.Duration // with 429 and 503: when to come again, in whole seconds; 0: as with all others
 }
@@ -60,14 +61,15 @@ type failure struct {
 	message string // empty when the error is ours: the shape has its own words for that
 	kind    string // HTTPError.Type
 	later   time.Duration
-	refusal cluster.Error // its cause and object
+	refusal cluster.Error // its cause, object and advice
 }
 
 // explain decides how a client sees err. overrides are the statuses in which a service differs from the table.
 func explain(err error, overrides map[cluster.Code]int) failure {
 	var he *HTTPError
 	if errors.As(err, &he) {
-		return failure{status: he.Status, code: he.Code, message: he.Message, kind: he.Type, later: he.RetryAfter, refusal: cluster.Error{Cause: he.Cause}}
+		refusal := cluster.Error{Cause: he.Cause, Advice: he.Advice}
+		return failure{status: he.Status, code: he.Code, message: he.Message, kind: he.Type, later: he.RetryAfter, refusal: refusal}
 	}
 	var ce *cluster.Error
 	switch {

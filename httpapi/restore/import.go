@@ -158,7 +158,8 @@ func (x *projectImport) mark(step ImportStep) error {
 		return x.do(&cluster.PutProject{Project: next})
 	}
 	if _, taken := x.view.ProjectNamed(name); taken && !exists {
-		return cluster.Errorf(cluster.Conflict, "This cluster has another project named %.64q. Give this one another name (--as).", name)
+		return cluster.Errorf(cluster.Conflict, "This cluster has another project named %.64q. Give this one another name", name).
+			WithHint(" (--as).")
 	}
 	return x.ensureProject(cluster.Project{ID: x.project, Name: name, Description: x.saved.Description, Tags: []string{importTags[step]}}, noLimits())
 }
@@ -287,7 +288,8 @@ func (x *projectImport) ensureEmptyVolume(saved *cluster.SavedVolume) error {
 	}
 	t, _ := x.view.VolumeType(v.Type)
 	if t.Encrypted() {
-		return bad("An import cannot write to the encrypted type %s. Give another (--volume-type).", t.Name)
+		return cluster.Errorf(cluster.Invalid, "An import cannot write to the encrypted type %s. Give another", t.Name).
+			WithHint(" (--volume-type).")
 	} else if saved.Type.Name != "" && saved.Type.Name != t.Name {
 		x.note("Volumes of the type %s get the type %s. Terraform replaces a volume whose volume_type it finds changed.", saved.Type.Name, t.Name)
 	}

@@ -189,10 +189,12 @@ func (r *projectRestore) ensureOwnProject() error {
 	}
 	present, exists := r.view.Project(p.ID)
 	if exists && r.limited && present.Name != p.Name {
-		return cluster.Errorf(cluster.Conflict, "The saved project has the ID of this cluster's project %.64q. Give the restored one a new name (--as).", present.Name)
+		return cluster.Errorf(cluster.Conflict, "The saved project has the ID of this cluster's project %.64q. Give the restored one a new name", present.Name).
+			WithHint(" (--as).")
 	}
 	if _, taken := r.view.ProjectNamed(p.Name); taken && !exists {
-		return cluster.Errorf(cluster.Conflict, "This cluster has another project named %.64q. Give the restored one a new name (--as).", p.Name)
+		return cluster.Errorf(cluster.Conflict, "This cluster has another project named %.64q. Give the restored one a new name", p.Name).
+			WithHint(" (--as).")
 	}
 	r.project, r.seed = p.ID, string(p.ID)
 	if exists && r.limited {

@@ -10,7 +10,8 @@ import (
 
 // This file creates a saved project's security groups, networks and routers.
 
-var errNoExternalNetwork = bad("This cluster has no matching external network. Name one (--external-network).")
+var errNoExternalNetwork = cluster.Errorf(cluster.Invalid, "This cluster has no matching external network. Name one").
+	WithHint(" (--external-network).")
 
 // groupID is idOf for a security group.
 func (r *projectRestore) groupID(saved cluster.SecurityGroupID) (cluster.SecurityGroupID, bool) {

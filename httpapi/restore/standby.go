@@ -430,7 +430,8 @@ func StandbyProject(view *cluster.View, commit Commit, id cluster.ProjectID, nam
 		return nil
 	}
 	if _, taken := view.ProjectNamed(name); taken {
-		return cluster.Errorf(cluster.Conflict, "This cluster has another project named %.64q. Give this one another name (--as).", name)
+		return cluster.Errorf(cluster.Conflict, "This cluster has another project named %.64q. Give this one another name", name).
+			WithHint(" (--as).")
 	}
 	b := &builder{view: view, commit: commit}
 	return b.ensureProject(cluster.Project{ID: id, Name: name}, noLimits())

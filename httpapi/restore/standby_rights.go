@@ -41,7 +41,7 @@ func (r *projectRestore) controls(n *cluster.Network) bool {
 }
 
 func (r *projectRestore) withholdOn(n *cluster.Network, what string) {
-	r.withhold("%s on the network %s. To allow that, map the network with --network.", what, cmp.Or(n.Name, string(n.ID)))
+	r.withhold("%s on the network %s. To allow that, map the network (--network).", what, cmp.Or(n.Name, string(n.ID)))
 }
 
 // standbyPort returns a new port for a saved one that was remapped.
@@ -60,7 +60,8 @@ func (r *projectRestore) limitedPort(saved cluster.SavedPort, groups []string) (
 	if !ok || !r.controls(n) {
 		var err error
 		if n, err = planner.network("", saved.Network); cluster.CodeOf(err) == cluster.Invalid {
-			return none, bad("This cluster has no usable network for %.64q. Name one with networks (--network).", cmp.Or(saved.Network.Name, saved.Network.ID))
+			return none, cluster.Errorf(cluster.Invalid, "This cluster has no usable network for %.64q. Name one", cmp.Or(saved.Network.Name, saved.Network.ID)).
+				WithHint(" with networks (--network).")
 		} else if err != nil {
 			return none, err
 		}

@@ -18,7 +18,7 @@ func Into[T any](raw json.RawMessage, s *Schema) (T, error) {
 		return v, cluster.Errorf(cluster.Invalid, malformed)
 	}
 	if wrong := s.Check(tree); wrong != nil {
-		return v, cluster.Errorf(cluster.Invalid, "%s", wrong.Body())
+		return v, wrong.Refusal()
 	}
 	if err := json.Unmarshal(raw, &v); err != nil {
 		return v, cluster.Errorf(cluster.Invalid, malformed)

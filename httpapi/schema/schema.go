@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
@@ -73,6 +74,15 @@ func (e *Error) Query() string { return e.text("query parameters") }
 
 // Error gives the words for a request body.
 func (e *Error) Error() string { return e.Body() }
+
+// Refusal gives the words for a request body as an error of the cluster.
+func (e *Error) Refusal() *cluster.Error {
+	err := cluster.Errorf(cluster.Invalid, "%s", e.Body())
+	if e.whole != "" || e.field == "" {
+		return err
+	}
+	return err.Plainly("Check the %s: %s", strings.ReplaceAll(e.field, "_", " "), e.message)
+}
 
 func (e *Error) text(kind string) string {
 	switch {

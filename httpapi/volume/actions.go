@@ -86,7 +86,7 @@ func read[T any](raw json.RawMessage, s *schema.Schema) (T, error) {
 		return v, bad("Malformed request body")
 	}
 	if e := s.Check(tree); e != nil {
-		return v, bad("%s", e.Body())
+		return v, e.Refusal()
 	}
 	if err := json.Unmarshal(raw, &v); err != nil {
 		return v, bad("Malformed request body")

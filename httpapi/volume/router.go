@@ -122,7 +122,7 @@ func (c *call) run(do func(*call) error) error {
 func inCinder(err error) error {
 	var e *cluster.Error
 	if errors.As(err, &e) && e.Code == cluster.OverQuota {
-		return &rest.HTTPError{Status: http.StatusRequestEntityTooLarge, Code: e.Code, Message: e.Message, Cause: e.Cause}
+		return &rest.HTTPError{Status: http.StatusRequestEntityTooLarge, Code: e.Code, Message: e.Message, Cause: e.Cause, Advice: e.Advice}
 	}
 	return err
 }

@@ -73,11 +73,12 @@ func (p *Pools) checkSharing(ctx context.Context, all []*candidate, shared bool)
 	for i, c := range all {
 		if shared && !slices.Contains(c.sees, all[0].ID) {
 			return cluster.Errorf(cluster.Invalid, "The directory %s is not shared: node %s does not see a file that node %s wrote there. "+
-				"Mount the same file system on all nodes, or use --dir.", c.Path, c.node.Name, all[0].node.Name)
+				"Mount the same file system on all nodes", c.Path, c.node.Name, all[0].node.Name).WithHint(", or use --dir.")
 		}
 		for _, other := range all[:i] {
 			if !shared && slices.Contains(c.sees, other.ID) {
-				return cluster.Errorf(cluster.Invalid, "The nodes %s and %s share the directory %s. Use --shared-dir.", other.node.Name, c.node.Name, c.Path)
+				return cluster.Errorf(cluster.Invalid, "The nodes %s and %s share the directory %s.", other.node.Name, c.node.Name, c.Path).
+					WithHint(" Use --shared-dir.")
 			}
 		}
 	}
