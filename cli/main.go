@@ -8,6 +8,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -15,6 +16,8 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
+
+	"github.com/kilonova/kilonova/client"
 )
 
 // version is what the program reports as its version. Main sets it once, before any command runs.
@@ -30,12 +33,22 @@ func Main(programVersion string, pages fs.FS) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := execute(ctx, newRootCommand(os.Args[1:]...)); err != nil {
-		if text := err.Error(); text != "" {
-			fmt.Fprintln(os.Stderr, "kilonova:", plainLines(text))
-		}
+		printError(os.Stderr, err)
 		return exitCode(err)
 	}
 	return 0
+}
+
+// printError prints an error, and then the command of its remedy unless the message has that already.
+func printError(w io.Writer, err error) {
+	text := err.Error()
+	if text == "" {
+		return
+	}
+	if refusal, ok := errors.AsType[*client.Error](err); ok && !strings.Contains(text, refusal.Advice.Cure) {
+		text += "\nThis may help: " + refusal.Advice.Cure
+	}
+	fmt.Fprintln(w, "kilonova:", plainLines(text))
 }
 
 // Run runs one command line in this process, with no input and no terminal. The simulation uses it.

@@ -60,11 +60,13 @@ func (c *cli) refusalsNameTheBin(web map[string]any) {
 	c.t.Helper()
 	const held = `The server "web" in the recycle bin still holds `
 	c.fails(held+"a port. Erase it there: `kilonova recycle-bin erase ", "network delete lan")
+	c.refusalEndsWith(fmt.Sprintf("Erase it there: `kilonova recycle-bin erase %s`", web["id"]), "network delete lan")
 	c.fails(held+"the address", "subnet delete lan")
 	c.fails(`The server "web" is in the recycle bin`, "server reboot %s", web["id"])
 	c.must("quota set admin --instances 1")
 	c.fails(held+`quota of the project "admin"`, "server create db --image debian --flavor small --network lan")
 	c.must("quota set admin --instances 10 --volumes 0")
+	c.refusalEndsWith("\nThis may help: kilonova quota set admin --QUOTA LIMIT", "volume create data --size 1")
 	if _, _, err := c.run("volume", "create", "data", "--size", "1"); err == nil || strings.Contains(err.Error(), "recycle bin") {
 		c.t.Errorf("a server without volumes is blamed for their quota, or there is none: %v", err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // maxErrorBody bounds what is read of a refusal.
@@ -34,16 +35,19 @@ type Error struct {
 	Status  int
 	Message string
 	Cause   cluster.Cause
+	Advice  rest.Advice // empty unless the cluster has a plain text or a remedy for the refusal
 
 	Header http.Header
 	Body   []byte
 }
 
 func newError(status int, header http.Header, body []byte) *Error {
-	return &Error{
+	e := &Error{
 		Status: status, Message: errorMessage(body, status), Cause: cluster.Cause(header.Get("X-Kilonova-Cause")),
 		Header: header, Body: body,
 	}
+	_ = json.Unmarshal([]byte(header.Get(rest.AdviceHeader)), &e.Advice) // The message is complete without it.
+	return e
 }
 
 // Error returns the service's message, with what its status means.

@@ -13,8 +13,8 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 )
 
-// adviceHeader has the Advice of a refusal. The body cannot, because its shape is OpenStack's.
-const adviceHeader = "X-Kilonova-Advice"
+// AdviceHeader has the Advice of a refusal. The body cannot, because its shape is OpenStack's.
+const AdviceHeader = "X-Kilonova-Advice"
 
 // maxAdviceBytes keeps the headers within the 4 KiB that nginx takes by default.
 const maxAdviceBytes = 2048
@@ -97,6 +97,6 @@ func (a *Advice) write(h http.Header) {
 		}
 	}
 	if *a != (Advice{}) && escaped.Len() <= maxAdviceBytes {
-		h.Set(adviceHeader, escaped.String())
+		h.Set(AdviceHeader, escaped.String())
 	}
 }

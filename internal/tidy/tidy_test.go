@@ -157,7 +157,7 @@ var layers = map[string][]string{
 	"internal/nvram":         {},
 	"internal/usertext":      {},
 	"internal/terminal":      {},
-	"client":                 {"cluster", "httpapi/clusterapi", "internal/durable", "internal/terminal"},
+	"client":                 {"cluster", "httpapi/clusterapi", "httpapi/rest", "internal/durable", "internal/terminal"},
 	"client/cloudconfig":     {"internal/usertext"},
 	"client/importer":        {"client", "cluster", "httpapi/clusterapi", "internal/sparse", "internal/terminal", "virt/vmimport"},
 	"internal/tidy":          {},

@@ -2,6 +2,8 @@ import { queryClient } from "./api/query";
 import { LoginAgain, LoginPage } from "./auth/LoginPage";
 import { currentSession, onSessionChange, scopeOf, useOptionalSession } from "./auth/session";
 import { callbackPrefix, SsoCallback } from "./auth/sso";
+import { RemedyButtonContext } from "./components";
+import { LazyRemedyButton } from "./shell/LazyRemedyButton";
 import { Shell } from "./shell/Shell";
 
 // Data that was read for one user or project must never be shown for another.
@@ -20,9 +22,9 @@ export function App() {
   if (location.pathname.startsWith(callbackPrefix)) return <SsoCallback />;
   if (!session) return <LoginPage />;
   return (
-    <>
+    <RemedyButtonContext value={LazyRemedyButton}>
       <Shell key={scopeOf(session)} />
       {session.expired && <LoginAgain session={session} />}
-    </>
+    </RemedyButtonContext>
   );
 }

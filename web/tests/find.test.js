@@ -169,7 +169,7 @@ suite("finding things", { size: 1 }, async (it, { cluster, browser, data }) => {
     const tasks = page.getByRole("region", { name: "Tasks" }).getByRole("listitem");
     assert.match(
       await tasks.filter({ hasText: "Create huge" }).textContent(),
-      /failed.*No host can take the server/,
+      /failed.*No valid host was found/,
     );
     assert.match(
       await tasks.filter({ hasText: `Create ${hostileName}` }).textContent(),
@@ -198,14 +198,17 @@ suite("finding things", { size: 1 }, async (it, { cluster, browser, data }) => {
     await page.keyboard.press("Escape");
 
     const server = { ...data.template, name: "many", flavorRef: data.flavors.large.id, min_count: 2 };
-    const refusal = await data.memberApi("POST", serversPath, { server }).catch((error) => error.message);
-    await refuse(/Quota exceeded[^"]*/.exec(refusal)[0]);
+    // The cluster itself refuses the request that takes the reboot's place.
+    const create = (route) => route.continue({ url: cluster.url + serversPath, postData: { server } });
+    await page.route(`**${serversPath}/*/action`, create, { times: 1 });
+    await choose(page, "Actions for web-1", "Reboot");
+    await page.getByRole("dialog").locator("[type=submit]").click();
     await page
       .getByText(
         /^This needs 16 vCPUs and 64 GiB of memory, but the project's quota has \d+ vCPUs and \d.* left/,
       )
       .waitFor();
-    await page.getByRole("link", { name: "See the quotas." }).waitFor();
+    await page.getByRole("link", { name: "See the quotas" }).waitFor();
     await checkScreen(page, "quota-error", { expectError: true });
     await page.keyboard.press("Escape");
 

@@ -202,7 +202,7 @@ suite(
       await page.getByLabel("Name").fill(hostileName);
       await page.getByRole("dialog").getByLabel("Availability zone").fill("b");
       await page.getByLabel(free).check();
-      await refused(page, /^Cannot add node.\. It is already in the zone “a”\.$/);
+      await refused(page, /^The host node. is already in the zone “a”\.$/);
       await checkScreen(page, "aggregate-dialog", { expectError: true });
       await submitDialog(page, { [free]: false });
       await checkScreen(page, "aggregates");

@@ -112,7 +112,9 @@ suite("remedies", {}, async (it, { cluster, browser, data }) => {
       await api("POST", "/cluster/v1/backup-schedules/nightly/run");
       const page = await open(t, "/protection");
       await finding(page, "Target backups has a fault").waitFor();
-      await finding(page, "schedule nightly failed").getByText("the directory does not exist").waitFor();
+      await finding(page, "schedule nightly failed")
+        .getByText("the directory [target] does not exist")
+        .waitFor();
       assert.equal(await page.getByRole("button", { name: /^(Run now|Back up now)$/ }).count(), 0);
       await checkWords(page, "checklist-broken-target");
     } finally {

@@ -371,7 +371,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     });
     const page = await login(t, browser, cluster.url, data.admin);
     await page.goto(`/ui/servers/${server.id}/history`);
-    await page.getByRole("alert").getByText("No host can take the server").waitFor();
+    await page.getByRole("alert").getByText("No valid host was found").waitFor();
     await page.getByText("3 hosts: not enough free capacity").first().waitFor();
     await checkScreen(page, "server-fault", { expectError: true });
   });
@@ -416,7 +416,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await page.getByRole("link", { name: "together" }).waitFor();
     await choose(page, "Actions", "Live migrate");
     await submitDialog(page);
-    await page.getByText(/The last action, live migration, failed.*No host can take the server/).waitFor();
+    await page.getByText(/The last action, live migration, failed.*No valid host was found/).waitFor();
   });
 
   await it("a server on a dead host is marked, and can be evacuated", async (t) => {

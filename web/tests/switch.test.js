@@ -155,7 +155,7 @@ suite("switch", { size: 1 }, async (it, { cluster, browser, data }) => {
       await page.goto("/ui/protection");
       await page
         .getByText(
-          "Choose “Reclaim” at the site whose data is to count, or “Make it the standby” at the other.",
+          "Reclaim the project at the site whose data is to count, or make it the standby at the other.",
         )
         .waitFor();
       await page.goBack();

@@ -74,7 +74,7 @@ suite("the recycle bin and templates", { size: 1 }, async (it, { cluster, browse
     await page
       .getByText('The server "old" in the recycle bin still holds a place in the server group.')
       .waitFor();
-    await page.getByRole("link", { name: "Open the recycle bin." }).waitFor();
+    await page.getByRole("link", { name: "Open the recycle bin" }).waitFor();
     await checkScreen(page, "held-by-recycle-bin", { expectError: true });
 
     const quota = `/compute/v2.1/os-quota-sets/${data.project.id}`;

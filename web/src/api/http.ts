@@ -1,5 +1,7 @@
 // One HTTP exchange with the node that served the page. Pages use client.ts, which adds the token.
 
+import type { Schemas } from "./schemas";
+
 /** The roots of the public APIs. */
 export const identity = "/identity/v3";
 export const compute = "/compute/v2.1";
@@ -18,6 +20,8 @@ const microversions: [string, string][] = [
 const readTimeoutMs = 10_000;
 const writeTimeoutMs = 60_000;
 
+export type Remedy = Schemas["Remedy"];
+
 /** A request that failed. The status is 0 if the node did not answer. */
 export class ApiError extends Error {
   constructor(
@@ -26,6 +30,8 @@ export class ApiError extends Error {
     readonly headers?: Headers,
     /** Neutron's type of the error, such as "NetworkInUse", or else the cluster's cause, such as "pool_space". */
     readonly reason?: string,
+    /** The action that helps, if the user may take it. */
+    readonly remedy?: Remedy,
   ) {
     super(message);
   }
@@ -34,6 +40,12 @@ export class ApiError extends Error {
   get outcomeUnknown(): boolean {
     return this.status === 0 || this.status >= 502;
   }
+}
+
+/** Returns the remedy of a refusal, or of the refusal that caused an error. */
+export function remedyOf(error: unknown): Remedy | undefined {
+  if (error instanceof ApiError) return error.remedy;
+  return error instanceof Error ? remedyOf(error.cause) : undefined;
 }
 
 export interface RequestOptions {
@@ -59,6 +71,15 @@ export function errorMessage(status: number, body: string): string {
   return `The request failed with status ${status}.`;
 }
 
+/** Reads what the cluster adds to a refusal for its own clients: the message in plain words, and the remedy. */
+function adviceOf(headers: Headers): { text?: string; remedy?: Remedy } {
+  try {
+    return JSON.parse(headers.get("X-Kilonova-Advice") ?? "{}") as ReturnType<typeof adviceOf>;
+  } catch {
+    return {}; // A proxy has cut the header.
+  }
+}
+
 function neutronType(body: string): string | undefined {
   try {
     return (JSON.parse(body) as { NeutronError?: { type: string } }).NeutronError?.type;
@@ -75,7 +96,7 @@ export function reword(words: Record<string, string | undefined>): (error: unkno
   return (error) => {
     if (!(error instanceof ApiError)) throw error;
     const text = words[error.reason ?? ""] ?? words[error.status];
-    throw text ? new ApiError(error.status, text, error.headers, error.reason) : error;
+    throw text ? new ApiError(error.status, text, error.headers, error.reason, error.remedy) : error;
   };
 }
 
@@ -109,7 +130,9 @@ export async function send(method: string, path: string, options: RequestOptions
   if (!response.ok) {
     const text = await response.text().catch(() => "");
     const reason = neutronType(text) ?? response.headers.get("X-Kilonova-Cause") ?? undefined;
-    throw new ApiError(response.status, errorMessage(response.status, text), response.headers, reason);
+    const advice = adviceOf(response.headers);
+    const message = advice.text ?? errorMessage(response.status, text);
+    throw new ApiError(response.status, message, response.headers, reason, advice.remedy);
   }
   return response;
 }

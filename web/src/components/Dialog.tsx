@@ -1,5 +1,6 @@
 import { createContext, useContext, useEffect, useId, useLayoutEffect, useRef, type ReactNode } from "react";
 import { useLocation } from "react-router";
+import { remedyOf } from "../api/http";
 import { messageOf } from "../format";
 import { Button } from "./Button";
 import { Notice } from "./display";
@@ -98,7 +99,7 @@ export function FormDialog({ title, success, wide, onSubmit, ...form }: FormDial
           try {
             await onSubmit(values, () => open.current);
           } catch (error) {
-            if (!open.current) toast(`${title}: ${messageOf(error)}`, "bad");
+            if (!open.current) toast(`${title}: ${messageOf(error)}`, "bad", remedyOf(error));
             throw error;
           }
           close();

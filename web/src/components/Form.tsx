@@ -1,4 +1,5 @@
 import { useState, type ComponentProps, type ReactNode } from "react";
+import { remedyOf } from "../api/http";
 import { refresh } from "../api/query";
 import { messageOf } from "../format";
 import { Button } from "./Button";
@@ -91,7 +92,7 @@ function reveal(error: HTMLElement | null): void {
 
 export function Form({ submitLabel, onSubmit, onChange, danger, disabled, secondary, children }: FormProps) {
   const [busy, setBusy] = useState(false);
-  const [error, setError] = useState<string>();
+  const [error, setError] = useState<{ failure: unknown }>();
 
   const submit: ComponentProps<"form">["onSubmit"] = async (event) => {
     event.preventDefault();
@@ -103,7 +104,7 @@ export function Form({ submitLabel, onSubmit, onChange, danger, disabled, second
       requireText(event.currentTarget);
       await onSubmit(new FormValues(event.currentTarget));
     } catch (failure) {
-      setError(messageOf(failure));
+      setError({ failure });
     } finally {
       setBusy(false);
       refresh();
@@ -123,7 +124,7 @@ export function Form({ submitLabel, onSubmit, onChange, danger, disabled, second
         {error && (
           <div ref={reveal}>
             <Notice tone="bad">
-              <Message text={error} />
+              <Message text={messageOf(error.failure)} remedy={remedyOf(error.failure)} />
             </Notice>
           </div>
         )}

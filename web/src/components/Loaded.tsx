@@ -1,6 +1,6 @@
 import type { UseQueryResult } from "@tanstack/react-query";
 import type { ReactNode } from "react";
-import { ApiError } from "../api/http";
+import { ApiError, remedyOf } from "../api/http";
 import { messageOf } from "../format";
 import { Button } from "./Button";
 import { Notice } from "./display";
@@ -31,7 +31,7 @@ export function Loaded<T>({ query, children }: LoadedProps<T>) {
             </Button>
           }
         >
-          <Message text={messageOf(error).replace(/\w$/, "$&.")} />{" "}
+          <Message text={messageOf(error).replace(/\w$/, "$&.")} remedy={remedyOf(error)} />{" "}
           {usable && `This is the state of ${new Date(query.dataUpdatedAt).toLocaleTimeString()}.`}
         </Notice>
       )}

@@ -1,43 +1,54 @@
-import { Link } from "react-router";
-import { useMentioned } from "../api/names";
-import { plainWords } from "../api/plainWords";
+import { createContext, useContext, type ComponentType } from "react";
+import type { Remedy } from "../api/http";
+import { anyId, useMentioned, type Found } from "../api/names";
 import { useOptionalSession } from "../auth/session";
+import { bytes, goDuration, nameOf } from "../format";
 
-/** Ends a refusal that a server in the recycle bin causes. */
-const recycleBinCommand = /: kilonova recycle-bin (?:erase|restore)(?: [\da-f-]{36})+$/;
+/** Supplies the button for a remedy. It opens the pages' dialogs, which components cannot import. */
+export const RemedyButtonContext = createContext<ComponentType<{ remedy: Remedy }>>(() => null);
 
-/** Shows a message of the API in plain words: IDs become names, and a quota's error links to the quotas. */
-export function Message({ text }: { text: string }) {
-  if (!recycleBinCommand.test(text)) return <PlainMessage text={text} />;
-  return (
-    <>
-      <PlainMessage text={text.replace(recycleBinCommand, ".")} />{" "}
-      <Link to="/recycle-bin" target="_blank">
-        Open the recycle bin.
-      </Link>
-    </>
-  );
+/** A command or a flag. Only stored sentences and refusals without a plain text have them. */
+const code = /(`[^`]+`|'kilonova [^']+'|(?<= )--[a-z][a-z-]*)/;
+
+const reference = new RegExp(`\\b[Ii]nstance (?=${anyId.source})`, "g");
+
+/** Shows the values in a text as the rest of the UI does. Names go in last, so that they stay as they are. */
+function withValues(text: string, mentioned: Found[]): string {
+  return text
+    .replace(/ \(--[^)]*\)/g, "") // The flag that sets a field.
+    .replace(/\b(?:\d+h)?\d+m[\d.]+s\b/g, goDuration)
+    .replace(/\b(\d+) bytes\b/g, (_, n: string) => bytes(Number(n)))
+    .replaceAll("<target>", "[target]") // Faults of backups hide the location.
+    .replace(/(?<=")auto_allocated_\w+(?=")/g, (name) => nameOf({ id: name, name }))
+    .replace(reference, (word) => (word.startsWith("I") ? "Server " : "server "))
+    .replace(anyId, (id) => {
+      const object = mentioned.find((found) => found.id === id);
+      return object?.name ? `“${nameOf(object)}”` : id;
+    });
 }
 
-function PlainMessage({ text: message }: { text: string }) {
-  const session = useOptionalSession();
-  const { text, overQuota } = plainWords(message, useMentioned(session ? message : ""));
-  if (!overQuota || !session) return text;
-  // A new tab keeps the form that was refused.
+/**
+ * Shows a message of the API, with the button for its remedy. It formats IDs, sizes, durations and
+ * commands, and knows no sentence: the API words those.
+ */
+export function Message({ text, remedy }: { text: string; remedy?: Remedy | undefined }) {
+  const mentioned = useMentioned(useOptionalSession() ? text : "");
+  const RemedyButton = useContext(RemedyButtonContext);
   return (
     <>
-      {text}{" "}
-      {session.roles.includes("admin") ? (
-        <Link to={`/projects/${session.project.id}`} target="_blank">
-          Raise the quota.
-        </Link>
-      ) : (
-        <>
-          An administrator can raise it.{" "}
-          <Link to="/" target="_blank">
-            See the quotas.
-          </Link>
-        </>
+      {text.split(code).map((part, i) =>
+        i % 2 === 0 ? (
+          withValues(part, mentioned)
+        ) : (
+          <code key={i} className="quoted">
+            {part.replace(/^[`']|[`']$/g, "")}
+          </code>
+        ),
+      )}
+      {remedy && (
+        <span className="remedy">
+          <RemedyButton remedy={remedy} />
+        </span>
       )}
     </>
   );

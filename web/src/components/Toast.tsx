@@ -1,3 +1,4 @@
+import { remedyOf, type Remedy } from "../api/http";
 import { refresh } from "../api/query";
 import { currentSession, onSessionChange } from "../auth/session";
 import { messageOf } from "../format";
@@ -8,6 +9,7 @@ interface Toast {
   id: number;
   text: string;
   tone: "good" | "neutral" | "bad";
+  remedy: Remedy | undefined;
 }
 
 const toasts = createStore<Toast[]>([]);
@@ -23,11 +25,11 @@ function dismiss(id: number) {
 }
 
 /** Shows a short message. An error stays until it is dismissed. */
-export function toast(text: string, tone: Toast["tone"] = "good"): void {
+export function toast(text: string, tone: Toast["tone"] = "good", remedy?: Remedy): void {
   if (!currentSession()) return;
   const id = ++lastId;
   const others = toasts.get().filter((t) => t.text !== text);
-  const all = [...others, { id, text, tone }];
+  const all = [...others, { id, text, tone, remedy }];
   toasts.set(all.filter((t, i) => t.tone === "bad" || i >= all.length - mostShown));
   if (tone !== "bad") setTimeout(() => dismiss(id), shownForMs);
 }
@@ -36,7 +38,7 @@ export function toast(text: string, tone: Toast["tone"] = "good"): void {
 export function perform(change: () => Promise<unknown>, success?: string): void {
   change()
     .then(() => success && toast(success))
-    .catch((error: unknown) => toast(messageOf(error), "bad"))
+    .catch((error: unknown) => toast(messageOf(error), "bad", remedyOf(error)))
     .finally(refresh);
 }
 
@@ -46,7 +48,7 @@ export function Toasts() {
       {toasts.useValue().map((t) => (
         <div key={t.id} className={`toast ${t.tone}`}>
           <span>
-            <Message text={t.text} />
+            <Message text={t.text} remedy={t.remedy} />
           </span>
           <button
             type="button"

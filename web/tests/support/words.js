@@ -27,13 +27,13 @@ export function findJargon(texts) {
 }
 
 /** Runs in the page, and returns the pieces of prose that are shown within the elements of a selector. */
-function proseIn(selector) {
+function proseIn(selector, code = "code") {
   const texts = [];
   for (const root of document.querySelectorAll(selector)) {
     const walker = document.createTreeWalker(root, NodeFilter.SHOW_TEXT);
     while (walker.nextNode()) {
       const { parentElement: parent, data } = walker.currentNode;
-      const isCode = parent.closest("code, pre, kbd, textarea, .mono, .console-screen");
+      const isCode = parent.closest(`${code}, pre, kbd, textarea, .mono, .console-screen`);
       if (!isCode && parent.checkVisibility()) texts.push(data);
     }
   }
@@ -48,12 +48,12 @@ export async function checkWords(page, name) {
   assert.deepEqual(findJargon(await read()), [], name);
 }
 
-/** Adds the jargon in each refusal of a form or an action to the faults. */
+/** Adds the jargon in each refusal of a form or an action to the faults. A command in its message counts as prose. */
 export async function watchRefusals(page, faults) {
   await page.exposeFunction("reportRefusal", (texts) => faults.push(...findJargon(texts)));
   await page.addInitScript(`
     new MutationObserver(() => {
-      const texts = (${proseIn})(".form-end [role=alert], .toast.bad");
+      const texts = (${proseIn})(".form-end [role=alert], .toast.bad", "code:not(.quoted)");
       if (texts.length > 0 && String(texts) !== window.lastRefusal) window.reportRefusal(texts);
       window.lastRefusal = String(texts);
     }).observe(document, { subtree: true, childList: true, characterData: true });

@@ -20,7 +20,7 @@ import {
 } from "../../components";
 import { keyValueChanges, KeyValueField, keyValueLines } from "../../components/keyValues";
 import { byName, DialogButton, Lines } from "../../components/objects";
-import { messageOf, nameOf, printable } from "../../format";
+import { nameOf, printable } from "../../format";
 import { hostPath, useHosts } from "../hosts/nodes";
 
 const aggregatesUrl = `${compute}/os-aggregates`;
@@ -51,14 +51,7 @@ const act = (aggregate: Aggregate, body: object) => api.post(`${aggregatesUrl}/$
 async function setHosts(id: number, wanted: string[]) {
   const { aggregate } = await api.get<{ aggregate: Aggregate }>(`${aggregatesUrl}/${id}`);
   const held = aggregate.hosts ?? [];
-  // Nova's message has the aggregate's number, and not the host.
-  const move = (verb: "add" | "remove", host: string) =>
-    act(aggregate, { [`${verb}_host`]: { host } }).catch((cause: unknown) => {
-      const reason = messageOf(cause).replace(/^Cannot .* aggregate \d+(\. Reason: |$)/, "");
-      throw new Error(`Cannot ${verb} ${host}. ${reason || "Its zone would change while it has servers."}`, {
-        cause,
-      });
-    });
+  const move = (verb: "add" | "remove", host: string) => act(aggregate, { [`${verb}_host`]: { host } });
   for (const host of wanted) if (!held.includes(host)) await move("add", host);
   for (const host of held) if (!wanted.includes(host)) await move("remove", host);
 }

@@ -30,20 +30,25 @@ export function endDrillAction(project: ApiObject, ended: () => unknown): Action
   );
 }
 
+/** A server that has started from its backup loses what it has written since. */
+export function cancelRestoreAction(server: ApiObject, started: boolean): Action {
+  const outcome =
+    "A server that was restored in place returns to its former disks, and a new one is left without disks.";
+  return confirmAction(
+    started ? "Discard writes and cancel" : "Cancel restore",
+    `Cancel the restore of ${nameOf(server)}`,
+    started ? `${outcome} What it has written since it started from the backup is lost.` : outcome,
+    () =>
+      api.post(`${cluster}/instances/${server.id}/cancel-restore${started ? "?discard_writes=true" : ""}`),
+  );
+}
+
 export function RestoreNotice({ server }: { server: ApiObject }) {
   const { canWrite } = useSession();
   const path = `${cluster}/instances/${server.id}`;
   const { restore, trial } =
     useGet<Schemas["ServerRestore"]>(`${path}/restore`, { every: poll.fast }).data ?? {};
-  const started = restore?.state !== "restoring";
-  const outcome =
-    "A server that was restored in place returns to its former disks, and a new one is left without disks.";
-  const cancel = confirmAction(
-    started ? "Discard writes and cancel" : "Cancel restore",
-    `Cancel the restore of ${nameOf(server)}`,
-    started ? `${outcome} What it has written since it started from the backup is lost.` : outcome,
-    () => api.post(`${path}/cancel-restore${started ? "?discard_writes=true" : ""}`),
-  );
+  const cancel = cancelRestoreAction(server, restore?.state !== "restoring");
   return (
     <>
       {trial && (

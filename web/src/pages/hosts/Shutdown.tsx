@@ -91,10 +91,13 @@ export function ShutdownBanner() {
   );
 }
 
+export function startCluster(): void {
+  perform(() => api.post(`${cluster}/start`), "The servers are starting.");
+}
+
 export function ShutdownProgress() {
   const shutdown = useShutdown(poll.fast);
   if (!shutdown) return null;
-  const start = () => perform(() => api.post(`${cluster}/start`), "The servers are starting.");
   return (
     <Section
       boxed
@@ -104,7 +107,7 @@ export function ShutdownProgress() {
           <Button variant="destructive" onClick={() => openDialog(<ShutdownDialog />)}>
             Power off or force
           </Button>
-          <Button variant="primary" onClick={start}>
+          <Button variant="primary" onClick={startCluster}>
             Start the cluster
           </Button>
         </>

@@ -1,22 +1,27 @@
-// The button for each remedy that a finding can have. The cluster decides which one works.
+// The button for each remedy of a finding or a refusal. The cluster decides which one works.
 
 import type { ReactNode } from "react";
-import { api, cluster } from "../../api/client";
-import type { Schemas } from "../../api/schemas";
-import { Button, confirmDelete, openDialog, perform } from "../../components";
+import { api, cluster, type Remedy } from "../../api/client";
+import { Button, confirmDelete, LinkButton, openDialog, perform } from "../../components";
 import { confirmAction } from "../../components/objects";
 import { nameOf } from "../../format";
 import { schedulesUrlOf, targetsUrl } from "../backups/backup";
 import { OffSiteDialog } from "../backups/OffSiteDialog";
+import { cancelRestoreAction } from "../backups/running";
 import { ScheduleDialog } from "../backups/ScheduleDialog";
+import { AddTargetDialog } from "../backups/targetDialogs";
 import { ConfirmDeadDialog } from "../hosts/actions";
 import { addHost } from "../hosts/JoinTokens";
+import { startCluster } from "../hosts/Shutdown";
+import { ReplaceDialog } from "../incident/Replacement";
+import { RecoverDialog } from "../servers/RecoverDialog";
+import { deleteTemplate } from "../servers/templates";
 import { AddDestinationDialog } from "../settings/Mail";
 import { BackUpDialog, TurnOnHaDialog } from "./cureDialogs";
 import { ProtectDialog } from "./ProtectDialog";
 
-type Remedy = Schemas["Remedy"];
-type Choice = [label: string, run: () => void];
+/** A button runs a function, or opens the page that has the cure. */
+type Choice = [label: string, cure: (() => void) | string];
 
 const opens = (label: string, dialog: ReactNode): Choice => [label, () => openDialog(dialog)];
 const sends = (label: string, send: () => Promise<unknown>, done?: string): Choice => [
@@ -64,17 +69,35 @@ function choiceOf({ action, type, objects = [] }: Remedy, code: string): Choice 
       "Capacity is reserved for the loss of one host.",
     ),
     heed_takeovers: [heed.label, heed.run],
+    add_target: opens("Add target", <AddTargetDialog />),
+    start_cluster: ["Start the cluster", startCluster],
+    replace_node: opens(`Replace ${nameOf(first)}`, <ReplaceDialog host={first.name} />),
+    recover_server: opens(`Recover ${nameOf(first)}`, <RecoverDialog server={first} />),
+    recover_volume: undefined,
+    cancel_restore: ["Cancel restore", cancelRestoreAction(first, true).run],
+    delete_template: ["Delete template", () => deleteTemplate(first)],
+    restore_deleted: ["Open the recycle bin", "/recycle-bin"],
+    erase_deleted: ["Open the recycle bin", "/recycle-bin"],
+    delete_standby: ["Open standbys", "/backups/standbys"],
+    reclaim: ["Open standbys", "/backups/standbys"],
+    raise_quota: ["Raise the quota", `/projects/${encodeURIComponent(first.id)}`],
+    show_quota: ["See the quotas", "/"],
   };
   return choices[action];
 }
 
-export function RemedyButton({ remedy, code }: { remedy: Remedy; code: string }) {
-  const [label, run] = choiceOf(remedy, code) ?? [];
-  return (
-    label && (
-      <Button small onClick={run}>
-        {label}
-      </Button>
-    )
+/** The code is that of a finding. A refusal has none. */
+export function RemedyButton({ remedy, code = "" }: { remedy: Remedy; code?: string }) {
+  const [label, cure] = choiceOf(remedy, code) ?? [];
+  if (!cure) return null;
+  // A new tab keeps the form that was refused.
+  return typeof cure === "string" ? (
+    <LinkButton small to={cure} target="_blank">
+      {label}
+    </LinkButton>
+  ) : (
+    <Button small onClick={cure}>
+      {label}
+    </Button>
   );
 }

@@ -8,9 +8,10 @@ import { count, printable } from "../../format";
 import { ActionDialog } from "./dialogs";
 import type { Server } from "./server";
 
+type Named = Pick<Server, "id" | "name">;
 type Copy = Schemas["DiskCopy"];
 
-const instancePath = (server: Server) => `${cluster}/instances/${encodeURIComponent(server.id)}`;
+const instancePath = (server: Named) => `${cluster}/instances/${encodeURIComponent(server.id)}`;
 const unusable = ["incomplete", "unavailable"];
 const isKept = ({ id }: Copy) => id !== "primary" && id !== "replica";
 
@@ -28,7 +29,7 @@ function describe({ consistent_at: time, note, missing_volumes: missing }: Copy)
   return parts.filter(Boolean).join(" · ");
 }
 
-function Copies({ server, allowed }: { server: Server; allowed: (copy: Copy) => boolean }) {
+function Copies({ server, allowed }: { server: Named; allowed: (copy: Copy) => boolean }) {
   return (
     <Loaded query={useGet<Schemas["DiskCopies"]>(`${instancePath(server)}/copies`)}>
       {({ copies, set_aside: setAside = [], recovering, fault }) => (
@@ -57,7 +58,7 @@ function Copies({ server, allowed }: { server: Server; allowed: (copy: Copy) => 
   );
 }
 
-export function RecoverDialog({ server }: { server: Server }) {
+export function RecoverDialog({ server }: { server: Named }) {
   return (
     <ActionDialog
       server={server}

@@ -1,20 +1,16 @@
-import { api, image } from "../../api/client";
 import { poll, useList } from "../../api/query";
 import { useSession } from "../../auth/session";
-import { confirmDelete, LinkButton, Loaded, Message, Page, Status, Table, Time } from "../../components";
+import { LinkButton, Loaded, Message, Page, Status, Table, Time } from "../../components";
 import { Lines } from "../../components/objects";
 import { nameOf, printable } from "../../format";
-import { explicit } from "./metadataKeys";
-import { disksOfTemplate, nicsOfTemplate, sizeOfTemplate, templatesUrl, type Template } from "./templates";
-
-function remove(template: Template) {
-  confirmDelete(
-    "template",
-    nameOf(template),
-    () => api.delete(`${image}/images/${template.id}${explicit}`),
-    "Its image and its snapshots are erased. Servers that were created from it are not affected.",
-  );
-}
+import {
+  deleteTemplate,
+  disksOfTemplate,
+  nicsOfTemplate,
+  sizeOfTemplate,
+  templatesUrl,
+  type Template,
+} from "./templates";
 
 export default function TemplateList() {
   const { canWrite } = useSession();
@@ -26,7 +22,7 @@ export default function TemplateList() {
             label="Templates"
             rows={templates}
             empty="This project has no templates. Open a server, and choose Save as template."
-            actions={(t) => [canWrite && { label: "Delete", danger: true, run: () => remove(t) }]}
+            actions={(t) => [canWrite && { label: "Delete", danger: true, run: () => deleteTemplate(t) }]}
             columns={[
               {
                 title: "Name",

@@ -14,11 +14,12 @@ interface Props {
 }
 
 /** The API accepts most actions before the host has carried them out. */
-export function requested(verb: string, server: Server): string {
+export function requested(verb: string, server: Pick<Server, "id" | "name">): string {
   return `${verb} requested for ${nameOf(server)}.`;
 }
 
-interface ActionDialogProps extends Props {
+interface ActionDialogProps {
+  server: Pick<Server, "id" | "name">;
   verb: string;
   danger?: boolean;
   onSubmit: (values: FormValues) => Promise<unknown>;

@@ -1,11 +1,12 @@
 // Whole servers that are saved, and from which new ones are created.
 
 import { useNavigate } from "react-router";
-import { cluster } from "../../api/client";
+import { api, cluster, image } from "../../api/client";
 import type { Schemas } from "../../api/schemas";
 import { useSession } from "../../auth/session";
-import { FormDialog, Notice, TextField, type FormValues } from "../../components";
+import { confirmDelete, FormDialog, Notice, TextField, type FormValues } from "../../components";
 import { bytes, count, MiB, nameOf } from "../../format";
+import { explicit } from "./metadataKeys";
 import { act, type Server } from "./server";
 
 export type Template = Schemas["Template"];
@@ -26,6 +27,15 @@ export const nicsOfTemplate = (t: Template) =>
     const names = groups.map((name) => nameOf({ id: "", name })).join(", ");
     return nameOf(network) + (names && ` (${names})`);
   });
+
+export function deleteTemplate(template: Pick<Template, "id" | "name">): void {
+  confirmDelete(
+    "template",
+    nameOf(template),
+    () => api.delete(`${image}/images/${template.id}${explicit}`),
+    "Its image and its snapshots are erased. Servers that were created from it are not affected.",
+  );
+}
 
 export function SaveAsTemplate({ server }: { server: Server }) {
   const navigate = useNavigate();

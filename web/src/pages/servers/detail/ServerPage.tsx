@@ -1,5 +1,7 @@
 import { Link, Navigate, Route, Routes, useMatch } from "react-router";
+import { withQuery } from "../../../api/client";
 import { poll, useGet } from "../../../api/query";
+import type { Schemas } from "../../../api/schemas";
 import { useSession } from "../../../auth/session";
 import { Anchor, Button, Loaded, Menu, Message, Notice, Page, Tabs } from "../../../components";
 import { nameOf, printable } from "../../../format";
@@ -9,6 +11,7 @@ import { MoveNotice } from "../../pools/moves";
 import { ActionButton, useServerActions } from "../actions";
 import { ConsoleWindow, openConsoleWindow } from "../console/ConsoleWindow";
 import { ServerStatus } from "../display";
+import { deletedStatus, listUrl } from "../listed";
 import { misspelling } from "../metadataKeys";
 import { serverPath, useHostIsDown, type Server } from "../server";
 import { Backups } from "./Backups";
@@ -86,6 +89,18 @@ function ActionButtons({ server }: { server: Server }) {
   );
 }
 
+/** Nova's fault has no field for a remedy, but it has the IDs of the deleted servers that are in the way. */
+function FaultMessage({ message }: { message: string }) {
+  const { canWrite } = useSession();
+  const deleted = useGet<Schemas["Instances"]>(canWrite && withQuery(listUrl, { status: deletedStatus }));
+  const held = deleted.data?.instances.some(({ id }) => message.includes(id));
+  return (
+    <strong>
+      <Message text={printable(message)} remedy={held ? { action: "erase_deleted" } : undefined} />
+    </strong>
+  );
+}
+
 function Notices({ server }: { server: Server }) {
   const host = server["OS-EXT-SRV-ATTR:host"];
   const { fault } = server;
@@ -100,9 +115,7 @@ function Notices({ server }: { server: Server }) {
       )}
       {fault ? (
         <Notice tone="bad">
-          <strong>
-            <Message text={printable(fault.message)} />
-          </strong>
+          <FaultMessage message={fault.message} />
           {fault.details
             ?.split("\n")
             .filter((line) => !fault.message.includes(line))
