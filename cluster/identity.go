@@ -1,5 +1,7 @@
 package cluster
 
+import "slices"
+
 // The names of the built-in roles. Admin implies member, member implies reader.
 const (
 	RoleAdmin  = "admin"
@@ -24,6 +26,22 @@ type Project struct {
 	// DefaultGroup is the ID that the default security group had in the cloud from which the project came. If it is
 	// empty, that ID follows from the project's. PutProject sets it only in a project that exists, and never clears it.
 	DefaultGroup SecurityGroupID `json:"default_group,omitempty"`
+
+	// Imported keeps the ImportStep, which a change of the tags would otherwise erase.
+	Imported int `json:"imported,omitempty" since:"20"`
+}
+
+// ImportTags are the tags with which a move from another cloud begins its steps 1 to 3.
+var ImportTags = [...]string{1: "kilonova-import-prepared", 2: "kilonova-import-started", 3: "kilonova-imported"}
+
+// ImportStep returns the last step that a move into the project has begun, or 0.
+func (p *Project) ImportStep() int {
+	for step := len(ImportTags) - 1; step > p.Imported && step > 0; step-- {
+		if slices.Contains(p.Tags, ImportTags[step]) {
+			return step
+		}
+	}
+	return p.Imported
 }
 
 // User is an account that can authenticate.

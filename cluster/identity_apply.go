@@ -26,6 +26,9 @@ func (s identityState) saveProject(o *PutProject) ([]string, *Error) {
 	} else if err := s.network().retireDefaultGroup(old, p.DefaultGroup); err != nil {
 		return nil, err
 	}
+	if s.t.allKnow(CommandSet20) {
+		p.Imported = max(old.ImportStep(), p.ImportStep())
+	}
 	p.Revision = s.t.meta.Index
 	s.putProject(&p)
 	if regroups {

@@ -48,18 +48,10 @@ const (
 	ImportComplete                       // the quota; after that, only key pairs are added
 )
 
-// importTags are the tags of a project after each step. An import fills no project without one.
-var importTags = map[ImportStep]string{
-	ImportPrepare: "kilonova-import-prepared", ImportStart: "kilonova-import-started", ImportComplete: "kilonova-imported",
-}
-
 // ImportProgress returns the last step that an import into a project has begun, or 0.
 func ImportProgress(view *cluster.View, id cluster.ProjectID) ImportStep {
-	p, ok := view.Project(id)
-	for step := ImportComplete; ok && step > 0; step-- {
-		if slices.Contains(p.Tags, importTags[step]) {
-			return step
-		}
+	if p, ok := view.Project(id); ok {
+		return ImportStep(p.ImportStep())
 	}
 	return 0
 }
@@ -177,14 +169,14 @@ func (x *projectImport) mark(step ImportStep) error {
 		return cluster.Errorf(cluster.Conflict, "This cluster's project %.64q has the ID of the source's, and no import has created it.", p.Name)
 	case exists && progress < step:
 		next := *p
-		next.Tags = append(slices.DeleteFunc(slices.Clone(p.Tags), func(tag string) bool { return tag == importTags[progress] }), importTags[step])
+		next.Tags = append(slices.DeleteFunc(slices.Clone(p.Tags), func(tag string) bool { return tag == cluster.ImportTags[progress] }), cluster.ImportTags[step])
 		return x.do(&cluster.PutProject{Project: next})
 	}
 	if _, taken := x.view.ProjectNamed(name); taken && !exists {
 		return cluster.Errorf(cluster.Conflict, "This cluster has another project named %.64q. Give this one another name", name).
 			WithHint(" (--as).")
 	}
-	return x.ensureProject(cluster.Project{ID: x.project, Name: name, Description: x.saved.Description, Tags: []string{importTags[step]}}, noLimits())
+	return x.ensureProject(cluster.Project{ID: x.project, Name: name, Description: x.saved.Description, Tags: []string{cluster.ImportTags[step]}}, noLimits())
 }
 
 func (x *projectImport) prepare() error {

@@ -141,3 +141,36 @@ func TestImport_NamesASmallerMTU(t *testing.T) {
 		}
 	}
 }
+
+// A cluster file replaces the tags of a moved project. The move still counts as complete.
+func TestImport_ProgressOutlastsTheTags(t *testing.T) {
+	s := newSecondSite(t, cluster.CommandVersion)
+	if _, refusals := s.importProject(s.sourceProject(), ImportComplete, true); refusals != "" {
+		t.Fatal(refusals)
+	}
+	p, _ := s.view().Project("far")
+	s.must(&cluster.PutProject{Project: cluster.Project{ID: p.ID, Name: p.Name, Revision: p.Revision, Tags: []string{"cost-42"}}})
+	if _, refusals := s.importProject(s.sourceProject(), ImportComplete, true); refusals != "" || ImportProgress(s.view(), "far") != ImportComplete {
+		t.Errorf("the progress is %d, and a repetition gets %q", ImportProgress(s.view(), "far"), refusals)
+	}
+}
+
+// Between two runs, the source renames one volume, and deletes another one and a network.
+func TestImport_FollowsTheSourceUntilItStarts(t *testing.T) {
+	s := newSecondSite(t, cluster.CommandVersion)
+	first := s.sourceProject()
+	first.Volumes = append(first.Volumes, cluster.SavedVolume{ID: "scrap", SizeGiB: 1})
+	first.Project.Networks = append(first.Project.Networks, &cluster.Network{ID: "old", Project: "far", Type: cluster.NetworkVXLAN})
+	second := s.sourceProject()
+	second.Volumes[0].Name = "renamed"
+	for i, source := range []*SourceProject{first, second} {
+		if _, refusals := s.importProject(source, ImportPrepare, false); refusals != "" {
+			t.Fatal(refusals)
+		}
+		_, hasVolume := s.view().Volume("scrap")
+		_, hasNetwork := s.view().Network("old")
+		if v, _ := s.view().Volume("data"); hasVolume != (i == 0) || hasNetwork != (i == 0) || v.Name != source.Volumes[0].Name {
+			t.Errorf("after run %d, the volume exists: %t, the network: %t, and the other volume is named %q", i+1, hasVolume, hasNetwork, v.Name)
+		}
+	}
+}
