@@ -8790,6 +8790,8 @@ components:
       type: object
     NewProjectImport:
       properties:
+        accept_open_balancers:
+          type: boolean
         as:
           type: string
         external_network:
