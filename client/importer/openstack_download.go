@@ -201,9 +201,11 @@ func (r *imageReader) Read(data []byte) (n int, err error) {
 			return 0, fmt.Errorf("%d of the image's %d bytes were downloaded: %w", r.done, r.image.Size, err)
 		}
 	}
-	r.sum.Write(data[:n])
-	if r.done+int64(n) == r.image.Size && r.image.Algorithm == "sha512" && r.image.Hash != "" && r.image.Hash != hex.EncodeToString(r.sum.Sum(nil)) {
-		return 0, errors.New("the downloaded image does not match its checksum")
+	if r.image.Algorithm == "sha512" && r.image.Hash != "" { // Nova's snapshots in Ceph have none.
+		r.sum.Write(data[:n])
+		if r.done+int64(n) == r.image.Size && r.image.Hash != hex.EncodeToString(r.sum.Sum(nil)) {
+			return 0, errors.New("the downloaded image does not match its checksum")
+		}
 	}
 	r.done += int64(n)
 	r.bar.Add(int64(n))
