@@ -81,17 +81,18 @@ func (s *sourceCloud) saveDisk(ctx context.Context, d *sourceDisk, formats []str
 		return s.saveAs(ctx, d, "")
 	}
 	var failures []string
+	accepted := false
 	for _, format := range formats {
 		image, err = s.saveAs(ctx, d, format)
-		if !errors.Is(err, errNotSaved) && !client.HasStatus(err, http.StatusBadRequest) {
+		switch {
+		case errors.Is(err, errNotSaved):
+			accepted, err = true, fmt.Errorf("%w%s", err, s.VolumeMessage(ctx, d.volume))
+		case !client.HasStatus(err, http.StatusBadRequest):
 			return image, err
 		}
-		failures = append(failures, fmt.Sprintf("as %s: %v", format, err))
+		failures = append(failures, fmt.Sprintf("as %s: %s", format, strings.TrimSuffix(err.Error(), ".")))
 	}
-	if errors.Is(err, errNotSaved) {
-		return nil, fmt.Errorf("%s%s", strings.Join(failures, "; "), s.VolumeMessage(ctx, d.volume))
-	}
-	if d.attached { // Cinder's message does not name the setting.
+	if d.attached && !accepted { // Cinder's message does not name the setting.
 		failures = append(failures, "Cinder saves an attached volume only with enable_force_upload = true in cinder.conf")
 	}
 	return nil, errors.New(strings.Join(failures, "; "))
