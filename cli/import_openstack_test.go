@@ -8,12 +8,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
 
 	"github.com/kilonova/kilonova/client"
-	"github.com/kilonova/kilonova/client/importer/openstacktest"
+	old "github.com/kilonova/kilonova/client/importer/openstacktest"
 	"github.com/kilonova/kilonova/internal/testenv"
 	"github.com/kilonova/kilonova/node"
 )
@@ -44,14 +45,14 @@ func (c *cli) cloudEntry() string {
 // projectMove is a project of the cloud "old", with the commands of its destination.
 type projectMove struct {
 	*cli
-	*openstacktest.Project
+	*old.Project
 	name, tempDir string
 }
 
 // withProject runs a subtest with a new source cloud. Its project has the subtest's name.
-func (d destination) withProject(name string, config openstacktest.Config, test func(*testing.T, *projectMove)) {
+func (d destination) withProject(name string, config old.Config, test func(*testing.T, *projectMove)) {
 	d.t.Run(name, func(t *testing.T) {
-		cloud := openstacktest.New(t, config)
+		cloud := old.New(t, config)
 		t.Setenv("OS_CLIENT_CONFIG_FILE", writeTemp(t, "clouds.yaml", fmt.Sprintf("clouds: {%s, old: %s}", d.entries, cloud.Entry())))
 		t.Setenv("OS_CLOUD", "kilonova")
 		test(t, &projectMove{&cli{t: t, dir: d.dir, url: d.url}, cloud.AddProject(name), name, t.TempDir()})
@@ -93,16 +94,21 @@ func (m *projectMove) refuses(flags string, texts ...string) string {
 	}
 	m.contains(printed, texts...)
 	for _, change := range m.checkNothingLeft() {
-		if change.Action != "create" && !strings.HasPrefix(change.Name, "kilonova-import-") {
+		if change.Action != "create" && !isTemporary(change) {
 			m.t.Errorf("before its refusal, the move has sent %+v", change)
 		}
 	}
 	return printed
 }
 
-// checkNothingLeft fails if a temporary file, image or volume remains, or if anything else was deleted
-// at the source. It returns the changes that it has checked.
-func (m *projectMove) checkNothingLeft() []openstacktest.Change {
+// isTemporary reports whether a change is to an object of the move itself, or to one that was gone.
+func isTemporary(change old.Change) bool {
+	return strings.HasPrefix(change.Name, "kilonova-import-") || change.Status == http.StatusNotFound
+}
+
+// checkNothingLeft fails if a temporary file, image or volume remains, or if anything else was
+// deleted at the source. It returns the changes that it has checked.
+func (m *projectMove) checkNothingLeft() []old.Change {
 	m.t.Helper()
 	if files, _ := os.ReadDir(m.tempDir); len(files) > 0 {
 		m.t.Errorf("these files are left: %v", files)
@@ -119,25 +125,26 @@ func (m *projectMove) checkNothingLeft() []openstacktest.Change {
 	}
 	changes := m.TakeChanges()
 	for _, change := range changes {
-		if change.Action == "delete" && change.Status != http.StatusNotFound && !strings.HasPrefix(change.Name, "kilonova-import-") {
+		if change.Action == "delete" && !isTemporary(change) {
 			m.t.Errorf("the move has sent %+v", change)
 		}
 	}
 	return changes
 }
 
-// addServer adds a server with a root disk of 1 GiB that holds its name. Unless it has an image, it gets a plain one.
-func (m *projectMove) addServer(s openstacktest.Server) (id, port string) {
+// addServer adds a server with a root disk of 1 GiB that holds its name. Unless it has an image, it
+// gets a plain one.
+func (m *projectMove) addServer(s old.Server) (id, port string) {
 	if s.Image == "" {
 		s.Image = m.AddImage("debian", nil)
 	}
-	s.Root = openstacktest.Disk{GiB: 1, Text: s.Name}
+	s.Root = old.Disk{GiB: 1, Text: s.Name}
 	return m.AddServer(s)
 }
 
 // addVolume adds a volume of 1 GiB that holds its name.
 func (m *projectMove) addVolume(name, volumeType string) string {
-	return m.AddVolume(openstacktest.Volume{Name: name, Type: volumeType, Disk: openstacktest.Disk{GiB: 1, Text: name}})
+	return m.AddVolume(old.Volume{Name: name, Type: volumeType, Disk: old.Disk{GiB: 1, Text: name}})
 }
 
 // arrived fails unless each volume here holds its name.
@@ -150,7 +157,7 @@ func (m *projectMove) arrived(volumes ...string) {
 
 // before sets the function that is called before each request to the source.
 func (m *projectMove) before(hook func(*http.Request)) {
-	m.Configure(func(c *openstacktest.Config) { c.Before = hook })
+	m.Configure(func(c *old.Config) { c.Before = hook })
 }
 
 func (m *projectMove) isStopped(server string) bool {
@@ -159,7 +166,8 @@ func (m *projectMove) isStopped(server string) bool {
 
 func isDownload(r *http.Request) bool { return strings.HasSuffix(r.URL.Path, "/file") }
 
-// killAt runs the move in a process, and kills that at the first request to the source that matches.
+// killAt runs the move in a process, and kills that at the first request to the source that
+// matches.
 func (m *projectMove) killAt(matches func(*http.Request) bool) {
 	m.t.Helper()
 	cmd := exec.CommandContext(m.t.Context(), os.Args[0], m.arguments("--shutdown --yes")...)
@@ -190,8 +198,8 @@ func (m *projectMove) killAt(matches func(*http.Request) bool) {
 func TestImportOpenStack_RefusesBeforeItStopsAnything(t *testing.T) {
 	d := startDestination(t)
 	const forReal = "--shutdown --yes"
-	d.withProject("this-machine", openstacktest.Config{}, func(t *testing.T, m *projectMove) {
-		m.addServer(openstacktest.Server{Name: "web"})
+	d.withProject("this-machine", old.Config{}, func(t *testing.T, m *projectMove) {
+		m.addServer(old.Server{Name: "web"})
 		for _, flags := range []string{"--dry-run", forReal} {
 			m.refuses(flags+" --temp-dir "+filepath.Join(m.tempDir, "mistyped"), "mistyped")
 		}
@@ -200,31 +208,32 @@ func TestImportOpenStack_RefusesBeforeItStopsAnything(t *testing.T) {
 			m.refuses(flags, "qemu-nbd")
 		}
 	})
-	d.withProject("no-space", openstacktest.Config{DiskFormats: []string{"qcow2"}}, func(_ *testing.T, m *projectMove) {
-		m.AddServer(openstacktest.Server{Name: "huge", Image: m.AddImage("debian", nil), Root: openstacktest.Disk{GiB: 1 << 20}})
+	d.withProject("no-space", old.Config{DiskFormats: []string{"qcow2"}}, func(_ *testing.T, m *projectMove) {
+		m.AddServer(old.Server{Name: "huge", Image: m.AddImage("debian", nil), Root: old.Disk{GiB: 1 << 20}})
 		m.refuses("--dry-run", m.tempDir)
 	})
-	for name, release := range map[string]openstacktest.Release{"no-force-zed": openstacktest.Zed, "no-force-2025-2": openstacktest.Flamingo} {
-		d.withProject(name, openstacktest.Config{Release: release, Ceph: true, SkipHashes: true}, func(_ *testing.T, m *projectMove) {
-			m.addServer(openstacktest.Server{Name: "db", Volumes: []string{m.addVolume("data", "fast")}})
+	for name, release := range map[string]old.Release{"no-force-zed": old.Zed, "no-force-2025-2": old.Flamingo} {
+		d.withProject(name, old.Config{Release: release, Ceph: true, SkipHashes: true}, func(_ *testing.T, m *projectMove) {
+			m.addServer(old.Server{Name: "db", Volumes: []string{m.addVolume("data", "fast")}})
 			m.refuses(forReal, "enable_force_upload")
 		})
 	}
 	// Raw is above the cap, and bug 2092534 breaks qcow2. Both fail after Cinder has answered.
-	broken := openstacktest.Config{Release: openstacktest.Dalmatian, Ceph: true, EnableForceUpload: true, ImageSizeCap: 1 << 29}
+	broken := old.Config{Release: old.Dalmatian, Ceph: true, EnableForceUpload: true, ImageSizeCap: 1 << 29}
 	d.withProject("no-format", broken, func(t *testing.T, m *projectMove) {
-		m.addServer(openstacktest.Server{Name: "db", Volumes: []string{m.addVolume("data", "fast")}})
-		if printed := m.refuses(forReal, "Failed to upload volume to image at backend"); strings.Contains(printed, "needs enable_force_upload") {
+		m.addServer(old.Server{Name: "db", Volumes: []string{m.addVolume("data", "fast")}})
+		printed := m.refuses(forReal, "Failed to upload volume to image at backend")
+		if strings.Contains(printed, "enable_force_upload") {
 			t.Error("the advice is about a setting that is on")
 		}
 	})
-	d.withProject("mistyped-map", openstacktest.Config{}, func(_ *testing.T, m *projectMove) {
+	d.withProject("mistyped-map", old.Config{}, func(_ *testing.T, m *projectMove) {
 		m.must("network create dmz2 --physical lan --vlan 7")
-		m.AddNetwork("dmz", "10.0.7", openstacktest.Object{"provider:network_type": "vlan"})
+		m.AddNetwork("dmz", "10.0.7", old.Object{"provider:network_type": "vlan"})
 		printed, _ := m.try("--dry-run --network-map DMZ=dmz2")
-		m.contains(printed, "DMZ")
+		m.contains(printed, `--network-map has an entry for "DMZ"`)
 	})
-	d.withProject("own-ca", openstacktest.Config{TLS: true}, func(t *testing.T, m *projectMove) {
+	d.withProject("own-ca", old.Config{TLS: true}, func(t *testing.T, m *projectMove) {
 		t.Setenv("OS_CACERT", filepath.Join(d.dir, "ca.pem")) // as this cluster's openrc does
 		if _, err := m.try("--dry-run"); err != nil {
 			t.Errorf("the source's cacert does not win: %v", err)
@@ -246,25 +255,27 @@ func pathWithout(t *testing.T, missing string) string {
 	return dir
 }
 
-// Disks arrive from each kind of deployment, in the format that works there, although every download is cut once.
+// Disks arrive from each kind of deployment, in the format that works there, also if each download
+// is cut once.
 func TestImportOpenStack_CopiesDisksFromEachDeployment(t *testing.T) {
 	d := startDestination(t)
 	const rawCut, qcow2Cut = 256 << 20, 1000
 	for _, row := range []struct {
 		name, flags string
-		config      openstacktest.Config
+		config      old.Config
 		formats     string // in which the volume is asked for
 	}{
-		{"ceph-zed", "", openstacktest.Config{Ceph: true, CutDownloadsAt: rawCut}, "raw"},
-		{"ceph-2024-2", "", openstacktest.Config{Release: openstacktest.Dalmatian, Ceph: true, SkipHashes: true}, "raw"},
-		{"ceph-2025-2", "", openstacktest.Config{Release: openstacktest.Flamingo, Ceph: true, ImageConversionDisable: true, SkipHashes: true}, "raw"},
-		{"only-qcow2", "", openstacktest.Config{DiskFormats: []string{"qcow2"}, CutDownloadsAt: qcow2Cut}, "qcow2"},
-		{"asked-for", "--transfer-format qcow2", openstacktest.Config{Release: openstacktest.Flamingo, CutDownloadsAt: qcow2Cut}, "qcow2"},
+		{"ceph-zed", "", old.Config{Ceph: true, CutDownloadsAt: rawCut}, "raw"},
+		{"ceph-2024-2", "", old.Config{Release: old.Dalmatian, Ceph: true, SkipHashes: true}, "raw"},
+		{"ceph-2025-2", "", old.Config{Release: old.Flamingo, Ceph: true, ImageConversionDisable: true, SkipHashes: true}, "raw"},
+		{"only-qcow2", "", old.Config{DiskFormats: []string{"qcow2"}, CutDownloadsAt: qcow2Cut}, "qcow2"},
+		{"asked-for", "--transfer-format qcow2", old.Config{Release: old.Flamingo, CutDownloadsAt: qcow2Cut}, "qcow2"},
 	} {
 		row.config.EnableForceUpload = true
 		d.withProject(row.name, row.config, func(t *testing.T, m *projectMove) {
-			data := m.addVolume("data", "fast")
-			db, _ := m.addServer(openstacktest.Server{Name: "db", Volumes: []string{data}})
+			disk := old.Disk{GiB: 1, Text: "data", LUKS1: row.formats == "raw"}
+			data := m.AddVolume(old.Volume{Name: "data", Type: "fast", Disk: disk})
+			db, _ := m.addServer(old.Server{Name: "db", Volumes: []string{data}})
 			var peak atomic.Int64
 			m.before(func(r *http.Request) {
 				if used := spaceUsed(m.tempDir); isDownload(r) && used > peak.Load() {
@@ -282,23 +293,25 @@ func TestImportOpenStack_CopiesDisksFromEachDeployment(t *testing.T) {
 		})
 	}
 	// The scratch volume is below the cap, and this one is not.
-	d.withProject("above-the-cap", openstacktest.Config{ImageSizeCap: 1 << 30, SkipHashes: true}, func(t *testing.T, m *projectMove) {
-		big := m.AddVolume(openstacktest.Volume{Name: "big", Disk: openstacktest.Disk{GiB: 2, Text: "big"}})
+	d.withProject("above-the-cap", old.Config{ImageSizeCap: 1 << 30, SkipHashes: true}, func(t *testing.T, m *projectMove) {
+		big := m.AddVolume(old.Volume{Name: "big", Disk: old.Disk{GiB: 2, Text: "big"}})
 		if got := m.moveAndListFormats("", big); got != "raw qcow2" {
 			t.Errorf("the volume was asked for as %q", got)
 		}
 		m.arrived("big")
 	})
-	// All tokens are about to expire when the server has stopped, and again after each download.
-	d.withProject("old-token", openstacktest.Config{EnableForceUpload: true}, func(_ *testing.T, m *projectMove) {
-		m.addServer(openstacktest.Server{Name: "db", Volumes: []string{m.addVolume("data", "")}})
-		m.before(func(r *http.Request) {
-			if r.FormValue("locked_by") != "" {
-				m.AgeTokens()
-			}
-		})
-		m.move("--transfer-format qcow2")
-		m.arrived("data")
+	// Only the copy can show this failure. Its message has Cinder's, and no advice about a setting
+	// that is on.
+	onlyRaw := old.Config{EnableForceUpload: true, DiskFormats: []string{"raw"}, ImageSizeCap: 1 << 30, SkipHashes: true}
+	d.withProject("no-fallback", onlyRaw, func(t *testing.T, m *projectMove) {
+		root := old.Volume{Name: "big", Disk: old.Disk{GiB: 2}, ImageMetadata: old.Object{}}
+		m.AddServer(old.Server{Name: "big", Volumes: []string{m.AddVolume(root)}})
+		printed, err := m.try("--shutdown --yes")
+		m.contains(printed, "Failed to upload volume to image at backend", "disk_format")
+		if err == nil || strings.Contains(printed, "enable_force_upload") {
+			t.Errorf("the move ends with %v", err)
+		}
+		m.checkNothingLeft()
 	})
 }
 
@@ -317,7 +330,8 @@ func (m *projectMove) moveAndListFormats(flags, volume string) string {
 	return strings.Join(formats, " ")
 }
 
-// spaceUsed returns the bytes that this process's open files in a folder occupy, with or without a name.
+// spaceUsed returns the bytes that this process's open files in a folder occupy, with or without a
+// name.
 func spaceUsed(dir string) (bytes int64) {
 	links, _ := filepath.Glob("/proc/self/fd/*")
 	for _, link := range links {
@@ -329,21 +343,21 @@ func spaceUsed(dir string) (bytes int64) {
 	return bytes
 }
 
-// Servers get the hardware that they ran on, whatever has become of their images, on releases with and
-// without microversion 2.98.
+// Servers get the hardware that they ran on, whatever has become of their images, on releases with
+// and without microversion 2.98.
 func TestImportOpenStack_KeepsTheHardwareThatRan(t *testing.T) {
 	d := startDestination(t)
-	for name, release := range map[string]openstacktest.Release{"zed": openstacktest.Zed, "2025-2": openstacktest.Flamingo} {
-		config := openstacktest.Config{Release: release, MachineType: "q35", EnableForceUpload: true}
+	for name, release := range map[string]old.Release{"zed": old.Zed, "2025-2": old.Flamingo} {
+		config := old.Config{Release: release, MachineType: "q35", EnableForceUpload: true}
 		d.withProject("images-"+name, config, func(t *testing.T, m *projectMove) {
-			deleted := m.AddImage("windows", openstacktest.Object{
+			deleted := m.AddImage("windows", old.Object{
 				"hw_firmware_type": "uefi", "hw_disk_bus": "scsi", "hw_scsi_model": "virtio-scsi", "os_type": "windows",
 			})
 			changed := m.AddImage("debian", nil)
-			m.addServer(openstacktest.Server{Name: "windows", Image: deleted})
-			m.addServer(openstacktest.Server{Name: "bios", Image: changed})
+			m.addServer(old.Server{Name: "windows", Image: deleted})
+			m.addServer(old.Server{Name: "bios", Image: changed})
 			m.Delete("images", deleted)
-			m.Update("images", changed, openstacktest.Object{"hw_firmware_type": "uefi"})
+			m.Update("images", changed, old.Object{"hw_firmware_type": "uefi"})
 			m.move("")
 			windows, bios := m.hardware("windows"), m.hardware("bios")
 			m.has(windows, "hw_firmware_type", "uefi", "hw_disk_bus", "scsi", "os_type", "windows")
@@ -355,19 +369,19 @@ func TestImportOpenStack_KeepsTheHardwareThatRan(t *testing.T) {
 		})
 	}
 	// No release tells the machine type of a server that boots from a volume.
-	config := openstacktest.Config{Release: openstacktest.Flamingo, MachineType: "q35", EnableForceUpload: true}
+	config := old.Config{Release: old.Flamingo, MachineType: "q35", EnableForceUpload: true, SkipHashes: true}
 	d.withProject("from-a-volume", config, func(_ *testing.T, m *projectMove) {
-		root := m.AddVolume(openstacktest.Volume{Name: "root", Disk: openstacktest.Disk{GiB: 1}, ImageMetadata: openstacktest.Object{"os_distro": "debian"}})
-		m.AddServer(openstacktest.Server{Name: "web", Volumes: []string{root}})
+		root := m.AddVolume(old.Volume{Name: "root", Disk: old.Disk{GiB: 1}, ImageMetadata: old.Object{"os_distro": "debian"}})
+		m.AddServer(old.Server{Name: "web", Volumes: []string{root}})
 		plan, _ := m.try("--dry-run")
-		m.contains(plan, "--machine-type")
+		m.contains(plan, "--machine-type", "the downtime is about")
 		m.move("--machine-type q35 --transfer-format qcow2")
 		m.contains(fmt.Sprint(m.hardware("root")["hw_machine_type"]), "q35")
 	})
-	d.withProject("placement", openstacktest.Config{}, func(_ *testing.T, m *projectMove) {
-		specs := openstacktest.Object{"aggregate_instance_extra_specs:ssd": "true", "trait:CUSTOM_GOLD": "required"}
-		m.addServer(openstacktest.Server{Name: "fast", ExtraSpecs: specs})
-		pinned, _ := m.addServer(openstacktest.Server{Name: "pinned", ExtraSpecs: openstacktest.Object{"hw:cpu_policy": "dedicated"}})
+	d.withProject("placement", old.Config{}, func(_ *testing.T, m *projectMove) {
+		specs := old.Object{"aggregate_instance_extra_specs:ssd": "true", "trait:CUSTOM_GOLD": "required"}
+		m.addServer(old.Server{Name: "fast", ExtraSpecs: specs})
+		pinned, _ := m.addServer(old.Server{Name: "pinned", ExtraSpecs: old.Object{"hw:cpu_policy": "dedicated"}})
 		m.refuses("--shutdown --yes", "pinned", "flavor")
 		m.must("flavor create for-pinned --ram 128 --vcpus 1 --disk 1")
 		m.contains(m.move(""), "aggregate_instance_extra_specs:ssd", "trait:CUSTOM_GOLD")
@@ -382,23 +396,33 @@ func (m *projectMove) hardware(volume string) map[string]any {
 	return properties
 }
 
-// Nova cuts the power of a guest that ignores ACPI after a minute, and reports an ordinary stop. The plan
-// says so, and the move warns about that guest alone.
-func TestImportOpenStack_WarnsOfAForcedPowerOff(t *testing.T) {
-	startDestination(t).withProject("shop", openstacktest.Config{}, func(t *testing.T, m *projectMove) {
-		m.addServer(openstacktest.Server{Name: "deaf", IgnoresACPI: true})
-		m.addServer(openstacktest.Server{Name: "prompt"})
+// Nova cuts the power of a guest that ignores ACPI after a minute, and reports an ordinary stop.
+// The plan says so, and the move warns about that guest alone. The token from before that wait is
+// about to expire afterwards, and Cinder must not get it for an upload.
+func TestImportOpenStack_OutlastsASlowShutdown(t *testing.T) {
+	config := old.Config{EnableForceUpload: true, DiskFormats: []string{"qcow2"}}
+	startDestination(t).withProject("shop", config, func(t *testing.T, m *projectMove) {
+		deaf, _ := m.addServer(old.Server{Name: "deaf", IgnoresACPI: true})
+		m.addServer(old.Server{Name: "prompt", Volumes: []string{m.addVolume("data", "")}})
+		ageTokens := sync.OnceFunc(m.AgeTokens)
+		m.before(func(*http.Request) {
+			if m.isStopped(deaf) {
+				ageTokens()
+			}
+		})
 		plan, _ := m.try("--dry-run")
-		m.contains(plan, "shutdown_timeout")
-		warnings := slices.DeleteFunc(strings.Split(m.move(""), "\n"), func(line string) bool { return !strings.Contains(line, "Warning") })
+		m.contains(plan, "cuts a guest's power after 60 seconds")
+		lines := strings.Split(m.move(""), "\n")
+		warnings := slices.DeleteFunc(lines, func(line string) bool { return !strings.Contains(line, "Warning") })
 		if got := fmt.Sprint(warnings); !strings.Contains(got, "deaf") || strings.Contains(got, "prompt") {
 			t.Errorf("the warnings are %s", got)
 		}
+		m.arrived("data")
 	})
 }
 
-func allowTCP(port int, from string) openstacktest.Object {
-	return openstacktest.Object{"protocol": "tcp", "port_range_min": port, "port_range_max": port, "remote_ip_prefix": from}
+func allowTCP(port int, from string) old.Object {
+	return old.Object{"protocol": "tcp", "port_range_min": port, "port_range_max": port, "remote_ip_prefix": from}
 }
 
 // reaches fails unless a connection from a server here has the expected fate.
@@ -410,17 +434,17 @@ func (m *projectMove) reaches(want bool, server string, address any, port int) {
 	}
 }
 
-// Load balancers, shared security groups and quotas restrict here what they restricted at the source.
+// Load balancers, shared security groups and quotas restrict here what they restricted at the
+// source.
 func TestImportOpenStack_KeepsRestrictions(t *testing.T) {
 	d := startDestination(t)
-	const accept = "--accept-weaker-access"
+	const accept = "--accept-open-balancers"
 	vip := func(m *projectMove, id string) any { return m.Get("loadbalancers", id)["vip_address"] }
-	for name, release := range map[string]openstacktest.Release{"2025-1": openstacktest.Epoxy, "2025-2": openstacktest.Flamingo} {
-		d.withProject("vip-groups-"+name, openstacktest.Config{Release: release}, func(_ *testing.T, m *projectMove) {
-			_, member := m.addServer(openstacktest.Server{Name: "web"}) // 10.0.0.10
-			m.addServer(openstacktest.Server{Name: "friend"})           // 10.0.0.11
-			m.Update("ports", member, openstacktest.Object{"security_groups": []string{m.AddGroup("open", openstacktest.Object{}, openstacktest.Object{"direction": "egress"})}})
-			front := m.AddBalancer(openstacktest.Balancer{
+	for name, release := range map[string]old.Release{"2025-1": old.Epoxy, "2025-2": old.Flamingo} {
+		d.withProject("vip-groups-"+name, old.Config{Release: release}, func(_ *testing.T, m *projectMove) {
+			_, member := m.addServer(old.Server{Name: "web", Groups: []string{m.AddGroup("open", old.Object{})}})
+			m.addServer(old.Server{Name: "friend"}) // 10.0.0.11
+			front := m.AddBalancer(old.Balancer{
 				Name: "front", Provider: "amphora", Listeners: []int{80, 443, 8080}, Member: member,
 				VIPGroups: []string{m.AddGroup("office", allowTCP(80, "203.0.113.0/24"), allowTCP(443, "10.0.0.11/32"))},
 			})
@@ -430,29 +454,30 @@ func TestImportOpenStack_KeepsRestrictions(t *testing.T) {
 			m.reaches(false, "friend", vip(m, front), 8080) // Octavia opens no port that the groups do not.
 		})
 	}
-	d.withProject("vip-remote-group", openstacktest.Config{Release: openstacktest.Flamingo}, func(_ *testing.T, m *projectMove) {
-		_, member := m.addServer(openstacktest.Server{Name: "web"})
-		peers := m.AddGroup("peers", openstacktest.Object{"remote_group_id": m.DefaultGroup})
-		m.AddBalancer(openstacktest.Balancer{Name: "front", Provider: "amphora", Listeners: []int{80}, Member: member, VIPGroups: []string{peers}})
+	d.withProject("vip-remote-group", old.Config{Release: old.Flamingo}, func(_ *testing.T, m *projectMove) {
+		_, member := m.addServer(old.Server{Name: "web"})
+		peers := m.AddGroup("peers", old.Object{"remote_group_id": m.DefaultGroup})
+		m.AddBalancer(old.Balancer{Name: "front", Provider: "amphora", Listeners: []int{80}, Member: member, VIPGroups: []string{peers}})
 		m.refuses("--shutdown --yes", "front", accept)
-		m.contains(m.move(accept), "front")
+		m.contains(m.move(accept), "load balancer front becomes open")
 	})
-	for name, release := range map[string]openstacktest.Release{"zed": openstacktest.Zed, "2025-2": openstacktest.Flamingo} {
-		d.withProject("ovn-"+name, openstacktest.Config{Release: release}, func(_ *testing.T, m *projectMove) {
-			_, member := m.addServer(openstacktest.Server{Name: "web", Groups: []string{m.AddGroup("office", allowTCP(80, "203.0.113.0/24"))}})
-			front := m.AddBalancer(openstacktest.Balancer{Name: "front", Provider: "ovn", Listeners: []int{80}, Member: member})
+	for name, release := range map[string]old.Release{"zed": old.Zed, "2025-2": old.Flamingo} {
+		d.withProject("ovn-"+name, old.Config{Release: release}, func(_ *testing.T, m *projectMove) {
+			_, member := m.addServer(old.Server{Name: "web", Groups: []string{m.AddGroup("office", allowTCP(80, "203.0.113.0/24"))}})
+			front := m.AddBalancer(old.Balancer{Name: "front", Provider: "ovn", Listeners: []int{80}, Member: member})
 			m.refuses("--shutdown --yes", "front", accept)
 			m.move(accept)
-			m.has(m.send("kilonova", octavia, "GET", "lbaas/loadbalancers/"+front, nil), "provider", "amphora", "vip_address", vip(m, front))
+			m.has(m.send("kilonova", octavia, "GET", "lbaas/loadbalancers/"+front, nil), "provider", "kilonova", "vip_address", vip(m, front))
 		})
 	}
-	d.withProject("shared-group", openstacktest.Config{}, func(t *testing.T, m *projectMove) {
+	d.withProject("shared-group", old.Config{}, func(t *testing.T, m *projectMove) {
 		operators := m.AddProject("operators")
 		shared := operators.AddGroup("monitoring", allowTCP(9100, "10.0.0.11/32"),
-			openstacktest.Object{"protocol": "icmp", "remote_group_id": operators.DefaultGroup})
-		_, member := m.addServer(openstacktest.Server{Name: "web", Groups: []string{shared}})
-		m.addServer(openstacktest.Server{Name: "probe"})
-		front := m.AddBalancer(openstacktest.Balancer{
+			old.Object{"protocol": "icmp", "remote_group_id": operators.DefaultGroup})
+		_, member := m.addServer(old.Server{Name: "web", Groups: []string{shared}})
+		m.AddGroup("monitoring", allowTCP(22, "0.0.0.0/0")) // The project's own group has the same name.
+		m.addServer(old.Server{Name: "probe"})
+		front := m.AddBalancer(old.Balancer{
 			Name: "front", Provider: "octavia", Listeners: []int{9100}, Member: member, AllowedCIDRs: []string{"203.0.113.0/24"},
 		})
 		m.contains(m.move(""), "monitoring")
@@ -460,58 +485,82 @@ func TestImportOpenStack_KeepsRestrictions(t *testing.T) {
 		m.reaches(false, "probe", "10.0.0.10", 22)
 		m.reaches(false, "probe", vip(m, front), 9100)
 		groups := m.must("security-group list --project %s -o csv", m.name)
-		if !strings.Contains(groups, "monitoring") || strings.Contains(groups, shared) || strings.Contains(groups, "lb-") {
+		if strings.Count(groups, "monitoring") != 2 || strings.Contains(groups, shared) || strings.Contains(groups, "lb-") {
 			t.Errorf("the project has the groups\n%s", groups)
 		}
 	})
-	d.withProject("quotas", openstacktest.Config{}, func(_ *testing.T, m *projectMove) {
-		m.SetQuota("volume", openstacktest.Object{"gigabytes_local": 5, "volumes_tape": 2})
-		m.SetQuota("load-balancer", openstacktest.Object{"load_balancer": 3, "health_monitor": 4})
-		m.SetQuota("network", openstacktest.Object{"vpnservice": 6})
+	d.withProject("quotas", old.Config{}, func(_ *testing.T, m *projectMove) {
+		m.SetQuota("volume", old.Object{"gigabytes_local": 5, "volumes_tape": 2})
+		m.SetQuota("load-balancer", old.Object{"load_balancer": 3, "health_monitor": 4})
+		m.SetQuota("network", old.Object{"vpnservice": 6})
 		m.contains(m.move(""), "volumes_tape", "vpnservice")
 		m.has(m.send("kilonova", cinder, "GET", "os-quota-sets/"+m.ID, nil), "gigabytes_local", 5)
 		m.has(m.send("kilonova", octavia, "GET", "lbaas/quotas/"+m.ID, nil), "load_balancer", 3, "health_monitor", 4)
 	})
 }
 
-// A move that is repeated after a rehearsal, a kill or a change of tags ends equal to the source, and only
-// one cluster takes the project.
+// A move that is repeated after a rehearsal, a kill or a change of tags ends equal to the source,
+// and only one cluster takes the project.
 func TestImportOpenStack_EndsEqualWhenRepeated(t *testing.T) {
 	other := startDestination(t)
 	otherEntry := ", other: " + other.cloudEntry()
 	d := startDestination(t)
 	d.entries += otherEntry
-	config := openstacktest.Config{Release: openstacktest.Flamingo, EnableForceUpload: true, DiskFormats: []string{"qcow2"}}
+	config := old.Config{Release: old.Flamingo, EnableForceUpload: true, DiskFormats: []string{"qcow2"}}
 	d.withProject("rehearsed", config, func(t *testing.T, m *projectMove) {
-		web, _ := m.addServer(openstacktest.Server{Name: "web"})
-		m.move("")
-		for _, flags := range []string{"--dry-run", "--yes", "--yes --shutdown --start"} {
-			m.refuses(flags+" --os-cloud other", "cluster")
+		web, _ := m.addServer(old.Server{Name: "web", Volumes: []string{m.addVolume("data", "")}})
+		if _, err := m.try("--yes --rehearse trial"); err != nil {
+			t.Fatalf("the rehearsal fails: %v", err)
 		}
-		m.must("cluster apply %s", writeTemp(t, "site.yaml", "projects: {rehearsed: {tags: [cost-42]}}"))
-		m.contains(m.move(""), "already moved")
-
-		m.must("server stop %s --wait", web)
+		m.checkNothingLeft()
+		m.has(m.Get("servers", web), "status", "ACTIVE", "locked", false)
+		m.holds("web --project trial", "web")
 		m.RunAgain(web, "written after the rehearsal")
-		m.refuses("--shutdown --yes", "--copy-again")
-		m.move("--copy-again")
+		m.move("")
 		m.holds("web --project rehearsed", "written after the rehearsal")
-		m.has(m.one("server show %s", web), "status", "ACTIVE")
 		m.has(m.Get("servers", web), "status", "SHUTOFF", "locked", true)
+
+		clusterID := strings.Fields(fmt.Sprint(m.Get("servers", web)["locked_reason"]))[4]
+		for _, flags := range []string{"--dry-run", "--yes", "--yes --shutdown --start"} {
+			m.refuses(flags+" --os-cloud other", "was moved to the Kilonova cluster "+clusterID)
+		}
+		m.contains(m.move(""), "already moved")
+	})
+	d.withProject("tagged", config, func(t *testing.T, m *projectMove) {
+		m.addServer(old.Server{Name: "web"})
+		m.move("")
+		m.must("cluster apply %s", writeTemp(t, "site.yaml", "projects: {tagged: {tags: [cost-42]}}"))
+		m.contains(m.move(""), "already moved")
+	})
+	d.withProject("rolled-back", config, func(_ *testing.T, m *projectMove) {
+		web, _ := m.addServer(old.Server{Name: "web"})
+		m.move("")
+		m.must("server stop %s --wait", web)
+		m.RunAgain(web, "written after the rollback")
+		m.refuses("--shutdown --yes", "--new-ids")
+		m.Update("servers", web, old.Object{"status": "SHUTOFF"})
+		m.refuses("--shutdown --yes", "--new-ids")
+		m.move("--new-ids --as again --start")
+		m.holds("web --project again", "written after the rollback")
+		m.has(m.one("server show web --project again"), "status", "ACTIVE")
 	})
 	config.CutDownloadsAt = 1000
 	d.withProject("killed", config, func(t *testing.T, m *projectMove) {
 		open, tight := m.AddGroup("open", allowTCP(22, "0.0.0.0/0")), m.AddGroup("tight", allowTCP(22, "203.0.113.0/24"))
-		spare := m.addVolume("spare", "")
-		web, port := m.addServer(openstacktest.Server{Name: "web", Groups: []string{open}, Volumes: []string{m.addVolume("data", "")}})
-		m.killAt(isDownload) // of the scratch volume
+		spare, skipped := m.addVolume("spare", ""), m.addVolume("skipped", "")
+		web, port := m.addServer(old.Server{Name: "web", Groups: []string{open}, Volumes: []string{m.addVolume("data", "")}})
+		m.killAt(func(*http.Request) bool { // while the scratch volume is attached
+			return slices.ContainsFunc(m.List("volumes"), func(v old.Object) bool {
+				return v["os-vol-tenant-attr:tenant_id"] != m.ID && v["status"] == "in-use"
+			})
+		})
 		m.killAt(func(r *http.Request) bool { return m.isStopped(web) && r.Header.Get("Range") != "" })
-		m.Update("ports", port, openstacktest.Object{"security_groups": []string{tight}})
+		m.Update("ports", port, old.Object{"security_groups": []string{tight}})
 		m.Delete("volumes", spare)
-		m.move("")
+		m.move("--skip " + skipped)
 		m.has(m.send("kilonova", neutron, "GET", "ports/"+port, nil), "security_groups", []string{tight})
-		if volumes := m.names("volume list --project killed"); strings.Contains(volumes, "spare") {
-			t.Errorf("a volume that the source has deleted is among %s", volumes)
+		if volumes := m.names("volume list --project killed"); len(strings.Fields(volumes)) != 2 {
+			t.Errorf("a deleted or skipped volume is among %s", volumes)
 		}
 		m.arrived("web", "data")
 		m.has(m.one("server show %s", web), "status", "ACTIVE")

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/google/uuid"
 )
@@ -182,7 +183,8 @@ func (c *Cloud) volumeAction(r *request) (int, any) {
 }
 
 // uploadVolume follows cinder/api/contrib/volume_actions.py, _volume_upload_image, and
-// cinder/volume/api.py, copy_volume_to_image. Only the status and Glance's formats are checked at once.
+// cinder/volume/api.py, copy_volume_to_image. Only the status and Glance's formats are checked at
+// once.
 func (c *Cloud) uploadVolume(r *request, volume Object) (int, any) {
 	allowed, words := []any{"available"}, "available"
 	if r.body["force"] == true && c.config.EnableForceUpload {
@@ -203,20 +205,23 @@ func (c *Cloud) uploadVolume(r *request, volume Object) (int, any) {
 	requestID := "req-" + uuid.NewString()
 	r.sent.Set("X-Openstack-Request-Id", requestID)
 	c.copyVolumeToImage(volume, image, requestID, c.tokens[r.Header.Get("X-Auth-Token")])
-	return http.StatusAccepted, Object{r.key: Object{"id": r.id, "status": "uploading", "image_id": image["id"], "disk_format": format}}
+	return http.StatusAccepted, Object{r.key: Object{
+		"id": r.id, "status": "uploading", "image_id": image["id"], "disk_format": format,
+	}}
 }
 
 // customProperties follows cinder/volume/api.py, _merge_volume_image_meta.
 func customProperties(metadata Object) Object {
 	custom := maps.Clone(metadata)
-	for _, core := range []string{"checksum", "container_format", "disk_format", "image_name", "image_id", "min_disk", "min_ram", "name", "size"} {
+	for _, core := range strings.Fields("checksum container_format disk_format image_name image_id min_disk min_ram name size") {
 		delete(custom, core)
 	}
 	return custom
 }
 
-// copyVolumeToImage follows cinder/volume/manager.py, copy_volume_to_image. Every failure leaves the
-// same message. The image is deleted unless the token has expired, and the volume's status changes last.
+// copyVolumeToImage follows cinder/volume/manager.py, copy_volume_to_image. Every failure leaves
+// the same message. The image is deleted unless the token has expired, and the volume's status
+// changes last.
 func (c *Cloud) copyVolumeToImage(volume, image Object, requestID string, tokenExpires bool) {
 	finish := func(stored bool) {
 		if !stored {
@@ -231,8 +236,9 @@ func (c *Cloud) copyVolumeToImage(volume, image Object, requestID string, tokenE
 		}
 		c.after(stepTime, func() { settle(volume) })
 	}
-	// cinder/image/image_utils.py, upload_volume, checks image_conversion_disable, and lets qemu-img guess
-	// the volume's format. With bug 2092534, cinder/volume/drivers/rbd.py gives it no path to convert.
+	// cinder/image/image_utils.py, upload_volume, checks image_conversion_disable, and lets
+	// qemu-img guess the volume's format. With bug 2092534, cinder/volume/drivers/rbd.py gives it
+	// no path to convert.
 	disk, format := c.disks[text(volume, "id")], text(image, "disk_format")
 	cannotConvert := c.config.ImageConversionDisable || disk.LUKS1 || c.config.Ceph && c.config.Release == Dalmatian
 	if tokenExpires || format != "raw" && cannotConvert {

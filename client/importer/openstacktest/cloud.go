@@ -47,11 +47,12 @@ type Config struct {
 	// CutDownloadsAt, if positive, ends the first download of each image after that many bytes.
 	CutDownloadsAt int64
 
-	// SkipHashes leaves uploaded images without a hash, which no deployment does. Hashing is most of
-	// the CPU time of a test with raw disks.
+	// SkipHashes leaves uploaded images without a hash, which no deployment does. Hashing is most
+	// of the CPU time of a test with raw disks.
 	SkipHashes bool
 
-	// Before, if set, is called before each request. It may block, and may call the cloud's methods.
+	// Before, if set, is called before each request. It may block, and may call the cloud's
+	// methods.
 	Before func(*http.Request)
 }
 
@@ -104,6 +105,7 @@ func New(t *testing.T, config Config) *Cloud {
 			mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { c.serve(w, r, h) })
 		}
 	}
+	mux.HandleFunc("/cluster/", http.NotFound) // A client asks whether the cloud is Kilonova.
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		t.Errorf("the stand-in for OpenStack lacks %s %s", r.Method, r.URL)
 		http.NotFound(w, r)

@@ -17,7 +17,8 @@ type Disk struct {
 	GiB  int
 	Text string
 
-	// LUKS1 stands for a guest that has encrypted the whole disk, which qemu-img then cannot convert.
+	// LUKS1 stands for a guest that has encrypted the whole disk, which qemu-img then cannot
+	// convert.
 	LUKS1 bool
 }
 

@@ -27,7 +27,8 @@ func (c *Cloud) AddProject(name string) *Project {
 	return p
 }
 
-// SetQuota overrides limits of the project in a service: "compute", "volume", "network" or "load-balancer".
+// SetQuota overrides limits of the project in a service: "compute", "volume", "network" or
+// "load-balancer".
 func (p *Project) SetQuota(service string, limits Object) {
 	p.locked(func() { p.add("quotas", Object{"service": service, "project": p.ID, "limits": limits}) })
 }
@@ -40,7 +41,8 @@ func (c *Cloud) quota(service, project string, defaults Object) Object {
 	return defaults
 }
 
-// AgeTokens brings all tokens so close to their expiry that an upload which starts with one outlasts it.
+// AgeTokens brings all tokens so close to their expiry that an upload which starts with one
+// outlasts it. Their expires_at does not show that.
 func (c *Cloud) AgeTokens() {
 	c.locked(func() {
 		for token := range c.tokens {

@@ -36,11 +36,12 @@ func (p *Project) AddNetwork(name, prefix string, attributes Object) (network, s
 	return network, subnet
 }
 
-// AddGroup adds a security group, and returns its ID. A rule is for IPv4 ingress unless it says otherwise.
+// AddGroup adds a security group, and returns its ID. A rule is for IPv4 ingress unless it says
+// otherwise.
 //
 // Any project's ports may use the group, as if it were shared with each of them. It still shows
-// "shared": false, because that attribute is about the token's project (neutron/db/securitygroups_db.py,
-// _make_security_group_dict).
+// "shared": false, because that attribute is about the token's project
+// (neutron/db/securitygroups_db.py, _make_security_group_dict).
 func (p *Project) AddGroup(name string, rules ...Object) (id string) {
 	id = uuid.NewString()
 	p.locked(func() {
@@ -79,8 +80,10 @@ func addressOf(port Object) any { return port["fixed_ips"].([]Object)[0]["ip_add
 func (c *Cloud) neutron() map[string]handler {
 	const base = " /network/v2.0/"
 	routes := map[string]handler{
-		"GET /network/{$}":                 versions("v2.0"),
-		"GET" + base + "service-providers": constant(Object{"service_providers": []Object{{"name": "ovn", "service_type": "L3_ROUTER_NAT"}}}),
+		"GET /network/{$}": versions("v2.0"),
+		"GET" + base + "service-providers": constant(Object{
+			"service_providers": []Object{{"name": "ovn", "service_type": "L3_ROUTER_NAT"}},
+		}),
 		"GET" + base + "quotas/{id}": func(r *request) (int, any) { // neutron/conf/quota.py
 			return http.StatusOK, Object{"quota": c.quota("network", r.id, Object{
 				"network": 100, "subnet": 100, "subnetpool": -1, "port": 500, "router": 10, "floatingip": 50,

@@ -24,7 +24,8 @@ type Server struct {
 	Groups     []string // IDs; nil is the default group
 	ExtraSpecs Object   // of its flavor, which is named after the server
 
-	// IgnoresACPI makes a stop last until Nova's timeout, of 60 seconds or the image's os_shutdown_timeout.
+	// IgnoresACPI makes a stop last until Nova's timeout, of 60 seconds or the image's
+	// os_shutdown_timeout.
 	IgnoresACPI bool
 }
 
@@ -73,8 +74,9 @@ func (p *Project) AddServer(spec Server) (id, port string) {
 	return id, text(nic, "id")
 }
 
-// bootProperties follows nova/utils.py, get_system_metadata_from_image, and nova/virt/libvirt/driver.py,
-// _register_undefined_instance_details, which adds what Nova has chosen in every release from Zed on.
+// bootProperties follows nova/utils.py, get_system_metadata_from_image, and
+// nova/virt/libvirt/driver.py, _register_undefined_instance_details, which adds what Nova has
+// chosen in every release from Zed on.
 func (c *Cloud) bootProperties(spec Server) Object {
 	properties := Object{
 		"hw_machine_type": cmp.Or(c.config.MachineType, "pc"), "hw_disk_bus": "virtio", "hw_cdrom_bus": "ide",
@@ -179,7 +181,8 @@ func (s *server) view(minor int) Object {
 		specs := Object{}
 		maps.Copy(specs, s.ExtraSpecs)
 		body["flavor"] = Object{
-			"original_name": "for-" + s.Name, "vcpus": 1, "ram": 128, "disk": s.Root.GiB, "ephemeral": 0, "swap": 0, "extra_specs": specs,
+			"original_name": "for-" + s.Name, "vcpus": 1, "ram": 128, "disk": s.Root.GiB,
+			"ephemeral": 0, "swap": 0, "extra_specs": specs,
 		}
 	}
 	if minor < 73 {
@@ -301,10 +304,10 @@ func (c *Cloud) stop(s *server) (int, any) {
 	return http.StatusAccepted, nil
 }
 
-// snapshot follows nova/compute/utils.py, create_image, which copies the system metadata to the queued
-// image, and nova/virt/libvirt/driver.py, snapshot. On RBD, that only adds a location in the format raw,
-// so the image has no hash. From 2025.2, Glance names the algorithm, and adds the value long after the
-// image is active (glance/async_/flows/location_import.py, get_flow).
+// snapshot follows nova/compute/utils.py, create_image, which copies the system metadata to the
+// queued image, and nova/virt/libvirt/driver.py, snapshot. On RBD, that only adds a location in the
+// format raw, so the image has no hash. From 2025.2, Glance names the algorithm, and adds the value
+// long after the image is active (glance/async_/flows/location_import.py, get_flow).
 func (c *Cloud) snapshot(r *request, s *server) (int, any) {
 	if s.Image == "" {
 		c.t.Errorf("createImage of the server %s would make snapshots of its volumes", s.Name)

@@ -6,8 +6,8 @@ import (
 	"github.com/google/uuid"
 )
 
-// Balancer describes a load balancer on its project's network. Each listener is for TCP, and has a pool
-// with one member.
+// Balancer describes a load balancer on its project's network. Each listener is for TCP, and has a
+// pool with one member.
 type Balancer struct {
 	Name      string
 	Provider  string // "amphora", its aliases "amphorav2" and "octavia", or "ovn"
@@ -21,8 +21,8 @@ type Balancer struct {
 // serviceProject has Octavia's own security groups.
 const serviceProject = "5e000000000000000000000000000002"
 
-// AddBalancer adds a load balancer, and returns its ID. It fails the test for one that Octavia refuses
-// (octavia/api/v2/controllers/listener.py, _validate_cidr_compatible_with_vip, and
+// AddBalancer adds a load balancer, and returns its ID. It fails the test for one that Octavia
+// refuses (octavia/api/v2/controllers/listener.py, _validate_cidr_compatible_with_vip, and
 // ovn_octavia_provider/driver.py, _check_for_allowed_cidrs).
 func (p *Project) AddBalancer(b Balancer) string {
 	p.mu.Lock()
