@@ -164,7 +164,7 @@ func (p *missingProtection) planTarget() error {
 	for t := range p.view.BackupTargets() {
 		if targetLocation(t) == targetLocation(&wanted) {
 			if p.keepTarget(t); t.S3 != nil && (t.S3.AccessKey != wanted.S3.AccessKey || t.S3.SecretKey != wanted.S3.SecretKey) {
-				p.Steps[len(p.Steps)-1].Text += " Its S3 key stays; `kilonova backup target set` changes that."
+				p.Steps[len(p.Steps)-1].Text += " Its S3 key stays, unless you edit the target (`kilonova backup target set`)."
 			}
 			return nil
 		}
@@ -176,7 +176,7 @@ func (p *missingProtection) planTarget() error {
 	forState := p.socket && enabledSchedule(p.view, ofState) == nil && !slices.Contains(p.req.Skip, stepState)
 	if servers != nil && !forState {
 		p.block(stepTarget, cluster.Conflict, "Backups already go to target %s, so nothing would be written to %s. "+
-			"Leave the location out, or copy the backups there with `kilonova cluster protect --off-site`.",
+			"Leave the location out, or set up an off-site copy there (`kilonova cluster protect --off-site`).",
 			p.targetName(servers.Target), targetLocation(&wanted))
 		return nil
 	}
@@ -199,7 +199,7 @@ func (p *missingProtection) keepTarget(t *cluster.BackupTarget) {
 	case !p.socket && !t.AddedThroughAPI:
 		p.step(stepTarget, stepKeep, "Target %s is at %s. Only root on a node can read its key.", t.Name, targetLocation(t))
 	default:
-		p.step(stepTarget, stepKeep, "Target %s is at %s. `kilonova backup target recovery-key %s` gives its key.",
+		p.step(stepTarget, stepKeep, "Target %s is at %s. An administrator can show its key (`kilonova backup target recovery-key %s`).",
 			t.Name, targetLocation(t), argument(t.Name, t.ID))
 	}
 }
@@ -283,7 +283,7 @@ func (p *missingProtection) otherTime(s *cluster.BackupSchedule) string {
 	if flags == "" {
 		return ""
 	}
-	return fmt.Sprintf(" Its time stays %s (%s); `kilonova backup schedule set %s%s` changes that.", s.Calendar, s.TimeZone, argument(s.Name, s.ID), flags)
+	return fmt.Sprintf(" Its time stays %s (%s), unless you edit it (`kilonova backup schedule set %s%s`).", s.Calendar, s.TimeZone, argument(s.Name, s.ID), flags)
 }
 
 func mayHoldState(t *cluster.BackupTarget) bool { return !t.AddedThroughAPI && !t.ReadOnly }
@@ -325,7 +325,7 @@ func (p *missingProtection) planSettings() error {
 	case !p.skips(stepRecycleBin, "Deleted servers are erased at once."):
 		p.put("settings", "recycle_bin", protectRecycleBin.String())
 		p.step(stepRecycleBin, stepAdd, "Deleted servers can be restored for %s. Until then they keep their quota, volumes and ports, "+
-			"and a client that waits for the deletion keeps waiting. `kilonova project set PROJECT --recycle-bin=false` exempts a project.", periodText(protectRecycleBin))
+			"and a client that waits for the deletion keeps waiting. A project can be exempted (`kilonova project set PROJECT --recycle-bin=false`).", periodText(protectRecycleBin))
 	}
 	return nil
 }
@@ -362,7 +362,7 @@ func (p *missingProtection) planMail() error {
 		if old.Mail != nil && old.URL == w.URL && !slices.ContainsFunc(w.Mail.To, func(a string) bool { return !slices.Contains(old.Mail.To, a) }) {
 			p.step(stepMail, stepKeep, "Mail destination %s reports failures to %s.", old.Name, to)
 			if old.Mail.From != w.Mail.From || old.Mail.User != w.Mail.User || old.Secret != w.Secret {
-				p.Steps[len(p.Steps)-1].Text += " Its sender and login stay; to change them, first remove it with `kilonova mail remove`."
+				p.Steps[len(p.Steps)-1].Text += " Its sender and login stay; to change them, first remove it (`kilonova mail remove`)."
 			}
 			return nil
 		}

@@ -32,7 +32,7 @@ func setSurvival(s *cluster.Settings, asked string) error {
 }
 
 var survivalTexts = map[string]string{
-	surviveAuto: "Copies of disks are spread over zones. To reserve the capacity of a whole zone too, add --survive zone.",
+	surviveAuto: "Copies of disks are spread over zones. The capacity of a whole zone can be reserved too (--survive zone).",
 	surviveHost: "Both copies of a disk can be in one zone.",
 	surviveZone: "Copies of disks are spread over zones, and the reserve covers the loss of a zone.",
 }

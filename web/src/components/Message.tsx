@@ -7,7 +7,10 @@ import { bytes, goDuration, nameOf } from "../format";
 /** Supplies the button for a remedy. It opens the pages' dialogs, which components cannot import. */
 export const RemedyButtonContext = createContext<ComponentType<{ remedy: Remedy }>>(() => null);
 
-/** A command or a flag. Only stored sentences and refusals without a plain text have them. */
+/** A command or a flag in parentheses only says how the command line does what the sentence says. */
+const aside = / \((?:--|`?kilonova )[^)]*\)/g;
+
+/** Any other command or flag. Only stored sentences and refusals without a plain text have them. */
 const code = /(`[^`]+`|'kilonova [^']+'|(?<= )--[a-z][a-z-]*)/;
 
 const reference = new RegExp(`\\b[Ii]nstance (?=${anyId.source})`, "g");
@@ -15,7 +18,6 @@ const reference = new RegExp(`\\b[Ii]nstance (?=${anyId.source})`, "g");
 /** Shows the values in a text as the rest of the UI does. Names go in last, so that they stay as they are. */
 function withValues(text: string, mentioned: Found[]): string {
   return text
-    .replace(/ \(--[^)]*\)/g, "") // The flag that sets a field.
     .replace(/\b(?:\d+h)?\d+m[\d.]+s\b/g, goDuration)
     .replace(/\b(\d+) bytes\b/g, (_, n: string) => bytes(Number(n)))
     .replaceAll("<target>", "[target]") // Faults of backups hide the location.
@@ -36,15 +38,18 @@ export function Message({ text, remedy }: { text: string; remedy?: Remedy | unde
   const RemedyButton = useContext(RemedyButtonContext);
   return (
     <>
-      {text.split(code).map((part, i) =>
-        i % 2 === 0 ? (
-          withValues(part, mentioned)
-        ) : (
-          <code key={i} className="quoted">
-            {part.replace(/^[`']|[`']$/g, "")}
-          </code>
-        ),
-      )}
+      {text
+        .replace(aside, "")
+        .split(code)
+        .map((part, i) =>
+          i % 2 === 0 ? (
+            withValues(part, mentioned)
+          ) : (
+            <code key={i} className="quoted">
+              {part.replace(/^[`']|[`']$/g, "")}
+            </code>
+          ),
+        )}
       {remedy && (
         <span className="remedy">
           <RemedyButton remedy={remedy} />
