@@ -118,7 +118,7 @@ func TestImportProject_MovesWithItsIDs(t *testing.T) {
 	app := c.one("server show app --project shop --os-cloud second")
 	c.has(app, "status", "ACTIVE", "key", "me", "image", "own")
 	c.has(c.one("server show web --project shop --os-cloud second"), "status", "SHUTOFF")
-	c.contains(fmt.Sprint(c.send("first", nova, "GET", appPath, nil)), "status:SHUTOFF", "locked:true", "Moved to Kilonova while it ran; it was locked before: precious")
+	c.contains(fmt.Sprint(c.send("first", nova, "GET", appPath, nil)), "status:SHUTOFF", "locked:true", "Moved to Kilonova cluster ", " while it ran; it was locked before: precious")
 	c.contains(fmt.Sprint(c.send("second", nova, "GET", appPath, nil)), "locked_reason:precious")
 	c.contains(fmt.Sprint(c.send("second", nova, "GET", "servers?all_tenants=1&locked_by=admin", nil)), "name:app")
 	router := fmt.Sprint("routers/", c.one("router show edge --project shop --os-cloud first")["id"])

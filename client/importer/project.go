@@ -153,9 +153,10 @@ func (m *Move) step(ctx context.Context, step string, p *sourceProject) error {
 		return client.Doing(step+" the project", err)
 	}
 	m.state = state
+	words := strings.NewReplacer("with networks (--network)", "with --network-map", "(--network)", "(--network-map)", "with --network.", "with --network-map.")
 	for _, texts := range [][]string{m.state.Notes, m.state.Refusals} {
 		for i, text := range texts { // The cluster words these for a standby.
-			texts[i] = strings.NewReplacer("with networks (--network)", "with --network-map", "with --network.", "with --network-map.").Replace(text)
+			texts[i] = words.Replace(text)
 		}
 	}
 	return nil

@@ -3,6 +3,7 @@ package importer
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -153,17 +154,18 @@ func (c *copier) copy(ctx context.Context, d *diskCopy) error {
 		}
 		defer c.tempRoom.Release(room)
 	}
-	v := volumes.Volume{ID: c.idHere(string(d.saved.ID)), Name: d.Name, Metadata: map[string]string{importVersionKey: d.version()}}
-	if err := c.begin(ctx, d, v); err != nil {
+	v := volumes.Volume{ID: c.idHere(string(d.saved.ID)), Name: d.Name}
+	request := clusterapi.VolumeImport{Source: d.version(), Pass: rand.Text()} // Another run may create the volume again.
+	if err := c.begin(ctx, d, v, request); err != nil {
 		return err
 	}
-	return fillVolume(ctx, c.Cloud, v, d.Bytes, "", func(from int64, to vmimport.Target) error {
+	return fillVolume(ctx, c.Cloud, v, d.Bytes, request, func(_ int64, to vmimport.Target) error {
 		return c.source.send(ctx, image, d.sourceDisk, to)
 	})
 }
 
 // begin gives a volume its host, which is that of its server's other volumes if there is room.
-func (c *copier) begin(ctx context.Context, d *diskCopy, v volumes.Volume) error {
+func (c *copier) begin(ctx context.Context, d *diskCopy, v volumes.Volume, request clusterapi.VolumeImport) error {
 	l, err := c.Cluster()
 	if err != nil {
 		return err
@@ -173,7 +175,7 @@ func (c *copier) begin(ctx context.Context, d *diskCopy, v volumes.Volume) error
 	c.begun++
 	c.Note("Copying volume %s (%d of %d).", d.Name, c.begun, c.total)
 	first := cmp.Or(d.beside, string(d.saved.ID))
-	request := clusterapi.VolumeImport{Source: v.Metadata[importVersionKey], Beside: c.placed[first]}
+	request.Beside = c.placed[first]
 	state, err := client.CallWith(ctx, l, clusterapi.UpdateImport.At(v.ID), request)
 	if err == nil && state.Done {
 		err = errors.New("another run has filled it")

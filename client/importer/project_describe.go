@@ -29,6 +29,10 @@ func (m *Move) Summary() MoveSummary {
 	}
 	if !m.movedBefore {
 		s.Notes = slices.Concat(m.last.notes, s.Notes)
+		return s
+	}
+	for _, d := range m.missingCopies(m.last) {
+		s.Notes = append(slices.Clip(s.Notes), fmt.Sprintf("The source's disk %s is not here, because it is newer than the move or was deleted here.", d.Name))
 	}
 	return s
 }
@@ -67,7 +71,8 @@ func (m *Move) Decisions() (lines []string) {
 	}
 	say("At most %.1f GiB are copied. Each disk passes through a temporary image at the source.", float64(p.bytes())/(1<<30))
 	if m.isRehearsal() {
-		return append(lines, "The disks of running servers are copied as after a power cut.")
+		return append(lines, "The disks of running servers are copied as after a power cut.",
+			"Where Nova cannot take live snapshots, such as on LVM, it suspends a server while it saves its local root disk.")
 	}
 	if estimate := m.estimate(); estimate != "" {
 		say("%s", estimate)

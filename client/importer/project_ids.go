@@ -25,15 +25,19 @@ func derivedID(parts ...string) string {
 
 // idHere returns the ID that one of the project's own objects gets. Every run derives the same one.
 func (m *Move) idHere(id string) string {
+	purpose := "move to"
+	if m.isRehearsal() {
+		purpose = "rehearsal in"
+	}
 	switch {
 	case !m.isRehearsal() && !m.options.NewIDs:
 		return id
 	case id == m.project.ID:
-		return strings.ReplaceAll(derivedID(m.nameHere(), id), "-", "")
+		return strings.ReplaceAll(derivedID(purpose, m.nameHere(), id), "-", "")
 	case id == string(cluster.DefaultSecurityGroupID(cluster.ProjectID(m.project.ID))):
 		return string(cluster.DefaultSecurityGroupID(cluster.ProjectID(m.idHere(m.project.ID))))
 	}
-	return derivedID(m.nameHere(), id)
+	return derivedID(purpose, m.nameHere(), id)
 }
 
 // copyOf returns how far the data of a volume or an image has been copied.

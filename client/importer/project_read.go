@@ -350,7 +350,8 @@ func (r *projectReader) usedImage(ctx context.Context, id string) (*cluster.Imag
 		return nil, err
 	}
 	img, all := found.record(), &r.Project.Catalog.Images
-	if !slices.ContainsFunc(*all, func(known cluster.SavedImage) bool { return known.ID == img.ID }) && found.Owner != r.id {
+	known := slices.ContainsFunc(*all, func(known cluster.SavedImage) bool { return known.ID == img.ID })
+	if !known && found.Owner != r.id && !r.move.isRehearsal() { // A rehearsal must leave the ID to the owner's move.
 		*all = append(*all, cluster.SavedImage{ID: img.ID, Name: img.Name, Format: img.Format})
 	}
 	return &img, nil

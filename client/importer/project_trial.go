@@ -102,7 +102,10 @@ func (m *Move) tryType(ctx context.Context, volumeType string, attached bool) (e
 	}()
 	var v volumes.Volume
 	body := attributes{"volume": attributes{"name": name, "size": scratchBytes >> 30, "volume_type": volumeType}}
-	if err := s.Volume().Call(ctx, http.MethodPost, "volumes", body, "volume", &v); err != nil {
+	if err := s.Volume().Call(ctx, http.MethodPost, "volumes", body, "volume", &v); client.HasStatus(err, http.StatusBadRequest) {
+		m.last.lose("The volume type %s is not tried before the shutdown, because it allows no volume of 1 GiB: %v.", volumeType, err)
+		return nil
+	} else if err != nil {
 		return client.Doing("create it", err)
 	}
 	if v, err = s.AwaitVolume(ctx, v, 10*time.Minute, nil); err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kilonova/kilonova/client"
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/terminal"
 	"github.com/kilonova/kilonova/virt/vmimport"
 )
@@ -214,11 +215,11 @@ func (b *Batch) fillDisk(ctx context.Context, v volumes.Volume, d vmimport.Disk,
 	if d.Open == nil {
 		return nil
 	}
-	beside := ""
+	begin := clusterapi.VolumeImport{Source: v.Metadata[importVersionKey]}
 	if len(earlier) > 0 {
-		beside = earlier[0].ID
+		begin.Beside = earlier[0].ID
 	}
-	return fillVolume(ctx, b.Cloud, v, d.Bytes, beside, func(from int64, to vmimport.Target) error {
+	return fillVolume(ctx, b.Cloud, v, d.Bytes, begin, func(from int64, to vmimport.Target) error {
 		content, err := d.Open(ctx)
 		if err != nil {
 			return err

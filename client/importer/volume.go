@@ -18,14 +18,14 @@ import (
 // This file writes disks into the cluster's volumes.
 
 // fillVolume begins or continues the import into a volume, and ends it once send has written the
-// disk from an offset on. beside is a volume whose host it should share.
-func fillVolume(ctx context.Context, c *client.Cloud, v volumes.Volume, size int64, beside string, send func(from int64, to vmimport.Target) error) error {
+// disk from an offset on. begin is the first request.
+func fillVolume(ctx context.Context, c *client.Cloud, v volumes.Volume, size int64, begin clusterapi.VolumeImport, send func(from int64, to vmimport.Target) error) error {
 	l, err := c.Cluster()
 	if err != nil {
 		return err
 	}
 	update := clusterapi.UpdateImport.At(v.ID)
-	state, err := client.CallWith(ctx, l, update, clusterapi.VolumeImport{Source: v.Metadata[importVersionKey], Beside: beside})
+	state, err := client.CallWith(ctx, l, update, begin)
 	if err != nil || state.Done {
 		return err
 	}
@@ -34,7 +34,7 @@ func fillVolume(ctx context.Context, c *client.Cloud, v volumes.Volume, size int
 	}
 	err = send(state.Written, vmimport.Target{
 		Write: func(ctx context.Context, stream []byte) error {
-			_, err := client.CallWith(ctx, l, clusterapi.WriteImport.At(v.ID), stream)
+			_, err := client.CallWith(ctx, l, clusterapi.WriteImport.At(v.ID).With("pass", begin.Pass), stream)
 			return err
 		},
 		Checkpoint: func(ctx context.Context, offset int64) error {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
 const (
@@ -122,7 +123,7 @@ func (h *fullHost) boot(ctx context.Context, on ...*cloud.Node) error {
 	err = errors.Join(err, (&testCluster{admin: h.admin}).liftQuota(ctx, h.admin.where),
 		h.admin.post(ctx, "/image/v2/images", map[string]any{"name": "halt", "disk_format": "raw", "container_format": "bare"}, &image))
 	if err == nil {
-		err = h.admin.put(ctx, "/image/v2/images/"+image.ID+"/file", sector)
+		err = h.admin.put(ctx, "/image/v2/images/"+image.ID+"/file", clusterapi.Bytes(sector))
 	}
 	for len(h.ids) < h.guests && err == nil {
 		var made struct{ Server struct{ ID string } }

@@ -2,11 +2,13 @@ package restore
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/dryrun"
 	"github.com/kilonova/kilonova/httpapi/osapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/internal/guestid"
@@ -102,12 +104,13 @@ func (x *projectImport) importedFlavor(f cluster.Flavor) (cluster.Flavor, error)
 			here, exists = other, true
 		}
 	}
-	if exists && here.OpenTo(x.project) && sameSize(here, &f) {
+	created := exists && here.ID == f.ID && here.Private && len(here.ExtraSpecs) == 0 // as by ensureFlavor, for an earlier server
+	if exists && here.OpenTo(x.project) && sameSize(here, &f) && !created {
 		if !maps.Equal(here.ExtraSpecs, f.ExtraSpecs) {
 			x.note("The servers of the flavor %s get the extra specs that it has in this cluster.", f.Name)
 		}
 		return *here.Clone(), nil
-	} else if exists && here.OpenTo(x.project) {
+	} else if exists && here.OpenTo(x.project) && !sameSize(here, &f) {
 		x.note("The servers of the flavor %s keep their size, although this cluster's flavor with its ID has another.", f.Name)
 	}
 	if err := x.ensureFlavor(f); err != nil {
@@ -148,7 +151,8 @@ func (x *projectImport) ensureImportedServer(s *SourceServer) (err error) {
 		return err
 	}
 	op.Items[0].Volumes = volumes
-	if err := x.do(op); cluster.CodeOf(err) == cluster.NoRoom && len(op.Spec.Flavor.ExtraSpecs) > 0 {
+	err = x.do(op)
+	if _, noHost := errors.AsType[*dryrun.NoHostError](err); noHost && len(op.Spec.Flavor.ExtraSpecs) > 0 {
 		return bad("%v To drop its flavor's extra specs, first create a flavor here with the name %s and the same size.", err, op.Spec.Flavor.Name)
 	} else if err != nil {
 		return err

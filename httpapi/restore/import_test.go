@@ -174,3 +174,23 @@ func TestImport_FollowsTheSourceUntilItStarts(t *testing.T) {
 		}
 	}
 }
+
+// The first server creates the flavor, without extra specs. The second keeps its own all the same.
+func TestImport_EveryServerKeepsItsExtraSpecs(t *testing.T) {
+	s := newSecondSite(t, cluster.CommandVersion)
+	source := s.sourceProject()
+	first := &source.Servers[0]
+	first.Spec.Flavor.ID, first.Spec.Flavor.Name = "theirs", "theirs"
+	first.Spec.Flavor.ExtraSpecs = map[string]string{"hw:cpu_sockets": "1", "aggregate_instance_extra_specs:ssd": "true"}
+	second := SourceServer{first.SavedServer, []cluster.NewVolume{{Existing: "more"}}}
+	second.ID, second.Ports = "second", nil
+	source.Servers, source.Volumes = append(source.Servers, second), append(source.Volumes, cluster.SavedVolume{ID: "more", SizeGiB: 1})
+	if _, refusals := s.importProject(source, ImportComplete, true); refusals != "" {
+		t.Fatal(refusals)
+	}
+	for _, id := range []cluster.InstanceID{"web", "second"} {
+		if in, _ := s.view().Instance(id); len(in.Spec.Flavor.ExtraSpecs) != 1 || in.Spec.Flavor.ExtraSpecs["hw:cpu_sockets"] != "1" {
+			t.Errorf("the server %s has %v", id, in.Spec.Flavor.ExtraSpecs)
+		}
+	}
+}
