@@ -566,3 +566,21 @@ func TestImportOpenStack_EndsEqualWhenRepeated(t *testing.T) {
 		m.has(m.one("server show %s", web), "status", "ACTIVE")
 	})
 }
+
+// A project of 200 running servers is stopped, copied and started, and each gets its own disk.
+func TestImportOpenStack_MovesTwoHundredServers(t *testing.T) {
+	const count = 200
+	startDestination(t).withProject("large", old.Config{}, func(t *testing.T, m *projectMove) {
+		image := m.AddImage("debian", nil)
+		for i := range count {
+			m.addServer(old.Server{Name: fmt.Sprint("web", i), Image: image})
+		}
+		m.move("")
+		if running := m.list("server list --status ACTIVE --project large"); len(running) != count {
+			t.Errorf("%d servers run", len(running))
+		}
+		for i := 0; i < count; i += 13 {
+			m.arrived(fmt.Sprint("web", i))
+		}
+	})
+}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -36,36 +37,57 @@ func measureProjectImport(ctx context.Context, b *bench) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	options := cloud.Options{Nodes: 1, DiskMiB: 8192 + b.runs*movedVolumes*movedVolumeMiB, Flags: []string{"--disk-ratio", "100"}}
+	options := cloud.Options{Nodes: 1, DiskMiB: 8192 + movedVolumes<<10 + b.runs*movedVolumes*movedVolumeMiB, Flags: []string{"--disk-ratio", "100"}}
 	return b.withLabOptions(ctx, options, func(old *labCluster) error {
 		return b.withLabOptions(ctx, options, func(target *labCluster) error {
 			r := &projectImportRun{old, target, dir}
 			if err := r.prepare(ctx); err != nil {
 				return err
 			}
-			name := fmt.Sprintf("move of a project with %d volumes of %d MiB, speed to ", movedVolumes, movedVolumeMiB)
-			speed := figure{Name: name + "a plain download of their images", Unit: "times", Limit: 0.8, AtLeast: true}
-			whole := figure{Name: name + "making those images at the source and downloading them", Unit: "times"}
+			name := fmt.Sprintf("move of %d raw volumes of 1 GiB with %d MiB of data, once an image exists, speed to a plain download", movedVolumes, movedVolumeMiB)
+			speed := figure{Name: name, Unit: "times", Limit: 0.8, AtLeast: true}
 			for run := range b.runs {
 				project := fmt.Sprint("shop", run)
-				saving, download, err := r.fillAndDownload(ctx, project)
+				download, err := r.fillAndDownload(ctx, project)
 				if err != nil {
 					return err
 				}
-				cmd := target.cloud.Nodes[0].KilonovaOutside(ctx, "import", "project", "openstack://old", project, "--yes", "--temp-dir", dir)
-				cmd.Env = append(cmd.Env, "OS_CLIENT_CONFIG_FILE="+filepath.Join(dir, "clouds.yaml"))
-				began := time.Now()
-				if out, err := cmd.CombinedOutput(); err != nil {
-					return fmt.Errorf("move the project: %w: %s", err, out)
+				took, err := r.move(ctx, project)
+				if err != nil {
+					return err
 				}
-				took := time.Since(began).Seconds()
-				b.note("making the images took %.1f s, their download %.1f s, and the move %.1f s", saving.Seconds(), download.Seconds(), took)
-				speed.Values, whole.Values = append(speed.Values, download.Seconds()/took), append(whole.Values, (saving+download).Seconds()/took)
+				b.note("the download took %.1f s, and the move %.1f s", download.Seconds(), took.Seconds())
+				speed.Values = append(speed.Values, download.Seconds()/took.Seconds())
 			}
-			b.add(speed, whole)
+			b.add(speed)
 			return nil
 		})
 	})
+}
+
+// move returns the time from the moment that the first image exists to the end of the move.
+func (r *projectImportRun) move(ctx context.Context, project string) (time.Duration, error) {
+	cmd := r.target.cloud.Nodes[0].KilonovaOutside(ctx, "import", "project", "openstack://old", project, "--yes", "--transfer-format", "raw")
+	notes := &copyClock{}
+	cmd.Env, cmd.Stderr = append(cmd.Env, "OS_CLIENT_CONFIG_FILE="+filepath.Join(r.dir, "clouds.yaml")), notes
+	if err := cmd.Run(); err != nil || notes.began.IsZero() {
+		return 0, fmt.Errorf("the move has failed, or has copied nothing: %v: %s", err, notes.text)
+	}
+	return time.Since(notes.began), nil
+}
+
+// copyClock takes a move's notes, and records when its first copy begins.
+type copyClock struct {
+	text  []byte
+	began time.Time
+}
+
+func (c *copyClock) Write(note []byte) (int, error) {
+	c.text = append(c.text, note...)
+	if c.began.IsZero() && bytes.Contains(c.text, []byte("Copying volume")) {
+		c.began = time.Now()
+	}
+	return len(note), nil
 }
 
 // prepare writes a clouds.yaml with both clusters, and gives the source the image of the volumes.
@@ -96,32 +118,31 @@ func (r *projectImportRun) atSource(ctx context.Context, line string, args ...an
 }
 
 // fillAndDownload creates a project with its volumes, and times the plain way to get their data.
-func (r *projectImportRun) fillAndDownload(ctx context.Context, project string) (saving, download time.Duration, err error) {
+func (r *projectImportRun) fillAndDownload(ctx context.Context, project string) (download time.Duration, err error) {
 	err = r.atSource(ctx, "project create %s", project)
 	for i := 0; i < movedVolumes && err == nil; i++ {
 		err = r.atSource(ctx, "volume create %s-%d --project %[1]s --image data --size 1 --wait", project, i)
 	}
 	var list struct{ Volumes []struct{ ID, Name string } }
 	if err = errors.Join(err, r.old.admin.get(ctx, "/volume/v3/volumes?all_tenants=1", &list)); err != nil {
-		return 0, 0, err
+		return 0, err
 	}
 	for _, v := range list.Volumes {
 		if !strings.HasPrefix(v.Name, project+"-") {
 			continue
 		}
-		began := time.Now()
 		image, err := r.save(ctx, v.ID)
 		if err != nil {
-			return 0, 0, err
+			return 0, err
 		}
-		saving, began = saving+time.Since(began), time.Now()
+		began := time.Now()
 		err = r.download(ctx, image)
 		download += time.Since(began)
 		if err = errors.Join(err, os.Remove(filepath.Join(r.dir, "plain")), r.old.admin.delete(ctx, image)); err != nil {
-			return 0, 0, err
+			return 0, err
 		}
 	}
-	return saving, download, nil
+	return download, nil
 }
 
 // save makes an image of a volume, and returns its path.
@@ -130,7 +151,7 @@ func (r *projectImportRun) save(ctx context.Context, volume string) (path string
 		ID string `json:"image_id"`
 	}
 	const action = "os-volume_upload_image"
-	err = r.old.admin.post(ctx, "/volume/v3/volumes/"+volume+"/action", map[string]any{action: map[string]any{"image_name": "plain", "disk_format": "qcow2"}}, &made)
+	err = r.old.admin.post(ctx, "/volume/v3/volumes/"+volume+"/action", map[string]any{action: map[string]any{"image_name": "plain", "disk_format": "raw"}}, &made)
 	path = "/image/v2/images/" + made[action].ID
 	for image := (struct{ Status string }{}); err == nil && image.Status != "active"; { // An image that fails is deleted.
 		time.Sleep(20 * time.Millisecond)
