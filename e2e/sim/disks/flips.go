@@ -76,7 +76,8 @@ func (w *world) spreadFlip() *violation {
 			return f.has[0] != flip.record || !f.belongsTo(d)
 		})
 		switch {
-		case in.Node == flip.third.id || len(files) == 0 && in.ReplicaOn(flip.replica.id) == nil:
+		case in.Node == flip.third.id || len(files) == 0 && in.ReplicaOn(flip.replica.id) == nil,
+			in.Spec.Metadata[cluster.KeyReplicas] != "3": // The user has dropped the former replica, and its host may get a new copy.
 			w.model.update(func() { d.thirdFlip = nil })
 		case slices.ContainsFunc(files, func(f file) bool { return f.damaged[0] }):
 			return &violation{checkReplica, fmt.Sprintf("the good copy of %s on %s was overwritten with its wrong third copy", d.name, flip.replica.name)}
