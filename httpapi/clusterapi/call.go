@@ -113,7 +113,7 @@ func (c *call) visibleProject() cluster.ProjectID {
 // projectRef names a project, unless the caller may not see it.
 func (c *call) projectRef(id cluster.ProjectID) Ref {
 	if p, ok := c.view.Project(id); ok && (c.sees(id) || id == c.project) {
-		return Ref{string(id), p.Name}
+		return Ref{ID: string(id), Name: p.Name}
 	}
 	return Ref{}
 }

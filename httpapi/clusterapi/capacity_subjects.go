@@ -121,13 +121,13 @@ func nodeCapacity(view *cluster.View, n *cluster.Node, samples map[cluster.NodeI
 	var t hostTotals
 	t.add(view, n, samples)
 	t.limit = n.Capacity.Limit() // A dead host is not full.
-	return CapacitySubject{"node", Ref{string(n.ID), n.Name}, t.gauges()}
+	return CapacitySubject{"node", Ref{ID: string(n.ID), Name: n.Name}, t.gauges()}
 }
 
 func projectCapacity(view *cluster.View, p *cluster.Project) CapacitySubject {
 	u := view.Usage(p.ID)
 	limit := func(name cluster.QuotaName) int64 { return view.Limit(p.ID, name) }
-	return CapacitySubject{"project", Ref{string(p.ID), p.Name}, []Gauge{
+	return CapacitySubject{"project", Ref{ID: string(p.ID), Name: p.Name}, []Gauge{
 		scaledGauge("servers", u.Instances, limit(cluster.QuotaInstances), 1),
 		scaledGauge("promised_vcpus", u.VCPUs, limit(cluster.QuotaCores), 1),
 		scaledGauge("promised_memory", u.MemoryMiB, limit(cluster.QuotaRAM), mib),
@@ -145,5 +145,5 @@ func poolCapacity(view *cluster.View, b cluster.VolumeBackend) CapacitySubject {
 		gauges[0].Used, gauges[0].Limit = float64(space.UsedBytes), float64(space.UsedBytes+space.FreeBytes)
 		gauges[1].Used = float64(space.AllocatedGiB) * gib
 	}
-	return CapacitySubject{"pool", Ref{b.Name(), b.Name()}, gauges}
+	return CapacitySubject{"pool", Ref{ID: b.Name(), Name: b.Name()}, gauges}
 }

@@ -41,7 +41,7 @@ func (r *statusReport) checkEncryption() {
 	var encrypted, plain, keyless []Ref
 	before := len(r.checks)
 	for n := range r.view.Nodes() {
-		ref := Ref{string(n.ID), n.Name}
+		ref := Ref{ID: string(n.ID), Name: n.Name}
 		if why := n.Host.UnlockProblem; why != "" {
 			r.add(name, levelGap, "", "").naming("needs_unlocking", "node", "", " may not boot unattended: "+why+".", []Ref{ref})
 		}

@@ -140,7 +140,7 @@ func renderImportJob(view *cluster.View, j *cluster.ImportJob) ImportJob {
 			"Continue the import, or delete the snapshot there."
 	}
 	if p, ok := view.Project(j.Project); ok {
-		out.Project = Ref{string(p.ID), p.Name}
+		out.Project = Ref{ID: string(p.ID), Name: p.Name}
 	}
 	if n, ok := view.Node(j.Node); ok {
 		out.Node = n.Name

@@ -154,7 +154,7 @@ func (i *Incident) addServers(c *call, j *health.Judge, n *cluster.Node) {
 	})
 	for _, in := range instances {
 		s := IncidentServer{
-			Ref: Ref{string(in.ID), in.Spec.Name}, Project: c.projectRef(in.Project), Status: osapi.ServerStatus(in),
+			Ref: Ref{ID: string(in.ID), Name: in.Spec.Name}, Project: c.projectRef(in.Project), Status: osapi.ServerStatus(in),
 			Host: c.hostName(in.Node), Outlook: outlookOf(j, in, n, affected[in.ID] == cluster.MigrationCompleted),
 		}
 		if s.Outlook == "" {

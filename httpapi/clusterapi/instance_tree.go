@@ -86,7 +86,7 @@ func (l *instanceList) treeGroups() (map[string]*TreeGroup, func(*cluster.Instan
 	switch by := cmp.Or(l.r.URL.Query().Get("by"), "project"); {
 	case by == "project":
 		return groups, func(in *cluster.Instance) Ref {
-			return Ref{string(in.Project), l.projectRef(in.Project).Name}
+			return Ref{ID: string(in.Project), Name: l.projectRef(in.Project).Name}
 		}, nil
 	case by != "host":
 		return nil, nil, cluster.Errorf(cluster.Invalid, "The parameter by must be host or project.")
@@ -96,7 +96,7 @@ func (l *instanceList) treeGroups() (map[string]*TreeGroup, func(*cluster.Instan
 	hosts, members := map[cluster.NodeID]Ref{}, l.Members.Members()
 	searching := l.r.URL.Query().Get("q") != ""
 	for n := range l.view.Hypervisors() {
-		hosts[n.ID] = Ref{string(n.ID), n.Name}
+		hosts[n.ID] = Ref{ID: string(n.ID), Name: n.Name}
 		if down := n.Lost != nil || !members[n.ID].Up; down || !searching {
 			groups[string(n.ID)] = &TreeGroup{Ref: hosts[n.ID], Down: down}
 		}
@@ -118,6 +118,6 @@ func (l *instanceList) fillGroup(g *TreeGroup, members []*cluster.Instance, limi
 		return cmp.Or(compareNatural(strings.ToLower(a.Spec.Name), strings.ToLower(b.Spec.Name)), cmp.Compare(a.ID, b.ID))
 	})
 	for _, in := range members[:min(limit, len(members))] {
-		g.Servers = append(g.Servers, TreeServer{Ref{string(in.ID), in.Spec.Name}, osapi.ServerStatus(in), l.hostDown(in), trialOf(l.view, in.Project), elsewhere(in)})
+		g.Servers = append(g.Servers, TreeServer{Ref{ID: string(in.ID), Name: in.Spec.Name}, osapi.ServerStatus(in), l.hostDown(in), trialOf(l.view, in.Project), elsewhere(in)})
 	}
 }

@@ -183,7 +183,7 @@ func (l *instanceList) render(in *cluster.Instance) ListedInstance {
 		keptUntil = in.Mode.Reclaim.Std()
 	}
 	return ListedInstance{
-		Ref: Ref{string(in.ID), in.Spec.Name},
+		Ref: Ref{ID: string(in.ID), Name: in.Spec.Name},
 		InstanceState: InstanceState{
 			Status: osapi.ServerStatus(in), Task: string(in.Status.Task), Progress: in.Status.Progress,
 			Locked: in.Spec.Locked != "", HostDown: l.hostDown(in), Trial: trialOf(l.view, in.Project), Elsewhere: elsewhere(in),

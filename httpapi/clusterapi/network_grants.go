@@ -28,7 +28,7 @@ func renderGrant(view *cluster.View, g *cluster.NetworkGrant) NetworkGrant {
 	if p, ok := view.Port(cluster.PortID(g.Object)); ok {
 		owner, out.Object.Name = p.Project, p.Name
 		if in, ok := view.InstanceBehind(p); ok {
-			out.Server = &Ref{string(in.ID), in.Spec.Name}
+			out.Server = &Ref{ID: string(in.ID), Name: in.Spec.Name}
 		}
 	} else if s, ok := view.Subnet(cluster.SubnetID(g.Object)); ok {
 		owner, out.Object.Name = s.Project, s.Name

@@ -68,7 +68,7 @@ func (c *call) removal() (Removal, error) {
 	}
 	for v := range c.view.VolumesOn(n.ID) {
 		if !v.Backend().ClusterWide() && !v.File.Remove && !c.view.VolumeOutlives(v) && !isRefetched(string(v.ID)) {
-			out.loseVolume(Ref{string(v.ID), v.Name})
+			out.loseVolume(Ref{ID: string(v.ID), Name: v.Name})
 		}
 	}
 	out.addLastCopies(c.view, n)
@@ -80,8 +80,8 @@ func (c *call) removal() (Removal, error) {
 		if snapshot.For == nil {
 			continue
 		}
-		if image, ok := c.view.Image(snapshot.For.Image); ok && !slices.Contains(out.Images, Ref{string(image.ID), image.Name}) {
-			out.Images = append(out.Images, Ref{string(image.ID), image.Name})
+		if image, ok := c.view.Image(snapshot.For.Image); ok && !slices.Contains(out.Images, Ref{ID: string(image.ID), Name: image.Name}) {
+			out.Images = append(out.Images, Ref{ID: string(image.ID), Name: image.Name})
 		}
 	}
 	out.ServerSnapshots = []string{}
@@ -108,9 +108,9 @@ func (r *Removal) addLastCopies(view *cluster.View, n *cluster.Node) {
 		case c.Type == "server" && isServer && in.Node != n.ID:
 			r.LastCopies = append(r.LastCopies, AffectedInstance{ID: in.ID, Name: c.Name})
 		case c.Type == "volume" && isVolume && v.File.Node != n.ID:
-			r.loseVolume(Ref{c.ID, c.Name})
+			r.loseVolume(Ref{ID: c.ID, Name: c.Name})
 		case c.Type == "image":
-			r.Images = append(r.Images, Ref{c.ID, c.Name})
+			r.Images = append(r.Images, Ref{ID: c.ID, Name: c.Name})
 		}
 	}
 }
@@ -121,7 +121,7 @@ func refetched(copies cluster.StandbyCopies) []Ref {
 	for _, c := range copies {
 		for _, m := range c.Members {
 			if c.Lost == "" {
-				all = append(all, Ref{m.ID, m.Name})
+				all = append(all, Ref{ID: m.ID, Name: m.Name})
 			}
 		}
 	}

@@ -64,7 +64,7 @@ type DiskBackup struct {
 func diskBackup(v *cluster.Volume, b *cluster.Backup) DiskBackup {
 	out := DiskBackup{BackupID: string(b.ID), DataTime: b.DataTime().Std()}
 	if v != nil {
-		out.Volume = &Ref{string(v.ID), v.Name}
+		out.Volume = &Ref{ID: string(v.ID), Name: v.Name}
 	}
 	return out
 }
@@ -161,7 +161,7 @@ func (c *call) endReplacement() error {
 func renderReplacement(view *cluster.View, r *cluster.NodeReplacement) Replacement {
 	n, exists := view.Node(r.Node)
 	out := Replacement{
-		Node: Ref{string(r.Node), r.Name}, Status: "running", Ended: optionalTime(r.Ended), Removed: !exists,
+		Node: Ref{ID: string(r.Node), Name: r.Name}, Status: "running", Ended: optionalTime(r.Ended), Removed: !exists,
 		Servers: []ReturningServer{}, Remains: []SoleCopy{}, Refetched: refetched(view.StandbyCopiesOn(r.Node)),
 	}
 	if r.Ended != 0 {
@@ -179,14 +179,14 @@ func renderReplacement(view *cluster.View, r *cluster.NodeReplacement) Replaceme
 		}
 	}
 	for _, one := range view.RemainsOn(r) {
-		out.Remains = append(out.Remains, SoleCopy{Ref{one.ID, one.Name}, one.Type})
+		out.Remains = append(out.Remains, SoleCopy{Ref{ID: one.ID, Name: one.Name}, one.Type})
 	}
 	return out
 }
 
 func renderReturningServer(view *cluster.View, r *cluster.NodeReplacement, one *cluster.ServerReturn) ReturningServer {
 	out := ReturningServer{
-		Ref: Ref{string(one.Server), one.Name}, From: string(one.Way), BackupID: string(one.Backup), DataTime: optionalTime(one.Data),
+		Ref: Ref{ID: string(one.Server), Name: one.Name}, From: string(one.Way), BackupID: string(one.Backup), DataTime: optionalTime(one.Data),
 		KeptVolumes: volumeRefs(view, one.Kept), DetachedVolumes: volumeRefs(view, one.Detached), State: string(one.State), Why: view.ReplaceHosts(one.Why, ""),
 	}
 	in, ok := view.Instance(one.Server)
@@ -232,7 +232,7 @@ func wasOffSince(view *cluster.View, in *cluster.Instance, b *cluster.Backup) bo
 func volumeRefs(view *cluster.View, ids []cluster.VolumeID) (refs []Ref) {
 	for _, id := range ids {
 		if v, ok := view.Volume(id); ok {
-			refs = append(refs, Ref{string(id), v.Name})
+			refs = append(refs, Ref{ID: string(id), Name: v.Name})
 		}
 	}
 	return refs

@@ -44,9 +44,9 @@ func (c *call) listOperators() ([]Operator, error) {
 	all := []Operator{}
 	for g := range c.view.ServerGrants(in.ID) {
 		if u, ok := c.view.User(g.User); ok {
-			all = append(all, Operator{Ref{g.Holder(), u.Name}, "user", c.domainName(u.Domain)})
+			all = append(all, Operator{Ref{ID: g.Holder(), Name: u.Name}, "user", c.domainName(u.Domain)})
 		} else if group, ok := c.view.UserGroup(g.Group); ok {
-			all = append(all, Operator{Ref{g.Holder(), group.Name}, "group", c.domainName(group.Domain)})
+			all = append(all, Operator{Ref{ID: g.Holder(), Name: group.Name}, "group", c.domainName(group.Domain)})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Operator) int { return compareNatural(a.Name, b.Name) })

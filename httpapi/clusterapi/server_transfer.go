@@ -34,10 +34,10 @@ func (c *call) describeTransfer(in *cluster.Instance, project string) (*Transfer
 		return nil, err
 	}
 	to, _ := c.view.Project(id)
-	x := &Transfer{Project: Ref{string(id), to.Name}, Notes: append([]string{}, c.view.TransferNotes(in, to)...), LostNetworks: []Ref{}, Networks: []Ref{}}
+	x := &Transfer{Project: Ref{ID: string(id), Name: to.Name}, Notes: append([]string{}, c.view.TransferNotes(in, to)...), LostNetworks: []Ref{}, Networks: []Ref{}}
 	ports := c.view.PortsWithSubports(in)
 	for n := range c.view.Networks() {
-		if ref := (Ref{string(n.ID), n.Name}); c.view.MayUseNetwork(id, n) {
+		if ref := (Ref{ID: string(n.ID), Name: n.Name}); c.view.MayUseNetwork(id, n) {
 			x.Networks = append(x.Networks, ref)
 		} else if slices.ContainsFunc(ports, func(p *cluster.Port) bool { return p.Network == n.ID }) {
 			x.LostNetworks = append(x.LostNetworks, ref)

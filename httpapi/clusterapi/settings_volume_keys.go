@@ -27,7 +27,7 @@ func (r *statusReport) checkVolumeKeys() {
 	var exposed []Ref
 	for v := range r.view.Volumes() {
 		if v.Traits.Encrypted && r.view.ExposesVolumeKeys(v.Backend()) {
-			exposed = append(exposed, Ref{string(v.ID), v.Name})
+			exposed = append(exposed, Ref{ID: string(v.ID), Name: v.Name})
 		}
 	}
 	if len(exposed) > 0 {

@@ -21,7 +21,7 @@ func (r *statusReport) checkCertificates() {
 	var balancers []Ref
 	for b := range r.view.LoadBalancers() {
 		if slices.ContainsFunc(b.Listeners, r.hasExpiredCertificate) {
-			balancers = append(balancers, Ref{string(b.ID), b.Name})
+			balancers = append(balancers, Ref{ID: string(b.ID), Name: b.Name})
 		}
 	}
 	if len(balancers) > 0 {
@@ -34,7 +34,7 @@ func (r *statusReport) checkCertificates() {
 	for description, c := range r.Certificates.Certificates() {
 		if r.now.After(c.NotAfter) {
 			r.add("certificate", levelProblem, "kilonova events --action certificate.", "%s expired on %s.", description, c.NotAfter.UTC().Format(time.DateOnly)).
-				about("certificate_expired", "certificate", Ref{c.SerialNumber.Text(16), description})
+				about("certificate_expired", "certificate", Ref{ID: c.SerialNumber.Text(16), Name: description})
 		}
 	}
 }

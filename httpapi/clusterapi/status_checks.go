@@ -85,7 +85,7 @@ func (r *statusReport) checkSchedules() {
 			objectType = typeSnapshotSchedule
 		}
 		r.add("schedule", levelProblem, "", "").naming("run_failed", objectType, "The last run of schedule ",
-			" failed. "+rest.MessageFor(r.view, r.admin, s.Run.Summary()), []Ref{{s.ID, s.Name}})
+			" failed. "+rest.MessageFor(r.view, r.admin, s.Run.Summary()), []Ref{{ID: s.ID, Name: s.Name}})
 	}
 	if len(further) > 0 {
 		r.add("schedule", levelProblem, "kilonova backup schedule list", "Further schedules have failed: %s.", someNames(further))
@@ -139,7 +139,7 @@ func (r *statusReport) checkCluster() {
 
 func (r *statusReport) checkTargets() {
 	for t := range r.view.BackupTargets() {
-		target := []Ref{{t.ID, t.Name}}
+		target := []Ref{{ID: t.ID, Name: t.Name}}
 		fault := r.view.ReplaceHosts(cmp.Or(t.Health.Fault, r.view.LockFault(t), r.view.VerifyFault(t), t.Health.CollectFault), "")
 		if h := t.Health; fault == "" && h.VerifyRequested != 0 && h.LastDamage >= h.VerifyRequested {
 			fault = "a backup is damaged, and the others are being verified"
@@ -175,12 +175,12 @@ func (r *statusReport) checkOffSite() {
 	case !ok:
 	case copies != nil && r.judge.ShareDisk(copies.Target, copies.Of.Target) && (copied < all || all == 0):
 		r.add(stepOffSite, levelGap, "", "").naming("same_disk", typeBackupSchedule, "Schedule ",
-			" copies backups to the disk or the file server that has their originals.", []Ref{{copies.ID, copies.Name}})
+			" copies backups to the disk or the file server that has their originals.", []Ref{{ID: copies.ID, Name: copies.Name}})
 	case copied == all && (copies != nil || all > 0):
 		r.add(stepOffSite, levelOK, "", "A second target has backups of %s.", share)
 	case copies != nil:
 		r.add(stepOffSite, levelGap, "", "A second target has recent backups of only %s.", share).
-			about("copies_missing", typeBackupSchedule, Ref{copies.ID, copies.Name})
+			about("copies_missing", typeBackupSchedule, Ref{ID: copies.ID, Name: copies.Name})
 	default:
 		r.add(stepOffSite, levelGap, "", "Backups are not copied to a second target.").Code = "no_off_site"
 	}
@@ -194,7 +194,7 @@ func (r *statusReport) checkState() {
 		if c := r.add(stepState, level, "", format, args...); scheduled == nil {
 			c.Code = "state_unscheduled"
 		} else {
-			c.about("state_not_saved", typeBackupSchedule, Ref{scheduled.ID, scheduled.Name})
+			c.about("state_not_saved", typeBackupSchedule, Ref{ID: scheduled.ID, Name: scheduled.Name})
 		}
 	}
 	var age time.Duration

@@ -43,7 +43,7 @@ func (c *call) showHostLoss() (HostLoss, error) {
 		report := r.judge.Server(in)
 		report.Disposable = false
 		r.servers.add(r.judge, report)
-		row := ServerLoss{Ref: Ref{string(in.ID), in.Spec.Name}, DataLoss: renderLoss(report.HostLoss)}
+		row := ServerLoss{Ref: Ref{ID: string(in.ID), Name: in.Spec.Name}, DataLoss: renderLoss(report.HostLoss)}
 		if report.HostLoss.Outcome == health.FailsOver {
 			row.RestartsOn = r.hostName(r.judge.Fates(n.ID)[in.ID])
 		}

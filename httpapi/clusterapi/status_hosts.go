@@ -70,7 +70,7 @@ func (r *statusReport) checkHosts() {
 	for n := range r.view.Nodes() {
 		shown := r.renderWith(r.view, n, members[n.ID], nil)
 		for _, f := range findingsOf(&shown, &n.Host) {
-			having[f] = append(having[f], Ref{string(n.ID), n.Name})
+			having[f] = append(having[f], Ref{ID: string(n.ID), Name: n.Name})
 		}
 		nodes, answer = nodes+1, answer && members[n.ID].Up && n.Lost == nil
 	}
@@ -96,7 +96,7 @@ func (r *statusReport) checkQuorum() {
 	var needed []Ref
 	for n := range r.view.Nodes() {
 		if !r.judge.Down(n.ID) && !r.judge.KeepsQuorum(n.ID) {
-			needed = append(needed, Ref{string(n.ID), n.Name})
+			needed = append(needed, Ref{ID: string(n.ID), Name: n.Name})
 		}
 	}
 	if len(needed) > 0 && failover.TooFewHosts(r.view) == "" {
@@ -109,7 +109,7 @@ func (r *statusReport) checkFailover() {
 	named := func(names []string) (nodes []Ref) {
 		for _, name := range names {
 			n, _ := r.view.NodeNamed(name)
-			nodes = append(nodes, Ref{string(n.ID), name})
+			nodes = append(nodes, Ref{ID: string(n.ID), Name: name})
 		}
 		return nodes
 	}
@@ -135,9 +135,9 @@ func (r *statusReport) checkStorage() {
 	for _, a := range alerts[:min(len(alerts), maxCheckedNames)] {
 		c := r.add("disks", levelProblem, cureCheck, "%s: %s", cmp.Or(a.Node, "Shared storage"), a.Message)
 		if n, ok := r.view.NodeNamed(a.Node); ok {
-			c.about("storage_"+a.Kind, "node", Ref{string(n.ID), n.Name})
+			c.about("storage_"+a.Kind, "node", Ref{ID: string(n.ID), Name: n.Name})
 		} else {
-			c.about("storage_"+a.Kind, "storage_pool", Ref{a.Subject, a.Subject})
+			c.about("storage_"+a.Kind, "storage_pool", Ref{ID: a.Subject, Name: a.Subject})
 		}
 	}
 	if more := len(alerts) - maxCheckedNames; more > 0 {

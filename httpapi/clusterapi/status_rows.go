@@ -99,7 +99,7 @@ func (r *statusReport) newRow(report *health.Report, ref Ref, project cluster.Pr
 
 func (r *statusReport) judgeServers() (rows []statusRow) {
 	for in := range r.view.InstancesOf(r.project, nil) {
-		switch ref := (Ref{string(in.ID), in.Spec.Name}); {
+		switch ref := (Ref{ID: string(in.ID), Name: in.Spec.Name}); {
 		case !r.seesServer(in):
 		case health.HasReport(r.view, in):
 			rows = append(rows, r.newRow(r.judge.Server(in), ref, in.Project, &r.servers))
@@ -113,7 +113,7 @@ func (r *statusReport) judgeServers() (rows []statusRow) {
 
 func (r *statusReport) judgeVolumes() (rows []statusRow) {
 	for v := range r.view.VolumesIn(r.project) {
-		switch ref := (Ref{string(v.ID), v.Name}); {
+		switch ref := (Ref{ID: string(v.ID), Name: v.Name}); {
 		case !r.sees(v.Project):
 		case health.IsDetached(r.view, v):
 			rows = append(rows, r.newRow(r.judge.Volume(v), ref, v.Project, &r.volumes))

@@ -36,7 +36,7 @@ func (r *statusReport) checkZones(servers, volumes []statusRow) (all []ZoneStatu
 	images, lone := map[*health.Zone]int{}, []Ref(nil)
 	for img := range r.view.Images() {
 		if z := r.judge.OnlyZoneOf(img); z != nil && r.sees(img.Owner) && (r.project == "" || img.Owner == r.project) {
-			images[z], lone = images[z]+1, append(lone, Ref{string(img.ID), img.Name})
+			images[z], lone = images[z]+1, append(lone, Ref{ID: string(img.ID), Name: img.Name})
 		}
 	}
 	for _, z := range zones {
@@ -84,7 +84,7 @@ func (r *statusReport) renderZone(z *health.Zone, servers, volumes lossTotals, i
 	out := ZoneStatus{Name: z.Name, Quorum: z.KeepsQuorum, Servers: servers.counts(), Volumes: volumes.counts(), Images: images}
 	for _, id := range z.Nodes {
 		if n, ok := r.view.Node(id); ok && r.admin {
-			out.Nodes = append(out.Nodes, Ref{string(id), n.Name})
+			out.Nodes = append(out.Nodes, Ref{ID: string(id), Name: n.Name})
 		}
 	}
 	if !z.KeepsQuorum {

@@ -98,7 +98,7 @@ func (l *taskList) first(id string, project cluster.ProjectID) bool {
 // add adds a task that is running if finished is 0, and has otherwise ended.
 func (l *taskList) add(t Task, user cluster.UserID, finished cluster.Time, failed bool) {
 	if u, ok := l.view.User(user); ok {
-		t.User = Ref{string(u.ID), u.Name}
+		t.User = Ref{ID: string(u.ID), Name: u.Name}
 	}
 	switch {
 	case finished == 0:

@@ -54,7 +54,7 @@ func (c *call) listTemplates() ([]Template, error) {
 func renderTemplate(view *cluster.View, image *cluster.Image) Template {
 	t := image.Template
 	out := Template{
-		Ref: Ref{string(image.ID), image.Name}, Description: t.Description, Status: "available", Created: image.Created.Std(),
+		Ref: Ref{ID: string(image.ID), Name: image.Name}, Description: t.Description, Status: "available", Created: image.Created.Std(),
 		Flavor: t.Flavor.Name, VCPUs: t.Flavor.VCPUs, MemoryMiB: t.Flavor.MemoryMiB, VolumesGiB: []int64{}, NICs: []TemplateNIC{},
 	}
 	if !t.Boot.Volume {
@@ -83,7 +83,7 @@ func renderTemplate(view *cluster.View, image *cluster.Image) Template {
 		out.Status = "saving"
 	}
 	for _, p := range t.Ports {
-		nic := TemplateNIC{Network: Ref{p.Network.ID, p.Network.Name}, SecurityGroups: []string{}}
+		nic := TemplateNIC{Network: Ref{ID: p.Network.ID, Name: p.Network.Name}, SecurityGroups: []string{}}
 		for _, g := range p.SecurityGroups {
 			nic.SecurityGroups = append(nic.SecurityGroups, g.Name)
 		}
