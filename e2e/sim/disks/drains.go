@@ -146,8 +146,10 @@ func (d *plannedDrain) differences(view *cluster.View) (all []string) {
 		o := object{s.Kind, s.ID}
 		unplanned = slices.DeleteFunc(unplanned, func(other object) bool { return other == o })
 		at, to := d.w.hostOf(now[o]), d.w.hostNamed(s.To)
+		in, isServer := d.before.Instance(cluster.InstanceID(s.ID))
 		switch hasLeft := at != nil && at != d.host; {
 		case s.Kind == "failover":
+		case isServer && in.Project == cluster.RestoreTestProject: // Its test may end before it moves.
 		case hasLeft && to == nil:
 			all = append(all, fmt.Sprintf("the %s %s is on %s, but was to stay", s.Kind, s.Name, at.name))
 		case !hasLeft && to != nil:
