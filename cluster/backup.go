@@ -213,6 +213,7 @@ const (
 	failedBackups     = "f" // by schedule; they have no data
 	damagedBackups    = "x"
 	unreadableBackups = "u" // by target
+	deletedManual     = "d" // by project; see checkDeletedGigabytes
 	unlockedBackups   = "l" // by target; they are protected, and not locked
 
 	workTake   = "n" // by node
@@ -308,18 +309,20 @@ func (s backupState) saveBackup(b *Backup) {
 	s.putBackup(b)
 }
 
+func (s backupState) addBackupTotal(k string, part BackupTotal, times int64) {
+	total, _ := s.t.backupTotals.Get(k)
+	total.Backups += times * part.Backups
+	total.GiB += times * part.GiB
+	if total == (BackupTotal{}) {
+		s.t.backupTotals.Delete(k)
+	} else {
+		s.t.backupTotals.Set(k, total)
+	}
+}
+
 // countBackup adds a backup to the totals, or subtracts it. b must not be in backupLists.
 func (s backupState) countBackup(b *Backup, times int64) {
-	add := func(k string, part BackupTotal) {
-		total, _ := s.t.backupTotals.Get(k)
-		total.Backups += times * part.Backups
-		total.GiB += times * part.GiB
-		if total == (BackupTotal{}) {
-			s.t.backupTotals.Delete(k)
-		} else {
-			s.t.backupTotals.Set(k, total)
-		}
-	}
+	add := func(k string, part BackupTotal) { s.addBackupTotal(k, part, times) }
 	s.quota().remeter(string(b.Kind), b.Source.ID)
 	whole := BackupTotal{Backups: 1, GiB: b.SizeGiB}
 	add(key(backupsByTarget, b.Target, string(b.Kind), string(b.Status)), whole)

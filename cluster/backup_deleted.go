@@ -52,13 +52,24 @@ func (t *tables) findDeletedBackups(q BackupQuery) iter.Seq[*Backup] {
 }
 
 func (s backupState) putDeletedBackup(b *Backup) {
-	s.t.deletedBackups.Set(b.ID, b)
+	if old, replaced := s.t.deletedBackups.Set(b.ID, b); replaced {
+		s.countDeletedBackup(old, -1)
+	}
+	s.countDeletedBackup(b, 1)
 	s.t.backupDeadlines.Set(b.deadlineKey(), b.ID)
 }
 
 func (s backupState) dropDeletedBackup(b *Backup) {
-	s.t.deletedBackups.Delete(b.ID)
+	if old, found := s.t.deletedBackups.Delete(b.ID); found {
+		s.countDeletedBackup(old, -1)
+	}
 	s.t.backupDeadlines.Delete(b.deadlineKey())
+}
+
+func (s backupState) countDeletedBackup(b *Backup, times int64) {
+	if b.Schedule == "" {
+		s.addBackupTotal(key(deletedManual, string(b.Project)), BackupTotal{GiB: b.SizeGiB}, times)
+	}
 }
 
 // keepDeleted moves a backup to the deleted ones if it is to be kept, and reports whether it did.

@@ -76,12 +76,8 @@ func (s backupState) checkDeletedGigabytes(b *Backup) *Error {
 	if !b.charged() || b.Schedule != "" || !s.t.allKnow(commandSet19) {
 		return nil
 	}
-	var kept int64
-	for deleted := range values(&s.t.deletedBackups) {
-		if deleted.Project == b.Project && deleted.Schedule == "" {
-			kept += deleted.SizeGiB
-		}
-	}
+	deleted, _ := s.t.backupTotals.Get(key(deletedManual, string(b.Project)))
+	kept := deleted.GiB
 	if kept > 0 && s.quota().exceeds(b.Project, QuotaBackupGigabytes, 0, kept) {
 		return Errorf(OverQuota, "The project's deleted backups still take %dG, which is more than its quota of %dG. "+
 			"Wait until they expire, or ask an administrator to purge them.", kept, s.quota().limit(b.Project, QuotaBackupGigabytes))

@@ -1,6 +1,10 @@
 package cluster
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/tidwall/btree"
+)
 
 func (s identityState) giveRole(o *PutAssignment) ([]string, *Error) {
 	a := o.Assignment
@@ -98,27 +102,32 @@ func (t *tables) importsAsAdmin(c *Credential) bool {
 // somewhere, not only as one of a group. Nobody could undo it.
 func (s identityState) checkAdminStays(taken func(Assignment) bool) *Error {
 	admin, _ := s.t.roleByName.Get(RoleAdmin)
-	had, has := false, false
-	s.t.assignments.Scan(func(_ string, a Assignment) bool {
+	had := false
+	for a := range prefixed(&s.t.assignmentsByRole, string(admin)+sep) {
 		u, ok := s.t.users.Get(a.User)
 		p, _ := lookup(&s.t.projects, a.Project)
-		if a.Role != admin || !ok || u.Disabled || a.Inherited || s.t.domainOff(u.Domain) || s.t.domainOff(p.Domain) || s.t.domainOff(a.Domain) || p.Disabled {
-			return true
+		if !ok || u.Disabled || a.Inherited || s.t.domainOff(u.Domain) || s.t.domainOff(p.Domain) || s.t.domainOff(a.Domain) || p.Disabled {
+			continue
 		}
 		if s.t.isFederated(a.User) { // the provider can take the role away, or be unreachable
-			return true
+			continue
 		}
-		if taken(a) {
-			had = true
-			return true
+		if !taken(a) {
+			return nil
 		}
-		has = true
-		return false
-	})
-	if had && !has {
+		had = true
+	}
+	if had {
 		return Errorf(Conflict, "The cluster would be left without an administrator")
 	}
 	return nil
+}
+
+// dropAssignmentsUnder drops the assignments whose key in a table begins with an ID.
+func (s identityState) dropAssignmentsUnder(table *btree.Map[string, Assignment], id string) {
+	for _, a := range collect(prefixed(table, id+sep)) {
+		s.dropAssignment(a)
+	}
 }
 
 func (s identityState) dropAssignments(which func(Assignment) bool) {

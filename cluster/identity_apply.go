@@ -132,7 +132,9 @@ func (s identityState) deleteUser(o *DeleteUser) ([]string, *Error) {
 
 func (s identityState) removeUsers(all ...*User) {
 	gone := idsOf(all, func(u *User) UserID { return u.ID })
-	s.dropAssignments(func(a Assignment) bool { return gone[a.User] })
+	for _, u := range all {
+		s.dropAssignmentsUnder(&s.t.assignments, string(u.ID))
+	}
 	s.dropCredentials(func(c *Credential) bool { return gone[c.User] })
 	s.quota().dropUserQuotas(func(q *Quota) bool { return gone[q.User] })
 	s.removeDelegationsOfUsers(gone)

@@ -14,7 +14,9 @@ func (identityState) verify(c *verifier) {
 }
 
 func (s identityState) dropProjects(gone deletedProjects) {
-	s.dropAssignments(func(a Assignment) bool { return gone.has[a.Project] })
+	for _, p := range gone.all {
+		s.dropAssignmentsUnder(&s.t.assignmentsByProject, string(p.ID))
+	}
 	s.dropCredentials(func(c *Credential) bool { return gone.has[c.Project] })
 	s.removeDelegationsInProjects(gone.has)
 	s.dropMappings(func(m RoleMapping) bool { return gone.has[m.Project] })

@@ -20,6 +20,10 @@ type identityTables struct {
 	credentialName btree.Map[string, CredentialID] // user, name
 	revocations    btree.Map[TokenID, *Revocation]
 	revokedUntil   btree.Map[string, TokenID] // time of expiry, token
+
+	groupByName          btree.Map[string, UserGroupID]
+	assignmentsByRole    btree.Map[string, Assignment]
+	assignmentsByProject btree.Map[string, Assignment]
 }
 
 func (identityTables) commands() []commandDef {
@@ -74,6 +78,9 @@ func (identityTables) tables() []tableDef {
 		stored(63, func(t *tables) *btree.Map[string, GroupUser] { return &t.groupUsers }, identityState.putGroupUser),
 		single(109, func(t *tables) *Domain { return t.defaultDomain }, func(s identityState, d *Domain) { s.t.defaultDomain = d }),
 		derived("groups of users", func(t *tables) *btree.Map[string, UserGroupID] { return &t.groupsWith }),
+		derived("groups by name", func(t *tables) *btree.Map[string, UserGroupID] { return &t.groupByName }),
+		derived("assignments by role", func(t *tables) *btree.Map[string, Assignment] { return &t.assignmentsByRole }),
+		derived("assignments by project", func(t *tables) *btree.Map[string, Assignment] { return &t.assignmentsByProject }),
 		derived("projects by name", func(t *tables) *btree.Map[string, ProjectID] { return &t.projectByName }),
 		derived("users by name", func(t *tables) *btree.Map[string, UserID] { return &t.userByName }),
 		derived("roles by name", func(t *tables) *btree.Map[string, RoleID] { return &t.roleByName }),

@@ -1,6 +1,19 @@
 package cluster
 
-func (s identityState) putUserGroup(g *UserGroup) { s.t.userGroups.Set(g.ID, g) }
+// UserGroupNamed finds a group of a domain.
+func (v *View) UserGroupNamed(in DomainID, name string) (UserGroupID, bool) {
+	return tablesOf(v).groupByName.Get(key(string(in), name))
+}
+
+func (g *UserGroup) nameKey() string { return key(string(g.Domain), g.Name) }
+
+func (s identityState) putUserGroup(g *UserGroup) {
+	var name string
+	if old, ok := s.t.userGroups.Set(g.ID, g); ok {
+		name = old.nameKey()
+	}
+	reindex(&s.t.groupByName, name, g.nameKey(), g.ID)
+}
 
 func (s identityState) putGroupUser(m GroupUser) {
 	s.t.groupUsers.Set(m.key(), m)
@@ -28,10 +41,8 @@ func (s identityState) saveUserGroup(o *PutUserGroup) ([]string, *Error) {
 	if exists && old.Domain != g.Domain {
 		return nil, Errorf(Forbidden, "The domain of a group cannot be changed")
 	}
-	for other := range values(&s.t.userGroups) {
-		if other.Name == g.Name && other.Domain == g.Domain && other.ID != g.ID {
-			return nil, Errorf(Conflict, "Conflict occurred attempting to store group - Duplicate entry found with name %s at domain ID %s.", g.Name, g.Domain)
-		}
+	if other, taken := s.t.groupByName.Get(g.nameKey()); taken && other != g.ID {
+		return nil, Errorf(Conflict, "Conflict occurred attempting to store group - Duplicate entry found with name %s at domain ID %s.", g.Name, g.Domain)
 	}
 	g.Revision = s.t.meta.Index
 	s.putUserGroup(&g)
@@ -52,14 +63,16 @@ func (s identityState) deleteUserGroup(o *DeleteUserGroup) ([]string, *Error) {
 }
 
 func (s identityState) removeUserGroups(all ...*UserGroup) {
-	gone := idsOf(all, func(g *UserGroup) UserGroupID { return g.ID })
-	s.dropAssignments(func(a Assignment) bool { return gone[a.Group] })
+	for _, g := range all {
+		s.dropAssignmentsUnder(&s.t.assignments, string(g.ID))
+	}
 	for _, g := range all {
 		members := collect(prefixed(&s.t.groupUsers, string(g.ID)+sep))
 		for _, m := range members {
 			s.dropGroupUser(m)
 		}
 		s.t.userGroups.Delete(g.ID)
+		reindex(&s.t.groupByName, g.nameKey(), "", g.ID)
 		s.dropGrantsOf(string(g.ID))
 		for _, m := range members {
 			s.reviewCredentials(m.User)

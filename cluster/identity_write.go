@@ -48,8 +48,19 @@ func assignmentKey(a Assignment) string {
 	return key(string(a.User)+string(a.Group), a.place(), string(a.Role)) // one of the two is empty
 }
 
-func (s identityState) putAssignment(a Assignment)  { s.t.assignments.Set(assignmentKey(a), a) }
-func (s identityState) dropAssignment(a Assignment) { s.t.assignments.Delete(assignmentKey(a)) }
+func (s identityState) putAssignment(a Assignment) {
+	s.t.assignments.Set(assignmentKey(a), a)
+	s.t.assignmentsByRole.Set(key(string(a.Role), assignmentKey(a)), a)
+	if a.Project != "" {
+		s.t.assignmentsByProject.Set(key(string(a.Project), assignmentKey(a)), a)
+	}
+}
+
+func (s identityState) dropAssignment(a Assignment) {
+	s.t.assignments.Delete(assignmentKey(a))
+	s.t.assignmentsByRole.Delete(key(string(a.Role), assignmentKey(a)))
+	s.t.assignmentsByProject.Delete(key(string(a.Project), assignmentKey(a)))
+}
 
 func (s identityState) putCredential(c *Credential) {
 	var name string

@@ -152,10 +152,8 @@ type group struct {
 
 func groupID(v *cluster.View, text string) string {
 	in, name, known := splitName(v, text)
-	for g := range v.UserGroups() {
-		if known && g.Domain == in && g.Name == name {
-			return string(g.ID)
-		}
+	if id, ok := v.UserGroupNamed(in, name); ok && known {
+		return string(id)
 	}
 	return ""
 }
