@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -189,4 +190,26 @@ func TestUnsharedBytes_LeavesOutWhatAReflinkShares(t *testing.T) {
 	want(0)
 	s.must(os.Truncate(reused, 2*100*block))
 	want(extents - 100)
+}
+
+// A database writes scattered blocks with direct I/O. Its new disk, and a clone of that, keep few extents.
+func TestReflink_StaysPossibleAfterScatteredWrites(t *testing.T) {
+	s, dir := subject{T: t}, mountXFS(t, "reflink=1")
+	created, cloned := filepath.Join(dir, "created"), filepath.Join(dir, "cloned")
+	s.must(disk.CreateRaw(created, 64*mib))
+	s.must(disk.Reflink(created, cloned))
+	block, err := unix.Mmap(-1, 0, 4096, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
+	s.must(err)
+	for _, path := range []string{created, cloned} {
+		f, err := os.OpenFile(path, os.O_WRONLY|unix.O_DIRECT, 0)
+		s.must(err)
+		for _, n := range rand.New(rand.NewPCG(1, 1)).Perm(8192) {
+			_, err := f.WriteAt(block, int64(n)*4096)
+			s.must(err)
+		}
+		s.must(f.Close())
+		if disk.Fragmented(path) {
+			t.Errorf("%s is too fragmented for a reflink", path)
+		}
+	}
 }

@@ -87,7 +87,7 @@ func create(ctx context.Context, path string, sizeBytes int64, base string, base
 		return err
 	}
 	return whole(path, func(temp string) error {
-		f, err := os.OpenFile(temp, os.O_CREATE|os.O_EXCL|os.O_WRONLY, diskMode)
+		f, err := createFile(temp, os.O_EXCL)
 		if err != nil {
 			return err
 		}

@@ -55,7 +55,7 @@ func createRaw(path string, sizeBytes int64, format func(temp string) error) err
 }
 
 func createSparse(path string, sizeBytes int64) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, diskMode)
+	f, err := createFile(path, os.O_EXCL)
 	if err != nil {
 		return err
 	}

@@ -62,7 +62,7 @@ func ReflinkUnnamed(path string) (*os.File, error) {
 }
 
 func reflink(from *os.File, path string) error {
-	to, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	to, err := createFile(path, os.O_TRUNC)
 	if err != nil {
 		return err
 	}

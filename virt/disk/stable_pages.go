@@ -21,8 +21,7 @@ func NeedsStablePages(path string) bool {
 	}
 	switch uint32(fs.Type) {
 	case unix.BTRFS_SUPER_MAGIC:
-		var host unix.Utsname
-		return unix.Uname(&host) != nil || !btrfsCopiesBuffers(unix.ByteSliceToString(host.Release[:]))
+		return !btrfsCopiesBuffers(LinuxRelease())
 	case zfsSuperMagic:
 		enabled, _ := os.ReadFile("/sys/module/zfs/parameters/zfs_dio_enabled")
 		return string(enabled) == "1\n"
@@ -30,9 +29,20 @@ func NeedsStablePages(path string) bool {
 	return false
 }
 
-// btrfsCopiesBuffers reports whether a release of Linux is known to have commit 968f19c5b1b7.
-func btrfsCopiesBuffers(release string) bool {
+// LinuxRelease returns the three numbers of the running kernel's release. Unknown ones are 0.
+func LinuxRelease() []int {
+	var host unix.Utsname
+	_ = unix.Uname(&host) // The release stays empty.
+	return parseRelease(unix.ByteSliceToString(host.Release[:]))
+}
+
+func parseRelease(release string) []int {
 	v := make([]int, 3)
 	_, _ = fmt.Sscanf(release, "%d.%d.%d", &v[0], &v[1], &v[2]) // What is missing counts as 0.
+	return v
+}
+
+// btrfsCopiesBuffers reports whether a release of Linux is known to have commit 968f19c5b1b7.
+func btrfsCopiesBuffers(v []int) bool {
 	return slices.Compare(v, []int{6, 15, 0}) >= 0 || v[0] == 6 && v[1] == 12 && v[2] >= 77
 }
