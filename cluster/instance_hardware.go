@@ -276,6 +276,10 @@ const (
 	TraitVideoQXL   = "COMPUTE_GRAPHICS_MODEL_QXL"
 	TraitNoUEFI     = "CUSTOM_KILONOVA_NO_UEFI"   // negative, because earlier versions report nothing about UEFI
 	TraitCgroupV1   = "CUSTOM_KILONOVA_CGROUP_V1" // its CPU controller takes shares above maxCPUWeight
+
+	// TraitNestedHyperV says that Windows guests can have the enlightenments xmm_input and emsr_bitmap,
+	// and direct and extended TLB flushes.
+	TraitNestedHyperV = "CUSTOM_KILONOVA_NESTED_HYPERV"
 )
 
 // maxCPUWeight is the largest cpu.weight of cgroup v2, to which libvirt passes quota:cpu_shares.

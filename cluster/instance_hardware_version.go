@@ -19,6 +19,9 @@ const HardwareV2 HardwareVersion = 2
 // HardwareV3 added NoSleep, OneSocket and EnlightenedVMCS.
 const HardwareV3 HardwareVersion = 3
 
+// HardwareV4 added NestedHyperV and AlignDiscards.
+const HardwareV4 HardwareVersion = 4
+
 // HardwareDefaults is the part of Hardware that follows from the HardwareVersion.
 type HardwareDefaults struct {
 	Subclusters     bool // a root disk over a base image is allocated in units of 4 KiB
@@ -30,12 +33,19 @@ type HardwareDefaults struct {
 	NoSleep         bool // the guest is offered neither S3 nor S4
 	OneSocket       bool // its vCPUs are cores, because desktop editions of Windows use at most two sockets
 	EnlightenedVMCS bool // a guest with Hyper-V's enlightenments gets this one where it can nest on Intel
+	NestedHyperV    bool // it also gets those that its own Hyper-V uses, as far as its host has them
+	AlignDiscards   bool // its disks name a discard granularity, without which Windows cannot trim them
 	ReceiveRing     int  // the entries in each receive queue of a virtio NIC; 0: the hypervisor's default
 	MaxNICQueues    int  // without Multiqueue, a virtio NIC has a pair of queues for each vCPU up to this; 0: one
 }
 
 // NewHardwareVersion returns the version for a new instance. A later one needs a version gate.
-func (v *View) NewHardwareVersion() HardwareVersion { return HardwareV3 }
+func (v *View) NewHardwareVersion() HardwareVersion {
+	if v.AllKnow(CommandSet20) {
+		return HardwareV4
+	}
+	return HardwareV3
+}
 
 func (r *hardwareReader) defaults(version HardwareVersion) HardwareDefaults {
 	if version < HardwareV1 {
@@ -46,8 +56,12 @@ func (r *hardwareReader) defaults(version HardwareVersion) HardwareDefaults {
 	if _, given := r.flag("hw_vif_multiqueue_enabled", "hw:vif_multiqueue_enabled"); !given {
 		d.MaxNICQueues = 8
 	}
+	windows := ParseWord(r.properties["os_type"]) == "windows"
 	if version >= HardwareV3 {
-		d.NoSleep, d.EnlightenedVMCS, d.OneSocket = true, true, ParseWord(r.properties["os_type"]) == "windows"
+		d.NoSleep, d.EnlightenedVMCS, d.OneSocket = true, true, windows
+	}
+	if version >= HardwareV4 {
+		d.NestedHyperV, d.AlignDiscards = windows, windows
 	}
 	return d
 }

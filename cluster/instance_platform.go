@@ -106,6 +106,9 @@ type GuestPlatform struct {
 
 	// Implied are those of the CPU's features that QEMU added to the model that was asked for.
 	Implied NameList `json:"implied,omitempty"`
+
+	// NestedHyperV says that the guest uses what TraitNestedHyperV stands for.
+	NestedHyperV bool `json:"nested_hyperv,omitempty" since:"20"`
 }
 
 // DescribeGuest tells the leader what the guest of a live migration needs. The source proposes it

@@ -147,6 +147,8 @@ func whyGuest(g *cluster.GuestPlatform, to *cluster.HostFacts) string {
 		return fmt.Sprintf("has CPU %s, and a host-passthrough guest needs an identical %s", cpuName(have), cpuName(&g.CPU))
 	case missing != "":
 		return "lacks the guest's CPU features " + someOf(missing)
+	case g.NestedHyperV && !slices.Contains(to.Traits, cluster.TraitNestedHyperV):
+		return "lacks the guest's Hyper-V enlightenments, which need libvirt 11.0 and Linux 6.2"
 	}
 	return ""
 }

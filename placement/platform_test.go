@@ -168,3 +168,16 @@ func TestMachineType_OfAnImageSelectsNodes(t *testing.T) {
 		}
 	}
 }
+
+// A guest has the enlightenments of a host with a newer libvirt than the destination's.
+func TestWhyGuest_NeedsTheGuestsEnlightenments(t *testing.T) {
+	to := haswell()
+	g := &cluster.GuestPlatform{Accelerator: "kvm", CPU: to.Platform.CPU, NestedHyperV: true}
+	if why := whyGuest(g, &to); !strings.Contains(why, "enlightenments") {
+		t.Errorf("the reason is %q", why)
+	}
+	to.Traits = append(to.Traits, cluster.TraitNestedHyperV)
+	if why := whyGuest(g, &to); why != "" {
+		t.Errorf("a host with the trait %s", why)
+	}
+}

@@ -102,7 +102,8 @@ type Disk struct {
 	Bounds   cluster.DiskTuning // of a volume; what Build makes has the flavor's
 	Secret   []byte             // passphrase of a LUKS volume; nil: it is not encrypted. Never in a log or an error
 
-	Identity DiskIdentity // its serial number overrides Serial
+	Identity      DiskIdentity // its serial number overrides Serial
+	AlignDiscards bool         // of a volume; see cluster.HardwareDefaults
 
 	SharedStorage bool // Path is on a file system that other hosts use, too
 	Buffered      bool // with SharedStorage: that file system has no direct I/O that guests can use

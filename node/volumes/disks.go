@@ -55,6 +55,7 @@ func (l *Loop) Disks(view *cluster.View, in *cluster.Instance, node cluster.Node
 		d.Device, d.Bus, d.CDROM, d.Boot = strings.TrimPrefix(a.Device, "/dev/"), a.Bus, a.CDROM, a.Boot
 		d.ReadOnly, d.Shared, d.Secret = v.Traits.ReadOnly, v.Traits.Multiattach, v.Secret
 		d.Bounds, d.Identity = view.VolumeTuning(v), identities[string(v.ID)]
+		d.AlignDiscards = in.Spec.Hardware().Defaults.AlignDiscards
 		if a.Replaces != "" { // It keeps the serial number and the limits that it had as the server's own disk.
 			flavor, _ := cluster.ReadTuning(in.Spec.Flavor.ExtraSpecs)
 			d.Serial, d.Bounds = virt.LocalSerial(in.ID, virt.DiskID(a.Replaces)), cmp.Or(d.Bounds, flavor.Disk)

@@ -26,6 +26,7 @@ serve() {
 		read -r line <&3 || { sleep 0.1; continue; }
 		case $line in
 		*guest-sync*) id=$(echo "$line" | sed 's/.*"id": *\([0-9]*\).*/\1/'); echo "{\"return\": $id}" >&3 ;;
+		*get-time*) echo '{"return": 1}' >&3 ;;
 		*set-time*) echo "AGENT time $(echo "$line" | sed 's/.*"time": *\([0-9]*\).*/\1/')" >/dev/console; echo '{"return": {}}' >&3 ;;
 		*fsfreeze-freeze*) echo "AGENT froze" >/dev/console; echo '{"return": 1}' >&3 ;;
 		*fsfreeze-thaw*) echo "AGENT thawed" >/dev/console; echo '{"return": 1}' >&3 ;;

@@ -112,6 +112,20 @@ func pauseFor(r virt.BackupRequest, filters int, frozen bool) pauseScope {
 	return pauseNothing
 }
 
+// protectGuestBackups returns an error if a freeze might break the guest's own chain of backups. A
+// freeze that the server's image requires is made all the same.
+func (s *backupSession) protectGuestBackups(ctx context.Context) error {
+	d, live := s.driver, s.domain.live
+	if !live.agent() {
+		return nil
+	}
+	err := d.agentOf(s.domain.dom, agentQuerySeconds).selectCopyBackup(ctx, live.HyperV != nil)
+	if err == nil || s.request.RequireQuiesce {
+		return nil
+	}
+	return fmt.Errorf("select a VSS copy backup: %w", err)
+}
+
 // quiesce freezes the guest's file systems if the request asks for that and the guest can.
 func (s *backupSession) quiesce(ctx context.Context, running bool) (thaw func() error, err error) {
 	d, r, name := s.driver, s.request, s.domain.dom.Name
@@ -121,7 +135,9 @@ func (s *backupSession) quiesce(ctx context.Context, running bool) (thaw func() 
 	case !s.domain.on || !r.Quiesce && !r.RequireQuiesce:
 		return nothing, nil
 	case running:
-		unfreeze, err = d.freeze(ctx, s.id, s.domain)
+		if err = s.protectGuestBackups(ctx); err == nil {
+			unfreeze, err = d.freeze(ctx, s.id, s.domain)
+		}
 	default:
 		err = fmt.Errorf("the guest is paused: %w", virt.ErrUnsupported)
 	}

@@ -47,6 +47,9 @@ func (d *Driver) changeMedium(ctx context.Context, id cluster.InstanceID, l laid
 	live, isLive := f.live.disk(l.ID)
 	defined, isDefined := f.defined.disk(l.ID)
 	if isLive && f.on && live.Source.File != l.path {
+		if err := d.checkProfileMayReload(ctx, id, l.ID); err != nil {
+			return err
+		}
 		replace := func() error { return d.replaceSource(ctx, f.dom, 0, want, rpc.DomainDeviceModifyLive) }
 		err := replace()
 		// libvirt 9.0 does not know that a hot-plugged drive has a tray, and so does not open it.

@@ -145,10 +145,15 @@ func execThrough(ctx context.Context, req guestexec.Request, agent agentCaller) 
 	if err != nil {
 		return guestexec.Result{}, err
 	}
-	deadline := time.Now().Add(req.Timeout())
+	return agent.await(ctx, pid, req.Timeout())
+}
+
+// await waits for the end of a program that start has started.
+func (send agentCaller) await(ctx context.Context, pid int64, timeout time.Duration) (guestexec.Result, error) {
+	deadline := time.Now().Add(timeout)
 	for pause := 20 * time.Millisecond; backoff.Sleep(ctx, min(pause, time.Until(deadline))); pause = min(2*pause, time.Second) {
 		var status execStatus
-		err := agent.call(ctx, "guest-exec-status", map[string]any{"pid": pid}, &status)
+		err := send.call(ctx, "guest-exec-status", map[string]any{"pid": pid}, &status)
 		temporary := agentRefused(err) || agentSaid(err, "not responding") // The guest is frozen for a backup, or busy.
 		switch late := !time.Now().Before(deadline); {
 		case err != nil && (late || !temporary):

@@ -17,6 +17,10 @@ const (
 	clockRetry    = 2 * time.Second
 )
 
+// maxClockLag is how far a guest's clock may be behind without being set. A host's own clock can be
+// wrong by that much before the cluster reports it.
+const maxClockLag = 5 * time.Second
+
 // guestClocks queues the guests whose clocks have stood still: they were paused, suspended or migrated.
 type guestClocks chan cluster.InstanceID
 
@@ -62,6 +66,15 @@ func (d *Driver) setClock(ctx context.Context, id cluster.InstanceID) {
 	}
 }
 
+// clockLags reports whether the guest's clock is far behind. The time that the answer takes does not
+// count, so a slow agent cannot make a right clock look wrong.
+func (send agentCaller) clockLags(ctx context.Context) (bool, error) {
+	asked := time.Now()
+	var nanoseconds int64
+	err := send.call(ctx, "guest-get-time", map[string]any{}, &nanoseconds)
+	return err == nil && asked.Sub(time.Unix(0, nanoseconds)) > maxClockLag, err
+}
+
 func (d *Driver) sendTime(ctx context.Context, id cluster.InstanceID) error {
 	if d.cfg.mock() || d.cfg.xen() {
 		return nil
@@ -76,6 +89,9 @@ func (d *Driver) sendTime(ctx context.Context, id cluster.InstanceID) error {
 	}
 	if !v.agent() {
 		return errNoAgent
+	}
+	if lags, err := d.agentOf(dom, agentQuerySeconds).clockLags(ctx); err != nil || !lags {
+		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
 	defer cancel()

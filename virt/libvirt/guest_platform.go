@@ -88,6 +88,7 @@ func (d *Driver) guestPlatform(ctx context.Context, dom rpc.Domain) (g cluster.G
 	}
 	if live.Metadata != nil {
 		if booted, ok := decodeBootRecord(live.Metadata.XML); ok {
+			booted.NestedHyperV = usesNestedHyperV(live)
 			return booted, nil
 		}
 	}
@@ -101,6 +102,7 @@ func (d *Driver) guestPlatform(ctx context.Context, dom rpc.Domain) (g cluster.G
 		return g, err
 	}
 	g = cluster.GuestPlatform{Accelerator: live.Type, Version: version.number(), Machine: live.OS.Type.Machine, CPU: o.host.CPU}
+	g.NestedHyperV = usesNestedHyperV(live)
 	if !hasNamedCPU(live) || !isX86(p.arch) {
 		return g, nil // it sees the host's whole CPU
 	}

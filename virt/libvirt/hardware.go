@@ -99,6 +99,9 @@ func addPCFeatures(dom *libvirtxml.Domain, h cluster.Hardware, kvm bool) {
 	}
 	if kvm && h.Defaults.SyntheticTimers { // They need vpindex, synic and hypervclock.
 		v.STimer = &libvirtxml.DomainFeatureHyperVSTimer{DomainFeatureState: on}
+		if h.Defaults.NestedHyperV { // The guest's own Hyper-V uses the timers in no other mode.
+			v.STimer.Direct = &on
+		}
 	}
 	dom.Features.HyperV = v
 	if h.HideHypervisor { // some drivers refuse to load when they see Microsoft's vendor ID

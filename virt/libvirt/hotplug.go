@@ -110,6 +110,13 @@ func (d *Driver) attachDisk(ctx context.Context, id cluster.InstanceID, disk vir
 	if err != nil {
 		return err
 	}
+	if disk.AlignDiscards && !d.cfg.mock() {
+		o, err := d.offered(ctx, p)
+		if err != nil {
+			return err
+		}
+		p.libvirt = o.libvirt
+	}
 	l := laidDisk{Disk: disk, path: disk.Path, format: disk.Format, bus: disk.Bus, alias: diskAlias(disk)}
 	if disk.CDROM {
 		l.asVolumeOnCD("")

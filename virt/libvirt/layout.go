@@ -184,6 +184,7 @@ func disks(g virt.Guest, h hardware, p platform, at place) []libvirtxml.DomainDi
 	boots := max(0, slices.IndexFunc(all, func(l laidDisk) bool { return l.ID == virt.DiskRescue }))
 	for i, l := range all {
 		var d libvirtxml.DomainDisk
+		l.AlignDiscards = g.Hardware.Defaults.AlignDiscards
 		if slices.Contains(g.Overlays, l.ID) {
 			d = renderOverlay(l, g, p, at)
 		} else {
@@ -249,6 +250,7 @@ func renderDisk(l laidDisk, p platform) libvirtxml.DomainDisk {
 		d.Serial = l.Serial
 	}
 	l.identify(&d)
+	l.alignDiscards(&d, p)
 	if l.Secret != nil {
 		d.Source.Encryption = &libvirtxml.DomainDiskEncryption{Format: "luks",
 			Secrets: []libvirtxml.DomainDiskSecret{{Type: "passphrase", UUID: secretID(l.ID)}}}

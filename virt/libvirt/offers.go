@@ -11,6 +11,7 @@ import (
 	"libvirt.org/go/libvirtxml"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/virt/disk"
 )
 
 // offers is what the hypervisor can give guests with one accelerator. It is not changed once made.
@@ -21,6 +22,7 @@ type offers struct {
 	host        cluster.HostPlatform        // without the configured CPU
 	features    map[string]cluster.NameList // of each usable CPU model
 	libvirt     uint64                      // its version
+	linux       []int                       // the host's release
 	ioThreads   bool                        // see allowsIOThreads
 }
 
@@ -39,6 +41,9 @@ func (d *Driver) describePlatform(ctx context.Context, p platform) (cluster.Host
 	seen := cmp.Or(host.ModelFeatures, host.CPU.Features)
 	traits := append(deviceTraits(&o.caps), cpuTraits(seen.Names())...)
 	traits = append(traits, hardwareTraits(&o.caps, uefiImages(descriptorDirs, p.arch, defaultMachine(p)))...)
+	if o.hasNestedHyperV() {
+		traits = append(traits, cluster.TraitNestedHyperV)
+	}
 	slices.Sort(traits)
 	return host, slices.Compact(traits), nil
 }
@@ -75,7 +80,7 @@ func (d *Driver) refreshOffers(ctx context.Context, p platform) (*offers, error)
 	if err != nil {
 		return nil, err
 	}
-	o := &offers{accelerator: p.domainType, text: text, features: map[string]cluster.NameList{}}
+	o := &offers{accelerator: p.domainType, text: text, linux: disk.LinuxRelease(), features: map[string]cluster.NameList{}}
 	if err := xml.Unmarshal([]byte(text), &o.caps); err != nil {
 		return nil, fmt.Errorf("read domain capabilities: %w", err)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"libvirt.org/go/libvirtxml"
@@ -18,6 +17,7 @@ import (
 type hostSettings struct {
 	features []libvirtxml.DomainCPUFeature
 	evmcs    bool   // the guest can have Hyper-V's enlightened VMCS
+	nested   bool   // and what cluster.TraitNestedHyperV stands for
 	timeZone string // the value of TZ for QEMU; "": none
 }
 
@@ -41,9 +41,7 @@ func (o *offers) cpuSettings(flags cluster.CPUFlags, model string) (s hostSettin
 		s.features = append(s.features, libvirtxml.DomainCPUFeature{Policy: "disable", Name: name})
 	}
 	nests := required.Has("vmx") || !hidden.Has("vmx") && cmp.Or(host.ModelFeatures, host.CPU.Features).Has("vmx")
-	if f := o.caps.Features; nests && o.accelerator == string(KVM) && f != nil && f.HyperV != nil {
-		s.evmcs = slices.ContainsFunc(f.HyperV.Enums, func(e libvirtxml.DomainCapsEnum) bool { return slices.Contains(e.Values, "evmcs") })
-	}
+	s.evmcs, s.nested = nests && o.hasEnlightenment("evmcs"), o.hasNestedHyperV()
 	return s, nil
 }
 
@@ -93,5 +91,8 @@ func addSettings(dom *libvirtxml.Domain, g virt.Guest, p platform) {
 	}
 	if defaults.EnlightenedVMCS && p.settings.evmcs && dom.Features.HyperV != nil {
 		dom.Features.HyperV.EVMCS = &libvirtxml.DomainFeatureState{State: "on"}
+	}
+	if defaults.NestedHyperV && p.settings.nested && dom.Features.HyperV != nil {
+		addNestedHyperV(dom.Features.HyperV)
 	}
 }

@@ -24,6 +24,9 @@ const (
 
 // DetachDisk removes a disk from a domain and its definition.
 func (d *Driver) DetachDisk(ctx context.Context, id cluster.InstanceID, disk virt.DiskID) error {
+	if err := d.checkProfileMayReload(ctx, id, disk); err != nil {
+		return fmt.Errorf("detach disk %s from %s: %w", disk, id, err)
+	}
 	var found []diskView
 	allow, err := d.excludeBackups(ctx, id, fmt.Sprintf("disk %s was detached", disk), disk)
 	if err == nil {
@@ -47,6 +50,21 @@ func (d *Driver) DetachDisk(ctx context.Context, id cluster.InstanceID, disk vir
 		return fmt.Errorf("detach disk %s from %s: %w", disk, id, err)
 	}
 	return nil
+}
+
+// checkProfileMayReload postpones the removal of a disk or a medium while another disk moves. libvirt
+// then writes the guest's AppArmor profile again, without the move's target, and the move would fail
+// (AppArmorRestoreSecurityImageLabel in libvirt's src/security/security_apparmor.c).
+func (d *Driver) checkProfileMayReload(ctx context.Context, id cluster.InstanceID, disk virt.DiskID) error {
+	move, err := d.store.moveOf(id)
+	if err != nil || move.Device == "" || move.Disk == disk {
+		return err
+	}
+	p, err := d.platform(ctx)
+	if err == nil && p.confinement == "apparmor" {
+		err = errDiskMoving
+	}
+	return err
 }
 
 // DetachNIC removes a NIC from a domain and its definition. The guest may release the NIC late or

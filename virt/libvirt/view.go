@@ -22,6 +22,8 @@ type domainView struct {
 	Type   string `xml:"type,attr"`
 	Number string `xml:"id,attr"` // libvirt gives one to a domain that has a guest
 	OSType string `xml:"os>type"`
+
+	HyperV *struct{} `xml:"features>hyperv"`
 	sizeView
 	Metadata struct {
 		Ours []struct {
