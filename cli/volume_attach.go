@@ -26,6 +26,7 @@ const (
 func newVolumeAttachCommand(f *cloudFlags) *cobra.Command {
 	var w waitFlags
 	var deleteWithServer bool
+	var bus string
 	cmd := f.command("attach VOLUME SERVER", "Attach a volume to a server", cobra.ExactArgs(2), func(cmd *cobra.Command, c *cloud, args []string) error {
 		ctx := cmd.Context()
 		v, err := volumeResource.find(ctx, c, args[0])
@@ -38,7 +39,11 @@ func newVolumeAttachCommand(f *cloudFlags) *cobra.Command {
 		}
 		var made struct{ Device string }
 		path := "servers/" + server.ID + "/os-volume_attachments"
-		body := attributes{"volumeAttachment": attributes{"volumeId": v.ID, "delete_on_termination": deleteWithServer}}
+		attachment := attributes{"volumeId": v.ID, "delete_on_termination": deleteWithServer}
+		if bus != "" {
+			attachment["kilonova:disk_bus"] = bus
+		}
+		body := attributes{"volumeAttachment": attachment}
 		if err := c.Compute().At(attachVersion).Call(ctx, http.MethodPost, path, body, "volumeAttachment", &made); err != nil {
 			return doing("attach volume "+args[0], err)
 		}
@@ -52,6 +57,8 @@ func newVolumeAttachCommand(f *cloudFlags) *cobra.Command {
 	})
 	cmd.Example = `  kilonova volume attach data web-1 --wait`
 	cmd.Flags().BoolVar(&deleteWithServer, "delete-with-server", false, "delete the volume when the server is deleted")
+	cmd.Flags().StringVar(&bus, "disk-bus", "", "virtio, scsi, sata or usb (default: that of the server's disks)")
+	choices(cmd, "disk-bus", "virtio", "scsi", "sata", "usb")
 	w.add(cmd)
 	return cmd
 }

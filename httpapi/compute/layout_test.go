@@ -130,3 +130,15 @@ func TestCreate_BootVolumeFromTheImageOfVolumes(t *testing.T) {
 	}
 	l.act("demo", "", l.server("demo", "local", nil), object{"rebuild": object{"imageRef": image}}).fails(400, "volume-backed servers")
 }
+
+// A Windows server on SATA gets a volume on virtio, for which Windows then installs its driver.
+func TestAttachVolume_CanChooseItsBus(t *testing.T) {
+	l := newLab(t)
+	l.change(l.image, func(i *cluster.Image) { i.Properties = map[string]string{"hw_disk_bus": "sata"} })
+	path, volume := "/servers/"+string(l.server("demo", "s", nil))+"/os-volume_attachments", l.volume("demo", "local", nil)
+	l.do("demo", "", "POST", path, object{"volumeAttachment": object{"volumeId": volume, "kilonova:disk_bus": "nvme"}}).want(400)
+	attached := l.do("demo", "", "POST", path, object{"volumeAttachment": object{"volumeId": volume, "kilonova:disk_bus": "virtio"}})
+	if got := attached.want(200).text("volumeAttachment", "device"); got != "/dev/vda" {
+		t.Errorf("the volume is %s", got)
+	}
+}

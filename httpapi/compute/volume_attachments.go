@@ -120,11 +120,15 @@ func attachSchema(v version) *schema.Schema {
 	if v >= 79 {
 		known["delete_on_termination"] = schema.Boolean()
 	}
+	known["kilonova:disk_bus"] = schema.Text(1, 255)
 	known[fieldNewVolume] = schema.Record(map[string]*schema.Schema{
 		"name": schema.Text(0, 255), "size": schemaCount, "volume_type": schema.Text(0, 255),
 	}, "size")
 	return schema.Wrap("volumeAttachment", schema.Record(known))
 }
+
+// attachBuses are the buses that an attachment can choose in place of its server's.
+var attachBuses = []string{cluster.BusVirtio, cluster.BusSCSI, cluster.BusSATA, cluster.BusUSB}
 
 // fieldNewVolume describes an empty volume to create and attach, in place of volumeId.
 const fieldNewVolume = "kilonova:volume"
@@ -175,6 +179,7 @@ func (c *call) attachVolume() error {
 			Volume string         `json:"volumeId"`
 			New    *newDisk       `json:"kilonova:volume"`
 			Device string         `json:"device"`
+			Bus    string         `json:"kilonova:disk_bus"`
 			Tag    string         `json:"tag"`
 			Delete osapi.FlexBool `json:"delete_on_termination"`
 		} `json:"volumeAttachment"`
@@ -186,6 +191,9 @@ func (c *call) attachVolume() error {
 		return err
 	}
 	w := &body.Want
+	if w.Bus != "" && (!slices.Contains(attachBuses, w.Bus) || in.Spec.HostBus() != "") {
+		return bad("The disk bus must be virtio, scsi, sata or usb, and cannot be chosen for a server on Xen.")
+	}
 	v, err := c.volumeToAttach(in, w.Volume, w.New)
 	if err != nil {
 		return err
@@ -196,11 +204,12 @@ func (c *call) attachVolume() error {
 	if err := failover.CheckAttachment(c.View, in, v); err != nil && c.first() {
 		return err
 	}
-	if err := refuseBadSectors(v.ImageMetadata, in.Spec.DeviceModels().DiskBus); err != nil {
+	if err := refuseBadSectors(v.ImageMetadata, cmp.Or(w.Bus, in.Spec.DeviceModels().DiskBus)); err != nil {
 		return err
 	}
 	op := &cluster.AttachVolume{Volume: v.ID, By: c.by(), Attachment: cluster.Attachment{
 		ID: cluster.AttachmentID(rest.NewUUID()), Instance: in.ID, Device: w.Device, Tag: w.Tag, DeleteOnTermination: bool(w.Delete),
+		Bus: w.Bus,
 	}}
 	if w.New != nil {
 		op.New = v

@@ -240,7 +240,7 @@ suite("the create form", {}, async (it, { cluster, browser, data }) => {
       await field("Root disk on").selectOption(storage);
       await checkScreen(page, "create-windows");
       const { id, ...server } = await submit();
-      assert.equal(server["OS-EXT-SRV-ATTR:root_device_name"], "/dev/sda");
+      assert.equal(server["OS-EXT-SRV-ATTR:root_device_name"], "/dev/vda");
       const { cdrom_drives: drives } = await api("GET", `${serversPath}/${id}/cdrom-drives`);
       assert.deepEqual(
         drives.map((drive) => drive.image_id),

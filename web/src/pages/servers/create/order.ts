@@ -128,8 +128,11 @@ export function imagePropertiesOf(order: Order, catalog: Catalog): Record<string
   if (order.intent !== "iso") return {};
   // An image that is marked as Windows has its own choice of devices.
   const marked = isWindows(catalog.images.find(({ id }) => id === order.iso));
+  const devices = driversOf(order)
+    ? { hw_disk_bus: "virtio", hw_vif_model: "virtio" }
+    : { hw_disk_bus: "sata", hw_vif_model: "e1000e" };
   return {
-    ...(order.windows && !marked && { os_type: "windows", hw_disk_bus: "sata", hw_vif_model: "e1000e" }),
+    ...(order.windows && !marked && { os_type: "windows", ...devices }),
     ...(order.windows && order.timeZone.trim() && { "kilonova:time_zone": order.timeZone.trim() }),
     ...(order.firmware && { hw_firmware_type: "uefi" }),
     ...(order.firmware === "secure" && { os_secure_boot: "required", hw_tpm_version: "2.0" }),

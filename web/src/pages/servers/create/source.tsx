@@ -115,7 +115,7 @@ function Installer(props: PartProps) {
         hint={
           isWindows(iso)
             ? "The image says so."
-            : "The server gets a SATA disk and an Intel NIC, which need no drivers, and a second CD drive."
+            : "With a drivers CD, the server gets virtio devices. Without one, it gets slower ones that need no drivers."
         }
       />
       <div className="field-row">
@@ -130,7 +130,7 @@ function Installer(props: PartProps) {
             label="Drivers CD"
             {...bind(props, "drivers")}
             options={withEmpty("None", optionsOf(isos))}
-            hint="Such as virtio-win."
+            hint="Such as virtio-win. Load viostor and NetKVM from it when Windows asks for a disk."
           />
         )}
         {order.windows && (
