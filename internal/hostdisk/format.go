@@ -233,8 +233,9 @@ func (h *Host) execute(ctx context.Context, pool string, p *plan) (err error) {
 		units, devices = append(units, unlockUnit(pool)), append(devices, device)
 	}
 	if !p.formatted {
-		// Discarding a large disk can take many minutes, so -K leaves it out.
-		args := []string{"-q", "-K", "-L", poolLabel, "-m", "reflink=1,uuid=" + p.id.String(), device}
+		// Discarding a large disk can take many minutes, so -K leaves it out. With sectors of 4 KiB, a
+		// mirror still mounts after it has got a disk that has no smaller ones.
+		args := []string{"-q", "-K", "-s", "size=4096", "-L", poolLabel, "-m", "reflink=1,uuid=" + p.id.String(), device}
 		if len(p.begun) > 0 || len(disks) == 2 { // A new mirror can expose the remains of a wiped partition.
 			args = slices.Insert(args, 0, "-f")
 		}

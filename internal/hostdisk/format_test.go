@@ -113,4 +113,7 @@ func TestFormat_FinishesAnInterruptedCall(t *testing.T) {
 	if want := h.shell("blkid -p -s UUID -o value $0", disk); err != nil || id.String() != want {
 		t.Errorf("the unit mounts %s (%v), want %s", id, err, want)
 	}
+	if sector := h.shell("blkid -p -s BLOCK_SIZE -o value $0", disk); sector != "4096" {
+		t.Errorf("its sectors have %s bytes, so it would not mount on a 4Kn disk", sector)
+	}
 }
