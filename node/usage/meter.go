@@ -16,6 +16,7 @@ type meter struct {
 	cpuRead     time.Time // zero: there is no earlier reading
 	cpuTime     time.Duration
 	cpuTotal    time.Duration
+	processCPU  float64 // the latest share of the vCPUs that all of QEMU's threads used
 	memoryBytes int64
 	uptime      time.Duration
 	disks, nics deviceMeter
@@ -45,7 +46,11 @@ func (m *meter) read(u virt.Usage, now time.Time) sample {
 		}
 		m.cpuRead, m.cpuTime = now, u.CPUTime
 	}
-	s[cpuWait], s[cpuThrottled] = m.vcpus.advance(u, now)
+	var ran float64
+	ran, s[cpuWait], s[cpuThrottled] = m.vcpus.advance(u, now)
+	if m.processCPU = s[cpu]; !math.IsNaN(ran) { // The other threads do the host's work, such as encrypting packets.
+		s[cpu] = ran
+	}
 	if u.MemoryBytes > 0 {
 		m.memoryBytes, s[memory] = u.MemoryBytes, float64(u.MemoryBytes)
 	}
@@ -103,7 +108,7 @@ func (m *meter) load() peer.GuestLoad {
 		}
 	}
 	return peer.GuestLoad{
-		CPU: known(cpu, s[cpu]), Memory: m.memoryBytes,
+		CPU: known(cpu, m.processCPU), Memory: m.memoryBytes,
 		Disk: known(diskRead, s[diskRead]+s[diskWrite]), Network: known(networkIn, s[networkIn]+s[networkOut]),
 		IOPS: known(readIOPS, s[readIOPS]+s[writeIOPS]), Latency: known(readLatency, waited/timed),
 		CPUWait: known(cpuWait, s[cpuWait]), Throttled: known(cpuThrottled, highest(s[cpuThrottled], s[diskThrottled], s[networkThrottled])),

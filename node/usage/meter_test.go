@@ -80,3 +80,13 @@ func TestMeter_GivesIOPSAndTheMeanLatency(t *testing.T) {
 		}
 	}
 }
+
+// QEMU's other threads encrypt a guest's packets. That loads the host, but the guest's vCPUs are not busy.
+func TestMeter_CPUIsThatOfTheVCPUs(t *testing.T) {
+	var m meter
+	m.read(virt.Usage{CPUs: 2, VCPUs: []virt.VCPUUsage{{Thread: 1}, {Thread: 2}}}, epoch)
+	busy := virt.Usage{CPUs: 2, CPUTime: 20 * time.Second, VCPUs: []virt.VCPUUsage{{Thread: 1, Ran: 5 * time.Second}, {Thread: 2}}}
+	if s := m.read(busy, epoch.Add(10*time.Second)); s[cpu] != 0.25 || *m.load().CPU != 1 {
+		t.Errorf("the series has %v, and the load is %v", s[cpu], *m.load().CPU)
+	}
+}

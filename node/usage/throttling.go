@@ -69,24 +69,27 @@ type vcpuMeter struct {
 	waited  time.Duration
 }
 
-// advance takes a reading. It returns the share of time that the average vCPU waited since the earlier
-// one, and whether one was at its limit. Both are NaN without a thread that is in both readings.
-func (m *vcpuMeter) advance(u virt.Usage, now time.Time) (wait, limited float64) {
-	var waited, longest time.Duration
+// advance takes a reading. It returns the shares of time that the average vCPU ran and waited since the
+// earlier one, and whether one was at its limit. All are NaN without a thread that is in both readings.
+func (m *vcpuMeter) advance(u virt.Usage, now time.Time) (run, wait, limited float64) {
+	var ran, waited, longest time.Duration
 	var count float64
 	for _, t := range u.VCPUs {
 		i := slices.IndexFunc(m.threads, func(before virt.VCPUUsage) bool { return before.Thread == t.Thread })
 		if i >= 0 && t.Ran >= m.threads[i].Ran && t.Waited >= m.threads[i].Waited {
 			waited, longest, count = waited+t.Waited-m.threads[i].Waited, max(longest, t.Ran-m.threads[i].Ran), count+1
+			ran += t.Ran - m.threads[i].Ran
 		}
 	}
 	seconds := now.Sub(m.read).Seconds()
 	m.read, m.threads, m.waited = now, u.VCPUs, m.waited+waited
 	if count == 0 || seconds <= 0 {
-		return math.NaN(), math.NaN()
+		return math.NaN(), math.NaN(), math.NaN()
 	}
 	if u.CPULimit > 0 {
 		limited = throttled(longest.Seconds() / seconds / u.CPULimit)
 	}
-	return min(1, waited.Seconds()/seconds/count), limited
+	// An emulated guest may have one thread for all its vCPUs.
+	run = min(1, ran.Seconds()/seconds/max(count, float64(u.CPUs)))
+	return run, min(1, waited.Seconds()/seconds/count), limited
 }
