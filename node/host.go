@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 )
 
@@ -57,21 +56,4 @@ func (d *dataDir) lastIncarnation() (string, error) {
 		return "", fmt.Errorf("find out whether the host has rebooted: %w", err)
 	}
 	return string(b), nil
-}
-
-// watchdogs is where the kernel lists them (Documentation/ABI/testing/sysfs-class-watchdog).
-const watchdogs = "/sys/class/watchdog"
-
-// hasWatchdog tells whether there is a watchdog in hardware that can be disarmed. The kernel's own (softdog) cannot restart a kernel that hangs.
-func hasWatchdog(dir string) bool {
-	fed := filepath.Join(dir, firstWatchdog) // The daemon feeds no other.
-	identity, err := os.ReadFile(filepath.Join(fed, "identity"))
-	return err == nil && !strings.HasPrefix(string(identity), "Software") && disarms(fed)
-}
-
-// disarms tells whether a watchdog can be disarmed. One that cannot ("nowayout") restarts the machine, and all that runs there, as soon as nobody feeds it any more:
-// when the last guarded guest has gone.
-func disarms(watchdog string) bool {
-	b, err := os.ReadFile(filepath.Join(watchdog, "nowayout"))
-	return errors.Is(err, fs.ErrNotExist) || err == nil && strings.TrimSpace(string(b)) != "1" // a driver that does not say is one of before that file
 }

@@ -72,8 +72,8 @@ func CheckHost(ctx context.Context, cfg Config, member string) []Finding {
 		add("network "+label, true, unless(err == nil, "there is no bridge named %s", cfg.Bridges[label]))
 	}
 	libvirt.CheckHost(ctx, cfg.libvirtConfig(absolute(cfg.DataDir), "check"), add)
-	add("hardware watchdog", false, unless(hasWatchdog(watchdogs),
-		"%s is missing, is the kernel's softdog or cannot be disarmed, so nothing resets this host if its kernel hangs", watchdogDevice))
+	add("hardware watchdog", false, unless(findWatchdog("/").hardware,
+		"there is none that resets the host and can be disarmed, so nothing resets this host if its kernel hangs"))
 	add("file system", false, checkReflinks(absolute(cfg.DataDir)))
 	return all
 }

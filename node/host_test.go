@@ -1,38 +1,47 @@
 package node
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
-// A watchdog in hardware is used when it can be disarmed: any other would restart the host, with all its guests, when the last guarded one is deleted.
-func TestHasWatchdog_OnlyWhereItCanBeDisarmed(t *testing.T) {
-	for name, tc := range map[string]struct {
-		identity, nowayout string
-		want               bool
-	}{
-		"hardware":                     {"i6300ESB timer\n", "0\n", true},
-		"hardware of an older kernel":  {"i6300ESB timer\n", "", true},
-		"hardware that stays armed":    {"i6300ESB timer\n", "1\n", false},
-		"the kernel's own":             {"Software Watchdog\n", "0\n", false},
-		"nothing that says what it is": {"", "", false},
+// The device that is fed must reset the host, and let itself be disarmed when the last protected guest
+// is gone. Hardware is preferred, wherever it is in the list.
+func TestFindWatchdog_ChoosesOneThatResetsAndDisarms(t *testing.T) {
+	const (
+		soft = " 1/identity=Software"
+		ipmi = "dev/watchdog= sys/module/ipmi_watchdog/parameters/"
+	)
+	first, second := watchdogDevice{path: "/dev/watchdog", hardware: true}, watchdogDevice{path: "/dev/watchdog1"}
+	for files, want := range map[string]watchdogDevice{
+		"": {},
+		"0/identity=iTCO_wdt 0/nowayout=0" + soft:                          first,
+		"0/identity=iTCO_wdt 0/nowayout=1":                                 {},
+		"0/identity=iamt_wdt" + soft:                                       second,
+		"0/identity=other 0/options=0x8480" + soft:                         second,
+		"0/identity=Software 1/identity=iTCO_wdt":                          {path: second.path, hardware: true},
+		"0/identity=slow 0/min_timeout=60 1/identity=fast 1/min_timeout=2": {second.path, true, 2},
+		ipmi + "action=reset" + soft:                                       first,
+		ipmi + "action=none" + soft:                                        second,
+		ipmi + "nowayout=Y" + soft:                                         second,
+		"dev/watchdog=":                                                    {path: first.path},
 	} {
-		dir := t.TempDir()
-		one := filepath.Join(dir, "watchdog0")
-		if err := os.Mkdir(one, 0o755); err != nil {
-			t.Fatal(err)
-		}
-		for file, text := range map[string]string{"identity": tc.identity, "nowayout": tc.nowayout} {
-			if text == "" {
-				continue
+		root := t.TempDir()
+		for file := range strings.FieldsSeq(files) {
+			name, text, _ := strings.Cut(file, "=")
+			if name[1] == '/' {
+				name = "sys/class/watchdog/watchdog" + name
 			}
-			if err := os.WriteFile(filepath.Join(one, file), []byte(text), 0o600); err != nil {
+			path := filepath.Join(root, name)
+			if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text+"\n"), 0o600)); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if got := hasWatchdog(dir); got != tc.want {
-			t.Errorf("%s: %t", name, got)
+		if got := findWatchdog(root); got != want {
+			t.Errorf("%q: the choice is %+v, want %+v", files, got, want)
 		}
 	}
 }

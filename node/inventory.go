@@ -41,9 +41,9 @@ type inventory struct {
 	advertise    func(virt.Host) // tells gossip what was found
 	shortage     func() string   // says that the disk is nearly full
 	imageWarning func() string
-	skew         func() time.Duration // how far this host's clock is ahead of most others'; negative: behind
-	unfed        func() bool          // the hardware watchdog is another program's
-	reflinks     bool                 // local volumes can be copied with reflinks
+	skew         func() time.Duration       // how far this host's clock is ahead of most others'; negative: behind
+	feeds        func(watchdog string) bool // false also if the device is another program's
+	reflinks     bool                       // local volumes can be copied with reflinks
 	networking   *networking
 	encryption   *storagewatch.Encryption // nil on a simulated host
 	customCert   *apicert.Source
@@ -135,7 +135,8 @@ func (i *inventory) observe(ctx context.Context, view *cluster.View, have *clust
 	n.Host.Network = i.networkFacts(view)
 	unpinned := i.addHardware(ctx, view, n, have, host.Inventory)
 	n.Host.Reflinks = i.reflinks
-	n.Host.Watchdog = hasWatchdog(watchdogs) && !i.unfed()
+	device := findWatchdog("/")
+	n.Host.Watchdog = device.hardware && i.feeds(device.path)
 	shares, unshared := i.sharedDirFacts(ctx, have)
 	if shares {
 		n.Host.Traits = slices.Sorted(slices.Values(append(n.Host.Traits, cluster.TraitSharedVolumes)))

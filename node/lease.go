@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,12 +25,6 @@ import (
 
 // runtimeDir is in memory and goes with the boot, as the Filesystem Hierarchy Standard has it.
 const runtimeDir = "/run/kilonova"
-
-// watchdogDevice is the hardware watchdog that is fed while instances are guarded, where there is one that can be disarmed.
-const (
-	watchdogDevice = "/dev/watchdog"
-	firstWatchdog  = "watchdog0" // whose other name that is
-)
 
 // procDir is where the kernel tells of processes.
 const procDir = "/proc"
@@ -168,11 +163,9 @@ func (n *node) newHolder(driver lease.Hypervisor, board *lease.Store, boot strin
 	if !n.cfg.Hypervisor.Simulated() {
 		cfg.Guests = lease.Processes(procDir)
 		cfg.Watch = (&watchdog{board: board, log: n.dir.file("watchdog.log")}).run
-		// A former build may have armed one that cannot be disarmed, and since then it has to be fed until the machine is booted: the board is gone then, too.
+		// A device that was armed since the boot may need feeding until the next, which also ends the lease file.
 		earlier, _ := board.Read()
-		if _, err := os.Stat(watchdogDevice); err == nil && (earlier.Device != "" || disarms(filepath.Join(watchdogs, firstWatchdog))) {
-			cfg.Device = watchdogDevice
-		}
+		cfg.Device = cmp.Or(earlier.Device, findWatchdog("/").path)
 	}
 	return lease.NewHolder(cfg)
 }

@@ -303,7 +303,8 @@ func (n *node) openHost() error {
 		poolMonitors: poolMonitors{sharedDir: shared, pools: named, cephPools: pools, san: san},
 		shortage:     diskSpace{n.dir.path}.shortage, imageWarning: h.images.Warning,
 		skew: n.clocks.Ahead, leaves: h.power.Leaving(), customCert: n.customCert,
-		unfed: board.Unfed, networking: h.networking, encryption: n.encryption(), reflinks: files.Reflinks(),
+		feeds:      func(watchdog string) bool { return watchdog == h.lease.Device && !board.Unfed() },
+		networking: h.networking, encryption: n.encryption(), reflinks: files.Reflinks(),
 		advertise: func(found virt.Host) { n.members.gossip.SetAdvert(n.advert(found)) },
 	}
 	return nil
