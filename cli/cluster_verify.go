@@ -46,7 +46,8 @@ synced writes in each pool, and exchange frames of the full MTU on a private net
 network, where each broadcasts two frames a second. Each is migrated live to the next host, and one is backed
 up and restored. Each host also starts UEFI. The project is then deleted, also after Ctrl-C.
 
-Other servers are not disturbed, and no address or internet is needed. The exit status is 1 if a check fails.
+The hosts measure the throughput of their links and pools, which loads each fully for about two seconds at a time.
+Other servers are not disturbed otherwise, and no address or internet is needed. The exit status is 1 if a check fails.
 
 Only --failover is disruptive. It asks you to cut the power of a host that runs no other server, times the
 failover of a protected guest, looks for its writes, and waits for the host's return.

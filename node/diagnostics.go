@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/internal/importjob"
 	"github.com/kilonova/kilonova/internal/supportbundle"
 	"github.com/kilonova/kilonova/internal/verify"
@@ -19,17 +20,18 @@ type diagnostics struct {
 	node   *node
 	life   context.Context
 	socket *http.Client
+	meter  peer.ThroughputMeter
 
 	mu     sync.Mutex
 	run    *verify.Run // nil: there has been none
 	cancel context.CancelFunc
 }
 
-func (n *node) newDiagnostics(life context.Context) *diagnostics {
+func (n *node) newDiagnostics(life context.Context, meter peer.ThroughputMeter) *diagnostics {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", SocketPath(n.dir.path))
 	}
-	return &diagnostics{node: n, life: life, cancel: func() {}, socket: &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}}
+	return &diagnostics{node: n, life: life, meter: meter, cancel: func() {}, socket: &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}}
 }
 
 // StartVerification does not hold up the node's shutdown. The next verification removes what that leaves.
@@ -42,7 +44,10 @@ func (d *diagnostics) StartVerification(token string, o verify.Options) error {
 	d.cancel()
 	var ctx context.Context
 	ctx, d.cancel = context.WithCancel(d.life)
-	d.run = verify.Start(ctx, verify.Config{HTTP: d.socket, URL: "http://" + importjob.APIHost, Token: token, Node: d.node.id.Name, Options: o})
+	d.run = verify.Start(ctx, verify.Config{
+		HTTP: d.socket, URL: "http://" + importjob.APIHost, Token: token, Node: d.node.id.Name, Options: o,
+		Meter: d, BuildLimitMiBps: max(0, d.node.state.Local().Settings().ReplicaBuilds.MiBps),
+	})
 	return nil
 }
 

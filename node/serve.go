@@ -111,7 +111,8 @@ func (n *node) serve() (*servers, error) {
 	clusterCfg.Planner = movePlanner{n}
 	jobs := importjobs.New(s.after.ctx, importjobs.Config{Node: n.id.Node, Cluster: n.state, DataDir: n.cfg.DataDir, Log: n.cfg.Log})
 	s.after.begin(jobs.Run)
-	clusterCfg.Importer, clusterCfg.Diagnostics = jobs, n.newDiagnostics(s.after.ctx)
+	meter := n.newMeter(s)
+	clusterCfg.Importer, clusterCfg.Diagnostics = jobs, n.newDiagnostics(s.after.ctx, meter)
 	clusterCfg.Services = &clusterapi.Services{Expired: schedules.Expired, OnFork: forkedAPI(tokens)}
 	public := n.apiHandler(tokens, clusterCfg, s)
 	clusterCfg.Services.Public = public
@@ -123,7 +124,7 @@ func (n *node) serve() (*servers, error) {
 		Promiser: n.host.lease, Power: n.host.power, HostDisks: n.watchDisks(s), Scrubs: n.host.replicas.scrubs(),
 		System: n.hostSystem(), Copies: n.host.setAside,
 		Imports: importer, Survivor: rescue, Usage: s.usage, GuestLoads: s.usage, Capacities: capacities, Traffic: n.host.networking,
-		Resolver: n.host.networking.resolver(), Log: n.cfg.Log,
+		Resolver: n.host.networking.resolver(), Throughput: meter, Log: n.cfg.Log,
 	}), ReadHeaderTimeout: handshakeGrace, ConnContext: withAsker}
 	peers.RegisterOnShutdown(streams.end)
 	s.start(peers, func() error { return peers.Serve(n.transport.port.Proto(peernet.ProtoHTTP)) })

@@ -43,7 +43,7 @@ func TestVerify_FindsPlantedFaults(t *testing.T) {
 
 	findings, err := verifies(s)
 	for _, want := range []string{"ok link private networks", "ok link network lan", "ok migration " + n3.Name() + " to " + n1.Name(), "ok backup nas",
-		"ok firmware " + n2.Name()} {
+		"ok firmware " + n2.Name(), "ok rebuild pool local"} {
 		if err != nil || !slices.Contains(findings, want) {
 			t.Errorf("a healthy cluster lacks the finding %q (%v)", want, err)
 		}
@@ -116,12 +116,15 @@ func verifies(s *harness.Cluster) (findings []string, err error) {
 	out, err := cmd.Output()
 	s.LogDuration("the verification", began)
 	var report struct {
-		Findings []struct{ Result, Check, Subject, Cure string }
+		Findings []struct{ Result, Check, Subject, Detail, Cure string }
 	}
 	s.Must(json.Unmarshal(out, &report))
 	for _, f := range report.Findings {
 		if findings = append(findings, f.Result+" "+f.Check+" "+f.Subject); f.Result == "failed" && f.Cure == "" {
 			s.T.Errorf("%+v has no cure", f)
+		}
+		if err == nil && strings.Contains(f.Detail, "could not be measured") {
+			s.T.Errorf("a healthy cluster has %+v", f)
 		}
 	}
 	return findings, err

@@ -49,6 +49,7 @@ func Router(s Services) http.Handler {
 	h.trafficRoutes(r)
 	h.dnsRoutes(r)
 	h.powerRoutes(r)
+	h.throughputRoutes(r)
 	return r
 }
 

@@ -38,6 +38,7 @@ type Services struct {
 	Traffic    TrafficStore
 	Resolver   RouterResolver
 	Power      PowerReporter
+	Throughput ThroughputMeter
 	Log        *slog.Logger
 }
 

@@ -18,9 +18,9 @@ const costlyFlush = time.Millisecond
 
 // pool is a pool as the cluster describes it.
 type pool struct {
-	Name, Status string
-	ReplicaSync  string `json:"replica_sync"`
-	Nodes        []poolNode
+	Name, Kind, Status string
+	ReplicaSync        string `json:"replica_sync"`
+	Nodes              []poolNode
 }
 
 func diskFinding(g *guest, p pool) Finding {

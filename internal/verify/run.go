@@ -33,6 +33,9 @@ type Config struct {
 	Token string // of an administrator
 	Node  string // the name of the node that makes the run
 	Options
+
+	Meter           Meter
+	BuildLimitMiBps int64 // that an operator has set for the builds of replicas; 0: none
 }
 
 // Run is one verification.
@@ -87,6 +90,7 @@ func (r *Run) check(ctx context.Context) error {
 		r.add(Finding{"guest", g.host, OK, fmt.Sprintf("It ran %.1f s after its creation.", g.bootTime.Seconds()), ""}, diskFinding(g, local))
 	}
 	r.checkLinks(ctx, "private networks", guests, tunnelCures)
+	r.checkThroughput(ctx)
 	r.checkMigrations(ctx, guests)
 	r.checkBackup(ctx, guests)
 	for _, n := range r.networks {
@@ -105,7 +109,7 @@ func (r *Run) check(ctx context.Context) error {
 
 // host is a hypervisor as /cluster/v1 describes it.
 type host struct {
-	Name, Role, State, Status, Why, Version, Architecture, Zone string
+	ID, Name, Role, State, Status, Why, Version, Architecture, Zone string
 
 	Bridges      map[string]string
 	Warnings     []string

@@ -1,0 +1,71 @@
+package throughput
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/kilonova/kilonova/httpapi/peer"
+	"github.com/kilonova/kilonova/virt/disk"
+)
+
+// streamBlocks limits the file of a measurement to 1 GiB.
+const streamBlocks = 1 << 30 / blockBytes / streams
+
+// measurePool writes a file for the Span, syncs it, and reads it back.
+func (m *Meter) measurePool(pool string) (result peer.Throughput, err error) {
+	dir, err := m.PoolDir(pool)
+	if err == nil {
+		err = disk.CheckFreeSpace(dir, streams*streamBlocks*blockBytes)
+	}
+	if err != nil {
+		return result, err
+	}
+	f, err := openScratch(dir)
+	if err != nil {
+		return result, err
+	}
+	defer f.Close()
+	buffers, err := unix.Mmap(-1, 0, streams*blockBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON) // aligned
+	if err != nil {
+		return result, fmt.Errorf("allocate buffers: %w", err)
+	}
+	defer func() { _ = unix.Munmap(buffers) }() // It fails only for a wrong address.
+	rand.Read(buffers)                          // Some disks and file systems compress.
+
+	blocks := make([]int, streams) // of each stream's part of the file
+	pass := func(i, most int, transfer func([]byte, int64) (int, error)) (done int, err error) {
+		for began := time.Now(); err == nil && done < most && (done == 0 || time.Since(began) < m.Span); done++ {
+			_, err = transfer(buffers[i*blockBytes:][:blockBytes], int64(i*streamBlocks+done)*blockBytes)
+		}
+		blocks[i] = done
+		return done * blockBytes, err
+	}
+	result.Write, err = rate(func(i int) (int, error) {
+		n, err := pass(i, streamBlocks, f.WriteAt)
+		return n, errors.Join(err, f.Sync())
+	})
+	if err == nil {
+		_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) // This matters only without direct I/O.
+		result.Read, err = rate(func(i int) (int, error) { return pass(i, blocks[i], f.ReadAt) })
+	}
+	return result, err
+}
+
+// openScratch returns a sparse file without a name, with direct I/O if the file system has that.
+func openScratch(dir string) (*os.File, error) {
+	f, err := os.CreateTemp(dir, ".throughput-*") // NFS has no O_TMPFILE.
+	if err != nil {
+		return nil, err
+	}
+	// Writes that extend a file would wait for each other.
+	if err := errors.Join(os.Remove(f.Name()), f.Truncate(streams*streamBlocks*blockBytes)); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	_, _ = unix.FcntlInt(f.Fd(), unix.F_SETFL, unix.O_DIRECT)
+	return f, nil
+}
