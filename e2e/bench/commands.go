@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-const maxBackupGrowth = 1.2
+const maxBackupGrowth, maxNightlyGrowth = 1.2, 1.1
 
 // measureCommands times common commands and a nightly backup. Each figure is the CPU time of the command and
 // of all nodes.
@@ -27,7 +27,7 @@ func measureCommands(ctx context.Context, b *bench) error {
 	for _, m := range []struct {
 		line          string
 		limit, growth float64
-	}{{"version", 15, 0}, {"flavor list", 30, 0}, {"volume show data", 0, 1.2}, {"server list", 300, 0}} {
+	}{{"version", 15, 0}, {"flavor list", 30, 0}, {"volume show data", 0, 1.2}, {"server list", 200, 0}} {
 		var costs [2][]float64
 		for range 3 * b.runs {
 			for i, c := range clouds {
@@ -42,7 +42,9 @@ func measureCommands(ctx context.Context, b *bench) error {
 	}
 	var cpu, manifest [2][]float64
 	for i, c := range clouds {
+		profiled := b.profile(ctx, c.testCluster) // That of the larger cloud stays.
 		spent, err := c.run(ctx, step{words: strings.Fields("backup schedule run every-server")})
+		profiled()
 		if err != nil {
 			return err
 		}
@@ -52,7 +54,7 @@ func measureCommands(ctx context.Context, b *bench) error {
 		}
 		cpu[i], manifest[i] = []float64{millis(spent.cpu()) / float64(sizes[i])}, []float64{float64(bytes) / 1000 / float64(count)}
 	}
-	b.addGrowth("one server's backup in a nightly run", "ms", cpu, 0, maxBackupGrowth)
+	b.addGrowth("one server's backup in a nightly run", "ms", cpu, 0, maxNightlyGrowth)
 	b.addGrowth("its manifest", "kB", manifest, 0, maxBackupGrowth)
 	return nil
 }

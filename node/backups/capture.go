@@ -51,9 +51,11 @@ type checkpoint struct {
 	name string // of the disk
 }
 
+func seriesOf(b *cluster.Backup) string { return b.Source.ID + "_" + b.Target }
+
 // newCapture prepares the capture of a backup whose attempt the view shows.
 func (l *Loop) newCapture(view *cluster.View, b *cluster.Backup) *capture {
-	c := &capture{cfg: &l.cfg, view: view, backup: b, plan: view.PlanBackup(b), series: b.Source.ID + "_" + b.Target}
+	c := &capture{cfg: &l.cfg, view: view, backup: b, plan: view.PlanBackup(b), series: seriesOf(b)}
 	c.momentLimit = l.timing.moment
 	c.target, _ = view.BackupTarget(b.Target)
 	if schedule, ok := view.BackupSchedule(b.Schedule); ok { // A backup on request always checks its parent.

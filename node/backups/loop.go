@@ -29,7 +29,8 @@ type Loop struct {
 	outages sync.Map // by target: its outage, until a backup finds it working
 	limits  sync.Map // by target: the *rate.Limiter of its bandwidth
 
-	descriptions projectDescriptions
+	descriptions  projectDescriptions
+	lastManifests lastManifests
 }
 
 // job is a backup that this node is working on.

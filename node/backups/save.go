@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -31,7 +32,11 @@ func (a *attempt) save(ctx context.Context, view *cluster.View, b cluster.Backup
 		return nil, err
 	}
 	defer r.Close()
-	w, err := r.Begin(ctx, repository.Info{
+	begin := r.BeginFirst
+	if mayRepeatLostAttempt(view, &b) {
+		begin = r.Begin
+	}
+	w, err := begin(ctx, repository.Info{
 		ID: a.manifest, Project: string(b.Stored.Project), Kind: string(b.Kind), Name: cmp.Or(b.Name, b.Source.Name), Time: b.Times.Data.Std(),
 	})
 	if errors.Is(err, repository.ErrExists) { // The entries about that attempt were lost with a quorum.
@@ -53,9 +58,11 @@ func (a *attempt) save(ctx context.Context, view *cluster.View, b cluster.Backup
 	if err := a.confirm(ctx); err != nil {
 		return nil, err
 	}
-	if _, err := w.Commit(ctx); err != nil {
+	manifest, err := w.Commit(ctx)
+	if err != nil {
 		return nil, err
 	}
+	a.lastManifests.put(seriesOf(&b), manifest.Object())
 	report := &cluster.ReportBackup{ID: b.ID, Manifest: a.manifest, Done: true, Disks: b.Stored.Disks, Quiesced: b.Stored.Quiesced}
 	alive := func() { a.advance(func(*cluster.BackupProgress) {}) }
 	if b.Protection.For != 0 && target.Policy.ObjectLock {
@@ -65,6 +72,39 @@ func (a *attempt) save(ctx context.Context, view *cluster.View, b cluster.Backup
 	}
 	report.Progress = a.advance(func(*cluster.BackupProgress) {})
 	return report, hit(ctx, pointStored)
+}
+
+// mayRepeatLostAttempt reports whether the backup was queued before the state went back in time. Otherwise
+// no two attempts have one manifest ID: a backup's ID is random, and StartBackup admits each attempt once.
+func mayRepeatLostAttempt(view *cluster.View, b *cluster.Backup) bool {
+	before := func(t cluster.Time) bool { return b.Times.Created.Std().Before(t.Std().Add(cluster.Day)) } // Clocks differ.
+	recovered, restored := view.Recovered(), view.Restored()
+	return recovered != nil && before(recovered.At) || restored != nil && before(restored.At)
+}
+
+// maxLastManifests limits lastManifests, which does not learn of deleted sources.
+const maxLastManifests = 20_000
+
+// lastManifests remembers, for each series, the name in the store of the last manifest that this
+// process wrote. The next backup finds its parent by it.
+type lastManifests struct {
+	mu    sync.Mutex
+	names map[string]string
+}
+
+func (l *lastManifests) put(series, name string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.names == nil || len(l.names) >= maxLastManifests {
+		l.names = map[string]string{}
+	}
+	l.names[series] = name
+}
+
+func (l *lastManifests) get(series string) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.names[series]
 }
 
 // manifestProject returns the project whose keys a backup's chunks get. A copy keeps those of its
@@ -110,6 +150,7 @@ func (a *attempt) writeDisks(ctx context.Context, w *repository.Writer, c *captu
 		total += dataBytes(d)
 	}
 	for _, d := range c.disks {
+		d.ParentObject = a.lastManifests.get(c.series)
 		before, weight := a.advance(func(*cluster.BackupProgress) {}), dataBytes(d)
 		d.Progress = func(p repository.Progress) {
 			share := float64(done) + float64(weight)*float64(p.Done)/float64(max(p.Total, 1))

@@ -182,3 +182,40 @@ func TestHistory_FindsNewBackupsOnAServerThatEndsListsEarly(t *testing.T) {
 		}
 	}
 }
+
+// manifestLists counts the lists of manifests.
+type manifestLists struct {
+	store.Store
+	count int
+}
+
+func (s *manifestLists) List(ctx context.Context, prefix string, each func(store.Object) error) error {
+	if strings.HasPrefix(prefix, manifestPrefix) {
+		s.count++
+	}
+	return s.Store.List(ctx, prefix, each)
+}
+
+// An increment needs no list of manifests if its writer has the parent's name. A wrong name costs only that list.
+func TestWriter_FindsItsParentByName(t *testing.T) {
+	st := &manifestLists{Store: dirStore(t, t.TempDir())}
+	r, data := newRepo(t, st), content(0, 1, 2)
+	parent, other := backup(t, r, "parent", source(data)), backup(t, r, "other", source(content(0, 3, 4)))
+	for id, c := range map[string]struct {
+		object string
+		lists  int
+	}{"named": {parent.Object(), 0}, "stranger": {other.Object(), 1}, "gone": {manifestPrefix + "parent.0", 1}} {
+		st.count = 0
+		w, err := r.BeginFirst(t.Context(), Info{ID: id, Project: "p", Kind: "volume"})
+		check(t, err)
+		src := source(data)
+		src.Parent, src.ParentObject, src.Changed = "parent", c.object, []Range{}
+		progress, err := w.WriteDisk(t.Context(), src)
+		check(t, err)
+		_, err = w.Commit(t.Context())
+		if err != nil || st.count != c.lists || progress.Read != 0 {
+			t.Errorf("%s: %d lists, %d bytes read, and the error %v", id, st.count, progress.Read, err)
+		}
+		wantRestore(t, r, id, data)
+	}
+}

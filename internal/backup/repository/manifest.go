@@ -207,6 +207,19 @@ func (r *Repository) Manifest(ctx context.Context, id string) (*Manifest, error)
 	return m, err
 }
 
+// Object returns the manifest's name in the store, for Source.ParentObject.
+func (m *Manifest) Object() string { return m.object }
+
+// manifestAt is Manifest, but first tries a name that the backup's manifest had.
+func (r *Repository) manifestAt(ctx context.Context, id, object string) (*Manifest, error) {
+	if idOfManifest(object) == id {
+		if m, err := r.readManifest(ctx, object); err == nil {
+			return m, nil
+		}
+	}
+	return r.Manifest(ctx, id)
+}
+
 // lastAttempts keeps the manifest that counts for each backup. The names are sorted.
 func lastAttempts(names []string) (last []string) {
 	for _, name := range names {

@@ -26,6 +26,10 @@ type Source struct {
 	ParentDisk string // the disk's name in the parent, if that is not Name
 	Changed    []Range
 
+	// ParentObject is the Object of the manifest that the parent's Commit returned. It is optional, and
+	// saves a list of the manifests. That of another backup is ignored.
+	ParentObject string
+
 	// TrustParent is the time for which an earlier backup's check that its chunks exist is not repeated.
 	// A chunk that the target has lost in that time, and that no verification has marked, goes unnoticed.
 	TrustParent time.Duration
@@ -121,7 +125,7 @@ func (w *Writer) useParent(ctx context.Context, d *diskWriter) (err error) {
 	var changed []Range
 	w.chunks.trustParent = false
 	if d.Parent != "" {
-		m, err := w.repo.Manifest(ctx, d.Parent)
+		m, err := w.repo.manifestAt(ctx, d.Parent, d.ParentObject)
 		if err != nil && !unusable(err) {
 			return err
 		}

@@ -51,6 +51,16 @@ var errWriterDone = errors.New("the backup is already committed or closed")
 // one has left a manifest, Begin returns ErrExists; that does not prove that its Commit succeeded.
 // A zero info.Time means now.
 func (r *Repository) Begin(ctx context.Context, info Info) (*Writer, error) {
+	return r.begin(ctx, info, true)
+}
+
+// BeginFirst is Begin for a caller that knows that there has been no earlier attempt with the ID. It
+// does not look for a manifest, which in a directory takes a list of all.
+func (r *Repository) BeginFirst(ctx context.Context, info Info) (*Writer, error) {
+	return r.begin(ctx, info, false)
+}
+
+func (r *Repository) begin(ctx context.Context, info Info, mayExist bool) (*Writer, error) {
 	switch {
 	case !validID.MatchString(info.ID):
 		return nil, fmt.Errorf("%.64q is not a valid backup ID", info.ID)
@@ -73,7 +83,10 @@ func (r *Repository) Begin(ctx context.Context, info Info) (*Writer, error) {
 	heartbeat.Go(func() { r.keepAlive(alive, l) })
 	w.stopHeartbeat = func() { stop(); heartbeat.Wait() }
 
-	names, err := r.manifestNames(ctx, info.ID)
+	var names []string
+	if mayExist {
+		names, err = r.manifestNames(ctx, info.ID)
+	}
 	if err == nil && len(names) > 0 {
 		err = fmt.Errorf("backup %s %w", info.ID, ErrExists)
 	}
