@@ -6,9 +6,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
+
+	"github.com/gophercloud/gophercloud/v2"
 
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
@@ -38,12 +42,52 @@ func List[T any](ctx context.Context, s Service, path, key string, query url.Val
 	path, fixed, _ := strings.Cut(path, "?")
 	first := strings.Trim(fixed+"&"+query.Encode(), "&")
 	return Pages(func(at string) (items []T, next string, err error) {
-		var page map[string]json.RawMessage
-		if err = s.Get(ctx, strings.TrimSuffix(path+"?"+cmp.Or(at, first), "?"), "", &page); err == nil {
-			err = json.Unmarshal(page[key], &items)
+		body, err := s.getBody(ctx, strings.TrimSuffix(path+"?"+cmp.Or(at, first), "?"))
+		if err != nil {
+			return nil, "", err
 		}
-		return items, nextQuery(page, key), err
+		defer body.Close()
+		others, err := decodePage(body, key, &items)
+		return items, nextQuery(others, key), err
 	})
+}
+
+// getBody returns the body of the answer to a GET.
+func (s Service) getBody(ctx context.Context, path string) (io.ReadCloser, error) {
+	api, err := s.Client()
+	if err != nil {
+		return nil, err
+	}
+	opts := &gophercloud.RequestOpts{KeepResponseBody: true, OkCodes: []int{http.StatusOK}}
+	res, err := api.Request(ctx, http.MethodGet, api.ServiceURL(path), opts)
+	if err != nil {
+		return nil, Explain(err)
+	}
+	return res.Body, nil
+}
+
+// decodePage decodes the member key of a JSON object into items, and returns the other members. The
+// items can be megabytes, so they are not read as a json.RawMessage first.
+func decodePage(body io.Reader, key string, items any) (map[string]json.RawMessage, error) {
+	d, others, found := json.NewDecoder(body), map[string]json.RawMessage{}, false
+	start, err := d.Token()
+	for err == nil && start == json.Delim('{') && d.More() {
+		var name json.Token
+		if name, err = d.Token(); err == nil && name == key {
+			found, err = true, d.Decode(items)
+		} else if err == nil {
+			var value json.RawMessage
+			err = d.Decode(&value)
+			others[fmt.Sprint(name)] = value
+		}
+	}
+	if err == nil && !found {
+		err = fmt.Errorf("the answer has no list of %s", key)
+	} else if err == nil {
+		_, err = d.Token() // Without its end, the page may lack its link to the next.
+	}
+	_, _ = io.Copy(io.Discard, body) // The connection can then be used again.
+	return others, err
 }
 
 // nextQuery returns the query of the link to the next page of a list, or "" on the last page.
