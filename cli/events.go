@@ -129,7 +129,9 @@ func (f *eventFlags) run(cmd *cobra.Command, l *clusterClient, _ []string) error
 	if f.since != "" || cmd.Flags().Changed("after") {
 		events, last, err = eventsAfter(cmd.Context(), l, q, f.after)
 	} else {
-		events, last, err = recentEvents(cmd, l, q, f.limit)
+		var page clusterapi.Events
+		page, err = recentEvents(cmd, l, q, f.limit)
+		events, last = page.Events, page.LastID
 	}
 	switch {
 	case err != nil:
@@ -162,15 +164,15 @@ func (f *eventFlags) run(cmd *cobra.Command, l *clusterClient, _ []string) error
 }
 
 // recentEvents returns the newest events, oldest first, and the ID up to which the log was read.
-func recentEvents(cmd *cobra.Command, l *clusterClient, q url.Values, limit int) ([]cluster.EventJSON, uint64, error) {
+func recentEvents(cmd *cobra.Command, l *clusterClient, q url.Values, limit int) (clusterapi.Events, error) {
 	page, err := call(cmd.Context(), l.orStale(cmd), clusterapi.ListEvents.With("limit", max(limit, 1)).WithQuery(q))
 	if err != nil {
-		return nil, 0, err
+		return page, err
 	}
 	events := append(page.Events, page.Earlier...)
-	events = events[:min(limit, len(events))]
-	slices.Reverse(events)
-	return events, page.LastID, nil
+	page.Events, page.Earlier = events[:min(limit, len(events))], nil
+	slices.Reverse(page.Events)
+	return page, nil
 }
 
 // eventsAfter returns all events after an ID, and the ID up to which the log was read.

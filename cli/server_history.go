@@ -39,9 +39,13 @@ func newServerHistoryCommand(f *cloudFlags) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		events, _, err := recentEvents(cmd, l, url.Values{"server": {server.ID}}, cluster.MaxLogEvents)
+		page, err := recentEvents(cmd, l, url.Values{"server": {server.ID}}, cluster.MaxLogEvents)
 		if err != nil {
 			return err
+		}
+		events := page.Events
+		if page.Dropped {
+			c.Note("The log has dropped older events. From that time, only the server's own actions are shown.")
 		}
 		if limit > 0 && len(events) > limit {
 			c.Note("Showing the newest %d of %d events. --limit 0 shows all.", limit, len(events))

@@ -29,7 +29,8 @@ type Events struct {
 	// that happened after this page was read.
 	LastID uint64 `json:"last_id"`
 
-	// Dropped says that events after the ID in the parameter "after" were dropped from the log.
+	// Dropped says that events after the ID in the parameter "after" were dropped from the log. On the
+	// last page of one server's history, it says that some from the server's lifetime were.
 	Dropped bool `json:"dropped,omitempty"`
 
 	// Earlier continues the last page of one server's history with the requests that the log no longer has.
@@ -220,7 +221,11 @@ func (c *call) events() error {
 		return err
 	}
 	if !q.follow {
-		if err := rest.AdmitList(c.r, int(q.limit)); err != nil {
+		rendered := int(q.limit)
+		if len(q.words) > 0 { // A search renders each event that it looks at.
+			rendered = cluster.MaxLogEvents
+		}
+		if err := rest.AdmitList(c.r, rendered); err != nil {
 			return err
 		}
 		return c.reply(q.page(c.view), nil)
@@ -248,7 +253,7 @@ func (q *eventQuery) page(view *cluster.View) Events {
 		}
 	}
 	if q.history != nil && !q.forward && uint64(len(page.Events)) < q.limit {
-		page.Earlier = q.earlier(view)
+		page.Earlier, page.Dropped = q.earlier(view)
 	}
 	return page
 }

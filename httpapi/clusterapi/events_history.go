@@ -61,15 +61,16 @@ func (h *serverHistory) has(e *cluster.LogEvent) bool {
 }
 
 // earlier returns the server's actions from before the events that the log has dropped, newest first.
-// Like a project's log, they begin with the server's move to that project.
-func (q *eventQuery) earlier(view *cluster.View) (events []cluster.EventJSON) {
+// Like a project's log, they begin with the server's move to that project. It also reports
+// whether the history may lack other events.
+func (q *eventQuery) earlier(view *cluster.View) (events []cluster.EventJSON, incomplete bool) {
 	in := q.history.only
 	if in == nil {
-		return nil
+		return nil, false
 	}
 	dropped := view.EventsDropped(in.Project, 0)
 	if dropped == nil {
-		return nil
+		return nil, false
 	}
 	for a := range view.Actions(in.ID) {
 		e := &cluster.LogEvent{
@@ -92,7 +93,7 @@ func (q *eventQuery) earlier(view *cluster.View) (events []cluster.EventJSON) {
 		}
 	}
 	slices.Reverse(events)
-	return events
+	return events, dropped.Time >= in.Times.Created
 }
 
 // serverNames returns the names that readers see in place of the IDs in an event's message.

@@ -96,8 +96,8 @@ func TestHistory_BeginsForMembersWithTheMoveToTheirProject(t *testing.T) {
 		}
 	}
 	for token, want := range map[string]int{"other": 1, "admin": 2} {
-		if earlier := read[clusterapi.Events](a, token, "/events?server=app").Earlier; len(earlier) != want {
-			t.Errorf("%s reads %+v, want %d requests", token, earlier, want)
+		if page := read[clusterapi.Events](a, token, "/events?server=app"); len(page.Earlier) != want || !page.Dropped {
+			t.Errorf("%s reads %+v, want %d requests and the notice of dropped events", token, page, want)
 		}
 	}
 }

@@ -76,9 +76,27 @@ func (t *tracer) matches(rule *cluster.SecurityGroupRule, remote netip.Addr) boo
 		return false
 	}
 	if rule.RemoteGroup != "" || rule.RemoteAddressGroup != "" {
-		return slices.ContainsFunc(t.view.RemoteAddresses(rule), func(p netip.Prefix) bool { return p.Contains(remote) })
+		return slices.ContainsFunc(t.remoteAddresses(rule), func(p netip.Prefix) bool { return p.Contains(remote) })
 	}
 	return rule.RemotePrefix == "" || contains(rule.RemotePrefix, remote)
+}
+
+// remoteSet is what the remote addresses of a rule depend on.
+type remoteSet struct {
+	group, addressGroup string
+	ipv4                bool
+}
+
+// remoteAddresses reads each group once, however many rules name it.
+func (t *tracer) remoteAddresses(rule *cluster.SecurityGroupRule) []netip.Prefix {
+	set := remoteSet{string(rule.RemoteGroup), string(rule.RemoteAddressGroup), rule.EtherType == cluster.IPv4}
+	if t.remotes == nil {
+		t.remotes = map[remoteSet][]netip.Prefix{}
+	}
+	if _, known := t.remotes[set]; !known {
+		t.remotes[set] = t.view.RemoteAddresses(rule)
+	}
+	return t.remotes[set]
 }
 
 func (t *tracer) matchesProtocol(rule *cluster.SecurityGroupRule) bool {

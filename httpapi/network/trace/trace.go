@@ -66,6 +66,7 @@ type tracer struct {
 	sender  cluster.PortID // first, or the port of a load balancer or of the server that replies
 	source  netip.Addr
 	routers int
+	remotes map[remoteSet][]netip.Prefix // see remoteAddresses
 
 	isReply      bool
 	balanced     bool          // a load balancer has sent it
