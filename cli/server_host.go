@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"runtime/debug"
 	"slices"
 
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
@@ -28,11 +29,16 @@ type listedServer struct {
 	plainServer
 	serverExtras
 	Image any `json:"image"` // a string if the server boots from a volume
+
+	Links []struct{} `json:"links"` // No column shows them, and as maps they are costly to decode.
 }
 
 type plainServer servers.Server
 
 var listedServers = resource[listedServer]{kind: "server", service: (*cloud).Compute, key: "server", listPath: "servers/detail"}
+
+// listGCPercent makes garbage collection rare while a list grows, because most of the heap stays in use.
+const listGCPercent = 400
 
 // printServers lists servers. The column that marks servers on dead hosts comes last and only when
 // there is such a server, so that the other columns stay where scripts expect them.
@@ -41,6 +47,7 @@ func (c *cloud) printServers(ctx context.Context, opts serverQuery) error {
 	if err != nil {
 		return err
 	}
+	defer debug.SetGCPercent(debug.SetGCPercent(listGCPercent))
 	listed, err := listedServers.list(ctx, c, query)
 	if err != nil {
 		return err

@@ -18,3 +18,14 @@ func TestDecodePage_NeedsTheWholeList(t *testing.T) {
 		}
 	}
 }
+
+func FuzzDecodePage(f *testing.F) {
+	f.Add(`{"ports": [1], "ports_links": [{"rel": "next", "href": "/ports?marker=1"}]}`)
+	f.Fuzz(func(t *testing.T, text string) {
+		var items []any
+		others, err := decodePage(strings.NewReader(text), "ports", &items)
+		if _, kept := others["ports"]; kept || err == nil && !strings.HasPrefix(strings.TrimSpace(text), "{") {
+			t.Errorf("%q gives %v, %v", text, others, err)
+		}
+	})
+}

@@ -31,7 +31,7 @@
 //   - links, resume: connections between nodes that outlast the loss of one link
 //   - apiaddr, apicert: the API's virtual address and certificate
 //   - people: the leader's loop for users and roles
-//   - events, usage: the event log, webhooks and usage history
+//   - events, usage, throughput: the event log, webhooks, usage history and the speed of links and pools
 //   - guestio, localguests: consoles and other access to guests, also without a quorum
 //   - lognames, printable: names beside the IDs in log records, and text that is safe to store
 //

@@ -17,7 +17,7 @@ import (
 
 func (n *node) newMeter(s *servers) *throughput.Meter {
 	return &throughput.Meter{
-		Peers: n.transport.client, Tunnel: probeTunnel{n.host.networking, n.id.Node}, PoolDir: n.poolDir, Span: time.Second, Go: s.after.begin,
+		Peers: n.transport.client, Tunnel: probeTunnel{n.host.networking, n.id.Node}, Directory: n.poolDir, Span: time.Second, Go: s.after.begin,
 	}
 }
 

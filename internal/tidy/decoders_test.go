@@ -162,6 +162,8 @@ var decoders = map[string]string{
 	"raftfsm.decodeAfter":                             "FuzzDecodeEntry",
 	"raftfsm.unseal":                                  "FuzzUnseal",
 	"virt/disk.Inspect":                               "FuzzReadQCOW2",
+	"virt/disk.parseRelease":                          "the kernel's own name for its release",
+	"client.decodePage":                               "FuzzDecodePage",
 	"virt/disk.parseInfo":                             "FuzzParseInfo",
 	"virt/image.InspectFully":                         "FuzzInspect",
 	"virt/image.inspect":                              "FuzzInspect",

@@ -115,9 +115,10 @@ func (r *Run) measurePool(ctx context.Context, p pool, hosts []host) []speed {
 		s := speed{subject: "pool " + p.Name + " on " + hosts[i].Name}
 		read, write, err := r.Meter.MeasurePool(ctx, hosts[i].ID, p.Name)
 		s.rate, s.detail = min(read, write), fmt.Sprintf("It writes %.0f MiB/s, and reads %.0f MiB/s.", write/mib, read/mib)
-		if results[i] = s; err != nil {
-			results[i] = s.failure(err)
+		if err != nil {
+			s = s.failure(err)
 		}
+		results[i] = s
 	}
 	if p.Kind != "shared-dir" {
 		each(len(hosts), measure)

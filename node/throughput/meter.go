@@ -45,11 +45,11 @@ type Tunnel interface {
 
 // Meter implements peer.ThroughputMeter.
 type Meter struct {
-	Peers   Peers
-	Tunnel  Tunnel
-	PoolDir func(pool string) (string, error)
-	Span    time.Duration                    // for which data flows
-	Go      func(task func(context.Context)) // runs a task that the node's shutdown ends and waits for
+	Peers     Peers
+	Tunnel    Tunnel
+	Directory func(pool string) (string, error)
+	Span      time.Duration                    // for which data flows
+	Go        func(task func(context.Context)) // runs a task that the node's shutdown ends and waits for
 }
 
 // Measure implements peer.ThroughputMeter. Its errors have the code Unavailable.
@@ -105,7 +105,8 @@ func (m *Meter) measureLink(ctx context.Context, q peer.Measurement) (float64, e
 		block, sum := make([]byte, blockBytes), 0
 		for {
 			n, err := all[i].Read(block)
-			if sum += n; ended.Load() {
+			sum += n
+			if ended.Load() {
 				return sum, nil
 			} else if err != nil {
 				return sum, fmt.Errorf("receive data: %w", err)

@@ -32,7 +32,7 @@ func TestMeter_MeasuresLinksAndPools(t *testing.T) {
 	m := &Meter{Tunnel: loopback{}, Span: 100 * time.Millisecond, Go: func(task func(context.Context)) {
 		tasks.Go(func() { task(t.Context()) })
 	}}
-	m.PoolDir = func(pool string) (string, error) {
+	m.Directory = func(pool string) (string, error) {
 		if pool != "local" {
 			return "", errors.New("no such pool")
 		}

@@ -18,7 +18,7 @@ const streamBlocks = 1 << 30 / blockBytes / streams
 
 // measurePool writes a file for the Span, syncs it, and reads it back.
 func (m *Meter) measurePool(pool string) (result peer.Throughput, err error) {
-	dir, err := m.PoolDir(pool)
+	dir, err := m.Directory(pool)
 	if err == nil {
 		err = disk.CheckFreeSpace(dir, streams*streamBlocks*blockBytes)
 	}

@@ -48,7 +48,8 @@ func (m *meter) read(u virt.Usage, now time.Time) sample {
 	}
 	var ran float64
 	ran, s[cpuWait], s[cpuThrottled] = m.vcpus.advance(u, now)
-	if m.processCPU = s[cpu]; !math.IsNaN(ran) { // The other threads do the host's work, such as encrypting packets.
+	m.processCPU = s[cpu]
+	if !math.IsNaN(ran) { // The other threads do the host's work, such as encrypting packets.
 		s[cpu] = ran
 	}
 	if u.MemoryBytes > 0 {

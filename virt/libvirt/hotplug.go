@@ -106,16 +106,9 @@ func (d *Driver) attachDisk(ctx context.Context, id cluster.InstanceID, disk vir
 	if err := errors.Join(d.keepSecrets(ctx, []virt.Disk{disk}), d.ownSharedDisk(ctx, disk)); err != nil {
 		return err
 	}
-	p, err := d.platform(ctx)
+	p, err := d.platformWithVersion(ctx)
 	if err != nil {
 		return err
-	}
-	if disk.AlignDiscards && !d.cfg.mock() {
-		o, err := d.offered(ctx, p)
-		if err != nil {
-			return err
-		}
-		p.libvirt = o.libvirt
 	}
 	l := laidDisk{Disk: disk, path: disk.Path, format: disk.Format, bus: disk.Bus, alias: diskAlias(disk)}
 	if disk.CDROM {

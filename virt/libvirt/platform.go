@@ -80,6 +80,19 @@ func (d *Driver) platform(ctx context.Context) (platform, error) {
 	return p, nil
 }
 
+// platformWithVersion is platform with libvirt's version, on which a disk's element depends.
+func (d *Driver) platformWithVersion(ctx context.Context) (platform, error) {
+	p, err := d.platform(ctx)
+	if err != nil || d.cfg.mock() || d.cfg.xen() {
+		return p, err
+	}
+	o, err := d.offered(ctx, p)
+	if err == nil {
+		p.libvirt = o.libvirt
+	}
+	return p, err
+}
+
 // cacheOf gives the cache mode of a disk: none (direct I/O) where its file system allows that and does not need stable pages; else writeback, which is as safe,
 // since guests' flushes are kept. A volume may lie on another file system than what the guest has of its own.
 func (s store) cacheOf(file string) string {
