@@ -19,7 +19,7 @@ const HardwareV2 HardwareVersion = 2
 // HardwareV3 added NoSleep, OneSocket and EnlightenedVMCS.
 const HardwareV3 HardwareVersion = 3
 
-// HardwareV4 added NestedHyperV and AlignDiscards.
+// HardwareV4 added NestedHyperV and AlignDiscards. A hard reboot gives it to an instance of HardwareV3.
 const HardwareV4 HardwareVersion = 4
 
 // HardwareDefaults is the part of Hardware that follows from the HardwareVersion.

@@ -31,3 +31,25 @@ func TestRebuildInstance_RenewsTheGenerationID(t *testing.T) {
 		}
 	}
 }
+
+// Only a hard reboot in an upgraded cluster changes a version, and only from 3 to 4.
+func TestSetPower_AHardRebootRaisesHardwareVersion3(t *testing.T) {
+	for _, c := range []struct {
+		commands  uint32
+		reboot    string
+		has, want HardwareVersion
+	}{
+		{CommandSet20, RebootHard, HardwareV3, HardwareV4},
+		{CommandSet20, RebootSoft, HardwareV3, HardwareV3},
+		{CommandSet20, RebootHard, HardwareV2, HardwareV2},
+		{commandSet19, RebootHard, HardwareV3, HardwareV3},
+	} {
+		w := newTestCluster(t)
+		w.setCommands(c.commands)
+		w.active("a").Spec.Boot.Hardware = c.has
+		w.do(&SetPower{ID: "a", Wanted: WantOn, Reboot: c.reboot})
+		if got := w.instance("a").Spec.Boot.Hardware; got != c.want {
+			t.Errorf("%+v: the version is %d", c, got)
+		}
+	}
+}

@@ -125,6 +125,10 @@ func (s instanceState) setPower(o *SetPower) ([]string, *Error) {
 	if o.Reboot != "" {
 		in.Boot++
 	}
+	// Older versions stay, because their guests would get other devices or another CPU topology.
+	if t == &hardRebootTransition && in.Spec.Boot.Hardware == HardwareV3 && s.t.allKnow(CommandSet20) {
+		in.Spec.Boot.Hardware = HardwareV4
+	}
 	if t == &hardRebootTransition || t == &stopTransition {
 		// Neither is allowed of a rescued instance, so this is one whose rescue failed, or that was put in another state by hand. As in Nova, it has its own disk again.
 		in.Mode.Rescue = nil
