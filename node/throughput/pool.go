@@ -10,20 +10,27 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/kilonova/kilonova/httpapi/peer"
-	"github.com/kilonova/kilonova/virt/disk"
+	"github.com/kilonova/kilonova/internal/reclaim"
 )
 
-// streamBlocks limits the file of a measurement to 1 GiB.
-const streamBlocks = 1 << 30 / blockBytes / streams
+const (
+	fileBytes    = 1 << 30 // the most that a measurement writes
+	streamBlocks = fileBytes / blockBytes / streams
+
+	// syncBlocks is how many blocks a stream writes between syncs. A cache could otherwise take the
+	// whole file at once, and the Raft log on the same disk would wait until that is written out.
+	syncBlocks = 16
+)
 
 // measurePool writes a file for the Span, syncs it, and reads it back.
 func (m *Meter) measurePool(pool string) (result peer.Throughput, err error) {
 	dir, err := m.Directory(pool)
-	if err == nil {
-		err = disk.CheckFreeSpace(dir, streams*streamBlocks*blockBytes)
-	}
 	if err != nil {
 		return result, err
+	}
+	// As much again stays free for others. disk.CheckFreeSpace would delete kept files to make room.
+	if missing := reclaim.Missing(dir, func(int64) int64 { return 2 * fileBytes }); missing > 0 {
+		return result, fmt.Errorf("that needs %d MiB more free space", missing>>20+1)
 	}
 	f, err := openScratch(dir)
 	if err != nil {
@@ -45,8 +52,15 @@ func (m *Meter) measurePool(pool string) (result peer.Throughput, err error) {
 		blocks[i] = done
 		return done * blockBytes, err
 	}
+	write := func(block []byte, offset int64) (int, error) {
+		n, err := f.WriteAt(block, offset)
+		if err == nil && (offset/blockBytes+1)%syncBlocks == 0 {
+			err = f.Sync()
+		}
+		return n, err
+	}
 	result.Write, err = rate(func(i int) (int, error) {
-		n, err := pass(i, streamBlocks, f.WriteAt)
+		n, err := pass(i, streamBlocks, write)
 		return n, errors.Join(err, f.Sync())
 	})
 	if err == nil {
@@ -63,7 +77,7 @@ func openScratch(dir string) (*os.File, error) {
 		return nil, err
 	}
 	// Writes that extend a file would wait for each other.
-	if err := errors.Join(os.Remove(f.Name()), f.Truncate(streams*streamBlocks*blockBytes)); err != nil {
+	if err := errors.Join(os.Remove(f.Name()), f.Truncate(fileBytes)); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	_, _ = unix.FcntlInt(f.Fd(), unix.F_SETFL, unix.O_DIRECT)
