@@ -165,7 +165,10 @@ func (n *node) newHolder(driver lease.Hypervisor, board *lease.Store, boot strin
 		cfg.Watch = (&watchdog{board: board, log: n.dir.file("watchdog.log")}).run
 		// A device that was armed since the boot may need feeding until the next, which also ends the lease file.
 		earlier, _ := board.Read()
-		cfg.Device = cmp.Or(earlier.Device, findWatchdog("/").path)
+		device := cmp.Or(earlier.Device, findWatchdog("/").path)
+		if _, err := os.Stat(device); err == nil { // A container sees devices in sysfs that it does not have.
+			cfg.Device = device
+		}
 	}
 	return lease.NewHolder(cfg)
 }
