@@ -102,7 +102,10 @@ function VerifyDialog({ hosts }: { hosts: string[] }) {
     >
       <p>
         The test guests run in a scratch project, which is deleted afterwards. On each provider network, each
-        broadcasts two frames a second for up to a minute. Other servers are not disturbed.
+        broadcasts two frames a second for up to a minute.
+      </p>
+      <p>
+        Each link and pool is fully loaded for about two seconds. Other servers are not disturbed otherwise.
       </p>
       <SelectField
         label="Also test a power cut"
