@@ -66,8 +66,11 @@ func (c *sweepCloud) backUpAndDelete(ctx context.Context) (each float64, err err
 		}
 		for _, one := range made {
 			var got struct{ Backup struct{ Status string } }
-			if err := c.user.get(ctx, path+"/"+one.Backup.ID, &got); err != nil || got.Backup.Status != "available" {
-				return fmt.Errorf("a backup has the status %q: %w", got.Backup.Status, err)
+			if err := c.user.get(ctx, path+"/"+one.Backup.ID, &got); err != nil {
+				return err
+			}
+			if got.Backup.Status != "available" {
+				return fmt.Errorf("a backup has the status %q", got.Backup.Status)
 			}
 			if err := c.user.delete(ctx, path+"/"+one.Backup.ID); err != nil {
 				return err
