@@ -125,7 +125,7 @@ tempest-scenarios: deps build ### run Tempest's scenario tests, which log in to 
 	@$(LONG) ./e2e/tempest -run TestScenarios -args -scenarios '$(TESTS)'
 
 .PHONY: terraform
-terraform: deps build ### apply, change and destroy typical .tf files with OpenTofu, which is built first (root)
+terraform: deps build ### apply, change and destroy typical .tf files with OpenTofu from conda-forge (root)
 	@KILONOVA_BUILD_TERRAFORM=1 $(LONG) ./e2e/terraform
 
 .PHONY: kubernetes

@@ -7,9 +7,9 @@
 // and a destroy must leave nothing behind. The plan must also be empty after a project has been
 // switched to a second site, or imported by another cluster.
 //
-// "make terraform" builds both programs from their Go modules into the lab's cache directory, in
+// "make terraform" installs OpenTofu from conda-forge and builds the provider from its Go module, in
 // the versions that tools_test.go names, and then runs the test. The build takes minutes. The test
-// fails if the programs are missing.
+// fails if the provider is missing.
 //
 // The test uses packages lab and cloud with simulated hypervisors, and with real guests for the
 // import. It needs root and the program that KILONOVA_BIN names.

@@ -49,7 +49,9 @@ func (w *workspace) must(err error) {
 // tofu runs OpenTofu and returns what it printed.
 func (w *workspace) tofu(args ...string) string {
 	w.t.Helper()
-	cmd := exec.CommandContext(w.ctx, tofu.Path(), args...)
+	program, err := findTofu(w.ctx)
+	w.must(err)
+	cmd := exec.CommandContext(w.ctx, program, args...)
 	cmd.Dir, cmd.Env = w.dir, w.env
 	var said strings.Builder
 	cmd.Stderr = &said
