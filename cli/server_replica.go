@@ -15,7 +15,7 @@ import (
 
 const (
 	replicaBuildsUsage = "maximum number of replicas that one node builds at the same time"
-	replicaSpeedUsage  = "speed limit of one node's replica builds in MiB/s; 0 means no limit"
+	replicaSpeedUsage  = "speed limit of one node's replica builds in MiB/s; with 0, they take what guests leave"
 )
 
 // replicaOf says where the copy of a server's disks is and what it is good for. "": it asks for none, or the user is no administrator, who alone are told

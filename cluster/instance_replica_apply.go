@@ -166,6 +166,8 @@ func (s instanceState) ageReplica(in *Instance) {
 		s.setReplica(in, ReplicaStale, "a volume of the server is lost")
 	case r.Of != in.Epoch:
 		s.setReplica(in, ReplicaStale, "the server's disks were replaced")
+	case s.t.stopsWhileChanging(in):
+		s.setReplica(in, ReplicaStale, "the server was stopped while its volumes were being changed")
 	case in.Op == nil && !in.rests() && !r.Changing && s.t.parted(in):
 		s.setReplica(in, ReplicaStale, "the guest was started before a volume was detached")
 	}

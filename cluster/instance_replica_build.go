@@ -7,25 +7,21 @@ const (
 	defaultReplicaBuilds = 2
 	MaxReplicaBuilds     = 100
 
-	DefaultReplicaBuildMiBps = 200
-	MaxReplicaBuildMiBps     = 1 << 20
-	NoReplicaBuildLimit      = -1
+	MaxReplicaBuildMiBps = 1 << 20
 )
 
 // ReplicaBuildSettings limit the builds in which one node takes part, as source or target. A zero
 // stands for the default.
 type ReplicaBuildSettings struct {
 	PerNode int64 `json:"per_node,omitempty"`
-	MiBps   int64 `json:"mibps,omitempty"` // of all of them together, or NoReplicaBuildLimit
+	MiBps   int64 `json:"mibps,omitempty"` // of all of them together; there is no limit unless it is positive
 }
 
 // Slots returns how many builds a node runs at once.
 func (s ReplicaBuildSettings) Slots() int64 { return cmp.Or(s.PerNode, defaultReplicaBuilds) }
 
 // BytesPerSecond returns the speed limit of a node, or 0 if there is none.
-func (s ReplicaBuildSettings) BytesPerSecond() int64 {
-	return max(0, cmp.Or(s.MiBps, DefaultReplicaBuildMiBps)) << 20
-}
+func (s ReplicaBuildSettings) BytesPerSecond() int64 { return max(0, s.MiBps) << 20 }
 
 // ReplicaBuild describes the work on a replica that is building.
 type ReplicaBuild struct {

@@ -2,16 +2,19 @@ package cluster
 
 import "slices"
 
-// followVolumes changes the volumes of a running instance's replica to those that can be mirrored
+// followVolumes changes the volumes of an instance's replica to those that can be mirrored
 // now, so that the copies of its other disks stay in sync. The replica is building until it has
 // every volume again. ok is false if the replica has to become stale instead; nothing was changed then.
 func (s instanceState) followVolumes(old *Instance, why string) (ok bool) {
 	r := *old.Replica
 	if !s.t.allKnow(commandSet15) || !r.Whole || r.Round == 0 || r.State != ReplicaCurrent && !r.Changing ||
-		r.Restored || s.t.switchesDisk(old.ID) || old.withoutWait().uncopied() != "" || !s.t.mirrors(old) || s.t.barred(old) {
+		r.Restored || s.t.switchesDisk(old.ID) || !s.t.mayChangeVolumes(old) || !s.t.mirrors(old) || s.t.barred(old) {
 		return false
 	}
 	kept, dropped := s.t.splitCopies(old)
+	if len(dropped) > 0 && old.DisksAtRest() { // A detach keeps the replica current; see partWith.
+		return false
+	}
 	r.Volumes = kept
 	var added []*Volume
 	var room Space
@@ -47,6 +50,21 @@ func (s instanceState) followVolumes(old *Instance, why string) (ok bool) {
 	s.setReplica(in, ReplicaBuilding, why)
 	s.saveInstance(in)
 	return true
+}
+
+// mayChangeVolumes reports whether the instance runs or is at rest, so that its node can follow a
+// change of the replica's volumes.
+func (t *tables) mayChangeVolumes(in *Instance) bool {
+	return in.withoutWait().uncopied() == "" || in.DisksAtRest() && t.allKnow(CommandSet20) && t.uncopied(in) == ""
+}
+
+// stopsWhileChanging reports whether a guest that may have written to a new volume has just come to rest.
+func (t *tables) stopsWhileChanging(in *Instance) bool {
+	if !in.Replica.Changing || !in.DisksAtRest() || !t.allKnow(CommandSet20) {
+		return false
+	}
+	old, ok := t.instances.Get(in.ID)
+	return ok && !old.DisksAtRest()
 }
 
 // splitCopies divides the volumes of an instance's replica into those that its mirrors can still

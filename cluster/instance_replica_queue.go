@@ -9,6 +9,9 @@ import (
 // spareShare divides the speed limit for other copies on a node that is building a replica.
 const spareShare = 10
 
+// unyieldingSpeed stands in for a missing limit where work beside builds does not yield to guests.
+const unyieldingSpeed = 200 << 20
+
 // BuildQueue decides which full builds of replicas run, and how fast. The answers depend only on the
 // view, so all nodes agree without a command, and a more urgent build suspends a less urgent one.
 // It remembers its result for the last view. The zero value is ready, and is safe for concurrent use.
@@ -37,7 +40,7 @@ func (q *BuildQueue) Speed(v *View, from, to NodeID) int64 {
 func (q *BuildQueue) SpareSpeed(v *View, from, to NodeID) int64 {
 	limit := v.Settings().ReplicaBuilds.BytesPerSecond()
 	if q.load(v, from, to) > 0 {
-		return limit / spareShare
+		return cmp.Or(limit, unyieldingSpeed) / spareShare
 	}
 	return limit
 }

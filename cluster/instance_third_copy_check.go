@@ -46,11 +46,11 @@ func (v *View) AwaitsComparison(in *Instance) bool {
 }
 
 // ScrubSpeed returns how many bytes per second a node reads to scrub the instance. A comparison that
-// its protection waits for is as fast as a build.
+// its protection waits for has the speed limit of builds.
 func (v *View) ScrubSpeed(in *Instance) int64 {
 	speed := v.Settings().Scrubs.BytesPerSecond()
 	if v.AwaitsComparison(in) {
-		return max(speed, cmp.Or(v.Settings().ReplicaBuilds.BytesPerSecond(), MaxScrubMiBps<<20))
+		return max(speed, cmp.Or(v.Settings().ReplicaBuilds.BytesPerSecond(), unyieldingSpeed))
 	}
 	return speed
 }

@@ -1,6 +1,6 @@
 package cluster
 
-// JoinStage is how far a volume that is being attached to a running instance has come into that instance's replica.
+// JoinStage is how far a volume that is being attached to an instance has come into that instance's replica.
 // The volume is attaching until the replica is current again, or has been given up.
 type JoinStage string
 
@@ -18,7 +18,7 @@ func (v *Volume) AwaitsCopy() bool { return v.Join == JoinCopying }
 func (t *tables) takesVolumes(in *Instance) bool {
 	r := in.Replica
 	return t.mirrors(in) && r.Whole && (r.State == ReplicaCurrent || r.Changing) && !r.Behind && !t.isDead(r.Node) &&
-		in.withoutWait().uncopied() == ""
+		t.mayChangeVolumes(in)
 }
 
 // waitsBehind reports whether an earlier volume of the instance awaits its copy. Guests get their volumes in order.

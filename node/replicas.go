@@ -18,6 +18,7 @@ import (
 type replicas struct {
 	sender   *mirror.Sender // nil: the hypervisor cannot
 	receiver *mirror.Receiver
+	pace     *mirror.Pace
 	guard    *diskcopies.Guard // nil: the hypervisor cannot
 	scrubber *scrub.Scrubber   // nil: the hypervisor cannot
 	relay    func()            // hands the sender's mirrors to another process
@@ -25,7 +26,8 @@ type replicas struct {
 
 func (n *node) openReplicas(h *host) replicas {
 	driver, able := h.driver.(virt.Mirrors)
-	var r replicas
+	timer, _ := h.driver.(virt.DiskTimer)
+	r := replicas{pace: mirror.NewPace(timer, n.transport.bulk)}
 	var copies mirror.Copies
 	if keeper, able := h.driver.(diskcopies.Driver); able {
 		r.guard = diskcopies.New(diskcopies.Config{
@@ -36,13 +38,13 @@ func (n *node) openReplicas(h *host) replicas {
 	}
 	r.receiver = mirror.NewReceiver(mirror.ReceiverConfig{
 		Node: n.id.Node, Cluster: n.state, Driver: driver, Images: h.images, Volumes: h.volumes, Log: n.cfg.Log, Copies: copies,
-		Peers: n.transport.bulk, Releaser: h.setAside,
+		Peers: n.transport.bulk, Releaser: h.setAside, Pace: r.pace,
 	})
 	if able {
 		r.sender = mirror.NewSender(mirror.SenderConfig{
 			Node: n.id.Node, Cluster: n.state, Driver: driver, Peers: n.transport.bulk, Sockets: operate.UNIXSockets{},
 			Dir: h.driver.Sockets().Dir, GoOn: n.cfg.Hypervisor.KeepReplicas, Log: n.cfg.Log, Swaps: h, Copies: copies,
-			StopDir: n.dir.file("clean-stops"), RecordWrites: n.cfg.Hypervisor.RecordWrites, Thirds: r.receiver,
+			StopDir: n.dir.file("clean-stops"), RecordWrites: n.cfg.Hypervisor.RecordWrites, Thirds: r.receiver, Pace: r.pace,
 		})
 		r.relay = func() {
 			if err := n.startRelay(r.sender.RelayedDisks()); err != nil {
@@ -72,6 +74,7 @@ func (r *replicas) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { r.receiver.Run(ctx) })
+	wg.Go(func() { r.pace.Run(ctx) })
 	if r.guard != nil {
 		wg.Go(func() { r.guard.Run(ctx) })
 	}

@@ -47,3 +47,10 @@ type MirrorGrower interface {
 	// to it may be open.
 	GrowReplica(ctx context.Context, id cluster.InstanceID, d ReplicaDisk, bytes int64) error
 }
+
+// DiskTimer is a Driver that tells how long its guests wait for their disks.
+type DiskTimer interface {
+	// DiskRequests counts the reads, writes and flushes of each running guest since its start. It leaves
+	// out a guest that is busy with another operation.
+	DiskRequests(ctx context.Context) (map[cluster.InstanceID]Requests, error)
+}

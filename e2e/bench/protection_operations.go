@@ -26,10 +26,11 @@ type gapOperation struct {
 	do      haStep
 }
 
-// gapOperations lists move-disks last, because it turns the root disk into a volume.
+// gapOperations ends with those that turn the root disk into a volume, and that erase its data.
 func gapOperations() []gapOperation {
 	migrate := actionStep("migrate", nil, "VERIFY_RESIZE")
 	stop, start := actionStep("os-stop", nil, "SHUTOFF"), actionStep("os-start", nil, "ACTIVE")
+	pause, unpause := actionStep("pause", nil, "PAUSED"), actionStep("unpause", nil, "ACTIVE")
 	return []gapOperation{
 		{"resize-confirm", nil, inOrder(resizeStep(32, 0), decisionStep("confirmResize"))},
 		{"resize-revert", resizeStep(32, 0), decisionStep("revertResize")},
@@ -41,8 +42,8 @@ func gapOperations() []gapOperation {
 		{"attach-full", inOrder((*haServer).attachFull, (*haServer).detach), (*haServer).attach},
 		{"detach-full", (*haServer).attachFull, (*haServer).detach},
 		{"live-migrate", nil, (*haServer).migrateToReplica},
-		{"live-migrate-paused", nil, inOrder(actionStep("pause", nil, "PAUSED"), (*haServer).migrateToReplica, actionStep("unpause", nil, "ACTIVE"))},
-		{"live-migrate-third", nil, func(s *haServer, ctx context.Context) error { return s.migrateTo(ctx, s.third()) }},
+		{"live-migrate-paused", nil, inOrder(pause, (*haServer).migrateToReplica, unpause)},
+		{"live-migrate-third", nil, (*haServer).migrateToThird},
 		{"restart-primary", nil, func(s *haServer, ctx context.Context) error { return restartDaemon(ctx, s.home) }},
 		{"restart-replica", nil, func(s *haServer, ctx context.Context) error { return restartDaemon(ctx, s.replica) }},
 		{"reboot", nil, actionStep("reboot", map[string]any{"type": "HARD"}, "ACTIVE")},
@@ -55,10 +56,17 @@ func gapOperations() []gapOperation {
 		{"image", nil, (*haServer).saveImage},
 		{"drain-replica", nil, (*haServer).drainReplica},
 		{"crash", nil, (*haServer).crash},
+		{"failover", nil, (*haServer).failOver},
 		{"attach-stopped", (*haServer).newVolume, inOrder(stop, (*haServer).attach, start)},
+		{"attach-full-stopped", inOrder((*haServer).attachFull, (*haServer).detach), inOrder(stop, (*haServer).attach, start)},
+		{"detach-stopped", inOrder((*haServer).newVolume, (*haServer).attach), inOrder(stop, (*haServer).detach, start)},
 		{"rescue", nil, inOrder(actionStep("rescue", nil, "RESCUE"), actionStep("unrescue", nil, "ACTIVE"))},
 		{"shelve", nil, inOrder(actionStep("shelve", nil, "SHELVED_OFFLOADED"), actionStep("unshelve", nil, "ACTIVE"))},
+		{"resize-swap", nil, inOrder((*haServer).addSwap, decisionStep("confirmResize"))},
+		{"live-migrate-paused-third", nil, inOrder(pause, (*haServer).migrateToThird, unpause)},
+		{"live-migrate-encrypted", inOrder((*haServer).newEncryptedVolume, (*haServer).attach), (*haServer).migrateToReplica},
 		{"move-disks", inOrder((*haServer).detach, (*haServer).addPool), (*haServer).moveDisks},
+		{"rebuild", nil, (*haServer).rebuild},
 	}
 }
 
@@ -127,6 +135,27 @@ func (s *haServer) growDisk(ctx context.Context) error {
 }
 
 func (s *haServer) migrateToReplica(ctx context.Context) error { return s.migrateTo(ctx, s.replica) }
+
+func (s *haServer) migrateToThird(ctx context.Context) error { return s.migrateTo(ctx, s.third()) }
+
+func (s *haServer) addSwap(ctx context.Context) error {
+	size := s.shown.Flavor
+	id, err := s.flavor(ctx, rand.Text(), map[string]any{"ram": size.RAM, "vcpus": 1, "disk": size.Disk, "swap": 64})
+	if err != nil {
+		return err
+	}
+	return actionStep("resize", map[string]any{"flavorRef": id}, "VERIFY_RESIZE")(s, ctx)
+}
+
+func (s *haServer) rebuild(ctx context.Context) error {
+	return actionStep("rebuild", map[string]any{"imageRef": s.resources.image}, "ACTIVE")(s, ctx)
+}
+
+// failOver cuts the power of the server's host, and turns it on again once the server has failed over.
+func (s *haServer) failOver(ctx context.Context) error {
+	dead := s.home
+	return errors.Join(dead.Host.PowerCut(), s.awaitFailover(ctx), dead.PowerOn(ctx), dead.WaitReady(ctx), s.awaitStatus(ctx, "ACTIVE"))
+}
 
 func (s *haServer) migrateTo(ctx context.Context, to *cloud.Node) error {
 	err := actionStep("os-migrateLive", map[string]any{"host": to.Name(), "block_migration": "auto"}, s.shown.Status)(s, ctx)

@@ -24,24 +24,14 @@ type haServer struct {
 	}
 }
 
-// newHAServer boots an HA server with that much data. Only its first replica is built without a speed limit.
+// newHAServer boots an HA server with that much data.
 func (t *labCluster) newHAServer(ctx context.Context, dataGiB int, pools string) (*haServer, error) {
-	const path = "/cluster/v1/settings"
-	var usual struct {
-		Settings struct {
-			MiBps int `json:"replica_build_mibps"`
-		}
-	}
-	limit := func(mibps int) error {
-		return t.admin.put(ctx, path, map[string]any{"settings": map[string]int{"replica_build_mibps": mibps}})
-	}
 	r, err := t.newFilled(ctx, "protected", dataGiB<<10)
 	if err != nil {
 		return nil, err
 	}
-	err = errors.Join(t.admin.get(ctx, path, &usual), limit(0), r.protect(ctx), r.enableHA(ctx))
 	s := &haServer{replicated: r, dataGiB: dataGiB, pools: pools}
-	return s, errors.Join(err, limit(usual.Settings.MiBps), s.awaitStatus(ctx, "ACTIVE"))
+	return s, errors.Join(r.protect(ctx), r.enableHA(ctx), s.awaitStatus(ctx, "ACTIVE"))
 }
 
 // pollUntil calls reached until it returns true or an error.
@@ -92,11 +82,31 @@ func (s *haServer) third() *cloud.Node {
 
 // newVolume detaches the present volume, and creates an empty one.
 func (s *haServer) newVolume(ctx context.Context) error {
+	return s.replaceVolume(ctx, map[string]any{"size": s.dataGiB})
+}
+
+// newEncryptedVolume is newVolume for an encrypted one of 1 GiB.
+func (s *haServer) newEncryptedVolume(ctx context.Context) error {
+	var made struct {
+		Type struct{ ID string } `json:"volume_type"`
+	}
+	err := s.admin.post(ctx, "/volume/v3/types", map[string]any{"volume_type": map[string]any{"name": "encrypted"}}, &made)
+	if err == nil {
+		luks := map[string]any{"provider": "luks", "control_location": "front-end"}
+		err = s.admin.post(ctx, "/volume/v3/types/"+made.Type.ID+"/encryption", map[string]any{"encryption": luks}, nil)
+	}
+	if err != nil {
+		return err
+	}
+	return s.replaceVolume(ctx, map[string]any{"size": 1, "volume_type": made.Type.ID})
+}
+
+func (s *haServer) replaceVolume(ctx context.Context, volume map[string]any) error {
 	if err := s.detach(ctx); err != nil {
 		return err
 	}
 	var made struct{ Volume struct{ ID string } }
-	if err := s.admin.post(ctx, "/volume/v3/volumes", map[string]any{"volume": map[string]any{"size": s.dataGiB}}, &made); err != nil {
+	if err := s.admin.post(ctx, "/volume/v3/volumes", map[string]any{"volume": volume}, &made); err != nil {
 		return err
 	}
 	s.volume, s.full = made.Volume.ID, false

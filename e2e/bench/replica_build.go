@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	maxBuildSlowdown = 3 // of the p99 with a current replica
+	maxBuildSlowdown = 2 // of the p99 with a current replica
 	timedWrites      = 6 * time.Second
 )
 

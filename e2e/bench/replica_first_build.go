@@ -6,39 +6,81 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/kilonova/kilonova/e2e/internal/cloud"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
 
-const minFirstBuildRatio = 0.7
+const (
+	minFirstBuildRatio = 0.8
+	maxCPUPerGiB       = 0.7 // seconds
+)
 
-// measureFirstBuild builds the replica of an idle guest with scattered data, without a speed limit. It compares
-// that with a local copy of the same disk.
+// measureFirstBuild builds the replica of an idle guest with default settings, with every host's data in memory.
+// It compares that with qemu-img's copy of the same disk to a qemu-nbd on the replica's host.
 func measureFirstBuild(ctx context.Context, b *bench) error {
-	return b.withLabOptions(ctx, sparseLab(), func(t *labCluster) error {
-		r, err := t.newSparse(ctx, "idle", b.buildMiB)
+	options := cloud.Options{Nodes: 3, Flags: []string{"--disk-ratio", "100"}, Prepare: mountMemory}
+	return b.withLabOptions(ctx, options, func(t *labCluster) error {
+		r, err := t.newFilled(ctx, "idle", b.buildMiB)
 		if err != nil {
 			return err
 		}
 		_, err = r.run(ctx, "fsfreeze --freeze /disk") // This stops the guest's counter.
-		err = errors.Join(err, t.admin.put(ctx, "/cluster/v1/settings", map[string]any{"settings": map[string]int{"replica_build_mibps": 0}}))
-		disk := filepath.Join(r.home.Host.DataDir(), "instances", r.id, "disks-*", "disk.root")
+		err = errors.Join(err, r.protect(ctx))
 		speed := figure{Name: "first build for an idle guest", Unit: "MiB/s"}
-		ratio := figure{Name: speed.Name + ", against qemu-img and a sync", Unit: "times", Limit: minFirstBuildRatio, AtLeast: true}
+		ratio := figure{Name: speed.Name + ", against qemu-img to qemu-nbd", Unit: "times", Limit: minFirstBuildRatio, AtLeast: true}
+		sent := figure{Name: speed.Name + ", CPU time of the sending daemon", Unit: "s/GiB", Limit: maxCPUPerGiB}
+		received := figure{Name: speed.Name + ", CPU time of the receiving daemon", Unit: "s/GiB", Limit: maxCPUPerGiB}
 		for run := 0; run < b.runs && err == nil; run++ {
-			began := time.Now()
-			_, copyErr := r.home.Host.Run(ctx, "sh", "-ec", `qemu-img convert -U -O qcow2 `+disk+` "$0"; sync "$0"; rm "$0"`,
-				filepath.Join(r.home.Host.DataDir(), "copy"))
-			copied := time.Since(began)
-			err = errors.Join(copyErr, r.replaceReplica(ctx))
-			_, placeErr := r.awaitReplica(ctx, func(c *clusterapi.Replica) bool { return c != nil })
-			began = time.Now()
-			err = errors.Join(err, placeErr, r.awaitCurrent(ctx))
-			built := time.Since(began).Seconds()
-			speed.Values, ratio.Values = append(speed.Values, float64(b.buildMiB)/built), append(ratio.Values, copied.Seconds()/built)
+			copied, copyErr := r.convertToReplicaHost(ctx)
+			built, cpu, buildErr := r.timeFirstBuild(ctx)
+			err = errors.Join(copyErr, buildErr)
+			gib := float64(b.buildMiB) / 1024
+			speed.Values, ratio.Values = append(speed.Values, float64(b.buildMiB)/built.Seconds()), append(ratio.Values, copied.Seconds()/built.Seconds())
+			sent.Values, received.Values = append(sent.Values, cpu[r.home].Seconds()/gib), append(received.Values, cpu[r.replica].Seconds()/gib)
 		}
 		if err == nil {
-			b.add(speed, ratio)
+			b.add(speed, ratio, sent, received)
 		}
 		return err
 	})
+}
+
+// mountMemory puts each node's data directory on a tmpfs.
+func mountMemory(ctx context.Context, c *cloud.Cloud) (err error) {
+	for _, n := range c.Nodes {
+		_, mountErr := n.Host.Run(ctx, "sh", "-ec", `mkdir -p "$0"; mount -t tmpfs -o mode=755 memory "$0"`, n.Host.DataDir())
+		err = errors.Join(err, mountErr)
+	}
+	return err
+}
+
+// convertToReplicaHost times qemu-img's copy of the root disk. The qemu-nbd ends with its client.
+func (r *replicated) convertToReplicaHost(ctx context.Context) (time.Duration, error) {
+	const serve = `qemu-img create -q -f qcow2 "$0" 1T; qemu-nbd --fork -f qcow2 -b "$1" -p 10810 "$0" >/dev/null 2>&1; rm "$0"`
+	to := r.replica.Host
+	if _, err := to.Run(ctx, "sh", "-ec", serve, filepath.Join(to.DataDir(), "copy"), to.Address()); err != nil {
+		return 0, err
+	}
+	disk, began := filepath.Join(r.home.Host.DataDir(), "instances", r.id, "disks-*", "disk.root"), time.Now()
+	_, err := r.home.Host.Run(ctx, "sh", "-ec", `qemu-img convert -U -n --target-is-zero -t writeback -O raw `+disk+` "nbd://$0:10810"`, to.Address())
+	return time.Since(began), err
+}
+
+// timeFirstBuild replaces the replica. It returns the time from its placement until it is current, and each daemon's CPU time.
+func (r *replicated) timeFirstBuild(ctx context.Context) (time.Duration, map[*cloud.Node]time.Duration, error) {
+	err := r.replaceReplica(ctx)
+	_, placeErr := r.awaitReplica(ctx, func(c *clusterapi.Replica) bool { return c != nil })
+	cpu := map[*cloud.Node]time.Duration{}
+	subtract := func() {
+		for _, n := range r.cloud.Nodes {
+			now, cpuErr := cpuOf(n.Daemon.PID())
+			cpu[n], err = now-cpu[n], errors.Join(err, cpuErr)
+		}
+	}
+	subtract()
+	began := time.Now()
+	err = errors.Join(err, placeErr, r.awaitCurrent(ctx))
+	took := time.Since(began)
+	subtract()
+	return took, cpu, err
 }

@@ -1,7 +1,6 @@
 package clusterapi
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -60,7 +59,7 @@ func (s *Settings) changeReplicaBuilds(v *cluster.View) (cluster.ReplicaBuildSet
 		}
 	}
 	if n := s.ReplicaBuildMiBps; n != nil && *n != next.BytesPerSecond()>>20 {
-		if next.MiBps = cmp.Or(*n, cluster.NoReplicaBuildLimit); *n < 0 || *n > cluster.MaxReplicaBuildMiBps {
+		if next.MiBps = *n; *n < 0 || *n > cluster.MaxReplicaBuildMiBps {
 			return next, cluster.Errorf(cluster.Invalid, "replica_build_mibps is %d: want 1 to %d, or 0 for no limit", *n, cluster.MaxReplicaBuildMiBps)
 		}
 	}

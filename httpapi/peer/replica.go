@@ -36,6 +36,21 @@ func (s *server) replicaRoutes(r chi.Router) {
 	r.Get("/v1/replicas/{id}/{epoch}", s.replica101)
 	r.Post("/v1/replicas/{id}/{epoch}/prepare", s.prepareReplica)
 	r.Get("/v1/replicas/{id}/{epoch}/writes", s.formerWrites)
+	if reporter, able := s.Replicas.(SlowdownReporter); able {
+		r.Get("/v1/slowdown", func(w http.ResponseWriter, r *http.Request) { reply(w, reporter.Slowdown(r.Context())) })
+	}
+}
+
+// SlowdownReporter is an optional interface of Replicas.
+type SlowdownReporter interface {
+	// Slowdown returns how many times longer than usual this node's guests have just waited for their disks.
+	Slowdown(ctx context.Context) float64
+}
+
+// Slowdown calls SlowdownReporter.Slowdown on a node.
+func (c *Client) Slowdown(ctx context.Context, node cluster.NodeID) (slowdown float64, err error) {
+	err = c.callUsage(ctx, http.MethodGet, node, "/v1/slowdown", nil, &slowdown)
+	return slowdown, err
 }
 
 // replica101 connects a peer to what writes a replica, and returns when either has gone.

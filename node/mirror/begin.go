@@ -76,7 +76,7 @@ func (c *replicaLink) beginOnce(ctx context.Context) error {
 	bounded, cancel := context.WithTimeout(ctx, beginWithin)
 	defer cancel()
 	if begun, err := driver.Mirrored(bounded, id); notRunning(err) {
-		return c.copyStopped(ctx)
+		return c.buildStopped(ctx)
 	} else if err != nil {
 		return err
 	} else if len(begun) > 0 || c.build.stopped != nil {

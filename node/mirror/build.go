@@ -64,7 +64,7 @@ func (c *replicaLink) awaitTurn(ctx context.Context) (waited bool) {
 // speed returns the limit of the build in bytes per second while it has its turn, or 0.
 func (c *replicaLink) speed() int64 {
 	view, _ := c.sender.Cluster.Latest()
-	return c.sender.queue.Speed(view, c.in.Node, c.in.Replica.Node)
+	return c.sender.Pace.limit(c.in.Replica.Node, c.sender.queue.Speed(view, c.in.Node, c.in.Replica.Node))
 }
 
 // followBuild is the worker's step for a replica that is building. looked is the error of its last look

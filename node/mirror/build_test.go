@@ -88,11 +88,14 @@ func (b *builder) daemon() (end func()) {
 func TestSender_ResumesABuild(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, b := newBuilder(t)
+		settings := w.Local().Settings()
+		settings.ReplicaBuilds.MiBps = 200
+		w.must(&cluster.PutSettings{Settings: settings})
 		defer w.open()()
 		end := b.daemon()
 		w.goOn(12 * time.Second)
 		first := w.instance().Replica
-		if p := first.Build.Progress; p.Left == 0 || p.Left >= p.Total || p.BytesPerSecond == 0 || b.speed.Load() != cluster.DefaultReplicaBuildMiBps<<20 {
+		if p := first.Build.Progress; p.Left == 0 || p.Left >= p.Total || p.BytesPerSecond == 0 || b.speed.Load() != 200<<20 {
 			t.Errorf("the progress is %+v, and the limit %d", p, b.speed.Load())
 		}
 		end()

@@ -48,7 +48,7 @@ type diskStream struct {
 type diskFilling struct {
 	unmirrored []peer.Extent // the disk's map while the replica's node creates it; owned by the worker
 	prepared   bool          // that node has created the disk; owned by the worker
-	triedCopy  bool          // see joinFromCopy; owned by the worker
+	triedCopy  bool          // see linkSecondCopy; owned by the worker
 	compares   atomic.Bool   // the mirror's copy goes through a second connection, until the replica is current
 	opened     atomic.Bool   // a connection to the disk has succeeded
 	grown      atomic.Int64  // the size to which both sides were last extended

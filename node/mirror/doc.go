@@ -32,13 +32,15 @@
 // mirrors released, in any order.
 //
 // When a volume is attached, detached, extended or copied, the state changes the replica's volumes
-// and makes it building. Only the mirrors of those volumes end or start (volume_changes.go). A disk that
+// and makes it building. Only the mirrors of those volumes end or start (volume_changes.go). A guest
+// that is off keeps its clean stop through an attach or a detach (stopped_volumes.go). A disk that
 // moves to another pool keeps its mirror (disk_move.go), and the Receiver copies the replica's file (pool_copy.go).
 //
 // # Builds
 //
 // A new replica waits in cluster.BuildQueue, and is then copied within the cluster's speed limit
-// (build.go). A stopped guest's disks are copied without its hypervisor (stopped.go). A disk grows
+// (build.go), and more slowly while guests wait for their disks (pace.go).
+// A stopped guest's disks are copied without its hypervisor (stopped.go). A disk grows
 // on both sides while the replica is recorded as building (growth.go).
 //
 // # Resynchronization

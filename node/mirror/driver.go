@@ -7,6 +7,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/peer"
 	"github.com/kilonova/kilonova/virt"
+	"github.com/kilonova/kilonova/virt/resync"
 )
 
 // optional has the optional operations of a driver and its peers. The embedded ones fail with
@@ -70,15 +71,38 @@ func (unsupported) TrackWrites(context.Context, cluster.InstanceID, map[virt.Dis
 }
 
 // dialPair opens a stream to a copy, and one for its differences if the driver can use that.
-func (o *optional) dialPair(ctx context.Context, peers Peers, node cluster.NodeID, c peer.Copy) (p pair, err error) {
+func (o *optional) dialPair(ctx context.Context, peers Peers, node cluster.NodeID, c peer.Copy, lanes int) (p pair, err error) {
 	if p.replica, err = peers.Replica(ctx, node, c); err != nil || o.resyncer == nil {
 		return p, err
 	}
-	c.Compare = true
-	if p.differences, err = peers.Replica(ctx, node, c); err != nil {
+	if p.differences, err = dialDifferences(ctx, peers, node, c, lanes); err != nil {
 		p.replica.Close()
 	}
 	return p, err
+}
+
+// dialDifferences opens a bundle of streams for the differences of a copy that is open.
+func dialDifferences(ctx context.Context, peers Peers, node cluster.NodeID, c peer.Copy, lanes int) (net.Conn, error) {
+	c.Compare = true
+	var all []net.Conn
+	for range lanes {
+		conn, err := peers.Replica(ctx, node, c)
+		if err != nil && len(all) == 0 {
+			return nil, err
+		} else if err != nil {
+			break
+		}
+		all = append(all, conn)
+	}
+	return resync.Bundle(all), nil
+}
+
+// lanes returns how many streams a copy may use. The replicas of the last release take only one.
+func lanes(c Cluster) int {
+	if view, _ := c.Latest(); view.AllKnow(cluster.CommandSet20) {
+		return resync.Lanes
+	}
+	return 1
 }
 
 type pair struct{ replica, differences net.Conn }

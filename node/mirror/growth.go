@@ -97,7 +97,7 @@ func (c *replicaLink) growStopped(ctx context.Context, resize func() error) erro
 	view, in := c.latest()
 	c.markRestored(ctx, view)
 	if in.Replica.Behind || !c.untouched(ctx) {
-		return errors.New("the server was not stopped cleanly")
+		return errNotClean
 	}
 	c.left = ""
 	if err := resize(); err != nil {

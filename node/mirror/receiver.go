@@ -31,6 +31,7 @@ type ReceiverConfig struct {
 	Images  Images
 	Volumes Volumes
 	Log     *slog.Logger
+	Pace    *Pace  // may be nil
 	Copies  Copies // nil: no state of a replica is kept
 	Peers   Peers  // reaches third copies; needed if the Driver is a virt.ReplicaForwarder
 

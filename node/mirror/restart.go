@@ -64,7 +64,7 @@ func (k *Sender) awaitArrival(ctx context.Context, id cluster.InstanceID) {
 
 // prepareClean is BeforeStart after a clean stop. It returns no function if there was none.
 func (k *Sender) prepareClean(ctx context.Context, view *cluster.View, in, now *cluster.Instance) (func(context.Context) error, error) {
-	if c := k.awaitLink(ctx, now); k.GoOn && c != nil && (c.equals(now) || c.grows(now)) && c.take(ctx) {
+	if c := k.awaitLink(ctx, now); k.GoOn && c != nil && (c.equals(now) || c.grows(now)) && c.takeFollowing(ctx, now) {
 		defer c.leave()
 		if !c.equals(now) && !c.build.equal {
 			return nil, nil

@@ -40,8 +40,8 @@ func (c *replicaLink) prepare(ctx context.Context, streams []*diskStream) (bool,
 			return false, err
 		}
 		l.prepared, l.unmirrored = true, nil
-		// A limited first copy is compared too, so that the guest's writes can overtake it.
-		if l.compares.Store(reused || c.speed() > 0); reused {
+		// A first copy is compared too, so that the guest's writes can overtake it.
+		if l.compares.Store(true); reused {
 			l.log.Info("building replica from an old copy, sending only the blocks that differ")
 		}
 	}
@@ -56,9 +56,7 @@ func (l *diskStream) comparing(ctx context.Context, far net.Conn) net.Conn {
 	}
 	bounded, cancel := context.WithTimeout(ctx, stallTimeout)
 	defer cancel()
-	name := l.name()
-	name.Compare = true
-	differences, err := l.sender.Peers.Replica(bounded, l.in.Replica.Node, name)
+	differences, err := dialDifferences(bounded, l.sender.Peers, l.in.Replica.Node, l.name(), lanes(l.sender.Cluster))
 	if err != nil {
 		l.log.Warn("failed to compare disk with its replica, sending all blocks", "err", err)
 		return far

@@ -56,6 +56,7 @@ type SenderConfig struct {
 	GoOn    bool   // a replica goes on when its guest is started anew; else that begins another one
 	Log     *slog.Logger
 
+	Pace   *Pace  // may be nil
 	Swaps  Swaps  // nil: no guest migrates to its replica
 	Copies Copies // nil: no state of a replica is kept
 	Thirds Thirds // nil: a third copy is compared in full after a failover

@@ -27,9 +27,10 @@ type stoppedChecker interface {
 
 // stoppedCopy is the build of a stopped guest's replica. It outlasts failed connections.
 type stoppedCopy struct {
-	disks []virt.StoppedDisk // one for each stream
-	sent  int                // how many of them are complete
-	marks string             // their fingerprint before the first read
+	streams []*diskStream
+	disks   []virt.StoppedDisk // one for each stream
+	sent    int                // how many of them are complete
+	marks   string             // their fingerprint before the first read
 }
 
 func (s *stoppedCopy) close() {
@@ -40,24 +41,34 @@ func (s *stoppedCopy) close() {
 	}
 }
 
-// copyStopped fills the replica of a guest that is off, or continues that. Nothing keeps the guest from
-// starting, because BeforeStart first makes such a replica stale. Other writers show in the marks.
-func (c *replicaLink) copyStopped(ctx context.Context) error {
+// buildStopped fills the replica of a guest that is off, or continues that.
+func (c *replicaLink) buildStopped(ctx context.Context) error {
+	marks, err := c.copyStopped(ctx, c.streams)
+	if err == nil {
+		c.markEqual(marks)
+		c.build.equal = true
+	}
+	return err
+}
+
+// copyStopped copies disks of a guest that is off, and returns their fingerprint. Nothing keeps the guest
+// from starting, because BeforeStart first makes such a replica stale. Other writers show in the marks.
+func (c *replicaLink) copyStopped(ctx context.Context, streams []*diskStream) (string, error) {
 	_, in := c.latest()
 	if c.sender.can.stopped == nil || !in.DisksAtRest() {
-		return virt.ErrNotRunning
+		return "", virt.ErrNotRunning
 	}
 	if c.build.stopped == nil {
-		s := &stoppedCopy{}
+		s := &stoppedCopy{streams: streams}
 		if err := c.openStopped(ctx, in, s); err != nil {
 			s.close()
-			return err
+			return "", err
 		}
 		c.build.stopped = s
 	}
 	s := c.build.stopped
-	prepared, err := c.prepare(ctx, c.streams)
-	for _, l := range c.streams {
+	prepared, err := c.prepare(ctx, streams)
+	for _, l := range streams {
 		if err == nil && !prepared && !l.opened.Load() {
 			var conn net.Conn
 			if conn, err = l.dial(ctx, true); err == nil {
@@ -71,16 +82,15 @@ func (c *replicaLink) copyStopped(ctx context.Context) error {
 		}
 	}
 	if err != nil {
-		return err
+		return "", err
 	}
-	if marks, err := c.marks(ctx); err != nil {
-		return err
-	} else if fingerprint(marks) != s.marks {
-		return errChanged
+	bounded, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	marks, err := c.sender.Driver.Marks(bounded, in.ID, disksIn(streams))
+	if err == nil && fingerprint(marks) != s.marks {
+		err = errChanged
 	}
-	c.markEqual(s.marks)
-	c.build.equal = true
-	return nil
+	return s.marks, err
 }
 
 // openStopped first checks the disks, so that a damaged one never overwrites an old copy.
@@ -91,7 +101,7 @@ func (c *replicaLink) openStopped(ctx context.Context, in *cluster.Instance, s *
 		}
 	}
 	all := map[virt.DiskID]virt.DiskMark{}
-	for _, l := range c.streams {
+	for _, l := range s.streams {
 		d, err := c.sender.can.stopped.OpenStopped(ctx, in.ID, l.disk)
 		if err != nil {
 			return err
@@ -112,7 +122,7 @@ func (c *replicaLink) sendStopped(ctx context.Context, s *stoppedCopy) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	done := make(chan error, 1)
-	go func() { done <- c.streams[s.sent].send(ctx, s.disks[s.sent]) }()
+	go func() { done <- s.streams[s.sent].send(ctx, s.disks[s.sent]) }()
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
 	for {
@@ -139,7 +149,7 @@ func (c *replicaLink) sendStopped(ctx context.Context, s *stoppedCopy) error {
 
 func (l *diskStream) send(ctx context.Context, from virt.StoppedDisk) error {
 	return l.withComparison(ctx, func(replica, differences net.Conn) error {
-		return from.Send(files.WithCopyOptions(ctx, files.CopyOptions{Gentle: true, Speed: l.speed}), replica, differences)
+		return from.Send(files.WithCopyOptions(ctx, files.CopyOptions{Speed: l.speed}), replica, differences)
 	})
 }
 
@@ -147,7 +157,7 @@ func (l *diskStream) send(ctx context.Context, from virt.StoppedDisk) error {
 func (l *diskStream) withComparison(ctx context.Context, f func(replica, differences net.Conn) error) error {
 	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	p, err := l.sender.can.dialPair(dialing, l.sender.Peers, l.in.Replica.Node, l.name())
+	p, err := l.sender.can.dialPair(dialing, l.sender.Peers, l.in.Replica.Node, l.name(), lanes(l.sender.Cluster))
 	if err != nil {
 		return err
 	}
@@ -174,7 +184,9 @@ func (c *replicaLink) followStopped(ctx context.Context) error {
 	case c.sender.can.stopped == nil || !in.DisksAtRest() || view.ReplicaAwaitsGrowth(in) || view.Shutdown() != nil:
 		b.resting = time.Time{}
 	case b.equal && c.untouched(ctx):
-		c.callCurrent(ctx)
+		if !c.awaitsVolume() {
+			c.callCurrent(ctx)
+		}
 		c.recordStop()
 	case in.Replica.State != cluster.ReplicaBuilding, b.resting.IsZero():
 		b.resting = time.Now()

@@ -171,7 +171,8 @@ func (f *forwarder) paced(ctx context.Context, d *forwardedDisk, step []virt.Ext
 	}
 	f.build.failing = time.Time{}
 	view, _ := f.look()
-	if speed := f.receiver.queue.Speed(view, f.receiver.Node, f.in.Third.Node); speed > 0 {
+	r, to := f.receiver, f.in.Third.Node
+	if speed := r.Pace.limit(to, r.queue.Speed(view, r.Node, to)); speed > 0 {
 		backoff.Sleep(ctx, time.Duration(files.Length(step)*int64(time.Second)/speed)-time.Since(began))
 	}
 	return nil

@@ -71,7 +71,7 @@ func (d *forwardedDisk) connect(ctx context.Context, replica net.Conn) (_ *copie
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	r, l := d.f.receiver, &copierLink{}
-	if l.pair, err = r.can.dialPair(ctx, r.Peers, d.f.in.Third.Node, d.name()); err != nil {
+	if l.pair, err = r.can.dialPair(ctx, r.Peers, d.f.in.Third.Node, d.name(), lanes(r.Cluster)); err != nil {
 		return nil, err
 	}
 	if replica == nil {

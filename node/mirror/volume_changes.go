@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -24,11 +25,18 @@ type volumeChange struct {
 // followVolumes ends the mirrors of the volumes that have left the replica, and starts those of new
 // ones. After an error the replica has to become stale.
 func (c *replicaLink) followVolumes(ctx context.Context) error {
+	_, in := c.latest()
+	if c.equals(in) {
+		return c.followDetach(ctx, in)
+	}
 	if r := c.now.Replica; r.Changing && r.Changes != c.change.followed {
 		if err := c.adjustStreams(ctx); err != nil {
 			return err
 		}
-		c.change.followed, c.change.since, c.files = r.Changes, time.Now(), nil
+		c.change.followed, c.change.since = r.Changes, time.Now()
+	}
+	if c.now.Replica.Changing && in.Replica.Changing && in.DisksAtRest() {
+		return c.followAttach(ctx)
 	}
 	if len(c.change.added) == 0 {
 		return nil
@@ -73,21 +81,34 @@ func (c *replicaLink) admit(ctx context.Context, l *diskStream) {
 // joinFromCopy starts a mirror on the second copy of a volume that was copied ahead, unless the guest has written to the
 // volume. After an error it may have done so.
 func (l *diskStream) joinFromCopy(ctx context.Context) (bool, error) {
-	if v, _ := l.now.Replica.Copy(cluster.VolumeID(l.disk)); !v.Copied || l.sender.can.joiner == nil || l.triedCopy {
+	if l.sender.can.joiner == nil {
 		return false, nil
+	}
+	conn := l.linkSecondCopy(ctx)
+	if conn == nil {
+		return false, nil
+	}
+	l.standBy(conn)
+	defer l.standBy(nil)
+	return l.sender.can.joiner.MirrorUnwritten(ctx, l.in.ID, l.disk, l.path)
+}
+
+// linkSecondCopy has the replica's node use the second copy of a volume that was copied ahead, and
+// connects to it. It returns nil if the volume has to be copied instead.
+func (l *diskStream) linkSecondCopy(ctx context.Context) net.Conn {
+	if v, _ := l.now.Replica.Copy(cluster.VolumeID(l.disk)); !v.Copied || l.triedCopy {
+		return nil
 	}
 	l.triedCopy = true
 	name := l.name()
 	name.Link = true
 	conn, err := l.sender.Peers.Replica(ctx, l.in.Replica.Node, name)
 	if err != nil {
-		l.log.Info("failed to open the second copy of a new volume, its mirror will copy it", "err", err)
-		return false, nil
+		l.log.Info("failed to open the second copy of a new volume, it will be copied again", "err", err)
+		return nil
 	}
 	l.opened.Store(true)
-	l.standBy(conn)
-	defer l.standBy(nil)
-	return l.sender.can.joiner.MirrorUnwritten(ctx, l.in.ID, l.disk, l.path)
+	return conn
 }
 
 // linkingVolumes is an optional interface of Volumes.

@@ -250,8 +250,10 @@ func (c *replicaLink) sockets() (all []socket) {
 	return all
 }
 
-func (c *replicaLink) disks() (all []virt.DiskID) {
-	for _, l := range c.streams {
+func (c *replicaLink) disks() []virt.DiskID { return disksIn(c.streams) }
+
+func disksIn(streams []*diskStream) (all []virt.DiskID) {
+	for _, l := range streams {
 		all = append(all, l.disk)
 	}
 	return all

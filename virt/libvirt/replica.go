@@ -23,6 +23,7 @@ import (
 	"github.com/kilonova/kilonova/virt"
 	"github.com/kilonova/kilonova/virt/disk"
 	"github.com/kilonova/kilonova/virt/nbdstream"
+	"github.com/kilonova/kilonova/virt/resync"
 )
 
 // How long the program that writes a replica may take to come up, and how often that is looked at.
@@ -181,7 +182,7 @@ func serveNBD(ctx context.Context, j jail, args ...string) (*served, error) {
 	defer os.RemoveAll(dir) // nobody needs the socket's name once it is connected
 	s := &served{done: make(chan struct{})}
 	socket := filepath.Join(dir, "s")
-	s.cmd, err = j.command("qemu-nbd", append([]string{"--socket=" + socket, "--export-name=" + mirrorExport, fmt.Sprint("--shared=", nbdstream.MaxLanes+4)}, args...)...)
+	s.cmd, err = j.command("qemu-nbd", append([]string{"--socket=" + socket, "--export-name=" + mirrorExport, fmt.Sprint("--shared=", nbdstream.MaxLanes+resync.Lanes+3)}, args...)...)
 	if err == nil {
 		err = j.give(dir)
 	}

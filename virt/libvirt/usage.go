@@ -43,11 +43,13 @@ func (d *Driver) GuestUsage(ctx context.Context) (map[cluster.InstanceID]virt.Us
 	if last := d.usageRead.Load(); last != nil && time.Since(*last) < monitorRest {
 		partial = true
 	}
-	read := d.monitorRecords
+	var records []rpc.DomainStatsRecord
+	var err error
 	if partial {
-		read = d.activeRecords
+		records, err = d.activeRecords(ctx)
+	} else if records, err = d.monitorRecords(ctx, usageStats); err == nil {
+		d.usageRead.Store(new(time.Now()))
 	}
-	records, err := read(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read guest statistics: %w", err)
 	}
@@ -121,16 +123,16 @@ func (d *Driver) activeRecords(ctx context.Context) ([]rpc.DomainStatsRecord, er
 	})
 }
 
-// monitorRecords gets the usageStats of all active domains. With NOWAIT, libvirt sends no QMP command
+// monitorRecords gets statistics of all active domains. With NOWAIT, libvirt sends no QMP command
 // to a domain that is locked by another job. The call outlives ctx, so that it counts towards
 // maxUsageCalls for as long as it occupies libvirtd.
-func (d *Driver) monitorRecords(ctx context.Context) ([]rpc.DomainStatsRecord, error) {
+func (d *Driver) monitorRecords(ctx context.Context, stats rpc.DomainStatsTypes) ([]rpc.DomainStatsRecord, error) {
 	d.usageCalls.Add(1)
 	var records []rpc.DomainStatsRecord
 	done := make(chan error, 1)
 	d.wg.Go(func() {
 		err := d.slowly(d.lifetime, "get statistics of all domains", func(l *rpc.Libvirt) (err error) {
-			records, err = l.ConnectGetAllDomainStats(nil, uint32(usageStats), uint32(rpc.ConnectGetAllDomainsStatsActive|rpc.ConnectGetAllDomainsStatsNowait))
+			records, err = l.ConnectGetAllDomainStats(nil, uint32(stats), uint32(rpc.ConnectGetAllDomainsStatsActive|rpc.ConnectGetAllDomainsStatsNowait))
 			return err
 		})
 		d.usageCalls.Add(-1)
@@ -138,11 +140,7 @@ func (d *Driver) monitorRecords(ctx context.Context) ([]rpc.DomainStatsRecord, e
 	})
 	select {
 	case err := <-done:
-		if err != nil {
-			return nil, err
-		}
-		d.usageRead.Store(new(time.Now()))
-		return records, nil
+		return records, err
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%w: no response: %w", virt.ErrUnavailable, ctx.Err())
 	}

@@ -23,6 +23,9 @@ var ErrServer = errors.New("the NBD server reported an error")
 // maxStatusBytes limits one block status reply. QEMU sends at most 1 MiB.
 const maxStatusBytes = 16 << 20
 
+// maxJoinedBytes is the largest payload that is copied in order to be sent with its header.
+const maxJoinedBytes = 64 << 10
+
 // Client reads and writes one export over one connection. Concurrent requests are in flight together.
 type Client struct {
 	conn      net.Conn
@@ -133,9 +136,12 @@ func (c *Client) do(command uint16, length uint32, r *request) error {
 	if command == wire.CmdRead {
 		header.Flags = c.readFlags
 	}
-	message := append(appendFixed(nil, header), r.payload...)
+	message := net.Buffers{appendFixed(nil, header), r.payload}
+	if len(r.payload) <= maxJoinedBytes {
+		message = net.Buffers{append(message[0], r.payload...)}
+	}
 	c.sending <- struct{}{}
-	_, err := c.conn.Write(message)
+	_, err := message.WriteTo(c.conn)
 	<-c.sending
 	if err != nil {
 		c.conn.Close() // receive then fails the request

@@ -23,7 +23,7 @@ const (
 func Comparing(replica, differences net.Conn, wanted func() bool, nudge bool) net.Conn {
 	c := &comparingConn{Conn: replica, differences: differences, diverter: diverter{
 		To: replica, Least: LeastCompared, Most: MostCompared,
-		Divert: func(data []byte, offset int64) error { return resync.WriteDifferences(differences, data, offset) },
+		Divert: resync.Writer(differences),
 		Wanted: wanted, Done: func() { differences.Close() },
 	}}
 	if nudge {
@@ -65,7 +65,7 @@ const (
 )
 
 // diverter forwards the stream from a client, except that it gives a mirror's large writes to a function,
-// one at a time. Other requests overtake them. The server gets a flush when such a write is done, and
+// one at a time while the guest is writing. Other requests overtake them. The server gets a flush when such a write is done, and
 // its reply to that answers the write. Unless the guest is writing, the flushes wait for the writes in line,
 // so that the server syncs once for all of them.
 type diverter struct {
@@ -84,13 +84,14 @@ type diverter struct {
 	request  []byte // the one that is being collected, with its data
 	head     int    // the length of its header
 
-	// The diverted writes wait in two lines, whose pieces take turns. The second is for those of fullBytes,
+	// Beside a writing guest, the diverted writes wait in two lines, whose pieces take turns.
+	// The second is for those of fullBytes,
 	// so that a guest's shorter ones do not wait for the mirror's whole buffer.
 	last [2]chan struct{} // closed when the last write of a line is over
 	turn chan struct{}    // holds a token during Divert
 
 	sending sync.Mutex                // keeps requests to To whole
-	failure error                     // of Divert; guarded by turn
+	failed  atomic.Bool               // a call of Divert
 	wrote   atomic.Pointer[time.Time] // of the last write that was forwarded
 	buffers sync.Pool
 
@@ -161,7 +162,7 @@ func (d *diverter) send(request []byte) error {
 	return err
 }
 
-// enqueue diverts a write after the earlier ones. QEMU has at most sixteen in flight. They end when the
+// enqueue diverts a write. QEMU has at most sixteen in flight. They end when the
 // caller closes To and the stream of Divert.
 func (d *diverter) enqueue(request []byte, head int) {
 	line := min(1, (len(request)-head)/fullBytes)
@@ -178,31 +179,52 @@ func (d *diverter) enqueue(request []byte, head int) {
 	}
 	go func() {
 		defer close(over)
-		defer d.buffers.Put(&request)
-		if <-before; d.divert(request[:head], request[head:]) != nil {
+		if d.divert(request[:head], request[head:], before) != nil {
 			d.To.Close()
 		}
+		d.buffers.Put(&request)
+		<-before
 	}()
 }
 
-func (d *diverter) divert(head, data []byte) error {
-	offset, size := int64(binary.BigEndian.Uint64(head[cookieEnds:])), len(data)
-	if d.wroteWithin(activeFor) {
-		size = gentleBytes
+// divertPiece calls Divert, unless that has failed before.
+func (d *diverter) divertPiece(data []byte, offset int64) error {
+	if d.failed.Load() {
+		return net.ErrClosed
 	}
-	for piece := range slices.Chunk(data, size) {
+	err := d.Divert(data, offset)
+	if err != nil {
+		d.failed.Store(true)
+	}
+	return err
+}
+
+// divertGently gives a write to Divert in small pieces, when the write before it in its line is over.
+func (d *diverter) divertGently(data []byte, offset int64, before <-chan struct{}) error {
+	<-before
+	for piece := range slices.Chunk(data, gentleBytes) {
 		d.turn <- struct{}{}
 		began := time.Now()
-		if d.failure == nil {
-			d.failure = d.Divert(piece, offset)
-		}
-		err := d.failure
+		err := d.divertPiece(piece, offset)
 		if <-d.turn; err != nil {
 			return err
 		}
 		if offset += int64(len(piece)); len(data) > fullBytes/2 && d.wroteWithin(busyFor) {
 			time.Sleep(min(2*time.Since(began), busyFor))
 		}
+	}
+	return nil
+}
+
+func (d *diverter) divert(head, data []byte, before <-chan struct{}) (err error) {
+	offset := int64(binary.BigEndian.Uint64(head[cookieEnds:]))
+	if d.wroteWithin(activeFor) {
+		err = d.divertGently(data, offset, before)
+	} else {
+		err = d.divertPiece(data, offset)
+	}
+	if err != nil {
+		return err
 	}
 	binary.BigEndian.PutUint32(head[magicBytes:], wire.CmdFlush) // without flags
 	clear(head[cookieEnds:])

@@ -5,6 +5,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,10 +34,13 @@ func TestDiverter_ReplacesLargeWritesWithFlushes(t *testing.T) {
 		for _, size := range []int{1, 3, 1 << 10} {
 			var forwarded forwardedStream
 			var calls []string
+			var calling sync.Mutex
 			slow, wanted := make(chan struct{}), true
 			d := diverter{To: &forwarded, Least: 5, Most: 8, Wanted: func() bool { return wanted }, Done: func() { calls = append(calls, "done") }}
 			d.Divert = func(data []byte, _ int64) error {
 				<-slow
+				calling.Lock()
+				defer calling.Unlock()
 				calls = append(calls, string(data))
 				return nil
 			}
@@ -83,16 +88,23 @@ func TestDiverter_AnswersNothingAfterAFailedPiece(t *testing.T) {
 	})
 }
 
-// The writes of a build beside an idle guest get their flushes together, after the last of them.
+// The writes of a build beside an idle guest travel at the same time. They get their flushes together, after the last of them.
 func TestDiverter_FlushesWaitingWritesTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		large, flush := encodeRequest(wire.MagicRequest, wire.CmdWrite, "large"), encodeRequest(wire.MagicRequest, wire.CmdFlush, "")
 		clear(flush[cookieEnds:])
 		var forwarded forwardedStream
+		var begun atomic.Int32
 		next := make(chan error)
-		d := diverter{To: &forwarded, Least: 5, Most: 5, Wanted: func() bool { return true }, Divert: func([]byte, int64) error { return <-next }}
+		d := diverter{To: &forwarded, Least: 5, Most: 5, Wanted: func() bool { return true }, Divert: func([]byte, int64) error {
+			begun.Add(1)
+			return <-next
+		}}
 		if _, err := d.Write(asked(large, large, large)); err != nil {
 			t.Fatal(err)
+		}
+		if synctest.Wait(); begun.Load() != 3 {
+			t.Errorf("%d of the 3 writes have begun", begun.Load())
 		}
 		for i, want := range [][]byte{asked(), asked(), asked(flush, flush, flush)} {
 			next <- nil

@@ -45,29 +45,18 @@ func hashes(data []byte) (all []byte) {
 	return all
 }
 
-// compare reads the other side's hashes, and returns one byte for each block that says whether it
-// differs. It hashes its own blocks while it waits.
+// compare reads the other side's hashes, and returns one byte for each block that says whether it differs.
 func compare(stream io.Reader, data []byte) ([]byte, error) {
 	blocks := slices.Collect(slices.Chunk(data, blockBytes))
-	ours, theirs := make([][]byte, len(blocks)), make([]byte, len(blocks)*sha256.Size)
-	read := make(chan error, 1)
-	go func() {
-		_, err := io.ReadFull(stream, theirs)
-		read <- err
-	}()
-	for i := 0; i < len(blocks) && len(read) == 0; i++ {
-		ours[i] = hashes(blocks[i])
-	}
-	if err := <-read; err != nil {
+	theirs := make([]byte, len(blocks)*sha256.Size)
+	if _, err := io.ReadFull(stream, theirs); err != nil {
 		return nil, err
 	}
 	differs := make([]byte, len(blocks))
 	for i, block := range blocks {
-		have, want := theirs[i*sha256.Size:][:sha256.Size], ours[i]
-		if bytes.Equal(have, zeroHash[:]) {
-			have, want = zeros[:], block
-		} else if want == nil {
-			want = hashes(block)
+		have, want := zeros[:], block
+		if sum := theirs[i*sha256.Size:][:sha256.Size]; !bytes.Equal(sum, zeroHash[:]) {
+			have, want = sum, hashes(block)
 		}
 		if !bytes.Equal(have, want) {
 			differs[i] = 1
@@ -94,8 +83,8 @@ func eachRun(data, differs []byte, do func(run []byte, at int) error) error {
 	return nil
 }
 
-// WriteDifferences returns when the disk at the other end of the stream has data at offset.
-func WriteDifferences(stream io.ReadWriter, data []byte, offset int64) error {
+// writeDifferences returns when the disk at the other end of the stream has data at offset.
+func writeDifferences(stream io.ReadWriter, data []byte, offset int64) error {
 	if err := binary.Write(stream, binary.BigEndian, header{offset, uint32(len(data))}); err != nil {
 		return err
 	}

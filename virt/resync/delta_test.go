@@ -43,7 +43,7 @@ func TestWrite_SendsOnlyTheBlocksThatDiffer(t *testing.T) {
 		near, far := net.Pipe()
 		served := make(chan error, 1)
 		go func() { served <- ServeDifferences(far, disk) }()
-		err := WriteDifferences(near, want[offset:][:length], offset)
+		err := writeDifferences(near, want[offset:][:length], offset)
 		near.Close()
 		if end := <-served; err != nil || end != io.EOF || disk.written != c.sent || !bytes.Equal(disk.data, want) {
 			t.Errorf("changes at %v: %d bytes were written, want %d; errors: %v, %v", c.changed, disk.written, c.sent, err, end)
@@ -57,7 +57,7 @@ func TestWrite_FailsPastTheEndOfTheDisk(t *testing.T) {
 		defer far.Close()
 		_ = ServeDifferences(far, &memoryDisk{data: make([]byte, 10)})
 	}()
-	if err := WriteDifferences(near, make([]byte, 11), 0); err == nil {
+	if err := writeDifferences(near, make([]byte, 11), 0); err == nil {
 		t.Error("the write succeeded")
 	}
 }

@@ -24,8 +24,7 @@ const (
 // remote is a copy on another host. WriteAt sends only the blocks that differ.
 type remote struct {
 	*nbd.Client
-	differences net.Conn
-	turn        chan error // holds the last write's error, except during a write
+	write func(data []byte, offset int64) error
 }
 
 // connect opens the other copy of a local disk. The error wraps mismatch if their sizes differ.
@@ -34,16 +33,14 @@ func connect(ctx context.Context, local Device, replica, differences net.Conn, m
 	if err == nil && client.Size() != local.Size() {
 		err = errors.Join(fmt.Errorf("%w: the disk has %d bytes, and its copy %d", mismatch, local.Size(), client.Size()), client.Close())
 	}
-	r := remote{client, differences, make(chan error, 1)}
-	r.turn <- nil
-	return r, err
+	return remote{client, Writer(differences)}, err
 }
 
-func (r remote) WriteAt(p []byte, offset int64) (n int, err error) {
-	if err = <-r.turn; err == nil && len(p) > 0 {
-		err = WriteDifferences(r.differences, p, offset)
+func (r remote) WriteAt(p []byte, offset int64) (int, error) {
+	if len(p) == 0 {
+		return 0, nil
 	}
-	if r.turn <- err; err != nil {
+	if err := r.write(p, offset); err != nil {
 		return 0, err
 	}
 	return len(p), nil

@@ -206,7 +206,7 @@ func cutAtStep(s *step) bool {
 		w.report(&violation{v.Check, cut + ", but " + v.What + " is lost"})
 	}
 	if owed != notOwed {
-		w.awaitWrites(server, cut, in.Wanted == cluster.WantPaused)
+		w.awaitWrites(server, cut, in.Wanted != cluster.WantOn)
 		w.count(countSurvivedCuts, 1)
 	}
 	return true
@@ -232,13 +232,13 @@ func (w *world) whyOwed(f forecast, in *cluster.Instance, victim *host) string {
 }
 
 // awaitWrites waits until a guest flushes new records to each disk of a server that has no task, or has
-// one that lasts. The model judges what the guest reads before that. Only a server that was paused gets a
-// command, since nobody has asked for it to run.
-func (w *world) awaitWrites(server, cut string, wasPaused bool) {
+// one that lasts. The model judges what the guest reads before that. Only a server that was paused or
+// stopped gets a command, since nobody has asked for it to run.
+func (w *world) awaitWrites(server, cut string, wasIdle bool) {
 	for deadline := time.Now().Add(patience); ; {
 		view := w.view()
 		in, before := serverNamed(view, server), map[*disk]*record{}
-		if vm := in.Status.VM; (vm == cluster.VMPaused || wasPaused && vm == cluster.VMStopped) && in.Status.Task == "" {
+		if vm := in.Status.VM; (vm == cluster.VMPaused || wasIdle && vm == cluster.VMStopped) && in.Status.Task == "" {
 			_, _ = w.client.run(nextCommand[vm] + " " + server) // A failure shows below.
 		}
 		for _, d := range w.model.disksOf(view, in) {

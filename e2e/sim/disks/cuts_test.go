@@ -27,6 +27,8 @@ const (
 	live    = "kilonova server migrate x1 --live --wait"
 	attach  = "kilonova volume attach x2 x1 --wait"
 	detach  = "kilonova volume detach x2 x1 --wait"
+	stop    = "kilonova server stop x1 --wait"
+	start   = "kilonova server start x1 --wait"
 
 	createSmall  = "kilonova server create x1 --image os --flavor small --network none --ha --wait"
 	createMedium = "status and create x1 with the disk of the flavor large"
@@ -47,6 +49,9 @@ var plannedOperations = []plannedOperation{
 	{name: "revert-migration", before: []string{migrate}, line: revert},
 	{name: "attach", before: []string{detach}, line: attach},
 	{name: "detach", line: detach},
+	{name: "attach-stopped", before: []string{detach, stop}, line: attach},
+	{name: "start-after-attach", before: []string{detach, stop, attach}, line: start},
+	{name: "start-after-detach", before: []string{stop, detach}, line: start},
 	{name: "move-disks", line: "kilonova server move-disks x1 --pool fast --limit 200"},
 	{name: "live", line: live},
 	{name: "live-paused", before: []string{"kilonova server pause x1 --wait"}, line: live},
@@ -56,7 +61,7 @@ var plannedOperations = []plannedOperation{
 // script returns the steps that prepare the operation, and then the last one, which runs it.
 func (o plannedOperation) script(large bool, last string) []string {
 	steps := []string{cmp.Or(o.create, createSmall) + " !"}
-	if o.line == attach || o.line == detach {
+	if o.line == detach || slices.Contains(o.before, detach) {
 		steps = append(steps, "kilonova volume create x2 --size 1 --pool fast --property kilonova:replicas=2 --wait !", attach+" !")
 	}
 	steps = append(steps, "sleep 4s")

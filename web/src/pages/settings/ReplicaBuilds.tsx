@@ -31,7 +31,7 @@ export function ReplicaBuilds({ settings }: { settings: Settings }) {
         min={0}
         required
         defaultValue={speed}
-        hint="With 0 there is no limit, and builds do not yield to the guests' writes."
+        hint="With 0 there is no limit. Builds always slow down while guests wait for their disks."
       />
     </Group>
   );
