@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"sync"
 	"syscall"
 
 	"github.com/gophercloud/gophercloud/v2"
@@ -160,12 +161,15 @@ type imageReader struct {
 	ctx      context.Context
 	source   *sourceCloud
 	image    *glanceImage
-	sum      hash.Hash
 	bar      *terminal.Progress
 	body     io.ReadCloser
 	done     int64
 	noRanges bool // The source has refused a range.
 	failures uint // since the last progress
+
+	sum           hash.Hash
+	hashing       sync.WaitGroup // of the goroutine that adds hashed to sum
+	hashed, spare []byte
 }
 
 // Size makes an upload announce its length, so that the receiver keeps no shorter one.
@@ -201,15 +205,30 @@ func (r *imageReader) Read(data []byte) (n int, err error) {
 			return 0, fmt.Errorf("%d of the image's %d bytes were downloaded: %w", r.done, r.image.Size, err)
 		}
 	}
-	if r.image.Algorithm == "sha512" && r.image.Hash != "" { // Nova's snapshots in Ceph have none.
-		r.sum.Write(data[:n])
-		if r.done+int64(n) == r.image.Size && r.image.Hash != hex.EncodeToString(r.sum.Sum(nil)) {
-			return 0, errors.New("the downloaded image does not match its checksum")
-		}
+	if err := r.check(data[:n]); err != nil {
+		return 0, err
 	}
 	r.done += int64(n)
 	r.bar.Add(int64(n))
 	return n, nil
+}
+
+// check hashes the next data on another core, while the download goes on. It compares the checksum after the last.
+func (r *imageReader) check(data []byte) error {
+	if r.image.Algorithm != "sha512" || r.image.Hash == "" { // Nova's snapshots in Ceph have none.
+		return nil
+	}
+	r.spare = append(r.spare[:0], data...)
+	r.hashing.Wait()
+	r.hashed, r.spare = r.spare, r.hashed
+	r.hashing.Go(func() { r.sum.Write(r.hashed) })
+	if r.done+int64(len(data)) < r.image.Size {
+		return nil
+	}
+	if r.hashing.Wait(); r.image.Hash != hex.EncodeToString(r.sum.Sum(nil)) {
+		return errors.New("the downloaded image does not match its checksum")
+	}
+	return nil
 }
 
 // request asks for the rest of the image. It returns how many bytes come before that, since not every store has ranges.

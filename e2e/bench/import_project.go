@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"crypto/sha512"
 	"errors"
 	"fmt"
 	"io"
@@ -20,35 +21,37 @@ import (
 )
 
 const (
-	movedVolumes   = 4
-	movedVolumeMiB = 256 // of random data
+	movedVolumeGiB = 2
+	movedVolumeMiB = 512 // of random data
 )
 
-// projectImportRun moves projects that have only volumes from one cluster to another.
+// projectImportRun moves projects that have only one volume from one cluster to another.
 type projectImportRun struct {
 	old, target *labCluster
 	dir         string
 }
 
-// measureProjectImport downloads the images of a project's volumes to a file, and then moves the project.
+// measureProjectImport downloads the image of a project's volume to a file, and then moves the project. With
+// more volumes, the source would save some on the same cores while the first is copied.
 func measureProjectImport(ctx context.Context, b *bench) error {
 	dir, err := os.MkdirTemp("/var/tmp", "kilonova-import-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	options := cloud.Options{Nodes: 1, DiskMiB: 8192 + movedVolumes<<10 + b.runs*movedVolumes*movedVolumeMiB, Flags: []string{"--disk-ratio", "100"}}
+	options := cloud.Options{Nodes: 1, DiskMiB: 8192 + movedVolumeGiB<<10 + b.runs*movedVolumeMiB, Flags: []string{"--disk-ratio", "100"}}
 	return b.withLabOptions(ctx, options, func(old *labCluster) error {
 		return b.withLabOptions(ctx, options, func(target *labCluster) error {
 			r := &projectImportRun{old, target, dir}
 			if err := r.prepare(ctx); err != nil {
 				return err
 			}
-			name := fmt.Sprintf("move of %d raw volumes of 1 GiB with %d MiB of data, once an image exists, speed to a plain download", movedVolumes, movedVolumeMiB)
-			speed := figure{Name: name, Unit: "times", Limit: 0.8, AtLeast: true}
+			name := fmt.Sprintf("move of a raw volume of %d GiB with %d MiB of data, once its image exists, speed to a ", movedVolumeGiB, movedVolumeMiB)
+			speed := figure{Name: name + "plain download", Unit: "times", Limit: 0.8, AtLeast: true}
+			checked := figure{Name: name + "download with its checksum", Unit: "times"}
 			for run := range b.runs {
 				project := fmt.Sprint("shop", run)
-				download, err := r.fillAndDownload(ctx, project)
+				plain, summed, err := r.fillAndDownload(ctx, project)
 				if err != nil {
 					return err
 				}
@@ -56,10 +59,10 @@ func measureProjectImport(ctx context.Context, b *bench) error {
 				if err != nil {
 					return err
 				}
-				b.note("the download took %.1f s, and the move %.1f s", download.Seconds(), took.Seconds())
-				speed.Values = append(speed.Values, download.Seconds()/took.Seconds())
+				b.note("the download took %.1f s, with its checksum %.1f s, and the move %.1f s", plain.Seconds(), summed.Seconds(), took.Seconds())
+				speed.Values, checked.Values = append(speed.Values, plain.Seconds()/took.Seconds()), append(checked.Values, summed.Seconds()/took.Seconds())
 			}
-			b.add(speed)
+			b.add(speed, checked)
 			return nil
 		})
 	})
@@ -90,7 +93,7 @@ func (c *copyClock) Write(note []byte) (int, error) {
 	return len(note), nil
 }
 
-// prepare writes a clouds.yaml with both clusters, and gives the source the image of the volumes.
+// prepare writes a clouds.yaml with both clusters, and gives the source the image of the volume.
 func (r *projectImportRun) prepare(ctx context.Context) error {
 	clouds := map[string]any{}
 	for name, each := range map[string]*labCluster{"old": r.old, testlogin.CloudName: r.target} {
@@ -117,32 +120,22 @@ func (r *projectImportRun) atSource(ctx context.Context, line string, args ...an
 	return nil
 }
 
-// fillAndDownload creates a project with its volumes, and times the plain way to get their data.
-func (r *projectImportRun) fillAndDownload(ctx context.Context, project string) (download time.Duration, err error) {
-	err = r.atSource(ctx, "project create %s", project)
-	for i := 0; i < movedVolumes && err == nil; i++ {
-		err = r.atSource(ctx, "volume create %s-%d --project %[1]s --image data --size 1 --wait", project, i)
+// fillAndDownload creates a project with its volume. It times a download of that, and one that also computes
+// Glance's checksum, as OpenStack's clients do.
+func (r *projectImportRun) fillAndDownload(ctx context.Context, project string) (plain, summed time.Duration, err error) {
+	err = errors.Join(r.atSource(ctx, "project create %s", project),
+		r.atSource(ctx, "volume create %s --project %[1]s --image data --size %d --wait", project, movedVolumeGiB))
+	var list struct{ Volumes []struct{ ID string } }
+	if err = errors.Join(err, r.old.admin.get(ctx, "/volume/v3/volumes?all_tenants=1&name="+project, &list)); err != nil {
+		return 0, 0, err
 	}
-	var list struct{ Volumes []struct{ ID, Name string } }
-	if err = errors.Join(err, r.old.admin.get(ctx, "/volume/v3/volumes?all_tenants=1", &list)); err != nil {
-		return 0, err
+	image, err := r.save(ctx, list.Volumes[0].ID)
+	if err != nil {
+		return 0, 0, err
 	}
-	for _, v := range list.Volumes {
-		if !strings.HasPrefix(v.Name, project+"-") {
-			continue
-		}
-		image, err := r.save(ctx, v.ID)
-		if err != nil {
-			return 0, err
-		}
-		began := time.Now()
-		err = r.download(ctx, image)
-		download += time.Since(began)
-		if err = errors.Join(err, os.Remove(filepath.Join(r.dir, "plain")), r.old.admin.delete(ctx, image)); err != nil {
-			return 0, err
-		}
-	}
-	return download, nil
+	plain, plainErr := r.download(ctx, image, io.Discard)
+	summed, summedErr := r.download(ctx, image, sha512.New())
+	return plain, summed, errors.Join(plainErr, summedErr, r.old.admin.delete(ctx, image))
 }
 
 // save makes an image of a volume, and returns its path.
@@ -160,19 +153,22 @@ func (r *projectImportRun) save(ctx context.Context, volume string) (path string
 	return path, err
 }
 
-func (r *projectImportRun) download(ctx context.Context, image string) error {
+// download times the copy of an image to a file and to sum.
+func (r *projectImportRun) download(ctx context.Context, image string, sum io.Writer) (time.Duration, error) {
+	began := time.Now()
 	res, err := r.old.admin.open(ctx, http.MethodGet, image+"/file", nil)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer res.Body.Close()
 	f, err := os.Create(filepath.Join(r.dir, "plain"))
 	if err != nil {
-		return err
+		return 0, err
 	}
-	n, err := io.Copy(f, res.Body)
+	n, err := io.Copy(io.MultiWriter(f, sum), res.Body)
+	took := time.Since(began)
 	if err == nil && n < movedVolumeMiB<<20 {
 		err = fmt.Errorf("the download of %s ends after %d bytes with %s", image, n, res.Status)
 	}
-	return errors.Join(err, f.Close())
+	return took, errors.Join(err, f.Close(), os.Remove(f.Name()))
 }

@@ -15,10 +15,10 @@ func SendStream(ctx context.Context, disk io.Reader, size int64, to Target) erro
 	writers, ctx := errgroup.WithContext(ctx)
 	free := make(chan []byte, partsInFlight)
 	for range partsInFlight {
-		free <- nil
+		free <- newPart(size)
 	}
 	writers.Go(func() error {
-		data, stream := make([]byte, 1<<20), []byte(nil)
+		data, stream := make([]byte, 1<<20), newPart(size)
 		for at := int64(0); at < size; {
 			n, err := io.ReadFull(disk, data[:min(int64(len(data)), size-at)])
 			if err != nil {
@@ -41,3 +41,6 @@ func SendStream(ctx context.Context, disk io.Reader, size int64, to Target) erro
 	})
 	return writers.Wait()
 }
+
+// newPart returns a buffer that need not grow for one part of a disk of a size.
+func newPart(size int64) []byte { return make([]byte, 0, min(size, partBytes+partBytes/8)) }
