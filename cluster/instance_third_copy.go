@@ -101,6 +101,8 @@ func (t *tables) mayPlaceThird(in *Instance) bool {
 		idle.Op = nil
 		if in.Op.Kind != OpLive {
 			idle.Status.VM, idle.Status.Task = in.resting(), TaskNone
+		} else if in.Wanted == WantPaused && t.allKnow(CommandSet20) { // The replica's node makes the copy, without the guest.
+			idle.Wanted, idle.Status.VM = WantOn, VMActive
 		}
 		in = &idle
 	}

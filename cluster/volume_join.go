@@ -21,6 +21,11 @@ func (t *tables) takesVolumes(in *Instance) bool {
 		t.mayChangeVolumes(in)
 }
 
+// changesPower reports whether the guest is being started or stopped.
+func (i *Instance) changesPower() bool {
+	return i.Status.Task == TaskPoweringOn || i.Status.Task == TaskPoweringOff
+}
+
 // waitsBehind reports whether an earlier volume of the instance awaits its copy. Guests get their volumes in order.
 func (t *tables) waitsBehind(v *Volume, in *Instance) bool {
 	for other := range t.local(in.ID) {
@@ -58,6 +63,8 @@ func (s volumeState) settleJoin(old *Volume) bool {
 	switch {
 	case ok && old.AwaitsCopy() && in.givenUp(): // The failover must not wait for it.
 		s.failAttachment(old, in, "The server's host failed before the guest had the volume.")
+	case ok && old.AwaitsCopy() && a.State != Detaching && in.changesPower() && in.CurrentReplica() != nil:
+		return false // The guest is started or stopped without the volume.
 	case !ok || a.State == Detaching || !s.t.takesVolumes(in), a.State == Attached && !in.Replica.Changing && s.t.mirrored(old):
 		s.setJoin(old, in, "")
 		s.instance().ageTouched()
@@ -107,7 +114,7 @@ func (v *View) MayJoin(vol *Volume, in *Instance) bool { return tablesOf(v).next
 // nextJoin returns the stage at which a volume that awaits its copy goes on, or "" if it still waits.
 func (t *tables) nextJoin(v *Volume, in *Instance) JoinStage {
 	switch c := v.File.Copy; {
-	case !v.AwaitsCopy() || in.Replica == nil || t.waitsBehind(v, in) || v.File.Node != in.Node:
+	case !v.AwaitsCopy() || in.Replica == nil || in.changesPower() || t.waitsBehind(v, in) || v.File.Node != in.Node:
 	case c.Node == in.Replica.Node && c.Serves() && c.SizeGiB == v.File.SizeGiB:
 		return JoinCopied
 	case c.Failed >= v.Attachments[0].At:

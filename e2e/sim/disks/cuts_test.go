@@ -55,6 +55,7 @@ var plannedOperations = []plannedOperation{
 	{name: "move-disks", line: "kilonova server move-disks x1 --pool fast --limit 200"},
 	{name: "live", line: live},
 	{name: "live-paused", before: []string{"kilonova server pause x1 --wait"}, line: live},
+	{name: "live-paused-third", before: []string{"kilonova server pause x1 --wait"}, line: "kilonova server migrate x1 --live --host n3 --wait"},
 	{name: "restart-daemons", line: "status and restart the daemons of x1"},
 }
 

@@ -64,7 +64,7 @@ func serverOperations() []*action {
 func moveOperations() []*action {
 	return []*action{
 		{line: "kilonova server migrate {server} --live --wait", causes: "BeginMove", states: in(cluster.VMActive, cluster.VMPaused)},
-		{line: "kilonova server migrate {server} --live --host {other} --wait", causes: "BeginMove", states: running},
+		{line: "kilonova server migrate {server} --live --host {other} --wait", causes: "BeginMove", states: in(cluster.VMActive, cluster.VMPaused)},
 		{line: "openstack server migration abort {server}", causes: "SignalMove", states: running, do: abortMigration},
 		{line: "kilonova server migrate {server} --yes --wait", causes: "BeginMove", states: atRest, saves: serverDisks},
 		{line: "kilonova server resize {server} --flavor large --yes --wait", causes: "BeginMove", states: atRest, saves: serverDisks},
