@@ -220,7 +220,7 @@ func (c *replicaLink) ended(ctx context.Context, err error) bool {
 
 // leftSince gives the fingerprint of the guest's disks, if they are those that it had when it ran, and nobody has written to them since its hypervisor had time to close them; else "".
 func (c *replicaLink) leftSince(ctx context.Context, farewell time.Time) string {
-	marks, err := c.marks(ctx)
+	marks, err := c.attachedMarks(ctx)
 	if err != nil {
 		c.log.Info("failed to inspect disks of stopped guest, its replica cannot be reused", "err", err)
 		return ""

@@ -38,6 +38,17 @@ func (c *replicaLink) followDetach(ctx context.Context, in *cluster.Instance) er
 	return nil
 }
 
+// attachedMarks is marks without the volumes that were detached before the worker saw the guest stopped.
+func (c *replicaLink) attachedMarks(ctx context.Context) (map[virt.DiskID]virt.DiskMark, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	disks := c.disks()
+	if _, in := c.latest(); c.equals(in) {
+		disks = slices.DeleteFunc(disks, func(d virt.DiskID) bool { return !slices.Contains(disksOf(in), d) })
+	}
+	return c.sender.Driver.Marks(ctx, c.in.ID, disks)
+}
+
 // includes reports whether a fingerprint has each disk of another, with the same mark.
 func includes(whole, part string) bool {
 	lines := slices.Collect(strings.Lines(whole))
@@ -52,7 +63,7 @@ func includes(whole, part string) bool {
 // takeFollowing is take, but gives the worker the time to follow a detach from the stopped guest.
 func (c *replicaLink) takeFollowing(ctx context.Context, in *cluster.Instance) bool {
 	for began := time.Now(); c.take(ctx); backoff.Sleep(ctx, partEvery) {
-		if c.left == "" || time.Since(began) > endsWithin || slices.Equal(c.sockets(), c.sender.sockets(in)) {
+		if time.Since(began) > endsWithin || slices.Equal(c.sockets(), c.sender.sockets(in)) {
 			return true
 		}
 		c.leave()
