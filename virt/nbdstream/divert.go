@@ -55,13 +55,12 @@ func (c *comparingConn) Close() error {
 const (
 	// A guest counts as writing for activeFor after a write. Diverted writes are then cut into pieces
 	// of gentleBytes, which bounds the wait of its next write at the network and at the server's disk.
-	activeFor   = time.Second
+	// The guest also gets two thirds of the time, which leaves its syncs little to write.
+	activeFor   = 50 * time.Millisecond
 	gentleBytes = 256 << 10
 
 	fullBytes = 1 << 20 // what a mirror writes at once if its data is contiguous
 
-	// A guest that has written within busyFor also gets two thirds of the time, which leaves its syncs little to write.
-	busyFor = 50 * time.Millisecond
 )
 
 // diverter forwards the stream from a client, except that it gives a mirror's large writes to a function,
@@ -209,8 +208,8 @@ func (d *diverter) divertGently(data []byte, offset int64, before <-chan struct{
 		if <-d.turn; err != nil {
 			return err
 		}
-		if offset += int64(len(piece)); len(data) > fullBytes/2 && d.wroteWithin(busyFor) {
-			time.Sleep(min(2*time.Since(began), busyFor))
+		if offset += int64(len(piece)); len(data) > fullBytes/2 && d.wroteWithin(activeFor) {
+			time.Sleep(min(2*time.Since(began), activeFor))
 		}
 	}
 	return nil
