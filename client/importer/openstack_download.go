@@ -225,7 +225,8 @@ func (r *imageReader) check(data []byte) error {
 	if r.done+int64(len(data)) < r.image.Size {
 		return nil
 	}
-	if r.hashing.Wait(); r.image.Hash != hex.EncodeToString(r.sum.Sum(nil)) {
+	r.hashing.Wait()
+	if r.image.Hash != hex.EncodeToString(r.sum.Sum(nil)) {
 		return errors.New("the downloaded image does not match its checksum")
 	}
 	return nil

@@ -59,7 +59,8 @@ func (s *Settings) changeReplicaBuilds(v *cluster.View) (cluster.ReplicaBuildSet
 		}
 	}
 	if n := s.ReplicaBuildMiBps; n != nil && *n != next.BytesPerSecond()>>20 {
-		if next.MiBps = *n; *n < 0 || *n > cluster.MaxReplicaBuildMiBps {
+		next.MiBps = *n
+		if *n < 0 || *n > cluster.MaxReplicaBuildMiBps {
 			return next, cluster.Errorf(cluster.Invalid, "replica_build_mibps is %d: want 1 to %d, or 0 for no limit", *n, cluster.MaxReplicaBuildMiBps)
 		}
 	}

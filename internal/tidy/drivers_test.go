@@ -13,6 +13,7 @@ var onlyQEMU = map[string]string{
 	"CPUSharer":           "simulated guests use no CPU time",
 	"ChangeMover":         "simulated changes are found by checksums, so a backup after a move reads all data",
 	"DiskFiles":           "its caller makes a reflink of a qcow2 file, and simulated disks are raw",
+	"DiskTimer":           "simulated guests do not share the time of a device",
 	"FirmwareFiles":       "simulated guests have neither UEFI variables nor a TPM",
 	"HotplugReporter":     "only guests with disks in Ceph need it",
 	"LayerMerger":         "simulated guests cannot write to a SAN",

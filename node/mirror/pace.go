@@ -77,7 +77,8 @@ func (c *ceiling) follow(slowdown float64) {
 	case c.speed > leastPace:
 		c.speed = max(leastPace, c.speed/min(4, slowdown))
 	default:
-		if c.blamed++; c.blamed >= blameFor {
+		c.blamed++
+		if c.blamed >= blameFor {
 			c.tolerated = slowdown * toleratedSlowdown
 		}
 	}
@@ -99,7 +100,8 @@ func (p *Pace) limit(to cluster.NodeID, speed int64) int64 {
 		default:
 		}
 	}
-	if c.asked = time.Now(); c.speed < mostPace && (speed == 0 || int64(c.speed) < speed) {
+	c.asked = time.Now()
+	if c.speed < mostPace && (speed == 0 || int64(c.speed) < speed) {
 		return int64(c.speed)
 	}
 	return speed

@@ -41,7 +41,8 @@ func (c *replicaLink) prepare(ctx context.Context, streams []*diskStream) (bool,
 		}
 		l.prepared, l.unmirrored = true, nil
 		// A first copy is compared too, so that the guest's writes can overtake it.
-		if l.compares.Store(true); reused {
+		l.compares.Store(true)
+		if reused {
 			l.log.Info("building replica from an old copy, sending only the blocks that differ")
 		}
 	}

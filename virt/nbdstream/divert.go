@@ -60,7 +60,6 @@ const (
 	gentleBytes = 256 << 10
 
 	fullBytes = 1 << 20 // what a mirror writes at once if its data is contiguous
-
 )
 
 // diverter forwards the stream from a client, except that it gives a mirror's large writes to a function,
