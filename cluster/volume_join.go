@@ -1,6 +1,6 @@
 package cluster
 
-// JoinStage is how far a volume that is being attached to a running instance has come into that instance's replica.
+// JoinStage is how far a volume that is being attached to an instance has come into that instance's replica.
 // The volume is attaching until the replica is current again, or has been given up.
 type JoinStage string
 
@@ -18,7 +18,12 @@ func (v *Volume) AwaitsCopy() bool { return v.Join == JoinCopying }
 func (t *tables) takesVolumes(in *Instance) bool {
 	r := in.Replica
 	return t.mirrors(in) && r.Whole && (r.State == ReplicaCurrent || r.Changing) && !r.Behind && !t.isDead(r.Node) &&
-		in.withoutWait().uncopied() == ""
+		t.mayChangeVolumes(in)
+}
+
+// changesPower reports whether the guest is being started or stopped.
+func (i *Instance) changesPower() bool {
+	return i.Status.Task == TaskPoweringOn || i.Status.Task == TaskPoweringOff
 }
 
 // waitsBehind reports whether an earlier volume of the instance awaits its copy. Guests get their volumes in order.
@@ -58,6 +63,8 @@ func (s volumeState) settleJoin(old *Volume) bool {
 	switch {
 	case ok && old.AwaitsCopy() && in.givenUp(): // The failover must not wait for it.
 		s.failAttachment(old, in, "The server's host failed before the guest had the volume.")
+	case ok && old.AwaitsCopy() && a.State != Detaching && in.changesPower() && in.CurrentReplica() != nil:
+		return false // The guest is started or stopped without the volume.
 	case !ok || a.State == Detaching || !s.t.takesVolumes(in), a.State == Attached && !in.Replica.Changing && s.t.mirrored(old):
 		s.setJoin(old, in, "")
 		s.instance().ageTouched()
@@ -107,7 +114,7 @@ func (v *View) MayJoin(vol *Volume, in *Instance) bool { return tablesOf(v).next
 // nextJoin returns the stage at which a volume that awaits its copy goes on, or "" if it still waits.
 func (t *tables) nextJoin(v *Volume, in *Instance) JoinStage {
 	switch c := v.File.Copy; {
-	case !v.AwaitsCopy() || in.Replica == nil || t.waitsBehind(v, in) || v.File.Node != in.Node:
+	case !v.AwaitsCopy() || in.Replica == nil || in.changesPower() || t.waitsBehind(v, in) || v.File.Node != in.Node:
 	case c.Node == in.Replica.Node && c.Serves() && c.SizeGiB == v.File.SizeGiB:
 		return JoinCopied
 	case c.Failed >= v.Attachments[0].At:

@@ -64,7 +64,7 @@ func (k *Sender) awaitArrival(ctx context.Context, id cluster.InstanceID) {
 
 // prepareClean is BeforeStart after a clean stop. It returns no function if there was none.
 func (k *Sender) prepareClean(ctx context.Context, view *cluster.View, in, now *cluster.Instance) (func(context.Context) error, error) {
-	if c := k.awaitLink(ctx, now); k.GoOn && c != nil && (c.equals(now) || c.grows(now)) && c.take(ctx) {
+	if c := k.awaitLink(ctx, now); k.GoOn && c != nil && (c.equals(now) || c.grows(now)) && c.takeFollowing(ctx, now) {
 		defer c.leave()
 		if !c.equals(now) && !c.build.equal {
 			return nil, nil
@@ -220,7 +220,7 @@ func (c *replicaLink) ended(ctx context.Context, err error) bool {
 
 // leftSince gives the fingerprint of the guest's disks, if they are those that it had when it ran, and nobody has written to them since its hypervisor had time to close them; else "".
 func (c *replicaLink) leftSince(ctx context.Context, farewell time.Time) string {
-	marks, err := c.marks(ctx)
+	marks, err := c.attachedMarks(ctx)
 	if err != nil {
 		c.log.Info("failed to inspect disks of stopped guest, its replica cannot be reused", "err", err)
 		return ""
