@@ -26,12 +26,15 @@ type ScheduledRun struct {
 	Tests bool `json:"tests,omitempty"` // its backups of servers get a restore test
 }
 
-// Summary describes the run's failures, or returns "" if it has none.
-func (r *ScheduledRun) Summary() string {
-	if r.Failures > 1 {
-		return fmt.Sprintf("%d backups failed. %s", r.Failures, r.Fault)
+// RunSummary describes the failures of the schedule's last run, or returns "" if it has none.
+func (b *BackupSchedule) RunSummary() string {
+	switch {
+	case b.Run.Failures <= 1:
+		return b.Run.Fault
+	case b.Snapshots:
+		return fmt.Sprintf("%d snapshots failed. %s", b.Run.Failures, b.Run.Fault)
 	}
-	return r.Fault
+	return fmt.Sprintf("%d backups failed. %s", b.Run.Failures, b.Run.Fault)
 }
 
 // BeginScheduledRun begins a run, and drops the schedule's failed backups that have no data. For a

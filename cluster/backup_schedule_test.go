@@ -81,12 +81,12 @@ func TestBackupSchedule_OfAProject(t *testing.T) {
 	w.runSchedule("1")
 	w.wantScheduled("x1:creating a1:creating")
 	w.do(&ReportBackup{ID: "x1", Manifest: w.startBackup("x1").Manifest, Error: "The target is full."})
-	if fault := w.backupSchedule().Run.Summary(); !strings.Contains(fault, "target is full") {
+	if fault := w.backupSchedule().RunSummary(); !strings.Contains(fault, "target is full") {
 		t.Errorf("the fault is %q", fault)
 	}
 	w.runSchedule("2")
 	w.wantScheduled("x2:creating a1:creating")
-	if fault := w.backupSchedule().Run.Summary(); fault != "" {
+	if fault := w.backupSchedule().RunSummary(); fault != "" {
 		t.Errorf("the fault is still %q", fault)
 	}
 }

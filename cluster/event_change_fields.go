@@ -135,7 +135,7 @@ var auditedTypes = map[string]auditedType{
 	"port": audited(&Port{}, namedFields+`network mac fixed_ips down port_security device device_owner security_groups=groups no_groups
 		address_pairs dhcp_options dns_name qos_policy model tags #binding`),
 	"router":         audited(&Router{}, namedFields+"down tags interfaces gateway=gateway.network snat=gateway.snat routes"),
-	"floating_ip":    audited(&FloatingIP{}, "address description network port=target fixed_address forwardings qos_policy tags"),
+	"floating_ip":    audited(&FloatingIP{}, "address description network port=target fixed_address forwardings qos_policy tags dns_name"),
 	"security_group": audited(&SecurityGroup{}, namedFields+"stateless tags"),
 	"security_group_rule": audited(&auditedRule{}, `direction=is.direction ethertype=is.ethertype protocol port_min=is.port_min
 		port_max=is.port_max remote description=is.description security_group=is.group`).from((*tables).auditedRule),
@@ -194,7 +194,7 @@ var auditedTypes = map[string]auditedType{
 		from(func(t *tables, id string) any { return orNil(t.joinTokens.Get(TokenID(id))) }),
 	"cluster.update_settings": audited(&Settings{}, `lease restarts reserve_nodes no_reserve survive_zone survive_host
 		guest_overhead_mib pack neutron_defaults api_address tunnel plain_volume_keys
-		custom_sizes rebalance cold_start_wait replica_builds scrubs recycle_bin`).from(func(t *tables, _ string) any { return new(t.chosen()) }),
+		custom_sizes rebalance cold_start_wait replica_builds scrubs recycle_bin dns_zone`).from(func(t *tables, _ string) any { return new(t.chosen()) }),
 	"cluster.offer_devices":    auditedHosts,
 	"cluster.withdraw_devices": auditedHosts,
 	"compute_service":          auditedHosts,

@@ -107,6 +107,11 @@ func (s instanceState) updateInstance(o *UpdateInstance) ([]string, *Error) {
 	); err != nil {
 		return nil, err
 	}
+	if len(o.Limits) > 0 {
+		if err := s.changeLimits(in, o.Limits); err != nil {
+			return nil, err
+		}
+	}
 	if o.By != nil && o.Locked != nil {
 		kind := actionLock
 		if p.Locked == "" {

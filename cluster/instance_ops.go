@@ -76,6 +76,10 @@ type UpdateInstance struct {
 	Locked      *string            `json:"locked,omitempty"`
 	LockReason  *string            `json:"lock_reason,omitempty"`
 	By          *By                `json:"by,omitempty"` // who locks or unlocks it, for its actions; of no other change
+
+	// Limits changes the extra specs that IsLiveLimit accepts, and removes those with an empty value.
+	// Unlike the other fields, it does affect the domain, and needs an instance that is idle.
+	Limits map[string]string `json:"limits,omitempty" since:"20"`
 }
 
 // SetPower requests a power state for an instance or, with Reboot, a restart. It is refused with

@@ -58,3 +58,24 @@ func checkDNSName(attribute, name string) *Error {
 	}
 	return nil
 }
+
+// checkDNSLabel is checkDNSName for a single label.
+func checkDNSLabel(attribute, label string) *Error {
+	if strings.Contains(label, ".") {
+		return InvalidInput(attribute, "'%.80s' must be one label, without dots.", label)
+	}
+	return checkDNSName(attribute, label)
+}
+
+// maxDNSZone leaves room for the labels of a server and its project.
+const maxDNSZone = maxDNSName - 2*(maxDNSLabel+1)
+
+// checkDNSZone accepts an empty zone. The last label of any other has a letter, unlike an address.
+func checkDNSZone(zone string) *Error {
+	last := zone[strings.LastIndex(zone, ".")+1:]
+	if zone != "" && (checkDNSName("dns_zone", zone) != nil || len(zone) > maxDNSZone || strings.Trim(last, "0123456789") == "") {
+		return Errorf(Invalid, "The DNS zone %.80q is not a domain name such as cloud.example.com. It may have letters, digits, "+
+			"hyphens and dots, and at most %d characters.", zone, maxDNSZone)
+	}
+	return nil
+}

@@ -27,6 +27,9 @@ type FloatingIP struct {
 
 	QoSPolicy QoSPolicyID `json:"qos_policy,omitempty"`
 
+	// DNSName is a label under which the cluster's DNS zone publishes Address.
+	DNSName string `json:"dns_name,omitempty" since:"20"`
+
 	Router       RouterID         `json:"router,omitempty"` // set while there is a Target or a forwarding
 	Target       PortID           `json:"target,omitempty"`
 	FixedAddress string           `json:"fixed_address,omitempty"` // an IPv4 address of Target

@@ -21,6 +21,7 @@ func (s networkState) saveFloatingIP(o *PutFloatingIP) ([]string, *Error) {
 		checkID("Floating IP", in.ID),
 		checkLines("The floating IP's description", in.Description, maxText),
 		checkNetworkTags("The floating IP's tags", in.Tags, true),
+		checkDNSLabel("dns_name", in.DNSName),
 		revised("Floating IP", string(in.ID), in.Revision, old.Revision, exists),
 	); err != nil {
 		return nil, err
@@ -32,7 +33,7 @@ func (s networkState) saveFloatingIP(o *PutFloatingIP) ([]string, *Error) {
 			return nil, err
 		}
 	}
-	f.Description, f.Tags = in.Description, in.Tags
+	f.Description, f.Tags, f.DNSName = in.Description, in.Tags, in.DNSName
 	if s.t.allKnow(commandSet15) {
 		f.QoSPolicy = in.QoSPolicy
 	}

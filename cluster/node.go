@@ -124,6 +124,9 @@ type HostFacts struct {
 	Encrypted bool   `json:"encrypted,omitempty"`
 	Plain     string `json:"plain,omitempty"`
 
+	// DNSProblem says why the node does not answer for Settings.DNSZone.
+	DNSProblem string `json:"dns_problem,omitempty" since:"20"`
+
 	// UnlockProblem says, in words, why an encrypted host may not boot unattended.
 	UnlockProblem string `json:"unlock_problem,omitempty"`
 

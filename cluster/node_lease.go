@@ -135,6 +135,10 @@ type Settings struct {
 	// PlainVolumeKeys accepts encrypted volumes on nodes' disks although a node stores their keys in plain text.
 	PlainVolumeKeys bool `json:"plain_volume_keys,omitempty"`
 
+	// DNSZone is the domain in which the nodes publish the names of servers, in lower case and
+	// without a final dot. While it is empty, no node serves DNS.
+	DNSZone string `json:"dns_zone,omitempty" since:"20"`
+
 	// Former is the longest Dead of earlier settings whose leases may still be valid, or 0.
 	Former time.Duration `json:"former,omitempty"`
 }

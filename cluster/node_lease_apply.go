@@ -136,7 +136,7 @@ func (s nodeState) saveSettings(o *PutSettings) ([]string, *Error) {
 	} else {
 		err := firstOf(o.Settings.Lease.Check(), checkAmount("The number of concurrent restarts", int64(o.Settings.Restarts), 0, maxRestarts),
 			checkAmount("The number of nodes to reserve failover capacity for", int64(o.Settings.ReserveNodes), 0, maxReserveNodes),
-			checkOverhead(o.Settings.GuestOverheadMiB))
+			checkOverhead(o.Settings.GuestOverheadMiB), checkDNSZone(o.Settings.DNSZone))
 		if err == nil && o.Settings.APIAddress != present.APIAddress {
 			err = s.t.checkAPIAddress(o.Settings.APIAddress)
 		}

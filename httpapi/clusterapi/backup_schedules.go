@@ -86,7 +86,7 @@ func (c *call) renderSchedule(s *cluster.BackupSchedule) BackupSchedule {
 		Server: string(s.Of.Server), Tag: s.Of.Tag, Project: s.Of.Project, Cluster: s.Of.Cluster,
 		Schedule: s.Calendar, TimeZone: s.TimeZone, Keep: BackupKeep(s.Keep), Enabled: !s.Disabled, Managed: s.Managed,
 		Running: s.Run.Open, NextRun: optionalTime(s.NextRun), LastRun: optionalTime(s.Run.Began),
-		LastFault: rest.MessageFor(c.view, c.admin, s.Run.Summary()),
+		LastFault: rest.MessageFor(c.view, c.admin, s.RunSummary()),
 		NextRetry: optionalTime(s.Run.RetryAt), Created: s.Created.Std(), AllProjects: s.Of.AllProjects,
 		BackupScheduleOptions: describeScheduleOptions(s), Obstacle: whyRunFails(c.view, s),
 	}
@@ -231,7 +231,28 @@ func (c *call) createSchedule(req BackupScheduleRequest) (BackupSchedule, error)
 	if err := c.editSchedule(&s, &req); err != nil {
 		return BackupSchedule{}, err
 	}
+	if err := c.checkScheduleName(&s); err != nil && !rest.Repeats(c.r, c.view) {
+		return BackupSchedule{}, err
+	}
 	return c.replySchedule(c.change(&cluster.PutBackupSchedule{Schedule: s}))
+}
+
+// checkScheduleName refuses one name for a schedule of the whole cluster and one of the caller's
+// project, because that name would find only the second. Apply refuses two within either.
+func (c *call) checkScheduleName(s *cluster.BackupSchedule) error {
+	other := cluster.ProjectID("")
+	if s.Project == "" {
+		other = c.project
+	}
+	if !c.admin || other == s.Project || s.Project != "" && s.Project != c.project {
+		return nil
+	}
+	for old := range c.view.BackupSchedulesOf(other) {
+		if old.Name == s.Name && c.seesSchedule(old) {
+			return cluster.Errorf(cluster.Conflict, "A schedule named %s already exists. Choose another name, or change that schedule.", s.Name)
+		}
+	}
+	return nil
 }
 
 var UpdateSchedule = lateBodyRoute("PATCH /backup-schedules/{schedule}", forMembers, classWrite, (*call).updateSchedule,

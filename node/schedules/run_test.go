@@ -127,8 +127,8 @@ func TestPass_KeepsTheGoodBackupsOfEachSource(t *testing.T) {
 	if got := fmt.Sprint(left); got != want {
 		t.Errorf("left are %s, want %s", got, want)
 	}
-	if s, _ := c.Local().BackupSchedule("s"); !strings.HasPrefix(s.Run.Summary(), "2 backups failed.") {
-		t.Errorf("the fault is %q", s.Run.Summary())
+	if s, _ := c.Local().BackupSchedule("s"); !strings.HasPrefix(s.RunSummary(), "2 backups failed.") {
+		t.Errorf("the fault is %q", s.RunSummary())
 	}
 }
 
@@ -147,7 +147,7 @@ func TestPass_RetriesOnlyTheSourcesThatFailed(t *testing.T) {
 	for _, delay := range []time.Duration{10 * time.Minute, time.Hour} {
 		c.finish("the target is down")
 		c.now = c.now.Add(delay - time.Second)
-		if wait := c.settle(t); wait.Round(time.Millisecond) != time.Second || c.schedule().Run.Summary() == "" {
+		if wait := c.settle(t); wait.Round(time.Millisecond) != time.Second || c.schedule().RunSummary() == "" {
 			t.Fatalf("the loop waits for %v, and the run is %+v", wait, c.schedule().Run)
 		}
 		c.now = c.schedule().Run.RetryAt.Std()
