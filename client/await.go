@@ -20,6 +20,9 @@ import (
 // Wait waits for an object of an OpenStack service, and notes each of its states in plain words.
 func (c *Cloud) Wait(ctx context.Context, what string, limit time.Duration, poll Poll) error {
 	w := Wait{For: what, Limit: limit, Changed: func(state string) { c.Note("%s: %s", what, state) }}
+	if c.Quiet {
+		w.Changed = nil
+	}
 	return w.Until(ctx, func(ctx context.Context) (string, bool, error) {
 		state, done, err := poll(ctx)
 		return PlainState(state), done, Explain(err)

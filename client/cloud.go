@@ -38,6 +38,7 @@ type Cloud struct {
 	Provider *gophercloud.ProviderClient
 	Settings *cloudconfig.Cloud
 	Notes    io.Writer // takes progress, and whatever else is not a result
+	Quiet    bool      // Notes takes no progress of waits
 }
 
 // LogIn gets a token. It returns gophercloud's errors, which Explain words for people.

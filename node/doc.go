@@ -27,7 +27,7 @@
 //   - imports, importjobs: imported disks, and imports from vSphere
 //   - cephfence, bmcfence, failoverhold: fencing, and pauses of failover
 //   - roll, power: updates, reboots and shutdowns of hosts
-//   - network, metadata: networks, routers, load balancers and the metadata service
+//   - network, metadata, dnszone: networks, routers, load balancers, the metadata service and the DNS zone
 //   - links, resume: connections between nodes that outlast the loss of one link
 //   - apiaddr, apicert: the API's virtual address and certificate
 //   - people: the leader's loop for users and roles

@@ -14,6 +14,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/backoff"
 	"github.com/kilonova/kilonova/node/apicert"
+	"github.com/kilonova/kilonova/node/dnszone"
 	"github.com/kilonova/kilonova/node/loop"
 	"github.com/kilonova/kilonova/node/printable"
 	"github.com/kilonova/kilonova/node/storagewatch"
@@ -47,6 +48,7 @@ type inventory struct {
 	networking   *networking
 	encryption   *storagewatch.Encryption // nil on a simulated host
 	customCert   *apicert.Source
+	dnsZone      *dnszone.Publisher
 	log          *slog.Logger
 	caughtUp     bool // it has read a current view
 	leaves       <-chan struct{}
@@ -87,6 +89,10 @@ func (i *inventory) tell(ctx context.Context) error {
 		if err := i.encryption.Observe(ctx, view, want); err != nil && ctx.Err() == nil { // The status says that the key is missing.
 			i.log.Warn("failed to store the recovery key of this host, will retry", "err", err)
 		}
+	}
+	want.Host.DNSProblem = ""
+	if view.Settings().DNSZone != "" { // All nodes then know the field.
+		want.Host.DNSProblem = printable.Text(i.dnsZone.Problem(), maxTrouble)
 	}
 	if i.goingDown {
 		want.Host.Ready, want.Host.Trouble = false, cluster.TroubleGoingDown

@@ -302,7 +302,7 @@ func (n *node) openHost() error {
 		cfg: n.cfg, self: n.id.Node, consensus: n.state, driver: h.driver, quarantine: h.loop.Quarantined, log: n.cfg.Log,
 		poolMonitors: poolMonitors{sharedDir: shared, pools: named, cephPools: pools, san: san},
 		shortage:     diskSpace{n.dir.path}.shortage, imageWarning: h.images.Warning,
-		skew: n.clocks.Ahead, leaves: h.power.Leaving(), customCert: n.customCert,
+		skew: n.clocks.Ahead, leaves: h.power.Leaving(), customCert: n.customCert, dnsZone: n.newDNSZone(),
 		unfed: board.Unfed, networking: h.networking, encryption: n.encryption(), reflinks: files.Reflinks(),
 		advertise: func(found virt.Host) { n.members.gossip.SetAdvert(n.advert(found)) },
 	}

@@ -121,7 +121,7 @@ func (n *node) serve() (*servers, error) {
 		Agreement: n.state, Pools: n.host.inventory.pools, SAN: n.host.inventory.san, Feeder: streams, Blobs: n.host.images, Consoles: s.guests.Local(), Inside: s.guests.Local(),
 		Disks: n.host.operations.source, Landings: n.host.operations.destination, Replicas: n.host.replicas.receiver,
 		Promiser: n.host.lease, Power: n.host.power, HostDisks: n.watchDisks(s), Scrubs: n.host.replicas.scrubs(),
-		System: n.hostSystem(), Copies: n.host.setAside,
+		System: n.hostSystem(), Copies: n.host.setAside, Contents: n.poolContents(),
 		Imports: importer, Survivor: rescue, Usage: s.usage, GuestLoads: s.usage, Capacities: capacities, Traffic: n.host.networking,
 		Resolver: n.host.networking.resolver(), Log: n.cfg.Log,
 	}), ReadHeaderTimeout: handshakeGrace, ConnContext: withAsker}
@@ -134,6 +134,7 @@ func (n *node) serve() (*servers, error) {
 	strangers := httpapi.LimitListener(httpapi.ShareListener(n.transport.port.Proto(peernet.ProtoJoin), httpapi.JoinShare), maxJoinConnections)
 	s.start(join, func() error { return join.Serve(strangers) })
 	s.after.begin(n.host.localStops.Run)
+	s.after.begin(n.host.inventory.dnsZone.Run)
 	socket := &http.Server{Handler: localHandler(clusterCfg, n.localGuests(s.guests), public), ReadHeaderTimeout: handshakeGrace}
 	s.start(socket, func() error { return socket.Serve(local) })
 	return s, nil
@@ -180,7 +181,7 @@ func (n *node) clusterConfig(tokens *identity.Tokens) clusterapi.Config {
 		Addresses: n.cfg.bindInterface(), Ceph: ceph, Space: spaceReader{n, ceph}, Repositories: backups.Targets{},
 		DeferredDelete: n.cfg.Lifecycle.DeferredDelete, Certificates: certificateLister{n}, DryRun: n.state.chooser, Drains: n.state.chooser,
 
-		BMCs: n.bmcConfig().Client, Disks: n.transport.client, Systems: n.transport.client,
+		BMCs: n.bmcConfig().Client, Disks: n.transport.client, Systems: n.transport.client, Contents: n.transport.client.PoolContents,
 	}
 }
 

@@ -7,7 +7,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/hostdisk"
+	"github.com/kilonova/kilonova/internal/poolusage"
 	"github.com/kilonova/kilonova/node/storagewatch"
 )
 
@@ -40,7 +42,23 @@ func (n *node) leadPoolAlerts(ctx context.Context) {
 		up, _ := n.members.Liveness(id)
 		host, ok := n.state.Local().Node(id)
 		return up && ok && !host.ExpectedAway()
-	}, n.cfg.Log)
+	}, n.measurePool, n.cfg.Log)
+}
+
+func (n *node) poolContents() *storagewatch.Contents {
+	return &storagewatch.Contents{
+		Node: n.id.Node, DataDir: n.dir.path, SharedDir: n.cfg.SharedDir, Simulated: n.cfg.Hypervisor.Simulated(),
+		Local: n.state.Local, Images: n.host.store,
+	}
+}
+
+// measurePool is a storagewatch.ContentsReader for pools of all kinds.
+func (n *node) measurePool(ctx context.Context, id cluster.NodeID, pool string) (poolusage.Report, error) {
+	view := n.state.Local()
+	if b, _ := view.Pool(pool); !b.Files() {
+		return poolusage.Summarize(clusterapi.PoolVolumeSizes(view, b)), nil
+	}
+	return n.transport.client.PoolContents(ctx, id, pool)
 }
 
 func collectPoolSpace(w gaugeWriter, view *cluster.View, self cluster.NodeID) {

@@ -2247,6 +2247,34 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Change the models of a stopped server's devices
       x-access: member
+  /instances/{instance}/dns:
+    get:
+      externalDocs:
+        url: ../operations/dns.md
+      operationId: getInstancesByInstanceDns
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: instance
+          required: true
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  dns:
+                    $ref: '#/components/schemas/ServerDNS'
+                required:
+                  - dns
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show a server's name in the cluster's DNS zone
+      x-access: reader
   /instances/{instance}/exec:
     post:
       externalDocs:
@@ -2286,6 +2314,51 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Run a program in a server
       x-access: member
+  /instances/{instance}/limits:
+    patch:
+      externalDocs:
+        url: ../operations/many-servers.md#limits
+      operationId: patchInstancesByInstanceLimits
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: instance
+          required: true
+          schema:
+            type: string
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                limits:
+                  additionalProperties:
+                    format: int64
+                    type: integer
+                  type: object
+              required:
+                - limits
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  limits:
+                    additionalProperties:
+                      format: int64
+                      type: integer
+                    type: object
+                required:
+                  - limits
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Change a server's disk and network limits
+      x-access: administrator
   /instances/{instance}/operators:
     get:
       operationId: getInstancesByInstanceOperators
@@ -3789,6 +3862,71 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Make HA the default of a project
       x-access: administrator
+  /projects/{project}/purge:
+    get:
+      externalDocs:
+        url: ../operations/many-servers.md#remove-a-project
+      operationId: getProjectsByProjectPurge
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: project
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: force
+          required: false
+          schema:
+            type: boolean
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  purge:
+                    $ref: '#/components/schemas/ProjectPurge'
+                required:
+                  - purge
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: List what a purge of a project would delete and leave
+      x-access: administrator
+    post:
+      externalDocs:
+        url: ../operations/many-servers.md#remove-a-project
+      operationId: postProjectsByProjectPurge
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - in: path
+          name: project
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: force
+          required: false
+          schema:
+            type: boolean
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  purge:
+                    $ref: '#/components/schemas/ProjectPurge'
+                required:
+                  - purge
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Delete the next objects of a project, and at last the project. Repeat it while its state is `deleting`.
+      x-access: administrator
   /projects/{project}/reclaim:
     post:
       externalDocs:
@@ -5218,6 +5356,39 @@ paths:
         default:
           $ref: '#/components/responses/Error'
       summary: Repeat the proof of a SAN pool's fence
+      x-access: administrator
+  /storage-pools/{pool}/contents:
+    get:
+      externalDocs:
+        url: ../operations/pools.md#see-what-fills-a-pool
+      operationId: getStoragePoolsByPoolContents
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: path
+          name: pool
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: node
+          required: false
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  contents:
+                    $ref: '#/components/schemas/PoolContents'
+                required:
+                  - contents
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show what fills a pool, or with `?node` its part on one node
       x-access: administrator
   /storage-pools/{pool}/delete-snapshots:
     post:
@@ -9388,6 +9559,45 @@ components:
         - cpu_mode
         - machine_type
       type: object
+    PoolContents:
+      properties:
+        by_kind:
+          additionalProperties:
+            format: int64
+            type: integer
+          description: The bytes of all items.
+          type: object
+        largest:
+          description: At most 20 items, the largest first.
+          items:
+            $ref: '#/components/schemas/PoolItem'
+          type: array
+        nominal:
+          description: The pool is in Ceph or on a SAN, and the items are volumes with the sizes that guests see.
+          type: boolean
+        smaller_bytes:
+          format: int64
+          type: integer
+        unexplained_bytes:
+          format: int64
+          type: integer
+        unmeasured:
+          description: The nodes that all figures leave out.
+          items:
+            $ref: '#/components/schemas/UnmeasuredNode'
+          type: array
+        used_bytes:
+          description: The sum of `largest`, `smaller_bytes` and `unexplained_bytes`.
+          format: int64
+          type: integer
+      required:
+        - largest
+        - by_kind
+        - used_bytes
+        - smaller_bytes
+        - unexplained_bytes
+        - unmeasured
+      type: object
     PoolDrain:
       properties:
         left:
@@ -9453,6 +9663,32 @@ components:
         - progress
         - obstacle
       type: object
+    PoolItem:
+      properties:
+        bytes:
+          format: int64
+          type: integer
+        id:
+          type: string
+        kind:
+          type: string
+        modified:
+          format: date-time
+          type: string
+        name:
+          type: string
+        node:
+          type: string
+        project:
+          type: string
+      required:
+        - kind
+        - id
+        - name
+        - project
+        - node
+        - bytes
+      type: object
     ProjectImport:
       properties:
         copies:
@@ -9484,6 +9720,26 @@ components:
           type: integer
       required:
         - ha
+      type: object
+    ProjectPurge:
+      properties:
+        error:
+          description: Why the project itself could not be deleted.
+          type: string
+        items:
+          items:
+            $ref: '#/components/schemas/PurgeItem'
+          type: array
+        recycle_bin:
+          description: Deleted servers go there, and keep the project until they are erased.
+          type: boolean
+        state:
+          description: '`deleting` while another request would get further, `blocked` if all items stay or a deletion has failed, or `deleted`.'
+          type: string
+      required:
+        - state
+        - items
+        - recycle_bin
       type: object
     ProjectRestore:
       properties:
@@ -9694,6 +9950,25 @@ components:
           type: boolean
         ha:
           type: boolean
+      type: object
+    PurgeItem:
+      properties:
+        error:
+          description: Why this request could not delete it.
+          type: string
+        id:
+          type: string
+        name:
+          type: string
+        stays:
+          description: Why the purge leaves it.
+          type: string
+        type:
+          type: string
+      required:
+        - type
+        - id
+        - name
       type: object
     Quorum:
       properties:
@@ -10493,6 +10768,20 @@ components:
         - missing
         - requested
       type: object
+    ServerDNS:
+      properties:
+        addresses:
+          description: Without any, the name does not resolve.
+          items:
+            type: string
+          type: array
+        name:
+          description: Empty if the cluster has no zone, or the server is never published.
+          type: string
+      required:
+        - name
+        - addresses
+      type: object
     ServerLoss:
       properties:
         id:
@@ -10739,6 +11028,9 @@ components:
         custom_sizes:
           description: Whether members may ask for [custom sizes](../operations/resize.md#allow-custom-sizes).
           type: boolean
+        dns_zone:
+          description: The domain in which the nodes [publish servers' names](../operations/dns.md), or `""` for none.
+          type: string
         guest_overhead_mib:
           description: The memory in MiB that each new server reserves on its host besides its flavor's, up to 16384.
           format: int64
@@ -11781,6 +12073,16 @@ components:
         - enforced
         - key
         - summary
+      type: object
+    UnmeasuredNode:
+      properties:
+        node:
+          type: string
+        problem:
+          type: string
+      required:
+        - node
+        - problem
       type: object
     Update:
       properties:

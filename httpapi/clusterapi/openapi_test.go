@@ -186,7 +186,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	config.Pools, config.Disks = goodDirectories{}, &fakeDisks{}
 	config.Systems = fakeSystems{}
 	config.SAN = blankSAN{}
-	config.Services = &clusterapi.Services{OnFork: func(_ rest.Backend, own http.Handler) http.Handler {
+	config.Services = &clusterapi.Services{Public: http.NotFoundHandler(), OnFork: func(_ rest.Backend, own http.Handler) http.Handler {
 		return httpapi.New(httpapi.Config{Cluster: own, Log: config.Log})
 	}}
 	config.Ceph, config.Usage, config.Recoverer = namedCephs{}, echoUsage{}, recoverer{}
@@ -227,6 +227,12 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	e.instance("i2", e.Node.ID, &cluster.Explanation{Node: e.Node.ID})
 	e.reportRunning("i2")
 	e.do("POST /instances/i2/exec", `{"exec":{"command":["cat"],"stdin":"aGk=","timeout_seconds":5}}`)
+	e.do("PATCH /instances/i2/limits", `{"limits":{"disk_write_iops_sec":500}}`)
+	e.do("GET /instances/i2/dns", "")
+	e.do("GET /storage-pools/local/contents", "")
+	e.Must(&cluster.PutProject{Project: cluster.Project{ID: "sandbox", Name: "sandbox"}})
+	e.do("GET /projects/sandbox/purge", "")
+	e.do("POST /projects/sandbox/purge", "")
 	e.exchangeServerAccess()
 	e.exchangeImports()
 	e.exchangeStoragePools()

@@ -50,6 +50,7 @@ type Config struct {
 	Pools        PoolAdder          // nil: directory pools cannot be added
 	SAN          SAN                // nil: a SAN cannot be used
 	Disks        HostDisks          // nil: the hosts' disks cannot be listed or formatted
+	Contents     PoolMeasurer       // nil: the contents of pools cannot be measured
 	Systems      HostSystems        // nil: the hosts' updates and logs cannot be read
 	BMCs         BMCClient          // nil: BMCs cannot be used
 	Space        SpaceReader        // nil: shared storage cannot be measured

@@ -41,6 +41,8 @@ type Settings struct {
 
 	APIAddress *string `json:"api_address,omitempty"` // the virtual API address; "": none
 
+	DNSZone *string `json:"dns_zone,omitempty"` // the domain in which the nodes publish servers' names; "": none
+
 	TunnelPort *int   `json:"tunnel_port,omitempty"` // the UDP port of VXLAN
 	VNIRange   string `json:"vni_range,omitempty"`   // FIRST-LAST, for new private networks and routers
 
@@ -94,6 +96,7 @@ func renderSettings(view *cluster.View, s cluster.Settings) Settings {
 	out.renderVolumeKeys(s)
 	out.GuestOverheadMiB = &s.GuestOverheadMiB
 	out.ColdStartWait = s.ColdStartLimit().String()
+	out.DNSZone = &s.DNSZone
 	out.RecycleBin = s.RecycleBin.String()
 	out.ReplicaBuilds, out.ReplicaBuildMiBps = new(s.ReplicaBuilds.Slots()), new(s.ReplicaBuilds.BytesPerSecond()>>20)
 	out.ScrubDays, out.ScrubMiBps = new(s.Scrubs.IntervalDays()), new(s.Scrubs.BytesPerSecond()>>20)
@@ -131,6 +134,7 @@ func (c *call) changeSettings(req Settings) (Settings, error) {
 // changedSettings checks a request, and returns a view's settings with its changes.
 func (c *call) changedSettings(v *cluster.View, req *Settings) (cluster.Settings, error) {
 	next, err := req.onto(v.Settings())
+	next.DNSZone = req.changeDNSZone(v)
 	if address := req.APIAddress; err == nil && address != nil {
 		next.APIAddress, err = c.apiAddress(v, *address)
 	}

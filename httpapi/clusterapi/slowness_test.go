@@ -180,6 +180,8 @@ func TestSlowness_BlamesOnlyWorkThatTouchedTheGuest(t *testing.T) {
 
 		a.Must(&cluster.CreateBackup{ID: "own", Server: webID})
 		a.Must(&cluster.StartBackup{ID: "own", Node: a.Node.ID, Manifest: "own"})
+		time.Sleep(time.Second)
+		want()
 		time.Sleep(time.Minute)
 		want("backup")
 	})

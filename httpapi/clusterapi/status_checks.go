@@ -85,7 +85,7 @@ func (r *statusReport) checkSchedules() {
 			objectType = typeSnapshotSchedule
 		}
 		r.add("schedule", levelProblem, "", "").naming("run_failed", objectType, "The last run of schedule ",
-			" failed. "+rest.MessageFor(r.view, r.admin, s.Run.Summary()), []Ref{{ID: s.ID, Name: s.Name}})
+			" failed. "+rest.MessageFor(r.view, r.admin, s.RunSummary()), []Ref{{ID: s.ID, Name: s.Name}})
 	}
 	if len(further) > 0 {
 		r.add("schedule", levelProblem, "kilonova backup schedule list", "Further schedules have failed: %s.", someNames(further))
@@ -126,6 +126,7 @@ func (r *statusReport) checkCluster() {
 	r.checkStorage()
 	r.checkEncryption()
 	r.checkTunnels()
+	r.checkDNS()
 	r.checkVolumeKeys()
 	r.checkKeptGrants()
 	r.checkCapacity()

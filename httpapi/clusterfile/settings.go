@@ -13,6 +13,8 @@ type SettingsRenderer func(*cluster.View, cluster.Settings) any
 type settings struct {
 	APIAddress string `json:"api_address" as:"address" doc:"The virtual IP address of the API."`
 
+	DNSZone string `json:"dns_zone" doc:"The domain in which the nodes publish the names of servers."`
+
 	Placement        string `json:"placement" of:"spread pack"`
 	Rebalance        string `json:"rebalance" of:"off suggest auto"`
 	GuestOverheadMiB int64  `json:"guest_overhead_mib" as:"MiB" doc:"The memory that each new server reserves for QEMU."`

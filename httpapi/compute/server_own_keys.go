@@ -2,6 +2,7 @@ package compute
 
 import (
 	"maps"
+	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/failover"
@@ -17,6 +18,12 @@ func (c *call) checkOwnKeys(old, next map[string]string) error {
 	for _, key := range []string{cluster.KeyHA, cluster.KeyDisposable, cluster.KeyHotAdd} {
 		if _, ok := cluster.ParseBool(next[key]); !ok && next[key] != "" && next[key] != old[key] {
 			return bad("Invalid metadata: %s must be true or false.", key)
+		}
+	}
+	for key, value := range next {
+		if cluster.IsLiveLimit(key) && value != old[key] {
+			return bad("Invalid metadata: %s has no effect as a server's property. An administrator changes the limit with "+
+				"`kilonova server set SERVER --limit %s=NUMBER`.", key, strings.TrimPrefix(key, "quota:"))
 		}
 	}
 	return c.checkPowerSettings(old, next)

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/dnsnames"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
@@ -64,6 +65,31 @@ func applyDNSDomain(a attributes, n *cluster.Network) error {
 	}
 	if n.DNSDomain != "" && !strings.HasSuffix(n.DNSDomain, ".") {
 		return cluster.InvalidInput("dns_domain", "'%s' is not a FQDN: it must end with a dot.", clip(n.DNSDomain))
+	}
+	return nil
+}
+
+// floatingDomain returns the domain in which the cluster publishes a floating IP's name, or "".
+func floatingDomain(v *cluster.View, f *cluster.FloatingIP) string {
+	if zone := v.Settings().DNSZone; zone != "" && f.DNSName != "" {
+		return dnsnames.ProjectLabel(v, f.Project) + "." + zone + "."
+	}
+	return ""
+}
+
+// applyFloatingDNS reads the name of a floating IP. Its domain is always that of its project.
+func applyFloatingDNS(v *cluster.View, a attributes, f *cluster.FloatingIP) error {
+	before, domain := f.DNSName, ""
+	if err := firstError(a.text("dns_name", &f.DNSName, maxName), a.text("dns_domain", &domain, maxName)); err != nil {
+		return err
+	}
+	f.DNSName = strings.ToLower(f.DNSName)
+	own := floatingDomain(v, f)
+	switch {
+	case f.DNSName != "" && f.DNSName != before && own == "":
+		return cluster.InvalidInput("dns_name", "The cluster has no DNS zone. An administrator sets one with `kilonova cluster settings --dns-zone`.")
+	case domain != "" && !strings.EqualFold(strings.TrimSuffix(domain, ".")+".", own):
+		return cluster.InvalidInput("dns_domain", "It needs a dns_name, and can only be the project's domain in the cluster's DNS zone. Leave it out.")
 	}
 	return nil
 }

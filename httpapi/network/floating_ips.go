@@ -73,6 +73,7 @@ func floatingIPItem(v *cluster.View, f *cluster.FloatingIP) item {
 		Port: orNull(f.Target), FixedAddress: orNull(f.FixedAddress), Status: "DOWN", Description: f.Description,
 		Forwardings: []forwardingBody{}, Tags: orEmpty(f.Tags), QosPolicy: orNull(f.QoSPolicy), NetworkQos: qosOfNetwork(v, f.Network),
 		CreatedAt: rest.Nova(f.Created), UpdatedAt: rest.Nova(f.Updated), RevisionNumber: f.Revision,
+		DNSName: f.DNSName, DNSDomain: floatingDomain(v, f),
 	}
 	if r, ok := v.Router(f.Router); ok && !r.Down {
 		b.Status = "ACTIVE"
@@ -192,7 +193,7 @@ func buildFloatingIP(_ *http.Request, v *cluster.View, c *rest.Caller, a attribu
 func applyFloatingIP(v *cluster.View, c *rest.Caller, a attributes, f *cluster.FloatingIP) error {
 	target := string(f.Target)
 	if err := firstError(a.text("description", &f.Description, maxDescription), read(a, "tags", &f.Tags),
-		a.text("port_id", &target, maxName), a.onlyUnset("dns_name", "dns_domain"), readQoSPolicy(v, c, a, &f.QoSPolicy)); err != nil {
+		a.text("port_id", &target, maxName), applyFloatingDNS(v, a, f), readQoSPolicy(v, c, a, &f.QoSPolicy)); err != nil {
 		return err
 	}
 	if target != string(f.Target) {

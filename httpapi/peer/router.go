@@ -45,6 +45,7 @@ func Router(s Services) http.Handler {
 	h.importRoutes(r)
 	h.usageRoutes(r)
 	h.poolRoutes(r)
+	h.poolContentsRoutes(r)
 	h.sanRoutes(r)
 	h.trafficRoutes(r)
 	h.dnsRoutes(r)

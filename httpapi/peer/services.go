@@ -28,6 +28,7 @@ type Services struct {
 	Pools      PoolProber
 	SAN        SAN
 	HostDisks  HostDisks
+	Contents   PoolMeasurer
 	System     *hostsystem.Host
 	Survivor   Survivor
 	Scrubs     Scrubs

@@ -112,12 +112,12 @@ func (r *projectRestore) changeFloatingIPs(here []*cluster.FloatingIP) {
 			fallthrough
 		case saved == nil:
 			r.note("The floating IP %s stays allocated and leads nowhere, because it does not exist %s.", f.Address, r.origin)
-			saved = &cluster.FloatingIP{Description: f.Description, Tags: f.Tags}
+			saved = &cluster.FloatingIP{Description: f.Description, Tags: f.Tags, DNSName: f.DNSName}
 		}
 		r.changeForwardings(it, f, saved)
 		f, _ = r.view.FloatingIP(f.ID)
 		next := *f
-		next.Description, next.Tags = saved.Description, saved.Tags
+		next.Description, next.Tags, next.DNSName = saved.Description, saved.Tags, saved.DNSName
 		if f.Target != "" && (saved.Target == "" && r.removes(it, "its association with "+f.FixedAddress) ||
 			saved.Target != "" && (f.Target != r.portFor(saved.Target) || f.FixedAddress != cmp.Or(saved.FixedAddress, f.FixedAddress))) {
 			next.Target, next.FixedAddress = "", ""

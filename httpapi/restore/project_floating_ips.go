@@ -21,6 +21,7 @@ func (r *projectRestore) allocateFloatingIP(saved *cluster.FloatingIP) (*cluster
 		identity := newPortIdentity()
 		op := &cluster.PutFloatingIP{MAC: identity.MAC, FloatingIP: cluster.FloatingIP{
 			ID: id, Project: r.project, Description: saved.Description, Tags: saved.Tags, Network: external.ID, Port: identity.ID,
+			DNSName: saved.DNSName,
 		}}
 		op.FloatingIP.Address = r.freeAddress(external, saved.Address)
 		if err := r.do(op); err != nil {

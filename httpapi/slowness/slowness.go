@@ -155,6 +155,9 @@ func (q *Inquiry) unchecked() []string {
 	return notes
 }
 
+// leastOperation is how long a move or a backup must have run in the period to count as a cause.
+const leastOperation = 5 * time.Second
+
 // moveActions are the actions that give a server another host, with what is said of each.
 var moveActions = map[string]string{
 	"live-migration": "A live migration", "migrate": "A migration", "resize": "A resize", "evacuate": "An evacuation", "unshelve": "An unshelve",
@@ -167,7 +170,7 @@ func (q *Inquiry) operations(until time.Time) (causes []Cause) {
 		if ended != 0 {
 			to, verb = min(to, ended), "ran"
 		}
-		if took := to.Sub(from); took > 0 && !slices.ContainsFunc(causes, func(c Cause) bool { return c.Code == code }) {
+		if took := to.Sub(from); took >= leastOperation && !slices.ContainsFunc(causes, func(c Cause) bool { return c.Code == code }) {
 			causes = append(causes, Cause{
 				Code: code, Figure: took.Seconds(), Unit: "seconds", Cure: cure, weight: leastLoss * took.Seconds() / q.period.To.Sub(q.period.From).Seconds(),
 				Message: fmt.Sprintf("%s %s for %s of this period.", what, verb, roughDuration(took)),
@@ -255,7 +258,7 @@ func (q *Inquiry) busiest(loads map[cluster.InstanceID]Load, code string) (all [
 	amounts := map[string]float64{}
 	for id, load := range loads {
 		in, ok := q.view.Instance(id)
-		if !ok || in.Node != q.in.Node || movedSince(q.view, id, q.period.From) {
+		if !ok || in.Node != q.in.Node || !q.period.present && movedSince(q.view, id, q.period.From) {
 			continue
 		}
 		if amount, text := neighborUse(code, in, load); amount > 0 {

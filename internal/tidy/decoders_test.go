@@ -78,6 +78,7 @@ var decoders = map[string]string{
 	"hostnet/services.parseFrame":                 "FuzzFrame",
 	"hostnet/services.parseQuery":                 "FuzzQuery",
 	"cli.parsePrefixes":                           "the operator's own settings", "cli.parseBridges": "the operator's own settings", "cli.parseTraits": "the operator's own settings",
+	"cli.parseCondition":                 "the user's own command line",
 	"cli.parseForwarders":                "the operator's own settings",
 	"cli.parseOptionalAddress":           "the operator's own settings",
 	"httpapi/network/trace.parseAddress": "addresses that Apply has checked",

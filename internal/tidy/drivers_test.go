@@ -12,6 +12,7 @@ import (
 var onlyQEMU = map[string]string{
 	"CPUSharer":           "simulated guests use no CPU time",
 	"ChangeMover":         "simulated changes are found by checksums, so a backup after a move reads all data",
+	"DiskLimiter":         "simulated disks have no limits",
 	"DiskFiles":           "its caller makes a reflink of a qcow2 file, and simulated disks are raw",
 	"FirmwareFiles":       "simulated guests have neither UEFI variables nor a TPM",
 	"HotplugReporter":     "only guests with disks in Ceph need it",

@@ -101,11 +101,13 @@ var layers = map[string][]string{
 	"httpapi/eventtext":      {"cluster"},
 	"httpapi/dryrun":         {"cluster"},
 	"httpapi/slowness":       {"cluster"},
+	"httpapi/dnsnames":       {"cluster"},
+	"httpapi/purge":          {"cluster"},
 	"httpapi/schema":         {"cluster"},
 	"httpapi/compute":        {"cluster", "httpapi/dryrun", "httpapi/recyclebin", "httpapi/rest", "httpapi/listing", "httpapi/schema", "httpapi/identity", "httpapi/osapi", "httpapi/restore", "httpapi/failover"},
-	"httpapi/network":        {"cluster", "httpapi/rest", "httpapi/listing", "internal/dhcpoption"},
+	"httpapi/network":        {"cluster", "httpapi/rest", "httpapi/listing", "httpapi/dnsnames", "internal/dhcpoption"},
 	"httpapi/clusterfile":    {"cluster", "httpapi/dryrun", "httpapi/recyclebin", "httpapi/rest", "internal/backup/s3url"},
-	"httpapi/clusterapi":     {"cluster", "httpapi/dryrun", "httpapi/slowness", "httpapi/guards", "httpapi/eventtext", "httpapi/clusterfile", "httpapi/recyclebin", "internal/bmc", "internal/verify", "virt/vmimport", "internal/sparse", "httpapi/rest", "httpapi/listing", "httpapi/osapi", "httpapi/restore", "httpapi/failover", "httpapi/health", "internal/backup/schedule", "internal/backup/s3url", "internal/guestexec"},
+	"httpapi/clusterapi":     {"cluster", "httpapi/dryrun", "httpapi/slowness", "httpapi/dnsnames", "httpapi/purge", "httpapi/guards", "httpapi/eventtext", "httpapi/clusterfile", "httpapi/recyclebin", "internal/bmc", "internal/verify", "virt/vmimport", "internal/sparse", "httpapi/rest", "httpapi/listing", "httpapi/osapi", "httpapi/restore", "httpapi/failover", "httpapi/health", "internal/backup/schedule", "internal/backup/s3url", "internal/guestexec"},
 	"httpapi/peer":           {"cluster", "internal/sparse", "internal/guestexec"},
 	"httpapi/consoleproxy":   {"cluster", "httpapi/rest"},
 	"httpapi/volume":         {"cluster", "httpapi/rest", "httpapi/listing", "httpapi/schema", "httpapi/osapi", "httpapi/restore", "httpapi/failover"},
@@ -149,6 +151,7 @@ var layers = map[string][]string{
 	"internal/ovf":           {"internal/xmltree"},
 	"internal/xmltree":       {},
 	"internal/charset":       {},
+	"internal/poolusage":     {},
 	"internal/rbd":           {},
 	"internal/san":           {},
 	"internal/reclaim":       {},
@@ -170,7 +173,7 @@ var layers = map[string][]string{
 }
 
 // anyoneMay are leaf packages that every part may import.
-var anyoneMay = []string{"internal/abandon", "internal/lazyregexp", "internal/backoff", "internal/dhcpoption", "internal/freebind", "internal/guestid", "internal/hostdisk", "internal/hostsystem", "internal/importjob", "internal/l7value", "virt/nbd", "internal/nvram", "internal/reclaim", "internal/release", "internal/tlscipher", "node/loop"}
+var anyoneMay = []string{"internal/abandon", "internal/poolusage", "internal/lazyregexp", "internal/backoff", "internal/dhcpoption", "internal/freebind", "internal/guestid", "internal/hostdisk", "internal/hostsystem", "internal/importjob", "internal/l7value", "virt/nbd", "internal/nvram", "internal/reclaim", "internal/release", "internal/tlscipher", "node/loop"}
 
 // testsMayAlso are imports of tests alone: suites and in-memory twins.
 var testsMayAlso = []string{"internal/hostsystem/hostsystemtest", "virt/vmimport/v2v/v2vtest", "httpapi", "internal/bmc/bmctest", "httpapi/rest/resttest", "virt/virttest", "raftfsm/rafttest", "gossip/gossiptest", "e2e/smallguest", "httpapi/identity", "internal/testenv", "internal/loopback", "internal/cephtest"}

@@ -46,6 +46,16 @@ func Size(text, unit string) (int64, error) {
 	return int64(n), nil
 }
 
+// Bytes reads a size that has a unit, as Size does. The result may have a fraction.
+func Bytes(text string) (float64, error) {
+	parts := amountWithUnit.FindStringSubmatch(strings.TrimSpace(text))
+	if parts == nil || bytesPer(parts[2]) == 0 {
+		return 0, fmt.Errorf("%q is not a size with a unit, such as 512M or 8G", text)
+	}
+	n, err := strconv.ParseFloat(parts[1], 64)
+	return n * bytesPer(parts[2]), err
+}
+
 // bytesPer returns 0 for a unit that it does not know.
 func bytesPer(unit string) float64 {
 	prefix := strings.TrimSuffix(strings.TrimSuffix(strings.ToLower(unit), "b"), "i")

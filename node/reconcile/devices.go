@@ -36,6 +36,9 @@ func (j *job) refresh(ctx context.Context, a virt.Action, o *outcome) error {
 		if err := j.devices(ctx, g, have); err != nil {
 			return j.undo(ctx, err)
 		}
+		if err := j.limitDisks(ctx, g); err != nil {
+			return err
+		}
 		if err := j.changeMedia(ctx, g); err != nil {
 			return err
 		}

@@ -23,15 +23,19 @@ const (
 )
 
 // WatchPools runs on the leader until ctx ends. It ignores the reports of nodes that are not up.
-func WatchPools(ctx context.Context, state loop.Replica, up func(cluster.NodeID) bool, log *slog.Logger) {
+func WatchPools(ctx context.Context, state loop.Replica, up func(cluster.NodeID) bool, read ContentsReader, log *slog.Logger) {
+	items := &largest{read: read, known: map[[2]string]sentence{}}
 	for backoff.Sleep(ctx, poolsEvery) {
 		view, _ := state.Latest()
-		poolChanges(view, up).propose(ctx, state, log)
+		measuring, cancel := context.WithTimeout(ctx, measureTimeout)
+		c := poolChanges(view, up, func(s *cluster.PoolStatus, percent int) string { return items.in(measuring, s, percent) })
+		cancel()
+		c.propose(ctx, state, log)
 	}
 }
 
-func poolChanges(view *cluster.View, up func(cluster.NodeID) bool) *changes {
-	c := &changes{view: view}
+func poolChanges(view *cluster.View, up func(cluster.NodeID) bool, largest func(*cluster.PoolStatus, int) string) *changes {
+	c := &changes{view: view, largest: largest}
 	for _, pool := range view.Pools() {
 		reports := slices.DeleteFunc(slices.Collect(view.PoolStatuses(pool)), func(s *cluster.PoolStatus) bool { return !up(s.Node) })
 		if !pool.ClusterWide() {
@@ -61,11 +65,12 @@ func poolChanges(view *cluster.View, up func(cluster.NodeID) bool) *changes {
 func (c *changes) judgePool(node cluster.NodeID, reports ...*cluster.PoolStatus) {
 	pool, percent, problem := reports[0].Pool, -1, ""
 	var affected []string
+	var usable *cluster.PoolStatus
 	for _, s := range reports {
 		if n, ok := c.view.Node(s.Node); ok && s.Problem != "" {
 			affected, problem = append(affected, n.Name), s.Problem
 		} else if total := s.UsedBytes + s.FreeBytes; total > 0 {
-			percent = max(percent, int(100*float64(s.UsedBytes)/float64(total)))
+			percent, usable = max(percent, int(100*float64(s.UsedBytes)/float64(total))), s
 		}
 	}
 	message := "pool " + pool + " can be used again"
@@ -83,9 +88,13 @@ func (c *changes) judgePool(node cluster.NodeID, reports ...*cluster.PoolStatus)
 	reaches := func(threshold int, before bool) bool {
 		return percent >= threshold || before && percent >= threshold-hysteresis
 	}
+	message = fmt.Sprintf("pool %s is %d%% full", pool, percent)
+	if reaches(lowPercent, had) {
+		message += c.largest(usable, percent)
+	}
 	c.set(cluster.StorageAlert{
 		Node: node, Kind: cluster.AlertSpace, Subject: pool, Critical: reaches(criticalPercent, had && old.Critical),
-		Message: fmt.Sprintf("pool %s is %d%% full", pool, percent),
+		Message: message,
 	}, reaches(lowPercent, had))
 }
 

@@ -15,6 +15,8 @@ const maxMessage = 900 // bytes
 type changes struct {
 	view     *cluster.View
 	commands []*cluster.ReportStorageAlert
+
+	largest func(s *cluster.PoolStatus, percent int) string // see largest.in; only for pools
 }
 
 // set raises or ends an alert. Its message describes the present state in either case.

@@ -1,6 +1,7 @@
 package storagewatch
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest/resttest"
 	"github.com/kilonova/kilonova/internal/hostdisk"
+	"github.com/kilonova/kilonova/internal/poolusage"
 )
 
 // wantEvents applies the changes, and compares the actions and messages of their events.
@@ -33,14 +35,38 @@ func report(c *resttest.Cloud, pool string, node cluster.NodeID, percent int64, 
 
 func allUp(cluster.NodeID) bool { return true }
 
+func nothingLarge(*cluster.PoolStatus, int) string { return "" }
+
+// The alert of a full pool names its largest three. Files that grow change it only with the percentage.
+func TestPools_AlertNamesTheLargest(t *testing.T) {
+	c := resttest.NewCloud(t)
+	size := int64(0)
+	l := &largest{known: map[[2]string]sentence{}, read: func(context.Context, cluster.NodeID, string) (r poolusage.Report, _ error) {
+		size += 1 << 30
+		for _, name := range []string{"a", "b", "c", "d"} {
+			r.Largest = append(r.Largest, poolusage.Item{Owner: poolusage.Owner{Kind: poolusage.SetAside, Name: name}, Bytes: size})
+		}
+		return r, nil
+	}}
+	pass := func() *changes {
+		return poolChanges(c.Local(), allUp, func(s *cluster.PoolStatus, percent int) string { return l.in(t.Context(), s, percent) })
+	}
+	report(c, "local", c.Node.ID, 80, "")
+	wantEvents(t, c, pass(), "storage_pool.space_low node-1: pool local is 80% full; "+
+		"the largest are a (set-aside, 1.0 GiB), b (set-aside, 1.0 GiB), c (set-aside, 1.0 GiB)")
+	if again := pass().commands; len(again) > 0 {
+		t.Errorf("the next pass proposes %+v", again[0])
+	}
+}
+
 // A pool wavers around each threshold, and loses its mount in between.
 func TestPools_AnnounceEachThresholdOnce(t *testing.T) {
 	c := resttest.NewCloud(t)
 	step := func(percent int64, problem string, want ...string) {
 		t.Helper()
 		report(c, "local", c.Node.ID, percent, problem)
-		wantEvents(t, c, poolChanges(c.Local(), allUp), want...)
-		if again := poolChanges(c.Local(), allUp).commands; len(again) > 0 {
+		wantEvents(t, c, poolChanges(c.Local(), allUp, nothingLarge), want...)
+		if again := poolChanges(c.Local(), allUp, nothingLarge).commands; len(again) > 0 {
 			t.Errorf("the next pass proposes %+v", again[0])
 		}
 	}
@@ -69,14 +95,14 @@ func TestPools_ASharedPoolHasOneAlert(t *testing.T) {
 	} {
 		report(c, "shared", c.Node.ID, 98, step[0])
 		report(c, "shared", other.ID, 97, step[0])
-		wantEvents(t, c, poolChanges(c.Local(), allUp), step[1])
+		wantEvents(t, c, poolChanges(c.Local(), allUp, nothingLarge), step[1])
 	}
 	report(c, "shared", c.Node.ID, 10, "")
-	wantEvents(t, c, poolChanges(c.Local(), func(id cluster.NodeID) bool { return id != other.ID }),
+	wantEvents(t, c, poolChanges(c.Local(), func(id cluster.NodeID) bool { return id != other.ID }, nothingLarge),
 		"storage_pool.recovered pool shared can be used again", "storage_pool.space_recovered pool shared is 10% full")
 
 	c.Must(&cluster.ReportStorageAlert{Alert: cluster.StorageAlert{Kind: cluster.AlertSpace, Subject: "removed"}})
-	wantEvents(t, c, poolChanges(c.Local(), func(cluster.NodeID) bool { return false }), "storage_pool.space_recovered pool removed is gone")
+	wantEvents(t, c, poolChanges(c.Local(), func(cluster.NodeID) bool { return false }, nothingLarge), "storage_pool.space_recovered pool removed is gone")
 }
 
 func TestDisks_AreAskedAgainSoonOnlyAfterATimeout(t *testing.T) {

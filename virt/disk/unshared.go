@@ -1,9 +1,7 @@
 package disk
 
 import (
-	"math"
 	"os"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -31,20 +29,13 @@ func UnsharedBytes(path string) (bytes int64, known bool) {
 	} else if fs.Type == unix.EXT4_SUPER_MAGIC || fs.Type == unix.TMPFS_MAGIC { // They share nothing.
 		return st.Blocks * 512, true
 	}
-	for r := new(fiemapRequest); ; {
-		r.length, r.count = math.MaxUint64-r.start, uint32(len(r.extents))
-		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, f.Fd(), fsIocFiemap, uintptr(unsafe.Pointer(r))); errno != 0 {
-			return 0, false
+	known = eachFiemapExtent(f, func(e [7]uint64) {
+		if e[extentFlags]&extentShared == 0 {
+			bytes += int64(e[extentLength])
 		}
-		last := r.mapped == 0
-		for _, e := range r.extents[:r.mapped] {
-			if e[extentFlags]&extentShared == 0 {
-				bytes += int64(e[extentLength])
-			}
-			r.start, last = e[extentOffset]+e[extentLength], e[extentFlags]&extentLast != 0
-		}
-		if last {
-			return min(bytes, st.Blocks*512), true // A compressed extent takes less than its length.
-		}
+	})
+	if !known {
+		return 0, false
 	}
+	return min(bytes, st.Blocks*512), true // A compressed extent takes less than its length.
 }

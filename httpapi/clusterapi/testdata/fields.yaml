@@ -129,6 +129,7 @@ Settings:
   tunnel_key_lifetime: A duration of at least `1m`.
   api_address: The [virtual API address](../operations/api-access.md#add-a-virtual-api-address), or `""` for none.
     An address outside the subnet of the node that answers gets 400, and a node's address gets 409.
+  dns_zone: The domain in which the nodes [publish servers' names](../operations/dns.md), or `""` for none.
   tunnel_encryption_status: How far the nodes have followed `tunnel_encryption`.
 Scrub:
   state: '`idle`, `waiting` or `running`.'
@@ -412,3 +413,19 @@ Devices:
   firmware: '`bios` or `uefi`.'
   secure_boot: '`on` or `off`.'
   boot_order: This and the CPU and clock [settings](guest-hardware.md#change-a-servers-hardware) can be `default`.
+ProjectPurge:
+  state: '`deleting` while another request would get further, `blocked` if all items stay or a deletion has failed, or `deleted`.'
+  recycle_bin: Deleted servers go there, and keep the project until they are erased.
+  error: Why the project itself could not be deleted.
+PurgeItem:
+  stays: Why the purge leaves it.
+  error: Why this request could not delete it.
+PoolContents:
+  largest: At most 20 items, the largest first.
+  by_kind: The bytes of all items.
+  used_bytes: The sum of `largest`, `smaller_bytes` and `unexplained_bytes`.
+  nominal: The pool is in Ceph or on a SAN, and the items are volumes with the sizes that guests see.
+  unmeasured: The nodes that all figures leave out.
+ServerDNS:
+  name: Empty if the cluster has no zone, or the server is never published.
+  addresses: Without any, the name does not resolve.
