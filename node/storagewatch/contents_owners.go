@@ -45,7 +45,7 @@ func (f *fileOwners) of(path []string) poolusage.Owner {
 		return f.object(f.kindOfVolumeFile(id, name), id)
 	case top == "set-aside", top == "kept-copies", top == "old-copies":
 		return f.object(poolusage.SetAside, id)
-	case !f.pool.Default():
+	case !f.pool.Default() && !strings.HasPrefix(top, "kilonova-"): // Those mark the directory as a pool.
 		return poolusage.Owner{Kind: poolusage.Foreign, Name: top}
 	case top == "images", top == "base":
 		hash, _, _ := strings.Cut(path[len(path)-1], ".")
