@@ -40,6 +40,9 @@ func measureCommands(ctx context.Context, b *bench) error {
 		}
 		b.addGrowth("kilonova "+m.line, "ms", costs, m.limit, m.growth)
 	}
+	if err := b.measureDNS(ctx, clouds); err != nil {
+		return err
+	}
 	var cpu, manifest [2][]float64
 	for i, c := range clouds {
 		spent, err := c.run(ctx, step{words: strings.Fields("backup schedule run every-server")})

@@ -177,7 +177,7 @@ func measurements() []measurement {
 		{"file", "kilonova cluster export and apply with 1,000 projects", measureClusterFile},
 		{"failover", "writes after the loss of the leader", measureFailover},
 		{"scale/etcd", "creates, compared with puts into etcd", measureAgainstEtcd},
-		{"commands", "common commands and a nightly backup, among 300 and 3,000 servers", measureCommands},
+		{"commands", "common commands, DNS queries and a nightly backup, among 300 and 3,000 servers", measureCommands},
 		{"sweep/operations", "routes, commands and background work, at ten times the size", measureSweep},
 		{"scale/servers", "a cluster with very many servers", measureManyServers},
 		{"scale/nodes", "a cluster with very many nodes", measureManyNodes},

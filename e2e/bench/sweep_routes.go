@@ -42,7 +42,7 @@ func readRoutes() (patterns []string) {
 // routeScope says whether a route works on one object or on all.
 func routeScope(pattern string) string {
 	collection, _, named := strings.Cut(pattern, "/{")
-	if named && !slices.Contains(containers, collection[strings.LastIndex(collection, "/")+1:]) {
+	if named && !strings.HasSuffix(pattern, "/purge") && !slices.Contains(containers, collection[strings.LastIndex(collection, "/")+1:]) {
 		return "one"
 	}
 	return "all"
