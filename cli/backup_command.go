@@ -232,8 +232,9 @@ running. Every backup is complete by itself, but only data that the target lacks
 	f.StringVar(&req.Target, "target", "", "target to write to (default: the default target)")
 	f.Var((*period)(&req.ProtectSeconds), "protect", "let nobody delete the backup for this long, such as 30d")
 	f.StringArrayVar(&exclude, "exclude", nil, "leave out this volume of the server, or swap; may be given more than once")
-	cmd.MarkFlagsOneRequired("server", "volume", "cluster")
-	cmd.MarkFlagsMutuallyExclusive("server", "volume", "cluster")
+	backupSelected(&req, &exclude, &w).addTo(cmd)
+	cmd.MarkFlagsOneRequired("server", "volume", "cluster", "filter")
+	cmd.MarkFlagsMutuallyExclusive("server", "volume", "cluster", "filter")
 	return w.addFlags(cmd)
 }
 

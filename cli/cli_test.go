@@ -237,7 +237,8 @@ func TestCLI_RefusalsSayWhatToDo(t *testing.T) {
 	c.fails("uota", "server create big --image debian --flavor greedy --wait")
 	c.must("flavor create huge --ram 512 --disk 9999999") // no quota counts the root disk
 	c.fails("server big is in ERROR: No valid host was found. There are not enough hosts available. n1 short of ", "server create big --image debian --flavor huge --wait")
-	c.must("image create debian --file %s --disk-format raw", disk(t))
+	c.must("image create twin --file %s --disk-format raw", disk(t))
+	c.must("image set twin --name debian")
 	c.fails(`2 images are named "debian": use one of these IDs: `, "image show debian")
 	c.fails("bad", "node show bad")
 }

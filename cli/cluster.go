@@ -80,7 +80,7 @@ const volumeKeysUsage = "refuse or allow encrypted volumes on the hosts' own dis
 func newSettingsCommand() *cobra.Command {
 	var stop, kill, dead, placement, networks, apiAddress, vniRange, rebalance, encryption, keyLifetime, coldWait string
 	var restarts, reserve, tunnelPort int
-	var expiry, freeze, recycleBin, survive, volumeKeys string
+	var expiry, freeze, recycleBin, survive, volumeKeys, dnsZone string
 	var sizes customSizeFlags
 	cmd := clusterCommand("settings", "Show or change cluster-wide settings", cobra.NoArgs, func(cmd *cobra.Command, l *clusterClient, _ []string) error {
 		want := clusterapi.Settings{Stop: stop, Kill: kill, Dead: dead, Placement: placement, NetworkDefaults: networks, VNIRange: vniRange, Rebalance: rebalance}
@@ -98,6 +98,7 @@ func newSettingsCommand() *cobra.Command {
 		if cmd.Flags().Changed("api-address") {
 			want.APIAddress = &apiAddress
 		}
+		want.DNSZone = ifGiven(cmd, "dns-zone", dnsZone)
 		sizes.apply(cmd, &want)
 		want.ReplicaBuilds, want.ReplicaBuildMiBps = changedInt64(cmd.Flags(), "replica-builds"), changedInt64(cmd.Flags(), "replica-build-mibps")
 		want.ScrubDays, want.ScrubMiBps = changedInt64(cmd.Flags(), "scrub-days"), changedInt64(cmd.Flags(), "scrub-mibps")
@@ -142,6 +143,7 @@ func newSettingsCommand() *cobra.Command {
 	choices(cmd, "plain-volume-keys", "refuse", "allow")
 	sizes.add(cmd)
 	cmd.Flags().StringVar(&recycleBin, "recycle-bin", "", recycleBinUsage)
+	cmd.Flags().StringVar(&dnsZone, "dns-zone", "", dnsZoneUsage+", or off")
 	addLimitFlags(cmd)
 	return cmd
 }
@@ -196,6 +198,9 @@ func printSettings(w io.Writer, s clusterapi.Settings) {
 	}
 	if s.APIAddress != nil {
 		fmt.Fprintf(w, "api-address\t%s\t%s\n", cmp.Or(*s.APIAddress, "none"), apiAddressUsage)
+	}
+	if s.DNSZone != nil {
+		fmt.Fprintf(w, "dns-zone\t%s\t%s\n", cmp.Or(*s.DNSZone, "off"), dnsZoneUsage)
 	}
 	if s.TunnelPort != nil {
 		fmt.Fprintf(w, "tunnel-port\t%d\t%s\nvni-range\t%s\t%s\n", *s.TunnelPort, tunnelPortUsage, s.VNIRange, vniRangeUsage)

@@ -58,7 +58,7 @@ func newFloatingIPCommand() *cobra.Command {
 }
 
 func newFloatingIPCreateCommand(f *cloudFlags) *cobra.Command {
-	var server, balancer, fixed, address, description string
+	var server, balancer, fixed, address, description, dnsName string
 	cmd := f.command("create NETWORK", "Allocate a floating IP on an external network", cobra.ExactArgs(1),
 		func(cmd *cobra.Command, c *cloud, args []string) error {
 			if fixed != "" && server == "" {
@@ -81,6 +81,9 @@ func newFloatingIPCreateCommand(f *cloudFlags) *cobra.Command {
 			if address != "" {
 				a["floating_ip_address"] = address
 			}
+			if dnsName != "" {
+				a["dns_name"] = dnsName
+			}
 			return floatingIPResource.create(cmd.Context(), c, a)
 		})
 	cmd.Long = `Allocates a floating IP. It can point at a server whose subnet is attached to a router with a gateway
@@ -91,6 +94,7 @@ on the same external network. The server's security groups still apply.`
 	fl.StringVar(&fixed, "fixed-address", "", fixedAddressUsage)
 	fl.StringVar(&address, "address", "", "the external address (administrators only; default: the lowest free one)")
 	fl.StringVar(&description, "description", "", "description of the floating IP")
+	fl.StringVar(&dnsName, "dns-name", "", "label under which the cluster's DNS zone publishes the address, as LABEL.PROJECT.ZONE")
 	fl.StringVar(&balancer, "load-balancer", "", "load balancer to point at, by name or ID")
 	cmd.MarkFlagsMutuallyExclusive("server", "load-balancer")
 	f.completeFlags(cmd, map[string]string{"server": "SERVER", "load-balancer": "BALANCER"})

@@ -82,6 +82,20 @@ var (
 	}
 )
 
+// otherProductsVerbs are words that people bring from other products, with the commands that they mean.
+var otherProductsVerbs = map[string]string{"restart": "reboot", "logs": "console-log log", "log": "console-log", "move": "migrate move-disks move-project"}
+
+// suggestions returns the commands that an unknown word may mean. A known meaning beats a similar spelling.
+func suggestions(cmd *cobra.Command, word string) []string {
+	meant := slices.DeleteFunc(strings.Fields(otherProductsVerbs[word]), func(name string) bool {
+		return !slices.ContainsFunc(cmd.Commands(), func(sub *cobra.Command) bool { return sub.Name() == name })
+	})
+	if len(meant) > 0 {
+		return meant
+	}
+	return cmd.SuggestionsFor(word)
+}
+
 // synonymOf returns "" for a word that has none.
 func synonymOf(word string, pairs [][2]string) string {
 	for _, pair := range pairs {

@@ -10,7 +10,8 @@ import (
 // job is a heading in a help page, with the commands below it.
 type job struct{ title, commands string }
 
-// jobs are the headings of the commands that have more than ten below them.
+// jobs are the headings of the commands that have more than ten below them, or some for repairs. Those
+// come last.
 var jobs = map[string][]job{
 	"": {
 		{"Servers", "server volume image flavor template keypair import"},
@@ -27,8 +28,8 @@ var jobs = map[string][]job{
 		{"Access", "console console-log exec operator lock unlock"},
 		{"Hardware", "devices nic cdrom certificates"},
 		{"Move", "migrate move-disks move-project"},
-		{"Repair", "rescue unrescue recover scrub evacuate"},
 		{"Save as an Image", "snapshot backup"},
+		{"Repair", "rescue unrescue recover scrub evacuate"},
 	},
 	"node": {
 		{"Add and Remove", "check init token join run leave remove"},
@@ -44,20 +45,31 @@ var jobs = map[string][]job{
 	},
 	"backup": {
 		{"Set Up", "target schedule"},
-		{"Create and Delete", "create protect delete recover"},
+		{"Create and Delete", "create protect delete"},
 		{"Inspect and Test", "list show missing verify test"},
 		{"Restore", "restore cancel-restore restore-project end-drill files"},
+		{"Repair", "recover"},
 	},
 	"volume": {
 		{"Create and Change", "create set extend move delete"},
 		{"Inspect", "list show"},
 		{"Attach", "attach detach"},
-		{"Protect and Repair", "snapshot recover"},
+		{"Protect", "snapshot"},
+		{"Repair", "recover"},
+	},
+	"ceph": {
+		{"Manage", "add list show set remove"},
+		{"Repair", "unfence"},
+	},
+	"pool": {
+		{"Manage", "add list show set grow drain remove"},
+		{"Repair", "check unfence"},
 	},
 	"load-balancer": {
-		{"Load Balancers", "create list show stats failover delete"},
+		{"Load Balancers", "create list show stats delete"},
 		{"Listeners", "add-listener remove-listener set-certificate"},
 		{"Members", "add-member set-member remove-member"},
+		{"Repair", "failover"},
 	},
 }
 

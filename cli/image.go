@@ -26,7 +26,7 @@ func newImageCommand() *cobra.Command {
 	f.add(cmd)
 	r := imageResource
 	cmd.AddCommand(newImageCreateCommand(f), newImageSetCommand(f), newImageSaveCommand(f), newImageCatalogCommand(), newImageListCommand(f), r.showCommand(f),
-		r.deleteCommand(f, "servers created from them are not affected"))
+		newImageDeleteCommand(f))
 	return cmd
 }
 
@@ -39,6 +39,8 @@ var imageColumns = []column[images.Image]{
 	{"Visibility", "visibility", func(i images.Image) any { return i.Visibility }},
 }
 
+var imageCreated = column[images.Image]{"Created", "created", func(i images.Image) any { return i.CreatedAt }}
+
 var imageDetails = []column[images.Image]{
 	{"Container format", "container_format", func(i images.Image) any { return i.ContainerFormat }},
 	{"Virtual size", "virtual_size", func(i images.Image) any { return bytesSize(i.VirtualSize) }},
@@ -49,21 +51,30 @@ var imageDetails = []column[images.Image]{
 	{"Checksum", "checksum", func(i images.Image) any { return i.Checksum }},
 	{"Tags", "tags", func(i images.Image) any { return i.Tags }},
 	{"Properties", "properties", func(i images.Image) any { return imageProperties(i) }},
-	{"Created", "created", func(i images.Image) any { return i.CreatedAt }},
+	imageCreated,
 	{"Updated", "updated", func(i images.Image) any { return i.UpdatedAt }},
 }
 
 func newImageListCommand(f *cloudFlags) *cobra.Command {
 	var p projectFlags
 	var tags []string
+	var hidden bool
 	cmd := f.command("list", "List images", cobra.NoArgs, func(cmd *cobra.Command, c *cloud, _ []string) error {
-		all, err := imageResource.listOf(cmd.Context(), c, p, url.Values{"tag": tags})
+		r := imageResource
+		if hidden {
+			r = hiddenImages
+		}
+		all, err := r.listOf(cmd.Context(), c, p, url.Values{"tag": tags})
 		if err != nil {
 			return err
 		}
-		return imageResource.printList(c, all)
+		if c.out.forPeople() { // Scripts keep the columns that they know.
+			r.columns = append(slices.Clip(r.columns), imageCreated)
+		}
+		return r.printList(c, all)
 	})
 	p.add(f, cmd, "images", false)
+	cmd.Flags().BoolVar(&hidden, "hidden", false, "list the hidden images, such as replaced ones, in place of the others")
 	cmd.Flags().StringArrayVar(&tags, "tag", nil, "list only images with this tag; several tags must all match")
 	return cmd
 }

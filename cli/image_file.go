@@ -27,7 +27,7 @@ const cleanUpTime = 10 * time.Second
 func newImageCreateCommand(f *cloudFlags) *cobra.Command {
 	var opts images.CreateOpts
 	var from imageSource
-	var public, protected bool
+	var public, protected, replace bool
 	var properties []string
 	var entry catalog.Image
 	count := func(cmd *cobra.Command, args []string) error {
@@ -52,7 +52,11 @@ func newImageCreateCommand(f *cloudFlags) *cobra.Command {
 		if protected {
 			opts.Protected = &protected
 		}
-		return c.createImage(cmd.Context(), opts, &from)
+		old, err := c.imagesToReplace(cmd.Context(), &opts, replace)
+		if err != nil {
+			return err
+		}
+		return c.createImage(cmd.Context(), opts, &from, old)
 	})
 	cmd.PreRunE = func(*cobra.Command, []string) error { return from.checkWithCatalog(&entry) }
 	cmd.Long = `Uploads a file as an image. With --url, this command downloads the file first. With --catalog, it
@@ -66,6 +70,7 @@ may unpack to 4 GiB, or beyond that to 200 times as much as has been read of it,
 The disk must have the declared format and must not refer to other files. After the upload, the
 command compares the checksum of the stored image with that of the data that it sent.`
 	cmd.Example = `  kilonova image create --catalog debian-12 --public
+  kilonova image create --catalog debian-12 --replace
   kilonova image create --file debian-12-genericcloud-amd64.qcow2 --disk-format qcow2 --public debian-12
   kilonova image create --url https://images.example.org/freebsd.qcow2.xz freebsd
   kilonova image create --file appliance.ova appliance
@@ -80,6 +85,7 @@ command compares the checksum of the stored image with that of the data that it 
 	fl.StringVar(&opts.ContainerFormat, "container-format", "bare", "container format: bare, ova, ovf, compressed, aki, ari, ...")
 	fl.Int64Var(&from.maxUnpackedGiB, "max-unpacked-size", 0, "size in GiB that an archive may unpack to, in place of the default limit")
 	fl.BoolVar(&public, "public", false, "make the image visible to all projects (administrators only)")
+	fl.BoolVar(&replace, "replace", false, "once the image is active, rename and hide the one that has its name")
 	fl.BoolVar(&protected, "protected", false, "protect the image from deletion")
 	fl.IntVar(&opts.MinDisk, "min-disk", 0, "minimum root disk size in GiB")
 	fl.IntVar(&opts.MinRAM, "min-ram", 0, "minimum memory in MiB")
@@ -91,7 +97,7 @@ command compares the checksum of the stored image with that of the data that it 
 
 // createImage finds the disk, makes the record, uploads the disk and compares checksums. What fails
 // leaves no record.
-func (c *cloud) createImage(ctx context.Context, opts images.CreateOpts, from *imageSource) error {
+func (c *cloud) createImage(ctx context.Context, opts images.CreateOpts, from *imageSource, replaced []images.Image) error {
 	file, err := from.open(ctx, c.Notes)
 	if err != nil {
 		return err
@@ -117,7 +123,10 @@ func (c *cloud) createImage(ctx context.Context, opts images.CreateOpts, from *i
 	shown.Close()
 	if err == nil {
 		if made, err = images.Get(ctx, s, made.ID).Extract(); err == nil {
-			return errors.Join(sameHash(*made, file.sum()), imageResource.printCreated(c, *made))
+			if err = sameHash(*made, file.sum()); err == nil {
+				err = c.replaceImages(ctx, made, replaced)
+			}
+			return errors.Join(err, imageResource.printCreated(c, *made))
 		}
 		return doing("show uploaded image "+opts.Name, err)
 	}

@@ -30,7 +30,7 @@ func addListFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringSliceP(columnsFlag, "c", nil, "print only these columns, e.g. name,status")
 	f.StringSlice("sort", nil, "sort by these columns; a minus reverses the order, e.g. status,-name")
-	f.StringArray("filter", nil, "only rows with COLUMN=PATTERN, COLUMN!=PATTERN or a TEXT in any column; may be given more than once")
+	f.StringArray("filter", nil, "only rows with COLUMN=PATTERN, COLUMN!=PATTERN, COLUMN<VALUE, COLUMN>VALUE or a TEXT in any column; may be given more than once")
 	f.Bool("no-header", false, "leave out the header line")
 }
 
@@ -75,16 +75,21 @@ func filterItems[T any](all []column[T], items []T, filters []string, names *nam
 	items = slices.Clone(items)
 	for _, filter := range filters {
 		columns := all
-		name, pattern, hasColumn := strings.Cut(filter, "=")
-		name, negated := strings.CutSuffix(name, "!")
+		parsed, hasColumn := parseCondition(filter)
+		pattern, negated := parsed.value, parsed.operator == "!="
 		if hasColumn {
-			c, err := findColumn(all, "filter", name)
+			c, err := findColumn(withAge(all, time.Now()), "filter", parsed.column)
+			if err == nil && parsed.compares() {
+				items, err = compareItems(c, items, parsed)
+			}
 			if err != nil {
 				return nil, err
+			} else if parsed.compares() {
+				continue
 			}
 			columns = []column[T]{c}
 		} else {
-			pattern, negated = "*"+filter+"*", false
+			pattern = "*" + filter + "*"
 		}
 		wildcards := strings.NewReplacer(`\*`, ".*", `\?`, ".").Replace(regexp.QuoteMeta(strings.TrimSpace(pattern)))
 		expression, err := regexp.Compile("(?i)^" + wildcards + "$")

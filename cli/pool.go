@@ -56,18 +56,10 @@ func newPoolCommand() *cobra.Command {
 	cmd.AddCommand(newPoolDrainCommand(),
 		newPoolAddCommand(),
 		poolResource.listCommand(),
-		clusterCommand("show POOL", "Show a pool, with its space and problems on each node", cobra.ExactArgs(1), showPool),
+		newPoolShowCommand(),
 		newPoolSetCommand(), newPoolRemoveCommand(), newPoolGrowCommand(), newPoolCheckCommand(), newPoolUnfenceCommand(),
 	)
 	return cmd
-}
-
-func showPool(cmd *cobra.Command, l *clusterClient, args []string) error {
-	pool, err := poolResource.find(cmd.Context(), l.orStale(cmd), args[0])
-	if err != nil {
-		return err
-	}
-	return printPool(l, pool)
 }
 
 func printPool(l *clusterClient, pool clusterapi.StoragePool) error {

@@ -48,6 +48,6 @@ func newProjectCommand() *cobra.Command {
 	for _, c := range []*cobra.Command{create, set} {
 		c.Flags().String("description", "", "description of the project")
 	}
-	cmd.AddCommand(create, set, newProjectUsageCommand(f), projectResource.listCommand(f), projectResource.showCommand(f), projectResource.deleteCommand(f))
+	cmd.AddCommand(create, set, newProjectUsageCommand(f), projectResource.listCommand(f), projectResource.showCommand(f), newProjectDeleteCommand(f))
 	return cmd
 }

@@ -85,6 +85,7 @@ type serverRow struct {
 	scrub      string
 	protection string
 	problem    string
+	dnsName    string
 	extras     serverExtras
 }
 
@@ -168,6 +169,12 @@ func (c *cloud) rows(ctx context.Context, list ...servers.Server) ([]serverRow, 
 		for _, i := range all {
 			names[i.ID] = i.Name
 		}
+		if slices.ContainsFunc(list, func(s servers.Server) bool { id, ok := s.Image["id"].(string); return ok && names[id] == "" }) {
+			hidden, _ := hiddenImages.list(ctx, c, nil) // Without them, those servers show the ID.
+			for _, i := range hidden {
+				names[i.ID] = i.Name
+			}
+		}
 	}
 	out := make([]serverRow, 0, len(list))
 	for _, s := range list {
@@ -231,14 +238,15 @@ func (c *cloud) showServer(ctx context.Context, s servers.Server) error {
 	if rows[0].extras, err = c.extrasOf(ctx, s.ID); err != nil {
 		return err
 	}
-	return printOne(c.out, append(serverDetails(), notInPipes(c.out, tagsColumn)...), rows[0])
+	rows[0].dnsName = c.dnsNameOf(ctx, s.ID)
+	return printOne(c.out, append(serverDetails(), notInPipes(c.out, tagsColumn, dnsNameColumn, limitsColumn)...), rows[0])
 }
 
 func newServerDeleteCommand(f *cloudFlags) *cobra.Command {
 	var w waitFlags
 	var q confirmation
 	var force bool
-	cmd := serverResource.commandForEach(f, "delete", "Delete servers, by name or ID", func(ctx context.Context, c *cloud, found servers.Server, _ string) error {
+	remove := func(ctx context.Context, c *cloud, found servers.Server, _ string) error {
 		if err := q.ifRunning(c, "Delete it and its local disks?")(found); err != nil {
 			return err
 		}
@@ -249,11 +257,14 @@ func newServerDeleteCommand(f *cloudFlags) *cobra.Command {
 			c.waits = append(c.waits, func() error { return c.awaitDeletion(ctx, found, w.limit) })
 		}
 		return nil
-	})
+	}
+	cmd := serverResource.commandForEach(f, "delete", "Delete servers, by name or ID", remove)
+	cmd.Example = `  kilonova server delete web-1 web-2
+  kilonova server delete --filter tags=test --filter 'age>14d' --yes`
 	cmd.Flags().BoolVar(&force, "force", false, "erase the servers at once, and do not keep them in the recycle bin")
 	q.add(cmd)
 	w.add(cmd)
-	return cmd
+	return deleteSelected(remove).addTo(cmd)
 }
 
 func (c *cloud) awaitDeletion(ctx context.Context, s servers.Server, limit time.Duration) error {

@@ -54,7 +54,7 @@ func newRebuildCommand(f *cloudFlags) *cobra.Command {
 		}
 		return printOne(c.out, secretColumns(), password)
 	})
-	cmd.Long = `Recreates a server's disk from its original image or another one. All data on the disk is lost.
+	cmd.Long = `Recreates a server's disk from the image that --image names. All data on the disk is lost.
 The server keeps its ID, IP addresses and volumes. A root disk that is a volume needs --reimage-boot-volume.`
 	cmd.Flags().BoolVar(&reimage, "reimage-boot-volume", false, "also erase a root disk that is a volume")
 	cmd.Flags().StringVar(&opts.ImageRef, "image", "", "the image, by name or ID")

@@ -56,7 +56,7 @@ not be run or its output was cut off. A program that times out keeps running in 
   kilonova server exec web-1 --stdin -- sh < setup.sh`
 	cmd.Flags().BoolVarP(&q.stdin, "stdin", "i", false, "pass standard input, at most 64 KiB, to the program")
 	cmd.Flags().DurationVar(&q.timeout, "timeout", guestexec.DefaultTimeout, "maximum time to wait for the program, at most 5m")
-	return cmd
+	return execSelected(&q).addTo(cmd)
 }
 
 func (q *execFlags) request(in io.Reader, command []string) (req guestexec.Request, err error) {
@@ -100,11 +100,17 @@ func (q *execFlags) run(cmd *cobra.Command, c *cloud, args []string) error {
 	} else if err = writeGuestOutput(c.out.to, res.Stdout); err == nil {
 		err = writeGuestOutput(c.Notes, res.Stderr)
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	return q.statusOf(res, server.Name)
+}
+
+// statusOf returns nil if a program has succeeded, and all of its output has arrived.
+func (q *execFlags) statusOf(res clusterapi.ExecResult, server string) error {
+	switch {
 	case res.TimedOut:
-		return exitStatus{exitExecTimedOut, fmt.Errorf("the command has not ended after %s, and keeps running in server %s", q.timeout, server.Name)}
+		return exitStatus{exitExecTimedOut, fmt.Errorf("the command has not ended after %s, and keeps running in server %s", q.timeout, server)}
 	case res.Truncated:
 		return exitStatus{exitExecFailed, fmt.Errorf("the output was cut off after 1 MiB; the command ended with status %d", res.ExitCode)}
 	case res.ExitCode < 0 || res.ExitCode > 255: // Windows has 32 bits.

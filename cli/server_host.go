@@ -37,38 +37,54 @@ var listedServers = resource[listedServer]{kind: "server", service: (*cloud).Com
 // printServers lists servers. The column that marks servers on dead hosts comes last and only when
 // there is such a server, so that the other columns stay where scripts expect them.
 func (c *cloud) printServers(ctx context.Context, opts serverQuery) error {
-	query, err := opts.values()
+	rows, err := c.listServerRows(ctx, opts)
 	if err != nil {
 		return err
-	}
-	listed, err := listedServers.list(ctx, c, query)
-	if err != nil {
-		return err
-	}
-	list, extras := make([]servers.Server, len(listed)), make([]serverExtras, len(listed))
-	for i, s := range listed {
-		list[i], extras[i] = servers.Server(s.plainServer), s.serverExtras
-		list[i].Image, _ = s.Image.(map[string]any)
-	}
-	rows, err := c.rows(ctx, list...)
-	if err != nil {
-		return err
-	}
-	for i := range rows {
-		rows[i].extras = extras[i]
 	}
 	columns := serverColumns(opts.AllTenants)
-	if c.out.forPeople() && slices.ContainsFunc(list, func(s servers.Server) bool { return len(tagsOf(s)) > 0 }) {
+	if c.out.forPeople() && slices.ContainsFunc(rows, func(s serverRow) bool { return len(tagsOf(s.Server)) > 0 }) {
 		columns = append(columns, tagsColumn)
 	}
-	if !c.out.json && slices.ContainsFunc(extras, serverExtras.hostDown) {
+	if !c.out.json && slices.ContainsFunc(rows, func(s serverRow) bool { return s.extras.hostDown() }) {
 		columns = append(columns, column[serverRow]{"Note", "note", hostNote})
 		defer c.Note("HOST DOWN: the server's host does not respond, so its status is the last one known.")
 	}
-	extra := slices.DeleteFunc(serverDetails(), func(c column[serverRow]) bool {
-		return c.key == "high_availability" || c.key == "replica" // They take a request for each server.
+	return listing[serverRow]{columns: columns, extra: listedServerColumns()}.print(c.out, rows)
+}
+
+// listedServerColumns are all columns that a list of servers can be filtered by.
+func listedServerColumns() []column[serverRow] {
+	columns := slices.DeleteFunc(serverDetails(), func(c column[serverRow]) bool {
+		return slices.Contains([]string{"high_availability", "replica", "scrub", "problem"}, c.key) // They take a request for each server.
 	})
-	return listing[serverRow]{columns: columns, extra: append(extra, tagsColumn)}.print(c.out, rows)
+	size := func(title, key, field string) column[serverRow] {
+		return column[serverRow]{title, key, func(s serverRow) any {
+			n, _ := s.Flavor[field].(float64)
+			return int64(n)
+		}}
+	}
+	return append(columns, tagsColumn, size("vCPUs", "vcpus", "vcpus"), size("RAM", "ram_mib", "ram"), size("Disk", "disk_gib", "disk"))
+}
+
+func (c *cloud) listServerRows(ctx context.Context, opts serverQuery) ([]serverRow, error) {
+	query, err := opts.values()
+	if err != nil {
+		return nil, err
+	}
+	listed, err := listedServers.list(ctx, c, query)
+	if err != nil {
+		return nil, err
+	}
+	list := make([]servers.Server, len(listed))
+	for i, s := range listed {
+		list[i] = servers.Server(s.plainServer)
+		list[i].Image, _ = s.Image.(map[string]any)
+	}
+	rows, err := c.rows(ctx, list...)
+	for i := range rows {
+		rows[i].extras = listed[i].serverExtras
+	}
+	return rows, err
 }
 
 func (c *cloud) extrasOf(ctx context.Context, id string) (serverExtras, error) {

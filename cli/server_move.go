@@ -23,7 +23,8 @@ func newResizeCommand(f *cloudFlags) *cobra.Command {
 	var q confirmation
 	var size sizeFlags
 	var live bool
-	cmd := f.command("resize SERVER", "Change the size of a server", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
+	resize := func(cmd *cobra.Command, c *cloud, args []string) error {
+		w := w // Several servers may be resized at once.
 		if err := size.check(cmd); err != nil {
 			return err
 		}
@@ -38,7 +39,8 @@ func newResizeCommand(f *cloudFlags) *cobra.Command {
 		return c.serverActionOn(cmd.Context(), args[0], "resize", statusMoved, w, func(ctx context.Context, s *gophercloud.ServiceClient, id string) error {
 			return servers.Resize(ctx, s, id, servers.ResizeOpts{FlavorRef: to}).ExtractErr()
 		})
-	})
+	}
+	cmd := f.command("resize SERVER", "Change the size of a server", cobra.ExactArgs(1), resize)
 	cmd.Long = `Changes the flavor of a server, on the same node or another one. The server is shut down during the
 resize. It then runs with the new flavor and waits for "kilonova server confirm" or
 "kilonova server revert". Its old disk is kept until then, unless the server has a replica.
@@ -55,7 +57,7 @@ guest agent brings the new vCPUs and memory online, and --wait warns if that was
 	q.add(cmd)
 	cmd.Flags().BoolVar(&live, "live", false, "add vCPUs, memory and disk without a restart")
 	w.add(cmd)
-	return cmd
+	return resizeSelected(&size, resize).addTo(cmd)
 }
 
 // resizeLive grows a running server, and after waiting for that prints what is left to do in the guest.
@@ -82,7 +84,8 @@ func newMigrateCommand(f *cloudFlags) *cobra.Command {
 	var q confirmation
 	var host string
 	var live bool
-	cmd := f.command("migrate SERVER", "Move a server to another node; it keeps running only with --live (administrators only)", cobra.ExactArgs(1), func(cmd *cobra.Command, c *cloud, args []string) error {
+	migrate := func(cmd *cobra.Command, c *cloud, args []string) error {
+		w := w // Several servers may be moved at once.
 		becomes, what, body := statusMoved, "migrate", map[string]any{"migrate": map[string]any{}}
 		to := any(nil)
 		if host != "" {
@@ -102,7 +105,8 @@ func newMigrateCommand(f *cloudFlags) *cobra.Command {
 		return c.serverActionOn(cmd.Context(), args[0], what, becomes, w, func(ctx context.Context, s *gophercloud.ServiceClient, id string) error {
 			return actOn(ctx, s, id, body)
 		})
-	})
+	}
+	cmd := f.command("migrate SERVER", "Move a server to another node; it keeps running only with --live (administrators only)", cobra.ExactArgs(1), migrate)
 	cmd.Long = `Moves a server to another node. Without --live, the server is shut down during the move and then
 waits for "kilonova server confirm" or "kilonova server revert". With --live, it keeps running, its
 local disks move with it, and no confirmation is needed. A replica goes to the destination first, so
@@ -113,7 +117,7 @@ that the server keeps one.`
 	cmd.Flags().StringVar(&host, "host", "", "destination node (default: chosen by the scheduler)")
 	q.add(cmd)
 	w.add(cmd)
-	return cmd
+	return migrateSelected(&host, migrate).addTo(cmd)
 }
 
 func newUnshelveCommand(f *cloudFlags) *cobra.Command {

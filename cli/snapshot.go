@@ -35,6 +35,9 @@ A snapshot stays with its server, and is no backup. To save a root disk as an im
 	list := clusterCommand("list [SERVER]", "List snapshots, newest first", cobra.MaximumNArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
 		query := projectQuery(cmd)
 		query["server"] = args
+		if all, _ := cmd.Flags().GetBool("all"); all {
+			query.Set("all_projects", "true")
+		}
 		all, err := serverSnapshotResource.list(cmd.Context(), l, query)
 		if err != nil {
 			return err
@@ -42,7 +45,7 @@ A snapshot stays with its server, and is no backup. To save a root disk as an im
 		return serverSnapshotResource.printList(l, all)
 	})
 	list.Flags().String("project", "", "list only the snapshots of this project, by name or ID")
-	acceptAll(list)
+	list.Flags().Bool("all", false, "list the snapshots of all projects that you can see")
 	cmd.AddCommand(newSnapshotCreateCommand(), newSnapshotRollbackCommand(), newSnapshotDeleteCommand(), newSnapshotScheduleCommand(), list,
 		clusterCommand("show SERVER NAME", "Show a snapshot", cobra.ExactArgs(2), func(cmd *cobra.Command, l *clusterClient, args []string) error {
 			n, err := l.findServerSnapshot(cmd.Context(), args[0], args[1])
@@ -93,7 +96,7 @@ func newSnapshotCreateCommand() *cobra.Command {
 		return serverSnapshotResource.print(l, n)
 	})
 	cmd.Flags().StringVar(&req.Description, "description", "", "description of the snapshot")
-	return w.addFlags(cmd)
+	return snapshotSelected(&req, &w).addTo(w.addFlags(cmd))
 }
 
 func newSnapshotDeleteCommand() *cobra.Command {
