@@ -5,7 +5,6 @@ import { useSession } from "../../auth/session";
 import {
   Button,
   CheckField,
-  confirmDelete,
   FormDialog,
   LinkButton,
   Loaded,
@@ -18,6 +17,7 @@ import {
 } from "../../components";
 import { nameOf, printable } from "../../format";
 import { SiteNotice } from "../backups/SiteState";
+import { DeleteProjectDialog } from "./DeleteProjectDialog";
 import {
   DomainField,
   EnabledBadge,
@@ -114,10 +114,6 @@ function useProjectActions(): (project: Entry) => Actions {
   const current = useSession().project.id;
   return (project) => {
     const disabled = project.id === current && "You are working in this project.";
-    const remove = async () => {
-      await api.delete(routeOf("project", project.id));
-      await navigate("/projects");
-    };
     return [
       { label: "Edit", run: () => openDialog(<ProjectDialog project={project} />) },
       {
@@ -134,7 +130,7 @@ function useProjectActions(): (project: Entry) => Actions {
         danger: true,
         disabled,
         run: () =>
-          confirmDelete("project", nameOf(project), remove, "It must be empty. This cannot be undone."),
+          openDialog(<DeleteProjectDialog project={project} onDeleted={() => navigate("/projects")} />),
       },
     ];
   };

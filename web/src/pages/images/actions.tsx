@@ -1,6 +1,7 @@
 import { useNavigate } from "react-router";
-import { api } from "../../api/client";
-import { useSession } from "../../auth/session";
+import { api, compute, withQuery } from "../../api/client";
+import { poll, useList } from "../../api/query";
+import { useSession, type Named } from "../../auth/session";
 import {
   Affected,
   CheckField,
@@ -14,7 +15,8 @@ import {
 import { keyValueChanges, KeyValueField } from "../../components/keyValues";
 import { useDeleteAction } from "../../components/objects";
 import { useMayChange } from "../../components/projectScope";
-import { nameOf } from "../../format";
+import { count, nameOf } from "../../format";
+import { listNames } from "../servers/bulk";
 import { useLoad } from "../servers/choices";
 import { loadAll } from "../servers/listed";
 import { CreateVolumeDialog } from "../volumes/CreateVolumeDialog";
@@ -42,11 +44,28 @@ export function useImageActions(): (image: Image) => Actions {
       ...deleteAction(
         `${imagesUrl}/${image.id}`,
         image,
-        image.disk_format === "iso" && <InDrives image={image} />,
+        <>
+          <Users image={image} />
+          {image.disk_format === "iso" && <InDrives image={image} />}
+        </>,
       ),
       disabled: image.protected && "The image is protected.",
     },
   ];
+}
+
+function Users({ image }: { image: Image }) {
+  const query = { image: image.id, all_tenants: useSession().isAdmin ? "true" : undefined };
+  return (
+    <Loaded query={useList<Named>(withQuery(`${compute}/servers`, query), "servers", { every: poll.never })}>
+      {(servers) => (
+        <Affected items={servers.length > 0 ? [listNames(servers)] : []}>
+          It is used by {count(servers.length, "server")}. A server keeps running, but needs another image for
+          a rescue or a rebuild:
+        </Affected>
+      )}
+    </Loaded>
+  );
 }
 
 function InDrives({ image }: { image: Image }) {

@@ -22,6 +22,7 @@ import {
   type Format,
 } from "./detectFormat";
 import { imagesUrl, type Image } from "./image";
+import { imagesToReplace, ReplaceField, replaceWhenActive } from "./replace";
 import { startUpload } from "./uploads";
 
 const visibilities = {
@@ -64,6 +65,7 @@ function ImageFields({ fileName, detected, visibility }: { fileName: string; det
       />
       <LoginUserField />
       <VisibilityField current={visibility} />
+      <ReplaceField />
     </>
   );
 }
@@ -91,7 +93,10 @@ export function UploadDialog({ onStart, ...defaults }: Defaults & { onStart?: (i
   const submit = async (v: FormValues) => {
     const file = v.file("file");
     if (!file?.size) throw new Error("The file is empty.");
-    const image = await startUpload(attributesFrom(v, file.name, await formatOfFile(file)), file);
+    const attributes = attributesFrom(v, file.name, await formatOfFile(file));
+    const old = await imagesToReplace(attributes, v.checked("replace"));
+    const image = await startUpload(attributes, file);
+    void replaceWhenActive(image, old);
     onStart?.(image);
   };
   return (
@@ -109,11 +114,18 @@ export function UploadDialog({ onStart, ...defaults }: Defaults & { onStart?: (i
   );
 }
 
-async function startImport(attributes: object, uri: string) {
-  const url = `${imagesUrl}/${(await api.post<Image>(imagesUrl, attributes)).id}`;
+async function startImport(
+  attributes: { name: string; visibility: string } & Record<string, unknown>,
+  uri: string,
+  replace: boolean,
+) {
+  const old = await imagesToReplace(attributes, replace);
+  const image = await api.post<Image>(imagesUrl, attributes);
+  const url = `${imagesUrl}/${image.id}`;
   await completeOrDelete("image", url, () =>
     api.post(`${url}/import`, { method: { name: "web-download", uri } }),
   );
+  void replaceWhenActive(image, old);
 }
 
 const importStarted = "The import has started. You can leave this page.";
@@ -125,7 +137,9 @@ export function ImportDialog(defaults: Defaults) {
       title="Import image from a URL"
       submitLabel="Import"
       success={importStarted}
-      onSubmit={(v) => startImport(attributesFrom(v, fileName, formatOfName(fileName)), v.text("url"))}
+      onSubmit={(v) =>
+        startImport(attributesFrom(v, fileName, formatOfName(fileName)), v.text("url"), v.checked("replace"))
+      }
     >
       <TextField
         label="URL"
@@ -161,6 +175,7 @@ export function CatalogDialog() {
         ...properties,
       },
       url,
+      v.checked("replace"),
     );
   };
   return (
@@ -180,6 +195,7 @@ export function CatalogDialog() {
         ))}
       </FieldGroup>
       <VisibilityField current={isAdmin ? "public" : "private"} />
+      <ReplaceField />
     </FormDialog>
   );
 }

@@ -21,6 +21,7 @@ import { printable } from "../../format";
 import { capacityPath } from "../capacity/trend";
 import { HostLink } from "../hosts/parts";
 import { AddPoolDialog } from "./AddPoolDialog";
+import { PoolContents } from "./Contents";
 import { DrainPoolDialog, Drains } from "./drains";
 import { kindOf, PoolBadge, poolRoute, spaceColumns, type Pool } from "./pool";
 import { LunNotices, Paths } from "./san";
@@ -142,6 +143,7 @@ export function PoolPage() {
               />
             </Section>
             <PoolHosts pool={pool} />
+            {pool.nodes.length > 0 && <PoolContents pool={pool} />}
           </>
         )}
       </Loaded>

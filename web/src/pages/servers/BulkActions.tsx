@@ -1,6 +1,6 @@
 // Actions on several servers at once.
 
-import type { ComponentProps, ReactNode } from "react";
+import type { ComponentProps } from "react";
 import { api, cluster } from "../../api/client";
 import { useSession } from "../../auth/session";
 import {
@@ -8,6 +8,7 @@ import {
   CheckField,
   FormDialog,
   InfoDialog,
+  Menu,
   Message,
   openDialog,
   SelectField,
@@ -20,26 +21,14 @@ import { useHasTarget } from "../backups/backup";
 import { TargetField } from "../backups/fields";
 import { ProtectionField, protectionOf } from "../backups/protection";
 import { useHosts } from "../hosts/nodes";
-import { describeCancelled, listNames, sendToAll } from "./bulk";
+import { describeCancelled, listNames, sendToAll, type BulkAction } from "./bulk";
+import { moreActions } from "./bulkChanges";
 import { DeleteDialog } from "./DeleteDialog";
 import { ListedName } from "./display";
 import type { Listed as Server } from "./listed";
 import { explicit } from "./metadataKeys";
 import { protectServer } from "./protect";
 import { serverPath } from "./server";
-
-interface BulkAction {
-  verb: string;
-  send: (server: Server, values: FormValues) => Promise<unknown>;
-  /** What the action does. */
-  note?: string;
-  fields?: ReactNode;
-  /** Replaces FormDialog. */
-  dialog?: typeof FormDialog;
-  /** The status of the servers that need no request. */
-  doneIn?: string;
-  adminOnly?: boolean;
-}
 
 const act = (server: Server, body: object) => api.post(`${serverPath(server.id)}/action`, body);
 
@@ -142,12 +131,15 @@ function confirm(action: BulkAction, servers: Server[], onDone?: () => void) {
   const isDone = (server: Server) => server.status === action.doneIn && !server.task;
   const done = servers.filter(isDone);
   const run = async (values: FormValues, isOpen: () => boolean) => {
-    const send = async (server: Server) => isDone(server) || action.send(server, values);
+    const results = new Map<Server, unknown>();
+    const send = async (server: Server) =>
+      isDone(server) || results.set(server, await action.send(server, values));
     const { accepted, failures } = await sendToAll(send, servers, isOpen);
     if (!isOpen()) {
       return toast(describeCancelled(action.verb, servers.length, accepted, [...failures.keys()]), "bad");
     }
     onDone?.();
+    if (action.show) return action.show(new Map(servers.map((s) => [s, failures.get(s) ?? results.get(s)])));
     if (failures.size === 0) return toast(`${title}: requested.`);
     openDialog(
       <InfoDialog title={`Could not ${action.verb.toLowerCase()} ${failures.size} of ${servers.length}`}>
@@ -181,6 +173,13 @@ export function BulkActions({ servers, onDone }: { servers: Server[]; onDone: ()
             {action.verb}
           </Button>
         ))}
+      <Menu
+        label="More actions for the selection"
+        actions={moreActions.map((action) => ({
+          label: action.label ?? action.verb,
+          run: () => confirm(action, servers, onDone),
+        }))}
+      />
       <Button
         small
         variant="destructive"

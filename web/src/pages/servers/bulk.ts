@@ -1,7 +1,27 @@
 // Sends one request for each of several servers.
 
+import type { ReactNode } from "react";
 import type { Named } from "../../auth/session";
+import type { FormDialog, FormValues } from "../../components";
 import { count, messageOf, nameOf } from "../../format";
+import type { Listed } from "./listed";
+
+export interface BulkAction {
+  verb: string;
+  /** In a menu, if it is not the verb. */
+  label?: string;
+  send: (server: Listed, values: FormValues) => Promise<unknown>;
+  /** Shows what send has returned for each server, or the message of its failure. */
+  show?: (results: Map<Listed, unknown>) => void;
+  /** What the action does. */
+  note?: string;
+  fields?: ReactNode;
+  /** Replaces FormDialog. */
+  dialog?: typeof FormDialog;
+  /** The status of the servers that need no request. */
+  doneIn?: string;
+  adminOnly?: boolean;
+}
 
 const parallelRequests = 4;
 const mostNamed = 8;

@@ -5,6 +5,7 @@ import { CheckField, FieldGroup, Loaded, TextField } from "../../components";
 import { count } from "../../format";
 import { HostLink } from "../hosts/parts";
 import { ReplicaBuilds } from "./ReplicaBuilds";
+import { DnsZone } from "./DnsZone";
 import { RecycleBin } from "./RecycleBin";
 import { Scrubs } from "./Scrubs";
 import { Group, path, type Settings } from "./SettingsGroup";
@@ -360,6 +361,7 @@ export function ClusterSettings() {
           <Encryption settings={settings} />
           <VolumeKeys settings={settings} />
           <ApiAddress settings={settings} />
+          <DnsZone settings={settings} />
           <CustomSizes settings={settings} />
           <ReplicaBuilds settings={settings} />
           <Scrubs settings={settings} />

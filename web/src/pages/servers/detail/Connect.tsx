@@ -1,3 +1,4 @@
+import type { ReactNode } from "react";
 import { Link } from "react-router";
 import { poll } from "../../../api/query";
 import { useSession } from "../../../auth/session";
@@ -7,6 +8,7 @@ import { usePorts } from "../../networks/model";
 import { loadNetworks, useLoad } from "../choices";
 import type { Server } from "../server";
 import { SshCommand } from "../SshCommand";
+import { useDnsRow } from "./DnsName";
 import { bestAddressOf, useOrigin } from "./Header";
 
 /** Tells whether the server has ports, and all are on unmanaged networks. */
@@ -33,6 +35,7 @@ export function Connect({ server }: { server: Server }) {
   const origin = useOrigin(server);
   const unmanaged = useUnmanaged(server);
   const mayKeepAddress = useMayKeepAddress(server);
+  const dnsRow = useDnsRow(server);
   const networks = Object.entries(server.addresses);
   const best = bestAddressOf(server);
   const floating = best?.["OS-EXT-IPS:type"] === "floating";
@@ -53,15 +56,18 @@ export function Connect({ server }: { server: Server }) {
             <SshCommand address={best.addr} image={origin} hasKey={!!server.key_name} />
           )}
           <Properties
-            items={networks.map(([name, addresses]) => [
-              nameOf({ id: name, name }),
-              addresses.map((address) => (
-                <div key={address.addr}>
-                  <span className="mono">{address.addr}</span>{" "}
-                  {address["OS-EXT-IPS:type"] === "floating" && <Badge>floating</Badge>}
-                </div>
-              )),
-            ])}
+            items={[
+              dnsRow,
+              ...networks.map(([name, addresses]): [string, ReactNode] => [
+                nameOf({ id: name, name }),
+                addresses.map((address) => (
+                  <div key={address.addr}>
+                    <span className="mono">{address.addr}</span>{" "}
+                    {address["OS-EXT-IPS:type"] === "floating" && <Badge>floating</Badge>}
+                  </div>
+                )),
+              ]),
+            ]}
           />
         </>
       ) : (
