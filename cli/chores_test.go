@@ -184,7 +184,7 @@ func TestCLI_ReplacesAnImage(t *testing.T) {
 	c.must("server create old --image debian --flavor small --network lan --wait")
 	file := writeTemp(t, "new.raw", strings.Repeat("new data", 1<<18))
 	c.fails("add --replace", "image create debian --file %s", file)
-	c.fails("not", "image create debian --file %s --disk-format qcow2 --replace", file)
+	c.fails("image is refused", "image create debian --file %s --disk-format qcow2 --replace", file)
 	c.wantText(c.names("image list")+"|"+c.names("image list --hidden"), "debian|")
 
 	made := c.one("image create debian --file %s --replace", file)

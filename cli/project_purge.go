@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,10 +14,7 @@ import (
 )
 
 // purgeFlags are the flags of "project delete".
-type purgeFlags struct {
-	purge, force, yes bool
-	limit             time.Duration
-}
+type purgeFlags struct{ purge, force, yes bool }
 
 func newProjectDeleteCommand(f *cloudFlags) *cobra.Command {
 	var q purgeFlags
@@ -46,7 +42,6 @@ recycle bin, and all that a remaining server needs. The project then stays too, 
 	fl.BoolVar(&q.purge, "purge", false, "also delete the project's servers, volumes, images, networks and backups")
 	fl.BoolVar(&q.force, "force", false, "with --purge, erase the servers at once, also those in the recycle bin")
 	fl.BoolVarP(&q.yes, "yes", "y", false, "with --purge, do not ask for confirmation")
-	fl.DurationVar(&q.limit, "timeout", time.Hour, "maximum time for --purge")
 	return cmd
 }
 
@@ -77,7 +72,7 @@ func (q *purgeFlags) run(cmd *cobra.Command, c *cloud, args []string) error {
 	if err != nil {
 		return err
 	}
-	err = c.Wait(cmd.Context(), "project "+project.Name, q.limit, func(ctx context.Context) (string, bool, error) {
+	err = c.Wait(cmd.Context(), "project "+project.Name, 0, func(ctx context.Context) (string, bool, error) {
 		err := refresh(ctx, l, clusterapi.PurgeProject.At(project.ID).With("force", q.force), &state)
 		return countOf(len(state.Items), "object") + " left", state.State != clusterapi.PurgeDeleting, err
 	})
