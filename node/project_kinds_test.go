@@ -42,6 +42,7 @@ var otherCollections = map[string][]string{
 	"the cluster's, or its jobs": {
 		"/cluster/backup-targets", "/cluster/backups", "/cluster/ceph-pools", "/cluster/disk-moves", "/cluster/imports", "/cluster/rebalance",
 		"/cluster/instances/{instance}/scrub", "/cluster/instances/{instance}/secure-boot-certificates", "/cluster/instances/{instance}/transfer",
+		"/cluster/projects/{project}/purge",
 		"/cluster/roll", "/cluster/shutdown", "/cluster/standbys", "/cluster/storage-pools", "/cluster/verification", "/cluster/webhooks",
 		"/compute/os-aggregates", "/image/metadefs/", "/image/tasks", "/load-balancer/lbaas/availabilityzone", "/load-balancer/lbaas/flavor",
 		"/network/agents/", "/volume/backups", "/volume/clusters", "/volume/group_types", "/volume/manageable_", "/volume/os-snapshot-manage",

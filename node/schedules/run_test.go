@@ -158,7 +158,7 @@ func TestPass_RetriesOnlyTheSourcesThatFailed(t *testing.T) {
 	c.finish("")
 	c.settle(t)
 	all := c.backups()
-	if run := c.schedule().Run; len(all) != 2 || all[0].Status != cluster.BackupAvailable || all[1].ID != first.ID || run.Summary() != "" || run.RetryAt != 0 {
+	if run := c.schedule().Run; len(all) != 2 || all[0].Status != cluster.BackupAvailable || all[1].ID != first.ID || c.schedule().RunSummary() != "" || run.RetryAt != 0 {
 		t.Errorf("there are %d backups, and the run is %+v", len(all), run)
 	}
 }
@@ -170,7 +170,7 @@ func TestPass_RetriesThreeTimes(t *testing.T) {
 		c.finish("the target is down")
 		c.now = c.now.Add(time.Hour)
 	}
-	if run := c.schedule().Run; run.Number != 1 || run.Retries != 3 || run.RetryAt != 0 || run.Summary() == "" {
+	if run := c.schedule().Run; run.Number != 1 || run.Retries != 3 || run.RetryAt != 0 || c.schedule().RunSummary() == "" {
 		t.Errorf("the run is %+v", run)
 	}
 }
