@@ -77,6 +77,10 @@ func TestCLI_SelectionIsInterruptedAndRepeated(t *testing.T) {
 	}
 	c.fails("to change 200 servers, add --yes", "server set --filter name=web-* --tag changed")
 	c.fails("either servers or --filter", "server delete db-1 --filter name=web-* --yes")
+	c.fails("either --all or --project", "server set --all --project admin --filter name=* --tag changed --yes")
+	c.fails("6min or 6months", "server set --filter age<6m --tag changed --yes")
+	c.must("server set db-1 --tag backup=test")
+	c.wantText(c.outcomes("server set --filter tags=test --tag changed"), "map[]")
 	c.wantText(c.names("server list --tag changed"), "")
 
 	const change = "server set --filter name=web-* --filter age<1d --tag changed --property tier=front"

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
@@ -117,7 +118,11 @@ func spellings(key string, value any, names *nameCache) []string {
 		texts = append(texts, map[bool]string{true: "true", false: "false"}[v])
 	case []string:
 		for _, element := range v {
-			texts = append(texts, element, element[strings.LastIndex(element, "=")+1:])
+			texts = append(texts, element)
+			value := element[strings.LastIndex(element, "=")+1:]
+			if _, err := netip.ParseAddr(value); err == nil || key != "tags" { // The tag backup=test is not the tag test.
+				texts = append(texts, value)
+			}
 		}
 	case map[string]string:
 		for k, element := range v {

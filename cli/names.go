@@ -33,23 +33,29 @@ type nameLookup func(ids []string) map[string]clusterapi.Found
 // nameLookup asks the node for its last known state, which needs no quorum.
 func (l *clusterClient) nameLookup(ctx context.Context) nameLookup {
 	return func(ids []string) map[string]clusterapi.Found {
-		const perRequest = 100
-		known := map[string]clusterapi.Found{}
-		if l.cloud != nil { // Only administrators can look up projects.
-			own := l.cloud.Project()
-			known[own.ID] = clusterapi.Found{Type: "project", ID: own.ID, Name: own.Name}
-		}
-		for some := range slices.Chunk(ids, perRequest) {
-			all, err := call(ctx, lastKnownReader{l}, clusterapi.ListNames.With("ids", strings.Join(some, ",")))
-			if err != nil {
-				break
-			}
-			for _, found := range all {
-				known[found.ID] = found
-			}
-		}
+		known, _ := l.findNames(ctx, ids)
 		return known
 	}
+}
+
+// findNames also returns the names that it had found before an error.
+func (l *clusterClient) findNames(ctx context.Context, ids []string) (map[string]clusterapi.Found, error) {
+	const perRequest = 100
+	known := map[string]clusterapi.Found{}
+	if l.cloud != nil { // Only administrators can look up projects.
+		own := l.cloud.Project()
+		known[own.ID] = clusterapi.Found{Type: "project", ID: own.ID, Name: own.Name}
+	}
+	for some := range slices.Chunk(ids, perRequest) {
+		all, err := call(ctx, lastKnownReader{l}, clusterapi.ListNames.With("ids", strings.Join(some, ",")))
+		if err != nil {
+			return known, err
+		}
+		for _, found := range all {
+			known[found.ID] = found
+		}
+	}
+	return known, nil
 }
 
 // nameCache holds the names for one piece of output.

@@ -55,7 +55,7 @@ func (c *cloud) printServers(ctx context.Context, opts serverQuery) error {
 // listedServerColumns are all columns that a list of servers can be filtered by.
 func listedServerColumns() []column[serverRow] {
 	columns := slices.DeleteFunc(serverDetails(), func(c column[serverRow]) bool {
-		return slices.Contains([]string{"high_availability", "replica", "scrub", "problem"}, c.key) // They take a request for each server.
+		return c.key == "high_availability" || c.key == "replica" // They take a request for each server.
 	})
 	size := func(title, key, field string) column[serverRow] {
 		return column[serverRow]{title, key, func(s serverRow) any {

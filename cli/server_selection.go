@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // changedAtOnce is how many selected servers a command works on at the same time.
@@ -78,9 +80,16 @@ func filtersOf(cmd *cobra.Command) []string {
 
 // checkUsage refuses the filters that a mistake in a script would turn into a wide match.
 func (sel selection) checkUsage(cmd *cobra.Command, args []string) error {
+	if cmd.Flags().Changed("all") && cmd.Flags().Changed("project") {
+		return hintedError{errors.New("give either --all or --project")}
+	}
 	for _, filter := range filtersOf(cmd) {
-		if c, ok := parseCondition(filter); !ok || c.value == "" {
+		c, ok := parseCondition(filter)
+		if !ok || c.value == "" {
 			return hintedError{fmt.Errorf("--filter %q needs a column and a value, such as name=web-* or age>7d", filter)}
+		}
+		if err := checkAge(c); err != nil {
+			return hintedError{fmt.Errorf("--filter %q: %w", filter, err)}
 		}
 	}
 	if sel.args == nil && len(args) > 0 {
@@ -90,6 +99,17 @@ func (sel selection) checkUsage(cmd *cobra.Command, args []string) error {
 	}
 	if err := sel.args(cmd, args); err != nil {
 		return hintedError{err}
+	}
+	return nil
+}
+
+// checkAge refuses a negative age, and one such as 6m, which is minutes where months may be meant.
+func checkAge(c condition) error {
+	text := strings.TrimSuffix(c.value, " ago")
+	isTime := slices.Contains([]string{"age", "created", "updated"}, strings.ToLower(strings.TrimSpace(c.column)))
+	if _, err := usertext.Duration(text); err == nil && isTime {
+		_, err = usertext.Period(text)
+		return err
 	}
 	return nil
 }
@@ -145,9 +165,19 @@ func (c *cloud) matchingServers(cmd *cobra.Command) ([]serverRow, error) {
 	if err != nil {
 		return nil, err
 	}
-	names := &nameCache{lookUp: c.out.names}
-	columns := listedServerColumns()
-	names.load(referencedIDs(columns, rows))
+	l, err := c.cluster()
+	if err != nil {
+		return nil, err
+	}
+	// A value that is not known would match every "!=". So a column that is always empty here is
+	// left out, and a failure to read the names is an error.
+	columns := slices.DeleteFunc(listedServerColumns(), func(x column[serverRow]) bool {
+		return x.key == "scrub" || x.key == "problem" || x.key == "host" && !c.IsAdmin()
+	})
+	names := &nameCache{}
+	if names.known, err = l.findNames(cmd.Context(), referencedIDs(columns, rows)); err != nil {
+		return nil, doing("read the names of the servers' projects and volumes", err)
+	}
 	rows, err = filterItems(withProjectName(columns, names), rows, filtersOf(cmd), names)
 	slices.SortStableFunc(rows, func(a, b serverRow) int { return compareNaturally(a.Name, b.Name) })
 	return rows, err
