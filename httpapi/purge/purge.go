@@ -114,8 +114,7 @@ func (p *planner) servers() {
 }
 
 func (p *planner) keepWhatServerNeeds(in *cluster.Instance, reason string) {
-	p.keep(string(in.Spec.Image), reason)
-	p.keep(string(in.Mode.Shelved), reason)
+	p.keepImagesOf(in, reason)
 	for n := range p.view.ServerSnapshots(in.ID) {
 		p.keep(n.ID, reason)
 	}
@@ -125,7 +124,7 @@ func (p *planner) keepWhatServerNeeds(in *cluster.Instance, reason string) {
 		sources = append(sources, string(v.ID))
 	}
 	for _, source := range sources {
-		for b := range p.view.Backups(cluster.BackupQuery{Source: source}) {
+		for b := range p.view.Backups(cluster.BackupQuery{Source: source, Inherited: true}) {
 			p.keep(string(b.ID), reason)
 		}
 	}
@@ -166,8 +165,14 @@ func (p *planner) keepForOtherProjects() {
 func (p *planner) keepImagesOfOthers(reason string) {
 	for in := range p.view.Instances() {
 		if in.Project != p.project {
-			p.keep(string(in.Spec.Image), reason)
+			p.keepImagesOf(in, reason)
 		}
+	}
+}
+
+func (p *planner) keepImagesOf(in *cluster.Instance, reason string) {
+	for _, id := range []cluster.ImageID{in.Spec.Image, in.Spec.Boot.Kernel, in.Spec.Boot.Ramdisk, in.Mode.Shelved} {
+		p.keep(string(id), reason)
 	}
 }
 
@@ -183,25 +188,39 @@ func (p *planner) images() {
 	}
 }
 
+// keepRelatedVolumes keeps the snapshots that hold the data of a remaining image, and all that a
+// deletion of a group or a group snapshot would take along.
+func (p *planner) keepRelatedVolumes() {
+	for n := range p.view.SnapshotsIn(p.project) {
+		if n.For != nil && p.needed[string(n.For.Image)] != "" {
+			p.keep(string(n.Volume), "an image that stays needs it")
+		}
+	}
+	for v := range p.view.VolumesIn(p.project) {
+		p.keep(string(v.Group), p.needed[string(v.ID)])
+	}
+	for v := range p.view.VolumesIn(p.project) {
+		p.keep(string(v.ID), p.needed[string(v.Group)])
+	}
+	for n := range p.view.SnapshotsIn(p.project) {
+		p.keep(string(n.ID), p.needed[string(n.Volume)])
+		p.keep(string(n.GroupSnapshot()), p.needed[string(n.ID)])
+	}
+}
+
 func (p *planner) volumes() {
+	p.keepRelatedVolumes()
 	for g := range p.view.GroupSnapshotsIn(p.project, nil) {
 		p.add("group_snapshot", string(g.ID), g.Name, g.Remove, remove("/volume/v3/group_snapshots/%s", g.ID))
 	}
 	for n := range p.view.SnapshotsIn(p.project) {
-		p.keep(string(n.ID), p.needed[string(n.Volume)])
 		p.add("volume_snapshot", string(n.ID), n.Name, n.Status == cluster.SnapshotDeleting, remove("/volume/v3/snapshots/%s", n.ID))
 	}
 	for g := range p.view.VolumeGroupsIn(p.project, nil) {
-		for v := range p.view.VolumesIn(p.project) {
-			if v.Group == g.ID {
-				p.keep(string(g.ID), p.needed[string(v.ID)])
-			}
-		}
 		p.add("volume_group", string(g.ID), g.Name, g.Remove,
 			Request{http.MethodPost, "/volume/v3/groups/" + string(g.ID) + "/action", object{"delete": object{"delete-volumes": true}}})
 	}
 	for v := range p.view.VolumesIn(p.project) {
-		p.keep(string(v.ID), p.needed[string(v.Group)])
 		p.add("volume", string(v.ID), v.Name, v.Status == cluster.VolumeDeleting, remove("/volume/v3/volumes/%s", v.ID))
 	}
 }
