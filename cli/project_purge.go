@@ -69,13 +69,9 @@ func (q *purgeFlags) run(cmd *cobra.Command, c *cloud, args []string) error {
 	if err == nil {
 		err = q.confirm(cmd, c, project.Name, state)
 	}
-	if err != nil {
-		return err
+	if err == nil && state.State != clusterapi.PurgeBlocked { // Nobody is asked about a blocked plan.
+		err = q.carryOut(cmd.Context(), l, project, &state)
 	}
-	err = c.Wait(cmd.Context(), "project "+project.Name, 0, func(ctx context.Context) (string, bool, error) {
-		err := refresh(ctx, l, clusterapi.PurgeProject.At(project.ID).With("force", q.force), &state)
-		return countOf(len(state.Items), "object") + " left", state.State != clusterapi.PurgeDeleting, err
-	})
 	if err != nil {
 		return err
 	}
@@ -84,6 +80,28 @@ func (q *purgeFlags) run(cmd *cobra.Command, c *cloud, args []string) error {
 		return c.out.result(state)
 	}
 	return errors.Join(c.out.result(state), purgeFailure(c, project.Name, state))
+}
+
+// carryOut deletes what state lists, and keeps it current.
+func (q *purgeFlags) carryOut(ctx context.Context, l *clusterClient, project identityRecord, state *clusterapi.ProjectPurge) error {
+	if !q.yes { // The answer may have taken long.
+		now, err := call(ctx, l, clusterapi.PlanProjectPurge.At(project.ID).With("force", q.force))
+		if err != nil {
+			return err
+		}
+		unseen := func(i clusterapi.PurgeItem) bool { return i.Stays == "" && !slices.Contains(state.Items, i) }
+		if now.RecycleBin != state.RecycleBin || slices.ContainsFunc(now.Items, unseen) {
+			return fmt.Errorf("nothing was deleted, because project %s has changed: repeat the command", project.Name)
+		}
+	}
+	err := l.cloud.Wait(ctx, "project "+project.Name, 0, func(ctx context.Context) (string, bool, error) {
+		err := refresh(ctx, l, clusterapi.PurgeProject.At(project.ID).With("force", q.force), state)
+		return countOf(len(state.Items), "object") + " left", state.State != clusterapi.PurgeDeleting, err
+	})
+	if err != nil && ctx.Err() != nil { // Unlike other work, a purge does not continue by itself.
+		return fmt.Errorf("interrupted: repeat the command to finish the purge of project %s: %w", project.Name, ctx.Err())
+	}
+	return err
 }
 
 // confirm says what goes and what stays, also with --yes.
@@ -95,7 +113,7 @@ func (q *purgeFlags) confirm(cmd *cobra.Command, c *cloud, project string, plan 
 	}
 	going := slices.DeleteFunc(slices.Clone(plan.Items), func(i clusterapi.PurgeItem) bool { return i.Stays != "" })
 	toBin := plan.RecycleBin && slices.ContainsFunc(going, func(i clusterapi.PurgeItem) bool { return i.Type == "server" })
-	question := fmt.Sprintf("Delete project %s with %s?", project, countOf(len(going), "object"))
+	question := fmt.Sprintf("Delete project %s with %s, and its security groups, schedules and secrets?", project, countOf(len(going), "object"))
 	if toBin {
 		c.out.say("The servers go to the recycle bin, and keep the project until they are erased. --force erases them at once.")
 	}

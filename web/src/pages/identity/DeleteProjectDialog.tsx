@@ -2,7 +2,7 @@
 
 import { useState } from "react";
 import { api, cluster, withQuery } from "../../api/client";
-import { poll, useGet } from "../../api/query";
+import { poll, refresh, useGet } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
 import type { Named } from "../../auth/session";
 import { Affected, CheckField, FormDialog, Loaded, Notice, toast } from "../../components";
@@ -50,6 +50,12 @@ export function DeleteProjectDialog({ project, onDeleted }: { project: Named; on
   const toBin = !!plan?.recycle_bin && plan.items.some(({ type }) => type === "server");
 
   const purge = async (_: unknown, isOpen: () => boolean) => {
+    const { items } = (await api.get<{ purge: Purge }>(path)).purge;
+    if (items.some(({ id, stays }) => !stays && !going.some((shown) => shown.id === id))) {
+      setAgrees(false);
+      refresh();
+      throw new Error("Nothing was deleted, because the project has changed. Check the list again.");
+    }
     try {
       while (isOpen()) {
         const now = (await api.post<{ purge: Purge }>(path)).purge;
@@ -89,7 +95,7 @@ export function DeleteProjectDialog({ project, onDeleted }: { project: Named; on
           {() => (
             <>
               <Affected items={describe(going)}>
-                These are deleted, with its security groups and schedules:
+                These are deleted, with its security groups, schedules and secrets:
               </Affected>
               <Affected items={describe(staying)}>These stay, and so does the project:</Affected>
             </>
@@ -101,7 +107,10 @@ export function DeleteProjectDialog({ project, onDeleted }: { project: Named; on
           label="Erase its servers at once"
           checked={force}
           disabled={!!running}
-          onChange={({ target }) => setForce(target.checked)}
+          onChange={({ target }) => {
+            setForce(target.checked);
+            setAgrees(false);
+          }}
           hint="Otherwise they go to the recycle bin, and the project stays until they are erased."
         />
       )}
