@@ -27,7 +27,7 @@ func (c *cloud) imagesToReplace(ctx context.Context, opts *images.CreateOpts, re
 	if opts.Name == "" {
 		return nil, nil
 	}
-	all, err := imageResource.list(ctx, c, url.Values{"name": {imageResource.nameFilter(opts.Name)}})
+	all, err := imageResource.list(ctx, c, nil) // The API's filter cannot take every name.
 	all = slices.DeleteFunc(all, func(i images.Image) bool {
 		return i.Name != opts.Name || i.Owner != c.ProjectID() && (opts.Visibility == nil || i.Visibility != images.ImageVisibilityPublic)
 	})
@@ -105,7 +105,7 @@ func (c *cloud) imageUsers(ctx context.Context, i images.Image) (string, error) 
 	}
 	users, err := client.List[struct{ Name string }](ctx, c.Compute(), "servers", "servers", query)
 	if err != nil || len(users) == 0 {
-		return "", doing("count the servers of image "+i.Name, err)
+		return "", err
 	}
 	names := namesOf(users[:min(len(users), 3)], func(s struct{ Name string }) string { return s.Name })
 	if len(users) > len(names) {
@@ -125,13 +125,16 @@ func newImageDeleteCommand(f *cloudFlags) *cobra.Command {
 					return err
 				}
 				users, err := c.imageUsers(ctx, i)
-				if err == nil && users != "" && !i.Protected {
+				if err != nil { // A login that may only manage images can still delete them.
+					users = fmt.Sprintf("Servers may use image %s. They could not be counted: %v", i.Name, err)
+				}
+				if users != "" && !i.Protected {
 					c.Note("Warning: %s", users)
-					err = q.ask(c.out, "Delete image %s?", i.Name)
+					if err := q.ask(c.out, "Delete image %s?", i.Name); err != nil {
+						return doing("delete image "+arg, err)
+					}
 				}
-				if err == nil {
-					err = imageResource.delete(ctx, c, i.ID)
-				}
+				err = imageResource.delete(ctx, c, i.ID)
 				return c.out.done(doing("delete image "+arg, err), "Deleted image %s.", imageResource.label(i))
 			})
 		})

@@ -25,8 +25,8 @@ export async function imagesToReplace(
   replace: boolean,
 ): Promise<Image[]> {
   const project = currentSession()?.project.id;
-  const named = await getAll<Image>(withQuery(imagesUrl, { name: `in:"${wanted.name}"` }), "images");
-  const old = named.filter(
+  const all = await getAll<Image>(imagesUrl, "images"); // The API's filter cannot take every name.
+  const old = all.filter(
     (i) =>
       i.name === wanted.name &&
       (i.owner === project || (i.visibility === "public" && wanted.visibility === "public")),
