@@ -63,9 +63,25 @@ func ProjectLabel(view *cluster.View, id cluster.ProjectID) string {
 	return label
 }
 
-// published leaves out the servers that are deleted, and those that only stand for another.
+// published leaves out the servers that are deleted, those that only stand for another, and those
+// whose place another has taken, here or at another site.
 func published(view *cluster.View, in *cluster.Instance) bool {
-	return in.Wanted != cluster.WantDeleted && !in.InRecycleBin() && !in.IsStandby() && !view.IsTrialProject(in.Project)
+	if in.Wanted == cluster.WantDeleted || in.InRecycleBin() || in.IsStandby() {
+		return false
+	}
+	return in.Mode.TakenOver == "" && !view.HasSuccessor(in) && !view.IsTrialProject(in.Project)
+}
+
+// standbyProjects returns the projects that run only at another site. After a switch, they still
+// have their floating IPs and load balancers here.
+func standbyProjects(view *cluster.View) map[cluster.ProjectID]bool {
+	all := map[cluster.ProjectID]bool{}
+	for sb := range view.Standbys() {
+		servers := slices.Collect(view.InstancesOf(sb.Project, nil))
+		runs := slices.ContainsFunc(servers, func(in *cluster.Instance) bool { return published(view, in) })
+		all[sb.Project] = sb.Activated == 0 && !runs
+	}
+	return all
 }
 
 // byAge is the order in which servers get a label that several of them want.
@@ -118,8 +134,10 @@ func All(view *cluster.View) (all []Record) {
 		taken[name] = true
 		return name
 	}
+	standbys := standbyProjects(view)
+	serves := func(project cluster.ProjectID) bool { return !standbys[project] && !view.IsTrialProject(project) }
 	for f := range view.FloatingIPs() {
-		if a, err := netip.ParseAddr(f.Address); err == nil && f.DNSName != "" && !view.IsTrialProject(f.Project) {
+		if a, err := netip.ParseAddr(f.Address); err == nil && f.DNSName != "" && serves(f.Project) {
 			all = append(all, Record{Name: nameIn(f.Project, f.DNSName), Address: a})
 		}
 	}
@@ -130,7 +148,7 @@ func All(view *cluster.View) (all []Record) {
 	}
 	olderFirst := func(a, b *cluster.LoadBalancer) int { return cmp.Compare(a.Created, b.Created) }
 	for _, b := range slices.SortedStableFunc(view.LoadBalancers(), olderFirst) {
-		if !view.IsTrialProject(b.Project) {
+		if serves(b.Project) {
 			all = append(all, recordsOf(view, claim(b.Project, b.Name, string(b.ID)), b.Port)...)
 		}
 	}
