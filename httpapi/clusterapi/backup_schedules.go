@@ -273,7 +273,10 @@ func (c *call) updateSchedule(read lateBody[BackupScheduleRequest]) (BackupSched
 			return nil, err
 		}
 		op := &cluster.PutBackupSchedule{Schedule: *old}
-		return op, c.editSchedule(&op.Schedule, &req)
+		if err = c.editSchedule(&op.Schedule, &req); err == nil && op.Schedule.Name != old.Name {
+			err = c.checkScheduleName(&op.Schedule)
+		}
+		return op, err
 	})
 	if err != nil {
 		return BackupSchedule{}, err
