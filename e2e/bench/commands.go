@@ -40,6 +40,9 @@ func measureCommands(ctx context.Context, b *bench) error {
 		}
 		b.addGrowth("kilonova "+m.line, "ms", costs, m.limit, m.growth)
 	}
+	if err := b.measureDNS(ctx, clouds); err != nil {
+		return err
+	}
 	var cpu, manifest [2][]float64
 	for i, c := range clouds {
 		profiled := b.profile(ctx, c.testCluster) // That of the larger cloud stays.

@@ -178,7 +178,7 @@ func measurements() []measurement {
 		{"failover", "writes after the loss of the leader", measureFailover},
 		{"scale/etcd", "creates, compared with puts into etcd", measureAgainstEtcd},
 		{"backup-age", "one backup, before and after 3,000 deleted ones", measureBackupAge},
-		{"commands", "common commands and a nightly backup, among 300 and 3,000 servers", measureCommands},
+		{"commands", "common commands, DNS queries and a nightly backup, among 300 and 3,000 servers", measureCommands},
 		{"sweep/operations", "routes, commands and background work, at ten times the size", measureSweep},
 		{"scale/servers", "a cluster with very many servers", measureManyServers},
 		{"scale/nodes", "a cluster with very many nodes", measureManyNodes},
