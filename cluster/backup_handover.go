@@ -320,11 +320,19 @@ func (s backupState) requestLastBackups(h *Handover) *Error {
 	return nil
 }
 
+// handoverSchedule is the name of a project's schedule for handovers, before the project's ID.
+const handoverSchedule = "switch-"
+
+// ForHandovers reports whether a schedule only holds the last backups of its project's handovers.
+func (b *BackupSchedule) ForHandovers() bool {
+	return b.Managed && b.Disabled && b.Name == handoverSchedule+string(b.Project)
+}
+
 // runHandoverSchedule returns the disabled schedule to which the last backups belong, so that they do not count
 // against the quota, and replace those of earlier handovers.
 func (s backupState) runHandoverSchedule(r *HandoverRequest) (id string, _ *Error) {
 	schedule := BackupSchedule{
-		ID: derivedUUID(r.Code, "schedule"), Name: "switch-" + string(r.Project), Project: r.Project, User: r.By.User, Target: r.Target,
+		ID: derivedUUID(r.Code, "schedule"), Name: handoverSchedule + string(r.Project), Project: r.Project, User: r.By.User, Target: r.Target,
 		Of: ScheduledSources{Project: true}, Calendar: "0 0 * * *", Keep: BackupRetention{Last: 1}, Disabled: true, Managed: true,
 	}
 	for old := range s.t.backupSchedulesOf(r.Project) {

@@ -148,3 +148,15 @@ func TestLatest_DescentBeatsTheClockOfAnotherCluster(t *testing.T) {
 		t.Error("the clock has decided")
 	}
 }
+
+// Nothing is written after the last backups of a handover, so their copies do not become too old.
+func TestStandby_ThatHasAHandoversLastBackupsIsNotTooOld(t *testing.T) {
+	w := standbyTown(t)
+	for last, want := range map[BackupID]bool{"far-1": false, "far-2": true} {
+		w.do(&NoticeHandover{ID: "sb", Notice: HandoverNotice{Code: "code", State: HandoverComplete, Backups: []BackupID{last}}})
+		sb, _ := w.s.View().Standby("sb")
+		if h := w.s.View().StandbyHealth(sb, w.now.Add(1000*time.Hour)); h.TooOld != want {
+			t.Errorf("with the last backup %s, the standby's health is %+v", last, h)
+		}
+	}
+}

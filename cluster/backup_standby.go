@@ -428,10 +428,12 @@ func (v *View) StandbyHealth(sb *Standby, now Time) StandbyHealth {
 		}
 	}
 	var lead time.Duration
+	final := sb.Handover.State.Saved() // The copies are those of the last backups, after which nothing was written.
 	for _, m := range v.StandbyMembers(sb.ID) {
 		if m.Missing != 0 {
 			continue
 		}
+		final = final && slices.Contains(sb.Handover.Backups, m.Backup)
 		if m.Fault != "" {
 			h.Fault = cmp.Or(h.Fault, m.Problem(m.Fault).String())
 		}
@@ -460,7 +462,7 @@ func (v *View) StandbyHealth(sb *Standby, now Time) StandbyHealth {
 	case filling:
 		h.State = StandbyFilling
 	}
-	h.TooOld = sb.Activated == 0 && h.Age > sb.MaxAge && (h.Data != 0 || h.State != StandbyReady)
+	h.TooOld = sb.Activated == 0 && !final && h.Age > sb.MaxAge && (h.Data != 0 || h.State != StandbyReady)
 	return h
 }
 

@@ -270,7 +270,8 @@ type EventJSON struct {
 
 	Changes *EventChanges `json:"changes,omitempty"`
 
-	Sentence string   `json:"sentence"` // what happened, for people; the package eventtext writes it
+	Sentence string   `json:"sentence"`          // what happened, for people; the package eventtext writes it
+	Details  string   `json:"details,omitempty"` // Message and Changes, for people
 	Cause    string   `json:"cause,omitempty"`
 	Servers  []string `json:"servers,omitempty"`
 }

@@ -30,6 +30,10 @@ type Audit struct {
 	Node    string `json:"node,omitempty"` // a name
 	Request string `json:"request,omitempty"`
 	Source  string `json:"source,omitempty"`
+
+	// Server is one that the request names beside its object. Its history then has the event, even
+	// if the request is refused and so has no object.
+	Server InstanceID `json:"server,omitempty" since:"20"`
 }
 
 // RecordEvents adds events that no other command carries, such as those of refused requests.
@@ -154,6 +158,7 @@ func (s eventState) auditEvent(a *Audit, o eventObject) *LogEvent {
 	e.ObjectName = eventText(e.ObjectName, maxName)
 	s.setEventProject(e, project)
 	s.link(e, o.servers...)
+	s.link(e, a.Server)
 	return e
 }
 

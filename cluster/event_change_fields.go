@@ -105,7 +105,7 @@ var auditedTypes = map[string]auditedType{
 	"server": audited(&auditedServer{}, `name=is.spec.name description=is.spec.description hostname=is.spec.hostname project=is.project
 		state=is.wanted flavor image=is.spec.image key_name=is.spec.key_name !user_data=is.spec.user_data !password=is.spec.admin_pass
 		metadata=is.spec.metadata tags=is.spec.tags locked_by=is.spec.locked lock_reason=is.spec.lock_reason properties=is.spec.boot.properties
-		access_ipv4 access_ipv6 zone=is.spec.scheduling.zone server_group=is.spec.scheduling.group addresses security_groups volumes media
+		access_ipv4 access_ipv6 zone=is.spec.scheduling.zone server_group=is.spec.scheduling.group addresses floating_ips security_groups volumes media
 		#operators #requested_host`).from((*tables).auditedServer),
 	"server_group":    audited(&ServerGroup{}, "name policy max_per_host"),
 	"server_snapshot": audited(&ServerSnapshot{}, namedFields+"server"),

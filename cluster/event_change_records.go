@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -15,6 +16,7 @@ type auditedServer struct {
 	IPv4       string     `json:"access_ipv4"`
 	IPv6       string     `json:"access_ipv6"`
 	Addresses  []string   `json:"addresses"`
+	Floating   []string   `json:"floating_ips"`
 	Groups     []string   `json:"security_groups"`
 	Volumes    []VolumeID `json:"volumes"` // without those that are being detached
 	Media      []ImageID  `json:"media"`
@@ -41,6 +43,11 @@ func (t *tables) auditedServer(id string) any {
 			address += " " + ip.Address
 		}
 		s.Addresses = append(s.Addresses, address)
+		for f := range resolved(&t.floatingIPsTo, &t.floatingIPs, string(port)+sep) {
+			if t.allKnow(CommandSet20) {
+				s.Floating = append(s.Floating, f.Address)
+			}
+		}
 		for _, id := range p.Groups {
 			group, _ := lookup(&t.securityGroups, id)
 			s.Groups = append(s.Groups, cmp.Or(group.Name, DefaultGroup))
@@ -96,6 +103,20 @@ func (t *tables) auditedBalancerPart(id string) any {
 		}
 	}
 	return nil
+}
+
+// balancerPartLabel stands for the name of a listener or a member, which seldom has one.
+func (t *tables) balancerPartLabel(id string) string {
+	if !t.allKnow(CommandSet20) {
+		return ""
+	}
+	switch part := t.auditedBalancerPart(id).(type) {
+	case *BalancerListener:
+		return fmt.Sprintf("%s %d", part.Protocol, part.Port)
+	case *BalancerMember:
+		return fmt.Sprintf("%s port %d", part.Address, part.Port)
+	}
+	return ""
 }
 
 type auditedLimits struct {

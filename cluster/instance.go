@@ -133,6 +133,9 @@ type Mode struct {
 
 	// HomeZone is the zone that a failover took the instance from, and to which it returns. See Settings.SurviveZone.
 	HomeZone string `json:"home_zone,omitempty"`
+
+	// DeletedOff means that it was stopped when it went to the recycle bin, so a restore does not start it.
+	DeletedOff bool `json:"deleted_off,omitempty"`
 }
 
 // away tells whether an instance is put away, and can be brought back.

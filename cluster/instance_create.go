@@ -20,6 +20,10 @@ func (s instanceState) makeWithFloatingIPs(o *CreateInstances) ([]string, *Error
 	ids, err := s.makeInstances(o)
 	for i := 0; err == nil && i < len(o.FloatingIPs); i++ {
 		_, err = s.network().saveFloatingIP(&o.FloatingIPs[i])
+		if err != nil && err.Code == NoRoom && i > 0 {
+			err.Plainly("The servers need %d floating IPs, but the network %s has addresses for only %d.",
+				len(o.FloatingIPs), o.FloatingIPs[i].FloatingIP.Network, i)
+		}
 	}
 	return ids, err
 }

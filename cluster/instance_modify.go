@@ -127,6 +127,7 @@ func (s instanceState) rescueInstance(o *RescueInstance) ([]string, *Error) {
 // softDelete takes an instance out of use for a while, after which it is deleted for good.
 func (s instanceState) softDelete(in *Instance, reclaim Time, by asked) {
 	s.begin(in, actionDelete, by, "compute_soft_delete_instance")
+	in.Mode.DeletedOff = in.Status.VM == VMStopped && in.Wanted == WantOff && s.t.allKnow(CommandSet20)
 	in.Mode.Reclaim, in.Wanted = reclaim, WantOff
 	in.Generation++
 	in.Status.VM, in.Status.Task, in.Status.Note = VMSoftDeleted, TaskNone, ""

@@ -532,6 +532,20 @@ func last[T any](all iter.Seq[T]) T {
 	return x
 }
 
+// A stopped instance comes out of the recycle bin stopped.
+func TestRestore_LeavesAStoppedInstanceStopped(t *testing.T) {
+	w := newTestCluster(t)
+	w.active("a")
+	w.says("a", PowerShutdown)
+	w.do(&DeleteInstance{ID: "a", Reclaim: w.now + 1<<50})
+	w.do(&RestoreInstance{ID: "a", By: operator})
+	w.says("a", PowerShutdown)
+	w.is("restored", "a", first, VMStopped, TaskNone, "")
+	if in := w.instance("a"); in.Wanted != WantOff || in.InRecycleBin() || in.Mode.DeletedOff {
+		t.Errorf("it is wanted %s, with the mode %+v", in.Wanted, in.Mode)
+	}
+}
+
 // The node of a stopped instance has nothing to report, so its deletion must not wait for a report.
 func TestDelete_SoftlyEndsAtOnceForAStoppedInstance(t *testing.T) {
 	w := newTestCluster(t)

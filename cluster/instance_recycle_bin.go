@@ -18,8 +18,17 @@ func (s instanceState) restoreInstance(o *RestoreInstance) ([]string, *Error) {
 		return nil, err
 	}
 	in := old.Clone()
-	in.Mode.Reclaim, in.Wanted = 0, WantOn
+	in.Mode.Reclaim, in.Mode.DeletedOff = 0, false
 	in.Generation++
+	if old.Mode.DeletedOff {
+		if in.Status.VM == VMSoftDeleted {
+			in.Status.VM = VMStopped
+		}
+		s.note(in, restoreTransition.action, o.By)
+		s.saveInstance(in)
+		return []string{string(in.ID)}, nil
+	}
+	in.Wanted = WantOn
 	in.Boot++
 	waits := s.t.inRecycleBin(old) && (s.t.isDead(in.Node) || in.Op != nil)
 	if waits && in.Status.VM == VMSoftDeleted {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strings"
@@ -336,7 +337,7 @@ func (t *tables) describeBalancerPart(id string) eventObject {
 	if b, ok := named(&t.loadBalancersWith, &t.loadBalancers, id); ok {
 		for _, part := range b.BalancerParts.All() {
 			if part.ID == id {
-				return eventObject{id: id, name: part.Name, owner: b.Project, found: true}
+				return eventObject{id: id, name: cmp.Or(part.Name, t.balancerPartLabel(id)), owner: b.Project, found: true}
 			}
 		}
 	}

@@ -15,7 +15,7 @@ import (
 // JSON is LogEvent.JSON with the event's sentence, such as "alice asked to stop server web-1."
 func JSON(e *cluster.LogEvent, admin bool) cluster.EventJSON {
 	j := e.JSON(admin)
-	object := e.ObjectName
+	object := ownNames.Replace(e.ObjectName)
 	if strings.TrimSpace(object) == "" {
 		object = shortID(e.Object)
 	}
