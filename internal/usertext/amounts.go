@@ -25,6 +25,9 @@ func MeansOff(text string) bool {
 // Size reads a whole number of a unit, which is MiB, GiB or MiB/s. A bare number is in that unit
 // already. As in QEMU, G, GB and GiB are all binary. A rate is read as Bandwidth reads it, and is rounded up.
 func Size(text, unit string) (int64, error) {
+	if err := checkUnambiguous(text); err != nil {
+		return 0, err
+	}
 	if n, err := Int(text); err == nil {
 		return n, nil
 	}

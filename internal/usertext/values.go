@@ -5,6 +5,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // Bool reads a truth value in any case: true, yes, on or 1, and their opposites.
@@ -21,9 +23,25 @@ func Bool(text string) (bool, error) {
 // largestExactFloat is the number up to which a float64 holds every whole number.
 const largestExactFloat = 1 << 53
 
+// thousands matches the start of a number whose point may separate thousands, as it does in German.
+var thousands = lazyregexp.New(`^([1-9][0-9]{0,2})\.([0-9]{2}0)(?:[^0-9]|$)`)
+
+// checkUnambiguous refuses a number such as 10.000 or 1.500G. A fraction would not end in that zero.
+func checkUnambiguous(text string) error {
+	parts := thousands.FindStringSubmatch(strings.TrimSpace(text))
+	if parts == nil {
+		return nil
+	}
+	fraction := strings.TrimSuffix(parts[1]+"."+strings.TrimRight(parts[2], "0"), ".")
+	return fmt.Errorf("%q is ambiguous: write %s or %s", text, parts[1]+parts[2], fraction)
+}
+
 // Int reads a whole number. Leading zeros do not make it octal. Forms that programs write, such as
 // 0x200, 1_024 and 512.0, are accepted.
 func Int(text string) (int64, error) {
+	if err := checkUnambiguous(text); err != nil {
+		return 0, err
+	}
 	trimmed := strings.TrimSpace(text)
 	if n, err := strconv.ParseInt(strings.ReplaceAll(trimmed, "_", ""), 10, 64); err == nil {
 		return n, nil

@@ -8,9 +8,12 @@ import (
 	"io"
 	"os"
 	"slices"
+	"sort"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/kilonova/kilonova/internal/lazyregexp"
 )
 
 // MaxFileSize is the size in bytes of the largest file that ReadYAML accepts.
@@ -61,8 +64,29 @@ func mappingOf(text []byte, duplicates Duplicates, secrets ...string) (m map[str
 	return m, err
 }
 
+// syntaxError is a mistake that the YAML library has found.
+type syntaxError struct{ error }
+
+// libraryPrefix matches what the YAML library puts before a mistake.
+var libraryPrefix = lazyregexp.New(`^yaml: (line \d+: )?`)
+
 // YAMLMapping parses YAML or JSON that holds one mapping, and expands no alias. An empty text gives nil.
 func YAMLMapping(text []byte) (*yaml.Node, error) {
+	root, err := parseMapping(text)
+	if _, ok := errors.AsType[syntaxError](err); !ok || len(text) > MaxFileSize {
+		return root, err
+	}
+	// The library names the line at which the surrounding block begins. The mistake is in the last
+	// line of the shortest beginning of the text that has it.
+	lines := slices.Collect(bytes.Lines(text))
+	line := 1 + sort.Search(len(lines), func(i int) bool {
+		_, other := parseMapping(slices.Concat(lines[:i+1]...))
+		return other != nil && other.Error() == err.Error()
+	})
+	return nil, fmt.Errorf("line %d: %s", line, libraryPrefix.ReplaceAllString(err.Error(), ""))
+}
+
+func parseMapping(text []byte) (*yaml.Node, error) {
 	if json.Valid(text) {
 		// JSON may escape a slash, which the YAML library refuses.
 		text = []byte(strings.NewReplacer(`\\`, `\\`, `\/`, `/`).Replace(string(text)))
@@ -74,9 +98,9 @@ func YAMLMapping(text []byte) (*yaml.Node, error) {
 		case errors.Is(err, io.EOF):
 			return root, nil
 		case err != nil && strings.Contains(err.Error(), "unknown anchor"): // The error would show the value.
-			return nil, errors.New("a value begins with *, but names no anchor: put it in single quotes")
+			return nil, syntaxError{errors.New("a value begins with *, but names no anchor: put it in single quotes")}
 		case err != nil:
-			return nil, err
+			return nil, syntaxError{err}
 		case len(doc.Content) == 0 || doc.Content[0].ShortTag() == "!!null":
 		case root != nil:
 			return nil, fmt.Errorf("line %d begins a second YAML document: remove the --- before it", doc.Content[0].Line)
@@ -123,12 +147,24 @@ func keepText(n *yaml.Node, duplicates Duplicates) {
 	var pairs []*yaml.Node
 	position := map[string]int{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		if at, seen := position[n.Content[i].Value]; seen {
-			pairs[at+1] = n.Content[i+1]
-			continue
+		key, value := n.Content[i], n.Content[i+1]
+		switch at, seen := position[key.Value]; {
+		case !seen:
+			position[key.Value] = len(pairs)
+			pairs = append(pairs, key, value)
+		case key.ShortTag() == "!!merge": // All are merged. In a list of merges, the first wins.
+			pairs[at+1] = &yaml.Node{Kind: yaml.SequenceNode, Content: slices.Concat(itemsOf(value), itemsOf(pairs[at+1]))}
+		default:
+			pairs[at+1] = value
 		}
-		position[n.Content[i].Value] = len(pairs)
-		pairs = append(pairs, n.Content[i], n.Content[i+1])
 	}
 	n.Content = pairs
+}
+
+// itemsOf returns the items of a list, or else the node itself.
+func itemsOf(n *yaml.Node) []*yaml.Node {
+	if n.Kind == yaml.SequenceNode {
+		return n.Content
+	}
+	return []*yaml.Node{n}
 }
