@@ -35,10 +35,17 @@ func TestParse_NamesMistakesWithTheirLines(t *testing.T) {
 		"users: {}\n---\nusers: {}":                                    `0 The file cannot be read: line 3 begins a second`,
 		"projects: {p: {tags: [" + strings.Repeat("a,", 4<<20) + "]}}": `0 The file has more than 500000 words.`,
 		"a: &a [" + strings.Repeat("a,", 1000) + "]\nb: [" + strings.Repeat("*a,", 1000) + "]": `0 The file has more than 500000 values once`,
-		"# nothing":         `0 The file is empty.`,
-		"users: &a {b: *a}": `0 The file's aliases expand to more than 16 MiB.`,
-		bomb:                `0 The file's aliases expand to more than 16 MiB.`,
-		strings.Repeat("#", clusterfile.MaxSize+1): `0 The file is larger than 16 MiB.`,
+		"flavors:\n  a:\n    properties: {alias: gpu:1,nic:1}":                                 `3 properties: "nic:1" has no value.`,
+		"default_quotas:\n  gigabytes: 10.000":                                                 `2 gigabytes: "10.000" is ambiguous: write 10000 or 10.`,
+		"default_quotas: {servers: 1}":                                                         `1 Default quotas has no key "servers". Did you mean "instances"?`,
+		"provider_networks:\n  a:\n    subnets:\n      10.0.0.0/8:\n        gateway:":          `5 gateway has no value.`,
+		"provider_networks: {a: {subnets: {10.0.0.0/8: {},\n  10.0.0.1/8: {}}}}":               `2 "10.0.0.0/8" is already in line 1.`,
+		"flavors:\n  a:\n    ram: 1\n  b:\n    ram: 1\n   vcpus: 1\n  c: {}":                   `0 The file cannot be read: line 6: did not find expected key`,
+		"users:\n  a: {}\n  b: *c":                                                             `0 The file cannot be read: line 3: a value begins with *`,
+		"# nothing":                                                                            `0 The file is empty.`,
+		"users: &a {b: *a}":                                                                    `0 The file's aliases expand to more than 16 MiB.`,
+		bomb:                                                                                   `0 The file's aliases expand to more than 16 MiB.`,
+		strings.Repeat("#", clusterfile.MaxSize+1):                                             `0 The file is larger than 16 MiB.`,
 	} {
 		file, mistakes := clusterfile.Parse([]byte(text))
 		if file != nil || len(mistakes) != 1 || !strings.HasPrefix(fmt.Sprint(mistakes[0].Line, " ", mistakes[0].Text), want) {

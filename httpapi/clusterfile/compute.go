@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
+	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
 )
@@ -34,7 +35,7 @@ const aggregatesPath = "/compute/v2.1/os-aggregates"
 
 func aggregateKind() *kind {
 	return withType(&kind{
-		key: "aggregates", noun: "aggregate", doc: "Host aggregates.",
+		key: "aggregates", noun: "aggregate", doc: "Host aggregates.", prunesEarly: true,
 		names: func(v *cluster.View) map[string]bool {
 			return namesOf(v.Aggregates(), func(a *cluster.Aggregate) (string, bool) { return a.Name, true })
 		},
@@ -47,7 +48,14 @@ func aggregateKind() *kind {
 			}
 			c.do("DELETE", aggregatesPath+"/"+id, nil)
 		},
-	}, access[aggregate]{get: getAggregate, put: putAggregate})
+	}, access[aggregate]{get: getAggregate, put: putAggregate, release: releaseHosts})
+}
+
+// releaseHosts takes out the hosts that leave an aggregate, or its zone. A host is in one zone only.
+func releaseHosts(have, want aggregate) aggregate {
+	leaves := func(host string) bool { return have.Zone != want.Zone || !slices.Contains(want.Hosts, host) }
+	have.Hosts = slices.DeleteFunc(slices.Clone(have.Hosts), leaves)
+	return have
 }
 
 func getAggregate(v *cluster.View, name string) (aggregate, string) {

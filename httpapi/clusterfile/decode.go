@@ -102,6 +102,10 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, tag reflect.StructTag, wh
 		d.fail(n, "%s takes one value.", what)
 	case isSecret(v.Type()):
 		d.secret(n, v.Addr().Interface().(*secret), what)
+	case tag.Get("as") == "gateway" && n.Value == "":
+		d.fail(n, "%s has no value. Give an address, or %s.", what, noGateway)
+	case tag.Get("as") == "gateway" && isNull(n): // as in Neutron
+		v.SetString(noGateway)
 	case isNull(n) && (v.Kind() != reflect.String || tag.Get("of") != "" || tag.Get("as") == "duration"):
 		d.fail(n, "%s has no value.", what)
 	case isNull(n), v.Kind() == reflect.Pointer && n.Value == defaultWord:
@@ -138,7 +142,9 @@ func (d *decoder) object(n *yaml.Node, v reflect.Value, what string) {
 		for _, f := range fields {
 			keys = append(keys, f.key)
 		}
-		if slices.Contains(keys, p.key.Value+"_file") {
+		if i := slices.IndexFunc(fields, func(f field) bool { return f.tag.Get("flag") == p.key.Value }); i >= 0 {
+			d.fail(p.key, "%s has no key %q. Did you mean %q?", what, p.key.Value, fields[i].key)
+		} else if slices.Contains(keys, p.key.Value+"_file") {
 			d.fail(p.key, "%s has no key %q. Put the secret into a file, and name that with %[2]s_file.", what, p.key.Value)
 		} else if len(d.mistakes) < maxMistakes {
 			d.fail(p.key, "%s has no key %.64q.%s", what, p.key.Value, suggestion(p.key.Value, keys))
@@ -151,12 +157,21 @@ func (d *decoder) mapping(n *yaml.Node, v reflect.Value, tag reflect.StructTag, 
 	for key, item := range v.Seq2() {
 		merged.SetMapIndex(key, item)
 	}
+	lines := map[string]int{} // Two spellings can mean one key.
 	for _, p := range d.pairs(n, what) {
 		name, err := readText(p.key.Value, tag.Get("keys_as"))
 		if err != nil {
 			d.fail(p.key, "%s: %.200s.", what, err)
 			continue
 		}
+		if item := v.Type().Elem(); isNull(p.value) && (item.Kind() == reflect.String || isSecret(item)) {
+			d.fail(p.key, `%s: %.64q has no value. Put a value that has a comma in quotes, and write "" for an empty one.`, what, name)
+			continue
+		} else if line, twice := lines[name]; twice {
+			d.fail(p.key, "%.64q is already in line %d.", name, line)
+			continue
+		}
+		lines[name] = p.key.Line
 		d.reference(p.key, tag.Get("keys"))
 		key, item := reflect.ValueOf(name), reflect.New(v.Type().Elem()).Elem()
 		if old := merged.MapIndex(key); old.IsValid() {

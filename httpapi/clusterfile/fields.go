@@ -20,6 +20,7 @@ import (
 //	keys  for a map, the same as ref about its keys; keys_as is their format
 //	rule  "stays": --prune leaves it as it is; "fixed": nothing can change it; "unexported": see secret
 //	doc   what editors show
+//	flag  another name that the command line has for it
 //
 // The tag export is "always" for a key that an export states even with its default, because another value
 // protects less and a check for drift must find it. It is "exact" for a key that only tells how to read

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"unicode"
 
 	"go.yaml.in/yaml/v3"
@@ -27,7 +28,7 @@ type File struct {
 	// SecretFiles are the paths that the file names for its secrets.
 	SecretFiles []string
 
-	sections map[string][]pair // the objects, by the key of their section
+	sections map[string][]pair // the objects in the order of their names, by the key of their section
 }
 
 // Mistake is something that is wrong with a file.
@@ -62,7 +63,9 @@ func Parse(text []byte) (*File, []Mistake) {
 	}
 	for _, section := range d.pairs(root, "The file") {
 		i := slices.Index(keys, section.key.Value)
-		if i < 0 {
+		if strings.HasPrefix(section.key.Value, "x-") { // It only holds anchors, as in Docker Compose.
+			continue
+		} else if i < 0 {
 			d.fail(section.key, "There is no section %.64q.%s", section.key.Value, suggestion(section.key.Value, keys))
 			continue
 		}
@@ -73,6 +76,7 @@ func Parse(text []byte) (*File, []Mistake) {
 		for _, o := range objects {
 			d.value(o.value, reflect.New(kinds[i].typ).Elem(), "", kinds[i].title(o.key.Value))
 		}
+		slices.SortFunc(objects, func(a, b pair) int { return strings.Compare(a.key.Value, b.key.Value) })
 		f.sections[keys[i]] = objects
 	}
 	if len(d.mistakes) > 0 {

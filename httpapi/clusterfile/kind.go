@@ -23,6 +23,10 @@ type kind struct {
 	// remove deletes an object, or calls c.refuse if that holds data.
 	remove func(c *client, id string)
 
+	// prunesEarly lets --prune delete objects before it adds one that they may be in the way of. It
+	// is only for objects that hold no data.
+	prunesEarly bool
+
 	omitted func(*cluster.View) []string // sentences about objects that an export cannot list; may be nil
 	render  SettingsRenderer             // only the settings use it
 
@@ -32,6 +36,7 @@ type kind struct {
 	defaults func(*cluster.View) reflect.Value
 	put      func(c *client, name, id string, have, want reflect.Value)
 	needs    func(want reflect.Value) []string
+	release  func(have, want reflect.Value) reflect.Value // may be nil
 }
 
 // access has the functions of a kind whose objects are of type T.
@@ -44,6 +49,9 @@ type access[T any] struct {
 
 	defaults func(*cluster.View) T // nil: the zero value
 	needs    func(T) []string      // the objects of the same kind to put first; may be nil
+
+	// release returns have without what want gives up and another object may be waiting for. It may be nil.
+	release func(have, want T) T
 }
 
 func withType[T any](k *kind, a access[T]) *kind {
@@ -66,6 +74,11 @@ func withType[T any](k *kind, a access[T]) *kind {
 			return nil
 		}
 		return a.needs(want.Interface().(T))
+	}
+	if a.release != nil {
+		k.release = func(have, want reflect.Value) reflect.Value {
+			return reflect.ValueOf(a.release(have.Interface().(T), want.Interface().(T)))
+		}
 	}
 	return k
 }

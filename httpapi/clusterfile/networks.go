@@ -68,6 +68,7 @@ func providerNetworks(v *cluster.View) map[string][]*cluster.Network {
 func networkKind() *kind {
 	return withType(&kind{
 		key: "provider_networks", noun: "network", doc: "Flat and VLAN networks, as NAME in the project admin, or as PROJECT/NAME.",
+		prunesEarly: true,
 		remove: func(c *client, id string) {
 			for range c.view().PortsOf(cluster.NetworkID(id)) { // The handler would delete those that no server has.
 				c.refuse("It still has ports.")
@@ -154,6 +155,11 @@ func putNetwork(c *client, text, id string, have, want network) {
 	initial := object{"name": name, "project_id": project, "provider:physical_network": want.Physical, "provider:network_type": "flat"}
 	if want.VLAN != 0 {
 		initial["provider:network_type"], initial["provider:segmentation_id"] = "vlan", want.VLAN
+	}
+	for other := range c.view().Networks() {
+		if id == "" && other.Physical == want.Physical && int64(other.Segment) == want.VLAN {
+			c.refuse("The network %.64q already has this place on %s. To replace it, remove its ports, omit it and use --prune.", other.Name, want.Physical)
+		}
 	}
 	id = c.save("PUT", networksPath, "network", id, fields, initial)
 	ids := map[string]string{}

@@ -87,6 +87,7 @@ type rehearsal struct {
 
 	named   map[[2]string]bool // the file's objects, by section and name
 	failed  map[[2]string]bool // those that are blocked
+	refused map[[2]string]bool // those of them whose requests the cluster has refused
 	ids     map[[2]string]bool // those that exist, by section and ID
 	listed  map[string]map[string]bool
 	blocked int
@@ -97,33 +98,94 @@ type rehearsal struct {
 // errFollows marks a reference to an object whose own mistake has been reported.
 var errFollows = errors.New("")
 
+// maxRehearsals limits how often a file is rehearsed in another order.
+const maxRehearsals = 4
+
 // Plan rehearses a file on a fork of the view. It changes nothing.
+//
+// The order in the file does not matter. Objects are planned in the order of their names. If the
+// cluster refuses some, the file is rehearsed again with those last in their sections, because the
+// others may make room for them.
 func (p *Planner) Plan(f *File) *Plan {
+	late := map[[2]string]bool{}
+	for round := 1; ; round++ {
+		r, before := p.rehearse(f, late), len(late)
+		maps.Copy(late, r.refused)
+		if len(late) == before || round == maxRehearsals {
+			return &r.Plan
+		}
+	}
+}
+
+func (p *Planner) rehearse(f *File, late map[[2]string]bool) *rehearsal {
 	r := &rehearsal{
 		Plan: Plan{Steps: []Step{}, planner: p}, file: f, kinds: allKinds(), fork: dryrun.New(p.View, nil),
 		named: map[[2]string]bool{}, failed: map[[2]string]bool{}, ids: map[[2]string]bool{}, listed: map[string]map[string]bool{},
+		refused: map[[2]string]bool{},
 	}
 	r.handlers = sync.OnceValue(func() http.Handler { return p.Rehearsal(r.fork) })
 	for _, k := range r.kinds {
 		k.render = p.Settings
-		pending := map[string]pair{}
-		for _, o := range f.sections[k.key] {
-			pending[o.key.Value], r.named[[2]string{k.key, o.key.Value}] = o, true
-		}
-		for _, o := range f.sections[k.key] {
-			r.planInOrder(k, o.key.Value, pending)
-		}
+		r.planSection(k, late)
 	}
 	for _, check := range r.checks {
 		check()
 	}
 	for _, k := range slices.Backward(r.kinds) {
 		if _, inFile := f.sections[k.key]; inFile && p.Prune && !k.single && r.blocked == 0 {
-			r.prune(k)
+			r.reportKept(k, r.prune(k))
 		}
 	}
 	r.UnreadSecrets = sorted(r.UnreadSecrets)
-	return &r.Plan
+	return r
+}
+
+// planSection plans the objects of a kind. It makes room before it plans the late ones.
+func (r *rehearsal) planSection(k *kind, late map[[2]string]bool) {
+	objects, pending := r.file.sections[k.key], map[string]pair{}
+	for _, o := range objects {
+		_, id := k.read(r.fork.Local(), o.key.Value)
+		pending[o.key.Value], r.named[[2]string{k.key, o.key.Value}], r.ids[[2]string{k.key, id}] = o, true, true
+	}
+	for _, o := range objects {
+		if !late[[2]string{k.key, o.key.Value}] {
+			r.planInOrder(k, o.key.Value, pending)
+		}
+	}
+	if len(pending) > 0 && k.prunesEarly && r.planner.Prune && r.blocked == 0 {
+		r.prune(k)
+	}
+	for _, o := range objects {
+		if _, waits := pending[o.key.Value]; waits && k.release != nil && r.blocked == 0 {
+			r.planRelease(k, o)
+		}
+	}
+	for _, o := range objects {
+		r.planInOrder(k, o.key.Value, pending)
+	}
+}
+
+// planRelease plans the part of an object's change that only gives something up.
+func (r *rehearsal) planRelease(k *kind, o pair) {
+	have, want, id := r.presentAndBase(k, o.key.Value)
+	new(decoder).value(o.value, want, "", "")
+	if want = k.release(have, want); id != "" && len(differences(have, want, "", "")) > 0 {
+		r.planChange(k, o, id, have, want)
+	}
+}
+
+// presentAndBase returns an object as it is, or else the defaults, and the value onto which the file is read.
+func (r *rehearsal) presentAndBase(k *kind, name string) (have, base reflect.Value, id string) {
+	view := r.fork.Local()
+	if have, id = k.read(view, name); id == "" {
+		have = k.defaults(view)
+	}
+	if r.planner.Prune {
+		return have, pruned(have, k.defaults(view)), id
+	}
+	base = reflect.New(k.typ).Elem()
+	base.Set(have)
+	return have, base, id
 }
 
 // planInOrder plans a pending object after those that it needs.
@@ -139,7 +201,7 @@ func (r *rehearsal) planInOrder(k *kind, name string, pending map[string]pair) {
 		r.planInOrder(k, first, pending)
 	}
 	if r.planObject(k, o, alone); r.fork.Accepted() > maxCommands && r.blocked < maxMistakes {
-		r.block(k, name, o.key.Line, fmt.Sprintf("The file makes more than %d changes. Apply the part before this line first.", maxCommands))
+		r.block(k, name, o.key.Line, fmt.Sprintf("The file makes more than %d changes. Apply it in parts.", maxCommands))
 		r.blocked = maxMistakes
 	}
 }
@@ -153,22 +215,15 @@ func (r *rehearsal) block(k *kind, name string, line int, text string) {
 
 // planObject plans an object of the file. alone has only the values that the file gives it.
 func (r *rehearsal) planObject(k *kind, o pair, alone reflect.Value) {
-	name, before := o.key.Value, r.fork.Local()
-	have, id := k.read(before, name)
-	want := reflect.New(k.typ).Elem()
-	if id == "" {
-		have = k.defaults(before)
-	}
-	if want.Set(have); r.planner.Prune {
-		want = pruned(have, k.defaults(before))
-	}
+	name := o.key.Value
+	have, want, id := r.presentAndBase(k, name)
 	clearRoles(want, alone)
 	d := &decoder{secrets: r.planner.Secrets, checkRef: r.checkRef}
 	if d.secrets == nil {
 		d.secrets = map[string]string{}
 	}
 	d.value(o.value, want, "", "")
-	r.UnreadSecrets, r.ids[[2]string{k.key, id}] = append(r.UnreadSecrets, d.unread...), true
+	r.UnreadSecrets = append(r.UnreadSecrets, d.unread...)
 	asked := differences(have, want, "", "")
 	for _, diff := range asked {
 		if diff.rule == "fixed" && id != "" {
@@ -179,9 +234,14 @@ func (r *rehearsal) planObject(k *kind, o pair, alone reflect.Value) {
 		r.block(k, name, m.Line, m.Text)
 	}
 	r.checkLater(k, o, want, slices.Concat(asked, differences(reflect.Zero(k.typ), alone, "", "")))
-	if len(d.mistakes) > 0 || id != "" && len(asked) == 0 {
-		return
+	if len(d.mistakes) == 0 && (id == "" || len(asked) > 0) {
+		r.planChange(k, o, id, have, want)
 	}
+}
+
+// planChange tries the requests that turn have into want, and adds their step.
+func (r *rehearsal) planChange(k *kind, o pair, id string, have, want reflect.Value) {
+	name, before := o.key.Value, r.fork.Local()
 	do := func(c *client) { k.put(c, name, id, have, want) }
 	c := r.try(do)
 	got, newID := k.read(r.fork.Local(), name)
@@ -189,6 +249,7 @@ func (r *rehearsal) planObject(k *kind, o pair, alone reflect.Value) {
 		c.refuse("The cluster would store it under another name. Check the name for spaces.")
 	}
 	if c.err != nil {
+		r.refused[[2]string{k.key, name}] = true
 		r.block(k, name, o.key.Line, c.err.Error())
 		return
 	}
@@ -308,8 +369,9 @@ func (r *rehearsal) checkRef(section, name string) error {
 }
 
 // prune deletes the objects that a section omits. One that another of them needs can go in a later round.
-func (r *rehearsal) prune(k *kind) {
-	kept := map[string]error{}
+// It returns why the others stay.
+func (r *rehearsal) prune(k *kind) (kept map[string]error) {
+	kept = map[string]error{}
 	for names, progress := k.listed(r.fork.Local()), true; progress; names = slices.Sorted(maps.Keys(kept)) {
 		progress = false
 		clear(kept)
@@ -322,7 +384,7 @@ func (r *rehearsal) prune(k *kind) {
 			switch c := r.try(do); {
 			case errors.Is(c.err, errLockedOut):
 				r.block(k, name, 0, "The file omits it. "+c.err.Error())
-				return
+				return nil
 			case c.err != nil:
 				kept[name] = c.err
 			default:
@@ -331,6 +393,10 @@ func (r *rehearsal) prune(k *kind) {
 			}
 		}
 	}
+	return kept
+}
+
+func (r *rehearsal) reportKept(k *kind, kept map[string]error) {
 	for _, name := range slices.Sorted(maps.Keys(kept)) {
 		r.Steps = append(r.Steps, Step{Name: k.label(name), Action: Keep, Text: "The file omits it, but it cannot be deleted. " + kept[name].Error()})
 	}

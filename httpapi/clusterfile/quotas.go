@@ -10,9 +10,9 @@ import (
 // classQuotas are the limits whose defaults can be changed. nil is the default. The tag quota has the
 // service that sets a limit, and its name there.
 type classQuotas struct {
-	Instances          *int64 `json:"instances" quota:"compute instances"`
-	Cores              *int64 `json:"cores" quota:"compute cores"`
-	RAM                *int64 `json:"ram" quota:"compute ram" as:"MiB"`
+	Instances          *int64 `json:"instances" quota:"compute instances" flag:"servers"`
+	Cores              *int64 `json:"cores" quota:"compute cores" flag:"vcpus"`
+	RAM                *int64 `json:"ram" quota:"compute ram" as:"MiB" flag:"memory"`
 	KeyPairs           *int64 `json:"key_pairs" quota:"compute key_pairs"`
 	MetadataItems      *int64 `json:"metadata_items" quota:"compute metadata_items"`
 	ServerGroups       *int64 `json:"server_groups" quota:"compute server_groups"`
@@ -65,14 +65,17 @@ func eachLimit(q any, do func(service string, name cluster.QuotaName, limit **in
 	}
 }
 
-// readLimits sets the limits of q that differ from their defaults, and reports whether there are any.
-func readLimits(q any, limit, usual func(cluster.QuotaName) int64) (found bool) {
-	eachLimit(q, func(_ string, name cluster.QuotaName, to **int64) {
-		if n := limit(name); n != usual(name) {
-			*to, found = &n, true
-		}
-	})
-	return found
+// ownLimit returns a limit that is stored, even if it equals the default, and otherwise nil.
+func ownLimit(stored map[cluster.QuotaName]int64, name cluster.QuotaName) *int64 {
+	if n, ok := stored[name]; ok {
+		return &n
+	}
+	return nil
+}
+
+// readLimits sets the limits of q that are stored.
+func readLimits(q any, stored map[cluster.QuotaName]int64) {
+	eachLimit(q, func(_ string, name cluster.QuotaName, to **int64) { *to = ownLimit(stored, name) })
 }
 
 func getQuotas(v *cluster.View, p cluster.ProjectID) (out quotas) {
@@ -80,57 +83,52 @@ func getQuotas(v *cluster.View, p cluster.ProjectID) (out quotas) {
 	if !ok {
 		return out
 	}
-	readLimits(&out, func(name cluster.QuotaName) int64 { return v.Limit(p, name) }, v.DefaultLimit)
+	readLimits(&out, stored.Limits)
 	out.Devices, out.VolumeTypes = map[string]*int64{}, map[string]storageQuotas{}
 	for name, n := range stored.Limits {
-		if alias, ok := strings.CutPrefix(string(name), string(cluster.QuotaDevicePrefix)); ok && n != v.DefaultLimit(name) {
+		if alias, ok := strings.CutPrefix(string(name), string(cluster.QuotaDevicePrefix)); ok {
 			out.Devices[alias] = &n
 		}
 	}
 	for _, t := range v.VolumeTypes() {
 		var q storageQuotas
-		if readLimits(&q, func(name cluster.QuotaName) int64 { return v.Limit(p, name.For(t)) },
-			func(name cluster.QuotaName) int64 { return v.DefaultLimit(name.For(t)) }) {
+		eachLimit(&q, func(_ string, name cluster.QuotaName, to **int64) { *to = ownLimit(stored.Limits, name.For(t)) })
+		if q != (storageQuotas{}) {
 			out.VolumeTypes[t.Name] = q
 		}
 	}
 	return out
 }
 
-// limitChanges has the limits to set, by service and by their names in its API.
+// limitChanges has the limits to set, by service and by their names in its API. nil removes one.
 type limitChanges map[string]object
 
-func (l limitChanges) add(service, name string, want *int64, present, usual int64) {
-	if want == nil {
-		want = &usual
-	}
-	if *want != present {
+func (l limitChanges) add(service, name string, have, want *int64) {
+	if !reflect.DeepEqual(have, want) {
 		if l[service] == nil {
 			l[service] = object{}
 		}
-		l[service][name] = *want
+		l[service][name] = want
 	}
 }
 
-func (c *client) putQuotas(id string, have, want quotas) {
-	v, p, changes := c.view(), cluster.ProjectID(id), limitChanges{}
+// addAll adds the single limits that differ between two structs, with a suffix to their names.
+func (l limitChanges) addAll(have, want any, suffix string) {
 	before := map[cluster.QuotaName]*int64{}
-	eachLimit(&have, func(_ string, name cluster.QuotaName, limit **int64) { before[name] = *limit })
-	eachLimit(&want, func(service string, name cluster.QuotaName, limit **int64) {
-		if *limit != before[name] { // Otherwise the file omits it.
-			changes.add(service, string(name), *limit, v.Limit(p, name), v.DefaultLimit(name))
-		}
+	eachLimit(have, func(_ string, name cluster.QuotaName, limit **int64) { before[name] = *limit })
+	eachLimit(want, func(service string, name cluster.QuotaName, limit **int64) {
+		l.add(service, string(name)+suffix, before[name], *limit)
 	})
+}
+
+func (c *client) putQuotas(id string, have, want quotas) {
+	changes := limitChanges{}
+	changes.addAll(&have, &want, "")
 	for _, alias := range keysOfBoth(have.Devices, want.Devices) {
-		name := cluster.QuotaDevicePrefix + cluster.QuotaName(alias)
-		changes.add("compute", string(name), want.Devices[alias], v.Limit(p, name), v.DefaultLimit(name))
+		changes.add("compute", string(cluster.QuotaDevicePrefix)+alias, have.Devices[alias], want.Devices[alias])
 	}
-	for _, t := range v.VolumeTypes() {
-		if q := want.VolumeTypes[t.Name]; q != have.VolumeTypes[t.Name] {
-			eachLimit(&q, func(service string, name cluster.QuotaName, limit **int64) {
-				changes.add(service, string(name)+"_"+t.Name, *limit, v.Limit(p, name.For(t)), v.DefaultLimit(name.For(t)))
-			})
-		}
+	for _, name := range keysOfBoth(have.VolumeTypes, want.VolumeTypes) {
+		changes.addAll(new(have.VolumeTypes[name]), new(want.VolumeTypes[name]), "_"+name)
 	}
 	if changes["key-manager"] != nil { // Its request replaces both limits.
 		changes["key-manager"] = object{"secrets": want.Secrets, "containers": want.SecretContainers}
@@ -146,19 +144,18 @@ func (c *client) putQuotas(id string, have, want quotas) {
 }
 
 func defaultQuotaKind() *kind {
-	builtIn := func(name cluster.QuotaName) int64 { return cluster.DefaultQuota[name] }
 	return withType(&kind{
 		key: "default_quotas", noun: "default quotas", doc: "The quotas of projects that have none of their own.", single: true, names: theOnlyOne,
 	}, access[classQuotas]{
 		get: func(v *cluster.View, _ string) (out classQuotas, _ string) {
-			readLimits(&out, v.DefaultLimit, builtIn)
+			if class, ok := v.QuotaClass(cluster.DefaultQuotaClass); ok {
+				readLimits(&out, class.Limits)
+			}
 			return out, cluster.DefaultQuotaClass
 		},
-		put: func(c *client, _, id string, _, want classQuotas) {
+		put: func(c *client, _, id string, have, want classQuotas) {
 			changes := limitChanges{}
-			eachLimit(&want, func(service string, name cluster.QuotaName, limit **int64) {
-				changes.add(service, string(name), *limit, c.view().DefaultLimit(name), builtIn(name))
-			})
+			changes.addAll(&have, &want, "")
 			for _, s := range [][2]string{{"compute", "/v2.1"}, {"volume", "/v3"}} {
 				if limits := changes[s[0]]; limits != nil {
 					c.do("PUT", "/"+s[0]+s[1]+"/os-quota-class-sets/"+id, object{"quota_class_set": limits})

@@ -46,13 +46,18 @@ func scheduleKind(snapshots bool) *kind {
 	path := "/cluster/v1/" + what + "-schedules"
 	k := &kind{
 		key: what + "_schedules", noun: what + " schedule", doc: "Administrators' schedules. One of a project is named PROJECT/NAME.",
-		remove: deleteAt(path),
+		remove: func(c *client, id string) {
+			if n := countSaved(c.view(), id); n > 0 {
+				c.note("The file omits it. %d of its %ss stay, and no longer expire.", n, what)
+			}
+			deleteAt(path)(c, id)
+		},
 		names: func(v *cluster.View) map[string]bool {
 			return namesOf(v.BackupSchedules(), func(s *cluster.BackupSchedule) (string, bool) {
 				if s.Snapshots != snapshots {
 					return "", false
 				}
-				return strings.TrimPrefix(projectName(v, s.Project)+"/", "/") + s.Name, s.Managed && s.Of.Server == ""
+				return strings.TrimPrefix(projectName(v, s.Project)+"/", "/") + s.Name, s.Managed && s.Of.Server == "" && !s.ForHandovers()
 			})
 		},
 	}
@@ -77,6 +82,21 @@ func scheduleKind(snapshots bool) *kind {
 			put(c, name, id, backupSchedule{snapshotSchedule: have}, backupSchedule{snapshotSchedule: want})
 		},
 	})
+}
+
+// countSaved counts the backups and snapshots that a schedule has made.
+func countSaved(v *cluster.View, id string) (n int) {
+	for b := range v.Backups(cluster.BackupQuery{Schedule: id}) {
+		if b.Status != cluster.BackupDeleted {
+			n++
+		}
+	}
+	for snapshot := range v.ServerSnapshots("") {
+		if snapshot.Schedule == id {
+			n++
+		}
+	}
+	return n
 }
 
 // findSchedule does not find a member's schedule, because a change would leave it in the member's hands.

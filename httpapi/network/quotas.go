@@ -189,11 +189,15 @@ func setLimits(into map[cluster.QuotaName]int64, asked attributes) error {
 		if !slices.Contains(quotaNames, name) {
 			return cluster.Errorf(cluster.Invalid, "Unrecognized attribute(s) '%s'", clip(key))
 		}
+		if asked.null(key) { // The default applies again.
+			delete(into, name)
+			continue
+		}
 		var n int64
 		if err := readNumber(asked, key, &n); err != nil {
 			return err
 		}
-		if n < cluster.Unlimited || asked.null(key) {
+		if n < cluster.Unlimited {
 			return cluster.InvalidInput(key, "'%s' should be -1 or greater.", clip(string(asked[key])))
 		}
 		into[name] = n
@@ -204,7 +208,7 @@ func setLimits(into map[cluster.QuotaName]int64, asked attributes) error {
 // checkUsed refuses limits below what is used already.
 func checkUsed(v *cluster.View, p cluster.ProjectID, asked attributes, limits map[cluster.QuotaName]int64) error {
 	for _, name := range quotaNames {
-		if n := used(v, p, name); asked.has(string(name)) && limits[name] != cluster.Unlimited && limits[name] < n {
+		if n := used(v, p, name); asked.has(string(name)) && !asked.null(string(name)) && limits[name] != cluster.Unlimited && limits[name] < n {
 			return cluster.Errorf(cluster.Invalid, "Quota limit %d for %s must be greater than or equal to already used %d", limits[name], name, n)
 		}
 	}

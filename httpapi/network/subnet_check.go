@@ -31,6 +31,13 @@ func checkSubnetValues(old, n *cluster.Subnet, cidr netip.Prefix) error {
 	if n.Gateway != old.Gateway && n.Gateway != "" && !canBeHost(n.Gateway, cidr) {
 		return invalid("Gateway is not valid on subnet: no router in %s can have the address %s", cidr, n.Gateway)
 	}
+	for _, p := range n.Pools {
+		if !slices.Contains(old.Pools, p) && (isEnd(p.Start, cidr) || isEnd(p.End, cidr)) {
+			return cluster.Errorf(cluster.Invalid, "The allocation pool %s-%s spans beyond the subnet cidr %s.", p.Start, p.End, cidr).
+				WithReason("OutOfBoundsAllocationPool").
+				Plainly("The allocation pool %s-%s has the network or broadcast address of %s.", p.Start, p.End, cidr)
+		}
+	}
 	for i, text := range n.DNS {
 		switch a := netip.MustParseAddr(text); {
 		case slices.Contains(old.DNS, text):
@@ -66,6 +73,11 @@ func checkSubnetValues(old, n *cluster.Subnet, cidr netip.Prefix) error {
 // canBeHost reports whether a guest in cidr can send to a host with the address, which may be outside cidr.
 func canBeHost(address string, cidr netip.Prefix) bool {
 	a := netip.MustParseAddr(address)
-	isEnd := a.Is4() && cidr.Bits() < 31 && cidr.Contains(a) && (a == cidr.Addr() || !cidr.Contains(a.Next()))
-	return (a.IsGlobalUnicast() || a.IsLinkLocalUnicast()) && !isEnd
+	return (a.IsGlobalUnicast() || a.IsLinkLocalUnicast()) && !isEnd(address, cidr)
+}
+
+// isEnd reports whether an address is the network or the broadcast address of an IPv4 range.
+func isEnd(address string, cidr netip.Prefix) bool {
+	a, _ := netip.ParseAddr(address) // What is no address is neither.
+	return a.Is4() && cidr.Bits() < 31 && cidr.Contains(a) && (a == cidr.Addr() || !cidr.Contains(a.Next()))
 }

@@ -156,13 +156,13 @@ func (c *call) updateQuotaClass() error {
 
 // quotaSchema is what a request for limits may hold: numbers, and for whom they are, as the stock clients repeat from the path.
 func quotaSchema(name string) *schema.Schema {
-	limits := schema.Map(`^(?:[\s\S]*)$`, schema.Int(cluster.Unlimited, maxSize))
+	limits := schema.Map(`^(?:[\s\S]*)$`, schema.Int(cluster.Unlimited, maxSize).OrNull())
 	limits.Object.Known = map[string]*schema.Schema{"tenant_id": schema.Text(0, 255), "id": schema.Text(0, 255), "class_name": schema.Text(0, 255)}
 	return schema.Wrap(name, limits)
 }
 
-// limits are the numbers of a quota set.
-type limits map[string]osapi.FlexInt
+// limits are the numbers of a quota set. nil removes a limit, so that the default applies.
+type limits map[string]*osapi.FlexInt
 
 // UnmarshalJSON leaves out what says for whom they are.
 func (l *limits) UnmarshalJSON(b []byte) error {
@@ -175,7 +175,7 @@ func (l *limits) UnmarshalJSON(b []byte) error {
 	delete(all, "class_name")
 	*l = limits{}
 	for name, raw := range all {
-		var n osapi.FlexInt
+		var n *osapi.FlexInt
 		if err := json.Unmarshal(raw, &n); err != nil {
 			return err
 		}
@@ -221,7 +221,7 @@ func (c *call) checkUsage(v *cluster.View, p cluster.ProjectID, asked limits) er
 		return err
 	}
 	for _, q := range quotas(v) {
-		if n, ok := asked[q.name()]; ok && n >= 0 && int64(n) < q.used(v, p) {
+		if n := asked[q.name()]; n != nil && *n >= 0 && int64(*n) < q.used(v, p) {
 			return bad("Quota %s limit must be equal or greater than existing resources.", q.name())
 		}
 	}
@@ -239,7 +239,11 @@ func (c *call) setLimits(into map[cluster.QuotaName]int64, asked limits) error {
 		if !ok {
 			return bad("Bad key(s) in quota set: %s", clip(name))
 		}
-		into[q.key()] = int64(n)
+		if n == nil {
+			delete(into, q.key())
+		} else {
+			into[q.key()] = int64(*n)
+		}
 	}
 	return nil
 }

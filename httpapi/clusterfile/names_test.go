@@ -1,0 +1,52 @@
+package clusterfile_test
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/kilonova/kilonova/cluster"
+)
+
+// get returns the body of a reply or of a refusal.
+func (s *site) get(path string) string {
+	var reply json.RawMessage
+	refusal := s.send("GET", path, nil, &reply)
+	return refusal + string(reply)
+}
+
+// Two domains have a project web. Once both are deleted, the name still stands for two.
+func TestProjectNames_HaveOneRuleInEveryRoute(t *testing.T) {
+	s := newSite(t)
+	s.apply(request{File: "domains: {far: {}}\nprojects: {web: {}, far/web: {}, far/Shop: {}}"})
+	for _, path := range []string{"statement?project=", "events?project=", "capacity?project=", "templates?project_id="} {
+		s.want(s.get("/cluster/v1/"+path+"web"), `2 projects are named \"web\"`)
+		s.want(s.get("/cluster/v1/"+path+"shop"), "NOT could not be found")
+	}
+	s.apply(request{File: "projects: {admin: {}, demo: {}, other: {}}", Prune: true})
+	s.want(s.get("/cluster/v1/events?project=web"), `2 projects are named \"web\"`)
+	s.want(s.get("/cluster/v1/events?project=shop"), "project.delete")
+}
+
+func TestKeystoneNames_IgnoreCaseAfterAnExactMatch(t *testing.T) {
+	s := newSite(t)
+	s.logIn("Admin", "ADMIN")
+	for _, kind := range []string{"role", "group", "domain"} {
+		create := func(name string) string {
+			return s.send("POST", "/identity/v3/"+kind+"s", keys{kind: keys{"name": name}}, nil)
+		}
+		s.want(create("staff"), "NOT error")
+		s.want(create("Staff"), "409")
+		s.want(s.get("/identity/v3/"+kind+"s?name=STAFF"), `"name":"staff"`)
+	}
+	s.Must(&cluster.PutUser{User: cluster.User{ID: "twin", Name: "Demo", PasswordHash: passwordHash()}})
+	s.want(s.get("/identity/v3/users?name=demo"), `"name":"demo"`, "NOT twin")
+	s.want(s.get("/identity/v3/users?name=DEMO"), `"name":"demo"`, "twin")
+	s.logIn("demo", "demo") // The twin has no role there.
+}
+
+func TestKeyPairs_RefusalNamesALineBreak(t *testing.T) {
+	s := newSite(t)
+	s.logIn("demo", "demo")
+	const wrapped = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6\nUOoqKLsabgH5C9okWi0dh2l9GKJl me@home\n"
+	s.want(s.send("POST", "/compute/v2.1/os-keypairs", keys{"keypair": keys{"name": "a", "public_key": wrapped}}, nil), "broken into several lines")
+}
