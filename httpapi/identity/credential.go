@@ -12,6 +12,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 const (
@@ -232,8 +233,9 @@ func (n *newCredential) roles(caller *rest.Caller) ([]cluster.RoleID, error) {
 		return ids, nil
 	}
 	for _, ref := range n.Roles {
+		named := usertext.Named(slices.Values(caller.Roles), ref.Name, func(role *cluster.Role) string { return role.Name })
 		i := slices.IndexFunc(caller.Roles, func(role *cluster.Role) bool {
-			return string(role.ID) == ref.ID || ref.ID == "" && role.Name == ref.Name
+			return string(role.ID) == ref.ID || ref.ID == "" && len(named) == 1 && role == named[0]
 		})
 		if i < 0 {
 			return nil, cluster.Errorf(cluster.Invalid, "Invalid application credential: Could not find role assignment with role: %s, user or group: "+

@@ -28,7 +28,7 @@ func refTo(view *cluster.View, id cluster.DomainID) domainRef {
 	return domainRef{ID: cluster.DefaultDomainID, Name: cluster.DefaultDomainName}
 }
 
-// find finds the domain that a request means. The default one's name compares without case, as MySQL does for Keystone.
+// find finds the domain that a request means.
 func (d *domainRef) find(view *cluster.View) (cluster.DomainID, bool) {
 	switch {
 	case d == nil:
@@ -38,10 +38,8 @@ func (d *domainRef) find(view *cluster.View) (cluster.DomainID, bool) {
 	case strings.EqualFold(d.Name, cluster.DefaultDomainName):
 		return "", true
 	}
-	for other := range view.Domains() {
-		if other.Name == d.Name {
-			return other.ID, true
-		}
+	if found, ok := domainNames.find(view, "", d.Name); ok {
+		return found.ID, true
 	}
 	return "", false
 }
@@ -129,10 +127,14 @@ func (s *server) listDomains(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *server) replyDomains(w http.ResponseWriter, r *http.Request, domains []*cluster.Domain) error {
+	view, err := rest.View(r, s.backend)
+	if err != nil {
+		return err
+	}
 	f := filterOf(r)
 	var all []object
 	for _, d := range domains {
-		if f.named("name", d.Name) && f.flag("enabled", !d.Disabled) {
+		if domainNames.listed(f, view, d) && f.flag("enabled", !d.Disabled) {
 			all = append(all, renderDomain(r, d))
 		}
 	}
@@ -240,7 +242,7 @@ func (s *server) makeDomain(r *http.Request, in *domainInput) (string, error) {
 		}
 		d.ID = cluster.DomainID(*in.ExplicitID)
 	}
-	if err := in.apply(&d); err != nil {
+	if err := cmp.Or(in.apply(&d), domainNames.check(r, view, &d)); err != nil {
 		return "", err
 	}
 	res, err := rest.Change(r, s.backend, &cluster.PutDomain{Domain: d})
@@ -278,7 +280,7 @@ func (s *server) changeDomain(r *http.Request, id string, in *domainInput) error
 		if id == cluster.DefaultDomainID && (d.Disabled || d.Name != old.Name) {
 			return nil, errDefaultDomain
 		}
-		return &cluster.PutDomain{Domain: d}, nil
+		return &cluster.PutDomain{Domain: d}, domainNames.check(r, view, &d)
 	})
 	return err
 }

@@ -44,12 +44,16 @@ func groupIn(r *http.Request, view *cluster.View) (*cluster.UserGroup, error) {
 }
 
 func (s *server) replyGroups(w http.ResponseWriter, r *http.Request, groups iter.Seq[*cluster.UserGroup]) error {
+	view, err := rest.View(r, s.backend)
+	if err != nil {
+		return err
+	}
 	f := filterOf(r)
 	return replyRecords(w, r, "groups", records[*cluster.UserGroup]{
 		all: groups,
 		id:  func(g *cluster.UserGroup) string { return string(g.ID) },
 		selects: func(g *cluster.UserGroup) bool {
-			return f.named("name", g.Name) && f.named("domain_id", g.Domain.String())
+			return groupNames.listed(f, view, g) && f.named("domain_id", g.Domain.String())
 		},
 		render: func(g *cluster.UserGroup) object { return renderGroup(r, g) },
 	})
@@ -158,6 +162,9 @@ func (s *server) createGroup(w http.ResponseWriter, r *http.Request) error {
 	if g.Domain, err = domainOf(r, view, in.DomainID); err != nil {
 		return err
 	}
+	if err := groupNames.check(r, view, &g); err != nil {
+		return err
+	}
 	res, err := rest.Change(r, s.backend, &cluster.PutUserGroup{Group: g})
 	if err != nil {
 		return err
@@ -180,7 +187,7 @@ func (s *server) updateGroup(w http.ResponseWriter, r *http.Request) error {
 		}
 		g := *old
 		err = cmp.Or(in.checkIDStays(string(g.ID)), checkDomainStays(g.Domain, in.DomainID), in.apply(&g))
-		return &cluster.PutUserGroup{Group: g}, err
+		return &cluster.PutUserGroup{Group: g}, cmp.Or(err, groupNames.check(r, view, &g))
 	})
 	if err != nil {
 		return err

@@ -72,7 +72,10 @@ func (u *userRef) find(view *cluster.View) *cluster.User {
 	if !ok {
 		return nil
 	}
-	found, _ := view.UserIn(d, u.Name)
+	found, ok := view.UserIn(d, u.Name)
+	if !ok {
+		found, _ = userNames.find(view, d, u.Name)
+	}
 	return found
 }
 
@@ -84,7 +87,7 @@ func (u *userRef) account(found *cluster.User) string {
 	case u.ID != "":
 		return "unknown " + u.ID
 	default:
-		return "unknown " + u.Name
+		return "unknown " + strings.ToLower(u.Name)
 	}
 }
 

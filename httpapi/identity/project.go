@@ -136,7 +136,7 @@ func (s *server) listProjects(w http.ResponseWriter, r *http.Request) error {
 		all: view.Projects(),
 		id:  func(p *cluster.Project) string { return string(p.ID) },
 		selects: func(p *cluster.Project) bool {
-			return f.named("name", p.Name) && f.flag("enabled", !p.Disabled) && f.named("domain_id", p.Domain.String()) &&
+			return projectNames.listed(f, view, p) && f.flag("enabled", !p.Disabled) && f.named("domain_id", p.Domain.String()) &&
 				f.named("parent_id", parentOf(p)) && f.tags.Matches(p.Tags)
 		},
 		render: func(p *cluster.Project) object { return renderProject(r, p, false) },
@@ -228,7 +228,7 @@ func (s *server) createProject(w http.ResponseWriter, r *http.Request) error {
 	if err := req.Project.apply(&p); err != nil {
 		return err
 	}
-	if err := checkProjectName(r, view, &p); err != nil {
+	if err := projectNames.check(r, view, &p); err != nil {
 		return err
 	}
 	res, err := rest.Change(r, s.backend, &cluster.PutProject{Project: p})
@@ -296,7 +296,7 @@ func (s *server) changeProject(r *http.Request, id cluster.ProjectID, in *projec
 		if err := change(&changed); err != nil {
 			return nil, err
 		}
-		return &cluster.PutProject{Project: changed}, checkProjectName(r, view, &changed)
+		return &cluster.PutProject{Project: changed}, projectNames.check(r, view, &changed)
 	})
 	return err
 }
@@ -331,12 +331,16 @@ func (s *server) authProjects(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *server) replyProjects(w http.ResponseWriter, r *http.Request, projects []*cluster.Project) error {
+	view, err := rest.View(r, s.backend)
+	if err != nil {
+		return err
+	}
 	f := filterOf(r)
 	return replyRecords(w, r, "projects", records[*cluster.Project]{
 		all: slices.Values(projects),
 		id:  func(p *cluster.Project) string { return string(p.ID) },
 		selects: func(p *cluster.Project) bool {
-			return f.named("name", p.Name) && f.flag("enabled", !p.Disabled) && f.named("domain_id", p.Domain.String())
+			return projectNames.listed(f, view, p) && f.flag("enabled", !p.Disabled) && f.named("domain_id", p.Domain.String())
 		},
 		render: func(p *cluster.Project) object { return renderProject(r, p, false) },
 	})

@@ -25,7 +25,7 @@ func (s *server) listDomainProjects(w http.ResponseWriter, r *http.Request, view
 	f := filterOf(r)
 	all := []map[string]any{}
 	for _, d := range allDomains(view) {
-		if f.named("name", d.Name) && f.flag("enabled", !d.Disabled) && f.tags.Matches(domainTags(d)) &&
+		if domainNames.listed(f, view, d) && f.flag("enabled", !d.Disabled) && f.tags.Matches(domainTags(d)) &&
 			!f.q.Has("domain_id") && !f.q.Has("parent_id") {
 			all = append(all, renderDomainProject(r, d))
 		}

@@ -87,7 +87,7 @@ func (s *server) listRoles(w http.ResponseWriter, r *http.Request) error {
 	f := filterOf(r)
 	var all []object
 	for role := range view.Roles() {
-		if f.named("name", role.Name) && f.q.Get("domain_id") == string(role.Domain) {
+		if roleNames.listed(f, view, role) && f.q.Get("domain_id") == string(role.Domain) {
 			all = append(all, renderRole(r, role))
 		}
 	}
@@ -139,6 +139,9 @@ func (s *server) createRole(w http.ResponseWriter, r *http.Request) error {
 			return missing("domain", *in.DomainID)
 		}
 	}
+	if err := roleNames.check(r, view, &role); err != nil {
+		return err
+	}
 	res, err := rest.Change(r, s.backend, &cluster.PutRole{Role: role})
 	if err != nil {
 		return err
@@ -168,7 +171,7 @@ func (s *server) updateRole(w http.ResponseWriter, r *http.Request) error {
 		}
 		changed := *role
 		err := cmp.Or(checkMutable("role", string(id), optionsIn(role.Options), &in.sent, in.Options), in.checkIDStays(string(id)), in.apply(&changed))
-		return &cluster.PutRole{Role: changed}, err
+		return &cluster.PutRole{Role: changed}, cmp.Or(err, roleNames.check(r, view, &changed))
 	})
 	if err != nil {
 		return err

@@ -102,8 +102,11 @@ func findProject(view *cluster.View, scope *scopeInput) (cluster.ProjectID, erro
 		return "", refuse("unknown domain of a project")
 	}
 	p, ok := view.ProjectIn(d, ref.Name)
+	if !ok {
+		p, ok = projectNames.find(view, d, ref.Name)
+	}
 	if _, ofDirectory := view.DirectoryOf(d); !ok && ofDirectory { // Many clients take one domain for user and project.
-		p, ok = view.ProjectNamed(ref.Name)
+		p, ok = projectNames.find(view, "", ref.Name)
 	}
 	if !ok {
 		return "", refuse("unknown project")

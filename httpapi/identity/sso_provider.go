@@ -294,7 +294,7 @@ func (in *providerInput) applyCA(p *cluster.IdentityProvider) error {
 func (m mappingInput) resolve(view *cluster.View) (cluster.RoleMapping, error) {
 	role, ok := view.Role(cluster.RoleID(m.Role))
 	if !ok {
-		if role, ok = view.RoleNamed(m.Role); !ok {
+		if role, ok = roleNames.find(view, "", m.Role); !ok {
 			return cluster.RoleMapping{}, cluster.Errorf(cluster.Invalid, "A mapping names the role %.80q, which does not exist.", m.Role)
 		}
 	}
@@ -302,17 +302,11 @@ func (m mappingInput) resolve(view *cluster.View) (cluster.RoleMapping, error) {
 	if _, ok := view.Project(mapping.Project); ok {
 		return mapping, nil
 	}
-	matches := 0
-	for p := range view.Projects() {
-		if p.Name == m.Project {
-			mapping.Project = p.ID
-			matches++
-		}
-	}
-	switch matches {
+	switch found := usertext.Named(view.Projects(), m.Project, func(p *cluster.Project) string { return p.Name }); len(found) {
 	case 0:
 		return mapping, cluster.Errorf(cluster.Invalid, "A mapping names the project %.80q, which does not exist.", m.Project)
 	case 1:
+		mapping.Project = found[0].ID
 		return mapping, nil
 	}
 	return mapping, cluster.Errorf(cluster.Invalid, "Several domains have a project named %.80q. Use its ID in the mapping.", m.Project)

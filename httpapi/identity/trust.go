@@ -211,7 +211,7 @@ func (in *trustInput) trust(view *cluster.View, parent cluster.TrustID) (*cluste
 	for _, ref := range in.Roles {
 		role, ok := view.Role(cluster.RoleID(ref.ID))
 		if ref.ID == "" {
-			role, ok = view.RoleNamed(ref.Name)
+			role, ok = roleNames.find(view, "", ref.Name)
 		}
 		if !ok {
 			return nil, missing("role", cmp.Or(ref.ID, ref.Name))

@@ -172,7 +172,7 @@ func replyUsers(w http.ResponseWriter, r *http.Request, view *cluster.View, user
 		all: users,
 		id:  func(u *cluster.User) string { return string(u.ID) },
 		selects: func(u *cluster.User) bool {
-			return !nobody && f.selectsAccount(view, u.ID) && f.named("name", u.Name) && f.flag("enabled", !u.Disabled) &&
+			return !nobody && f.selectsAccount(view, u.ID) && userNames.listed(f, view, u) && f.flag("enabled", !u.Disabled) &&
 				f.named("domain_id", u.Domain.String())
 		},
 		render: func(u *cluster.User) object { return withFederation(view, u.ID, renderUser(r, u, false)) },
@@ -234,7 +234,7 @@ func (s *server) createUser(w http.ResponseWriter, r *http.Request) error {
 	if err := in.apply(view, &u, hash); err != nil {
 		return err
 	}
-	if err := checkUserName(r, view, &u); err != nil {
+	if err := userNames.check(r, view, &u); err != nil {
 		return err
 	}
 	res, err := rest.Change(r, s.backend, &cluster.PutUser{User: u})
@@ -269,7 +269,7 @@ func (s *server) updateUser(w http.ResponseWriter, r *http.Request) error {
 		if err := in.apply(view, &changed, hash); err != nil {
 			return nil, err
 		}
-		return &cluster.PutUser{User: changed}, checkUserName(r, view, &changed)
+		return &cluster.PutUser{User: changed}, userNames.check(r, view, &changed)
 	})
 	if err != nil {
 		return err
