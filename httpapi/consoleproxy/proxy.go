@@ -25,6 +25,9 @@ const Path = "/console"
 // MaxSessions is how many sessions a node serves at a time.
 const MaxSessions = 512
 
+// CauseInUse is the cause with which a Dialer refuses a console that serves one viewer at a time.
+const CauseInUse cluster.Cause = "console_in_use"
+
 // dialTimeout bounds how long it may take to reach a guest.
 const dialTimeout = 10 * time.Second
 
@@ -120,13 +123,17 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	log := p.cfg.Log.With("request_id", rest.RequestIDOf(r), "instance", in.ID, "kind", string(token.Kind), "user", token.User)
 	guest, err := p.dial(r.Context(), in, token.Kind)
-	if err != nil {
+	if cluster.CauseOf(err) == CauseInUse { // A browser can read the reason of a close, but not of a refusal.
+		if ws, refused := accept(w, r); refused == nil {
+			_ = ws.Close(websocket.StatusTryAgainLater, err.Error()) // It fails if the client has gone.
+		}
+		return nil
+	} else if err != nil {
 		log.Warn("failed to connect to guest console, rejecting the session", "node", in.Node, "err", err)
 		return err
 	}
 	defer guest.Close()
-	// The origin was checked above, before the token was used up.
-	ws, err := websocket.Accept(w, r, &websocket.AcceptOptions{Subprotocols: []string{"binary"}, InsecureSkipVerify: true})
+	ws, err := accept(w, r)
 	if err != nil { // the client was told by Accept
 		log.Info("console session was not opened", "err", err)
 		return nil
@@ -137,6 +144,11 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) error {
 	end := s.run()
 	log.Info("console session ended", "why", end.reason, "took", time.Since(start), "to_client", s.sent, "to_guest", s.received)
 	return nil
+}
+
+// accept upgrades a request whose origin was checked before its token was used up.
+func accept(w http.ResponseWriter, r *http.Request) (*websocket.Conn, error) {
+	return websocket.Accept(w, r, &websocket.AcceptOptions{Subprotocols: []string{"binary"}, InsecureSkipVerify: true})
 }
 
 // tokenProtocol is the prefix of a WebSocket subprotocol that carries the console token. A page

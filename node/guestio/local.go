@@ -29,6 +29,9 @@ func (l Local) Dial(ctx context.Context, id cluster.InstanceID, kind cluster.Con
 	}
 	ctx, cancel := context.WithTimeout(ctx, driverTimeout)
 	defer cancel()
+	if kind == cluster.ConsoleSerial {
+		l.s.awaitSerialPort(ctx, id)
+	}
 	conn, err := l.s.driver.Dial(ctx, id, driverKind)
 	if err != nil {
 		if errors.Is(err, virt.ErrUnsupported) {
@@ -36,7 +39,7 @@ func (l Local) Dial(ctx context.Context, id cluster.InstanceID, kind cluster.Con
 		}
 		return nil, l.translate("open a console", id, err)
 	}
-	kept, err := l.s.admit(conn)
+	kept, err := l.s.admit(conn, id, kind)
 	if err != nil {
 		conn.Close()
 	}

@@ -20,6 +20,9 @@ const (
 	passwordTimeout = 30 * time.Second
 )
 
+// leavingTime is how long a new viewer of a serial port waits for the last one to leave.
+const leavingTime = time.Second
+
 // maxConsoles is how many consoles of this node's guests may be open at a time, for clients of all nodes.
 const maxConsoles = consoleproxy.MaxSessions
 
@@ -57,13 +60,17 @@ type Service struct {
 	commands runningCommands
 
 	mu     sync.Mutex
-	open   map[*openConsole]struct{} // consoles of this node's guests
+	open   map[*openConsole]struct{}           // consoles of this node's guests
+	serial map[cluster.InstanceID]*openConsole // the one viewer of each serial port
 	closed bool
 }
 
 // New returns a Service. The caller closes it.
 func New(c Config) *Service {
-	return &Service{self: c.Node, driver: c.Driver, peers: c.Peers, log: c.Log, open: map[*openConsole]struct{}{}}
+	return &Service{
+		self: c.Node, driver: c.Driver, peers: c.Peers, log: c.Log,
+		open: map[*openConsole]struct{}{}, serial: map[cluster.InstanceID]*openConsole{},
+	}
 }
 
 // Close closes the open consoles of this node's guests, wherever their clients are, and refuses new
@@ -84,19 +91,36 @@ func (s *Service) Close() {
 // openConsole is a connection to a console that its Service tracks.
 type openConsole struct {
 	net.Conn
-	of *Service
+	of    *Service
+	guest cluster.InstanceID
 }
 
 // Close may be called more than once.
 func (c *openConsole) Close() error {
 	c.of.mu.Lock()
 	delete(c.of.open, c)
+	if c.of.serial[c.guest] == c {
+		delete(c.of.serial, c.guest)
+	}
 	c.of.mu.Unlock()
 	return c.Conn.Close()
 }
 
-// admit counts a connection among the open ones.
-func (s *Service) admit(conn net.Conn) (net.Conn, error) {
+// awaitSerialPort gives the viewer of a serial port a moment to leave, as one does who reloads a page.
+func (s *Service) awaitSerialPort(ctx context.Context, id cluster.InstanceID) {
+	for began := time.Now(); ctx.Err() == nil && time.Since(began) < leavingTime; time.Sleep(leavingTime / 20) {
+		s.mu.Lock()
+		free := s.serial[id] == nil
+		s.mu.Unlock()
+		if free {
+			return
+		}
+	}
+}
+
+// admit counts a connection among the open ones. It refuses a second one to a serial port, whose
+// input the hypervisor would keep, and pass to the guest once the first has ended.
+func (s *Service) admit(conn net.Conn, id cluster.InstanceID, kind cluster.ConsoleKind) (net.Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -104,8 +128,13 @@ func (s *Service) admit(conn net.Conn) (net.Conn, error) {
 		return nil, cluster.Errorf(cluster.Unavailable, "The node of the instance is shutting down.")
 	case len(s.open) >= maxConsoles:
 		return nil, cluster.Errorf(cluster.Unavailable, "The node of the instance has reached its limit of open consoles. Try again later.")
+	case kind == cluster.ConsoleSerial && s.serial[id] != nil:
+		return nil, cluster.Errorf(cluster.Conflict, "The serial port is in use by another viewer.").Because(consoleproxy.CauseInUse)
 	}
-	c := &openConsole{conn, s}
+	c := &openConsole{conn, s, id}
+	if kind == cluster.ConsoleSerial {
+		s.serial[id] = c
+	}
 	s.open[c] = struct{}{}
 	return c, nil
 }

@@ -9,9 +9,11 @@ import (
 	"net"
 	"reflect"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/consoleproxy"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -110,23 +112,42 @@ func TestInside_BoundsOpenConsoles(t *testing.T) {
 	_, i := newGuests()
 	var last io.Closer
 	for range maxConsoles {
-		c, err := i.DialConsole(t.Context(), onN1, cluster.ConsoleSerial)
+		c, err := i.DialConsole(t.Context(), onN1, cluster.ConsoleNoVNC)
 		if err != nil {
 			t.Fatal(err)
 		}
 		last = c
 	}
-	if _, err := i.DialConsole(t.Context(), onN1, cluster.ConsoleSerial); cluster.CodeOf(err) != cluster.Unavailable {
+	if _, err := i.DialConsole(t.Context(), onN1, cluster.ConsoleNoVNC); cluster.CodeOf(err) != cluster.Unavailable {
 		t.Fatalf("one more: %v", err)
 	}
 	last.Close()
 	last.Close()
-	c, err := i.DialConsole(t.Context(), onN1, cluster.ConsoleSerial)
+	c, err := i.DialConsole(t.Context(), onN1, cluster.ConsoleNoVNC)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c.Close()
 	i.Close()
+}
+
+// A second viewer of a serial port is refused, until the first has left.
+func TestInside_SerialPortHasOneViewer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, i := newGuests()
+		defer i.Close()
+		viewer, err := i.DialConsole(t.Context(), onN1, cluster.ConsoleSerial)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := i.DialConsole(t.Context(), onN1, cluster.ConsoleSerial); cluster.CauseOf(err) != consoleproxy.CauseInUse {
+			t.Fatalf("the second viewer gets %v", err)
+		}
+		time.AfterFunc(leavingTime/2, func() { viewer.Close() })
+		if _, err := i.DialConsole(t.Context(), onN1, cluster.ConsoleSerial); err != nil {
+			t.Fatalf("after the first viewer has left: %v", err)
+		}
+	})
 }
 
 // The node stops: what peers have open to its guests ends, and nothing is opened any more.
