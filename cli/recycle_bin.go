@@ -80,13 +80,17 @@ func deletedCommand(f *cloudFlags, verb, short string, do deletedAction) *cobra.
 
 func newRestoreDeletedCommand(f *cloudFlags) *cobra.Command {
 	var w waitFlags
-	cmd := deletedCommand(f, "restore", "Restore deleted servers, and start them",
+	cmd := deletedCommand(f, "restore", "Restore deleted servers, and start those that were not stopped",
 		func(ctx context.Context, c *cloud, s *gophercloud.ServiceClient, found clusterapi.ListedInstance) error {
 			server := servers.Server{ID: found.ID, Name: found.Name, HypervisorHostname: found.Host}
 			if err := c.started("restore", server, actOn(ctx, s, found.ID, attributes{"restore": nil})); err != nil || !w.wait {
 				return err
 			}
-			return c.finish(ctx, s, server, "ACTIVE", w.limit)
+			status := "ACTIVE"
+			if now, err := servers.Get(ctx, s, found.ID).Extract(); err == nil && now.Status == "SHUTOFF" && now.TaskState == "" {
+				status = now.Status
+			}
+			return c.finish(ctx, s, server, status, w.limit)
 		})
 	w.add(cmd)
 	return cmd

@@ -8,10 +8,14 @@ import (
 
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 	"github.com/kilonova/kilonova/internal/lazyregexp"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // named is what a thing of the cloud is called.
 type named struct{ id, name string }
+
+// keystoneKinds are the kinds whose names ignore case.
+var keystoneKinds = []string{"user", "project", "group", "role", "domain"}
 
 // unknownError says that nothing has a name or an ID.
 type unknownError struct{ kind, arg string }
@@ -44,11 +48,14 @@ func (e ambiguousError) Error() string {
 // ID. kind is for messages.
 func resolve[T any](kind, arg string, all []T, of func(T) named) (none T, _ error) {
 	var byName, byShortID []T
+	if slices.Contains(keystoneKinds, kind) {
+		byName = usertext.Named(slices.Values(all), arg, func(x T) string { return of(x).name })
+	}
 	for _, x := range all {
 		switch n := of(x); {
 		case n.id == arg:
 			return x, nil
-		case n.name == arg:
+		case n.name == arg && !slices.Contains(keystoneKinds, kind):
 			byName = append(byName, x)
 		case clusterapi.HasShortID(n.id, arg):
 			byShortID = append(byShortID, x)

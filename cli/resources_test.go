@@ -101,6 +101,8 @@ func TestCLI_ServerSetPortsHistoryAndWhy(t *testing.T) {
 	}
 	history = c.list("server history big")
 	c.has(history[len(history)-1], "result", "failed")
+	c.must("server delete big --yes --wait")
+	c.has(c.list("server history big")[0], "action", "server.create")
 	c.fails("still in use", "server evacuate shop")
 	c.has(c.one("server set shop --state error"), "status", "ERROR")
 }

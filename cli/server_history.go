@@ -2,7 +2,10 @@ package cli
 
 import (
 	"cmp"
+	"errors"
+	"maps"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -21,7 +24,26 @@ var historyColumns = []column[cluster.EventJSON]{
 	{"", "request_id", func(e cluster.EventJSON) any { return e.RequestID }},
 	eventStory[0],
 	eventStory[1],
-	{"Details", "reason", func(e cluster.EventJSON) any { return strings.TrimSpace(e.Message + " " + e.Changes.String()) }},
+	{"Details", "reason", func(e cluster.EventJSON) any {
+		return cmp.Or(e.Details, strings.TrimSpace(e.Message+" "+e.Changes.String())) // An earlier release has no details.
+	}},
+}
+
+// findDeletedServer returns the ID of a server that only the events know. A name means one of the
+// token's project, as it does for a server that exists.
+func findDeletedServer(cmd *cobra.Command, c *cloud, l *clusterClient, arg string) (string, error) {
+	events, _, err := recentEvents(cmd, l, url.Values{"object": {arg}, "type": {"server"}}, cluster.MaxLogEvents)
+	if err != nil {
+		return "", err
+	}
+	servers := map[string]named{}
+	for _, e := range events {
+		if e.Object.Name != "" && (e.Object.Name != arg || e.Project.ID == c.ProjectID()) {
+			servers[e.Object.ID] = named{e.Object.ID, e.Object.Name}
+		}
+	}
+	found, err := resolve("server", arg, slices.Collect(maps.Values(servers)), func(n named) named { return n })
+	return found.id, err
 }
 
 func newServerHistoryCommand(f *cloudFlags) *cobra.Command {
@@ -31,11 +53,14 @@ func newServerHistoryCommand(f *cloudFlags) *cobra.Command {
 		if limit < 0 {
 			return usagef("--limit %d is negative", limit)
 		}
-		server, err := serverResource.find(cmd.Context(), c, args[0])
+		l, err := c.cluster()
 		if err != nil {
 			return err
 		}
-		l, err := c.cluster()
+		server, err := serverResource.find(cmd.Context(), c, args[0])
+		if errors.As(err, new(unknownError)) {
+			server.ID, err = findDeletedServer(cmd, c, l, args[0])
+		}
 		if err != nil {
 			return err
 		}

@@ -3,9 +3,11 @@ package client
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack/config"
@@ -71,8 +73,36 @@ func LogIn(ctx context.Context, l Login) (*Cloud, error) {
 	if l.UserAgent != "" {
 		provider.UserAgent.Prepend(l.UserAgent)
 	}
-	provider.EndpointLocator = l.Settings.Locator(provider.EndpointLocator)
+	provider.EndpointLocator = l.Settings.Locator(namingRegions(provider))
 	return &Cloud{Provider: provider, Settings: l.Settings, Notes: notes}, nil
+}
+
+// namingRegions returns the provider's lookup in the catalog, with an error that names an unknown region.
+func namingRegions(provider *gophercloud.ProviderClient) gophercloud.EndpointLocator {
+	locate := provider.EndpointLocator
+	return func(o gophercloud.EndpointOpts) (string, error) {
+		address, err := locate(o)
+		result, ok := provider.GetAuthResult().(interface {
+			ExtractServiceCatalog() (*tokens.ServiceCatalog, error)
+		})
+		if err == nil || o.Region == "" || !ok {
+			return address, err
+		}
+		var regions []string
+		if catalog, unread := result.ExtractServiceCatalog(); unread == nil {
+			for _, entry := range catalog.Entries {
+				for _, e := range entry.Endpoints {
+					regions = append(regions, e.Region)
+				}
+			}
+		}
+		if len(regions) == 0 || slices.Contains(regions, o.Region) {
+			return "", err
+		}
+		slices.Sort(regions)
+		return "", fmt.Errorf("the cloud has no region %q, but only %s: change or unset OS_REGION_NAME, or region_name in clouds.yaml",
+			o.Region, strings.Join(slices.Compact(regions), ", "))
+	}
 }
 
 // Close closes the idle connections.

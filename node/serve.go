@@ -112,7 +112,7 @@ func (n *node) serve() (*servers, error) {
 	jobs := importjobs.New(s.after.ctx, importjobs.Config{Node: n.id.Node, Cluster: n.state, DataDir: n.cfg.DataDir, Log: n.cfg.Log})
 	s.after.begin(jobs.Run)
 	clusterCfg.Importer, clusterCfg.Diagnostics = jobs, n.newDiagnostics(s.after.ctx)
-	clusterCfg.Services = &clusterapi.Services{Expired: schedules.Expired, OnFork: forkedAPI(tokens)}
+	clusterCfg.Services = &clusterapi.Services{Expired: schedules.Expired, OnFork: n.forkedAPI(tokens)}
 	public := n.apiHandler(tokens, clusterCfg, s)
 	clusterCfg.Services.Public = public
 	n.serveAPI(s, public, api)
@@ -212,12 +212,18 @@ func (n *node) apiHandler(tokens *identity.Tokens, cluster clusterapi.Config, s 
 	})
 }
 
-// forkedAPI returns the services that a plan of "kilonova cluster apply" rehearses with.
-func forkedAPI(tokens *identity.Tokens) func(rest.Backend, http.Handler) http.Handler {
+// forkedAPI returns the services for dry runs, and for the plans of "kilonova cluster apply". They
+// judge requests as the real ones do, and reach no guest.
+func (n *node) forkedAPI(tokens *identity.Tokens) func(rest.Backend, http.Handler) http.Handler {
 	return func(b rest.Backend, own http.Handler) http.Handler {
 		return httpapi.New(httpapi.Config{
-			Identity: identity.Router(identity.Config{Backend: b, Tokens: tokens}), Compute: compute.Router(compute.Config{Backend: b, Verifier: tokens}),
-			Network: network.Router(network.Config{Backend: b, Verifier: tokens}), Volume: volume.Router(volume.Config{Backend: b, Verifier: tokens}),
+			Identity: identity.Router(identity.Config{Backend: b, Tokens: tokens}),
+			Compute: compute.Router(compute.Config{
+				Backend: b, Verifier: tokens, Liveness: n.members,
+				Unsuited: placement.Unsuited, Oversized: placement.Oversized, CheckGrowth: n.state.chooser.CheckGrowth,
+			}),
+			Network:      network.Router(network.Config{Backend: b, Verifier: tokens}),
+			Volume:       volume.Router(volume.Config{Backend: b, Verifier: tokens, Node: n.id.Node, Liveness: n.members}),
 			LoadBalancer: loadbalancer.Router(b, tokens, nil), KeyManager: keymanager.Router(b, tokens), Cluster: own,
 			Log: slog.New(slog.DiscardHandler),
 		})

@@ -1615,6 +1615,40 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Cancel a move and those that wait for it
       x-access: member
+  /dry-run:
+    post:
+      externalDocs:
+        url: cluster-api.md#dry-runs
+      operationId: postDryRun
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                dry_run:
+                  $ref: '#/components/schemas/NewDryRun'
+              required:
+                - dry_run
+              type: object
+        required: true
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  dry_run:
+                    $ref: '#/components/schemas/DryRun'
+                required:
+                  - dry_run
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Show how a request would be answered
+      x-access: member
   /events:
     get:
       externalDocs:
@@ -1820,6 +1854,40 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Make the cluster match a file, or plan that
       x-access: administrator
+  /first-server:
+    post:
+      externalDocs:
+        url: cluster-api.md#servers
+      operationId: postFirstServer
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                first_server:
+                  $ref: '#/components/schemas/NewFirstServer'
+              required:
+                - first_server
+              type: object
+        required: true
+      responses:
+        "202":
+          content:
+            application/json:
+              schema:
+                properties:
+                  first_server:
+                    $ref: '#/components/schemas/FirstServer'
+                required:
+                  - first_server
+                type: object
+          description: Accepted
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Create servers together with their backup schedule
+      x-access: member
   /host-shutdown:
     post:
       operationId: postHostShutdown
@@ -6227,6 +6295,8 @@ components:
         size_bytes:
           format: int64
           type: integer
+        target:
+          type: string
         type:
           enum:
             - filesystem
@@ -6352,6 +6422,9 @@ components:
           description: All backups of a deleted server or volume are deleted once its last one is this old. 0 keeps that one.
           format: int64
           type: integer
+        handovers:
+          description: It only holds the last backups of the project's handovers.
+          type: boolean
         id:
           type: string
         keep:
@@ -7530,6 +7603,20 @@ components:
         - project_id
         - left
       type: object
+    DryRun:
+      properties:
+        needs:
+          additionalProperties:
+            format: int64
+            type: integer
+          description: What an accepted request would take of the quotas of the token's project, by their names.
+          type: object
+        refusal:
+          description: Why the request would be refused, in plain words. It is absent if the request would be accepted.
+          type: string
+        remedy:
+          $ref: '#/components/schemas/Remedy'
+      type: object
     Event:
       properties:
         action:
@@ -7540,6 +7627,8 @@ components:
           items:
             $ref: '#/components/schemas/EventChange'
           type: array
+        details:
+          type: string
         id:
           format: int64
           type: integer
@@ -7744,6 +7833,14 @@ components:
         - subject
         - result
         - detail
+      type: object
+    FirstServer:
+      properties:
+        server_id:
+          description: Empty if the request asks for the ID of the reservation.
+          type: string
+      required:
+        - server_id
       type: object
     Forecast:
       properties:
@@ -8761,6 +8858,27 @@ components:
           type: string
       required:
         - path
+      type: object
+    NewDryRun:
+      properties:
+        body:
+          type: object
+        path:
+          description: The path of a POST request, such as `/compute/v2.1/servers`.
+          type: string
+      required:
+        - path
+      type: object
+    NewFirstServer:
+      properties:
+        backup_schedule:
+          $ref: '#/components/schemas/BackupScheduleRequest'
+        request:
+          description: The body of Nova's `POST /servers`.
+          type: object
+      required:
+        - request
+        - backup_schedule
       type: object
     NewImportPlan:
       properties:
@@ -10608,6 +10726,11 @@ components:
         vcpus:
           format: int64
           type: integer
+        volume_ids:
+          description: The volumes that must be attached for a rollback.
+          items:
+            type: string
+          type: array
         volumes_gib:
           items:
             format: int64

@@ -22,7 +22,7 @@ func (s *server) apiAddress(view *cluster.View, text string) (string, error) {
 	}
 	ip, err := usertext.Addr(text)
 	if err != nil {
-		return "", cluster.Errorf(cluster.Invalid, "api_address is %.80q: want an IP address without a prefix length, such as 192.0.2.10", text)
+		return "", badSetting("api_address", "%.80q", "an IP address without a prefix length, such as 192.0.2.10", text)
 	}
 	ip = ip.Unmap()
 	for n := range view.Nodes() {

@@ -8,23 +8,6 @@ import (
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
-// findProject finds a project that the caller sees by its ID or its name.
-func (c *call) findProject(text string) (cluster.ProjectID, error) {
-	if p, ok := c.view.Project(cluster.ProjectID(text)); ok && c.sees(p.ID) {
-		return p.ID, nil
-	}
-	if p, ok := c.view.Project(c.project); ok && p.Name == text {
-		return p.ID, nil
-	}
-	if p, ok := c.view.ProjectNamed(text); ok && c.sees(p.ID) {
-		return p.ID, nil
-	}
-	if found := withShortID(text, c.view.Projects(), func(p *cluster.Project) string { return c.visibleID(string(p.ID), p.ID) }); len(found) == 1 {
-		return found[0].ID, nil
-	}
-	return "", notFound("Project", text)
-}
-
 // listedProject returns the project whose objects a list shows, or "" for all projects.
 func (c *call) listedProject() (cluster.ProjectID, error) {
 	all, err := c.flag("all_projects")
@@ -40,7 +23,16 @@ func (c *call) listedProject() (cluster.ProjectID, error) {
 }
 
 // findServer finds a server by its ID, or by its name in a project. An empty project means all.
+// The request's event joins that server's history.
 func (c *call) findServer(text string, project cluster.ProjectID) (*cluster.Instance, error) {
+	in, err := c.lookUpServer(text, project)
+	if err == nil {
+		rest.AuditServer(c.r, c.view, in.ID)
+	}
+	return in, err
+}
+
+func (c *call) lookUpServer(text string, project cluster.ProjectID) (*cluster.Instance, error) {
 	id, _ := rest.CanonicalUUID(text)
 	if in, ok := c.view.Instance(cluster.InstanceID(id)); ok && c.sees(in.Project) {
 		return in, nil

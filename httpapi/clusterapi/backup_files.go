@@ -55,6 +55,7 @@ type BackupFile struct {
 	Mode       string            `json:"mode"`       // such as "rw-r--r--"
 	Modified   *time.Time        `json:"modified"`
 	FileSystem *BackupFileSystem `json:"filesystem,omitempty"`
+	Target     string            `json:"target,omitempty"` // where a link points
 }
 
 // IsFolder reports whether f can have entries.

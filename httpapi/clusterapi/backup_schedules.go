@@ -39,6 +39,8 @@ type BackupSchedule struct {
 	AllProjects bool `json:"all_projects,omitempty"` // also those that are created later
 	BackupScheduleOptions
 
+	Handovers bool `json:"handovers,omitempty"` // it only holds the last backups of the project's handovers
+
 	Obstacle string `json:"obstacle,omitempty"` // why a run would fail now
 	Warning  string `json:"warning,omitempty"`  // about a quota that is too small; lists omit it
 }
@@ -88,7 +90,7 @@ func (c *call) renderSchedule(s *cluster.BackupSchedule) BackupSchedule {
 		Running: s.Run.Open, NextRun: optionalTime(s.NextRun), LastRun: optionalTime(s.Run.Began),
 		LastFault: rest.MessageFor(c.view, c.admin, s.Run.Summary()),
 		NextRetry: optionalTime(s.Run.RetryAt), Created: s.Created.Std(), AllProjects: s.Of.AllProjects,
-		BackupScheduleOptions: describeScheduleOptions(s), Obstacle: whyRunFails(c.view, s),
+		BackupScheduleOptions: describeScheduleOptions(s), Obstacle: whyRunFails(c.view, s), Handovers: s.ForHandovers(),
 	}
 }
 

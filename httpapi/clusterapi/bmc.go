@@ -112,7 +112,7 @@ func (req NewBMC) record(n *cluster.Node) (*cluster.BMC, error) {
 		return nil, cluster.Errorf(cluster.Invalid, "Invalid BMC: %v.", err)
 	}
 	b.Address = address.String()
-	if b.Delay, err = time.ParseDuration(cmp.Or(req.Delay, defaultBMCDelay)); err != nil {
+	if b.Delay, err = usertext.Duration(cmp.Or(req.Delay, defaultBMCDelay)); err != nil {
 		return nil, cluster.Errorf(cluster.Invalid, "The delay must be a duration such as 90s or 5m.")
 	}
 	switch sum, err := hex.DecodeString(b.Fingerprint); {

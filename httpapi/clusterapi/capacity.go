@@ -78,15 +78,11 @@ func (c *call) capacitySubject() (none CapacitySubject, err error) {
 	case len(node+project+pool) > max(len(node), len(project), len(pool)):
 		return none, cluster.Errorf(cluster.Invalid, "Give only one of node, project and pool.")
 	case project != "":
-		p, ok := c.view.Project(cluster.ProjectID(project))
-		if own, known := c.view.Project(c.project); !ok && known && own.Name == project {
-			p, ok = own, true
-		} else if !ok {
-			p, ok = c.view.ProjectNamed(project)
+		id, err := c.findProject(project)
+		if err != nil {
+			return none, err
 		}
-		if !ok || !c.sees(p.ID) {
-			return none, cluster.Errorf(cluster.NotFound, "Project %.64q could not be found.", project)
-		}
+		p, _ := c.view.Project(id)
 		return projectCapacity(c.view, p), nil
 	case !c.admin:
 		return none, cluster.Errorf(cluster.Forbidden, "Only administrators see the capacity of the cluster, its nodes and its pools. Name your project.")

@@ -66,12 +66,19 @@ func (q *eventQuery) matches(view *cluster.View, e *cluster.LogEvent) bool {
 	}
 	begins := func(prefix string) bool { return strings.HasPrefix(e.Action, prefix) }
 	return e.Action == cluster.ActionEventsDropped || (len(q.actions) == 0 || slices.ContainsFunc(q.actions, begins)) &&
-		(q.object == "" || q.object == e.Object || q.object == e.ObjectName || HasShortID(e.Object, q.object)) &&
+		(q.object == "" || q.object == e.Object || isNamed(e, q.object) || HasShortID(e.Object, q.object)) &&
 		(q.history == nil || q.history.has(e)) &&
 		(q.objectType == "" || q.objectType == e.ObjectType) &&
-		(q.user == "" || q.user == string(e.User) || q.user == e.UserName) &&
+		(q.user == "" || q.user == string(e.User) || strings.EqualFold(q.user, e.UserName)) &&
 		(q.result == "" || q.result == e.Result()) &&
 		(q.until == 0 || e.Time-e.Time%cluster.Time(time.Millisecond) <= q.until) && q.hasWords(view, e)
+}
+
+// keystoneTypes are the types of objects whose names ignore case.
+var keystoneTypes = []string{"user", "project", "group", "role", "domain"}
+
+func isNamed(e *cluster.LogEvent, name string) bool {
+	return e.ObjectName == name || strings.EqualFold(e.ObjectName, name) && slices.Contains(keystoneTypes, e.ObjectType)
 }
 
 // hasWords searches only what the caller may see of an event.
@@ -85,7 +92,7 @@ func (q *eventQuery) hasWords(view *cluster.View, e *cluster.LogEvent) bool {
 	}
 	text := strings.ToLower(strings.Join([]string{
 		j.Action, j.Message, strings.ReplaceAll(j.Changes.String(), " -> ", " -> → "), j.User.Name, j.User.ID, j.Project.Name, j.Object.Name, j.Object.ID, j.Node, j.Source, j.RequestID,
-		j.Sentence, j.Cause, j.Result, serverNames(view, e.Project, j.Servers),
+		j.Sentence, j.Details, j.Cause, j.Result, serverNames(view, e.Project, j.Servers),
 	}, "\n"))
 	return !slices.ContainsFunc(q.words, func(word string) bool { return !strings.Contains(text, word) })
 }
@@ -104,9 +111,13 @@ func (q *eventQuery) readSearch(v url.Values) error {
 	}
 	switch q.words = strings.Fields(strings.ToLower(v.Get("q"))); {
 	case len(q.words) > maxEventWords:
-		return cluster.Errorf(cluster.Invalid, "The parameter q must have at most %d words.", maxEventWords)
-	case q.until != 0 && (q.follow || q.until < q.since):
-		return cluster.Errorf(cluster.Invalid, "The parameter until must not be before since, and cannot be used with follow.")
+		return cluster.Errorf(cluster.Invalid, "The parameter q must have at most %d words.", maxEventWords).
+			Plainly("Search for at most %d words.", maxEventWords)
+	case q.until != 0 && q.follow:
+		return cluster.Errorf(cluster.Invalid, "The parameter until cannot be used with follow.")
+	case q.until != 0 && q.until < q.since:
+		return cluster.Errorf(cluster.Invalid, "The parameter until must not be before since.").
+			Plainly("The period must not end before it begins.")
 	}
 	return nil
 }
@@ -175,9 +186,9 @@ func (c *call) readEventQuery() (*eventQuery, error) {
 	case q.after > c.view.LastEventID():
 		return nil, cluster.Errorf(cluster.Conflict, "There is no event %d yet. The newest is %d.", q.after, c.view.LastEventID())
 	case c.admin && q.project != "":
-		q.project, err = eventProject(c.view, q.project)
+		q.project, err = c.findPastProject(string(q.project), nil)
 	case c.admin:
-	case q.project != "" && q.project != c.project && string(q.project) != rest.CallerFrom(c.r.Context()).Project.Name:
+	case q.project != "" && q.project != c.project && !c.isOwnProject(string(q.project)):
 		err = cluster.Errorf(cluster.Forbidden, "Only administrators may see the events of another project.")
 	default:
 		q.project = c.project
@@ -186,28 +197,6 @@ func (c *call) readEventQuery() (*eventQuery, error) {
 		q.history = q.historyOf(c.view, ref)
 	}
 	return q, err
-}
-
-// eventProject finds a project by its ID or name. A deleted project is found by its ID for as long
-// as it has events.
-func eventProject(view *cluster.View, ref cluster.ProjectID) (cluster.ProjectID, error) {
-	if _, ok := view.Project(ref); ok {
-		return ref, nil
-	}
-	if found := withShortID(string(ref), view.Projects(), func(p *cluster.Project) string { return string(p.ID) }); len(found) == 1 {
-		if _, named := view.ProjectNamed(string(ref)); !named {
-			return found[0].ID, nil
-		}
-	}
-	if p, ok := view.ProjectNamed(string(ref)); ok {
-		return p.ID, nil
-	}
-	for e := range view.EventsBefore(ref, math.MaxUint64) {
-		if e.Project == ref {
-			return ref, nil
-		}
-	}
-	return "", cluster.Errorf(cluster.NotFound, "Project %.64q could not be found.", ref)
 }
 
 var ListEvents = httpRoute[None, Events]("GET /events?limit&before&after&since&until&q&server&object&user&project&type&action&result&follow",
@@ -261,5 +250,6 @@ func (q *eventQuery) render(view *cluster.View, e *cluster.LogEvent) cluster.Eve
 	} else {
 		j.Message = rest.MessageFor(view, q.admin, j.Message)
 	}
+	j.Details = eventtext.Details(&j, func(id string) string { return nameFor(view, q.admin, e.Project, id) })
 	return j
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // Failover says what holds automatic failover back. Its lists have the names of nodes.
@@ -94,12 +95,12 @@ func hasStranded(view *cluster.View, node cluster.NodeID) bool {
 // changeColdStartWait returns the cluster's ColdStartWait with the requested change.
 func (s *Settings) changeColdStartWait(v *cluster.View) (time.Duration, error) {
 	present := v.Settings()
-	d, err := time.ParseDuration(s.ColdStartWait)
+	d, err := usertext.Duration(s.ColdStartWait)
 	switch {
 	case s.ColdStartWait == "", err == nil && d == present.ColdStartLimit():
 		return present.ColdStartWait, nil
 	case err != nil || d < 0 || d > cluster.MaxColdStartWait:
-		return 0, cluster.Errorf(cluster.Invalid, "cold_start_wait is %.40q: want a duration from 0s to 24h", s.ColdStartWait)
+		return 0, badSetting("cold_start_wait", "%.40q", "a duration from 0s to 24h", s.ColdStartWait)
 	}
 	return cmp.Or(d, cluster.NoColdStartWait), nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // KeyGenerator generates the keys for a rotation.
@@ -92,8 +93,8 @@ var RotateKeys = bodyRoute("POST /keys/{keys}/rotate", forAdmins, classWrite, (*
 func (c *call) rotateKeys(req RotateRequest) (_ Rotation, err error) {
 	var keep time.Duration
 	if req.Keep != "" {
-		if keep, err = time.ParseDuration(req.Keep); err != nil {
-			return Rotation{}, cluster.Errorf(cluster.Invalid, "keep is %q: want a duration such as 24h", req.Keep)
+		if keep, err = usertext.Duration(req.Keep); err != nil {
+			return Rotation{}, badSetting("keep", "%q", "a duration such as 24h", req.Keep)
 		}
 	}
 	which := cluster.Keyset(chi.URLParam(c.r, "keys"))

@@ -186,8 +186,9 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	config.Pools, config.Disks = goodDirectories{}, &fakeDisks{}
 	config.Systems = fakeSystems{}
 	config.SAN = blankSAN{}
-	config.Services = &clusterapi.Services{OnFork: func(_ rest.Backend, own http.Handler) http.Handler {
-		return httpapi.New(httpapi.Config{Cluster: own, Log: config.Log})
+	accepts := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { rest.Reply(w, http.StatusAccepted, struct{}{}) })
+	config.Services = &clusterapi.Services{Public: accepts, OnFork: func(_ rest.Backend, own http.Handler) http.Handler {
+		return httpapi.New(httpapi.Config{Cluster: own, Compute: accepts, Log: config.Log})
 	}}
 	config.Ceph, config.Usage, config.Recoverer = namedCephs{}, echoUsage{}, recoverer{}
 	config.URLs, config.Log = fetch.New(nil, func(netip.Addr) bool { return false }), slog.New(slog.DiscardHandler)

@@ -14,6 +14,8 @@ func (e *exchanges) exchangeProtection() {
 	e.do("GET /status?limit=5", "")
 	e.do("GET /file", "")
 	e.do("POST /file/apply", `{"apply":{"file":"settings: {placement: pack}","dry_run":true}}`)
+	e.do("POST /dry-run", `{"dry_run":{"path":"/cluster/v1/instances/`+webID+`/clone","body":{"clone":{"name":"twin"}}}}`)
+	e.do("POST /first-server", `{"first_server":{"request":{},"backup_schedule":{"name":"first","tag":"first","schedule":"daily","keep":{"last":1}}}}`)
 	e.do("PUT /projects/demo/protection", `{"protection":{"ha":false}}`)
 	e.do("POST /snapshot-schedules", `{"snapshot_schedule":{"name":"hourly","project":true,"schedule":"hourly","keep":{"last":3}}}`)
 	e.do("PATCH /snapshot-schedules/hourly", `{"snapshot_schedule":{"enabled":false}}`)

@@ -92,5 +92,5 @@ func (s *Settings) changeRebalance(v *cluster.View) (string, error) {
 	case cluster.RebalanceSuggest, cluster.RebalanceAuto:
 		return s.Rebalance, nil
 	}
-	return "", cluster.Errorf(cluster.Invalid, "rebalance is %.40q: want off, suggest or auto", s.Rebalance)
+	return "", badSetting("rebalance", "%.40q", "off, suggest or auto", s.Rebalance)
 }

@@ -56,12 +56,12 @@ func (s *Settings) changeReplicaBuilds(v *cluster.View) (cluster.ReplicaBuildSet
 	next := v.Settings().ReplicaBuilds
 	if n := s.ReplicaBuilds; n != nil && *n != next.Slots() {
 		if next.PerNode = *n; *n < 1 || *n > cluster.MaxReplicaBuilds {
-			return next, cluster.Errorf(cluster.Invalid, "replica_builds is %d: want 1 to %d", *n, cluster.MaxReplicaBuilds)
+			return next, badSetting("replica_builds", "%d", "1 to %d", *n, cluster.MaxReplicaBuilds)
 		}
 	}
 	if n := s.ReplicaBuildMiBps; n != nil && *n != next.BytesPerSecond()>>20 {
 		if next.MiBps = cmp.Or(*n, cluster.NoReplicaBuildLimit); *n < 0 || *n > cluster.MaxReplicaBuildMiBps {
-			return next, cluster.Errorf(cluster.Invalid, "replica_build_mibps is %d: want 1 to %d, or 0 for no limit", *n, cluster.MaxReplicaBuildMiBps)
+			return next, badSetting("replica_build_mibps", "%d", "1 to %d, or 0 for no limit", *n, cluster.MaxReplicaBuildMiBps)
 		}
 	}
 	return next, nil

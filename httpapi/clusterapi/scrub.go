@@ -99,12 +99,12 @@ func (s *Settings) changeScrubs(v *cluster.View) (cluster.ScrubSettings, error) 
 	next := v.Settings().Scrubs
 	if n := s.ScrubDays; n != nil && *n != next.IntervalDays() {
 		if next.Days = cmp.Or(*n, cluster.NoPeriodicScrubs); *n < 0 || *n > cluster.MaxScrubDays {
-			return next, cluster.Errorf(cluster.Invalid, "scrub_days is %d: want 1 to %d, or 0 for no periodic scrubs", *n, cluster.MaxScrubDays)
+			return next, badSetting("scrub_days", "%d", "1 to %d, or 0 for no periodic scrubs", *n, cluster.MaxScrubDays)
 		}
 	}
 	if n := s.ScrubMiBps; n != nil && *n != next.BytesPerSecond()>>20 {
 		if next.MiBps = *n; *n < 1 || *n > cluster.MaxScrubMiBps {
-			return next, cluster.Errorf(cluster.Invalid, "scrub_mibps is %d: want 1 to %d", *n, cluster.MaxScrubMiBps)
+			return next, badSetting("scrub_mibps", "%d", "1 to %d", *n, cluster.MaxScrubMiBps)
 		}
 	}
 	return next, nil

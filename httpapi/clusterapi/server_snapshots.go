@@ -33,6 +33,8 @@ type ServerSnapshot struct {
 	MemoryMiB  int64   `json:"memory_mib"`
 	VolumesGiB []int64 `json:"volumes_gib,omitempty"`
 
+	VolumeIDs []string `json:"volume_ids,omitempty"` // a rollback needs these volumes attached
+
 	SurvivesHost bool `json:"survives_host"` // it stays usable if any one host is lost
 	Copying      bool `json:"copying"`       // to the host of its server's replica
 
@@ -74,6 +76,9 @@ func (c *call) renderServerSnapshot(n *cluster.ServerSnapshot) ServerSnapshot {
 	}
 	if n.Saved != nil && n.Saved.Server != nil {
 		out.VCPUs, out.MemoryMiB = n.Saved.Server.Spec.Flavor.VCPUs, n.Saved.Server.Spec.Flavor.MemoryMiB
+		for _, v := range n.Saved.Volumes {
+			out.VolumeIDs = append(out.VolumeIDs, string(v.ID))
+		}
 	}
 	for _, d := range n.Disks {
 		if d.Type != "" {
@@ -269,6 +274,7 @@ func (c *call) clone(n *cluster.ServerSnapshot, asked *NewClone, take *cluster.C
 	if host, ok := c.view.Node(n.Files.At.Node); ok && named && n.PlaceOn(host.ID) != 0 && !host.ReachesBackend(pool) {
 		return Restore{}, cluster.Errorf(cluster.Conflict, "A clone is built on the host of its snapshot, which does not have the pool %s.", pool.Name())
 	}
+	rest.AuditDetail(c.r, "The clone is named "+asked.Name+".")
 	id, err := c.createIfItFits(&cluster.CloneServer{As: *as, Take: take}, as.Server.ID)
 	return Restore{ServerID: id, Warning: planner.Warning()}, err
 }

@@ -1,10 +1,12 @@
 package clusterapi
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // Settings are those of the cluster, with times as Go writes them ("12s"). In a change, what is left out stays.
@@ -170,9 +172,9 @@ func (s *Settings) onto(next cluster.Settings) (cluster.Settings, error) {
 		if field.text == "" {
 			continue
 		}
-		d, err := time.ParseDuration(field.text)
+		d, err := usertext.Duration(field.text)
 		if err != nil || d <= 0 {
-			return next, cluster.Errorf(cluster.Invalid, "%s is %q: want a duration such as 12s", field.name, field.text)
+			return next, badSetting(field.name, "%q", "a duration such as 12s", field.text)
 		}
 		*field.to = d
 	}
@@ -200,7 +202,7 @@ func (s *Settings) onto(next cluster.Settings) (cluster.Settings, error) {
 	case FlatDefaults, NeutronDefaults:
 		next.NeutronDefaults = s.NetworkDefaults == NeutronDefaults
 	default:
-		return next, cluster.Errorf(cluster.Invalid, "network_defaults is %q: want %s or %s", s.NetworkDefaults, FlatDefaults, NeutronDefaults)
+		return next, badSetting("network_defaults", "%q", "%s or %s", s.NetworkDefaults, FlatDefaults, NeutronDefaults)
 	}
 	if err := s.changeVolumeKeys(&next); err != nil {
 		return next, err
@@ -210,7 +212,7 @@ func (s *Settings) onto(next cluster.Settings) (cluster.Settings, error) {
 	case Spread, Pack:
 		next.Pack = s.Placement == Pack
 	default:
-		return next, cluster.Errorf(cluster.Invalid, "placement is %q: want %s or %s", s.Placement, Spread, Pack)
+		return next, badSetting("placement", "%q", "%s or %s", s.Placement, Spread, Pack)
 	}
 	return next, nil
 }
@@ -229,4 +231,11 @@ func (c *call) confirmDead() error {
 	}
 	_, err = rest.Change(c.r, c.Backend, &cluster.LoseNode{Node: n.ID, By: c.by(), Onward: true})
 	return err
+}
+
+// badSetting refuses the value of a key, which is the first of args and has the format verb. The
+// plain text leaves the key out, because a form has its own label for it.
+func badSetting(key, verb, want string, args ...any) *cluster.Error {
+	value, wanted := fmt.Sprintf(verb, args[0]), fmt.Sprintf(want, args[1:]...)
+	return cluster.Errorf(cluster.Invalid, "%s is %s: want %s", key, value, wanted).Plainly("%s cannot be used. Give %s.", value, wanted)
 }

@@ -3,7 +3,6 @@ package clusterapi
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/usertext"
@@ -74,13 +73,13 @@ func (r *statusReport) checkTunnels() {
 func (s *Settings) changeEncryption(next *cluster.TunnelSettings) (err error) {
 	if s.TunnelEncryption != "" {
 		if next.Encrypt, err = usertext.Bool(s.TunnelEncryption); err != nil {
-			return cluster.Errorf(cluster.Invalid, "tunnel_encryption is %.40q: want on or off", s.TunnelEncryption)
+			return badSetting("tunnel_encryption", "%.40q", "on or off", s.TunnelEncryption)
 		}
 		next.Plain = !next.Encrypt
 	}
 	if s.TunnelKeyLifetime != "" {
-		if next.KeyLifetime, err = time.ParseDuration(s.TunnelKeyLifetime); err != nil || next.KeyLifetime < cluster.MinTunnelKeyLifetime {
-			return cluster.Errorf(cluster.Invalid, "tunnel_key_lifetime is %.40q: want a duration such as 24h, of at least %v",
+		if next.KeyLifetime, err = usertext.Duration(s.TunnelKeyLifetime); err != nil || next.KeyLifetime < cluster.MinTunnelKeyLifetime {
+			return badSetting("tunnel_key_lifetime", "%.40q", "a duration such as 24h, of at least %v",
 				s.TunnelKeyLifetime, cluster.MinTunnelKeyLifetime)
 		}
 	}

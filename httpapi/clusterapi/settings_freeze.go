@@ -1,9 +1,9 @@
 package clusterapi
 
 import (
-	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // The values of Settings.Expiry.
@@ -26,7 +26,7 @@ func (s *Settings) changeFreeze(l *cluster.Lease) error {
 	case expiryFreeze, expiryPowerOff:
 		l.PowerOff = s.Expiry == expiryPowerOff
 	default:
-		return cluster.Errorf(cluster.Invalid, "lease_expiry is %q: want %s or %s", s.Expiry, expiryFreeze, expiryPowerOff)
+		return badSetting("lease_expiry", "%q", "%s or %s", s.Expiry, expiryFreeze, expiryPowerOff)
 	}
 	if s.Freeze == "" {
 		if s.Stop != "" || s.Dead != "" { // A client that knows no short lease means all guests.
@@ -34,9 +34,9 @@ func (s *Settings) changeFreeze(l *cluster.Lease) error {
 		}
 		return nil
 	}
-	d, err := time.ParseDuration(s.Freeze)
+	d, err := usertext.Duration(s.Freeze)
 	if err != nil || d < min(leastStop, l.Stop) {
-		return cluster.Errorf(cluster.Invalid, "lease_freeze is %q: want a duration of at least %v", s.Freeze, leastStop).
+		return badSetting("lease_freeze", "%q", "a duration of at least %v", s.Freeze, leastStop).
 			Plainly("“Freeze after” must be a duration of at least %v.", leastStop)
 	}
 	if l.Freeze = d; d >= l.Stop {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // maxRecycleBin is the longest time for which deleted servers can be kept.
@@ -17,9 +18,9 @@ func (s *Settings) changeRecycleBin(v *cluster.View) (time.Duration, error) {
 	case "off":
 		return 0, nil
 	}
-	d, err := time.ParseDuration(s.RecycleBin)
+	d, err := usertext.Duration(s.RecycleBin)
 	if err != nil || d < 0 || d > maxRecycleBin {
-		return 0, cluster.Errorf(cluster.Invalid, "recycle_bin is %.64q: want a duration such as 24h, of at most %.0fh, or off",
+		return 0, badSetting("recycle_bin", "%.64q", "a duration such as 24h, of at most %.0fh, or off",
 			s.RecycleBin, maxRecycleBin.Hours())
 	}
 	return d, nil

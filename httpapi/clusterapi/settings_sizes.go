@@ -14,7 +14,7 @@ func (s *Settings) changeCustomSizes(v *cluster.View) (cluster.CustomSizeSetting
 	}
 	if n := s.CustomDiskGiB; n != nil && *n != next.DiskLimitGiB() {
 		if *n < 1 || *n > math.MaxInt32 {
-			return next, cluster.Errorf(cluster.Invalid, "custom_max_disk_gib is %d: want a number from 1 through %d", *n, math.MaxInt32)
+			return next, badSetting("custom_max_disk_gib", "%d", "a number from 1 through %d", *n, math.MaxInt32)
 		}
 		next.MaxDiskGiB = *n
 	}

@@ -24,7 +24,7 @@ func (s *Settings) changeTunnel(v *cluster.View) (cluster.TunnelSettings, error)
 	next := present
 	if port := s.TunnelPort; port != nil {
 		if *port < 1 || *port > math.MaxUint16 {
-			return next, cluster.Errorf(cluster.Invalid, "tunnel_port is %d: want a UDP port from 1 through %d", *port, math.MaxUint16)
+			return next, badSetting("tunnel_port", "%d", "a UDP port from 1 through %d", *port, math.MaxUint16)
 		}
 		if *port == gossipPort {
 			return next, cluster.Errorf(cluster.Invalid, "tunnel_port is %d, which the nodes use for gossip", *port)
@@ -36,7 +36,7 @@ func (s *Settings) changeTunnel(v *cluster.View) (cluster.TunnelSettings, error)
 		first, last, _ := strings.Cut(strings.Replace(s.VNIRange, ":", "-", 1), "-")
 		next.FirstVNI, next.LastVNI = readVNI(first), readVNI(last)
 		if next.FirstVNI == 0 || next.LastVNI < next.FirstVNI {
-			return next, cluster.Errorf(cluster.Invalid, "vni_range is %.40q: want FIRST-LAST, from %d through %d",
+			return next, badSetting("vni_range", "%.40q", "FIRST-LAST, from %d through %d",
 				s.VNIRange, cluster.FirstVNI, cluster.LastVNI)
 		}
 	}

@@ -17,7 +17,7 @@ func (s *Settings) changeVolumeKeys(next *cluster.Settings) error {
 	case refusePlainKeys, allowPlainKeys:
 		next.PlainVolumeKeys = s.PlainVolumeKeys == allowPlainKeys
 	default:
-		return cluster.Errorf(cluster.Invalid, "plain_volume_keys is %.40q: want %s or %s", s.PlainVolumeKeys, refusePlainKeys, allowPlainKeys)
+		return badSetting("plain_volume_keys", "%.40q", "%s or %s", s.PlainVolumeKeys, refusePlainKeys, allowPlainKeys)
 	}
 	return nil
 }

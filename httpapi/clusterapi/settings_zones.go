@@ -26,7 +26,7 @@ func setSurvival(s *cluster.Settings, asked string) error {
 	case surviveAuto, surviveHost, surviveZone:
 		s.SurviveHost, s.SurviveZone = asked == surviveHost, asked == surviveZone
 	default:
-		return cluster.Errorf(cluster.Invalid, "survive is %.64q: want %s, %s or %s", asked, surviveAuto, surviveHost, surviveZone)
+		return badSetting("survive", "%.64q", "%s, %s or %s", asked, surviveAuto, surviveHost, surviveZone)
 	}
 	return nil
 }

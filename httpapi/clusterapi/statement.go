@@ -121,21 +121,19 @@ func statementMonth(text string, first, now cluster.Time) (cluster.Time, error) 
 // deleted project that has a part in the statement.
 func statementProject(c *call, month, now cluster.Time) (cluster.ProjectID, error) {
 	ref := c.r.URL.Query().Get("project")
-	switch own := c.projectRef(c.project); {
-	case !c.admin && (c.project == "" || ref != "" && ref != own.ID && ref != own.Name):
+	switch {
+	case !c.admin && (c.project == "" || ref != "" && !c.isOwnProject(ref)):
 		return "", cluster.Errorf(cluster.Forbidden, "Only administrators may see the statement of another project.")
 	case !c.admin || ref == "":
 		return c.visibleProject(), nil
 	}
-	project, err := eventProject(c.view, cluster.ProjectID(ref))
-	if err != nil {
+	return c.findPastProject(ref, func(yield func(Ref) bool) {
 		for _, l := range c.view.Statement("", month, now) {
-			if string(l.Subject.Project) == ref || l.Subject.ProjectName == ref {
-				return l.Subject.Project, nil
+			if !yield(Ref{ID: string(l.Subject.Project), Name: l.Subject.ProjectName}) {
+				return
 			}
 		}
-	}
-	return project, err
+	})
 }
 
 // statementOf groups lines by project, and sorts both by name.

@@ -159,10 +159,15 @@ func (r *statusReport) checkTargets() {
 	}
 }
 
+func isOnDataDisk(view *cluster.View, target string) bool {
+	t, ok := view.BackupTarget(target)
+	return ok && t.Health.DataDisk
+}
+
 func (r *statusReport) checkOffSite() {
 	var copies *cluster.BackupSchedule // one that leaves the disk, if there is any
 	for s := range r.view.BackupSchedulesOf("") {
-		if s.Of.Target != "" && !s.Disabled && (copies == nil || r.judge.ShareDisk(copies.Target, copies.Of.Target)) {
+		if s.Of.Target != "" && !s.Disabled && (copies == nil || r.judge.ShareDisk(copies.Target, copies.Of.Target) || isOnDataDisk(r.view, copies.Target)) {
 			copies = s
 		}
 	}
@@ -176,6 +181,9 @@ func (r *statusReport) checkOffSite() {
 	case copies != nil && r.judge.ShareDisk(copies.Target, copies.Of.Target) && (copied < all || all == 0):
 		r.add(stepOffSite, levelGap, "", "").naming("same_disk", typeBackupSchedule, "Schedule ",
 			" copies backups to the disk or the file server that has their originals.", []Ref{{ID: copies.ID, Name: copies.Name}})
+	case copies != nil && copied < all && isOnDataDisk(r.view, copies.Target):
+		r.add(stepOffSite, levelGap, "", "").naming("same_disk", typeBackupSchedule, "Schedule ",
+			" copies backups to a host's own disk, which does not count as off-site.", []Ref{{ID: copies.ID, Name: copies.Name}})
 	case copied == all && (copies != nil || all > 0):
 		r.add(stepOffSite, levelOK, "", "A second target has backups of %s.", share)
 	case copies != nil:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
+	"github.com/kilonova/kilonova/internal/usertext"
 )
 
 // The bounds of a join token.
@@ -55,7 +56,7 @@ var CreateToken = bodyRoute("POST /tokens", forAdmins, classWrite, (*call).creat
 func (c *call) createToken(req TokenRequest) (_ Token, err error) {
 	life := defaultTokenLife
 	if req.TTL != "" {
-		if life, err = time.ParseDuration(req.TTL); err != nil {
+		if life, err = usertext.Duration(req.TTL); err != nil {
 			return Token{}, cluster.Errorf(cluster.Invalid, "ttl %q is not a duration such as 30m or 24h.", req.TTL)
 		}
 	}

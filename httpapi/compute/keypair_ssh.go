@@ -23,6 +23,12 @@ func withoutPreamble(public string) string {
 	return public
 }
 
+// isWrapped reports whether a text is a key only without its line breaks, as one copied from a terminal is.
+func isWrapped(public string) bool {
+	_, _, _, _, err := ssh.ParseAuthorizedKey([]byte(strings.NewReplacer("\r", "", "\n", "").Replace(public)))
+	return err == nil
+}
+
 // sshFingerprint returns the MD5 fingerprint of a public key in OpenSSH's format. As in Nova, the
 // text may have further lines, such as more keys, and the fingerprint is that of the first.
 func sshFingerprint(public string) (string, error) {
@@ -33,6 +39,10 @@ func sshFingerprint(public string) (string, error) {
 		return "", badKey("the public key is empty")
 	case strings.Contains(public, "PRIVATE KEY-----"):
 		return "", badKey("the text holds a private key, which must not be given to servers")
+	case err != nil && isWrapped(public):
+		return "", badKey("the key is broken into several lines, so copy it again as one line")
+	case err != nil && strings.HasPrefix(first, "----"):
+		return "", badKey("the key is not in OpenSSH's format, which is one line that begins with a type such as ssh-ed25519")
 	case err != nil || strings.ContainsRune(public, 0):
 		return "", errBadKey
 	case len(options) > 0:

@@ -179,8 +179,9 @@ func (c *call) checkKeyPair(name string, owner cluster.UserID) error {
 	if c.Version >= 92 {
 		allowed += "@."
 	}
-	if strings.Trim(name, allowed) != "" {
-		return bad("Keypair data is invalid: Keypair name contains unsafe characters")
+	if others := strings.TrimLeft(name, allowed); others != "" {
+		return cluster.Errorf(cluster.Invalid, "Keypair data is invalid: Keypair name contains unsafe characters").
+			Plainly("A key's name cannot have the character %.1q. Use letters, digits, spaces, dashes and underscores.", others)
 	}
 	if _, ok := c.View.User(owner); !ok {
 		return bad("User %s could not be found.", owner)

@@ -177,7 +177,7 @@ func (c *call) quotaSchema(name string) *schema.Schema {
 	}
 	for _, q := range quotasOf(c.View, c.quotaUser(), nil) {
 		if c.served(0, q.until) {
-			known[string(q.name)] = schema.Int(-1, math.MaxInt32)
+			known[string(q.name)] = schema.Int(-1, math.MaxInt32).OrNull() // null removes the limit
 		}
 	}
 	if c.Version < 36 {
@@ -217,7 +217,10 @@ func (o quotaOwner) newLimits(v *cluster.View, limits map[cluster.QuotaName]int6
 	for _, q := range quotasOf(v, o.user, nil) {
 		name := q.name
 		want, ok := asked[string(name)]
-		if !ok {
+		if want.isNull() {
+			delete(limits, name)
+		}
+		if !ok || want.isNull() {
 			continue
 		}
 		n := want.number()
@@ -302,7 +305,9 @@ func (c *call) updateQuotaClass() error {
 			maps.Copy(q.Limits, old.Limits)
 		}
 		for _, own := range quotasOf(v, "", nil) {
-			if want, ok := body.Set[string(own.name)]; ok {
+			if want, ok := body.Set[string(own.name)]; want.isNull() {
+				delete(q.Limits, own.name)
+			} else if ok {
 				q.Limits[own.name] = want.number()
 			}
 		}

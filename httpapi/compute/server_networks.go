@@ -83,7 +83,7 @@ func (o *order) onlyNetwork(must bool) error {
 	case only != nil:
 		return o.connect(only, "")
 	case must:
-		return o.allocateNetwork()
+		return o.allocateNetwork("")
 	}
 	return nil
 }
@@ -106,6 +106,8 @@ func (o *order) addNIC(n nicRequest) error {
 		return bad("Specified Fixed IP '%s' cannot be used with port '%s': the two cannot be specified together.", n.FixedIP, n.Port)
 	case n.Port != "":
 		return o.usePort(n.Port)
+	case n.Private:
+		return o.allocateNetwork(n.FixedIP)
 	case n.Network == "":
 		return bad("Bad networks format: network uuid is not in proper format (None)")
 	}

@@ -83,6 +83,8 @@ type nicRequest struct {
 	Port    string `json:"port"`
 	FixedIP string `json:"fixed_ip"`
 	Tag     string `json:"tag"`
+
+	Private bool `json:"kilonova:private"` // the project's private network, which is created if need be
 }
 
 var (
@@ -177,6 +179,8 @@ func networksSchema(v version) *schema.Schema {
 		"uuid":     schemaUUID,
 		"port":     schema.Text(0, 0).OrNull().Formatted(formatUUID),
 		"fixed_ip": schema.Text(0, 0).Formatted(formatIP),
+
+		"kilonova:private": {Types: []string{"boolean"}},
 	}
 	if v >= 32 && v <= 36 || v >= 42 {
 		nic["tag"] = schemaTag

@@ -16,7 +16,7 @@ const topologyWait = 4 * time.Second
 //
 // The command is proposed outside the request's idempotency key. A repeated request finds the
 // network and skips this step, and its server must then get the same command ID as the first time.
-func (o *order) allocateNetwork() error {
+func (o *order) allocateNetwork(fixedIP string) error {
 	if o.check != nil {
 		return bad("A check cannot allocate a network.")
 	}
@@ -27,6 +27,7 @@ func (o *order) allocateNetwork() error {
 	if err := o.View.MayAllocateTopology(project); err != nil {
 		return unable(err)
 	}
+	o.R = o.R.WithContext(context.WithoutCancel(o.R.Context())) // A client that leaves must not get only the network.
 	ctx, cancel := context.WithTimeout(o.R.Context(), topologyWait)
 	defer cancel()
 	res, err := o.Backend.Propose(ctx, cluster.Command{
@@ -47,5 +48,5 @@ func (o *order) allocateNetwork() error {
 	if !ok {
 		return conflict("The automatically allocated network %s was deleted in the meantime.", res.IDs[0])
 	}
-	return o.connect(n, "")
+	return o.connect(n, fixedIP)
 }

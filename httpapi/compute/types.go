@@ -36,6 +36,8 @@ func (a *flexAny) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
+func (a flexAny) isNull() bool { return a == "null" }
+
 // number reads what a schema of integers allowed.
 func (a flexAny) number() int64 {
 	n, _ := strconv.ParseInt(string(a), 10, 64)

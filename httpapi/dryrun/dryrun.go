@@ -43,11 +43,11 @@ type Run struct {
 // New begins a dry run at a view, which must not be that of a fork. With a nil placer, no host is
 // looked for.
 func New(view *cluster.View, placer Placer) *Run {
-	state := view.Fork()
-	return &Run{state: state, view: state.View(), placer: placer}
+	return &Run{state: view.Fork(), view: view, placer: placer}
 }
 
-// Local returns the view after the commands so far.
+// Local returns the view after the commands so far. Before the first, that is the view at which the
+// run began, so a handler can begin a dry run of its own.
 func (r *Run) Local() *cluster.View { return r.view }
 
 // Read is Local.

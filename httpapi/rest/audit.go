@@ -40,6 +40,8 @@ type auditTrail struct {
 	skipped  bool   // see SkipAudit
 	loggedIn bool   // see AuditLogin
 
+	server cluster.InstanceID // see AuditServer
+
 	proposed bool
 	stored   bool // a command stored an event
 	failed   bool // the last stored event is a failure
@@ -70,6 +72,13 @@ func AuditRead(r *http.Request) { exchangeOf(r).audit.forced = true }
 
 // AuditDetail sets the detail of the request's event, which may be a client's text.
 func AuditDetail(r *http.Request, text string) { exchangeOf(r).audit.detail = cluster.OneLine(text) }
+
+// AuditServer puts the request's event into the history of a server that its body names.
+func AuditServer(r *http.Request, view *cluster.View, id cluster.InstanceID) {
+	if view.AllKnow(cluster.CommandSet20) {
+		exchangeOf(r).audit.server = id
+	}
+}
 
 // SkipAudit has a request make an event only if it fails. It is for the many steps of a transfer.
 func SkipAudit(r *http.Request) { exchangeOf(r).audit.skipped = true }
@@ -147,7 +156,7 @@ func (x *exchange) describe() *cluster.Audit {
 	}
 	a := &cluster.Audit{
 		Action: route.action, ObjectType: route.objectType, Create: route.create, Detail: cmp.Or(t.detail, x.detail(route)),
-		User: t.userID, UserName: t.userName, Node: node, Request: x.requestID,
+		User: t.userID, UserName: t.userName, Node: node, Request: x.requestID, Server: t.server,
 	}
 	if route.param != "" {
 		a.Object = Param(r, route.param)
@@ -205,7 +214,7 @@ func (x *exchange) detail(route routeAction) string {
 		if x.view != nil {
 			value = nameIn(x.view, p.noun, value)
 		}
-		parts = append(parts, p.noun+" "+value)
+		parts = append(parts, strings.ReplaceAll(p.noun, "_", " ")+" "+value)
 	}
 	return shorten(strings.Join(parts, ", "))
 }

@@ -29,7 +29,7 @@ const loginAction = cluster.ActionLogin
 // readOnlyActions are POST and PUT requests that change nothing. They make no event.
 var readOnlyActions = map[string]bool{
 	"server.get_console_output": true, "volume.show_image_metadata": true, "ec2token.create": true, "s3token.create": true,
-	"token.renew": true,
+	"token.renew": true, "dry_run.create": true, "first_server.create": true, // Its steps make their own events.
 }
 
 // failureOnlyActions make an event only if they fail. A login must call AuditLogin, and the cluster

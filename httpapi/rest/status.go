@@ -47,6 +47,7 @@ type HTTPError struct {
 
 	Cause  cluster.Cause // of the refusal that it stands for
 	Advice cluster.Advice
+	Remedy *Remedy // as it was offered to the sender of a Subrequest
 
 	RetryAfter time.Duration // with 429 and 503: when to come again, in whole seconds; 0: as with all others
 }

@@ -51,12 +51,26 @@ func Subrequest(r *http.Request, h http.Handler, method, path string, body, repl
 	sub.Header.Set("OpenStack-API-Version", service+" latest")
 	w := &bufferedReply{header: http.Header{}}
 	if h.ServeHTTP(w, sub); w.status >= http.StatusMultipleChoices {
-		return &HTTPError{Status: w.status, Message: cmp.Or(messageIn(w.Bytes()), http.StatusText(w.status))}
+		return w.refusal()
 	}
 	if reply == nil {
 		return nil
 	}
 	return json.Unmarshal(w.Bytes(), reply)
+}
+
+// refusal returns the error that a reply stands for, with its cause and its advice.
+func (w *bufferedReply) refusal() *HTTPError {
+	var advice Advice
+	_ = json.Unmarshal([]byte(w.header.Get(AdviceHeader)), &advice) // Many refusals have none.
+	e := &HTTPError{
+		Status: w.status, Message: cmp.Or(messageIn(w.Bytes()), http.StatusText(w.status)),
+		Cause: cluster.Cause(w.header.Get(causeHeader)), Advice: cluster.Advice{Plain: advice.Text}, Remedy: advice.Remedy,
+	}
+	if r := advice.Remedy; r != nil && len(r.Objects) > 0 {
+		e.Advice.Remedy, e.Advice.Target = r.Action, r.Objects[0].ID
+	}
+	return e
 }
 
 // messageIn returns the message of an error in the shape of any service, or "".

@@ -160,14 +160,21 @@ var moveActions = map[string]string{
 	"live-migration": "A live migration", "migrate": "A migration", "resize": "A resize", "evacuate": "An evacuation", "unshelve": "An unshelve",
 }
 
+// shortestBackup is how long a finished backup must have run within a period to count as a cause.
+const shortestBackup = 15 * time.Second
+
 // operations returns the moves and the backups of the period. They explain less than a measured cause.
 func (q *Inquiry) operations(until time.Time) (causes []Cause) {
 	add := func(code, what, cure string, began, ended cluster.Time) {
+		shortest := time.Nanosecond
+		if code == "backup" && ended != 0 {
+			shortest = shortestBackup
+		}
 		from, to, verb := max(began, cluster.At(q.period.From)), cluster.At(until), "has been running"
 		if ended != 0 {
 			to, verb = min(to, ended), "ran"
 		}
-		if took := to.Sub(from); took > 0 && !slices.ContainsFunc(causes, func(c Cause) bool { return c.Code == code }) {
+		if took := to.Sub(from); took >= shortest && !slices.ContainsFunc(causes, func(c Cause) bool { return c.Code == code }) {
 			causes = append(causes, Cause{
 				Code: code, Figure: took.Seconds(), Unit: "seconds", Cure: cure, weight: leastLoss * took.Seconds() / q.period.To.Sub(q.period.From).Seconds(),
 				Message: fmt.Sprintf("%s %s for %s of this period.", what, verb, roughDuration(took)),

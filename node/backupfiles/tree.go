@@ -52,12 +52,32 @@ func (v *vm) find(text string) (f found, err error) {
 		return f, nil
 	}
 	if f.inner, err = v.fish.text("realpath", "/"+rest); err != nil {
-		return f, cmp.Or(v.checkPlaceholders(name, rest), err)
+		return f, cmp.Or(v.checkPlaceholders(name, rest), v.checkLink(f.path, rest, err), err)
 	}
 	f.inner = path.Clean("/" + f.inner)
 	out, err := v.fish.text("lstatns", f.inner)
 	f.BackupFile = named(append(parseStats(out), clusterapi.BackupFile{})[0], f.path)
 	return f, err
+}
+
+// checkLink names the target of a path that could not be followed, if the path is a link to nothing.
+func (v *vm) checkLink(full, rest string, cause error) error {
+	if message, _ := cause.(commandError); !message.endsWith("No such file or directory") {
+		return nil
+	}
+	if target := v.linkTarget("/" + rest); target != "" {
+		return cluster.Errorf(cluster.NotFound, "%.200s is a link to %.200s, which its file system does not have.", escape(full), target)
+	}
+	return nil
+}
+
+// linkTarget returns where a link points, or "" if that cannot be read.
+func (v *vm) linkTarget(inner string) string {
+	target, err := v.fish.text("readlink", inner)
+	if err != nil {
+		return ""
+	}
+	return escape(target)
 }
 
 // checkPlaceholders fails if a path leads to or through a file that ntfs-3g shows as a dead link.
@@ -122,6 +142,9 @@ func (v *vm) readFolder(f found) (entries []clusterapi.BackupFile, err error) {
 			return nil, err
 		}
 		for i, stat := range stats {
+			if stat.Type == clusterapi.FileTypeLink {
+				stat.Target = v.linkTarget(path.Join(f.inner, names[i]))
+			}
 			entries = append(entries, named(stat, f.path+"/"+names[i]))
 		}
 		names = names[len(stats):]

@@ -364,6 +364,7 @@ BackupSchedule:
   target_id: Without one, the schedule gets the target that is the default at its creation. Requests may also call
     it `target`.
   copy_from: The target whose backups it copies.
+  handovers: It only holds the last backups of the project's handovers.
   schedule: '[The times](backups.md#times).'
   time_zone: A zone such as `Europe/Berlin`. The default is `UTC`.
   keep: 'The [retention](backups.md#retention): `last`, `hourly`, `daily`, `weekly`, `monthly` and `yearly`. Unless
@@ -398,6 +399,16 @@ ServerSnapshot:
   copying: It is being copied to the host of its server's replica.
   size_gib: The size of all its disks, which counts towards the quota.
   quiesced: The guest's file systems were frozen.
+  volume_ids: The volumes that must be attached for a rollback.
+NewDryRun:
+  path: The path of a POST request, such as `/compute/v2.1/servers`.
+DryRun:
+  refusal: Why the request would be refused, in plain words. It is absent if the request would be accepted.
+  needs: What an accepted request would take of the quotas of the token's project, by their names.
+NewFirstServer:
+  request: The body of Nova's `POST /servers`.
+FirstServer:
+  server_id: Empty if the request asks for the ID of the reservation.
 Quorum:
   node: The name of the node that answered.
   lost_since: Since when it has had no quorum; absent if it has one.

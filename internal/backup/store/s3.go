@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/md5"
 	"crypto/sha256"
+	"crypto/tls"
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
@@ -77,7 +78,7 @@ func (s *s3Store) classify(err error) error {
 	switch {
 	case errors.Is(err, ErrCorrupt), errors.Is(err, ErrNotFound):
 		return err
-	case errors.Is(err, http.ErrSchemeMismatch):
+	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, new(tls.RecordHeaderError)):
 		return fmt.Errorf("%w: the server does not use TLS, so its address must begin with http://", ErrUnavailable)
 	case permanent(err):
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)

@@ -2,6 +2,8 @@ package store
 
 import (
 	"context"
+	"crypto/tls"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -121,6 +123,14 @@ func TestS3_SaysThatAServerUsesPlainHTTP(t *testing.T) {
 	}
 	defer st.Close()
 	if _, err := st.Get(t.Context(), Marker, nil, 1<<20); err == nil || !strings.Contains(err.Error(), "must begin with http://") {
+		t.Errorf("the error is %v", err)
+	}
+}
+
+// Some servers answer a TLS handshake with an error page that has no status line.
+func TestS3_SaysThatAServerWithoutAStatusLineUsesNoTLS(t *testing.T) {
+	err := (&s3Store{}).classify(fmt.Errorf("get: %w", tls.RecordHeaderError{Msg: "first record does not look like a TLS handshake"}))
+	if errors.Is(err, ErrOutage) || !strings.Contains(err.Error(), "must begin with http://") {
 		t.Errorf("the error is %v", err)
 	}
 }

@@ -1,0 +1,32 @@
+package clusterapi
+
+import "github.com/kilonova/kilonova/cluster"
+
+// nameFor returns the name of the object with an ID in an event of a project, or "" if it is gone or
+// the event's reader may not know it.
+func nameFor(view *cluster.View, admin bool, project cluster.ProjectID, id string) string {
+	name, open := "", admin
+	if x, ok := view.Instance(cluster.InstanceID(id)); ok {
+		name, open = x.Spec.Name, admin || x.Project == project
+	} else if x, ok := view.Volume(cluster.VolumeID(id)); ok {
+		name, open = x.Name, admin || x.Project == project
+	} else if x, ok := view.Network(cluster.NetworkID(id)); ok {
+		name, open = x.Name, admin || x.Project == project || view.IsSharedWith(project, x) || view.IsExternalFor(project, x)
+	} else if x, ok := view.SecurityGroup(cluster.SecurityGroupID(id)); ok {
+		name, open = x.Name, admin || x.Project == project
+	} else if x, ok := view.Image(cluster.ImageID(id)); ok {
+		name, open = x.Name, admin || x.Owner == project || x.Visibility == "public"
+	} else if x, ok := view.Project(cluster.ProjectID(id)); ok {
+		name, open = x.Name, admin || x.ID == project
+	} else if x, ok := view.Role(cluster.RoleID(id)); ok {
+		name = x.Name
+	} else if x, ok := view.Node(cluster.NodeID(id)); ok {
+		name = x.Name
+	} else if x, ok := view.BackupTarget(id); ok {
+		name = x.Name
+	}
+	if !open {
+		return ""
+	}
+	return name
+}
