@@ -45,6 +45,30 @@ suite("consoles", { size: 1 }, async (it, { cluster, browser, data }) => {
     await page.waitForFunction(() => !document.fullscreenElement);
   });
 
+  await it("a second viewer of the serial port is told so, and its keys are dropped", async (t) => {
+    const { page: first } = await open(t, "Serial console");
+    const second = await login(t, browser, cluster.url, data.member);
+    await second.goto(first.url());
+    await second.getByText("The serial port is in use by another viewer.").waitFor();
+    await second.keyboard.type("write intruder\n");
+    await checkScreen(second, "console-in-use");
+    await first.close();
+    await awaitConnected(second);
+    await paste(second, "uptime\n");
+    await awaitOutput(second, "of this disk");
+    assert.doesNotMatch(await second.locator(".xterm-rows").textContent(), /intruder/);
+  });
+
+  await it("the screen takes one paste at a time, which can be stopped", async (t) => {
+    const { page } = await open(t, "Console");
+    await paste(page, "x".repeat(2000));
+    await page.getByText(/characters left/).waitFor();
+    const button = page.getByRole("button", { name: "Paste", exact: true });
+    assert.ok(await button.isDisabled());
+    await page.getByRole("button", { name: "Stop pasting" }).click();
+    await button.click();
+  });
+
   await it("the Keyboard button types what a touch screen's keyboard reports as edits", async (t) => {
     const { page, sent } = await open(t, "Serial console");
     await page.getByRole("button", { name: "Keyboard" }).click();

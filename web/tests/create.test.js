@@ -44,7 +44,9 @@ suite("the create form", {}, async (it, { cluster, browser, data }) => {
     const { page, field } = await open(t, "greedy");
     await page.getByText("2 needed, 14 free", { exact: true }).waitFor();
     await field("Count").fill("8");
-    await page.getByText("Servers: 8 needed, 7 free. vCPUs: 16 needed, 14 free. An administrator").waitFor();
+    await page
+      .getByText("This needs 16 vCPUs and 8 servers, but the project's quota has 14 vCPUs and 7")
+      .waitFor();
     assert.ok(await page.locator("[type=submit]").isDisabled());
     await checkScreen(page, "create-quota");
   });

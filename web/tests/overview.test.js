@@ -164,7 +164,7 @@ suite("the overview and events", {}, async (it, { cluster, browser, data }) => {
     await page.getByLabel("From", { exact: true }).fill("2001-01-01");
     await page.waitForURL(/(?=.*from=2001)(?=.*to=2101)/);
     await page.getByLabel("User").selectOption({ label: data.member.name });
-    await events(page).getByText("port min: 3389").waitFor();
+    await events(page).getByText("first port: 3389").waitFor();
     await checkScreen(page, "events-search");
 
     const [download] = await Promise.all([

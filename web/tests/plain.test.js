@@ -163,8 +163,10 @@ suite("plain pages", { size: 2 }, async (it, { cluster, browser, data }) => {
     await field("Name").fill("crowd");
     await field("Count").fill("3");
     await field("Floating IP").check();
-    await click(page, "Create 3 servers");
-    await inView(page.getByRole("alert").getByText("The network “public” has no free address."));
+    await page
+      .getByText(/need 3 floating IPs, but the network “public” has addresses for only [12]/)
+      .waitFor();
+    assert.ok(await page.getByRole("button", { name: "Create 3 servers" }).isDisabled());
     assert.deepEqual(await findServers(api, "crowd"), []);
     await checkScreen(page, "create-refusal", { expectError: true });
   });

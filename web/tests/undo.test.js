@@ -81,7 +81,7 @@ suite("the recycle bin and templates", { size: 1 }, async (it, { cluster, browse
     await cluster.api("PUT", quota, { quota_set: { instances: 1, force: true } });
     await page.goto("/ui/servers");
     await page.getByRole("link", { name: "Create server" }).click();
-    await page.getByText("Servers in the recycle bin still hold quota: old.").waitFor();
+    await page.getByText(/recycle bin.*old|old.*recycle bin/).waitFor();
     await checkScreen(page, "quota-held-by-recycle-bin");
     await liftQuota(cluster.api, data.project);
     for (const gone of [id, old]) await send({ id: gone }, { forceDelete: null });

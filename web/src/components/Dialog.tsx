@@ -1,4 +1,13 @@
-import { createContext, useContext, useEffect, useId, useLayoutEffect, useRef, type ReactNode } from "react";
+import {
+  createContext,
+  useContext,
+  useEffect,
+  useId,
+  useLayoutEffect,
+  useRef,
+  useState,
+  type ReactNode,
+} from "react";
 import { useLocation } from "react-router";
 import { remedyOf } from "../api/http";
 import { messageOf } from "../format";
@@ -117,6 +126,31 @@ export function InfoDialog({ children, ...props }: Omit<DialogProps, "onClose">)
     <Dialog {...props} onClose={close}>
       {children}
       <div className="form-buttons">
+        <Button onClick={close}>Close</Button>
+      </div>
+    </Dialog>
+  );
+}
+
+interface SecretDialogProps extends Omit<DialogProps, "onClose"> {
+  /** What is shown, such as "the codes". */
+  what: string;
+  /** A further button. */
+  action?: ReactNode;
+}
+
+/** Shows something that cannot be shown again. Escape does not close it, but asks whether that is saved. */
+export function SecretDialog({ what, action, children, ...props }: SecretDialogProps) {
+  const close = useCloseDialog();
+  const [escapes, setEscapes] = useState(0);
+  return (
+    <Dialog key={escapes} {...props} onClose={() => setEscapes(escapes + 1)}>
+      {children}
+      {escapes > 0 && (
+        <Notice tone="warn">Have you saved {what}? There is no way back once you close this.</Notice>
+      )}
+      <div className="form-buttons">
+        {action}
         <Button onClick={close}>Close</Button>
       </div>
     </Dialog>

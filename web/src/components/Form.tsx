@@ -6,12 +6,37 @@ import { Button } from "./Button";
 import { Notice } from "./display";
 import { Message } from "./Message";
 
+type Field = HTMLInputElement | HTMLTextAreaElement | HTMLSelectElement;
+
+/** The fields that the user has used. A select field that React controls does not know its first value. */
+const touched = new WeakSet<EventTarget>();
+
+/** The browser's own changes to line breaks do not count. */
+function isEdited(field: Field): boolean {
+  if (field instanceof HTMLSelectElement)
+    return touched.has(field) && !field.selectedOptions[0]?.defaultSelected;
+  if (field instanceof HTMLInputElement && ["checkbox", "radio"].includes(field.type))
+    return field.checked !== field.defaultChecked;
+  return field.value !== field.defaultValue.replace(/\r\n?/g, "\n");
+}
+
+/** Applies the user's edit of a list to the present list, for a request that replaces all of it. */
+export function mergeEdit(shown: string[], edited: string[], present: string[]): string[] {
+  const kept = present.filter((item) => edited.includes(item) || !shown.includes(item));
+  return [...new Set([...kept, ...edited.filter((item) => !shown.includes(item))])];
+}
+
 /** The values of a form's fields, by their names. */
 export class FormValues {
   private readonly data: FormData;
 
   constructor(private readonly form: HTMLFormElement) {
     this.data = new FormData(form);
+  }
+
+  /** Reads the fields as they are now. */
+  again(): FormValues {
+    return new FormValues(this.form);
   }
 
   /** Returns the text exactly as it was typed. */
@@ -43,15 +68,20 @@ export class FormValues {
     return this.data.getAll(name).filter((value) => typeof value === "string");
   }
 
-  /** Whether the user has changed a text field. The browser's own changes to line breaks do not count. */
-  edited(name: string): boolean {
-    const field = this.form.elements.namedItem(name) as HTMLInputElement | HTMLTextAreaElement;
-    return field.value !== field.defaultValue.replace(/\r\n?/g, "\n");
+  /** Whether the user has changed a field with one of these names. */
+  edited(...names: string[]): boolean {
+    return [...this.form.querySelectorAll<Field>("[name]")].some(
+      (f) => names.includes(f.name) && isEdited(f),
+    );
   }
 
-  /** Keeps the values whose text fields, named by the keys, were edited. Without any, it returns undefined. */
-  edits<T extends object>(values: T): Partial<T> | undefined {
-    const kept = Object.entries(values).filter(([name]) => this.edited(name));
+  /**
+   * Keeps the values whose fields were edited, so that a request does not undo what others have changed
+   * since the form was opened. A value's field has the name of its key, unless fields lists others.
+   * Without any edit, it returns undefined.
+   */
+  edits<T extends object>(values: T, fields: { [K in keyof T]?: string[] } = {}): Partial<T> | undefined {
+    const kept = Object.entries(values).filter(([key]) => this.edited(...(fields[key as keyof T] ?? [key])));
     return kept.length > 0 ? (Object.fromEntries(kept) as Partial<T>) : undefined;
   }
 
@@ -116,7 +146,10 @@ export function Form({ submitLabel, onSubmit, onChange, danger, disabled, second
       className="form"
       method="post"
       onSubmit={submit}
-      onChange={(e) => onChange?.(new FormValues(e.currentTarget))}
+      onChange={(event) => {
+        touched.add(event.target);
+        onChange?.(new FormValues(event.currentTarget));
+      }}
     >
       {children}
       <div className="form-end">

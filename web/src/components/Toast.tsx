@@ -36,6 +36,7 @@ export function toast(text: string, tone: Toast["tone"] = "good", remedy?: Remed
 
 /** Makes a change that needs no form or confirmation, and reports how it went. */
 export function perform(change: () => Promise<unknown>, success?: string): void {
+  if (window.event instanceof MouseEvent && window.event.detail > 1) return; // A double click asks once.
   change()
     .then(() => success && toast(success))
     .catch((error: unknown) => toast(messageOf(error), "bad", remedyOf(error)))

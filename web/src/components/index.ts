@@ -1,6 +1,7 @@
 export * from "./Button";
 export * from "./Dialog";
 export * from "./display";
+export * from "./DryRun";
 export * from "./fields";
 export * from "./Form";
 export * from "./layout";

@@ -10,6 +10,7 @@ import {
   FieldGroup,
   FormDialog,
   Loaded,
+  mergeEdit,
   openDialog,
   Page,
   Section,
@@ -48,16 +49,17 @@ function metadataOf(aggregate?: Aggregate): Record<string, string> {
 const act = (aggregate: Aggregate, body: object) => api.post(`${aggregatesUrl}/${aggregate.id}/action`, body);
 
 /** Starts from the present members, so that a form can be submitted again after one host was refused. */
-async function setHosts(id: number, wanted: string[]) {
+async function setHosts(id: number, change: (held: string[]) => string[]) {
   const { aggregate } = await api.get<{ aggregate: Aggregate }>(`${aggregatesUrl}/${id}`);
   const held = aggregate.hosts ?? [];
+  const wanted = change(held);
   const move = (verb: "add" | "remove", host: string) => act(aggregate, { [`${verb}_host`]: { host } });
   for (const host of wanted) if (!held.includes(host)) await move("add", host);
   for (const host of held) if (!wanted.includes(host)) await move("remove", host);
 }
 
 async function remove(id: number) {
-  await setHosts(id, []);
+  await setHosts(id, () => []);
   await api.delete(`${aggregatesUrl}/${id}`);
 }
 
@@ -73,7 +75,8 @@ function AggregateDialog({ aggregate }: { aggregate?: Aggregate }) {
       if (target.availability_zone && !fields.availability_zone) {
         throw new Error("An aggregate's zone can be changed, but not removed.");
       }
-      await api.put(`${aggregatesUrl}/${target.id}`, { aggregate: fields });
+      const changes = aggregate ? v.edits(fields, { availability_zone: ["zone"] }) : fields;
+      if (changes) await api.put(`${aggregatesUrl}/${target.id}`, { aggregate: changes });
     } else {
       target = (await api.post<{ aggregate: Aggregate }>(aggregatesUrl, { aggregate: fields })).aggregate;
       setCreated(target);
@@ -83,7 +86,9 @@ function AggregateDialog({ aggregate }: { aggregate?: Aggregate }) {
       ...removed.map((key) => [key, null] as const),
     ]);
     if (set.length + removed.length > 0) await act(target, { set_metadata: { metadata } });
-    await setHosts(target.id, v.all("host"));
+    await setHosts(target.id, (held) =>
+      mergeEdit(aggregate ? (aggregate.hosts ?? []) : held, v.all("host"), held),
+    );
   };
   return (
     <FormDialog

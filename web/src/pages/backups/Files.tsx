@@ -82,7 +82,7 @@ function Name({ file }: { file: File }) {
   return (
     <div className="path-part">
       {opens ? <PathLink path={path} name={isFolder(file) ? `${name}/` : name} /> : printable(name)}{" "}
-      {type === "link" && <span className="muted">link</span>}
+      {type === "link" && <span className="muted">link{file.target && ` to ${printable(file.target)}`}</span>}
       {system && (
         <div className="muted">
           {printable([system.type, system.label, system.problem].filter(Boolean).join(", "))}

@@ -171,7 +171,8 @@ function Items({ items }: { items: Item[] }) {
           },
           {
             title: "Disks from",
-            cell: ({ item }) => (item.saved ? <Time value={item.saved} /> : "No backup"),
+            cell: ({ item }) =>
+              item.saved ? <Time value={item.saved} /> : item.existed ? "Its own" : "No backup",
           },
           {
             title: "Status",

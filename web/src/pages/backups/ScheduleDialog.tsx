@@ -165,6 +165,14 @@ async function send({ kind, schedule }: Props, fields: Schemas["BackupScheduleRe
   if (warning) toast(`The schedule is saved. ${warning}`, "bad");
 }
 
+const fieldNames = {
+  target_id: ["target"],
+  keep: [...keepRules],
+  protect_seconds: ["protect"],
+  test_every_seconds: ["test_every"],
+  expire_orphaned_seconds: ["expire_orphaned"],
+};
+
 export function ScheduleDialog({ kind, schedule, only }: Props) {
   const { isAdmin } = useSession();
   const [of, setOf] = useState<string>(sources.find(({ value }) => schedule?.[value])?.value ?? "project");
@@ -179,27 +187,28 @@ export function ScheduleDialog({ kind, schedule, only }: Props) {
     only
       ? { server: only.id }
       : { [of]: sources.find(({ value }) => value === of)?.named ? v.text(of) : true };
-  const save = (v: FormValues) =>
-    send(
-      { kind, schedule },
-      {
-        name: v.text("name"),
-        target_id: v.optional("target"),
-        schedule: v.text("schedule"),
-        time_zone: v.text("time_zone"),
-        keep: Object.fromEntries(keepRules.map((rule) => [rule, v.number(rule) ?? 0])),
-        protect_seconds: backups ? protectionOf(v, schedule?.protect_seconds) : undefined,
-        test_every_seconds: mayTest
-          ? fromUnits(v.number("test_every"), day, schedule?.test_every_seconds)
-          : undefined,
-        expire_orphaned_seconds: mayExpire
-          ? fromUnits(v.number("expire_orphaned"), day, schedule?.expire_orphaned_seconds)
-          : undefined,
-        exclude,
-        skip_freeze: readsDisks ? v.checked("skip_freeze") : undefined,
-        ...(!schedule && sourceOf(v)),
-      },
-    );
+  const fieldsOf = (v: FormValues) => ({
+    name: v.text("name"),
+    target_id: v.optional("target"),
+    schedule: v.text("schedule"),
+    time_zone: v.text("time_zone"),
+    keep: Object.fromEntries(keepRules.map((rule) => [rule, v.number(rule) ?? 0])),
+    protect_seconds: backups ? protectionOf(v, schedule?.protect_seconds) : undefined,
+    test_every_seconds: mayTest
+      ? fromUnits(v.number("test_every"), day, schedule?.test_every_seconds)
+      : undefined,
+    expire_orphaned_seconds: mayExpire
+      ? fromUnits(v.number("expire_orphaned"), day, schedule?.expire_orphaned_seconds)
+      : undefined,
+    skip_freeze: readsDisks ? v.checked("skip_freeze") : undefined,
+  });
+  const save = async (v: FormValues) => {
+    const fields = fieldsOf(v);
+    if (!schedule) return send({ kind }, { ...fields, exclude, ...sourceOf(v) });
+    const changes = v.edits(fields, fieldNames);
+    if (changes || exclude)
+      await send({ kind, schedule }, { ...changes, keep: v.edits(fields.keep), exclude });
+  };
   const chooseSource = (source: string, id?: string) => {
     setOf(source);
     setServer(id);

@@ -65,6 +65,8 @@ export function Schedules({ kind }: { kind: ScheduleKind }) {
   const actions = (s: Schedule): Actions => {
     const url = `${schedulesUrlOf(kind)}/${s.id}`;
     if (s.managed && !isAdmin) return [];
+    const remove = deleteAction(url, s, `Its ${kind}s stay until you delete them.`);
+    if (s.handovers) return [remove];
     return [
       {
         label: "Run now",
@@ -76,7 +78,7 @@ export function Schedules({ kind }: { kind: ScheduleKind }) {
         label: s.enabled ? "Disable" : "Enable",
         run: () => perform(() => api.patch(url, { [`${kind}_schedule`]: { enabled: !s.enabled } })),
       },
-      deleteAction(url, s, `Its ${kind}s stay until you delete them.`),
+      remove,
     ];
   };
   return (
@@ -92,7 +94,7 @@ export function Schedules({ kind }: { kind: ScheduleKind }) {
         {(schedules) => (
           <Table
             label="Schedules"
-            rows={schedules}
+            rows={schedules.map((s) => (s.handovers ? { ...s, name: "Handovers" } : s))}
             empty={
               kind === "backup"
                 ? "Nothing is backed up on a schedule."
@@ -118,14 +120,20 @@ export function Schedules({ kind }: { kind: ScheduleKind }) {
                 title: "Status",
                 cell: (s) => (
                   <>
-                    <Status value={!s.enabled ? "disabled" : s.last_fault ? "failed" : "enabled"} />
+                    <Status
+                      value={!s.enabled && !s.handovers ? "disabled" : s.last_fault ? "failed" : "enabled"}
+                    />
                     <div className="muted">
                       <Message text={printable(s.last_fault)} />
                     </div>
                   </>
                 ),
               },
-              { title: "When", optional: true, cell: (s) => `${s.schedule} (${s.time_zone})` },
+              {
+                title: "When",
+                optional: true,
+                cell: (s) => (s.handovers ? "At each handover" : `${s.schedule} (${s.time_zone || "UTC"})`),
+              },
               { title: "Keeps", optional: true, cell: retentionOf },
               kind === "backup" && {
                 title: "Settings",

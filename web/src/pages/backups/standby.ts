@@ -11,3 +11,6 @@ export const projectOf = (of: Pick<Standby, "project_id" | "project_name">) => (
   id: of.project_id,
   name: of.project_name,
 });
+
+export const minute = 60;
+export const usualMaxAge = 15 * minute;

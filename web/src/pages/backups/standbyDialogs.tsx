@@ -1,6 +1,6 @@
 import { useState } from "react";
 import { api } from "../../api/client";
-import { useGet } from "../../api/query";
+import { poll, useGet } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
 import {
   CheckField,
@@ -17,10 +17,7 @@ import { nameOf, printable } from "../../format";
 import { useTargets } from "./backup";
 import { NetworkFields, networksOf } from "./NetworkFields";
 import { fromUnits, inUnits } from "./period";
-import { projectOf, standbysUrl, type Standby } from "./standby";
-
-const minute = 60;
-const usualMaxAge = 15 * minute;
+import { minute, projectOf, standbysUrl, usualMaxAge, type Standby } from "./standby";
 
 function SourceFields() {
   return (
@@ -42,9 +39,26 @@ function SourceFields() {
   );
 }
 
+async function readStandby(id: string): Promise<Standby> {
+  return (await api.get<{ standby: Standby }>(`${standbysUrl}/${id}`)).standby;
+}
+
+/** Waits until the target has confirmed a handover's code, and throws the reason if the activation fails first. */
+async function awaitCode(id: string, code: string, isOpen: () => boolean): Promise<void> {
+  while (isOpen()) {
+    const { site, activation } = await readStandby(id);
+    if (site.offer === code || activation?.started.length) return;
+    if (activation?.ended_at) {
+      if (activation.problems[0]) throw new Error(activation.problems[0].reason);
+      return;
+    }
+    await new Promise((resolve) => setTimeout(resolve, poll.fast));
+  }
+}
+
 /** Creates a standby, or changes its settings. */
 export function StandbyDialog({ standby }: { standby?: Standby }) {
-  const save = (v: FormValues) => {
+  const save = async (v: FormValues) => {
     const request: Schemas["NewStandby"] = {
       project: standby?.project_id ?? v.text("project"),
       target: standby?.target_id ?? v.text("target"),
@@ -53,7 +67,14 @@ export function StandbyDialog({ standby }: { standby?: Standby }) {
       overwrite: v.checked("overwrite"),
       ...networksOf(v),
     };
-    return api.post(standbysUrl, { standby: request });
+    if (!standby) return api.post(standbysUrl, { standby: request });
+    const changes = v.edits(request, { max_age_seconds: ["max_age"] });
+    if (!changes) return;
+    // The request replaces all settings, so those that were not edited are sent as they are now.
+    const { max_age_seconds, networks, external_network } = await readStandby(standby.id);
+    const { project, target } = request;
+    const present = { project, target, max_age_seconds, networks, external_network };
+    return api.post(standbysUrl, { standby: { ...present, ...changes } });
   };
   return (
     <FormDialog
@@ -110,7 +131,7 @@ export function ChangedAddresses({ notes = [] }: { notes: string[] | undefined }
 export function ActivateDialog({ standby }: { standby: Standby }) {
   const trial = useGet<{ standby: Standby }>(`${standbysUrl}/${standby.id}`);
   const [moment, setMoment] = useState(standby.site.offer ? "handover" : "newest");
-  const activate = (v: FormValues) => {
+  const activate = async (v: FormValues, isOpen: () => boolean) => {
     const activation: Schemas["NewStandbyActivation"] = {
       confirm: v.checked("confirm"),
       now: moment === "now",
@@ -118,7 +139,8 @@ export function ActivateDialog({ standby }: { standby: Standby }) {
       handover: moment === "handover" ? v.text("code") : undefined,
       ...networksOf(v),
     };
-    return api.post(`${standbysUrl}/${standby.id}/activate`, { activation });
+    await api.post(`${standbysUrl}/${standby.id}/activate`, { activation });
+    if (activation.handover) await awaitCode(standby.id, activation.handover, isOpen);
   };
   return (
     <FormDialog

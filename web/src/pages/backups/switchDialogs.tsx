@@ -13,13 +13,15 @@ import {
   Message,
   openDialog,
   SelectField,
+  TextField,
   type FormValues,
 } from "../../components";
 import { optionsOf, together, type ApiObject } from "../../components/objects";
 import { count, nameOf, printable } from "../../format";
 import { schedulesUrl, useTargets, type Schedule } from "./backup";
+import { fromUnits } from "./period";
 import { send, useSites, type Site } from "./site";
-import { projectOf, standbysUrl, type Standby } from "./standby";
+import { minute, projectOf, standbysUrl, usualMaxAge, type Standby } from "./standby";
 
 const choose = { value: "", label: "Choose one" };
 
@@ -80,7 +82,11 @@ export function HandOverDialog({ project: given }: { project?: ApiObject }) {
   const [project, setProject] = useState(given?.id ?? "");
   const projects = useList<ApiObject>(`${identity}/projects`, "projects", { every: poll.never });
   const begin = async (v: FormValues) => {
-    await send("hand-over", project, { target: v.text("target"), reverse: v.checked("reverse") });
+    await send("hand-over", project, {
+      target: v.text("target"),
+      reverse: v.checked("reverse"),
+      max_age_seconds: fromUnits(v.number("max_age"), minute),
+    });
     openDialog(<CodeDialog project={project} />);
   };
   return (
@@ -107,6 +113,15 @@ export function HandOverDialog({ project: given }: { project?: ApiObject }) {
         name="reverse"
         defaultChecked
         hint="This cluster must read the other site's target, and that site needs a schedule for the project."
+      />
+      <TextField
+        label="Maximum age of that standby in minutes"
+        name="max_age"
+        type="number"
+        min={1}
+        required
+        defaultValue={usualMaxAge / minute}
+        hint="Give that of the other site's standby, which this cluster cannot read. A standby that it has had before keeps its own."
       />
       <CheckField
         label="The other site's standby is ready"

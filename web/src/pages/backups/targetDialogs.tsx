@@ -105,9 +105,13 @@ function policyOf(v: FormValues, old?: Target): Schemas["BackupTargetRequest"] {
   };
 }
 
+async function change(target: Target, changes?: Schemas["BackupTargetRequest"]) {
+  if (changes) await api.patch(`${targetsUrl}/${target.id}`, { backup_target: changes });
+}
+
 export function EditTargetDialog({ target }: { target: Target }) {
-  const save = (v: FormValues) =>
-    api.patch(`${targetsUrl}/${target.id}`, { backup_target: policyOf(v, target) });
+  const fields = { bandwidth_limit: ["bandwidth"], keep_deleted_seconds: ["keep_deleted"] };
+  const save = (v: FormValues) => change(target, v.edits(policyOf(v, target), fields));
   return (
     <FormDialog title={`Edit ${nameOf(target)}`} submitLabel="Save" onSubmit={save}>
       <PolicyFields target={target} s3={!!target.s3} readOnly={target.read_only} />
@@ -116,8 +120,7 @@ export function EditTargetDialog({ target }: { target: Target }) {
 }
 
 export function VerificationDialog({ target }: { target: Target }) {
-  const save = (v: FormValues) =>
-    api.patch(`${targetsUrl}/${target.id}`, { backup_target: { verify_days: v.number("verify_days") } });
+  const save = (v: FormValues) => change(target, v.edits({ verify_days: v.number("verify_days") }));
   return (
     <FormDialog title={`Verification of ${nameOf(target)}`} submitLabel="Save" onSubmit={save}>
       <TextField

@@ -2,7 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 import type { ReactNode } from "react";
 import { Link } from "react-router";
 import { api, cluster, withQuery } from "../../api/client";
-import { anyId, pageOf } from "../../api/names";
+import { pageOf } from "../../api/names";
 import { poll } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
 import { useSession } from "../../auth/session";
@@ -43,13 +43,6 @@ export function parametersOf({ from, to, ...filter }: EventFilter) {
 
 type Change = NonNullable<ClusterEvent["changes"]>[number];
 
-/** Leaves the IDs to the event's details. */
-function changeText({ field, old, new: now }: Change): string[] {
-  const name = field.replaceAll("_", " ");
-  if (`${old} ${now}`.match(anyId)) return old === undefined ? [] : [`${name} changed`];
-  return [old === undefined ? `${name}: ${now ?? ""}` : `${name}: ${old} → ${now ?? "(removed)"}`];
-}
-
 function Changes({ changes }: { changes: Change[] }) {
   return (
     <div className="event-changes">
@@ -70,7 +63,9 @@ function Changes({ changes }: { changes: Change[] }) {
 /** Splits an event's sentence at the name of its object, or at what it has of a nameless object's ID. */
 function aroundName({ sentence, object }: ClusterEvent): [string, string, string] | undefined {
   if (!object) return undefined;
-  for (const name of object.name.trim() ? [object.name] : [object.id, object.id.slice(0, 8)]) {
+  for (const name of object.name.trim()
+    ? [object.name, nameOf(object)]
+    : [object.id, object.id.slice(0, 8)]) {
     const at = sentence.endsWith(` ${name}.`)
       ? sentence.length - name.length - 1
       : sentence.indexOf(` ${name} `) + 1;
@@ -146,13 +141,10 @@ function Summary({ event, folded, withMessage }: Row & { withMessage: boolean })
           {count(folded, "earlier login")}
         </Link>
       )}
-      {withMessage && event.message && (
+      {withMessage && event.details && (
         <div className="event-message">
-          <Message text={printable(event.message)} />
+          <Message text={printable(event.details)} />
         </div>
-      )}
-      {withMessage && event.changes && (
-        <div className="event-message">{printable(event.changes.flatMap(changeText).join("; "))}</div>
       )}
     </div>
   );

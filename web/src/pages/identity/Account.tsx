@@ -19,10 +19,11 @@ import { cloudsYaml } from "./clouds";
 import { Credentials } from "./Credentials";
 import { routeOf, type User } from "./directory";
 import { newPassword, NewPasswordFields } from "./password";
-import { SecondFactor } from "./SecondFactor";
+import { SecondFactor, useHasSecondFactor } from "./SecondFactor";
 
 function ChangePasswordDialog() {
   const { user, token } = useSession();
+  const secondFactor = useHasSecondFactor();
   return (
     <FormDialog
       title="Change password"
@@ -45,7 +46,11 @@ function ChangePasswordDialog() {
         await loginWithPassword({ id: user.id }, password).catch(() => undefined);
       }}
     >
-      <p>Your other logins end.</p>
+      <p>
+        {secondFactor
+          ? "All your logins end, this one too. You then log in again with a passcode."
+          : "Your other logins end."}
+      </p>
       <TextField
         name="current"
         label="Current password"

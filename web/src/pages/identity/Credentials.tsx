@@ -9,9 +9,9 @@ import {
   confirmDelete,
   CopyBlock,
   FormDialog,
-  InfoDialog,
   Loaded,
   openDialog,
+  SecretDialog,
   Section,
   SelectField,
   Table,
@@ -56,7 +56,7 @@ function CreateDialog({ path }: { path: string }) {
           .catch(nameTaken("credential"));
         const auth = { application_credential_id: made.id, application_credential_secret: made.secret };
         openDialog(
-          <InfoDialog title="Save the credential" wide>
+          <SecretDialog title="Save the credential" what="the credential" wide>
             <p>
               Save this as <code>~/.config/openstack/clouds.yaml</code>. The secret is shown only once.
             </p>
@@ -64,7 +64,7 @@ function CreateDialog({ path }: { path: string }) {
               label="clouds.yaml with the credential"
               text={cloudsYaml("v3applicationcredential", auth)}
             />
-          </InfoDialog>,
+          </SecretDialog>,
         );
       }}
     >

@@ -1,20 +1,10 @@
 // The codes with which a user logs in after the loss of the second factor's device.
 
-import { useState } from "react";
 import { api } from "../../api/client";
 import { poll, useGet } from "../../api/query";
 import { PasscodeField } from "../../auth/PasswordForm";
 import { useSession } from "../../auth/session";
-import {
-  Button,
-  CopyBlock,
-  Dialog,
-  FormDialog,
-  Notice,
-  openDialog,
-  TextField,
-  useCloseDialog,
-} from "../../components";
+import { Button, CopyBlock, FormDialog, openDialog, SecretDialog, TextField } from "../../components";
 import { count } from "../../format";
 import { routeOf } from "./directory";
 
@@ -22,31 +12,24 @@ export interface NewCodes {
   recovery_codes: string[];
 }
 
-/** Escape does not close the dialog, because the codes cannot be shown again. */
 function CodesDialog({ text }: { text: string }) {
-  const close = useCloseDialog();
-  const [escapes, setEscapes] = useState(0);
+  const download = (
+    <a
+      className="button primary"
+      href={`data:text/plain,${encodeURIComponent(`${text}\n`)}`}
+      download="kilonova-recovery-codes.txt"
+    >
+      Download
+    </a>
+  );
   return (
-    <Dialog key={escapes} title="Your recovery codes" onClose={() => setEscapes(escapes + 1)}>
+    <SecretDialog title="Your recovery codes" what="the codes" action={download}>
       <p>
         Each code works once in place of a passcode. Keep them apart from your phone. They are not shown
         again.
       </p>
       <CopyBlock label="Recovery codes" text={text} />
-      {escapes > 0 && (
-        <Notice tone="warn">Have you saved the codes? They are gone once you close this.</Notice>
-      )}
-      <div className="form-buttons">
-        <a
-          className="button primary"
-          href={`data:text/plain,${encodeURIComponent(`${text}\n`)}`}
-          download="kilonova-recovery-codes.txt"
-        >
-          Download
-        </a>
-        <Button onClick={close}>Close</Button>
-      </div>
-    </Dialog>
+    </SecretDialog>
   );
 }
 

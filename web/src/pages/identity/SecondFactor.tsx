@@ -94,8 +94,17 @@ function TurnOffDialog() {
   );
 }
 
+function useOwnUser() {
+  return useGet<{ user: User }>(routeOf("user", useSession().user.id), { every: poll.slow });
+}
+
+export function useHasSecondFactor(): boolean {
+  const user = useOwnUser().data?.user;
+  return !!user && hasSecondFactor(user);
+}
+
 export function SecondFactor() {
-  const query = useGet<{ user: User }>(routeOf("user", useSession().user.id), { every: poll.slow });
+  const query = useOwnUser();
   const on = query.data && hasSecondFactor(query.data.user);
   return (
     <Section

@@ -23,6 +23,7 @@ import { ObjectLink } from "../../components/objects";
 import { nameOf } from "../../format";
 import { hostPath } from "../hosts/nodes";
 import { useServerActions } from "../servers/actions";
+import { Evacuate } from "../servers/moveDialogs";
 import { RecoverDialog } from "../servers/RecoverDialog";
 import { HostLink } from "../servers/display";
 import { serverPath, type Server } from "../servers/server";
@@ -179,7 +180,8 @@ function Remedies({ server, incident }: { server: Affected; incident: Incident }
     const shown = await api.get<{ server: Server }>(serverPath(server.id));
     const action = actionsFor(shown.server).find(({ label }) => label === "Evacuate");
     if (!action) throw new Error(`${nameOf(server)} cannot be evacuated now.`);
-    action.run();
+    if (evacuation === "keeps_data") action.run();
+    else openDialog(<Evacuate server={shown.server} erase />);
   };
   const mayEvacuate = outlook === "waiting" && evacuation !== "impossible";
   const mayRestore = backup && canWrite;

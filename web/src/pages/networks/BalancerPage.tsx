@@ -9,7 +9,6 @@ import {
   openDialog,
   Properties,
   Section,
-  Status,
   Table,
   Time,
   type Actions,
@@ -28,6 +27,7 @@ import {
 import { bytes, count, nameOf } from "../../format";
 import { AddListenerDialog, protocolNames } from "./balancerDialogs";
 import { EditListenerDialog } from "./balancerEdits";
+import { BalancerHealth } from "./BalancerHealth";
 import { listenersUrl, poolsUrl, speaksHttp, type Listener, type Pool } from "./balancerParts";
 import { Certificates, ReplaceCertificateDialog } from "./certificates";
 import { AddFloatingIpDialog } from "./floatingIpDialogs";
@@ -104,7 +104,7 @@ export function BalancerPage() {
       query={together(query, useNetworking(query.data?.loadbalancer.project_id ?? project.id))}
       head={([{ loadbalancer: balancer }, n]) => ({
         title: nameOf(balancer),
-        status: <Status value={balancer.operating_status} />,
+        status: <BalancerHealth balancer={balancer} />,
         description: balancer.description,
         actions: (
           <Menu label="Actions" actions={actions(balancer, n)}>
@@ -219,7 +219,7 @@ function Listeners({ balancer, n, listeners, pools }: Props & { listeners: Liste
         ]}
         columns={[
           { title: "Port", cell: (l) => l.name },
-          { title: "Health", cell: (l) => <Status value={l.operating_status} /> },
+          { title: "Health", cell: (l) => <BalancerHealth balancer={balancer} listener={l} /> },
           {
             title: "Pool",
             cell: (l) => (l.default_pool_id ? nameOf(lookUp(pools, l.default_pool_id)) : "None"),

@@ -1,11 +1,12 @@
 import { Route, Routes } from "react-router";
 import { useSession } from "../../auth/session";
-import { Loaded, Page, Status, Table } from "../../components";
+import { Loaded, Page, Table } from "../../components";
 import { byName, DialogButton, lookUp, ObjectLink } from "../../components/objects";
 import { useProjectScope } from "../../components/projectScope";
 import { CreateBalancerDialog } from "./balancerDialogs";
 import { BalancerPage, FloatingIpLink, useBalancerActions } from "./BalancerPage";
 import { useRouting, type Balancer } from "./model";
+import { BalancerHealth } from "./BalancerHealth";
 
 export default function LoadBalancers() {
   return (
@@ -48,7 +49,7 @@ function BalancerList() {
             actions={(b) => actions(b, n)}
             columns={[
               { title: "Name", cell: (b) => <ObjectLink area="load-balancers" object={b} /> },
-              { title: "Health", cell: (b) => <Status value={b.operating_status} /> },
+              { title: "Health", cell: (b) => <BalancerHealth balancer={b} /> },
               { title: "Address", cell: (b) => <code>{b.vip_address}</code> },
               { title: "Floating IP", optional: true, cell: (b) => <FloatingIpLink balancer={b} n={n} /> },
               {

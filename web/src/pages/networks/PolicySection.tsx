@@ -161,7 +161,11 @@ export function PolicySection({ listener, pools }: Props) {
           <Table
             label={title}
             rows={[...rows].sort((a, b) => a.position - b.position)}
-            empty="All requests go to the listener's pool."
+            empty={
+              listener.default_pool_id
+                ? "All requests go to the listener's pool."
+                : "The listener has no pool and no policy, so all requests fail."
+            }
             actions={(p) => [
               canWrite &&
                 confirmAction("Delete", "Delete policy", `Stop applying the policy ${nameOf(p)}?`, () =>

@@ -77,7 +77,9 @@ function MemberFields({
 }) {
   const candidates = n.ports.flatMap((port) => {
     const device = deviceOf(port, n);
-    const addresses = port.fixed_ips.filter((ip) => device?.area === "servers" && ip.subnet_id === subnetId);
+    const addresses = port.fixed_ips.filter(
+      (ip) => n.servers.has(port.device_id) && ip.subnet_id === subnetId,
+    );
     return addresses.map((ip) => ({
       id: ip.ip_address,
       server: port.device_id,

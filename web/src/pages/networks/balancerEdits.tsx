@@ -27,15 +27,23 @@ interface ListenerProps {
 
 export function EditListenerDialog({ listener, listeners, pools }: ListenerProps) {
   const others = listeners.filter(({ id }) => id !== listener.id);
-  const submit = (v: FormValues) =>
-    api.put(`${listenersUrl}/${listener.id}`, {
-      listener: {
+  const submit = async (v: FormValues) => {
+    const changes = v.edits(
+      {
         protocol_port: freePort(v, listener.protocol, others),
         default_pool_id: v.text("pool") || null,
         allowed_cidrs: v.text("clients").match(/[^\s,;]+/g),
         admin_state_up: v.checked("enabled"),
       },
-    });
+      {
+        protocol_port: ["port"],
+        default_pool_id: ["pool"],
+        allowed_cidrs: ["clients"],
+        admin_state_up: ["enabled"],
+      },
+    );
+    if (changes) await api.put(`${listenersUrl}/${listener.id}`, { listener: changes });
+  };
   return (
     <FormDialog title="Edit listener" submitLabel="Save" onSubmit={submit}>
       <TextField
@@ -65,10 +73,13 @@ export function EditListenerDialog({ listener, listeners, pools }: ListenerProps
 }
 
 export function EditPoolDialog({ pool }: { pool: Pool }) {
-  const submit = (v: FormValues) =>
-    api.put(`${poolsUrl}/${pool.id}`, {
-      pool: { ...v.edits({ name: v.text("name") }), lb_algorithm: v.text("algorithm") },
-    });
+  const submit = async (v: FormValues) => {
+    const changes = v.edits(
+      { name: v.text("name"), lb_algorithm: v.text("algorithm") },
+      { lb_algorithm: ["algorithm"] },
+    );
+    if (changes) await api.put(`${poolsUrl}/${pool.id}`, { pool: changes });
+  };
   return (
     <FormDialog title={`Edit pool ${nameOf(pool)}`} submitLabel="Save" onSubmit={submit}>
       <TextField label="Name" name="name" required defaultValue={pool.name ?? ""} />
@@ -79,15 +90,15 @@ export function EditPoolDialog({ pool }: { pool: Pool }) {
 
 /** A drained member stays drained, and gets the new weight when it is resumed. */
 export function EditMemberDialog({ url, member }: { url: string; member: Member }) {
-  const submit = (v: FormValues) =>
-    api.put(url, {
-      member: {
-        ...withWeight(member, v.number("weight") ?? 1, member.weight === 0),
-        protocol_port: v.number("port"),
-        backup: v.checked("backup"),
-        admin_state_up: v.checked("enabled"),
-      },
-    });
+  const submit = async (v: FormValues) => {
+    const changes = v.edits(
+      { protocol_port: v.number("port"), backup: v.checked("backup"), admin_state_up: v.checked("enabled") },
+      { protocol_port: ["port"], admin_state_up: ["enabled"] },
+    );
+    const now = v.edited("weight") && (await api.get<{ member: Member }>(url)).member;
+    const weight = now && withWeight(now, v.number("weight") ?? 1, now.weight === 0);
+    if (changes || weight) await api.put(url, { member: { ...changes, ...weight } });
+  };
   return (
     <FormDialog title={`Edit member ${endpointOf(member)}`} submitLabel="Save" onSubmit={submit}>
       <TextField label="Port" name="port" {...portRange} required defaultValue={member.protocol_port} />
@@ -113,10 +124,17 @@ export function EditMemberDialog({ url, member }: { url: string; member: Member 
 
 /** Adds a health check to a pool, or changes the one that it has. */
 export function MonitorDialog({ pool, monitor }: { pool: Pool; monitor?: Monitor }) {
-  const submit = (v: FormValues) =>
-    monitor
-      ? api.put(`${monitorsUrl}/${monitor.id}`, { healthmonitor: monitorFrom(v) })
-      : api.post(monitorsUrl, { healthmonitor: { pool_id: pool.id, ...monitorFrom(v) } });
+  const submit = async (v: FormValues) => {
+    if (!monitor) return api.post(monitorsUrl, { healthmonitor: { pool_id: pool.id, ...monitorFrom(v) } });
+    const fields = {
+      type: ["check"],
+      url_path: ["path", "check"],
+      max_retries: ["rise"],
+      max_retries_down: ["fall"],
+    };
+    const changes = v.edits({ ...(monitorFrom(v) || undefined) }, fields);
+    return changes && api.put(`${monitorsUrl}/${monitor.id}`, { healthmonitor: changes });
+  };
   const number = { type: "number", min: 1, required: true };
   return (
     <FormDialog

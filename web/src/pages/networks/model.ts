@@ -98,6 +98,7 @@ export interface FloatingIp extends Owned {
 }
 
 export interface Balancer extends Owned {
+  admin_state_up: boolean;
   operating_status: string;
   /** Why its node cannot apply the last change. */
   fault?: string;

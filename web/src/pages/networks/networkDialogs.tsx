@@ -253,10 +253,13 @@ export function AddSubnetDialog({ net }: { net: Network }) {
 }
 
 export function EditSubnetDialog({ subnet }: { subnet: Subnet }) {
-  const submit = (v: FormValues) =>
-    api.put(`${subnetsUrl}/${subnet.id}`, {
-      subnet: { name: v.text("name"), dns_nameservers: dnsServers(v), enable_dhcp: v.checked("dhcp") },
-    });
+  const submit = async (v: FormValues) => {
+    const changes = v.edits(
+      { name: v.text("name"), dns_nameservers: dnsServers(v), enable_dhcp: v.checked("dhcp") },
+      { dns_nameservers: ["dns"], enable_dhcp: ["dhcp"] },
+    );
+    if (changes) await api.put(`${subnetsUrl}/${subnet.id}`, { subnet: changes });
+  };
   return (
     <FormDialog title={`Edit subnet ${subnet.cidr}`} submitLabel="Save" onSubmit={submit}>
       <TextField label="Name" name="name" defaultValue={subnet.name ?? ""} />

@@ -94,9 +94,11 @@ export function GatewayDialog({ router, n }: { router: Router; n: Networking }) 
         `Disassociate the floating IPs that need this gateway first: ${listOf(floating)}.`
       }
       submitLabel="Save"
-      onSubmit={(v) =>
-        api.put(`${routersUrl}/${router.id}`, { router: { external_gateway_info: gatewayFrom(v) } })
-      }
+      onSubmit={async (v) => {
+        // Without a gateway, the field proposes one.
+        if (v.edited("external") || !router.external_gateway_info)
+          await api.put(`${routersUrl}/${router.id}`, { router: { external_gateway_info: gatewayFrom(v) } });
+      }}
     >
       <GatewayField n={n} current={router.external_gateway_info?.network_id} />
       {router.external_gateway_info && <p>A change ends the connections that pass the present gateway.</p>}

@@ -9,6 +9,7 @@ import { Badge, FormDialog, Loaded, Notice, toast } from "../../components";
 import { together, type ApiObject } from "../../components/objects";
 import { count, nameOf } from "../../format";
 import { useServerOptions } from "../volumes/volume";
+import { BalancedServers } from "./BalancedServers";
 import { describeCancelled, listNames, sendToAll } from "./bulk";
 import { useLoad } from "./choices";
 import { ListedName } from "./display";
@@ -130,6 +131,7 @@ function Consequences({ servers, keptFor }: { servers: Listed[]; keptFor: number
       {on.length > 0 && (
         <Notice tone="warn">{subject(on, "is running", "are running")}, and will be turned off.</Notice>
       )}
+      <BalancedServers servers={unlocked} />
       {kept.length > 0 && (
         <p>
           {subject(kept, "goes", "go")} to the recycle bin, and can be restored for {keepingTime(keptFor)}.

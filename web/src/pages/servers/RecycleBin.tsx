@@ -19,7 +19,7 @@ import "./servers.css";
 function restore(server: Listed) {
   perform(
     () => api.post(`${serverPath(server.id)}/action`, { restore: null }),
-    `Restoring and starting ${nameOf(server)}.`,
+    `Restoring ${nameOf(server)}. It starts unless it was stopped.`,
   );
 }
 

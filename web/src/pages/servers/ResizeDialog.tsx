@@ -1,18 +1,27 @@
 import { useState } from "react";
 import { poll } from "../../api/query";
-import { CheckField, FormDialog, Loaded, SelectField } from "../../components";
+import { CheckField, FormDialog, Loaded, SelectField, useDryRun } from "../../components";
 import { together } from "../../components/objects";
 import { nameOf } from "../../format";
 import { useServerOptions } from "../volumes/volume";
 import { flavorOptions, loadFlavors, useLoad } from "./choices";
 import { requested } from "./dialogs";
-import { act, describeSize, hotAddKey, isTrue, lacks, type FlavorSize, type Server } from "./server";
+import {
+  act,
+  actionOn,
+  describeSize,
+  hotAddKey,
+  isTrue,
+  lacks,
+  type FlavorSize,
+  type Server,
+} from "./server";
 import { flavorRefOf, sameSize, SizeFields, sizeOf, type TypedSize } from "./size";
 
 /** The memory in MiB from which a server can grow while it runs, unless its metadata says otherwise. */
 const hotAddMemory = 2048;
 
-/** Returns why a running server cannot take the size without a restart. The API knows further reasons. */
+/** Returns why a running server cannot take the size without a restart. The dry run knows further reasons. */
 function whyNotLive(server: Server, size: FlavorSize): string | undefined {
   const now = server.flavor;
   if (lacks(server, "live-resize")) return "Its hypervisor cannot resize a running server.";
@@ -32,17 +41,19 @@ export function ResizeDialog({ server }: { server: Server }) {
   const flavor = query.data?.[0].find(({ id }) => id === flavorId);
   const size = sizeOf(flavor ?? now, typed);
   const running = server["OS-EXT-STS:vm_state"] === "active";
-  const obstacle = whyNotLive(server, size);
+  const unchanged = !flavor && sameSize(size, now);
+  const resize = { flavorRef: flavorRefOf(size, flavor) };
+  const tried = useDryRun(running && !unchanged && actionOn(server, { liveResize: resize }));
+  const obstacle = whyNotLive(server, size) ?? tried.refusal;
   const live = running && wantsLive && !obstacle;
+  const { refusal } = useDryRun(!live && !unchanged && actionOn(server, { resize }));
   return (
     <FormDialog
       title={`Resize: ${nameOf(server)}`}
       submitLabel={running && !live ? "Resize and restart" : "Resize"}
       success={requested("Resize", server)}
-      disabled={!flavor && sameSize(size, now)}
-      onSubmit={() =>
-        act(server, { [live ? "liveResize" : "resize"]: { flavorRef: flavorRefOf(size, flavor) } })
-      }
+      disabled={unchanged || refusal}
+      onSubmit={() => act(server, { [live ? "liveResize" : "resize"]: resize })}
     >
       <p>
         It has {describeSize(now)}.{!server.image && " To grow its boot volume, extend it under Hardware."}

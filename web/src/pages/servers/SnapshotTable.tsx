@@ -85,7 +85,7 @@ export function ServerSnapshotTable({ rows, empty, withServer = false }: Props) 
             </>
           ),
         },
-        { title: "Survives its host", cell: survival },
+        { title: "Survives its host", optional: true, cell: survival },
         { title: "Size", numeric: true, optional: true, cell: (s) => `${s.size_gib} GiB` },
         { title: "Taken", optional: true, cell: (s) => <Time value={s.created} /> },
         canWrite && {

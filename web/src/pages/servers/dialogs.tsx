@@ -1,13 +1,13 @@
 // The dialogs of the lifecycle actions.
 
-import type { ReactNode } from "react";
+import { useState, type ReactNode } from "react";
 import { api } from "../../api/client";
-import { FormDialog, TextField, type FormValues } from "../../components";
+import { FormDialog, TextField, useDryRun, type FormValues } from "../../components";
 import { nameOf } from "../../format";
 import { ChoiceField } from "./ChoiceField";
 import { bootable, loadImages, optionsOf, whyTooSmall, type Image } from "./choices";
 import { DeleteDialog } from "./DeleteDialog";
-import { act, pauseWarning, serverPath, type Server } from "./server";
+import { act, actionOn, pauseWarning, serverPath, type Server } from "./server";
 
 interface Props {
   server: Server;
@@ -22,6 +22,8 @@ interface ActionDialogProps {
   server: Pick<Server, "id" | "name">;
   verb: string;
   danger?: boolean;
+  disabled?: ReactNode;
+  onChange?: (values: FormValues) => void;
   onSubmit: (values: FormValues) => Promise<unknown>;
   /** What the action does. */
   children: ReactNode;
@@ -118,11 +120,15 @@ export function Rescue({ server }: Props) {
 export function Rebuild({ server }: Props) {
   // Before microversion 2.93, a rebuild leaves a boot volume as it is.
   const version = { "OpenStack-API-Version": "compute 2.93" };
+  const [imageRef, setImageRef] = useState("");
+  const { refusal } = useDryRun(!!imageRef && actionOn(server, { rebuild: { imageRef } }));
   return (
     <ActionDialog
       server={server}
       verb="Rebuild"
       danger
+      disabled={refusal}
+      onChange={(v) => setImageRef(v.raw("image"))}
       onSubmit={(v) => act(server, { rebuild: { imageRef: v.raw("image") } }, version)}
       fields={<ImageField server={server} mustFit />}
     >

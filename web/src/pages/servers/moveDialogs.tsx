@@ -1,14 +1,17 @@
 // The dialogs that move a server to another host.
 
+import { useState } from "react";
 import { Link } from "react-router";
-import { api } from "../../api/client";
-import { CheckField, FieldGroup, Loaded, Notice, Time, useCloseDialog } from "../../components";
+import { api, cluster } from "../../api/client";
+import { CheckField, FieldGroup, Loaded, Notice, Time, useCloseDialog, useDryRun } from "../../components";
 import { bytes, count, percent } from "../../format";
 import { isAncestor, useServerBackups } from "../backups/backup";
 import { useHosts, useHostUsage, type Host, type HostUsage } from "../hosts/nodes";
 import { ActionDialog } from "./dialogs";
 import { useProtection } from "./protect";
 import { act, serverPath, takesServers, type Server } from "./server";
+import { useList } from "../../api/query";
+import type { Schemas } from "../../api/schemas";
 
 interface Props {
   server: Server;
@@ -108,28 +111,36 @@ function BackupAdvice({ server }: Props) {
   );
 }
 
-export function Evacuate({ server }: Props) {
+/** With erase, the form proposes to erase the local disks. */
+export function Evacuate({ server, erase = false }: Props & { erase?: boolean }) {
+  const [chosen, choose] = useState<{ erase: boolean; host?: string }>({ erase });
+  const path = `${serverPath(server.id)}/action${chosen.erase ? "" : "?keep_disks=true"}`;
+  const body = { evacuate: { host: chosen.host } };
+  const { refusal } = useDryRun({ path, body });
+  const hosts = useList<Schemas["Node"]>(`${cluster}/nodes`, "nodes").data;
+  const confirmed = hosts?.find(({ name }) => name === server["OS-EXT-SRV-ATTR:host"])?.lost?.confirmed;
   const replicated = useProtection(server.id).data?.replica === "current";
   return (
     <ActionDialog
       server={server}
       verb="Evacuate"
       danger
-      onSubmit={(v) =>
-        api.post(`${serverPath(server.id)}/action${v.checked("erase") ? "" : "?keep_disks=true"}`, {
-          evacuate: { host: v.optional("host") },
-        })
-      }
+      disabled={refusal}
+      onChange={(v) => choose({ erase: v.checked("erase"), host: v.optional("host") })}
+      onSubmit={() => api.post(path, body)}
       fields={
         <>
           {!replicated && <BackupAdvice server={server} />}
-          <Notice tone="warn">
-            Make sure that {server["OS-EXT-SRV-ATTR:host"]} is powered off, and confirm on its page that it is
-            dead. Until then, a server that may still run there is not evacuated.
-          </Notice>
+          {!confirmed && (
+            <Notice tone="warn">
+              Make sure that {server["OS-EXT-SRV-ATTR:host"]} is powered off, and confirm on its page that it
+              is dead. Until then, a server that may still run there is not evacuated.
+            </Notice>
+          )}
           <Destination server={server} />
           <CheckField
             name="erase"
+            defaultChecked={erase}
             label="Erase its local disks"
             hint="Disks without a replica on the destination are recreated from the image. The former disks and their last backup are kept until you delete them."
           />

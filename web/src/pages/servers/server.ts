@@ -65,6 +65,9 @@ export function serverPath(id: string): string {
   return `${compute}/servers/${encodeURIComponent(id)}`;
 }
 
+/** Returns the request of an action, for a dry run. */
+export const actionOn = (server: Server, body: object) => ({ path: `${serverPath(server.id)}/action`, body });
+
 /** Sends a server action, such as { "os-start": null }. */
 export function act<T>(server: Server, body: object, headers?: Record<string, string>): Promise<T> {
   return api.post<T>(`${serverPath(server.id)}/action`, body, headers);

@@ -25,11 +25,13 @@ export async function takeSnapshot(server: string, name: string, description?: s
   return (await api.post<{ server_snapshot: ServerSnapshot }>(serverSnapshotsUrl, body)).server_snapshot;
 }
 
+export const clonePath = (server: string, snapshot?: string) =>
+  `${snapshot ? `${serverSnapshotsUrl}/${snapshot}` : `${cluster}/instances/${server}`}/clone`;
+
 /** Clones a server from one of its snapshots, or else as it is now. It returns the clone's ID. */
 export async function cloneServer(server: string, snapshot: string | undefined, name: string, pool?: string) {
-  const source = snapshot ? `${serverSnapshotsUrl}/${snapshot}` : `${cluster}/instances/${server}`;
   const body = { clone: { name, pool } };
-  const { restore } = await api.post<{ restore: Schemas["Restore"] }>(`${source}/clone`, body);
+  const { restore } = await api.post<{ restore: Schemas["Restore"] }>(clonePath(server, snapshot), body);
   if (restore.warning) toast(restore.warning, "bad");
   return restore.server_id;
 }

@@ -4,10 +4,10 @@ import { useNavigate } from "react-router";
 import { api, cluster, image } from "../../api/client";
 import type { Schemas } from "../../api/schemas";
 import { useSession } from "../../auth/session";
-import { confirmDelete, FormDialog, Notice, TextField, type FormValues } from "../../components";
+import { confirmDelete, FormDialog, TextField, useDryRun, type FormValues } from "../../components";
 import { bytes, count, MiB, nameOf } from "../../format";
 import { explicit } from "./metadataKeys";
-import { act, type Server } from "./server";
+import { act, actionOn, type Server } from "./server";
 
 export type Template = Schemas["Template"];
 
@@ -41,6 +41,7 @@ export function SaveAsTemplate({ server }: { server: Server }) {
   const navigate = useNavigate();
   const { project } = useSession();
   const volumes = server["os-extended-volumes:volumes_attached"].length;
+  const { refusal } = useDryRun(actionOn(server, { createTemplate: { name: "template" } }));
   const save = async (v: FormValues, isOpen: () => boolean) => {
     await act(server, { createTemplate: { name: v.text("name"), description: v.text("description") } });
     if (isOpen() && server.tenant_id === project.id) await navigate("/templates");
@@ -50,6 +51,7 @@ export function SaveAsTemplate({ server }: { server: Server }) {
       title={`Save as template: ${nameOf(server)}`}
       submitLabel="Save as template"
       success={`Saving ${nameOf(server)} as a template.`}
+      disabled={refusal}
       onSubmit={save}
     >
       <p>
@@ -57,11 +59,6 @@ export function SaveAsTemplate({ server }: { server: Server }) {
         security groups. The server stays as it is. Everything on the disks is copied to each new server, so
         first remove what must be unique or secret.
       </p>
-      {!!server.image && volumes > 0 && server.status !== "SHUTOFF" && (
-        <Notice tone="warn">
-          Stop the server first, so that all its disks are saved at one point in time.
-        </Notice>
-      )}
       <TextField label="Name" name="name" defaultValue={`${server.name}-template`} required maxLength={255} />
       <TextField label="Description" name="description" maxLength={255} />
     </FormDialog>

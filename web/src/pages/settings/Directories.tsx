@@ -88,7 +88,7 @@ function DirectoryDialog({ directory }: { directory?: Directory }) {
       success={directory ? "Saved the directory." : "Added the directory. Map a group to let its users in."}
       onSubmit={(values) =>
         directory
-          ? update(kind, directory.id, settingsOf(values))
+          ? update(kind, directory.id, values.edits(settingsOf(values)))
           : api.post(kind.path, { directory: { id: values.text("id"), ...settingsOf(values) } })
       }
     >

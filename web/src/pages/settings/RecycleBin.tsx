@@ -13,7 +13,10 @@ export function RecycleBinDialog({ seconds }: { seconds: number }) {
       title="Recycle bin"
       submitLabel={seconds ? "Save" : "Turn on"}
       success="Saved the settings."
-      onSubmit={(v) => api.put(path, { settings: { recycle_bin: `${v.number("hours")}h` } })}
+      onSubmit={async (v) => {
+        if (!seconds || v.edited("hours"))
+          await api.put(path, { settings: { recycle_bin: `${v.number("hours")}h` } });
+      }}
     >
       <p>
         A deleted server is turned off, and keeps its disks, addresses and quota until it is erased. That also

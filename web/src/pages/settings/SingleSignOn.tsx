@@ -116,7 +116,11 @@ function ProviderDialog({ provider }: { provider?: Provider }) {
       success={provider ? "Saved the provider." : "Added the provider. Map a group to let its users in."}
       onSubmit={(values) =>
         provider
-          ? update(kind, provider.id, settingsOf(values))
+          ? update(
+              kind,
+              provider.id,
+              values.edits(settingsOf(values), { client_secret: ["client_secret", "no_secret"] }),
+            )
           : api.post(kind.path, { provider: { id: values.text("id"), ...settingsOf(values) } })
       }
     >

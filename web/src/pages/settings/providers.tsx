@@ -44,7 +44,8 @@ export interface ProviderKind {
 export const pathOf = (kind: ProviderKind, id: string) => `${kind.path}/${encodeURIComponent(id)}`;
 
 /** Changes a provider, and shows a directory's warnings about mappings that match no group. */
-export async function update(kind: ProviderKind, id: string, fields: object) {
+export async function update(kind: ProviderKind, id: string, fields: object | undefined) {
+  if (!fields) return;
   const body = { [kind.key]: fields };
   const { directory } = await api.patch<{ directory?: { warnings?: string[] } }>(pathOf(kind, id), body);
   if (directory?.warnings?.length) toast(printable(directory.warnings.join(" ")), "bad");

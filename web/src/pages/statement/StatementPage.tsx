@@ -51,6 +51,7 @@ export default function StatementPage() {
     every: poll.never,
   });
   const statement = query.data?.statement;
+  const chosen = statement?.projects.find(({ id }) => id === params.get("project"));
   const months = recentMonths();
   if (month && !months.some(({ value }) => value === month))
     months.push({ value: month, label: printable(month) });
@@ -58,7 +59,13 @@ export default function StatementPage() {
     <Page
       title="Statement"
       description="What was used in a month, multiplied by its hours. Memory, disks, replicas and backups are in GiB hours."
-      actions={statement && <Button onClick={() => exportStatement(statement)}>Export CSV</Button>}
+      actions={
+        statement && (
+          <Button onClick={() => exportStatement(statement, chosen)}>
+            Export CSV{chosen && ` of ${nameOf(chosen)}`}
+          </Button>
+        )
+      }
     >
       <div className="row">
         <SelectField
@@ -83,6 +90,9 @@ function Projects({ statement, chosen }: { statement: Statement; chosen: string 
     <>
       <Section
         title="Projects"
+        actions={
+          chosen && projects.length > 1 && <Link to={withQuery("/statement", { month })}>All projects</Link>
+        }
         description={`${period} ${final ? "These figures are final." : "The month has not ended."}`}
       >
         <Table

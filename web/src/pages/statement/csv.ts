@@ -5,7 +5,11 @@ import { downloadCsv, type Cell } from "../../csv";
 
 type Row = Omit<Schemas["StatementLine"], "type"> & { type: string; project: Schemas["ProjectStatement"] };
 
-export function exportStatement({ month, pools, projects }: Schemas["Statement"]): void {
+/** With a project, the file has nothing of the others, not even the names of their pools. */
+export function exportStatement(statement: Schemas["Statement"], only?: Schemas["ProjectStatement"]): void {
+  const { month } = statement;
+  const projects = only ? [only] : statement.projects;
+  const pools = statement.pools.filter((pool) => !only || pool in only.hours.pools);
   const columns: Record<string, (row: Row) => Cell> = {
     month: () => month,
     project_id: (r) => r.project.id,
@@ -24,5 +28,5 @@ export function exportStatement({ month, pools, projects }: Schemas["Statement"]
   const rows = projects.flatMap((project) =>
     [{ ...project, type: "project" }, ...project.lines].map((line): Row => ({ ...line, project })),
   );
-  downloadCsv(`usage-${month}.csv`, columns, rows);
+  downloadCsv(`usage-${only ? `${only.name}-` : ""}${month}.csv`, columns, rows);
 }

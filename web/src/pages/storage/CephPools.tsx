@@ -19,14 +19,15 @@ import { poolsUrl, useCephPools, type CephPool } from "./model";
 type CephNode = CephPool["nodes"][number];
 
 function PoolDialog({ pool }: { pool?: CephPool }) {
-  const save = (v: FormValues) => {
+  const save = async (v: FormValues) => {
     const access = {
       // A comma within brackets separates the addresses of one monitor.
       monitors: v.text("monitors").match(/(?:\[[^\]]*\]+|[^\s,;])+/g) ?? [],
       user: v.text("user"),
       key: v.optional("key"),
     };
-    if (pool) return api.patch(`${poolsUrl}/${pool.id}`, { ceph_pool: access });
+    const changes = v.edits(access);
+    if (pool) return changes && api.patch(`${poolsUrl}/${pool.id}`, { ceph_pool: changes });
     const layout = {
       pool: v.text("pool"),
       data_pool: v.optional("data"),

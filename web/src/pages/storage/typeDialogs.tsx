@@ -77,8 +77,11 @@ export function EditTypeDialog({ type }: { type: VolumeType }) {
   const url = `${typesUrl}/${type.id}`;
   const save = async (v: FormValues) => {
     const { set, removed } = keyValueChanges(v.raw("specs"), type.extra_specs);
-    const texts = v.edits({ name: v.text("name"), description: v.text("description") });
-    await api.put(url, { volume_type: { ...texts, is_public: !v.checked("private") } });
+    const changes = v.edits(
+      { name: v.text("name"), description: v.text("description"), is_public: !v.checked("private") },
+      { is_public: ["private"] },
+    );
+    if (changes) await api.put(url, { volume_type: changes });
     if (set.length > 0) await api.post(`${url}/extra_specs`, { extra_specs: Object.fromEntries(set) });
     for (const key of removed) await api.delete(`${url}/extra_specs/${encodeURIComponent(key)}`);
   };
@@ -162,8 +165,9 @@ export function LimitsDialog({ type, qos, types }: { type: VolumeType; qos?: Qos
     const entries = limits.map(
       ({ key, unit }) => [key, String(Math.round((v.number(key) ?? 0) * unit))] as const,
     );
-    const specs = { consumer: "front-end", ...Object.fromEntries(entries) };
-    if (qos) return api.put(`${qosUrl}/${qos.id}`, { qos_specs: specs });
+    const changes = v.edits(Object.fromEntries(entries));
+    const specs = { consumer: "front-end", ...(qos ? changes : Object.fromEntries(entries)) };
+    if (qos) return changes && api.put(`${qosUrl}/${qos.id}`, { qos_specs: specs });
     const name = `${type.name.slice(0, 200)}-${type.id.slice(0, 8)}`;
     const { id } = (await api.post<{ qos_specs: Qos }>(qosUrl, { qos_specs: { name, ...specs } })).qos_specs;
     await completeOrDelete("QoS spec", `${qosUrl}/${id}`, () =>

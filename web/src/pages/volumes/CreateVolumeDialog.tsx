@@ -1,6 +1,6 @@
 import { useState } from "react";
 import { api } from "../../api/client";
-import { FormDialog, Loaded, SelectField, TextField, type FormValues } from "../../components";
+import { FormDialog, Loaded, SelectField, TextField, useDryRun, type FormValues } from "../../components";
 import { optionsOf, together, type ApiObject } from "../../components/objects";
 import { isBootable, leastDisk, useImages } from "../images/image";
 import { useSnapshots, useVolumeTypeOptions, volumesUrl } from "./volume";
@@ -11,29 +11,30 @@ const sources = [
   { value: "snapshot", label: "Snapshot" },
 ];
 
-function create(v: FormValues) {
-  return api.post(volumesUrl, {
-    volume: {
-      name: v.text("name"),
-      size: v.number("size"),
-      volume_type: v.optional("type"),
-      imageRef: v.optional("image"),
-      snapshot_id: v.optional("snapshot"),
-    },
-  });
+function volumeOf(v: FormValues) {
+  return {
+    size: v.number("size"),
+    volume_type: v.optional("type"),
+    imageRef: v.optional("image"),
+    snapshot_id: v.optional("snapshot"),
+  };
 }
 
 export function CreateVolumeDialog({ imageId, snapshotId }: { imageId?: string; snapshotId?: string }) {
   const [source, setSource] = useState(imageId ? "image" : snapshotId ? "snapshot" : "blank");
   const [chosenId, setChosenId] = useState(imageId ?? snapshotId ?? "");
   const query = together(useVolumeTypeOptions(), useImages(), useSnapshots());
+  const [volume, setVolume] = useState<ReturnType<typeof volumeOf>>();
+  const { refusal } = useDryRun(!!volume?.size && { path: volumesUrl, body: { volume } });
   return (
     <FormDialog
       title="Create volume"
       submitLabel="Create"
       success="The volume is being created."
-      onSubmit={create}
-      disabled={!query.data}
+      // Other fields follow a new source only when the form is drawn again.
+      onChange={(v) => setTimeout(() => setVolume(volumeOf(v.again())))}
+      onSubmit={(v) => api.post(volumesUrl, { volume: { name: v.text("name"), ...volumeOf(v) } })}
+      disabled={!query.data || refusal}
     >
       <TextField label="Name" name="name" required />
       <SelectField

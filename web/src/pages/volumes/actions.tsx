@@ -7,6 +7,7 @@ import { BackUpDialog } from "../backups/dialogs";
 import { useKnownServers, useServerNames } from "../compute/lists";
 import { MoveDialog } from "../pools/moves";
 import { useWhyNoMove } from "../pools/pool";
+import { BlockedRollbacks } from "./BlockedRollbacks";
 import { snapshotsUrl, volumesUrl, whyNoDetach, type Volume } from "./volume";
 
 export function useVolumeActions(): (volume: Volume) => Actions {
@@ -94,6 +95,9 @@ function DetachDialog({ volume }: { volume: Volume }) {
         name="server"
         options={optionsOf(volume.attachments.map((a) => lookUp(servers, a.server_id)))}
       />
+      {volume.attachments.map(
+        ({ server_id: id }) => id && <BlockedRollbacks key={id} server={id} volume={volume.id} />,
+      )}
     </FormDialog>
   );
 }

@@ -9,10 +9,11 @@ import {
   openDialog,
   perform,
   TextAreaField,
+  toast,
   type FormValues,
   type Tone,
 } from "../../../components";
-import { messageOf } from "../../../format";
+import { count, messageOf } from "../../../format";
 import { CdButton } from "../detail/Drives";
 import { isPoweredOn, type Server } from "../server";
 import { keepConnected, type ConnectionState } from "./connection";
@@ -99,12 +100,29 @@ function useFullScreen() {
   return { frame, full, toggle };
 }
 
-function openPasteDialog(viewer: Viewer, kind: ConsoleKind) {
+/** Runs one paste at a time. */
+function usePaste() {
+  const [pasting, setPasting] = useState<{ left: number; stop: AbortController }>();
+  const start = async (viewer: Viewer, text: string) => {
+    const stop = new AbortController();
+    await viewer
+      .paste(text, stop.signal, (left) => setPasting({ left, stop }))
+      .finally(() => setPasting(undefined));
+    setTimeout(viewer.focus);
+  };
+  return { pasting, start };
+}
+
+function openPasteDialog(
+  viewer: Viewer,
+  kind: ConsoleKind,
+  start: (viewer: Viewer, text: string) => Promise<void>,
+) {
   const paste = async (values: FormValues) => {
     const text = values.raw("text");
     const refusal = viewer.refusePaste?.(text);
     if (refusal) throw new Error(refusal);
-    perform(() => viewer.paste(text).then(() => setTimeout(viewer.focus)));
+    start(viewer, text).catch((error: unknown) => toast(messageOf(error), "bad"));
   };
   openDialog(
     <FormDialog title="Paste into the console" submitLabel="Send" onSubmit={paste}>
@@ -129,6 +147,7 @@ export function Console({ server, kind, choice }: ConsoleProps) {
   const [typing, setTyping] = useState(false);
   const { screen, viewer, state, running } = useConsole(server, kind);
   const { frame, full, toggle } = useFullScreen();
+  const { pasting, start } = usePaste();
   const exit = useRef<HTMLButtonElement>(null);
   const leaveKey = useLeaveKey(() => exit.current?.focus());
   const live = running && state.phase === "connected" ? viewer : undefined;
@@ -151,7 +170,7 @@ export function Console({ server, kind, choice }: ConsoleProps) {
         <Button disabled={!live} aria-pressed={typing} onClick={() => setTyping(!typing)}>
           <KeyboardIcon /> Keyboard
         </Button>
-        <Button disabled={!live} onClick={() => live && openPasteDialog(live, kind)}>
+        <Button disabled={!live || !!pasting} onClick={() => live && openPasteDialog(live, kind, start)}>
           <ClipboardPaste /> Paste
         </Button>
         <Menu label="Special keys" actions={keys ?? []}>
@@ -165,6 +184,18 @@ export function Console({ server, kind, choice }: ConsoleProps) {
       {running && state.reason && (
         <Notice tone={tones[state.phase]}>
           {state.reason} {state.phase === "reconnecting" && "Trying again…"}
+        </Notice>
+      )}
+      {pasting && (
+        <Notice
+          tone="busy"
+          action={
+            <Button small onClick={() => pasting.stop.abort()}>
+              Stop pasting
+            </Button>
+          }
+        >
+          Typing the text: {count(pasting.left, "character")} left.
         </Notice>
       )}
       <div ref={screen} className={`console-screen ${kind}`} {...leaveKey} />

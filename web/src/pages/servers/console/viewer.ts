@@ -11,7 +11,8 @@ export interface Viewer {
   attach(socket: WebSocket): void;
   /** Returns why the text cannot be pasted, if it cannot. */
   refusePaste?(text: string): string | undefined;
-  paste(text: string): Promise<void>;
+  /** A viewer that types the text reports how many characters are left, and stops at the signal. */
+  paste(text: string, signal: AbortSignal, progress: (left: number) => void): Promise<void>;
   /** Types one character, or a NamedKey. It returns once the guest can take the next. */
   type(key: string): Promise<void>;
   /** Keys that the browser or the operating system would take for itself. */

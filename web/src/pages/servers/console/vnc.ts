@@ -42,12 +42,14 @@ const maxPasteLength = 2000;
 const msPerKey = 25;
 
 /** Returns the keys that type a NamedKey, or an ASCII character in the US layout. */
-function keysFor(character: string): Key[] {
+function keysFor(character: string, capsLock: boolean): Key[] {
   if (character in keysyms) return [[keysyms[character as NamedKey], character]];
   if (character === "\n") return [enter];
   if (character === "\t") return [tab];
   const key: Key = [character.charCodeAt(0), null];
-  return /[A-Z~!@#$%^&*()_+{}|:"<>?]/.test(character) ? [shift, key] : [key];
+  const shifted = /[A-Z~!@#$%^&*()_+{}|:"<>?]/.test(character);
+  const inverted = capsLock && /[a-z]/i.test(character);
+  return shifted === inverted ? [key] : [shift, key];
 }
 
 export function createViewer(element: HTMLElement): Viewer {
@@ -59,7 +61,7 @@ export function createViewer(element: HTMLElement): Viewer {
     for (const key of keys.toReversed()) rfb?.sendKey(...key, false);
   };
   const type = async (key: string) => {
-    const keys = keysFor(key);
+    const keys = keysFor(key, !!rfb?._remoteCapsLock);
     press(keys);
     await new Promise((resolve) => setTimeout(resolve, keys.length * msPerKey));
   };
@@ -89,9 +91,11 @@ export function createViewer(element: HTMLElement): Viewer {
         return `The US keyboard layout has no key for "${other}". Use the serial console for such text.`;
       if (text.length > maxPasteLength) return `The text is longer than ${maxPasteLength} characters.`;
     },
-    async paste(text) {
+    async paste(text, signal, progress) {
       const session = rfb;
-      for (const character of text) {
+      for (const [i, character] of [...text].entries()) {
+        if (signal.aborted) return;
+        progress(text.length - i);
         if (!rfb || rfb !== session) throw new Error("The console closed before all of the text was typed.");
         await type(character);
       }

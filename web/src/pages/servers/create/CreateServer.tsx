@@ -1,7 +1,8 @@
 import { useEffect, useRef } from "react";
 import { Link, useNavigate } from "react-router";
-import { api, compute } from "../../../api/client";
+import { api, cluster, compute } from "../../../api/client";
 import { poll } from "../../../api/query";
+import type { Reply } from "../../../api/schemas";
 import { useSession } from "../../../auth/session";
 import {
   Button,
@@ -13,25 +14,21 @@ import {
   Page,
   Section,
   toast,
+  useDryRun,
+  type Proposal,
 } from "../../../components";
 import { together } from "../../../components/objects";
 import { count, nameOf, printable } from "../../../format";
+import { backupsUrl } from "../../backups/backup";
 import { startRestore } from "../../backups/dialogs";
 import { useServerOptions } from "../../volumes/volume";
 import { isInstaller, useLoad, whyTooSmall } from "../choices";
-import { cloneServer } from "../snapshots";
+import { clonePath, cloneServer } from "../snapshots";
 import { Advanced } from "./Advanced";
-import {
-  createPrivateNetwork,
-  loadCatalog,
-  loadGateways,
-  newNetwork,
-  offerOf,
-  type Catalog,
-} from "./catalog";
+import { loadCatalog, offerOf, type Catalog } from "./catalog";
 import { commandOf } from "./command";
 import { useOrder } from "./draft";
-import { nightlyCommand, scheduleNightly, useNightly } from "./nightly";
+import { nightlyCommand, nightlySchedule, useNightly } from "./nightly";
 import {
   countOf,
   hasLocalDisk,
@@ -42,16 +39,7 @@ import {
   requestOf,
   type Order,
 } from "./order";
-import {
-  demandsOf,
-  exceeds,
-  leftOf,
-  QuotaPanel,
-  QuotaShortage,
-  useCloneNeeds,
-  useQuota,
-  type QuotaSet,
-} from "./quota";
+import { leftOf, QuotaPanel, useQuota, type QuotaSet } from "./quota";
 import { KeyField, Networking, Protection, Size } from "./sections";
 import { Source } from "./source";
 
@@ -76,12 +64,6 @@ export function CreateServer() {
   );
 }
 
-/** The API names one server, or the reservation of several. */
-interface Made {
-  server?: { id: string };
-  reservation_id?: string;
-}
-
 /** Says why the cluster would refuse the order's image, if it would. */
 function imageObstacle(order: Order, offer: Catalog): string | false {
   const image = offer.images.find(({ id }) => id === imageIdOf(order));
@@ -91,14 +73,29 @@ function imageObstacle(order: Order, offer: Catalog): string | false {
   return !!image && why && `The image ${nameOf(image)} ${why}. Choose a larger size.`;
 }
 
-/** Carries out the order, and returns the ID of the server or the reservation. */
-async function place(order: Order, catalog: Catalog): Promise<string | undefined> {
+const serversUrl = `${compute}/servers`;
+
+/** Returns the order's request for a dry run, once its source is chosen. Its texts are left out. */
+function proposalOf(order: Order, catalog: Catalog): Proposal | undefined {
+  const [name, pool] = ["server", poolOf(order)];
+  if (!order[order.intent === "clone" ? "original" : order.intent]) return undefined;
+  if (order.intent === "backup")
+    return { path: `${backupsUrl}/${order.backup}/restore`, body: { restore: { name, pool } } };
+  if (order.intent === "clone")
+    return { path: clonePath(order.original, order.snapshot), body: { clone: { name, pool } } };
+  return { path: serversUrl, body: requestOf({ ...order, name, userData: "", fixedIp: "" }, catalog) };
+}
+
+/** Carries out the order in one request, and returns the ID of the server if it is only one. */
+async function place(order: Order, catalog: Catalog, withSchedule: boolean): Promise<string | undefined> {
   const name = order.name.trim();
   const pool = poolOf(order);
   if (order.intent === "backup") return (await startRestore(order.backup, { name, pool })).server_id;
   if (order.intent === "clone") return cloneServer(order.original, order.snapshot, name, pool);
-  const made = await api.post<Made>(`${compute}/servers`, requestOf(order, catalog));
-  return made.server?.id ?? made.reservation_id;
+  const request = requestOf(order, catalog);
+  if (!withSchedule) return (await api.post<{ server?: { id: string } }>(serversUrl, request)).server?.id;
+  const body = { first_server: { request, backup_schedule: nightlySchedule() } };
+  return (await api.post<Reply<"postFirstServer">>(`${cluster}/first-server`, body)).first_server.server_id;
 }
 
 function useIsMounted(): () => boolean {
@@ -135,19 +132,11 @@ function CreateForm({
   const needsSchedule = order.backups && nightly.state === "unscheduled";
   const command = (needsSchedule ? `${nightlyCommand(project.id)}\n` : "") + commandOf(order, catalog);
   const part = { order, offer, set: draft.set };
-  const demands = demandsOf(order, catalog, quota, useCloneNeeds(order));
+  const { refusal, needs } = useDryRun(proposalOf(order, catalog));
   const n = countOf(order);
 
   const create = async () => {
-    if (needsSchedule) await scheduleNightly(); // No server is created if its backups cannot be.
-    let [networks, gateways] = [order.networks, catalog.gateways];
-    if (fromScratch && networks.includes(newNetwork)) {
-      const made = await createPrivateNetwork(project.id);
-      networks = networks.map((id) => (id === newNetwork ? made : id));
-      draft.set({ networks }); // The network stays if the server is refused.
-      gateways = await loadGateways(project.id);
-    }
-    const id = await place({ ...order, networks }, { ...catalog, gateways });
+    const id = await place(order, catalog, needsSchedule);
     draft.forget();
     toast(`Creating ${n === 1 ? printable(order.name) : count(n, "server")}.`);
     if (isMounted()) await navigate(n === 1 ? `/servers/${id}` : "/servers");
@@ -168,7 +157,7 @@ function CreateForm({
         <Form
           submitLabel={n === 1 ? "Create server" : `Create ${count(n, "server")}`}
           onSubmit={create}
-          disabled={demands.some(exceeds) ? <QuotaShortage demands={demands} /> : imageObstacle(order, offer)}
+          disabled={imageObstacle(order, offer) || refusal}
           secondary={
             <LinkButton to="/servers" onClick={draft.forget}>
               Cancel
@@ -189,7 +178,7 @@ function CreateForm({
           </div>
         </Form>
         <div className="stack">
-          <QuotaPanel demands={demands} />
+          <QuotaPanel quota={quota} needs={needs} />
           <Section title="Equivalent command" description="Run this in a shell to do the same.">
             <CopyBlock label="Equivalent command" text={command} />
           </Section>

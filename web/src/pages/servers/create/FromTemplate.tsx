@@ -1,11 +1,13 @@
 // The fields of the create form for a server from a template.
 
 import { Link } from "react-router";
+import { useSession } from "../../../auth/session";
 import { Properties, SelectField } from "../../../components";
 import { Lines } from "../../../components/objects";
 import { nameOf } from "../../../format";
 import { optionsOf } from "../choices";
 import { describeSize } from "../server";
+import { SshBlocked } from "../SshBlocked";
 import { disksOfTemplate, nicsOfTemplate, sizeOfTemplate } from "../templates";
 import { templateOf } from "./order";
 import { newNetwork } from "./catalog";
@@ -13,6 +15,7 @@ import { bind, withEmpty, type PartProps } from "./part";
 
 export function FromTemplate(props: PartProps) {
   const { order, offer } = props;
+  const { project } = useSession();
   const template = templateOf(order, offer);
   const flavors = offer.flavors.map((f) => ({ value: f.id, label: `${nameOf(f)} (${describeSize(f)})` }));
   return (
@@ -55,6 +58,9 @@ export function FromTemplate(props: PartProps) {
               )}
             />
           </div>
+          {template.nics.length > 0 && template.nics.every((nic) => nic.security_groups.length > 0) && (
+            <SshBlocked project={project.id} groups={template.nics.flatMap((nic) => nic.security_groups)} />
+          )}
         </>
       )}
     </>

@@ -20,7 +20,7 @@ export interface Catalog {
   templates: Template[];
 }
 
-export async function loadGateways(project: string): Promise<Catalog["gateways"]> {
+async function loadGateways(project: string): Promise<Catalog["gateways"]> {
   const [routers, ports] = await Promise.all([
     getAll<Router>(`${network}/routers?project_id=${project}`, "routers"),
     getAll<Port>(`${network}/ports?project_id=${project}&device_owner=network:router_interface`, "ports"),

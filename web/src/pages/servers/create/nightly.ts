@@ -1,6 +1,6 @@
 // Nightly backups of new servers. They get a tag, and one schedule of the project backs up all that have it.
 
-import { api, withQuery } from "../../../api/client";
+import { withQuery } from "../../../api/client";
 import { poll, useList } from "../../../api/query";
 import { useSession } from "../../../auth/session";
 import { messageOf, nameOf, shellWord } from "../../../format";
@@ -44,19 +44,15 @@ export function useNightly(): Nightly {
   return { state: "unscheduled", hint: `At ${time}. Each is kept for ${days} days.` };
 }
 
-export function scheduleNightly(): Promise<unknown> {
-  return api.post(schedulesUrl, {
-    backup_schedule: {
-      name: nightlyTag,
-      tag: nightlyTag,
-      schedule: time,
-      time_zone: timeZone(),
-      keep: { daily: days },
-    },
-  });
-}
+export const nightlySchedule = () => ({
+  name: nightlyTag,
+  tag: nightlyTag,
+  schedule: time,
+  time_zone: timeZone(),
+  keep: { daily: days },
+});
 
-/** The command that does the same as scheduleNightly. */
+/** The command that creates nightlySchedule. */
 export function nightlyCommand(projectId: string): string {
   return [
     `kilonova backup schedule create ${nightlyTag}`,

@@ -192,7 +192,7 @@ export function requestOf(order: Order, catalog: Catalog) {
   }
   const connected = order.networks.length > 0;
   const nics = order.networks.map((uuid, i) => ({
-    uuid,
+    ...(uuid === newNetwork ? { "kilonova:private": true } : { uuid }),
     fixed_ip: (i === 0 && fixedIpOf(order)) || undefined,
   }));
   const properties = imagePropertiesOf(order, catalog);

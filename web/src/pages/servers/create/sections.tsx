@@ -1,15 +1,14 @@
 // The fields of the create form that most new servers need.
 
 import { useSession } from "../../../auth/session";
-import { CheckField, FieldGroup, Notice, SelectField, TextField } from "../../../components";
+import { CheckField, FieldGroup, SelectField, TextField } from "../../../components";
 import { DialogButton } from "../../../components/objects";
 import { bytes, count, MiB, printable } from "../../../format";
 import { AddKeyDialog } from "../../compute/KeyPairs";
-import { useSecurityGroups } from "../../networks/securityRules";
-import { AllowDialog, allowsSsh } from "../../start/accessStep";
 import { leastDiskOf, optionsOf, whyTooSmall } from "../choices";
 import type { FlavorSize } from "../server";
 import { SizeFields } from "../size";
+import { SshBlocked } from "../SshBlocked";
 import { Cards, type Card } from "./Cards";
 import { newNetwork } from "./catalog";
 import type { Nightly } from "./nightly";
@@ -126,26 +125,10 @@ export function CheckList({ order, offer, set, label, list, hint }: CheckListPro
   );
 }
 
-/** Warns if none of the server's security groups lets SSH in. */
-function SshBlocked({ order, offer }: Props) {
-  const own = useSecurityGroups(useSession().project.id).data ?? [];
-  const chosen = order.securityGroups;
-  const groups = own.filter(({ id, name }) => (chosen.length ? chosen.includes(id) : name === "default"));
+function SshWarning({ order, offer }: Props) {
+  const { project } = useSession();
   const filtered = offer.networks.find(({ id }) => id === order.networks[0])?.port_security_enabled;
-  const [first] = groups;
-  // The rules of another project's group are not read.
-  if (!filtered || order.windows || !first || groups.length < chosen.length || groups.some(allowsSsh))
-    return null;
-  const allow = (
-    <DialogButton small dialog={<AllowDialog group={first} />}>
-      Allow SSH and ping
-    </DialogButton>
-  );
-  return (
-    <Notice tone="warn" action={allow}>
-      No security group of the server lets SSH in from outside.
-    </Notice>
-  );
+  return filtered && !order.windows && <SshBlocked project={project.id} groups={order.securityGroups} />;
 }
 
 function FloatingIp({ available, ...props }: Props & { available: boolean }) {
@@ -190,7 +173,7 @@ export function Networking({ floatingAvailable, ...props }: Props & { floatingAv
         </div>
         <KeyField {...props} />
       </div>
-      <SshBlocked {...props} />
+      <SshWarning {...props} />
     </>
   );
 }

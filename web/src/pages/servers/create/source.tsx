@@ -16,6 +16,7 @@ import { Uploads } from "../../images/uploads";
 import { PoolField } from "../../pools/pool";
 import { isInstaller, leastDiskOf, optionsOf, volumeOptions } from "../choices";
 import { cloneExplanation } from "../snapshotDialogs";
+import { SshBlockedAt } from "../SshBlocked";
 import { useServerSnapshots } from "../snapshots";
 import { Cards } from "./Cards";
 import { FromTemplate } from "./FromTemplate";
@@ -174,6 +175,7 @@ function Original(props: PartProps) {
             options={withEmpty("As it is now", optionsOf(snapshots.filter((s) => s.status !== "error")))}
             hint={cloneExplanation(snapshots.find(({ id }) => id === order.snapshot))}
           />
+          {order.original && <SshBlockedAt server={order.original} />}
         </>
       )}
     </Loaded>

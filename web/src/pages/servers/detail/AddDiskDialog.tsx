@@ -1,7 +1,7 @@
 import { api } from "../../../api/client";
 import { CheckField, FormDialog, Loaded, SelectField, TextField, type FormValues } from "../../../components";
 import { nameOf } from "../../../format";
-import { useVolumeTypeOptions } from "../../volumes/volume";
+import { useVolumes, useVolumeTypeOptions } from "../../volumes/volume";
 import { serverPath, type Server } from "../server";
 
 function addDisk(server: Server, v: FormValues) {
@@ -13,7 +13,9 @@ function addDisk(server: Server, v: FormValues) {
 
 /** Creates a volume and attaches it. */
 export function AddDiskDialog({ server }: { server: Server }) {
-  const number = server["os-extended-volumes:volumes_attached"].length + (server.image ? 2 : 1);
+  const taken = new Set(useVolumes().data?.map(({ name }) => name));
+  let number = server["os-extended-volumes:volumes_attached"].length + (server.image ? 2 : 1);
+  while (taken.has(`${nameOf(server)}-disk-${number}`)) number++;
   return (
     <FormDialog
       title={`Add a disk: ${nameOf(server)}`}

@@ -15,7 +15,10 @@ async function loadLog(id: string): Promise<string> {
 export function BootLog({ server }: { server: Server }) {
   const query = useLoad(["log", server.id], () => loadLog(server.id));
   return (
-    <Section title="Boot log" description="The last 100 KiB that the guest wrote to its serial port.">
+    <Section
+      title="Boot log"
+      description="The last 100 KiB that the guest wrote to its serial port on its present host. A move begins a new log."
+    >
       <Loaded query={query}>
         {(text) =>
           text ? <Log text={text} /> : <div className="empty">The guest has written nothing yet.</div>

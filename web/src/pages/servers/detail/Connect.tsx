@@ -6,6 +6,7 @@ import { nameOf } from "../../../format";
 import { usePorts } from "../../networks/model";
 import { loadNetworks, useLoad } from "../choices";
 import type { Server } from "../server";
+import { SshBlockedAt } from "../SshBlocked";
 import { SshCommand } from "../SshCommand";
 import { bestAddressOf, useOrigin } from "./Header";
 
@@ -50,7 +51,10 @@ export function Connect({ server }: { server: Server }) {
               <Link to={`/servers/${server.id}/hardware#nics`}>Hardware</Link>.
             </p>
           ) : (
-            <SshCommand address={best.addr} image={origin} hasKey={!!server.key_name} />
+            <>
+              <SshCommand address={best.addr} image={origin} hasKey={!!server.key_name} />
+              <SshBlockedAt server={server.id} />
+            </>
           )}
           <Properties
             items={networks.map(([name, addresses]) => [

@@ -28,16 +28,14 @@ export function NicDialog({ server, port, model }: Props) {
   const [vlan, setVlan] = useState("");
   const moves = chosen !== port.network_id || !!vlan;
   const find = (id: string) => query.data?.find((n) => n.id === id);
-  const save = async (v: FormValues) =>
-    act(server, {
-      changeInterface: {
-        port_id: port.id,
-        net_id: vlan ? await vlanNetwork(v, server.tenant_id) : chosen,
-        ip_address: v.text("address") || undefined,
-        model: stopped && v.raw("model") !== model ? v.raw("model") : undefined,
-        link: v.checked("link") ? "up" : "down",
-      },
-    });
+  const save = async (v: FormValues) => {
+    const changes = v.edits({ model: v.raw("model"), link: v.checked("link") ? "up" : "down" });
+    const move = moves && {
+      net_id: vlan ? await vlanNetwork(v, server.tenant_id) : chosen,
+      ip_address: v.optional("address"),
+    };
+    if (changes || move) await act(server, { changeInterface: { port_id: port.id, ...changes, ...move } });
+  };
   return (
     <FormDialog title={`Edit NIC ${port.number}`} submitLabel="Save" onSubmit={save}>
       <Loaded query={query}>

@@ -9,6 +9,7 @@ import {
   FieldGroup,
   FormDialog,
   Loaded,
+  mergeEdit,
   openDialog,
   Section,
   Status,
@@ -241,13 +242,16 @@ function Unfilter({ port }: { port: Port }) {
 /** Saving also turns the port's security on. */
 function EditGroups({ server, port }: PortProps) {
   const query = choices.useLoad(["security groups"], choices.loadSecurityGroups, poll.never);
-  const save = (v: FormValues) =>
-    api.put(`${network}/ports/${port.id}`, {
-      port: {
-        security_groups: v.all("group"),
-        ...(!port.port_security_enabled && { port_security_enabled: true }),
-      },
+  const save = async (v: FormValues) => {
+    const url = `${network}/ports/${port.id}`;
+    if (!port.port_security_enabled)
+      return api.put(url, { port: { security_groups: v.all("group"), port_security_enabled: true } });
+    if (!v.edited("group")) return;
+    const present = (await api.get<{ port: Port }>(url)).port.security_groups;
+    return api.put(url, {
+      port: { security_groups: mergeEdit(port.security_groups, v.all("group"), present) },
     });
+  };
   // The port keeps a group that is no longer shared with the project, unless the user unchecks it.
   const offered = (all: choices.Shareable[]) => {
     const usable = choices.usableBy(all, server.tenant_id);

@@ -12,6 +12,8 @@ import type { Server } from "../server";
 const clock = (time: string) =>
   new Date(time).toLocaleString([], {
     weekday: "short",
+    day: "numeric",
+    month: "short",
     hour: "2-digit",
     minute: "2-digit",
     hourCycle: "h23",

@@ -7,6 +7,7 @@ import {
   Button,
   confirmDelete,
   FormDialog,
+  mergeEdit,
   openDialog,
   plainZone,
   Properties,
@@ -155,11 +156,14 @@ function Notes({ server }: Props) {
 
 function Tags({ server }: Props) {
   const { canWrite } = useSession();
-  const save = (v: FormValues) => {
+  const save = async (v: FormValues) => {
+    if (!v.edited("tags")) return;
     // A tag can begin or end with a space, so one that is already there is kept as it is.
     const typed = v.text("tags").split(",");
     const tags = typed.map((text) => server.tags.find((tag) => tag.trim() === text.trim()) ?? text.trim());
-    return api.put(`${serverPath(server.id)}/tags${explicit}`, { tags: [...new Set(tags.filter(Boolean))] });
+    const path = `${serverPath(server.id)}/tags`;
+    const present = (await api.get<{ tags: string[] }>(path)).tags;
+    return api.put(path + explicit, { tags: mergeEdit(server.tags, tags.filter(Boolean), present) });
   };
   const edit = () =>
     openDialog(

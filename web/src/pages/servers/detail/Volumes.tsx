@@ -18,6 +18,7 @@ import { nameOf, printable } from "../../../format";
 import { MoveDialog } from "../../pools/moves";
 import { useWhyNoMove } from "../../pools/pool";
 import { ExtendDialog } from "../../volumes/actions";
+import { BlockedRollbacks } from "../../volumes/BlockedRollbacks";
 import { whyNoDetach, withName, type Volume } from "../../volumes/volume";
 import { ChoiceField } from "../ChoiceField";
 import { loadVolumes, useLoad, volumeOptions } from "../choices";
@@ -87,6 +88,7 @@ export function Volumes({ server }: { server: Server }) {
           Unmount <strong>{nameOf(attached)}</strong> in the guest first, or it may lose data that is not
           written yet.
         </p>
+        <BlockedRollbacks server={server.id} volume={attached.id} />
       </FormDialog>,
     );
 
