@@ -74,7 +74,7 @@ snapshot_schedules:
 mail:
   ops: {server: Mail.Example.com, to: Ops <ops@example.com>}`}
 	s.apply(req)
-	s.want(s.export(), "\"010\":\n    description: \"no\"\n    recycle_bin: false\n    quotas:\n      cores: 100\n      ram: 1536M\n",
+	s.want(s.export(), "\"010\":\n    description: \"no\"\n    recycle_bin: false\n    quotas:\n      instances: 10\n      cores: 100\n      ram: 1536M\n",
 		"\"no\":\n    description: \"02:30\"\n    recycle_bin: false", "010/1e3:", "last: 8", "Europe/Berlin")
 	s.unchanged(func() { s.apply(req) })
 }

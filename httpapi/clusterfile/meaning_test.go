@@ -56,7 +56,7 @@ provider_networks: {uplink: {physical: lan, vlan: 100}}`})
 	if len(digests) != 1 {
 		t.Errorf("there are %d plans", len(digests))
 	}
-	s.want(s.dryRun(request{File: "provider_networks: {internet: {physical: lan, vlan: 100}}"}), `blocked network internet: The network "uplink"`)
+	s.want(s.dryRun(request{File: "provider_networks: {internet: {physical: lan, vlan: 100}}"}), "blocked network internet", `The network "uplink" is there.`)
 	s.apply(request{File: file, Prune: true})
 	if steps := s.dryRun(request{File: file, Prune: true}); steps != "" {
 		t.Errorf("the cluster still differs:\n%s", steps)

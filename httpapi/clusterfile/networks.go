@@ -156,12 +156,9 @@ func putNetwork(c *client, text, id string, have, want network) {
 	if want.VLAN != 0 {
 		initial["provider:network_type"], initial["provider:segmentation_id"] = "vlan", want.VLAN
 	}
-	for other := range c.view().Networks() {
-		if id == "" && other.Physical == want.Physical && int64(other.Segment) == want.VLAN {
-			c.refuse("The network %.64q already has this place on %s. To replace it, remove its ports, omit it and use --prune.", other.Name, want.Physical)
-		}
+	if id = c.save("PUT", networksPath, "network", id, fields, initial); id == "" {
+		c.nameOccupant(want)
 	}
-	id = c.save("PUT", networksPath, "network", id, fields, initial)
 	ids := map[string]string{}
 	for s := range c.view().SubnetsOf(cluster.NetworkID(id)) {
 		_, known := have.Subnets[s.CIDR]
@@ -179,6 +176,17 @@ func putNetwork(c *client, text, id string, have, want network) {
 		version := map[bool]int{true: 4, false: 6}[netip.MustParsePrefix(cidr).Addr().Is4()] // The reader has checked it.
 		c.save("PUT", subnetsPath, "subnet", ids[cidr], subnetFields(have.Subnets[cidr], want.Subnets[cidr]),
 			object{"network_id": id, "project_id": project, "cidr": cidr, "ip_version": version})
+	}
+}
+
+// nameOccupant adds to the refusal of a new network which other one has its VLAN, if any.
+func (c *client) nameOccupant(want network) {
+	for other := range c.view().Networks() {
+		if c.err != nil && want.Physical != "" && other.Physical == want.Physical && int64(other.Segment) == want.VLAN {
+			c.err = cluster.Errorf(cluster.Conflict, "%s. The network %.64q is there. --prune replaces it if the file omits it and it has no ports.",
+				strings.TrimSuffix(c.err.Error(), "."), other.Name)
+			return
+		}
 	}
 }
 

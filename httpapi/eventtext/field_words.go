@@ -40,6 +40,7 @@ var fieldLabels = map[string]string{
 	"snat": "source NAT", "floatingip": "floating IPs", "subnetpool": "subnet pools", "loadbalancer": "load balancers",
 	"healthmonitor": "health monitors", "l7policy": "L7 policies", "l7rule": "L7 rules", "instances": "servers", "cores": "vCPUs",
 	"ram": "memory in MiB", "blob": "content", "neutron_defaults": "Neutron's defaults", "reserve_nodes": "spare hosts",
+	"forced_down": "marked as failed", "disabled": "out of service",
 }
 
 // fieldWords are the spellings of single words.

@@ -106,6 +106,7 @@ var decoders = map[string]string{
 	"hostnet/vswitch.decodeConnections":               "FuzzDecodeConnections",
 	"internal/usertext.decodeBlocks":                  "FuzzCABundle",
 	"internal/usertext.decodeDER":                     "FuzzCABundle",
+	"internal/usertext.parseMapping":                  "FuzzYAML",
 	"node/apicert.Files.parse":                        "FuzzParsePair",
 	"gossip.decodeAdvert":                             "FuzzDecodeAdvert",
 	"httpapi/compute.decodeAction":                    "FuzzAction",

@@ -43,7 +43,7 @@ interface Rule {
 }
 
 interface Props {
-  listener: ApiObject;
+  listener: ApiObject & { default_pool_id: string | null };
   pools: ApiObject[];
 }
 
