@@ -95,7 +95,8 @@ func TestAudit_EveryWriteRouteMakesOneEvent(t *testing.T) {
 	keystone, tried := a.keystoneToken(), 0
 	readable, parameter := regexp.MustCompile(`^[a-z][a-z0-9_]+\.[a-z][a-z0-9_]+$`), regexp.MustCompile(`\{[^}]+\}`)
 	// These change nothing, make an event only once the body has named a user, or leave the events to their steps.
-	silent := regexp.MustCompile(`^POST /identity/v3/(auth/tokens(/renew)?|ec2tokens|s3tokens|users/\{user\}/password)$|/auth/sso/|/protocols/.*/auth$|/(dry-run|first-server)$`)
+	silent := regexp.MustCompile(`^POST /identity/v3/(auth/tokens(/renew)?|ec2tokens|s3tokens|users/\{user\}/password)$|` +
+		`/auth/sso/|/protocols/.*/auth$|/(dry-run|first-server)$`)
 	for service, router := range a.routers {
 		err := chi.Walk(router.(chi.Routes), func(method, route string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
 			route = service + strings.ReplaceAll(route, "/*/", "/")

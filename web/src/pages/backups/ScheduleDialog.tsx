@@ -207,7 +207,10 @@ export function ScheduleDialog({ kind, schedule, only }: Props) {
     if (!schedule) return send({ kind }, { ...fields, exclude, ...sourceOf(v) });
     const changes = v.edits(fields, fieldNames);
     if (changes || exclude)
-      await send({ kind, schedule }, { ...changes, keep: v.edits(fields.keep) as typeof fields.keep | undefined, exclude });
+      await send(
+        { kind, schedule },
+        { ...changes, keep: v.edits(fields.keep) as typeof fields.keep | undefined, exclude },
+      );
   };
   const chooseSource = (source: string, id?: string) => {
     setOf(source);

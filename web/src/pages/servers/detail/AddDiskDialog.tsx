@@ -24,7 +24,13 @@ export function AddDiskDialog({ server }: { server: Server }) {
       onSubmit={(v) => addDisk(server, v)}
     >
       <TextField label="Size (GiB)" name="size" type="number" min={1} defaultValue={10} required />
-      <TextField label="Name" name="name" defaultValue={`${nameOf(server)}-disk-${number}`} required />
+      <TextField
+        key={number}
+        label="Name"
+        name="name"
+        defaultValue={`${nameOf(server)}-disk-${number}`}
+        required
+      />
       <Loaded query={useVolumeTypeOptions()}>
         {(types) => (
           <SelectField label="Type" name="type" options={[{ value: "", label: "Default" }, ...types]} />
