@@ -1,7 +1,6 @@
 package clusterapi
 
 import (
-
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/internal/usertext"
 )
