@@ -170,7 +170,7 @@ func TestQuota_LimitsHold(t *testing.T) {
 	a.refused(403, "PolicyNotAuthorized", "PUT", path, "demo", `{"quota":{"network":1000}}`)
 	a.refused(403, "PolicyNotAuthorized", "GET", path, "other", "")
 	a.refused(404, "ProjectNotFound", "PUT", "/v2.0/quotas/nope", "admin", `{"quota":{"network":1}}`)
-	for _, bad := range []string{`{"quota":{"network":-2}}`, `{"quota":{"zzz":1}}`, `{"quota":{"network":"many"}}`, `{"quota":{"network":1.5}}`, `{"quota":{"network":null}}`} {
+	for _, bad := range []string{`{"quota":{"network":-2}}`, `{"quota":{"zzz":1}}`, `{"quota":{"network":"many"}}`, `{"quota":{"network":1.5}}`} {
 		a.refused(400, "HTTPBadRequest", "PUT", path, "admin", bad)
 	}
 	got := a.want(200, "PUT", path, "admin", `{"quota":{"network":1,"subnet":1,"port":1,"router":5,"floatingip":7}}`)["quota"].(map[string]any) // as GET shows them

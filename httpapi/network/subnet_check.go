@@ -34,7 +34,6 @@ func checkSubnetValues(old, n *cluster.Subnet, cidr netip.Prefix) error {
 	for _, p := range n.Pools {
 		if !slices.Contains(old.Pools, p) && (isEnd(p.Start, cidr) || isEnd(p.End, cidr)) {
 			return cluster.Errorf(cluster.Invalid, "The allocation pool %s-%s spans beyond the subnet cidr %s.", p.Start, p.End, cidr).
-				WithReason("OutOfBoundsAllocationPool").
 				Plainly("The allocation pool %s-%s has the network or broadcast address of %s.", p.Start, p.End, cidr)
 		}
 	}
