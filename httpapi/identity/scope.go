@@ -101,17 +101,21 @@ func findProject(view *cluster.View, scope *scopeInput) (cluster.ProjectID, erro
 	if !ok {
 		return "", refuse("unknown domain of a project")
 	}
-	p, ok := view.ProjectIn(d, ref.Name)
-	if !ok {
-		p, ok = projectNames.find(view, d, ref.Name)
+	domains := []cluster.DomainID{d}
+	if _, ofDirectory := view.DirectoryOf(d); ofDirectory { // Many clients take one domain for user and project.
+		domains = append(domains, "")
 	}
-	if _, ofDirectory := view.DirectoryOf(d); !ok && ofDirectory { // Many clients take one domain for user and project.
-		p, ok = projectNames.find(view, "", ref.Name)
+	for _, in := range domains { // An exact name in either domain comes first.
+		if p, ok := view.ProjectIn(in, ref.Name); ok {
+			return p.ID, nil
+		}
 	}
-	if !ok {
-		return "", refuse("unknown project")
+	for _, in := range domains {
+		if p, ok := projectNames.find(view, in, ref.Name); ok {
+			return p.ID, nil
+		}
 	}
-	return p.ID, nil
+	return "", refuse("unknown project")
 }
 
 // wholeSecond cuts a time to seconds, as Keystone does with the times of expiry.

@@ -27,9 +27,9 @@ func TestYAML_MergesEveryMergeKey(t *testing.T) {
 }
 
 func TestNamed_PrefersTheExactName(t *testing.T) {
-	all := slices.Values([]string{"web", "Web", "db"})
+	all := slices.Values([]string{"web", "Web", "db", ""})
 	for name, want := range map[string]string{"Web": "Web", "WEB": "web Web", "DB": "db", "": ""} {
-		if got := strings.Join(Named(all, name, func(s string) string { return s }), " "); got != want {
+		if got := Named(all, name, func(s string) string { return s }); !slices.Equal(got, strings.Fields(want)) {
 			t.Errorf("%q finds %q, want %q", name, got, want)
 		}
 	}
