@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -114,6 +115,16 @@ func (b *builder) floatingIPID(saved cluster.FloatingIPID) (cluster.FloatingIPID
 
 func newPortIdentity() cluster.PortIdentity {
 	return cluster.PortIdentity{ID: cluster.PortID(rest.NewUUID()), MAC: osapi.RandomMAC()}
+}
+
+// projectNameTaken reports whether a project of the default domain has a name, in any case.
+func projectNameTaken(view *cluster.View, name string) bool {
+	for p := range view.Projects() {
+		if p.Domain == "" && strings.EqualFold(p.Name, name) {
+			return true
+		}
+	}
+	return false
 }
 
 // ensureProject creates the project and gives it a quota, unless it has them.

@@ -172,7 +172,7 @@ func (x *projectImport) mark(step ImportStep) error {
 		next.Tags = append(slices.DeleteFunc(slices.Clone(p.Tags), func(tag string) bool { return tag == cluster.ImportTags[progress] }), cluster.ImportTags[step])
 		return x.do(&cluster.PutProject{Project: next})
 	}
-	if _, taken := x.view.ProjectNamed(name); taken && !exists {
+	if !exists && projectNameTaken(x.view, name) {
 		return cluster.Errorf(cluster.Conflict, "This cluster has another project named %.64q. Give this one another name", name).
 			WithHint(" (--as).")
 	}

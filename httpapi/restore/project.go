@@ -192,7 +192,7 @@ func (r *projectRestore) ensureOwnProject() error {
 		return cluster.Errorf(cluster.Conflict, "The saved project has the ID of this cluster's project %.64q. Give the restored one a new name", present.Name).
 			WithHint(" (--as).")
 	}
-	if _, taken := r.view.ProjectNamed(p.Name); taken && !exists {
+	if !exists && projectNameTaken(r.view, p.Name) {
 		return cluster.Errorf(cluster.Conflict, "This cluster has another project named %.64q. Give the restored one a new name", p.Name).
 			WithHint(" (--as).")
 	}

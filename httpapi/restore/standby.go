@@ -429,7 +429,7 @@ func StandbyProject(view *cluster.View, commit Commit, id cluster.ProjectID, nam
 	if _, exists := view.Project(id); exists {
 		return nil
 	}
-	if _, taken := view.ProjectNamed(name); taken {
+	if projectNameTaken(view, name) {
 		return cluster.Errorf(cluster.Conflict, "This cluster has another project named %.64q. Give this one another name", name).
 			WithHint(" (--as).")
 	}
