@@ -51,6 +51,24 @@ func TestFloatingIPs_ReachAServerOnAnAutomaticNetwork(t *testing.T) {
 	l.do("demo", "", "GET", path, nil).fails(404, "not found")
 }
 
+// Two servers ask for the private network of a project that has another network, and share it.
+func TestCreate_AllocatesThePrivateNetworkOnce(t *testing.T) {
+	l := newLab(t)
+	l.Must(&cluster.PutNetwork{Network: cluster.Network{ID: "public", Project: l.Projs["admin"], Name: "wan", Physical: "lan", External: true}})
+	l.Must(&cluster.PutSubnet{Subnet: cluster.Subnet{ID: "public4", Project: l.Projs["admin"], Network: "public", CIDR: "203.0.113.0/24",
+		Pools: []cluster.AddressPool{{Start: "203.0.113.2", End: "203.0.113.4"}}}})
+	both := object{"networks": []object{{"kilonova:private": true, "uuid": l.network}}}
+	l.do("demo", "2.90", "POST", "/servers", l.request("s", both)).fails(400, "cannot be used with a network")
+	networkOf := func(name string) cluster.NetworkID {
+		id := l.create("demo", name, object{"networks": []object{{"kilonova:private": true}}})
+		port, _ := l.Local().Port(l.instance(id).Ports[0])
+		return port.Network
+	}
+	if first, second := networkOf("s"), networkOf("t"); first != second || first == l.network {
+		t.Errorf("the servers are on the networks %s and %s", first, second)
+	}
+}
+
 // A server's first network has no router, and the first subnet of its second network is full.
 // addFloatingIp and addFixedIp take the first candidate that can be used.
 func TestAddresses_AreAddedWhereTheyCanBe(t *testing.T) {

@@ -104,6 +104,8 @@ func (o *order) addNIC(n nicRequest) error {
 	switch {
 	case n.Port != "" && n.FixedIP != "":
 		return bad("Specified Fixed IP '%s' cannot be used with port '%s': the two cannot be specified together.", n.FixedIP, n.Port)
+	case n.Private && n.Port+n.Network != "":
+		return bad("kilonova:private cannot be used with a network or a port.")
 	case n.Port != "":
 		return o.usePort(n.Port)
 	case n.Private:
