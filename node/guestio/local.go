@@ -29,8 +29,9 @@ func (l Local) Dial(ctx context.Context, id cluster.InstanceID, kind cluster.Con
 	}
 	ctx, cancel := context.WithTimeout(ctx, driverTimeout)
 	defer cancel()
-	if kind == cluster.ConsoleSerial {
-		l.s.awaitSerialPort(ctx, id)
+	// A connection that is refused later would stay in the hypervisor's short queue.
+	if kind == cluster.ConsoleSerial && !l.s.awaitSerialPort(ctx, id) {
+		return nil, serialPortInUse()
 	}
 	conn, err := l.s.driver.Dial(ctx, id, driverKind)
 	if err != nil {

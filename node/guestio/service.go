@@ -107,15 +107,20 @@ func (c *openConsole) Close() error {
 }
 
 // awaitSerialPort gives the viewer of a serial port a moment to leave, as one does who reloads a page.
-func (s *Service) awaitSerialPort(ctx context.Context, id cluster.InstanceID) {
-	for began := time.Now(); ctx.Err() == nil && time.Since(began) < leavingTime; time.Sleep(leavingTime / 20) {
+// It reports whether the port is free.
+func (s *Service) awaitSerialPort(ctx context.Context, id cluster.InstanceID) bool {
+	for began := time.Now(); ; time.Sleep(leavingTime / 20) {
 		s.mu.Lock()
 		free := s.serial[id] == nil
 		s.mu.Unlock()
-		if free {
-			return
+		if free || ctx.Err() != nil || time.Since(began) >= leavingTime {
+			return free
 		}
 	}
+}
+
+func serialPortInUse() error {
+	return cluster.Errorf(cluster.Conflict, "The serial port is in use by another viewer.").Because(consoleproxy.CauseInUse)
 }
 
 // admit counts a connection among the open ones. It refuses a second one to a serial port, whose
@@ -129,7 +134,7 @@ func (s *Service) admit(conn net.Conn, id cluster.InstanceID, kind cluster.Conso
 	case len(s.open) >= maxConsoles:
 		return nil, cluster.Errorf(cluster.Unavailable, "The node of the instance has reached its limit of open consoles. Try again later.")
 	case kind == cluster.ConsoleSerial && s.serial[id] != nil:
-		return nil, cluster.Errorf(cluster.Conflict, "The serial port is in use by another viewer.").Because(consoleproxy.CauseInUse)
+		return nil, serialPortInUse()
 	}
 	c := &openConsole{conn, s, id}
 	if kind == cluster.ConsoleSerial {

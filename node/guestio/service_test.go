@@ -134,7 +134,7 @@ func TestInside_BoundsOpenConsoles(t *testing.T) {
 // A second viewer of a serial port is refused, until the first has left.
 func TestInside_SerialPortHasOneViewer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, i := newGuests()
+		g, i := newGuests()
 		defer i.Close()
 		viewer, err := i.DialConsole(t.Context(), onN1, cluster.ConsoleSerial)
 		if err != nil {
@@ -142,6 +142,9 @@ func TestInside_SerialPortHasOneViewer(t *testing.T) {
 		}
 		if _, err := i.DialConsole(t.Context(), onN1, cluster.ConsoleSerial); cluster.CauseOf(err) != consoleproxy.CauseInUse {
 			t.Fatalf("the second viewer gets %v", err)
+		}
+		if n := len(g.far); n != 1 {
+			t.Errorf("the hypervisor has got %d connections", n)
 		}
 		time.AfterFunc(leavingTime/2, func() { viewer.Close() })
 		if _, err := i.DialConsole(t.Context(), onN1, cluster.ConsoleSerial); err != nil {
