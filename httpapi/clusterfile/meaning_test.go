@@ -76,3 +76,12 @@ func TestApply_RefusesAPoolWithTheBroadcastAddress(t *testing.T) {
 	s := newSite(t)
 	s.want(s.dryRun(request{File: "provider_networks: {a: {physical: lan, subnets: {10.1.0.0/29: {pools: [10.1.0.2-10.1.0.7]}}}}"}), "blocked", "spans beyond")
 }
+
+func TestPrune_CountsTheBackupsThatARenamedScheduleLeaves(t *testing.T) {
+	s := newSite(t)
+	s.apply(request{File: stateBackups})
+	s.backUp()
+	s.backUp()
+	renamed := request{File: "backup_schedules: {daily: {cluster: true, schedule: daily, keep: {last: 5}}}", Prune: true}
+	s.want(s.dryRun(renamed), "delete backup schedule state: The file omits it. 2 of its backups stay, and no longer expire.")
+}
