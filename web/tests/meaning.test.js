@@ -111,6 +111,20 @@ suite("meaning", { size: 1 }, async (it, { cluster, browser, data }) => {
     }
   });
 
+  await it("an edit turns a schedule's protection on and off", async (t) => {
+    const admin = await connect(cluster, data.admin);
+    const schedule = { name: "guarded", tag: "guarded", schedule: "weekly", keep: { last: 2 } };
+    await admin("POST", "/cluster/v1/backup-schedules", { backup_schedule: schedule });
+    const { page, writes } = await open(t, "/", data.admin);
+    for (const on of [true, false]) {
+      await page.goto("/ui/backups/schedules");
+      await choose(page, "Actions for guarded", "Edit");
+      await submitDialog(page, { "Protect from deletion": on });
+    }
+    const sent = [7 * 24 * 3600, 0].map((protect_seconds) => ({ backup_schedule: { protect_seconds } }));
+    assert.deepEqual(writes, sent);
+  });
+
   await it("a first server, its network and its backups are one request", async (t) => {
     const { project } = await cluster.api("POST", "/identity/v3/projects", { project: { name: "fresh" } });
     const [{ id: user }] = (await cluster.api("GET", `/identity/v3/users?name=${data.member.name}`)).users;

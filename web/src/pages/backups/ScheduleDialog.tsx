@@ -7,6 +7,7 @@ import {
   FieldGroup,
   FormDialog,
   Loaded,
+  mergeEdit,
   Notice,
   SelectField,
   TextField,
@@ -165,10 +166,17 @@ async function send({ kind, schedule }: Props, fields: Schemas["BackupScheduleRe
   if (warning) toast(`The schedule is saved. ${warning}`, "bad");
 }
 
+/** A request replaces all exclusions, so the user's edit is applied to the present ones. */
+async function mergeExclusions(schedule: Schedule, edited: string[]): Promise<string[]> {
+  const url = `${schedulesUrlOf("backup")}/${schedule.id}`;
+  const present = (await api.get<{ backup_schedule: Schedule }>(url)).backup_schedule;
+  return mergeEdit(schedule.exclude ?? [], edited, present.exclude ?? []);
+}
+
 const fieldNames = {
   target_id: ["target"],
   keep: [...keepRules],
-  protect_seconds: ["protect"],
+  protect_seconds: ["protected", "protect"],
   test_every_seconds: ["test_every"],
   expire_orphaned_seconds: ["expire_orphaned"],
 };
@@ -206,11 +214,10 @@ export function ScheduleDialog({ kind, schedule, only }: Props) {
     const fields = fieldsOf(v);
     if (!schedule) return send({ kind }, { ...fields, exclude, ...sourceOf(v) });
     const changes = v.edits(fields, fieldNames);
-    if (changes || exclude)
-      await send(
-        { kind, schedule },
-        { ...changes, keep: v.edits(fields.keep) as typeof fields.keep | undefined, exclude },
-      );
+    if (!changes && !exclude) return;
+    const keep = v.edits(fields.keep) as typeof fields.keep | undefined;
+    const merged = exclude && (await mergeExclusions(schedule, exclude));
+    await send({ kind, schedule }, { ...changes, keep, exclude: merged });
   };
   const chooseSource = (source: string, id?: string) => {
     setOf(source);

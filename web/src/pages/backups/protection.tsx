@@ -37,6 +37,7 @@ export function ProtectionField({ seconds = 0 }: { seconds?: number }) {
     <>
       <CheckField
         label="Protect from deletion"
+        name="protected"
         checked={on}
         onChange={({ target }) => setOn(target.checked)}
       />

@@ -48,9 +48,15 @@ function SetDialog({ host }: { host: Host }) {
       title={`Set the BMC of ${nameOf(host)}`}
       submitLabel="Check and save"
       success={`Set the BMC of ${nameOf(host)}.`}
-      onSubmit={(values) => {
+      onSubmit={async (values) => {
         const fields = Object.fromEntries(texts.map((name) => [name, values.text(name)]));
-        return api.put(route(host), { bmc: { ...fields, password: values.raw("password") } });
+        // The request replaces everything. The password goes only to the address that its user has seen.
+        const present = bmc && (await api.get<Pick<Host, "bmc">>(route(host))).bmc;
+        const policy = present && {
+          power_off: values.edited("power_off") ? values.text("power_off") : present.power_off,
+          delay: values.edited("delay") ? values.text("delay") : present.delay,
+        };
+        return api.put(route(host), { bmc: { ...fields, ...policy, password: values.raw("password") } });
       }}
     >
       <TextField
