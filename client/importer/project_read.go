@@ -310,8 +310,13 @@ func (r *projectReader) addDisks(ctx context.Context, s *sourceServer, server *c
 	from, all, image := &s.server, s.attachments, s.imageID()
 	switch {
 	case s.rootIsVolume:
-	case image == "" || s.size("disk") == 0:
-		r.refuse("server", from.Name, from.ID, "has a root disk whose place or size the source does not tell")
+	case image == "":
+		r.refuse("server", from.Name, from.ID, "has a root disk whose place the source does not tell")
+		return nil
+	case s.size("disk") == 0:
+		flavor, _ := from.Flavor["original_name"].(string)
+		r.refuse("server", from.Name, from.ID,
+			fmt.Sprintf("has the flavor %q, whose disk size is 0. Resize it at the source to a flavor with a disk", flavor))
 		return nil
 	default:
 		id, err := r.addRootVolume(ctx, s, image)
