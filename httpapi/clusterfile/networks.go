@@ -68,6 +68,7 @@ func providerNetworks(v *cluster.View) map[string][]*cluster.Network {
 func networkKind() *kind {
 	return withType(&kind{
 		key: "provider_networks", noun: "network", doc: "Flat and VLAN networks, as NAME in the project admin, or as PROJECT/NAME.",
+		prunesEarly: true,
 		remove: func(c *client, id string) {
 			for range c.view().PortsOf(cluster.NetworkID(id)) { // The handler would delete those that no server has.
 				c.refuse("It still has ports.")
@@ -155,7 +156,9 @@ func putNetwork(c *client, text, id string, have, want network) {
 	if want.VLAN != 0 {
 		initial["provider:network_type"], initial["provider:segmentation_id"] = "vlan", want.VLAN
 	}
-	id = c.save("PUT", networksPath, "network", id, fields, initial)
+	if id = c.save("PUT", networksPath, "network", id, fields, initial); id == "" {
+		c.nameOccupant(want)
+	}
 	ids := map[string]string{}
 	for s := range c.view().SubnetsOf(cluster.NetworkID(id)) {
 		_, known := have.Subnets[s.CIDR]
@@ -173,6 +176,17 @@ func putNetwork(c *client, text, id string, have, want network) {
 		version := map[bool]int{true: 4, false: 6}[netip.MustParsePrefix(cidr).Addr().Is4()] // The reader has checked it.
 		c.save("PUT", subnetsPath, "subnet", ids[cidr], subnetFields(have.Subnets[cidr], want.Subnets[cidr]),
 			object{"network_id": id, "project_id": project, "cidr": cidr, "ip_version": version})
+	}
+}
+
+// nameOccupant adds to the refusal of a new network which other one has its VLAN, if any.
+func (c *client) nameOccupant(want network) {
+	for other := range c.view().Networks() {
+		if c.err != nil && want.Physical != "" && other.Physical == want.Physical && int64(other.Segment) == want.VLAN {
+			c.err = cluster.Errorf(cluster.Conflict, "%s. The network %.64q is there. --prune replaces it if the file omits it and it has no ports.",
+				strings.TrimSuffix(c.err.Error(), "."), other.Name)
+			return
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import {
   FieldGroup,
   FormDialog,
   Loaded,
+  mergeEdit,
   Notice,
   SelectField,
   TextField,
@@ -165,6 +166,21 @@ async function send({ kind, schedule }: Props, fields: Schemas["BackupScheduleRe
   if (warning) toast(`The schedule is saved. ${warning}`, "bad");
 }
 
+/** A request replaces all exclusions, so the user's edit is applied to the present ones. */
+async function mergeExclusions(schedule: Schedule, edited: string[]): Promise<string[]> {
+  const url = `${schedulesUrlOf("backup")}/${schedule.id}`;
+  const present = (await api.get<{ backup_schedule: Schedule }>(url)).backup_schedule;
+  return mergeEdit(schedule.exclude ?? [], edited, present.exclude ?? []);
+}
+
+const fieldNames = {
+  target_id: ["target"],
+  keep: [...keepRules],
+  protect_seconds: ["protected", "protect"],
+  test_every_seconds: ["test_every"],
+  expire_orphaned_seconds: ["expire_orphaned"],
+};
+
 export function ScheduleDialog({ kind, schedule, only }: Props) {
   const { isAdmin } = useSession();
   const [of, setOf] = useState<string>(sources.find(({ value }) => schedule?.[value])?.value ?? "project");
@@ -179,27 +195,30 @@ export function ScheduleDialog({ kind, schedule, only }: Props) {
     only
       ? { server: only.id }
       : { [of]: sources.find(({ value }) => value === of)?.named ? v.text(of) : true };
-  const save = (v: FormValues) =>
-    send(
-      { kind, schedule },
-      {
-        name: v.text("name"),
-        target_id: v.optional("target"),
-        schedule: v.text("schedule"),
-        time_zone: v.text("time_zone"),
-        keep: Object.fromEntries(keepRules.map((rule) => [rule, v.number(rule) ?? 0])),
-        protect_seconds: backups ? protectionOf(v, schedule?.protect_seconds) : undefined,
-        test_every_seconds: mayTest
-          ? fromUnits(v.number("test_every"), day, schedule?.test_every_seconds)
-          : undefined,
-        expire_orphaned_seconds: mayExpire
-          ? fromUnits(v.number("expire_orphaned"), day, schedule?.expire_orphaned_seconds)
-          : undefined,
-        exclude,
-        skip_freeze: readsDisks ? v.checked("skip_freeze") : undefined,
-        ...(!schedule && sourceOf(v)),
-      },
-    );
+  const fieldsOf = (v: FormValues) => ({
+    name: v.text("name"),
+    target_id: v.optional("target"),
+    schedule: v.text("schedule"),
+    time_zone: v.text("time_zone"),
+    keep: Object.fromEntries(keepRules.map((rule) => [rule, v.number(rule) ?? 0])),
+    protect_seconds: backups ? protectionOf(v, schedule?.protect_seconds) : undefined,
+    test_every_seconds: mayTest
+      ? fromUnits(v.number("test_every"), day, schedule?.test_every_seconds)
+      : undefined,
+    expire_orphaned_seconds: mayExpire
+      ? fromUnits(v.number("expire_orphaned"), day, schedule?.expire_orphaned_seconds)
+      : undefined,
+    skip_freeze: readsDisks ? v.checked("skip_freeze") : undefined,
+  });
+  const save = async (v: FormValues) => {
+    const fields = fieldsOf(v);
+    if (!schedule) return send({ kind }, { ...fields, exclude, ...sourceOf(v) });
+    const changes = v.edits(fields, fieldNames);
+    if (!changes && !exclude) return;
+    const keep = v.edits(fields.keep) as typeof fields.keep | undefined;
+    const merged = exclude && (await mergeExclusions(schedule, exclude));
+    await send({ kind, schedule }, { ...changes, keep, exclude: merged });
+  };
   const chooseSource = (source: string, id?: string) => {
     setOf(source);
     setServer(id);

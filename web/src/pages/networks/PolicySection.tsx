@@ -43,7 +43,7 @@ interface Rule {
 }
 
 interface Props {
-  listener: ApiObject;
+  listener: ApiObject & { default_pool_id: string | null };
   pools: ApiObject[];
 }
 
@@ -161,7 +161,11 @@ export function PolicySection({ listener, pools }: Props) {
           <Table
             label={title}
             rows={[...rows].sort((a, b) => a.position - b.position)}
-            empty="All requests go to the listener's pool."
+            empty={
+              listener.default_pool_id
+                ? "All requests go to the listener's pool."
+                : "The listener has no pool and no policy, so all requests fail."
+            }
             actions={(p) => [
               canWrite &&
                 confirmAction("Delete", "Delete policy", `Stop applying the policy ${nameOf(p)}?`, () =>
