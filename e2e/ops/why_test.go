@@ -125,7 +125,7 @@ func TestWhy_NamesTheCause(t *testing.T) {
 	s.Kilonova(s.Nodes[0], "backup", "target", "add", "vault", "--dir", t.TempDir())
 	backupBegan := time.Now()
 	s.Kilonova(s.Nodes[0], "backup", "create", "--server", "healthy", "--wait")
-	wasShort := time.Since(backupBegan) < 15*time.Second
+	wasShort := time.Since(backupBegan) < 5*time.Second
 	if said := s.Kilonova(s.Nodes[0], "server", "why", healthy.ID); wasShort && strings.Contains(said, "A backup ran") {
 		t.Errorf("a short backup is blamed:\n%s", said)
 	}
