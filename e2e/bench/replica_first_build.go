@@ -15,10 +15,10 @@ const (
 	maxCPUPerGiB       = 0.7 // seconds
 )
 
-// measureFirstBuild builds the replica of an idle guest with default settings, with every host's data in memory.
+// measureFirstBuild builds the replica of an idle guest with default settings.
 // It compares that with qemu-img's copy of the same disk to a qemu-nbd on the replica's host.
 func measureFirstBuild(ctx context.Context, b *bench) error {
-	options := cloud.Options{Nodes: 3, Flags: []string{"--disk-ratio", "100"}, Prepare: mountMemory}
+	options := cloud.Options{Nodes: 3, Flags: []string{"--disk-ratio", "100"}}
 	return b.withLabOptions(ctx, options, func(t *labCluster) error {
 		r, err := t.newFilled(ctx, "idle", b.buildMiB)
 		if err != nil {
@@ -43,15 +43,6 @@ func measureFirstBuild(ctx context.Context, b *bench) error {
 		}
 		return err
 	})
-}
-
-// mountMemory puts each node's data directory on a tmpfs.
-func mountMemory(ctx context.Context, c *cloud.Cloud) (err error) {
-	for _, n := range c.Nodes {
-		_, mountErr := n.Host.Run(ctx, "sh", "-ec", `mkdir -p "$0"; mount -t tmpfs -o mode=755 memory "$0"`, n.Host.DataDir())
-		err = errors.Join(err, mountErr)
-	}
-	return err
 }
 
 // convertToReplicaHost times qemu-img's copy of the root disk. The qemu-nbd ends with its client.
