@@ -28,6 +28,10 @@ func TestBuildQueue_RunsTheMostUrgentBuilds(t *testing.T) {
 			t.Errorf("the places are %v, and the speeds %d and %d", got, q.Speed(v, first, "n2"), q.SpareSpeed(v, first, "n2"))
 		}
 	}
+	check(0, 20, 0, 0, 1, 2) // By default, builds have no limit.
+	settings := w.s.View().Settings()
+	settings.ReplicaBuilds.MiBps = 200
+	w.do(&PutSettings{Settings: settings})
 	check(100, 20, 0, 0, 1, 2)
 	w.replicaIs(ReplicaCurrent)
 	w.replicaIs(ReplicaBuilding) // A catch-up takes no slot.
