@@ -65,7 +65,7 @@ func (g generator) site() keys {
 			"placement": "pack", "rebalance": g.one("suggest", "auto"), "guest_overhead_mib": "256M", "custom_sizes": true, "custom_max_disk_gib": "3T",
 			"survive": "host", "reserve_nodes": g.one(0, 2), "restarts": 3, "lease_expiry": "poweroff", "cold_start_wait": g.one("0s", "7min"),
 			"lease_stop": "20s", "lease_kill": "2s", "lease_dead": "1min", "lease_freeze": "6s", "recycle_bin": g.one("2d", "90min"),
-			"replica_builds": 5, "replica_build_mibps": g.one(0, 77), "scrub_days": g.one("off", "9d"), "scrub_mibps": 33, "plain_volume_keys": "allow",
+			"replica_builds": 5, "replica_build_mibps": g.one(200, 77), "scrub_days": g.one("off", "9d"), "scrub_mibps": 33, "plain_volume_keys": "allow",
 			"network_defaults": "flat", "tunnel_port": 8472, "vni_range": "100-900", "tunnel_key_lifetime": "2h", "api_address": "127.0.0.99",
 		}, keys{"tunnel_encryption": "off"}),
 		"default_quotas": g.some(keys{"instances": 7, "ram": "64G", "gigabytes": "unlimited", "backups": 0}, nil),
