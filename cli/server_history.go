@@ -32,12 +32,12 @@ var historyColumns = []column[cluster.EventJSON]{
 // findDeletedServer returns the ID of a server that only the events know. A name means one of the
 // token's project, as it does for a server that exists.
 func findDeletedServer(cmd *cobra.Command, c *cloud, l *clusterClient, arg string) (string, error) {
-	events, _, err := recentEvents(cmd, l, url.Values{"object": {arg}, "type": {"server"}}, cluster.MaxLogEvents)
+	page, err := recentEvents(cmd, l, url.Values{"object": {arg}, "type": {"server"}}, cluster.MaxLogEvents)
 	if err != nil {
 		return "", err
 	}
 	servers := map[string]named{}
-	for _, e := range events {
+	for _, e := range page.Events {
 		if e.Object.Name != "" && (e.Object.Name != arg || e.Project.ID == c.ProjectID()) {
 			servers[e.Object.ID] = named{e.Object.ID, e.Object.Name}
 		}
