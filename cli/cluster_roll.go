@@ -58,6 +58,12 @@ func (f *rollFlags) start(ctx context.Context, l *clusterClient) error {
 	if f.req.Kind != "reboot" {
 		printLine(f.confirm.cmd.ErrOrStderr(), "Note: while a host's daemon restarts, the replicas on it fall behind. The roll waits until they are current again.")
 	}
+	if f.req.Kind != "upgrade" && !f.req.NoReboot {
+		route := clusterapi.ShowRollEstimate.With("node", f.req.Node).With("cold", f.req.Cold).With("allow_no_ha", f.req.AllowNoHA)
+		if e, _ := call(ctx, l, route); e.Text != "" { // The roll makes its own checks, so it needs no estimate.
+			printLine(f.confirm.cmd.ErrOrStderr(), "Note: servers move before each reboot. %s", e.Text)
+		}
+	}
 	if err := f.confirm.ask(l.out, "Start the %s of %s?", f.req.Kind, cmp.Or(f.req.Node, "all hosts")); err != nil {
 		return err
 	}

@@ -30,6 +30,9 @@ func newDrainCommand(on bool) *cobra.Command {
 	var req clusterapi.DrainRequest
 	cmd := clusterCommand("drain NODE", "Move all servers off a node and stop scheduling new ones on it", cobra.ExactArgs(1), func(cmd *cobra.Command, l *clusterClient, args []string) error {
 		plan, err := call(cmd.Context(), l, clusterapi.ShowDrainPlan.At(args[0]).With("cold", req.Cold))
+		if plan.Estimate.Text != "" && (plan.Refusal == "" || req.Force) {
+			printLine(cmd.ErrOrStderr(), "%s", plan.Estimate.Text)
+		}
 		if dryRun {
 			return showDrainPlan(l, plan, err)
 		}

@@ -29,6 +29,7 @@ import (
 	"github.com/kilonova/kilonova/httpapi/placementapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/volume"
+	"github.com/kilonova/kilonova/internal/hostsystem"
 	"github.com/kilonova/kilonova/internal/importjob"
 	"github.com/kilonova/kilonova/node/backupfiles"
 	"github.com/kilonova/kilonova/node/backups"
@@ -183,6 +184,7 @@ func (n *node) clusterConfig(tokens *identity.Tokens) clusterapi.Config {
 		DeferredDelete: n.cfg.Lifecycle.DeferredDelete, Certificates: certificateLister{n}, DryRun: n.state.chooser, Drains: n.state.chooser,
 
 		BMCs: n.bmcConfig().Client, Disks: n.transport.client, Systems: n.transport.client, Contents: n.transport.client.PoolContents,
+		LinkMbit: func() int { return hostsystem.SpeedMbit(netip.MustParseAddr(n.cfg.Bind)) },
 	}
 }
 

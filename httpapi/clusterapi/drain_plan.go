@@ -26,6 +26,8 @@ type DrainPlanner interface {
 type DrainPlan struct {
 	Steps   []DrainStep `json:"steps"`
 	Refusal string      `json:"refusal"` // why the drain needs force; empty if it does not
+
+	Estimate CopyEstimate `json:"estimate"`
 }
 
 // DrainStep is what a drain would do with one object.
@@ -62,15 +64,24 @@ func (c *call) showDrainPlan() (DrainPlan, error) {
 	if cold != "true" && cold != "false" {
 		return DrainPlan{}, cluster.Errorf(cluster.Invalid, "The parameter cold must be true or false.")
 	}
-	return c.planDrain(c.view, n, cluster.DrainOptions{Cold: cold == "true"})
+	o := cluster.DrainOptions{Cold: cold == "true"}
+	steps, err := c.drainSteps(c.view, n, o)
+	var load copyLoad
+	load.addDrain(c.view, steps, o, c.diskFill(c.r.Context(), c.view)[n.ID])
+	plan := renderDrainPlan(c.view, n, steps)
+	plan.Estimate = c.estimate(c.view, load)
+	return plan, err
 }
 
-func (s *server) planDrain(view *cluster.View, n *cluster.Node, o cluster.DrainOptions) (DrainPlan, error) {
-	plan := DrainPlan{Steps: []DrainStep{}}
+func (s *server) drainSteps(view *cluster.View, n *cluster.Node, o cluster.DrainOptions) ([]cluster.DrainStep, error) {
 	if s.Drains == nil {
-		return plan, nil
+		return nil, nil
 	}
-	steps, err := s.Drains.PlanDrain(view, n, o)
+	return s.Drains.PlanDrain(view, n, o)
+}
+
+func renderDrainPlan(view *cluster.View, n *cluster.Node, steps []cluster.DrainStep) DrainPlan {
+	plan := DrainPlan{Steps: []DrainStep{}}
 	var problems []string
 	for _, step := range steps {
 		out := DrainStep{Kind: step.Kind, ID: step.ID, Name: step.Name, Note: strings.TrimSuffix(view.ReplaceHosts(step.Note, ""), "."), Problem: string(step.Problem)}
@@ -87,7 +98,7 @@ func (s *server) planDrain(view *cluster.View, n *cluster.Node, o cluster.DrainO
 	if len(problems) > 0 {
 		plan.Refusal = fmt.Sprintf("The cluster cannot do without the node %s. %s", n.Name, strings.Join(problems, " "))
 	}
-	return plan, err
+	return plan
 }
 
 func subjectOfStep(kind string) string {
@@ -99,19 +110,25 @@ func subjectOfStep(kind string) string {
 
 // checkDrain refuses a drain whose plan has a problem. The advice and the hint end the refusal.
 func (s *server) checkDrain(view *cluster.View, n *cluster.Node, o cluster.DrainOptions, advice, hint string) error {
-	plan, err := s.planDrain(view, n, o)
-	if err == nil && plan.Refusal != "" {
+	steps, err := s.drainSteps(view, n, o)
+	if plan := renderDrainPlan(view, n, steps); err == nil && plan.Refusal != "" {
 		return cluster.Errorf(cluster.Conflict, "%s%s", plan.Refusal, advice).WithHint("%s", hint)
 	}
 	return err
 }
 
-// checkRoll is checkDrain for the hosts that a roll may reboot, the fullest first.
-func (s *server) checkRoll(view *cluster.View, o cluster.RollOptions, allowNoHA bool) error {
+// rolledHosts returns the hosts that a roll may reboot, the fullest first.
+func rolledHosts(view *cluster.View, o cluster.RollOptions) []*cluster.Node {
 	hosts := slices.DeleteFunc(slices.Collect(view.Hypervisors()), func(n *cluster.Node) bool { return !o.Includes(n.ID) })
 	slices.SortStableFunc(hosts, func(a, b *cluster.Node) int {
 		return cmp.Compare(view.Allocated(b.ID).MemoryMiB, view.Allocated(a.ID).MemoryMiB)
 	})
+	return hosts
+}
+
+// checkRoll is checkDrain for the fullest hosts of a roll.
+func (s *server) checkRoll(view *cluster.View, o cluster.RollOptions, allowNoHA bool) error {
+	hosts := rolledHosts(view, o)
 	advice, hint := " Add capacity, or stop some servers.", ""
 	if o.Update {
 		advice += " Updates can also be installed without reboots."

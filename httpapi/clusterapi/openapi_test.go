@@ -245,7 +245,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	e.exchangeShutdown()
 	e.exchangeHostSystem()
 	e.do("POST /roll", `{"roll":{"kind":"upgrade"}}`)
-	for _, request := range []string{"GET /roll", "POST /roll/pause", "POST /roll/resume", "POST /roll/cancel"} {
+	for _, request := range []string{"GET /roll", "GET /roll/estimate", "POST /roll/pause", "POST /roll/resume", "POST /roll/cancel"} {
 		e.do(request, "")
 	}
 	e.exchangeProtection()

@@ -17,17 +17,23 @@ type ReplicaBuild struct {
 
 // Remaining says in words what the build waits for or how long it will take, or returns "".
 func (b *ReplicaBuild) Remaining() string {
-	switch minutes := (b.SecondsLeft + 30) / 60; {
+	switch {
 	case b.QueuePosition > 0:
 		return fmt.Sprintf("number %d in the queue", b.QueuePosition)
 	case b.SecondsLeft == 0:
 		return ""
-	case b.SecondsLeft < 60:
-		return fmt.Sprintf("about %d s left", b.SecondsLeft)
+	}
+	return "about " + spanInWords(b.SecondsLeft) + " left"
+}
+
+func spanInWords(seconds int64) string {
+	switch minutes := (seconds + 30) / 60; {
+	case seconds < 60:
+		return fmt.Sprintf("%d s", seconds)
 	case minutes < 60:
-		return fmt.Sprintf("about %d min left", minutes)
+		return fmt.Sprintf("%d min", minutes)
 	default:
-		return fmt.Sprintf("about %d h %d min left", minutes/60, minutes%60)
+		return fmt.Sprintf("%d h %d min", minutes/60, minutes%60)
 	}
 }
 

@@ -126,7 +126,20 @@ func (c *call) controlRoll(action string, options cluster.RollOptions) (Roll, er
 	return renderRoll(c.Backend.Local()), nil
 }
 
-func (s *server) rollOptions(req NewRoll, view *cluster.View) (o cluster.RollOptions, _ error) {
+// rolledNode finds the only node of a roll by its name or ID. Without a name, the roll takes all.
+func rolledNode(view *cluster.View, name string) (cluster.NodeID, error) {
+	if name == "" {
+		return "", nil
+	}
+	for n := range view.Nodes() {
+		if n.Name == name || string(n.ID) == name {
+			return n.ID, nil
+		}
+	}
+	return "", cluster.Errorf(cluster.NotFound, "Node %.100s could not be found.", name)
+}
+
+func (s *server) rollOptions(req NewRoll, view *cluster.View) (o cluster.RollOptions, err error) {
 	if !slices.Contains([]string{"upgrade", "update", "reboot"}, req.Kind) {
 		return o, cluster.Errorf(cluster.Invalid, "The kind of a roll is upgrade, update or reboot.")
 	}
@@ -135,13 +148,8 @@ func (s *server) rollOptions(req NewRoll, view *cluster.View) (o cluster.RollOpt
 	}
 	o = cluster.RollOptions{ID: rest.NewUUID(), Reboot: req.Kind == "reboot", Cold: req.Cold, Timeout: cmp.Or(time.Duration(min(req.TimeoutSeconds, math.MaxInt32))*time.Second, defaultRollTimeout)}
 	o.Update, o.NoReboot, o.Restores = req.Kind == "update", req.NoReboot, true
-	for n := range view.Nodes() {
-		if n.Name == req.Node || string(n.ID) == req.Node {
-			o.Only = n.ID
-		}
-	}
-	if req.Node != "" && o.Only == "" {
-		return o, cluster.Errorf(cluster.NotFound, "Node %.100s could not be found.", req.Node)
+	if o.Only, err = rolledNode(view, req.Node); err != nil {
+		return o, err
 	}
 	members := s.Members.Members()
 	for n := range view.Nodes() {

@@ -68,6 +68,8 @@ type Config struct {
 
 	Drains DrainPlanner // nil: drains and rolls begin without a check, and wait for no protection
 
+	LinkMbit func() int // the speed of the link with this node's address, or 0; may be nil
+
 	Certificates CertificateLister // nil: the status does not look at certificates
 
 	Diagnostics Diagnostics // nil: there are no verifications and no support bundles

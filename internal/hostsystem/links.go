@@ -3,6 +3,7 @@ package hostsystem
 import (
 	"cmp"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -24,6 +25,18 @@ type Link struct {
 }
 
 var deviceType = lazyregexp.New(`(?m)^DEVTYPE=(.*)`)
+
+// SpeedMbit returns the speed of the link that has an address, or 0 if it is not known.
+func SpeedMbit(address netip.Addr) int {
+	for _, l := range links() {
+		for _, text := range l.Addresses {
+			if p, err := netip.ParsePrefix(text); err == nil && p.Addr() == address {
+				return l.SpeedMbit
+			}
+		}
+	}
+	return 0
+}
 
 // links leaves out Kilonova's own links and those of guests.
 func links() []Link {

@@ -1,7 +1,7 @@
 // Updates, upgrades or reboots hosts, one at a time.
 
 import { useState } from "react";
-import { api, cluster, request } from "../../api/client";
+import { api, cluster, request, withQuery } from "../../api/client";
 import { poll, useGet } from "../../api/query";
 import type { Schemas } from "../../api/schemas";
 import {
@@ -37,20 +37,31 @@ const titles: Record<string, string> = {
   done: "is complete",
 };
 
-const rebootOptions = (
-  <>
-    <CheckField
-      name="cold"
-      label="Allow cold moves"
-      hint="Before a reboot, a server that cannot be live-migrated is shut down, moved and started again."
-    />
-    <CheckField
-      name="allow_no_ha"
-      label="Leave replicas in place"
-      hint="That saves copying them, but their servers cannot fail over until the host is back."
-    />
-  </>
-);
+/** The options of a roll that reboots one host or all, with the estimate of its copies. */
+function RebootOptions({ host }: { host?: Host }) {
+  const [cold, setCold] = useState(false);
+  const [keep, setKeep] = useState(false);
+  const query = useGet<{ estimate: Schemas["CopyEstimate"] }>(
+    withQuery(`${rollUrl}/estimate`, { node: host?.id, cold, allow_no_ha: keep }),
+  );
+  return (
+    <>
+      <CheckField
+        name="cold"
+        label="Allow cold moves"
+        onChange={(event) => setCold(event.target.checked)}
+        hint="Before a reboot, a server that cannot be live-migrated is shut down, moved and started again."
+      />
+      <CheckField
+        name="allow_no_ha"
+        label="Leave replicas in place"
+        onChange={(event) => setKeep(event.target.checked)}
+        hint="That saves copying them, but their servers cannot fail over until the host is back."
+      />
+      {query.data?.estimate.text && <p>Servers move before each reboot. {query.data.estimate.text}</p>}
+    </>
+  );
+}
 
 export function UpdateDialog({ host }: { host?: Host }) {
   return (
@@ -79,7 +90,7 @@ export function UpdateDialog({ host }: { host?: Host }) {
         defaultChecked
         hint="Running servers move to other hosts first, and return afterwards. A cluster that would lose its quorum is not rebooted."
       />
-      {rebootOptions}
+      <RebootOptions host={host} />
     </FormDialog>
   );
 }
@@ -101,7 +112,7 @@ export function RebootDialog({ host }: { host: Host }) {
       }
     >
       <p>Its running servers move to other hosts first, and return afterwards.</p>
-      {rebootOptions}
+      <RebootOptions host={host} />
     </FormDialog>
   );
 }
@@ -143,7 +154,7 @@ export function RollDialog() {
         hint="Running servers move to other hosts first, and return afterwards."
       />
       {kind === "reboot" ? (
-        rebootOptions
+        <RebootOptions />
       ) : (
         <TextField
           label="Package file"

@@ -55,6 +55,7 @@ export function DrainDialog({ host }: { host: Host }) {
         hint="A running server that cannot be live-migrated is shut down, moved and started again."
       />
       {plan && <PlannedMoves steps={plan.steps} />}
+      {plan?.estimate.text && <p>{plan.estimate.text}</p>}
       {plan?.refusal && !host.drain && (
         <>
           <Notice tone="warn">
