@@ -90,7 +90,7 @@ func command(ctx context.Context, args []string) error {
 	flags.IntVar(&o.scanDeleted, "scan-deleted", 1440, "number of deleted backups for standby-scan")
 	flags.Uint64Var(&o.seed, "seed", 1, "seed of the clouds that the sweep generates")
 	flags.StringVar(&o.dimensions, "dimensions", strings.Join(dimensions, ","), "what the sweep grows, each by itself; + joins those that grow together")
-	flags.StringVar(&o.match, "match", "", "time only the sweep's routes and blocks of commands that contain this text")
+	flags.StringVar(&o.match, "match", "", "time only the sweep's routes and blocks of commands that contain one of these comma-separated texts")
 	gapGiB := flags.String("gap-gib", "1,8", "comma-separated GiB of data for replica/gaps, which needs 8 times as much space")
 	gapOperations := flags.String("gap-operations", strings.Join(gapOperationNames(), ","), "comma-separated operations of replica/gaps")
 	if err := flags.Parse(args); err != nil {

@@ -87,18 +87,23 @@ func (s *sweep) run(ctx context.Context) error {
 	}
 	for _, pattern := range readRoutes() {
 		// Nova's later microversions lack some routes.
-		if strings.Contains(pattern, s.match) && s.timeRoute(ctx, pattern, microversions) != nil && s.timeRoute(ctx, pattern, "compute 2.1") != nil {
+		if s.matches(pattern) && s.timeRoute(ctx, pattern, microversions) != nil && s.timeRoute(ctx, pattern, "compute 2.1") != nil {
 			s.untimed = append(s.untimed, pattern)
 		}
 	}
 	var failed error
 	for _, b := range sweepScript() {
-		matches := slices.ContainsFunc(b.steps, func(one step) bool { return strings.Contains(one.String(), s.match) })
+		matches := slices.ContainsFunc(b.steps, func(one step) bool { return s.matches(one.String()) })
 		if matches && (b.kind == "repeat" || b.kind == "once") && ctx.Err() == nil {
 			failed = errors.Join(failed, s.timeBlock(ctx, b))
 		}
 	}
 	return errors.Join(ctx.Err(), failed)
+}
+
+// matches reports whether an operation has one of the texts of --match.
+func (s *sweep) matches(operation string) bool {
+	return slices.ContainsFunc(strings.Split(s.match, ","), func(text string) bool { return strings.Contains(operation, text) })
 }
 
 // timeRoute compares the cheapest of several requests, because the nodes' own work only ever adds to one.
