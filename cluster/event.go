@@ -103,7 +103,7 @@ type eventTables struct {
 func (eventTables) commands() []commandDef {
 	return []commandDef{
 		op("RecordEvents", eventState.recordEvents).
-			guards(ungated, keepsCopies, noServer),
+			guards(ungated, keepsCopies, ignoresLock),
 	}
 }
 
