@@ -32,7 +32,8 @@ func newProjectDeleteCommand(f *cloudFlags) *cobra.Command {
 		return plain(cmd, args)
 	}
 	cmd.Long = `Deletes projects that are empty. With --purge, it first deletes all that a project has. It lists
-that and asks, or takes --yes. Repeat the command after an interruption.
+that and asks, or takes --yes. It stops if anything is added or unlocked meanwhile. Repeat the command
+then, or after an interruption.
 
 Locked servers, protected images and backups, and what other projects use stay. So do servers in the
 recycle bin, and all that a remaining server needs. The project then stays too, and the command fails.`
@@ -67,7 +68,7 @@ func (q *purgeFlags) run(cmd *cobra.Command, c *cloud, args []string) error {
 	}
 	state, err := call(cmd.Context(), l, clusterapi.PlanProjectPurge.At(project.ID).With("force", q.force))
 	if err == nil {
-		err = q.confirm(cmd, c, project.Name, state)
+		err = q.confirm(cmd, c, project, state)
 	}
 	if err == nil && state.State != clusterapi.PurgeBlocked { // Nobody is asked about a blocked plan.
 		err = q.carryOut(cmd.Context(), l, project, &state)
@@ -84,18 +85,12 @@ func (q *purgeFlags) run(cmd *cobra.Command, c *cloud, args []string) error {
 
 // carryOut deletes what state lists, and keeps it current.
 func (q *purgeFlags) carryOut(ctx context.Context, l *clusterClient, project identityRecord, state *clusterapi.ProjectPurge) error {
-	if !q.yes { // The answer may have taken long.
-		now, err := call(ctx, l, clusterapi.PlanProjectPurge.At(project.ID).With("force", q.force))
-		if err != nil {
-			return err
-		}
-		unseen := func(i clusterapi.PurgeItem) bool { return i.Stays == "" && !slices.Contains(state.Items, i) }
-		if now.RecycleBin != state.RecycleBin || slices.ContainsFunc(now.Items, unseen) {
-			return fmt.Errorf("nothing was deleted, because project %s has changed: repeat the command", project.Name)
-		}
-	}
+	agreed, route := *state.Agreement, clusterapi.PurgeProject.At(project.ID).With("force", q.force)
 	err := l.cloud.Wait(ctx, "project "+project.Name, 0, func(ctx context.Context) (string, bool, error) {
-		err := refresh(ctx, l, clusterapi.PurgeProject.At(project.ID).With("force", q.force), state)
+		now, err := callWith(ctx, l, route, agreed)
+		if err == nil {
+			*state = now
+		}
 		return countOf(len(state.Items), "object") + " left", state.State != clusterapi.PurgeDeleting, err
 	})
 	if err != nil && ctx.Err() != nil { // Unlike other work, a purge does not continue by itself.
@@ -105,7 +100,7 @@ func (q *purgeFlags) carryOut(ctx context.Context, l *clusterClient, project ide
 }
 
 // confirm says what goes and what stays, also with --yes.
-func (q *purgeFlags) confirm(cmd *cobra.Command, c *cloud, project string, plan clusterapi.ProjectPurge) error {
+func (q *purgeFlags) confirm(cmd *cobra.Command, c *cloud, project identityRecord, plan clusterapi.ProjectPurge) error {
 	if !c.out.json && len(plan.Items) > 0 {
 		if err := printList(c.out, purgeColumns, plan.Items); err != nil {
 			return err
@@ -113,19 +108,19 @@ func (q *purgeFlags) confirm(cmd *cobra.Command, c *cloud, project string, plan 
 	}
 	going := slices.DeleteFunc(slices.Clone(plan.Items), func(i clusterapi.PurgeItem) bool { return i.Stays != "" })
 	toBin := plan.RecycleBin && slices.ContainsFunc(going, func(i clusterapi.PurgeItem) bool { return i.Type == "server" })
-	question := fmt.Sprintf("Delete project %s with %s, and its security groups, schedules and secrets?", project, countOf(len(going), "object"))
+	question := fmt.Sprintf("Delete project %s with %s, and its security groups, schedules and secrets?", project.Name, countOf(len(going), "object"))
 	if toBin {
 		c.out.say("The servers go to the recycle bin, and keep the project until they are erased. --force erases them at once.")
 	}
-	if toBin || len(going) < len(plan.Items) {
-		c.out.say("Project %s will stay.", project)
-		question = fmt.Sprintf("Delete %s of project %s?", countOf(len(going), "object"), project)
+	if !slices.Contains(plan.Agreement.IDs, project.ID) {
+		c.out.say("Project %s will stay.", project.Name)
+		question = fmt.Sprintf("Delete %s of project %s?", countOf(len(going), "object"), project.Name)
 	}
 	switch {
 	case q.yes, plan.State == clusterapi.PurgeBlocked:
 		return nil
 	case !hasTerminal(cmd) || c.out.json:
-		return errors.Join(c.out.result(plan), usagef("nothing was changed: to purge project %s, add --yes", project))
+		return errors.Join(c.out.result(plan), usagef("nothing was changed: to purge project %s, add --yes", project.Name))
 	}
 	return askYes(cmd, question)
 }

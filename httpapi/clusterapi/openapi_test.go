@@ -233,7 +233,7 @@ func TestOpenAPI_DescribesRealExchanges(t *testing.T) {
 	e.do("GET /storage-pools/local/contents", "")
 	e.Must(&cluster.PutProject{Project: cluster.Project{ID: "sandbox", Name: "sandbox"}})
 	e.do("GET /projects/sandbox/purge", "")
-	e.do("POST /projects/sandbox/purge", "")
+	e.do("POST /projects/sandbox/purge", `{"agreement":{"ids":["sandbox"],"recycle_bin":false}}`)
 	e.exchangeServerAccess()
 	e.exchangeImports()
 	e.exchangeStoragePools()

@@ -2,8 +2,8 @@ package clusterapi
 
 import (
 	"cmp"
-	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -12,8 +12,10 @@ import (
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
-// purgeStepLimit is how long one request goes on deleting.
-const purgeStepLimit = 5 * time.Second
+const (
+	purgeStepLimit    = 5 * time.Second // how long one request goes on deleting
+	maxAgreementBytes = 8 << 20         // about 200,000 IDs
+)
 
 // ProjectPurge is what a project still has.
 type ProjectPurge struct {
@@ -25,6 +27,14 @@ type ProjectPurge struct {
 
 	RecycleBin bool   `json:"recycle_bin"`     // deleted servers go there, and keep the project until they are erased
 	Error      string `json:"error,omitempty"` // why the project itself could not be deleted
+
+	Agreement *PurgeAgreement `json:"agreement,omitempty"` // only in the plan
+}
+
+// PurgeAgreement is what a user has agreed to. Each request of a purge repeats that of its plan.
+type PurgeAgreement struct {
+	IDs        []string `json:"ids"` // of all that may be deleted, the project included
+	RecycleBin bool     `json:"recycle_bin"`
 }
 
 // PurgeItem is one object of a project that is purged.
@@ -51,16 +61,19 @@ func (c *call) planProjectPurge() (ProjectPurge, error) {
 	if err != nil {
 		return ProjectPurge{}, err
 	}
-	return renderPurge(purge.Plan(c.view, p, o), o, nil), nil
+	plan := purge.Plan(c.view, p, o)
+	out := renderPurge(plan, o, nil)
+	out.Agreement = &PurgeAgreement{purge.IDs(plan), o.RecycleBin}
+	return out, nil
 }
 
-var PurgeProject = route("POST /projects/{project}/purge?force", forAdmins, classSlow, (*call).purgeProject,
-	spec{reply: "purge", summary: "Delete the next objects of a project, and at last the project. Repeat it while its state is `deleting`.",
-		doc: "../operations/many-servers.md#remove-a-project"})
+var PurgeProject = lateBodyRoute("POST /projects/{project}/purge?force", forAdmins, classSlow, (*call).purgeProject,
+	spec{body: "agreement", reply: "purge", bodyLimit: maxAgreementBytes, doc: "../operations/many-servers.md#remove-a-project",
+		summary: "Delete the next objects of a project, and at last the project. Repeat it while its state is `deleting`."})
 
 // purgeProject deletes items of the first type that has any left. A failure so keeps all that the
 // failed item may need.
-func (c *call) purgeProject() (ProjectPurge, error) {
+func (c *call) purgeProject(read lateBody[PurgeAgreement]) (ProjectPurge, error) {
 	p, o, err := c.projectToPurge()
 	if err != nil {
 		return ProjectPurge{}, err
@@ -68,16 +81,20 @@ func (c *call) purgeProject() (ProjectPurge, error) {
 	if c.Services == nil {
 		return ProjectPurge{}, cluster.Errorf(cluster.Unsupported, "This node cannot purge projects.")
 	}
+	plan := purge.Plan(c.view, p, o)
+	agreed, err := read()
+	if err = cmp.Or(err, agreed.check(p, plan, o)); err != nil {
+		return ProjectPurge{}, err
+	}
 	rest.SkipAudit(c.r) // Each deletion has its own event, and takes its own admission slot.
 	rest.StepAside(c.r)
-	todo := slices.DeleteFunc(purge.Plan(c.view, p, o), func(item purge.Item) bool { return item.Stays != "" })
-	handler, began, failures := c.withCluster(c.Services.Public, c.Config), time.Now(), map[string]string{}
-	advanced := false
+	todo := slices.DeleteFunc(plan, func(item purge.Item) bool { return item.Stays != "" })
+	began, failures, advanced := time.Now(), map[string]string{}, false
 	for _, item := range todo {
 		if item.Type != todo[0].Type || c.r.Context().Err() != nil || advanced && time.Since(began) > purgeStepLimit {
 			break
 		}
-		if err := c.deleteItem(handler, item); err != nil {
+		if err := c.deleteItem(item); err != nil {
 			failures[item.ID] = err.Error()
 		} else {
 			advanced = true
@@ -97,9 +114,26 @@ func (c *call) purgeProject() (ProjectPurge, error) {
 	return out, nil
 }
 
-func (c *call) deleteItem(handler http.Handler, item purge.Item) error {
+// check refuses a plan that goes beyond the agreement.
+func (a PurgeAgreement) check(p *cluster.Project, plan []purge.Item, o purge.Options) error {
+	const stopped = "The purge of project %s has stopped, because %s. Start it again to see its new list."
+	if a.RecycleBin && !o.RecycleBin {
+		return cluster.Errorf(cluster.Conflict, stopped, p.Name, "its servers would no longer go to the recycle bin")
+	}
+	extra := purge.Beyond(plan, a.IDs)
+	if len(extra) == 0 {
+		return nil
+	}
+	what := strings.ReplaceAll(extra[0].Type, "_", " ") + " " + cmp.Or(extra[0].Name, extra[0].ID)
+	if len(extra) > 1 {
+		what += " and " + counted(len(extra)-1, "other object")
+	}
+	return cluster.Errorf(cluster.Conflict, stopped, p.Name, "the agreed list lacks the "+what)
+}
+
+func (c *call) deleteItem(item purge.Item) error {
 	for _, r := range item.Requests {
-		if err := rest.Subrequest(c.r, handler, r.Method, r.Path, r.Body, nil); err != nil {
+		if err := rest.Subrequest(c.r, c.Services.Public, r.Method, r.Path, r.Body, nil); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,49 @@ import (
 
 const neutron = "/network/v2.0/"
 
+// keepNetworkingOfOthers keeps what connects another project: the networks that have its ports, the
+// ports and floating IPs of its devices, and the routers on its networks.
+func (p *planner) keepNetworkingOfOthers() {
+	keepIfForeign := func(port *cluster.Port) {
+		if user := p.userOf(port); user != "" && user != p.project {
+			p.keepPort(port, usedByOthers)
+		}
+	}
+	for n := range p.view.Networks() {
+		if n.Project == p.project {
+			for port := range p.view.PortsOf(n.ID) {
+				keepIfForeign(port)
+			}
+			continue
+		}
+		for r := range p.view.RoutersOn(n.ID) {
+			if r.Project == p.project {
+				p.keepNetwork(n.ID, usedByOthers)
+			}
+		}
+	}
+	for port := range p.view.PortsIn(p.project) {
+		keepIfForeign(port)
+	}
+	for f := range p.view.FloatingIPs() {
+		if target, ok := p.view.Port(f.Target); ok && f.Project == p.project {
+			keepIfForeign(target)
+		}
+	}
+}
+
+// userOf returns the project of a port's device, or else the port's own.
+func (p *planner) userOf(port *cluster.Port) cluster.ProjectID {
+	if in, ok := p.view.InstanceBehind(port); ok {
+		return in.Project
+	} else if r, ok := p.view.Router(cluster.RouterID(port.Device)); ok {
+		return r.Project
+	} else if f, ok := p.view.FloatingIP(cluster.FloatingIPID(port.Device)); ok {
+		return f.Project
+	}
+	return port.Project
+}
+
 // keepPort keeps a port and all that connects it.
 func (p *planner) keepPort(port *cluster.Port, reason string) {
 	p.keep(string(port.ID), reason)

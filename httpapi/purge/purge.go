@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -55,7 +56,8 @@ type planner struct {
 func Plan(view *cluster.View, project *cluster.Project, o Options) []Item {
 	p := &planner{Options: o, view: view, project: project.ID, needed: map[string]string{}}
 	p.servers()
-	p.keepForOtherProjects()
+	p.keepImagesOfOthers()
+	p.keepNetworkingOfOthers()
 	p.images()
 	p.volumes()
 	p.networking()
@@ -67,6 +69,32 @@ func Plan(view *cluster.View, project *cluster.Project, o Options) []Item {
 	}
 	p.add("project", string(project.ID), project.Name, false, remove("/identity/v3/projects/%s", project.ID))
 	return p.items
+}
+
+// IDs returns those of the items that a plan deletes.
+func IDs(plan []Item) []string {
+	ids := []string{}
+	for _, item := range plan {
+		if item.Stays == "" {
+			ids = append(ids, item.ID)
+		}
+	}
+	return ids
+}
+
+// Beyond returns the items that a plan would delete although they are not among the agreed IDs.
+// No part of such a plan is safe, because an agreed deletion may take one of them along.
+func Beyond(plan []Item, agreed []string) (extra []Item) {
+	isAgreed := map[string]bool{}
+	for _, id := range agreed {
+		isAgreed[id] = true
+	}
+	for _, item := range plan {
+		if len(item.Requests) > 0 && !isAgreed[item.ID] {
+			extra = append(extra, item)
+		}
+	}
+	return extra
 }
 
 // keep leaves an object alone. The first reason counts.
@@ -114,6 +142,7 @@ func (p *planner) servers() {
 }
 
 func (p *planner) keepWhatServerNeeds(in *cluster.Instance, reason string) {
+	p.keep(string(p.project), reason)
 	p.keepImagesOf(in, reason)
 	for n := range p.view.ServerSnapshots(in.ID) {
 		p.keep(n.ID, reason)
@@ -133,46 +162,28 @@ func (p *planner) keepWhatServerNeeds(in *cluster.Instance, reason string) {
 	}
 }
 
-// keepForOtherProjects keeps the images and networks of the project that others use.
-func (p *planner) keepForOtherProjects() {
-	const reason = "another project uses it"
+const usedByOthers = "another project uses it"
+
+func (p *planner) keepImagesOfOthers() {
 	for image := range p.view.Images() {
-		if image.Owner == p.project {
-			p.keepImagesOfOthers(reason)
-			break
-		}
-	}
-	for n := range p.view.Networks() {
-		if n.Project != p.project {
+		if image.Owner != p.project {
 			continue
 		}
-		for port := range p.view.PortsOf(n.ID) {
-			owner := port.Project
-			if in, ok := p.view.Instance(cluster.InstanceID(port.Device)); ok {
-				owner = in.Project
-			} else if r, ok := p.view.Router(cluster.RouterID(port.Device)); ok {
-				owner = r.Project
-			} else if f, ok := p.view.FloatingIP(cluster.FloatingIPID(port.Device)); ok {
-				owner = f.Project
-			}
-			if owner != "" && owner != p.project {
-				p.keepPort(port, reason)
+		for in := range p.view.Instances() {
+			if in.Project != p.project {
+				p.keepImagesOf(in, usedByOthers)
 			}
 		}
-	}
-}
-
-func (p *planner) keepImagesOfOthers(reason string) {
-	for in := range p.view.Instances() {
-		if in.Project != p.project {
-			p.keepImagesOf(in, reason)
-		}
+		return // That pass has covered all of the project's images.
 	}
 }
 
 func (p *planner) keepImagesOf(in *cluster.Instance, reason string) {
 	for _, id := range []cluster.ImageID{in.Spec.Image, in.Spec.Boot.Kernel, in.Spec.Boot.Ramdisk, in.Mode.Shelved} {
 		p.keep(string(id), reason)
+	}
+	for _, image := range slices.Concat(in.Images, cmp.Or(in.Mode.Rescue, &cluster.Rescue{}).Images) {
+		p.keep(string(image.Image), reason)
 	}
 }
 

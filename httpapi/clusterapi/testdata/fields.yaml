@@ -428,6 +428,9 @@ ProjectPurge:
   state: '`deleting` while another request would get further, `blocked` if all items stay or a deletion has failed, or `deleted`.'
   recycle_bin: Deleted servers go there, and keep the project until they are erased.
   error: Why the project itself could not be deleted.
+  agreement: Only in the plan. Each request of the purge sends it back, and gets 409 if it would delete anything else.
+PurgeAgreement:
+  ids: All that may be deleted, the project included.
 PurgeItem:
   stays: Why the purge leaves it.
   error: Why this request could not delete it.

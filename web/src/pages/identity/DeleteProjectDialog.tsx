@@ -40,25 +40,22 @@ function failureOf({ error, items }: Purge): string | undefined {
 
 export function DeleteProjectDialog({ project, onDeleted }: { project: Named; onDeleted: () => unknown }) {
   const [force, setForce] = useState(false);
-  const [agrees, setAgrees] = useState(false);
+  const [agreed, setAgreed] = useState<Schemas["PurgeAgreement"]>();
   const path = withQuery(`${cluster}/projects/${project.id}/purge`, { force: force ? "true" : undefined });
   const [running, setRunning] = useState<Purge>();
   const query = useGet<{ purge: Purge }>(path, { every: poll.never });
   const plan = running ?? query.data?.purge;
   const going = plan?.items.filter(({ stays }) => !stays) ?? [];
   const staying = plan?.items.filter(({ stays }) => stays) ?? [];
+  // The list can be read again while the dialog is open. The user's agreement is only to the one that was shown.
+  const agreement = query.data?.purge.agreement;
+  const agrees = !!agreed && (!!running || JSON.stringify(agreed) === JSON.stringify(agreement));
   const toBin = !!plan?.recycle_bin && plan.items.some(({ type }) => type === "server");
 
   const purge = async (_: unknown, isOpen: () => boolean) => {
-    const { items } = (await api.get<{ purge: Purge }>(path)).purge;
-    if (items.some(({ id, stays }) => !stays && !going.some((shown) => shown.id === id))) {
-      setAgrees(false);
-      refresh();
-      throw new Error("Nothing was deleted, because the project has changed. Check the list again.");
-    }
     try {
       while (isOpen()) {
-        const now = (await api.post<{ purge: Purge }>(path)).purge;
+        const now = (await api.post<{ purge: Purge }>(path, { agreement })).purge;
         setRunning(now);
         if (now.state === "deleted") {
           toast(`Deleted project ${nameOf(project)}.`);
@@ -72,6 +69,10 @@ export function DeleteProjectDialog({ project, onDeleted }: { project: Named; on
         await new Promise((resolve) => setTimeout(resolve, pauseMillis));
       }
       toast(`The deletion of project ${nameOf(project)} has stopped. Delete it again to finish that.`, "bad");
+    } catch (error) {
+      setAgreed(undefined);
+      refresh();
+      throw error;
     } finally {
       setRunning(undefined);
     }
@@ -109,7 +110,7 @@ export function DeleteProjectDialog({ project, onDeleted }: { project: Named; on
           disabled={!!running}
           onChange={({ target }) => {
             setForce(target.checked);
-            setAgrees(false);
+            setAgreed(undefined);
           }}
           hint="Otherwise they go to the recycle bin, and the project stays until they are erased."
         />
@@ -118,7 +119,7 @@ export function DeleteProjectDialog({ project, onDeleted }: { project: Named; on
         <CheckField
           label={`Delete ${count(going.length, "object")}`}
           checked={agrees}
-          onChange={({ target }) => setAgrees(target.checked)}
+          onChange={({ target }) => setAgreed(target.checked ? agreement : undefined)}
         />
       )}
     </FormDialog>
