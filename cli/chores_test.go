@@ -109,7 +109,7 @@ func TestCLI_CommandsSelectServers(t *testing.T) {
 		{"snapshot create --filter name=web-* first", "map[done:1 unchanged:1]"},
 		{"backup create --filter name=web-*", "map[done:2]"},
 		{"server set --filter name=web-* --limit disk_write_iops_sec=500", "map[done:2]"},
-		{"server resize --filter name=web-1 --flavor large --wait", "map[done:1]"},
+		{"server resize --filter name=web-1 --flavor large", "map[done:1]"},
 		{"server resize --filter vcpus>1 --flavor large", "map[unchanged:1]"},
 		{"server migrate --filter name=* --host n1", "map[unchanged:2]"},
 		{"server delete --filter age>1d", "map[]"},

@@ -49,7 +49,9 @@ If the cluster allows custom sizes, --vcpus, --ram and --disk change single valu
 the server keeps its other values and its extra specs.
 
 With --live, the server keeps running on its node and needs no confirmation. It can only grow. Its
-guest agent brings the new vCPUs and memory online, and --wait warns if that was not confirmed.`
+guest agent brings the new vCPUs and memory online, and --wait warns if that was not confirmed.
+
+--filter implies --wait.`
 	cmd.Example = `  kilonova server resize web-1 --flavor large --wait && kilonova server confirm web-1
   kilonova server resize web-1 --ram 8G
   kilonova server resize web-1 --live --vcpus 4 --disk 80 --wait`
@@ -57,7 +59,7 @@ guest agent brings the new vCPUs and memory online, and --wait warns if that was
 	q.add(cmd)
 	cmd.Flags().BoolVar(&live, "live", false, "add vCPUs, memory and disk without a restart")
 	w.add(cmd)
-	return resizeSelected(&size, resize).addTo(cmd)
+	return resizeSelected(&size, &w, resize).addTo(cmd)
 }
 
 // resizeLive grows a running server, and after waiting for that prints what is left to do in the guest.
@@ -110,14 +112,14 @@ func newMigrateCommand(f *cloudFlags) *cobra.Command {
 	cmd.Long = `Moves a server to another node. Without --live, the server is shut down during the move and then
 waits for "kilonova server confirm" or "kilonova server revert". With --live, it keeps running, its
 local disks move with it, and no confirmation is needed. A replica goes to the destination first, so
-that the server keeps one.`
+that the server keeps one. --filter implies --wait.`
 	cmd.Example = `  kilonova server migrate web-1 --live --wait
   kilonova server migrate web-1 --host node-3`
 	cmd.Flags().BoolVar(&live, "live", false, "migrate without shutting the server down")
 	cmd.Flags().StringVar(&host, "host", "", "destination node (default: chosen by the scheduler)")
 	q.add(cmd)
 	w.add(cmd)
-	return migrateSelected(&host, migrate).addTo(cmd)
+	return migrateSelected(&host, &w, migrate).addTo(cmd)
 }
 
 func newUnshelveCommand(f *cloudFlags) *cobra.Command {

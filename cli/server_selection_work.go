@@ -69,8 +69,9 @@ func lacksGroup(name string) func(servers.Server) bool {
 	}
 }
 
-func resizeSelected(size *sizeFlags, resize cloudAction) selection {
+func resizeSelected(size *sizeFlags, w *waitFlags, resize cloudAction) selection {
 	return selection{verb: "Resize", prepare: func(cmd *cobra.Command, c *cloud, _ []string) (serverWork, error) {
+		w.wait = true // Otherwise all servers would be down at once.
 		if err := size.check(cmd); err != nil {
 			return nil, err
 		}
@@ -98,8 +99,9 @@ func resizeSelected(size *sizeFlags, resize cloudAction) selection {
 	}}
 }
 
-func migrateSelected(host *string, migrate cloudAction) selection {
+func migrateSelected(host *string, w *waitFlags, migrate cloudAction) selection {
 	return selection{verb: "Migrate", prepare: func(*cobra.Command, *cloud, []string) (serverWork, error) {
+		w.wait = true // Otherwise all servers would move at once.
 		return func(cmd *cobra.Command, c *cloud, s servers.Server) (any, error) {
 			if *host != "" && s.HypervisorHostname == *host {
 				return nil, errAlreadyDone
