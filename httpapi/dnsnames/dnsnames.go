@@ -26,8 +26,8 @@ type Record struct {
 	Name    string
 	Address netip.Addr
 
-	// Observed means that the guest has chosen the address. It could be anyone's, so it gets no reverse record.
-	Observed bool
+	// Reverse is false if a guest or a member may have chosen the address, which could then be anyone's.
+	Reverse bool
 }
 
 // Label returns a name in lower case, with a hyphen for each run of other characters than ASCII
@@ -138,7 +138,7 @@ func All(view *cluster.View) (all []Record) {
 	serves := func(project cluster.ProjectID) bool { return !standbys[project] && !view.IsTrialProject(project) }
 	for f := range view.FloatingIPs() {
 		if a, err := netip.ParseAddr(f.Address); err == nil && f.DNSName != "" && serves(f.Project) {
-			all = append(all, Record{Name: nameIn(f.Project, f.DNSName), Address: a})
+			all = append(all, Record{nameIn(f.Project, f.DNSName), a, hasReverse(view, f.Network)})
 		}
 	}
 	for _, in := range slices.SortedFunc(view.Instances(), byAge) {
@@ -157,15 +157,15 @@ func All(view *cluster.View) (all []Record) {
 
 // recordsOf returns the addresses of ports that can be reached from outside the cluster.
 func recordsOf(view *cluster.View, name string, ports ...cluster.PortID) (records []Record) {
-	add := func(address string, observed bool) {
+	add := func(address string, reverse bool) {
 		if a, err := netip.ParseAddr(address); err == nil {
-			records = append(records, Record{name, a, observed})
+			records = append(records, Record{name, a, reverse})
 		}
 	}
 	for _, id := range ports {
 		for f := range view.FloatingIPsTo(id) {
 			if f.Target == id { // Otherwise it only forwards some ports.
-				add(f.Address, false)
+				add(f.Address, hasReverse(view, f.Network))
 			}
 		}
 		p, ok := view.Port(id)
@@ -173,10 +173,10 @@ func recordsOf(view *cluster.View, name string, ports ...cluster.PortID) (record
 			continue
 		}
 		for _, ip := range p.FixedIPs {
-			add(ip.Address, false)
+			add(ip.Address, hasReverse(view, p.Network))
 		}
 		for _, address := range view.ObservedAddresses(id) {
-			add(address, true)
+			add(address, false)
 		}
 	}
 	return records
@@ -187,10 +187,21 @@ func isProvider(view *cluster.View, id cluster.NetworkID) bool {
 	return ok && n.Type != cluster.NetworkVXLAN
 }
 
+// hasReverse reports whether an administrator stands behind the ranges of a provider network.
+// Members choose those of their own networks, and can make these external by a policy.
+func hasReverse(view *cluster.View, id cluster.NetworkID) bool {
+	if !isProvider(view, id) {
+		return false
+	}
+	n, _ := view.Network(id)
+	admin, ok := view.ProjectNamed("admin")
+	return n.Shared || n.External && !n.ExternalByPolicy || ok && n.Project == admin.ID
+}
+
 // Subnets returns the ranges whose reverse queries are answered.
 func Subnets(view *cluster.View) (all []netip.Prefix) {
 	for s := range view.Subnets() {
-		if p, err := netip.ParsePrefix(s.CIDR); err == nil && isProvider(view, s.Network) {
+		if p, err := netip.ParsePrefix(s.CIDR); err == nil && hasReverse(view, s.Network) {
 			all = append(all, p)
 		}
 	}

@@ -100,7 +100,7 @@ func zoneOf(view *cluster.View) *zone.Zone {
 	}
 	for _, r := range dnsnames.All(view) {
 		z.AddAddress(r.Name, r.Address)
-		if !r.Observed {
+		if r.Reverse {
 			z.AddPointer(r.Address, r.Name)
 		}
 	}
