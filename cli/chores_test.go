@@ -131,7 +131,8 @@ func TestCLI_CommandsSelectServers(t *testing.T) {
 	c.wantText(c.names("server list"), "web-1")
 
 	c.must("backup schedule create nightly --all-projects --schedule 02:30 --keep-last 2")
-	c.fails("already exists", "backup schedule create nightly --server web-1 --schedule 03:30 --keep-last 2 --os-cloud kilonova")
+	c.must("backup schedule create nightly --server web-1 --schedule 03:30 --keep-last 2 --os-cloud kilonova")
+	c.fails("Use an ID", "backup schedule delete nightly --os-cloud kilonova")
 	for word, want := range map[string]string{"restart": "reboot?", "logs": "console-log?", "move": "migrate,"} {
 		c.fails("did you mean "+want, "server %s", word)
 	}

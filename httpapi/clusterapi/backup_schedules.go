@@ -126,13 +126,13 @@ func (c *call) findSchedule(text string) (*cluster.BackupSchedule, error) {
 	}
 	var found []*cluster.BackupSchedule
 	for s := range c.view.BackupSchedules() {
-		switch {
-		case s.Name != text || !c.seesSchedule(s):
-		case c.project != "" && s.Project == c.project:
-			return s, nil
-		default:
+		if s.Name == text && c.seesSchedule(s) {
 			found = append(found, s)
 		}
+	}
+	// The caller's own hides those of other projects, but not one of the whole cluster.
+	if c.project != "" && slices.ContainsFunc(found, func(s *cluster.BackupSchedule) bool { return s.Project == c.project }) {
+		found = slices.DeleteFunc(found, func(s *cluster.BackupSchedule) bool { return s.Project != c.project && s.Project != "" })
 	}
 	if len(found) == 0 {
 		found = withShortID(text, c.view.BackupSchedules(), func(s *cluster.BackupSchedule) string { return c.visibleID(s.ID, s.Project) })
@@ -233,28 +233,7 @@ func (c *call) createSchedule(req BackupScheduleRequest) (BackupSchedule, error)
 	if err := c.editSchedule(&s, &req); err != nil {
 		return BackupSchedule{}, err
 	}
-	if err := c.checkScheduleName(&s); err != nil && !rest.Repeats(c.r, c.view) {
-		return BackupSchedule{}, err
-	}
 	return c.replySchedule(c.change(&cluster.PutBackupSchedule{Schedule: s}))
-}
-
-// checkScheduleName refuses one name for a schedule of the whole cluster and one of the caller's
-// project, because that name would find only the second. Apply refuses two within either.
-func (c *call) checkScheduleName(s *cluster.BackupSchedule) error {
-	other := cluster.ProjectID("")
-	if s.Project == "" {
-		other = c.project
-	}
-	if !c.admin || other == s.Project || s.Project != "" && s.Project != c.project {
-		return nil
-	}
-	for old := range c.view.BackupSchedulesOf(other) {
-		if old.Name == s.Name && c.seesSchedule(old) {
-			return cluster.Errorf(cluster.Conflict, "A schedule named %s already exists. Choose another name, or change that schedule.", s.Name)
-		}
-	}
-	return nil
 }
 
 var UpdateSchedule = lateBodyRoute("PATCH /backup-schedules/{schedule}", forMembers, classWrite, (*call).updateSchedule,
@@ -275,10 +254,7 @@ func (c *call) updateSchedule(read lateBody[BackupScheduleRequest]) (BackupSched
 			return nil, err
 		}
 		op := &cluster.PutBackupSchedule{Schedule: *old}
-		if err = c.editSchedule(&op.Schedule, &req); err == nil && op.Schedule.Name != old.Name {
-			err = c.checkScheduleName(&op.Schedule)
-		}
-		return op, err
+		return op, c.editSchedule(&op.Schedule, &req)
 	})
 	if err != nil {
 		return BackupSchedule{}, err

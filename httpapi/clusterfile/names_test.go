@@ -7,6 +7,19 @@ import (
 	"github.com/kilonova/kilonova/cluster"
 )
 
+// An administrator's project and the whole cluster each have a schedule of one name.
+func TestApply_TakesTwoSchedulesOfOneName(t *testing.T) {
+	first, second := newSite(t), newSite(t)
+	first.apply(request{File: `
+snapshot_schedules:
+  nightly: {all_projects: true, schedule: "02:30", keep: {last: 2}}
+  admin/nightly: {schedule: "03:30", keep: {last: 2}}`})
+	second.logIn("admin", "admin")
+	second.apply(request{File: first.export()})
+	second.want(second.export(), "  nightly:", "  admin/nightly:")
+	second.want(second.get("/cluster/v1/snapshot-schedules/nightly"), "Use an ID")
+}
+
 // get returns the body of a reply or of a refusal.
 func (s *site) get(path string) string {
 	var reply json.RawMessage
