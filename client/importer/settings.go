@@ -36,7 +36,13 @@ type serverSettings struct {
 // describeSettings reads the server's settings, and names those that no import keeps.
 func (s *cloudMachine) describeSettings(ctx context.Context, groups []novaGroup) error {
 	m, own := s.machine, &s.settings
-	own.description, own.metadata, own.groups = s.details.Description, s.server.Metadata, map[string]*neutronGroup{}
+	own.description, own.metadata, own.groups = s.details.Description, maps.Clone(s.server.Metadata), map[string]*neutronGroup{}
+	for _, key := range slices.Sorted(maps.Keys(own.metadata)) {
+		if cluster.IsLiveLimit(key) { // The API would refuse it.
+			m.Warn("Its metadata item %s is not kept, because it limits nothing. See `kilonova server set --limit`.", key)
+			delete(own.metadata, key)
+		}
+	}
 	if s.server.Tags != nil {
 		own.tags = *s.server.Tags
 	}
