@@ -12,8 +12,6 @@ import (
 	"github.com/kilonova/kilonova/internal/usertext"
 )
 
-const limitScope = "quota:"
-
 const limitUsage = "disk or network limit NAME=NUMBER, e.g. disk_write_iops_sec=500, which applies at once; " +
 	"off lifts it; may be given more than once (administrators only)"
 
@@ -22,7 +20,7 @@ func readLimits(args []string) (clusterapi.ServerLimits, error) {
 	given, err := pairs("limit", args)
 	limits := clusterapi.ServerLimits{}
 	for key, text := range given {
-		name := strings.TrimPrefix(key, limitScope)
+		name := strings.TrimPrefix(key, clusterapi.LimitScope)
 		n, invalid := usertext.Int(text)
 		if bytes, err := usertext.Bytes(text); err == nil && strings.Contains(name, "_bytes_") {
 			n, invalid = int64(bytes), nil
@@ -48,7 +46,7 @@ var limitsColumn = column[serverRow]{"Limits", "limits", func(s serverRow) any {
 	specs, _ := s.Flavor["extra_specs"].(map[string]any)
 	for key, value := range specs {
 		if cluster.IsLiveLimit(key) {
-			limits[strings.TrimPrefix(key, limitScope)] = fmt.Sprint(value)
+			limits[strings.TrimPrefix(key, clusterapi.LimitScope)] = fmt.Sprint(value)
 		}
 	}
 	return limits

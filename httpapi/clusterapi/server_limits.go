@@ -11,7 +11,8 @@ import (
 // units are those of a flavor's extra specs, without "quota:". In a request, 0 lifts a limit.
 type ServerLimits map[string]int64
 
-const limitScope = "quota:"
+// LimitScope turns the name of a limit into its extra spec.
+const LimitScope = "quota:"
 
 var ChangeServerLimits = bodyRoute("PATCH /instances/{instance}/limits", forAdmins, classWrite, (*call).changeServerLimits,
 	spec{body: "limits", reply: "limits", summary: "Change a server's disk and network limits", doc: "../operations/many-servers.md#limits"})
@@ -23,9 +24,9 @@ func (c *call) changeServerLimits(req ServerLimits) (ServerLimits, error) {
 	}
 	op := &cluster.UpdateInstance{ID: in.ID, Limits: map[string]string{}}
 	for name, value := range req {
-		op.Limits[limitScope+name] = ""
+		op.Limits[LimitScope+name] = ""
 		if value != 0 {
-			op.Limits[limitScope+name] = strconv.FormatInt(value, 10)
+			op.Limits[LimitScope+name] = strconv.FormatInt(value, 10)
 		}
 		if value != 0 && strings.HasPrefix(name, "disk_") && err == nil { // The switch enforces the others.
 			err = c.view.CheckFeature(in, cluster.FeatureLimits)
@@ -43,7 +44,7 @@ func (c *call) changeServerLimits(req ServerLimits) (ServerLimits, error) {
 	now := ServerLimits{}
 	for key, text := range in.Spec.Flavor.ExtraSpecs {
 		if value, _ := cluster.ParseNumber(text); cluster.IsLiveLimit(key) && value != 0 {
-			now[strings.TrimPrefix(key, limitScope)] = value
+			now[strings.TrimPrefix(key, LimitScope)] = value
 		}
 	}
 	return now, nil
