@@ -61,7 +61,7 @@ func (p *pooled) usedBytes(n *cloud.Node, path string) int64 {
 	return used
 }
 
-// A disk limit is set and lifted under a running guest whose disk has a replica.
+// A disk limit and a network limit are set and lifted under a running guest whose disk has a replica.
 func TestLimits_ChangeWhileTheGuestRuns(t *testing.T) {
 	t.Parallel()
 	s := harness.NewCluster(t, cloud.Options{Nodes: 2})
@@ -80,6 +80,17 @@ func TestLimits_ChangeWhileTheGuestRuns(t *testing.T) {
 				}
 			}
 			return nil
+		})
+	}
+	// What a guest sends is limited at the host's end of its veth. 1,250 KiB/s are 10,240 kbit/s.
+	for _, limit := range []string{"1250", "off"} {
+		s.Kilonova(home, "server", "set", "limited", "--limit", "vif_outbound_average="+limit)
+		s.Eventually("the network limit is "+limit, time.Minute, func() error {
+			out, err := home.Host.Run(s.Ctx, "tc", "qdisc", "show")
+			if err == nil && strings.Contains(out, "rate 10240Kbit") != (limit != "off") {
+				return fmt.Errorf("the host has %s", out)
+			}
+			return err
 		})
 	}
 	g.KeepsRunning(before)

@@ -129,6 +129,21 @@ func TestSlowness_NamesNeighborsOnlyToAdministrators(t *testing.T) {
 	}
 }
 
+// A busy neighbour has a recent move. It is named for the present, but not for the time before that.
+func TestSlowness_NamesANeighborWithARecentMove(t *testing.T) {
+	a, usage := newSlownessAPI(t)
+	usage.figures = figures{"cpu": 0.1, "cpu_wait": 0.8}
+	a.threeHosts()
+	a.reportRunning("noisy")
+	a.Must(&cluster.BeginMove{ID: "noisy", Operation: "o1", What: cluster.OpLive})
+	earlier := "?at=" + time.Now().Add(-2*time.Hour).UTC().Format(time.RFC3339)
+	for query, named := range map[string]bool{"": true, earlier: false} {
+		if codes, body := a.slowness("admin", query); codes != "cpu_wait" || strings.Contains(body, `"id":"noisy"`) != named {
+			t.Errorf("%q: an administrator gets %s", query, body)
+		}
+	}
+}
+
 // The server was starved from seven to five hours ago.
 func TestSlowness_LooksAtAnEarlierHour(t *testing.T) {
 	a, usage := newSlownessAPI(t)

@@ -1,6 +1,7 @@
 package dnsnames
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -47,5 +48,32 @@ func TestOfServer_LeavesDrillsOut(t *testing.T) {
 		if (name == "") != (tags != nil) {
 			t.Errorf("with the tags %q, the server's name is %q", tags, name)
 		}
+	}
+}
+
+// A member's older server has the address of another project's, on a network that the member has made
+// external by a policy. Only the administrator's network has reverse records and zones.
+func TestAll_GivesAMembersRangeNoReverseRecord(t *testing.T) {
+	c := resttest.NewCloud(t)
+	for i, n := range []cluster.Network{
+		{ID: "own", Project: c.Projs["demo"], Physical: "lan"},
+		{ID: "office", Project: c.Projs["admin"], Physical: "lan", Type: cluster.NetworkVLAN, Segment: 7, Shared: true},
+	} {
+		project, id := c.Projs[[]string{"demo", "other"}[i]], string(n.ID)
+		subnet := cluster.Subnet{ID: cluster.SubnetID(id), Project: n.Project, Network: n.ID, CIDR: fmt.Sprint("192.0.2.0/", 24+i),
+			Pools: []cluster.AddressPool{{Start: "192.0.2.5", End: "192.0.2.5"}}}
+		c.Must(&cluster.PutNetwork{Network: n, Subnet: &cluster.PutSubnet{Subnet: subnet}})
+		port := &cluster.Port{ID: cluster.PortID(id), Project: project, Network: n.ID, MAC: fmt.Sprint("fa:16:3e:00:00:0", i)}
+		c.Must(&cluster.CreateInstances{
+			Project: project, User: c.Users["admin"], Spec: cluster.Spec{Flavor: cluster.Flavor{ID: "1", Name: "f", VCPUs: 1, MemoryMiB: 64}},
+			Items: []cluster.NewInstance{{ID: cluster.InstanceID(fmt.Sprint("i", i)), Name: "web", Hostname: "web", Ports: []cluster.NewPort{{New: port}}}},
+		})
+	}
+	c.Must(&cluster.PutRBACPolicy{Policy: cluster.RBACPolicy{
+		ID: "p", Project: c.Projs["demo"], Type: cluster.ResourceNetwork, Object: "own", Action: cluster.AccessAsExternal, Target: c.Projs["demo"],
+	}})
+	const want = "[{web.demo 192.0.2.5 false} {web.other 192.0.2.5 true}] [192.0.2.0/25]"
+	if got := fmt.Sprint(All(c.Local()), Subnets(c.Local())); got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -49,6 +49,17 @@ func limitRule(direction cluster.Direction, kbps int64) cluster.QoSRule {
 	return cluster.QoSRule{ID: string(direction), Type: cluster.BandwidthLimit, Direction: direction, MaxKbps: kbps}
 }
 
+// A running guest's own bandwidth limit is set and lifted.
+func TestPlanner_FollowsAServersLimit(t *testing.T) {
+	c := newTestCluster(t)
+	c.addPrivate("net", "10.0.0")
+	c.addGuest("web", "net", nodes[0])
+	for _, step := range [][2]string{{"1000", "1024000"}, {"", "0"}} {
+		c.do(&cluster.UpdateInstance{ID: "web", Limits: map[string]string{"quota:vif_outbound_average": step[0]}})
+		c.want("the rate", c.port(nodes[0], "net", "web").Guest.Out.BytesPerSecond, step[1])
+	}
+}
+
 // randomTrafficOp changes a QoS policy, its users, a trunk or a log.
 func (c *testCluster) randomTrafficOp(random *rand.Rand) cluster.Op {
 	pick := func(prefix string, n int) string { return fmt.Sprint(prefix, random.IntN(n)) }
