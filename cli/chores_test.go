@@ -157,7 +157,7 @@ func TestCLI_PurgesAProject(t *testing.T) {
 		"load-balancer create front --subnet inside --port 80 --member web-2", "snapshot create web-2 early", "backup create --server web-2",
 		"template create web-2 golden --wait", "server lock web-1",
 	} {
-		c.must(line + " --project sandbox")
+		c.must("%s --project sandbox", line)
 	}
 	c.fails("logged in to it", "project delete admin --purge --yes")
 	c.fails("add --yes", "project delete sandbox --purge")

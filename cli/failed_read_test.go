@@ -42,7 +42,7 @@ func TestSelection_MatchesNoUnknownValue(t *testing.T) {
 		if r.URL.Query().Has("ids") {
 			w.WriteHeader(http.StatusInternalServerError)
 		}
-		_, _ = io.WriteString(w, `{"servers":[{"id":"s1","name":"web","tenant_id":"`+project+`"}]}`)
+		_, _ = io.WriteString(w, `{"images":[],"servers":[{"id":"s1","name":"web","tenant_id":"`+project+`"}]}`)
 	}))
 	defer api.Close()
 	for _, step := range []struct{ project, filter, want string }{

@@ -3979,6 +3979,17 @@ paths:
           required: false
           schema:
             type: boolean
+      requestBody:
+        content:
+          application/json:
+            schema:
+              properties:
+                agreement:
+                  $ref: '#/components/schemas/PurgeAgreement'
+              required:
+                - agreement
+              type: object
+        required: true
       responses:
         "200":
           content:
@@ -9841,6 +9852,10 @@ components:
       type: object
     ProjectPurge:
       properties:
+        agreement:
+          allOf:
+            - $ref: '#/components/schemas/PurgeAgreement'
+          description: Only in the plan. Each request of the purge sends it back, and gets 409 if it would delete anything else.
         error:
           description: Why the project itself could not be deleted.
           type: string
@@ -10068,6 +10083,19 @@ components:
           type: boolean
         ha:
           type: boolean
+      type: object
+    PurgeAgreement:
+      properties:
+        ids:
+          description: All that may be deleted, the project included.
+          items:
+            type: string
+          type: array
+        recycle_bin:
+          type: boolean
+      required:
+        - ids
+        - recycle_bin
       type: object
     PurgeItem:
       properties:

@@ -137,12 +137,12 @@ func (p *planner) addOwn(owner cluster.ProjectID, kind, collection, id, name str
 	}
 }
 
-// goesWithDevice reports whether a port is deleted with its server, router or floating IP.
+// goesWithDevice reports whether a port is deleted with the project's server, router or floating IP.
 func (p *planner) goesWithDevice(port *cluster.Port) bool {
 	_, ofServer := p.view.Instance(cluster.InstanceID(port.Device))
-	_, ofRouter := p.view.Router(cluster.RouterID(port.Device))
+	r, ofRouter := p.view.Router(cluster.RouterID(port.Device))
 	_, ofFloatingIP := p.view.FloatingIP(cluster.FloatingIPID(port.Device))
-	return ofServer && port.AutoDelete || ofRouter || ofFloatingIP
+	return ofServer && port.AutoDelete || ofRouter && r.Project == p.project || ofFloatingIP
 }
 
 func routerRemoval(r *cluster.Router) (requests []Request) {

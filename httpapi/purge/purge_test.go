@@ -170,7 +170,7 @@ func TestPlan_KeepsImagesThatOthersUse(t *testing.T) {
 	s.image("unused", "raw", false)
 	for _, id := range []cluster.InstanceID{"a", "b"} {
 		s.server(id, s.other, func(op *cluster.CreateInstances) {
-			op.Spec.Image, op.Spec.Boot.Layout = "disk", &cluster.DiskLayout{DiskBus: cluster.BusSCSI, CDROMBus: cluster.BusSCSI}
+			op.Spec.Image, op.Spec.Boot.Layout = "disk", &cluster.DiskLayout{DiskBus: cluster.BusSCSI, ConfigBus: cluster.BusSCSI}
 		})
 	}
 	s.Must(&cluster.ChangeMedium{ID: "a", Image: "cd"})
@@ -178,7 +178,7 @@ func TestPlan_KeepsImagesThatOthersUse(t *testing.T) {
 	s.wantPlan("unused", "cd disk project rescue")
 }
 
-// The project's router is on another project's network, and its port is in that project's server.
+// The project's router is on another project's network, and its port is an interface of that project's router.
 func TestPlan_KeepsNetworkingThatOthersUse(t *testing.T) {
 	s := newSite(t)
 	for id, project := range map[string]cluster.ProjectID{"own": s.demo, "theirs": s.other, "third": s.other} {
@@ -192,6 +192,8 @@ func TestPlan_KeepsNetworkingThatOthersUse(t *testing.T) {
 	for _, id := range []cluster.PortID{"lent", "spare"} {
 		s.Must(&cluster.PutPort{Port: cluster.Port{ID: id, Project: s.demo, Network: "third", MAC: s.newMAC()}})
 	}
-	s.server("web", s.other, func(op *cluster.CreateInstances) { op.Items[0].Ports = []cluster.NewPort{{Existing: "lent"}} })
+	s.Must(&cluster.PutRouter{
+		Router: cluster.Router{ID: "far", Project: s.other}, Interface: &cluster.AddRouterInterface{Router: "far", Port: "lent"},
+	})
 	s.wantPlan("idle own own4 spare", "edge lent project")
 }
