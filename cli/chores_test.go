@@ -109,7 +109,7 @@ func TestCLI_CommandsSelectServers(t *testing.T) {
 		{"snapshot create --filter name=web-* first", "map[done:1 unchanged:1]"},
 		{"backup create --filter name=web-*", "map[done:2]"},
 		{"server set --filter name=web-* --limit disk_write_iops_sec=500", "map[done:2]"},
-		{"server resize --filter name=web-1 --flavor large --wait", "map[done:1]"},
+		{"server resize --filter name=web-1 --flavor large", "map[done:1]"},
 		{"server resize --filter vcpus>1 --flavor large", "map[unchanged:1]"},
 		{"server migrate --filter name=* --host n1", "map[unchanged:2]"},
 		{"server delete --filter age>1d", "map[]"},
@@ -131,7 +131,8 @@ func TestCLI_CommandsSelectServers(t *testing.T) {
 	c.wantText(c.names("server list"), "web-1")
 
 	c.must("backup schedule create nightly --all-projects --schedule 02:30 --keep-last 2")
-	c.fails("already exists", "backup schedule create nightly --server web-1 --schedule 03:30 --keep-last 2 --os-cloud kilonova")
+	c.must("backup schedule create nightly --server web-1 --schedule 03:30 --keep-last 2 --os-cloud kilonova")
+	c.fails("Use an ID", "backup schedule delete nightly --os-cloud kilonova")
 	for word, want := range map[string]string{"restart": "reboot?", "logs": "console-log?", "move": "migrate,"} {
 		c.fails("did you mean "+want, "server %s", word)
 	}
@@ -156,7 +157,7 @@ func TestCLI_PurgesAProject(t *testing.T) {
 		"load-balancer create front --subnet inside --port 80 --member web-2", "snapshot create web-2 early", "backup create --server web-2",
 		"template create web-2 golden --wait", "server lock web-1",
 	} {
-		c.must(line + " --project sandbox")
+		c.must("%s --project sandbox", line)
 	}
 	c.fails("logged in to it", "project delete admin --purge --yes")
 	c.fails("add --yes", "project delete sandbox --purge")
