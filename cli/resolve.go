@@ -14,9 +14,6 @@ import (
 // named is what a thing of the cloud is called.
 type named struct{ id, name string }
 
-// keystoneKinds are the kinds whose names ignore case.
-var keystoneKinds = []string{"user", "project", "group", "role", "domain"}
-
 // unknownError says that nothing has a name or an ID.
 type unknownError struct{ kind, arg string }
 
@@ -48,14 +45,14 @@ func (e ambiguousError) Error() string {
 // ID. kind is for messages.
 func resolve[T any](kind, arg string, all []T, of func(T) named) (none T, _ error) {
 	var byName, byShortID []T
-	if slices.Contains(keystoneKinds, kind) {
+	if usertext.IgnoresCase(kind) {
 		byName = usertext.Named(slices.Values(all), arg, func(x T) string { return of(x).name })
 	}
 	for _, x := range all {
 		switch n := of(x); {
 		case n.id == arg:
 			return x, nil
-		case n.name == arg && !slices.Contains(keystoneKinds, kind):
+		case n.name == arg && !usertext.IgnoresCase(kind):
 			byName = append(byName, x)
 		case clusterapi.HasShortID(n.id, arg):
 			byShortID = append(byShortID, x)

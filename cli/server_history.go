@@ -6,11 +6,11 @@ import (
 	"maps"
 	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/eventtext"
 )
 
 // historyColumns show a server's events as a story.
@@ -24,9 +24,12 @@ var historyColumns = []column[cluster.EventJSON]{
 	{"", "request_id", func(e cluster.EventJSON) any { return e.RequestID }},
 	eventStory[0],
 	eventStory[1],
-	{"Details", "reason", func(e cluster.EventJSON) any {
-		return cmp.Or(e.Details, strings.TrimSpace(e.Message+" "+e.Changes.String())) // An earlier release has no details.
-	}},
+	{"Details", "reason", historyDetails},
+}
+
+// historyDetails also words the events of an earlier release, which sends no details.
+func historyDetails(e cluster.EventJSON) any {
+	return cmp.Or(e.Details, eventtext.Details(&e, func(string) string { return "" }))
 }
 
 // findDeletedServer returns the ID of a server that only the events know. A name means one of the

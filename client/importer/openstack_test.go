@@ -212,6 +212,18 @@ func TestImportProject_IsReadWholeAndOffOrNotAtAll(t *testing.T) {
 	}
 }
 
+// Old clouds have flavors with a disk size of 0.
+func TestImportProject_NamesAFlavorWithoutADiskSize(t *testing.T) {
+	s := newMockSource()
+	server := s.answers["/compute/servers/detail"].([]attributes)[0]
+	server["image"], server["flavor"] = attributes{"id": "debian"}, attributes{"id": "small", "original_name": "m1.legacy", "disk": 0}
+	s.answers["/compute/servers/web/os-volume_attachments"] = attributes{"volumeAttachments": []attributes{}}
+	p, err := s.connect(t).read(t.Context())
+	if err != nil || !strings.Contains(fmt.Sprint(p.refusals), `the flavor "m1.legacy", whose disk size is 0. Resize it`) {
+		t.Errorf("the project is %+v: %v", p, err)
+	}
+}
+
 // A disk's version is what the end of its own upload has left, and only if that end was seen.
 func TestImportProject_VersionFollowsItsOwnUpload(t *testing.T) {
 	defer func(before time.Duration) { unwatchedLimit = before }(unwatchedLimit)

@@ -51,6 +51,8 @@ type eventQuery struct {
 	words                            []string     // in lower case; all must occur
 	since, until                     cluster.Time // until is 0 if there is no end
 
+	objectName, userName nameFilter // read object and user as names
+
 	after, before, limit uint64
 	forward              bool // "after" was given
 	follow               bool
@@ -67,19 +69,12 @@ func (q *eventQuery) matches(view *cluster.View, e *cluster.LogEvent) bool {
 	}
 	begins := func(prefix string) bool { return strings.HasPrefix(e.Action, prefix) }
 	return e.Action == cluster.ActionEventsDropped || (len(q.actions) == 0 || slices.ContainsFunc(q.actions, begins)) &&
-		(q.object == "" || q.object == e.Object || isNamed(e, q.object) || HasShortID(e.Object, q.object)) &&
+		(q.object == "" || q.object == e.Object || q.objectName.matches(e) || HasShortID(e.Object, q.object)) &&
 		(q.history == nil || q.history.has(e)) &&
 		(q.objectType == "" || q.objectType == e.ObjectType) &&
-		(q.user == "" || q.user == string(e.User) || strings.EqualFold(q.user, e.UserName)) &&
+		(q.user == "" || q.user == string(e.User) || q.userName.matches(e)) &&
 		(q.result == "" || q.result == e.Result()) &&
 		(q.until == 0 || e.Time-e.Time%cluster.Time(time.Millisecond) <= q.until) && q.hasWords(view, e)
-}
-
-// keystoneTypes are the types of objects whose names ignore case.
-var keystoneTypes = []string{"user", "project", "group", "role", "domain"}
-
-func isNamed(e *cluster.LogEvent, name string) bool {
-	return e.ObjectName == name || strings.EqualFold(e.ObjectName, name) && slices.Contains(keystoneTypes, e.ObjectType)
 }
 
 // hasWords searches only what the caller may see of an event.
@@ -197,6 +192,8 @@ func (c *call) readEventQuery() (*eventQuery, error) {
 	if ref := c.r.URL.Query().Get("server"); ref != "" && err == nil {
 		q.history = q.historyOf(c.view, ref)
 	}
+	q.objectName = newNameFilter(c.view, q.project, q.object, objectNameOf)
+	q.userName = newNameFilter(c.view, q.project, q.user, userNameOf)
 	return q, err
 }
 

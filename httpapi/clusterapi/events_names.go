@@ -1,6 +1,43 @@
 package clusterapi
 
-import "github.com/kilonova/kilonova/cluster"
+import (
+	"math"
+	"strings"
+	"sync"
+
+	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/internal/usertext"
+)
+
+// nameFilter selects events by a name. One of Keystone's also matches in another case, unless the
+// log has exactly the name that was asked for.
+type nameFilter struct {
+	asked    string
+	nameOf   func(*cluster.LogEvent) (name string, ignoresCase bool)
+	hasExact func() bool
+}
+
+func userNameOf(e *cluster.LogEvent) (string, bool) { return e.UserName, true }
+
+func objectNameOf(e *cluster.LogEvent) (string, bool) {
+	return e.ObjectName, usertext.IgnoresCase(e.ObjectType)
+}
+
+func newNameFilter(view *cluster.View, project cluster.ProjectID, asked string, nameOf func(*cluster.LogEvent) (string, bool)) nameFilter {
+	return nameFilter{asked, nameOf, sync.OnceValue(func() bool {
+		for e := range view.EventsBefore(project, math.MaxUint64) {
+			if name, ignoresCase := nameOf(e); ignoresCase && name == asked {
+				return true
+			}
+		}
+		return false
+	})}
+}
+
+func (f nameFilter) matches(e *cluster.LogEvent) bool {
+	name, ignoresCase := f.nameOf(e)
+	return name == f.asked || ignoresCase && strings.EqualFold(name, f.asked) && !f.hasExact()
+}
 
 // nameFor returns the name of the object with an ID in an event of a project, or "" if it is gone or
 // the event's reader may not know it.

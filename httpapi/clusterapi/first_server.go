@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
@@ -26,15 +27,25 @@ var CreateFirstServer = bodyRoute("POST /first-server", forMembers, classSlow, (
 // if its client goes away.
 func (c *call) createFirstServer(req NewFirstServer) (FirstServer, error) {
 	const servers = "/compute/v2.1/servers"
-	if _, err := c.rehearse(servers, req.Request); err != nil {
+	if !rest.Repeats(c.r, c.view) { // The first attempt's servers may have taken the last of a quota.
+		if _, err := c.rehearse(servers, req.Request); err != nil {
+			return FirstServer{}, err
+		}
+	}
+	// The empty command makes the cluster remember the request's idempotency key.
+	if _, err := rest.Change(c.r, c.Backend, &cluster.RecordEvents{}); err != nil {
 		return FirstServer{}, err
 	}
 	rest.StepAside(c.r) // The two requests take admission slots of their own.
+	withKey := http.HandlerFunc(func(w http.ResponseWriter, step *http.Request) {
+		step.Header.Set(rest.IdempotencyKeyHeader, c.r.Header.Get(rest.IdempotencyKeyHeader))
+		c.Services.Public.ServeHTTP(w, step)
+	})
 	schedule := map[string]any{"backup_schedule": req.Schedule}
-	if err := rest.Subrequest(c.r, c.Services.Public, http.MethodPost, Path+"/backup-schedules", schedule, nil); err != nil {
+	if err := rest.Subrequest(c.r, withKey, http.MethodPost, Path+"/backup-schedules", schedule, nil); err != nil {
 		return FirstServer{}, err
 	}
 	var reply struct{ Server struct{ ID string } }
-	err := rest.Subrequest(c.r, c.Services.Public, http.MethodPost, servers, req.Request, &reply)
+	err := rest.Subrequest(c.r, withKey, http.MethodPost, servers, req.Request, &reply)
 	return FirstServer{reply.Server.ID}, err
 }

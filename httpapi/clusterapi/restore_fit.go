@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"errors"
+	"maps"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/dryrun"
@@ -23,7 +24,10 @@ func (c *call) createIfItFits(op cluster.Op, id cluster.InstanceID) (string, err
 // checkFit is that dry run.
 func (c *call) checkFit(view *cluster.View, op cluster.Op, id cluster.InstanceID) error {
 	run := dryrun.New(view, c.DryRun)
-	if run.Try(op) != nil { // The real command gives the reason.
+	err := run.Try(op)
+	if advice := cluster.AdviceOf(err); cluster.CauseOf(err) == cluster.CauseVolumeQuota && advice.Remedy == cluster.RemedyRaiseQuota {
+		return refuseWholeNeed(view, op, cluster.ProjectID(advice.Target))
+	} else if err != nil { // The real command gives the reason.
 		return nil
 	}
 	in, _ := run.Local().Instance(id)
@@ -39,4 +43,34 @@ func (c *call) checkFit(view *cluster.View, op cluster.Op, id cluster.InstanceID
 	text += recyclebin.Note(view, recyclebin.Refusal{Code: cluster.NoRoom, Placed: noHost.Why, Message: text, Project: in.Project},
 		func(holder *cluster.Instance) bool { return c.admin || holder.Project == in.Project })
 	return cluster.Errorf(cluster.Conflict, "%s", text)
+}
+
+// refuseWholeNeed refuses a command that exceeds a project's quota of storage. Its own refusal would
+// count only the first snapshot or volume that does not fit.
+func refuseWholeNeed(view *cluster.View, op cluster.Op, project cluster.ProjectID) error {
+	run, err := withoutStorageLimit(view, project, op)
+	if err != nil {
+		return err
+	}
+	limit, used := view.Limit(project, cluster.QuotaGigabytes), view.Usage(project).GiB
+	need := run.Local().Usage(project).GiB - used
+	return cluster.Errorf(cluster.OverQuota, "VolumeSizeExceedsAvailableQuota: Requested volume or snapshot exceeds allowed "+
+		"gigabytes quota. Requested %dG, quota is %dG and %dG has been consumed.", need, limit, used).
+		Plainly("This needs %d GiB, but the project's quota has %d GiB left. An administrator can raise it.", need, max(limit-used, 0)).
+		Because(cluster.CauseVolumeQuota).WithRemedy(cluster.RemedyRaiseQuota, string(project))
+}
+
+// withoutStorageLimit tries a command as if a project could have any number of gigabytes.
+func withoutStorageLimit(view *cluster.View, project cluster.ProjectID, op cluster.Op) (*dryrun.Run, error) {
+	quota := cluster.Quota{Project: project, Limits: map[cluster.QuotaName]int64{}}
+	if old, ok := view.Quota(project); ok {
+		quota.Revision = old.Revision
+		maps.Copy(quota.Limits, old.Limits)
+	}
+	quota.Limits[cluster.QuotaGigabytes] = cluster.Unlimited
+	run := dryrun.New(view, nil)
+	if err := run.Try(&cluster.PutQuota{Quota: quota}); err != nil {
+		return nil, err
+	}
+	return run, run.Try(op)
 }

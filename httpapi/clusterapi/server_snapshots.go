@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/kilonova/kilonova/cluster"
-	"github.com/kilonova/kilonova/httpapi/dryrun"
 	"github.com/kilonova/kilonova/httpapi/osapi"
 	"github.com/kilonova/kilonova/httpapi/rest"
 	"github.com/kilonova/kilonova/httpapi/restore"
@@ -224,9 +223,10 @@ func (c *call) cloneServer(read lateBody[NewClone]) (Restore, error) {
 	if err != nil {
 		return Restore{}, err
 	}
-	id, run := rest.NewUUID(), dryrun.New(c.view, nil)
+	id := rest.NewUUID()
 	take := &cluster.CreateServerSnapshot{ID: id, Server: in.ID, Name: "clone-" + id[:8], Description: "Temporary, for a clone"}
-	if err := run.Try(take); err != nil {
+	run, err := withoutStorageLimit(c.view, in.Project, take) // The clone's refusal counts its volumes too.
+	if err != nil {
 		return Restore{}, err
 	}
 	begun, _ := run.Local().ServerSnapshot(id)

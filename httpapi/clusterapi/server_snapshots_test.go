@@ -2,12 +2,14 @@ package clusterapi_test
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 const newSnapshot = `{"server_snapshot":{"server":"web","name":"before"}}`
@@ -136,4 +138,33 @@ func TestClone_OfAServerAsItIsNowIsOneRequest(t *testing.T) {
 		a.Must(&cluster.ReportBackupRestore{ID: r.ID, Node: r.Node, Done: true})
 	}
 	want(2, 0)
+}
+
+// A clone needs its temporary snapshot and its volumes. Whichever of them exceeds the quota, the
+// refusal says the sum.
+func TestClone_RefusalSaysTheWholeNeed(t *testing.T) {
+	a := newProtectedServer(t)
+	a.attachData()
+	a.attachVolume("8f14e45f-ceea-467f-a0e6-f1d2c3b4a591", "logs")
+	const request, body = "POST /instances/" + webID + "/clone", `{"clone":{"name":"twin"}}`
+	project := a.Projs["demo"]
+	in, _ := a.Local().Instance(webID)
+	used, need := a.Local().Usage(project).GiB, in.Spec.Flavor.DiskGiB+4
+	leave := func(gib int64) {
+		quota := cluster.Quota{Project: project, Limits: map[cluster.QuotaName]int64{cluster.QuotaGigabytes: used + gib}}
+		if old, ok := a.Local().Quota(project); ok {
+			quota.Revision = old.Revision
+		}
+		a.Must(&cluster.PutQuota{Quota: quota})
+	}
+	for _, left := range []int64{1, need - 1} {
+		leave(left)
+		status, header, text := a.ask("POST", strings.TrimPrefix(request, "POST "), "demo", body)
+		want := fmt.Sprintf("This needs %d GiB, but the project's quota has %d GiB left.", need, left)
+		if advice := header.Get(rest.AdviceHeader); !strings.Contains(advice, want) {
+			t.Errorf("want %q, got %d %s %s", want, status, text, advice)
+		}
+	}
+	leave(need)
+	a.as("demo", http.StatusAccepted, request, body)
 }

@@ -191,6 +191,22 @@ func TestStatus_ACopyOnTheSameDiskIsNotOffSite(t *testing.T) {
 	}
 }
 
+// The second target is on a host's own disk. Running its schedule again would change nothing.
+func TestStatus_ACopyOnADataDiskIsNotOffSite(t *testing.T) {
+	a := newProtectedServer(t)
+	first, _ := a.Local().BackupTarget("")
+	a.Must(&cluster.CreateBackupTarget{Target: cluster.BackupTarget{ID: "far", Name: "far", Dir: "/far", RecoveryKey: first.RecoveryKey, Repository: "far", Home: a.Node.ID}})
+	a.Must(&cluster.PutBackupSchedule{Schedule: cluster.BackupSchedule{
+		ID: "copies", Name: "copies", Target: "far", Of: cluster.ScheduledSources{Target: first.ID}, Calendar: "daily", Managed: true,
+	}})
+	a.runNightly("")
+	a.Must(&cluster.ReportBackupTarget{ID: "far", Node: first.Collector, Checked: true, Disk: "sda", DataDisk: true})
+	body := a.as("admin", 200, "GET /status", "")
+	if !strings.Contains(body, "does not count as off-site") || strings.Contains(body, "copies_missing") {
+		t.Errorf("the status is %s", body)
+	}
+}
+
 // The only target turns out to be on the disk of the server's host. Its backups survive nothing.
 func TestStatus_ATargetOnTheDataDiskIsLostWithTheHost(t *testing.T) {
 	a := newProtectedServer(t)

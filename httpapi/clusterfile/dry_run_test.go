@@ -58,10 +58,11 @@ func TestDryRun_HasTheRightsOfItsCaller(t *testing.T) {
 	s.want(refusal, "403")
 }
 
-// A refused server leaves no schedule, and a repeated request makes no second server.
+// A refused server leaves no schedule, and a repeated request gets the first answer, although its server
+// has taken the last of the quota.
 func TestFirstServer_CreatesBothOrNeither(t *testing.T) {
 	s := newSite(t)
-	s.apply(request{File: "backup_targets: {main: {dir: /main}}"})
+	s.apply(request{File: "backup_targets: {main: {dir: /main}}\nprojects: {demo: {quotas: {instances: 1}}}"})
 	s.Must(&cluster.PutFlavor{Flavor: cluster.Flavor{ID: "1", Name: "small", VCPUs: 1, MemoryMiB: 64, DiskGiB: 1, RxTxFactor: 1}})
 	image := cluster.ImageID(rest.NewUUID())
 	s.Must(&cluster.PutImage{Image: cluster.Image{
@@ -73,17 +74,25 @@ func TestFirstServer_CreatesBothOrNeither(t *testing.T) {
 		},
 	}})
 	s.logIn("demo", "demo")
+	var reply struct {
+		Made clusterapi.FirstServer `json:"first_server"`
+	}
 	create := func(flavor string) string {
 		return s.send("POST", "/cluster/v1/first-server", keys{"first_server": keys{
 			"request":         keys{"server": keys{"name": "web", "imageRef": image, "flavorRef": flavor, "networks": "none"}},
 			"backup_schedule": keys{"name": "nightly", "tag": "nightly", "schedule": "daily", "keep": keys{"last": 1}},
-		}}, nil)
+		}}, &reply)
 	}
+	s.key = "once"
 	s.unchanged(func() { s.want(create("unknown"), "400") })
 	if refusal := create("1"); refusal != "" {
 		t.Fatal(refusal)
 	}
-	s.want(create("1"), "409")
+	first := reply.Made
+	reply.Made.ServerID = ""
+	if refusal := create("1"); refusal != "" || reply.Made != first || first.ServerID == "" {
+		t.Errorf("after the server %q, the repetition gets %+v %s", first.ServerID, reply.Made, refusal)
+	}
 	s.want(s.get("/cluster/v1/backup-schedules"), `"name":"nightly"`)
 	if n := s.Local().Usage(s.Projs["demo"]).Instances; n != 1 {
 		t.Errorf("the project has %d servers", n)

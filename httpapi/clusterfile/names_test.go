@@ -44,6 +44,42 @@ func TestKeystoneNames_IgnoreCaseAfterAnExactMatch(t *testing.T) {
 	s.logIn("demo", "demo") // The twin has no role there.
 }
 
+// An earlier release has stored the project Demo beside demo.
+func TestEventFilters_IgnoreCaseAfterAnExactMatch(t *testing.T) {
+	s := newSite(t)
+	for _, name := range []string{"Demo", "demo"} {
+		audit := cluster.Audit{Action: "project.update", ObjectType: "project", Object: "id-" + name, User: "id-" + cluster.UserID(name), UserName: name}
+		s.Must(&cluster.PutProject{Project: cluster.Project{ID: cluster.ProjectID(audit.Object), Name: name + "s"}})
+		s.Must(&cluster.RecordEvents{Events: []cluster.ReportedEvent{{Audit: audit}}})
+	}
+	s.want(s.get("/cluster/v1/events?user=Demo"), "id-Demo", "NOT id-demo")
+	s.want(s.get("/cluster/v1/events?user=DEMO"), "id-Demo", "id-demo")
+	s.want(s.get("/cluster/v1/events?object=demos"), "id-demo", "NOT id-Demo")
+	s.want(s.get("/cluster/v1/events?object=DEMOS"), "id-Demo", "id-demo")
+}
+
+// The refusals that the web UI's forms can meet have a plain text without the API's names.
+func TestRefusals_OfFormsAreInPeoplesWords(t *testing.T) {
+	s := newSite(t)
+	s.logIn("admin", "admin")
+	for _, c := range []struct {
+		method, path string
+		body         keys
+		want, jargon string
+	}{
+		{"PUT", "/cluster/v1/settings", keys{"settings": keys{"cold_start_wait": "soon"}}, "Give a duration", "cold_start_wait"},
+		{"PUT", "/cluster/v1/settings", keys{"settings": keys{"api_address": "here"}}, "Give an IP address", "api_address"},
+		{"GET", "/cluster/v1/events?since=2020-02-01T00:00:00Z&until=2020-01-01T00:00:00Z", nil, "must not end before", "until"},
+		{"POST", "/compute/v2.1/os-keypairs", keys{"keypair": keys{"name": "me/home"}}, `the character \"/\"`, "unsafe"},
+		{"PUT", "/compute/v2.1/os-quota-sets/" + string(s.Projs["demo"]), keys{"quota_set": keys{"instances": 1 << 40}}, "the maximum", "field/attribute"},
+	} {
+		s.send(c.method, c.path, c.body, nil)
+		s.want(s.advice, c.want, "NOT "+c.jargon)
+	}
+	s.want(s.send("PUT", "/cluster/v1/settings", keys{"settings": keys{"cold_start_wait": "7 min"}}, nil), "NOT 400")
+	s.want(s.get("/cluster/v1/settings"), `"cold_start_wait":"7m`)
+}
+
 func TestKeyPairs_RefusalNamesALineBreak(t *testing.T) {
 	s := newSite(t)
 	s.logIn("demo", "demo")

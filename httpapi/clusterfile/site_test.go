@@ -36,6 +36,9 @@ type site struct {
 	public, socket http.Handler
 	token          string // "" for root on the local socket
 
+	key    string // the Idempotency-Key of the requests
+	advice string // of the last reply
+
 	ctx       context.Context // of the requests
 	interrupt func()          // is called when a repository is created
 
@@ -144,7 +147,9 @@ func (s *site) send(method, path string, body, reply any) string {
 		r.Header.Set(rest.TokenHeader, s.token)
 		h = s.public
 	}
-	if h.ServeHTTP(w, r); w.Code >= 300 {
+	r.Header.Set(rest.IdempotencyKeyHeader, s.key)
+	h.ServeHTTP(w, r)
+	if s.advice = w.Header().Get(rest.AdviceHeader); w.Code >= 300 {
 		return w.Body.String()
 	}
 	if err := json.Unmarshal(w.Body.Bytes(), reply); reply != nil && err != nil {

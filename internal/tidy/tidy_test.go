@@ -168,7 +168,7 @@ var layers = map[string][]string{
 	"internal/tidy":          {},
 	"internal/verify":        {},
 	"internal/supportbundle": {},
-	"cli":                    {"cluster", "internal/durable", "internal/supportbundle", "internal/verify", "internal/unpack", "node", "virt/image", "httpapi/clusterapi", "httpapi/clusterfile", "internal/catalog", "client", "internal/terminal", "internal/usertext", "internal/backup", "virt/vmimport", "internal/sparse", "internal/guestexec"},
+	"cli":                    {"cluster", "internal/durable", "internal/supportbundle", "internal/verify", "internal/unpack", "node", "virt/image", "httpapi/clusterapi", "httpapi/clusterfile", "httpapi/eventtext", "internal/catalog", "client", "internal/terminal", "internal/usertext", "internal/backup", "virt/vmimport", "internal/sparse", "internal/guestexec"},
 	".":                      {"cli"},
 }
 

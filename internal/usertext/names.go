@@ -2,8 +2,14 @@ package usertext
 
 import (
 	"iter"
+	"slices"
 	"strings"
 )
+
+// IgnoresCase reports whether a kind of object, such as "user", is one of Keystone's, whose names ignore case.
+func IgnoresCase(kind string) bool {
+	return slices.Contains([]string{"user", "project", "group", "role", "domain"}, kind)
+}
 
 // Named returns the items that a name stands for, as in Keystone: those that have exactly this name,
 // or else those whose names differ from it only in case. An empty name stands for none.
