@@ -244,8 +244,12 @@ suite("backups", { size: 1 }, async (it, { cluster, browser, data }) => {
       assert.equal(await page.getByLabel("Days between restore tests").count(), 0);
       await page.getByText("Exclude disks").click();
       const keep = { "Keep last": 2, "Keep hourly": 6, "Keep monthly": 0, "Keep yearly": 1 };
+      // Somebody else excludes the swap disks meanwhile.
+      await api("PATCH", "/cluster/v1/backup-schedules/nightly", { backup_schedule: { exclude: ["swap"] } });
       await submitDialog(page, { ...keep, "Volume ledger": true });
-      await row(page, "last 2, hourly 6, daily 7, weekly 4, yearly 1").getByText("1 disk excluded").waitFor();
+      await row(page, "last 2, hourly 6, daily 7, weekly 4, yearly 1")
+        .getByText("2 disks excluded")
+        .waitFor();
       await checkScreen(page, "backup-schedules");
       await choose(page, "Actions for nightly", "Run now");
       await eventually("a scheduled backup", async () => {
@@ -298,6 +302,7 @@ suite("backups", { size: 1 }, async (it, { cluster, browser, data }) => {
       await page.getByLabel("Saved project").fill("shop");
       await click(page, "Start drill");
       await row(result, "web-2").getByText("unchanged").waitFor();
+      await row(result, "web-2").getByText("Its own").waitFor();
       const drill = await findByName(cluster.api, "/identity/v3/projects", "shop-drill");
       const { routers } = await cluster.api("GET", `/network/v2.0/routers?project_id=${drill.id}`);
       assert.deepEqual(

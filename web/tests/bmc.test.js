@@ -40,6 +40,15 @@ suite("bmc", {}, async (it, { cluster, browser, data }) => {
     });
     await page.getByText("Power is on").waitFor();
 
+    // Somebody else changes the policy while the dialog is open.
+    const url = "/cluster/v1/nodes/node3/bmc";
+    const access = { address: bmc.address, user: "fence", password: "secret", fingerprint: bmc.fingerprint };
+    await choose(page, "Manage BMC", "Change");
+    await cluster.api("PUT", url, { bmc: { ...access, system_uuid: uuid, power_off: "never" } });
+    await submitDialog(page, { Password: "secret", "System UUID": uuid, "After a silence of": "7 min" });
+    const { power_off: policy, delay } = (await cluster.api("GET", url)).bmc;
+    assert.deepEqual([policy, delay], ["never", "7m0s"]);
+
     bmc.status = 503;
     await choose(page, "Manage BMC", "Check now");
     await page.getByText(/HTTP status 503/).waitFor();

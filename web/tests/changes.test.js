@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { checkScreen, choose, createServer, login, submitDialog, suite } from "./support/index.js";
 import { act, click, findByName, refused } from "./support/resources.js";
 import {
+  addBackupTarget,
   awaitStatus,
   findServers,
   liftQuota,
@@ -51,6 +52,20 @@ suite("interrupted changes and unusual text", { size: 1 }, async (it, { cluster,
       (await networksNamed("once")).map((n) => n.subnets.length),
       [1],
     );
+  });
+
+  await it("a first server whose answer was lost is created once, although the form sees its schedule", async (t) => {
+    await addBackupTarget(cluster);
+    const page = await open(t, "/servers/new");
+    await loseAnswer(page, "/cluster/v1/first-server");
+    await page.getByLabel("Name", { exact: true }).fill("pioneer");
+    await page.getByLabel("Nightly backups").check();
+    await click(page, "Create server");
+    await page.getByText("it takes effect only once").waitFor();
+    await page.getByText("It joins the schedule nightly-backup.").waitFor();
+    await click(page, "Create server");
+    await page.getByRole("heading", { name: "pioneer" }).waitFor();
+    assert.equal((await findServers(api, "pioneer")).length, 1);
   });
 
   await it("a form of several steps says whether it left an incomplete object", async (t) => {

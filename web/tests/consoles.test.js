@@ -15,8 +15,9 @@ const focused = (page) =>
 
 suite("consoles", { size: 1 }, async (it, { cluster, browser, data }) => {
   const [server] = data.servers;
-  const open = async (t, tab) => {
+  const open = async (t, tab, initScript) => {
     const page = await login(t, browser, cluster.url, data.member);
+    if (initScript) await page.addInitScript(initScript);
     const sent = [];
     page.on("websocket", (socket) => socket.on("framesent", ({ payload }) => sent.push(payload)));
     await page.goto(`/ui/servers/${server.id}`);
@@ -67,6 +68,31 @@ suite("consoles", { size: 1 }, async (it, { cluster, browser, data }) => {
     assert.ok(await button.isDisabled());
     await page.getByRole("button", { name: "Stop pasting" }).click();
     await button.click();
+  });
+
+  await it("a paste keeps its case while the guest has Caps Lock on", async (t) => {
+    const { page, sent } = await open(t, "Console", () => {
+      const { send } = WebSocket.prototype;
+      WebSocket.prototype.send = function (data) {
+        window.screenSocket = this;
+        send.call(this, data);
+      };
+    });
+    await awaitColour(page, "drawn", (_red, _green, _blue, opacity) => opacity > 0);
+    // QEMU reports the keyboard's lights as an update of the screen, with the encoding -261.
+    await page.evaluate(() => {
+      const data = new Uint8Array([0, 0, 0, 1, ...Array(8).fill(0), 0xff, 0xff, 0xfe, 0xfb, 4]).buffer;
+      window.screenSocket.dispatchEvent(new MessageEvent("message", { data }));
+    });
+    await paste(page, "aB");
+    const presses = () =>
+      [
+        ...sent()
+          .toString("hex")
+          .matchAll(/04010000(0000....)/g),
+      ].map(([, key]) => parseInt(key, 16));
+    await eventually("the last key", () => presses().includes("B".charCodeAt(0)));
+    assert.deepEqual(presses(), [0xffe1, ...Buffer.from("aB")]); // Only the small letter needs Shift.
   });
 
   await it("the Keyboard button types what a touch screen's keyboard reports as edits", async (t) => {

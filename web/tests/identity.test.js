@@ -131,6 +131,8 @@ suite("identity", { size: 1 }, async (it, { cluster, browser, data }) => {
     const { next } = await enrol(page, data.reader);
     const password = "another long one of the reader";
     await click(page, "Change password");
+    await page.getByText("All your logins end, this one too.").waitFor();
+    await checkScreen(page, "password-with-second-factor");
     const fields = { "New password": password, "Repeat the password": password };
     for (const [label, text] of Object.entries({ "Current password": data.reader.password, ...fields })) {
       await page.getByLabel(label).fill(text);

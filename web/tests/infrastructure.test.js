@@ -136,7 +136,7 @@ suite(
       const monitors = ["[v2:192.0.2.9:3300,v1:192.0.2.9:6789]", "[2001:db8::1]:3300"];
       assert.deepEqual(writes, [
         ["/cluster/v1/ceph-pools/p/nodes/2/unfence", null],
-        ["/cluster/v1/ceph-pools/p", { ceph_pool: { monitors, user: "kilonova" } }],
+        ["/cluster/v1/ceph-pools/p", { ceph_pool: { monitors } }],
       ]);
     });
 

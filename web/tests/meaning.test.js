@@ -12,7 +12,7 @@ import {
   submitDialog,
   suite,
 } from "./support/index.js";
-import { click } from "./support/resources.js";
+import { click, refused, row } from "./support/resources.js";
 import {
   addBackupTarget,
   awaitSaved,
@@ -23,6 +23,29 @@ import {
 } from "./support/servers.js";
 
 const octavia = "/load-balancer/v2/lbaas";
+
+const hasValue = (x) => (x && typeof x === "object" ? Object.values(x).some(hasValue) : x !== undefined);
+
+/** Gives a field another value that its form accepts, and returns a function that undoes that. */
+async function alter(field) {
+  const { type, value, checked, max, other } = await field.evaluate((e) => ({
+    ...{ type: e.type, value: e.value, checked: e.checked, max: e.max },
+    other: [...(e.options ?? [])].find((option) => !option.selected && !option.disabled)?.value,
+  }));
+  if (type === "checkbox") return field.setChecked(!checked).then(() => () => field.setChecked(checked));
+  if (type === "radio") {
+    if (checked) return undefined;
+    const chosen = await field.evaluateHandle((e) => e.form.querySelector(`[name="${e.name}"]:checked`));
+    return field.check().then(() => () => chosen.check());
+  }
+  if (type === "select-one") {
+    if (other === undefined) return undefined;
+    return field.selectOption(other).then(() => () => field.selectOption(value));
+  }
+  if (type === "number") await field.fill(String(Number(value) + (value && value === max ? -1 : 1)));
+  else await field.fill(type === "textarea" ? `${value}\nkey=value` : `${value}1`);
+  return () => field.fill(value);
+}
 
 suite("meaning", { size: 1 }, async (it, { cluster, browser, data }) => {
   const api = data.memberApi;
@@ -58,6 +81,14 @@ suite("meaning", { size: 1 }, async (it, { cluster, browser, data }) => {
     assert.deepEqual(writes, [{ listener: { protocol_port: 81 } }]);
     await page.getByRole("table", { name: "Listeners" }).getByText("disabled").waitFor();
 
+    await choose(page, `Actions for ${address}:80`, "Edit");
+    const pool = `${octavia}/pools/${balancer.pools[0].id}/members`;
+    const [member] = (await api("GET", pool)).members;
+    await api("PUT", `${pool}/${member.id}`, { member: { weight: 0 } });
+    await submitDialog(page, { "Use it only while no other member works": true });
+    const { weight, backup } = (await api("GET", `${pool}/${member.id}`)).member;
+    assert.deepEqual([weight, backup], [0, true], "a member that was drained meanwhile stays drained");
+
     await page.goto(`/ui/servers/${web1.id}`);
     await click(page, "Edit tags");
     await api("PUT", `${serversPath}/${web1.id}/tags/theirs`);
@@ -68,15 +99,18 @@ suite("meaning", { size: 1 }, async (it, { cluster, browser, data }) => {
     await page.getByText("allowed clients: 192.0.2.0/24").waitFor();
     await page.getByRole("link", { name: "web-1" }).first().waitFor();
     await page.getByText("listener HTTP 81").waitFor();
+    await page.getByText(`member ${address} port 80`).first().waitFor();
     await checkScreen(page, "events-in-words");
   });
 
-  await it("no edit dialog sends a field that was not touched", async (t) => {
+  await it("an edit dialog sends each field that was changed, and none that was not", async (t) => {
     const admin = await connect(cluster, data.admin);
     const schedule = { name: "weekly", tag: "weekly", schedule: "weekly", keep: { last: 2 } };
     await admin("POST", "/cluster/v1/backup-schedules", { backup_schedule: schedule });
     await admin("POST", "/compute/v2.1/os-aggregates", { aggregate: { name: "rack" } });
-    await admin("POST", "/volume/v3/types", { volume_type: { name: "fast" } });
+    const { volume_type: type } = await admin("POST", "/volume/v3/types", { volume_type: { name: "fast" } });
+    const { qos_specs: qos } = await admin("POST", "/volume/v3/qos-specs", { qos_specs: { name: "fast" } });
+    await admin("GET", `/volume/v3/qos-specs/${qos.id}/associate?vol_type_id=${type.id}`);
     const { page, writes } = await open(t, "/", data.admin);
     const dialogs = {
       [`/load-balancers/${balancer.id}`]: [
@@ -88,7 +122,16 @@ suite("meaning", { size: 1 }, async (it, { cluster, browser, data }) => {
       ],
       [`/networks/${data.network.id}`]: [[/^Actions for (backend|10\.1)/, "Edit"]],
       "/routers": [["Actions for edge", "Edit"]],
-      "/backups/targets": [["Actions for vault", "Edit"]],
+      "/backups/targets": [
+        ["Actions for vault", "Edit"],
+        ["Actions for vault", "Set verification"],
+      ],
+      "/storage/types": [
+        ["Actions for fast", "Edit"],
+        ["Actions for fast", "I/O limits"],
+      ],
+      "/settings": [["Edit Leases"], ["Edit Placement"]],
+      [`/servers/${web1.id}/hardware`]: [["Edit NIC 1"]],
       "/backups/schedules": [["Actions for weekly", "Edit"]],
       "/aggregates": [["Actions for rack", "Edit"]],
       "/images": [["Actions for debian-12", "Edit"]],
@@ -97,7 +140,17 @@ suite("meaning", { size: 1 }, async (it, { cluster, browser, data }) => {
       [`/projects/${data.project.id}`]: [["Edit network quotas"]],
       [`/servers/${web1.id}`]: [["Edit tags"], ["Edit notes"]],
     };
-    const hasValue = (x) => (x && typeof x === "object" ? Object.values(x).some(hasValue) : true);
+    // Every write is refused, so that the dialog stays open and nothing changes.
+    await page.route(/^(?!.*(dry-run|tokens|\/ui\/))/, (route) =>
+      route.request().method() === "GET" || !hasValue(route.request().postDataJSON())
+        ? route.fallback()
+        : route.fulfill({ status: 409, json: { message: "Not now." } }),
+    );
+    const dialog = page.getByRole("dialog");
+    const submit = async () => {
+      await dialog.locator("[type=submit]").click();
+      await page.waitForFunction(() => !document.querySelector("dialog [aria-busy=true]"));
+    };
     for (const [path, ways] of Object.entries(dialogs)) {
       await page.goto(`/ui${path}`);
       for (const [button, item] of ways) {
@@ -105,8 +158,22 @@ suite("meaning", { size: 1 }, async (it, { cluster, browser, data }) => {
         await page.waitForFunction(
           () => document.querySelector("dialog") && !document.querySelector("dialog .loading"),
         );
-        await submitDialog(page);
+        const sent = new Set();
+        for (const field of await dialog
+          .locator(":is(input, select, textarea):enabled:visible")
+          .elementHandles()) {
+          const what = `${path}: ${button} ${item}: ${await field.evaluate((e) => e.labels[0].textContent)}`;
+          const undo = await alter(field);
+          if (!undo) continue;
+          await submit();
+          const body = JSON.stringify(writes.splice(0).filter(hasValue));
+          assert.ok(body !== "[]" && !sent.has(body), `${what} sends ${body}`);
+          sent.add(body);
+          await undo();
+        }
+        await submit();
         assert.deepEqual(writes.filter(hasValue), [], `${path}: ${button} ${item}`);
+        await dialog.waitFor({ state: "detached" });
       }
     }
   });
@@ -139,7 +206,6 @@ suite("meaning", { size: 1 }, async (it, { cluster, browser, data }) => {
     const own = await connect(cluster, member);
     assert.deepEqual((await own("GET", "/network/v2.0/routers")).routers, []);
     await click(page, "Create server");
-    await page.getByText("No security group of the server lets SSH in").waitFor();
     await page.waitForURL(/servers\/[\da-f-]{36}/);
     assert.equal(writes.length, 1);
     const [server] = await findServers(own, "first");
@@ -196,8 +262,10 @@ suite("meaning", { size: 1 }, async (it, { cluster, browser, data }) => {
     await page.getByLabel(/^Clone/).check();
     await page.getByLabel("Server to clone").selectOption(web2.id);
     await page.getByText(/^34 GiB needed/).waitFor();
+    await page.getByText("The original stays as it is.").waitFor();
+    await page.getByText("No security group of the server lets SSH in").waitFor();
     await quota(54);
-    await page.getByText(/This needs \d+ GiB/).waitFor();
+    await page.getByText("This needs 34 GiB, but the project's quota has 20 GiB left.").waitFor();
     assert.ok(await page.locator("[type=submit]").isDisabled());
     await checkScreen(page, "clone-over-quota");
     await assert.rejects(snapshot("too-large"));
@@ -212,6 +280,9 @@ suite("meaning", { size: 1 }, async (it, { cluster, browser, data }) => {
     await checkScreen(page, "detach-blocks-rollback");
     await submitDialog(page);
     await awaitVolume("available");
+    await choose(page, "Actions", "Delete");
+    await refused(page, /snapshot/);
+    assert.doesNotMatch(await page.getByRole("dialog").textContent(), /kilonova/);
     await page.goto(`/ui/servers/${web2.id}/snapshots`);
     await checkScreen(page, "snapshots");
     await click(page, "Roll back");
@@ -231,11 +302,68 @@ suite("meaning", { size: 1 }, async (it, { cluster, browser, data }) => {
     await checkScreen(page, "delete-only-member");
   });
 
+  await it("what the cluster would refuse is not offered", async (t) => {
+    const disk = { source_type: "blank", destination_type: "volume", volume_size: 1, boot_index: -1 };
+    const gold = await createServer(api, { name: "gold", ...data.template, block_device_mapping_v2: [disk] });
+    const tiny = { name: "tiny", vcpus: 1, ram: 512, disk: 1 };
+    const { flavor } = await cluster.api("POST", "/compute/v2.1/flavors", { flavor: tiny });
+    const { page } = await open(t, `/servers/${gold.id}`);
+    const field = (label) => page.getByLabel(label, { exact: true });
+    const refuses = async (text, screen) => {
+      await page.locator(".form-end").getByText(text).waitFor();
+      assert.ok(await page.locator("[type=submit]").isDisabled());
+      await checkScreen(page, screen);
+    };
+    await click(page, "Save as template");
+    await refuses(/^Stop server/, "template-of-running-server");
+    await click(page, "Cancel");
+    await click(page, "Resize");
+    await field("New flavor").selectOption(data.flavors.large.id);
+    await page.getByText(/can grow to at most/).waitFor();
+    assert.ok(!(await field("Without a restart").isChecked()));
+    await checkScreen(page, "resize-beyond-hot-add");
+
+    await api("POST", `${serversPath}/${web1.id}/action`, { createTemplate: { name: "golden" } });
+    const { id: template } = await awaitSaved(api, "templates", "");
+    await page.goto(`/ui/servers/new?template=${template}`);
+    await page.getByText("No security group of the server lets SSH in").waitFor();
+    await field("Other size").selectOption(flavor.id);
+    await refuses(/20 GiB/, "template-too-small");
+
+    // The image of a server that boots from a volume does not show the size of that.
+    const root = { ...disk, source_type: "image", uuid: data.image.id, volume_size: 20, boot_index: 0 };
+    const onVolume = { name: "db", ...data.template, imageRef: "", block_device_mapping_v2: [root] };
+    const db = await createServer(api, onVolume);
+    await api("POST", `${serversPath}/${db.id}/action`, { createTemplate: { name: "database" } });
+    const image = await eventually(
+      "the template",
+      async () => (await api("GET", "/image/v2/images?name=database&status=active")).images[0],
+    );
+    await page.goto("/ui/volumes");
+    await click(page, "Create volume");
+    await field("Source").selectOption("image");
+    await field("Image").selectOption(image.id);
+    await field("Size (GiB)").fill("1");
+    await refuses("The image needs a volume of at least 20 GiB.", "volume-too-small");
+    const small = await createServer(api, { name: "small", ...data.template, flavorRef: flavor.id });
+    await page.goto(`/ui/servers/${small.id}`);
+    await choose(page, "Actions", "Rebuild");
+    await field("Image").selectOption(image.id);
+    await refuses(/volume|20 GiB/, "rebuild-too-small");
+  });
+
   await it("a load balancer that cannot answer is not online", async (t) => {
     const { page } = await open(t, `/load-balancers/${(await createBalancer("bare")).id}`);
     await page.getByRole("table", { name: "Listeners" }).getByText("no pool").waitFor();
     await page.getByText("so all requests fail").waitFor();
     await checkScreen(page, "balancer-without-pool");
+    await createBalancer("empty", { default_pool: { ...default_pool, members: [] } });
+    const drained = [{ ...members[0], weight: 0 }];
+    await createBalancer("drained", { default_pool: { ...default_pool, members: drained } });
+    await page.goto("/ui/load-balancers");
+    await row(page, "empty").getByText("no members").waitFor();
+    await row(page, "drained").getByText("no usable member").waitFor();
+    await checkScreen(page, "balancers-that-cannot-answer");
   });
 
   await it("a double click restores a stopped server once, and it stays stopped", async (t) => {
@@ -244,7 +372,11 @@ suite("meaning", { size: 1 }, async (it, { cluster, browser, data }) => {
     await api("POST", `${serversPath}/${id}/action`, { "os-stop": null });
     await awaitStatus(api, id, "SHUTOFF");
     await api("DELETE", `${serversPath}/${id}`);
-    const { page, writes } = await open(t, "/recycle-bin");
+    const { page, writes } = await open(t, `/load-balancers/${balancer.id}`);
+    await click(page, "Add members");
+    await page.getByLabel(/^web-2 \(/).waitFor();
+    assert.equal(await page.getByLabel(/^retired/).count(), 0, "a server in the recycle bin is no member");
+    await page.goto("/ui/recycle-bin");
     await page.getByRole("button", { name: "Restore", exact: true }).dblclick();
     await awaitStatus(api, id, "SHUTOFF");
     assert.equal(writes.length, 1);

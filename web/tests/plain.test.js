@@ -85,7 +85,9 @@ suite("plain pages", { size: 2 }, async (it, { cluster, browser, data }) => {
     await page.getByRole("status").getByText("Confirm or revert the server's resize first.").waitFor();
     await checkScreen(page, "rollback-disabled");
     await send(server, { confirmResize: null });
-    await page.getByRole("button", { name: "Roll back", disabled: false }).waitFor();
+    await page.getByRole("button", { name: "Roll back", disabled: false }).click();
+    await page.getByText("It keeps its present size, and does not return to the 1 vCPU").waitFor();
+    await checkScreen(page, "rollback-keeps-size");
 
     await page.goto("/ui/servers/new");
     await field("Clone").check();
@@ -119,8 +121,9 @@ suite("plain pages", { size: 2 }, async (it, { cluster, browser, data }) => {
 
     await navigate(page, "Images");
     await choose(page, "Actions for newer", "Delete");
-    await dialog.getByRole("listitem").waitFor();
-    assert.deepEqual(await dialog.getByRole("listitem").allTextContents(), ["installed"]);
+    await dialog.getByRole("listitem").nth(1).waitFor();
+    // One list has the servers that use it, and one those that have it in a drive.
+    assert.deepEqual(await dialog.getByRole("listitem").allTextContents(), ["installed", "installed"]);
     await checkScreen(page, "delete-iso");
     await submitDialog(page);
     for (const tab of ["", "/hardware"]) {
@@ -163,9 +166,7 @@ suite("plain pages", { size: 2 }, async (it, { cluster, browser, data }) => {
     await field("Name").fill("crowd");
     await field("Count").fill("3");
     await field("Floating IP").check();
-    await page
-      .getByText(/need 3 floating IPs, but the network “public” has addresses for only [12]/)
-      .waitFor();
+    await inView(page.getByText(/need 3 floating IPs, but the network “public” has addresses for only [12]/));
     assert.ok(await page.getByRole("button", { name: "Create 3 servers" }).isDisabled());
     assert.deepEqual(await findServers(api, "crowd"), []);
     await checkScreen(page, "create-refusal", { expectError: true });
@@ -215,7 +216,7 @@ suite("plain pages", { size: 2 }, async (it, { cluster, browser, data }) => {
     await submitDialog(page);
     await navigate(page, "Recycle bin");
     await click(row(page, "asleep"), "Restore");
-    await awaitStatus(api, server.id, "ACTIVE");
+    await awaitStatus(api, server.id, "SHUTOFF");
     await page.getByRole("button", { name: "Tasks" }).click();
     await page.getByRole("listitem").filter({ hasText: "Delete asleep" }).getByText("done").waitFor();
 

@@ -190,7 +190,11 @@ suite("remedies", {}, async (it, { cluster, browser, data }) => {
     await row(page.getByRole("table", { name: "Servers that are down" }), "bare")
       .getByRole("button", { name: "Erase and evacuate" })
       .click();
-    await submitDialog(page, { "Erase its local disks": true });
+    // The dialog works as it opens, and knows that the replacement has confirmed the host dead.
+    assert.ok(await page.getByLabel("Erase its local disks").isChecked());
+    await checkWords(page, "erase-and-evacuate");
+    assert.equal(await page.getByText("Make sure that node4 is powered off").count(), 0);
+    await submitDialog(page);
     await row(result, "bare").getByText("back", { exact: true }).waitFor();
     await checkWords(page, "replacement-after-evacuation");
 

@@ -60,6 +60,7 @@ suite("the jobs on a server's page", {}, async (it, { cluster, browser, data }) 
     });
     await earlier.fill("2020-01-02T03:00");
     await page.getByText(cause.message).waitFor();
+    await page.getByText(/^From Thu, (Jan 2|2 Jan)/).waitFor();
     await page.getByText(`Neighbour ${hostileName} of project shop used 1.9 CPUs.`).waitFor();
     await checkScreen(page, "slow server");
   });
@@ -140,6 +141,9 @@ suite("the jobs on a server's page", {}, async (it, { cluster, browser, data }) 
     await page.getByRole("heading", { name: "original-clone" }).waitFor();
     await awaitStatus(api, (await findServers(api, "original-clone"))[0].id, "ACTIVE");
     await eventually("the snapshot to go", async () => (await snapshotsOf(id)).length === 0);
+    await page.goto(`/ui/servers/${id}`);
+    await openTab(page, "History");
+    await page.getByText("The clone is named original-clone.").waitFor();
   });
 
   await it("a clone is finished although its tab closes", async (t) => {

@@ -177,6 +177,7 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
 
     await openTab(page, "Boot log");
     await page.getByRole("group", { name: "Boot log" }).getByText("Hostname set to <plain>").waitFor();
+    await page.getByText("on its present host. A move begins a new log.").waitFor();
     await checkScreen(page, "server-log");
   });
 

@@ -211,8 +211,8 @@ suite("the server list and the create form", { size: 1 }, async (it, { cluster, 
     await page.getByLabel("Tags").fill("a b, -c");
     await page.getByLabel("High availability").check();
     await page.getByText(/ --ha /).waitFor();
-    await page.locator("[type=submit]").click();
     await page.getByText("failover needs three hosts").waitFor();
+    assert.ok(await page.locator("[type=submit]").isDisabled());
     await page.getByLabel("High availability").uncheck();
 
     await page.getByLabel("User data").fill("x".repeat(50_000));

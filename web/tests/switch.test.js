@@ -11,7 +11,7 @@ import {
   submitDialog,
   suite,
 } from "./support/index.js";
-import { click, refused } from "./support/resources.js";
+import { click, refused, row } from "./support/resources.js";
 import { awaitStatus } from "./support/servers.js";
 
 const targets = "/cluster/v1/backup-targets";
@@ -42,6 +42,7 @@ suite("switch", { size: 1 }, async (it, { cluster, browser, data }) => {
     await dialog.getByLabel("Project", { exact: true }).selectOption({ label: "shop" });
     await dialog.getByLabel("Target", { exact: true }).selectOption({ label: "own" });
     await dialog.getByLabel("The other site's standby is ready").check();
+    await dialog.getByLabel("Maximum age").waitFor();
     await checkScreen(page, "hand over");
     await click(page, "Shut down and hand over");
     await dialog.getByText("their last backups are complete").waitFor();
@@ -100,6 +101,12 @@ suite("switch", { size: 1 }, async (it, { cluster, browser, data }) => {
       eventually("the standby", async () => test((await site.api("GET", `${standbys}/shop`)).standby));
     await awaitStandby(second, ({ status }) => status === "ready");
 
+    // Pairing the sites with a maximum age of 3 minutes makes this schedule.
+    const paired = { name: `standby-${data.project.id}`, schedule: "*/1 * * * *", keep: { last: 1 } };
+    await data.memberApi("POST", "/cluster/v1/backup-schedules", {
+      backup_schedule: { ...paired, project: true, enabled: false },
+    });
+
     let withdrawn;
     await it("a handover keeps the servers off and says why, until they are reclaimed", async (t) => {
       const page = await open(t, cluster);
@@ -113,6 +120,9 @@ suite("switch", { size: 1 }, async (it, { cluster, browser, data }) => {
       await submitDialog(page, { "These servers are off at the other site": true });
       await awaitAll(cluster, "ACTIVE");
       await keptOff(page).getByText("It runs at this site.").waitFor();
+      await page.goto("/ui/backups/schedules");
+      await row(page, "Handovers").getByText("At each handover").waitFor();
+      assert.doesNotMatch(await page.getByRole("main").textContent(), /switch-|\(\)/);
     });
 
     await it("an activation starts nothing with the code of a handover that was withdrawn", async (t) => {
@@ -121,8 +131,10 @@ suite("switch", { size: 1 }, async (it, { cluster, browser, data }) => {
         standby: { project: "shop", target: "other", external_network: "uplink", max_age_seconds: 600 },
       }); // It scans at once.
       const page = await beginActivation(t, "another");
-      await submitDialog(page);
-      await awaitStandby(second, ({ activation }) => activation?.ended_at);
+      await refused(page, /no handover of the project with that code/);
+      assert.equal(await page.getByText("The activation has begun").count(), 0);
+      await checkScreen(page, "wrong handover code", { expectError: true });
+      await click(page, "Cancel");
       assert.deepEqual((await second.api("GET", `${standbys}/shop`)).standby.activation.started, []);
       await standbyList(page).getByText("The last activation failed").waitFor();
       await standbyList(page).getByRole("link", { name: "shop" }).click();
@@ -140,6 +152,7 @@ suite("switch", { size: 1 }, async (it, { cluster, browser, data }) => {
         async () => (await cluster.api("GET", standbys)).standbys.length,
       );
       await awaitStandby(cluster, ({ status }) => status === "ready");
+      assert.equal((await cluster.api("GET", `${standbys}/shop`)).standby.max_age_seconds, 180);
       await keptOff(page).getByText("It runs at the other site.").waitFor();
       await reasonOf(t, "a standby's copy");
     });

@@ -35,7 +35,8 @@ export function beginWrite(method: string, path: string, body: unknown) {
 
 /** Says whether a write can be repeated. Imports, consoles and parts of the cluster API ignore the key. */
 export function retryAdvice(path: string): string {
-  return path.startsWith(cluster) || /\/(import|remote-consoles)$/.test(path)
+  return (path.startsWith(cluster) && !path.endsWith("/first-server")) ||
+    /\/(import|remote-consoles)$/.test(path)
     ? "Check that before you submit it again."
     : `If you submit it again within ${keptMinutes} minutes, before any other change, it takes effect only once.`;
 }

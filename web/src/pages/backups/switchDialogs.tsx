@@ -57,12 +57,48 @@ export function CodeDialog({ project }: { project: string }) {
   );
 }
 
-/** Offers the writable targets. It proposes the one that "standby create --from" has set up for the project. */
-function TargetField({ project }: { project: string }) {
+function useAllSchedules() {
   const path = withQuery(schedulesUrl, { all_projects: "true" });
-  const schedules = useList<Schedule>(path, "backup_schedules", { every: poll.never });
+  return useList<Schedule>(path, "backup_schedules", { every: poll.never });
+}
+
+/** Finds the schedule that "standby create --from" has set up for a project. */
+const pairSchedule = (all: Schedule[], project: string) =>
+  all.find(({ name }) => name === `standby-${project}`);
+
+/** Returns the maximum age in minutes for which a pair's schedule was made. It runs three times within that. */
+function maxAgeOf(schedule: Schedule | undefined): number {
+  const [, minutes, hours] = /^(?:\*\/(\d+) \*|0 \*\/(\d+)) \* \* \*$/.exec(schedule?.schedule ?? "") ?? [];
+  if (minutes || hours) return 3 * (minutes ? Number(minutes) : 60 * Number(hours));
+  return schedule?.schedule === "0 0 * * *" ? 3 * 24 * 60 : usualMaxAge / minute;
+}
+
+/** Asks for the maximum age of a standby that the project does not have here yet, and proposes the pair's. */
+function MaxAgeField({ project }: { project: string }) {
   return (
-    <Loaded query={together(useTargets(), schedules)}>
+    <Loaded query={together(useList<Standby>(standbysUrl, "standbys"), useAllSchedules())}>
+      {([standbys, schedules]) =>
+        !standbys.some(({ project_id }) => project_id === project) && (
+          <TextField
+            key={project}
+            label="Maximum age of the standby here, in minutes"
+            name="max_age"
+            type="number"
+            min={1}
+            required
+            defaultValue={maxAgeOf(pairSchedule(schedules, project))}
+            hint="Compare it with that of the other site's standby, which this cluster cannot read."
+          />
+        )
+      }
+    </Loaded>
+  );
+}
+
+/** Offers the writable targets, and proposes that of the pair's schedule. */
+function TargetField({ project }: { project: string }) {
+  return (
+    <Loaded query={together(useTargets(), useAllSchedules())}>
       {([targets, all]) => (
         <SelectField
           key={project}
@@ -70,7 +106,7 @@ function TargetField({ project }: { project: string }) {
           name="target"
           required
           options={[choose, ...optionsOf(targets.filter((target) => !target.read_only))]}
-          defaultValue={all.find(({ name }) => name === `standby-${project}`)?.target_id}
+          defaultValue={pairSchedule(all, project)?.target_id}
           hint="The one that the other site's standby follows"
         />
       )}
@@ -114,15 +150,7 @@ export function HandOverDialog({ project: given }: { project?: ApiObject }) {
         defaultChecked
         hint="This cluster must read the other site's target, and that site needs a schedule for the project."
       />
-      <TextField
-        label="Maximum age of that standby in minutes"
-        name="max_age"
-        type="number"
-        min={1}
-        required
-        defaultValue={usualMaxAge / minute}
-        hint="Give that of the other site's standby, which this cluster cannot read. A standby that it has had before keeps its own."
-      />
+      <MaxAgeField project={project} />
       <CheckField
         label="The other site's standby is ready"
         name="ready"
@@ -144,7 +172,7 @@ export function FollowDialog({ site }: { site: Site }) {
       target: v.text("target"),
       overwrite: true,
       handed_over: !site.forked,
-      max_age_seconds: old?.max_age_seconds,
+      max_age_seconds: old?.max_age_seconds ?? fromUnits(v.number("max_age"), minute),
       networks: old?.networks,
       external_network: old?.external_network,
     };
@@ -175,6 +203,7 @@ export function FollowDialog({ site }: { site: Site }) {
           />
         )}
       </Loaded>
+      <MaxAgeField project={project.id} />
       {site.forked && (
         <CheckField
           label="Give up what these servers have written here"

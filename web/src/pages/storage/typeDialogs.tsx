@@ -165,8 +165,10 @@ export function LimitsDialog({ type, qos, types }: { type: VolumeType; qos?: Qos
     const entries = limits.map(
       ({ key, unit }) => [key, String(Math.round((v.number(key) ?? 0) * unit))] as const,
     );
-    const changes = v.edits(Object.fromEntries(entries));
-    const specs = { consumer: "front-end", ...(qos ? changes : Object.fromEntries(entries)) };
+    // The form does not show the limits of a back end, which must not take effect unseen.
+    const all = Object.fromEntries(entries);
+    const changes = v.edits(all);
+    const specs = { consumer: "front-end", ...(qos && qos.consumer !== "back-end" ? changes : all) };
     if (qos) return changes && api.put(`${qosUrl}/${qos.id}`, { qos_specs: specs });
     const name = `${type.name.slice(0, 200)}-${type.id.slice(0, 8)}`;
     const { id } = (await api.post<{ qos_specs: Qos }>(qosUrl, { qos_specs: { name, ...specs } })).qos_specs;

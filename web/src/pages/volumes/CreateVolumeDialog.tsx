@@ -25,7 +25,14 @@ export function CreateVolumeDialog({ imageId, snapshotId }: { imageId?: string; 
   const [chosenId, setChosenId] = useState(imageId ?? snapshotId ?? "");
   const query = together(useVolumeTypeOptions(), useImages(), useSnapshots());
   const [volume, setVolume] = useState<ReturnType<typeof volumeOf>>();
-  const { refusal } = useDryRun(!!volume?.size && { path: volumesUrl, body: { volume } });
+  const [, images = [], snapshots = []] = query.data ?? [];
+  const choices =
+    source === "image"
+      ? images.filter(isBootable).map((image) => ({ ...image, size: leastDisk(image) }))
+      : snapshots.filter((snapshot) => snapshot.status === "available");
+  const least = choices.find(({ id }) => id === chosenId)?.size ?? 1;
+  // The field itself refuses a smaller size.
+  const { refusal } = useDryRun((volume?.size ?? 0) >= least && { path: volumesUrl, body: { volume } });
   return (
     <FormDialog
       title="Create volume"
@@ -47,48 +54,41 @@ export function CreateVolumeDialog({ imageId, snapshotId }: { imageId?: string; 
         }}
       />
       <Loaded query={query}>
-        {([types, images, snapshots]) => {
-          const choices =
-            source === "image"
-              ? images.filter(isBootable).map((image) => ({ ...image, size: leastDisk(image) }))
-              : snapshots.filter((snapshot) => snapshot.status === "available");
-          const least = choices.find(({ id }) => id === chosenId)?.size;
-          return (
-            <>
-              {source !== "blank" && (
-                <SelectField
-                  label={source === "image" ? "Image" : "Snapshot"}
-                  name={source}
-                  required
-                  options={[
-                    { value: "", label: choices.length ? "Choose…" : "None is available" },
-                    ...optionsOf<ApiObject>(choices),
-                  ]}
-                  value={chosenId}
-                  onChange={({ target }) => setChosenId(target.value)}
-                />
-              )}
-              <TextField
-                label="Size (GiB)"
-                name="size"
-                type="number"
-                required
-                min={least ?? 1}
-                defaultValue={least ?? 10}
-                hint={least && `At least ${least} GiB.`}
-              />
+        {([types]) => (
+          <>
+            {source !== "blank" && (
               <SelectField
-                label="Type"
-                name="type"
+                label={source === "image" ? "Image" : "Snapshot"}
+                name={source}
+                required
                 options={[
-                  { value: "", label: source === "snapshot" ? "Same as the snapshot" : "Default" },
-                  ...types,
+                  { value: "", label: choices.length ? "Choose…" : "None is available" },
+                  ...optionsOf<ApiObject>(choices),
                 ]}
-                hint="A local volume is a file on its server's host. A shared volume needs the cluster's shared directory."
+                value={chosenId}
+                onChange={({ target }) => setChosenId(target.value)}
               />
-            </>
-          );
-        }}
+            )}
+            <TextField
+              label="Size (GiB)"
+              name="size"
+              type="number"
+              required
+              min={least}
+              defaultValue={chosenId ? least : 10}
+              hint={least > 1 && `At least ${least} GiB.`}
+            />
+            <SelectField
+              label="Type"
+              name="type"
+              options={[
+                { value: "", label: source === "snapshot" ? "Same as the snapshot" : "Default" },
+                ...types,
+              ]}
+              hint="A local volume is a file on its server's host. A shared volume needs the cluster's shared directory."
+            />
+          </>
+        )}
       </Loaded>
     </FormDialog>
   );

@@ -1,6 +1,6 @@
 import { useEffect, useRef } from "react";
 import { Link, useNavigate } from "react-router";
-import { api, cluster, compute } from "../../../api/client";
+import { api, ApiError, cluster, compute, UnknownOutcome } from "../../../api/client";
 import { poll } from "../../../api/query";
 import type { Reply } from "../../../api/schemas";
 import { useSession } from "../../../auth/session";
@@ -98,6 +98,27 @@ async function place(order: Order, catalog: Catalog, withSchedule: boolean): Pro
   return (await api.post<Reply<"postFirstServer">>(`${cluster}/first-server`, body)).first_server.server_id;
 }
 
+/**
+ * Returns a function that places an order. If the answer is lost and the user changes nothing, the next call
+ * sends the same request, which so keeps its idempotency key. The form alone would build another one, because
+ * it now sees the schedule and the network that the first has made.
+ */
+function usePlaceOnce(entered: Order) {
+  const unanswered = useRef<{ entered: string; args: Parameters<typeof place> }>(undefined);
+  return async (...args: Parameters<typeof place>) => {
+    const now = { entered: JSON.stringify(entered), args };
+    const attempt = unanswered.current?.entered === now.entered ? unanswered.current : now;
+    try {
+      return await place(...attempt.args);
+    } catch (error) {
+      // An overloaded node has not looked at the request.
+      if (!(error instanceof ApiError && error.status === 429))
+        unanswered.current = error instanceof UnknownOutcome ? attempt : undefined;
+      throw error;
+    }
+  };
+}
+
 function useIsMounted(): () => boolean {
   const mounted = useRef(false);
   useEffect(() => {
@@ -134,9 +155,10 @@ function CreateForm({
   const part = { order, offer, set: draft.set };
   const { refusal, needs } = useDryRun(proposalOf(order, catalog));
   const n = countOf(order);
+  const placeOnce = usePlaceOnce(draft.order);
 
   const create = async () => {
-    const id = await place(order, catalog, needsSchedule);
+    const id = await placeOnce(order, catalog, needsSchedule);
     draft.forget();
     toast(`Creating ${n === 1 ? printable(order.name) : count(n, "server")}.`);
     if (isMounted()) await navigate(n === 1 ? `/servers/${id}` : "/servers");
