@@ -42,28 +42,34 @@ func List[T any](ctx context.Context, s Service, path, key string, query url.Val
 	path, fixed, _ := strings.Cut(path, "?")
 	first := strings.Trim(fixed+"&"+query.Encode(), "&")
 	return Pages(func(at string) (items []T, next string, err error) {
-		body, err := s.getBody(ctx, strings.TrimSuffix(path+"?"+cmp.Or(at, first), "?"))
-		if err != nil {
-			return nil, "", err
-		}
-		defer body.Close()
-		others, err := decodePage(body, key, &items)
+		others, err := s.getPage(ctx, strings.TrimSuffix(path+"?"+cmp.Or(at, first), "?"), key, &items)
 		return items, nextQuery(others, key), err
 	})
 }
 
-// getBody returns the body of the answer to a GET.
-func (s Service) getBody(ctx context.Context, path string) (io.ReadCloser, error) {
+// getPage is decodePage for the answer to a GET. gophercloud does not see an answer that breaks off
+// here, so the provider is asked whether to repeat the request.
+func (s Service) getPage(ctx context.Context, path, key string, items any) (map[string]json.RawMessage, error) {
 	api, err := s.Client()
 	if err != nil {
 		return nil, err
 	}
+	address := api.ServiceURL(path)
 	opts := &gophercloud.RequestOpts{KeepResponseBody: true, OkCodes: []int{http.StatusOK}}
-	res, err := api.Request(ctx, http.MethodGet, api.ServiceURL(path), opts)
-	if err != nil {
-		return nil, Explain(err)
+	for failures := uint(1); ; failures++ {
+		res, err := api.Request(ctx, http.MethodGet, address, opts)
+		if err != nil {
+			return nil, Explain(err)
+		}
+		others, err := decodePage(res.Body, key, items)
+		res.Body.Close()
+		if err == nil || api.RetryFunc == nil {
+			return others, err
+		}
+		if err := api.RetryFunc(ctx, http.MethodGet, address, opts, err, failures); err != nil {
+			return nil, err
+		}
 	}
-	return res.Body, nil
 }
 
 // decodePage decodes the member key of a JSON object into items, and returns the other members. The
