@@ -302,13 +302,19 @@ suite("backups", { size: 1 }, async (it, { cluster, browser, data }) => {
       await page.getByLabel("Saved project").fill("shop");
       await click(page, "Start drill");
       await row(result, "web-2").getByText("unchanged").waitFor();
-      await row(result, "web-2").getByText("Its own").waitFor();
       const drill = await findByName(cluster.api, "/identity/v3/projects", "shop-drill");
       const { routers } = await cluster.api("GET", `/network/v2.0/routers?project_id=${drill.id}`);
       assert.deepEqual(
         routers.map((router) => router.external_gateway_info),
         [null],
       );
+
+      await click(page, "Close");
+      await choose(page, "Actions for vault", "Restore a project");
+      await page.getByLabel("Saved project").fill("shop");
+      await page.getByLabel("Real restore").check();
+      await submitDialog(page, { "The original servers are off": true });
+      await row(page.getByRole("dialog"), "web-2").getByText("Its own").waitFor();
     });
   } finally {
     for (const each of [dir, second]) await rm(each, { recursive: true, force: true, maxRetries: 5 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { checkScreen, choose, eventually, login, navigate, submitDialog, suite } from "./support/index.js";
+import { checkScreen, choose, login, navigate, submitDialog, suite } from "./support/index.js";
 import { click, emptyQcow2, file, refused, row } from "./support/resources.js";
-import { findServers } from "./support/servers.js";
+import { awaitSaved, findServers } from "./support/servers.js";
 
 suite("chores", { size: 1 }, async (it, { cluster, browser, data }) => {
   const { api } = cluster;
@@ -19,10 +19,7 @@ suite("chores", { size: 1 }, async (it, { cluster, browser, data }) => {
     await choose(page, "More actions for the selection", "Snapshot");
     await checkScreen(page, "servers-snapshot");
     await submitDialog(page, { Name: "before" });
-    await eventually("the snapshot", async () => {
-      const all = await data.memberApi("GET", `/cluster/v1/server-snapshots?server=${server.id}`);
-      return all.server_snapshots.some(({ name }) => name === "before");
-    });
+    assert.equal((await awaitSaved(data.memberApi, "server-snapshots", server.id)).name, "before");
   });
 
   await it("an image takes another's name only to replace it", async (t) => {
@@ -56,7 +53,7 @@ suite("chores", { size: 1 }, async (it, { cluster, browser, data }) => {
   });
 
   await it("an administrator deletes a project with all that it has", async (t) => {
-    const page = await open(t, data.admin, "Projects");
+    const page = await open(t, cluster.admin, "Projects"); // This login is for another project.
     await page.goto(`/ui/projects/${data.project.id}`);
     await choose(page, "Actions", "Delete");
     await page

@@ -8,13 +8,12 @@ import { Message } from "./Message";
 
 type Field = HTMLInputElement | HTMLTextAreaElement | HTMLSelectElement;
 
-/** The fields that the user has used. A select field that React controls does not know its first value. */
+/** The fields that the user has used. A select field shows another value if its first one is not offered. */
 const touched = new WeakSet<EventTarget>();
 
 /** The browser's own changes to line breaks do not count. */
 function isEdited(field: Field): boolean {
-  if (field instanceof HTMLSelectElement)
-    return touched.has(field) && !field.selectedOptions[0]?.defaultSelected;
+  if (field instanceof HTMLSelectElement) return touched.has(field) && field.value !== field.dataset.first;
   if (field instanceof HTMLInputElement && ["checkbox", "radio"].includes(field.type))
     return field.checked !== field.defaultChecked;
   return field.value !== field.defaultValue.replace(/\r\n?/g, "\n");

@@ -1,6 +1,6 @@
 // Labelled form controls. Form reads their values by name, so they need no state of their own.
 
-import { useId, type ComponentProps, type ReactNode } from "react";
+import { useId, useState, type ComponentProps, type ReactNode } from "react";
 
 interface Labelled {
   label: string;
@@ -50,8 +50,10 @@ export function SelectField({
   options,
   ...props
 }: Labelled & { options: Option[] } & ComponentProps<"select">) {
+  // Form compares with this value, which the element of a controlled field does not keep.
+  const [first] = useState(props.value ?? props.defaultValue ?? options[0]?.value);
   const control = (ids: ControlIds) => (
-    <select {...ids} {...props}>
+    <select {...ids} {...props} data-first={first}>
       {options.map((option) => (
         <option key={option.value} value={option.value} disabled={option.disabled}>
           {option.label}

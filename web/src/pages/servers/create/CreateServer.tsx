@@ -83,6 +83,7 @@ function proposalOf(order: Order, catalog: Catalog): Proposal | undefined {
     return { path: `${backupsUrl}/${order.backup}/restore`, body: { restore: { name, pool } } };
   if (order.intent === "clone")
     return { path: clonePath(order.original, order.snapshot), body: { clone: { name, pool } } };
+  if (order.storage === "volume" && !order.volumeSize) return undefined; // The field itself asks for it.
   return { path: serversUrl, body: requestOf({ ...order, name, userData: "", fixedIp: "" }, catalog) };
 }
 
