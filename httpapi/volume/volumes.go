@@ -164,8 +164,9 @@ func (c *call) source(v *cluster.Volume, image, snapshot, original string) (stan
 		i, _ := c.View.Image(v.Source.Image)
 		if root, ok := i.RootSnapshot(); ok { // The image of a volume-backed server stands for its root volume.
 			if n, err := c.snapshot(c.View, string(root)); err == nil && v.SizeGiB != 0 && v.SizeGiB < n.SizeGiB {
-				return "", cluster.Errorf(cluster.Invalid, "The image needs a volume of at least %d GiB.", n.SizeGiB).
-					WithLabel("Invalid input received: ")
+				return "", cluster.Errorf(cluster.Invalid, "Invalid input received: Volume size '%dGB' cannot be smaller than the "+
+					"snapshot size %dGB. They must be >= original snapshot size.", v.SizeGiB, n.SizeGiB).
+					Plainly("The image needs a volume of at least %d GiB.", n.SizeGiB)
 			}
 			return c.source(v, "", string(root), "")
 		}
