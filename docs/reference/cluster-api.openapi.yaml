@@ -4326,6 +4326,44 @@ paths:
           $ref: '#/components/responses/Error'
       summary: Cancel the roll
       x-access: administrator
+  /roll/estimate:
+    get:
+      externalDocs:
+        url: ../operations/drain.md#how-long-it-takes
+      operationId: getRollEstimate
+      parameters:
+        - $ref: '#/components/parameters/Consistency'
+        - in: query
+          name: node
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: cold
+          required: false
+          schema:
+            type: string
+        - in: query
+          name: allow_no_ha
+          required: false
+          schema:
+            type: string
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                properties:
+                  estimate:
+                    $ref: '#/components/schemas/CopyEstimate'
+                required:
+                  - estimate
+                type: object
+          description: OK
+        default:
+          $ref: '#/components/responses/Error'
+      summary: Estimate what a reboot of all hosts, or of one, copies
+      x-access: administrator
   /roll/package:
     post:
       operationId: postRollPackage
@@ -7351,6 +7389,22 @@ components:
         - count
         - first
       type: object
+    CopyEstimate:
+      properties:
+        bytes:
+          format: int64
+          type: integer
+        limit:
+          type: string
+        seconds:
+          format: int64
+          type: integer
+        text:
+          type: string
+      required:
+        - bytes
+        - text
+      type: object
     DataLoss:
       properties:
         outcome:
@@ -7735,6 +7789,8 @@ components:
       type: object
     DrainPlan:
       properties:
+        estimate:
+          $ref: '#/components/schemas/CopyEstimate'
         refusal:
           type: string
         steps:
@@ -7744,6 +7800,7 @@ components:
       required:
         - steps
         - refusal
+        - estimate
       type: object
     DrainRequest:
       properties:
