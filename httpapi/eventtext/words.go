@@ -177,6 +177,7 @@ var verbs = map[string]string{
 	"backup.test":              "test the restore of",
 	"cancel_restore":           "cancel the restore of",
 	"end_drill":                "end the drill",
+	"project.purge":            "delete all that belongs to",
 	"restore_project":          "restore a project from",
 	"list_files":               "list files in",
 	"create_download_link":     "prepare a download from",
