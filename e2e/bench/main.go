@@ -35,7 +35,7 @@ type options struct {
 
 	seed       uint64 // of the sweep's clouds
 	dimensions string // that the sweep grows
-	match      string // a text in the operations that it times
+	match      string // texts in the operations that it times
 
 	buildMiB    int
 	backupMiB   int // of data on the disk that is backed up
