@@ -10,7 +10,7 @@ import { checkScreen, eventually, login, navigate, submitDialog, suite } from ".
 import { refused } from "./support/resources.js";
 import { allowWords } from "./support/words.js";
 
-allowWords(/allow-uploads/); // Only root can do either thing that it advises.
+allowWords(/allow-uploads|^kilonova cluster roll/); // Only root can do either thing that it advises.
 
 const script = fileURLToPath(new URL("../../internal/hostsystem/hostsystemtest/root.sh", import.meta.url));
 const system = (node, ...action) =>

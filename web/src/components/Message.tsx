@@ -11,7 +11,7 @@ export const RemedyButtonContext = createContext<ComponentType<{ remedy: Remedy 
 const aside = / \((?:--|`?kilonova )[^)]*\)/g;
 
 /** Any other command or flag. Only stored sentences and refusals without a plain text have them. */
-const code = /(`[^`]+`|'kilonova [^']+'|(?<= )--[a-z][a-z-]*)/;
+const code = /(`[^`]+`|'kilonova [^']+'|"kilonova [^"]+"|(?<= )--[a-z][a-z-]*)/;
 
 const reference = new RegExp(`\\b[Ii]nstance (?=${anyId.source})`, "g");
 
@@ -46,7 +46,7 @@ export function Message({ text, remedy }: { text: string; remedy?: Remedy | unde
             withValues(part, mentioned)
           ) : (
             <code key={i} className="quoted">
-              {part.replace(/^[`']|[`']$/g, "")}
+              {part.replace(/^[`'"]|[`'"]$/g, "")}
             </code>
           ),
         )}
