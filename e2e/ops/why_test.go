@@ -121,7 +121,7 @@ func TestWhy_NamesTheCause(t *testing.T) {
 	checkSameFigures(s)
 
 	s.Must(replica.Host.Smooth())
-	s.Remove(s.Nodes[0], hog.ID, starved.ID, narrow.ID, throttled.ID, mirrored.ID)
+	s.Remove(s.Nodes[0], hog.ID, narrow.ID, throttled.ID, mirrored.ID)
 	s.Kilonova(s.Nodes[0], "backup", "target", "add", "vault", "--dir", t.TempDir())
 	backupBegan := time.Now()
 	s.Kilonova(s.Nodes[0], "backup", "create", "--server", "healthy", "--wait")
@@ -129,9 +129,9 @@ func TestWhy_NamesTheCause(t *testing.T) {
 	if said := s.Kilonova(s.Nodes[0], "server", "why", healthy.ID); wasShort && strings.Contains(said, "A backup ran") {
 		t.Errorf("a short backup is blamed:\n%s", said)
 	}
-	s.Kilonova(s.Nodes[0], "server", "migrate", "healthy", "--live", "--wait")
+	s.Kilonova(s.Nodes[0], "server", "migrate", "starved", "--live", "--wait")
 	s.Eventually("the history has followed the guest", harness.ActLimit, func() error {
-		if said := s.Kilonova(s.Nodes[0], "server", "why", "healthy"); !strings.Contains(said, "A live migration ran for") {
+		if said := s.Kilonova(s.Nodes[0], "server", "why", "starved"); !strings.Contains(said, "Its vCPUs waited for a host CPU") {
 			return errors.New(said)
 		}
 		return nil
