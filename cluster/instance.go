@@ -90,7 +90,7 @@ type Mode struct {
 
 	Refusals []Refusal `json:"refusals,omitempty"` // the nodes that could not build it, oldest first.
 
-	// GrowsFrom is the flavor before a live resize. While it is set, the domain may still have that size.
+	// GrowsFrom is the flavor before a resize that keeps the disks. While it is set, they and the domain may still have that size.
 	GrowsFrom *Flavor `json:"grows_from,omitempty"`
 
 	// FormerMedia is set while the task is TaskChangingMedium.

@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 )
 
 // TaskResizeLive is the task of an instance whose running guest is being grown.
@@ -40,6 +42,21 @@ var liveResizeTransition = transition{
 func (i *Instance) GrowsRootDisk() bool {
 	was := i.Mode.GrowsFrom
 	return was != nil && !i.Spec.Boot.Volume && i.Spec.Flavor.DiskGiB > was.DiskGiB
+}
+
+// FormerLocalDisks returns the ephemeral disks and the swap space from before a resize that has yet
+// to change them, and otherwise the present ones.
+func (i *Instance) FormerLocalDisks() LocalDisks {
+	return i.Spec.LocalDisks(cmp.Or(i.Mode.GrowsFrom, &i.Spec.Flavor))
+}
+
+// ChangesOwnDisks reports whether a resize has yet to extend, add or replace a disk that is no volume.
+func (i *Instance) ChangesOwnDisks() bool {
+	if i.Mode.GrowsFrom == nil {
+		return false
+	}
+	was, now := i.FormerLocalDisks(), i.Spec.LocalDisks(&i.Spec.Flavor)
+	return i.GrowsRootDisk() || was.SwapMiB != now.SwapMiB || !slices.Equal(was.EphemeralGiB, now.EphemeralGiB)
 }
 
 func (s instanceState) beginLiveResize(o *BeginLiveResize) ([]string, *Error) {
@@ -186,7 +203,7 @@ func (s instanceState) finishLiveResize(in *Instance, v *verdict, warning string
 func (s instanceState) outgrowReplica(in *Instance) {
 	switch r := in.Replica; {
 	case r == nil, r.State == ReplicaStale, r.Growing && r.DiskGiB == in.Resources().DiskGiB:
-	case in.GrowsRootDisk():
+	case in.ChangesOwnDisks():
 		if !s.growReplica(in) {
 			s.setReplica(in, ReplicaStale, "the root disk was extended")
 		}

@@ -1,7 +1,5 @@
 package cluster
 
-import "slices"
-
 // This file has the resizes and cold migrations of instances that ask for a replica. Such an instance
 // has one set of disks and their replica, and no old disks wait for a revert. A revert is a second move,
 // back to the former node and flavor, so it keeps the data and a failover changes nothing about it.
@@ -26,12 +24,11 @@ func (i *Instance) withoutWait() *Instance {
 	return &idle
 }
 
-// keepsLayout reports whether the move changes no disk of the instance, except that it may extend the root disk.
+// keepsLayout reports whether the move can change the instance's disks on both hosts. It cannot if
+// the image gave the root disk its size, and the new flavor has one.
 func (i *Instance) keepsLayout() bool {
 	m := i.Op.Move
-	was, next := i.Spec.LocalDisks(&m.Was), i.Spec.LocalDisks(&m.Flavor)
-	return was.SwapMiB == next.SwapMiB && slices.Equal(was.EphemeralGiB, next.EphemeralGiB) &&
-		(i.Spec.Boot.Volume || m.Was.DiskGiB != 0 || m.Flavor.DiskGiB == 0) // Otherwise the image gave the root disk its size.
+	return i.Spec.Boot.Volume || m.Was.DiskGiB != 0 || m.Flavor.DiskGiB == 0
 }
 
 // MayResizeInPlace reports whether the instance's resize needs only a restart on its node, if that has the capacity.
@@ -117,9 +114,8 @@ func (s instanceState) finishMove(in *Instance) {
 	default:
 		s.arriveWithDisks(in)
 	}
-	if (m.InPlace || m.Equal) && !in.Spec.Boot.Volume && m.Flavor.DiskGiB > m.Was.DiskGiB {
-		in.Mode.GrowsFrom = m.Flavor.Clone()
-		in.Mode.GrowsFrom.DiskGiB = m.Was.DiskGiB
+	if m.InPlace || m.Equal {
+		in.orderDiskChanges()
 	}
 	if op.Kind == OpResize {
 		s.extendRoot(in)
@@ -129,6 +125,19 @@ func (s instanceState) finishMove(in *Instance) {
 	in.setMoveTask(TaskResizeFinish)
 	s.step(in, StepFinishing)
 	s.beginEvent(in, "compute_finish_resize")
+}
+
+// orderDiskChanges has the node fit the disks that an instance has kept in its move to the new flavor.
+func (i *Instance) orderDiskChanges() {
+	m, pending := i.Op.Move, i.Mode.GrowsFrom
+	from := m.Flavor.Clone()
+	from.DiskGiB, from.Ephemeral, from.SwapMiB = m.Was.DiskGiB, m.Was.Ephemeral, m.Was.SwapMiB
+	if pending != nil { // This is the revert of a resize that has not changed them all.
+		from.DiskGiB, from.Ephemeral = pending.DiskGiB, pending.Ephemeral
+	}
+	if i.Mode.GrowsFrom = from; !i.ChangesOwnDisks() {
+		i.Mode.GrowsFrom = pending
+	}
 }
 
 // setMoveTask leaves a revert its one task.

@@ -66,6 +66,24 @@ func TestResize_InPlaceKeepsTheReplicaThroughItsRevert(t *testing.T) {
 	}
 }
 
+func TestResize_TheReplicaFollowsANewSwapDisk(t *testing.T) {
+	w := replicatedPair(t)
+	before := w.instance("a")
+	flavor := withMoreMemory(before)
+	flavor.SwapMiB += 64
+	w.do(&BeginMove{ID: "a", By: operator, Operation: "o1", What: OpResize, Flavor: flavor})
+	w.do(&PlaceMove{ID: "a", Operation: "o1", Node: first})
+	w.says("a", PowerShutdown)
+	in := w.instance("a")
+	if r := in.Replica; r.Epoch != before.Replica.Epoch || r.State != ReplicaBuilding || !w.s.View().ReplicaAwaitsGrowth(in) {
+		t.Fatalf("before the start, the replica is %+v", r)
+	}
+	w.says("a", PowerRunning)
+	if in := w.instance("a"); in.ChangesOwnDisks() || w.s.View().ReplicaAwaitsGrowth(in) || in.Replica.DiskGiB != in.Resources().DiskGiB {
+		t.Errorf("after the start, the replica is %+v", in.Replica)
+	}
+}
+
 func TestResize_ASizeThatCannotBeBuiltIsTakenBack(t *testing.T) {
 	w := replicatedPair(t)
 	before := w.instance("a")

@@ -66,5 +66,5 @@ func (t *tables) awaitsGrowth(in *Instance) bool {
 			return true
 		}
 	}
-	return in.GrowsRootDisk()
+	return in.ChangesOwnDisks()
 }

@@ -107,15 +107,15 @@ func (v *View) InactiveInstances(state VMState) iter.Seq[InstanceID] {
 }
 
 // InstancesLackingReplica yields the instances without a current replica that ask for one,
-// themselves or through a volume, or that still have an unusable one. It leaves out those whose root
-// disk is growing, because a replica that began now would have the old size.
+// themselves or through a volume, or that still have an unusable one. It leaves out those whose disks
+// a resize is changing, because a replica that began now would have the old sizes.
 //
 //go:noinline
 func (v *View) InstancesLackingReplica() iter.Seq[*Instance] {
 	return func(yield func(*Instance) bool) {
 		t := tablesOf(v)
 		for in := range resolved(&t.lackingReplica, &t.instances, "") {
-			if !in.GrowsRootDisk() && !yield(in) {
+			if !in.ChangesOwnDisks() && !yield(in) {
 				return
 			}
 		}
@@ -126,7 +126,7 @@ func (v *View) InstancesLackingReplica() iter.Seq[*Instance] {
 				continue
 			}
 			last = id
-			if in, ok := t.instances.Get(InstanceID(id)); ok && in.Replica == nil && !in.Spec.AsksReplica() && !in.GrowsRootDisk() && !yield(in) {
+			if in, ok := t.instances.Get(InstanceID(id)); ok && in.Replica == nil && !in.Spec.AsksReplica() && !in.ChangesOwnDisks() && !yield(in) {
 				return
 			}
 		}

@@ -56,7 +56,8 @@ func (n *node) openOperations(h *host) operations {
 	live := n.cfg.Live
 	destination := operate.NewDestination(operate.DestinationConfig{
 		Node: n.id.Node, Cluster: n.state, Driver: h.driver, Images: h.images, Volumes: h.volumes, Files: h.volumes, Orders: h.lease,
-		Sockets: operate.UNIXSockets{}, Network: h.networking.guests(), Replicas: &h.replicas, Log: n.cfg.Log,
+		Sockets: operate.UNIXSockets{}, Network: h.networking.guests(), Replicas: &h.replicas, Sources: n.transport.bulk,
+		Log: n.cfg.Log,
 	})
 	return operations{
 		destination: destination,

@@ -163,11 +163,11 @@ func (c checkedDisks) ExportChanges(ctx context.Context, id cluster.InstanceID) 
 func (r *replicas) HandOver(in *cluster.Instance) { r.receiver.HandOver(in) }
 
 // TrackWrites implements operate.Replicas.
-func (r *replicas) TrackWrites(ctx context.Context, in *cluster.Instance) error {
+func (r *replicas) TrackWrites(ctx context.Context, in *cluster.Instance, headers virt.LUKSHeaders) error {
 	if r.sender == nil {
 		return virt.ErrUnsupported
 	}
-	return r.sender.TrackWrites(ctx, in)
+	return r.sender.TrackWrites(ctx, in, headers)
 }
 
 // SyncStopped implements operate.Replicas.

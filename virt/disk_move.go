@@ -29,7 +29,7 @@ type DiskMover interface {
 	DiskMoves(ctx context.Context) (map[cluster.InstanceID]string, error)
 
 	// RemoveMovedDisk deletes a disk that Build made, unless a running guest uses it. The cluster must
-	// have committed a volume in its place. A missing disk is not an error.
+	// have committed a volume in its place, or a resize that replaces it. A missing disk is not an error.
 	RemoveMovedDisk(ctx context.Context, id cluster.InstanceID, epoch uint64, disk DiskID) error
 }
 

@@ -49,12 +49,16 @@ type ReplicaLinker interface {
 	LinkReplica(ctx context.Context, id cluster.InstanceID, d ReplicaDisk, epoch uint64, minBytes int64) error
 }
 
+// LUKSHeaders has, for encrypted disks, the bytes of a file that come before its data.
+type LUKSHeaders map[DiskID][]byte
+
 // WriteTracker is an optional interface of Mirrors that starts the mirrors of a guest that has just
 // arrived, before its replica can be reached.
 type WriteTracker interface {
 	// Refusers returns, for each disk of a domain, a function that works like Mirrors.Refuse for a
-	// mirror that is about to start.
-	Refusers(ctx context.Context, id cluster.InstanceID, disks []DiskID) (map[DiskID]func(context.Context) (net.Conn, error), error)
+	// mirror that is about to start. An encrypted disk needs the header of its target, which has the
+	// key that the mirror will use. The error is ErrUnsupported without it.
+	Refusers(ctx context.Context, id cluster.InstanceID, disks []DiskID, headers LUKSHeaders) (map[DiskID]func(context.Context) (net.Conn, error), error)
 
 	// TrackWrites starts mirrors that copy nothing. The guest must be paused, and must not have
 	// written since its disks were equal to the targets. After an error, some mirrors may be running.

@@ -36,6 +36,7 @@ func TestProtected_FailsOverDuringOperations(t *testing.T) {
 		run  func(*harness.Guest) (dead *cloud.Node)
 	}{
 		{"a resize waits for its confirmation", losesHostInResize},
+		{"a resize has added and changed disks", losesHostWithNewDisks},
 		{"a cold migration waits for its confirmation", losesHostInColdMigration},
 		{"a volume was just attached", losesHostAfterAttach},
 		{"its disks move", losesHostInDiskMove}, // This is last, because its pool does not survive a power cut.
@@ -110,6 +111,46 @@ func losesHostInResize(l *harness.Guest) *cloud.Node {
 		l.T.Errorf("it has the flavor %q and a disk of %d bytes, want %q and 2 GiB", id, size, large)
 	}
 	return dead
+}
+
+// Resizes add a swap and an ephemeral disk, enlarge both, and remove the swap disk. The replica stays the same one.
+func losesHostWithNewDisks(l *harness.Guest) *cloud.Node {
+	const signatures = "echo $(cat /sys/block/vd[b-z]/size) $(head -c 1M /dev/vdb | md5sum) $(head -c 4k /dev/vdc 2>/dev/null | tail -c 10)"
+	var shown string
+	for i, c := range []struct {
+		ephemeral, swap int
+		sectors         string
+	}{{1, 64, "2097152 131072 "}, {1, 0, "2097152 "}, {2, 128, "4194304 262144 "}} {
+		name, before, changes := fmt.Sprint("layout-", i), l.Report(), replicaLosses(l)
+		l.Must(l.Do(l.Ctx, l.Via, cloud.Request{Method: http.MethodPost, Path: "/compute/v2.1/flavors", Body: harness.Object{
+			"flavor": harness.Object{"name": name, "ram": 128, "vcpus": 1, "disk": 2, "OS-FLV-EXT-DATA:ephemeral": c.ephemeral, "swap": c.swap},
+		}}, nil, http.StatusOK))
+		l.Action("resize", harness.Object{"flavorRef": l.Flavor(name)})
+		l.AwaitStatus("VERIFY_RESIZE")
+		l.Reboots(before)
+		l.Action("confirmResize", nil)
+		l.AwaitStatus("ACTIVE")
+		awaitFailoverReady(l, harness.InTime(gapLimit))
+		shown = l.Command(signatures)
+		if !strings.HasPrefix(shown, c.sectors) || strings.HasSuffix(shown, "SWAPSPACE2") != (c.swap > 0) || replicaLosses(l) != changes {
+			l.T.Fatalf("with %+v the guest finds %q, and its replica was replaced %d times", c, shown, replicaLosses(l)-changes)
+		}
+	}
+	dead := losesHostNow(l)
+	if got := l.Command(signatures); got != shown {
+		l.T.Errorf("after the failover the guest finds %q, want %q", got, shown)
+	}
+	return dead
+}
+
+// replicaLosses counts how often a node has begun to build a replica from an old copy.
+func replicaLosses(l *harness.Guest) (n int) {
+	for _, node := range l.Nodes {
+		log, err := node.Daemon.Log()
+		l.Must(err)
+		n += strings.Count(log, "building replica from an old copy")
+	}
+	return n
 }
 
 func losesHostInColdMigration(l *harness.Guest) *cloud.Node {

@@ -28,7 +28,12 @@ func TestReplica_OfAnEncryptedVolume(t *testing.T) {
 	device := l.Device("its volume", func(d guest.Device) bool { return d.Serial != "" && strings.HasPrefix(volume, d.Serial) })
 	for i, event := range []func(*harness.Guest){
 		func(l *harness.Guest) { restarts(l, "reboot", harness.Object{"type": "HARD"}, "ACTIVE") },
-		swapsLive,
+		func(l *harness.Guest) {
+			before := replicaLosses(l)
+			if swapsLive(l); replicaLosses(l) != before {
+				t.Error("the replica was compared after the live migration")
+			}
+		},
 		(*harness.Guest).FailsOverToReplica,
 		func(l *harness.Guest) {
 			l.Kilonova(l.Via, "snapshot", "create", l.ID, "now")

@@ -32,6 +32,9 @@ type mark struct {
 
 func markOf(in *cluster.Instance, f file) mark {
 	m := mark{File: fingerprint(f.path), Disk: fmt.Sprint(in.Epoch, in.Spec.Flavor.DiskGiB)}
+	if f.optional() {
+		m.Disk += fmt.Sprint(in.Spec.LocalDisks(&in.Spec.Flavor))
+	}
 	if v := f.volume; v != nil {
 		a, _ := v.AttachmentTo(in.ID)
 		if m.Disk = fmt.Sprintln(v.File.Place, v.File.SizeGiB, a.ID); a.Boot { // A rebuild reimages it.
@@ -94,7 +97,7 @@ func (g *Guard) MarkStopped(in *cluster.Instance) {
 	defer g.marks.Unlock()
 	view, _ := g.Cluster.Latest()
 	now, ok := view.Instance(in.ID)
-	if !ok || now.Epoch != in.Epoch || !now.HasOtherCopy() || now.Copies.Damage != nil || now.GrowsRootDisk() ||
+	if !ok || now.Epoch != in.Epoch || !now.HasOtherCopy() || now.Copies.Damage != nil || now.ChangesOwnDisks() ||
 		now.RunsFromBackup() {
 		return
 	}

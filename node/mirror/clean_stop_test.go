@@ -14,7 +14,7 @@ import (
 )
 
 // Refusers implements virt.WriteTracker.
-func (g *guest) Refusers(_ context.Context, _ cluster.InstanceID, of []virt.DiskID) (refusers, error) {
+func (g *guest) Refusers(_ context.Context, _ cluster.InstanceID, of []virt.DiskID, _ virt.LUKSHeaders) (refusers, error) {
 	all := refusers{}
 	for _, id := range of {
 		all[id] = func(context.Context) (net.Conn, error) { return answers(refusal) }

@@ -41,7 +41,8 @@
 // A new replica waits in cluster.BuildQueue, and is then copied within the cluster's speed limit
 // (build.go), and more slowly while guests wait for their disks (pace.go).
 // A stopped guest's disks are copied without its hypervisor (stopped.go). A disk grows
-// on both sides while the replica is recorded as building (growth.go).
+// on both sides while the replica is recorded as building (growth.go), and a resize may also add or
+// replace one then (remade_disks.go).
 //
 // # Resynchronization
 //

@@ -62,7 +62,7 @@ func (unsupported) GrowReplica(context.Context, cluster.InstanceID, virt.Replica
 	return virt.ErrUnsupported
 }
 
-func (unsupported) Refusers(context.Context, cluster.InstanceID, []virt.DiskID) (refusers, error) {
+func (unsupported) Refusers(context.Context, cluster.InstanceID, []virt.DiskID, virt.LUKSHeaders) (refusers, error) {
 	return nil, virt.ErrUnsupported
 }
 

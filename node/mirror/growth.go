@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/node/reconcile"
 	"github.com/kilonova/kilonova/virt"
 )
 
@@ -25,16 +26,25 @@ func (k *Sender) GrowDisk(ctx context.Context, id cluster.InstanceID, disk virt.
 	if !ok || !k.counts(in) || growsTo(view, in, disk) == 0 {
 		return resize()
 	}
+	if err := k.changeReplica(ctx, in, func(c *replicaLink) error { return c.grow(ctx, disk, bytes, resize) }); err != nil {
+		return err
+	}
+	return resize()
+}
+
+// changeReplica calls change with the instance's link. It returns nil after a success, or once the replica is stale.
+func (k *Sender) changeReplica(ctx context.Context, in *cluster.Instance, change func(*replicaLink) error) error {
+	k.awaitArrival(ctx, in.ID)
 	err := errors.New("the node has restarted")
 	if c := k.awaitLink(ctx, in); c != nil && c.in.Replica.Epoch == in.Replica.Epoch {
-		err = c.grow(ctx, disk, bytes, resize)
+		err = change(c)
 	}
 	if err != nil {
 		if err := k.say(ctx, in, cluster.ReplicaStale, because("the replica could not be extended: %v", err)); err != nil {
 			return fmt.Errorf("%w: %v", virt.ErrUnavailable, err)
 		}
 	}
-	return resize()
+	return nil
 }
 
 // growsTo returns the size in bytes that a disk is about to get on both sides, or 0.
@@ -42,8 +52,8 @@ func growsTo(view *cluster.View, in *cluster.Instance, disk virt.DiskID) int64 {
 	if v, ok := view.Volume(cluster.VolumeID(disk)); ok && in.Replica.GrowsWith(v) {
 		return v.SizeGiB << 30
 	}
-	if disk == virt.DiskRoot && in.Replica.Growing && in.GrowsRootDisk() {
-		return in.Spec.Flavor.DiskGiB << 30
+	if in.Replica.Growing {
+		return reconcile.GrownBytes(in, disk)
 	}
 	return 0
 }

@@ -268,7 +268,8 @@ func (r *Receiver) allowed(ctx context.Context, c peer.Copy) (*cluster.View, *cl
 	if ok {
 		in = r.keeps(view, in, c.Epoch, c.Asker)
 	}
-	if in == nil || !slices.Contains(disksOf(in), diskOf(c)) || c.Anew && !mayCreate(in.Replica, diskOf(c)) {
+	if in == nil || !slices.Contains(disksOf(in), diskOf(c)) ||
+		c.Anew && !mayCreate(in.Replica, diskOf(c)) && !slices.Contains(remadeDisks(in), diskOf(c)) {
 		return nil, nil, cluster.Errorf(cluster.Stale, "this node does not hold replica %d of instance %s for node %s", c.Epoch, c.Instance, c.Asker)
 	}
 	r.mu.Lock()
@@ -300,7 +301,7 @@ func (r *Receiver) take(ctx context.Context, c peer.Copy, s *session) (net.Conn,
 	if err := r.beforeWrite(ctx, view, in, disk.ID, false); err != nil {
 		return nil, err
 	}
-	if err := r.grow(ctx, view, in, disk); err != nil {
+	if err := errors.Join(r.dropSwap(ctx, in), r.grow(ctx, view, in, disk)); err != nil {
 		return nil, err
 	}
 	conn, err := r.Driver.ServeReplica(ctx, c.Instance, disk)

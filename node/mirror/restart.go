@@ -312,7 +312,7 @@ func (c *replicaLink) prepareStart(ctx context.Context, view *cluster.View) (fun
 
 // refusers returns nil if the guest cannot start without its replica.
 func (c *replicaLink) refusers(ctx context.Context) refusers {
-	alone, err := c.sender.can.Refusers(ctx, c.in.ID, c.disks())
+	alone, err := c.sender.can.Refusers(ctx, c.in.ID, c.disks(), nil)
 	if err != nil {
 		c.log.Info("failed to track the guest's writes, its replica will be compared", "err", err)
 		return nil

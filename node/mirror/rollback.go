@@ -88,7 +88,7 @@ func (c *replicaLink) markRestored(ctx context.Context, view *cluster.View) {
 		return
 	}
 	c.left = ""
-	marks, err := c.marks(ctx)
+	marks, err := c.attachedMarks(ctx)
 	if err != nil {
 		c.log.Info("failed to inspect disks after a rollback, the replica will be compared", "err", err)
 		return

@@ -23,14 +23,9 @@ func (c *replicaLink) followDetach(ctx context.Context, in *cluster.Instance) er
 	if c.left == "" || slices.Equal(c.sockets(), c.sender.sockets(in)) {
 		return nil
 	}
-	c.now = in
-	if err := c.adjustStreams(ctx); err != nil {
+	if err := c.renewStreams(ctx, in); err != nil {
 		return err
 	}
-	for _, l := range slices.Clone(c.change.added) { // These volumes only have other sockets.
-		c.admit(ctx, l)
-	}
-	c.markEqual(c.left)
 	if marks, err := c.marks(ctx); err == nil && includes(c.left, fingerprint(marks)) {
 		c.left = fingerprint(marks)
 		c.recordStop()
@@ -38,14 +33,28 @@ func (c *replicaLink) followDetach(ctx context.Context, in *cluster.Instance) er
 	return nil
 }
 
-// attachedMarks is marks without the volumes that were detached before the worker saw the guest stopped.
+// renewStreams gives the link of a stopped guest the streams that its next start needs.
+func (c *replicaLink) renewStreams(ctx context.Context, in *cluster.Instance) error {
+	c.now = in
+	if err := c.adjustStreams(ctx); err != nil {
+		return err
+	}
+	for _, l := range slices.Clone(c.change.added) {
+		c.admit(ctx, l)
+	}
+	c.markEqual(c.left)
+	return nil
+}
+
+// attachedMarks is marks without the disks that a resize replaces, and without the volumes that were
+// detached before the worker saw the guest stopped.
 func (c *replicaLink) attachedMarks(ctx context.Context) (map[virt.DiskID]virt.DiskMark, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	disks := c.disks()
-	if _, in := c.latest(); c.equals(in) {
-		disks = slices.DeleteFunc(disks, func(d virt.DiskID) bool { return !slices.Contains(disksOf(in), d) })
-	}
+	_, in := c.latest()
+	disks := slices.DeleteFunc(c.disks(), func(d virt.DiskID) bool {
+		return c.equals(in) && !slices.Contains(disksOf(in), d) || slices.Contains(remadeDisks(in), d)
+	})
 	return c.sender.Driver.Marks(ctx, c.in.ID, disks)
 }
 
@@ -60,13 +69,17 @@ func includes(whole, part string) bool {
 	return true
 }
 
-// takeFollowing is take, but gives the worker the time to follow a detach from the stopped guest.
+// takeFollowing is take, but gives the worker the time to follow a change of the stopped guest's disks.
 func (c *replicaLink) takeFollowing(ctx context.Context, in *cluster.Instance) bool {
 	for began := time.Now(); c.take(ctx); backoff.Sleep(ctx, partEvery) {
 		if time.Since(began) > endsWithin || slices.Equal(c.sockets(), c.sender.sockets(in)) {
 			return true
 		}
 		c.leave()
+		select {
+		case c.wake <- struct{}{}:
+		default:
+		}
 	}
 	return false
 }

@@ -72,18 +72,19 @@ func (k *Sender) SyncStopped(ctx context.Context, in *cluster.Instance) bool {
 
 // TrackWrites starts the mirrors of a guest that has arrived in a swap and has not run yet. Its
 // writes are refused, and so recorded by the hypervisor, until the state makes the source's disks
-// its replica. That replica then catches up. If this fails, it becomes stale instead.
-func (k *Sender) TrackWrites(ctx context.Context, in *cluster.Instance) error {
+// its replica. That replica then catches up. If this fails, it becomes stale instead. The headers
+// are those of the source's files.
+func (k *Sender) TrackWrites(ctx context.Context, in *cluster.Instance, headers virt.LUKSHeaders) error {
 	k.untracked.Store(in.ID, true) // A mirror whose start timed out may yet begin, after the guest's first writes.
-	if err := k.trackWrites(ctx, in); err != nil {
+	if err := k.trackWrites(ctx, in, headers); err != nil {
 		return err
 	}
 	k.untracked.Delete(in.ID)
 	return nil
 }
 
-func (k *Sender) trackWrites(ctx context.Context, in *cluster.Instance) error {
-	refusers, err := k.can.Refusers(ctx, in.ID, disksOf(in))
+func (k *Sender) trackWrites(ctx context.Context, in *cluster.Instance, headers virt.LUKSHeaders) error {
+	refusers, err := k.can.Refusers(ctx, in.ID, disksOf(in), headers)
 	if err != nil {
 		return err
 	}

@@ -28,6 +28,8 @@ func (c *replicaLink) followVolumes(ctx context.Context) error {
 	_, in := c.latest()
 	if c.equals(in) {
 		return c.followDetach(ctx, in)
+	} else if len(remadeDisks(in)) > 0 {
+		return c.followResize(ctx, in)
 	}
 	if r := c.now.Replica; r.Changing && r.Changes != c.change.followed {
 		if err := c.adjustStreams(ctx); err != nil {

@@ -46,6 +46,7 @@ type Destination struct {
 	orders   Orders
 	network  Network
 	replicas Replicas
+	sources  DiskSources
 	sockets  Sockets
 	log      *slog.Logger
 	busy
@@ -81,6 +82,7 @@ type DestinationConfig struct {
 	Orders   Orders            // nil: the hypervisor never does anything late
 	Network  Network           // nil: this node has no switch
 	Replicas Replicas          // nil: there are none
+	Sources  DiskSources       // nil: as well
 	Sockets  Sockets
 	Log      *slog.Logger
 }
@@ -96,7 +98,7 @@ func NewDestination(c DestinationConfig) *Destination {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Destination{
 		node: c.Node, cluster: c.Cluster, driver: c.Driver, images: c.Images, volumes: c.Volumes, files: c.Files, orders: c.Orders, sockets: c.Sockets, log: c.Log,
-		network: c.Network, replicas: c.Replicas, ctx: ctx, cancel: cancel,
+		network: c.Network, replicas: c.Replicas, sources: c.Sources, ctx: ctx, cancel: cancel,
 		preparing: map[cluster.OperationID]*preparation{}, streams: map[cluster.OperationID]*connSet{},
 	}
 }
@@ -265,6 +267,9 @@ func (d *Destination) receive(ctx context.Context, m peer.Move, source cluster.N
 	}
 	if l.OnReplica, err = linkReplica(ctx, d.driver, d.files, view, in); err != nil {
 		return nil, err
+	}
+	if err := d.fetchHeaders(ctx, view, in); err != nil {
+		d.log.Warn("failed to fetch the headers of encrypted volumes, the replica will be compared", "instance", in.ID, "err", err)
 	}
 	if err := failpoint.Hit(within(ctx, m.Instance), pointLandReceived); err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/peer"
+	"github.com/kilonova/kilonova/virt"
 )
 
 // dialTimeout is how long the other node and its hypervisor may take to take up a stream.
@@ -110,6 +111,7 @@ func (p *proxy) close() {
 type connSet struct {
 	instance cluster.InstanceID // whose streams they are, at a destination
 	resumed  bool               // the destination has begun to resume the guest; guarded by the Destination's lock
+	headers  virt.LUKSHeaders   // see fetchHeaders; set under that lock, before the guest comes
 
 	mu     sync.Mutex
 	conns  map[net.Conn]struct{}

@@ -18,7 +18,7 @@ type Replicas interface {
 	HandOver(in *cluster.Instance)
 
 	// TrackWrites records what a guest that has arrived writes from now on. It must not have run yet.
-	TrackWrites(ctx context.Context, in *cluster.Instance) error
+	TrackWrites(ctx context.Context, in *cluster.Instance, headers virt.LUKSHeaders) error
 
 	// SyncStopped reports whether the disks of a guest that is off equal their current replica.
 	SyncStopped(ctx context.Context, in *cluster.Instance) bool
@@ -141,7 +141,7 @@ func (d *Destination) takeOverReplica(ctx context.Context, in *cluster.Instance)
 	if !first {
 		return nil
 	}
-	if err := d.replicas.TrackWrites(ctx, in); err != nil {
+	if err := d.replicas.TrackWrites(ctx, in, set.headers); err != nil {
 		d.log.Warn("failed to track writes of migrated guest, its replica will be compared again", "instance", in.ID, "err", err)
 	}
 	return failpoint.Hit(ctx, PointSwapTracked)

@@ -136,10 +136,11 @@ func (j *job) build(ctx context.Context, a virt.Action, o *outcome) error {
 	if err != nil {
 		return err
 	}
-	if err := j.loop.Driver.Build(ctx, g); err != nil {
-		return err
+	build := j.loop.Driver.Build
+	if j.in.ChangesOwnDisks() {
+		build = j.buildResized
 	}
-	if err := j.growRootDisk(ctx); err != nil {
+	if err := build(ctx, g); err != nil {
 		return err
 	}
 	o.known, o.domain = true, &virt.Domain{ID: a.ID, Stamp: a.Stamp, Power: virt.PowerOff}
@@ -162,7 +163,7 @@ func (j *job) switchOn(ctx context.Context, a virt.Action, o *outcome) error {
 		o.goes = true
 		return nil
 	}
-	if err := j.growRootDisk(ctx); err != nil { // The guest went off during a live resize.
+	if err := j.growOwnDisks(ctx); err != nil { // The guest went off during a live resize.
 		return err
 	}
 	if err := j.volumes(ctx, j.seen); err != nil {

@@ -35,7 +35,7 @@ func (j *job) grow(ctx context.Context, o *outcome) error {
 		}
 	}
 	if err == nil {
-		err = j.growRootDisk(ctx)
+		err = j.growOwnDisks(ctx)
 	}
 	switch {
 	case err == nil, errors.Is(err, virt.ErrUnavailable), errors.Is(err, virt.ErrNotRunning), errors.Is(err, virt.ErrNotFound):
@@ -49,22 +49,4 @@ func (j *job) grow(ctx context.Context, o *outcome) error {
 		return fmt.Errorf("%w: report the failed resize: %w", virt.ErrUnavailable, err)
 	}
 	return errNotOurs
-}
-
-// growRootDisk gives the root disk the size of a live resize, whether the guest runs or not.
-func (j *job) growRootDisk(ctx context.Context) error {
-	if !j.in.GrowsRootDisk() {
-		return nil
-	}
-	bytes := j.in.Spec.Flavor.DiskGiB << 30
-	resize := func() error { return j.loop.Driver.ResizeDisk(ctx, j.id, virt.DiskRoot, bytes) }
-	if r, able := j.loop.Replicas.(growingReplicas); able {
-		return r.GrowDisk(ctx, j.id, virt.DiskRoot, bytes, resize)
-	}
-	return resize()
-}
-
-// growingReplicas is an optional interface of Replicas that extends a disk's replica with the disk.
-type growingReplicas interface {
-	GrowDisk(ctx context.Context, id cluster.InstanceID, disk virt.DiskID, bytes int64, resize func() error) error
 }

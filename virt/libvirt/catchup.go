@@ -17,22 +17,24 @@ import (
 // Told to go on, the job copies what is marked. That bitmap is in QEMU's memory, as the guest is, so neither is there without the other.
 
 // refusing is a disk that refuses to be written, and can be flushed: a pause of the guest flushes all that there is, and would fail.
-func refusing(size int64) string {
+func refusing(image string) string {
 	options := "driver=blkdebug"
 	for i, what := range []string{"write", "write-zeroes", "discard"} {
 		options += fmt.Sprintf(",inject-error.%d.event=none,inject-error.%d.iotype=%s,inject-error.%d.immediately=on", i, i, what, i)
 	}
-	for _, of := range strings.Split(nothing(size), ",") {
+	for _, of := range strings.Split(image, ",") {
 		options += ",image." + of
 	}
 	return options
 }
 
 // Refuse returns a connection that answers each write of a mirror with an error.
-func (d *Driver) Refuse(ctx context.Context) (net.Conn, error) { return d.refuse(ctx, anySize) }
+func (d *Driver) Refuse(ctx context.Context) (net.Conn, error) {
+	return d.refuse(ctx, nothing(anySize))
+}
 
-func (d *Driver) refuse(ctx context.Context, size int64) (net.Conn, error) {
-	s, err := d.standIn(ctx, refusing(size))
+func (d *Driver) refuse(ctx context.Context, image string) (net.Conn, error) {
+	s, err := d.standIn(ctx, refusing(image))
 	if err != nil {
 		return nil, fmt.Errorf("reject mirror writes: %w", err)
 	}

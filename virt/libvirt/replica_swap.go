@@ -58,7 +58,7 @@ func (d *Driver) linkReplica(ctx context.Context, id cluster.InstanceID, r virt.
 }
 
 // Refusers implements virt.WriteTracker. A mirror starts only if its target has the size of its disk.
-func (d *Driver) Refusers(ctx context.Context, id cluster.InstanceID, disks []virt.DiskID) (map[virt.DiskID]func(context.Context) (net.Conn, error), error) {
+func (d *Driver) Refusers(ctx context.Context, id cluster.InstanceID, disks []virt.DiskID, headers virt.LUKSHeaders) (map[virt.DiskID]func(context.Context) (net.Conn, error), error) {
 	f, err := d.fit(ctx, id)
 	if err != nil {
 		return nil, err
@@ -69,16 +69,37 @@ func (d *Driver) Refusers(ctx context.Context, id cluster.InstanceID, disks []vi
 		if !ok {
 			return nil, fmt.Errorf("disk %s of %s: %w", which, id, virt.ErrNotFound)
 		}
-		if view.Source.Encryption.Secret.UUID != "" { // Its mirror cannot start without the header of the target.
+		if view.Source.Encryption.Secret.UUID != "" && headers[which] == nil {
 			return nil, fmt.Errorf("disk %s of %s is encrypted: %w", which, id, virt.ErrUnsupported)
 		}
 		size, err := d.capacity(ctx, f.dom, view.Target.Dev)
 		if err != nil {
 			return nil, fmt.Errorf("measure disk %s of %s: %w", which, id, err)
 		}
-		all[which] = func(ctx context.Context) (net.Conn, error) { return d.refuse(ctx, int64(size)) }
+		all[which] = func(ctx context.Context) (net.Conn, error) { return d.refuseBehind(ctx, headers[which], int64(size)) }
 	}
 	return all, nil
+}
+
+// refuseBehind refuses the writes to a disk of a size, and lets a header before it be read.
+func (d *Driver) refuseBehind(ctx context.Context, header []byte, size int64) (net.Conn, error) {
+	if header == nil {
+		return d.refuse(ctx, nothing(size))
+	}
+	j, err := d.jail(ctx)
+	if err != nil {
+		return nil, err
+	}
+	file, err := os.CreateTemp("", "kilonova-header-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.Remove(file.Name()) // qemu-nbd has opened it by then.
+	_, err = file.Write(header)
+	if err := errors.Join(err, file.Truncate(int64(len(header))+size), file.Close(), j.give(file.Name())); err != nil {
+		return nil, err
+	}
+	return d.refuse(ctx, "driver=file,filename="+file.Name())
 }
 
 // TrackWrites implements virt.WriteTracker.

@@ -15,7 +15,7 @@ var (
 )
 
 // Refusers implements virt.WriteTracker.
-func (d *Driver) Refusers(_ context.Context, _ cluster.InstanceID, disks []virt.DiskID) (map[virt.DiskID]func(context.Context) (net.Conn, error), error) {
+func (d *Driver) Refusers(_ context.Context, _ cluster.InstanceID, disks []virt.DiskID, _ virt.LUKSHeaders) (map[virt.DiskID]func(context.Context) (net.Conn, error), error) {
 	all := map[virt.DiskID]func(context.Context) (net.Conn, error){}
 	for _, disk := range disks {
 		all[disk] = d.Refuse

@@ -21,6 +21,8 @@ type plannedOperation struct {
 
 const (
 	resize  = "kilonova server resize x1 --flavor large --yes --wait"
+	addSwap = "kilonova server resize x1 --flavor swapping --yes --wait"
+	enlarge = "kilonova server resize x1 --flavor roomy --yes --wait"
 	migrate = "kilonova server migrate x1 --yes --wait"
 	confirm = "kilonova server confirm x1 --wait"
 	revert  = "kilonova server revert x1 --wait"
@@ -44,6 +46,11 @@ var plannedOperations = []plannedOperation{
 	{name: "resize-disk", line: resize},
 	{name: "confirm-disk", before: []string{resize}, line: confirm},
 	{name: "revert-disk", before: []string{resize}, line: revert},
+	{name: "resize-swap", before: []string{detach, attach}, line: addSwap},
+	{name: "revert-swap", before: []string{addSwap}, line: revert},
+	{name: "resize-ephemeral", before: []string{addSwap, confirm}, line: enlarge},
+	{name: "resize-swap-stopped", before: []string{stop}, line: addSwap},
+	{name: "start-after-resize", before: []string{stop, addSwap, confirm}, line: start},
 	{name: "migrate", line: migrate},
 	{name: "confirm-migration", before: []string{migrate}, line: confirm},
 	{name: "revert-migration", before: []string{migrate}, line: revert},

@@ -152,17 +152,13 @@ func (s *step) checkSpread(was, in *cluster.Instance, had spread) {
 	s.w.count(countProtected, 1)
 }
 
-// checkReplicasKept fails if a running server's replica was given up. It may catch up after a swap, and one with an
-// encrypted volume is compared then.
+// checkReplicasKept fails if a running server's replica was given up. It may catch up after a swap.
 func (s *step) checkReplicasKept(before *cluster.View, had map[cluster.InstanceID]spread) {
 	view := s.w.view()
 	for id := range had {
 		was, _ := before.Instance(id)
 		in, ok := view.Instance(id)
 		exempt := !ok || was.Status.VM != cluster.VMActive || was.CopiesDiffer() || in.Status.Power != cluster.PowerRunning
-		for v := range before.VolumesOf(id) {
-			exempt = exempt || v.Traits.Encrypted
-		}
 		if !exempt && (in.Replica == nil || in.Replica.State == cluster.ReplicaStale) {
 			s.w.report(&violation{checkProtection, fmt.Sprintf("%q has given up the replica of %s: %+v", s.text, in.Spec.Name, in.Replica)})
 		}

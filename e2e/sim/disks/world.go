@@ -204,6 +204,8 @@ func (w *world) createCluster() {
 	}
 	w.client.insist("flavor create small --ram 512 --disk 1")
 	w.client.insist("flavor create large --ram 1024 --disk 2")
+	w.client.insist("flavor create swapping --ram 512 --disk 2 --swap 64 --ephemeral 1")
+	w.client.insist("flavor create roomy --ram 512 --disk 2 --swap 128 --ephemeral 2")
 	time.Sleep(12 * time.Second) // The new nodes become voters.
 }
 
