@@ -40,6 +40,8 @@ type Guest struct {
 	Platform    Platform
 	Layout      *Layout // nil: the driver chooses the buses and the names of the disks
 
+	Replicated bool // it asks for a replica, whose mirrors copy each buffer before it is written
+
 	Claim   *cluster.HardwareClaim // its NUMA cells, huge pages and devices; nil: none
 	Pinning Pinning
 

@@ -28,6 +28,7 @@ func Guest(in *cluster.Instance, view *cluster.View, self cluster.NodeID, images
 		Hardware:   in.Spec.Hardware(),
 		Firmware:   guestFirmware(in, view),
 		Owner:      owner(in, view),
+		Replicated: view.AsksReplica(in),
 		Platform:   virt.Platform{Machine: in.MachineType(), WholeHostCPU: !in.Platform.NodeCPU},
 	}
 	g.Platform.GenerationID, g.Platform.Slots = in.GenerationID(), in.Platform.Slots

@@ -19,6 +19,7 @@ type platform struct {
 	cpuMode     string                   // "": libvirt's default
 	cpuModel    string                   // for mode custom
 	diskCache   func(file string) string // see cacheOf
+	plainMirror func(file string) bool   // see disk.OnPlainMirror; may be nil
 	stablePages func(file string) bool   // see disk.NeedsStablePages; may be nil
 	uefiVars    bool                     // UEFI variables are kept beside the disk
 	uefi        uefiImage                // the guest's firmware; zero: libvirt chooses
@@ -40,6 +41,9 @@ const namePrefix = "instance-"
 // domainXML renders the guest's definition. It is pure. Text that a user typed goes through the XML encoder
 // only, and only into the metadata, serial numbers and the kernel's command line.
 func domainXML(g virt.Guest, p platform, at place) (string, error) {
+	if g.Replicated {
+		p.plainMirror = nil
+	}
 	h, err := readProperties(g)
 	if err != nil {
 		return "", err

@@ -286,6 +286,17 @@ func TestDomainXML_AVolumeOnCD(t *testing.T) {
 }
 
 // The directory that hosts share may know direct I/O where the node's own does not, or the other way round. What two hosts write to is never cached.
+func TestDomainXML_OnlyAReplicatedGuestHasDirectIOOnAMirror(t *testing.T) {
+	for _, replicated := range []bool{false, true} {
+		g, p := testGuest(), testPlatforms["kvm"]
+		g.Replicated, p.plainMirror, p.diskCache = replicated, func(string) bool { return true }, func(string) string { return "none" }
+		text, err := domainXML(g, p, testPlace)
+		if err != nil || strings.Contains(text, `cache="none"`) != replicated || strings.Contains(text, `cache="writeback"`) == replicated {
+			t.Errorf("replicated: %t: %v\n%s", replicated, err, text)
+		}
+	}
+}
+
 func TestDisks_AreCachedAsTheirOwnFileSystemAllows(t *testing.T) {
 	volumes := t.TempDir()
 	if cacheMode(volumes) != "none" {

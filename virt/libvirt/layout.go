@@ -236,6 +236,9 @@ func renderDisk(l laidDisk, p platform) libvirtxml.DomainDisk {
 	} else {
 		cacheAndLabel(&d, l.Disk, p)
 	}
+	if l.RBD == nil && !l.Block && !l.SharedStorage && p.plainMirror != nil && p.plainMirror(l.path) {
+		d.Driver.Cache = "writeback"
+	}
 	if l.Shared && !l.needsStablePages(p) {
 		d.Driver.Cache = "none" // another host's cache would be as old as its last look: where there is no direct I/O, QEMU refuses the disk
 	}

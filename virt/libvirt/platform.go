@@ -66,7 +66,8 @@ func (d *Driver) platform(ctx context.Context) (platform, error) {
 	if err != nil {
 		return platform{}, err
 	}
-	p := platform{arch: caps.Host.CPU.Arch, cpuMode: d.cfg.CPUMode, cpuModel: d.cfg.CPUModel, diskCache: d.store.cacheOf, stablePages: needsStablePages}
+	p := platform{arch: caps.Host.CPU.Arch, cpuMode: d.cfg.CPUMode, cpuModel: d.cfg.CPUModel, diskCache: d.store.cacheOf, stablePages: needsStablePages,
+		plainMirror: disk.OnPlainMirror}
 	if d.cfg.mock() {
 		p.domainType = mockDomain
 		return p, nil

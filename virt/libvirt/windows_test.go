@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	rpc "github.com/digitalocean/go-libvirt"
 	"libvirt.org/go/libvirtxml"
 
 	"github.com/kilonova/kilonova/cluster"
@@ -34,6 +35,33 @@ func windowsOn(t *testing.T, version cluster.HardwareVersion, bus string, libvir
 		t.Fatal(err)
 	}
 	return text
+}
+
+// The host's libvirt accepts what a new Windows server would get on it. The domain is emulated, and never starts.
+func TestDomainXML_WindowsIsValidForThisLibvirt(t *testing.T) {
+	r := newRig(t, needQEMU(t), defaultURI)
+	p, err := r.Driver.(*Driver).platform(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, bus := range []string{"virtio", "scsi", "sata"} {
+		text := strings.Replace(windowsOn(t, cluster.HardwareV4, bus, p.libvirt, 6, 12), `<domain type="kvm"`, `<domain type="qemu"`, 1)
+		text = strings.Replace(text, "host-passthrough", "maximum", 1)
+		dom, err := ask(t.Context(), r.behind, "define", func(l *rpc.Libvirt) (rpc.Domain, error) {
+			return l.DomainDefineXMLFlags(text, rpc.DomainDefineValidate)
+		})
+		if err != nil {
+			t.Errorf("libvirt %d refuses the bus %s: %v\n%s", p.libvirt, bus, err, text)
+			continue
+		}
+		kept, err := ask(t.Context(), r.behind, "read", func(l *rpc.Libvirt) (string, error) { return l.DomainGetXMLDesc(dom, 0) })
+		for _, part := range []string{"<direct ", "<extended ", "<xmm_input ", "<emsr_bitmap ", "discard_granularity"} {
+			if err != nil || strings.Count(kept, part) != strings.Count(text, part) {
+				t.Errorf("libvirt %d has not kept %s on the bus %s: %v\n%s", p.libvirt, part, bus, err, kept)
+			}
+		}
+		r.wipe(t, dom)
+	}
 }
 
 // Only a new server gets the hardware of version 4, and only what its host's libvirt and Linux have.
