@@ -252,13 +252,21 @@ func (b *Backup) listKeys() []string {
 	return keys
 }
 
+// takeKind divides a node's queue, because copies have their own limit.
+func takeKind(copies bool) string {
+	if copies {
+		return "c"
+	}
+	return "b"
+}
+
 func (b *Backup) workKeys() []string {
 	oldestFirst := key(sortable(uint64(b.Times.Created)), string(b.ID))
 	switch {
 	case b.Status == BackupCreating && b.IsCopy():
-		return []string{key(workTake, string(b.Run.Node), oldestFirst)}
+		return []string{key(workTake, string(b.Run.Node), takeKind(true), oldestFirst)}
 	case b.Status == BackupCreating:
-		return []string{key(workTake, string(b.Run.Node), oldestFirst), key(workSource, b.Source.ID, oldestFirst)}
+		return []string{key(workTake, string(b.Run.Node), takeKind(false), oldestFirst), key(workSource, b.Source.ID, oldestFirst)}
 	case b.Status == BackupDeleting:
 		return []string{key(workDelete, b.Target, oldestFirst)}
 	case b.Stored.VerifyRequested:

@@ -99,10 +99,9 @@ func (t *tables) hasDependentBackups(id BackupID) bool {
 	return false
 }
 
-// BackupsOn yields the backups that a node has to take, oldest first. The empty ID yields those that
-// wait for their source.
-func (v *View) BackupsOn(node NodeID) iter.Seq[*Backup] {
-	return resolved(&tablesOf(v).backupWork, &tablesOf(v).backups, key(workTake, string(node), ""))
+// BackupsOn yields the backups that a node has to take, or else the copies, oldest first.
+func (v *View) BackupsOn(node NodeID, copies bool) iter.Seq[*Backup] {
+	return resolved(&tablesOf(v).backupWork, &tablesOf(v).backups, key(workTake, string(node), takeKind(copies), ""))
 }
 
 // BackupsCreating yields all backups that have the status creating.

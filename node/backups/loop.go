@@ -91,14 +91,23 @@ func (l *Loop) start(loop context.Context, task func(context.Context) error, fin
 
 // passBackups cancels the attempts that have ended and starts the backups that are due, oldest
 // first. It reports whether a backup waits for its next attempt or for its target.
-func (l *Loop) passBackups(ctx context.Context, view *cluster.View) (waiting bool) {
+func (l *Loop) passBackups(ctx context.Context, view *cluster.View) bool {
 	for _, j := range l.jobs {
 		if j.attempt.endedIn(view) {
 			j.cancel(errSuperseded)
 		}
 	}
-	for b := range view.BackupsOn(l.cfg.Node) {
-		if l.jobs[b.ID] != nil || l.running(b.IsCopy()) >= maxBackups {
+	backupWaits, copyWaits := l.startDue(ctx, view, false), l.startDue(ctx, view, true)
+	return backupWaits || copyWaits
+}
+
+// startDue is passBackups for the copies, or for the other backups. It reads the queue only until all slots are taken.
+func (l *Loop) startDue(ctx context.Context, view *cluster.View, copies bool) (waiting bool) {
+	for b := range view.BackupsOn(l.cfg.Node, copies) {
+		if l.running(copies) >= maxBackups {
+			break
+		}
+		if l.jobs[b.ID] != nil {
 			continue
 		}
 		if b.Run.Attempts > 0 && b.Run.Manifest == "" && time.Since(b.Run.Since.Std()) < l.timing.attempts.After(b.Run.Attempts) {
