@@ -84,7 +84,7 @@ func command(ctx context.Context, args []string) error {
 	flags.IntVar(&o.guests, "guests", 48, "number of real guests for full-host, which needs 150 MiB for each")
 	flags.IntVar(&o.nodes, "nodes", 200, "number of nodes for scale/nodes, which needs 50 MiB for each")
 	flags.DurationVar(&o.idle, "idle", 10*time.Minute, "how long scale/nodes watches the idle cluster")
-	flags.IntVar(&o.buildMiB, "build-mib", 1024, "MiB of data for replica/first-build")
+	flags.IntVar(&o.buildMiB, "build-mib", 1024, "MiB of data for replica/first-build and transfer-cpu")
 	flags.IntVar(&o.loops, "busy", 0, "number of busy loops to run during failover")
 	flags.IntVar(&o.backupMiB, "backup-mib", 2000, "MiB of data on the disk that is backed up, at least 100")
 	flags.IntVar(&o.scanDeleted, "scan-deleted", 1440, "number of deleted backups for standby-scan")
@@ -195,6 +195,8 @@ func measurements() []measurement {
 		{"replica/failover", "from a host's power loss until its server's QEMU runs elsewhere", measureServerFailover},
 		{"replica/cpu", "the daemons' CPU time for a replicated write, and a guest's sequential writes", measureReplicaCPU},
 		{"replica/writes", "writes with a replica, compared with a local disk, on four kinds of devices", measureReplicaWrites},
+		{"replica/mirror", "writes with a replica, compared with QEMU's own mirror into a qemu-nbd", measurePlainMirror},
+		{"transfer-cpu", "each daemon's CPU time in migrations and in an image's distribution", measureTransferCPU},
 		{"import-project", "the disks of a project from another cloud, compared with a plain download", measureProjectImport},
 		{"copy", "cold migration, compared with a plain TCP stream", measureCopy},
 		{"backups", "backups and restores, compared with zstd and qemu-img", measureBackups},

@@ -85,10 +85,8 @@ func (b *bench) measureGap(ctx context.Context, s *haServer, op gapOperation) er
 	} else if err := s.detach(ctx); err != nil {
 		return err
 	}
-	for _, n := range s.cloud.Nodes { // A host's disk is a sparse file, which would keep all that was ever written.
-		if _, err := n.Host.Run(ctx, "fstrim", n.Host.DataDir()); err != nil {
-			return err
-		}
+	if err := s.trim(ctx); err != nil { // A host's disk is a sparse file, which would keep all that was ever written.
+		return err
 	}
 	if _, err := s.sampleGaps(ctx, s.awaitWrites); err != nil {
 		return fmt.Errorf("settle before the operation: %w", err)

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/e2e/internal/cloud"
 	"github.com/kilonova/kilonova/httpapi/clusterapi"
 )
@@ -18,8 +19,7 @@ const (
 // measureFirstBuild builds the replica of an idle guest with default settings.
 // It compares that with qemu-img's copy of the same disk to a qemu-nbd on the replica's host.
 func measureFirstBuild(ctx context.Context, b *bench) error {
-	options := cloud.Options{Nodes: 3, Flags: []string{"--disk-ratio", "100"}}
-	return b.withLabOptions(ctx, options, func(t *labCluster) error {
+	return b.withLabInMemory(ctx, func(t *labCluster) error {
 		r, err := t.newFilled(ctx, "idle", b.buildMiB)
 		if err != nil {
 			return err
@@ -33,7 +33,7 @@ func measureFirstBuild(ctx context.Context, b *bench) error {
 		for run := 0; run < b.runs && err == nil; run++ {
 			copied, copyErr := r.convertToReplicaHost(ctx)
 			built, cpu, buildErr := r.timeFirstBuild(ctx)
-			err = errors.Join(copyErr, buildErr)
+			err = errors.Join(copyErr, buildErr, t.trim(ctx))
 			gib := float64(b.buildMiB) / 1024
 			speed.Values, ratio.Values = append(speed.Values, float64(b.buildMiB)/built.Seconds()), append(ratio.Values, copied.Seconds()/built.Seconds())
 			sent.Values, received.Values = append(sent.Values, cpu[r.home].Seconds()/gib), append(received.Values, cpu[r.replica].Seconds()/gib)
@@ -61,17 +61,10 @@ func (r *replicated) convertToReplicaHost(ctx context.Context) (time.Duration, e
 func (r *replicated) timeFirstBuild(ctx context.Context) (time.Duration, map[*cloud.Node]time.Duration, error) {
 	err := r.replaceReplica(ctx)
 	_, placeErr := r.awaitReplica(ctx, func(c *clusterapi.Replica) bool { return c != nil })
-	cpu := map[*cloud.Node]time.Duration{}
-	subtract := func() {
-		for _, n := range r.cloud.Nodes {
-			now, cpuErr := cpuOf(n.Daemon.PID())
-			cpu[n], err = now-cpu[n], errors.Join(err, cpuErr)
-		}
-	}
-	subtract()
 	began := time.Now()
-	err = errors.Join(err, placeErr, r.awaitCurrent(ctx))
-	took := time.Since(began)
-	subtract()
-	return took, cpu, err
+	cpu, buildErr := r.cpuOfEach(func() error {
+		_, err := r.awaitReplica(ctx, func(c *clusterapi.Replica) bool { return c != nil && c.State == cluster.ReplicaCurrent })
+		return err
+	})
+	return time.Since(began), cpu, errors.Join(err, placeErr, buildErr, r.awaitCurrent(ctx))
 }

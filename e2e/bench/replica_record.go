@@ -34,7 +34,7 @@ func measureRecordCost(ctx context.Context, b *bench) error {
 		{writeLoads[1].name, "true", writeLoads[1].command},
 		{"4 KiB writes scattered over 2 GiB", dirtyPages(512), flush},
 	}
-	return b.withLabOptions(ctx, sparseLab(), func(t *labCluster) error {
+	return b.withLabInMemory(ctx, func(t *labCluster) error {
 		r, err := t.newFilled(ctx, "writer", replicaDataMiB)
 		if err == nil {
 			err = r.protect(ctx)

@@ -64,7 +64,7 @@ func measureSweep(ctx context.Context, b *bench) error {
 	for i, g := range all {
 		if g.excess() > 1 {
 			missed++
-		} else if i >= worstShown {
+		} else if i >= worstShown && b.match == "" {
 			break
 		}
 		name := fmt.Sprintf("%s: from %s to %s %s", g.name, number(g.small), number(g.large), g.unit)
