@@ -115,7 +115,7 @@ func losesHostInResize(l *harness.Guest) *cloud.Node {
 
 // Resizes add a swap and an ephemeral disk, enlarge both, and remove the swap disk. The replica stays the same one.
 func losesHostWithNewDisks(l *harness.Guest) *cloud.Node {
-	const signatures = "echo $(cat /sys/block/vd[b-z]/size) $(head -c 1M /dev/vdb | md5sum) $(head -c 4k /dev/vdc 2>/dev/null | tail -c 10)"
+	const signatures = "echo $(cat /sys/block/vd[b-z]/size) $(head -c 1048576 /dev/vdb | md5sum) $(head -c 4096 /dev/vdc 2>/dev/null | tail -c 10)"
 	var shown string
 	for i, c := range []struct {
 		ephemeral, swap int
