@@ -91,6 +91,14 @@ func TestBackupSchedule_OfAProject(t *testing.T) {
 	}
 }
 
+func TestRunSummary_CallsSnapshotsByTheirName(t *testing.T) {
+	s := BackupSchedule{Snapshots: true}
+	s.Run.Failures, s.Run.Fault = 2, "The pool is full."
+	if got, want := s.RunSummary(), "2 snapshots failed. The pool is full."; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestBackupSchedule_CountsTowardsQuotasUnlessManaged(t *testing.T) {
 	for _, managed := range []bool{false, true} {
 		w := newTestCluster(t)

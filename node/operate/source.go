@@ -161,7 +161,7 @@ func (s *Source) allowed(view *cluster.View, m peer.Move) (export func(context.C
 		return s.allowedVolume(view, m)
 	}
 	in, ok := view.Instance(m.Instance)
-	if ok && s.files != nil && migrates(in, m.Operation, s.node, m.Asker) && in.Swaps() {
+	if ok && migrates(in, m.Operation, s.node, m.Asker) && in.Swaps() {
 		return func(context.Context) ([]virt.ExportedDisk, error) { return s.exportHeaders(encryptedIn(view, in)) }, nil
 	}
 	if !ok || in.Op == nil || in.Op.ID != m.Operation || in.Op.Step != cluster.StepCopying ||

@@ -3,6 +3,7 @@ package operate
 import (
 	"context"
 	"fmt"
+	"os"
 
 	"github.com/kilonova/kilonova/cluster"
 	"github.com/kilonova/kilonova/httpapi/peer"
@@ -26,18 +27,40 @@ func encryptedIn(view *cluster.View, in *cluster.Instance) (all []*cluster.Volum
 	return all
 }
 
+// volumePaths is an optional interface of Files.
+type volumePaths interface {
+	CopyPath(v *cluster.Volume, c cluster.ReplicaVolume) (string, error)
+}
+
 // exportHeaders opens the files of volumes, each as a disk that ends with its header.
 func (s *Source) exportHeaders(volumes []*cluster.Volume) (disks []virt.ExportedDisk, err error) {
 	for _, v := range volumes {
-		d, err := s.files.Open(v)
+		d, err := s.openHeader(v)
 		if err != nil {
 			s.closeDisks(&exported{disks: disks})
 			return nil, err
 		}
-		d.ID, d.Bytes, d.Extents = virt.DiskID(v.ID), d.Bytes-v.File.SizeGiB<<30, nil
 		disks = append(disks, d)
 	}
 	return disks, nil
+}
+
+// openHeader needs no lock, because the guest cannot write to that part of the file.
+func (s *Source) openHeader(v *cluster.Volume) (d virt.ExportedDisk, err error) {
+	paths, able := s.files.(volumePaths)
+	if !able {
+		return d, virt.ErrUnsupported
+	}
+	path, err := paths.CopyPath(v, cluster.ReplicaVolume{Place: v.File.Place, Storage: v.Traits.Storage})
+	if err != nil {
+		return d, err
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return d, err
+	}
+	file, err := os.Open(path)
+	return virt.ExportedDisk{ID: virt.DiskID(v.ID), Bytes: info.Size() - v.File.SizeGiB<<30, File: file}, err
 }
 
 // fetchHeaders keeps the source's headers for takeOverReplica.
