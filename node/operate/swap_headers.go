@@ -60,7 +60,7 @@ func (s *Source) openHeader(v *cluster.Volume) (d virt.ExportedDisk, err error) 
 		return d, err
 	}
 	file, err := os.Open(path)
-	return virt.ExportedDisk{ID: virt.DiskID(v.ID), Bytes: info.Size() - v.File.SizeGiB<<30, File: file}, err
+	return virt.ExportedDisk{ID: virt.DiskID(v.ID), Bytes: info.Size() - v.File.SizeGiB<<30, File: file, Close: file.Close}, err
 }
 
 // fetchHeaders keeps the source's headers for takeOverReplica.
