@@ -25,7 +25,7 @@ var _ virt.MirroredMover = (*Driver)(nil)
 func (m *diskMove) startCopy(ctx context.Context, want virt.DiskMove) error {
 	d := m.driver
 	if want.Mirror != nil {
-		kept, err := d.hasNode(ctx, m.dom, aheadNode(aheadSwitch, want.Disk))
+		kept, err := d.hasNode(ctx, m.dom, nodeOf(mirrorFilter, want.Disk))
 		if kept {
 			kept, err = want.Mirror.Restart(ctx, func(socket string) error { return m.copyBelowMirror(ctx, want, socket) })
 		} else if err == nil {

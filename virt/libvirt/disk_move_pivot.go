@@ -136,6 +136,7 @@ func (m *diskMove) targetOpen(ctx context.Context) (bool, error) {
 	err := m.driver.qmp(ctx, m.dom, "query-block", nil, &devices)
 	for _, device := range devices {
 		var options any
+		device.Inserted.File = strings.TrimPrefix(device.Inserted.File, "blkdebug::") // See addSwitch.
 		_ = json.Unmarshal([]byte(strings.TrimPrefix(device.Inserted.File, "json:")), &options) // Most names are paths.
 		if device.Inserted.opens(m.Target) || namesFile(options, m.Target) {
 			return true, nil
@@ -147,7 +148,7 @@ func (m *diskMove) targetOpen(ctx context.Context) (bool, error) {
 // namesFile reports whether the options of a block node lead to a file, below any number of filters and formats.
 func namesFile(options any, path string) bool {
 	node, ok := options.(map[string]any)
-	return ok && (node["filename"] == path || namesFile(node["file"], path))
+	return ok && (node["filename"] == path || namesFile(node["file"], path) || namesFile(node["image"], path))
 }
 
 // cancel ends the job by force, and waits until it is gone. libvirt's own abort would first have a

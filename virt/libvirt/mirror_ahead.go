@@ -78,7 +78,7 @@ func (d *Driver) setQuorum(ctx context.Context, dom rpc.Domain, disk virt.DiskID
 	switch g := (aheadGraph{d, dom, disk, nodes}); {
 	case err != nil:
 		return err
-	case !g.has(aheadSwitch) || !hasBlockNode(nodes, nodeOf(mirrorFilter, disk)):
+	case !g.takesQuorum() || !hasBlockNode(nodes, nodeOf(mirrorFilter, disk)):
 		return virt.ErrUnsupported
 	case d.movesBelow(dom, disk):
 		return nil
@@ -103,6 +103,10 @@ func (g aheadGraph) node(part string) string { return aheadNode(part, g.disk) }
 
 func (g aheadGraph) has(part string) bool { return hasBlockNode(g.nodes, g.node(part)) }
 
+func (g aheadGraph) takesQuorum() bool {
+	return slices.ContainsFunc(g.nodes, func(n blockNode) bool { return n.Name == g.node(aheadSwitch) && n.Driver == "throttle" })
+}
+
 // pass describes the switch or the gate. Unlike a raw node, a filter also shows the disk's base image to
 // those who look for its data.
 func (g aheadGraph) pass(part, child string) qmpObject {
@@ -120,18 +124,27 @@ func (g aheadGraph) base(ctx context.Context) (string, error) {
 }
 
 // addSwitch puts the switch between a device and its disk, and returns the node on which the mirror starts.
-// An encrypted disk gets none, because the quorum's socket would carry its plaintext. Nor does any disk of a QEMU
-// that may have I/O threads: that crashes when a throttle filter is opened on a node in such a thread.
+//
+// An encrypted disk must get no quorum, whose socket would carry its plaintext. Nor can any disk of a QEMU that may have
+// I/O threads: that crashes when a throttle filter is opened on a node in such a thread. These disks get a switch only
+// above a block copy, and that is a blkdebug filter without rules, which setQuorum refuses.
 func (d *Driver) addSwitch(ctx context.Context, dom rpc.Domain, disk virt.DiskID, device blockDevice) (string, error) {
-	g := aheadGraph{driver: d, dom: dom, disk: disk}
-	if device.keySecret != "" || device.readOnly || !strings.HasPrefix(device.node, "libvirt-") && !d.movesBelow(dom, disk) {
+	v, err := d.versionOf(ctx, dom)
+	if err != nil {
+		return "", err
+	}
+	g, moves := aheadGraph{driver: d, dom: dom, disk: disk}, d.movesBelow(dom, disk)
+	plain := device.keySecret != "" || device.readOnly || v.number() >= ioThreadsSince.number()
+	if !moves && (plain || !strings.HasPrefix(device.node, "libvirt-")) {
 		return device.node, nil
 	}
-	if v, err := d.versionOf(ctx, dom); err != nil || v.number() >= ioThreadsSince.number() {
-		return device.node, err
+	var exists error
+	node := qmpObject{"driver": "blkdebug", "node-name": g.node(aheadSwitch), "image": device.node, "discard": "unmap", "read-only": device.readOnly}
+	if !plain {
+		exists = d.qmp(ctx, dom, "object-add", qmpObject{"qom-type": "throttle-group", "id": unlimitedGroup}, nil) // It fails the second time.
+		node = g.pass(aheadSwitch, device.node)
 	}
-	exists := d.qmp(ctx, dom, "object-add", qmpObject{"qom-type": "throttle-group", "id": unlimitedGroup}, nil) // It fails the second time.
-	if err := d.qmp(ctx, dom, "blockdev-add", g.pass(aheadSwitch, device.node), nil); err != nil {
+	if err := d.qmp(ctx, dom, "blockdev-add", node, nil); err != nil {
 		return "", errors.Join(err, exists)
 	}
 	return g.node(aheadSwitch), d.qmp(ctx, dom, "qom-set", qmpObject{"path": device.path, "property": "drive", "value": g.node(aheadSwitch)}, nil)

@@ -38,8 +38,9 @@ func (d *Driver) qmp(ctx context.Context, dom rpc.Domain, command string, argume
 
 // blockNode is a layer of a disk in QEMU.
 type blockNode struct {
-	Name string `json:"node-name"`
-	File string `json:"file"`
+	Name   string `json:"node-name"`
+	File   string `json:"file"`
+	Driver string `json:"drv"`
 
 	Bitmaps []dirtyBitmap `json:"dirty-bitmaps"` // the newest first
 }
@@ -55,7 +56,7 @@ type blockDevice struct {
 	node string // the top block node, which may be the filter of a mirror or of a backup
 	size int64  // in bytes
 
-	keySecret string // the ID of QEMU's secret if the top node decrypts a LUKS container, or ""
+	keySecret string // the ID of QEMU's secret if the disk is a LUKS container, or ""
 
 	readOnly bool
 	stopped  bool // a request has failed, and is repeated when the guest resumes
@@ -93,16 +94,24 @@ func (d *Driver) blockDevices(ctx context.Context, dom rpc.Domain) (map[virt.Dis
 	return devices, nil
 }
 
-// keySecretOf reads QEMU's name of a node's file, which spells out the options of an encrypted one.
+// keySecretOf reads QEMU's name of a node's file, which spells out the options of an encrypted one, and of the filters above it.
 func keySecretOf(file string) string {
-	var options struct {
-		Driver string `json:"driver"`
-		Secret string `json:"key-secret"`
+	type options struct {
+		Driver  string   `json:"driver"`
+		Secret  string   `json:"key-secret"`
+		Backing *options `json:"backing"` // of a block copy's filter
 	}
-	if json.Unmarshal([]byte(strings.TrimPrefix(file, "json:")), &options) != nil || options.Driver != "luks" {
+	var top options
+	if json.Unmarshal([]byte(strings.TrimPrefix(file, "json:")), &top) != nil {
 		return ""
 	}
-	return options.Secret
+	if top.Driver == "mirror_top" && top.Backing != nil {
+		top = *top.Backing
+	}
+	if top.Driver != "luks" {
+		return ""
+	}
+	return top.Secret
 }
 
 // readQMP reads QEMU's answer to a command.
