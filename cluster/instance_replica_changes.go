@@ -52,10 +52,12 @@ func (s instanceState) followVolumes(old *Instance, why string) (ok bool) {
 	return true
 }
 
-// mayChangeVolumes reports whether the instance runs or is at rest, so that its node can follow a
+// mayChangeVolumes reports whether the instance runs, is paused or is at rest, so that its node can follow a
 // change of the replica's volumes.
 func (t *tables) mayChangeVolumes(in *Instance) bool {
-	return in.withoutWait().uncopied() == "" || in.DisksAtRest() && t.allKnow(CommandSet20) && t.uncopied(in) == ""
+	idle := in.withoutWait()
+	paused := idle.Wanted == WantPaused && idle.Status.VM == VMPaused && idle.uncopied() == notRunningNote
+	return idle.uncopied() == "" || t.allKnow(CommandSet20) && (paused || in.DisksAtRest() && t.uncopied(in) == "")
 }
 
 // stopsWhileChanging reports whether a guest that may have written to a new volume has just come to rest.

@@ -30,6 +30,7 @@ const (
 	attach  = "kilonova volume attach x2 x1 --wait"
 	detach  = "kilonova volume detach x2 x1 --wait"
 	stop    = "kilonova server stop x1 --wait"
+	pause   = "kilonova server pause x1 --wait"
 	start   = "kilonova server start x1 --wait"
 
 	createSmall  = "kilonova server create x1 --image os --flavor small --network none --ha --wait"
@@ -57,12 +58,14 @@ var plannedOperations = []plannedOperation{
 	{name: "attach", before: []string{detach}, line: attach},
 	{name: "detach", line: detach},
 	{name: "attach-stopped", before: []string{detach, stop}, line: attach},
+	{name: "attach-paused", before: []string{detach, pause}, line: attach},
+	{name: "unpause-after-attach", before: []string{detach, pause, attach}, line: "kilonova server unpause x1 --wait"},
 	{name: "start-after-attach", before: []string{detach, stop, attach}, line: start},
 	{name: "start-after-detach", before: []string{stop, detach}, line: start},
 	{name: "move-disks", line: "kilonova server move-disks x1 --pool fast --limit 200"},
 	{name: "live", line: live},
-	{name: "live-paused", before: []string{"kilonova server pause x1 --wait"}, line: live},
-	{name: "live-paused-third", before: []string{"kilonova server pause x1 --wait"}, line: "kilonova server migrate x1 --live --host n3 --wait"},
+	{name: "live-paused", before: []string{pause}, line: live},
+	{name: "live-paused-third", before: []string{pause}, line: "kilonova server migrate x1 --live --host n3 --wait"},
 	{name: "restart-daemons", line: "status and restart the daemons of x1"},
 }
 
