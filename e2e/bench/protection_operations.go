@@ -36,11 +36,15 @@ func gapOperations() []gapOperation {
 		{"resize-revert", resizeStep(32, 0), decisionStep("revertResize")},
 		{"resize-disk", nil, inOrder(resizeStep(0, 1), decisionStep("confirmResize"))},
 		{"migrate-confirm", nil, inOrder(migrate, decisionStep("confirmResize"))},
+		{"migrate-third", nil, inOrder((*haServer).migrateColdToThird, decisionStep("confirmResize"))},
 		{"migrate-revert", migrate, decisionStep("revertResize")},
 		{"attach-empty", (*haServer).newVolume, (*haServer).attach},
 		{"detach-empty", inOrder((*haServer).newVolume, (*haServer).attach), (*haServer).detach},
 		{"attach-full", inOrder((*haServer).attachFull, (*haServer).detach), (*haServer).attach},
 		{"detach-full", (*haServer).attachFull, (*haServer).detach},
+		{"attach-paused", (*haServer).newVolume, inOrder(pause, (*haServer).attach, unpause)},
+		{"extend-volume", inOrder((*haServer).newVolume, (*haServer).attach), (*haServer).extendVolume},
+		{"volume-snapshot", inOrder((*haServer).newVolume, (*haServer).attach), (*haServer).snapshotVolume},
 		{"live-migrate", nil, (*haServer).migrateToReplica},
 		{"live-migrate-paused", nil, inOrder(pause, (*haServer).migrateToReplica, unpause)},
 		{"live-migrate-third", nil, (*haServer).migrateToThird},
@@ -49,6 +53,7 @@ func gapOperations() []gapOperation {
 		{"restart-replica", nil, func(s *haServer, ctx context.Context) error { return restartDaemon(ctx, s.replica) }},
 		{"reboot", nil, actionStep("reboot", map[string]any{"type": "HARD"}, "ACTIVE")},
 		{"stop-start", nil, inOrder(stop, start)},
+		{"restart-stopped", nil, inOrder(stop, (*haServer).restartDaemons, start)},
 		{"grow-disk", nil, (*haServer).growDisk},
 		{"snapshot", nil, (*haServer).snapshotAndDelete},
 		{"rollback", nil, (*haServer).rollBack},
@@ -64,7 +69,8 @@ func gapOperations() []gapOperation {
 		{"rescue", nil, inOrder(actionStep("rescue", nil, "RESCUE"), actionStep("unrescue", nil, "ACTIVE"))},
 		{"shelve", nil, inOrder(actionStep("shelve", nil, "SHELVED_OFFLOADED"), actionStep("unshelve", nil, "ACTIVE"))},
 		{"resize-swap", nil, inOrder((*haServer).addSwap, decisionStep("confirmResize"))},
-		{"live-migrate-encrypted", inOrder((*haServer).newEncryptedVolume, (*haServer).attach), (*haServer).migrateToReplica},
+		{"live-migrate-encrypted", (*haServer).attachEncrypted, (*haServer).migrateToReplica},
+		{"move-encrypted", inOrder((*haServer).addPool, (*haServer).attachEncrypted), (*haServer).moveVolume},
 		{"move-disks", inOrder((*haServer).detach, (*haServer).addPool), (*haServer).moveDisks},
 		{"rebuild", nil, (*haServer).rebuild},
 	}
@@ -138,9 +144,34 @@ func (s *haServer) migrateToReplica(ctx context.Context) error { return s.migrat
 
 func (s *haServer) migrateToThird(ctx context.Context) error { return s.migrateTo(ctx, s.third()) }
 
+func (s *haServer) migrateColdToThird(ctx context.Context) error {
+	return actionStep("migrate", map[string]any{"host": s.third().Name()}, "VERIFY_RESIZE")(s, ctx)
+}
+
+func (s *haServer) restartDaemons(ctx context.Context) error {
+	return errors.Join(restartDaemon(ctx, s.home), restartDaemon(ctx, s.replica))
+}
+
+func (s *haServer) extendVolume(ctx context.Context) error {
+	_, err := s.home.Kilonova(ctx, "volume", "extend", s.volume, "--size", "2", "--wait")
+	return err
+}
+
+func (s *haServer) snapshotVolume(ctx context.Context) error {
+	_, err := s.home.Kilonova(ctx, "volume", "snapshot", "create", "bench", "--volume", s.volume, "--wait")
+	_, deleteErr := s.home.Kilonova(ctx, "volume", "snapshot", "delete", "bench", "--wait")
+	return errors.Join(err, deleteErr)
+}
+
+func (s *haServer) moveVolume(ctx context.Context) error {
+	_, err := s.home.Kilonova(ctx, "volume", "move", s.volume, "--pool", "second")
+	return err
+}
+
+// addSwap adds a swap disk and an ephemeral disk.
 func (s *haServer) addSwap(ctx context.Context) error {
 	size := s.shown.Flavor
-	id, err := s.flavor(ctx, rand.Text(), map[string]any{"ram": size.RAM, "vcpus": 1, "disk": size.Disk, "swap": 64})
+	id, err := s.flavor(ctx, rand.Text(), map[string]any{"ram": size.RAM, "vcpus": 1, "disk": size.Disk, "swap": 64, "OS-FLV-EXT-DATA:ephemeral": 1})
 	if err != nil {
 		return err
 	}
@@ -274,8 +305,12 @@ func (s *haServer) drainReplica(ctx context.Context) error {
 	return err
 }
 
-// addPool gives each node a directory of its own for the pool "second".
+// addPool gives each node a directory of its own for the pool "second", unless that exists.
 func (s *haServer) addPool(ctx context.Context) error {
+	if s.hasPool {
+		return nil
+	}
+	s.hasPool = true
 	for _, n := range s.cloud.Nodes {
 		dir, err := os.MkdirTemp(s.pools, n.Name())
 		if err != nil {

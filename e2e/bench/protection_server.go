@@ -15,8 +15,9 @@ type haServer struct {
 	dataGiB int
 	pools   string // holds the directories of the second pool and of the backup target
 
-	volume         string // the one that was created last
-	attached, full bool   // describe that volume
+	volume             string // the one that was created last
+	hasPool, encrypted bool
+	attached, full     bool // describe that volume
 
 	shown struct { // by the last awaitStatus
 		testServer
@@ -89,6 +90,15 @@ func (s *haServer) newVolume(ctx context.Context) error {
 }
 
 // newEncryptedVolume is newVolume for an encrypted one of 1 GiB.
+// attachEncrypted attaches an encrypted volume, unless the previous operation has.
+func (s *haServer) attachEncrypted(ctx context.Context) error {
+	if s.encrypted {
+		return nil
+	}
+	s.encrypted = true
+	return inOrder((*haServer).newEncryptedVolume, (*haServer).attach)(s, ctx)
+}
+
 func (s *haServer) newEncryptedVolume(ctx context.Context) error {
 	var made struct {
 		Type struct{ ID string } `json:"volume_type"`
