@@ -22,9 +22,10 @@ func (m keptMirror) Restart(_ context.Context, restart func(string) error) (bool
 
 func (keptMirror) GiveUp(context.Context) error { return errors.New("the mirror was given up") }
 
-// mirrorTo mirrors one disk into a file on the same host, and returns the socket.
+// mirrorTo mirrors one disk into a file, and returns the socket.
 func (b *moveBench) mirrorTo(id virt.DiskID, path string) keptMirror {
-	p := &pair{bench: b.bench, there: b.bench, open: true, far: map[virt.DiskID]net.Conn{}, last: map[virt.DiskID][]byte{}}
+	there := &bench{driver: newRig(b.T, second.get(b.T), defaultURI).Driver.(*Driver)}
+	p := &pair{bench: b.bench, there: there, open: true, far: map[virt.DiskID]net.Conn{}, last: map[virt.DiskID][]byte{}}
 	socket := filepath.Join(shortDir(b.T), "s")
 	l, err := net.Listen("unix", socket)
 	b.must("listen", errors.Join(err, os.Chmod(socket, 0o777)))
