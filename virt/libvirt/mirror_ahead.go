@@ -138,6 +138,11 @@ func (d *Driver) addSwitch(ctx context.Context, dom rpc.Domain, disk virt.DiskID
 	if !moves && (plain || !strings.HasPrefix(device.node, "libvirt-")) {
 		return device.node, nil
 	}
+	if moves { // query-block leaves out the block copy's filter, which must see every write.
+		if err := d.qmp(ctx, dom, "qom-get", qmpObject{"path": device.path, "property": "drive"}, &device.node); err != nil {
+			return "", err
+		}
+	}
 	var exists error
 	node := qmpObject{"driver": "blkdebug", "node-name": g.node(aheadSwitch), "image": device.node, "discard": "unmap", "read-only": device.readOnly}
 	if !plain {

@@ -56,7 +56,7 @@ type blockDevice struct {
 	node string // the top block node, which may be the filter of a mirror or of a backup
 	size int64  // in bytes
 
-	keySecret string // the ID of QEMU's secret if the disk is a LUKS container, or ""
+	keySecret string // the ID of QEMU's secret if the top node decrypts a LUKS container, or ""
 
 	readOnly bool
 	stopped  bool // a request has failed, and is repeated when the guest resumes
@@ -94,24 +94,16 @@ func (d *Driver) blockDevices(ctx context.Context, dom rpc.Domain) (map[virt.Dis
 	return devices, nil
 }
 
-// keySecretOf reads QEMU's name of a node's file, which spells out the options of an encrypted one, and of the filters above it.
+// keySecretOf reads QEMU's name of a node's file, which spells out the options of an encrypted one.
 func keySecretOf(file string) string {
-	type options struct {
-		Driver  string   `json:"driver"`
-		Secret  string   `json:"key-secret"`
-		Backing *options `json:"backing"` // of a block copy's filter
+	var options struct {
+		Driver string `json:"driver"`
+		Secret string `json:"key-secret"`
 	}
-	var top options
-	if json.Unmarshal([]byte(strings.TrimPrefix(file, "json:")), &top) != nil {
+	if json.Unmarshal([]byte(strings.TrimPrefix(file, "json:")), &options) != nil || options.Driver != "luks" {
 		return ""
 	}
-	if top.Driver == "mirror_top" && top.Backing != nil {
-		top = *top.Backing
-	}
-	if top.Driver != "luks" {
-		return ""
-	}
-	return top.Secret
+	return options.Secret
 }
 
 // readQMP reads QEMU's answer to a command.
