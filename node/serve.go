@@ -39,6 +39,7 @@ import (
 	"github.com/kilonova/kilonova/node/imports"
 	"github.com/kilonova/kilonova/node/localguests"
 	"github.com/kilonova/kilonova/node/peernet"
+	"github.com/kilonova/kilonova/node/restores"
 	"github.com/kilonova/kilonova/node/schedules"
 	"github.com/kilonova/kilonova/node/usage"
 	"github.com/kilonova/kilonova/placement"
@@ -185,6 +186,8 @@ func (n *node) clusterConfig(tokens *identity.Tokens) clusterapi.Config {
 
 		BMCs: n.bmcConfig().Client, Disks: n.transport.client, Systems: n.transport.client, Contents: n.transport.client.PoolContents,
 		LinkMbit: func() int { return hostsystem.SpeedMbit(netip.MustParseAddr(n.cfg.Bind)) },
+
+		ListedMaxAge: restores.ListedMaxAge,
 	}
 }
 

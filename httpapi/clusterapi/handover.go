@@ -25,7 +25,7 @@ type HandOver struct {
 	// other site's target. Its default is that of the project's standby, or else the only read-only one.
 	Reverse       bool   `json:"reverse,omitempty"`
 	StandbyTarget string `json:"standby_target,omitempty"`
-	MaxAgeSeconds int64  `json:"max_age_seconds,omitempty"` // of that standby, if it is new
+	MaxAgeSeconds int64  `json:"max_age_seconds,omitempty"` // of that standby, if it is new; 0: the other site's
 
 	Force bool `json:"force,omitempty"` // reclaims although it is unknown whether the other site uses the handover
 }
@@ -80,10 +80,13 @@ func (c *call) handOver(read lateBody[HandOver]) (HandedOver, error) {
 	if err := checkMaxAge(asked.MaxAgeSeconds); err != nil {
 		return HandedOver{}, err
 	}
-	r.Code, r.MaxAge = rest.NewUUID(), time.Duration(asked.MaxAgeSeconds)*time.Second
 	if err := c.chooseHandoverTargets(&asked, &r); err != nil {
 		return HandedOver{}, err
 	}
+	if theirs, ok := c.view.BackupTarget(r.Reverse); ok && r.Reverse != "" && asked.MaxAgeSeconds == 0 {
+		asked.MaxAgeSeconds = c.otherSitesMaxAge(theirs, r.Project)
+	}
+	r.Code, r.MaxAge = rest.NewUUID(), time.Duration(asked.MaxAgeSeconds)*time.Second
 	if _, err := c.change(&cluster.BeginHandover{Request: r}); err != nil {
 		return HandedOver{}, err
 	}

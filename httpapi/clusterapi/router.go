@@ -70,6 +70,10 @@ type Config struct {
 
 	LinkMbit func() int // the speed of the link with this node's address, or 0; may be nil
 
+	// ListedMaxAge reads the maximum age, in seconds, of a project's standby in the cluster that writes
+	// to a target, or 0. It may be nil.
+	ListedMaxAge func(context.Context, *cluster.View, *cluster.BackupTarget, cluster.ProjectID) (int64, error)
+
 	Certificates CertificateLister // nil: the status does not look at certificates
 
 	Diagnostics Diagnostics // nil: there are no verifications and no support bundles

@@ -2,6 +2,7 @@ package clusterapi
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"slices"
 	"time"
@@ -16,7 +17,7 @@ import (
 type NewStandby struct {
 	Project       string `json:"project"` // the name or ID that it has at the first site
 	Target        string `json:"target"`
-	MaxAgeSeconds int64  `json:"max_age_seconds,omitempty"` // 0: 15 minutes
+	MaxAgeSeconds int64  `json:"max_age_seconds,omitempty"` // 0: 15 minutes, or with Overwrite the other site's
 	As            string `json:"as,omitempty"`              // its name in this cluster
 
 	// Overwrite lets the standby overwrite this cluster's own servers and volumes that are taken over now, after a
@@ -176,14 +177,39 @@ func (c *call) createStandby(asked NewStandby) (_ Standby, err error) {
 		return Standby{}, err
 	}
 	op := &cluster.PutStandby{ID: rest.NewUUID(), Target: target.ID, Overwrite: asked.Overwrite, HandedOver: asked.HandedOver}
-	op.MaxAge = cmp.Or(time.Duration(asked.MaxAgeSeconds)*time.Second, cluster.DefaultStandbyMaxAge)
 	if op.Mapping, err = c.findMapping(asked.Networks, asked.ExternalNetwork); err != nil {
 		return Standby{}, err
 	}
 	if op.Project, err = c.ensureStandbyProject(target, &asked); err != nil {
 		return Standby{}, err
 	}
+	if asked.MaxAgeSeconds == 0 && asked.Overwrite {
+		asked.MaxAgeSeconds = c.otherSitesMaxAge(target, op.Project)
+	}
+	op.MaxAge = cmp.Or(time.Duration(asked.MaxAgeSeconds)*time.Second, cluster.DefaultStandbyMaxAge)
 	return c.changeStandby(op)
+}
+
+// maxAgeReadTime limits the wait for another site's target, whose outage must not stop a handover.
+const maxAgeReadTime = 5 * time.Second
+
+// otherSitesMaxAge returns the maximum age, in seconds, of a project's standby at the site that writes
+// to a target. It returns 0 if that is unknown.
+func (c *call) otherSitesMaxAge(target *cluster.BackupTarget, p cluster.ProjectID) (seconds int64) {
+	if c.ListedMaxAge == nil {
+		return 0
+	}
+	err := rest.WaitOutside(c.r, func() (err error) {
+		ctx, cancel := context.WithTimeout(c.r.Context(), maxAgeReadTime)
+		defer cancel()
+		seconds, err = c.ListedMaxAge(ctx, c.view, target, p)
+		return err
+	})
+	if err := cmp.Or(err, checkMaxAge(seconds)); err != nil {
+		rest.Log(c.r).Warn("failed to read the other site's maximum age, using the default", "target", target, "err", err)
+		return 0
+	}
+	return seconds
 }
 
 func checkMaxAge(seconds int64) error {

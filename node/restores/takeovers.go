@@ -30,6 +30,42 @@ const (
 	maxTakeovers  = 1 << 32 // A reclaim must be able to exceed the count.
 )
 
+// listedTakeover is an entry of a target's list of takeovers. An entry without a server gives the
+// maximum age of the project's standby, for the standby in the other direction. Earlier releases
+// ignore it, as they do any server that they do not have.
+type listedTakeover struct {
+	cluster.TakeoverNotice
+	MaxAgeSeconds int64 `json:"max_age_seconds,omitempty"`
+}
+
+// takeoverList returns what this cluster lists on its targets.
+func takeoverList(view *cluster.View) (list []listedTakeover) {
+	for _, n := range view.TakeoverNotices() {
+		list = append(list, listedTakeover{TakeoverNotice: n})
+	}
+	for sb := range view.Standbys() {
+		list = append(list, listedTakeover{cluster.TakeoverNotice{Project: sb.Project}, int64(sb.MaxAge / time.Second)})
+	}
+	return list
+}
+
+// ListedMaxAge returns the maximum age, in seconds, of a project's standby in the cluster that writes
+// to a target. It is 0 if that cluster lists none.
+func ListedMaxAge(ctx context.Context, view *cluster.View, t *cluster.BackupTarget, p cluster.ProjectID) (int64, error) {
+	repo, err := backups.Open(ctx, view, t)
+	if err != nil {
+		return 0, err
+	}
+	defer repo.Close()
+	all, err := listedTakeovers(ctx, repo)
+	for _, entry := range all {
+		if entry.Project == p && entry.Server == "" {
+			return entry.MaxAgeSeconds, nil
+		}
+	}
+	return 0, err
+}
+
 // readTakeovers reports the takeovers that another cluster lists on a target.
 func (s *scanner) readTakeovers(ctx context.Context, target *cluster.BackupTarget) error {
 	view, _ := s.cfg.Cluster.Latest()
@@ -46,7 +82,13 @@ func (s *scanner) readTakeovers(ctx context.Context, target *cluster.BackupTarge
 	if now, ok := view.BackupTarget(target.ID); !ok || now.Policy.IgnoreTakeovers {
 		return nil
 	}
-	for some := range slices.Chunk(slices.DeleteFunc(all, func(n cluster.TakeoverNotice) bool { return n.Takeovers > maxTakeovers || !view.IsNews(n) }), noticesAtOnce) {
+	var news []cluster.TakeoverNotice
+	for _, entry := range all {
+		if entry.Takeovers <= maxTakeovers && view.IsNews(entry.TakeoverNotice) {
+			news = append(news, entry.TakeoverNotice)
+		}
+	}
+	for some := range slices.Chunk(news, noticesAtOnce) {
 		if err := loop.Propose(ctx, s.cfg.Cluster, &cluster.NoticeTakeovers{Notices: some}); err != nil {
 			return err
 		}
@@ -54,7 +96,7 @@ func (s *scanner) readTakeovers(ctx context.Context, target *cluster.BackupTarge
 	return nil
 }
 
-func listedTakeovers(ctx context.Context, repo *backups.Repository) (all []cluster.TakeoverNotice, err error) {
+func listedTakeovers(ctx context.Context, repo *backups.Repository) (all []listedTakeover, err error) {
 	data, err := repo.Takeovers(ctx)
 	if err != nil || len(data) == 0 {
 		return nil, err
@@ -74,10 +116,10 @@ func (s *scanner) watchTakeovers(ctx context.Context, target *cluster.BackupTarg
 
 // announceTakeovers keeps the list on one of this cluster's targets up to date, until ctx ends.
 func (s *scanner) announceTakeovers(ctx context.Context, target *cluster.BackupTarget) {
-	var written []cluster.TakeoverNotice
+	var written []listedTakeover
 	for known, failures := false, 0; backoff.Sleep(ctx, announceEvery); {
 		view, changed := s.cfg.Cluster.Latest()
-		if list := view.TakeoverNotices(); len(list)+len(written) > 0 || hasOtherSite(view) {
+		if list := takeoverList(view); len(list)+len(written) > 0 || hasOtherSite(view) {
 			if !known || !slices.Equal(list, written) {
 				err := writeTakeovers(ctx, view, target, list)
 				if written, known = list, err == nil; err != nil {
@@ -102,7 +144,7 @@ func hasOtherSite(view *cluster.View) bool {
 	return slices.ContainsFunc(slices.Collect(view.BackupTargets()), func(t *cluster.BackupTarget) bool { return t.ReadOnly })
 }
 
-func writeTakeovers(ctx context.Context, view *cluster.View, target *cluster.BackupTarget, list []cluster.TakeoverNotice) error {
+func writeTakeovers(ctx context.Context, view *cluster.View, target *cluster.BackupTarget, list []listedTakeover) error {
 	repo, err := backups.Open(ctx, view, target)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import {
   checkScreen,
+  checkWholeOnPhone,
   eventually,
   login,
   navigate,
@@ -42,7 +43,6 @@ suite("switch", { size: 1 }, async (it, { cluster, browser, data }) => {
     await dialog.getByLabel("Project", { exact: true }).selectOption({ label: "shop" });
     await dialog.getByLabel("Target", { exact: true }).selectOption({ label: "own" });
     await dialog.getByLabel("The other site's standby is ready").check();
-    await dialog.getByLabel("Maximum age").waitFor();
     await checkScreen(page, "hand over");
     await click(page, "Shut down and hand over");
     await dialog.getByText("their last backups are complete").waitFor();
@@ -101,12 +101,6 @@ suite("switch", { size: 1 }, async (it, { cluster, browser, data }) => {
       eventually("the standby", async () => test((await site.api("GET", `${standbys}/shop`)).standby));
     await awaitStandby(second, ({ status }) => status === "ready");
 
-    // Pairing the sites with a maximum age of 3 minutes makes this schedule.
-    const paired = { name: `standby-${data.project.id}`, schedule: "*/1 * * * *", keep: { last: 1 } };
-    await data.memberApi("POST", "/cluster/v1/backup-schedules", {
-      backup_schedule: { ...paired, project: true, enabled: false },
-    });
-
     let withdrawn;
     await it("a handover keeps the servers off and says why, until they are reclaimed", async (t) => {
       const page = await open(t, cluster);
@@ -123,12 +117,14 @@ suite("switch", { size: 1 }, async (it, { cluster, browser, data }) => {
       await page.goto("/ui/backups/schedules");
       await row(page, "Handovers").getByText("At each handover").waitFor();
       assert.doesNotMatch(await page.getByRole("main").textContent(), /switch-|\(\)/);
+      await checkScreen(page, "schedule of handovers");
+      await checkWholeOnPhone(page, row(page, "Handovers").getByText("enabled"));
     });
 
     await it("an activation starts nothing with the code of a handover that was withdrawn", async (t) => {
       await awaitStandby(second, ({ site }) => !site.offer);
       await second.api("POST", standbys, {
-        standby: { project: "shop", target: "other", external_network: "uplink", max_age_seconds: 600 },
+        standby: { project: "shop", target: "other", external_network: "uplink", max_age_seconds: 240 },
       }); // It scans at once.
       const page = await beginActivation(t, "another");
       await refused(page, /no handover of the project with that code/);
@@ -152,7 +148,10 @@ suite("switch", { size: 1 }, async (it, { cluster, browser, data }) => {
         async () => (await cluster.api("GET", standbys)).standbys.length,
       );
       await awaitStandby(cluster, ({ status }) => status === "ready");
-      assert.equal((await cluster.api("GET", `${standbys}/shop`)).standby.max_age_seconds, 180);
+      assert.equal((await cluster.api("GET", `${standbys}/shop`)).standby.max_age_seconds, 240);
+      // "Make it the standby" sends such a request.
+      const reverse = { standby: { project: "shop", target: "other", overwrite: true, handed_over: true } };
+      assert.equal((await cluster.api("POST", standbys, reverse)).standby.max_age_seconds, 240);
       await keptOff(page).getByText("It runs at the other site.").waitFor();
       await reasonOf(t, "a standby's copy");
     });

@@ -199,5 +199,20 @@ export async function checkScreen(page, name, { expectError = false } = {}) {
   const width = await page.evaluate(() => document.documentElement.scrollWidth);
   assert.ok(width <= phone.width, `${name} is ${width} pixels wide on a phone`);
   await page.emulateMedia({ colorScheme: "light" });
+  await screenshot(page, `${name}-light-phone`);
+  await page.setViewportSize(desktop);
+}
+
+/** Fails if a phone cuts an element off, as a table that scrolls sideways does. */
+export async function checkWholeOnPhone(page, locator) {
+  await page.setViewportSize(phone);
+  const overhang = await locator.evaluate((element) => {
+    let edge = window.innerWidth;
+    for (let parent = element.parentElement; parent; parent = parent.parentElement)
+      if (getComputedStyle(parent).overflowX !== "visible")
+        edge = Math.min(edge, parent.getBoundingClientRect().right);
+    return element.getBoundingClientRect().right - edge;
+  });
+  assert.ok(overhang <= 0, `${overhang} pixels of ${locator} are cut off on a phone`);
   await page.setViewportSize(desktop);
 }

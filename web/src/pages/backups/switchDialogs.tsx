@@ -13,15 +13,13 @@ import {
   Message,
   openDialog,
   SelectField,
-  TextField,
   type FormValues,
 } from "../../components";
 import { optionsOf, together, type ApiObject } from "../../components/objects";
 import { count, nameOf, printable } from "../../format";
 import { schedulesUrl, useTargets, type Schedule } from "./backup";
-import { fromUnits } from "./period";
 import { send, useSites, type Site } from "./site";
-import { minute, projectOf, standbysUrl, usualMaxAge, type Standby } from "./standby";
+import { projectOf, standbysUrl, type Standby } from "./standby";
 
 const choose = { value: "", label: "Choose one" };
 
@@ -57,48 +55,12 @@ export function CodeDialog({ project }: { project: string }) {
   );
 }
 
-function useAllSchedules() {
-  const path = withQuery(schedulesUrl, { all_projects: "true" });
-  return useList<Schedule>(path, "backup_schedules", { every: poll.never });
-}
-
-/** Finds the schedule that "standby create --from" has set up for a project. */
-const pairSchedule = (all: Schedule[], project: string) =>
-  all.find(({ name }) => name === `standby-${project}`);
-
-/** Returns the maximum age in minutes for which a pair's schedule was made. It runs three times within that. */
-function maxAgeOf(schedule: Schedule | undefined): number {
-  const [, minutes, hours] = /^(?:\*\/(\d+) \*|0 \*\/(\d+)) \* \* \*$/.exec(schedule?.schedule ?? "") ?? [];
-  if (minutes || hours) return 3 * (minutes ? Number(minutes) : 60 * Number(hours));
-  return schedule?.schedule === "0 0 * * *" ? 3 * 24 * 60 : usualMaxAge / minute;
-}
-
-/** Asks for the maximum age of a standby that the project does not have here yet, and proposes the pair's. */
-function MaxAgeField({ project }: { project: string }) {
-  return (
-    <Loaded query={together(useList<Standby>(standbysUrl, "standbys"), useAllSchedules())}>
-      {([standbys, schedules]) =>
-        !standbys.some(({ project_id }) => project_id === project) && (
-          <TextField
-            key={project}
-            label="Maximum age of the standby here, in minutes"
-            name="max_age"
-            type="number"
-            min={1}
-            required
-            defaultValue={maxAgeOf(pairSchedule(schedules, project))}
-            hint="Compare it with that of the other site's standby, which this cluster cannot read."
-          />
-        )
-      }
-    </Loaded>
-  );
-}
-
-/** Offers the writable targets, and proposes that of the pair's schedule. */
+/** Offers the writable targets, and proposes that of the schedule that "standby create --from" has set up. */
 function TargetField({ project }: { project: string }) {
+  const path = withQuery(schedulesUrl, { all_projects: "true" });
+  const schedules = useList<Schedule>(path, "backup_schedules", { every: poll.never });
   return (
-    <Loaded query={together(useTargets(), useAllSchedules())}>
+    <Loaded query={together(useTargets(), schedules)}>
       {([targets, all]) => (
         <SelectField
           key={project}
@@ -106,7 +68,7 @@ function TargetField({ project }: { project: string }) {
           name="target"
           required
           options={[choose, ...optionsOf(targets.filter((target) => !target.read_only))]}
-          defaultValue={pairSchedule(all, project)?.target_id}
+          defaultValue={all.find(({ name }) => name === `standby-${project}`)?.target_id}
           hint="The one that the other site's standby follows"
         />
       )}
@@ -118,11 +80,7 @@ export function HandOverDialog({ project: given }: { project?: ApiObject }) {
   const [project, setProject] = useState(given?.id ?? "");
   const projects = useList<ApiObject>(`${identity}/projects`, "projects", { every: poll.never });
   const begin = async (v: FormValues) => {
-    await send("hand-over", project, {
-      target: v.text("target"),
-      reverse: v.checked("reverse"),
-      max_age_seconds: fromUnits(v.number("max_age"), minute),
-    });
+    await send("hand-over", project, { target: v.text("target"), reverse: v.checked("reverse") });
     openDialog(<CodeDialog project={project} />);
   };
   return (
@@ -150,7 +108,6 @@ export function HandOverDialog({ project: given }: { project?: ApiObject }) {
         defaultChecked
         hint="This cluster must read the other site's target, and that site needs a schedule for the project."
       />
-      <MaxAgeField project={project} />
       <CheckField
         label="The other site's standby is ready"
         name="ready"
@@ -172,7 +129,7 @@ export function FollowDialog({ site }: { site: Site }) {
       target: v.text("target"),
       overwrite: true,
       handed_over: !site.forked,
-      max_age_seconds: old?.max_age_seconds ?? fromUnits(v.number("max_age"), minute),
+      max_age_seconds: old?.max_age_seconds,
       networks: old?.networks,
       external_network: old?.external_network,
     };
@@ -203,7 +160,6 @@ export function FollowDialog({ site }: { site: Site }) {
           />
         )}
       </Loaded>
-      <MaxAgeField project={project.id} />
       {site.forked && (
         <CheckField
           label="Give up what these servers have written here"
