@@ -124,7 +124,7 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) error {
 	log := p.cfg.Log.With("request_id", rest.RequestIDOf(r), "instance", in.ID, "kind", string(token.Kind), "user", token.User)
 	guest, err := p.dial(r.Context(), in, token.Kind)
 	if cluster.CauseOf(err) == CauseInUse { // A browser can read the reason of a close, but not of a refusal.
-		if ws, refused := accept(w, r); refused == nil {
+		if ws, refused := accept(w, r, refusalProtocol, dataProtocol); refused == nil {
 			_ = ws.Close(websocket.StatusTryAgainLater, err.Error()) // It fails if the client has gone.
 		}
 		return nil
@@ -133,7 +133,7 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer guest.Close()
-	ws, err := accept(w, r)
+	ws, err := accept(w, r, dataProtocol)
 	if err != nil { // the client was told by Accept
 		log.Info("console session was not opened", "err", err)
 		return nil
@@ -146,9 +146,17 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// accept upgrades a request whose origin was checked before its token was used up.
-func accept(w http.ResponseWriter, r *http.Request) (*websocket.Conn, error) {
-	return websocket.Accept(w, r, &websocket.AcceptOptions{Subprotocols: []string{"binary"}, InsecureSkipVerify: true})
+// These are the subprotocols of a session, and of a socket that is opened only to close it with a
+// reason. A client that offers both knows from the handshake whether it has reached the guest.
+const (
+	dataProtocol    = "binary"
+	refusalProtocol = "kilonova.refusal"
+)
+
+// accept upgrades a request whose origin was checked before its token was used up. It chooses the
+// first of the protocols that the client offers.
+func accept(w http.ResponseWriter, r *http.Request, protocols ...string) (*websocket.Conn, error) {
+	return websocket.Accept(w, r, &websocket.AcceptOptions{Subprotocols: protocols, InsecureSkipVerify: true})
 }
 
 // tokenProtocol is the prefix of a WebSocket subprotocol that carries the console token. A page

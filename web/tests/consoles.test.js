@@ -49,10 +49,27 @@ suite("consoles", { size: 1 }, async (it, { cluster, browser, data }) => {
   await it("a second viewer of the serial port is told so, and its keys are dropped", async (t) => {
     const { page: first } = await open(t, "Serial console");
     const second = await login(t, browser, cluster.url, data.member);
+    await second.addInitScript(() => {
+      // A refused socket is open for a moment, in which this sends keys.
+      window.intrudes = true;
+      window.WebSocket = class extends WebSocket {
+        constructor(...args) {
+          super(...args);
+          this.onopen = () => window.intrudes && this.send(new TextEncoder().encode("write intruder\r"));
+        }
+      };
+      window.phases = new Set();
+      new MutationObserver(() =>
+        window.phases.add(document.querySelector(".console-state")?.textContent),
+      ).observe(document, { subtree: true, childList: true, characterData: true });
+    });
     await second.goto(first.url());
     await second.getByText("The serial port is in use by another viewer.").waitFor();
     await second.keyboard.type("write intruder\n");
     await checkScreen(second, "console-in-use");
+    const phases = await second.evaluate(() => [...window.phases]);
+    assert.ok(phases.includes("reconnecting") && !phases.includes("connected"), String(phases));
+    await second.evaluate(() => (window.intrudes = false));
     await first.close();
     await awaitConnected(second);
     await paste(second, "uptime\n");

@@ -14,6 +14,9 @@ export interface ConnectionState {
 const firstDelayMs = 500;
 const longestDelayMs = 10_000;
 
+/** The node chooses this subprotocol if it opens a socket only to close it with a reason. */
+const refusalProtocol = "kilonova.refusal";
+
 /** Opens a socket on this page's node. The token travels as a subprotocol, so that no log of URLs has it. */
 async function openSocket(serverId: string, kind: ConsoleKind, signal: AbortSignal): Promise<WebSocket> {
   const { remote_console } = await api.post<{ remote_console: { url: string } }>(
@@ -26,6 +29,7 @@ async function openSocket(serverId: string, kind: ConsoleKind, signal: AbortSign
   if (kind === "vnc") url = new URL(`/${url.searchParams.get("path")}`, url);
   const socket = new WebSocket(`${location.origin.replace("http", "ws")}${url.pathname}`, [
     "binary",
+    refusalProtocol,
     `kilonova.token.${url.searchParams.get("token")}`,
   ]);
   socket.binaryType = "arraybuffer";
@@ -61,7 +65,9 @@ export async function keepConnected(
     try {
       const socket = await openSocket(serverId, kind, signal);
       const end = closed(socket, signal);
-      socket.addEventListener("open", () => report({ phase: "connected" }));
+      socket.addEventListener("open", () => {
+        if (socket.protocol !== refusalProtocol) report({ phase: "connected" });
+      });
       viewer.attach(socket);
       reason = await end;
     } catch (error) {
