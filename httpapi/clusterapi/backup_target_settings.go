@@ -82,7 +82,8 @@ func (r *BackupTargetRequest) verifyDays() (int, error) {
 	case r.VerifyDays == nil:
 		return 0, nil
 	case *r.VerifyDays < 0 || *r.VerifyDays > cluster.MaxVerifyDays:
-		return 0, cluster.Errorf(cluster.Invalid, "verify_days must be between 1 and %d, or 0 for off.", cluster.MaxVerifyDays)
+		return 0, cluster.Errorf(cluster.Invalid, "verify_days must be between 1 and %d, or 0 for off.", cluster.MaxVerifyDays).
+			Plainly("Give from 1 to %d days between verifications, or 0 for none.", cluster.MaxVerifyDays)
 	}
 	return cmp.Or(*r.VerifyDays, cluster.VerifyNever), nil
 }

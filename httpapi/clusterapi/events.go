@@ -100,7 +100,8 @@ func (q *eventQuery) readSearch(v url.Values) error {
 		if text := v.Get(name); text != "" {
 			t, err := time.Parse(time.RFC3339, text)
 			if err != nil || t.Year() < 1970 || t.Year() > 2200 {
-				return cluster.Errorf(cluster.Invalid, "The parameter %s must be a time such as 2026-01-31T12:00:00Z.", name)
+				return cluster.Errorf(cluster.Invalid, "The parameter %s must be a time such as 2026-01-31T12:00:00Z.", name).
+					Plainly("Give a time in the years 1970 to 2200.")
 			}
 			*to = max(cluster.At(t), 1)
 		}

@@ -77,7 +77,8 @@ func (d *Devices) settings() (cluster.HardwareSettings, error) {
 	if h.TimeZone != "" && h.TimeZone != cluster.SettingDefault {
 		zone, err := usertext.TimeZone(d.TimeZone)
 		if err != nil {
-			return h, cluster.Errorf(cluster.Invalid, "Invalid time_zone: %v.", err)
+			return h, cluster.Errorf(cluster.Invalid, "Invalid time_zone: %v.", err).
+				Plainly("Give a time zone such as Europe/Berlin.")
 		}
 		h.TimeZone = zone.String()
 	}

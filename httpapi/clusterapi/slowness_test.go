@@ -161,6 +161,28 @@ func TestSlowness_LooksAtAnEarlierHour(t *testing.T) {
 	}
 }
 
+func TestSlowness_DoesNotBlameABackupOfOneSecond(t *testing.T) {
+	for took, want := range map[time.Duration]int{time.Second: 0, 20 * time.Second: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			a := newProtectedServer(t)
+			a.reconfigure(func(c *clusterapi.Config) { c.Usage = &steadyUsage{figures: figures{"cpu": 0.1, "cpu_wait": 0}} })
+			a.Must(&cluster.CreateBackup{ID: "own", Server: webID})
+			a.Must(&cluster.StartBackup{ID: "own", Node: a.Node.ID, Manifest: "own"})
+			time.Sleep(took)
+			report := &cluster.ReportBackup{ID: "own", Manifest: "own", Done: true}
+			b, _ := a.Local().Backup("own")
+			for _, d := range a.Local().PlanBackup(b).Disks {
+				report.Disks = append(report.Disks, cluster.BackupDisk{Name: d.Name, Bytes: d.Bytes})
+			}
+			a.Must(report)
+			time.Sleep(time.Minute)
+			if causes := read[clusterapi.Slowness](a, "demo", "/instances/"+webID+"/slowness").Causes; len(causes) != want {
+				t.Errorf("after a backup of %v, the causes are %+v", took, causes)
+			}
+		})
+	}
+}
+
 // Neither a migration that found no host nor the copy of a backup to a second target has touched the guest.
 func TestSlowness_BlamesOnlyWorkThatTouchedTheGuest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

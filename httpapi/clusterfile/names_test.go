@@ -75,6 +75,11 @@ func TestEventFilters_IgnoreCaseAfterAnExactMatch(t *testing.T) {
 func TestRefusals_OfFormsAreInPeoplesWords(t *testing.T) {
 	s := newSite(t)
 	s.logIn("admin", "admin")
+	var created struct{ Network struct{ ID string } }
+	s.send("POST", "/network/v2.0/networks", keys{"network": keys{"name": "inside"}}, &created)
+	subnet := func(dns ...string) keys {
+		return keys{"subnet": keys{"network_id": created.Network.ID, "ip_version": 4, "cidr": "10.1.0.0/24", "dns_nameservers": dns}}
+	}
 	for _, c := range []struct {
 		method, path string
 		body         keys
@@ -85,6 +90,12 @@ func TestRefusals_OfFormsAreInPeoplesWords(t *testing.T) {
 		{"GET", "/cluster/v1/events?since=2020-02-01T00:00:00Z&until=2020-01-01T00:00:00Z", nil, "must not end before", "until"},
 		{"POST", "/compute/v2.1/os-keypairs", keys{"keypair": keys{"name": "me/home"}}, `the character \"/\"`, "unsafe"},
 		{"PUT", "/compute/v2.1/os-quota-sets/" + string(s.Projs["demo"]), keys{"quota_set": keys{"instances": 1 << 40}}, "the maximum", "field/attribute"},
+		{"PUT", "/cluster/v1/settings", keys{"settings": keys{"scrub_mibps": 1e20}}, "it cannot be", "field/attribute"},
+		{"GET", "/cluster/v1/events?since=0020-01-01T00:00:00Z", nil, "1970 to 2200", "since"},
+		{"POST", "/cluster/v1/backup-targets", keys{"backup_target": keys{"name": "t", "dir": "/t", "verify_days": 1 << 20}}, "days between", "verify_days"},
+		{"POST", "/network/v2.0/subnets", subnet("fd00::1"), "subnet's IP version", "dns_nameserver"},
+		{"POST", "/network/v2.0/subnets", subnet("224.0.0.1"), "address of a host", "dns_nameserver"},
+		{"POST", "/network/v2.0/subnets", subnet("0.0.0.0", "10.1.0.2"), "the only one", "dns_nameserver"},
 	} {
 		s.send(c.method, c.path, c.body, nil)
 		s.want(s.advice, c.want, "NOT "+c.jargon)

@@ -12,6 +12,28 @@ import (
 
 const nobody = "11111111-2222-3333-4444-555555555555"
 
+// The mistakes that the web UI's form lets through have a plain text without Nova's names.
+func TestCreate_RefusalsAreInPeoplesWords(t *testing.T) {
+	l := newLab(t)
+	l.securityGroup("demo", "web")
+	shared, _ := l.addNetwork("lan", "admin", "10.79.0.0/24")
+	l.changeNetwork(shared, func(n *cluster.Network) { n.Shared, n.PortSecurity = true, false })
+	for want, change := range map[string]object{
+		"Check the tags: 'a/b' is not allowed.":     {"tags": []string{"a/b"}},
+		"Check the hostname: 'a_b' is not allowed.": {"hostname": "a_b"},
+		"Check the metadata: 'a!' is not allowed.":  {"metadata": object{"a!": "b"}},
+		"Check the fixed ip: 'x' is not allowed.":   {"networks": []object{{"uuid": l.network, "fixed_ip": "x"}}},
+		"At most 1000 servers":                      {"max_count": 1001},
+		"Only the owner of the network":             {"networks": []object{{"uuid": shared, "fixed_ip": "10.79.0.9"}}},
+		"Security groups need a network":            {"networks": []object{{"uuid": shared}}, "security_groups": []object{{"name": "web"}}},
+	} {
+		a := l.do("demo", "2.90", "POST", "/servers", l.request("x", change))
+		if advice := a.Header.Get(rest.AdviceHeader); !strings.Contains(advice, want) {
+			t.Errorf("want %q, got %s with %s", want, a.body, advice)
+		}
+	}
+}
+
 // Each way to ask wrongly for a server is refused in Nova's words, and nothing is made.
 func TestCreate_BadRequestsAreRefused(t *testing.T) {
 	l := newLab(t)

@@ -1,9 +1,11 @@
 package compute_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/kilonova/kilonova/cluster"
+	"github.com/kilonova/kilonova/httpapi/rest"
 )
 
 // A guest is paused and goes on, is saved to disk and goes on. Each shows its own status.
@@ -217,7 +219,12 @@ func TestEvacuate_WaitsForConfirmationAndKeepsDisksIfAsked(t *testing.T) {
 	l.down = true
 	evacuate("").fails(409, "would then run twice")
 	l.Must(&cluster.SetNodeService{ID: l.Node.ID, Service: cluster.ServiceState{ForcedDown: true}})
-	evacuate("?keep_disks=true").fails(409, "kilonova node replace node-1")
+	refusal := evacuate("?keep_disks=true")
+	refusal.fails(409, "kilonova node replace node-1")
+	const plain = `replace the host, which restores the server from a backup. Otherwise agree to erase the disks."`
+	if advice := refusal.Header.Get(rest.AdviceHeader); !strings.Contains(advice, plain) {
+		t.Errorf("the advice is %s", advice)
+	}
 	l.do("admin", "2.92", "POST", "/servers/"+string(id)+"/metadata", object{"metadata": object{cluster.KeyDisposable: "true"}}).want(200)
 	evacuate("?keep_disks=true").want(200)
 }

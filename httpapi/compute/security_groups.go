@@ -138,7 +138,8 @@ func (c *call) regroup(in *cluster.Instance, change func([]cluster.SecurityGroup
 
 // notFiltered refuses security groups for ports that would not keep them.
 func notFiltered() error {
-	return bad("Network requires port_security_enabled and subnet associated in order to apply security groups.")
+	return cluster.Errorf(cluster.Invalid, "Network requires port_security_enabled and subnet associated in order to apply security groups.").
+		Plainly("Security groups need a network with a subnet and with port security.")
 }
 
 func addSecurityGroup(c *call, in *cluster.Instance, raw json.RawMessage) error {

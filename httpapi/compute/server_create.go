@@ -228,7 +228,8 @@ func (o *order) countServers() error {
 	case least > most:
 		return bad("min_count must be <= max_count")
 	case most > maxTogether:
-		return bad("Invalid input for field/attribute max_count. Value: %d. %d is greater than the maximum of %d", most, most, maxTogether)
+		return rest.InvalidField("max_count", "Value: %d. %d is greater than the maximum of %d", most, most, maxTogether).
+			Plainly("At most %d servers can be created at once.", maxTogether)
 	}
 	if most > 1 {
 		if o.want.Hostname != "" {

@@ -155,7 +155,8 @@ func (o *order) connect(n *cluster.Network, address string) error {
 	}
 	card := nic{network: n}
 	if address != "" && !o.Caller.Sees(n.Project) { // as the network service: the gateway's would bring everybody's traffic along
-		return cluster.Errorf(cluster.Forbidden, "The address %s on network %s: (rule:create_port and rule:create_port:fixed_ips:ip_address) is disallowed by policy", address, n.ID)
+		return cluster.Errorf(cluster.Forbidden, "The address %s on network %s: (rule:create_port and rule:create_port:fixed_ips:ip_address) is disallowed by policy", address, n.ID).
+			Plainly("Only the owner of the network %s can choose an address on it.", n.ID)
 	}
 	if address != "" {
 		subnet, a, ok := o.subnetFor(n, address)

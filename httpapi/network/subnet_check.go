@@ -41,13 +41,14 @@ func checkSubnetValues(old, n *cluster.Subnet, cidr netip.Prefix) error {
 		switch a := netip.MustParseAddr(text); {
 		case slices.Contains(old.DNS, text):
 		case a.Is4() != cidr.Addr().Is4():
-			return invalid("dns_nameserver '%s' does not match the ip_version '%d'", text, ipVersion(cidr.String()))
+			return typed(cluster.InvalidOperation("dns_nameserver '%s' does not match the ip_version '%d'.", text, ipVersion(cidr.String())).
+				WithReason("InvalidInput").Plainly("The DNS server '%s' is not of the subnet's IP version.", text), nil)
 		case slices.Contains(n.DNS[:i], text):
 			return invalid("Duplicate nameserver '%s'", text)
 		case a.IsUnspecified() && len(n.DNS) > 1:
-			return invalid("dns_nameserver '%s' means that there is none, so it must be the only one", text)
+			return invalid("The DNS server '%s' means that there is none, so it must be the only one", text)
 		case !a.IsUnspecified() && !a.IsLoopback() && !canBeHost(text, cidr):
-			return invalid("dns_nameserver '%s' is not the address of a host", text)
+			return invalid("The DNS server '%s' is not the address of a host", text)
 		}
 	}
 	if len(n.Routes) > max(maxHostRoutes, len(old.Routes)) {

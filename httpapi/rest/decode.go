@@ -254,8 +254,8 @@ func wrongType(body []byte, e *json.UnmarshalTypeError) error {
 		return cluster.Errorf(cluster.Invalid, "%s is not of type '%s'", quoted, schemaType(e.Type))
 	}
 	field := e.Field[strings.LastIndexByte(e.Field, '.')+1:]
-	return cluster.Errorf(cluster.Invalid, "Invalid input for field/attribute %s. Value: %s. %s is not of type '%s'", field, shown, quoted,
-		schemaType(e.Type))
+	return InvalidField(field, "Value: %s. %s is not of type '%s'", shown, quoted, schemaType(e.Type)).
+		Plainly("Check the %s: it cannot be %s.", strings.ReplaceAll(field, "_", " "), quoted)
 }
 
 // maxShown is how long a value may be to be shown in an error.

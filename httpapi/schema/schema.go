@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -64,6 +65,15 @@ type Error struct {
 	value   any
 	message string // in JSON Schema's words
 	whole   string // replaces everything when it is set
+	list    string // the member that holds the array, if field is an index
+	plain   string // stands for a message that speaks of schemas, patterns or formats
+	inner   *Error // what one of several schemas found in a part of the value
+}
+
+// notAllowed gives a new error a plain text, and returns the error.
+func (e *Error) notAllowed(shown string) *Error {
+	e.plain = shown + " is not allowed."
+	return e
 }
 
 // Body gives the error in the words for a request body.
@@ -81,7 +91,10 @@ func (e *Error) Refusal() *cluster.Error {
 	if e.whole != "" || e.field == "" {
 		return err
 	}
-	return err.Plainly("Check the %s: %s", strings.ReplaceAll(e.field, "_", " "), e.message)
+	for e.inner != nil {
+		e = e.inner
+	}
+	return err.Plainly("Check the %s: %s", strings.ReplaceAll(cmp.Or(e.list, e.field), "_", " "), cmp.Or(e.plain, e.message))
 }
 
 func (e *Error) text(kind string) string {
@@ -119,7 +132,13 @@ func (s *Schema) check(field string, v any) *Error {
 		return wrong("%s is not one of %s", shown(), repr(s.Enum))
 	}
 	if len(s.AnyOf) > 0 && !slices.ContainsFunc(s.AnyOf, func(a *Schema) bool { return a.check(field, v) == nil }) {
-		return wrong("%s is not valid under any of the given schemas", shown())
+		e := wrong("%s is not valid under any of the given schemas", shown()).notAllowed(shown())
+		for _, a := range s.AnyOf {
+			if inner := a.check(field, v); inner.field != field {
+				e.inner = inner
+			}
+		}
+		return e
 	}
 	switch v := v.(type) {
 	case string:
@@ -127,7 +146,7 @@ func (s *Schema) check(field string, v any) *Error {
 	case json.Number:
 		return s.checkNumber(v, wrong)
 	case []any:
-		return s.checkArray(v, wrong)
+		return s.checkArray(field, v, wrong)
 	case *Object:
 		return s.checkObject(v, wrong)
 	}
@@ -144,7 +163,7 @@ func (s *Schema) checkString(v string, shown func() string, wrong refuse) *Error
 	case s.MaxLength > 0 && n > s.MaxLength:
 		return wrong("%s is too long", shown())
 	case s.Pattern != nil && !s.Pattern.MatchString(v):
-		return wrong("%s does not match '%s'", shown(), s.Pattern)
+		return wrong("%s does not match '%s'", shown(), s.Pattern).notAllowed(shown())
 	case s.Min != nil || s.Max != nil:
 		if v == "" {
 			return nil // as Nova's own pattern allows
@@ -157,7 +176,7 @@ func (s *Schema) checkString(v string, shown func() string, wrong refuse) *Error
 		e.whole = s.Format.Refusal
 		return e
 	}
-	return wrong("%s is not a '%s'", shown(), s.Format.Name)
+	return wrong("%s is not a '%s'", shown(), s.Format.Name).notAllowed(shown())
 }
 
 func (s *Schema) checkNumber(v json.Number, wrong refuse) *Error {
@@ -173,7 +192,7 @@ func (s *Schema) checkNumber(v json.Number, wrong refuse) *Error {
 	return nil
 }
 
-func (s *Schema) checkArray(v []any, wrong refuse) *Error {
+func (s *Schema) checkArray(field string, v []any, wrong refuse) *Error {
 	a := s.Array
 	if a == nil {
 		return nil
@@ -190,6 +209,9 @@ func (s *Schema) checkArray(v []any, wrong refuse) *Error {
 	}
 	for i, e := range v {
 		if err := a.Items.check(strconv.Itoa(i), e); err != nil {
+			if err.field == strconv.Itoa(i) {
+				err.list = field
+			}
 			return err
 		}
 	}
@@ -218,7 +240,7 @@ func (s *Schema) checkObject(v *Object, wrong refuse) *Error {
 		switch {
 		case known:
 		case m.Names != nil && !m.Names.MatchString(name):
-			return wrong("%s does not match any of the regexes: '%s'", repr(name), m.Names)
+			return wrong("%s does not match any of the regexes: '%s'", repr(name), m.Names).notAllowed(repr(name))
 		case m.Other != nil:
 			child = m.Other
 		case m.Names == nil && !m.Open:

@@ -321,6 +321,8 @@ suite("a server's page", { flags: ["--deferred-delete", "1h"] }, async (it, { cl
     await page.getByLabel("Boot device 1").selectOption("nic1");
     await page.getByLabel("Boot device 2").selectOption("disk");
     await checkScreen(page, "server-settings");
+    await page.getByLabel("Time zone").fill("Mars");
+    await refused(page, /^Give a time zone such as/);
     await submitDialog(page, {
       "Time zone": "asia/tokyo",
       "Disk bus": "sata",
