@@ -129,6 +129,9 @@ suite(
       await click(page, "Cancel");
       await row(page, "node2").getByText("fenced").waitFor();
       await checkScreen(page, "ceph");
+      await click(page, "Actions for fast");
+      await page.getByRole("menuitem", { name: /^Remove/, disabled: true }).waitFor();
+      await page.keyboard.press("Escape");
       await act(page, "node2", "Lift the fence");
       await act(page, "fast", "Edit", {
         Monitors: "[v2:192.0.2.9:3300,v1:192.0.2.9:6789], [2001:db8::1]:3300",

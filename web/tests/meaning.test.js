@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import {
   checkScreen,
+  checkWholeOnPhone,
   choose,
   connect,
   createServer,
@@ -45,6 +46,45 @@ async function alter(field) {
   if (type === "number") await field.fill(String(Number(value) + (value && value === max ? -1 : 1)));
   else await field.fill(type === "textarea" ? `${value}\nkey=value` : `${value}1`);
   return () => field.fill(value);
+}
+
+/** Refuses every write, so that a dialog stays open and nothing changes. */
+function refuseWrites(page) {
+  return page.route(/^(?!.*(dry-run|tokens|\/ui\/))/, (route) =>
+    route.request().method() === "GET" || !hasValue(route.request().postDataJSON())
+      ? route.fallback()
+      : route.fulfill({ status: 409, json: { message: "Not now." } }),
+  );
+}
+
+/**
+ * Submits the open dialog with each of its fields changed in turn, and returns the bodies that each
+ * change has sent. No two changes may send the same, and the dialog without a change must send nothing.
+ */
+async function editEachField(page, writes, name) {
+  const dialog = page.getByRole("dialog");
+  const submit = async () => {
+    await dialog.locator("[type=submit]").click();
+    await page.waitForFunction(() => !document.querySelector("dialog [aria-busy=true]"));
+    return JSON.stringify(writes.splice(0).filter(hasValue));
+  };
+  await page.waitForFunction(
+    () => document.querySelector("dialog") && !document.querySelector("dialog .loading"),
+  );
+  await dialog.locator("details").evaluateAll((all) => all.forEach((details) => (details.open = true)));
+  const sent = [];
+  for (const field of await dialog.locator(":is(input, select, textarea):enabled:visible").elementHandles()) {
+    const label = await field.evaluate((e) => e.labels[0].textContent);
+    const undo = await alter(field);
+    if (!undo) continue;
+    const bodies = await submit();
+    assert.ok(bodies !== "[]" && !sent.includes(bodies), `${name}: ${label} sends ${bodies}`);
+    sent.push(bodies);
+    await undo();
+  }
+  assert.equal(await submit(), "[]", name);
+  await dialog.waitFor({ state: "detached" });
+  return sent.map((bodies) => JSON.parse(bodies));
 }
 
 suite("meaning", { size: 1 }, async (it, { cluster, browser, data }) => {
@@ -109,7 +149,9 @@ suite("meaning", { size: 1 }, async (it, { cluster, browser, data }) => {
     await admin("POST", "/cluster/v1/backup-schedules", { backup_schedule: schedule });
     await admin("POST", "/compute/v2.1/os-aggregates", { aggregate: { name: "rack" } });
     const { volume_type: type } = await admin("POST", "/volume/v3/types", { volume_type: { name: "fast" } });
-    const { qos_specs: qos } = await admin("POST", "/volume/v3/qos-specs", { qos_specs: { name: "fast" } });
+    const { qos_specs: qos } = await admin("POST", "/volume/v3/qos-specs", {
+      qos_specs: { name: "fast", consumer: "both" },
+    });
     await admin("GET", `/volume/v3/qos-specs/${qos.id}/associate?vol_type_id=${type.id}`);
     const { page, writes } = await open(t, "/", data.admin);
     const dialogs = {
@@ -140,42 +182,85 @@ suite("meaning", { size: 1 }, async (it, { cluster, browser, data }) => {
       [`/projects/${data.project.id}`]: [["Edit network quotas"]],
       [`/servers/${web1.id}`]: [["Edit tags"], ["Edit notes"]],
     };
-    // Every write is refused, so that the dialog stays open and nothing changes.
-    await page.route(/^(?!.*(dry-run|tokens|\/ui\/))/, (route) =>
-      route.request().method() === "GET" || !hasValue(route.request().postDataJSON())
-        ? route.fallback()
-        : route.fulfill({ status: 409, json: { message: "Not now." } }),
-    );
-    const dialog = page.getByRole("dialog");
-    const submit = async () => {
-      await dialog.locator("[type=submit]").click();
-      await page.waitForFunction(() => !document.querySelector("dialog [aria-busy=true]"));
-    };
+    await refuseWrites(page);
     for (const [path, ways] of Object.entries(dialogs)) {
       await page.goto(`/ui${path}`);
       for (const [button, item] of ways) {
         await (item ? choose(page, button, item) : click(page, button));
-        await page.waitForFunction(
-          () => document.querySelector("dialog") && !document.querySelector("dialog .loading"),
-        );
-        const sent = new Set();
-        for (const field of await dialog
-          .locator(":is(input, select, textarea):enabled:visible")
-          .elementHandles()) {
-          const what = `${path}: ${button} ${item}: ${await field.evaluate((e) => e.labels[0].textContent)}`;
-          const undo = await alter(field);
-          if (!undo) continue;
-          await submit();
-          const body = JSON.stringify(writes.splice(0).filter(hasValue));
-          assert.ok(body !== "[]" && !sent.has(body), `${what} sends ${body}`);
-          sent.add(body);
-          await undo();
-        }
-        await submit();
-        assert.deepEqual(writes.filter(hasValue), [], `${path}: ${button} ${item}`);
-        await dialog.waitFor({ state: "detached" });
+        const sent = await editEachField(page, writes, `${path}: ${button} ${item}`);
+        assert.doesNotMatch(JSON.stringify(sent), /consumer/, "an edit of I/O limits keeps their consumer");
       }
     }
+  });
+
+  // These need other systems, so the test answers in place of the API.
+  await it("the dialogs of directories, providers, Ceph pools and standbys send single fields", async (t) => {
+    const { page, writes } = await open(t, "/", data.admin);
+    await refuseWrites(page);
+    const answer = (path, json) =>
+      page.route(`**${path}{,?*}`, (route) =>
+        route.request().method() === "GET" ? route.fulfill({ json }) : route.fallback(),
+      );
+    const edit = async (path) => {
+      await page.goto(`/ui${path}`);
+      await choose(page, "Actions for far", "Edit");
+      return (await editEachField(page, writes, path)).map(([body]) => Object.values(body)[0]);
+    };
+    const keysOf = async (path) => (await edit(path)).map((body) => Object.keys(body).join("+")).join(" ");
+    const common = {
+      id: "far",
+      display_name: "Far",
+      enabled: true,
+      ca_certificate: "",
+      mappings: [],
+      users: 0,
+    };
+
+    const directory = { ...common, urls: ["ldaps://dc.invalid"], bind_dn: "cn=reader", base_dn: "dc=far" };
+    await answer("/ldap/directories", { directories: [directory] });
+    assert.equal(
+      await keysOf("/settings/ldap"),
+      "display_name urls bind_dn bind_password ca_certificate base_dn group_base_dn user_attribute user_filter",
+    );
+
+    const client = { issuer: "https://login.invalid/far", client_id: "cloud", has_client_secret: true };
+    await answer("/sso/providers", {
+      providers: [{ ...common, ...client, audiences: [], scopes: ["email"] }],
+    });
+    assert.equal(
+      await keysOf("/settings/sso"),
+      "display_name issuer client_id client_secret client_secret " +
+        "user_claim groups_claim scopes audiences authorization_ttl ca_certificate",
+    );
+
+    const pool = { id: "p", name: "far", pool: "rbd", user: "kilonova", monitors: ["192.0.2.9"], nodes: [] };
+    await answer("/ceph-pools", { ceph_pools: [pool] });
+    assert.equal(await keysOf("/storage/ceph"), "monitors user key");
+
+    // A request replaces all of a standby's settings, which somebody has changed since they were listed.
+    const identity = { id: "s", project_id: "p", project_name: "far", target_id: "t", target_name: "vault" };
+    const standby = {
+      ...identity,
+      status: "ready",
+      fault: "",
+      site: { state: "elsewhere" },
+      members: [],
+      max_age_seconds: 180,
+    };
+    const theirs = { max_age_seconds: 600, networks: { lan: "dmz" }, external_network: "theirs" };
+    await answer("/v1/standbys", { standbys: [standby] });
+    await answer("/v1/standbys/s", { standby: { ...standby, ...theirs } });
+    const [external] = (await api("GET", "/network/v2.0/networks?router:external=true")).networks;
+    const edits = [
+      { max_age_seconds: 240 },
+      { networks: { key: "value" } },
+      { external_network: external.id },
+      { overwrite: true },
+    ];
+    assert.deepEqual(
+      await edit("/backups/standbys"),
+      edits.map((mine) => ({ project: "p", target: "t", ...theirs, ...mine })),
+    );
   });
 
   await it("an edit turns a schedule's protection on and off", async (t) => {
@@ -285,6 +370,7 @@ suite("meaning", { size: 1 }, async (it, { cluster, browser, data }) => {
     assert.doesNotMatch(await page.getByRole("dialog").textContent(), /kilonova/);
     await page.goto(`/ui/servers/${web2.id}/snapshots`);
     await checkScreen(page, "snapshots");
+    await checkWholeOnPhone(page, page.getByRole("button", { name: "Roll back", exact: true }));
     await click(page, "Roll back");
     await page.getByText("was detached or deleted after snapshot").waitFor();
     assert.ok(await page.locator("[type=submit]").isDisabled());
@@ -350,6 +436,17 @@ suite("meaning", { size: 1 }, async (it, { cluster, browser, data }) => {
     await choose(page, "Actions", "Rebuild");
     await field("Image").selectOption(image.id);
     await refuses(/volume|20 GiB/, "rebuild-too-small");
+
+    await page.goto("/ui/images");
+    await choose(page, "Actions for database", "Delete");
+    await refused(page, /holds the template "database"\.Delete template$/);
+    await checkScreen(page, "image-of-template", { expectError: true });
+    await click(page, "Delete template");
+    await page
+      .getByRole("dialog")
+      .filter({ hasText: /template.*database/ })
+      .filter({ hasNotText: "holds the" })
+      .waitFor();
   });
 
   await it("a load balancer that cannot answer is not online", async (t) => {

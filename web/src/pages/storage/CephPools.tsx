@@ -89,14 +89,20 @@ function Access({ node }: { node: CephNode }) {
 
 function Pool({ pool }: { pool: CephPool }) {
   const url = `${poolsUrl}/${pool.id}`;
+  // A fence is lifted through a pool, so the last pool of a Ceph cluster has to stay for that.
+  const isLast = useCephPools().data?.every(({ id, fsid }) => id === pool.id || fsid !== pool.fsid);
+  const fenced = isLast && pool.nodes.find(({ fence }) => fence && fence !== "required");
   const actions: Actions = [
     { label: "Edit", run: () => openDialog(<PoolDialog pool={pool} />) },
-    confirmAction(
-      "Remove",
-      "Remove Ceph pool",
-      `Remove ${nameOf(pool)} and its volume type? It must have no volumes or snapshots. The pool stays in Ceph.`,
-      () => api.delete(url),
-    ),
+    {
+      ...confirmAction(
+        "Remove",
+        "Remove Ceph pool",
+        `Remove ${nameOf(pool)} and its volume type? It must have no volumes or snapshots. The pool stays in Ceph.`,
+        () => api.delete(url),
+      ),
+      disabled: fenced && `Lift the fence of ${nameOf(fenced)} first.`,
+    },
   ];
   const unfence = (node: CephNode) =>
     confirmAction(

@@ -168,7 +168,7 @@ export function LimitsDialog({ type, qos, types }: { type: VolumeType; qos?: Qos
     // The form does not show the limits of a back end, which must not take effect unseen.
     const all = Object.fromEntries(entries);
     const changes = v.edits(all);
-    const specs = { consumer: "front-end", ...(qos && qos.consumer !== "back-end" ? changes : all) };
+    const specs = qos && qos.consumer !== "back-end" ? changes : { consumer: "front-end", ...all };
     if (qos) return changes && api.put(`${qosUrl}/${qos.id}`, { qos_specs: specs });
     const name = `${type.name.slice(0, 200)}-${type.id.slice(0, 8)}`;
     const { id } = (await api.post<{ qos_specs: Qos }>(qosUrl, { qos_specs: { name, ...specs } })).qos_specs;

@@ -1,2 +1,0 @@
-import{p as a}from"./index-BupviRlD.js";function p(t=""){if(typeof t=="number")return String(t);const e=a(t).replace(/(^|;)([\s"]*[-=+@＝＋－＠])/gu,"$1'$2");return/[",\s]/.test(e)?`"${e.replaceAll('"','""')}"`:e}function m(t,e,r){const o=r.map(c=>Object.values(e).map(s=>s(c))),l=[Object.keys(e),...o].map(c=>`${c.map(p).join(",")}\r
-`),n=document.createElement("a");n.download=t,n.href=URL.createObjectURL(new Blob(["\uFEFF",...l],{type:"text/csv"})),n.click(),URL.revokeObjectURL(n.href)}export{m as d};

@@ -1,0 +1,1 @@
+import{v as o,K as s}from"./index-p3q1wq5A.js";const a=86400,e=7;function f(t){return t%a===0?o(t/a,"day"):s(t)}function i(t,n){return Number((t/n).toPrecision(4))}function c(t,n,r=0){return t===i(r,n)?r:Math.round((t??0)*n)}export{a as d,c as f,i,f as p,e as s};

@@ -1,1 +1,0 @@
-import{k as u,w as s,Z as a}from"./index-BupviRlD.js";function o(t,r){return u(s(`${a}/status`,{limit:t,probe:!0}),{every:r})}function n(t){return t==="problem"?"bad":t==="gap"?"warn":"good"}export{n as t,o as u};
