@@ -231,7 +231,7 @@ func (d *drainList) addSnapshots() {
 		}
 		waits := d.view.SnapshotAwaitsVolume(n)
 		it := DrainItem{Kind: DrainSnapshot, ID: string(n.ID), Name: n.Name, Snapshot: n, Moving: d.receives(n.File.Next)}
-		it.Due = n.Movable() && !it.Moving && !waits && !d.Down
+		it.Due = n.Movable() && n.Status != SnapshotError && !it.Moving && !waits && !d.Down
 		switch away := d.view.PoolIsAway(d.node, n.Backend()); {
 		case d.Down:
 			it.Why = hostIsDown
@@ -240,8 +240,8 @@ func (d *drainList) addSnapshots() {
 		case away != "":
 			it.Why = away
 		case n.Status == SnapshotCreating, n.Status == SnapshotRestoring: // These end by themselves.
-		case !n.Movable():
-			it.Why = "this snapshot failed and has no data: delete it"
+		case !n.Movable(), n.Status == SnapshotError:
+			it.Why = "this snapshot has failed or is lost: delete it"
 		case n.Fault != "":
 			it.Why = n.Fault + willRetry
 		}

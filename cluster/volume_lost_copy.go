@@ -1,5 +1,7 @@
 package cluster
 
+import "cmp"
+
 // ReportLostCopy is a node's report that one of its files is missing, unreadable or out of date, as
 // after the disk of a pool has been replaced. Another copy takes its place if there is one. It is
 // refused with Stale if the state does not count on that file.
@@ -7,7 +9,7 @@ type ReportLostCopy struct {
 	At       VolumePlace `json:"at"`
 	Volume   VolumeID    `json:"volume,omitempty"`
 	Edition  uint64      `json:"edition,omitempty"`  // VolumeFile.Edition
-	Snapshot string      `json:"snapshot,omitempty"` // the ID of a ServerSnapshot, instead of Volume
+	Snapshot string      `json:"snapshot,omitempty"` // the ID of a ServerSnapshot or a VolumeSnapshot, instead of Volume
 	Note     string      `json:"note"`               // what is wrong, such as "its file is missing"
 
 	// Pool stands instead of Volume for the kept and set-aside copies in that pool of At.Node. Those that
@@ -67,7 +69,7 @@ func (s volumeState) reportLostCopy(o *ReportLostCopy) ([]string, *Error) {
 		s.distrustFormerFiles(o.At.Node, o.Pool, o.Since)
 		return nil, nil
 	case o.Snapshot != "":
-		lost = s.backup().loseSnapshotCopy(o.Snapshot, o.At, o.Note)
+		lost = s.backup().loseSnapshotCopy(o.Snapshot, o.At, o.Note) || s.loseSnapshot(SnapshotID(o.Snapshot), o.At.Node, o.Note)
 	case ok && v.File.Edition == o.Edition && v.File.SizeGiB > 0 && !v.File.Remove && !v.Backend().ClusterWide():
 		lost = s.loseCopy(v, o.At, o.Since, o.Note)
 	}
@@ -75,6 +77,22 @@ func (s volumeState) reportLostCopy(o *ReportLostCopy) ([]string, *Error) {
 		return nil, Errorf(Stale, "The copy is no longer in use.")
 	}
 	return nil, nil
+}
+
+// loseSnapshot reports whether a volume's snapshot had its file on the node. The record keeps its
+// file, so that an administrator can reset its status if that returns.
+func (s volumeState) loseSnapshot(id SnapshotID, node NodeID, note string) bool {
+	old, ok := s.t.snapshots.Get(id)
+	if !ok || !s.t.allKnow(CommandSet20) || old.File.Node != node || old.Status != SnapshotAvailable || !old.Movable() {
+		return false
+	}
+	n := old.Clone()
+	n.Status, n.Fault = SnapshotError, clip("The snapshot on "+s.t.hostInText(node)+" is lost: "+note+".", maxText)
+	s.saveSnapshot(n)
+	if v, ok := s.t.volumes.Get(n.Volume); ok {
+		s.announceVolume(v, "volume.copy_lost", true, clip("Its snapshot "+cmp.Or(n.Name, string(n.ID))+" is lost: "+note+".", maxText))
+	}
+	return true
 }
 
 // loseCopy reports whether the file at a location was one of a volume's complete copies.

@@ -66,3 +66,13 @@ func TestMoveSnapshot_EndsWithEitherNode(t *testing.T) {
 		}
 	}
 }
+
+func TestReportLostCopy_MarksAVolumesSnapshot(t *testing.T) {
+	w := places(t)
+	w.takeSnapshot("s", "v")
+	w.refuse(&ReportLostCopy{At: VolumePlace{Node: "n2"}, Snapshot: "s", Note: "its file is missing"}, Stale, "no longer in use")
+	w.do(&ReportLostCopy{At: VolumePlace{Node: first}, Snapshot: "s", Note: "its file is missing"})
+	if n := w.snap("s", SnapshotError); n.Fault == "" || n.File.Node != first {
+		t.Errorf("the snapshot is %+v", n)
+	}
+}

@@ -66,6 +66,14 @@ func (s *Store) findMissing(view *cluster.View) map[cluster.ReportLostCopy]uint6
 			all[lostVolume(e.volume, cluster.VolumePlace{Node: s.Node, Place: e.file.Place}, missingFile)] = e.volume.Generation
 		}
 	}
+	for n := range view.SnapshotsOn(s.Node) {
+		if n.Status != cluster.SnapshotAvailable || !n.Movable() {
+			continue
+		}
+		if paths, err := s.Volumes.SnapshotPaths(view, string(n.ID)); err == nil && slices.ContainsFunc(paths, missing) {
+			all[cluster.ReportLostCopy{At: cluster.VolumePlace{Node: s.Node}, Snapshot: string(n.ID), Note: missingFile}] = n.Revision
+		}
+	}
 	for n := range view.ServerSnapshots("") {
 		if place := n.PlaceOn(s.Node); place != 0 {
 			if paths, err := s.Volumes.SnapshotPaths(view, n.ID); err == nil && slices.ContainsFunc(paths, missing) {
