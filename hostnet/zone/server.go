@@ -4,7 +4,6 @@ import (
 	"net"
 	"net/netip"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/miekg/dns"
@@ -19,25 +18,24 @@ const (
 // A Server answers queries over UDP and TCP. A query that cannot be parsed gets FORMERR, and a
 // packet without a whole header is dropped.
 type Server struct {
-	zone    atomic.Pointer[Zone]
+	zone    func() *Zone
 	address netip.AddrPort
 	servers []*dns.Server
 	wg      sync.WaitGroup
 }
 
-// Listen starts a server. With port 0, it takes a free one.
-func Listen(address netip.AddrPort, z *Zone) (*Server, error) {
+// Listen starts a server, which calls current for each query. With port 0, it takes a free one.
+func Listen(address netip.AddrPort, current func() *Zone) (*Server, error) {
 	streams, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(address))
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{address: streams.Addr().(*net.TCPAddr).AddrPort()}
+	s := &Server{zone: current, address: streams.Addr().(*net.TCPAddr).AddrPort()}
 	datagrams, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(s.address))
 	if err != nil {
 		streams.Close()
 		return nil, err
 	}
-	s.Set(z)
 	s.servers = []*dns.Server{
 		{PacketConn: datagrams, UDPSize: maxDatagramBytes, Handler: dns.HandlerFunc(s.answerDatagram)},
 		{Listener: netutil.LimitListener(timedListener{streams}, maxConnections), Handler: dns.HandlerFunc(s.answerStream)},
@@ -57,9 +55,6 @@ func Listen(address netip.AddrPort, z *Zone) (*Server, error) {
 // Address returns where the server listens.
 func (s *Server) Address() netip.AddrPort { return s.address }
 
-// Set replaces the zone.
-func (s *Server) Set(z *Zone) { s.zone.Store(z) }
-
 // Close frees the port, and waits for the queries in progress.
 func (s *Server) Close() {
 	for _, server := range s.servers {
@@ -73,13 +68,13 @@ func (s *Server) answerDatagram(w dns.ResponseWriter, query *dns.Msg) {
 	if opt := query.IsEdns0(); opt != nil {
 		limit = min(int(opt.UDPSize()), maxDatagramBytes)
 	}
-	reply := s.zone.Load().answer(query)
+	reply := s.zone().answer(query)
 	reply.Truncate(limit)
 	_ = w.WriteMsg(reply) // The client asks again.
 }
 
 func (s *Server) answerStream(w dns.ResponseWriter, query *dns.Msg) {
-	reply := s.zone.Load().answer(query)
+	reply := s.zone().answer(query)
 	reply.Truncate(dns.MaxMsgSize)
 	if w.WriteMsg(reply) != nil {
 		w.Close()

@@ -26,7 +26,7 @@ func testZone() *Zone {
 func listen(t *testing.T, z *Zone) string {
 	t.Helper()
 	for tries := 0; ; tries++ { // The free TCP port may be taken for UDP.
-		s, err := Listen(netip.MustParseAddrPort("127.0.0.1:0"), z)
+		s, err := Listen(netip.MustParseAddrPort("127.0.0.1:0"), func() *Zone { return z })
 		if err == nil {
 			t.Cleanup(s.Close)
 			return s.Address().String()

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -38,6 +39,11 @@ type Publisher struct {
 
 	server  *zone.Server // nil while the port is closed
 	problem atomic.Value // a string
+
+	mu    sync.Mutex
+	zone  *zone.Zone // see current
+	index uint64     // of the view that it was built from
+	keep  time.Time  // until when it is not built again
 }
 
 // Problem says why the node does not answer although it should, or returns "".
@@ -51,7 +57,7 @@ func (p *Publisher) Run(ctx context.Context) {
 	defer p.close()
 	for {
 		view, changed := p.Latest()
-		began, problem, wait := time.Now(), "", time.Hour
+		problem, wait := "", time.Hour
 		if err := p.publish(view); err != nil {
 			problem, wait = err.Error(), retryEvery
 			if problem != p.Problem() {
@@ -59,7 +65,7 @@ func (p *Publisher) Run(ctx context.Context) {
 			}
 		}
 		p.problem.Store(problem)
-		if !backoff.Sleep(ctx, max(minPause, pausePerBuild*time.Since(began))) || !backoff.SleepOrWake(ctx, wait, changed) {
+		if !backoff.Sleep(ctx, minPause) || !backoff.SleepOrWake(ctx, wait, changed) {
 			return
 		}
 	}
@@ -70,11 +76,24 @@ func (p *Publisher) publish(view *cluster.View) (err error) {
 	case view.Settings().DNSZone == "":
 		p.close()
 	case p.server == nil:
-		p.server, err = zone.Listen(p.Address, zoneOf(view))
-	default:
-		p.server.Set(zoneOf(view))
+		p.server, err = zone.Listen(p.Address, p.current)
 	}
 	return err
+}
+
+// current returns the zone for a query. Only a query causes a build, because most nodes get none.
+func (p *Publisher) current() *zone.Zone {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	view, _ := p.Latest()
+	if view.Settings().DNSZone == "" { // The port is about to close.
+		return zone.New("invalid", 0)
+	}
+	if began := time.Now(); view.Index() != p.index && began.After(p.keep) {
+		p.zone, p.index = zoneOf(view), view.Index()
+		p.keep = time.Now().Add(max(minPause, pausePerBuild*time.Since(began)))
+	}
+	return p.zone
 }
 
 func (p *Publisher) close() {
