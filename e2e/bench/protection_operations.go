@@ -153,18 +153,18 @@ func (s *haServer) restartDaemons(ctx context.Context) error {
 }
 
 func (s *haServer) extendVolume(ctx context.Context) error {
-	_, err := s.home.Kilonova(ctx, "volume", "extend", s.volume, "--size", "2", "--wait")
+	_, err := s.cloud.Nodes[0].Kilonova(ctx, "volume", "extend", s.volume, "--size", "2", "--wait")
 	return err
 }
 
 func (s *haServer) snapshotVolume(ctx context.Context) error {
-	_, err := s.home.Kilonova(ctx, "volume", "snapshot", "create", "bench", "--volume", s.volume, "--wait")
-	_, deleteErr := s.home.Kilonova(ctx, "volume", "snapshot", "delete", "bench", "--wait")
+	_, err := s.cloud.Nodes[0].Kilonova(ctx, "volume", "snapshot", "create", "bench", "--volume", s.volume, "--wait")
+	_, deleteErr := s.cloud.Nodes[0].Kilonova(ctx, "volume", "snapshot", "delete", "bench", "--wait")
 	return errors.Join(err, deleteErr)
 }
 
 func (s *haServer) moveVolume(ctx context.Context) error {
-	_, err := s.home.Kilonova(ctx, "volume", "move", s.volume, "--pool", "second")
+	_, err := s.cloud.Nodes[0].Kilonova(ctx, "volume", "move", s.volume, "--pool", "second")
 	return err
 }
 
