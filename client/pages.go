@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/goccy/go-json" // It decodes a long list four times as fast as encoding/json.
 	"github.com/gophercloud/gophercloud/v2"
 
 	"github.com/kilonova/kilonova/httpapi/clusterapi"

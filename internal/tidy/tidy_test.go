@@ -232,6 +232,7 @@ var owners = map[string][]string{
 	"github.com/go-asn1-ber/asn1-ber":     {"internal/directory"},
 	"github.com/go-ldap/ldap":             {"internal/directory"},
 	"github.com/bougou/go-ipmi":           {"internal/bmc"},
+	"github.com/goccy/go-json":            {"client"},
 	"github.com/tidwall/btree":            {"cluster"},
 	"github.com/tidwall/gjson":            {"httpapi/network"},
 	"github.com/fxamacker/cbor":           {"cluster"},
