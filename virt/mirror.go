@@ -121,6 +121,8 @@ type DiskMark struct {
 	Size    int64     // in bytes
 	Written time.Time // when it was written to last; zero: not known
 	Changed time.Time // when anything of the file was changed last
+
+	Linked bool `json:"-"` // it has another name, whose removal will change Changed
 }
 
 // ReplicaDisk is one disk of a replica: either a volume, or a disk as Build would create it for the

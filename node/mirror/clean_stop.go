@@ -25,14 +25,39 @@ func (k *Sender) stopHeader(in *cluster.Instance) string {
 	return fmt.Sprintln(in.ID, in.Epoch, r.Lineage(), r.State, r.Round, r.Changes, disksOf(in))
 }
 
-// fingerprint returns a text that is equal for equal marks.
+// fingerprint returns a text that is equal for equal marks. A replica that has become a guest's disk keeps its
+// former name for a moment, so the line of such a file leaves out the time that the removal of a name changes.
 func fingerprint(marks map[virt.DiskID]virt.DiskMark) string {
 	var text strings.Builder
 	for _, disk := range slices.Sorted(maps.Keys(marks)) {
 		m := marks[disk]
-		fmt.Fprintln(&text, disk, m.File, m.Size, m.Written.UTC(), m.Changed.UTC())
+		if m.Linked {
+			fmt.Fprintln(&text, disk, m.File, m.Size, m.Written.UTC())
+		} else {
+			fmt.Fprintln(&text, disk, m.File, m.Size, m.Written.UTC(), m.Changed.UTC())
+		}
 	}
 	return text.String()
+}
+
+// includes reports whether an earlier fingerprint has each disk of the marks, and none has changed since.
+func includes(earlier string, marks map[virt.DiskID]virt.DiskMark) bool {
+	lines := slices.Collect(strings.Lines(earlier))
+	for disk, m := range marks {
+		has := func(linked bool) bool {
+			m.Linked = linked
+			return slices.Contains(lines, fingerprint(map[virt.DiskID]virt.DiskMark{disk: m}))
+		}
+		if !has(false) && !has(true) {
+			return false
+		}
+	}
+	return true
+}
+
+// unchanged is includes for a fingerprint that has no other disk.
+func unchanged(earlier string, marks map[virt.DiskID]virt.DiskMark) bool {
+	return strings.Count(earlier, "\n") == len(marks) && includes(earlier, marks)
 }
 
 func (k *Sender) stopFile(id cluster.InstanceID) string {
@@ -124,5 +149,5 @@ func (c *replicaLink) settleStop(daemon context.Context) {
 // has written to those since.
 func (k *Sender) StoppedCleanly(ctx context.Context, in *cluster.Instance) bool {
 	marks, err := k.Driver.Marks(ctx, in.ID, disksOf(in))
-	return err == nil && k.recordedStop(in) == fingerprint(marks)
+	return err == nil && unchanged(k.recordedStop(in), marks)
 }

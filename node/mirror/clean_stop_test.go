@@ -117,3 +117,18 @@ func TestSender_AwaitsALateReplicaAfterAColdStart(t *testing.T) {
 		}
 	})
 }
+
+// After a cold swap, the replica's name of the disk is removed at any moment. That is no change of the disk.
+func TestUnchanged_OutlastsTheRemovalOfAnotherName(t *testing.T) {
+	at := time.Unix(1000, 0)
+	marks := func(linked bool, written, changed time.Duration) map[virt.DiskID]virt.DiskMark {
+		return map[virt.DiskID]virt.DiskMark{virt.DiskRoot: {File: "7", Written: at.Add(written), Changed: at.Add(changed), Linked: linked}}
+	}
+	linked, alone := fingerprint(marks(true, 0, 0)), fingerprint(marks(false, 0, 0))
+	if !unchanged(linked, marks(false, 0, 1)) || !unchanged(alone, marks(false, 0, 0)) {
+		t.Error("a file that nobody has written to counts as changed")
+	}
+	if unchanged(linked, marks(false, 1, 1)) || unchanged(alone, marks(false, 0, 1)) || unchanged(alone, nil) || unchanged("", marks(true, 0, 0)) {
+		t.Error("a change is overlooked")
+	}
+}

@@ -73,7 +73,7 @@ func (c *replicaLink) remake(ctx context.Context, in *cluster.Instance) error {
 	if err := errors.Join(keptErr, err, c.answers(ctx)); err != nil {
 		return err
 	}
-	if left == "" || !includes(left, fingerprint(kept)) {
+	if left == "" || !includes(left, kept) {
 		return errNotClean
 	}
 	c.left, c.build.equal = fingerprint(all), true

@@ -239,7 +239,7 @@ func (c *replicaLink) untouched(ctx context.Context) bool {
 		return false
 	}
 	marks, err := c.marks(ctx)
-	return err == nil && fingerprint(marks) == c.left
+	return err == nil && unchanged(c.left, marks)
 }
 
 func (c *replicaLink) marks(ctx context.Context) (map[virt.DiskID]virt.DiskMark, error) {

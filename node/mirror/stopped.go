@@ -87,7 +87,7 @@ func (c *replicaLink) copyStopped(ctx context.Context, streams []*diskStream) (s
 	bounded, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	marks, err := c.sender.Driver.Marks(bounded, in.ID, disksIn(streams))
-	if err == nil && fingerprint(marks) != s.marks {
+	if err == nil && !unchanged(s.marks, marks) {
 		err = errChanged
 	}
 	return s.marks, err

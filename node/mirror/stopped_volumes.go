@@ -26,7 +26,7 @@ func (c *replicaLink) followDetach(ctx context.Context, in *cluster.Instance) er
 	if err := c.renewStreams(ctx, in); err != nil {
 		return err
 	}
-	if marks, err := c.marks(ctx); err == nil && includes(c.left, fingerprint(marks)) {
+	if marks, err := c.marks(ctx); err == nil && includes(c.left, marks) {
 		c.left = fingerprint(marks)
 		c.recordStop()
 	}
@@ -56,17 +56,6 @@ func (c *replicaLink) attachedMarks(ctx context.Context) (map[virt.DiskID]virt.D
 		return c.equals(in) && !slices.Contains(disksOf(in), d) || slices.Contains(remadeDisks(in), d)
 	})
 	return c.sender.Driver.Marks(ctx, c.in.ID, disks)
-}
-
-// includes reports whether a fingerprint has each disk of another, with the same mark.
-func includes(whole, part string) bool {
-	lines := slices.Collect(strings.Lines(whole))
-	for line := range strings.Lines(part) {
-		if !slices.Contains(lines, line) {
-			return false
-		}
-	}
-	return true
 }
 
 // takeFollowing is take, but gives the worker the time to follow a change of the stopped guest's disks.

@@ -77,7 +77,8 @@ func markOf(path string) (virt.DiskMark, error) {
 		return virt.DiskMark{}, err
 	}
 	at := func(t unix.StatxTimestamp) time.Time { return time.Unix(t.Sec, int64(t.Nsec)) }
-	return virt.DiskMark{File: fmt.Sprintf("%d:%d.%d", s.Ino, s.Btime.Sec, s.Btime.Nsec), Size: int64(s.Size), Written: at(s.Mtime), Changed: at(s.Ctime)}, nil
+	return virt.DiskMark{File: fmt.Sprintf("%d:%d.%d", s.Ino, s.Btime.Sec, s.Btime.Nsec), Size: int64(s.Size), Written: at(s.Mtime), Changed: at(s.Ctime),
+		Linked: s.Nlink > 1}, nil
 }
 
 // syncMarked makes a file's data and timestamps durable, so that its mark holds after a power loss.
