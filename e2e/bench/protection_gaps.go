@@ -57,7 +57,7 @@ func measureProtectionGaps(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// chooseGaps reads the values of --gap-gib and --gap-operations. The operations keep the order of their table.
+// chooseGaps reads the values of --gap-gib and --gap-operations.
 func (o *options) chooseGaps(sizes, operations string) error {
 	for size := range strings.SplitSeq(sizes, ",") {
 		gib, err := strconv.Atoi(size)
@@ -66,13 +66,13 @@ func (o *options) chooseGaps(sizes, operations string) error {
 		}
 		o.gapGiB = append(o.gapGiB, gib)
 	}
-	chosen := strings.Split(operations, ",")
-	for _, name := range chosen {
-		if !slices.Contains(gapOperationNames(), name) {
+	for name := range strings.SplitSeq(operations, ",") {
+		i := slices.Index(gapOperationNames(), name)
+		if i < 0 {
 			return fmt.Errorf("there is no operation %q: choose among %s", name, strings.Join(gapOperationNames(), ", "))
 		}
+		o.gapOperations = append(o.gapOperations, gapOperations()[i])
 	}
-	o.gapOperations = slices.DeleteFunc(gapOperations(), func(op gapOperation) bool { return !slices.Contains(chosen, op.name) })
 	return nil
 }
 

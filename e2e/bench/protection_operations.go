@@ -153,7 +153,7 @@ func (s *haServer) restartDaemons(ctx context.Context) error {
 }
 
 func (s *haServer) extendVolume(ctx context.Context) error {
-	_, err := s.cloud.Nodes[0].Kilonova(ctx, "volume", "extend", s.volume, "--size", "2", "--wait")
+	_, err := s.cloud.Nodes[0].Kilonova(ctx, "volume", "extend", s.volume, "--size", fmt.Sprint(s.dataGiB+1), "--wait")
 	return err
 }
 

@@ -75,7 +75,7 @@ func (r *replicated) awaitCurrent(ctx context.Context) error {
 			r.replica, err = r.node(name)
 			return err
 		}
-		if err := errors.Join(err, sleep(ctx, replicaPoll)); err != nil {
+		if err := errors.Join(err, sleep(ctx, 5*replicaPoll)); err != nil {
 			return fmt.Errorf("wait for a current replica: %w", err)
 		}
 	}
