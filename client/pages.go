@@ -41,33 +41,34 @@ func Pages[T any](read func(at string) (page []T, next string, err error)) (all 
 func List[T any](ctx context.Context, s Service, path, key string, query url.Values) ([]T, error) {
 	path, fixed, _ := strings.Cut(path, "?")
 	first := strings.Trim(fixed+"&"+query.Encode(), "&")
-	return Pages(func(at string) (items []T, next string, err error) {
-		others, err := s.getPage(ctx, strings.TrimSuffix(path+"?"+cmp.Or(at, first), "?"), key, &items)
+	return Pages(func(at string) ([]T, string, error) {
+		items, others, err := getPage[T](ctx, s, strings.TrimSuffix(path+"?"+cmp.Or(at, first), "?"), key)
 		return items, nextQuery(others, key), err
 	})
 }
 
 // getPage is decodePage for the answer to a GET. gophercloud does not see an answer that breaks off
 // here, so the provider is asked whether to repeat the request.
-func (s Service) getPage(ctx context.Context, path, key string, items any) (map[string]json.RawMessage, error) {
+func getPage[T any](ctx context.Context, s Service, path, key string) ([]T, map[string]json.RawMessage, error) {
 	api, err := s.Client()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	address := api.ServiceURL(path)
 	opts := &gophercloud.RequestOpts{KeepResponseBody: true, OkCodes: []int{http.StatusOK}}
 	for failures := uint(1); ; failures++ {
 		res, err := api.Request(ctx, http.MethodGet, address, opts)
 		if err != nil {
-			return nil, Explain(err)
+			return nil, nil, Explain(err)
 		}
-		others, err := decodePage(res.Body, key, items)
+		var items []T // Those of a broken answer would mix with the next.
+		others, err := decodePage(res.Body, key, &items)
 		res.Body.Close()
 		if err == nil || api.RetryFunc == nil {
-			return others, err
+			return items, others, err
 		}
 		if err := api.RetryFunc(ctx, http.MethodGet, address, opts, err, failures); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 }

@@ -29,6 +29,13 @@ func (g *Guard) BeforeUse(ctx context.Context, in *cluster.Instance, built, star
 			return err
 		}
 	}
+	for _, id := range append(setaside.OwnDisksOf(now), virt.DiskSwap) {
+		if id != virt.DiskRoot && now.ChangesOwnDisks() { // A resize is about to replace or extend it.
+			if err := g.forgetMark(in.ID, id); err != nil {
+				return err
+			}
+		}
+	}
 	if !starts {
 		return nil
 	}

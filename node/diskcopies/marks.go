@@ -32,9 +32,6 @@ type mark struct {
 
 func markOf(in *cluster.Instance, f file) mark {
 	m := mark{File: fingerprint(f.path), Disk: fmt.Sprint(in.Epoch, in.Spec.Flavor.DiskGiB)}
-	if f.optional() {
-		m.Disk += fmt.Sprint(in.Spec.LocalDisks(&in.Spec.Flavor))
-	}
 	if v := f.volume; v != nil {
 		a, _ := v.AttachmentTo(in.ID)
 		if m.Disk = fmt.Sprintln(v.File.Place, v.File.SizeGiB, a.ID); a.Boot { // A rebuild reimages it.

@@ -71,7 +71,7 @@ func (g *Guard) stage(ctx context.Context, view *cluster.View, in *cluster.Insta
 	c, _ := in.KeptCopy(in.RecoversFrom())
 	for _, which := range setaside.OwnDisksOf(in) {
 		path, err := g.save(view, in.ID, c, which)
-		if which != virt.DiskRoot && errors.Is(err, fs.ErrNotExist) || which == virt.DiskSwap && in.Resources().DiskGiB != c.DiskGiB {
+		if which != virt.DiskRoot && errors.Is(err, fs.ErrNotExist) || which == virt.DiskSwap && err == nil && !fitsSwap(in, path) {
 			continue // A resize has added or changed it since.
 		}
 		if err = withoutPaths(err); err == nil {
@@ -101,6 +101,12 @@ func (g *Guard) stage(ctx context.Context, view *cluster.View, in *cluster.Insta
 		return err
 	}
 	return growOwnDisks(ctx, in, files)
+}
+
+// fitsSwap reports whether a file has the size of the instance's swap disk.
+func fitsSwap(in *cluster.Instance, path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Size() == in.Spec.LocalDisks(&in.Spec.Flavor).SwapMiB<<20
 }
 
 // withoutPaths explains why the file of a kept copy could not be saved.

@@ -41,9 +41,7 @@ const namePrefix = "instance-"
 // domainXML renders the guest's definition. It is pure. Text that a user typed goes through the XML encoder
 // only, and only into the metadata, serial numbers and the kernel's command line.
 func domainXML(g virt.Guest, p platform, at place) (string, error) {
-	if g.Replicated {
-		p.plainMirror = nil
-	}
+	p = p.forDisksOf(g)
 	h, err := readProperties(g)
 	if err != nil {
 		return "", err

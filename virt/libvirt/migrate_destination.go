@@ -115,7 +115,7 @@ func (d *Driver) receive(ctx context.Context, g virt.Guest) (virt.Landing, error
 		if err := d.awaitDisk(ctx, g, one); err != nil {
 			return l, fmt.Errorf("create disk %s: %w", one.ID, err)
 		}
-		l.Caches[one.ID] = renderDisk(one, p).Driver.Cache
+		l.Caches[one.ID] = renderDisk(one, p.forDisksOf(g)).Driver.Cache
 	}
 	return l, errors.Join(makeConfigDrive(g, at), firmware.apply(), d.keepSecrets(ctx, g.Disks))
 }

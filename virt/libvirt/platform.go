@@ -122,6 +122,14 @@ func (l laidDisk) needsStablePages(p platform) bool {
 	return p.stablePages != nil && p.stablePages(l.path)
 }
 
+// forDisksOf returns the platform that decides the cache modes of a guest's disks.
+func (p platform) forDisksOf(g virt.Guest) platform {
+	if g.Replicated {
+		p.plainMirror = nil
+	}
+	return p
+}
+
 // setCache changes the cache mode of a disk that is a file. The guest cannot see the difference.
 func setCache(d *libvirtxml.DomainDisk, mode string) {
 	if d.Driver.Cache, d.Driver.IO = mode, ""; mode == "none" {

@@ -20,6 +20,8 @@ type plannedOperation struct {
 }
 
 const (
+	onlySwap = "kilonova server resize x1 --flavor unswapped --yes --wait"
+
 	resize  = "kilonova server resize x1 --flavor large --yes --wait"
 	addSwap = "kilonova server resize x1 --flavor swapping --yes --wait"
 	enlarge = "kilonova server resize x1 --flavor roomy --yes --wait"
@@ -51,6 +53,7 @@ var plannedOperations = []plannedOperation{
 	{name: "revert-swap", before: []string{addSwap}, line: revert},
 	{name: "resize-ephemeral", before: []string{addSwap, confirm}, line: enlarge},
 	{name: "resize-swap-stopped", before: []string{stop}, line: addSwap},
+	{name: "revert-swap-stopped", before: []string{addSwap, confirm, stop, onlySwap}, line: revert},
 	{name: "start-after-resize", before: []string{stop, addSwap, confirm}, line: start},
 	{name: "migrate", line: migrate},
 	{name: "confirm-migration", before: []string{migrate}, line: confirm},

@@ -69,6 +69,7 @@ func moveOperations() []*action {
 		{line: "kilonova server migrate {server} --yes --wait", causes: "BeginMove", states: atRest, saves: serverDisks},
 		{line: "kilonova server resize {server} --flavor large --yes --wait", causes: "BeginMove", states: atRest, saves: serverDisks},
 		{line: "kilonova server resize {server} --flavor swapping --yes --wait", causes: "BeginMove", states: atRest, saves: serverDisks},
+		{line: "kilonova server resize {server} --flavor unswapped --yes --wait", causes: "BeginMove", states: atRest, saves: serverDisks},
 		{line: "kilonova server resize {server} --flavor roomy --yes --wait", causes: "BeginMove", states: atRest, saves: serverDisks},
 		{line: "kilonova server confirm {server} --wait", causes: "EndMove", states: in(cluster.VMResized), weight: exit},
 		{line: "kilonova server revert {server} --wait", causes: "EndMove", states: in(cluster.VMResized), weight: exit, replaces: revertedDisks,

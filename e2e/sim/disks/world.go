@@ -204,9 +204,12 @@ func (w *world) createCluster() {
 	}
 	w.client.insist("flavor create small --ram 512 --disk 1")
 	w.client.insist("flavor create large --ram 1024 --disk 2")
-	for i, name := range []string{"swapping", "roomy"} {
+	for _, f := range []struct {
+		name            string
+		swap, ephemeral int
+	}{{"swapping", 1024, 1}, {"unswapped", 0, 1}, {"roomy", 2048, 2}} {
 		const flavor = `{"flavor": {"name": %q, "vcpus": 1, "ram": 512, "disk": 2, "swap": %d, "OS-FLV-EXT-DATA:ephemeral": %d}}`
-		w.must(w.client.request("POST", "/compute/v2.1/flavors", fmt.Sprintf(flavor, name, 1024<<i, 1<<i), nil))
+		w.must(w.client.request("POST", "/compute/v2.1/flavors", fmt.Sprintf(flavor, f.name, f.swap, f.ephemeral), nil))
 	}
 	time.Sleep(12 * time.Second) // The new nodes become voters.
 }
