@@ -230,7 +230,9 @@ func newScheduleRunCommand() *cobra.Command {
 		id := s.ID
 		err = w.until(cmd, "schedule "+s.Name, func(ctx context.Context) (workState, error) {
 			wasRunning := s.Running // if not, the list below has all backups of the run
-			pending, err := backupResource.list(ctx, l, url.Values{"schedule": {id}, "status": {"creating"}})
+			// Reading all of them at each look would take time with the square of their number.
+			query := url.Values{"schedule": {id}, "status": {"creating"}, "all_projects": {"true"}, "limit": {"100"}}
+			page, err := call(ctx, l, clusterapi.ListBackups.WithQuery(query))
 			if err != nil {
 				return workState{}, err
 			}
@@ -239,9 +241,11 @@ func newScheduleRunCommand() *cobra.Command {
 				return workState{}, err
 			}
 			s = now
-			state := workState{text: fmt.Sprintf("backups under way: %d", len(pending)), percent: -1, done: !wasRunning && len(pending) == 0}
+			state := workState{text: fmt.Sprintf("backups under way: %d", len(page.Backups)), percent: -1, done: !wasRunning && len(page.Backups) == 0}
 			if wasRunning {
 				state.text = "starting"
+			} else if page.NextMarker != "" {
+				state.text += " and more"
 			}
 			return state, nil
 		})
