@@ -130,6 +130,8 @@ func set[T any](field *T, to *T) {
 	}
 }
 
+const movingRefusal = "The server is moving to another host with its disks. Delete it when that has ended."
+
 func (s instanceState) deleteInstance(o *DeleteInstance) ([]string, *Error) {
 	old, ok := s.t.instances.Get(o.ID)
 	if !ok {
@@ -147,11 +149,9 @@ func (s instanceState) deleteInstance(o *DeleteInstance) ([]string, *Error) {
 	if o.Reclaim != 0 && (old.Mode.Reclaim != 0 && old.Status.VM == VMSoftDeleted || s.t.inRecycleBin(old)) {
 		return []string{string(o.ID)}, nil
 	}
-	const movingRefusal = "The server is moving to another host with its disks. Delete it when that has ended."
 	if s.carriesVolumes(old) {
-		return nil, Errorf(Conflict,
-			"Cannot 'delete' instance %s while it is in task_state %s: volumes "+
-				"that must be kept are moving with it", o.ID, old.Status.Task).Plainly(movingRefusal)
+		return nil, Errorf(Conflict, "Cannot 'delete' instance %s while it is in task_state %s: volumes that must be kept are moving with it",
+			o.ID, old.Status.Task).Plainly(movingRefusal)
 	}
 	if o.Reclaim != 0 && s.carriesDisks(old) {
 		return nil, Errorf(Conflict, "Cannot 'softDelete' instance %s while it is in task_state %s: its newest disks may be at its destination", o.ID, old.Status.Task).

@@ -135,7 +135,8 @@ func (i *Instance) orderDiskChanges() {
 	if pending != nil { // This is the revert of a resize that has not changed them all.
 		from.DiskGiB, from.Ephemeral = pending.DiskGiB, pending.Ephemeral
 	}
-	if i.Mode.GrowsFrom = from; !i.ChangesOwnDisks() {
+	i.Mode.GrowsFrom = from
+	if !i.ChangesOwnDisks() {
 		i.Mode.GrowsFrom = pending
 	}
 }

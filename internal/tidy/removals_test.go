@@ -21,6 +21,8 @@ var diskFolders = []string{"node/mirror", "node/operate", "node/reconcile", "nod
 var removalsWithoutRelease = map[string]string{
 	"node/diskcopies/marks.go forgetMarks":           "a record of modification times",
 	"node/diskcopies/recover.go stageVolume":         "the empty file that it has just made",
+	"node/mirror/remade_disks.go dropSwap":           "the swap disk that a resize removes",
+	"node/reconcile/resized_disks.go buildResized":   "the swap disk that a resize replaces",
 	"node/restores/attempt.go clearEarlier":          "the unfinished target of a restore",
 	"node/restores/loop.go discard":                  "the unfinished target of a restore",
 	"node/volumes/directory.go Remove":               "it implements Backend.Remove",
