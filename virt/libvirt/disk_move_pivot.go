@@ -136,7 +136,7 @@ func (m *diskMove) targetOpen(ctx context.Context) (bool, error) {
 	err := m.driver.qmp(ctx, m.dom, "query-block", nil, &devices)
 	for _, device := range devices {
 		var options any
-		device.Inserted.File = strings.TrimPrefix(device.Inserted.File, "blkdebug::") // See addSwitch.
+		device.Inserted.File = strings.TrimPrefix(device.Inserted.File, "blkdebug::")           // See addSwitch.
 		_ = json.Unmarshal([]byte(strings.TrimPrefix(device.Inserted.File, "json:")), &options) // Most names are paths.
 		if device.Inserted.opens(m.Target) || namesFile(options, m.Target) {
 			return true, nil
