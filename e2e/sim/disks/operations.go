@@ -53,6 +53,8 @@ func serverOperations() []*action {
 		{line: "kilonova server set {server} --state active", causes: "ResetInstance", states: in(cluster.VMActive, cluster.VMError)},
 		{line: "kilonova server devices {server} --disk-bus {bus}", causes: "ChangeDeviceModels", states: stopped},
 		{line: "kilonova server delete {server} --yes", causes: "DeleteInstance", deletes: disksDeletedWithServer},
+		{line: "kilonova server delete {server} --force --yes", causes: "DeleteInstance", states: in(cluster.VMOffloaded),
+			deletes: disksDeletedWithServer},
 		{line: "kilonova recycle-bin restore {server} --wait", causes: "RestoreInstance", states: in(cluster.VMSoftDeleted), weight: 3,
 			after: after("cluster settings --recycle-bin", "server delete")},
 		{line: "kilonova recycle-bin erase {server} --yes", causes: "DeleteInstance", states: in(cluster.VMSoftDeleted), deletes: disksDeletedWithServer,

@@ -233,8 +233,11 @@ func (w *world) giveUpDestroyed(in *cluster.Instance, p *patient) bool {
 	if root := w.model.root(in); isDestroyed(root) {
 		w.excuse(root, excuseDestroyed)
 		line := "kilonova server delete " + string(in.ID) + " --yes"
-		if in.InRecycleBin() {
+		switch {
+		case in.InRecycleBin():
 			line = "kilonova recycle-bin erase " + string(in.ID) + " --yes"
+		case in.Status.VM == cluster.VMOffloaded: // The recycle bin refuses it, and names this cure.
+			line = "kilonova server delete " + string(in.ID) + " --force --yes"
 		}
 		var deleted bool
 		p.said, deleted = w.operateOK(line)
