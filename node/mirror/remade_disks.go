@@ -63,7 +63,7 @@ func (c *replicaLink) remake(ctx context.Context, in *cluster.Instance) error {
 	c.left, c.build.equal = "", false
 	for _, l := range c.streams {
 		if slices.Contains(remadeDisks(in), l.disk) {
-			if err := l.sendAnew(ctx); err != nil {
+			if err := l.recreateAndCopy(ctx); err != nil {
 				return err
 			}
 		}
@@ -80,8 +80,9 @@ func (c *replicaLink) remake(ctx context.Context, in *cluster.Instance) error {
 	return nil
 }
 
-// sendAnew has the replica's node create the disk again, and copies the stopped guest's into it.
-func (l *diskStream) sendAnew(ctx context.Context) error {
+// recreateAndCopy has the replica's node create the disk again, and copies the stopped guest's disk
+// into it.
+func (l *diskStream) recreateAndCopy(ctx context.Context) error {
 	select {
 	case l.turn <- struct{}{}: // Another connection would end this one.
 		defer func() { <-l.turn }()
