@@ -18,7 +18,10 @@ const (
 	rootPassword = "correct horse"
 
 	// askForEmulation makes a host take servers even if its machine is too slow for the probe of KVM.
-	askForEmulation = `await 900 systemctl is-active kilonova; set_virt_type qemu`
+	// That restarts the daemon, which begins to format the installer's pools as soon as it runs.
+	askForEmulation = `await 900 systemctl is-active kilonova
+		await 600 empty grep -s '^pool add' /etc/kilonova/setup
+		set_virt_type qemu`
 )
 
 // One host with a BIOS installs from a CD and creates a cluster. Another with UEFI installs from a USB
