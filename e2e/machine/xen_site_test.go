@@ -14,6 +14,7 @@ import (
 
 	"github.com/kilonova/kilonova/e2e/internal/guest"
 	"github.com/kilonova/kilonova/e2e/internal/lab"
+	"github.com/kilonova/kilonova/hostnet/ipsec"
 	"github.com/kilonova/kilonova/internal/testenv"
 )
 
@@ -63,11 +64,20 @@ func newXenSite(t *testing.T) *xenSite {
 	_, err = s.StartLibvirt(ctx)
 	must(t, err)
 	s.step(t, "a cluster is created", `wire_xen_site
-		kilonova node init --bind 192.0.2.1 --virt-type qemu --reserved-memory-mib 512 --token-life 12h --enrol-only`)
+		kilonova node init --bind 192.0.2.1 --virt-type qemu --reserved-memory-mib 512 --token-life 12h --enrol-only`+encryptionFlag())
 	_, err = s.Start("kilonova", nil, "bash", "-c", s.prelude()+"exec kilonova node run")
 	must(t, err)
 	s.step(t, "there are images, flavors and a private network", "furnish '"+guest.PVHCommandLine+"' '"+guest.CommandLine+"'")
 	return s
+}
+
+// encryptionFlag returns what "node init" needs on the site, which has this machine's kernel. It turns
+// the tunnels' encryption off only if that lacks ESP.
+func encryptionFlag() string {
+	if ipsec.KernelLacksESP(false) {
+		return " --tunnel-encryption off"
+	}
+	return ""
 }
 
 func (s *xenSite) prelude() string {

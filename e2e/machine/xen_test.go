@@ -27,7 +27,8 @@ func TestXen_ServersLiveOnXenHosts(t *testing.T) {
 
 func (s *xenSite) refuse(t *testing.T) {
 	s.step(t, "a host that does not run Xen cannot enrol as one", `
-		refused 'was not booted into Xen' kilonova node init --virt-type xen --bind 192.0.2.1 --data-dir /tmp/never; [ ! -e /tmp/never ]`)
+		refused 'was not booted into Xen' kilonova node init --virt-type xen --bind 192.0.2.1 --data-dir /tmp/never`+encryptionFlag()+`
+		[ ! -e /tmp/never ]`)
 	s.step(t, "what Xen lacks is published, and refused before a server exists", `
 		shows host1 '"hypervisor": "Xen"'; shows host1 '"ha",'
 		refused 'watchdog cannot destroy' create --image pvh --network private --property kilonova:ha=true never
