@@ -20,7 +20,7 @@ const installGuide = "../../docs/operations/bridges.md"
 
 // Each recipe of the install guide is run as it is written there. It must give a bridge on a bond
 // that carries a guest's traffic at once and after the loss of either cable, keeps the guest from
-// the host, and comes back when the network manager starts again.
+// the host once it has the daemon's settings, and comes back when the network manager starts again.
 func TestBridgeRecipes_WorkOnDebian(t *testing.T) {
 	testenv.OnlyLong(t)
 	ctx, cancel := context.WithTimeout(t.Context(), buildLimit)

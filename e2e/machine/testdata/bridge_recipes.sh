@@ -44,9 +44,17 @@ cable() {
 answers() { ip netns exec guest ping -c 1 -W 2 "$@"; }
 aggregated() { grep -q 'Number of ports: 2' /proc/net/bonding/bond0 && [ "$(cat /sys/class/net/br0/brif/bond0/state)" = 3 ]; }
 
+# isolate stands in for the daemon (provider.Isolate), which leaves a bridge with an address or a route alone.
+isolate() {
+	[ -z "$(ip -4 -oneline address show dev br0; ip -6 -oneline address show dev br0 scope global)" ] || fail "the recipe gives br0 an address"
+	[ -z "$(ip -4 route show dev br0; ip -6 route show dev br0 | grep -v 'proto kernel')" ] || fail "the recipe gives br0 a route"
+	sysctl -q net.ipv6.conf.br0.disable_ipv6=1 net.ipv4.conf.br0.arp_ignore=1 net.ipv4.conf.br0.rp_filter=2
+}
+
 # check_bridge attaches a guest to br0.
 check_bridge() {
 	await 180 aggregated
+	isolate
 	[ "$(cat /sys/class/net/br0/bridge/stp_state)" = 0 ] || fail "spanning tree is on"
 	ip netns add guest
 	ip link add knu0123456789ab address fe:ff:ff:ff:ff:ff type veth peer name eth0 netns guest
