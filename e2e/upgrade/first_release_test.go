@@ -66,10 +66,7 @@ func TestUpgrade_FromTheFirstReleaseNeedsAllNodesStopped(t *testing.T) {
 			s.Must(n.WaitReady(s.Ctx))
 		}
 		s.Must(s.WaitEnabled(s.Ctx))
-		s.Eventually("every node has reported its release", harness.MemberLimit, func() error {
-			_, err := s.Nodes[0].Kilonova(s.Ctx, "node", "token", "create")
-			return err
-		})
+		awaitChangesAccepted(s)
 		agrees(s)
 	})
 	s.Run("the server boots from its disk and migrates", func(s *harness.Cluster) {
@@ -110,4 +107,13 @@ func exitsWith(s *harness.Cluster, n *cloud.Node, want string) {
 	if log, _ := n.Daemon.Log(); n.Daemon.Wait(s.Ctx) == nil || !strings.Contains(log, want) {
 		s.T.Fatalf("the daemon of %s should fail with %q, and says:\n%s", n.Name(), want, log)
 	}
+}
+
+// awaitChangesAccepted waits until a cluster that has skipped a release accepts changes, which it does
+// once every node has reported its new release.
+func awaitChangesAccepted(s *harness.Cluster) {
+	s.Eventually("every node has reported its release", harness.MemberLimit, func() error {
+		_, err := s.Nodes[0].Kilonova(s.Ctx, "node", "token", "create")
+		return err
+	})
 }

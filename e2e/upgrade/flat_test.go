@@ -53,6 +53,7 @@ func TestUpgrade_GuestsOnTheBridgeAreNamed(t *testing.T) {
 
 	restart(today, "true")
 	s.Must(n.WaitReady(s.Ctx))
+	awaitChangesAccepted(s)
 	old.ServerCommand("ACTIVE", "start", old.ID)
 	definition, err := n.Host.Run(s.Ctx, "virsh", "dumpxml", old.ID, "--xpath", "//interface")
 	if s.Must(err); !strings.Contains(definition, "ethernet") || strings.Contains(definition, "filterref") {
