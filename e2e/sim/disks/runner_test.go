@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -79,8 +78,15 @@ func newRunner(t *testing.T) runner {
 	return runner{program: program}
 }
 
-// playbackHeader is what the virtual clock puts before each write to standard error.
-var playbackHeader = regexp.MustCompile(`\x00\x00PB(?s:.){8,12}?\x00\x00(?s:.){2}`)
+// withoutHeaders removes what the virtual clock puts before each write to standard error: a marker,
+// and then 12 bytes with the time and the length.
+func withoutHeaders(stderr string) string {
+	writes := strings.Split(stderr, "\x00\x00PB")
+	for i, write := range writes[1:] {
+		writes[i+1] = write[min(12, len(write)):]
+	}
+	return strings.Join(writes, "")
+}
 
 // run makes one run in a process with its own mounts, network and process IDs.
 func (r runner) run(j job) (res result) {
@@ -101,7 +107,7 @@ func (r runner) run(j job) (res result) {
 		err = json.Unmarshal(output[bytes.LastIndex(output, []byte(`{"Seed"`)):], &res)
 	}
 	if err != nil {
-		text := playbackHeader.ReplaceAllString(stderr.String(), "")
+		text := withoutHeaders(stderr.String())
 		return result{Seed: j.Seed, Script: lines, Broken: &violation{checkCrash, fmt.Sprintf("%v\n%.6000s", err, text)}}
 	}
 	return res
