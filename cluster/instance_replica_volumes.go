@@ -166,16 +166,21 @@ func (v *View) OldCopies(in *Instance) (most NodeID, gib int64) {
 // placeCopies gives the volumes of an instance places for their copies on the node of its replica.
 func (s instanceState) placeCopies(in *Instance) []ReplicaVolume {
 	var all []ReplicaVolume
-	for _, old := range s.volume().volumesOf(in.ID) {
-		if old.Backend().ClusterWide() {
-			continue
+	for _, v := range s.volume().volumesOf(in.ID) {
+		if !v.Backend().ClusterWide() {
+			all = append(all, s.placeCopy(v))
 		}
-		v := old.Clone()
-		all = append(all, v.copyAt(v.newPlace()))
-		v.Revision = s.t.meta.Index
-		s.volume().putVolume(v)
 	}
 	return all
+}
+
+// placeCopy gives a volume a place for a new copy.
+func (s instanceState) placeCopy(old *Volume) ReplicaVolume {
+	v := old.Clone()
+	c := v.copyAt(v.newPlace())
+	v.Revision = s.t.meta.Index
+	s.volume().putVolume(v)
+	return c
 }
 
 // leaveCopy lets a node remove the copy of a volume that no replica has any more. A node that is gone has nothing.

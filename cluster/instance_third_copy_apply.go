@@ -92,8 +92,10 @@ func (s instanceState) placeThird(o *PlaceThird) ([]string, *Error) {
 	in.Third = &Replica{Node: o.Node, Epoch: in.newEpoch(), Of: in.Epoch, DiskGiB: r.DiskGiB, Whole: true, Round: 1,
 		State: ReplicaBuilding, Since: s.t.meta.Time, Volumes: slices.Clone(r.Volumes),
 		Build: ReplicaBuild{Full: true}, Third: ThirdCopy{Source: r.Epoch, Replaces: o.Replaces}}
-	for _, c := range s.placeCopies(in) {
-		in.Third.Volumes[slices.IndexFunc(r.Volumes, func(one ReplicaVolume) bool { return one.ID == c.ID })].Place = c.Place
+	for i, c := range r.Volumes { // The instance can have further volumes, which wait to join the replica.
+		if v, ok := s.t.volumes.Get(c.ID); ok {
+			in.Third.Volumes[i].Place = s.placeCopy(v).Place
+		}
 	}
 	s.saveInstance(in)
 	return []string{string(o.ID)}, nil
