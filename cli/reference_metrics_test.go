@@ -22,7 +22,12 @@ const metricsIntro = "Every node serves these metrics in the Prometheus text for
 	"for its own instances, and `kilonova_backup_schedule_*`, `kilonova_project_*` and `kilonova_load_balancer_*`.\n" +
 	"A request without a credential gets 401. Usage counters\n" +
 	"start at 0 when the daemon starts, and those of an instance also when it stops or moves.\n" +
-	"[Usage](usage.md#history) says what the figures include.\n\n"
+	"[Usage](usage.md#history) says what the figures include.\n\n" +
+	"Each `kilonova_instance_*` has the labels `instance_id`, `instance_name`, `project_id` and `project_name`,\n" +
+	"besides those in the table.\n\n"
+
+// instanceLabels are the labels that the introduction names for all metrics of instances.
+var instanceLabels = []string{"`instance_id`", "`instance_name`", "`project_id`", "`project_name`"}
 
 // metric describes one family of metrics.
 type metric struct {
@@ -152,6 +157,13 @@ func TestReference_MetricsPageIsCurrent(t *testing.T) {
 	text := metricsIntro + tableHead("Name", "Type", "Labels", "Meaning")
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		m := all[name]
+		if strings.HasPrefix(name, "kilonova_instance_") {
+			own := slices.DeleteFunc(slices.Clone(m.labels), func(l string) bool { return slices.Contains(instanceLabels, l) })
+			if len(m.labels)-len(own) != len(instanceLabels) {
+				t.Errorf("the page says that %s has the labels %s", name, instanceLabels)
+			}
+			m.labels = own
+		}
 		text += tableRow("`"+name+"`", m.kind, strings.Join(m.labels, ", "), m.help)
 	}
 	checkReference(t, "metrics.md", "Metrics", text)
