@@ -55,7 +55,7 @@ func TestMachine_DefaultsAreSafe(t *testing.T) {
 	host1, host2, files := newHost(1, t.TempDir()), newHost(2, t.TempDir()), hostFiles(t, map[string]string{"kilonova.deb": deb})
 	both := []*host{host1, host2}
 	for i, h := range both {
-		h.machine = strings.Fields("qemu-system-x86_64 -machine pc,accel=tcg -cpu max") // This board has no watchdog.
+		h.machine = strings.Fields("qemu-system-x86_64 -machine pc,accel=tcg -cpu " + emulatedCPU) // This board has no watchdog.
 		h.boot(t, image, files, fmt.Sprint("52:54:00:00:00:0", i+1), cable.ends[i], withoutAppArmor...)
 	}
 	stepOnAll(t, both, "the package is installed", `systemctl is-system-running --wait || true; configure $name $address; dpkg --install /mnt/kilonova.deb`)

@@ -22,6 +22,9 @@ import (
 const (
 	// commandLimit bounds one command on a host. It is generous, because hosts are emulated.
 	commandLimit = 30 * time.Minute
+	// emulatedCPU does not claim fast string instructions. Linux would copy memory with them, which
+	// QEMU 7.2 emulates byte by byte, in twice the time.
+	emulatedCPU = "max,-erms,-fsrm"
 	// prelude precedes every command. The files of the test are mounted at /mnt.
 	prelude = `set -euo pipefail
 [ -e /mnt/functions.sh ] || udevadm wait /dev/disk/by-id/virtio-files
@@ -45,7 +48,7 @@ func newHost(number int, dir string) *host {
 	return &host{
 		name: fmt.Sprint("host", number), address: fmt.Sprint("192.0.2.1", number),
 		dir: dir, agent: &agent{socket: filepath.Join(dir, "agent")},
-		machine: strings.Fields("qemu-system-x86_64 -machine q35,accel=tcg -cpu max"),
+		machine: strings.Fields("qemu-system-x86_64 -machine q35,accel=tcg -cpu " + emulatedCPU),
 	}
 }
 

@@ -53,7 +53,7 @@ func newSANSite(t *testing.T) *sanSite {
 		(*h).site = s.Host
 		// QEMU 7.2 emulates CMPXCHG16B with stale flags. An interrupt right after it can crash Linux 6.12 in its
 		// memory allocator, which an iSCSI target calls all the time.
-		(*h).machine = append((*h).machine, "-cpu", "max,-cx16")
+		(*h).machine = append((*h).machine, "-cpu", emulatedCPU+",-cx16")
 		var paths []string
 		for j, path := range []string{"a", "b"} {
 			paths = append(paths, "-netdev", fmt.Sprintf("tap,id=%[1]s,script=no,downscript=no,ifname=%[2]s%[1]s", path, (*h).name),
