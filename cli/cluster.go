@@ -67,9 +67,9 @@ must have stopped those servers by then, so lease-dead must be at least
 
 If you change lease-stop or lease-kill without --lease-dead, lease-dead is set to this minimum.
 
-A server with a replica or in Ceph is frozen instead of powered off, and resumes if no other node has
-taken it over. It has the shorter lease of lease-freeze. If you change lease-stop or lease-dead without
---lease-freeze, those two apply to all servers.
+A server with a replica, in Ceph or on a SAN is frozen instead of powered off, and resumes if no other
+node has taken it over. It has the shorter lease of lease-freeze. If you change lease-stop or lease-dead
+without --lease-freeze, those two apply to all servers.
 
 The shortest lease, 3s, outlasts one election after the leader's host fails; 7s also outlasts a
 repeated election.`

@@ -60,8 +60,8 @@ func newPoolDrainCommand() *cobra.Command {
 		return fmt.Errorf("pool %s has disks that cannot move now; the drain continues when they can", d.Pool)
 	})
 	cmd.Long = `Move all disks out of a storage pool, while their servers keep running. The cluster continues if this
-command is interrupted. A server with a replica cannot fail over from the start of its move until the
-replica has been rebuilt, and the drain waits for that.
+command is interrupted. A server's replica normally stays current. Where it must be rebuilt, the server
+cannot fail over meanwhile, and the drain waits for that.
 
 Snapshots do not move. They stay usable, and keep the pool from being removed. --delete-snapshots
 deletes them once all disks have left; a server's snapshot goes with its disks in other pools.`

@@ -78,7 +78,7 @@ func (s *settings) addFlags(cmd *cobra.Command) {
 	f.StringVar(&h.DedicatedCPUs, "cpu-dedicated-set", "", "CPUs that only servers with hw:cpu_policy=dedicated get, e.g. 4-15,20-31; other servers share the rest")
 	f.BoolVar(&h.AssumeMirrorFix, "assume-qemu-mirror-fix", false, "copy the disks of running guests although this QEMU version is known to lose writes; only for builds with the fix backported")
 	f.StringVar(&h.LibvirtSocket, "libvirt-socket", h.LibvirtSocket, "UNIX socket of the local libvirtd")
-	f.StringVar(&h.HooksDir, "hooks-dir", h.HooksDir, "folder with the programs upgrade, reboot and poweroff, which a roll or a shutdown runs on this host")
+	f.StringVar(&h.HooksDir, "hooks-dir", h.HooksDir, "folder with the programs update, upgrade, reboot, ready and poweroff, which a roll or a shutdown runs on this host")
 	f.BoolVar(&h.KeepReplicas, "keep-replicas", h.KeepReplicas, "keep a server's replica current through a reboot or a stop and start, instead of comparing it again")
 	f.BoolVar(&h.RecordWrites, "record-writes", h.RecordWrites, "record where replicated servers write, so that only those regions are compared after a crash")
 	f.DurationVar(&h.Shutdown, "shutdown-timeout", h.Shutdown, "how long a guest may take to shut down before it is powered off; a server or its image can override this")

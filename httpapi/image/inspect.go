@@ -47,5 +47,5 @@ func checkUnsigned(i *cluster.Image) error {
 			return nil
 		}
 	}
-	return cluster.Errorf(cluster.Invalid, "The property img_signature is not supported, because there is no key manager to verify it: remove it.")
+	return cluster.Errorf(cluster.Invalid, "The property img_signature is not supported, because signatures are not verified: remove it.")
 }
