@@ -15,12 +15,15 @@ func (s volumeState) replaceOwnDisk(m *DiskMove) {
 	v := &Volume{
 		ID: m.Volume, Generation: 1, Project: in.Project, User: in.User, Name: clip(in.Spec.Name, maxText/2) + "-" + m.Disk,
 		SizeGiB: m.SizeGiB, Status: VolumeInUse, Traits: VolumeTraits{Bootable: root}, Times: VolumeTimes{Created: now},
-		File: VolumeFile{Node: m.Run.Node, SizeGiB: m.SizeGiB, Place: m.Run.Place, Given: max(m.Run.Place, m.Run.Replica.Place)},
+		File: VolumeFile{Node: m.Run.Node, SizeGiB: m.SizeGiB, Place: m.Run.Place, Given: m.Run.Place},
 		Attachments: []Attachment{{
 			ID: AttachmentID(derivedUUID(m.ID, "attachment")), Instance: in.ID, Number: s.t.meta.AttachmentCount,
 			Device: entry.Device, Bus: entry.Bus, Tag: entry.Tag, BootIndex: entry.BootIndex, State: Attached, At: now,
 			Boot: root, FlavorRoot: root, DeleteOnTermination: true, Replaces: m.Disk,
 		}},
+	}
+	if s.t.allKnow(CommandSet20) { // The replica's file has the next place, even if the replica has left the move.
+		v.File.Given++
 	}
 	v.Timeline = s.t.continueFrom(v, s.t.presentData(in))
 	s.takeMovedType(v, m)
