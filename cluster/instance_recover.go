@@ -179,6 +179,9 @@ func (s instanceState) recoverFromReplica(in *Instance, by By) *Error {
 		return Errorf(Conflict, "Instance %s is already failing over to its replica.", in.ID)
 	case s.t.doubted(in) != "":
 		return Errorf(Conflict, "Instance %s cannot be recovered yet: %s", in.ID, s.t.doubted(in))
+	case s.t.awaitedVolume(in) != nil:
+		return Errorf(Conflict, "Instance %s cannot be recovered while volume %s is being attached. Wait until that has ended.",
+			in.ID, s.t.awaitedVolume(in).ID)
 	}
 	if err := s.checkRecovery(in, r.Node); err != nil {
 		return err

@@ -26,6 +26,22 @@ func (i *Instance) changesPower() bool {
 	return i.Status.Task == TaskPoweringOn || i.Status.Task == TaskPoweringOff
 }
 
+// takesVolumesSoon reports whether a volume should wait, so that the instance's current copies stay
+// current: its guest is being started or stopped, or its third copy is about to replace the replica.
+func (t *tables) takesVolumesSoon(in *Instance) bool {
+	return in.CurrentReplica() != nil && in.changesPower() || in.CurrentThird() != nil && t.isDead(in.Replica.Node)
+}
+
+// awaitedVolume returns the first volume of the instance that awaits its copy, or nil.
+func (t *tables) awaitedVolume(in *Instance) *Volume {
+	for v := range t.local(in.ID) {
+		if v.AwaitsCopy() {
+			return v
+		}
+	}
+	return nil
+}
+
 // waitsBehind reports whether an earlier volume of the instance awaits its copy. Guests get their volumes in order.
 func (t *tables) waitsBehind(v *Volume, in *Instance) bool {
 	for other := range t.local(in.ID) {
@@ -61,14 +77,14 @@ func (s volumeState) settleJoin(old *Volume) bool {
 	}
 	in, ok := s.t.instances.Get(a.Instance)
 	switch {
-	case ok && old.AwaitsCopy() && in.givenUp(): // The failover must not wait for it.
-		s.failAttachment(old, in, "The server's host failed before the guest had the volume.")
-	case ok && old.AwaitsCopy() && a.State != Detaching && in.changesPower() && in.CurrentReplica() != nil:
-		return false // The guest is started or stopped without the volume.
+	case ok && old.AwaitsCopy() && (in.givenUp() || s.t.primaryFailed(in)): // A failover or a recovery must not wait for it.
+		s.failAttachment(old, in, "The server's host or one of its disks failed before the guest had the volume.")
+	case ok && old.AwaitsCopy() && a.State != Detaching && s.t.takesVolumesSoon(in):
+		return false
 	case !ok || a.State == Detaching || !s.t.takesVolumes(in), a.State == Attached && !in.Replica.Changing && s.t.mirrored(old):
 		s.setJoin(old, in, "")
 		s.instance().ageTouched()
-	case old.AwaitsCopy() && old.File.Node == in.Node && old.File.SizeGiB > 0:
+	case old.AwaitsCopy() && old.File.Node == in.Node && s.t.wantsCopy(old): // settleCopies drops any other copy again.
 		return s.copyAhead(old, in.Replica.Node, a.At)
 	default:
 		return false

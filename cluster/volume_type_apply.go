@@ -173,7 +173,7 @@ func (s volumeState) retype(v *Volume, name string) *Error {
 		return invalidVolume(
 			"Retype needs volume migration but migration policy is set to never: the data of "+
 				"volume %s would have to be moved or re-encrypted.", v.ID)
-	case t.Multiattach() != v.Traits.Multiattach && v.Status != VolumeAvailable:
+	case t.Multiattach() != v.Traits.Multiattach && (v.Status != VolumeAvailable || v.Join != ""):
 		return invalidVolume("Volume %s must be available to change its multiattach setting.", v.ID)
 	case t.Trouble() != "":
 		return Errorf(Invalid, "%s", t.Trouble())
