@@ -134,7 +134,7 @@ func TestImmutable_BackupsSurviveTheClustersOwnKey(t *testing.T) {
 		f.run(fmt.Sprint("collection ", i), func(f *fixture) {
 			f.awaitWrites()
 			command("create", "--server", f.ID, "--target", "vault", "--name", "unprotected")
-			command("delete", "unprotected")
+			command("delete", "unprotected", "--purge")
 			f.killDuring("backups/collect/confirm", "vault", i == 1, func() { command("target", "collect", "vault", "--now", "--no-wait") })
 			command("target", "collect", "vault", "--now")
 		})
