@@ -55,7 +55,8 @@ func TestReplica_SendsOnlyWhatDiffers(t *testing.T) {
 		{"cold migration", little, func(l *harness.Guest) { swapsCold(l, "migrate", harness.Object{"host": nil}) }, false},
 		{"suspend and resume", little, suspends, true},
 		{"failover and return", little, (*harness.Guest).FailsOverToReplica, false},
-		{"resize", little, func(l *harness.Guest) { swapsCold(l, "resize", harness.Object{"flavorRef": "custom-160m-2g"}) }, false},
+		{"resize on its host", little, resizesInPlace, false},
+		{"resize onto the replica", little, resizesOntoReplica, false},
 		{"volume is extended", little, func(l *harness.Guest) { extendsTo(l, volume, 31) }, true},
 		{"volumes are attached and detached", little, func(l *harness.Guest) { attachesAndDetaches(l); disks++ }, true},
 		{"live migration with a changed set of volumes", little + memory, swapsLive, false},
@@ -169,6 +170,24 @@ func swapsCold(l *harness.Guest, action string, body any) {
 	}
 	l.Action("confirmResize", nil)
 	l.AwaitStatus("ACTIVE")
+}
+
+func resizesInPlace(l *harness.Guest) {
+	home := l.Host
+	restarts(l, "resize", harness.Object{"flavorRef": "custom-160m-2g"}, "VERIFY_RESIZE")
+	if l.Host != home {
+		l.T.Fatalf("it is on %s, although it fits on %s", l.Host, home)
+	}
+	l.Action("confirmResize", nil)
+	l.AwaitStatus("ACTIVE")
+}
+
+// resizesOntoReplica disables the guest's host meanwhile, because the resize would otherwise stay there.
+func resizesOntoReplica(l *harness.Guest) {
+	home := l.Node(l.Host)
+	l.SetEnabled(l.Via, home, false)
+	swapsCold(l, "resize", harness.Object{"flavorRef": "custom-192m-3g"})
+	l.SetEnabled(l.Via, home, true)
 }
 
 func losesQEMU(l *harness.Guest) {
