@@ -54,6 +54,7 @@ func TestDebian_CloudInitFindsItsData(t *testing.T) {
 	} {
 		s.StockClient(node, strings.Fields(args)...)
 	}
+	s.OpenDefaultGroup() // for the ping from this machine
 	out := s.StockClient(node, "server", "create", "--image", "debian-12", "--flavor", "small", "--network", "lan", "--key-name", "me",
 		"--user-data", script, "--wait", "-f", "value", "-c", "id", "web-1")
 	v, err := s.Show(node, harness.AnyUUID.FindString(out))
