@@ -71,6 +71,8 @@ func (u *usageTest) stepAfter(path string, after time.Time) (at int64, values ma
 					values[name] = *series[i]
 				} else if strings.HasSuffix(name, "_latency") { // A step without requests has none.
 					values[name] = 0
+				} else if name == "replica_wait" || name == "file_system_used" { // These guests have no replica and no agent.
+					values[name] = 0
 				}
 			}
 			if began > after.Unix() && len(values) == len(h.Series) {
