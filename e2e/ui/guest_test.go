@@ -27,7 +27,7 @@ func TestVerifyButton(t *testing.T) {
 }
 
 // A user creates servers from an ISO image. On a volume, the guest boots the CD and has an empty
-// disk of the typed size. With the settings of Windows, it has an Intel NIC and no virtio disk.
+// disk of the typed size. With the settings of Windows and a drivers CD, its disk and NIC are virtio.
 func TestGuestInstaller(t *testing.T) {
 	small := harness.BuildSmall(t)
 	s := harness.NewCluster(t, cloud.Options{Nodes: 1, DiskMiB: 16 << 10})
@@ -45,7 +45,7 @@ func TestGuestInstaller(t *testing.T) {
 
 	checks := map[string]struct{ command, want string }{
 		"on-volume": {`cat /sys/block/vda/size; head -c 65536 /dev/vda | tr -d '\0'`, "6291456"},
-		"windows":   {`ls /sys/block | grep vd; grep -h 0x10d3 /sys/bus/pci/devices/*/device`, "0x10d3"},
+		"windows":   {`ls /sys/block | grep vd; grep -h 0x0001 /sys/bus/virtio/devices/*/device`, "vda\n0x0001"}, // 1 is a NIC.
 	}
 	servers, err := s.Servers(via)
 	if err != nil || len(servers) != len(checks) {
