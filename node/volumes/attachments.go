@@ -24,12 +24,12 @@ func (l *Loop) watchGuests(ctx context.Context) {
 			}
 			continue
 		}
-		wait := changed
-		if err := l.resizeMultiattach(ctx, view, told); err != nil && ctx.Err() == nil {
-			wait = nil
+		err := l.resizeMultiattach(ctx, view, told)
+		wait, pace := changed, min(attachedEvery, pacingFactor*time.Since(began))
+		if err != nil && ctx.Err() == nil {
+			wait, pace = nil, attachedEvery
 			l.cfg.Log.Warn("failed to notify guests of extended volume, will retry", "err", err)
 		}
-		pace := min(attachedEvery, pacingFactor*time.Since(began))
 		var guestChanged <-chan struct{}
 		if moving := l.moving(view); len(moving) > 0 {
 			wait, guestChanged, pace = nil, l.guestChanged, attachedEvery
