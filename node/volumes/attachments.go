@@ -90,18 +90,35 @@ func (l *Loop) resizeMultiattach(ctx context.Context, view *cluster.View, told m
 			if told[h] == vol.File.SizeGiB {
 				continue
 			}
-			bounded, cancel := context.WithTimeout(ctx, domainsTimeout)
-			err := l.cfg.Driver.ResizeDisk(bounded, in.ID, virt.DiskID(vol.ID), vol.File.SizeGiB*bytesPerGiB)
-			cancel()
-			if err != nil && !errors.Is(err, virt.ErrNotFound) && !errors.Is(err, virt.ErrNotRunning) {
+			if ok, err := l.tellSize(ctx, in.ID, vol); err != nil {
 				errs = append(errs, err)
-				continue
+			} else if ok {
+				told[h] = vol.File.SizeGiB
 			}
-			told[h] = vol.File.SizeGiB
 		}
 	}
 	maps.DeleteFunc(told, func(h guestVolume, _ int64) bool { return !have[h] })
 	return errors.Join(errs...)
+}
+
+// tellSize tells a guest the size of a volume that another node extends. QEMU sets the file to that
+// size, which would cut off what other guests have written after a later extension. So it does
+// nothing and returns false if the record is outdated, or if an extension has not ended.
+func (l *Loop) tellSize(ctx context.Context, id cluster.InstanceID, vol *cluster.Volume) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, domainsTimeout)
+	defer cancel()
+	view, err := l.cfg.Cluster.Read(ctx)
+	if err != nil {
+		return false, err
+	}
+	if now, ok := view.Volume(vol.ID); !ok || now.SizeGiB != vol.File.SizeGiB {
+		return false, nil
+	}
+	err = l.cfg.Driver.ResizeDisk(ctx, id, virt.DiskID(vol.ID), vol.File.SizeGiB*bytesPerGiB)
+	if errors.Is(err, virt.ErrNotFound) || errors.Is(err, virt.ErrNotRunning) {
+		return true, nil
+	}
+	return err == nil, err
 }
 
 // moving are the instances of this node with a volume that they are getting or losing.

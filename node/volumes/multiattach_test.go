@@ -40,3 +40,22 @@ func TestCopyAlone_IsForNothingWhenAnotherServerIsStarted(t *testing.T) {
 		t.Errorf("another one ran for a moment: %v", err)
 	}
 }
+
+// A node that replays its log sees a volume's former size, which must not reach the hypervisor.
+func TestTellSize_IgnoresAnOutdatedRecord(t *testing.T) {
+	h := newVolumeHost(t)
+	id, v := h.server(), cluster.VolumeID("22222222-2222-4222-8222-222222222222")
+	h.Must(&cluster.CreateVolume{Volume: cluster.Volume{ID: v, Project: h.Projs["demo"], User: h.Users["demo"], SizeGiB: 1, Type: "local-multiattach"}})
+	h.Must(&cluster.AttachVolume{Volume: v, Attachment: cluster.Attachment{ID: "a", Instance: id}})
+	h.status(v, cluster.VolumeInUse)
+	former, _ := h.Local().Volume(v)
+	h.Must(&cluster.ExtendVolume{ID: v, SizeGiB: 2, InUse: true})
+	h.status(v, cluster.VolumeInUse)
+	present, _ := h.Local().Volume(v)
+
+	for vol, want := range map[*cluster.Volume]bool{former: false, present: true} {
+		if told, err := h.vols.tellSize(t.Context(), id, vol); told != want || err != nil {
+			t.Errorf("the size of %d GiB is told: %t, %v", vol.File.SizeGiB, told, err)
+		}
+	}
+}
