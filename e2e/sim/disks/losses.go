@@ -138,6 +138,24 @@ func (w *world) isOfUnbuiltServer(d *disk) bool {
 // of its server lacks, or has older data of.
 var namedBackup = regexp.MustCompile(`(?:Note: The|restore) volume .*?[Bb]ackup (?:of a server: )?([0-9a-f-]{36})`)
 
+// replacedServer finds the servers that "restore-project" leaves out because another had taken their place.
+var replacedServer = regexp.MustCompile(`Note: The server (\S+) is not restored, because another .* ([0-9a-f-]{36})`)
+
+// backupsLeftOut returns the backups that the output of "restore-project" names. That of a replaced
+// server counts only if the status has a forecast for it, because it was started again.
+func backupsLeftOut(said string, view *cluster.View, claims []*claim) (ids []string) {
+	for _, named := range namedBackup.FindAllStringSubmatch(said, -1) {
+		ids = append(ids, named[1])
+	}
+	for _, named := range replacedServer.FindAllStringSubmatch(said, -1) {
+		in := serverNamed(view, named[1])
+		if in != nil && slices.ContainsFunc(claims, func(c *claim) bool { return c.server == in.ID }) {
+			ids = append(ids, named[2])
+		}
+	}
+	return ids
+}
+
 // loseCluster destroys all hosts and the shared pool, and restores the project on a new cluster as
 // docs/operations/disaster-recovery.md says. If there are off-site copies, the first target is lost too. That ends the run.
 func loseCluster(s *step) bool {
@@ -173,8 +191,8 @@ func loseCluster(s *step) bool {
 			break
 		}
 	}
-	for i, named := range namedBackup.FindAllStringSubmatch(said, -1) {
-		out, _ := w.client.run(fmt.Sprintf("backup restore %s --name named-%d --project shop --os-cloud %s", named[1], i, site.name))
+	for i, id := range backupsLeftOut(said, f.view, claims) {
+		out, _ := w.client.run(fmt.Sprintf("backup restore %s --name named-%d --project shop --os-cloud %s", id, i, site.name))
 		said += out
 	}
 	w.trace("the restore: %s", said)
